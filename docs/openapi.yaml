@@ -72,6 +72,100 @@ tags:
   - name: Audit
     description: A tamper-evident log of changes, with the author and source address of each change.
   - name: Cluster
+# OpenAPI's $ref can share one response or header, but not a set of them. These sets are YAML anchors, which a parser
+# expands. A node serves the expanded document at /openapi.json.
+x-keyraft-sets:
+  headers:
+    - &request-id
+      X-Request-Id: {$ref: '#/components/headers/RequestId'}
+    - &cacheable
+      <<: *request-id
+      Cache-Control: {$ref: '#/components/headers/MaxAge'}
+    - &no-store
+      <<: *request-id
+      Cache-Control: {$ref: '#/components/headers/NoStore'}
+    - &page
+      <<: *no-store
+      Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}
+    - &location
+      <<: *no-store
+      Location: {$ref: '#/components/headers/Location'}
+    - &etag
+      <<: *no-store
+      ETag: {$ref: '#/components/headers/ETag'}
+    - &etag-and-location
+      <<: *etag
+      Location: {$ref: '#/components/headers/Location'}
+    - &index
+      <<: *no-store
+      X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+    - &etag-and-index
+      <<: *etag
+      X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+  errors:
+    # Any operation that returns problem documents.
+    - &problems
+      '400': {$ref: '#/components/responses/P400'}
+      '401': {$ref: '#/components/responses/P401'}
+      '403': {$ref: '#/components/responses/P403'}
+      '500': {$ref: '#/components/responses/P500'}
+      '503': {$ref: '#/components/responses/P503'}
+    # It names a tenant or a resource.
+    - &read-problems
+      <<: *problems
+      '404': {$ref: '#/components/responses/P404'}
+    # It also has a body.
+    - &body-problems
+      <<: *read-problems
+      '413': {$ref: '#/components/responses/P413'}
+      '415': {$ref: '#/components/responses/P415'}
+    # It also changes something, and takes an Idempotency-Key.
+    - &create-problems
+      <<: *body-problems
+      '409': {$ref: '#/components/responses/P409'}
+      '422': {$ref: '#/components/responses/P422'}
+    # It also takes If-Match.
+    - &update-problems
+      <<: *create-problems
+      '412': {$ref: '#/components/responses/P412'}
+    # A change without a body.
+    - &action-problems
+      <<: *read-problems
+      '409': {$ref: '#/components/responses/P409'}
+      '422': {$ref: '#/components/responses/P422'}
+    # A change without a body that takes If-Match.
+    - &delete-problems
+      <<: *action-problems
+      '412': {$ref: '#/components/responses/P412'}
+    # A public OAuth endpoint.
+    - &oauth-errors
+      '400': {$ref: '#/components/responses/O400'}
+      '404': {$ref: '#/components/responses/O404'}
+      '500': {$ref: '#/components/responses/O500'}
+      '503': {$ref: '#/components/responses/O503'}
+    # The caller authenticates.
+    - &oauth-client-errors
+      <<: *oauth-errors
+      '401': {$ref: '#/components/responses/O401'}
+      '405': {$ref: '#/components/responses/O405'}
+    # It also sends a body.
+    - &oauth-body-errors
+      <<: *oauth-client-errors
+      '413': {$ref: '#/components/responses/O413'}
+      '415': {$ref: '#/components/responses/O415'}
+    # A page for browsers.
+    - &page-errors
+      '400': {$ref: '#/components/responses/H400'}
+      '403': {$ref: '#/components/responses/H403'}
+      '404': {$ref: '#/components/responses/H404'}
+      '405': {$ref: '#/components/responses/H405'}
+      '500': {$ref: '#/components/responses/H500'}
+      '503': {$ref: '#/components/responses/H503'}
+    # The target of a form.
+    - &form-errors
+      <<: *page-errors
+      '413': {$ref: '#/components/responses/H413'}
+      '415': {$ref: '#/components/responses/H415'}
 paths:
   /oauth2/token:
     post:
@@ -108,14 +202,7 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/TokenResponse'}
-        '400': {$ref: '#/components/responses/O400'}
-        '401': {$ref: '#/components/responses/O401'}
-        '404': {$ref: '#/components/responses/O404'}
-        '405': {$ref: '#/components/responses/O405'}
-        '413': {$ref: '#/components/responses/O413'}
-        '415': {$ref: '#/components/responses/O415'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
+        <<: *oauth-body-errors
   /token:
     post:
       operationId: tokenAtOldPath
@@ -141,14 +228,7 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/TokenResponse'}
-        '400': {$ref: '#/components/responses/O400'}
-        '401': {$ref: '#/components/responses/O401'}
-        '404': {$ref: '#/components/responses/O404'}
-        '405': {$ref: '#/components/responses/O405'}
-        '413': {$ref: '#/components/responses/O413'}
-        '415': {$ref: '#/components/responses/O415'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
+        <<: *oauth-body-errors
   /oauth2/introspect:
     post:
       operationId: introspect
@@ -175,23 +255,14 @@ paths:
       responses:
         '200':
           description: The state and claims of the token
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Introspection'}
             application/token-introspection+jwt:
               schema: {type: string}
-        '400': {$ref: '#/components/responses/O400'}
-        '401': {$ref: '#/components/responses/O401'}
-        '404': {$ref: '#/components/responses/O404'}
-        '405': {$ref: '#/components/responses/O405'}
-        '413': {$ref: '#/components/responses/O413'}
-        '415': {$ref: '#/components/responses/O415'}
+        <<: *oauth-body-errors
         '429': {$ref: '#/components/responses/O429'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
   /oauth2/revoke:
     post:
       operationId: revoke
@@ -216,14 +287,7 @@ paths:
             RevokedAccessToken: {$ref: '#/components/headers/Revoked'}
             RevokedRefreshToken: {$ref: '#/components/headers/Revoked'}
             AuthorizedUser: {$ref: '#/components/headers/AuthorizedUser'}
-        '400': {$ref: '#/components/responses/O400'}
-        '401': {$ref: '#/components/responses/O401'}
-        '404': {$ref: '#/components/responses/O404'}
-        '405': {$ref: '#/components/responses/O405'}
-        '413': {$ref: '#/components/responses/O413'}
-        '415': {$ref: '#/components/responses/O415'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
+        <<: *oauth-body-errors
   /revoke:
     post:
       operationId: revokeAtOldPath
@@ -246,14 +310,7 @@ paths:
             RevokedAccessToken: {$ref: '#/components/headers/Revoked'}
             RevokedRefreshToken: {$ref: '#/components/headers/Revoked'}
             AuthorizedUser: {$ref: '#/components/headers/AuthorizedUser'}
-        '400': {$ref: '#/components/responses/O400'}
-        '401': {$ref: '#/components/responses/O401'}
-        '404': {$ref: '#/components/responses/O404'}
-        '405': {$ref: '#/components/responses/O405'}
-        '413': {$ref: '#/components/responses/O413'}
-        '415': {$ref: '#/components/responses/O415'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
+        <<: *oauth-body-errors
   /oauth2/register:
     post:
       operationId: registerClient
@@ -273,20 +330,13 @@ paths:
       responses:
         '201':
           description: Registered
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SelfRegisteredClient'}
-        '400': {$ref: '#/components/responses/O400'}
-        '401': {$ref: '#/components/responses/O401'}
-        '404': {$ref: '#/components/responses/O404'}
-        '405': {$ref: '#/components/responses/O405'}
+        <<: *oauth-client-errors
         '413': {$ref: '#/components/responses/O413'}
         '429': {$ref: '#/components/responses/O429'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
   /oauth2/register/{client_id}:
     get:
       operationId: readRegistration
@@ -299,18 +349,11 @@ paths:
       responses:
         '200':
           description: The registration
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SelfRegisteredClient'}
-        '400': {$ref: '#/components/responses/O400'}
-        '401': {$ref: '#/components/responses/O401'}
-        '404': {$ref: '#/components/responses/O404'}
-        '405': {$ref: '#/components/responses/O405'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
+        <<: *oauth-client-errors
     put:
       operationId: updateRegistration
       tags: [OAuth]
@@ -330,19 +373,12 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SelfRegisteredClient'}
-        '400': {$ref: '#/components/responses/O400'}
-        '401': {$ref: '#/components/responses/O401'}
-        '404': {$ref: '#/components/responses/O404'}
-        '405': {$ref: '#/components/responses/O405'}
+        <<: *oauth-client-errors
         '413': {$ref: '#/components/responses/O413'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
     delete:
       operationId: deleteRegistration
       tags: [OAuth]
@@ -352,17 +388,8 @@ paths:
       parameters:
         - $ref: '#/components/parameters/ClientId'
       responses:
-        '204':
-          description: Deleted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/O400'}
-        '401': {$ref: '#/components/responses/O401'}
-        '404': {$ref: '#/components/responses/O404'}
-        '405': {$ref: '#/components/responses/O405'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
+        '204': {$ref: '#/components/responses/Deleted'}
+        <<: *oauth-client-errors
   /api/identity/oauth2/dcr/v1.1/register:
     post:
       operationId: registerClientDCR
@@ -381,20 +408,13 @@ paths:
       responses:
         '201':
           description: Registered
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Client'}
-        '400': {$ref: '#/components/responses/O400'}
-        '401': {$ref: '#/components/responses/O401'}
-        '404': {$ref: '#/components/responses/O404'}
-        '405': {$ref: '#/components/responses/O405'}
+        <<: *oauth-client-errors
         '413': {$ref: '#/components/responses/O413'}
         '429': {$ref: '#/components/responses/O429'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
   /api/identity/oauth2/dcr/v1.1/register/{client_id}:
     get:
       operationId: readRegistrationDCR
@@ -407,18 +427,11 @@ paths:
       responses:
         '200':
           description: The registration
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Client'}
-        '400': {$ref: '#/components/responses/O400'}
-        '401': {$ref: '#/components/responses/O401'}
-        '404': {$ref: '#/components/responses/O404'}
-        '405': {$ref: '#/components/responses/O405'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
+        <<: *oauth-client-errors
     put:
       operationId: updateRegistrationDCR
       tags: [OAuth]
@@ -438,19 +451,12 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Client'}
-        '400': {$ref: '#/components/responses/O400'}
-        '401': {$ref: '#/components/responses/O401'}
-        '404': {$ref: '#/components/responses/O404'}
-        '405': {$ref: '#/components/responses/O405'}
+        <<: *oauth-client-errors
         '413': {$ref: '#/components/responses/O413'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
     delete:
       operationId: deleteRegistrationDCR
       tags: [OAuth]
@@ -460,17 +466,8 @@ paths:
       parameters:
         - $ref: '#/components/parameters/ClientId'
       responses:
-        '204':
-          description: Deleted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/O400'}
-        '401': {$ref: '#/components/responses/O401'}
-        '404': {$ref: '#/components/responses/O404'}
-        '405': {$ref: '#/components/responses/O405'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
+        '204': {$ref: '#/components/responses/Deleted'}
+        <<: *oauth-client-errors
   /client-registration/v0.17/register:
     post:
       operationId: registerClient017
@@ -491,21 +488,14 @@ paths:
       responses:
         '201':
           description: Registered
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Registered'}
-        '400': {$ref: '#/components/responses/O400'}
-        '401': {$ref: '#/components/responses/O401'}
+        <<: *oauth-client-errors
         '403': {$ref: '#/components/responses/O403'}
-        '404': {$ref: '#/components/responses/O404'}
-        '405': {$ref: '#/components/responses/O405'}
         '413': {$ref: '#/components/responses/O413'}
         '429': {$ref: '#/components/responses/O429'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
   /oauth2/par:
     post:
       operationId: pushAuthorizationRequest
@@ -559,15 +549,8 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Pushed'}
-        '400': {$ref: '#/components/responses/O400'}
-        '401': {$ref: '#/components/responses/O401'}
-        '404': {$ref: '#/components/responses/O404'}
-        '405': {$ref: '#/components/responses/O405'}
-        '413': {$ref: '#/components/responses/O413'}
-        '415': {$ref: '#/components/responses/O415'}
+        <<: *oauth-body-errors
         '429': {$ref: '#/components/responses/O429'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
   /oauth2/device_authorization:
     post:
       operationId: authorizeDevice
@@ -597,19 +580,12 @@ paths:
       responses:
         '200':
           description: The user code to display and the device code to poll with
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/DeviceAuthorization'}
-        '400': {$ref: '#/components/responses/O400'}
-        '401': {$ref: '#/components/responses/O401'}
-        '404': {$ref: '#/components/responses/O404'}
-        '405': {$ref: '#/components/responses/O405'}
-        '413': {$ref: '#/components/responses/O413'}
-        '415': {$ref: '#/components/responses/O415'}
+        <<: *oauth-body-errors
         '429': {$ref: '#/components/responses/O429'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
   /oauth2/device_authorize:
     post:
       operationId: authorizeDeviceAlias
@@ -635,19 +611,12 @@ paths:
       responses:
         '200':
           description: The user code to display and the device code to poll with
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/DeviceAuthorization'}
-        '400': {$ref: '#/components/responses/O400'}
-        '401': {$ref: '#/components/responses/O401'}
-        '404': {$ref: '#/components/responses/O404'}
-        '405': {$ref: '#/components/responses/O405'}
-        '413': {$ref: '#/components/responses/O413'}
-        '415': {$ref: '#/components/responses/O415'}
+        <<: *oauth-body-errors
         '429': {$ref: '#/components/responses/O429'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
   /oauth2/bc-authorize:
     post:
       operationId: authorizeBackchannel
@@ -681,19 +650,12 @@ paths:
       responses:
         '200':
           description: The request ID to poll with
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/BackchannelAuthentication'}
-        '400': {$ref: '#/components/responses/O400'}
-        '401': {$ref: '#/components/responses/O401'}
-        '403': {description: The user has too many pending requests, headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}}, content: {application/json: {schema: {$ref: '#/components/schemas/OAuthError'}}}}
-        '404': {$ref: '#/components/responses/O404'}
-        '405': {$ref: '#/components/responses/O405'}
-        '413': {$ref: '#/components/responses/O413'}
-        '415': {$ref: '#/components/responses/O415'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
+        <<: *oauth-body-errors
+        '403': {description: The user has too many pending requests, headers: *no-store, content: {application/json: {schema: {$ref: '#/components/schemas/OAuthError'}}}}
   /device:
     get:
       operationId: device
@@ -707,7 +669,7 @@ paths:
       responses:
         '200':
           description: The form
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '400': {$ref: '#/components/responses/H400'}
@@ -734,17 +696,10 @@ paths:
       responses:
         '200':
           description: 'The next page: the form again, the login page, the approval page or a confirmation'
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        <<: *form-errors
   /oauth2/device:
     get:
       operationId: deviceBesideOAuth
@@ -757,7 +712,7 @@ paths:
       responses:
         '200':
           description: The form
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '400': {$ref: '#/components/responses/H400'}
@@ -775,7 +730,7 @@ paths:
       responses:
         '200':
           description: The list of requests, or the login page
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '400': {$ref: '#/components/responses/H400'}
@@ -802,17 +757,10 @@ paths:
       responses:
         '200':
           description: A confirmation, or the login page
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        <<: *form-errors
   /oauth2/authorize:
     get:
       operationId: authorize
@@ -838,7 +786,7 @@ paths:
         - {name: prompt, in: query, schema: {type: string}}
         - {name: max_age, in: query, schema: {type: string}}
         - {name: login_hint, in: query, schema: {type: string}}
-        - {name: ui_locales, in: query, schema: {type: string}}
+        - $ref: '#/components/parameters/UILocales'
         - {name: acr_values, in: query, schema: {type: string}}
         - {name: id_token_hint, in: query, schema: {type: string}}
         - {name: claims, in: query, schema: {type: string}}
@@ -850,18 +798,13 @@ paths:
       responses:
         '200':
           description: The login page, the consent page, or the authorization response if `response_mode=form_post`
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303':
           description: Redirect to the client with the authorization response
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+          headers: *location
+        <<: *page-errors
     post:
       operationId: authorizeByForm
       tags: [Login]
@@ -899,20 +842,13 @@ paths:
       responses:
         '200':
           description: Same response as for GET
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303':
           description: Redirect to the client. A cross-site form is redirected to the equivalent GET request, so that the browser sends Keyraft's cookies
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+          headers: *location
+        <<: *form-errors
   /login/provider:
     get:
       operationId: leaveForProvider
@@ -924,20 +860,9 @@ paths:
         - {name: provider, in: query, schema: {type: string}}
         - {name: flow, in: query, schema: {type: string}}
       responses:
-        '200':
-          description: The next page, or a form that forwards the browser
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
-        '303':
-          description: Redirect to the next step
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '200': {$ref: '#/components/responses/NextPage'}
+        '303': {$ref: '#/components/responses/ToNextStep'}
+        <<: *page-errors
   /login/callback/{provider}:
     get:
       operationId: returnFromProvider
@@ -955,20 +880,9 @@ paths:
         - {name: session_state, in: query, schema: {type: string}}
         - {name: scope, in: query, schema: {type: string}}
       responses:
-        '200':
-          description: The next page, or a form that forwards the browser
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
-        '303':
-          description: Redirect to the next step
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '200': {$ref: '#/components/responses/NextPage'}
+        '303': {$ref: '#/components/responses/ToNextStep'}
+        <<: *page-errors
   /login/ended/{provider}:
     post:
       operationId: loginEndedElsewhere
@@ -989,14 +903,11 @@ paths:
       responses:
         '200':
           description: The sessions that came from the external login have ended
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}
-        '400': {$ref: '#/components/responses/O400'}
-        '404': {$ref: '#/components/responses/O404'}
+          headers: *request-id
+        <<: *oauth-errors
         '405': {$ref: '#/components/responses/O405'}
         '413': {$ref: '#/components/responses/O413'}
         '415': {$ref: '#/components/responses/O415'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
   /signals/key-managers/{name}/logout:
     post:
       operationId: receiveKeyManagerLogout
@@ -1017,14 +928,11 @@ paths:
       responses:
         '200':
           description: The tokens of the session or user are revoked
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}
-        '400': {$ref: '#/components/responses/O400'}
-        '404': {$ref: '#/components/responses/O404'}
+          headers: *request-id
+        <<: *oauth-errors
         '405': {$ref: '#/components/responses/O405'}
         '413': {$ref: '#/components/responses/O413'}
         '415': {$ref: '#/components/responses/O415'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
   /signals/key-managers/{name}/events:
     post:
       operationId: receiveKeyManagerEvent
@@ -1042,10 +950,10 @@ paths:
       responses:
         '202':
           description: The event has taken effect
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}
+          headers: *request-id
         '400':
           description: The event is refused for good. After a 503, send it again
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}
+          headers: *request-id
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SignalRefusal'}
@@ -1071,10 +979,10 @@ paths:
       responses:
         '202':
           description: The event has taken effect
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}
+          headers: *request-id
         '400':
           description: The event is refused for good. After a 503, send it again
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}
+          headers: *request-id
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SignalRefusal'}
@@ -1095,12 +1003,10 @@ paths:
       responses:
         '200':
           description: The next page
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
-        '303':
-          description: Redirect to the next step
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
+        '303': {$ref: '#/components/responses/ToNextStep'}
         '400': {$ref: '#/components/responses/H400'}
         '404': {$ref: '#/components/responses/H404'}
         '405': {$ref: '#/components/responses/H405'}
@@ -1119,12 +1025,10 @@ paths:
       responses:
         '200':
           description: The next page
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
-        '303':
-          description: Redirect to the next step
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
+        '303': {$ref: '#/components/responses/ToNextStep'}
         '400': {$ref: '#/components/responses/H400'}
         '404': {$ref: '#/components/responses/H404'}
         '405': {$ref: '#/components/responses/H405'}
@@ -1148,20 +1052,11 @@ paths:
       responses:
         '200':
           description: The next page
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
-        '303':
-          description: Redirect to the next step
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '303': {$ref: '#/components/responses/ToNextStep'}
+        <<: *form-errors
   /saml/metadata:
     get:
       operationId: samlMetadata
@@ -1172,15 +1067,10 @@ paths:
       responses:
         '200':
           description: The metadata
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             application/samlmetadata+xml: {schema: {type: string}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        <<: *page-errors
   /saml/acs:
     post:
       operationId: consumeSamlResponse
@@ -1199,22 +1089,9 @@ paths:
                 RelayState: {type: string}
                 again: {type: string}
       responses:
-        '200':
-          description: The next page, or a form that forwards the browser
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
-        '303':
-          description: Redirect to the next step
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '200': {$ref: '#/components/responses/NextPage'}
+        '303': {$ref: '#/components/responses/ToNextStep'}
+        <<: *form-errors
   /saml/sso:
     get:
       operationId: samlLogin
@@ -1228,20 +1105,9 @@ paths:
         - {name: SigAlg, in: query, schema: {type: string}}
         - {name: Signature, in: query, schema: {type: string}}
       responses:
-        '200':
-          description: The next page, or a form that forwards the browser
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
-        '303':
-          description: Redirect to the next step
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '200': {$ref: '#/components/responses/NextPage'}
+        '303': {$ref: '#/components/responses/ToNextStep'}
+        <<: *page-errors
     post:
       operationId: samlLoginByPost
       tags: [Login]
@@ -1259,22 +1125,9 @@ paths:
                 RelayState: {type: string}
                 again: {type: string}
       responses:
-        '200':
-          description: The next page, or a form that forwards the browser
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
-        '303':
-          description: Redirect to the next step
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '200': {$ref: '#/components/responses/NextPage'}
+        '303': {$ref: '#/components/responses/ToNextStep'}
+        <<: *form-errors
   /saml/continue:
     get:
       operationId: samlVouch
@@ -1285,20 +1138,9 @@ paths:
       parameters:
         - {name: request, in: query, schema: {type: string}}
       responses:
-        '200':
-          description: The next page, or a form that forwards the browser
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
-        '303':
-          description: Redirect to the next step
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '200': {$ref: '#/components/responses/NextPage'}
+        '303': {$ref: '#/components/responses/ToNextStep'}
+        <<: *page-errors
   /saml/slo:
     get:
       operationId: samlLogout
@@ -1313,20 +1155,9 @@ paths:
         - {name: SigAlg, in: query, schema: {type: string}}
         - {name: Signature, in: query, schema: {type: string}}
       responses:
-        '200':
-          description: The next page, or a form that forwards the browser
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
-        '303':
-          description: Redirect to the next step
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '200': {$ref: '#/components/responses/NextPage'}
+        '303': {$ref: '#/components/responses/ToNextStep'}
+        <<: *page-errors
     post:
       operationId: samlLogoutByPost
       tags: [Login]
@@ -1345,22 +1176,9 @@ paths:
                 RelayState: {type: string}
                 again: {type: string}
       responses:
-        '200':
-          description: The next page, or a form that forwards the browser
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
-        '303':
-          description: Redirect to the next step
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '200': {$ref: '#/components/responses/NextPage'}
+        '303': {$ref: '#/components/responses/ToNextStep'}
+        <<: *form-errors
   /login:
     post:
       operationId: login
@@ -1382,22 +1200,9 @@ paths:
                 cancel: {type: string}
                 retry: {type: string, description: Set by the page after a failure; the next message then mentions the lockout}
       responses:
-        '200':
-          description: The same page with an error message
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
-        '303':
-          description: Redirect to the client or to the next page
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '200': {$ref: '#/components/responses/SamePage'}
+        '303': {$ref: '#/components/responses/ToClientOrNextPage'}
+        <<: *form-errors
   /login/password:
     post:
       operationId: newPassword
@@ -1421,22 +1226,9 @@ paths:
                 again: {type: string, format: password, description: 'The new password, repeated'}
                 cancel: {type: string}
       responses:
-        '200':
-          description: The same page with an error message
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
-        '303':
-          description: Redirect to the client or to the next page
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '200': {$ref: '#/components/responses/SamePage'}
+        '303': {$ref: '#/components/responses/ToClientOrNextPage'}
+        <<: *form-errors
   /login/negotiate:
     get:
       operationId: negotiate
@@ -1452,23 +1244,18 @@ paths:
       responses:
         '200':
           description: The page
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303':
           description: Redirect to the client with the authorization response
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
+          headers: *location
+        <<: *page-errors
         '401':
           description: A ticket is required. The body has the login form for browsers without a ticket
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
   /continue:
     get:
       operationId: continueFlow
@@ -1484,18 +1271,13 @@ paths:
       responses:
         '200':
           description: The page
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303':
           description: Redirect to the client with the authorization response
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+          headers: *location
+        <<: *page-errors
   /reset:
     get:
       operationId: resetLink
@@ -1513,18 +1295,13 @@ paths:
       responses:
         '200':
           description: The form, or a confirmation that the password is set
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303':
           description: The form
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+          headers: *location
+        <<: *page-errors
     post:
       operationId: setPasswordByLink
       tags: [Login]
@@ -1546,22 +1323,11 @@ paths:
                 new: {type: string, format: password}
                 again: {type: string, format: password, description: 'The new password, repeated'}
       responses:
-        '200':
-          description: The same page with an error message
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
+        '200': {$ref: '#/components/responses/SamePage'}
         '303':
           description: The password is set
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+          headers: *location
+        <<: *form-errors
   /consent:
     post:
       operationId: consent
@@ -1582,20 +1348,11 @@ paths:
       responses:
         '200':
           description: A page that the user must complete first
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
-        '303':
-          description: Redirect to the client or to the next page
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '303': {$ref: '#/components/responses/ToClientOrNextPage'}
+        <<: *form-errors
   /passkey:
     post:
       operationId: passkeyLogin
@@ -1615,22 +1372,9 @@ paths:
                 ceremony: {type: string, description: 'The WebAuthn challenge, sealed and bound to this browser. It can be used once'}
                 answer: {type: string, description: "The browser's response as JSON (WebAuthn Level 3, section 5.1.8 or 5.1.9)"}
       responses:
-        '200':
-          description: The same page with an error message
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
-        '303':
-          description: Redirect to the client or to the next page
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '200': {$ref: '#/components/responses/SamePage'}
+        '303': {$ref: '#/components/responses/ToClientOrNextPage'}
+        <<: *form-errors
   /factor:
     post:
       operationId: secondFactor
@@ -1652,22 +1396,9 @@ paths:
                 answer: {type: string, description: "The browser's response as JSON (WebAuthn Level 3, section 5.1.8 or 5.1.9)"}
                 cancel: {type: string}
       responses:
-        '200':
-          description: The same page with an error message
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
-        '303':
-          description: Redirect to the client or to the next page
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '200': {$ref: '#/components/responses/SamePage'}
+        '303': {$ref: '#/components/responses/ToClientOrNextPage'}
+        <<: *form-errors
   /factor/setup:
     post:
       operationId: setUpFactor
@@ -1690,22 +1421,9 @@ paths:
                 answer: {type: string, description: "The browser's response as JSON (WebAuthn Level 3, section 5.1.8)"}
                 cancel: {type: string}
       responses:
-        '200':
-          description: The same page with an error message
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
-        '303':
-          description: Redirect to the client or to the next page
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '200': {$ref: '#/components/responses/SamePage'}
+        '303': {$ref: '#/components/responses/ToClientOrNextPage'}
+        <<: *form-errors
   /:
     get:
       operationId: portalEntry
@@ -1716,13 +1434,8 @@ paths:
       responses:
         '303':
           description: Redirect to the portal
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+          headers: *location
+        <<: *page-errors
   /portal:
     get:
       operationId: portal
@@ -1731,17 +1444,8 @@ paths:
       x-keyraft-tenanted: true
       security: []
       responses:
-        '200':
-          description: The portal's HTML page. JavaScript renders its content
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '200': {$ref: '#/components/responses/PortalPage'}
+        <<: *page-errors
   /portal/{a}:
     get:
       operationId: portal1
@@ -1752,17 +1456,8 @@ paths:
       parameters:
         - {name: a, in: path, required: true, schema: {type: string}}
       responses:
-        '200':
-          description: The portal's HTML page. JavaScript renders its content
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '200': {$ref: '#/components/responses/PortalPage'}
+        <<: *page-errors
   /portal/{a}/{b}:
     get:
       operationId: portal2
@@ -1774,17 +1469,8 @@ paths:
         - {name: a, in: path, required: true, schema: {type: string}}
         - {name: b, in: path, required: true, schema: {type: string}}
       responses:
-        '200':
-          description: The portal's HTML page. JavaScript renders its content
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '200': {$ref: '#/components/responses/PortalPage'}
+        <<: *page-errors
   /portal/{a}/{b}/{c}:
     get:
       operationId: portal3
@@ -1797,17 +1483,8 @@ paths:
         - {name: b, in: path, required: true, schema: {type: string}}
         - {name: c, in: path, required: true, schema: {type: string}}
       responses:
-        '200':
-          description: The portal's HTML page. JavaScript renders its content
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '200': {$ref: '#/components/responses/PortalPage'}
+        <<: *page-errors
   /portal/{a}/{b}/{c}/{d}:
     get:
       operationId: portal4
@@ -1821,17 +1498,8 @@ paths:
         - {name: c, in: path, required: true, schema: {type: string}}
         - {name: d, in: path, required: true, schema: {type: string}}
       responses:
-        '200':
-          description: The portal's HTML page. JavaScript renders its content
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '200': {$ref: '#/components/responses/PortalPage'}
+        <<: *page-errors
   /portal/assets/{name}:
     get:
       operationId: portalAsset
@@ -1849,12 +1517,7 @@ paths:
             text/javascript: {schema: {type: string}}
             text/css: {schema: {type: string}}
             image/svg+xml: {schema: {type: string}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        <<: *page-errors
   /openapi.json:
     get:
       operationId: openapi
@@ -1888,13 +1551,8 @@ paths:
       responses:
         '303':
           description: Redirect to the authorization endpoint
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+          headers: *location
+        <<: *page-errors
   /portal/callback:
     get:
       operationId: portalCallback
@@ -1911,13 +1569,8 @@ paths:
       responses:
         '303':
           description: Redirect to the portal, with a session or an error
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+          headers: *location
+        <<: *page-errors
   /portal/session:
     get:
       operationId: portalSession
@@ -1926,18 +1579,14 @@ paths:
       x-keyraft-tenanted: true
       security: []
       parameters:
-        - {name: X-Keyraft-Portal, in: header, schema: {type: string, enum: ['1']}, description: Marks a request from the portal. Other sites cannot send this header}
+        - $ref: '#/components/parameters/PortalMark'
       responses:
         '200':
           description: The portal session of this browser
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}}
+          headers: *no-store
           content:
             application/json: {schema: {$ref: '#/components/schemas/PortalSession'}}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *problems
     post:
       operationId: renewPortalSession
       tags: [Portal]
@@ -1945,18 +1594,14 @@ paths:
       x-keyraft-tenanted: true
       security: []
       parameters:
-        - {name: X-Keyraft-Portal, in: header, schema: {type: string, enum: ['1']}, description: Marks a request from the portal. Other sites cannot send this header}
+        - $ref: '#/components/parameters/PortalMark'
       responses:
         '200':
           description: The portal session of this browser
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}}
+          headers: *no-store
           content:
             application/json: {schema: {$ref: '#/components/schemas/PortalSession'}}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *problems
   /portal/session/token:
     post:
       operationId: portalSessionByToken
@@ -1965,7 +1610,7 @@ paths:
       x-keyraft-tenanted: true
       security: []
       parameters:
-        - {name: X-Keyraft-Portal, in: header, schema: {type: string, enum: ['1']}, description: Marks a request from the portal. Other sites cannot send this header}
+        - $ref: '#/components/parameters/PortalMark'
       requestBody:
         required: true
         content:
@@ -1973,14 +1618,10 @@ paths:
       responses:
         '200':
           description: The portal session of this browser
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}}
+          headers: *no-store
           content:
             application/json: {schema: {$ref: '#/components/schemas/PortalSession'}}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *problems
   /portal/session/end:
     post:
       operationId: endPortalSession
@@ -1989,18 +1630,14 @@ paths:
       x-keyraft-tenanted: true
       security: []
       parameters:
-        - {name: X-Keyraft-Portal, in: header, schema: {type: string, enum: ['1']}, description: Marks a request from the portal. Other sites cannot send this header}
+        - $ref: '#/components/parameters/PortalMark'
       responses:
         '200':
           description: The portal session of this browser
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}}
+          headers: *no-store
           content:
             application/json: {schema: {$ref: '#/components/schemas/PortalSessionEnd'}}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *problems
   /account:
     get:
       operationId: account
@@ -2009,23 +1646,14 @@ paths:
       x-keyraft-tenanted: true
       security: []
       parameters:
-        - {name: ui_locales, in: query, schema: {type: string}}
+        - $ref: '#/components/parameters/UILocales'
         - {name: done, in: query, schema: {type: string}}
         - {name: sessions_after, in: query, schema: {type: string}, description: 'Cursor for the list of sessions, taken from a link on the page'}
         - {name: consents_after, in: query, schema: {type: string}, description: Cursor for the list of applications}
         - {name: agents_after, in: query, schema: {type: string}, description: Cursor for the list of agents}
       responses:
-        '200':
-          description: The requested page, or the login page if the user must sign in or authenticate again
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '200': {$ref: '#/components/responses/RequestedPage'}
+        <<: *page-errors
   /account/sessions:
     post:
       operationId: accountSessions
@@ -2046,20 +1674,11 @@ paths:
       responses:
         '200':
           description: A confirmation if the current session ended. Otherwise the same response as for GET /account
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
-        '303':
-          description: Redirect to the account page
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '303': {$ref: '#/components/responses/ToAccountPage'}
+        <<: *form-errors
   /account/consents:
     post:
       operationId: accountConsents
@@ -2079,20 +1698,11 @@ paths:
       responses:
         '200':
           description: Same response as for GET /account
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
-        '303':
-          description: Redirect to the account page
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '303': {$ref: '#/components/responses/ToAccountPage'}
+        <<: *form-errors
   /account/authenticator:
     get:
       operationId: accountAuthenticator
@@ -2101,19 +1711,10 @@ paths:
       x-keyraft-tenanted: true
       security: []
       parameters:
-        - {name: ui_locales, in: query, schema: {type: string}}
+        - $ref: '#/components/parameters/UILocales'
       responses:
-        '200':
-          description: The requested page, or the login page if the user must sign in or authenticate again
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '200': {$ref: '#/components/responses/RequestedPage'}
+        <<: *page-errors
     post:
       operationId: setAuthenticator
       tags: [Login]
@@ -2133,20 +1734,13 @@ paths:
       responses:
         '200':
           description: The same page, if the code is wrong
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303':
           description: Redirect to the account page, or to the setup page with a new secret if the setup expired
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+          headers: *location
+        <<: *form-errors
   /account/passkey:
     get:
       operationId: accountPasskey
@@ -2155,19 +1749,10 @@ paths:
       x-keyraft-tenanted: true
       security: []
       parameters:
-        - {name: ui_locales, in: query, schema: {type: string}}
+        - $ref: '#/components/parameters/UILocales'
       responses:
-        '200':
-          description: The requested page, or the login page if the user must sign in or authenticate again
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '200': {$ref: '#/components/responses/RequestedPage'}
+        <<: *page-errors
     post:
       operationId: addPasskey
       tags: [Login]
@@ -2188,20 +1773,11 @@ paths:
       responses:
         '200':
           description: The same page, if the browser's response is invalid
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
-        '303':
-          description: Redirect to the account page
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '303': {$ref: '#/components/responses/ToAccountPage'}
+        <<: *form-errors
   /account/recovery:
     get:
       operationId: accountRecovery
@@ -2210,22 +1786,11 @@ paths:
       x-keyraft-tenanted: true
       security: []
       parameters:
-        - {name: ui_locales, in: query, schema: {type: string}}
+        - $ref: '#/components/parameters/UILocales'
       responses:
-        '200':
-          description: The requested page, or the login page if the user must sign in or authenticate again
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
-        '303':
-          description: Redirect to the account page
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '200': {$ref: '#/components/responses/RequestedPage'}
+        '303': {$ref: '#/components/responses/ToAccountPage'}
+        <<: *page-errors
     post:
       operationId: makeRecoveryCodes
       tags: [Login]
@@ -2243,20 +1808,11 @@ paths:
       responses:
         '200':
           description: The codes, shown only once
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
-        '303':
-          description: Redirect to the account page
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '303': {$ref: '#/components/responses/ToAccountPage'}
+        <<: *form-errors
   /account/remove:
     get:
       operationId: accountRemove
@@ -2265,23 +1821,12 @@ paths:
       x-keyraft-tenanted: true
       security: []
       parameters:
-        - {name: ui_locales, in: query, schema: {type: string}}
+        - $ref: '#/components/parameters/UILocales'
         - {name: id, in: query, schema: {type: string}}
       responses:
-        '200':
-          description: The requested page, or the login page if the user must sign in or authenticate again
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
-        '303':
-          description: Redirect to the account page
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '200': {$ref: '#/components/responses/RequestedPage'}
+        '303': {$ref: '#/components/responses/ToAccountPage'}
+        <<: *page-errors
     post:
       operationId: removeFactor
       tags: [Login]
@@ -2300,20 +1845,11 @@ paths:
       responses:
         '200':
           description: Same response as for GET /account/remove
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
-        '303':
-          description: Redirect to the account page
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '303': {$ref: '#/components/responses/ToAccountPage'}
+        <<: *form-errors
   /forgot:
     get:
       operationId: forgotPassword
@@ -2324,19 +1860,14 @@ paths:
       parameters:
         - {name: flow, in: query, schema: {type: string}}
         - {name: sent, in: query, schema: {type: string}}
-        - {name: ui_locales, in: query, schema: {type: string}}
+        - $ref: '#/components/parameters/UILocales'
       responses:
         '200':
           description: The requested page
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        <<: *page-errors
     post:
       operationId: requestPasswordReset
       tags: [Login]
@@ -2355,22 +1886,11 @@ paths:
                 flow: {type: string}
                 ui_locales: {type: string}
       responses:
-        '200':
-          description: The same page with an error message
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
+        '200': {$ref: '#/components/responses/SamePage'}
         '303':
           description: The request was accepted
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+          headers: *location
+        <<: *form-errors
   /account/email:
     get:
       operationId: accountEmail
@@ -2379,22 +1899,11 @@ paths:
       x-keyraft-tenanted: true
       security: []
       parameters:
-        - {name: ui_locales, in: query, schema: {type: string}}
+        - $ref: '#/components/parameters/UILocales'
       responses:
-        '200':
-          description: The requested page, or the login page if the user must sign in or authenticate again
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
-        '303':
-          description: Redirect to the account page
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '200': {$ref: '#/components/responses/RequestedPage'}
+        '303': {$ref: '#/components/responses/ToAccountPage'}
+        <<: *page-errors
     post:
       operationId: requestVerification
       tags: [Login]
@@ -2411,22 +1920,9 @@ paths:
                 token: {type: string}
                 email: {type: string}
       responses:
-        '200':
-          description: The same page with an error message
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
-        '303':
-          description: Redirect to the account page
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '200': {$ref: '#/components/responses/SamePage'}
+        '303': {$ref: '#/components/responses/ToAccountPage'}
+        <<: *form-errors
   /account/verify:
     get:
       operationId: openVerificationLink
@@ -2436,19 +1932,10 @@ paths:
       security: []
       parameters:
         - {name: link, in: query, schema: {type: string}}
-        - {name: ui_locales, in: query, schema: {type: string}}
+        - $ref: '#/components/parameters/UILocales'
       responses:
-        '200':
-          description: The requested page, or the login page if the user must sign in or authenticate again
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '200': {$ref: '#/components/responses/RequestedPage'}
+        <<: *page-errors
     post:
       operationId: verifyAddress
       tags: [Login]
@@ -2465,17 +1952,8 @@ paths:
                 token: {type: string}
                 link: {type: string}
       responses:
-        '303':
-          description: Redirect to the account page
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '303': {$ref: '#/components/responses/ToAccountPage'}
+        <<: *form-errors
   /account/password:
     get:
       operationId: accountPassword
@@ -2484,19 +1962,10 @@ paths:
       x-keyraft-tenanted: true
       security: []
       parameters:
-        - {name: ui_locales, in: query, schema: {type: string}}
+        - $ref: '#/components/parameters/UILocales'
       responses:
-        '200':
-          description: The requested page, or the login page if the user must sign in or authenticate again
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
-          content:
-            text/html: {schema: {type: string}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '200': {$ref: '#/components/responses/RequestedPage'}
+        <<: *page-errors
     post:
       operationId: changePassword
       tags: [Login]
@@ -2518,20 +1987,11 @@ paths:
       responses:
         '200':
           description: The same page, if the password is wrong or weak
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
-        '303':
-          description: Redirect to the account page
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '303': {$ref: '#/components/responses/ToAccountPage'}
+        <<: *form-errors
   /oauth2/logout:
     get:
       operationId: logout
@@ -2548,22 +2008,17 @@ paths:
         - {name: portal, in: query, schema: {type: string}, description: 'Ticket from the portal. A valid ticket replaces the confirmation, and the browser returns to the portal'}
         - {name: client_id, in: query, schema: {type: string}}
         - {name: state, in: query, schema: {type: string}}
-        - {name: ui_locales, in: query, schema: {type: string}}
+        - $ref: '#/components/parameters/UILocales'
       responses:
         '200':
           description: A page that asks for confirmation or reports that the user is signed out
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303':
           description: Redirect to the client, with `state`
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+          headers: *location
+        <<: *page-errors
     post:
       operationId: logoutByForm
       tags: [Login]
@@ -2588,20 +2043,13 @@ paths:
       responses:
         '200':
           description: A page that asks for confirmation or reports that the user is signed out
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303':
           description: Redirect to the client. A cross-site form, or a client's own POST with a hint, is redirected to the equivalent GET request for the browser
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+          headers: *location
+        <<: *form-errors
   /oidc/logout:
     get:
       operationId: logoutAlias
@@ -2615,22 +2063,17 @@ paths:
         - {name: portal, in: query, schema: {type: string}, description: 'Ticket from the portal. A valid ticket replaces the confirmation, and the browser returns to the portal'}
         - {name: client_id, in: query, schema: {type: string}}
         - {name: state, in: query, schema: {type: string}}
-        - {name: ui_locales, in: query, schema: {type: string}}
+        - $ref: '#/components/parameters/UILocales'
       responses:
         '200':
           description: A page that asks for confirmation or reports that the user is signed out
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303':
           description: Redirect to the client, with `state`
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+          headers: *location
+        <<: *page-errors
     post:
       operationId: logoutByFormAlias
       tags: [Login]
@@ -2655,20 +2098,13 @@ paths:
       responses:
         '200':
           description: A page that asks for confirmation or reports that the user is signed out
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
         '303':
           description: Redirect to the client. A cross-site form is redirected to the equivalent GET request
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+          headers: *location
+        <<: *form-errors
   /assets/{name}:
     get:
       operationId: asset
@@ -2698,7 +2134,7 @@ paths:
       responses:
         '200':
           description: A page with a script and no content
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}}
+          headers: *no-store
           content:
             text/html: {schema: {type: string}}
         '400': {$ref: '#/components/responses/H400'}
@@ -2724,17 +2160,10 @@ paths:
       responses:
         '200':
           description: The result for the application
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}}
+          headers: *no-store
           content:
             text/plain: {schema: {type: string, enum: [unchanged, changed, error]}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        <<: *form-errors
   /branding.css:
     get:
       operationId: branding
@@ -2780,13 +2209,8 @@ paths:
               schema: {$ref: '#/components/schemas/Userinfo'}
             application/jwt:
               schema: {type: string}
-        '400': {$ref: '#/components/responses/O400'}
-        '401': {$ref: '#/components/responses/O401'}
+        <<: *oauth-client-errors
         '403': {$ref: '#/components/responses/O403'}
-        '404': {$ref: '#/components/responses/O404'}
-        '405': {$ref: '#/components/responses/O405'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
     post:
       operationId: userinfoByForm
       tags: [OAuth]
@@ -2813,15 +2237,8 @@ paths:
               schema: {$ref: '#/components/schemas/Userinfo'}
             application/jwt:
               schema: {type: string}
-        '400': {$ref: '#/components/responses/O400'}
-        '401': {$ref: '#/components/responses/O401'}
+        <<: *oauth-body-errors
         '403': {$ref: '#/components/responses/O403'}
-        '404': {$ref: '#/components/responses/O404'}
-        '405': {$ref: '#/components/responses/O405'}
-        '413': {$ref: '#/components/responses/O413'}
-        '415': {$ref: '#/components/responses/O415'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
   /oauth2/jwks:
     get:
       operationId: jwks
@@ -2832,16 +2249,11 @@ paths:
       responses:
         '200':
           description: The active, next and retired keys
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/MaxAge'}
+          headers: *cacheable
           content:
             application/jwk-set+json:
               schema: {$ref: '#/components/schemas/JWKSet'}
-        '400': {$ref: '#/components/responses/O400'}
-        '404': {$ref: '#/components/responses/O404'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
+        <<: *oauth-errors
   /.well-known/jwks.json:
     get:
       operationId: wellKnownJwks
@@ -2852,16 +2264,11 @@ paths:
       responses:
         '200':
           description: The active, next and retired keys
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/MaxAge'}
+          headers: *cacheable
           content:
             application/jwk-set+json:
               schema: {$ref: '#/components/schemas/JWKSet'}
-        '400': {$ref: '#/components/responses/O400'}
-        '404': {$ref: '#/components/responses/O404'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
+        <<: *oauth-errors
   /.well-known/oauth-authorization-server:
     get:
       operationId: metadata
@@ -2870,18 +2277,8 @@ paths:
       x-keyraft-tenanted: true
       security: []
       responses:
-        '200':
-          description: The metadata. It lists only features that this server supports
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/MaxAge'}
-          content:
-            application/json:
-              schema: {$ref: '#/components/schemas/Metadata'}
-        '400': {$ref: '#/components/responses/O400'}
-        '404': {$ref: '#/components/responses/O404'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
+        '200': {$ref: '#/components/responses/ServerMetadata'}
+        <<: *oauth-errors
   /.well-known/oauth-authorization-server/t/{tenant}:
     get:
       operationId: tenantMetadata
@@ -2891,18 +2288,8 @@ paths:
       parameters:
         - $ref: '#/components/parameters/Tenant'
       responses:
-        '200':
-          description: The metadata. It lists only features that this server supports
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/MaxAge'}
-          content:
-            application/json:
-              schema: {$ref: '#/components/schemas/Metadata'}
-        '400': {$ref: '#/components/responses/O400'}
-        '404': {$ref: '#/components/responses/O404'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
+        '200': {$ref: '#/components/responses/ServerMetadata'}
+        <<: *oauth-errors
   /.well-known/openid-configuration:
     get:
       operationId: openidConfiguration
@@ -2911,18 +2298,8 @@ paths:
       x-keyraft-tenanted: true
       security: []
       responses:
-        '200':
-          description: The metadata. It lists only features that this server supports
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/MaxAge'}
-          content:
-            application/json:
-              schema: {$ref: '#/components/schemas/Metadata'}
-        '400': {$ref: '#/components/responses/O400'}
-        '404': {$ref: '#/components/responses/O404'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
+        '200': {$ref: '#/components/responses/ServerMetadata'}
+        <<: *oauth-errors
   /.well-known/openid-configuration/t/{tenant}:
     get:
       operationId: tenantOpenIDConfiguration
@@ -2932,18 +2309,8 @@ paths:
       parameters:
         - $ref: '#/components/parameters/Tenant'
       responses:
-        '200':
-          description: The metadata. It lists only features that this server supports
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/MaxAge'}
-          content:
-            application/json:
-              schema: {$ref: '#/components/schemas/Metadata'}
-        '400': {$ref: '#/components/responses/O400'}
-        '404': {$ref: '#/components/responses/O404'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
+        '200': {$ref: '#/components/responses/ServerMetadata'}
+        <<: *oauth-errors
   /oauth2/token/.well-known/openid-configuration:
     get:
       operationId: openidConfigurationOfToken
@@ -2952,18 +2319,8 @@ paths:
       x-keyraft-tenanted: true
       security: []
       responses:
-        '200':
-          description: The metadata. It lists only features that this server supports
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/MaxAge'}
-          content:
-            application/json:
-              schema: {$ref: '#/components/schemas/Metadata'}
-        '400': {$ref: '#/components/responses/O400'}
-        '404': {$ref: '#/components/responses/O404'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
+        '200': {$ref: '#/components/responses/ServerMetadata'}
+        <<: *oauth-errors
   /oauth2/oidcdiscovery/.well-known/openid-configuration:
     get:
       operationId: openidConfigurationOfDiscovery
@@ -2972,18 +2329,8 @@ paths:
       x-keyraft-tenanted: true
       security: []
       responses:
-        '200':
-          description: The metadata. It lists only features that this server supports
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/MaxAge'}
-          content:
-            application/json:
-              schema: {$ref: '#/components/schemas/Metadata'}
-        '400': {$ref: '#/components/responses/O400'}
-        '404': {$ref: '#/components/responses/O404'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
+        '200': {$ref: '#/components/responses/ServerMetadata'}
+        <<: *oauth-errors
   /gateway/v1/feed:
     get:
       operationId: followFeed
@@ -3002,9 +2349,7 @@ paths:
       responses:
         '200':
           description: The next page
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/FeedPage'}
@@ -3025,9 +2370,7 @@ paths:
       responses:
         '204':
           description: The process has signed off
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
         '400': {$ref: '#/components/responses/P400'}
         '401': {$ref: '#/components/responses/P401'}
         '429': {$ref: '#/components/responses/P429'}
@@ -3072,14 +2415,10 @@ paths:
               schema: {$ref: '#/components/schemas/Delta'}
             application/x-protobuf:
               schema: {type: string, format: binary, description: The Delta message from sdk/gateway/wire/delta.proto}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
+        <<: *problems
         '409': {$ref: '#/components/responses/P409'}
         '410': {$ref: '#/components/responses/P410'}
         '429': {$ref: '#/components/responses/P429'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /gateway/v1/events:
     get:
       operationId: pollEvents
@@ -3112,14 +2451,10 @@ paths:
               schema: {$ref: '#/components/schemas/Delta'}
             application/x-protobuf:
               schema: {type: string, format: binary, description: The Delta message from sdk/gateway/wire/delta.proto}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
+        <<: *problems
         '409': {$ref: '#/components/responses/P409'}
         '410': {$ref: '#/components/responses/P410'}
         '429': {$ref: '#/components/responses/P429'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /gateway/v1/revocations/snapshot:
     get:
       operationId: revocationSnapshot
@@ -3144,12 +2479,8 @@ paths:
               schema: {$ref: '#/components/schemas/Delta'}
             application/vnd.keyraft.revocations:
               schema: {type: string, format: binary}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
+        <<: *problems
         '429': {$ref: '#/components/responses/P429'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /gateway/v1/jwks:
     get:
       operationId: gatewayKeys
@@ -3159,9 +2490,7 @@ paths:
       responses:
         '200':
           description: The list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/GatewayKeys'}
@@ -3185,9 +2514,7 @@ paths:
       responses:
         '204':
           description: The process has signed off
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
         '400': {$ref: '#/components/responses/P400'}
         '401': {$ref: '#/components/responses/P401'}
         '500': {$ref: '#/components/responses/P500'}
@@ -3201,9 +2528,7 @@ paths:
       responses:
         '200':
           description: The list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/GatewayMembers'}
@@ -3222,17 +2547,11 @@ paths:
       responses:
         '200':
           description: The list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/GatewayKeyManagers'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *problems
   /gateway/v1/apis:
     get:
       operationId: gatewayAPIs
@@ -3246,17 +2565,11 @@ paths:
       responses:
         '200':
           description: The list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/GatewayAPIs'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *problems
   /gateway/v1/introspect:
     post:
       operationId: gatewayIntrospect
@@ -3275,22 +2588,13 @@ paths:
       responses:
         '200':
           description: The introspection result from the key manager
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ForeignToken'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
+        <<: *body-problems
         '429': {$ref: '#/components/responses/P429'}
-        '500': {$ref: '#/components/responses/P500'}
         '502': {$ref: '#/components/responses/P502'}
-        '503': {$ref: '#/components/responses/P503'}
   /gateway/v1/usage:
     post:
       operationId: gatewayReportUsage
@@ -3306,16 +2610,11 @@ paths:
       responses:
         '204':
           description: Noted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
+          headers: *request-id
+        <<: *problems
         '413': {$ref: '#/components/responses/P413'}
         '415': {$ref: '#/components/responses/P415'}
         '429': {$ref: '#/components/responses/P429'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /gateway/v1/key-managers/refresh:
     post:
       operationId: gatewayRefreshKeys
@@ -3333,20 +2632,12 @@ paths:
       responses:
         '200':
           description: The key manager as one event
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+          headers: *request-id
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Delta'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
+        <<: *body-problems
         '429': {$ref: '#/components/responses/P429'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /internal/data/v1/keymanagers:
     get:
       operationId: wso2KeyManagers
@@ -3359,18 +2650,12 @@ paths:
       responses:
         '200':
           description: The list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+          headers: *request-id
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2KeyManagers'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
+        <<: *read-problems
         '429': {$ref: '#/components/responses/P429'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /internal/data/v1/revokedjwt:
     get:
       operationId: wso2RevokedTokens
@@ -3384,18 +2669,12 @@ paths:
       responses:
         '200':
           description: The list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+          headers: *request-id
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Revoked'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
+        <<: *read-problems
         '429': {$ref: '#/components/responses/P429'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /internal/data/v1/apis:
     get:
       operationId: wso2APIs
@@ -3408,18 +2687,12 @@ paths:
       responses:
         '200':
           description: The list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+          headers: *request-id
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2APIs'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
+        <<: *read-problems
         '429': {$ref: '#/components/responses/P429'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /internal/data/v1/scopes:
     get:
       operationId: wso2Scopes
@@ -3432,18 +2705,12 @@ paths:
       responses:
         '200':
           description: The list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+          headers: *request-id
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Scopes'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
+        <<: *read-problems
         '429': {$ref: '#/components/responses/P429'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /internal/data/v1/notify:
     post:
       operationId: wso2Notify
@@ -3467,20 +2734,12 @@ paths:
       responses:
         '200':
           description: Keyraft has stored the revocation
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+          headers: *request-id
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Noted'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
+        <<: *body-problems
         '429': {$ref: '#/components/responses/P429'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /livez:
     get:
       operationId: livez
@@ -3490,8 +2749,7 @@ paths:
       responses:
         '200':
           description: The process is running
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+          headers: *request-id
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Health'}
@@ -3511,8 +2769,7 @@ paths:
       responses:
         '200':
           description: Ready
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+          headers: *request-id
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Health'}
@@ -3537,8 +2794,7 @@ paths:
       responses:
         '200':
           description: The address
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+          headers: *request-id
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ClusterPort'}
@@ -3560,9 +2816,7 @@ paths:
       responses:
         '200':
           description: The encrypted answer
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/PeerEnvelope'}
@@ -3584,8 +2838,7 @@ paths:
       responses:
         '200':
           description: Text exposition format
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+          headers: *request-id
           content:
             text/plain:
               schema: {type: string}
@@ -3611,25 +2864,11 @@ paths:
       responses:
         '201':
           description: Created
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
-            Location: {$ref: '#/components/headers/Location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Agent'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     get:
       operationId: listAgents
       tags: [Agents]
@@ -3645,19 +2884,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/AgentList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/agents/{id}:
     get:
       operationId: getAgent
@@ -3671,20 +2902,11 @@ paths:
       responses:
         '200':
           description: The agent
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Agent'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     patch:
       operationId: patchAgent
       tags: [Agents]
@@ -3708,24 +2930,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Agent'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     delete:
       operationId: deleteAgent
       tags: [Agents]
@@ -3737,22 +2946,8 @@ paths:
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       responses:
-        '204':
-          description: Deleted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        '204': {$ref: '#/components/responses/Deleted'}
+        <<: *update-problems
   /admin/v1/agents/{id}/tree:
     get:
       operationId: getAgentTree
@@ -3769,19 +2964,11 @@ paths:
       responses:
         '200':
           description: The tree
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/AgentTree'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/agents/{id}/stop:
     post:
       operationId: stopAgent
@@ -3800,24 +2987,12 @@ paths:
       responses:
         '200':
           description: Stopped
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Revocation'}
             text/event-stream: {schema: {type: string}}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
   /admin/v1/agents/{id}/resume:
     post:
       operationId: resumeAgent
@@ -3834,24 +3009,11 @@ paths:
       responses:
         '200':
           description: Resumed
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Agent'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
   /admin/v1/stops:
     post:
       operationId: createStop
@@ -3874,24 +3036,12 @@ paths:
       responses:
         '200':
           description: Stopped
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Revocation'}
             text/event-stream: {schema: {type: string}}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
   /oauth2/agents:
     post:
       operationId: startChildAgent
@@ -3922,21 +3072,12 @@ paths:
       responses:
         '201':
           description: Started
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ChildAgent'}
-        '400': {$ref: '#/components/responses/O400'}
-        '401': {$ref: '#/components/responses/O401'}
-        '404': {$ref: '#/components/responses/O404'}
-        '405': {$ref: '#/components/responses/O405'}
-        '413': {$ref: '#/components/responses/O413'}
-        '415': {$ref: '#/components/responses/O415'}
+        <<: *oauth-body-errors
         '429': {$ref: '#/components/responses/O429'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
   /oauth2/agents/stop:
     post:
       operationId: stopChildAgent
@@ -3959,17 +3100,8 @@ paths:
       responses:
         '200':
           description: Stopped
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/O400'}
-        '401': {$ref: '#/components/responses/O401'}
-        '404': {$ref: '#/components/responses/O404'}
-        '405': {$ref: '#/components/responses/O405'}
-        '413': {$ref: '#/components/responses/O413'}
-        '415': {$ref: '#/components/responses/O415'}
-        '500': {$ref: '#/components/responses/O500'}
-        '503': {$ref: '#/components/responses/O503'}
+          headers: *no-store
+        <<: *oauth-body-errors
   /account/agents:
     post:
       operationId: accountAgents
@@ -3989,20 +3121,11 @@ paths:
       responses:
         '200':
           description: Same response as for GET /account
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Content-Security-Policy: {$ref: '#/components/headers/PagePolicy'}}
+          headers: *page
           content:
             text/html: {schema: {type: string}}
-        '303':
-          description: Redirect to the account page
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}, Location: {$ref: '#/components/headers/Location'}}
-        '400': {$ref: '#/components/responses/H400'}
-        '403': {$ref: '#/components/responses/H403'}
-        '404': {$ref: '#/components/responses/H404'}
-        '405': {$ref: '#/components/responses/H405'}
-        '413': {$ref: '#/components/responses/H413'}
-        '415': {$ref: '#/components/responses/H415'}
-        '500': {$ref: '#/components/responses/H500'}
-        '503': {$ref: '#/components/responses/H503'}
+        '303': {$ref: '#/components/responses/ToAccountPage'}
+        <<: *form-errors
   /admin/v1/clients:
     post:
       operationId: createClient
@@ -4024,24 +3147,11 @@ paths:
       responses:
         '201':
           description: Registered
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
-            Location: {$ref: '#/components/headers/Location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ClientWithSecret'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
     get:
       operationId: listClients
       tags: [Clients]
@@ -4056,19 +3166,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ClientList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/clients/{id}:
     get:
       operationId: getClient
@@ -4082,20 +3184,11 @@ paths:
       responses:
         '200':
           description: The client
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Client'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     put:
       operationId: replaceClient
       tags: [Clients]
@@ -4116,24 +3209,11 @@ paths:
       responses:
         '200':
           description: Updated. The response has a secret if the new authentication method requires a secret and the client had none
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ClientWithSecret'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     patch:
       operationId: patchClient
       tags: [Clients]
@@ -4156,24 +3236,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ClientWithSecret'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     delete:
       operationId: deleteClient
       tags: [Clients]
@@ -4185,20 +3252,8 @@ paths:
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       responses:
-        '204':
-          description: Deleted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        '204': {$ref: '#/components/responses/Deleted'}
+        <<: *delete-problems
   /admin/v1/dry-runs:
     post:
       operationId: createDryRun
@@ -4215,18 +3270,11 @@ paths:
       responses:
         '201':
           description: The dry run has started
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {type: object, required: [id], properties: {id: {type: string}}}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/dry-runs/{id}:
     delete:
       operationId: deleteDryRun
@@ -4239,15 +3287,8 @@ paths:
       responses:
         '204':
           description: The dry run has ended
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+          headers: *no-store
+        <<: *read-problems
   /admin/v1/rules/preview:
     post:
       operationId: previewRule
@@ -4270,9 +3311,7 @@ paths:
       responses:
         '200':
           description: The verdict
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema:
@@ -4281,14 +3320,7 @@ paths:
                   warnings: {type: array, items: {type: string}, description: Settings of the API that are probably not meant}
                   refusal: {type: string, description: Why the deletion would be refused}
                   used_by: {type: array, description: The first objects that prevent the deletion, items: {type: object, required: [kind, name], properties: {kind: {type: string}, name: {type: string}}}}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *body-problems
   /admin/v1/registrations/preview:
     post:
       operationId: previewClient
@@ -4307,20 +3339,11 @@ paths:
       responses:
         '200':
           description: The problems and warnings
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/RegistrationPreview'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *body-problems
   /admin/v1/clients/{id}/token-preview:
     post:
       operationId: previewTokens
@@ -4340,20 +3363,11 @@ paths:
       responses:
         '200':
           description: The claims
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/TokenPreview'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *body-problems
   /admin/v1/clients/{id}/preview:
     post:
       operationId: previewClientChange
@@ -4373,20 +3387,11 @@ paths:
       responses:
         '200':
           description: The problems and warnings
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/RegistrationPreview'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *body-problems
   /admin/v1/refusals:
     get:
       operationId: listRefusals
@@ -4406,18 +3411,11 @@ paths:
       responses:
         '200':
           description: The refusals, newest first
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/RefusedRequestList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/traffic:
     get:
       operationId: getTraffic
@@ -4432,18 +3430,11 @@ paths:
       responses:
         '200':
           description: The counts
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Traffic'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/clients/{id}/usage:
     get:
       operationId: getClientUsage
@@ -4460,18 +3451,11 @@ paths:
       responses:
         '200':
           description: The use of the client
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ClientUsage'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/clients/{id}/secret:
     post:
       operationId: rotateClientSecret
@@ -4494,24 +3478,11 @@ paths:
       responses:
         '200':
           description: The client with its new secret
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ClientWithSecret'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
   /admin/v1/initial-access-tokens:
     post:
       operationId: createInitialAccessToken
@@ -4529,23 +3500,11 @@ paths:
       responses:
         '201':
           description: Created. The token is shown only once
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            Location: {$ref: '#/components/headers/Location'}
+          headers: *location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/InitialAccessTokenMade'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
     get:
       operationId: listInitialAccessTokens
       tags: [Clients]
@@ -4560,19 +3519,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/InitialAccessTokenPage'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/initial-access-tokens/{id}:
     delete:
       operationId: deleteInitialAccessToken
@@ -4584,19 +3535,8 @@ paths:
         - $ref: '#/components/parameters/Id'
         - $ref: '#/components/parameters/IdempotencyKey'
       responses:
-        '204':
-          description: Deleted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        '204': {$ref: '#/components/responses/Deleted'}
+        <<: *action-problems
   /admin/v1/registration-policy:
     get:
       operationId: getRegistrationPolicy
@@ -4609,20 +3549,11 @@ paths:
       responses:
         '200':
           description: The policy
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/RegistrationPolicy'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     put:
       operationId: putRegistrationPolicy
       tags: [Clients]
@@ -4642,23 +3573,11 @@ paths:
       responses:
         '200':
           description: Replaced
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/RegistrationPolicy'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
   /admin/v1/user-stores:
     post:
       operationId: createUserStore
@@ -4679,24 +3598,11 @@ paths:
       responses:
         '201':
           description: Added
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
-            Location: {$ref: '#/components/headers/Location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/UserStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
     get:
       operationId: listUserStores
       tags: [Directories]
@@ -4711,19 +3617,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/UserStoreList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/user-stores/{id}:
     get:
       operationId: getUserStore
@@ -4737,20 +3635,11 @@ paths:
       responses:
         '200':
           description: The user store
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/UserStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     put:
       operationId: replaceUserStore
       tags: [Directories]
@@ -4771,24 +3660,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/UserStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     patch:
       operationId: patchUserStore
       tags: [Directories]
@@ -4811,24 +3687,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/UserStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     delete:
       operationId: deleteUserStore
       tags: [Directories]
@@ -4840,20 +3703,8 @@ paths:
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       responses:
-        '204':
-          description: Deleted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        '204': {$ref: '#/components/responses/Deleted'}
+        <<: *delete-problems
   /admin/v1/user-stores/{id}/check:
     post:
       operationId: checkUserStore
@@ -4877,21 +3728,12 @@ paths:
       responses:
         '200':
           description: The report
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {type: array, items: {$ref: '#/components/schemas/CheckStep'}}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
+        <<: *body-problems
         '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/users:
     post:
       operationId: createUser
@@ -4912,24 +3754,11 @@ paths:
       responses:
         '201':
           description: Created
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
-            Location: {$ref: '#/components/headers/Location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/User'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
     get:
       operationId: listUsers
       tags: [Users]
@@ -4948,19 +3777,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/UserList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/users/{id}:
     get:
       operationId: getUser
@@ -4974,20 +3795,11 @@ paths:
       responses:
         '200':
           description: The user
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/User'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     put:
       operationId: replaceUser
       tags: [Users]
@@ -4999,7 +3811,7 @@ paths:
       security: [{adminToken: []}]
       parameters:
         - $ref: '#/components/parameters/Id'
-        - {name: confirm_lockout, in: query, description: Confirms that the caller accepts losing their own admin rights, schema: {type: boolean}}
+        - $ref: '#/components/parameters/ConfirmLockout'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       requestBody:
@@ -5010,24 +3822,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/User'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     patch:
       operationId: patchUser
       tags: [Users]
@@ -5038,7 +3837,7 @@ paths:
       security: [{adminToken: []}]
       parameters:
         - $ref: '#/components/parameters/Id'
-        - {name: confirm_lockout, in: query, description: Confirms that the caller accepts losing their own admin rights, schema: {type: boolean}}
+        - $ref: '#/components/parameters/ConfirmLockout'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       requestBody:
@@ -5051,24 +3850,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/User'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     delete:
       operationId: deleteUser
       tags: [Users]
@@ -5077,24 +3863,12 @@ paths:
       security: [{adminToken: []}]
       parameters:
         - $ref: '#/components/parameters/Id'
-        - {name: confirm_lockout, in: query, description: Confirms that the caller accepts losing their own admin rights, schema: {type: boolean}}
+        - $ref: '#/components/parameters/ConfirmLockout'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       responses:
-        '204':
-          description: Deleted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        '204': {$ref: '#/components/responses/Deleted'}
+        <<: *delete-problems
   /admin/v1/users/{id}/password:
     post:
       operationId: setUserPassword
@@ -5121,24 +3895,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/User'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
   /admin/v1/mail:
     get:
       operationId: getMailStatus
@@ -5149,16 +3910,11 @@ paths:
       responses:
         '200':
           description: The status
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/MailStatus'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/users/{id}/mail:
     post:
       operationId: sendUserMail
@@ -5177,21 +3933,14 @@ paths:
       responses:
         '200':
           description: The mail server accepted the mail
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SentMail'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
+        <<: *body-problems
         '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '429': {description: The address or the tenant has reached its limit of mails, headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
-        '500': {$ref: '#/components/responses/P500'}
-        '502': {description: The mail server did not accept the mail, headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
-        '503': {$ref: '#/components/responses/P503'}
+        '429': {description: The address or the tenant has reached its limit of mails, headers: *request-id, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
+        '502': {description: The mail server did not accept the mail, headers: *request-id, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
   /admin/v1/cluster/test-mail:
     post:
       operationId: sendTestMail
@@ -5206,16 +3955,12 @@ paths:
       responses:
         '204':
           description: The mail server accepted the mail
-          headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}, Cache-Control: {$ref: '#/components/headers/NoStore'}}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
+          headers: *no-store
+        <<: *problems
         '409': {$ref: '#/components/responses/P409'}
         '413': {$ref: '#/components/responses/P413'}
         '415': {$ref: '#/components/responses/P415'}
-        '500': {$ref: '#/components/responses/P500'}
-        '502': {description: The mail server did not accept the mail, headers: {X-Request-Id: {$ref: '#/components/headers/RequestId'}}, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
-        '503': {$ref: '#/components/responses/P503'}
+        '502': {description: The mail server did not accept the mail, headers: *request-id, content: {application/problem+json: {schema: {$ref: '#/components/schemas/Problem'}}}}
   /admin/v1/users/{id}/reset-link:
     post:
       operationId: createResetLink
@@ -5231,9 +3976,7 @@ paths:
       responses:
         '201':
           description: The link
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ResetLink'}
@@ -5254,9 +3997,7 @@ paths:
       responses:
         '204':
           description: The user no longer has a reset link
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
         '401': {$ref: '#/components/responses/P401'}
         '403': {$ref: '#/components/responses/P403'}
         '404': {$ref: '#/components/responses/P404'}
@@ -5273,18 +4014,9 @@ paths:
       parameters:
         - $ref: '#/components/parameters/Id'
       responses:
-        '204':
-          description: Success
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
+        '204': {$ref: '#/components/responses/Done'}
+        <<: *read-problems
         '409': {$ref: '#/components/responses/P409'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/users/{id}/lockout:
     delete:
       operationId: unlockUser
@@ -5295,18 +4027,9 @@ paths:
       parameters:
         - $ref: '#/components/parameters/Id'
       responses:
-        '204':
-          description: Success
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
+        '204': {$ref: '#/components/responses/Done'}
+        <<: *read-problems
         '409': {$ref: '#/components/responses/P409'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/lockouts/{id}:
     delete:
       operationId: unlockName
@@ -5320,18 +4043,9 @@ paths:
       parameters:
         - $ref: '#/components/parameters/Id'
       responses:
-        '204':
-          description: Success
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
+        '204': {$ref: '#/components/responses/Done'}
+        <<: *read-problems
         '409': {$ref: '#/components/responses/P409'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/users/{id}/sessions:
     get:
       operationId: listUserSessions
@@ -5347,19 +4061,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SessionList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/users/{id}/sessions/{sid}:
     delete:
       operationId: endUserSession
@@ -5371,18 +4077,9 @@ paths:
         - $ref: '#/components/parameters/Id'
         - {name: sid, in: path, required: true, schema: {type: string, minLength: 1}}
       responses:
-        '204':
-          description: Success
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
+        '204': {$ref: '#/components/responses/Done'}
+        <<: *read-problems
         '409': {$ref: '#/components/responses/P409'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/users/{id}/consents:
     get:
       operationId: listUserConsents
@@ -5398,19 +4095,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ConsentList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/users/{id}/consents/{client}:
     delete:
       operationId: forgetUserConsent
@@ -5422,18 +4111,9 @@ paths:
         - $ref: '#/components/parameters/Id'
         - {name: client, in: path, required: true, description: 'The client ID. If it is a URL, send `~` followed by the URL in unpadded base64url', schema: {type: string, minLength: 1}}
       responses:
-        '204':
-          description: Success
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
+        '204': {$ref: '#/components/responses/Done'}
+        <<: *read-problems
         '409': {$ref: '#/components/responses/P409'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/users/{id}/credentials:
     get:
       operationId: listUserCredentials
@@ -5449,19 +4129,11 @@ paths:
       responses:
         '200':
           description: The complete list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/CredentialList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/users/{id}/credentials/{credential}:
     delete:
       operationId: deleteUserCredential
@@ -5473,18 +4145,9 @@ paths:
         - $ref: '#/components/parameters/Id'
         - {name: credential, in: path, required: true, schema: {type: string, minLength: 1}}
       responses:
-        '204':
-          description: Success
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
+        '204': {$ref: '#/components/responses/Done'}
+        <<: *read-problems
         '409': {$ref: '#/components/responses/P409'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/revocations:
     post:
       operationId: createRevocation
@@ -5519,23 +4182,12 @@ paths:
       responses:
         '200':
           description: Revoked
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Revocation'}
             text/event-stream: {schema: {type: string}}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
   /admin/v1/receipt:
     get:
       operationId: getReceipt
@@ -5550,18 +4202,11 @@ paths:
       responses:
         '200':
           description: The receipt, which may be incomplete
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Revocation'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/revocations/preview:
     post:
       operationId: previewRevocation
@@ -5580,20 +4225,11 @@ paths:
       responses:
         '200':
           description: The holders of the affected tokens
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/RevocationPreview'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *body-problems
   /admin/v1/explain:
     post:
       operationId: explain
@@ -5611,20 +4247,11 @@ paths:
       responses:
         '200':
           description: The decision and the rule that made it
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Explanation'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *body-problems
   /admin/v1/gateways:
     post:
       operationId: createGateway
@@ -5643,23 +4270,11 @@ paths:
       responses:
         '201':
           description: Registered
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            Location: {$ref: '#/components/headers/Location'}
+          headers: *location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/GatewayCredential'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
     get:
       operationId: listGateways
       tags: [Gateways]
@@ -5675,19 +4290,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/GatewayList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/gateways/{id}:
     get:
       operationId: getGateway
@@ -5699,19 +4306,11 @@ paths:
       responses:
         '200':
           description: The gateway, without its secrets
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/GatewayCredential'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     patch:
       operationId: patchGateway
       tags: [Gateways]
@@ -5733,24 +4332,11 @@ paths:
       responses:
         '200':
           description: Replaced
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/GatewayCredential'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     delete:
       operationId: deleteGateway
       tags: [Gateways]
@@ -5763,19 +4349,8 @@ paths:
         - $ref: '#/components/parameters/Id'
         - $ref: '#/components/parameters/IdempotencyKey'
       responses:
-        '204':
-          description: Deleted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        '204': {$ref: '#/components/responses/Deleted'}
+        <<: *action-problems
   /admin/v1/gateways/{id}/instances/{instance}:
     delete:
       operationId: writeOffGatewayInstance
@@ -5792,17 +4367,8 @@ paths:
       responses:
         '204':
           description: Written off
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+          headers: *no-store
+        <<: *action-problems
   /admin/v1/keys:
     get:
       operationId: listKeys
@@ -5817,19 +4383,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/KeyList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/keys/rotate:
     post:
       operationId: rotateKey
@@ -5854,23 +4412,12 @@ paths:
       responses:
         '200':
           description: The result of the rotation
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/RotatedKey'}
             text/event-stream: {schema: {type: string}}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
   /admin/v1/signers:
     get:
       operationId: listSigners
@@ -5886,19 +4433,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SignerList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/saml-keys:
     get:
       operationId: listSamlKeys
@@ -5913,19 +4452,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SamlKeyList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/saml-keys/rotate:
     post:
       operationId: rotateSamlKey
@@ -5948,21 +4479,12 @@ paths:
       responses:
         '200':
           description: The key
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SamlKey'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
+        <<: *body-problems
         '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/scopes:
     post:
       operationId: createScope
@@ -5982,24 +4504,11 @@ paths:
       responses:
         '201':
           description: Registered
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
-            Location: {$ref: '#/components/headers/Location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Scope'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
     get:
       operationId: listScopes
       tags: [Scopes]
@@ -6014,19 +4523,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ScopeList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/scopes/{id}:
     get:
       operationId: getScope
@@ -6040,20 +4541,11 @@ paths:
       responses:
         '200':
           description: The scope
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Scope'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     put:
       operationId: replaceScope
       tags: [Scopes]
@@ -6074,24 +4566,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Scope'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     patch:
       operationId: patchScope
       tags: [Scopes]
@@ -6114,24 +4593,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Scope'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     delete:
       operationId: deleteScope
       tags: [Scopes]
@@ -6143,20 +4609,8 @@ paths:
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       responses:
-        '204':
-          description: Deleted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        '204': {$ref: '#/components/responses/Deleted'}
+        <<: *delete-problems
   /admin/v1/scopes/{id}/usage:
     get:
       operationId: scopeUsage
@@ -6173,19 +4627,11 @@ paths:
       responses:
         '200':
           description: The objects that use this resource
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Usage'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/key-managers:
     post:
       operationId: createKeyManager
@@ -6207,24 +4653,11 @@ paths:
       responses:
         '201':
           description: Added
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
-            Location: {$ref: '#/components/headers/Location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/KeyManager'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
     get:
       operationId: listKeyManagers
       tags: [Key managers]
@@ -6239,19 +4672,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/KeyManagerList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/key-managers/{id}:
     get:
       operationId: getKeyManager
@@ -6265,20 +4690,11 @@ paths:
       responses:
         '200':
           description: The key manager
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/KeyManager'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     put:
       operationId: replaceKeyManager
       tags: [Key managers]
@@ -6300,24 +4716,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/KeyManager'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     patch:
       operationId: patchKeyManager
       tags: [Key managers]
@@ -6341,24 +4744,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/KeyManager'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     delete:
       operationId: deleteKeyManager
       tags: [Key managers]
@@ -6374,20 +4764,8 @@ paths:
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       responses:
-        '204':
-          description: Deleted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        '204': {$ref: '#/components/responses/Deleted'}
+        <<: *delete-problems
   /admin/v1/key-managers/{id}/usage:
     get:
       operationId: keyManagerUsage
@@ -6404,19 +4782,11 @@ paths:
       responses:
         '200':
           description: The objects that use this resource
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Usage'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/key-managers/{id}/scopes:
     get:
       operationId: scopesAtKeyManager
@@ -6431,20 +4801,13 @@ paths:
       responses:
         '200':
           description: The scopes of the tenant
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ScopesThere'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
+        <<: *read-problems
         '409': {$ref: '#/components/responses/P409'}
-        '500': {$ref: '#/components/responses/P500'}
         '502': {$ref: '#/components/responses/P502'}
-        '503': {$ref: '#/components/responses/P503'}
     post:
       operationId: putScopesAtKeyManager
       tags: [Key managers]
@@ -6459,20 +4822,13 @@ paths:
       responses:
         '200':
           description: The scopes of the tenant
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ScopesThere'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
+        <<: *read-problems
         '409': {$ref: '#/components/responses/P409'}
-        '500': {$ref: '#/components/responses/P500'}
         '502': {$ref: '#/components/responses/P502'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/key-managers/discover:
     post:
       operationId: discoverKeyManager
@@ -6491,21 +4847,12 @@ paths:
       responses:
         '200':
           description: The discovered settings
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/DiscoveredKeyManager'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
+        <<: *body-problems
         '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/key-managers/{id}/signals:
     get:
       operationId: getKeyManagerSignals
@@ -6518,18 +4865,11 @@ paths:
       responses:
         '200':
           description: The status
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SignalStatus'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/key-managers/{id}/check:
     post:
       operationId: checkKeyManager
@@ -6545,21 +4885,12 @@ paths:
       responses:
         '200':
           description: The test results
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {type: array, items: {$ref: '#/components/schemas/Finding'}}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
+        <<: *body-problems
         '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/key-managers/{id}/notify-credential:
     post:
       operationId: createNotifyCredential
@@ -6576,22 +4907,11 @@ paths:
       responses:
         '201':
           description: The credential
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/NotifyCredential'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
   /admin/v1/key-managers/{id}/permissions/preview:
     post:
       operationId: previewPermissions
@@ -6611,21 +4931,12 @@ paths:
       responses:
         '200':
           description: The users who would lose access
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/PermissionPreview'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
+        <<: *body-problems
         '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/claims/preview:
     post:
       operationId: previewClaims
@@ -6644,20 +4955,11 @@ paths:
       responses:
         '200':
           description: The claims as gateways would read them
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ClaimsPreview'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *body-problems
   /admin/v1/connectors:
     get:
       operationId: listConnectors
@@ -6671,19 +4973,11 @@ paths:
       responses:
         '200':
           description: The key manager types
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {type: array, items: {$ref: '#/components/schemas/Connector'}}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/apis:
     post:
       operationId: createAPI
@@ -6704,24 +4998,11 @@ paths:
       responses:
         '201':
           description: Registered
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
-            Location: {$ref: '#/components/headers/Location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/API'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
     get:
       operationId: listAPIs
       tags: [APIs]
@@ -6736,19 +5017,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/APIList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/api-imports:
     post:
       operationId: importAPI
@@ -6769,22 +5042,11 @@ paths:
       responses:
         '200':
           description: The differences, and what was not converted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/APIImportReport'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
   /admin/v1/apis/{id}:
     get:
       operationId: getAPI
@@ -6798,20 +5060,11 @@ paths:
       responses:
         '200':
           description: The API
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/API'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     put:
       operationId: replaceAPI
       tags: [APIs]
@@ -6832,24 +5085,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/API'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     patch:
       operationId: patchAPI
       tags: [APIs]
@@ -6872,24 +5112,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/API'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     delete:
       operationId: deleteAPI
       tags: [APIs]
@@ -6901,20 +5128,8 @@ paths:
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       responses:
-        '204':
-          description: Deleted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        '204': {$ref: '#/components/responses/Deleted'}
+        <<: *delete-problems
   /admin/v1/identity-providers:
     post:
       operationId: createIdentityProvider
@@ -6935,24 +5150,11 @@ paths:
       responses:
         '201':
           description: Registered
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
-            Location: {$ref: '#/components/headers/Location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/IdentityProvider'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
     get:
       operationId: listIdentityProviders
       tags: [Identity providers]
@@ -6967,19 +5169,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/IdentityProviderList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/identity-providers/{id}:
     get:
       operationId: getIdentityProvider
@@ -6993,20 +5187,11 @@ paths:
       responses:
         '200':
           description: The identity provider
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/IdentityProvider'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     put:
       operationId: replaceIdentityProvider
       tags: [Identity providers]
@@ -7027,24 +5212,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/IdentityProvider'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     patch:
       operationId: patchIdentityProvider
       tags: [Identity providers]
@@ -7067,24 +5239,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/IdentityProvider'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     delete:
       operationId: deleteIdentityProvider
       tags: [Identity providers]
@@ -7096,20 +5255,8 @@ paths:
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       responses:
-        '204':
-          description: Deleted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        '204': {$ref: '#/components/responses/Deleted'}
+        <<: *delete-problems
   /admin/v1/identity-providers/{id}/signals:
     get:
       operationId: getIdentityProviderSignals
@@ -7122,18 +5269,11 @@ paths:
       responses:
         '200':
           description: The status
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SignalStatus'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/identity-providers/{id}/check:
     post:
       operationId: checkIdentityProvider
@@ -7149,21 +5289,12 @@ paths:
       responses:
         '200':
           description: The report
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {type: array, items: {$ref: '#/components/schemas/CheckStep'}}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
+        <<: *body-problems
         '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/service-providers:
     post:
       operationId: createServiceProvider
@@ -7184,24 +5315,11 @@ paths:
       responses:
         '201':
           description: Registered
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
-            Location: {$ref: '#/components/headers/Location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ServiceProvider'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
     get:
       operationId: listServiceProviders
       tags: [Identity providers]
@@ -7216,19 +5334,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ServiceProviderList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/service-providers/{id}:
     get:
       operationId: getServiceProvider
@@ -7242,20 +5352,11 @@ paths:
       responses:
         '200':
           description: The service provider
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ServiceProvider'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     put:
       operationId: replaceServiceProvider
       tags: [Identity providers]
@@ -7276,24 +5377,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ServiceProvider'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     patch:
       operationId: patchServiceProvider
       tags: [Identity providers]
@@ -7316,24 +5404,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ServiceProvider'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     delete:
       operationId: deleteServiceProvider
       tags: [Identity providers]
@@ -7345,20 +5420,8 @@ paths:
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       responses:
-        '204':
-          description: Deleted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        '204': {$ref: '#/components/responses/Deleted'}
+        <<: *delete-problems
   /admin/v1/service-providers/{id}/check:
     post:
       operationId: checkServiceProvider
@@ -7374,21 +5437,12 @@ paths:
       responses:
         '200':
           description: The report
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {type: array, items: {$ref: '#/components/schemas/CheckStep'}}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
+        <<: *body-problems
         '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/trusted-issuers/{id}/subjects:
     post:
       operationId: assignSubject
@@ -7418,24 +5472,12 @@ paths:
       responses:
         '200':
           description: Assigned
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Revocation'}
             text/event-stream: {schema: {type: string}}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
   /admin/v1/trusted-issuers/{id}/check:
     post:
       operationId: checkTrustedIssuer
@@ -7451,21 +5493,12 @@ paths:
       responses:
         '200':
           description: The report
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {type: array, items: {$ref: '#/components/schemas/CheckStep'}}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
+        <<: *body-problems
         '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/kerberos-realms:
     post:
       operationId: createKerberosRealm
@@ -7486,24 +5519,11 @@ paths:
       responses:
         '201':
           description: Added
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
-            Location: {$ref: '#/components/headers/Location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/KerberosRealm'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
     get:
       operationId: listKerberosRealms
       tags: [Directories]
@@ -7518,19 +5538,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/KerberosRealmList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/kerberos-realms/{id}:
     get:
       operationId: getKerberosRealm
@@ -7544,20 +5556,11 @@ paths:
       responses:
         '200':
           description: The Kerberos realm
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/KerberosRealm'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     put:
       operationId: replaceKerberosRealm
       tags: [Directories]
@@ -7578,24 +5581,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/KerberosRealm'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     patch:
       operationId: patchKerberosRealm
       tags: [Directories]
@@ -7618,24 +5608,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/KerberosRealm'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     delete:
       operationId: deleteKerberosRealm
       tags: [Directories]
@@ -7647,20 +5624,8 @@ paths:
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       responses:
-        '204':
-          description: Deleted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        '204': {$ref: '#/components/responses/Deleted'}
+        <<: *delete-problems
   /admin/v1/kerberos-realms/{id}/check:
     post:
       operationId: checkKerberosRealm
@@ -7685,21 +5650,12 @@ paths:
       responses:
         '200':
           description: The report
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {type: array, items: {$ref: '#/components/schemas/CheckStep'}}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
+        <<: *body-problems
         '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/trusted-issuers:
     post:
       operationId: createTrustedIssuer
@@ -7722,24 +5678,11 @@ paths:
       responses:
         '201':
           description: Added
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
-            Location: {$ref: '#/components/headers/Location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/TrustedIssuer'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
     get:
       operationId: listTrustedIssuers
       tags: [Trusted issuers]
@@ -7754,19 +5697,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/TrustedIssuerList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/trusted-issuers/{id}:
     get:
       operationId: getTrustedIssuer
@@ -7780,20 +5715,11 @@ paths:
       responses:
         '200':
           description: The trusted issuer
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/TrustedIssuer'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     put:
       operationId: replaceTrustedIssuer
       tags: [Trusted issuers]
@@ -7814,24 +5740,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/TrustedIssuer'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     patch:
       operationId: patchTrustedIssuer
       tags: [Trusted issuers]
@@ -7854,24 +5767,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/TrustedIssuer'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     delete:
       operationId: deleteTrustedIssuer
       tags: [Trusted issuers]
@@ -7883,20 +5783,8 @@ paths:
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       responses:
-        '204':
-          description: Deleted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        '204': {$ref: '#/components/responses/Deleted'}
+        <<: *delete-problems
   /admin/v1/scim-sources:
     post:
       operationId: createSCIMSource
@@ -7914,24 +5802,11 @@ paths:
       responses:
         '201':
           description: Added
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
-            Location: {$ref: '#/components/headers/Location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SCIMSource'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
     get:
       operationId: listSCIMSources
       tags: [SCIM sources]
@@ -7946,19 +5821,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SCIMSourceList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/scim-sources/{id}:
     get:
       operationId: getSCIMSource
@@ -7972,20 +5839,11 @@ paths:
       responses:
         '200':
           description: The SCIM source
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SCIMSource'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     put:
       operationId: replaceSCIMSource
       tags: [SCIM sources]
@@ -8004,24 +5862,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SCIMSource'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     patch:
       operationId: patchSCIMSource
       tags: [SCIM sources]
@@ -8042,24 +5887,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SCIMSource'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     delete:
       operationId: deleteSCIMSource
       tags: [SCIM sources]
@@ -8071,20 +5903,8 @@ paths:
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       responses:
-        '204':
-          description: Deleted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        '204': {$ref: '#/components/responses/Deleted'}
+        <<: *delete-problems
   /admin/v1/scim-sources/{id}/token:
     post:
       operationId: createSCIMToken
@@ -8098,22 +5918,11 @@ paths:
       responses:
         '201':
           description: The credential
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/SCIMToken'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
   /scim/v2/ServiceProviderConfig:
     get:
       operationId: scimGetConfig
@@ -8493,24 +6302,11 @@ paths:
       responses:
         '201':
           description: Added
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
-            Location: {$ref: '#/components/headers/Location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/CrossAppRule'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
     get:
       operationId: listCrossAppRules
       tags: [Cross-app access]
@@ -8525,19 +6321,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/CrossAppRuleList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/cross-app-rules/{id}:
     get:
       operationId: getCrossAppRule
@@ -8551,20 +6339,11 @@ paths:
       responses:
         '200':
           description: The cross-app rule
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/CrossAppRule'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     put:
       operationId: replaceCrossAppRule
       tags: [Cross-app access]
@@ -8585,24 +6364,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/CrossAppRule'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     patch:
       operationId: patchCrossAppRule
       tags: [Cross-app access]
@@ -8625,24 +6391,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/CrossAppRule'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     delete:
       operationId: deleteCrossAppRule
       tags: [Cross-app access]
@@ -8654,20 +6407,8 @@ paths:
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       responses:
-        '204':
-          description: Deleted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        '204': {$ref: '#/components/responses/Deleted'}
+        <<: *delete-problems
   /admin/v1/ownerships:
     post:
       operationId: createOwnership
@@ -8688,24 +6429,11 @@ paths:
       responses:
         '201':
           description: Added
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
-            Location: {$ref: '#/components/headers/Location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Ownership'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
     get:
       operationId: listOwnerships
       tags: [Configuration files]
@@ -8720,19 +6448,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/OwnershipList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/ownerships/{id}:
     get:
       operationId: getOwnership
@@ -8746,20 +6466,11 @@ paths:
       responses:
         '200':
           description: The ownership record
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Ownership'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     patch:
       operationId: patchOwnership
       tags: [Configuration files]
@@ -8782,24 +6493,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Ownership'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     delete:
       operationId: deleteOwnership
       tags: [Configuration files]
@@ -8811,20 +6509,8 @@ paths:
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       responses:
-        '204':
-          description: Deleted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        '204': {$ref: '#/components/responses/Deleted'}
+        <<: *delete-problems
   /admin/v1/roles:
     post:
       operationId: createRole
@@ -8844,24 +6530,11 @@ paths:
       responses:
         '201':
           description: Registered
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
-            Location: {$ref: '#/components/headers/Location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Role'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
     get:
       operationId: listRoles
       tags: [Scopes]
@@ -8876,19 +6549,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/RoleList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/roles/{id}:
     get:
       operationId: getRole
@@ -8902,20 +6567,11 @@ paths:
       responses:
         '200':
           description: The role
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Role'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     put:
       operationId: replaceRole
       tags: [Scopes]
@@ -8936,24 +6592,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Role'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     patch:
       operationId: patchRole
       tags: [Scopes]
@@ -8976,24 +6619,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Role'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     delete:
       operationId: deleteRole
       tags: [Scopes]
@@ -9006,20 +6636,8 @@ paths:
         - $ref: '#/components/parameters/IdempotencyKey'
         - {name: force, in: query, description: Delete the role even if a scope or group refers to it. Such a scope stays restricted, schema: {type: boolean}}
       responses:
-        '204':
-          description: Deleted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        '204': {$ref: '#/components/responses/Deleted'}
+        <<: *delete-problems
   /admin/v1/groups:
     post:
       operationId: createGroup
@@ -9039,24 +6657,11 @@ paths:
       responses:
         '201':
           description: Registered
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
-            Location: {$ref: '#/components/headers/Location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Group'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
     get:
       operationId: listGroups
       tags: [Scopes]
@@ -9071,19 +6676,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/GroupList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/groups/{id}:
     get:
       operationId: getGroup
@@ -9097,20 +6694,11 @@ paths:
       responses:
         '200':
           description: The group
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Group'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     put:
       operationId: replaceGroup
       tags: [Scopes]
@@ -9123,7 +6711,7 @@ paths:
         - $ref: '#/components/parameters/RegistryName'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
-        - {name: confirm_lockout, in: query, description: Confirms that the caller accepts losing their own admin rights, schema: {type: boolean}}
+        - $ref: '#/components/parameters/ConfirmLockout'
       requestBody:
         required: true
         content:
@@ -9132,24 +6720,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Group'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     patch:
       operationId: patchGroup
       tags: [Scopes]
@@ -9162,7 +6737,7 @@ paths:
         - $ref: '#/components/parameters/RegistryName'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
-        - {name: confirm_lockout, in: query, description: Confirms that the caller accepts losing their own admin rights, schema: {type: boolean}}
+        - $ref: '#/components/parameters/ConfirmLockout'
       requestBody:
         required: true
         content:
@@ -9173,24 +6748,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Group'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     delete:
       operationId: deleteGroup
       tags: [Scopes]
@@ -9201,22 +6763,10 @@ paths:
         - $ref: '#/components/parameters/RegistryName'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
-        - {name: confirm_lockout, in: query, description: Confirms that the caller accepts losing their own admin rights, schema: {type: boolean}}
+        - $ref: '#/components/parameters/ConfirmLockout'
       responses:
-        '204':
-          description: Deleted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        '204': {$ref: '#/components/responses/Deleted'}
+        <<: *delete-problems
   /admin/v1/audit:
     get:
       operationId: listAudit
@@ -9242,19 +6792,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/AuditList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/audit/export:
     get:
       operationId: exportAudit
@@ -9276,18 +6818,12 @@ paths:
       responses:
         '200':
           description: JSON objects, one per line
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+          headers: *request-id
           content:
             application/x-ndjson:
               schema: {type: string}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
+        <<: *read-problems
         '429': {$ref: '#/components/responses/P429'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/audit/feed:
     get:
       operationId: readAuditFeed
@@ -9310,26 +6846,17 @@ paths:
       responses: &audit-feed-responses
         '200':
           description: The rows after the position, if any
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/AuditFeed'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
+        <<: *read-problems
         '410':
           description: '`position_expired`: rows after the position are past their retention. `position_unknown`: it belongs to another log'
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+          headers: *request-id
           content:
             application/problem+json:
               schema: {$ref: '#/components/schemas/Problem'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/cluster/audit/feed:
     get:
       operationId: readClusterAuditFeed
@@ -9357,23 +6884,11 @@ paths:
       responses:
         '201':
           description: Created. The token is shown only once
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            Location: {$ref: '#/components/headers/Location'}
+          headers: *location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/TenantTokenMade'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
     get:
       operationId: listOperatorTokens
       tags: [Tenants]
@@ -9385,19 +6900,11 @@ paths:
       responses:
         '200':
           description: The complete list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/TenantTokenList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/admin-tokens/{token}:
     delete:
       operationId: deleteOperatorToken
@@ -9410,19 +6917,8 @@ paths:
         - $ref: '#/components/parameters/IdempotencyKey'
         - {name: token, in: path, required: true, schema: {type: string, minLength: 1}, description: ID of the item to remove}
       responses:
-        '204':
-          description: Deleted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        '204': {$ref: '#/components/responses/Deleted'}
+        <<: *action-problems
   /admin/v1/tenants:
     get:
       operationId: listTenants
@@ -9439,19 +6935,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/TenantList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     post:
       operationId: createTenant
       tags: [Tenants]
@@ -9467,24 +6955,11 @@ paths:
       responses:
         '201':
           description: Created. The tenant's signing key is ready
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
-            Location: {$ref: '#/components/headers/Location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Tenant'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
   /admin/v1/tenants/{id}:
     get:
       operationId: getTenant
@@ -9501,20 +6976,11 @@ paths:
       responses:
         '200':
           description: The tenant
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *etag-and-index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Tenant'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     put:
       operationId: putTenant
       tags: [Tenants]
@@ -9524,7 +6990,7 @@ paths:
       security: [{adminToken: []}]
       parameters:
         - $ref: '#/components/parameters/Id'
-        - {name: confirm_lockout, in: query, description: Confirms that the caller accepts losing their own rights to operate the cluster, schema: {type: boolean}}
+        - $ref: '#/components/parameters/ConfirmOperatorLockout'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       requestBody:
@@ -9535,24 +7001,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Tenant'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     patch:
       operationId: patchTenant
       tags: [Tenants]
@@ -9565,7 +7018,7 @@ paths:
       security: [{adminToken: []}]
       parameters:
         - $ref: '#/components/parameters/Id'
-        - {name: confirm_lockout, in: query, description: Confirms that the caller accepts losing their own rights to operate the cluster, schema: {type: boolean}}
+        - $ref: '#/components/parameters/ConfirmOperatorLockout'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       requestBody:
@@ -9578,24 +7031,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Tenant'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     delete:
       operationId: deleteTenant
       tags: [Tenants]
@@ -9619,35 +7059,20 @@ paths:
       responses:
         '200':
           description: With `wait`, deletion has started, and the receipt says who may still accept the tenant's tokens
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Revocation'}
         '202':
           description: Deletion has started, and the tenant's tokens are revoked
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Tenant'}
         '204':
           description: The tenant was empty and is deleted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+          headers: *no-store
+        <<: *delete-problems
   /admin/v1/tenants/{id}/suspend:
     post:
       operationId: suspendTenant
@@ -9656,30 +7081,17 @@ paths:
       security: [{adminToken: []}]
       parameters:
         - $ref: '#/components/parameters/Id'
-        - {name: confirm_lockout, in: query, description: Confirms that the caller accepts losing their own rights to operate the cluster, schema: {type: boolean}}
+        - $ref: '#/components/parameters/ConfirmOperatorLockout'
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       responses:
         '200':
           description: The tenant
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Tenant'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
   /admin/v1/tenants/{id}/resume:
     post:
       operationId: resumeTenant
@@ -9693,24 +7105,11 @@ paths:
       responses:
         '200':
           description: The tenant
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Tenant'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
   /admin/v1/tenants/{id}/admin-tokens:
     post:
       operationId: createTenantToken
@@ -9730,23 +7129,11 @@ paths:
       responses:
         '201':
           description: Created. The token is shown only once
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            Location: {$ref: '#/components/headers/Location'}
+          headers: *location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/TenantTokenMade'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
     get:
       operationId: listTenantTokens
       tags: [Tenants]
@@ -9759,19 +7146,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/TenantTokenList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/tenants/{id}/admin-tokens/{token}:
     delete:
       operationId: deleteTenantToken
@@ -9783,19 +7162,8 @@ paths:
         - $ref: '#/components/parameters/IdempotencyKey'
         - {name: token, in: path, required: true, schema: {type: string, minLength: 1}, description: ID of the item to remove}
       responses:
-        '204':
-          description: Deleted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        '204': {$ref: '#/components/responses/Deleted'}
+        <<: *action-problems
   /admin/v1/cluster/status:
     get:
       operationId: clusterStatus
@@ -9807,19 +7175,11 @@ paths:
       responses:
         '200':
           description: The node's status
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Status'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/cluster/metrics:
     get:
       operationId: clusterFigures
@@ -9835,18 +7195,11 @@ paths:
       responses:
         '200':
           description: The events
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             text/event-stream: {schema: {type: string}}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
+        <<: *read-problems
         '429': {$ref: '#/components/responses/P429'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/cluster/passes:
     post:
       operationId: makePass
@@ -9860,19 +7213,12 @@ paths:
       responses:
         '201':
           description: The pass
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Pass'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
+        <<: *read-problems
         '413': {$ref: '#/components/responses/P413'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/cluster/watch:
     post:
       operationId: watchCluster
@@ -9894,18 +7240,12 @@ paths:
       responses:
         '200':
           description: The events
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             text/event-stream: {schema: {type: string}}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
+        <<: *problems
         '413': {$ref: '#/components/responses/P413'}
         '429': {$ref: '#/components/responses/P429'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/cluster/members:
     get:
       operationId: listMembers
@@ -9920,19 +7260,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/MemberList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     post:
       operationId: admitMember
       tags: [Cluster]
@@ -9950,22 +7282,11 @@ paths:
       responses:
         '201':
           description: The token, shown only once
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/JoinToken'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
   /admin/v1/cluster/members/{id}:
     delete:
       operationId: removeMember
@@ -9982,16 +7303,9 @@ paths:
       responses:
         '204':
           description: Removed
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
+          headers: *no-store
+        <<: *read-problems
         '409': {$ref: '#/components/responses/P409'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/cluster/members/{id}/promote:
     post:
       operationId: promoteMember
@@ -10004,19 +7318,12 @@ paths:
       responses:
         '200':
           description: The node is a voter
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Empty'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
+        <<: *read-problems
         '409': {$ref: '#/components/responses/P409'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/cluster/transfer-leader:
     post:
       operationId: transferLeader
@@ -10033,21 +7340,12 @@ paths:
       responses:
         '200':
           description: Leadership was transferred
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Empty'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
+        <<: *body-problems
         '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/cluster/reset-clock:
     post:
       operationId: resetClock
@@ -10068,20 +7366,14 @@ paths:
       responses:
         '200':
           description: The cluster time was set back
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Empty'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
+        <<: *problems
         '409': {$ref: '#/components/responses/P409'}
         '413': {$ref: '#/components/responses/P413'}
         '415': {$ref: '#/components/responses/P415'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/cluster/join-tokens:
     post:
       operationId: createJoinToken
@@ -10098,22 +7390,11 @@ paths:
       responses:
         '201':
           description: The token, shown only once
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/JoinToken'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
   /admin/v1/cluster/checksum:
     get:
       operationId: checksum
@@ -10125,19 +7406,11 @@ paths:
       responses:
         '200':
           description: The checksum
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Checksum'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/cluster/keys:
     get:
       operationId: listClusterKeys
@@ -10150,18 +7423,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ClusterKeyList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/cluster/keys/{name}/rotate:
     post:
       operationId: rotateClusterKey
@@ -10190,21 +7456,12 @@ paths:
       responses:
         '200':
           description: The new version
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ClusterKey'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
+        <<: *body-problems
         '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/cluster/gossip-keys/rotate:
     post:
       operationId: rotateGossipKeys
@@ -10221,21 +7478,12 @@ paths:
       responses:
         '200':
           description: The pools whose keys were rotated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/RotatedGossip'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
+        <<: *body-problems
         '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/expiring:
     get:
       operationId: listExpiring
@@ -10251,19 +7499,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ExpiringList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/cluster/expiring:
     get:
       operationId: listAllExpiring
@@ -10278,19 +7518,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ExpiringList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/cluster/log-level:
     get:
       operationId: getLogLevel
@@ -10300,19 +7532,11 @@ paths:
       responses:
         '200':
           description: The levels
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            X-Keyraft-Applied-Index: {$ref: '#/components/headers/AppliedIndex'}
+          headers: *index
           content:
             application/json:
               schema: {$ref: '#/components/schemas/LogLevels'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     post:
       operationId: setLogLevel
       tags: [Cluster]
@@ -10329,20 +7553,11 @@ paths:
       responses:
         '200':
           description: The levels
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/LogLevels'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *body-problems
   /admin/v1/cluster/backups:
     post:
       operationId: confirmBackup
@@ -10360,17 +7575,9 @@ paths:
       responses:
         '204':
           description: Recorded
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
+          headers: *request-id
+        <<: *body-problems
         '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/cluster/snapshot:
     get:
       operationId: saveSnapshot
@@ -10382,18 +7589,12 @@ paths:
       responses:
         '200':
           description: The snapshot
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
+          headers: *request-id
           content:
             application/octet-stream:
               schema: {type: string, format: binary}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
+        <<: *read-problems
         '429': {$ref: '#/components/responses/P429'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
     post:
       operationId: restoreSnapshot
       tags: [Cluster]
@@ -10420,21 +7621,12 @@ paths:
       responses:
         '200':
           description: Restored
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Restored'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
+        <<: *action-problems
         '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /devportal/v1/applications:
     post:
       operationId: createApplication
@@ -10455,24 +7647,11 @@ paths:
       responses:
         '201':
           description: Created
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
-            Location: {$ref: '#/components/headers/Location'}
+          headers: *etag-and-location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Application'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
     get:
       operationId: listApplications
       tags: [Applications]
@@ -10489,18 +7668,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /devportal/v1/applications/{id}:
     get:
       operationId: getApplication
@@ -10513,19 +7685,11 @@ paths:
       responses:
         '200':
           description: The requested object
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Application'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     put:
       operationId: replaceApplication
       tags: [Applications]
@@ -10544,24 +7708,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Application'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     patch:
       operationId: changeApplication
       tags: [Applications]
@@ -10580,24 +7731,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Application'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     delete:
       operationId: deleteApplication
       tags: [Applications]
@@ -10613,20 +7751,8 @@ paths:
         - $ref: '#/components/parameters/IfMatch'
         - $ref: '#/components/parameters/IdempotencyKey'
       responses:
-        '204':
-          description: Deleted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        '204': {$ref: '#/components/responses/Deleted'}
+        <<: *delete-problems
   /devportal/v1/applications/{id}/accept:
     post:
       operationId: acceptApplication
@@ -10641,22 +7767,11 @@ paths:
       responses:
         '200':
           description: Accepted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            ETag: {$ref: '#/components/headers/ETag'}
+          headers: *etag
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Application'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *delete-problems
   /devportal/v1/applications/{id}/key-managers:
     get:
       operationId: listApplicationKeyManagers
@@ -10672,18 +7787,11 @@ paths:
       responses:
         '200':
           description: The list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/OfferedKeyManagerList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /devportal/v1/applications/{id}/keys:
     get:
       operationId: listApplicationKeys
@@ -10696,18 +7804,11 @@ paths:
       responses:
         '200':
           description: The list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationKeyList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     post:
       operationId: generateApplicationKey
       tags: [Applications]
@@ -10729,32 +7830,18 @@ paths:
       responses:
         '201':
           description: Created. The secret is shown only once
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            Location: {$ref: '#/components/headers/Location'}
+          headers: *location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationKey'}
         '202':
           description: The key manager has not finished yet. Repeat the request to get the secret
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationKey'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
+        <<: *create-problems
         '502': {$ref: '#/components/responses/P502'}
-        '503': {$ref: '#/components/responses/P503'}
   /devportal/v1/applications/{id}/keys/preview:
     post:
       operationId: previewApplicationKey
@@ -10776,21 +7863,12 @@ paths:
       responses:
         '200':
           description: The problems and warnings
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/RegistrationPreview'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
+        <<: *body-problems
         '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /devportal/v1/applications/{id}/map-keys:
     post:
       operationId: mapApplicationKey
@@ -10809,24 +7887,12 @@ paths:
       responses:
         '201':
           description: Mapped
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            Location: {$ref: '#/components/headers/Location'}
+          headers: *location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationKey'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
+        <<: *create-problems
         '502': {$ref: '#/components/responses/P502'}
-        '503': {$ref: '#/components/responses/P503'}
   /devportal/v1/applications/{id}/keys/{key}:
     get:
       operationId: getApplicationKey
@@ -10840,18 +7906,11 @@ paths:
       responses:
         '200':
           description: The requested object
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationKey'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     put:
       operationId: replaceApplicationKey
       tags: [Applications]
@@ -10872,31 +7931,18 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationKey'}
         '202':
           description: Updated in Keyraft. The key manager is updated when it is reachable
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationKey'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
+        <<: *create-problems
         '502': {$ref: '#/components/responses/P502'}
-        '503': {$ref: '#/components/responses/P503'}
     delete:
       operationId: deleteApplicationKey
       tags: [Applications]
@@ -10912,26 +7958,15 @@ paths:
       responses:
         '204':
           description: Deleted in Keyraft and at the key manager
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
         '202':
           description: Deleted in Keyraft. The client is deleted when the key manager is reachable
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/OwedDeletion'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
+        <<: *action-problems
         '502': {$ref: '#/components/responses/P502'}
-        '503': {$ref: '#/components/responses/P503'}
   /devportal/v1/applications/{id}/keys/{key}/regenerate-secret:
     post:
       operationId: regenerateApplicationSecret
@@ -10946,21 +7981,12 @@ paths:
       responses:
         '200':
           description: The new secret, shown only once
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationKey'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
+        <<: *action-problems
         '502': {$ref: '#/components/responses/P502'}
-        '503': {$ref: '#/components/responses/P503'}
   /devportal/v1/applications/{id}/keys/{key}/clean-up:
     post:
       operationId: cleanUpApplicationKey
@@ -10975,26 +8001,15 @@ paths:
       responses:
         '204':
           description: The cleanup is complete
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
         '202':
           description: The cleanup is pending because the key manager is unreachable
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/OwedDeletion'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
+        <<: *action-problems
         '502': {$ref: '#/components/responses/P502'}
-        '503': {$ref: '#/components/responses/P503'}
   /devportal/v1/applications/{id}/keys/{key}/token:
     post:
       operationId: tryApplicationKey
@@ -11014,23 +8029,12 @@ paths:
       responses:
         '200':
           description: A token
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/TryKeyToken'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
+        <<: *create-problems
         '502': {$ref: '#/components/responses/P502'}
-        '503': {$ref: '#/components/responses/P503'}
   /devportal/v1/applications/{id}/keys/{key}/secrets:
     get:
       operationId: listApplicationSecrets
@@ -11044,20 +8048,13 @@ paths:
       responses:
         '200':
           description: The list, without the secret values
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationSecretList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
+        <<: *read-problems
         '409': {$ref: '#/components/responses/P409'}
-        '500': {$ref: '#/components/responses/P500'}
         '502': {$ref: '#/components/responses/P502'}
-        '503': {$ref: '#/components/responses/P503'}
     post:
       operationId: addApplicationSecret
       tags: [Applications]
@@ -11075,21 +8072,12 @@ paths:
       responses:
         '201':
           description: The new secret, shown only once
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/ApplicationKey'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
+        <<: *action-problems
         '502': {$ref: '#/components/responses/P502'}
-        '503': {$ref: '#/components/responses/P503'}
   /devportal/v1/applications/{id}/keys/{key}/secrets/{secret}:
     delete:
       operationId: deleteApplicationSecret
@@ -11105,18 +8093,9 @@ paths:
       responses:
         '204':
           description: Revoked
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
+          headers: *no-store
+        <<: *action-problems
         '502': {$ref: '#/components/responses/P502'}
-        '503': {$ref: '#/components/responses/P503'}
   /devportal/v1/apis:
     get:
       operationId: listCatalogue
@@ -11132,18 +8111,11 @@ paths:
       responses:
         '200':
           description: One page of the list, sorted by name
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Catalogue'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /devportal/v1/applications/{id}/apis:
     get:
       operationId: listApplicationAPIs
@@ -11159,18 +8131,11 @@ paths:
       responses:
         '200':
           description: The list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/OfferedAPIList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /devportal/v1/applications/{id}/api-keys:
     get:
       operationId: listApplicationAPIKeys
@@ -11183,18 +8148,11 @@ paths:
       responses:
         '200':
           description: The list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/APIKeyList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     post:
       operationId: createAPIKey
       tags: [Applications]
@@ -11215,24 +8173,12 @@ paths:
       responses:
         '201':
           description: The key
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            Location: {$ref: '#/components/headers/Location'}
+          headers: *location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/NewAPIKey'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
+        <<: *create-problems
         '429': {$ref: '#/components/responses/P429'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /devportal/v1/applications/{id}/api-keys/{key}:
     get:
       operationId: getAPIKey
@@ -11246,18 +8192,11 @@ paths:
       responses:
         '200':
           description: The key
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/APIKey'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     delete:
       operationId: revokeAPIKey
       tags: [Applications]
@@ -11273,27 +8212,15 @@ paths:
       responses:
         '200':
           description: The receipt, if one was requested
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/Revocation'}
         '204':
           description: Revoked
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
+          headers: *request-id
+        <<: *create-problems
         '429': {$ref: '#/components/responses/P429'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /devportal/v1/applications/{id}/api-keys/{key}/regenerate:
     post:
       operationId: regenerateAPIKey
@@ -11310,23 +8237,12 @@ paths:
       responses:
         '200':
           description: The new key, which has a new ID
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/NewAPIKey'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
+        <<: *create-problems
         '429': {$ref: '#/components/responses/P429'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
   /api/am/devportal/v3/applications:
     get:
       operationId: listWSO2Applications
@@ -11340,9 +8256,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2ApplicationList'}
@@ -11364,10 +8278,7 @@ paths:
       responses:
         '201':
           description: Success
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-            Location: {$ref: '#/components/headers/Location'}
+          headers: *location
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Application'}
@@ -11384,9 +8295,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Application'}
@@ -11407,9 +8316,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Application'}
@@ -11423,11 +8330,7 @@ paths:
       parameters:
         - $ref: '#/components/parameters/Id'
       responses:
-        '204':
-          description: Success
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+        '204': {$ref: '#/components/responses/Done'}
         default: {$ref: '#/components/responses/WSO2Refused'}
   /api/am/devportal/v3/applications/{id}/generate-keys:
     post:
@@ -11446,17 +8349,13 @@ paths:
       responses:
         '200':
           description: Success
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Key'}
         '202':
           description: The key manager has not finished yet, or was unreachable
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Key'}
@@ -11478,9 +8377,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Key'}
@@ -11497,9 +8394,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2KeyList'}
@@ -11517,9 +8412,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Key'}
@@ -11541,17 +8434,13 @@ paths:
       responses:
         '200':
           description: Success
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Key'}
         '202':
           description: The key manager has not finished yet, or was unreachable
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Key'}
@@ -11566,16 +8455,10 @@ paths:
         - $ref: '#/components/parameters/Id'
         - $ref: '#/components/parameters/KeyId'
       responses:
-        '204':
-          description: Success
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+        '204': {$ref: '#/components/responses/Done'}
         '202':
           description: The key manager has not finished yet, or was unreachable
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/OwedDeletion'}
@@ -11593,9 +8476,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Regenerated'}
@@ -11611,16 +8492,10 @@ paths:
         - $ref: '#/components/parameters/Id'
         - $ref: '#/components/parameters/KeyId'
       responses:
-        '204':
-          description: Success
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+        '204': {$ref: '#/components/responses/Done'}
         '202':
           description: The key manager has not finished yet, or was unreachable
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/OwedDeletion'}
@@ -11643,9 +8518,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Token'}
@@ -11663,9 +8536,7 @@ paths:
       responses:
         '200':
           description: Success
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2SecretList'}
@@ -11688,9 +8559,7 @@ paths:
       responses:
         '201':
           description: Success
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Secret'}
@@ -11711,11 +8580,7 @@ paths:
           application/json:
             schema: {$ref: '#/components/schemas/WSO2SecretId'}
       responses:
-        '204':
-          description: Success
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+        '204': {$ref: '#/components/responses/Done'}
         default: {$ref: '#/components/responses/WSO2Refused'}
   /keymanager-operations/dcr/register:
     post:
@@ -11735,22 +8600,11 @@ paths:
       responses:
         '201':
           description: Registered. Only this response contains the secret
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2OperationsClient'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
   /keymanager-operations/dcr/register/{id}:
     get:
       operationId: wso2GetClient
@@ -11765,18 +8619,11 @@ paths:
       responses:
         '200':
           description: The current value
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2OperationsClient'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     put:
       operationId: wso2PutClient
       tags: [Clients]
@@ -11793,23 +8640,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2OperationsClient'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     delete:
       operationId: wso2DeleteClient
       tags: [Clients]
@@ -11821,17 +8656,8 @@ paths:
       responses:
         '204':
           description: Deleted. The client's tokens are rejected
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+          headers: *no-store
+        <<: *action-problems
   /keymanager-operations/dcr/register/{id}/regenerate-consumer-secret:
     post:
       operationId: wso2RotateSecret
@@ -11844,20 +8670,11 @@ paths:
       responses:
         '200':
           description: The client with its new secret
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2OperationsClient'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *action-problems
   /keymanager-operations/dcr/register/{id}/change-owner:
     post:
       operationId: wso2ChangeOwner
@@ -11871,20 +8688,11 @@ paths:
       responses:
         '200':
           description: The current value
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2OperationsClient'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *action-problems
   /keymanager-operations/user-info/claims:
     get:
       operationId: wso2Claims
@@ -11899,18 +8707,11 @@ paths:
       responses:
         '200':
           description: The current value
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Claims'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /keymanager-operations/user-info/claims/generate:
     post:
       operationId: wso2GenerateClaims
@@ -11926,22 +8727,11 @@ paths:
       responses:
         '200':
           description: The current value
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Claims'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
   /api/identity/oauth2/v1.0/scopes:
     get:
       operationId: wso2ListScopes
@@ -11955,18 +8745,11 @@ paths:
       responses:
         '200':
           description: The current value
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {type: array, items: {$ref: '#/components/schemas/WSO2Scope'}}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     post:
       operationId: wso2CreateScope
       tags: [Scopes]
@@ -11984,22 +8767,11 @@ paths:
       responses:
         '201':
           description: Registered
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Scope'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
   /api/identity/oauth2/v1.0/scopes/name/{id}:
     get:
       operationId: wso2GetScope
@@ -12012,18 +8784,11 @@ paths:
       responses:
         '200':
           description: The current value
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Scope'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     put:
       operationId: wso2PutScope
       tags: [Scopes]
@@ -12040,23 +8805,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2Scope'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     delete:
       operationId: wso2DeleteScope
       tags: [Scopes]
@@ -12066,19 +8819,8 @@ paths:
       parameters:
         - $ref: '#/components/parameters/Id'
       responses:
-        '200':
-          description: Deleted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        '200': {$ref: '#/components/responses/Deleted'}
+        <<: *action-problems
   /api/am/admin/v4/key-managers:
     get:
       operationId: wso2ListKeyManagers
@@ -12089,18 +8831,11 @@ paths:
       responses:
         '200':
           description: The current value
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2AdminKeyManagers'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     post:
       operationId: wso2CreateKeyManager
       tags: [Key managers]
@@ -12117,22 +8852,11 @@ paths:
       responses:
         '201':
           description: Added
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2AdminKeyManager'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
   /api/am/admin/v4/key-managers/{id}:
     get:
       operationId: wso2GetKeyManager
@@ -12146,18 +8870,11 @@ paths:
       responses:
         '200':
           description: The current value
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2AdminKeyManager'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
     put:
       operationId: wso2PutKeyManager
       tags: [Key managers]
@@ -12177,23 +8894,11 @@ paths:
       responses:
         '200':
           description: Updated
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2AdminKeyManager'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '412': {$ref: '#/components/responses/P412'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *update-problems
     delete:
       operationId: wso2DeleteKeyManager
       tags: [Key managers]
@@ -12206,19 +8911,8 @@ paths:
         - $ref: '#/components/parameters/IdempotencyKey'
         - {name: force, in: query, schema: {type: boolean}, description: Delete the key manager even if other objects still use it}
       responses:
-        '200':
-          description: Deleted
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        '200': {$ref: '#/components/responses/Deleted'}
+        <<: *action-problems
   /api/am/admin/v4/key-managers/discover:
     post:
       operationId: wso2DiscoverKeyManager
@@ -12234,22 +8928,11 @@ paths:
       responses:
         '200':
           description: The current value
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {type: object, required: [valid, value], properties: {valid: {type: boolean}, value: {$ref: '#/components/schemas/WSO2AdminKeyManager'}}}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '413': {$ref: '#/components/responses/P413'}
-        '415': {$ref: '#/components/responses/P415'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *create-problems
   /admin/v1/api-keys:
     get:
       operationId: listAPIKeys
@@ -12266,18 +8949,11 @@ paths:
       responses:
         '200':
           description: The list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/APIKeyList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/pending-changes:
     get:
       operationId: listPendingChanges
@@ -12294,18 +8970,11 @@ paths:
       responses:
         '200':
           description: One page of the list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/PendingChangeList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+        <<: *read-problems
   /admin/v1/pending-changes/{id}/{key}:
     delete:
       operationId: dropPendingChange
@@ -12320,17 +8989,8 @@ paths:
       responses:
         '204':
           description: Discarded. Nothing changes at the key manager
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
-        '503': {$ref: '#/components/responses/P503'}
+          headers: *no-store
+        <<: *action-problems
   /admin/v1/pending-changes/{id}/{key}/retry:
     post:
       operationId: retryPendingChange
@@ -12343,28 +9003,15 @@ paths:
         - $ref: '#/components/parameters/KeyId'
         - $ref: '#/components/parameters/IdempotencyKey'
       responses:
-        '204':
-          description: Success
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+        '204': {$ref: '#/components/responses/Done'}
         '202':
           description: The change is still pending. `error` gives the reason
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/PendingChange'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
+        <<: *action-problems
         '502': {$ref: '#/components/responses/P502'}
-        '503': {$ref: '#/components/responses/P503'}
   /admin/v1/key-managers/{id}/reconcile:
     get:
       operationId: compareKeyManager
@@ -12380,21 +9027,12 @@ paths:
       responses:
         '200':
           description: The list
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/DifferenceList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
+        <<: *action-problems
         '502': {$ref: '#/components/responses/P502'}
-        '503': {$ref: '#/components/responses/P503'}
     post:
       operationId: repairKeyManager
       tags: [Key managers]
@@ -12410,21 +9048,12 @@ paths:
       responses:
         '200':
           description: The differences and the result of each repair
-          headers:
-            X-Request-Id: {$ref: '#/components/headers/RequestId'}
-            Cache-Control: {$ref: '#/components/headers/NoStore'}
+          headers: *no-store
           content:
             application/json:
               schema: {$ref: '#/components/schemas/DifferenceList'}
-        '400': {$ref: '#/components/responses/P400'}
-        '401': {$ref: '#/components/responses/P401'}
-        '403': {$ref: '#/components/responses/P403'}
-        '404': {$ref: '#/components/responses/P404'}
-        '409': {$ref: '#/components/responses/P409'}
-        '422': {$ref: '#/components/responses/P422'}
-        '500': {$ref: '#/components/responses/P500'}
+        <<: *action-problems
         '502': {$ref: '#/components/responses/P502'}
-        '503': {$ref: '#/components/responses/P503'}
 components:
   securitySchemes:
     clientBasic:
@@ -12521,6 +9150,10 @@ components:
     Force: {name: force, in: query, schema: {type: string, enum: ['true', 'false']}}
     DPoP: {name: DPoP, in: header, description: 'One DPoP proof (RFC 9449): a JWT of type `dpop+jwt`, signed with its embedded key and an algorithm from `dpop_signing_alg_values_supported`. `htu` is the URL as it appears in the metadata. `iat` must be within one minute of the current time. `jti` has at most 128 bytes. `nonce` comes from the DPoP-Nonce response header of any node. `ath` is the hash of the access token, if the request has a token. The cluster accepts each proof only once.', schema: {type: string, maxLength: 8192}}
     Foreign: {name: foreign, in: query, schema: {type: string, enum: ['true', 'false']}}
+    UILocales: {name: ui_locales, in: query, schema: {type: string}}
+    PortalMark: {name: X-Keyraft-Portal, in: header, schema: {type: string, enum: ['1']}, description: Marks a request from the portal. Other sites cannot send this header}
+    ConfirmLockout: {name: confirm_lockout, in: query, description: Confirms that the caller accepts losing their own admin rights, schema: {type: boolean}}
+    ConfirmOperatorLockout: {name: confirm_lockout, in: query, description: Confirms that the caller accepts losing their own rights to operate the cluster, schema: {type: boolean}}
   headers:
     Immutable: {required: true, schema: {type: string, pattern: '^public, max-age=[0-9]+, immutable$'}}
     PagePolicy: {description: Blocks content from other origins and forbids framing the page, required: true, schema: {type: string, pattern: "^default-src 'none';"}}
@@ -12543,6 +9176,47 @@ components:
     Challenge: {required: true, schema: {type: string}}
     ClientChallenge: {required: true, description: 'Basic for a rejected client, Bearer for a rejected token. Introspection accepts and lists both schemes', schema: {type: string}}
   responses:
+    Deleted:
+      description: Deleted
+      headers: *no-store
+    ToAccountPage:
+      description: Redirect to the account page
+      headers: *location
+    ToNextStep:
+      description: Redirect to the next step
+      headers: *location
+    Done:
+      description: Success
+      headers: *no-store
+    NextPage:
+      description: The next page, or a form that forwards the browser
+      headers: *page
+      content:
+        text/html: {schema: {type: string}}
+    SamePage:
+      description: The same page with an error message
+      headers: *page
+      content:
+        text/html: {schema: {type: string}}
+    RequestedPage:
+      description: The requested page, or the login page if the user must sign in or authenticate again
+      headers: *page
+      content:
+        text/html: {schema: {type: string}}
+    ToClientOrNextPage:
+      description: Redirect to the client or to the next page
+      headers: *location
+    ServerMetadata:
+      description: The metadata. It lists only features that this server supports
+      headers: *cacheable
+      content:
+        application/json:
+          schema: {$ref: '#/components/schemas/Metadata'}
+    PortalPage:
+      description: The portal's HTML page. JavaScript renders its content
+      headers: *page
+      content:
+        text/html: {schema: {type: string}}
     SCIMMessage:
       description: A resource or a ListResponse
       content:

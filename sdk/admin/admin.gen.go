@@ -4896,6 +4896,12 @@ type UserStoreMembers struct {
 // ClientIDOrURL defines model for ClientIdOrUrl.
 type ClientIDOrURL = string
 
+// ConfirmLockout defines model for ConfirmLockout.
+type ConfirmLockout = bool
+
+// ConfirmOperatorLockout defines model for ConfirmOperatorLockout.
+type ConfirmOperatorLockout = bool
+
 // Cursor defines model for Cursor.
 type Cursor = string
 
@@ -5231,19 +5237,19 @@ type ListGroupsParams struct {
 // DeleteGroupParams defines parameters for DeleteGroup.
 type DeleteGroupParams struct {
 	// ConfirmLockout Confirms that the caller accepts losing their own admin rights
-	ConfirmLockout bool `form:"confirm_lockout,omitempty" json:"confirm_lockout,omitzero"`
+	ConfirmLockout ConfirmLockout `form:"confirm_lockout,omitempty" json:"confirm_lockout,omitzero"`
 }
 
 // PatchGroupParams defines parameters for PatchGroup.
 type PatchGroupParams struct {
 	// ConfirmLockout Confirms that the caller accepts losing their own admin rights
-	ConfirmLockout bool `form:"confirm_lockout,omitempty" json:"confirm_lockout,omitzero"`
+	ConfirmLockout ConfirmLockout `form:"confirm_lockout,omitempty" json:"confirm_lockout,omitzero"`
 }
 
 // ReplaceGroupParams defines parameters for ReplaceGroup.
 type ReplaceGroupParams struct {
 	// ConfirmLockout Confirms that the caller accepts losing their own admin rights
-	ConfirmLockout bool `form:"confirm_lockout,omitempty" json:"confirm_lockout,omitzero"`
+	ConfirmLockout ConfirmLockout `form:"confirm_lockout,omitempty" json:"confirm_lockout,omitzero"`
 }
 
 // ListIdentityProvidersParams defines parameters for ListIdentityProviders.
@@ -5514,13 +5520,13 @@ type DeleteTenantParams struct {
 // PatchTenantParams defines parameters for PatchTenant.
 type PatchTenantParams struct {
 	// ConfirmLockout Confirms that the caller accepts losing their own rights to operate the cluster
-	ConfirmLockout bool `form:"confirm_lockout,omitempty" json:"confirm_lockout,omitzero"`
+	ConfirmLockout ConfirmOperatorLockout `form:"confirm_lockout,omitempty" json:"confirm_lockout,omitzero"`
 }
 
 // PutTenantParams defines parameters for PutTenant.
 type PutTenantParams struct {
 	// ConfirmLockout Confirms that the caller accepts losing their own rights to operate the cluster
-	ConfirmLockout bool `form:"confirm_lockout,omitempty" json:"confirm_lockout,omitzero"`
+	ConfirmLockout ConfirmOperatorLockout `form:"confirm_lockout,omitempty" json:"confirm_lockout,omitzero"`
 }
 
 // ListTenantTokensParams defines parameters for ListTenantTokens.
@@ -5535,7 +5541,7 @@ type ListTenantTokensParams struct {
 // SuspendTenantParams defines parameters for SuspendTenant.
 type SuspendTenantParams struct {
 	// ConfirmLockout Confirms that the caller accepts losing their own rights to operate the cluster
-	ConfirmLockout bool `form:"confirm_lockout,omitempty" json:"confirm_lockout,omitzero"`
+	ConfirmLockout ConfirmOperatorLockout `form:"confirm_lockout,omitempty" json:"confirm_lockout,omitzero"`
 }
 
 // ListTrustedIssuersParams defines parameters for ListTrustedIssuers.
@@ -5610,19 +5616,19 @@ type ListUsersParams struct {
 // DeleteUserParams defines parameters for DeleteUser.
 type DeleteUserParams struct {
 	// ConfirmLockout Confirms that the caller accepts losing their own admin rights
-	ConfirmLockout bool `form:"confirm_lockout,omitempty" json:"confirm_lockout,omitzero"`
+	ConfirmLockout ConfirmLockout `form:"confirm_lockout,omitempty" json:"confirm_lockout,omitzero"`
 }
 
 // PatchUserParams defines parameters for PatchUser.
 type PatchUserParams struct {
 	// ConfirmLockout Confirms that the caller accepts losing their own admin rights
-	ConfirmLockout bool `form:"confirm_lockout,omitempty" json:"confirm_lockout,omitzero"`
+	ConfirmLockout ConfirmLockout `form:"confirm_lockout,omitempty" json:"confirm_lockout,omitzero"`
 }
 
 // ReplaceUserParams defines parameters for ReplaceUser.
 type ReplaceUserParams struct {
 	// ConfirmLockout Confirms that the caller accepts losing their own admin rights
-	ConfirmLockout bool `form:"confirm_lockout,omitempty" json:"confirm_lockout,omitzero"`
+	ConfirmLockout ConfirmLockout `form:"confirm_lockout,omitempty" json:"confirm_lockout,omitzero"`
 }
 
 // ListUserConsentsParams defines parameters for ListUserConsents.
