@@ -23,171 +23,50 @@ import (
 
 const module = "github.com/keyraft/keyraft/"
 
-// allowedImports lists the packages that each package may import. A name ending in "/..." covers its
-// subpackages, and the longest match wins. Tests may import more.
+// allowedImports lists what a package may import where that is much less than the layers below it. A name ending
+// in "/..." covers a folder with its subpackages, and the longest match wins. Tests may import more.
 var allowedImports = map[string][]string{
-	"internal/validation":      {},
-	"test/testutil/testserver": {"server"},
-	"tools/...":                {"*"},
-	"cmd/...":                  {"*"},
-	"server":                   {"*"},
-	// for tests only
-	"test/api":              {},
-	"test/testutil/apitest": {"server", "cluster", "fsm/command", "fsm/state", "httpapi", "test/testutil/testwait", "test/testutil/testkey"},
-	"cluster": {"fsm", "fsm/state", "fsm/command", "storage", "internal/crypto/seal",
-		"cluster/transport", "cluster/logstore", "internal/net/gossip", "internal/net/member", "cluster/ca", "cluster/peer",
-		"cluster/clock", "cluster/space"},
-	"cluster/clock":       {"fsm/command", "internal/net/member"},
-	"cluster/space":       {"fsm/command", "fsm/state", "internal/net/member"},
-	"cluster/backup":      {"fsm", "fsm/command", "fsm/state", "storage"},
-	"cluster/transport":   {"cluster/ca"},
-	"cluster/logstore":    {"storage"},
-	"internal/net/gossip": {"internal/net/member"},
-	"internal/net/member": {},
-	"cluster/ca":          {},
-	"cluster/peer":        {},
-	"fsm":                 {"fsm/state", "fsm/command", "storage"},
-	"fsm/command":         {"fsm/state"},
-	"fsm/state":           {"storage", "internal/oauth"},
-	"storage":             {},
-	"tokens": {"sdk/verify", "fsm/state", "fsm/command", "internal/oauth",
-		"internal/crypto/seal", "internal/crypto/signers", "internal/limit/fairshare"},
-	"sdk/verify": {"internal/net/fetchcache", "internal/oauth", "internal/limit/fairshare"},
-	"clients": {"internal/net/httpcache", "sdk/verify", "fsm/state", "fsm/command",
-		"internal/crypto/clientcert", "internal/oauth", "internal/crypto/seal", "internal/limit/window", "internal/limit/fairshare"},
-	"identity": {"identity/directory", "identity/kerberos", "identity/ntlm", "fsm/state",
-		"fsm/command", "tokens/destination", "internal/oauth", "internal/crypto/seal"},
-	"identity/accountmail": {"tenants/audit", "tenants/authz", "internal/i18n", "identity", "fsm/state",
-		"fsm/command", "internal/mailer", "internal/oauth", "internal/limit/window"},
-	"internal/mailer":    {},
-	"identity/directory": {},
-	"identity/kerberos":  {},
-	"identity/ntlm":      {"internal/limit/fairshare"},
-	"identity/saml":      {},
-	"identity/scim":      {"identity", "identity/federation", "fsm/state", "fsm/command", "internal/oauth"},
-	"identity/federation": {"internal/net/fetchcache", "tenants/authz", "identity", "identity/saml", "sdk/verify", "fsm/state",
-		"fsm/command", "tokens/destination", "internal/oauth", "internal/net/outbound", "internal/crypto/seal", "internal/limit/fairshare"},
-	"grants/pending": {"tokens", "fsm/state", "fsm/command", "internal/oauth", "internal/crypto/seal", "internal/limit/window"},
-	"grants/claims":  {"clients", "identity", "tokens", "sdk/verify", "fsm/state", "internal/oauth"},
-	"grants": {"identity/issuers", "tenants/outage", "grants/pending", "grants/claims", "clients", "identity", "identity/saml", "tokens",
-		"tokens/destination", "internal/net/outbound", "sdk/match",
-		"sdk/verify", "fsm/state", "fsm/command", "internal/oauth", "internal/crypto/seal", "internal/limit/fairshare"},
-	"grants/logout": {"tokens", "fsm/state", "internal/limit/fairshare"},
-	"grants/authorize": {"grants", "grants/claims", "clients", "identity", "tokens", "sdk/verify", "fsm/state",
-		"fsm/command", "internal/oauth", "internal/crypto/seal", "internal/limit/fairshare"},
-	"httpapi": {"tenants/outage", "tenants/authz", "internal/i18n", "internal/limit/admission",
-		"internal/crypto/clientcert", "internal/limit/fairshare", "internal/net/listen", "internal/oauth", "fsm/state"},
-	"tenants/audit": {"fsm/state", "fsm/command"},
-	"tenants/authz": {"fsm/state", "fsm/command", "internal/oauth"},
+	// The state machine must give the same result on every node and in every release.
+	"fsm/...":     {"fsm/state", "fsm/command", "storage"},
+	"fsm/command": {"fsm/state"},
+	"fsm/state":   {"storage", "internal/oauth"},
 
-	"tenants/outage": {"cluster/space", "fsm/state", "fsm/command", "sdk/verify", "storage"},
-
-	"internal/i18n":     {},
-	"internal/refusals": {},
-	"tenants/traffic":   {"fsm/state", "fsm/command"},
-	"httpapi/...": {"tenants/traffic", "identity/scim", "identity/issuers",
-		"tenants/outage", "tenants/audit", "tenants/authz", "httpapi", "httpapi/access", "httpapi/wso2", "grants/claims",
-		"internal/i18n", "keymanagers", "apis/applications", "tenants", "grants", "grants/authorize", "grants/pending", "clients",
-		"identity", "identity/accountmail", "identity/federation", "identity/saml", "sdk/match", "tokens", "apis/apiimport",
-		"sdk/verify", "fsm/state", "fsm/command", "sdk/gateway", "sdk/gateway/wire", "internal/net/member", "keymanagers/signals",
-		"internal/crypto/clientcert", "internal/oauth", "internal/crypto/seal", "internal/limit/fairshare", "internal/limit/window"},
-	"httpapi/opsapi": {"tenants/audit", "tenants/authz", "httpapi", "fsm/state", "internal/crypto/peerproof"},
-	"web/portal":     {},
-	"docs":           {},
-	"sdk/gateway": {"internal/crypto/clientcert", "internal/oauth", "sdk/gateway/wire",
-		"sdk/verify", "sdk/match"},
-	"sdk":                {},
+	// Other programs link whatever the SDK imports.
+	"sdk/...":            {},
+	"sdk/gateway":        {"sdk/gateway/wire", "sdk/verify", "sdk/match", "internal/crypto/clientcert", "internal/oauth"},
 	"sdk/gateway/gossip": {"sdk/gateway", "internal/net/gossip", "internal/net/member"},
 	"sdk/gateway/wire":   {"sdk/match", "sdk/verify"},
-	"server/process":     {"server/config"},
-	"identity/issuers":   {"*"},
-	"gateway": {"internal/crypto/clientcert", "internal/net/listen", "sdk/gateway", "server/config", "server/process",
-		"internal/tracing/export", "sdk/gateway/gossip",
-		"sdk/gateway/wire", "sdk/verify", "sdk/match"},
-	"keymanagers": {"internal/net/fetchcache", "tenants/authz", "sdk/verify", "fsm/state", "fsm/command", "sdk/gateway/wire",
-		"tokens/destination", "internal/oauth", "internal/net/outbound", "internal/crypto/seal", "sdk/match", "internal/limit/fairshare"},
-	"keymanagers/signals": {"keymanagers", "identity/federation", "tenants/audit", "fsm/state", "fsm/command", "sdk/verify",
-		"tokens/destination", "internal/oauth", "internal/net/outbound", "internal/net/fetchcache"},
-	"apis/apiimport": {"sdk/match", "internal/oauth"},
-	"apis/applications": {"keymanagers", "tenants/audit", "tenants/authz", "fsm/state", "fsm/command", "sdk/verify", "sdk/match",
-		"tokens/destination", "internal/oauth", "internal/crypto/seal", "internal/limit/fairshare"},
-	"sdk/admin":                  {},
-	"sdk/match":                  {"internal/oauth"},
-	"tenants":                    {"fsm/state", "fsm/command"},
-	"internal/crypto/clientcert": {},
-	"internal/oauth":             {},
-	"internal/crypto/seal":       {"internal/limit/fairshare"},
-	"internal/limit/fairshare":   {},
-	"internal/limit/admission":   {},
-	"tokens/destination":         {"fsm/state"},
-	"internal/net/outbound":      {},
-	"internal/net/httpcache":     {"internal/net/fetchcache", "internal/net/outbound", "internal/limit/fairshare", "internal/limit/window"},
-	"internal/net/fetchcache":    {},
-	"internal/net/retryafter":    {},
-	"internal/tracing/...":       {},
-	"internal/net/listen":        {},
-	"internal/crypto/peerproof":  {"internal/crypto/seal"},
-	"internal/crypto/tickets":    {},
-	"internal/limit/tick":        {},
-	"internal/limit/window":      {},
-	"internal/limit/bounded":     {},
-	"server/config": {"cluster/backup", "internal/oauth", "internal/crypto/signers",
-		"internal/net/outbound", "internal/net/member"},
-	"cmd/keyraft/internal/apply": {"server/config", "internal/oauth"},
-	"test/arch":                  {},
-	"test/testutil/testcluster":  {"*"},
-	"test/testutil/testnode":     {"*"}, // links Pebble and fasthttp: no test of gateway may import it
-	"test/testutil/testwait":     {},
-	"test/testutil/faketime":     {"test/testutil/testwait"},
-	"test/sim":                   {"*"},
-	"test/sim/...":               {"test/sim/seed"},
-	"test/testutil/testproof":    {"test/testutil/testkey"},
-	"test/testutil/testbrowser":  {},
-	"test/testutil/testsaml":     {"identity/saml", "test/testutil/testkey"},
-	"test/testutil/testfactor":   {},
-	"test/testutil/testpeer":     {"test/testutil/testwait", "test/testutil/testsuite"},
-	"test/testutil/testsuite":    {},
-	"test/testutil/testjava":     {"test/testutil/testsuite"},
-	"test/testutil/testkey":      {"internal/crypto/seal"},
-	"test/testutil/testokta":     {"keymanagers/contract", "internal/crypto/seal"},
-	"test/e2e":                   {"*"},
-	"tools/proc":                 {"sdk/admin"},
-	"test/chaos":                 {"tools/proc"},
-	"test/e2e/upgrade":           {}, // for test files only
-	"internal/loadgen":           {"*"},
-	"loadtest/bench":             {"*"},
-	"loadtest/k6run":             {"internal/loadgen", "tools/proc"},
-	"loadtest/peers":             {"tools/proc", "internal/crypto/seal", "loadtest/clientkey"},
-	"loadtest/clientkey":         {},
-	// External signers. Only keyraft-signer links native, so that keyraft stays static.
-	"internal/crypto/signers":        {"internal/crypto/signers/wire", "internal/limit/fairshare"},
-	"internal/crypto/signers/wire":   {},
-	"internal/crypto/signers/native": {"internal/crypto/signers/wire"},
-	"test/testutil/testsigner":       {"test/testutil/testsuite"},
-	// Separate modules built on third-party code.
-	"loadtest/peers/zitadel":    {},
-	"packaging":                 {},
-	"test/testutil/gobench":     {}, // for test files only
-	"test/cluster":              {},
-	"test/interop":              {}, // for test files only, as is the module below it
-	"test/integrations":         {},
-	"test/conformance":          {},
-	"test/interop/clients/gorp": {},
-	"test/interop/followers":    {},
-	// The connector contract tests, which plug-in authors also run.
-	"keymanagers/contract": {"keymanagers", "sdk/plugin", "keymanagers/connectors/plugin", "internal/net/outbound", "internal/crypto/seal"},
-	// The plug-in SDK, which imports no other Keyraft package, and an example plug-in.
-	"sdk/plugin":     {},
-	"examples/hydra": {"sdk/plugin"},
-	// The vendor list, and one package per vendor. Shared code is in oidc.
-	"keymanagers/connectors":     {"*"},
+	"sdk/match":          {"internal/oauth"},
+	"sdk/verify":         {"internal/net/fetchcache", "internal/oauth", "internal/limit/fairshare"},
+
+	// A connector knows neither the state nor another vendor. The built-in one calls package clients instead of a server.
+	"keymanagers/connectors":     {"keymanagers/...", "internal/..."},
 	"keymanagers/connectors/...": {"keymanagers", "keymanagers/connectors/oidc", "sdk/plugin", "internal/crypto/seal"},
-	// The built-in key manager calls package clients instead of a server.
 	"keymanagers/connectors/builtin": {"keymanagers", "sdk/match", "clients", "fsm/state", "fsm/command",
 		"internal/oauth", "internal/crypto/seal"},
+	"examples/hydra": {"sdk/plugin"},
+}
 
-	// A separate baseline server. It shares only secret hashing with Keyraft.
-	"loadtest/ceiling": {"internal/crypto/seal"},
+// forbiddenImports lists what the packages in a folder must not import, although it lies in a lower layer.
+var forbiddenImports = []struct {
+	folders, imports, exempt []string
+	reason                   string
+}{
+	{
+		folders: serviceFolders, imports: []string{"cluster/...", "storage/..."},
+		exempt: []string{"tenants/outage"}, // it stands between the services and the node
+		reason: "a service is given functions to propose a command and to read the state",
+	},
+	{
+		folders: []string{"gateway/...", "cmd/keyraft/internal/apply/..."},
+		imports: slices.Concat(serviceFolders, []string{"server", "cluster/...", "fsm/...", "storage/..."}),
+		reason:  "it reaches a node only over HTTP",
+	},
+}
+
+// serviceFolders are the services and their HTTP handlers.
+var serviceFolders = []string{
+	"httpapi/...", "apis/...", "keymanagers/...", "grants/...", "identity/...", "clients/...", "tokens/...", "tenants/...",
 }
 
 // forEveryPackage lists the helpers for errors, caches, timers and traces, which need no rule.
@@ -315,7 +194,7 @@ func holdsNoSource(d fs.DirEntry) bool {
 	return d.IsDir() && (d.Name()[0] == '.' || slices.Contains([]string{"testdata", "build", "bin", "node_modules"}, d.Name()))
 }
 
-// importRule returns the imports allowed for a package.
+// importRule returns the entry of allowedImports for a package, if it has one.
 func importRule(pkg string) ([]string, bool) {
 	if allowed, ok := allowedImports[pkg]; ok {
 		return allowed, true
@@ -330,16 +209,11 @@ func importRule(pkg string) ([]string, bool) {
 
 func checkImports(t *testing.T, f file) {
 	t.Helper()
-	allowed, ok := importRule(f.pkg)
-	if !ok {
-		t.Errorf("%s: package %q has no import rule; add one to this file", f.path, f.pkg)
-		return
-	}
 	for _, spec := range f.ast.Imports {
 		path, err := strconv.Unquote(spec.Path.Value)
 		require.NoError(t, err)
 		if imported, ours := strings.CutPrefix(path, module); ours {
-			assert.NoError(t, mayImport(f, imported, allowed))
+			assert.NoError(t, checkImport(f, imported))
 			continue
 		}
 		for library, owners := range libraryOwners {
@@ -350,22 +224,47 @@ func checkImports(t *testing.T, f file) {
 	}
 }
 
-func mayImport(f file, imported string, allowed []string) error {
-	if slices.Contains(forEveryPackage, imported) {
+// checkImport returns an error if f must not import one of our packages. TestNoImportRunsUpwards checks the layers.
+func checkImport(f file, imported string) error {
+	if f.test {
+		// Tests may import more, but the SDK's tests must not pull cluster into its users' go mod tidy.
+		wholeNodes := []string{"apitest", "testcluster", "testnode", "testserver"}
+		if strings.HasPrefix(f.pkg, "sdk/") && slices.Contains(wholeNodes, filepath.Base(imported)) {
+			return fmt.Errorf("%s: a test of the SDK must not import %s; put it into test/cluster", f.path, imported)
+		}
 		return nil
 	}
-	if imported == f.pkg || slices.Contains(allowed, "*") || slices.Contains(allowed, imported) {
-		return nil
+	for _, rule := range forbiddenImports {
+		if covers(rule.folders, f.pkg) && !covers(rule.exempt, f.pkg) && covers(rule.imports, imported) {
+			return fmt.Errorf("%s must not import %s: %s", f.path, imported, rule.reason)
+		}
 	}
-	if !f.test {
+	if allowed, ok := importRule(f.pkg); ok && !covers(allowed, imported) && !covers(forEveryPackage, imported) {
 		return fmt.Errorf("%s: %s must not import %s", f.path, f.pkg, imported)
 	}
-	// Tests may import more, but the SDK's tests must not pull cluster into its users' go mod tidy.
-	wholeNodes := []string{"apitest", "testcluster", "testnode", "testserver"}
-	if strings.HasPrefix(f.pkg, "sdk/") && slices.Contains(wholeNodes, filepath.Base(imported)) {
-		return fmt.Errorf("%s: a test of the SDK must not import %s; put it into test/cluster", f.path, imported)
-	}
 	return nil
+}
+
+// covers reports whether one of the names is pkg, or ends in "/..." and is a folder that holds pkg.
+func covers(names []string, pkg string) bool {
+	return slices.ContainsFunc(names, func(name string) bool {
+		folder, isFolder := strings.CutSuffix(name, "...")
+		return name == pkg || isFolder && strings.HasPrefix(pkg+"/", folder)
+	})
+}
+
+func TestWrongImportsAreFound(t *testing.T) {
+	for _, tt := range []struct{ pkg, imported string }{
+		{"grants/authorize", "cluster"},
+		{"httpapi", "storage"},
+		{"gateway", "fsm/state"},
+		{"fsm", "sdk/verify"},
+		{"sdk/plugin", "internal/oauth"},
+		{"keymanagers/connectors/okta", "keymanagers/connectors/keycloak"},
+	} {
+		assert.Error(t, checkImport(file{pkg: tt.pkg}, tt.imported), "%s imports %s", tt.pkg, tt.imported)
+	}
+	assert.Error(t, checkImport(file{pkg: "sdk/gateway", test: true}, "test/testutil/testnode"))
 }
 
 // checkFileRules checks that a file has no init function and at most 600 lines.
