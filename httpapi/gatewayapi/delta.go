@@ -14,7 +14,6 @@ import (
 // deltaKey is the cache key of a gateway poll response. Polls with the same key get the same response.
 type deltaKey struct {
 	epoch, since, head uint64
-	level              uint64 // older feature levels have no hashes
 	tenants, kinds     string
 	proto              bool
 }
@@ -93,7 +92,7 @@ func (d *deltaCache) storeDelta(key deltaKey, e *encodedDelta) {
 
 // encodeDelta returns the encoded events that answer the poll q, from the cache if possible.
 func (a *api) encodeDelta(ctx context.Context, v *state.View, gw *caller, q *pollRequest) ([]byte, error) {
-	key := deltaKey{v.Epoch(), q.since, v.Head(), v.Counters().Level, strings.Join(gw.tenants, "\x00"), q.kinds, q.proto}
+	key := deltaKey{v.Epoch(), q.since, v.Head(), strings.Join(gw.tenants, "\x00"), q.kinds, q.proto}
 	return a.deltas.get(ctx, key, func() ([]byte, error) {
 		d, err := a.collectEvents(v, gw, q)
 		if err != nil {

@@ -47,12 +47,10 @@ type testEnv struct {
 	head  [2]uint64
 }
 
-func newTestEnv(t testing.TB) *testEnv { return newTestEnvAt(t, command.Level) }
-
-func newTestEnvAt(t testing.TB, level uint32) *testEnv {
+func newTestEnv(t testing.TB) *testEnv {
 	t.Helper()
 	w := &testEnv{t: t, moved: make(chan struct{})}
-	w.Node = testnode.New(t, testnode.Options{Now: time.Now, Observe: w.observe, FeatureLevel: level})
+	w.Node = testnode.New(t, testnode.Options{Now: time.Now, Observe: w.observe})
 	w.ring, w.fsm, w.index = w.Ring, w.FSM, w.FSM.View().Index()
 	w.lagging, w.unproven, w.noLeader = &w.Lagging, &w.Unproven, &w.NoLeader
 	return w

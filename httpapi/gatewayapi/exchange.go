@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/sdk/gateway/wire"
 )
 
 // TopicPollers is the topic of node-to-node queries for the status of a node's gateways. Pollers.HandleQuery
@@ -46,10 +45,8 @@ type report struct {
 	// Lacks means that the node did not have the query's event before it listed the items. It may still give
 	// gateways data without that event, and their numbers may belong to another history.
 	Lacks bool `json:"lacks,omitempty"`
-	// KnownMS says how far back the items go. Older releases send none.
+	// KnownMS says how far back the items go.
 	KnownMS int64 `json:"known_ms,omitempty"`
-	// Relayed tells the answer to statusQuery.For from that of an older release, which ignores the field.
-	Relayed bool `json:"relayed,omitempty"`
 	// Persisted answers statusQuery.Outage: the node never serves without the event again, even after a crash.
 	Persisted bool `json:"persisted,omitempty"`
 	// SilentMS is a leader's answer to it: the ages of PollersConfig.LastConfirmed.
@@ -64,13 +61,10 @@ func (r *report) timeOf(ageMS int64) time.Time {
 
 // instanceStatus is one gateway process as one node has seen it.
 type instanceStatus struct {
-	ID         string   `json:"id,omitempty"`
-	Generation uint64   `json:"generation,omitempty"` // of its record; 0 below state.InstanceLevel
-	Gateway    string   `json:"gateway"`
-	Instance   string   `json:"instance"`
+	ID         string   `json:"id"`
+	Generation uint64   `json:"generation"` // of its record
 	Addr       string   `json:"addr"`
 	Tenants    []string `json:"tenants,omitempty"`
-	Kinds      string   `json:"kinds,omitempty"` // only without a record
 	Epoch      uint64   `json:"epoch"`
 	Head       uint64   `json:"head"`
 	Acked      bool     `json:"acked"`
@@ -79,7 +73,6 @@ type instanceStatus struct {
 	QuietMS    int64    `json:"quiet_ms"` // time since the last poll at this node; 0 during a poll
 	FailOpen   bool     `json:"fail_open"`
 	BoundMS    int64    `json:"bound_ms"`
-	Stopped    bool     `json:"stopped,omitempty"` // from older releases: it has signed off
 
 	seenAt, headAt time.Time // on this node's clock; set by mergeReports
 }
@@ -107,14 +100,6 @@ func (s *instanceStatus) mustAck(q *statusQuery) bool {
 	return servesTenant(s.Tenants, q.Tenant) && s.isLive()
 }
 
-// assumeRecord returns the record that the process would have if the cluster kept records already.
-func (s *instanceStatus) assumeRecord() *state.GatewayInstance {
-	return &state.GatewayInstance{
-		Id: s.ID, Gateway: s.Gateway, Name: s.Instance, Tenants: s.Tenants, FailOpen: s.FailOpen, Bound: s.BoundMS,
-		Kinds: cmp.Or(s.Kinds, wire.BasicKinds), Status: state.InstanceActive,
-	}
-}
-
 // HandleQuery answers another node's query for the status of the gateways that poll this node. If the query
 // names an event, it first waits briefly for them to acknowledge that event.
 func (p *Pollers) HandleQuery(ctx context.Context, _ string, body []byte) ([]byte, error) {
@@ -128,7 +113,6 @@ func (p *Pollers) HandleQuery(ctx context.Context, _ string, body []byte) ([]byt
 		if err != nil {
 			return nil, err
 		}
-		r.Relayed = true
 		return json.Marshal(r)
 	}
 	hold, cancel := context.WithTimeout(ctx, time.Duration(q.WaitMS)*time.Millisecond)
@@ -192,24 +176,26 @@ func (p *Pollers) localReport() (*report, <-chan struct{}) {
 	defer p.mu.Unlock()
 	now := p.cfg.Clock()
 	r := &report{Items: make([]instanceStatus, 0, len(p.known)), KnownMS: now.Sub(p.blindUntil).Milliseconds(), arrived: now}
-	for id, x := range p.known {
-		s := instanceStatus{
-			ID: id, Generation: x.record.GetGeneration(), Gateway: x.record.GetGateway(), Instance: x.record.GetName(),
-			Tenants: x.record.GetTenants(), FailOpen: x.record.GetFailOpen(), BoundMS: x.record.GetBound(), Addr: x.addr,
-			Epoch: x.epoch, Head: x.head, Acked: x.acked, HeadMS: now.Sub(x.headAt).Milliseconds(), SeenMS: now.Sub(x.seen).Milliseconds(),
-		}
-		if s.Generation == 0 {
-			s.Kinds = x.record.GetKinds()
-		}
-		if x.active == 0 {
-			s.QuietMS = now.Sub(x.ended).Milliseconds()
-		}
-		r.Items = append(r.Items, s)
+	for _, x := range p.known {
+		r.Items = append(r.Items, x.statusAt(now))
 	}
 	if p.moved == nil {
 		p.moved = make(chan struct{})
 	}
 	return r, p.moved
+}
+
+// statusAt describes the process with its ages at the time now. The caller must hold Pollers.mu.
+func (x *poller) statusAt(now time.Time) instanceStatus {
+	s := instanceStatus{
+		ID: x.record.GetId(), Generation: x.record.GetGeneration(),
+		Tenants: x.record.GetTenants(), FailOpen: x.record.GetFailOpen(), BoundMS: x.record.GetBound(), Addr: x.addr,
+		Epoch: x.epoch, Head: x.head, Acked: x.acked, HeadMS: now.Sub(x.headAt).Milliseconds(), SeenMS: now.Sub(x.seen).Milliseconds(),
+	}
+	if x.active == 0 {
+		s.QuietMS = now.Sub(x.ended).Milliseconds()
+	}
+	return s
 }
 
 func (p *Pollers) askNode(ctx context.Context, node string, q *statusQuery) (*report, error) {
@@ -248,7 +234,7 @@ func (p *Pollers) queryNode(ctx context.Context, node string, q statusQuery) *re
 		}()
 	}
 	for range relays {
-		if r := <-answers; r != nil && r.Relayed {
+		if r := <-answers; r != nil {
 			return r
 		}
 	}
@@ -286,9 +272,6 @@ func mergeReports(reports []*report) map[string]instanceStatus {
 			continue
 		}
 		for _, s := range r.Items {
-			if s.Generation == 0 { // older releases know processes only by name
-				s.ID = s.Gateway + "/" + s.Instance
-			}
 			s.seenAt = r.timeOf(s.SeenMS)
 			s.headAt = r.timeOf(s.HeadMS)
 			s.Acked = s.Acked && !r.Lacks

@@ -15,7 +15,6 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 )
 
@@ -187,9 +186,6 @@ func (a *api) awaitFeed(ctx context.Context, who *caller, q *pollRequest, cursor
 	v, err := a.recentView(ctx)
 	if err != nil {
 		return nil, a.outdatedError(ctx)
-	}
-	if v.Counters().Level < state.InstanceLevel {
-		return nil, oauth.TemporarilyUnavailable.With("the feed begins once all nodes are upgraded").WithRetryAfter(10)
 	}
 	if cluster, _ := v.Cluster(); cursor.Cluster != "" && cursor.Cluster != cluster.GetId() {
 		return nil, httpapi.NewProblem(fasthttp.StatusConflict, "conflict", "cursor", "it comes from another cluster; correct the list of nodes, or restart the service")

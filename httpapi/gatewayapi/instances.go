@@ -101,19 +101,19 @@ func (a *api) admitPoll(ctx context.Context, who *caller, q *pollRequest, addr s
 	if err := a.Pollers.checkRoom(record); err != nil {
 		return nil, err
 	}
-	if v.Counters().Level >= state.InstanceLevel {
-		if err := a.Pollers.checkWriteRate(record.GetGateway()); err != nil {
-			return nil, err
-		}
-		result, err := a.proposeForPoll(ctx, &command.PutGatewayInstance{Instance: record})
-		if err == nil && result.Reject == command.Stale {
-			return nil, signedOffError(v)
-		}
-		if err != nil || result.Err() != nil {
-			return nil, a.outdatedError(ctx)
-		}
-		record.Generation = result.Generation
+	if err := a.Pollers.checkWriteRate(record.GetGateway()); err != nil {
+		return nil, err
 	}
+	result, err := a.proposeForPoll(ctx, &command.PutGatewayInstance{Instance: record})
+	switch {
+	case err != nil:
+		return nil, a.outdatedError(ctx)
+	case result.Reject == command.Stale:
+		return nil, signedOffError(v)
+	case result.Err() != nil:
+		return nil, a.outdatedError(ctx)
+	}
+	record.Generation = result.Generation
 	return a.Pollers.beginPoll(record, q.wait > 0, addr), nil
 }
 
@@ -173,27 +173,25 @@ func (a *api) signOff(ctx context.Context, record *state.GatewayInstance, refusa
 	if err != nil {
 		return err
 	}
-	if v.Counters().Level >= state.InstanceLevel {
-		stored, err := v.GatewayInstance(record.GetId())
-		if err != nil {
-			return err
+	stored, err := v.GatewayInstance(record.GetId())
+	if err != nil {
+		return err
+	}
+	if refusal != nil {
+		if !stored.MayAcceptInOutage() {
+			return refusal
 		}
-		if refusal != nil {
-			if !stored.MayAcceptInOutage() {
-				return refusal
-			}
-			record.Gateway = stored.GetGateway()
-		}
-		if err := a.Pollers.checkWriteRate(record.GetGateway()); err != nil {
-			return err
-		}
-		result, err := a.Propose(ctx, &command.PutGatewayInstance{Instance: record})
-		if err != nil || result.Reject == command.Stale { // that start has ended already
-			return err
-		}
-		if err := result.Err(); err != nil {
-			return err
-		}
+		record.Gateway = stored.GetGateway()
+	}
+	if err := a.Pollers.checkWriteRate(record.GetGateway()); err != nil {
+		return err
+	}
+	result, err := a.Propose(ctx, &command.PutGatewayInstance{Instance: record})
+	if err != nil || result.Reject == command.Stale { // that start has ended already
+		return err
+	}
+	if err := result.Err(); err != nil {
+		return err
 	}
 	a.Pollers.forget(record)
 	return nil

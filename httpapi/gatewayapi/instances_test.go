@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/gatewayapi"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
@@ -159,20 +160,18 @@ func TestOnlyItsSecretIDSignsOffAProcessWithoutACredential(t *testing.T) {
 	})
 }
 
-func TestAnUpgradeLosesNoGateway(t *testing.T) {
+// The lost writes may have held the records of processes.
+func TestAfterALostHistoryReceiptsWaitForGatewaysWithoutARecord(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
-		n := startServer(newTestEnvAt(t, 4), options{})
+		n := startServer(newTestEnv(t), options{})
 		seen, unseen := n.mustCreateGateway("g1"), n.mustCreateGateway("g2")
 		n.pollHead(seen, "instance=one")
+		n.must(&command.ReportLostHistory{Gateway: "g1", Seq: n.fsm.View().Head() + 1, Hash: make([]byte, state.SpanHashSize)})
 		seq := n.mustRevokeClient("default", "c1")
 		n.assertMissing(seq, "one unconfirmed", "unknown unknown_processes")
-		n.must(&command.SetFeatureLevel{Level: command.Level})
-		time.Sleep(3 * time.Second)
-
-		n = startServer(n.testEnv, options{})
-		n.assertMissing(seq, "one unconfirmed", "unknown unknown_processes")
 		n.pollHead(seen, "instance=one")
+		n.assertMissing(seq, "unknown unknown_processes")
 		n.pollHead(unseen, "instance=two")
 		n.assertMissing(seq)
 	})

@@ -70,7 +70,7 @@ type Pollers struct {
 // poller is one gateway instance as this node has seen it.
 type poller struct {
 	addr        string
-	record      *state.GatewayInstance // has no generation below state.InstanceLevel
+	record      *state.GatewayInstance
 	epoch, head uint64
 	acked       bool      // head is a valid position in epoch
 	headAt      time.Time // when it first reported that head
@@ -264,7 +264,7 @@ func (p *Pollers) Run(ctx context.Context) {
 		p.listNodes()
 		if v, err := p.cfg.View(ctx, state.Stale); err == nil {
 			p.endRevokedPolls(v)
-			p.followRecords(ctx, v)
+			p.forgetEnded(v)
 		}
 		select {
 		case <-ctx.Done():
@@ -298,35 +298,17 @@ func (p *Pollers) endRevokedPolls(v *state.View) {
 	p.countCrowd(p.cfg.Clock())
 }
 
-// followRecords forgets the silent processes that have signed off or lost their record. After an upgrade, it
-// records those that only this node's memory knows.
-func (p *Pollers) followRecords(ctx context.Context, v *state.View) {
-	if v.Counters().Level < state.InstanceLevel {
-		return
-	}
+// forgetEnded forgets the silent processes that have signed off or lost their record.
+func (p *Pollers) forgetEnded(v *state.View) {
 	for _, seen := range p.listSilent() {
 		stored, err := v.GatewayInstance(seen.GetId())
-		switch {
-		case err != nil:
+		if err != nil {
 			return
-		case stored == nil && seen.GetGeneration() == 0:
-			result, err := p.cfg.Propose(ctx, &command.PutGatewayInstance{Instance: seen})
-			if err != nil {
-				return
-			}
-			p.replaceRecord(seen, withGeneration(seen, result.Generation))
-		case stored == nil || stored.GetStatus() == state.InstanceSignedOff:
-			p.replaceRecord(seen, nil)
-		case seen.GetGeneration() == 0:
-			p.replaceRecord(seen, stored)
+		}
+		if stored == nil || stored.GetStatus() == state.InstanceSignedOff {
+			p.forgetIfSilent(seen)
 		}
 	}
-}
-
-func withGeneration(record *state.GatewayInstance, generation uint64) *state.GatewayInstance {
-	record = record.WithStatus(record.GetStatus())
-	record.Generation = generation
-	return record
 }
 
 func (p *Pollers) listSilent() (records []*state.GatewayInstance) {
@@ -341,16 +323,11 @@ func (p *Pollers) listSilent() (records []*state.GatewayInstance) {
 	return records
 }
 
-// replaceRecord gives a process another record, or forgets it if next is nil. It does nothing if the process has
-// polled since old was read.
-func (p *Pollers) replaceRecord(old, next *state.GatewayInstance) {
+// forgetIfSilent forgets a process, unless it has polled since listSilent returned its record.
+func (p *Pollers) forgetIfSilent(seen *state.GatewayInstance) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	switch x := p.known[old.GetId()]; {
-	case x == nil || x.record != old:
-	case next == nil:
-		delete(p.known, old.GetId())
-	default:
-		x.record = next
+	if x := p.known[seen.GetId()]; x != nil && x.record == seen {
+		delete(p.known, seen.GetId())
 	}
 }

@@ -26,7 +26,7 @@ func (p *Pollers) AllInstances(ctx context.Context) (all []Instance, err error) 
 	if err != nil {
 		return nil, err
 	}
-	records, err := listRecords(v, polls)
+	records, err := listRecords(v)
 	for _, record := range records {
 		_, registered := v.Gateway(record.GetGateway())
 		if record.MayAcceptInOutage() || registered && record.GetStatus() == state.InstanceClosed {
@@ -38,10 +38,11 @@ func (p *Pollers) AllInstances(ctx context.Context) (all []Instance, err error) 
 
 // LocalInstances returns the gateway instances that poll this node. It does not query other nodes.
 func (p *Pollers) LocalInstances() (all []Instance) {
-	local, _ := p.localReport()
-	polls := mergeReports([]*report{local})
-	for _, poll := range polls {
-		all = append(all, describeInstance(poll.assumeRecord(), polls))
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	now := p.cfg.Clock()
+	for id, x := range p.known {
+		all = append(all, describeInstance(x.record, map[string]instanceStatus{id: x.statusAt(now)}))
 	}
 	return all
 }
@@ -61,20 +62,11 @@ func describeInstance(record *state.GatewayInstance, polls map[string]instanceSt
 	return instance
 }
 
-// listRecords returns the records of all gateway processes, by gateway and name. While a cluster is being
-// upgraded to state.InstanceLevel, the nodes' memory stands in for them.
-func listRecords(v *state.View, polls map[string]instanceStatus) ([]*state.GatewayInstance, error) {
+// listRecords returns the records of all gateway processes, by gateway and name.
+func listRecords(v *state.View) ([]*state.GatewayInstance, error) {
 	records, err := v.GatewayInstances()
 	if err != nil {
 		return nil, err
-	}
-	for _, poll := range polls {
-		if poll.Generation == 0 && !poll.Stopped {
-			records = append(records, poll.assumeRecord())
-		}
-	}
-	if v.Counters().Level < state.InstanceLevel {
-		records = append(records, v.UnknownInstances(records)...)
 	}
 	slices.SortFunc(records, func(a, b *state.GatewayInstance) int {
 		return cmp.Or(cmp.Compare(a.GetGateway(), b.GetGateway()), cmp.Compare(a.GetName(), b.GetName()), cmp.Compare(a.GetId(), b.GetId()))
@@ -268,15 +260,14 @@ func (b *receiptBuilder) judge(ctx context.Context) (settled bool, err error) {
 		return false, errRenumbered
 	}
 	polls := mergeReports(b.reports)
-	records, err := listRecords(v, polls)
+	records, err := listRecords(v)
 	if err != nil {
 		return false, err
 	}
 	now := b.pollers.cfg.Clock()
 	blindUntil := b.blindUntil()
-	settled = v.Counters().Level >= state.InstanceLevel || !slices.Contains(b.reports, nil)
 	b.lines = append([]Confirmation{}, b.cutOffNodes(v, now)...)
-	settled = settled && len(b.lines) == 0
+	settled = len(b.lines) == 0
 	b.complete = settled
 	for _, record := range records {
 		concerned, understood := b.concerns(record)
