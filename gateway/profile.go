@@ -34,7 +34,7 @@ func wso2FaultOf(reason sdk.Reason) wso2Fault {
 		return wso2Fault{"900904", "Access Token Inactive", "Get a new access token and try again"}
 	case sdk.UnknownResource, sdk.AmbiguousPath:
 		return wso2Fault{"900906", "No matching resource found for given API Request", "Check the API's documentation for the method and the path"}
-	case sdk.APIDisabled:
+	case sdk.APIDisabled, sdk.APIUnsupported:
 		return wso2Fault{"900907", "The requested API is temporarily blocked", "Try again later, or ask its publisher"}
 	case sdk.UnknownAPI:
 		return wso2Fault{"900908", "Resource forbidden", "The gateway knows no such API"}

@@ -86,12 +86,12 @@ func pemToJWKS(text string) []byte {
 func PublishedAPI(a *state.API) wire.API {
 	out := publishedOperations(a)
 	if access := a.GetAudienceAccess(); a.GetRolesHead() != 0 {
-		out.RequireSubscription(&match.SubscriptionRule{
+		out.Subscription = &match.SubscriptionRule{
 			Applications: access.GetApplications(), Roles: access.GetRoles(), Audiences: a.GetNormalAudience(),
 			RolesHead: a.GetRolesHead(), ApplicationsHead: a.GetApplicationsHead(),
-		})
+		}
 	}
-	out.MarkExtended()
+	out.Requires = out.UsedFeatures()
 	return out
 }
 

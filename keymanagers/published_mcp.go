@@ -12,8 +12,7 @@ import (
 // withMCPRules completes the published form of an MCP server. out has all of a's resources. The rules for MCP
 // operations, which have no path, move to out.MCP.
 func withMCPRules(out wire.API, a *state.API) wire.API {
-	out.MCP = &wire.MCP{Enabled: out.Enabled, Scopes: a.GetScopes()}
-	out.Enabled = false
+	out.MCP = &wire.MCP{Scopes: a.GetScopes()}
 	out.Resources = slices.DeleteFunc(out.Resources, func(r wire.Resource) bool { return r.Path == "" })
 	for _, r := range a.GetResources() {
 		if r.GetPath() == "" {

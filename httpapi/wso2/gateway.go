@@ -206,7 +206,7 @@ func gatewayAPIOf(f wire.API) gatewayAPI {
 	if f.KeyManagers == nil {
 		api.KeyManagers = []string{"all"}
 	}
-	if !f.Enabled {
+	if !f.Enabled || len(f.Requires) > 0 { // WSO2's format cannot express any of those features
 		api.Status = "BLOCKED"
 	}
 	for _, r := range f.Resources {

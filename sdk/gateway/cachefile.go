@@ -19,7 +19,7 @@ import (
 
 // Format of the cache file:
 //
-//	magic "KRGWC" | version byte 4 | mark of the tail; see markSize
+//	magic "KRGCF" | version byte 1 | mark of the tail; see markSize
 //	int64 write time in Unix seconds, not before the time up to which expired revocations were dropped
 //	uint64 epoch (raised by each restore) | uint64 last event number | 32-byte key for hashing targets
 //	byte: 1 if any revocation has an issuer | byte: 1 if any has no issuer
@@ -30,10 +30,9 @@ import (
 //	SHA-256 of all bytes after the mark
 //	the tail: events that arrived later
 //
-// Integers are big-endian. An invalid file is ignored completely. So is a file of an earlier version, because
-// it may lack events that the gateway has confirmed.
+// Integers are big-endian. A file that is invalid or has another version is ignored completely.
 const (
-	cacheMagic   = "KRGWC\x04"
+	cacheMagic   = "KRGCF\x01"
 	recordSize   = 32
 	maxCacheAge  = 24 * time.Hour // older files would need a snapshot anyway
 	maxFromAhead = 5 * time.Minute
@@ -146,7 +145,7 @@ func readCache(r io.Reader, limit int) (*cacheFile, error) {
 		return nil, err
 	}
 	if string(front[:len(cacheMagic)]) != cacheMagic {
-		return nil, fmt.Errorf("%w: its format is not version 4", errCache)
+		return nil, fmt.Errorf("%w: its format is not known here", errCache)
 	}
 	s.sum.Reset()
 	b := make([]byte, 24+32+2+4)

@@ -155,7 +155,7 @@ var checks = map[Reason]string{
 	NoToken: "request", BadScheme: "request",
 	NotSynced: "freshness", Stale: "freshness",
 	Malformed:  "form",
-	UnknownAPI: "api", APIDisabled: "api", KeyManagerNotAtAPI: "api",
+	UnknownAPI: "api", APIDisabled: "api", APIUnsupported: "api", KeyManagerNotAtAPI: "api",
 	UnknownIssuer:      "issuer",
 	KeyManagerDisabled: "key_manager", ExchangeNeeded: "key_manager",
 	UnknownKey:   "signing_key",

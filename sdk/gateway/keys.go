@@ -27,6 +27,9 @@ type keyring struct {
 	only      string          // the credential's tenant; empty if it covers several or all
 	at        uint64
 	apiKeys   apiKeySet
+	// unsupported holds, by tenant and name, the definitions of the APIs that require unknown features. They go
+	// into the cache file as they came, because an upgraded gateway that reads it needs the members unknown here.
+	unsupported map[[2]string][]byte
 }
 
 // verifier holds a key manager with the keys and rules for verifying its tokens.

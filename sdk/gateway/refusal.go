@@ -18,6 +18,7 @@ const (
 	Malformed          Reason = "malformed"
 	UnknownAPI         Reason = "unknown_api"
 	APIDisabled        Reason = "api_disabled"
+	APIUnsupported     Reason = "api_unsupported" // the API requires a feature that this gateway lacks
 	UnknownIssuer      Reason = "unknown_issuer"
 	KeyManagerDisabled Reason = "key_manager_disabled"
 	KeyManagerNotAtAPI Reason = "key_manager_not_at_api"
@@ -96,7 +97,7 @@ const (
 // allReasons returns every Reason value.
 func allReasons() []Reason {
 	return []Reason{UnknownAPIKey, WrongAPI, APIKeysOff, NotSubscribed, RoleUnchecked, WrongNetwork,
-		NoToken, BadScheme, NotSynced, Stale, Malformed, UnknownAPI, APIDisabled, UnknownIssuer, KeyManagerDisabled,
+		NoToken, BadScheme, NotSynced, Stale, Malformed, UnknownAPI, APIDisabled, APIUnsupported, UnknownIssuer, KeyManagerDisabled,
 		KeyManagerNotAtAPI, ExchangeNeeded, AmbiguousPath, UnknownResource, UnknownKey, BadSignature, WrongType,
 		Expired, NotYetValid, WrongAudience, Inactive, Revoked,
 		Bound, Unbound, BadProof, ProofUsed, ProofsFull, BadMCPRequest, InsufficientScope, Unreachable, Internal}
@@ -129,6 +130,10 @@ func newRefusal(reason Reason) *Refusal {
 		r.Status = 403
 		r.Code = codeInvalidRequest
 		r.Message = "the API is disabled"
+	case APIUnsupported:
+		r.Status = 403
+		r.Code = codeInvalidRequest
+		r.Message = "the API requires a feature that this gateway lacks; ask an administrator to upgrade the gateway"
 	case ExchangeNeeded:
 		r.Message = "tokens of this key manager are not accepted directly: exchange the token at the token endpoint (RFC 8693)"
 	case AmbiguousPath:

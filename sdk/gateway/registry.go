@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"log/slog"
+	"maps"
 
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/match"
@@ -32,6 +33,8 @@ func (k *keyring) withRegistry(events []*wire.Event, log *slog.Logger) (*keyring
 	}
 	c := k.beginChange()
 	c.next.apiKeys = k.apiKeys.withEvents(events, log)
+	c.next.unsupported = make(map[[2]string][]byte, len(k.unsupported))
+	maps.Copy(c.next.unsupported, k.unsupported)
 	for i, e := range events {
 		switch {
 		case isAPIKeyKind(e.Kind):
@@ -128,6 +131,10 @@ func (c *change) applyManager(e *wire.Event, k *keyring, log *slog.Logger) {
 // newVerifier builds a verifier from a key manager definition. It logs and skips invalid rules.
 func newVerifier(in *wire.Manager, log *slog.Logger) *verifier {
 	log = log.With("tenant", in.Tenant, "key_manager", in.Name)
+	if len(in.Requires) > 0 {
+		log.Error("a key manager requires features that this gateway lacks, so its tokens are refused; upgrade the gateway",
+			"features", in.Requires)
+	}
 	rules := in.BuildRules()
 	for _, err := range rules.Invalid {
 		log.Error("ignoring an invalid rule of a key manager", "error", err)
@@ -149,8 +156,10 @@ func newVerifier(in *wire.Manager, log *slog.Logger) *verifier {
 
 // applyAPI adds, updates or removes an API according to an event.
 func (c *change) applyAPI(e *wire.Event, log *slog.Logger) {
+	key := [2]string{e.Tenant, e.Target}
+	delete(c.next.unsupported, key)
 	if bytes.Equal(e.Data, []byte("null")) {
-		c.GoneAPIs = append(c.GoneAPIs, [2]string{e.Tenant, e.Target})
+		c.GoneAPIs = append(c.GoneAPIs, key)
 		return
 	}
 	in, err := wire.ParseAPI(e.Data)
@@ -158,6 +167,11 @@ func (c *change) applyAPI(e *wire.Event, log *slog.Logger) {
 	if err != nil || !matchesEvent || len(in.KeyManagerIDs) != len(in.KeyManagers) {
 		log.Error("a node sent an invalid API definition; all tokens are refused for this API", "tenant", e.Tenant, "name", e.Target)
 		in = wire.API{Tenant: e.Tenant, Name: e.Target}
+	}
+	if unknown := in.UnknownFeatures(); len(unknown) > 0 {
+		log.Error("an API requires features that this gateway lacks, so all its requests are refused; upgrade the gateway",
+			"tenant", e.Tenant, "name", e.Target, "features", unknown)
+		c.next.unsupported[key] = bytes.Clone(e.Data)
 	}
 	c.APIs = append(c.APIs, in.BuildRules())
 }
@@ -187,18 +201,10 @@ func (k *keyring) registryEvents(yield func(*wire.Event) bool) {
 		if a.Tenant == "" { // from Config.APIs
 			return true
 		}
-		out := wire.API{
-			Tenant: a.Tenant, Name: a.Name, Enabled: !a.Disabled, KeyManagers: a.KeyManagers, KeyManagerIDs: a.IDs,
-			Audience: a.Audience, Context: a.Context,
+		data := k.unsupported[[2]string{a.Tenant, a.Name}]
+		if data == nil {
+			data, _ = wire.EncodeAPI(wire.DescribeAPI(a))
 		}
-		for _, r := range a.Resources {
-			out.Resources = append(out.Resources, wire.Resource(r))
-		}
-		out.CopyMCPRules(a)
-		out.Keys = a.Keys
-		out.RequireSubscription(a.Subscription)
-		out.MarkExtended()
-		data, _ := wire.EncodeAPI(out)
 		return put(wire.Event{Tenant: a.Tenant, Kind: wire.KindAPI, Target: a.Name, Data: data})
 	})
 }

@@ -30,6 +30,7 @@ const (
 	UnknownIssuer      Verdict = "unknown_issuer"
 	UnknownAPI         Verdict = "unknown_api"
 	APIDisabled        Verdict = "api_disabled"
+	APIUnsupported     Verdict = "api_unsupported" // the API requires a feature that the gateway lacks
 	KeyManagerDisabled Verdict = "key_manager_disabled"
 	KeyManagerNotAtAPI Verdict = "key_manager_not_at_api"
 	ExchangeNeeded     Verdict = "exchange_needed"  // the token must first be exchanged for a Keyraft token
@@ -63,6 +64,7 @@ type API struct {
 	Tenant      string // "" for a gateway's own API, which accepts any tenant's built-in key manager
 	Name        string
 	Disabled    bool
+	Unsupported bool       // it is disabled because it requires a feature that the gateway lacks
 	KeyManagers []string   // names; empty: all
 	IDs         []uint64   // IDs of KeyManagers, in the same order; empty: match by name only
 	Audience    []string   // a token needs one of these audiences; empty: see AcceptsAudience
@@ -295,6 +297,8 @@ func (t *Table) ByIssuer(tenant, issuer string) *Manager {
 // issuer is unknown, and a nil API if the request names none.
 func (t *Table) CheckAccess(m *Manager, a *API) Verdict {
 	switch {
+	case a != nil && a.Unsupported:
+		return APIUnsupported
 	case a != nil && a.Disabled:
 		return APIDisabled
 	case m == nil || !t.tenantHasManager(a, m):

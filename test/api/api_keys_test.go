@@ -338,8 +338,8 @@ func TestWhoGetsTheHashesOfAPIKeys(t *testing.T) {
 		also string
 		gets bool
 	}{
-		{"a current gateway", own, "manager,api,apikey_hash", true},
-		{"an older gateway", own, "manager,api", false},
+		{"a gateway that asks for API keys", own, "manager,api,apikey_hash", true},
+		{"a gateway that does not ask for them", own, "manager,api", false},
 		{"another tenant's gateway", foreign, "manager,api,apikey_hash", false},
 	} {
 		polled := strings.Contains(c.who.Await(200, "GET", "/gateway/v1/revocations?since=0&also="+c.also, nil).Body, id)

@@ -51,12 +51,10 @@ func TestMCPServersAreValidated(t *testing.T) {
 	assert.Equal(t, "/mcp", creation.Field("context"))
 	assert.Equal(t, creation.Body, again.Body)
 
-	// An older gateway ignores the member mcp. It must then see a disabled API.
 	var list struct{ Items []wire.API }
 	err := json.Unmarshal([]byte(b.As("Bearer "+b.credential).Await(200, "GET", "/gateway/v1/apis", nil).Body), &list)
 	require.NoError(t, err)
-	list.Items[0].MCP = nil
-	assert.True(t, list.Items[0].BuildRules().Disabled, "an older gateway would accept tokens without the rules for tools")
+	assert.Equal(t, []string{"mcp"}, list.Items[0].Requires, "a gateway without rules for tools would serve the API")
 
 	token := b.partners["acme"].Token("k1", map[string]any{"aud": mcp + "/", "scp": "orders:read"})
 	deletion := gateway.Request{Token: token, API: "shop", Method: "POST", URL: mcp, MCP: match.NewMCPRequest("tools/call", "delete_order")}

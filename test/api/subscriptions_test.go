@@ -73,8 +73,7 @@ func TestSubscriptionsCountForEveryKeyManager(t *testing.T) {
 	}
 	var published struct{ Items []wire.API }
 	require.NoError(t, json.Unmarshal([]byte(b.As("Bearer "+b.credential).Expect(200, "GET", "/gateway/v1/apis", nil).Body), &published))
-	published.Items[0].Subscription = nil
-	assert.True(t, published.Items[0].BuildRules().Disabled, "a gateway that does not know the rule would serve the API")
+	assert.Equal(t, []string{"subscription"}, published.Items[0].Requires, "a gateway that does not know the rule would serve the API")
 
 	b.admitToLedger(object{"roles": []string{"boss"}})
 	b.expectAtLedger("withdrawn", gateway.NotSubscribed, external, own, opaque)

@@ -6,7 +6,6 @@ import (
 	"encoding/base64"
 	"encoding/json"
 
-	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
@@ -16,6 +15,10 @@ const (
 	KindManager = "manager"
 	KindAPI     = "api"
 )
+
+// KindSubscriber is the event kind that describes a client or an application for the rules of APIs. Event.Data
+// holds a match.Subscriber, or null after a deletion. Gateways request this kind with ParamAlso.
+const KindSubscriber = "subscriber"
 
 // ParamAlso is the query parameter that requests additional event kinds, separated by commas. Nodes ignore
 // unknown kinds and list the included kinds in the response header HeaderAlso.
@@ -43,6 +46,8 @@ type Manager struct {
 	TokenType        string          `json:"token_type"`        // direct, exchanged, both
 	// OwnClientID is Keyraft's client ID at the key manager. A token with this audience is meant for Keyraft.
 	OwnClientID string `json:"own_client_id,omitempty"`
+	// Requires names the features without which its tokens must be refused. This package knows none.
+	Requires []string `json:"requires,omitempty"`
 	// FurtherClaims adds to ConsumerKeyClaim and ScopesClaim what the connector knows about the vendor's tokens.
 	FurtherClaims verify.FurtherClaims `json:"further_claims,omitzero"`
 }
@@ -58,70 +63,6 @@ type TokenHandling struct {
 	Order int    `json:"order"`
 	Kind  string `json:"kind"` // reference, jwt, custom
 	Value string `json:"value"`
-}
-
-// API is the API definition that nodes send to gateways.
-type API struct {
-	Tenant        string      `json:"tenant"`
-	Name          string      `json:"name"`
-	MCP           *MCP        `json:"mcp,omitempty"`
-	Version       string      `json:"version,omitempty"`
-	Context       string      `json:"context,omitempty"`
-	Enabled       bool        `json:"enabled"`
-	KeyManagers   KeyManagers `json:"key_managers"`
-	KeyManagerIDs []uint64    `json:"key_manager_ids,omitempty"` // in the same order as KeyManagers
-	Audience      []string    `json:"audience,omitempty"`
-	Resources     []Resource  `json:"resources,omitempty"`
-
-	Keys match.APIKeyRule `json:"api_keys,omitzero"`
-
-	Subscription *Subscription `json:"subscription,omitempty"`
-	Extended     *Extended     `json:"extended,omitempty"`
-}
-
-// Resource lists the scopes for one method and path of an API. A token needs any one of them.
-type Resource struct {
-	Method string   `json:"method"`
-	Path   string   `json:"path"`
-	Scopes []string `json:"scopes"`
-	Public bool     `json:"public,omitempty"` // a request needs no token
-
-	ScopeSets [][]string `json:"scope_sets,omitempty"` // instead of Scopes: a token needs all scopes of any one set
-	Closed    bool       `json:"closed,omitempty"`     // every request is refused
-}
-
-// KeyManagers lists the key managers that an API accepts. Nil means all, and is encoded as "all" in JSON.
-type KeyManagers []string
-
-const allKeyManagers = "all"
-
-// MarshalJSON encodes a nil list as the string "all", and any other list as an array of names.
-func (k KeyManagers) MarshalJSON() ([]byte, error) {
-	if k == nil {
-		return json.Marshal(allKeyManagers)
-	}
-	return json.Marshal([]string(k))
-}
-
-// UnmarshalJSON decodes an array of key manager names. Both "all" and ["all"] give a nil list.
-func (k *KeyManagers) UnmarshalJSON(data []byte) error {
-	var word string
-	if json.Unmarshal(data, &word) == nil {
-		if word != allKeyManagers && !bytes.Equal(data, []byte("null")) {
-			return invalidError(`key_managers is "all" or a list of names`)
-		}
-		*k = nil
-		return nil
-	}
-	names := []string{}
-	if json.Unmarshal(data, &names) != nil {
-		return invalidError(`key_managers is "all" or a list of names`)
-	}
-	if len(names) == 1 && names[0] == allKeyManagers {
-		names = nil
-	}
-	*k = names
-	return nil
 }
 
 // EncodeData encodes a Manager or an API as JSON for Event.Data. It returns false if the result exceeds

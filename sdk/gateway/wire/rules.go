@@ -2,6 +2,7 @@ package wire
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -20,8 +21,8 @@ type ManagerRules struct {
 func (m *Manager) BuildRules() ManagerRules {
 	var errs []error
 	out := &match.Manager{
-		Tenant: m.Tenant, Name: m.Name, ID: m.ID, Issuers: m.Issuers, Own: m.Name == match.Resident, Global: m.Global, Disabled: !m.Enabled,
-		Exchanged: m.TokenType == "exchanged", OwnClientID: m.OwnClientID,
+		Tenant: m.Tenant, Name: m.Name, ID: m.ID, Issuers: m.Issuers, Own: m.Name == match.Resident, Global: m.Global,
+		Disabled: !m.Enabled || len(m.Requires) > 0, Exchanged: m.TokenType == "exchanged", OwnClientID: m.OwnClientID,
 	}
 	for _, h := range m.TokenHandling {
 		rule := match.Handling{Order: h.Order, Kind: h.Kind, Value: h.Value}
@@ -43,18 +44,49 @@ func (m *Manager) BuildRules() ManagerRules {
 	return ManagerRules{Match: out, Claims: reading, Invalid: errs}
 }
 
-// BuildRules converts the API definition into matching rules. An API with an empty key manager list is
-// disabled.
+// BuildRules converts the API definition into matching rules. An API is disabled if its key manager list is empty,
+// or if it requires a feature that is not known here.
 func (a *API) BuildRules() *match.API {
+	unsupported := len(a.UnknownFeatures()) > 0
+	acceptsNobody := a.KeyManagers != nil && len(a.KeyManagers) == 0
 	out := &match.API{
-		Tenant: a.Tenant, Name: a.Name, Disabled: !a.isEnabled() || a.KeyManagers != nil && len(a.KeyManagers) == 0,
-		KeyManagers: a.KeyManagers, IDs: a.KeyManagerIDs, Audience: a.Audience, Context: a.Context,
+		Tenant: a.Tenant, Name: a.Name, Context: a.Context,
+		Disabled: !a.Enabled || acceptsNobody || unsupported, Unsupported: unsupported,
+		KeyManagers: a.KeyManagers, IDs: a.KeyManagerIDs, Audience: a.Audience, Keys: a.Keys, Subscription: a.Subscription,
 	}
-	out.Keys = a.Keys
 	for _, r := range a.Resources {
 		out.Resources = append(out.Resources, match.Resource(r))
 	}
-	a.addMCPRules(out)
-	a.addSubscription(out)
+	if a.MCP == nil {
+		return out
+	}
+	out.Scopes = a.MCP.Scopes
+	out.MCP = &match.MCPServer{}
+	for _, r := range a.MCP.Rules {
+		out.MCP.Rules = append(out.MCP.Rules, match.MCPRule(r))
+	}
+	// Paths without a resource of their own get the server-wide rule.
+	if !slices.ContainsFunc(out.Resources, func(r match.Resource) bool { return r.Method == "*" && r.Path == "/*" }) {
+		out.Resources = append(out.Resources, match.Resource{Method: "*", Path: "/*"})
+	}
+	return out
+}
+
+// DescribeAPI reverses BuildRules. Whatever BuildRules did not understand is lost.
+func DescribeAPI(a *match.API) API {
+	out := API{
+		Tenant: a.Tenant, Name: a.Name, Context: a.Context, Enabled: !a.Disabled,
+		KeyManagers: a.KeyManagers, KeyManagerIDs: a.IDs, Audience: a.Audience, Keys: a.Keys, Subscription: a.Subscription,
+	}
+	for _, r := range a.Resources {
+		out.Resources = append(out.Resources, Resource(r))
+	}
+	if a.MCP != nil {
+		out.MCP = &MCP{Scopes: a.Scopes}
+		for _, r := range a.MCP.Rules {
+			out.MCP.Rules = append(out.MCP.Rules, MCPRule(r))
+		}
+	}
+	out.Requires = out.UsedFeatures()
 	return out
 }

@@ -1,0 +1,46 @@
+package wire
+
+import (
+	"slices"
+
+	"github.com/keyraft/keyraft/sdk/match"
+)
+
+// The features that API.Requires can name. A gateway that ignored one of them would misread the API.
+const (
+	FeatureMCP             = "mcp"
+	FeatureSubscription    = "subscription"
+	FeatureScopeSets       = "scope_sets"
+	FeatureClosedResources = "closed_resources"
+	FeaturePartialSegments = "partial_segments" // a path such as /{id}:cancel
+	FeaturePackedResources = "resources_gzip"
+)
+
+var apiFeatures = []string{
+	FeatureMCP, FeatureSubscription, FeatureScopeSets, FeatureClosedResources, FeaturePartialSegments, FeaturePackedResources,
+}
+
+// UsedFeatures returns the value of Requires for an otherwise complete definition.
+func (a *API) UsedFeatures() (features []string) {
+	add := func(feature string, isUsed bool) {
+		if isUsed {
+			features = append(features, feature)
+		}
+	}
+	add(FeatureMCP, a.MCP != nil)
+	add(FeatureSubscription, a.Subscription != nil)
+	add(FeatureScopeSets, slices.ContainsFunc(a.Resources, func(r Resource) bool { return len(r.ScopeSets) > 0 }))
+	add(FeatureClosedResources, slices.ContainsFunc(a.Resources, func(r Resource) bool { return r.Closed }))
+	add(FeaturePartialSegments, slices.ContainsFunc(a.Resources, func(r Resource) bool { return match.HasPartialSegment(r.Path) }))
+	return features
+}
+
+// UnknownFeatures returns the features in Requires that this package does not know.
+func (a *API) UnknownFeatures() (unknown []string) {
+	for _, feature := range a.Requires {
+		if !slices.Contains(apiFeatures, feature) {
+			unknown = append(unknown, feature)
+		}
+	}
+	return unknown
+}
