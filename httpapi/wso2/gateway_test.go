@@ -12,8 +12,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
 )
+
+func TestAnAPIThatRequiresAFeatureIsBlocked(t *testing.T) {
+	t.Parallel()
+	assert.Equal(t, "PUBLISHED", gatewayAPIOf(wire.API{Enabled: true}).Status)
+	assert.Equal(t, "BLOCKED", gatewayAPIOf(wire.API{}).Status)
+	assert.Equal(t, "BLOCKED", gatewayAPIOf(wire.API{Enabled: true, Requires: []string{wire.FeatureSubscription}}).Status)
+}
 
 // newNodeWithRevocations returns a node with many revoked tokens, one revoked user and one revoked client.
 func newNodeWithRevocations(t testing.TB, many int) *testnode.Node {
