@@ -34,14 +34,10 @@ func (a *api) handleJWKS(c *fasthttp.RequestCtx, v *state.View, gw *caller) erro
 		Cluster string   `json:"cluster"`
 		Epoch   uint64   `json:"epoch"`
 		Head    uint64   `json:"head"`
-		Tenant  string   `json:"tenant,omitempty"` // set if the credential is limited to one tenant
 		Covers  string   `json:"covers"`
 		Issuers []issuer `json:"issuers"`
 	}{Cluster: cluster.GetId(), Epoch: v.Epoch(), Head: v.Head()}
 	answer.Covers = cmp.Or(strings.Join(gw.tenants, " "), wire.AllTenants)
-	if len(gw.tenants) == 1 {
-		answer.Tenant = gw.tenants[0]
-	}
 	var err error
 	if answer.Issuers, err = a.listIssuers(v, gw); err != nil {
 		return err

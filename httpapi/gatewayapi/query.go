@@ -197,8 +197,8 @@ func (q *pollRequest) parseFailMode(mode, bound string) error {
 // enforcedKinds returns the kinds of revocation that a gateway both asks for and declares to understand.
 // Either list may be empty; see wire.HeaderKinds.
 func enforcedKinds(requestedKinds, declared string) string {
-	declared = cmp.Or(strings.ReplaceAll(declared, " ", ""), requestedKinds, wire.BasicKinds)
-	if requestedKinds == "" && (declared == revocationKinds || declared == wire.BasicKinds) {
+	declared = cmp.Or(strings.ReplaceAll(declared, " ", ""), requestedKinds, revocationKinds)
+	if requestedKinds == "" && declared == revocationKinds {
 		return declared
 	}
 	var kinds []string
@@ -213,6 +213,6 @@ func enforcedKinds(requestedKinds, declared string) string {
 // isFromGateway reports whether the poll comes from a process that receipts must account for. Anything else is
 // someone who looks at the log.
 func (q *pollRequest) isFromGateway() bool {
-	followsAll := q.wait > 0 && strings.HasPrefix(q.enforced, wire.BasicKinds)
+	followsAll := q.wait > 0 && q.enforced == revocationKinds
 	return q.instance != "" || q.declared || followsAll
 }

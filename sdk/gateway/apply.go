@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -123,7 +122,7 @@ func (g *Gateway) needsKeys(d *wire.Delta, since uint64) (seq uint64) {
 
 // installSnapshot replaces the gateway's data with a snapshot from a node, but keeps known revocations that
 // have not expired. newWindows holds the snapshot's revocations of tokens issued within a time window, and `set`
-// holds all its other revocations. `changed` holds its key managers and APIs, if it includes them.
+// holds all its other revocations. `changed` holds its key managers and APIs.
 func (g *Gateway) installSnapshot(at snapshotInfo, set *revset, newWindows []verify.Revocation, changed []*wire.Event) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -137,11 +136,9 @@ func (g *Gateway) installSnapshot(at snapshotInfo, set *revset, newWindows []ver
 	if err != nil {
 		return err
 	}
-	keys := v.keys
-	if at.hasRegistry {
-		if keys, err = keys.replaceRegistry(changed, g.cfg.Logger); err != nil {
-			return err
-		}
+	keys, err := v.keys.replaceRegistry(changed, g.cfg.Logger)
+	if err != nil {
+		return err
 	}
 	v.set.eachRecord(func(r *record) {
 		if !r.isExpired(cutoff) {
@@ -225,7 +222,7 @@ func (g *Gateway) setKeys(doc *wire.Keys) error {
 		g.counts.badAnswers.Add(1)
 		return fmt.Errorf("keys: %w", err)
 	}
-	if coversMore(keys.covers, cmp.Or(next.keys.covers, next.keys.only)) {
+	if coversMore(keys.covers, next.keys.covers) {
 		// The gateway lacks the revocations of the new tenants, and their receipts do not wait for it yet.
 		g.setAdmission(unrecorded)
 		g.recordedAs.Store(nil)
@@ -233,7 +230,7 @@ func (g *Gateway) setKeys(doc *wire.Keys) error {
 			return fmt.Errorf("write the process file: %w", err)
 		}
 	}
-	if keys.only != next.keys.only || keys.covers != next.keys.covers || !maps.Equal(keys.verifiers, next.keys.verifiers) {
+	if keys.covers != next.keys.covers || !maps.Equal(keys.verifiers, next.keys.verifiers) {
 		g.unsaved = unsaved{whole: true}
 	}
 	next.keys = keys

@@ -80,21 +80,17 @@ func newClient(cfg *Config, process *process) (*client, error) {
 
 // nodeResponse is a fully read HTTP response from a node. sent is when the request started.
 type nodeResponse struct {
-	status      int
-	media       string
-	body        []byte
-	sent        instant
-	age         time.Duration // of the node's data when the request arrived
-	spread      time.Duration // see wire.HeaderSpread
-	refused     *wire.Refusal // set for status 409 or 410
-	hasRegistry bool          // includes key manager and API events
+	status  int
+	media   string
+	body    []byte
+	sent    instant
+	age     time.Duration // of the node's data when the request arrived
+	spread  time.Duration // see wire.HeaderSpread
+	refused *wire.Refusal // set for status 409 or 410
 }
 
 // registryKinds lists the event kinds that polls and snapshots request in addition to revocations and keys.
-const registryKinds = olderRegistryKinds + "," + wire.KindAPIKeyHash + "," + wire.KindSubscriber
-
-// olderRegistryKinds lists those that an older node knows. A cluster with such a node has no API keys.
-const olderRegistryKinds = wire.KindManager + "," + wire.KindAPI
+const registryKinds = wire.KindManager + "," + wire.KindAPI + "," + wire.KindAPIKeyHash + "," + wire.KindSubscriber
 
 // do sends an authenticated request. If the node rejects the credential, it reloads the credential and
 // retries once if it has changed.
@@ -165,8 +161,8 @@ func (c *client) get(ctx context.Context, clock Clock, address, accept string, l
 	if a.body, err = readBounded(resp.Body, limit); err != nil {
 		return nil, err
 	}
-	a.status, a.hasRegistry = resp.StatusCode, strings.HasPrefix(resp.Header.Get(wire.HeaderAlso), olderRegistryKinds)
-	if ms, err := strconv.ParseUint(resp.Header.Get(wire.HeaderAge), 10, 32); err == nil { // older nodes send none
+	a.status = resp.StatusCode
+	if ms, err := strconv.ParseUint(resp.Header.Get(wire.HeaderAge), 10, 32); err == nil { // only a successful poll has one
 		a.age = time.Duration(ms) * time.Millisecond
 	}
 	a.spread = parseSpread(resp.Header)
@@ -284,7 +280,6 @@ func (c *client) snapshot(ctx context.Context, clock Clock, node string, put fun
 	if clusterTime, err := strconv.ParseInt(resp.Header.Get(wire.HeaderClock), 10, 64); err == nil && clusterTime > 0 {
 		at.made = clusterTime
 	}
-	at.hasRegistry = strings.HasPrefix(resp.Header.Get(wire.HeaderAlso), olderRegistryKinds)
 	at.Snapshot, err = wire.DecodeSnapshot(&idleTimeoutReader{resp.Body, idle}, put)
 	return at, err
 }
@@ -292,9 +287,8 @@ func (c *client) snapshot(ctx context.Context, clock Clock, node string, put fun
 // snapshotInfo holds the metadata of a downloaded snapshot.
 type snapshotInfo struct {
 	wire.Snapshot
-	hash        string // of its position
-	made        int64  // cluster time in seconds, or local time if the node sent none
-	hasRegistry bool   // includes key managers and APIs
+	hash string // of its position
+	made int64  // cluster time in seconds, or local time if the node sent none
 }
 
 // idleTimeoutReader resets an idle timer whenever a read returns data.

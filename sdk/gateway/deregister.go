@@ -131,7 +131,7 @@ func (g *Gateway) signOff(ctx context.Context, id *processID) error {
 	return g.callAnyNode(ctx, func(ctx context.Context, node string) error { return g.client.deleteInstance(ctx, node, id) })
 }
 
-// callAnyNode calls all nodes at once, and returns soon after one call has succeeded, or when all have failed.
+// callAnyNode calls all nodes at once, and returns when one call has succeeded, or when all have failed.
 func (g *Gateway) callAnyNode(ctx context.Context, call func(ctx context.Context, node string) error) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -151,7 +151,7 @@ func (g *Gateway) callAnyNode(ctx context.Context, call func(ctx context.Context
 		if err := <-results; err != nil {
 			failures = append(failures, err)
 		} else {
-			time.AfterFunc(confirmWait, cancel) // during an upgrade, each node still keeps its own list of processes
+			cancel()
 		}
 	}
 	if len(failures) < len(nodes) {

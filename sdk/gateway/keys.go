@@ -121,8 +121,8 @@ func (k *keyring) findVerifier(key [2]string) *verifier {
 // check that doc is not older than k, or a lagging node could bring back old keys.
 func (k *keyring) withDocument(doc *wire.Keys) (*keyring, error) {
 	c := k.beginChange()
-	c.next.at, c.next.only = doc.Head, doc.Tenant
-	c.next.covers = cmp.Or(doc.Covers, k.covers)
+	c.next.at, c.next.only = doc.Head, doc.OnlyTenant()
+	c.next.covers = doc.Covers
 	names := formerNames(doc)
 	isListed := make(map[*verifier]bool, len(doc.Issuers))
 	for i := range doc.Issuers {
@@ -327,7 +327,7 @@ func (k *keyring) withoutPosition() *keyring {
 
 // keyDocument exports the keys for the cache file, with the cluster ID, restore count and event number.
 func (k *keyring) keyDocument(cluster string, epoch, head uint64) *wire.Keys {
-	doc := &wire.Keys{Cluster: cluster, Tenant: k.only, Covers: k.covers, Epoch: epoch, Head: head}
+	doc := &wire.Keys{Cluster: cluster, Covers: k.covers, Epoch: epoch, Head: head}
 	for _, p := range k.verifiers {
 		if p.listed {
 			doc.Issuers = append(doc.Issuers, wire.Issuer{

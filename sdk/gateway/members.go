@@ -126,8 +126,11 @@ func (g *Gateway) fetchMembers(ctx context.Context, node string) (*wire.Members,
 		return nil, refusalError(a.refused)
 	}
 	m, err := wire.ParseMembers(a.body)
-	if err == nil && m.Cluster != "" && m.Cluster != g.clusterID() {
+	if err != nil {
+		return nil, err
+	}
+	if m.Cluster != g.clusterID() {
 		return nil, fmt.Errorf("members: %w: it lists the nodes of another cluster", errInconsistent)
 	}
-	return m, err
+	return m, nil
 }

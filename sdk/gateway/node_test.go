@@ -2,6 +2,7 @@ package gateway_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -49,8 +50,7 @@ type fakeCluster struct {
 	former      []string      // former issuer URLs
 	others      []wire.Issuer // issuers of other tenants
 	outageBound uint64
-	only        string // tenant that the credential is for
-	covers      string
+	covers      string        // the tenants that the credential is for
 	wake        chan struct{} // closed and renewed at each event
 }
 
@@ -253,7 +253,7 @@ func (n *fakeNode) serve(w http.ResponseWriter, r *http.Request) {
 		n.jwks.Add(1)
 		n.c.mu.Lock()
 		k := wire.Keys{
-			Cluster: n.c.id, Tenant: n.c.only, Covers: n.c.covers, Epoch: n.c.epoch, Head: n.headLocked(),
+			Cluster: n.c.id, Covers: n.c.covers, Epoch: n.c.epoch, Head: n.headLocked(),
 			Issuers: append([]wire.Issuer{
 				{Tenant: "default", Issuer: issuer, FormerIssuers: n.c.former, JWKS: n.c.jwks(), OutageBound: n.c.outageBound},
 			}, n.c.others...),
@@ -269,7 +269,7 @@ func (n *fakeNode) serve(w http.ResponseWriter, r *http.Request) {
 	case "/gateway/v1/members":
 		n.c.mu.Lock()
 		m := n.c.members
-		m.Region = n.region
+		m.Cluster, m.Region = cmp.Or(m.Cluster, n.c.id), n.region
 		n.c.mu.Unlock()
 		w.Header().Set("Content-Type", wire.TypeJSON)
 		_, _ = w.Write(m.AppendJSON(nil))

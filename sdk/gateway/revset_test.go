@@ -92,8 +92,7 @@ func TestTargetDigestKeepsPartsApart(t *testing.T) {
 }
 
 // TestASweepHidesNothingFromASearch rebuilds the table during a search, without the target's first record.
-// The search must still find the second. An earlier version tracked its position by count and skipped that
-// record.
+// The search must still find the second.
 func TestASweepHidesNothingFromASearch(t *testing.T) {
 	t.Parallel()
 	h, set := testHasher(), newRevset()

@@ -32,7 +32,6 @@ type syncer struct {
 	epoch         uint64 // of since
 	since         uint64 // everything up to here is in the set
 	known         bool   // an epoch is known
-	lacksRegistry bool   // the last node was too old to send key managers and APIs
 	kick          chan hint
 	ask           chan string // nodes to fetch the member list from
 	lastHint      time.Duration
@@ -392,10 +391,6 @@ func (s *syncer) applyPoll(ctx context.Context, node string, r pollResult) (more
 	if d.Epoch != s.epoch {
 		return false, s.load(ctx, node)
 	}
-	if s.lacksRegistry && r.response.hasRegistry {
-		return false, s.load(ctx, node)
-	}
-	s.lacksRegistry = !r.response.hasRegistry
 	s.spread = r.response.spread
 	if at := s.g.needsKeys(d, s.since); at > 0 {
 		if err := s.keysAt(ctx, node, d.Epoch, at); err != nil {
@@ -536,7 +531,6 @@ func (s *syncer) load(ctx context.Context, node string) error {
 	s.known = true
 	s.epoch = snapshot.Epoch
 	s.since = snapshot.Head
-	s.lacksRegistry = !snapshot.hasRegistry
 	g.cfg.Logger.Info("snapshot installed", "node", node, "epoch", snapshot.Epoch, "head", snapshot.Head, "revocations", count)
 	g.notifySync()
 	return nil

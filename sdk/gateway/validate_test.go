@@ -264,6 +264,8 @@ func TestTenantRestrictsRequestsWithoutAPI(t *testing.T) {
 		own, acme                   gateway.Reason
 	}{
 		"nobody says":                    {},
+		"the credential is for both":     {credential: "acme default"},
+		"the credential is for all":      {credential: wire.AllTenants},
 		"the credential is for default":  {credential: "default", acme: gateway.UnknownIssuer},
 		"the credential is for acme":     {credential: "acme", own: gateway.UnknownIssuer},
 		"the configuration says default": {config: "default", acme: gateway.UnknownIssuer},
@@ -276,7 +278,7 @@ func TestTenantRestrictsRequestsWithoutAPI(t *testing.T) {
 			faketime.RunInProcess(t, func(t *testing.T) {
 				c := newFakeCluster(t, "c1")
 				c.others = []wire.Issuer{{Tenant: "acme", Issuer: issuer + "/t/acme", JWKS: c.jwks()}}
-				c.only = tt.credential
+				c.covers = tt.credential
 				cfg := c.config(c.start())
 				cfg.Tenant = tt.config
 				cfg.APIs = []match.API{{Name: "local"}}

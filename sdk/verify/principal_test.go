@@ -8,8 +8,7 @@ import (
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-// TestPrincipal checks that the grant, not sub, determines a token's principal kind. The cases use
-// token formats from before that rule.
+// TestPrincipal checks that the grant, not sub, determines a token's principal kind.
 func TestPrincipal(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"strconv"
+	"strings"
 
 	"github.com/go-json-experiment/json/jsontext"
 )
@@ -10,14 +11,21 @@ import (
 // keys of all issuers visible to the gateway.
 type Keys struct {
 	Cluster     string
-	Tenant      string // the credential's tenant; empty if it covers several or all
-	Covers      string // the credential's tenants, separated by spaces, or AllTenants; older nodes send none
+	Covers      string // the credential's tenants, separated by spaces, or AllTenants
 	Epoch, Head uint64
 	Issuers     []Issuer
 }
 
 // AllTenants is the value of Keys.Covers for a credential that is not limited.
 const AllTenants = "*"
+
+// OnlyTenant returns the credential's tenant, or "" if it covers several or all.
+func (k *Keys) OnlyTenant() string {
+	if k.Covers == AllTenants || strings.Contains(k.Covers, " ") {
+		return ""
+	}
+	return k.Covers
+}
 
 // Issuer holds a token issuer and its public keys as a JWK Set (RFC 7517 §5). KeyManager is empty for the
 // built-in key manager. FormerIssuers lists earlier issuer URLs, which use the same keys.
@@ -42,12 +50,7 @@ func (k *Keys) AppendJSON(dst []byte) []byte {
 	dst = append(dst, `,"head":`...)
 	dst = strconv.AppendUint(dst, k.Head, 10)
 	dst = appendField(dst, "cluster", k.Cluster)
-	if k.Tenant != "" {
-		dst = appendField(dst, "tenant", k.Tenant)
-	}
-	if k.Covers != "" {
-		dst = appendField(dst, "covers", k.Covers)
-	}
+	dst = appendField(dst, "covers", k.Covers)
 	dst = append(dst, `,"issuers":[`...)
 	for i, s := range k.Issuers {
 		if i > 0 {
@@ -87,7 +90,6 @@ func ParseKeys(data []byte) (*Keys, error) {
 		"epoch":   scalar(&k.Epoch),
 		"head":    scalar(&k.Head),
 		"cluster": text(&k.Cluster, MaxName),
-		"tenant":  text(&k.Tenant, MaxName),
 		"covers":  text(&k.Covers, MaxKeysBytes),
 		"issuers": list(&k.Issuers, MaxIssuers, issuerDecoder),
 	}, "cluster", "epoch", "head", "issuers")

@@ -1,14 +1,8 @@
 package wire
 
-import (
-	"cmp"
-
-	"github.com/go-json-experiment/json/jsontext"
-)
-
 // Members is the response of GET /gateway/v1/members. It lists the nodes that a gateway can poll.
 type Members struct {
-	Cluster string // empty if the response is a bare array
+	Cluster string
 	Region  string // of the node that answers, which a gateway may know by another address
 	Items   []Member
 }
@@ -44,32 +38,25 @@ func (m *Members) AppendJSON(dst []byte) []byte {
 	return append(dst, `]}`...)
 }
 
-// ParseMembers parses {"cluster", "items": […]} or a bare array. Each item must have an id. The caller must
-// validate the addresses.
+// ParseMembers parses the member list. Each item must have an id. The caller must validate the addresses.
 func ParseMembers(data []byte) (*Members, error) {
 	m := &Members{}
-	document := list(&m.Items, MaxMembers, memberDecoder)
-	if jsontext.Value(data).Kind() != '[' {
-		document = object(fields{"cluster": text(&m.Cluster, MaxName), "region": text(&m.Region, MaxName), "items": document}, "items")
-	}
+	document := object(fields{
+		"cluster": text(&m.Cluster, MaxName),
+		"region":  text(&m.Region, MaxName),
+		"items":   list(&m.Items, MaxMembers, memberDecoder),
+	}, "cluster", "items")
 	if err := decode(data, MaxMembersDoc, document); err != nil {
 		return nil, err
 	}
 	return m, nil
 }
 
-// memberDecoder prefers the field gateway_gossip_addr, which the admin API sends, to gossip_addr.
 func memberDecoder(m *Member) decoder {
-	return func(dec *jsontext.Decoder) error {
-		var poolAddr string
-		err := object(fields{
-			"id":                  text(&m.ID, MaxName),
-			"api_addr":            text(&m.APIAddr, MaxText),
-			"region":              text(&m.Region, MaxName),
-			"gossip_addr":         text(&m.GossipAddr, MaxText),
-			"gateway_gossip_addr": text(&poolAddr, MaxText),
-		}, "id")(dec)
-		m.GossipAddr = cmp.Or(poolAddr, m.GossipAddr)
-		return err
-	}
+	return object(fields{
+		"id":          text(&m.ID, MaxName),
+		"api_addr":    text(&m.APIAddr, MaxText),
+		"region":      text(&m.Region, MaxName),
+		"gossip_addr": text(&m.GossipAddr, MaxText),
+	}, "id")
 }

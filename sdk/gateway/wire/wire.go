@@ -59,14 +59,12 @@ const (
 )
 
 // HeaderKinds is the request header that lists the kinds of revocation that a gateway enforces. Without it, nodes
-// assume the poll's parameter "kinds", or else BasicKinds.
+// assume the poll's parameter "kinds", or else RevocationKinds.
 const HeaderKinds = "X-Keyraft-Kinds"
 
-// RevocationKinds lists the kinds of event that revoke tokens. Every gateway understands BasicKinds.
-const (
-	BasicKinds      = "apikey,application,client,grant,key,keymanager,root,subject,token"
-	RevocationKinds = BasicKinds + ",session"
-)
+// RevocationKinds lists the kinds of event that revoke tokens. A kind that is added after a release needs a list
+// of its own, because a gateway that sends no HeaderKinds does not enforce it.
+const RevocationKinds = "apikey,application,client,grant,key,keymanager,root,subject,token,session"
 
 // HasKind reports whether a comma-separated list contains the kind.
 func HasKind(list, kind string) bool {

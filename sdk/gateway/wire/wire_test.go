@@ -255,28 +255,27 @@ func TestDeltaGolden(t *testing.T) {
 	assert.Equal(t, wantProto, string(d.AppendProto(nil)))
 }
 
-func TestParseMembersReadsObjectOrBareList(t *testing.T) {
+func TestParseMembersAcceptsOnlyCompleteLists(t *testing.T) {
 	t.Parallel()
 	want := &wire.Members{Cluster: "c1", Items: []wire.Member{{ID: "n1", APIAddr: "10.0.0.1:9443", GossipAddr: "10.0.0.1:7947"}, {ID: "n2"}}}
-	bare := &wire.Members{Items: want.Items}
+	withItems := func(items string) string { return `{"cluster":"c1","items":` + items + `}` }
 	tests := []struct {
 		name, in string
 		want     *wire.Members // nil: refused
 	}{
 		{"what we write ourselves", string(want.AppendJSON(nil)), want},
 		{"a node's answer, with more than we know", `{"cluster":"c1","items":[{"id":"n1","api_addr":"10.0.0.1:9443","gossip_addr":"10.0.0.1:7947","voter":true},{"id":"n2","api_addr":""}],"new":{}}`, want},
-		{"the admin API's name for the pool goes before", `[{"id":"n1","gossip_addr":"10.0.0.1:1","api_addr":"10.0.0.1:9443","gateway_gossip_addr":"10.0.0.1:7947"},{"id":"n2"}]`, bare},
-		{"whichever comes first", ` [{"id":"n1","gateway_gossip_addr":"10.0.0.1:7947","gossip_addr":"10.0.0.1:1","api_addr":"10.0.0.1:9443"},{"id":"n2"}] `, bare},
-		{"an empty bare list", `[]`, &wire.Members{}},
+		{"an empty list", withItems(`[]`), &wire.Members{Cluster: "c1"}},
 		{"no items", `{"cluster":"c1"}`, nil},
-		{"a node without a name", `[{"api_addr":"x"}]`, nil},
-		{"an address that is no text", `[{"id":"a","api_addr":5}]`, nil},
-		{"an address twice", `[{"id":"a","api_addr":"x","api_addr":"y"}]`, nil},
-		{"something after the end", `[]{}`, nil},
-		{"a list that is cut", `[{"id":"a"}`, nil},
+		{"no cluster", `{"items":[]}`, nil},
+		{"a node without a name", withItems(`[{"api_addr":"x"}]`), nil},
+		{"an address that is no text", withItems(`[{"id":"a","api_addr":5}]`), nil},
+		{"an address twice", withItems(`[{"id":"a","api_addr":"x","api_addr":"y"}]`), nil},
+		{"something after the end", withItems(`[]`) + `{}`, nil},
+		{"a list that is cut", `{"cluster":"c1","items":[{"id":"a"}`, nil},
 		{"nothing", ``, nil},
-		{"too many", `[` + strings.Repeat(`{"id":"a"},`, wire.MaxMembers) + `{"id":"a"}]`, nil},
-		{"too long", `[]` + strings.Repeat(" ", wire.MaxMembersDoc), nil},
+		{"too many", withItems(`[` + strings.Repeat(`{"id":"a"},`, wire.MaxMembers) + `{"id":"a"}]`), nil},
+		{"too long", withItems(`[]`) + strings.Repeat(" ", wire.MaxMembersDoc), nil},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -294,7 +293,6 @@ func TestParseMembersReadsObjectOrBareList(t *testing.T) {
 
 func FuzzParseMembers(f *testing.F) {
 	f.Add([]byte(`{"cluster":"c","items":[{"id":"a","api_addr":"b","gossip_addr":"c"}]}`))
-	f.Add([]byte(`[{"id":"a","gateway_gossip_addr":"c"}]`))
 	f.Fuzz(func(t *testing.T, in []byte) {
 		if m, err := wire.ParseMembers(in); err == nil {
 			again, err := wire.ParseMembers(m.AppendJSON(nil))
