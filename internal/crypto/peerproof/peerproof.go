@@ -63,7 +63,7 @@ type Answer struct {
 	JoinToken string `json:"join_token,omitempty"`
 	Refusal   string `json:"refusal,omitempty"` // why a member gives neither
 
-	Cluster Cluster `json:"cluster,omitzero"` // zero if the peer is empty, or of an older release
+	Cluster Cluster `json:"cluster,omitzero"` // zero if the peer is empty
 }
 
 // Cluster describes the cluster to which a peer belongs.

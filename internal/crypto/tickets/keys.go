@@ -122,7 +122,7 @@ func (r *Keyring) replaceAllKeys() {
 }
 
 // Run rotates this node's key and exchanges keys with the other nodes, until ctx is done. It needs no leader.
-// A node that is down, cut off or older only causes full handshakes. Call Run once.
+// A node that is down or cut off only causes full handshakes. Call Run once.
 func (r *Keyring) Run(ctx context.Context, nodes Nodes) {
 	r.change(func() { r.nodes = nodes })
 	var members []string

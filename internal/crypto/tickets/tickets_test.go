@@ -29,7 +29,7 @@ type testCluster struct {
 	cert tls.Certificate
 
 	mu     sync.Mutex
-	rings  map[string]*Keyring // the members; nil for an older version
+	rings  map[string]*Keyring // the members
 	cutOff string
 }
 
@@ -58,7 +58,7 @@ func (n testNode) Ask(ctx context.Context, id, _ string, body []byte) ([]byte, e
 		return nil, ctx.Err()
 	}
 	if ring == nil {
-		return nil, errors.New("the topic is unknown")
+		return nil, errors.New("the node is no member")
 	}
 	return ring.HandleExchange(ctx, n.id, body)
 }
@@ -252,16 +252,15 @@ func TestBriefMemberKeepsNoKey(t *testing.T) {
 	})
 }
 
-// TestTicketOfOlderNodeCausesFullHandshake checks that tickets of crypto/tls and of a Keyring only cause a full handshake at the other.
-func TestTicketOfOlderNodeCausesFullHandshake(t *testing.T) {
+// TestTicketOfAnotherServerCausesFullHandshake checks that tickets of crypto/tls and of a Keyring only cause a full handshake at the other.
+func TestTicketOfAnotherServerCausesFullHandshake(t *testing.T) {
 	forBothVersions(t, func(t *testing.T, c *testCluster, client *tls.Config) {
-		c.rings["old"] = nil
-		old := testNode{id: "old", conf: &tls.Config{Certificates: []tls.Certificate{c.cert}}}
+		other := testNode{id: "other", conf: &tls.Config{Certificates: []tls.Certificate{c.cert}}}
 		a, b := c.start("a", tls.NoClientCert), c.start("b", tls.NoClientCert)
-		expectResumed(t, false, "no ticket", client, old)
-		expectResumed(t, false, "the older node's ticket", client, a)
-		expectResumed(t, true, "a newer node's ticket", client, b)
-		expectResumed(t, false, "a newer node's ticket", client, old)
+		expectResumed(t, false, "no ticket", client, other)
+		expectResumed(t, false, "the other server's ticket", client, a)
+		expectResumed(t, true, "a node's ticket", client, b)
+		expectResumed(t, false, "a node's ticket", client, other)
 	})
 }
 

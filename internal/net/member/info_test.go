@@ -22,7 +22,7 @@ func TestEncodeGolden(t *testing.T) {
 	t.Parallel()
 	got, err := sampleInfo().Encode()
 	require.NoError(t, err)
-	// Older versions read this format, so it must not change.
+	// Nodes and gateways of different releases read this format, so it must not change.
 	want := "0101000000030000000000000002000000000000004dffffffffffffffff026e310d31302e302e302e313a383434330d31302e302e302e313a38343434"
 	assert.Equal(t, want, hex.EncodeToString(got), "%x", got)
 	decoded, err := member.Decode(got)
