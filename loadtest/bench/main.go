@@ -30,7 +30,7 @@ func main() { os.Exit(run()) }
 type options struct {
 	bin, ceiling  string // programs
 	base          string // another build of keyraft, to compare bin with
-	isBase        bool   // bin is that other build, and may lack features
+	isBase        bool   // bin is that other build
 	tests         string // folder of test programs
 	data, out     string
 	rounds        int

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"net/url"
 	"os"
 	"sync"
@@ -110,16 +109,10 @@ func (r *twoRegions) startCutOff(ctx context.Context) {
 	}
 }
 
-// allowOutage turns outage mode on. A base build without it gets the next best thing, a long staleness bound.
+// allowOutage turns outage mode on.
 func (r *twoRegions) allowOutage(ctx context.Context) error {
 	change := admin.PatchTenant(fillTenant, nil, admin.TenantChange{}).WithBody(map[string]any{"outage_bound": "24h"})
-	err := r.leader.WriteAdmin(ctx, change, nil)
-	if !r.s.o.isBase || proc.StatusOf(err) != http.StatusBadRequest {
-		return err
-	}
-	r.far.Flags = append(r.far.Flags, "--staleness-bound", "24h")
-	r.far.Proc.Terminate(stopTimeout)
-	return r.startFar(ctx)
+	return r.leader.WriteAdmin(ctx, change, nil)
 }
 
 func (r *twoRegions) newOutageCallers(ctx context.Context) ([]*outageCaller, error) {

@@ -245,7 +245,7 @@ func (s *testbed) prepareMutualTLS(ctx context.Context) (runner, error) {
 }
 
 // prepareReuse returns the setup for a client with token reuse that repeats one request, and must get the same
-// token each time. A base build that does not know token reuse issues fresh tokens instead.
+// token each time.
 func (s *testbed) prepareReuse(members map[string]any) func(context.Context) (runner, error) {
 	return func(ctx context.Context) (runner, error) {
 		v, _, err := s.tokenNode(ctx)
@@ -254,11 +254,6 @@ func (s *testbed) prepareReuse(members map[string]any) func(context.Context) (ru
 		}
 		members["token_reuse"] = true
 		client, err := v.register(ctx, members)
-		reuses := err == nil
-		if s.o.isBase && proc.StatusOf(err) == http.StatusBadRequest {
-			delete(members, "token_reuse")
-			client, err = v.register(ctx, members)
-		}
 		return func(ctx context.Context) (loadgen.Metrics, error) {
 			first, err := v.api.IssueToken(ctx, client, "")
 			if err != nil {
@@ -267,10 +262,7 @@ func (s *testbed) prepareReuse(members map[string]any) func(context.Context) (ru
 			if active, err := v.api.IsActive(ctx, client, first); !active {
 				return nil, errors.Join(errors.New("the token is not active"), err)
 			}
-			request := loadgen.Request{Path: tokenPath, Header: basicHeader(client), Body: []byte(clientCredentials), Check: loadgen.HasToken}
-			if reuses {
-				request.Check = containing(first)
-			}
+			request := loadgen.Request{Path: tokenPath, Header: basicHeader(client), Body: []byte(clientCredentials), Check: containing(first)}
 			return s.newTraffic(v, func(uint64) loadgen.Request { return request }).measure(ctx)
 		}, err
 	}
