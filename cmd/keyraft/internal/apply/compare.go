@@ -93,7 +93,7 @@ func changesClaimType(top string, want, have any) bool {
 	switch top {
 	case "attributes":
 		return have != nil && !reflect.DeepEqual(want, have)
-	case "claim_rules", "access_token_claims":
+	case "claim_rules":
 		wanted, _ := want.([]any)
 		stored, _ := have.([]any)
 		return !slices.EqualFunc(wanted, stored, func(a, b any) bool {

@@ -10,14 +10,14 @@ import (
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
-// addClaimFlags adds the flags that setClaims reads. field names the list that they write to.
-func addClaimFlags(cmd *cobra.Command, field string) {
-	cmd.Flags().StringArray("token-claim", nil, "claim for access tokens, as claim=source (roles=roles, office=attribute:office) ("+field+")")
-	cmd.Flags().StringArray("fixed-claim", nil, "claim for access tokens, as claim=value, in JSON or else as text ("+field+")")
+// addClaimFlags adds the flags that setClaims reads.
+func addClaimFlags(cmd *cobra.Command) {
+	cmd.Flags().StringArray("token-claim", nil, "claim for access tokens, as claim=source (roles=roles, office=attribute:office) (claim_rules)")
+	cmd.Flags().StringArray("fixed-claim", nil, "claim for access tokens, as claim=value, in JSON or else as text (claim_rules)")
 }
 
-// setClaims stores the rules of --token-claim and --fixed-claim, if there are any, in body[field].
-func setClaims(cmd *cobra.Command, body map[string]any, field string) error {
+// setClaims stores the rules of --token-claim and --fixed-claim, if there are any, as the claim_rules of body.
+func setClaims(cmd *cobra.Command, body map[string]any) error {
 	var rules []admin.ClaimRule
 	sourced, _ := cmd.Flags().GetStringArray("token-claim") // both are declared by addClaimFlags
 	fixed, _ := cmd.Flags().GetStringArray("fixed-claim")
@@ -40,7 +40,7 @@ func setClaims(cmd *cobra.Command, body map[string]any, field string) error {
 		rules = append(rules, rule)
 	}
 	if cmd.Flags().Changed("token-claim") || cmd.Flags().Changed("fixed-claim") {
-		body[field] = rules
+		body["claim_rules"] = rules
 	}
 	return nil
 }

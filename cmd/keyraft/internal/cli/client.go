@@ -60,7 +60,7 @@ func (f *clientFlags) add(cmd *cobra.Command) {
 	fl.StringSliceVar(&f.grants, "grant", nil, "grant types, such as client_credentials (grant_types)")
 	fl.StringSliceVar(&f.redirects, "redirect-uri", nil, "redirect URIs (redirect_uris)")
 	fl.StringSliceVar(&f.resources, "resource", nil, "APIs for which the client may request tokens, RFC 8707 (resources)")
-	addClaimFlags(cmd, "access_token_claims")
+	addClaimFlags(cmd)
 	fl.StringSliceVar(&f.roles, "role", nil, "roles of the client itself, for claims (roles)")
 	fl.StringSliceVar(&f.groups, "group", nil, "groups of the client itself, for claims (groups)")
 	fl.StringVar(&f.profile, "token-profile", "", "keycloak or wso2: add the claims that such servers issue (access_token_profile)")
@@ -115,7 +115,7 @@ func (f *clientFlags) requestFields(cmd *cobra.Command, c console) (map[string]a
 		}
 		m["jwks"] = json.RawMessage(text)
 	}
-	if err := setClaims(cmd, m, "access_token_claims"); err != nil {
+	if err := setClaims(cmd, m); err != nil {
 		return nil, err
 	}
 	return m, setFields(m, f.set, "software_version=10")

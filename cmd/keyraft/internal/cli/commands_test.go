@@ -212,11 +212,11 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 			target: "/admin/v1/clients/orders", sends: `{"enabled":false,"scope":""}`, answer: clientResponse, shows: []string{"orders"},
 		},
 		{name: "client claims", args: "client update orders --token-claim roles=roles --token-claim office=attribute:office --set access_token_encrypted_response_alg=ECDH-ES", method: "PATCH", target: "/admin/v1/clients/orders",
-			sends: `{"access_token_claims":[{"claim":"roles","source":"roles"},{"claim":"office","source":"attribute:office"}],"access_token_encrypted_response_alg":"ECDH-ES"}`, answer: clientResponse, shows: []string{"orders"}},
+			sends: `{"claim_rules":[{"claim":"roles","source":"roles"},{"claim":"office","source":"attribute:office"}],"access_token_encrypted_response_alg":"ECDH-ES"}`, answer: clientResponse, shows: []string{"orders"}},
 		{
 			name: "client fixed claims", args: "client update orders --fixed-claim a=false --fixed-claim b=text --role clerk", method: "PATCH",
 			target: "/admin/v1/clients/orders", answer: clientResponse, shows: []string{"orders"},
-			sends: `{"access_token_claims":[{"claim":"a","value":false},{"claim":"b","value":"text"}],"roles":["clerk"]}`,
+			sends: `{"claim_rules":[{"claim":"a","value":false},{"claim":"b","value":"text"}],"roles":["clerk"]}`,
 		},
 		{
 			name: "token preview", args: "token preview orders --user u1", method: "POST", target: "/admin/v1/clients/orders/token-preview",

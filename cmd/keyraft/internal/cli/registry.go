@@ -56,13 +56,13 @@ func newScopeCommand(c console, dial dialer) *cobra.Command {
 		},
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().Bool("assigned-only", false, "only for clients to which an administrator gives it (assigned_only)")
-			addClaimFlags(cmd, "claim_rules")
+			addClaimFlags(cmd)
 		},
 		more: func(cmd *cobra.Command, members map[string]any) (err error) {
 			if cmd.Flags().Changed("assigned-only") {
 				members["assigned_only"], err = cmd.Flags().GetBool("assigned-only")
 			}
-			return cmp.Or(err, setClaims(cmd, members, "claim_rules"))
+			return cmp.Or(err, setClaims(cmd, members))
 		},
 		columns:  []column{{"NAME", "name", nil}, {"ROLES", "roles", nil}, {"INCLUDES", "includes", nil}, {"DESCRIPTION", "description", nil}},
 		hasUsage: true,
