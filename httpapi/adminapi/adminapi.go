@@ -15,6 +15,18 @@
 // Responses are JSON. Lists are {items, next_cursor} and accept ?limit= and ?cursor=. Times are Unix seconds.
 // Durations are seconds or Go duration strings. Errors are problem documents (RFC 9457) that name the field.
 // Unknown fields and query parameters are errors. Handlers are safe for concurrent use.
+//
+// # Files
+//
+//   - What all endpoints share: adminapi, endpoint, principal, problem, cursor, duration, idempotency and usage.
+//   - Trying and owning changes: dry_runs, previews and ownerships.
+//   - Clients: clients, client_secrets, registration, token_preview, agent*, cross_app_rules and issuer*.
+//   - APIs: api*, key_manager*, pending_changes, gateways, explain and wso2.
+//   - Revocations and their receipts: revocation*.
+//   - Users: user*, password*, resets, mail, identity_providers, service_providers, saml_keys, realms, scim_sources
+//     and signals.
+//   - Tenants: tenant*, scopes and registry (scopes, roles and groups), keys, audit*, traffic and expiring.
+//   - The cluster: cluster*, join_command, snapshot, backups, log_level, metrics and passes.
 package adminapi
 
 import (

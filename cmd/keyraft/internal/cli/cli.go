@@ -7,6 +7,20 @@
 //
 // Each command is built by a function that takes its dependencies and returns a *cobra.Command. There is no
 // global state.
+//
+// # Files
+//
+//   - The frame: cli, root, wire (the real dependencies), version and man_pages.
+//   - What all commands share: dial, client_auth and api_error for calls; grammar, names, lists and missing for
+//     arguments; list, view and output for results; confirmation, preview and dry_run before a change.
+//   - Running the program: server, config_cmd and bench*.
+//   - Clients and tokens: client*, claims, token*, agent, cross_app_rule and trusted_issuer.
+//   - APIs: api, api_import, api_key, api_mcp, application*, key_manager* and gateway.
+//   - Users: user*, identity_provider, kerberos_realm, saml_keys, scim_source, signals and mail.
+//   - Tenants: tenant, registry (scopes, roles, groups, and the builder of such commands), audit*, refusals and
+//     expiring.
+//   - The cluster: operator, keys, cluster_keys, log_level, snapshot*, repair, rescue and reset_clock.
+//   - Whole configurations: apply, export and import*.
 package cli
 
 import (

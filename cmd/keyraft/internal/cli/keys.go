@@ -1,9 +1,6 @@
 package cli
 
 import (
-	"encoding/json"
-	"time"
-
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
@@ -34,15 +31,6 @@ func newKeySignersCommand(dial dialer) *cobra.Command {
 			{"NAME", "name", nil}, {"KIND", "kind", nil}, {"ALGS", "algs", nil}, {"AVAILABLE", "available", nil},
 		}, "no signers"),
 	}
-}
-
-// formatUnixTime formats Unix seconds as an RFC 3339 time, or "-" if the value is invalid.
-func formatUnixTime(value json.RawMessage) string {
-	var at float64
-	if err := json.Unmarshal(value, &at); err != nil || at <= 0 || at > 253402300799 { // year 9999
-		return "-"
-	}
-	return time.Unix(int64(at), 0).UTC().Format(time.RFC3339)
 }
 
 // rotation describes a CLI command that rotates a key. With --emergency, the command asks for confirmation,

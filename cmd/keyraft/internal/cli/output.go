@@ -224,6 +224,15 @@ func formatMillis(value json.RawMessage) string {
 	return d.String()
 }
 
+// formatUnixTime formats Unix seconds as an RFC 3339 time, or "-" if the value is invalid.
+func formatUnixTime(value json.RawMessage) string {
+	var at float64
+	if err := json.Unmarshal(value, &at); err != nil || at <= 0 || at > 253402300799 { // year 9999
+		return "-"
+	}
+	return time.Unix(int64(at), 0).UTC().Format(time.RFC3339)
+}
+
 // formatGiB formats a number of bytes in GiB.
 func formatGiB(value json.RawMessage) string {
 	var bytes float64
