@@ -84,8 +84,10 @@ func connect(ctx context.Context, call Caller) (*cluster, error) {
 		return nil, fmt.Errorf("read the description of the API: %w", err)
 	}
 	c.schemas = doc.Components.Schemas
-	if c.schemas["Ownership"] == nil {
-		return nil, errors.New("the server is older than this program; upgrade it, or use the program of its version")
+	for _, k := range kinds {
+		if c.schemas[k.schema] == nil {
+			return nil, fmt.Errorf("the server's API does not describe the kind %s; use the program of the server's version", k.name)
+		}
 	}
 	return c, nil
 }

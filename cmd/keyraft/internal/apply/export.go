@@ -136,8 +136,7 @@ func (e *Export) addTenant(ctx context.Context, tenant string, only []string) er
 	from := &selection{export: e, tenant: tenant, byKind: map[*kind][]*candidate{}}
 	var all []*candidate
 	for _, k := range kinds {
-		isKnown := e.cluster.schemas[k.schema] != nil // an older server has no objects of a newer kind
-		if !isKnown || len(only) > 0 && !slices.Contains(only, k.name) {
+		if len(only) > 0 && !slices.Contains(only, k.name) {
 			continue
 		}
 		found, err := from.selectKind(ctx, k)

@@ -111,10 +111,6 @@ func NewPlan(ctx context.Context, call Caller, f *Folder, o Options) (*Plan, err
 
 func (p *Plan) checkDocuments(ctx context.Context, f *Folder) error {
 	for _, d := range f.documents {
-		if p.cluster.schemas[d.kind.schema] == nil {
-			p.problems.add(d.locate(""), "the server does not know the kind %s yet; upgrade it", d.kind.name)
-			continue
-		}
 		s, err := p.cluster.schemaOf(ctx, d, &p.problems)
 		if err != nil {
 			return err

@@ -66,50 +66,66 @@ func (flags *applyFlags) run(cmd *cobra.Command, c console, api *api) error {
 	if err != nil {
 		return err
 	}
-	token := api.token.plainText()
-	flags.HasAccessToken = strings.Count(token, ".") >= 2 || strings.HasPrefix(token, "kr1_") // a JWT or an opaque token
-	plan, err := apply.NewPlan(cmd.Context(), api.asCaller(), folder, flags.Options)
-	if err == nil && !flags.dryRun {
-		err = plan.ReadSecrets(c.Env)
-	}
-	if err == nil && plan.WillWrite() {
-		err = flags.rehearse(cmd, *api, plan)
-	}
-	if err == nil && !api.out.json {
-		err = api.out.write(plan.Describe())
-	}
+	plan, err := flags.preparePlan(cmd, api, folder)
 	if err != nil {
 		return err
 	}
-	if !flags.dryRun {
-		err = flags.runPlan(cmd.Context(), c, api.out, plan)
-	} else if plan.CountChanges() > 0 {
-		err = silentError(exitDrift)
+	if !api.out.json {
+		if err := api.out.write(plan.Describe()); err != nil {
+			return err
+		}
 	}
-	if api.out.json {
+	var outcome error
+	if !flags.dryRun {
+		outcome = flags.runPlan(cmd.Context(), c, api.out, plan)
+	} else if plan.CountChanges() > 0 {
+		outcome = silentError(exitDrift)
+	}
+	if api.out.json { // after a failure too, because it says which steps are done
 		if err := api.out.value(plan); err != nil {
 			return err
 		}
 	}
-	return err
+	return outcome
 }
 
-// rehearse tries the plan in a dry run. A real run does without if the node has no room for one.
-func (flags *applyFlags) rehearse(cmd *cobra.Command, a api, plan *apply.Plan) error {
-	if tenant := plan.ExistingTenant(); tenant != "default" {
-		a.base = a.node + "/t/" + url.PathEscape(tenant)
+// preparePlan compares the folder with the cluster, and returns the plan once it has passed every check.
+func (flags *applyFlags) preparePlan(cmd *cobra.Command, api *api, folder *apply.Folder) (*apply.Plan, error) {
+	token := api.token.plainText()
+	flags.HasAccessToken = strings.Count(token, ".") >= 2 || strings.HasPrefix(token, "kr1_") // a JWT or an opaque token
+	plan, err := apply.NewPlan(cmd.Context(), api.asCaller(), folder, flags.Options)
+	if err != nil {
+		return nil, err
 	}
-	dry, end, err := a.startDryRun(cmd.Context())
-	if err == nil {
-		defer end()
-		err = plan.Rehearse(cmd.Context(), dry.asCaller(), a.io.Env)
+	if !flags.dryRun {
+		if err := plan.ReadSecrets(api.io.Env); err != nil {
+			return nil, err
+		}
 	}
+	if !plan.WillWrite() {
+		return plan, nil
+	}
+	err = api.rehearse(cmd.Context(), plan)
 	lacksRoom := admin.StatusOf(err) == http.StatusServiceUnavailable || errors.Is(err, apply.ErrTooLarge)
-	if errors.Is(err, errNoDryRuns) || lacksRoom && !flags.dryRun {
+	if lacksRoom && !flags.dryRun { // a real run does without
 		cmd.PrintErrln("warning: the server has not checked this plan: " + err.Error())
-		return nil
+		return plan, nil
 	}
-	return err
+	return plan, err
+}
+
+// rehearse tries the plan in a dry run.
+func (a *api) rehearse(ctx context.Context, plan *apply.Plan) error {
+	live := *a
+	if tenant := plan.ExistingTenant(); tenant != "default" {
+		live.base = a.node + "/t/" + url.PathEscape(tenant)
+	}
+	dry, end, err := live.startDryRun(ctx)
+	if err != nil {
+		return err
+	}
+	defer end()
+	return plan.Rehearse(ctx, dry.asCaller(), a.io.Env)
 }
 
 // runPlan asks for confirmation, makes the changes and prints each one. After an error, it lists what is left.

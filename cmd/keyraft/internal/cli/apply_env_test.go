@@ -29,7 +29,7 @@ type watchedNode struct {
 	proxy   *httptest.Server
 	schemas []byte // if set, it replaces the node's OpenAPI document
 
-	lacksDryRuns bool
+	lacksRoom bool // for dry runs
 
 	mu     sync.Mutex
 	writes []string                         // "METHOD path body"
@@ -47,8 +47,8 @@ func startWatchedNode(t *testing.T) *watchedNode {
 		body, _ := io.ReadAll(r.Body) // the node refuses a body that is cut short
 		r.Body = io.NopCloser(bytes.NewReader(body))
 		isDry := strings.Contains(request, "/dry-runs") || r.URL.Query().Has("dry_run_id")
-		if isDry && w.lacksDryRuns {
-			out.WriteHeader(http.StatusNotFound)
+		if isDry && w.lacksRoom {
+			out.WriteHeader(http.StatusServiceUnavailable)
 			return
 		}
 		w.mu.Lock()

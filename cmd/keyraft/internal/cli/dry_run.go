@@ -3,10 +3,8 @@ package cli
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
 	"github.com/keyraft/keyraft/sdk/admin"
@@ -15,20 +13,15 @@ import (
 // maxDryRunMisses limits how often a request is repeated because a load balancer has led it to another node.
 const maxDryRunMisses = 100
 
-var errNoDryRuns = errors.New("the server is too old for dry runs; upgrade it")
-
 // startDryRun returns a client whose changes stay in a private copy of the node's state, and a function that
 // discards that copy.
 func (a *api) startDryRun(ctx context.Context) (dry *api, end func(), err error) {
 	live := *a
 	answer, err := live.callPatiently(ctx, requestOf(admin.CreateDryRun()))
-	if admin.StatusOf(err) == http.StatusNotFound && !strings.Contains(err.Error(), "no such tenant") {
-		return nil, nil, errNoDryRuns
-	}
-	var run struct{ ID string }
 	if err != nil {
 		return nil, nil, err
 	}
+	var run struct{ ID string }
 	if json.Unmarshal(answer, &run) != nil || run.ID == "" {
 		return nil, nil, fmt.Errorf("%s did not start a dry run; is it a Keyraft node?", a.node)
 	}

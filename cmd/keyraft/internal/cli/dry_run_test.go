@@ -78,15 +78,23 @@ func TestDryRunFindsItsNodeBehindALoadBalancer(t *testing.T) {
 	nodes[0].Await(404, "GET", "/admin/v1/roles/r", nil)
 }
 
-func TestApplyAndExportWorkWithAnOlderServer(t *testing.T) {
+func TestOnlyARealRunGoesOnWithoutRoomForADryRun(t *testing.T) {
 	t.Parallel()
 	w := startWatchedNode(t)
 	w.shortenOpenAPI(t)
-	w.schemas, w.lacksDryRuns = bytes.ReplaceAll(w.schemas, []byte("CrossAppRule"), []byte("Other")), true
+	w.lacksRoom = true
 	e := w.newEnv(t)
-	e.apply(3, "{kind: Role, name: clerk}", "--dry-run").says("has not checked this plan").wroteNothing()
-	e.apply(0, "{kind: Role, name: clerk}")
+	e.apply(1, "{kind: Role, name: clerk}", "--dry-run").wroteNothing()
+	e.apply(0, "{kind: Role, name: clerk}").says("has not checked this plan")
 	e.line(0, "export").says("clerk")
-	e.apply(2, "{kind: CrossAppRule, name: chat}").says("does not know the kind")
-	e.line(1, "client create --preview").says("too old").wroteNothing()
+}
+
+func TestApplyAndExportRefuseAServerThatLacksAKind(t *testing.T) {
+	t.Parallel()
+	w := startWatchedNode(t)
+	w.shortenOpenAPI(t)
+	w.schemas = bytes.ReplaceAll(w.schemas, []byte("CrossAppRule"), []byte("Other"))
+	e := w.newEnv(t)
+	e.apply(1, "{kind: CrossAppRule, name: chat}").says("does not describe the kind CrossAppRule").wroteNothing()
+	e.line(1, "export").says("does not describe the kind CrossAppRule")
 }

@@ -83,7 +83,7 @@ func (a *api) saveSnapshot(ctx context.Context, to backup.Location, keep int) er
 	if err != nil {
 		return err
 	}
-	if _, err := a.send(ctx, confirmBackup(saved)); err != nil { // an older release has no such record
+	if _, err := a.send(ctx, confirmBackup(saved)); err != nil {
 		_, _ = fmt.Fprintln(a.io.Err, "Warning: the backup is good, but the cluster has not recorded it:", oneLine(err.Error()))
 	}
 	removed, err := to.Prune(ctx, saved, keep)
