@@ -156,7 +156,7 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
               <Checkbox label={t('apis.all')} {...form.flag('all')} />
               {!v.all && <NamesInput of="key-managers" label={t('managers.title')} {...form.pick('key_managers')} />}
               <TagsInput label={t('apis.audience')} description={t('apis.audience_help')} {...form.pick('audience')} />
-              <NativeSelect label={t('apis.access')} description={t('apis.access_help')} data={(['all', 'some', 'listed', 'unset'] as const).filter((value) => value !== 'unset' || v.audience_access === value).map((value) => ({ value, label: t(`apis.access_${value}`) }))} value={v.audience_access} onChange={(e) => form.set('audience_access', e.currentTarget.value as 'all')} error={form.errorOf('audience_access')} />
+              <NativeSelect label={t('apis.access')} description={t('apis.access_help')} data={(['all', 'some', 'listed'] as const).map((value) => ({ value, label: t(`apis.access_${value}`) }))} value={v.audience_access} onChange={(e) => form.set('audience_access', e.currentTarget.value as 'all')} error={form.errorOf('audience_access')} />
               {v.audience_access === 'some' && <RolesInput label={t('apis.access_roles')} {...form.pick('roles')} />}
               {v.audience_access === 'some' && <TagsInput label={t('apis.access_applications')} {...form.pick('applications')} />}
               <TypSelect value={v.access_token_typ} onChange={(typ) => form.set('access_token_typ', typ)} error={form.errorOf('access_token_typ')} />

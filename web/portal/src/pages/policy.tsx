@@ -40,12 +40,11 @@ const Form = ({ now }: { now: Tenant }) => {
   const allowed = now.client_id_metadata_documents ?? 'off'
   const [documents, setDocuments] = useState<'off' | 'listed' | 'all'>(Array.isArray(allowed) ? 'listed' : allowed)
   const form = useForm<Record<string, string | boolean>>({ client_id_metadata_documents: Array.isArray(allowed) ? allowed.join('\n') : '', redirect_schemes: (now.redirect_schemes ?? []).join(' '), ...text([...times, ...numbers, ...texts, 'outage_bound']), ...flags([...demands, ...scopes, ...others, 'disable_forgot_password']) })
-  const rules = useForm({ claim_rules: rulesText(now.claim_rules), access_token_claims: rulesText(now.access_token_claims) })
+  const rules = useForm({ claim_rules: rulesText(now.claim_rules) })
   const save = useAct(async () => {
     const body = Object.fromEntries(Object.entries(form.values).map(([name, v]) => [name, typeof v === 'boolean' ? v : v === '' ? null : (texts as readonly string[]).includes(name) ? v.trim() : numberOf(v)]))
     const hosts = words(String(form.values.client_id_metadata_documents))
-    const claims = Object.fromEntries(Object.entries(rules.values).map(([name, v]) => [name, rulesOf(t, v, name)]))
-    return call('patch', '/admin/v1/tenants/{id}', { path: { id: now.id }, body: { ...body, ...claims, redirect_schemes: words(String(form.values.redirect_schemes)), client_id_metadata_documents: documents === 'listed' ? hosts : documents } })
+    return call('patch', '/admin/v1/tenants/{id}', { path: { id: now.id }, body: { ...body, claim_rules: rulesOf(t, rules.values.claim_rules), redirect_schemes: words(String(form.values.redirect_schemes)), client_id_metadata_documents: documents === 'listed' ? hosts : documents } })
   }, lists)
   const defaults: Record<string, number | undefined> = {
     ...now.defaults, user_access_token_lifetime: Math.max(0, Number(form.values.access_token_lifetime)) || now.defaults?.access_token_lifetime,
@@ -66,10 +65,7 @@ const Form = ({ now }: { now: Tenant }) => {
         <Section title={t('policy.demands')}><Stack gap="sm">{demands.map(box)}</Stack></Section>
         <Section title={t('policy.scopes')}><Stack gap="sm">{scopes.map(box)}<TextInput label={t('audience.default')} description={t('audience.default_help')} placeholder={now.issuer} {...form.text('default_audience')} /></Stack></Section>
         <Section title={t('rules.title')}>
-          <Stack gap="sm">
-            <RulesInput {...rules.pick('claim_rules')} />
-            {now.access_token_claims && <Textarea label={t('rules.further')} autosize {...rules.text('access_token_claims')} />}
-          </Stack>
+          <RulesInput {...rules.pick('claim_rules')} />
         </Section>
         <Section title={t('documents.title')}>
           <Stack gap="sm">

@@ -22,7 +22,7 @@ const parsed = <T,>(t: Text, field: string, text: string) => {
 }
 
 /** rulesOf reverses rulesText. */
-export const rulesOf = (t: Text, text: string, field = 'claim_rules') => parsed<Rule[]>(t, field, text.trim() || '[]')
+export const rulesOf = (t: Text, text: string) => parsed<Rule[]>(t, 'claim_rules', text.trim() || '[]')
 
 const examples = {
   roles: { claim: 'roles', source: 'roles' },
@@ -54,13 +54,13 @@ const replacing = (before: unknown, after: unknown): unknown =>
 export const ClientClaims = ({ now }: { now: Client }) => {
   const t = useText()
   const form = useForm({
-    claim_rules: rulesText(now.claim_rules), access_token_claims: rulesText(now.access_token_claims), roles: now.roles ?? [], groups: now.groups ?? [],
+    claim_rules: rulesText(now.claim_rules), roles: now.roles ?? [], groups: now.groups ?? [],
     attributes: now.attributes ? JSON.stringify(now.attributes, null, 2) : '', access_token_profile: (now.access_token_profile ?? '') as string, extra_audiences: now.extra_audiences ?? [],
   })
   const v = form.values
   const save = useAct(async () => {
     const body = {
-      ...v, claim_rules: rulesOf(t, v.claim_rules), access_token_claims: rulesOf(t, v.access_token_claims, 'access_token_claims'),
+      ...v, claim_rules: rulesOf(t, v.claim_rules),
       attributes: replacing(now.attributes, parsed(t, 'attributes', v.attributes.trim() || '{}')), access_token_profile: v.access_token_profile || null,
       vetted: now.vetted, // approving has its own switch
     }
@@ -71,7 +71,6 @@ export const ClientClaims = ({ now }: { now: Client }) => {
       <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
         <Stack>
           <RulesInput {...form.pick('claim_rules')} />
-          {now.access_token_claims && <Textarea label={t('rules.further')} {...code} {...form.text('access_token_claims')} />}
           <SimpleGrid cols={{ base: 1, sm: 2 }}>
             <NamesInput of="roles" label={t('rules.roles')} {...form.pick('roles')} />
             <NamesInput of="groups" label={t('rules.groups')} {...form.pick('groups')} />

@@ -19,7 +19,7 @@ export const UserMail = ({ user }: { user: User }) => {
   const kind = kindFor(user)
   const ready = status.data.enabled && Boolean(user.email)
   return (
-    <Section title={t('mail.title')} intro={!status.data.enabled ? t(status.data.awaits_upgrade ? 'mail.upgrade' : 'mail.off') : user.email ? t(`mail.${kind}_help`, { address: user.email }) : t('mail.no_address')}>
+    <Section title={t('mail.title')} intro={!status.data.enabled ? t('mail.off') : user.email ? t(`mail.${kind}_help`, { address: user.email }) : t('mail.no_address')}>
       {ready && (
         <Stack>
           <Group><Button variant="light" loading={send.isPending} onClick={() => send.mutate(kind)}>{t(`mail.${kind}`)}</Button></Group>

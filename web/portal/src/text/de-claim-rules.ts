@@ -3,7 +3,6 @@ export const claimRules = {
   'rules.title': 'Eigene Claims',
   'rules.rules': 'Claim-Regeln',
   'rules.rules_help': 'Eine JSON-Liste. Jede Regel hat claim und entweder source oder value. Ein Punkt verschachtelt den Claim.',
-  'rules.further': 'Weitere Regeln für Access-Tokens',
   'rules.not_json': 'Das ist kein JSON. Prüfen Sie Anführungszeichen, Kommas und Klammern.',
   'rules.add_roles': 'Rollen einfügen',
   'rules.add_attribute': 'Attribut einfügen',

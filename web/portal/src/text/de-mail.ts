@@ -2,7 +2,6 @@
 export const mail = {
   'mail.title': 'E-Mail',
   'mail.off': 'Keyraft sendet hier keine E-Mails. Ein Betreiber kann das mit den smtp-Einstellungen einschalten.',
-  'mail.upgrade': 'E-Mail ist eingerichtet, bleibt aber aus, bis alle Knoten aktualisiert sind.',
   'mail.no_password': 'Lassen Sie das Feld leer, wenn der Benutzer selbst wählen soll. Die nächste Seite bietet eine Einladung oder einen Link an.',
   'mail.verified': 'Die Adresse ist bestätigt',
   'mail.verified_help': 'Mit einer bestätigten Adresse kann sich der Benutzer anmelden. Links zum Zurücksetzen gehen dorthin.',

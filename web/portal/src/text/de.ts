@@ -330,7 +330,6 @@ export const de: Record<string, string> = {
   'apis.access_help': 'Clients fordern ein Token für diese API mit dem Parameter resource oder audience an.',
   'apis.access_all': 'Jeder Client',
   'apis.access_some': 'Bestimmte Rollen oder Anwendungen',
-  'apis.access_unset': 'Nicht festgelegt: Gateways lassen jeden Client zu',
   'apis.access_listed': 'Nur Clients, die sie in ihren Ressourcen nennen',
   'apis.access_roles': 'Erlaubte Rollen',
   'apis.access_applications': 'Erlaubte Anwendungen (IDs)',

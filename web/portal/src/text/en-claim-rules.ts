@@ -3,7 +3,6 @@ export const claimRules = {
   'rules.title': 'Custom claims',
   'rules.rules': 'Claim rules',
   'rules.rules_help': 'A JSON list. Each rule has a claim, and a source or a value. A dot nests the claim.',
-  'rules.further': 'Further rules for access tokens',
   'rules.not_json': 'This is not JSON. Check the quotes, commas and brackets.',
   'rules.add_roles': 'Insert roles',
   'rules.add_attribute': 'Insert an attribute',

@@ -2,7 +2,6 @@
 export const mail = {
   'mail.title': 'Mail',
   'mail.off': 'Keyraft sends no mail here. An operator can turn it on with the smtp settings.',
-  'mail.upgrade': 'Mail is set up, but stays off until all nodes are upgraded.',
   'mail.no_password': 'Leave it empty to let the user choose one. The next page offers an invitation or a link.',
   'mail.verified': 'The address is verified',
   'mail.verified_help': 'The user can sign in with a verified address. Password reset links go there.',

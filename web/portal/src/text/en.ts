@@ -329,7 +329,6 @@ export const en = {
   'apis.access_help': 'Clients request a token for this API with the parameter resource or audience.',
   'apis.access_all': 'Every client',
   'apis.access_some': 'Certain roles or applications',
-  'apis.access_unset': 'Not set: gateways admit every client',
   'apis.access_listed': 'Only clients that list it in their resources',
   'apis.access_roles': 'Allowed roles',
   'apis.access_applications': 'Allowed applications (IDs)',
