@@ -2400,7 +2400,7 @@ paths:
         - $ref: '#/components/parameters/Bound'
         - $ref: '#/components/parameters/Process'
         - $ref: '#/components/parameters/Start'
-        - {name: X-Keyraft-Kinds, in: header, description: 'The kinds of revocation that the gateway enforces, separated by commas. The default is `kinds`, or else all but `session`', schema: {type: string}}
+        - {name: X-Keyraft-Kinds, in: header, description: 'The kinds of revocation that the gateway enforces, separated by commas. The default is `kinds`, or else all', schema: {type: string}}
       responses:
         '200':
           description: The events after `since`. The server waits up to `wait` for new events
@@ -9620,7 +9620,6 @@ components:
         cluster: {type: string}
         epoch: {type: integer, format: int64}
         head: {type: integer, format: int64}
-        tenant: {type: string, description: The tenant of the credential. Omitted if the credential covers several or all tenants}
         covers: {type: string, description: 'The tenants of the credential, separated by spaces, or * for all'}
         issuers:
           type: array
@@ -9696,6 +9695,7 @@ components:
                     kind: {type: string, enum: [reference, jwt, custom]}
                     value: {type: string}
               self_validate_jwt: {type: boolean, description: 'If false, a node validates JWTs by calling the key manager'}
+              requires: {type: array, items: {type: string}, description: The features without which its tokens must be refused. There are none so far}
               token_type: {type: string, enum: [direct, exchanged, both]}
               own_client_id: {type: string, description: Keyraft's client ID at the key manager. A token with this audience is meant for Keyraft.}
     GatewayAPIs:
@@ -9716,26 +9716,22 @@ components:
               version: {type: string}
               context: {type: string}
               enabled: {type: boolean}
+              requires:
+                type: array
+                items: {type: string}
+                description: 'The features without which the API must not be served: `mcp`, `subscription`, `scope_sets`, `closed_resources` and `partial_segments`, and in events also `resources_gzip`. Refuse every request if you lack one'
               mcp:
                 type: object
-                description: 'The rules of an MCP server. Its outer `enabled` is always false, so that a gateway without support for these rules rejects all tokens'
-                required: [enabled]
+                description: The rules of an MCP server
                 properties:
-                  enabled: {type: boolean}
                   scopes: {type: array, items: {type: string}, description: Every request needs all of these scopes}
                   rules: {type: array, items: {$ref: '#/components/schemas/APIResource'}}
               key_managers: {description: '"all", or a list of names'}
               key_manager_ids: {type: array, items: {type: integer, format: int64}, description: 'IDs of the key managers in `key_managers`, in the same order'}
-              extended:
-                type: object
-                description: 'Set if a resource has `scope_sets`, `closed` or a segment such as {id}:cancel. Its `enabled` replaces all others, which are false'
-                properties:
-                  enabled: {type: boolean}
               subscription:
                 type: object
-                description: Set if the API admits only some callers. Its `enabled` replaces the other two, which are false
+                description: Set if the API admits only some callers
                 properties:
-                  enabled: {type: boolean}
                   applications: {type: array, items: {type: string}}
                   roles: {type: array, items: {type: string}}
                   audiences: {type: array, items: {type: string}}
