@@ -103,16 +103,15 @@ lint: ## run golangci-lint, which includes go vet
 	cd tools/thirdparty && $(GO) build -o ../../bin/golangci-lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 	bin/golangci-lint run ./...
 
-# These targets always run, because go build detects whether they are up to date.
-.PHONY: bin/k6 bin/loadtest
+# This target always runs, because go build detects whether it is up to date.
+.PHONY: bin/k6
 bin/k6:
 	cd tools/thirdparty && $(GO) build -o ../../bin/k6 go.k6.io/k6
 
-bin/loadtest:
-	$(GO) build -o bin/loadtest ./loadtest/k6run
-
-loadtest: build bin/k6 bin/loadtest ## run the k6 scripts briefly against three nodes; writes build/loadtest.html
-	@bin/loadtest
+# The scripts to run, such as SCRIPTS="login spike". The default is all of them.
+SCRIPTS ?=
+loadtest: build bin/k6 ## run the k6 scripts briefly against three nodes; writes their reports into build/loadtest
+	@$(GO) run ./loadtest/k6run $(SCRIPTS)
 
 # The guide pages to test, such as ONLY=nginx,caddy. The default is all of them.
 ONLY ?=

@@ -15,9 +15,6 @@ import (
 //go:embed report.html
 var reportPage string
 
-//go:embed page.html
-var pageLayout string
-
 // Fact is one line of a report's description of the test setup.
 type Fact struct{ Name, Value string }
 
@@ -31,17 +28,11 @@ type Report struct {
 
 // Write renders the report as HTML to w.
 func (r Report) Write(w io.Writer) error {
-	return WritePage(w, r.Title, reportPage, r, template.FuncMap{"rate": FormatRate})
-}
-
-// WritePage writes a self-contained HTML page in the layout that all reports share. It executes
-// the template content with data and funcs to fill the page.
-func WritePage(w io.Writer, title, content string, data any, funcs template.FuncMap) error {
-	page, err := template.New("page").Funcs(funcs).Parse(pageLayout + `{{define "content"}}` + content + `{{end}}`)
+	page, err := template.New("page").Funcs(template.FuncMap{"rate": FormatRate}).Parse(reportPage)
 	if err != nil {
 		return err
 	}
-	return page.Execute(w, map[string]any{"Title": title, "Data": data})
+	return page.Execute(w, r)
 }
 
 // TextTable is a table of formatted results, for a terminal or a page.

@@ -1,19 +1,13 @@
-// Command k6run runs the k6 scripts in the folder loadtest and writes an HTML page and a JSON
-// file. It starts three local nodes, or uses a running cluster (-addr). `make loadtest` builds
-// it as bin/loadtest and runs it.
+// Command k6run starts three local nodes and runs the k6 scripts of the folder loadtest against them: all of
+// them, or those named as arguments. `make loadtest` builds the programs and runs it from the repository's root.
 //
-// Each script runs briefly unless RATE, DURATION and similar variables are set. Credentials are
-// passed in the environment, never on a command line.
-//
-// The exit code is 0 if all thresholds are met, and 1 if a threshold or a run fails. It is 2 for
-// a usage error, an unreachable server, or a wrong or expired credential. A run that ends early
-// still writes its results, marked as partial.
+// Each script runs briefly unless RATE, DURATION and similar variables are set. k6 writes an HTML report and a
+// JSON summary for each into build/loadtest. The exit code is 1 if a threshold, a check or a run fails.
 package main
 
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -27,216 +21,149 @@ import (
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
-// options holds the command-line flags.
-type options struct {
-	bin, k6, scripts, data, html, json, addr, only string
-	keep                                           bool
+// script is a k6 script with the parameters for a short run. Environment variables override them.
+type script struct{ name, short string }
+
+// allScripts take about a minute together.
+var allScripts = []script{
+	{"client-credentials-jwt", "DURATION=6s RATE=100 VUS=10"},
+	{"client-credentials-opaque", "DURATION=6s RATE=50 VUS=10"},
+	{"login", "DURATION=6s RATE=4 VUS=10 USERS=4"},
+	{"introspection", "DURATION=6s RATE=100 VUS=10 TOKENS=5"},
+	{"gateways", "DURATION=6s RATE=3 VUS=5 GATEWAYS=30 WAIT=5s"},
+	{"mixed-day", "DURATION=12s RATE=60 VUS=5 GATEWAYS=5 TOKENS=5"},
+	{"spike", "DURATION=9s RATE=20 SPIKE=5 VUS=10 TOKENS=5"},
+	{"soak", "DURATION=6s RATE=40 VUS=10 GATEWAYS=5 TOKENS=5"},
 }
 
-// The exit codes.
-const (
-	exitOK     = 0
-	exitBroken = 1
-	exitUsage  = 2
-)
+// runner knows where the programs and the scripts are, and where the results go.
+type runner struct {
+	keyraft, k6 string
+	scripts     string
+	results     string // emptied by each run
+	out         io.Writer
+}
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
-	defer stop()
-	os.Exit(run(ctx, os.Args[1:], os.Stdout, os.Stderr))
+	r := runner{keyraft: "bin/keyraft", k6: "bin/k6", scripts: "loadtest", results: "build/loadtest", out: os.Stdout}
+	err := r.run(ctx, os.Args[1:])
+	stop()
+	if err != nil {
+		fmt.Fprintf(os.Stderr, "loadtest: %v\n", err)
+		os.Exit(1)
+	}
 }
 
-func run(ctx context.Context, args []string, out, errs io.Writer) int {
-	var o options
-	flags := flag.NewFlagSet("loadtest", flag.ContinueOnError)
-	flags.SetOutput(errs)
-	flags.StringVar(&o.bin, "bin", "bin/keyraft", "the keyraft program")
-	flags.StringVar(&o.k6, "k6", "bin/k6", "the k6 program")
-	flags.StringVar(&o.scripts, "scripts", "loadtest", "folder of the k6 scripts")
-	flags.StringVar(&o.data, "data", filepath.Join("build", "loadtest"), "folder for the cluster's data and logs and for k6 output")
-	flags.StringVar(&o.html, "html", filepath.Join("build", "loadtest.html"), "path of the HTML report")
-	flags.StringVar(&o.json, "json", filepath.Join("build", "loadtest.json"), "path of the JSON results")
-	flags.StringVar(&o.addr, "addr", "", "comma-separated node URLs of a running cluster; authenticate with KEYRAFT_TOKEN, or KEYRAFT_CLIENT_ID and KEYRAFT_CLIENT_SECRET")
-	flags.StringVar(&o.only, "only", "", "run only these comma-separated scripts: "+strings.Join(scriptNames(), ","))
-	flags.BoolVar(&o.keep, "keep", false, "keep the cluster's folder")
-	if err := flags.Parse(args); err != nil {
-		return exitUsage
-	}
-	chosen, err := o.check(flags.Args())
+// run starts the nodes and runs the named scripts, or all if there are no names. After a failure, it keeps the
+// nodes' data and logs.
+func (r runner) run(ctx context.Context, names []string) error {
+	scripts, err := chooseScripts(names)
 	if err != nil {
-		_, _ = fmt.Fprintf(errs, "loadtest: %v\n", err)
-		return exitUsage
+		return err
 	}
-	code, err := o.runAndReport(ctx, chosen, out)
+	if err := os.RemoveAll(r.results); err != nil {
+		return err
+	}
+	nodes, err := proc.NewCluster(r.keyraft, filepath.Join(r.results, "nodes"), 0, 0, 0)
 	if err != nil {
-		_, _ = fmt.Fprintf(errs, "loadtest: %v\n", err)
+		return err
 	}
-	return code
+	if err := errors.Join(r.load(ctx, nodes, scripts), nodes.Stop()); err != nil {
+		return fmt.Errorf("%w\nThe reports and the nodes' logs are in %s", err, r.results)
+	}
+	_, _ = fmt.Fprintf(r.out, "The reports are in %s.\n", r.results)
+	return os.RemoveAll(nodes.Dir)
 }
 
-// check validates the options and returns the scripts to run.
-func (o *options) check(args []string) ([]script, error) {
-	if len(args) > 0 {
-		return nil, fmt.Errorf("it takes no argument, but got %q; see -help", args[0])
+func chooseScripts(names []string) ([]script, error) {
+	if len(names) == 0 {
+		return allScripts, nil
 	}
-	chosen := allScripts()
-	if o.only != "" {
-		chosen = nil
-		for name := range strings.SplitSeq(o.only, ",") {
-			at := slices.IndexFunc(allScripts(), func(s script) bool { return s.name == name })
-			if at < 0 {
-				return nil, fmt.Errorf("there is no script %q; choose from %s", name, strings.Join(scriptNames(), ", "))
-			}
-			chosen = append(chosen, allScripts()[at])
+	var chosen []script
+	for _, name := range names {
+		at := slices.IndexFunc(allScripts, func(s script) bool { return s.name == name })
+		if at < 0 {
+			return nil, fmt.Errorf("there is no script %q; loadtest/README.md lists them", name)
 		}
-	}
-	programs := map[string]string{o.k6: "make bin/k6"}
-	if o.addr == "" {
-		programs[o.bin] = "make build"
-	}
-	for path, command := range programs {
-		if _, err := os.Stat(path); err != nil {
-			return nil, fmt.Errorf("%w; build it with '%s'", err, command)
-		}
-	}
-	for _, s := range chosen {
-		if _, err := os.Stat(o.scriptPath(s)); err != nil {
-			return nil, fmt.Errorf("%w; name the folder with -scripts", err)
-		}
+		chosen = append(chosen, allScripts[at])
 	}
 	return chosen, nil
 }
 
-func (o *options) scriptPath(s script) string { return filepath.Join(o.scripts, s.name+".js") }
-
-// runAndReport runs the chosen k6 scripts in order and writes the report, even after a failure. code is the
-// exit code for the process.
-func (o *options) runAndReport(ctx context.Context, chosen []script, out io.Writer) (code int, err error) {
-	if err := o.clearDataDir(); err != nil {
-		return exitUsage, err
-	}
-	nodes, err := proc.NewCluster(o.bin, o.data, 0, 0, 0)
-	if err != nil {
-		return exitBroken, err
-	}
-	if err := os.WriteFile(filepath.Join(o.data, marker), nil, 0o600); err != nil {
-		return exitBroken, err
-	}
-	r := newReport(o)
-	defer func() {
-		writeErr := r.write(o)
-		if writeErr == nil {
-			_, _ = fmt.Fprintf(out, "\nThe report is %s; the results are in %s.\n", o.html, o.json)
-		}
-		if err = errors.Join(err, writeErr); err != nil && code == exitOK {
-			code = exitBroken
-		}
-	}()
-	if o.addr == "" {
-		nodes.Step = func(text string, d time.Duration) {
-			_, _ = fmt.Fprintf(out, "  %s (%s)\n", text, d.Round(time.Millisecond))
-		}
-		defer func() { err = errors.Join(err, o.stop(nodes, err != nil)) }()
-		if err := start(ctx, nodes); err != nil {
-			r.Partial, r.Reason = true, "the cluster did not start"
-			return exitBroken, err
-		}
-	}
-	code, err = o.runScripts(ctx, chosen, nodes, r, out)
-	if o.addr == "" && code != exitUsage && err == nil {
-		err = compare(ctx, nodes, r, out)
-	}
-	return code, err
-}
-
-// marker is the file that marks a folder as created by this command and safe to delete.
-const marker = ".keyraft-loadtest"
-
-// clearDataDir deletes the data folder of an earlier run. It refuses to delete a non-empty folder that lacks
-// the .keyraft-loadtest file, which each run creates.
-func (o *options) clearDataDir() error {
-	entries, err := os.ReadDir(o.data)
-	if os.IsNotExist(err) || err == nil && len(entries) == 0 {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	if _, err := os.Stat(filepath.Join(o.data, marker)); err != nil {
-		return fmt.Errorf("%s holds files that are not from an earlier run; remove it, or name another folder with -data", o.data)
-	}
-	return os.RemoveAll(o.data)
-}
-
-// start starts the nodes and waits at most a minute for them.
-func start(ctx context.Context, nodes *proc.Cluster) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+// load starts the nodes, runs the scripts, and checks that the nodes still have the same state. It goes on after
+// a script has failed, but not after an interrupt or the death of a node.
+func (r runner) load(ctx context.Context, nodes *proc.Cluster, scripts []script) error {
+	startCtx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	return nodes.Run(ctx)
-}
-
-// runScripts runs the k6 scripts in order, adds their results to r and returns this program's exit code. It
-// stops early if the cluster is unreachable or rejects the credential, a node dies, or the run is
-// interrupted.
-func (o *options) runScripts(ctx context.Context, chosen []script, nodes *proc.Cluster, r *report, out io.Writer) (int, error) {
-	code := exitOK
-	var failed []error
-	for _, s := range chosen {
-		got := o.k6Run(ctx, s, nodes)
-		r.Scripts = append(r.Scripts, got)
-		_, _ = io.WriteString(out, got.text)
-		switch got.Outcome {
-		case held:
-			continue
-		case refused:
-			r.Partial, r.Reason = true, got.Reason
-			return exitUsage, errors.New(got.Reason)
-		case interrupted:
-			r.Partial, r.Reason = true, "interrupted"
-			return exitBroken, errors.New("interrupted; the report has what was measured until then")
-		}
-		r.Partial = r.Partial || got.Partial
-		code = exitBroken
-		failed = append(failed, fmt.Errorf("%s: %s", s.name, got.Reason))
-		if died := deadNode(nodes); died != "" {
-			r.Partial, r.Reason = true, died+" died"
-			return code, errors.Join(append(failed, fmt.Errorf("the node %s has died; its log is %s", died, nodes.LogPath(died)))...)
-		}
+	if err := nodes.Run(startCtx); err != nil {
+		return fmt.Errorf("start the nodes: %w", err)
 	}
-	return code, errors.Join(failed...)
-}
-
-// deadNode returns the name of a node that exited unexpectedly, or "".
-func deadNode(nodes *proc.Cluster) string {
-	select {
-	case name := <-nodes.Died:
-		return name
-	default:
-		return ""
-	}
-}
-
-// compare verifies that all nodes have the same checksum after the load (I4).
-func compare(ctx context.Context, nodes *proc.Cluster, r *report, out io.Writer) error {
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
-	defer cancel()
-	sum, err := nodes.EqualChecksums(ctx)
-	if err != nil {
-		return fmt.Errorf("after the load the nodes differ: %w", err)
-	}
-	r.Checksum, r.Index = sum.Checksum, sum.AppliedIndex
-	_, _ = fmt.Fprintf(out, "\nAfter the load all nodes have checksum %.12s… at entry %d.\n", sum.Checksum, sum.AppliedIndex)
-	return nil
-}
-
-// stop stops the nodes and removes their data, but keeps the k6 output. After a failure it removes nothing.
-func (o *options) stop(nodes *proc.Cluster, failed bool) error {
-	err := nodes.Stop()
-	if failed || err != nil || o.keep {
-		return err
-	}
+	var urls []string
 	for _, n := range nodes.Nodes {
-		err = errors.Join(err, os.RemoveAll(filepath.Join(nodes.Dir, n.Name)))
+		urls = append(urls, n.Base)
 	}
-	return err
+	var failed error
+	for _, s := range scripts {
+		failed = errors.Join(failed, r.runK6(ctx, s, "KEYRAFT_ADDR="+strings.Join(urls, ","), "KEYRAFT_TOKEN="+nodes.Admin))
+		select {
+		case <-ctx.Done():
+			return errors.Join(failed, errors.New("interrupted"))
+		case name := <-nodes.Died:
+			return errors.Join(failed, fmt.Errorf("the node %s has died", name))
+		default:
+		}
+	}
+	compareCtx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	sum, err := nodes.EqualChecksums(compareCtx)
+	if err != nil {
+		return errors.Join(failed, fmt.Errorf("after the load the nodes differ: %w", err))
+	}
+	_, _ = fmt.Fprintf(r.out, "\nAfter the load all nodes have checksum %.12s… at entry %d.\n", sum.Checksum, sum.AppliedIndex)
+	return failed
+}
+
+// teardownTimeout limits the time that k6 has for teardown and summary after a signal.
+const teardownTimeout = 30 * time.Second
+
+// runK6 runs one script and prints k6's output. Credentials go into env, because command lines are public.
+func (r runner) runK6(ctx context.Context, s script, env ...string) error {
+	files := filepath.Join(r.results, s.name)
+	env = append(env,
+		"K6_NO_USAGE_REPORT=true", "K6_AUTO_EXTENSION_RESOLUTION=false", "SUMMARY="+files+".json",
+		"K6_WEB_DASHBOARD=true", "K6_WEB_DASHBOARD_PORT=-1", "K6_WEB_DASHBOARD_EXPORT="+files+".html",
+		"K6_WEB_DASHBOARD_PERIOD=1s", // k6 writes no report of a run that is shorter than two periods
+	)
+	for parameter := range strings.FieldsSeq(s.short) {
+		if name, _, _ := strings.Cut(parameter, "="); os.Getenv(name) == "" {
+			env = append(env, parameter)
+		}
+	}
+	args := []string{"run", "--quiet", "--no-color", "--log-format", "raw", "--address", "", filepath.Join(r.scripts, s.name+".js")}
+	k6, err := proc.Start(proc.Spec{Bin: r.k6, Args: args, Env: env, Log: files + ".log"})
+	if err != nil {
+		return err
+	}
+	select {
+	case <-k6.Done():
+	case <-ctx.Done():
+		_ = k6.Signal(syscall.SIGINT) // it may have ended just now
+	}
+	code, err := k6.Wait(teardownTimeout)
+	if err != nil {
+		k6.Kill()
+		return fmt.Errorf("%s: %w", s.name, err)
+	}
+	for _, path := range []string{files + ".log.out", files + ".log"} {
+		text, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		_, _ = r.out.Write(text)
+	}
+	if code != 0 {
+		return fmt.Errorf("%s: k6 ended with exit code %d", s.name, code)
+	}
+	return nil
 }
