@@ -1,7 +1,8 @@
 # The build needs only Go and make.
 GO       ?= go
 # Programs and tests are compiled in the same way, so Go compiles each package only once.
-override GOFLAGS += -buildvcs=false -trimpath
+# The programs have no debug information, so the compiler need not write any.
+override GOFLAGS += -buildvcs=false -trimpath -gcflags=all=-dwarf=false
 export GOFLAGS
 export CGO_ENABLED = 0
 VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
@@ -36,6 +37,13 @@ bin/chaos:
 
 chaos: bin/chaos ## run real clusters under random faults for 5 minutes and check the invariants (Linux)
 	bin/chaos $(CHAOS)
+
+.PHONY: golden
+golden: ## record the golden files and the schema anew; only until the first tag
+	@test -z "$$(git tag --list 'v[0-9]*' --merged HEAD)" || { echo "there is a release, whose files must stay; see CONTRIBUTING.md"; exit 2; }
+	rm -rf fsm/testdata/*_v1.* fsm/testdata/v1 test/arch/testdata/schema_v1.txt
+	$(GO) test -vet=off -count=1 ./fsm -run '^(TestGolden|TestFirstVersionOpens)$$' -write-golden
+	$(GO) test -vet=off -count=1 ./test/arch -run '^TestProtobufSchema$$' -update
 
 .PHONY: upgrade-data
 upgrade-data: ## record a data folder and a backup of the release TAG as test data (Linux)

@@ -4,13 +4,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
-
-// tokenSettingsLevel is the cluster feature level from which clients store default_audience, access_token_typ
-// and id_token_claims.
-const tokenSettingsLevel = 2
 
 const maxIDTokenClaims = 30
 
@@ -58,27 +53,4 @@ func (r *Registration) checkIDTokenClaims() error {
 		}
 	}
 	return nil
-}
-
-// checkTokenSettingsLevel rejects a client that sets a field of tokenSettingsLevel, such as
-// default_audience, while a node runs an older release that cannot read the field.
-func checkTokenSettingsLevel(v *state.View, c *state.Client) error {
-	var field string
-	switch {
-	case v.Counters().Level >= tokenSettingsLevel:
-		return nil
-	case c.GetDefaultAudience() != "":
-		field = "default_audience"
-	case c.GetAccessTokenTyp() != "":
-		field = "access_token_typ"
-	case len(c.GetIdTokenClaims()) > 0:
-		field = "id_token_claims"
-	case c.GetIdTokenOmitSid():
-		field = "id_token_omit_sid"
-	case c.GetBackchannelRequestAlg() != "":
-		field = "backchannel_authentication_request_signing_alg"
-	default:
-		return nil
-	}
-	return fieldErrorf(field, "a member of this cluster still runs an older version; finish the upgrade, then set this field")
 }

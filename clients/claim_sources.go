@@ -13,9 +13,6 @@ import (
 )
 
 const (
-	// claimRulesLevel is the cluster feature level from which nodes know the profile for Keycloak.
-	claimRulesLevel = 5
-
 	maxMemberships    = 256      // roles, or groups, of a client
 	maxAttributeBytes = 16 << 10 // of all attributes of a client
 	maxAddedAudiences = 16
@@ -36,7 +33,7 @@ func (r *Registration) checkClaimSettings() error {
 		}
 	}
 	return cmp.Or(
-		CheckAccessTokenClaims(r.AccessTokenClaims), CheckClaims(r.ClaimRules), CheckAudiences("extra_audiences", r.ExtraAudiences),
+		CheckClaims(r.ClaimRules), CheckAudiences("extra_audiences", r.ExtraAudiences),
 	)
 }
 
@@ -54,9 +51,6 @@ func CheckAudiences(field string, audiences []string) error {
 // checkClaimReferences refuses roles, groups and extra audiences that would give nothing. Those that the client had
 // before block no other change.
 func checkClaimReferences(v *state.View, c, old *state.Client) error {
-	if c.GetAccessTokenProfile() == ProfileKeycloak && v.Counters().Level < claimRulesLevel {
-		return fieldErrorf("access_token_profile", "a member of this cluster still runs an older version; finish the upgrade, then set this field")
-	}
 	for _, audience := range c.GetExtraAudiences() {
 		if !oauth.HasAudience(c.GetResources(), audience) && !slices.Contains(old.GetExtraAudiences(), audience) {
 			return fieldErrorf("extra_audiences", "%.200s is not among the client's resources; add it there too", audience)
@@ -85,8 +79,7 @@ func checkMemberships(field string, names, before []string, exists func(string) 
 
 // addsClaims reports whether an update adds a claim rule, or anything else that only an approved client's tokens get.
 func addsClaims(old, next *state.Client) bool {
-	return addsRecord(next.GetAccessTokenClaims(), old.GetAccessTokenClaims()) ||
-		addsRecord(next.GetClaimRules(), old.GetClaimRules()) || addsRecord(next.GetAttributes(), old.GetAttributes()) ||
+	return addsRecord(next.GetClaimRules(), old.GetClaimRules()) || addsRecord(next.GetAttributes(), old.GetAttributes()) ||
 		addsItem(next.GetRoles(), old.GetRoles()) || addsItem(next.GetGroups(), old.GetGroups()) ||
 		addsItem(next.GetExtraAudiences(), old.GetExtraAudiences()) ||
 		next.GetAccessTokenProfile() == ProfileKeycloak && old.GetAccessTokenProfile() != ProfileKeycloak

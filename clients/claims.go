@@ -148,73 +148,65 @@ func isLiteralURI(claim string) bool {
 	return isURI && !strings.Contains(claim, `\`)
 }
 
+const claimRulesField = "claim_rules"
+
 // CheckClaims validates the claim_rules of a tenant, a client or a scope. The error is a *validation.FieldError.
-func CheckClaims(rules []ClaimRule) error { return checkClaims("claim_rules", rules) }
-
-// CheckAccessTokenClaims is CheckClaims for access_token_claims, whose rules name no targets.
-func CheckAccessTokenClaims(rules []ClaimRule) error {
-	if slices.ContainsFunc(rules, func(r ClaimRule) bool { return len(r.Targets) > 0 }) {
-		return fieldErrorf("access_token_claims", "these rules have no targets; move the rule to claim_rules")
-	}
-	return checkClaims("access_token_claims", rules)
-}
-
-func checkClaims(field string, rules []ClaimRule) error {
+func CheckClaims(rules []ClaimRule) error {
 	if len(rules) > maxClaimRules {
-		return fieldErrorf(field, "at most %d claims", maxClaimRules)
+		return fieldErrorf(claimRulesField, "at most %d claims", maxClaimRules)
 	}
 	stored, size, fixed := ClaimRulesTo(rules), 0, 0
 	for i, rule := range stored {
 		if size += proto.Size(rule); size > maxRuleBytes {
-			return fieldErrorf(field, "the rules have more than %d bytes; use fewer or shorter ones", maxRuleBytes)
+			return fieldErrorf(claimRulesField, "the rules have more than %d bytes; use fewer or shorter ones", maxRuleBytes)
 		}
-		if err := cmp.Or(checkClaimName(field, rule), checkClaimValue(field, rule), checkClaimOptions(field, rule)); err != nil {
+		if err := cmp.Or(checkClaimName(rule), checkClaimValue(rule), checkClaimOptions(rule)); err != nil {
 			return err
 		}
 		if only := rules[i].Only; only != nil && len(only) == 0 { // once stored, it would let every value pass
-			return fieldErrorf(field, "only is empty in the rule for %s; name a value, or remove the rule", rules[i].Claim)
+			return fieldErrorf(claimRulesField, "only is empty in the rule for %s; name a value, or remove the rule", rules[i].Claim)
 		}
 		switch other := slices.IndexFunc(stored[:i], func(other *state.ClaimRule) bool { return collide(other, rule) }); {
 		case other >= 0 && rules[other].Claim == rules[i].Claim:
-			return fieldErrorf(field, "the claim %s is listed twice", rules[i].Claim)
+			return fieldErrorf(claimRulesField, "the claim %s is listed twice", rules[i].Claim)
 		case other >= 0:
-			return fieldErrorf(field, "the claims %s and %s would overwrite each other; rename one", rules[other].Claim, rules[i].Claim)
+			return fieldErrorf(claimRulesField, "the claims %s and %s would overwrite each other; rename one", rules[other].Claim, rules[i].Claim)
 		}
 		if rule.GetValue() != "" {
 			fixed += len(`,"":`) + len(rules[i].Claim) + len(rule.GetValue())
 		}
 	}
 	if fixed > MaxClaimBytes {
-		return fieldErrorf(field, "the fixed values have more than %d bytes, which no token can hold; use fewer or shorter ones", MaxClaimBytes)
+		return fieldErrorf(claimRulesField, "the fixed values have more than %d bytes, which no token can hold; use fewer or shorter ones", MaxClaimBytes)
 	}
 	return nil
 }
 
-func checkClaimName(field string, r *state.ClaimRule) error {
+func checkClaimName(r *state.ClaimRule) error {
 	switch {
 	case len(r.GetPath()) > 0 && slices.Contains(pathOf(r), ""):
-		return fieldErrorf(field, "a dot nests a claim, so it needs a name on each side; put a backslash before a dot that belongs to a name")
+		return fieldErrorf(claimRulesField, "a dot nests a claim, so it needs a name on each side; put a backslash before a dot that belongs to a name")
 	case slices.ContainsFunc(pathOf(r), func(name string) bool { return !ValidClaimName(name) }):
-		return fieldErrorf(field, "a claim name must have 1 to %d printable ASCII characters without spaces, quotes or backslashes", maxClaimName)
+		return fieldErrorf(claimRulesField, "a claim name must have 1 to %d printable ASCII characters without spaces, quotes or backslashes", maxClaimName)
 	case len(pathOf(r)) > maxClaimDepth:
-		return fieldErrorf(field, "a claim can be nested %d levels deep; put a backslash before a dot that belongs to a name", maxClaimDepth)
+		return fieldErrorf(claimRulesField, "a claim can be nested %d levels deep; put a backslash before a dot that belongs to a name", maxClaimDepth)
 	case SetsReservedClaim(r):
-		return fieldErrorf(field, "the claim %s is reserved and can't be set; choose another name", r.GetClaim())
+		return fieldErrorf(claimRulesField, "the claim %s is reserved and can't be set; choose another name", r.GetClaim())
 	}
 	return nil
 }
 
-func checkClaimValue(field string, r *state.ClaimRule) error {
+func checkClaimValue(r *state.ClaimRule) error {
 	switch value, name := r.GetValue(), ClaimNameOf(r); {
 	case value == "" && !validClaimSource(r.GetSource()):
-		return fieldErrorf(field, "the claim %s needs a value, or as its source attribute:NAME, client:attribute:NAME or one of %s", name, strings.Join(claimSources, ", "))
+		return fieldErrorf(claimRulesField, "the claim %s needs a value, or as its source attribute:NAME, client:attribute:NAME or one of %s", name, strings.Join(claimSources, ", "))
 	case r.GetSource() == SourceAnyEmail && (name != "email" || HasSteps(r)):
-		return fieldErrorf(field, "any_email can only fill the claim email, unchanged, because email_verified must accompany it; use the source email")
+		return fieldErrorf(claimRulesField, "any_email can only fill the claim email, unchanged, because email_verified must accompany it; use the source email")
 	case value == "":
 	case r.GetSource() != "" || HasSteps(r):
-		return fieldErrorf(field, "the claim %s has a fixed value, so it takes no source, type, list or filter; write the value as it should appear", name)
+		return fieldErrorf(claimRulesField, "the claim %s has a fixed value, so it takes no source, type, list or filter; write the value as it should appear", name)
 	case value == "null" || len(value) > MaxClaimBytes || !ValidClaimValue(value):
-		return errClaimValue(field, name)
+		return errClaimValue(claimRulesField, name)
 	}
 	return nil
 }
@@ -223,18 +215,18 @@ func errClaimValue(field, name string) error {
 	return fieldErrorf(field, "the value of %s must be JSON other than null, of at most %d bytes and 10 levels, without duplicate names", name, MaxClaimBytes)
 }
 
-func checkClaimOptions(field string, r *state.ClaimRule) error {
+func checkClaimOptions(r *state.ClaimRule) error {
 	switch {
 	case slices.ContainsFunc(r.GetTargets(), func(target string) bool { return !slices.Contains(claimTargets, target) }):
-		return fieldErrorf(field, "%s must be one of %s", "targets", strings.Join(claimTargets, ", "))
+		return fieldErrorf(claimRulesField, "%s must be one of %s", "targets", strings.Join(claimTargets, ", "))
 	case !slices.Contains([]string{"", ForUsers, ForClients, ForWorkloads}, r.GetSubjects()):
-		return fieldErrorf(field, "%s must be one of %s", "for", "users, clients, workloads")
+		return fieldErrorf(claimRulesField, "%s must be one of %s", "for", "users, clients, workloads")
 	case !slices.Contains([]string{"", "string", "boolean", "integer", "number", "json"}, r.GetType()):
-		return fieldErrorf(field, "%s must be one of %s", "type", "string, boolean, integer, number, json")
+		return fieldErrorf(claimRulesField, "%s must be one of %s", "type", "string, boolean, integer, number, json")
 	case r.GetScope() != "" && !oauth.ValidScope(r.GetScope()):
-		return fieldErrorf(field, "a scope must be printable ASCII without spaces, quotes and backslashes")
+		return fieldErrorf(claimRulesField, "a scope must be printable ASCII without spaces, quotes and backslashes")
 	case r.GetSource() == SourceResourceAccess && reshapes(r):
-		return fieldErrorf(field, "keycloak:resource_access takes no steps but only and prefix; use keycloak:client_roles for the others")
+		return fieldErrorf(claimRulesField, "keycloak:resource_access takes no steps but only and prefix; use keycloak:client_roles for the others")
 	}
 	return nil
 }

@@ -51,7 +51,7 @@ func TestStoredClaimNameKeepsItsDots(t *testing.T) {
 	t.Parallel()
 	for _, name := range []string{"a.b", "sub.x", ".", "https://example.com/roles", "urn:oid:1.2"} {
 		shown := ClaimRulesFrom([]*state.ClaimRule{{Claim: name, Source: "roles"}})
-		require.NoError(t, CheckAccessTokenClaims(shown))
+		require.NoError(t, CheckClaims(shown))
 		assert.Equal(t, []string{name}, pathOf(ClaimRulesTo(shown)[0]))
 	}
 }

@@ -22,8 +22,6 @@ import (
 )
 
 const (
-	// documentLevel is the cluster feature level from which tenants can allow clients by document.
-	documentLevel = 2
 	// maxURLID is the longest client ID that is a URL, in bytes. The ID appears in every token.
 	maxURLID = 512
 )
@@ -53,7 +51,7 @@ func checkURLID(id string) error {
 
 // ParseDocumentPolicy validates the tenant setting client_id_metadata_documents and returns the hosts to store.
 // raw is "off", "all", a list of hosts, or nil for the default. The error is a *validation.FieldError.
-func ParseDocumentPolicy(v *state.View, raw json.RawMessage) ([]string, error) {
+func ParseDocumentPolicy(raw json.RawMessage) ([]string, error) {
 	const field = "client_id_metadata_documents"
 	var listed, hosts []string
 	switch word, _ := jsonString(raw); {
@@ -74,9 +72,6 @@ func ParseDocumentPolicy(v *state.View, raw json.RawMessage) ([]string, error) {
 		if !slices.Contains(hosts, host) {
 			hosts = append(hosts, host)
 		}
-	}
-	if len(hosts) > 0 && v.Counters().Level < documentLevel {
-		return nil, fieldErrorf(field, "a member of this cluster still runs an older version; finish the upgrade, then set this field")
 	}
 	return hosts, nil
 }

@@ -14,14 +14,12 @@ import (
 )
 
 const (
-	// oldSecretLevel is the feature level from which all nodes verify slow hashes of secrets.
-	oldSecretLevel = 3
 	// rehashTimeout limits how long a request waits for the replacement of a slow hash.
 	rehashTimeout = time.Second
 )
 
 // checkSlowHash validates the slow hash of an imported secret.
-func checkSlowHash(v *state.View, method string, imported Secret) error {
+func checkSlowHash(method string, imported Secret) error {
 	const field = "client_secret_hash"
 	switch {
 	case imported.Text != "" || imported.SHA256 != "":
@@ -32,8 +30,6 @@ func checkSlowHash(v *state.View, method string, imported Secret) error {
 		return fieldErrorf(field, "client_secret_jwt needs the secret itself; send client_secret, or omit both to generate a new one")
 	case seal.CheckSecretHash(imported.SlowHash) != nil:
 		return fieldErrorf(field, "must be a bcrypt hash with a cost of at most 13, or a PHC string of PBKDF2 with 1000 to 1500000 iterations; for other hashes, omit it to generate a secret")
-	case v.Counters().Level < oldSecretLevel:
-		return fieldErrorf(field, "some nodes do not know this field yet; upgrade all nodes first")
 	}
 	return nil
 }

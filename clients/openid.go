@@ -102,11 +102,11 @@ func redirectHosts(uris []string) []string {
 	return hosts
 }
 
-// checkInitiateLogin requires https for a new initiate_login_uri, even on loopback (OpenID Connect
-// Registration §2). A value that an earlier release stored stays valid. old may be nil.
-func (r *Registration) checkInitiateLogin(old *state.Client) error {
+// checkInitiateLogin requires https for initiate_login_uri, even on loopback (OpenID Connect
+// Registration §2).
+func (r *Registration) checkInitiateLogin() error {
 	uri := r.InitiateLoginURI
-	if uri != "" && uri != old.GetInitiateLoginUri() && !strings.HasPrefix(strings.ToLower(uri), "https://") {
+	if uri != "" && !strings.HasPrefix(strings.ToLower(uri), "https://") {
 		return fieldErrorf("initiate_login_uri", "must be an https URL, even on loopback (OpenID Connect Registration §2)")
 	}
 	return nil

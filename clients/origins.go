@@ -10,19 +10,12 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// originsLevel is the cluster feature level from which clients and registration policies store
-// allowed_origins.
-const originsLevel = 2
-
 // CheckOrigins validates the field allowed_origins. Each item must be a web origin exactly as a browser sends
 // it (RFC 6454 §6.2). The error is a *validation.FieldError.
-func CheckOrigins(v *state.View, origins []string) error {
+func CheckOrigins(origins []string) error {
 	const field = "allowed_origins"
 	if len(origins) > maxItems {
 		return fieldErrorf(field, "at most %d", maxItems)
-	}
-	if len(origins) > 0 && v.Counters().Level < originsLevel {
-		return fieldErrorf(field, "some nodes do not know this field yet; upgrade all nodes first")
 	}
 	for i, origin := range origins {
 		u, ok := parseAbsoluteURI(origin)

@@ -126,14 +126,13 @@ type Registration struct {
 	// redirect URIs. It applies only to vetted clients.
 	AllowedOrigins []string `json:"allowed_origins,omitempty" store:"AllowedOrigins"`
 
-	// ClaimRules adds claims to tokens, and AccessTokenClaims holds further rules for access tokens. Only such rules
-	// read Roles, Groups and Attributes. All of these, and ExtraAudiences, apply only to vetted clients.
-	ClaimRules        []ClaimRule                `json:"claim_rules,omitempty" store:"-"`
-	AccessTokenClaims []ClaimRule                `json:"access_token_claims,omitempty" store:"-"`
-	Roles             []string                   `json:"roles,omitempty" store:"Roles"`
-	Groups            []string                   `json:"groups,omitempty" store:"Groups"`
-	Attributes        map[string]json.RawMessage `json:"attributes,omitempty" store:"-"`
-	ExtraAudiences    []string                   `json:"extra_audiences,omitempty" store:"ExtraAudiences"` // added to the default audience
+	// ClaimRules adds claims to tokens. Only such rules read Roles, Groups and Attributes.
+	// All of these, and ExtraAudiences, apply only to vetted clients.
+	ClaimRules     []ClaimRule                `json:"claim_rules,omitempty" store:"-"`
+	Roles          []string                   `json:"roles,omitempty" store:"Roles"`
+	Groups         []string                   `json:"groups,omitempty" store:"Groups"`
+	Attributes     map[string]json.RawMessage `json:"attributes,omitempty" store:"-"`
+	ExtraAudiences []string                   `json:"extra_audiences,omitempty" store:"ExtraAudiences"` // added to the default audience
 
 	ClientURI       string   `json:"client_uri,omitempty" store:"Uri" self:"true" rule:"link"`
 	LogoURI         string   `json:"logo_uri,omitempty" store:"LogoUri" self:"true" rule:"link"`
@@ -214,11 +213,10 @@ func (r *Registered) MarshalWithSecret() ([]byte, error) {
 func FromClient(c *state.Client) *Registered {
 	enabled := !c.GetDisabled()
 	r := Registration{
-		Enabled:           &enabled,
-		Scope:             strings.Join(c.GetScopes(), " "),
-		AccessTokenClaims: ClaimRulesFrom(c.GetAccessTokenClaims()),
-		ClaimRules:        ClaimRulesFrom(c.GetClaimRules()),
-		Attributes:        attributesFrom(c.GetAttributes()),
+		Enabled:    &enabled,
+		Scope:      strings.Join(c.GetScopes(), " "),
+		ClaimRules: ClaimRulesFrom(c.GetClaimRules()),
+		Attributes: attributesFrom(c.GetAttributes()),
 	}
 	r.copyFromRecord(c)
 	r.GrantTypes = append([]string{}, r.GrantTypes...) // never null in JSON
@@ -332,7 +330,6 @@ func (r *Registration) toClient(tenant string, old *state.Client, served []oauth
 	c.IntrospectAny = d.Introspection == introspectAny
 	c.IntrospectAudience = d.Introspection == introspectAudience
 	c.RefreshGrace = (*int64)(d.RefreshGrace)
-	c.AccessTokenClaims = ClaimRulesTo(d.AccessTokenClaims)
 	c.ClaimRules = ClaimRulesTo(d.ClaimRules)
 	c.Attributes = attributesTo(d.Attributes)
 	return c, nil

@@ -103,7 +103,7 @@ func (r *Registry) buildClient(v *state.View, tenant string, old *state.Client, 
 		err = checkTenantPolicy(v, c, old)
 	}
 	if err == nil {
-		err = CheckOrigins(v, c.GetAllowedOrigins())
+		err = CheckOrigins(c.GetAllowedOrigins())
 	}
 	if err == nil && old == nil {
 		err = checkNoUser(v, tenant, c.GetId())
@@ -180,9 +180,7 @@ func (r *Registry) AssignApplication(ctx context.Context, v *state.View, tenant,
 	if err := checkURLClient(c, old); err != nil {
 		return err
 	}
-	if v.Counters().Level >= vettingLevel {
-		c.Vetting = inheritVetting(old, c)
-	}
+	c.Vetting = inheritVetting(old, c)
 	_, err = r.put(ctx, c, expect, "")
 	return err
 }

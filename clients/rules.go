@@ -76,7 +76,7 @@ func (r *Registration) check(old *state.Client, served []oauth.GrantType) error 
 // report only errors that old does not already have.
 func (r *Registration) rulesFor(old *state.Client, served []oauth.GrantType) []func() error {
 	r.Author.MayChooseURL = r.Author.MayChooseURL || old != nil // an existing ID stays valid
-	rules := append(r.allRules(served), func() error { return r.checkInitiateLogin(old) })
+	rules := append(r.allRules(served), func() error { return r.checkInitiateLogin() })
 	if old.GetSharedBy() == "" && !old.HasDocument() {
 		return rules
 	}

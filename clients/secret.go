@@ -116,7 +116,7 @@ const minSecret = refusals.MinSecret
 
 func checkImported(v *state.View, method string, imported Secret) error {
 	if imported.SlowHash != "" {
-		return checkSlowHash(v, method, imported)
+		return checkSlowHash(method, imported)
 	}
 	field := "client_secret"
 	if imported.SHA256 != "" {

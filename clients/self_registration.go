@@ -442,19 +442,14 @@ func (r *Registry) buildSelfClient(
 	}
 	reg.DropInapplicable()
 	c, err := reg.toClient(tenant, old, r.cfg.Grants)
-	if err == nil {
-		err = r.checkOutboundURLs(c, old)
-	}
-	if err == nil {
-		err = checkTokenSettingsLevel(v, c)
-	}
 	if err != nil {
 		return nil, err
 	}
-	c.SoftwareStatement = statement
-	if v.Counters().Level >= vettingLevel {
-		c.Vetting = inheritVetting(old, c)
+	if err := r.checkOutboundURLs(c, old); err != nil {
+		return nil, err
 	}
+	c.SoftwareStatement = statement
+	c.Vetting = inheritVetting(old, c)
 	return c, r.verifySector(ctx, c, old)
 }
 

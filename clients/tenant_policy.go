@@ -26,9 +26,6 @@ func checkTenantPolicy(v *state.View, c, old *state.Client) error {
 			return fieldErrorf(m.field, "%d means that tokens never expire, which the cluster's operator has not allowed for this tenant (allow_never_expires); set a lifetime in seconds, or leave it out for the default", NeverExpires)
 		}
 	}
-	if err := checkTokenSettingsLevel(v, c); err != nil {
-		return err
-	}
 	if err := cmp.Or(checkOnlyRoles(v, c, old), checkClaimReferences(v, c, old)); err != nil {
 		return err
 	}

@@ -24,16 +24,9 @@ type Author struct {
 	MayChooseURL bool
 }
 
-// vettingLevel is the lowest cluster feature level (version of the replication rules) at which client records
-// store an administrator's approval.
-const vettingLevel = 2
-
 // decideVetting decides whether a client counts as approved by an administrator after it changes from old
 // (nil for a new client) to next. It returns the approval to store, which is empty if there is none.
 func (r *Registration) decideVetting(v *state.View, old, next *state.Client) *state.Vetting {
-	if v.Counters().Level < vettingLevel {
-		return nil
-	}
 	approved := &state.Vetting{By: cmp.Or(r.Author.Name, "administrator")}
 	none := &state.Vetting{}
 	switch {
@@ -44,7 +37,7 @@ func (r *Registration) decideVetting(v *state.View, old, next *state.Client) *st
 	case old == nil:
 		return approved
 	case old.IsVetted():
-		return currentVetting(old)
+		return old.GetVetting()
 	case r.Vetted != nil, addsPrivilege(old, next), addsAssignedScope(v, old, next):
 		return approved
 	}
@@ -58,16 +51,7 @@ func inheritVetting(old, next *state.Client) *state.Vetting {
 	if !wasVetted || next.IsWiderThan(old) || !next.LooksLike(old) {
 		return &state.Vetting{}
 	}
-	return currentVetting(old)
-}
-
-// currentVetting returns who approved a client and when. The client must already be approved. Older records
-// lack these details, so for them it returns "administrator" and the client's creation time.
-func currentVetting(old *state.Client) *state.Vetting {
-	if old.GetVetting() != nil {
-		return old.GetVetting()
-	}
-	return &state.Vetting{By: "administrator", At: max(old.GetCreatedAt(), 1)}
+	return old.GetVetting()
 }
 
 // addsPrivilege reports whether an update gives a client a privilege that needs an administrator's approval.
@@ -110,7 +94,6 @@ func (r *Registration) privilegedFields() []string {
 		{"token_exchange_subjects", len(r.ExchangeSubjects) > 0},
 		{"token_exchange_audiences", len(r.ExchangeAudiences) > 0},
 		{"token_exchange_impersonation", r.ExchangeImpersonation},
-		{"access_token_claims", len(r.AccessTokenClaims) > 0},
 		{"claim_rules", len(r.ClaimRules) > 0},
 		{"roles", len(r.Roles) > 0},
 		{"groups", len(r.Groups) > 0},
@@ -201,7 +184,7 @@ func copyMembers() []string {
 		"redirect_uris", "post_logout_redirect_uris", "request_uris",
 		"initiate_login_uri", "frontchannel_logout_uri", "backchannel_logout_uri", "subject_type", "sector_identifier_uri", "allowed_origins",
 		"resources", "default_audience", "access_token_typ", "id_token_claims", "skip_consent", "introspection",
-		"token_exchange_subjects", "token_exchange_audiences", "token_exchange_impersonation", "access_token_claims",
+		"token_exchange_subjects", "token_exchange_audiences", "token_exchange_impersonation",
 		"claim_rules", "roles", "groups", "attributes", "extra_audiences",
 		"access_token_lifetime", "user_access_token_lifetime", "id_token_lifetime", "refresh_token_lifetime",
 		"refresh_token_idle_lifetime", "refresh_grace", "refresh_token_rotation",

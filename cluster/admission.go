@@ -81,6 +81,9 @@ func (ad *admission) handleJoin(ctx context.Context, req joinRequest) (*joinResp
 	if !known { // unauthenticated caller: reveal, sign and change nothing
 		return nil, joinRefusal(command.NotFound, req.NodeID)
 	}
+	if req.Format != dataFormat {
+		return nil, fmt.Errorf("the joining node has another data format: install the cluster's release (%s) on that node, then start it with the same token", ad.cfg.Version)
+	}
 	if req.FeatureLevel < uint32(v.Counters().Level) {
 		return nil, fmt.Errorf("the cluster is at feature level %d, but the joining node supports only %d: install the cluster's release (%s) on that node, then start it with the same token",
 			v.Counters().Level, req.FeatureLevel, ad.cfg.Version)
@@ -117,9 +120,7 @@ func (ad *admission) handleJoin(ctx context.Context, req joinRequest) (*joinResp
 		Id: req.NodeID, ApiAddr: req.APIAddr, NonVoter: nonVoter, Generation: cluster.GetGeneration(),
 		PublicKey: public[:], Serial: cert.serial, FeatureLevel: req.FeatureLevel, Version: req.Version,
 	}}
-	if v.Counters().Level >= placementLevel {
-		join.CaVersion = newestActiveKey(v.ClusterKeys(keyCA)).GetVersion()
-	}
+	join.CaVersion = newestActiveKey(v.ClusterKeys(keyCA)).GetVersion()
 	r, err := ad.proposeJoin(ctx, join)
 	if err != nil {
 		return nil, err
@@ -132,7 +133,7 @@ func (ad *admission) handleJoin(ctx context.Context, req joinRequest) (*joinResp
 		NonVoter: nonVoter, SealCheck: cluster.GetSealCheck(), Index: r.Index,
 		NodeID: ad.id.NodeID, Addr: ad.group.ownAddr(),
 	}
-	if _, reused := v.Node(req.NodeID); reused && req.FeatureLevel >= placementLevel { // older releases refuse the field
+	if _, reused := v.Node(req.NodeID); reused {
 		applied := ad.fsm.View().Applied()
 		resp.VoteFrom = &logPosition{Term: applied.Term, Index: applied.Index}
 	}

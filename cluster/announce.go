@@ -59,7 +59,7 @@ func (m *membership) announceOnce(ctx context.Context) error {
 	want.ApiAddr, want.ClusterAddr = m.cfg.APIAddr, addr
 	want.GossipAddr, want.GatewayGossipAddr = m.gossiper.pools.listenAddrs()
 	want.FeatureLevel, want.Version = command.Level, m.cfg.Version
-	want.Region = m.publishedRegion()
+	want.Region = m.cfg.Region
 	if proto.Equal(row, want) {
 		return nil
 	}
@@ -70,19 +70,8 @@ func (m *membership) announceOnce(ctx context.Context) error {
 	return r.Err()
 }
 
-// placementLevel is the feature level from which members have regions and predecessors.
-const placementLevel = 5
-
-// publishedRegion returns this node's region, or "" while older members could not read it.
-func (e *env) publishedRegion() string {
-	if e.fsm.View().Counters().Level < placementLevel {
-		return ""
-	}
-	return e.cfg.Region
-}
-
-// HasPublishedRegion reports whether this node's record has its current region, as far as the feature level allows.
-func (n *Node) HasPublishedRegion() bool { return n.regionOf(n.id.NodeID) == n.publishedRegion() }
+// HasPublishedRegion reports whether this node's record has its current region.
+func (n *Node) HasPublishedRegion() bool { return n.regionOf(n.id.NodeID) == n.cfg.Region }
 
 // enterCluster asks the leader to add this node to the raft configuration. A new or moved node knows no
 // leader, so it sends the request through any other member.

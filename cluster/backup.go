@@ -77,11 +77,6 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, opts member.RestoreOpti
 	if n.group.isLeader() {
 		return n.backups.restoreAsLeader(ctx, r, opts)
 	}
-	if !opts.Exact || opts.DryRun {
-		if n.fsm.View().Counters().Level < 5 { // an older leader would restore exactly, even in a dry run
-			return member.RestoreResult{}, member.Refuse(member.Conflict, "upgrade_running", "the leader may run an older release, which can only restore exactly; finish the upgrade first")
-		}
-	}
 	client, _, err := n.group.leaderClient()
 	if err != nil {
 		return member.RestoreResult{}, err
@@ -120,11 +115,9 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, opts member.RestoreOpti
 	if resp.GetCode() != 0 {
 		return member.RestoreResult{}, decodeRefusal(resp.GetCode(), resp.GetMachineCode(), resp.GetReason())
 	}
-	got := member.RestoreResult{Epoch: resp.GetEpoch(), Index: resp.GetIndex(), Head: resp.GetHead(), Warnings: resp.GetWarnings()}
-	if len(resp.GetResult()) > 0 {
-		if err := json.Unmarshal(resp.GetResult(), &got); err != nil {
-			return got, fmt.Errorf("%w: %v", command.ErrOutcomeUnknown, err)
-		}
+	var got member.RestoreResult
+	if err := json.Unmarshal(resp.GetResult(), &got); err != nil {
+		return got, fmt.Errorf("%w: %v", command.ErrOutcomeUnknown, err)
 	}
 	return got, n.backups.awaitEpoch(ctx, got.Epoch)
 }
@@ -172,7 +165,7 @@ func (s *server) Restore(stream peer.Peer_RestoreServer) error {
 	if err != nil {
 		return err
 	}
-	return stream.SendAndClose(&peer.RestoreAnswer{Epoch: got.Epoch, Index: got.Index, Head: got.Head, Warnings: got.Warnings, Result: result})
+	return stream.SendAndClose(&peer.RestoreAnswer{Result: result})
 }
 
 // chunkReader adapts a gRPC stream of backup chunks to io.Reader.

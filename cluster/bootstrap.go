@@ -72,9 +72,7 @@ func (n *Node) createCluster() error {
 		return err
 	}
 	cmd.Cluster.Id, cmd.Cluster.Generation = cluster, 1
-	if cmd.GetFeatureLevel() == 0 {
-		cmd.FeatureLevel = command.Level
-	}
+	cmd.FeatureLevel = command.Level
 	cmd.Cluster.CreatedAt, cmd.Cluster.SealCheck = now.UnixMilli(), n.keys.CheckValue()
 	cmd.Node = &state.Node{
 		Id: n.cfg.NodeID, Generation: 1, PublicKey: public[:], Serial: cert.serial, JoinedAt: now.UnixMilli(),

@@ -24,7 +24,7 @@ func (g *group) answerContacts(context.Context, string, []byte) ([]byte, error) 
 }
 
 // askContacts returns the milliseconds since node id last heard from each other node. It returns nil if the
-// node does not answer, or is of an older version.
+// node does not answer.
 func (g *group) askContacts(ctx context.Context, id string) map[string]int64 {
 	ctx, cancel := context.WithTimeout(ctx, contactsTimeout)
 	defer cancel()

@@ -128,7 +128,7 @@ func (g *gossiper) gossipInfo() member.Info {
 	v := g.fsm.View()
 	return member.Info{
 		ID: g.id.NodeID, Kind: member.KindNode, APIAddr: g.cfg.APIAddr, ClusterAddr: g.group.ownAddr(),
-		Level: command.Level, Epoch: v.Epoch(), Head: v.Head(), Region: g.publishedRegion(),
+		Level: command.Level, Epoch: v.Epoch(), Head: v.Head(), Region: g.cfg.Region,
 	}
 }
 

@@ -112,7 +112,7 @@ func (h *handover) handOverJob(ctx context.Context) error {
 		if s.GetTerm() == h.group.raft.CurrentTerm() && s.GetLeaderSilentMs() >= leaderSilence.Milliseconds() {
 			cutOff = append(cutOff, s.GetNodeId())
 		}
-		if own >= slowWrite && s.GetInstance() != "" && s.GetLogWriteMs()*quickerBy <= own.Milliseconds() { // older versions report nothing
+		if own >= slowWrite && s.GetLogWriteMs()*quickerBy <= own.Milliseconds() {
 			quicker = append(quicker, s.GetNodeId())
 			if successor == "" && s.GetReady() && !h.space.HasLessSpace(s.GetNodeId()) {
 				successor = s.GetNodeId()

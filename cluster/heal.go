@@ -78,9 +78,6 @@ func (p placement) canSpare(id string) bool {
 // RemoveLost removes a member that has lost its data, so that a new node can join under its ID. The caller must have
 // evidence of the loss. Unlike Remove, it returns a *member.RefusedError while the leader still hears from the member.
 func (n *Node) RemoveLost(ctx context.Context, id string) error {
-	if n.fsm.View().Counters().Level < placementLevel { // the new node's record could not name its predecessor
-		return member.Refuse(member.Conflict, "refused", "the cluster is being upgraded; remove %s with keyraft operator remove", id)
-	}
 	return n.membership.requestChange(ctx, &peer.ChangeRequest{Kind: changeLost, NodeId: id})
 }
 

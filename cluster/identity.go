@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/cluster/ca"
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/storage"
 )
@@ -19,6 +20,7 @@ import (
 // identity holds this node's ID, certificate and encrypted private key. It is stored as node.json in the data
 // folder.
 type identity struct {
+	Format     int    `json:"format"` // see dataFormat
 	ClusterID  string `json:"cluster_id"`
 	NodeID     string `json:"node_id"`
 	Generation uint64 `json:"generation"`
@@ -39,6 +41,20 @@ type identity struct {
 }
 
 const identityFile = "node.json"
+
+// dataFormat marks data folders and joining nodes. Feature levels count only within one format.
+const dataFormat = 1
+
+// checkFormat returns an error unless this binary can read the data folder dir, to which id belongs.
+func (id *identity) checkFormat(dir string) error {
+	switch {
+	case id.Format < dataFormat:
+		return fmt.Errorf("the data folder %s was written by %w", dir, command.ErrUnreleased)
+	case id.Format > dataFormat:
+		return fmt.Errorf("the data folder %s has the format %d, which is unknown to this binary: %w", dir, id.Format, command.ErrNewer)
+	}
+	return nil
+}
 
 // owner names this node in its Raft log.
 func (id *identity) owner() string { return id.ClusterID + "/" + id.NodeID }
@@ -110,6 +126,7 @@ func (id *identity) open(keys *seal.Keyring) error {
 
 // save writes node.json atomically.
 func (id *identity) save(dir string) error {
+	id.Format = dataFormat
 	raw, err := json.MarshalIndent(id, "", "  ")
 	if err != nil {
 		return err

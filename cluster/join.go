@@ -30,6 +30,7 @@ type joinRequest struct {
 	NodeID       string `json:"node_id"`
 	NonVoter     bool   `json:"non_voter"`
 	APIAddr      string `json:"api_addr"`
+	Format       int    `json:"format"` // see dataFormat
 	FeatureLevel uint32 `json:"feature_level"`
 	Version      string `json:"version"`
 	WantSealKeys bool   `json:"want_seal_keys"`          // the joining node has no sealing key configured
@@ -114,7 +115,7 @@ func requestJoin(ctx context.Context, cfg *Config, plan JoinPlan) (*joinResult, 
 	}
 	req := joinRequest{
 		Secret: token.Secret[:], CSR: csr, NodeID: cfg.NodeID, NonVoter: cfg.NonVoter, APIAddr: cfg.APIAddr,
-		FeatureLevel: command.Level, Version: cfg.Version, WantSealKeys: cfg.Keyring == nil,
+		Format: dataFormat, FeatureLevel: command.Level, Version: cfg.Version, WantSealKeys: cfg.Keyring == nil,
 	}
 	if cfg.Keyring != nil {
 		req.SealCheck = cfg.Keyring.CheckValue()

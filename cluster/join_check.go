@@ -40,7 +40,7 @@ type joinCheckResult struct {
 var errCannotJoin = errors.New("the join token is still valid")
 
 // checkBothWays returns an error if this node cannot reach the member in the token, or the member cannot reach
-// this node. It returns nil if the member gives no result, as an older version does.
+// this node. It returns nil if the member gives no result, because the join then tells why.
 func checkBothWays(ctx context.Context, cfg *Config, token ca.JoinToken) error {
 	brief, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()

@@ -15,7 +15,7 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
-// TestTheLeaderRefusesImpossibleChanges spells the kinds of change as older releases send them.
+// TestTheLeaderRefusesImpossibleChanges spells the kinds of change as other nodes send them.
 func TestTheLeaderRefusesImpossibleChanges(t *testing.T) {
 	keys, err := seal.NewKeyring(seal.GenerateKey())
 	require.NoError(t, err)

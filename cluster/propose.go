@@ -12,6 +12,7 @@ import (
 
 	"github.com/keyraft/keyraft/cluster/space"
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/internal/tracing"
 )
@@ -54,11 +55,10 @@ func (w *writer) propose(ctx context.Context, c command.Command) (command.Result
 			return command.Result{}, fmt.Errorf("generate an idempotency key: %w", err)
 		}
 	}
-	level := view.Counters().Level
-	if err := CheckCommandLevel(c, level); err != nil {
+	if err := CheckCommandLevel(view, c); err != nil {
 		return command.Result{}, err
 	}
-	envelope, err := command.EncodeProposal(c, idem, ok, level)
+	envelope, err := command.EncodeProposal(c, idem, ok)
 	if err != nil {
 		return command.Result{}, err
 	}
@@ -76,13 +76,11 @@ func (w *writer) propose(ctx context.Context, c command.Command) (command.Result
 	return results[0], nil
 }
 
-// CheckCommandLevel refuses a command with a kind or a field that a member may not know yet. An older
-// follower would halt on it, and an older leader would break the stream of all writes.
-func CheckCommandLevel(c command.Command, level uint64) error {
-	if first, ok := c.(*command.Bootstrap); ok && level == 0 { // it sets the level, and there is no other member yet
-		level = uint64(first.GetFeatureLevel())
-	}
-	if level >= command.Level {
+// CheckCommandLevel is the gate of an upgrade. It refuses a command with a kind or a field that a member may not
+// know yet. An older follower would halt on it, and an older leader would break the stream of all writes.
+func CheckCommandLevel(v *state.View, c command.Command) error {
+	level := v.Counters().Level
+	if _, isFirst := c.(*command.Bootstrap); isFirst || level >= command.Level { // a new cluster has no other member
 		return nil
 	}
 	if need := command.LevelOf(c); need > max(level, 1) {

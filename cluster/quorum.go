@@ -25,7 +25,6 @@ type quorum struct {
 	fastest  []raft.Server // without the leader
 	term     uint64
 	until    time.Duration // progress.sinceStart
-	resume   time.Duration // before this time, every round asks all voters
 	patience time.Duration
 	running  atomic.Int32 // queries that have not returned yet
 }
@@ -34,18 +33,12 @@ type quorum struct {
 // that counts has read its term after this call began.
 func (r *reader) confirmTerm(ctx context.Context, voters []raft.Server, term uint64) error {
 	q := &r.quorum
-	begun := r.progress.sinceStart()
-	isCurrent := q.term == term && q.resume <= begun && begun < q.until
-	if isCurrent && slices.Equal(q.voters, voters) {
-		if r.confirmWithFastest(q) {
-			return nil
-		}
-		// A node of an older version answers a term query behind its disk, but a full round at once. The next
-		// full round could choose that node again.
-		q.resume = r.progress.sinceStart() + quorumLife
+	isCurrent := q.term == term && r.progress.sinceStart() < q.until && slices.Equal(q.voters, voters)
+	if isCurrent && r.confirmWithFastest(q) {
+		return nil
 	}
 	q.term = 0
-	begun = r.progress.sinceStart()
+	begun := r.progress.sinceStart()
 	fastest, err := r.confirmQuorum(ctx, voters, term)
 	if err != nil {
 		return err

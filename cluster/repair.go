@@ -20,18 +20,17 @@ import (
 
 // CheckDataFolder returns an error if this build must not write to dir. It changes no file.
 //
-// It refuses a log in another format. It also refuses a node's data without a readable node.json.
+// It refuses a folder in another format. It also refuses a node's data without a readable node.json.
 // Such a folder must never get a new identity, because its data belongs to the old cluster.
 func CheckDataFolder(dir string) error {
-	if err := logstore.CheckFormat(filepath.Join(dir, logFile)); err != nil {
-		return err
-	}
 	raw, err := os.ReadFile(filepath.Join(dir, identityFile))
 	switch {
 	case err == nil:
-		if err := parseIdentity(raw, &identity{}); err != nil {
+		id := &identity{}
+		if err := parseIdentity(raw, id); err != nil {
 			return identityError(dir, err)
 		}
+		return id.checkFormat(dir)
 	case !errors.Is(err, os.ErrNotExist):
 		return fmt.Errorf("read this node's identity: %w", err)
 	case hasAny(dir, logFile, stateDir, snapshotsDir, rejoinFile):

@@ -12,7 +12,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/keyraft/keyraft/cluster/logstore"
 	"github.com/keyraft/keyraft/storage"
 )
 
@@ -35,12 +34,12 @@ type RescueResult struct {
 // Restore the backup into a new cluster as usual. That cluster has its own ID and CA, so old nodes
 // cannot connect to it. It rejects tokens issued after the last rescued log entry.
 func RescueData(dir, scratch string, w io.Writer, log *slog.Logger) (RescueResult, error) {
-	if err := logstore.CheckFormat(filepath.Join(dir, logFile)); err != nil {
-		return RescueResult{}, err
-	}
 	id, err := readIdentity(dir)
 	if err != nil {
 		return RescueResult{}, fmt.Errorf("%s holds no node's state: %w", dir, err)
+	}
+	if err := id.checkFormat(dir); err != nil {
+		return RescueResult{}, err
 	}
 	for _, name := range []string{logFile, snapshotsDir, stateDir} {
 		if err := copyTree(filepath.Join(scratch, name), filepath.Join(dir, name)); err != nil {

@@ -21,7 +21,7 @@ const (
 	snapshotData = "state.bin"
 	snapshotMeta = "meta.json"
 	// snapshotSum holds a checksum of the cluster's ID and snapshotMeta. Raft reads the list of members from
-	// snapshotMeta at each start, and has no checksum for it. Snapshots of older versions lack snapshotSum.
+	// snapshotMeta at each start, and has no checksum for it. A crash can leave a snapshot without it.
 	snapshotSum = "meta.sum"
 )
 

@@ -10079,7 +10079,6 @@ components:
           token_exchange_audiences: {type: array, maxItems: 64, items: {type: string}, description: The client's resources that it can request in a token exchange}
           token_exchange_impersonation: {type: boolean, description: An exchange without an actor token issues a token that names no actor}
           claim_rules: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}, description: 'Rules that add claims to tokens, userinfo and introspection'}
-          access_token_claims: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}, description: 'Further claim rules, without `targets`'}
           roles: {type: array, maxItems: 256, items: {type: string}, description: Roles of the client itself. Only claim rules read them}
           groups: {type: array, maxItems: 256, items: {type: string}, description: Groups of the client itself. Only claim rules read them}
           attributes: {type: object, additionalProperties: true, description: Values of any JSON type that claim rules can read}
@@ -10625,7 +10624,6 @@ components:
       required: [enabled]
       properties:
         enabled: {type: boolean}
-        awaits_upgrade: {type: boolean, description: 'Mail is set up, but stays off until all nodes are upgraded.'}
     UserMailRequest:
       type: object
       required: [kind]
@@ -11487,9 +11485,9 @@ components:
               detail: {type: string}
               further: {type: integer, description: How many more places have the same detail}
     AudienceAccess:
-      description: 'Who may get tokens for the audience: every client (`all`, the default), only clients with the audience in their `resources` (`listed`), or roles and applications. APIs from older releases have `unset`, with which gateways admit every client'
+      description: 'Who may get tokens for the audience: every client (`all`, the default), only clients with the audience in their `resources` (`listed`), or roles and applications'
       oneOf:
-        - {type: string, enum: [all, listed, unset]}
+        - {type: string, enum: [all, listed]}
         - type: object
           additionalProperties: false
           properties:
@@ -12353,7 +12351,6 @@ components:
         client_id_metadata_documents: {$ref: '#/components/schemas/ClientDocumentPolicy'}
         operates_cluster: {type: boolean, nullable: true, description: "Lets the tenant's administrators operate the whole cluster with the scope `keyraft:cluster`. Applies only to the default tenant. Only operators can change it"}
         claim_rules: {type: array, nullable: true, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}}
-        access_token_claims: {type: array, nullable: true, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}}
         redirect_schemes: {type: array, nullable: true, maxItems: 64, items: {type: string}, description: 'Schemes without a dot that redirect URIs may have, such as cursor'}
         scope_patterns: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: RE2 patterns for the whole names of scopes that need no registration}
         authorization_details_types: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: The authorization_details types (RFC 9396) that the tenant's resources support. Each client also lists its own types}
@@ -12402,7 +12399,6 @@ components:
         client_id_metadata_documents: {$ref: '#/components/schemas/ClientDocumentPolicy'}
         operates_cluster: {type: boolean, nullable: true, description: "Lets the tenant's administrators operate the whole cluster with the scope `keyraft:cluster`. Applies only to the default tenant. Only operators can change it"}
         claim_rules: {type: array, nullable: true, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}}
-        access_token_claims: {type: array, nullable: true, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}}
         redirect_schemes: {type: array, nullable: true, maxItems: 64, items: {type: string}, description: 'Schemes without a dot that redirect URIs may have, such as cursor'}
         scope_patterns: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: RE2 patterns for the whole names of scopes that need no registration}
         authorization_details_types: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: The authorization_details types (RFC 9396) that the tenant's resources support. Each client also lists its own types}
@@ -12458,7 +12454,6 @@ components:
         client_id_metadata_documents: {$ref: '#/components/schemas/ClientDocumentPolicy'}
         operates_cluster: {type: boolean, nullable: true, description: "Lets the tenant's administrators operate the whole cluster with the scope `keyraft:cluster`. Applies only to the default tenant. Only operators can change it"}
         claim_rules: {type: array, nullable: true, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}}
-        access_token_claims: {type: array, nullable: true, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}}
         redirect_schemes: {type: array, nullable: true, maxItems: 64, items: {type: string}, description: 'Schemes without a dot that redirect URIs may have, such as cursor'}
         scope_patterns: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: RE2 patterns for the whole names of scopes that need no registration}
         authorization_details_types: {type: array, nullable: true, maxItems: 50, items: {type: string, maxLength: 200}, description: The authorization_details types (RFC 9396) that the tenant's resources support. Each client also lists its own types}
@@ -12500,7 +12495,6 @@ components:
         client_id_metadata_documents: {$ref: '#/components/schemas/ClientDocumentPolicy'}
         operates_cluster: {type: boolean}
         claim_rules: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}, description: 'Rules that add claims to tokens, userinfo and introspection'}
-        access_token_claims: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}, description: 'Further claim rules, without `targets`'}
         redirect_schemes: {type: array, items: {type: string}}
         scope_patterns: {type: array, items: {type: string}}
         grant_types: {type: array, items: {type: string}}
@@ -12577,7 +12571,6 @@ components:
         client_id_metadata_documents: {$ref: '#/components/schemas/ClientDocumentPolicy'}
         operates_cluster: {type: boolean}
         claim_rules: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}, description: 'Rules that add claims to tokens, userinfo and introspection'}
-        access_token_claims: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}, description: 'Further claim rules, without `targets`'}
         redirect_schemes: {type: array, items: {type: string}}
         scope_patterns: {type: array, items: {type: string}}
         grant_types: {type: array, items: {type: string}}

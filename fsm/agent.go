@@ -77,11 +77,7 @@ func (s step) putAgent(c *command.PutAgent) (command.Result, error) {
 	if old == nil {
 		return r, nil
 	}
-	if r.Seq = max(r.Seq, s.revokeOutdated(old, next)); r.Seq != 0 {
-		if err := s.revokeAgentIDJAGTokens(old); err != nil {
-			return command.Result{}, err
-		}
-	}
+	r.Seq = max(r.Seq, s.revokeOutdated(old, next))
 	seq, err := s.updateDescendants(next)
 	r.Seq = max(r.Seq, seq)
 	return r, err
@@ -244,9 +240,6 @@ func (s step) stopAgent(c *command.StopAgent) (command.Result, error) {
 	if agent == nil {
 		return reject(command.NotFound)
 	}
-	if err := s.revokeAgentIDJAGTokens(agent); err != nil {
-		return command.Result{}, err
-	}
 	own := s.stopOne(agent, state.StoppedDirectly)
 	seq, err := s.updateDescendants(agent)
 	return command.Result{Seq: max(own, seq)}, err
@@ -283,9 +276,6 @@ func (s step) stopAgentsOf(tenant, user string) error {
 	for _, c := range s.Agents(tenant, ids) {
 		if c.GetDisabled() {
 			continue
-		}
-		if err := s.revokeAgentIDJAGTokens(c); err != nil {
-			return err
 		}
 		s.stopOne(c, state.StoppedForOwner)
 	}

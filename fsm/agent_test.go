@@ -18,7 +18,7 @@ import (
 // agentCommand creates an agent of the user u1 that ends in a day.
 func agentCommand(id string) *command.PutAgent {
 	return &command.PutAgent{Client: &state.Client{
-		Tenant: "default", Id: id, AuthMethod: "client_secret_basic", Scopes: []string{"read", "write"},
+		Tenant: "default", Id: id, AuthMethod: "client_secret_basic", Scopes: []string{"read", "write"}, Vetting: &state.Vetting{By: "ops"},
 		Agent: &state.Agent{Owner: "u1", Purpose: "tests", ExpiresAt: seconds(86_400)},
 	}}
 }
@@ -53,7 +53,6 @@ func (n *testNode) changedAgent(id string, change func(*state.Client)) *command.
 // newAgentNode returns a node with the agents a, b and c in a line, and the separate agent other.
 func newAgentNode(t *testing.T) *testNode {
 	n := newBootedNode(t)
-	n.must(&command.SetFeatureLevel{Level: 2})
 	n.must(&command.PutUser{User: testUser("u1", "alice")})
 	n.must(agentCommand("a"))
 	n.must(agentCommand("other"))
@@ -180,7 +179,6 @@ func TestEndedChildrenAreDeleted(t *testing.T) {
 	assert.NoError(t, err, "left")
 }
 
-// TestDeletedChildrenLeaveTheExpiryQueue also checks that level 2 keeps the entry, so that old logs replay alike.
 func TestDeletedChildrenLeaveTheExpiryQueue(t *testing.T) {
 	t.Parallel()
 	n := newAgentNode(t)
@@ -195,11 +193,8 @@ func TestDeletedChildrenLeaveTheExpiryQueue(t *testing.T) {
 		return count
 	}
 	n.must(&command.DeleteClient{Tenant: "default", Id: "c"})
-	n.must(&command.SetFeatureLevel{Level: 3})
 	n.must(n.changedAgent("b", func(c *state.Client) { c.Agent.ExpiresAt = seconds(7200) }))
-	old, changed := countQueued("c"), countQueued("b")
-	assert.Equal(t, 1, old)
-	assert.Equal(t, 1, changed)
+	assert.Equal(t, 1, countQueued("b"), "a child whose end has moved")
 	n.must(&command.DeleteClient{Tenant: "default", Id: "b"})
 	left := countQueued("b")
 	assert.Zero(t, left, "a deleted child has left %d entries", left)

@@ -24,7 +24,7 @@ func putAPIKeyCommand(id string, scopes ...string) *command.PutAPIKey {
 }
 
 func newNodeForAPIKeys(t *testing.T) *testNode {
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	n.must(&command.PutRole{Role: &state.Role{Tenant: "default", Name: "clerk"}})
 	n.must(&command.PutUser{User: testUser("u1", "alice")})
 	n.must(&command.PutApplication{Application: testApplication("a1")})

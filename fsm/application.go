@@ -175,10 +175,10 @@ func (s step) decideShare(c *command.DecideShare) (command.Result, error) {
 	if i < 0 {
 		return reject(command.NotFound)
 	}
-	if s.atLevel(2) && old.GetShares()[i].GetState() == state.ShareEnded && c.GetState() == state.ShareActive {
+	if old.GetShares()[i].GetState() == state.ShareEnded && c.GetState() == state.ShareActive {
 		return reject(command.NotReady) // the owner must offer an ended share again
 	}
-	if c.GetExpect() != 0 && s.atLevel(2) && old.GetShares()[i].GetState() != state.ShareEnded {
+	if c.GetExpect() != 0 && old.GetShares()[i].GetState() != state.ShareEnded {
 		if _, generation, err := state.OfferOf(s, old); err != nil || generation != c.GetExpect() {
 			return command.Result{Reject: command.Stale}, err
 		}
@@ -187,7 +187,7 @@ func (s step) decideShare(c *command.DecideShare) (command.Result, error) {
 	next.Shares[i].State = c.GetState()
 	r, err := s.storeApplication(old, next)
 	isStored := err == nil && r.Reject == command.Accepted
-	if !isStored || !s.atLevel(2) || c.GetState() != state.ShareActive {
+	if !isStored || c.GetState() != state.ShareActive {
 		return r, err
 	}
 	return r, s.acceptChanges(next, c.GetTenant())
@@ -195,7 +195,7 @@ func (s step) decideShare(c *command.DecideShare) (command.Result, error) {
 
 // putPendingChange records the result of an attempt to send a queued client change to an external server.
 func (s step) putPendingChange(c *command.PutPendingChange) (command.Result, error) {
-	in := c.GetErrand()
+	in := c.GetChange()
 	if !fitsKey(in.GetTenant(), in.GetApplication(), in.GetKeyId()) || len(in.GetError()) > maxText {
 		return reject(command.Invalid)
 	}

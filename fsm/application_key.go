@@ -154,9 +154,6 @@ func (s step) dropKey(k *state.ApplicationKey) (seq uint64, err error) {
 		return seq, s.reviewKeysOf(client.GetTenant(), state.HeldByOwner(clientOwner+client.GetId()))
 	case resident:
 		next := cloneOf(client)
-		if s.atLevel(2) && client.GetVetting() == nil && !client.IsVetted() { // without its application it would look vetted
-			next.Vetting = &state.Vetting{}
-		}
 		next.Application = ""
 		next.Generation = s.index
 		next.UpdatedAt = s.now

@@ -58,10 +58,12 @@ func TestACopyFollowsItsSharedClient(t *testing.T) {
 	clientCopy, ok := n.View().Client("acme", "shop")
 	require.True(t, ok)
 	require.Equal(t, "default", clientCopy.GetSharedBy())
-	require.Equal(t, []string{"read"}, clientCopy.GetScopes())
+	require.Empty(t, clientCopy.GetScopes(), "acme has accepted none")
 	require.False(t, clientCopy.GetSkipConsent())
 	require.False(t, clientCopy.GetIntrospectAny())
-	n.mustReject(&command.PutClient{Client: clientCopy, Expect: clientCopy.GetGeneration()}, command.Conflict)
+	renamed := cloneOf(clientCopy)
+	renamed.Name = "Ours"
+	n.mustReject(&command.PutClient{Client: renamed, Expect: clientCopy.GetGeneration()}, command.Conflict)
 	n.mustReject(&command.DeleteClient{Tenant: "acme", Id: "shop"}, command.Conflict)
 
 	original, _ := n.View().Client("default", "shop")

@@ -146,24 +146,6 @@ func (s step) indexAudit(c *command.IndexAudit) (command.Result, error) {
 	return command.Result{}, nil
 }
 
-// startAuditFeed puts the existing logs into the feed one after the other. It does nothing a second time.
-func (s step) startAuditFeed() error {
-	if isStarted, err := s.HasAuditFeed(); err != nil || isStarted {
-		return err
-	}
-	s.StartAuditFeed()
-	for _, t := range s.Tenants() {
-		head, err := s.AuditHead(t.GetId())
-		if err == nil && t.GetDeletion() == nil {
-			err = s.FeedAudit(&state.AuditSpan{Tenant: t.GetId(), LastSeq: head.GetSeq(), Count: head.GetSeq() - head.GetTrimmed(), AddedAt: s.now})
-		}
-		if err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // pruneAuditFeed takes the logs that a restore removes or replaces out of the running cluster's feed. Their positions
 // would otherwise lead to other rows with the same numbers.
 func (r *rewrite) pruneAuditFeed() error {

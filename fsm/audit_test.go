@@ -93,7 +93,7 @@ func (n *testNode) fillAuditBlock(t *testing.T, tenant string) *command.IndexAud
 
 func TestTheAuditIndexTakesOnlyTheNextBlockOfTheSameLog(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	c := n.fillAuditBlock(t, "default")
 	n.mustReject(&command.IndexAudit{Tenant: "default", UpTo: c.GetUpTo(), LastHash: "00"}, command.Stale)
 	n.must(c)
@@ -102,7 +102,7 @@ func TestTheAuditIndexTakesOnlyTheNextBlockOfTheSameLog(t *testing.T) {
 
 func TestTrimmingRemovesTheIndexOfItsBlocks(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	for range 3 {
 		n.must(n.fillAuditBlock(t, "default"))
 	}

@@ -51,7 +51,7 @@ func cloneOf[T proto.Message](m T) T { return proto.Clone(m).(T) }
 // them.
 func (s step) storeClient(c *command.PutClient) (command.Result, error) {
 	next := c.GetClient()
-	validKeys := validIDs(next.GetTenant(), next.GetId()) && fitsKey(next.PrivateSchemes()...)
+	validKeys := validIDs(next.GetTenant(), next.GetId())
 	validTimes := validTime(next.GetUnusedUntil()) &&
 		validLifetimes(next.GetAccessTokenLifetime(), next.GetUserAccessTokenLifetime(), next.GetRefreshTokenLifetime())
 	if !validKeys || !validTimes || len(next.GetSecrets()) > 2 {
@@ -69,13 +69,11 @@ func (s step) storeClient(c *command.PutClient) (command.Result, error) {
 		return reject(command.NotFound)
 	case ok && old.GetGeneration() != c.GetExpect():
 		return reject(command.Stale)
-	case old.GetSharedBy() != "" && s.atLevel(2):
-		return s.putCopy(tenant, old, next)
 	case old.GetSharedBy() != "":
-		return reject(command.Conflict) // a copy changes only with its original
+		return s.putCopy(tenant, old, next)
 	}
 	if !ok {
-		if taken, err := s.isSubject(next.GetTenant(), next.GetId()); err != nil || taken {
+		if taken, err := s.IsSubject(next.GetTenant(), next.GetId()); err != nil || taken {
 			return command.Result{Reject: command.Conflict}, err
 		}
 	}
@@ -110,11 +108,9 @@ func (s step) storeClient(c *command.PutClient) (command.Result, error) {
 // the previous record, or nil.
 func (s step) updateLifetimes(tenant *state.Tenant, old, next *state.Client) {
 	next.UpdateLongestLifetime(tenant, old)
-	if s.atLevel(state.OriginLevel) {
-		next.LongestAccessLifetime = state.LongestAccessLifetime(tenant, old)
-		next.LongestAccessLifetime = state.LongestAccessLifetime(tenant, next)
-		next.LongestLifetime = max(next.GetLongestLifetime(), next.GetLongestAccessLifetime()) // it counts ID tokens
-	}
+	next.LongestAccessLifetime = state.LongestAccessLifetime(tenant, old)
+	next.LongestAccessLifetime = state.LongestAccessLifetime(tenant, next)
+	next.LongestLifetime = max(next.GetLongestLifetime(), next.GetLongestAccessLifetime()) // it counts ID tokens
 }
 
 // deleteClient removes a client and revokes its tokens.
@@ -131,9 +127,6 @@ func (s step) deleteClient(c *command.DeleteClient) (command.Result, error) {
 	}
 	if old.GetSharedBy() != "" {
 		return reject(command.Conflict)
-	}
-	if err := s.revokeAgentIDJAGTokens(old); err != nil {
-		return command.Result{}, err
 	}
 	if err := s.dropDescendants(old); err != nil {
 		return command.Result{}, err

@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"math"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -11,9 +10,9 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// Since feature level 2, a copy of a shared client inherits only unprivileged fields. Later
+// A copy of a shared client inherits only unprivileged fields. Later
 // additions to the original's access wait until the other tenant accepts them. Only that tenant
-// sets the copy's privileges. The option (sharing) in records.proto classifies each field.
+// sets the copy's privileges. The option (sharing) in clients.proto classifies each field.
 
 // newCopyOf returns a copy of client c to store in another tenant, with which c is shared. The copy gets c's
 // scopes, redirect URIs and similar lists only if that tenant has accepted the sharing.
@@ -41,7 +40,7 @@ func neverShared(f protoreflect.FieldDescriptor, item string) bool {
 // original from `before` to c. old is the current copy. Scopes, redirect URIs and similar values that were
 // removed from the original are removed from the copy. Added values are not copied.
 func (s step) updatedCopyOf(before, c, old *state.Client) *state.Client {
-	next := withoutPrivileges(old)
+	next := cloneOf(old)
 	next.CopyFields(c, state.FieldOfOwner)
 	eachAccessList(func(f protoreflect.FieldDescriptor) {
 		oldItems, newItems := before.StringList(f), c.StringList(f)
@@ -49,7 +48,7 @@ func (s step) updatedCopyOf(before, c, old *state.Client) *state.Client {
 			return slices.Contains(oldItems, item) && !slices.Contains(newItems, item)
 		}))
 	})
-	if next.IsWiderThan(old) || s.atLevel(5) && !next.LooksLike(old) {
+	if next.IsWiderThan(old) || !next.LooksLike(old) {
 		next.Vetting = &state.Vetting{}
 	}
 	if next.LostAllScopes(old) { // grants with a user would gain the standard scopes, so they need a new acceptance
@@ -71,39 +70,6 @@ func (s step) updatedCopyOf(before, c, old *state.Client) *state.Client {
 	}
 	next.UpdatedAt = c.GetUpdatedAt()
 	return next
-}
-
-// withoutPrivileges clones a tenant's copy of a shared client. Copies made by older Keyraft versions
-// inherited privileges such as skip_consent from the original client; the clone drops those.
-func withoutPrivileges(old *state.Client) *state.Client {
-	next := cloneOf(old)
-	if old.GetVetting() == nil {
-		next.CopyFields(&state.Client{}, state.FieldPrivilege)
-		next.Vetting = &state.Vetting{}
-	}
-	return next
-}
-
-// stripCopyPrivileges clears privileged settings, such as skip_consent, from the client copies that tenants
-// received through sharing. It runs when the cluster is upgraded to feature level 2.
-func (s step) stripCopyPrivileges() error {
-	for _, tenant := range s.Tenants() {
-		found, err := s.SharedWith(tenant.GetId(), math.MaxInt)
-		if err != nil {
-			return err
-		}
-		for _, entry := range found {
-			err := s.eachCopy(entry.Owner, entry.ID, tenant.GetId(), func(_, old *state.Client) {
-				next := withoutPrivileges(old)
-				next.Generation = s.index
-				s.PutClient(next)
-			})
-			if err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }
 
 // eachCopy calls fn for each OAuth client of an application that the tenant `owner` shares with `tenant`. fn
@@ -130,7 +96,7 @@ func (s step) eachCopy(owner, application, tenant string, fn func(c, old *state.
 // scopes and other access settings.
 func (s step) acceptChanges(a *state.Application, tenant string) error {
 	return s.eachCopy(a.GetTenant(), a.GetId(), tenant, func(c, old *state.Client) {
-		next := withoutPrivileges(old)
+		next := cloneOf(old)
 		next.CopyFields(c, state.FieldAccess)
 		next.SubjectType, next.SectorIdentifierUri = old.GetSubjectType(), old.GetSectorIdentifierUri() // keeps the users' sub values stable
 		eachAccessList(func(f protoreflect.FieldDescriptor) {
@@ -160,9 +126,6 @@ func (s step) putCopy(tenant *state.Tenant, old, want *state.Client) (command.Re
 	}
 	next.CopyFields(want, state.FieldAccess, state.FieldPrivilege)
 	next.Vetting = want.GetVetting()
-	if next.GetVetting() == nil {
-		next.Vetting = &state.Vetting{}
-	}
 	s.stampVetting(next)
 	next.Generation, next.UpdatedAt = s.index, s.now
 	s.updateLifetimes(tenant, old, next)

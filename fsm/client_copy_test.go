@@ -4,11 +4,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/testing/protocmp"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -20,7 +18,7 @@ func TestEveryMemberIsDecided(t *testing.T) {
 	t.Parallel()
 	state.EachClientField(func(f protoreflect.FieldDescriptor, kind state.FieldKind) {
 		if kind == state.FieldUnknown {
-			t.Errorf("set the option (sharing) on %s in records.proto: may a copy in another tenant have it?", f.Name())
+			t.Errorf("set the option (sharing) on %s in clients.proto: may a copy in another tenant have it?", f.Name())
 		}
 	})
 }
@@ -32,7 +30,7 @@ func withPrivileges(c *state.Client) *state.Client {
 	next.Resources = []string{"https://sts.example/t/acme"}
 	next.ExchangeSubjects = []string{"shop"}
 	next.ExchangeAudiences = []string{"https://payroll.example"}
-	next.AccessTokenClaims = []*state.ClaimRule{{Claim: "salary", Source: "attribute:salary"}}
+	next.ClaimRules = []*state.ClaimRule{{Claim: "salary", Source: "attribute:salary"}}
 	next.AccessTokenLifetime, next.UserAccessTokenLifetime, next.RefreshTokenLifetime = state.Never, state.Never, state.Never
 	next.Scopes = append(slices.Clone(next.GetScopes()), "email", "keyraft:admin")
 	next.GrantTypes = append(slices.Clone(next.GetGrantTypes()), "authorization_code")
@@ -52,7 +50,7 @@ func assertUnprivileged(t *testing.T, c *state.Client) {
 	assert.Empty(t, c.GetResources(), "acme's copy has power that acme didn't give")
 	assert.Empty(t, c.GetExchangeSubjects(), "acme's copy has power that acme didn't give")
 	assert.Empty(t, c.GetExchangeAudiences(), "acme's copy has power that acme didn't give")
-	assert.Empty(t, c.GetAccessTokenClaims(), "acme's copy has power that acme didn't give")
+	assert.Empty(t, c.GetClaimRules(), "acme's copy has power that acme didn't give")
 	assert.Zero(t, c.GetAccessTokenLifetime(), "acme's copy has power that acme didn't give")
 	assert.Zero(t, c.GetUserAccessTokenLifetime(), "acme's copy has power that acme didn't give")
 	assert.Zero(t, c.GetRefreshTokenLifetime(), "acme's copy has power that acme didn't give")
@@ -79,7 +77,7 @@ func (n *testNode) mustGetClient(tenant, id string) *state.Client {
 // only the receiving tenant can extend the copy's privileges.
 func TestACopyGainsNothing(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	mustShareApplication(n)
 	first := n.mustGetClient("acme", "shop")
 	assertUnprivileged(t, first)
@@ -124,7 +122,7 @@ func TestACopyGainsNothing(t *testing.T) {
 	assert.Equal(t, []string{"read", "orders", "email"}, clientCopy.GetScopes(), "after acme has accepted it again")
 	assert.Equal(t, []string{"https://evil.example/cb"}, clientCopy.GetRedirectUris(), "after acme has accepted it again")
 	assert.False(t, clientCopy.GetIntrospectAny(), "after acme has accepted it again")
-	assert.Empty(t, clientCopy.GetAccessTokenClaims(), "after acme has accepted it again")
+	assert.Empty(t, clientCopy.GetClaimRules(), "after acme has accepted it again")
 	assert.Equal(t, []string{"https://orders.example"}, clientCopy.GetResources(), "after acme has accepted it again")
 }
 
@@ -132,7 +130,7 @@ func TestACopyGainsNothing(t *testing.T) {
 // Otherwise the owner could avoid approval by creating a new key.
 func TestANewKeyWaits(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	mustShareApplication(n)
 	n.must(&command.PutClient{Client: withPrivileges(client("second"))})
 	k := applicationKey("second", state.ResidentKeyManager, 0)
@@ -153,7 +151,7 @@ func TestANewKeyWaits(t *testing.T) {
 // offer.
 func TestAnEndedShareIsOver(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	mustShareApplication(n)
 	decide := func(what string) *command.DecideShare {
 		return &command.DecideShare{Owner: "default", Application: "a1", Tenant: "acme", State: what}
@@ -171,7 +169,7 @@ func TestAnEndedShareIsOver(t *testing.T) {
 // receiving tenant, regardless of the owner's settings.
 func TestACopyNeverNamesTheReceiversApplication(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	mustShareApplication(n)
 	victim := testApplication("victim")
 	victim.Tenant = "acme"
@@ -198,7 +196,7 @@ func TestACopyNeverNamesTheReceiversApplication(t *testing.T) {
 // receiving tenant's users.
 func TestARemovedURIGetsNoNotifications(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	mustShareApplication(n)
 	change := func(logout, subject string) {
 		c := cloneOf(n.mustGetClient("default", "shop"))
@@ -230,7 +228,7 @@ func TestARemovedURIGetsNoNotifications(t *testing.T) {
 // another tenant a client it never approved.
 func TestOneTenantCannotApproveAClientForAnother(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	mustShareApplication(n)
 	n.must(&command.DeleteClient{Tenant: "default", Id: "shop"})
 	n.must(&command.PutClient{Client: withPrivileges(client("shop"))})
@@ -249,30 +247,4 @@ func TestOneTenantCannotApproveAClientForAnother(t *testing.T) {
 	n.must(&command.DecideShare{Owner: "default", Application: "a1", Tenant: "acme", State: state.ShareActive})
 	clientCopy = n.mustGetClient("acme", "shop")
 	assert.Len(t, clientCopy.GetRedirectUris(), 1, "acme has accepted it, too")
-}
-
-// TestOldCopiesLoseTheirPower checks that existing copies lose their privileges when the feature level
-// rises, and not earlier.
-func TestOldCopiesLoseTheirPower(t *testing.T) {
-	t.Parallel()
-	n := newBootedNode(t)
-	mustShareApplication(n)
-	original := n.mustGetClient("default", "shop")
-	strong := withPrivileges(original)
-	strong.Vetting = nil
-	n.must(&command.PutClient{Client: strong, Expect: original.GetGeneration()})
-	clientCopy := n.mustGetClient("acme", "shop")
-	assert.True(t, clientCopy.GetExchangeImpersonation())
-	assert.False(t, clientCopy.IsVetted())
-	n.must(&command.SetFeatureLevel{Level: 2})
-	clientCopy = n.mustGetClient("acme", "shop")
-	assertUnprivileged(t, clientCopy)
-	assert.Len(t, clientCopy.GetRedirectUris(), 1, "what acme's users sign in by is gone")
-	assert.Empty(t, cmp.Diff(func() *state.Client {
-		strong.Generation, strong.UpdatedAt = n.mustGetClient("default", "shop").GetGeneration(), n.mustGetClient("default",
-			"shop").GetUpdatedAt()
-		strong.CreatedAt, strong.LongestLifetime, strong.SharedWith = n.mustGetClient("default", "shop").
-			GetCreatedAt(), n.mustGetClient("default", "shop").GetLongestLifetime(), []string{"acme"}
-		return strong
-	}(), n.mustGetClient("default", "shop"), protocmp.Transform()), "the original has changed with the level")
 }

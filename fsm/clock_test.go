@@ -79,13 +79,10 @@ func TestTheFirstEntryMaySetAnyTime(t *testing.T) {
 	assert.Zero(t, newEmptyNode(t).applyAt(-5, 0))
 }
 
-func TestFeatureLevelCanBeRaised(t *testing.T) {
+func TestFeatureLevelNeverFalls(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
-	n.mustReject(&command.SetFeatureLevel{Level: 0}, command.Invalid)
-	n.must(&command.SetFeatureLevel{Level: 1})
 	n.must(&command.SetFeatureLevel{Level: command.Level})
-	got := n.View().Counters().Level
-	assert.EqualValues(t, command.Level, got, "the cluster is at level %d after it was raised", got)
-	assert.EqualValues(t, command.Level, newLatestLevelNode(t).View().Counters().Level)
+	n.mustReject(&command.SetFeatureLevel{Level: command.Level - 1}, command.Invalid)
+	assert.EqualValues(t, command.Level, n.View().Counters().Level)
 }

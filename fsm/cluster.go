@@ -75,36 +75,8 @@ func (s step) setFeatureLevel(c *command.SetFeatureLevel) (command.Result, error
 	if uint64(c.GetLevel()) < s.Counters().Level {
 		return reject(command.Invalid)
 	}
-	return command.Result{}, s.raiseLevel(c.GetLevel())
-}
-
-// raiseLevel sets the cluster's feature level (replication rules version) and migrates stored rows to it.
-func (s step) raiseLevel(level uint32) error {
-	before := s.Counters().Level
-	s.SetLevel(level)
-	if before < state.InstanceLevel && s.atLevel(state.InstanceLevel) {
-		if err := s.assumeUnknownInstances(); err != nil {
-			return err
-		}
-	}
-	if before < state.ReferenceLevel && s.atLevel(state.ReferenceLevel) {
-		if err := s.IndexDormantAPIs(); err != nil {
-			return err
-		}
-	}
-	if before < 2 && s.atLevel(2) {
-		if err := s.stripCopyPrivileges(); err != nil {
-			return err
-		}
-	}
-	if before < state.SubscriptionLevel {
-		for _, t := range s.Tenants() {
-			if err := s.publishAllSubscribers(t.GetId()); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
+	s.SetLevel(c.GetLevel())
+	return command.Result{}, nil
 }
 
 func checkLevel(level uint32) error {
@@ -113,10 +85,6 @@ func checkLevel(level uint32) error {
 	}
 	return nil
 }
-
-// atLevel reports whether the cluster's feature level, the version of the state machine's behavior, is at
-// least level. New behavior must depend on this check, so that old log entries replay identically (I8).
-func (s step) atLevel(level uint64) bool { return s.Counters().Level >= level }
 
 // formerIssuers is the number of previous issuer URLs that the cluster remembers.
 const formerIssuers = 8
@@ -200,7 +168,7 @@ func (s step) joinNode(c *command.Join) (command.Result, error) {
 	if len(c.GetHash()) != 32 || !validIDs(n.GetId()) || len(n.GetPublicKey()) != 32 {
 		return reject(command.Invalid)
 	}
-	if cas := s.ClusterKeys("ca"); c.GetCaVersion() != 0 && len(cas) > 0 && cas[len(cas)-1].GetVersion() != c.GetCaVersion() {
+	if cas := s.ClusterKeys("ca"); len(cas) > 0 && cas[len(cas)-1].GetVersion() != c.GetCaVersion() {
 		return reject(command.Stale) // the node would not trust the new CA, and the rotation would wait for it for ever
 	}
 	t, ok := s.JoinToken([32]byte(c.GetHash()))
@@ -227,11 +195,9 @@ func (s step) joinNode(c *command.Join) (command.Result, error) {
 	n.Removed = false
 	n.RemovedAt = 0
 	n.JoinedAt = s.now
-	if c.GetCaVersion() != 0 { // older entries leave no predecessor
-		n.PredecessorSerial = old.GetPredecessorSerial()
-		if old.GetRemoved() {
-			n.PredecessorSerial = old.GetSerial()
-		}
+	n.PredecessorSerial = old.GetPredecessorSerial()
+	if old.GetRemoved() {
+		n.PredecessorSerial = old.GetSerial()
 	}
 	s.PutNode(n)
 	return command.Result{Generation: s.index}, nil

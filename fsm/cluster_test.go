@@ -59,7 +59,7 @@ func TestJoinNeedsAValidUnusedToken(t *testing.T) {
 		n.must(&command.PutJoinToken{Hash: digest(name), Token: &state.JoinToken{ExpiresAt: t0 + 600_000, NonVoter: nonVoter}})
 	}
 	join := func(name, id, key string) *command.Join {
-		return &command.Join{Hash: digest(name), Node: &state.Node{Id: id, PublicKey: digest(key)}}
+		return &command.Join{Hash: digest(name), CaVersion: 1, Node: &state.Node{Id: id, PublicKey: digest(key)}}
 	}
 	token("t1", false)
 	n.mustReject(&command.PutJoinToken{Hash: digest("t1"), Token: &state.JoinToken{ExpiresAt: t0 + 1}}, command.Exists)

@@ -199,12 +199,10 @@ func (d commandGen) issuer(tenant string) command.Command {
 // audit draws a command that writes to the audit log.
 func (d commandGen) audit(tenant string) command.Command {
 	row := []byte(d.pick("row", `{"actor":"a"}`, `{"actor":"b"}`, "{}", ""))
-	switch rapid.IntRange(0, 6).Draw(d.T, "audit command") {
+	switch rapid.IntRange(0, 5).Draw(d.T, "audit command") {
 	case 4:
-		return &command.StartAuditFeed{}
-	case 5:
 		return &command.IndexAudit{Tenant: tenant, UpTo: rapid.Uint64Range(0, 4).Draw(d.T, "up to")}
-	case 6:
+	case 5:
 		return &command.TrimAudit{Tenant: state.AuditFeed, UpTo: rapid.Uint64Range(0, 4).Draw(d.T, "up to")}
 	case 0:
 		return &command.TrimAudit{Tenant: tenant, UpTo: rapid.Uint64Range(0, 4).Draw(d.T, "up to")}
@@ -286,7 +284,7 @@ func (d commandGen) application(tenant, manager string, managerID uint64) comman
 		return &command.DecideShare{Owner: tenant, Application: id, Tenant: partner, State: shareState}
 	case 3:
 		return &command.PutPendingChange{
-			Expect: d.generation(), Errand: &state.PendingChange{Tenant: tenant, Application: id, KeyId: key, NextAt: t0},
+			Expect: d.generation(), Change: &state.PendingChange{Tenant: tenant, Application: id, KeyId: key, NextAt: t0},
 		}
 	case 4:
 		return &command.DeletePendingChange{Tenant: tenant, Application: id, KeyId: key}
@@ -430,7 +428,6 @@ func (d commandGen) login(tenant string) command.Command {
 		return &command.EndSession{Tenant: tenant, Id: id}
 	case 2:
 		return &command.PutConsent{
-			Prune:   d.flag("prune"),
 			Consent: &state.Consent{Tenant: tenant, User: owner, ClientId: d.id(), Scopes: []string{"read"}}, Expect: d.generation(),
 		}
 	case 3:

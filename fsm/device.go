@@ -81,7 +81,7 @@ func (s step) startDevice(c *command.StartDevice) (command.Result, error) {
 	d.PolledAt = 0
 	d.PolledBy = ""
 	d.Epoch, d.Generation = s.Epoch(), s.index
-	d.Head = s.requestHead()
+	d.Head = s.Head()
 	s.PutDevice(nil, d, c.GetHash())
 	return command.Result{Generation: s.index}, nil
 }
@@ -123,7 +123,7 @@ func storeDecision[T pendingRequest](s step, c interface {
 	if err != nil || verdict != command.Accepted || status == "" {
 		return command.Result{Reject: verdict}, err
 	}
-	if approval := c.GetAuthorization(); approval != nil && s.atLevel(5) {
+	if approval := c.GetAuthorization(); approval != nil {
 		approval.Head = s.Head()
 	}
 	store(old, status)
@@ -301,7 +301,7 @@ func (s step) startBackchannel(c *command.StartBackchannel) (command.Result, err
 	r.PolledAt = 0
 	r.PolledBy = ""
 	r.Epoch, r.Generation = s.Epoch(), s.index
-	r.Head = s.requestHead()
+	r.Head = s.Head()
 	s.PutBackchannel(nil, r, c.GetHash())
 	return command.Result{Generation: s.index}, nil
 }

@@ -22,7 +22,7 @@ func kerberosRealm(name string) *state.KerberosRealm {
 	return &state.KerberosRealm{
 		Tenant: "default", Name: name, Id: "r-" + name, Services: []string{"HTTP/login.example"}, Keytab: "sealed",
 		Keys:      []string{"HTTP/login.example 3 aes256"},
-		UserStore: "corp", Spnego: true, RoleMapping: []*state.ClaimMapping{{Remote: "S-1-5-21-1-2-3-1104", Local: "clerk"}},
+		UserStore: "corp", Spnego: true,
 	}
 }
 

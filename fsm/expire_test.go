@@ -35,7 +35,7 @@ func TestExpireTakesNothingEarly(t *testing.T) {
 		},
 		"event": func(n *testNode, end int64) string {
 			n.must(revocation("subject", "x", 0, end))
-			return "event "
+			return "event 1 "
 		},
 		"join token": func(n *testNode, end int64) string {
 			n.must(&command.PutJoinToken{Hash: digest("j"), Token: &state.JoinToken{ExpiresAt: end*1000 - 1}})

@@ -16,7 +16,7 @@ const (
 
 // putIdentityProvider creates or replaces an identity provider. Changing issuer, kind or subject_claim
 // unlinks the provider's user accounts, because the same subject may now be a different person. The links
-// stay if c.KeepAccounts is set or the cluster's feature level (version) is below 2.
+// stay if c.KeepAccounts is set.
 func (s step) putIdentityProvider(c *command.PutIdentityProvider) (command.Result, error) {
 	next := c.GetProvider()
 	texts := []string{next.GetId(), next.GetDisplayName(), next.GetIssuer()}
@@ -40,7 +40,7 @@ func (s step) putIdentityProvider(c *command.PutIdentityProvider) (command.Resul
 	if ok {
 		next.CreatedAt = old.GetCreatedAt()
 		same := old.GetIssuer() == next.GetIssuer() && old.GetKind() == next.GetKind() && old.GetSubjectClaim() == next.GetSubjectClaim()
-		if same || c.GetKeepAccounts() || !s.atLevel(2) {
+		if same || c.GetKeepAccounts() {
 			next.Id = old.GetId()
 		}
 	}

@@ -15,14 +15,14 @@ func identityProvider(name string) *state.IdentityProvider {
 		Tenant: "default", Name: name, Id: "p-" + name, Kind: "oidc", DisplayName: "Corp", Order: 1,
 		Issuer: "https://idp.example", ClientId: "keyraft", ClientSecret: "sealed",
 		Scope: "openid email", Clients: []string{"app"}, Provision: true, LinkEmail: true, TrustEmail: true,
-		RolesClaim: "groups", RoleMapping: []*state.ClaimMapping{{Remote: "a", Local: "b"}},
+		RolesClaim: "groups",
 	}
 }
 
 func serviceProvider(entity string) *state.ServiceProvider {
 	return &state.ServiceProvider{
 		Tenant: "default", EntityId: entity, DisplayName: "Wiki", Metadata: []byte("<EntityDescriptor/>"),
-		NameFormat: "urn:x", Encrypt: true, SignedRequests: true, Roles: []string{"staff"},
+		NameFormat: "urn:x", Encrypt: true, SignedRequests: true,
 		ClaimMapping: []*state.ClaimMapping{{Remote: "mail", Local: "email"}},
 	}
 }
@@ -69,7 +69,7 @@ func TestAProviderKeepsItsIDUntilDeleted(t *testing.T) {
 }
 
 // TestAProviderThatMovesGetsANewID checks that a provider gets a new ID when its issuer, kind or subject claim
-// changes, so old account links no longer match. Entries from below feature level 2 must replay unchanged.
+// changes, so old account links no longer match.
 func TestAProviderThatMovesGetsANewID(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(*state.IdentityProvider){
@@ -78,12 +78,10 @@ func TestAProviderThatMovesGetsANewID(t *testing.T) {
 		"subject_claim": func(p *state.IdentityProvider) { p.SubjectClaim = "email" },
 	} {
 		for _, c := range []struct {
-			cluster func(testing.TB) *testNode
-			keep    bool
-			id      string
-		}{{newBootedNode, false, "p-corp"}, {newLatestLevelNode, true, "p-corp"}, {newLatestLevelNode, false, "new"}} {
-			n := c.cluster(t)
-			n.addRole("b")
+			keep bool
+			id   string
+		}{{true, "p-corp"}, {false, "new"}} {
+			n := newBootedNode(t)
 			n.must(&command.PutIdentityProvider{Provider: identityProvider("corp")})
 			old, _ := n.View().IdentityProvider("default", "corp")
 			next := identityProvider("corp")

@@ -430,8 +430,6 @@ func (s step) run(c command.Command) (command.Result, error) {
 		return s.trimAudit(c)
 	case *command.IndexAudit:
 		return s.indexAudit(c)
-	case *command.StartAuditFeed:
-		return command.Result{}, s.startAuditFeed()
 	case *command.PutKeyManager:
 		return s.putKeyManager(c)
 	case *command.DeleteKeyManager:

@@ -82,7 +82,7 @@ func TestUnknownEntriesHaltTheNode(t *testing.T) {
 		return append(e, raw...)
 	}
 	nested := protowire.AppendBytes(protowire.AppendTag(nil, 1, protowire.BytesType), appendUnknownField(nil))
-	deeper := protowire.AppendBytes(protowire.AppendTag(nil, 6, protowire.BytesType), appendUnknownField(nil)) // a secret of a client
+	deeper := protowire.AppendBytes(protowire.AppendTag(nil, 13, protowire.BytesType), appendUnknownField(nil)) // a secret of a client
 	for name, bad := range map[string][]byte{
 		"unknown kind":                     change(1, 200),
 		"kind zero":                        change(1, 0),

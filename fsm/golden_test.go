@@ -17,8 +17,8 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// write enables writing missing golden files. Existing files are never overwritten. If one would have to
-// change, old logs no longer replay (I8), and the command needs a new version.
+// write enables writing missing golden files. Existing files are never overwritten. If one that was released would
+// have to change, the logs of that release no longer replay (I8), and the change needs a new feature level.
 var write = flag.Bool("write-golden", false, "write the golden files that are missing")
 
 // goldenCase is a command and the entries that must precede it.
@@ -93,7 +93,7 @@ func goldenCases() []goldenCase {
 			Key: &state.ClusterKey{Name: "hash", Version: 2, Sealed: []byte("second")}}},
 		{name: "put_join_token", after: "bootstrap", make: &command.PutJoinToken{Hash: digest("join"),
 			Token: &state.JoinToken{ExpiresAt: t0 + 600_500, NonVoter: true, CreatedAt: t0}}},
-		{name: "join", after: "bootstrap put_join_token", make: &command.Join{Hash: digest("join"),
+		{name: "join", after: "bootstrap put_join_token", make: &command.Join{Hash: digest("join"), CaVersion: 1,
 			Node: &state.Node{
 				Id: "n2", ClusterAddr: "127.0.0.1:7402", NonVoter: true, PublicKey: digest("n2 key"), FeatureLevel: 1, Version: "1.0.0",
 			}}},
@@ -107,21 +107,20 @@ func goldenCases() []goldenCase {
 				Gateway: &state.Gateway{Id: "edge-1", Credential: digest("edge")},
 			},
 		},
-		{name: "level_for_instances", after: "bootstrap put_shared_gateway", make: &command.SetFeatureLevel{Level: state.InstanceLevel}},
-		{name: "put_gateway_instance", after: "bootstrap put_shared_gateway level_for_instances", make: &command.PutGatewayInstance{Instance: &state.GatewayInstance{
+		{name: "put_gateway_instance", after: "bootstrap put_shared_gateway term_start", make: &command.PutGatewayInstance{Instance: &state.GatewayInstance{
 			Id: "i1", Gateway: "edge-1", Name: "web", FailOpen: true, Bound: 30_000, Kinds: "token", Start: 1, Status: state.InstanceActive,
 		}}},
-		{name: "write_off_gateway_instance", after: "bootstrap put_shared_gateway level_for_instances put_gateway_instance",
+		{name: "write_off_gateway_instance", after: "bootstrap put_shared_gateway term_start put_gateway_instance",
 			make: &command.WriteOffGatewayInstance{Gateway: "edge-1", Name: "web", Records: []string{"i1"}}},
-		{name: "report_lost_history", after: "bootstrap put_shared_gateway level_for_instances revoke",
+		{name: "report_lost_history", after: "bootstrap put_shared_gateway term_start revoke",
 			make: &command.ReportLostHistory{Gateway: "edge-1", Seq: 7, Hash: digest("lost")[:state.SpanHashSize], WrittenAt: 1}},
-		{name: "replace_gateway_credential", after: "bootstrap put_shared_gateway level_for_instances", make: &command.PutGateway{
+		{name: "replace_gateway_credential", after: "bootstrap put_shared_gateway term_start", make: &command.PutGateway{
 			Gateway: &state.Gateway{Id: "edge-1", Credential: digest("next"), RevocationsOnly: true}, Expect: 2,
 		}},
 		{name: "delete_gateway", after: "bootstrap put_gateway", make: &command.DeleteGateway{Id: "edge-1"}},
 		{name: "put_admin_token", after: "bootstrap", make: &command.PutAdminToken{Hash: digest("operator"),
 			Token: &state.AdminToken{Id: "op", Tenant: "default", CreatedAt: t0, ExpiresAt: t0 + 1}}},
-		{name: "record_backup", after: "bootstrap put_shared_gateway level_for_instances",
+		{name: "record_backup", after: "bootstrap put_shared_gateway term_start",
 			make: &command.RecordBackup{Backup: &state.StoredBackup{TakenAt: t0, Location: "/backups/a.snap", Bytes: 7, Node: "n1"}}},
 		{name: "put_user", after: "bootstrap", make: &command.PutUser{User: testUser("u1", "alice")}},
 		{name: "disable_user", after: "bootstrap put_client put_user redeem", make: &command.PutUser{Expect: 3, RevokeUntil: seconds(7200),
@@ -154,8 +153,11 @@ func goldenCases() []goldenCase {
 				Scope: &state.Scope{Tenant: "default", Name: "orders", Includes: []string{"orders:read"}},
 			},
 		},
+		{name: "refuse_unknown_scopes", after: "bootstrap", make: &command.PutTenant{
+			Tenant: &state.Tenant{Id: "default", Settings: state.NewTenantSettings()}, Expect: 1,
+		}},
 		{
-			name: "delete_scope", after: "bootstrap put_role put_scope",
+			name: "delete_scope", after: "bootstrap put_role put_scope refuse_unknown_scopes",
 			make: &command.DeleteScope{Tenant: "default", Name: "orders:read", Expect: 3},
 		},
 		{
@@ -276,11 +278,13 @@ func goldenCases() []goldenCase {
 			Settings: &state.TenantSettings{Registration: &state.RegistrationPolicy{Open: true}}}}, rem: true},
 		{name: "register_without_token", after: "bootstrap open_registration", make: &command.RegisterClient{
 			Client: unusedFor("own", 600), Limit: 10}, rem: true},
-		{name: "allow_documents", after: "bootstrap revoke_level", make: documentTenant(0, "a.example")},
-		{name: "put_document_client", after: "bootstrap revoke_level allow_documents", make: documentCommand("https://a.example/c", 0)},
-		{name: "disallow_documents", after: "bootstrap revoke_level allow_documents put_document_client", make: documentTenant(3)},
+		{name: "allow_documents", after: "bootstrap term_start", make: documentTenant(0, "a.example")},
+		{name: "put_document_client", after: "bootstrap term_start allow_documents", make: documentCommand("https://a.example/c", 0)},
+		{name: "disallow_documents", after: "bootstrap term_start allow_documents put_document_client", make: documentTenant(3)},
 		{name: "record_uses", after: "bootstrap put_client", make: useOf("app", t0, "s1", t0)},
-		{name: "use_client", after: "bootstrap open_registration register_without_token", make: &command.UseClient{Tenant: "default", Id: "own"}},
+		{name: "use_client", after: "bootstrap open_registration register_without_token", make: &command.UseClient{
+Tenant: "default", Id: "own", Until: seconds(86_400),
+}},
 		{name: "expire_unused", after: "bootstrap open_registration register_without_token clock_far", make: &command.Expire{UpTo: t0 + 86_400_000, Limit: 100}},
 		{
 			name: "delete_initial_access_token", after: "bootstrap put_initial_access_token",
@@ -368,13 +372,12 @@ func goldenCases() []goldenCase {
 				Owner: "default", Application: "a1", Tenant: "acme", State: state.ShareEnded,
 			},
 		},
-		{name: "raise_feature_level", after: sharing, make: &command.SetFeatureLevel{Level: 2}},
-		{name: "change_shared_client", after: sharing + " raise_feature_level", make: &command.PutClient{Client: shared, Expect: 5}},
+		{name: "change_shared_client", after: sharing + " term_start", make: &command.PutClient{Client: shared, Expect: 5}},
 		{
-			name: "put_accepted_key", after: "bootstrap put_tenant put_client put_shared_application raise_feature_level",
+			name: "put_accepted_key", after: "bootstrap put_tenant put_client put_shared_application term_start",
 			make: &command.PutApplicationKey{Key: applicationKey("app", "resident", 0), Accepted: true},
 		},
-		{name: "accept_changes", after: sharing + " raise_feature_level change_shared_client",
+		{name: "accept_changes", after: sharing + " term_start change_shared_client",
 			make: &command.DecideShare{Owner: "default", Application: "a1", Tenant: "acme", State: state.ShareActive}},
 		{
 			name: "audited", after: "bootstrap", make: withAuditRow(`{"actor":"token dev","action":"create","kind":"role","target":"clerk"}`,
@@ -386,27 +389,25 @@ func goldenCases() []goldenCase {
 			},
 		},
 		{name: "trim_audit", after: "bootstrap audited append_audit", make: &command.TrimAudit{Tenant: "default", UpTo: 1}},
-		{name: "start_audit_feed", after: "bootstrap audited append_audit", make: &command.StartAuditFeed{}},
-		{name: "trim_audit_feed", after: "bootstrap audited start_audit_feed append_audit", make: &command.TrimAudit{UpTo: 1}},
+		{name: "trim_audit_feed", after: "bootstrap audited append_audit", make: &command.TrimAudit{UpTo: 1}},
 		{name: "index_audit_too_early", after: "bootstrap audited", make: &command.IndexAudit{
 			Tenant: "default", UpTo: 1024, LastHash: "00", Terms: []*state.AuditTerm{{Term: []byte("o"), Rows: []uint32{0, 1023}}},
 		}},
-		{name: "put_errand", after: "bootstrap put_key_manager put_application put_application_key delete_application_key", make: &command.PutPendingChange{Expect: 5,
-			Errand: &state.PendingChange{
+		{name: "put_pending_change", after: "bootstrap put_key_manager put_application put_application_key delete_application_key", make: &command.PutPendingChange{Expect: 5,
+			Change: &state.PendingChange{
 				Tenant: "default", Application: "a1", KeyId: "k1", Attempts: 1, NextAt: t0 + 5000, Error: "okta: unreachable",
 			}}},
 		{
-			name: "delete_errand", after: "bootstrap put_key_manager put_application put_application_key delete_application_key",
+			name: "delete_pending_change", after: "bootstrap put_key_manager put_application put_application_key delete_application_key",
 			make: &command.DeletePendingChange{Tenant: "default", Application: "a1", KeyId: "k1", Expect: 5},
 		},
 		{name: "put_identity_provider", after: "bootstrap", make: &command.PutIdentityProvider{Provider: identityProvider("corp")}, rem: true},
-		{name: "level_for_providers", after: "bootstrap", make: &command.SetFeatureLevel{Level: 2}},
 		{
-			name: "move_identity_provider", after: "bootstrap level_for_providers put_identity_provider",
+			name: "move_identity_provider", after: "bootstrap term_start put_identity_provider",
 			make: &command.PutIdentityProvider{Provider: elsewhere, Expect: 3},
 		},
 		{
-			name: "move_provider_with_accounts", after: "bootstrap level_for_providers put_identity_provider",
+			name: "move_provider_with_accounts", after: "bootstrap term_start put_identity_provider",
 			make: &command.PutIdentityProvider{Provider: elsewhere, Expect: 3, KeepAccounts: true},
 		},
 		{
@@ -487,59 +488,57 @@ func goldenCases() []goldenCase {
 		},
 		{name: "put_tenant_token", after: "bootstrap put_tenant_with_hosts", make: tenantToken("acme", "ops"), rem: true},
 		{name: "delete_tenant_token", after: "bootstrap put_tenant_with_hosts put_tenant_token", make: &command.DeleteTenantToken{Tenant: "acme", Id: "ops"}},
-		{name: "revoke_level", after: "bootstrap", make: &command.SetFeatureLevel{Level: 2}},
 		{
-			name: "revoke_user_whole", after: "bootstrap put_client put_user redeem revoke_level", make: &command.Revoke{
+			name: "revoke_user_whole", after: "bootstrap put_client put_user redeem term_start", make: &command.Revoke{
 				Tenant: "default", TargetKind: "subject", Target: "u1", ExpiresAt: seconds(7200),
 			},
 		},
-		{name: "revoke_user_before", after: "bootstrap put_client put_user redeem revoke_level",
+		{name: "revoke_user_before", after: "bootstrap put_client put_user redeem term_start",
 			make: &command.Revoke{Tenant: "default", TargetKind: "subject", Target: "u1", IssuedBefore: seconds(-60), ExpiresAt: seconds(7200)}},
-		{name: "revoke_shared_client", after: "bootstrap put_tenant put_client put_shared_application put_resident_application_key revoke_level",
+		{name: "revoke_shared_client", after: "bootstrap put_tenant put_client put_shared_application put_resident_application_key term_start",
 			make: &command.Revoke{Tenant: "default", TargetKind: "client", Target: "app", ExpiresAt: seconds(7200)}},
-		{name: "revoke_shared_application", after: "bootstrap put_tenant put_client put_shared_application put_resident_application_key revoke_level",
+		{name: "revoke_shared_application", after: "bootstrap put_tenant put_client put_shared_application put_resident_application_key term_start",
 			make: &command.Revoke{Tenant: "default", TargetKind: "application", Target: "a1", ExpiresAt: seconds(7200)}},
 		{
-			name: "revoke_tenant_whole", after: "bootstrap revoke_level", make: &command.Revoke{
+			name: "revoke_tenant_whole", after: "bootstrap term_start", make: &command.Revoke{
 				Tenant: "default", TargetKind: "keymanager", Target: "resident", ExpiresAt: seconds(7200),
 			},
 		},
-		{name: "start_device_with_head", after: "bootstrap put_client revoke revoke_level", make: startDevice("d1", "BCDFGHJKLM")},
-		{name: "start_backchannel_with_head", after: "bootstrap put_client put_user revoke revoke_level", make: startBackchannel("b1")},
+		{name: "start_device_with_head", after: "bootstrap put_client revoke term_start", make: startDevice("d1", "BCDFGHJKLM")},
+		{name: "start_backchannel_with_head", after: "bootstrap put_client put_user revoke term_start", make: startBackchannel("b1")},
 		{name: "expire", after: "bootstrap put_client issue_opaque consume revoke clock_far", make: &command.Expire{UpTo: t0 + 86_400_000, Limit: 100}},
 		{name: "redeem_by_password", after: "bootstrap put_client", make: &command.Redeem{
 			Authorization: &state.Authorization{Tenant: "default", ClientId: "app", Subject: "u1", User: "u1", Grant: "g4"},
 			Family:        &state.RefreshFamily{Id: "g4", Hash: digest("refresh of g4"), ExpiresAt: seconds(3600)},
 			Decided:       &command.Decided{Client: 2, Tenant: 1}}},
-		{name: "reset_clock", after: "bootstrap put_client put_user put_session revoke_level clock_far put_signing_key revoke_after_jump", make: &command.ResetClock{To: t0}},
+		{name: "reset_clock", after: "bootstrap put_client put_user put_session term_start clock_far put_signing_key revoke_after_jump", make: &command.ResetClock{To: t0}},
 		{
 			name: "revoke_after_jump", after: "bootstrap", make: &command.Revoke{
 				Tenant: "default", TargetKind: "subject", Target: "u1", ExpiresAt: seconds(100_000),
 			},
 		},
-		{name: "put_agent", after: "bootstrap revoke_level put_user", make: agentCommand("planner")},
-		{name: "put_child_agent", after: "bootstrap revoke_level put_user put_agent", make: childCommand(agentCommand("planner").GetClient(), "helper", 4)},
-		{name: "stop_agent", after: "bootstrap revoke_level put_user put_agent put_child_agent", make: &command.StopAgent{Tenant: "default", Id: "planner"}},
-		{name: "resume_agent", after: "bootstrap revoke_level put_user put_agent put_child_agent stop_agent", make: &command.ResumeAgent{Tenant: "default", Id: "planner"}},
+		{name: "put_agent", after: "bootstrap term_start put_user", make: agentCommand("planner")},
+		{name: "put_child_agent", after: "bootstrap term_start put_user put_agent", make: childCommand(agentCommand("planner").GetClient(), "helper", 4)},
+		{name: "stop_agent", after: "bootstrap term_start put_user put_agent put_child_agent", make: &command.StopAgent{Tenant: "default", Id: "planner"}},
+		{name: "resume_agent", after: "bootstrap term_start put_user put_agent put_child_agent stop_agent", make: &command.ResumeAgent{Tenant: "default", Id: "planner"}},
 		{
-			name: "stop_user_agents", after: "bootstrap revoke_level put_user put_agent put_child_agent", make: &command.StopUserAgents{
+			name: "stop_user_agents", after: "bootstrap term_start put_user put_agent put_child_agent", make: &command.StopUserAgents{
 				Tenant: "default", User: "u1", Subjects: []string{"00u7"}, RevokeUntil: seconds(7200),
 			},
 		},
 		{name: "link_issuer", after: "bootstrap", make: linkCommand("default", "https://idp.example")},
 		{
-			name: "revoke_linked", after: "bootstrap revoke_level link_issuer", make: &command.Revoke{
+			name: "revoke_linked", after: "bootstrap term_start link_issuer", make: &command.Revoke{
 				Tenant: "default", Issuer: "https://idp.example", TargetKind: "subject", Target: "bob",
 				IssuedBefore: seconds(-1), ExpiresAt: seconds(600),
 			},
 		},
-		{name: "principals_level", after: "bootstrap", make: &command.SetFeatureLevel{Level: 2}},
 		{
-			name: "principals_user", after: "bootstrap principals_level", make: &command.PutUser{
+			name: "principals_user", after: "bootstrap term_start", make: &command.PutUser{
 				User: &state.User{Tenant: "default", Id: "bob-id", Username: "bob", Key: "bob"},
 			},
 		},
-		{name: "principals_client", after: "bootstrap principals_level principals_user", make: &command.PutClient{Client: client("bob-id")}},
+		{name: "principals_client", after: "bootstrap term_start principals_user", make: &command.PutClient{Client: client("bob-id")}},
 	}
 }
 

@@ -298,10 +298,7 @@ func (s step) endGrant(tenant, client, grant string) (seq uint64, err error) {
 	}
 	t, _ := s.Tenant(tenant)
 	c, _ := s.Client(tenant, client)
-	lifetime := state.LongestLifetime(t, c)
-	if s.atLevel(state.OriginLevel) {
-		lifetime = state.LongestAccessLifetime(t, c)
-	}
+	lifetime := state.LongestAccessLifetime(t, c)
 	return s.recordRevocation(&state.Event{
 		Tenant: tenant, Kind: "grant", Target: grant, ExpiresAt: state.RevocationExpiry(s.now/1000, lifetime),
 	}), nil

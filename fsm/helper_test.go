@@ -96,17 +96,6 @@ func newBootedNode(t testing.TB) *testNode {
 	return n
 }
 
-// newLatestLevelNode is like newBootedNode, but uses the highest feature level.
-func newLatestLevelNode(t testing.TB) *testNode {
-	t.Helper()
-	n := newEmptyNode(t)
-	b := bootstrap()
-	b.FeatureLevel = command.Level
-	n.must(b)
-	n.must(&command.PutClient{Client: client("app")})
-	return n
-}
-
 // haltedBy returns the error that halted the node, or nil.
 func (n *testNode) haltedBy() error {
 	n.mu.Lock()
@@ -241,7 +230,7 @@ func bootstrap() *command.Bootstrap {
 			{Name: "hash", Version: 1, Sealed: []byte("hash key"), Status: "active"},
 		},
 		Node:       &state.Node{Id: "n1", ClusterAddr: "127.0.0.1:7401", PublicKey: digest("n1 key"), JoinedAt: t0, FeatureLevel: 1},
-		AdminToken: digest("admin"),
+		AdminToken: digest("admin"), FeatureLevel: 1,
 	}
 }
 

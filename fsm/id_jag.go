@@ -60,10 +60,7 @@ func (s step) deleteCrossAppRule(c *command.DeleteCrossAppRule) (command.Result,
 
 // revokeAtReceivers passes a tenant's revocation on to the tenants that have lately got its ID-JAGs.
 func (s step) revokeAtReceivers(tenant, kind, target string) {
-	if !s.atLevel(state.OriginLevel) {
-		return
-	}
-	links, err := s.IDJAGLinks(tenant, "")
+	links, err := s.IDJAGLinks(tenant)
 	s.Fail(err)
 	for _, link := range slices.Compact(links) {
 		if t, ok := s.Tenant(link.Receiver); ok && t.GetDeletion() == nil {
@@ -72,30 +69,4 @@ func (s step) revokeAtReceivers(tenant, kind, target string) {
 			s.mergeRevocation(&state.Event{Tenant: link.Receiver, Kind: state.LinkKind, Target: link.Target(kind, target), ExpiresAt: end})
 		}
 	}
-}
-
-// revokeIDJAGTokens is revokeAtReceivers for the links of one user, which were written below state.OriginLevel.
-// Call it before the user's own revocation, so that the sequence number of that revocation stays the highest.
-func (s step) revokeIDJAGTokens(tenant, user string) error {
-	links, err := s.IDJAGLinks(tenant, user)
-	if err != nil {
-		return err
-	}
-	for _, link := range links {
-		if _, ok := s.Tenant(link.Receiver); ok {
-			// Such a token expires with its ID-JAG, which is long before DefaultLifetime.
-			end := state.RevocationExpiry(s.now/1000, state.DefaultLifetime)
-			s.recordRevocation(&state.Event{Tenant: link.Receiver, Kind: "grant", Target: link.Grant(), ExpiresAt: end})
-		}
-	}
-	return nil
-}
-
-// revokeAgentIDJAGTokens is revokeIDJAGTokens for the ID-JAGs that an agent got. It does nothing if c is nil or
-// not an agent.
-func (s step) revokeAgentIDJAGTokens(c *state.Client) error {
-	if c.GetAgent() == nil {
-		return nil
-	}
-	return s.revokeIDJAGTokens(c.GetTenant(), c.GetId())
 }

@@ -16,9 +16,9 @@ func crossAppRule(name, client string) *state.CrossAppRule {
 	}
 }
 
-// idJAGLinkCommand returns the command that links the user u1 to the tenant acme.
+// idJAGLinkCommand returns the command that links the default tenant to the tenant acme.
 func idJAGLinkCommand() *command.Consume {
-	kind, id, end := state.IDJAGLink{Provider: "default", User: "u1", Receiver: "acme", Subject: "a pairwise sub"}.Row(seconds(300))
+	kind, id, end := state.IDJAGLink{Provider: "default", Receiver: "acme"}.Row(seconds(300))
 	return &command.Consume{Tenant: "default", ValueKind: kind, Id: id, ExpiresAt: end}
 }
 

@@ -120,7 +120,7 @@ func (s step) assignSubject(c *command.AssignSubject) (r command.Result, err err
 }
 
 // validBoundClaims reports whether a trusted issuer's conditions on token claims are complete and within the
-// size limits. An empty list, as in log entries from older releases, is valid.
+// size limits.
 func validBoundClaims(all []*state.BoundClaim) bool {
 	return len(all) <= maxNames && !slices.ContainsFunc(all, func(b *state.BoundClaim) bool {
 		return !validIDs(b.GetName()) || len(b.GetPatterns()) == 0 || !validNames(b.GetPatterns())
@@ -128,8 +128,7 @@ func validBoundClaims(all []*state.BoundClaim) bool {
 }
 
 // validClientMapping validates the rules that map a trusted issuer's tokens to OAuth clients. Each rule must
-// name a client and have valid claim conditions, and size limits apply. An issuer without rules, as in log
-// entries from older releases, is valid.
+// name a client and have valid claim conditions, and size limits apply.
 func validClientMapping(i *state.TrustedIssuer) bool {
 	isInvalid := func(r *state.ClientRule) bool {
 		return !validIDs(r.GetClientId()) || !validBoundClaims(r.GetBoundClaims())

@@ -14,7 +14,6 @@ const (
 	maxKeyManagers = 2000
 	// maxKeyManager and maxAPI are the maximum encoded sizes of a key manager and an API in bytes.
 	maxKeyManager = 64 << 10
-	maxAPI        = 256 << 10
 	// maxKeyManagerKeys is the maximum size of a key manager's JWKS in bytes.
 	maxKeyManagerKeys = 128 << 10
 )
@@ -200,11 +199,7 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), next.GetVersion(), next.GetContext()); r != command.Accepted {
 		return reject(r)
 	}
-	limit := maxAPI
-	if c.GetLarge() {
-		limit = command.MaxLargeAPI
-	}
-	tooLarge := proto.Size(next) > limit || len(next.GetKeyManagers()) > maxNames
+	tooLarge := proto.Size(next) > command.MaxAPI || len(next.GetKeyManagers()) > maxNames
 	if tooLarge || !validLists(next.GetAudience(), next.GetNormalAudience(), next.GetScopes()) {
 		return reject(command.Invalid)
 	}

@@ -23,7 +23,7 @@ func withNotifyCredential(m *state.KeyManager) *state.KeyManager {
 // TestNotifyCredentialStays checks that a key manager update without a new credential keeps the existing one.
 func TestNotifyCredentialStays(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	n.addRole("developer")
 	result := n.must(&command.PutKeyManager{KeyManager: withNotifyCredential(keyManager("okta"))})
 	n.must(&command.PutKeyManager{KeyManager: keyManager("okta"), Expect: result.Generation})
@@ -37,7 +37,7 @@ func keyManager(name string) *state.KeyManager {
 		Tenant: "default", Name: name, DisplayName: "Okta", Type: "oidc", Issuer: "https://" + name + ".example",
 		FurtherIssuers: []string{"https://" + name + ".example/v2"},
 		Endpoints:      &state.KeyManagerEndpoints{Token: "https://" + name + ".example/token"}, GrantTypes: []string{"client_credentials"},
-		Permission: "allow", Roles: []string{"developer"}, Registration: true,
+		Registration: true,
 		TokenHandling: []*state.TokenHandling{{Order: 1, Kind: "reference", Value: name + "_"}},
 		Connection: []*state.ConnectorSetting{
 			{Name: "client_id", Values: []string{"keyraft"}}, {Name: "client_secret", Sealed: []byte("sealed")},
@@ -48,7 +48,7 @@ func keyManager(name string) *state.KeyManager {
 func api(name, manager string, id uint64) *state.API {
 	return &state.API{Tenant: "default", Name: name, Version: "v1", Context: "/" + name,
 		KeyManagers: []*state.KeyManagerRef{{Name: manager, Id: id}, {Name: "resident"}},
-		Audience:    []string{"https://orders.example"},
+		Audience:    []string{"https://orders.example"}, AudienceAccess: &state.AudienceAccess{All: true},
 		Resources:   []*state.APIResource{{Method: "GET", Path: "/{id}", Scopes: []string{"read"}}}}
 }
 

@@ -15,9 +15,6 @@ import (
 // revokeSession revokes the tokens that came from a session. It returns the sequence number, or 0 if no client
 // got tokens in it.
 func (s step) revokeSession(session *state.Session) (uint64, error) {
-	if !s.atLevel(state.OriginLevel) {
-		return 0, nil
-	}
 	clients, err := s.ClientsOfSession(session.GetTenant(), session.GetId())
 	if err != nil || len(clients) == 0 {
 		return 0, err
@@ -30,9 +27,6 @@ func (s step) revokeSession(session *state.Session) (uint64, error) {
 // revokeConsent revokes the tokens that came from a consent, and returns the last sequence number. The client
 // may have known the user by any of her subjects.
 func (s step) revokeConsent(c *state.Consent) (seq uint64, err error) {
-	if !s.atLevel(state.OriginLevel) {
-		return 0, nil
-	}
 	subjects, err := s.subjectsOf(c.GetTenant(), c.GetUser())
 	for _, subject := range subjects {
 		seq = s.recordRevocation(&state.Event{
@@ -66,8 +60,7 @@ type provider interface {
 // hasEnded reports whether the provider of the user's account, or the one that she signs in with, is disabled or
 // deleted. signedInWith may be "".
 func (s step) hasEnded(user *state.User, signedInWith string) bool {
-	return s.atLevel(state.OriginLevel) &&
-		s.HasEnded(user.GetTenant(), &state.Origin{Store: user.GetStore(), Provider: signedInWith}, s.Head())
+	return s.HasEnded(user.GetTenant(), &state.Origin{Store: user.GetStore(), Provider: signedInWith}, s.Head())
 }
 
 // providerReplaced returns the result of storing next in place of old, which may hold nil. It ends what came from
@@ -104,9 +97,6 @@ func deleteProvider[P provider](s step, tenant, name string, expect uint64,
 // revokeProvider ends everything that came from p, which is disabled or deleted by now: the tokens and sessions
 // of its users, their agents and their API keys. lifetime says how long the event must last for a client.
 func (s step) revokeProvider(p provider, lifetime func(*state.Tenant, *state.Client) int64) (uint64, error) {
-	if !s.atLevel(state.OriginLevel) {
-		return 0, nil
-	}
 	tenant := p.GetTenant()
 	if err := s.stopOrphanedAgents(tenant); err != nil {
 		return 0, err
@@ -145,9 +135,6 @@ func (s step) stopOrphanedAgents(tenant string) error {
 
 // revokeTrustedIssuer revokes the tokens that were issued for the tokens of i, which is no longer trusted.
 func (s step) revokeTrustedIssuer(i *state.TrustedIssuer) error {
-	if !s.atLevel(state.OriginLevel) {
-		return s.revokeIssuerLink(i.GetIssuer(), i.GetTenant())
-	}
 	end := state.RevocationExpiry(s.now/1000, cmp.Or(i.GetMaxLife(), state.DefaultAssertionLifetime))
 	if i.GetUpdatedAt() != i.GetCreatedAt() { // before the last change, its tokens may have lived longer
 		end = max(end, state.RevocationExpiry(i.GetUpdatedAt()/1000, state.MaxAssertionLifetime))
@@ -159,7 +146,7 @@ func (s step) revokeTrustedIssuer(i *state.TrustedIssuer) error {
 // externalCutoff returns the issued_before of a revocation of another issuer's tokens: the given one, or else the
 // current second. Those tokens carry no event number, so only their iat tells that they were issued later.
 func (s step) externalCutoff(issuedBefore int64) int64 {
-	if issuedBefore != 0 || !s.atLevel(state.OriginLevel) {
+	if issuedBefore != 0 {
 		return issuedBefore
 	}
 	return max(s.now/1000, 1)
@@ -176,7 +163,7 @@ func (s step) revokeExternal(e *state.Event) (seq uint64, err error) {
 		// An exchanged token is newer than its source, so issued_before cannot apply to it.
 		m, _ := s.KeyManagerOf(e.GetTenant(), e.GetIssuer())
 		targets := []string{e.GetTarget()}
-		if e.GetKind() == "client" && s.atLevel(state.OriginLevel) {
+		if e.GetKind() == "client" {
 			targets = append(targets, unknownClient)
 		}
 		for _, target := range targets {
@@ -211,15 +198,13 @@ func (s step) tenantsUsing(m *state.KeyManager, tenant string) []string {
 // revokeLink revokes link in each of the tenants that has tokens linked to issuer. until is in Unix seconds. It
 // returns the last sequence number, or 0.
 func (s step) revokeLink(tenants []string, issuer, link string, until int64) (seq uint64, err error) {
-	if s.atLevel(state.OriginLevel) {
-		until = min(until, state.RevocationExpiry(s.now/1000, state.MaxAssertionLifetime))
-	}
+	until = min(until, state.RevocationExpiry(s.now/1000, state.MaxAssertionLifetime))
 	for _, tenant := range tenants {
 		linked, err := s.HasLinkedIssuer(tenant, issuer)
 		if err != nil {
 			return 0, err
 		}
-		if linked || s.HasTrustedIssuer(tenant, issuer) && s.atLevel(state.OriginLevel) {
+		if linked || s.HasTrustedIssuer(tenant, issuer) {
 			seq = s.recordRevocation(&state.Event{Tenant: tenant, Kind: state.LinkKind, Target: link, ExpiresAt: until})
 		}
 	}

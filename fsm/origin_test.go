@@ -45,7 +45,7 @@ func TestEventsLastAsLongAsTheirTokens(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n := newLatestLevelNode(t)
+			n := newBootedNode(t)
 			if _, ok := n.View().Client("default", "app"); !ok {
 				n.must(&command.PutClient{Client: client("app")})
 			}
@@ -78,7 +78,7 @@ func TestEventsLastAsLongAsTheirTokens(t *testing.T) {
 
 func TestAnIssuersEventLastsAsLongAsItsTokens(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	n.must(&command.PutTrustedIssuer{Issuer: testIssuer("https://short.example", 600)})
 	n.must(&command.DeleteTrustedIssuer{Tenant: "default", Issuer: "https://short.example"})
 	n.expectEventLife("grant", state.IssuerLink("https://short.example"), 600)
@@ -92,7 +92,7 @@ func TestAnIssuersEventLastsAsLongAsItsTokens(t *testing.T) {
 
 func TestAnotherIssuersLaterTokensStayValid(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	now := n.View().Clock() / 1000
 	for _, kind := range []string{"subject", "client"} {
 		n.must(&command.Revoke{Tenant: "default", Issuer: "https://idp.example", TargetKind: kind, Target: "x", ExpiresAt: now + 86_400})
@@ -107,7 +107,7 @@ func TestAnotherIssuersLaterTokensStayValid(t *testing.T) {
 // TestADeletedUserComesBackWithoutSessions uses the same ID again, as a directory or a provider does.
 func TestADeletedUserComesBackWithoutSessions(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	n.must(revocation("token", "j1", 0, seconds(600)))
 	n.must(&command.PutSession{
 		Session: testSession("old", "cookie"), UserGeneration: n.must(&command.PutUser{User: testUser("u1", "alice")}).Generation,
@@ -126,7 +126,7 @@ func TestADeletedUserComesBackWithoutSessions(t *testing.T) {
 
 func TestNoSessionStartsAtAProviderThatHasEnded(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	n.addRole("b")
 	n.must(&command.PutIdentityProvider{Provider: identityProvider("corp")})
 	login := &command.PutSession{
@@ -159,7 +159,7 @@ func TestASessionEndsByTheOrderOfWrites(t *testing.T) {
 	}
 	for first, before := range endings {
 		for second, after := range endings {
-			n := newLatestLevelNode(t)
+			n := newBootedNode(t)
 			n.must(&command.PutUser{User: testUser("u1", "alice")})
 			n.must(&command.ClockAdvance{To: n.View().Clock() + 30_000}) // the cluster's time stands until the leader's has caught up
 			before(n)

@@ -20,7 +20,7 @@ func (n *testNode) setOutageBound(bound int64) *state.Tenant {
 
 func TestALoweredOutageBoundCountsUntilItHasRunOut(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	n.setOutageBound(7200)
 	n.setOutageBound(60)
 	tenant := n.setOutageBound(0)
@@ -30,7 +30,7 @@ func TestALoweredOutageBoundCountsUntilItHasRunOut(t *testing.T) {
 
 func TestRevocationsAndKeysOutlastTheTokensOfAnOutage(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	n.setOutageBound(7200)
 	tenant := n.setOutageBound(0)
 	assert.EqualValues(t, 7200+state.OutageLifetime, state.LongestLifetime(tenant, nil), "how long a retired key stays published")
@@ -43,12 +43,12 @@ func TestRevocationsAndKeysOutlastTheTokensOfAnOutage(t *testing.T) {
 
 func TestADepartureOutlivesASuccessorWithTheSameID(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	n.setOutageBound(60)
 	for _, machine := range []string{"cut off", "successor"} {
 		n.now++
 		n.must(&command.PutJoinToken{Hash: digest(machine), Token: &state.JoinToken{ExpiresAt: t0 + 60_000}})
-		n.must(&command.Join{Hash: digest(machine), Node: &state.Node{Id: "n2", PublicKey: digest(machine)}})
+		n.must(&command.Join{Hash: digest(machine), CaVersion: 1, Node: &state.Node{Id: "n2", PublicKey: digest(machine)}})
 		n.must(&command.RemoveNode{Id: "n2"})
 	}
 	n.must(&command.RemoveNode{Id: "n2", HasStopped: true})
@@ -58,10 +58,10 @@ func TestADepartureOutlivesASuccessorWithTheSameID(t *testing.T) {
 
 func TestARebuiltClusterKeepsTheOldNodesOnReceipts(t *testing.T) {
 	t.Parallel()
-	old, rebuilt := newLatestLevelNode(t), newEmptyNode(t)
+	old, rebuilt := newBootedNode(t), newEmptyNode(t)
 	old.setOutageBound(60)
 	first := bootstrap()
-	first.Cluster.Id, first.FeatureLevel = "c2", command.Level
+	first.Cluster.Id = "c2"
 	rebuilt.must(first)
 	rebuilt.restoreWith(t, old.snapshot(), func(p *RestorePlan) { p.Foreign = true })
 	cluster, _ := rebuilt.View().Cluster()
@@ -70,7 +70,7 @@ func TestARebuiltClusterKeepsTheOldNodesOnReceipts(t *testing.T) {
 
 func TestATenantThatARestoreRemovesKeepsItsOutageBound(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	backup := n.snapshot()
 	n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme", Settings: &state.TenantSettings{OutageBound: 60}}})
 	n.restoreWith(t, backup, func(*RestorePlan) {})

@@ -10,7 +10,7 @@ import (
 // TestClientsAndUsersNeverShareAnID checks that an ID belongs to the client or user that was created first.
 func TestClientsAndUsersNeverShareAnID(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	generation := n.must(&command.PutUser{User: testUser("bob-id", "bob")}).Generation
 	n.mustReject(&command.PutClient{Client: client("bob-id")}, command.Conflict)
 	n.mustReject(&command.PutUser{User: testUser("app", "eve")}, command.Conflict)
@@ -33,7 +33,7 @@ func TestClientsAndUsersNeverShareAnID(t *testing.T) {
 // TestPairwiseSubjectsAreNoClients checks that a pairwise subject cannot equal a client ID either.
 func TestPairwiseSubjectsAreNoClients(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	generation := n.must(&command.PutUser{User: testUser("u1", "alice")}).Generation
 	app, _ := n.View().Client("default", "app")
 	tenant, _ := n.View().Tenant("default")
@@ -54,7 +54,7 @@ func TestPairwiseSubjectsAreNoClients(t *testing.T) {
 // with.
 func TestSharedClientsMeetNoUser(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	for _, id := range []string{"acme", "other"} {
 		n.must(&command.PutTenant{Tenant: &state.Tenant{Id: id}})
 	}
@@ -93,17 +93,4 @@ func TestSharedClientsMeetNoUser(t *testing.T) {
 	// The portal's client is each tenant's own.
 	n.must(&command.PutApplication{Application: share("a3", "other")})
 	n.mustReject(key("a3", "keyraft-portal"), command.Conflict)
-}
-
-// TestNamesThatMetBefore checks that ID collisions from before the rule existed replay unchanged (I8).
-func TestNamesThatMetBefore(t *testing.T) {
-	t.Parallel()
-	n := newBootedNode(t)
-	n.must(&command.PutUser{User: testUser("app", "eve")})
-	n.must(&command.PutUser{User: testUser("bob-id", "bob")})
-	generation := n.must(&command.PutClient{Client: client("bob-id")}).Generation
-	n.must(&command.SetFeatureLevel{Level: 2})
-	n.must(&command.PutClient{Client: client("bob-id"), Expect: generation})
-	n.must(&command.DeleteClient{Tenant: "default", Id: "bob-id"})
-	n.mustReject(&command.PutClient{Client: client("bob-id")}, command.Conflict)
 }

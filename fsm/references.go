@@ -11,7 +11,7 @@ import (
 // record that others depend on (ADR 114).
 func (s step) checkReferences(c command.Command) (command.Reject, error) {
 	change, ok := command.RuleChangeOf(c)
-	if !ok || !s.atLevel(state.ReferenceLevel) || !fitsKey(change.Tenant) {
+	if !ok || !fitsKey(change.Tenant) {
 		return command.Accepted, nil
 	}
 	err := change.Check(s.Rules(change.Tenant))

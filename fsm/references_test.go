@@ -13,13 +13,13 @@ import (
 
 func (n *testNode) refuseUnknownScopes() {
 	tenant := cloneOf(recordOnly(n.View().Tenant("default")))
-	tenant.Settings = state.NewTenantSettings(command.Level)
+	tenant.Settings = state.NewTenantSettings()
 	n.must(&command.PutTenant{Tenant: tenant, Expect: tenant.GetGeneration()})
 }
 
 func TestReferencesHoldWithinOneEntry(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	n.refuseUnknownScopes()
 	api := &command.PutAPI{Api: &state.API{Tenant: "default", Name: "bank", EveryKeyManager: true, Scopes: []string{"pay"}}}
 	create := &command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "pay"}}
@@ -30,32 +30,26 @@ func TestReferencesHoldWithinOneEntry(t *testing.T) {
 	}
 }
 
-func TestOlderRulesStayClosedAfterAnUpgradeAndARestore(t *testing.T) {
+func TestADisabledAPIStaysClosedAfterARestore(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
-	n.must(&command.SetFeatureLevel{Level: state.ReferenceLevel - 1})
+	n.addRole("boss")
 	n.must(&command.PutAPI{Api: &state.API{
 		Tenant: "default", Name: "bank", Disabled: true, EveryKeyManager: true, Scopes: []string{"pay"},
 		NormalAudience: []string{"bank"}, AudienceAccess: &state.AudienceAccess{Roles: []string{"boss"}},
 	}})
 	backup := n.snapshot()
-	check := func(stage string, wantKnown bool) {
-		v, hasRule := n.View(), false
-		v.EachAudienceRule("default", "bank", func(rule *state.AudienceRule) bool { hasRule = rule.GetDormant(); return false })
-		known := v.KnowsScope(recordOnly(v.Tenant("default")), "pay")
-		require.True(t, hasRule, "after the %s", stage)
-		assert.Equal(t, wantKnown, known, "after the %s", stage)
-	}
-	n.must(&command.SetFeatureLevel{Level: state.ReferenceLevel})
-	check("upgrade", true)
 	n.refuseUnknownScopes()
 	n.restoreWith(t, backup, nil)
-	check("restore", false)
+	v, hasRule := n.View(), false
+	v.EachAudienceRule("default", "bank", func(rule *state.AudienceRule) bool { hasRule = rule.GetDormant(); return false })
+	assert.True(t, hasRule)
+	assert.False(t, v.KnowsScope(recordOnly(v.Tenant("default")), "pay"))
 }
 
 func TestAnIssuerThatLimitsAKeyManagerCannotBeDeleted(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	issuer := testIssuer("https://idp.example", 0)
 	n.must(&command.PutTrustedIssuer{Issuer: issuer})
 	n.must(&command.PutKeyManager{
@@ -66,7 +60,7 @@ func TestAnIssuerThatLimitsAKeyManagerCannotBeDeleted(t *testing.T) {
 
 func TestTheRolesThatLimitAClientMustExist(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	limited := client("payroll")
 	limited.OnlyRoles = []string{"boss"}
 	n.mustReject(&command.PutClient{Client: limited}, command.Invalid)
@@ -77,7 +71,7 @@ func TestTheRolesThatLimitAClientMustExist(t *testing.T) {
 
 func TestOnlyTheLastAPIThatGuardsAnAudienceMustStay(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	holder := client("shop")
 	holder.Resources = []string{"bank"}
 	n.must(&command.PutClient{Client: holder})
@@ -93,7 +87,7 @@ func TestOnlyTheLastAPIThatGuardsAnAudienceMustStay(t *testing.T) {
 
 func TestAnAPIAndItsNewScopesAreStoredTogether(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	n.refuseUnknownScopes()
 	n.must(&command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "old"}})
 	put := func(change func(*command.PutAPI)) command.Reject {
@@ -105,19 +99,19 @@ func TestAnAPIAndItsNewScopesAreStoredTogether(t *testing.T) {
 		change(c)
 		return n.do(c)[0].Reject
 	}
-	text := strings.Repeat("a", command.MaxLargeAPI-1000)
+	text := strings.Repeat("a", command.MaxAPI-1000)
 	for name, change := range map[string]func(*command.PutAPI){
 		"a missing scope":   func(c *command.PutAPI) { c.NewScopes = nil },
 		"a missing role":    func(c *command.PutAPI) { c.NewRoles = nil },
 		"an existing scope": func(c *command.PutAPI) { c.NewScopes = append(c.NewScopes, &state.Scope{Name: "old"}) },
 		"another version":   func(c *command.PutAPI) { c.Expect = 7 },
-		"not marked large":  func(c *command.PutAPI) { c.Api.Description = text },
+		"too large":         func(c *command.PutAPI) { c.Api.Description = text + text[:1000] },
 	} {
 		assert.NotEqual(t, command.Accepted, put(change), name)
 		assert.Len(t, n.View().Scopes("default"), 1, name)
 		assert.Empty(t, n.View().Roles("default"), name)
 	}
-	require.Equal(t, command.Accepted, put(func(c *command.PutAPI) { c.Api.Description, c.Large = text, true }))
+	require.Equal(t, command.Accepted, put(func(c *command.PutAPI) { c.Api.Description = text }))
 	n.restoreWith(t, n.snapshot(), nil)
 	assert.Equal(t, command.Conflict, n.do(&command.DeleteScope{Tenant: "default", Name: "pay"})[0].Reject)
 }

@@ -87,7 +87,7 @@ func (s step) registerClient(c *command.RegisterClient) (command.Result, error) 
 // useClient postpones or cancels the deletion of a self-registered client. The
 // version number of the client record does not change.
 func (s step) useClient(c *command.UseClient) (command.Result, error) {
-	if !fitsKey(c.GetTenant(), c.GetId()) || !validTime(c.GetUntil()) {
+	if !fitsKey(c.GetTenant(), c.GetId()) || !validTime(c.GetUntil()) || c.GetUntil() == 0 {
 		return reject(command.Invalid)
 	}
 	old, ok := s.Client(c.GetTenant(), c.GetId())
@@ -100,8 +100,6 @@ func (s step) useClient(c *command.UseClient) (command.Result, error) {
 	used := cloneOf(old)
 	used.UnusedUntil = c.GetUntil()
 	switch {
-	case c.GetUntil() == 0:
-		used.Lease = nil
 	case old.GetLease() == nil:
 		used.Lease = &state.ClientLease{}
 	case c.GetUntil() <= old.GetUnusedUntil(): // earlier tokens rely on the later time

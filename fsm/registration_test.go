@@ -1,8 +1,6 @@
 package fsm
 
 import (
-	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -150,9 +148,9 @@ func TestAnUnusedClientGoes(t *testing.T) {
 	for _, id := range []string{"unused", "used", "adopted", "changed"} {
 		n.must(&command.RegisterClient{Token: "t1", Hash: digest("initial"), Client: unusedFor(id, 600), Limit: 100})
 	}
-	n.must(&command.UseClient{Tenant: "default", Id: "used"})
-	n.must(&command.UseClient{Tenant: "default", Id: "used"})
-	n.mustReject(&command.UseClient{Tenant: "default", Id: "nobody"}, command.NotFound)
+	n.must(&command.UseClient{Tenant: "default", Id: "used", Until: seconds(86_400)})
+	n.must(&command.UseClient{Tenant: "default", Id: "used", Until: seconds(86_400)})
+	n.mustReject(&command.UseClient{Tenant: "default", Id: "nobody", Until: seconds(86_400)}, command.NotFound)
 	row := func(id string) *state.Client {
 		c, _ := n.View().Client("default", id)
 		return c
@@ -173,50 +171,10 @@ func TestAnUnusedClientGoes(t *testing.T) {
 		}
 	}
 	assert.EqualValues(t, 2, n.View().RegistrationCount("default"))
-	n.mustReject(&command.UseClient{Tenant: "default", Id: "unused"}, command.NotFound)
+	n.mustReject(&command.UseClient{Tenant: "default", Id: "unused", Until: seconds(86_400)}, command.NotFound)
 	bad := unusedFor("x", 600)
 	bad.UnusedUntil = -1
 	n.mustReject(&command.PutClient{Client: bad}, command.Invalid)
-}
-
-// TestClientsAreIndexedByScheme checks that a client is indexed by its private-use URI scheme until it drops the
-// scheme, is deleted, or expires unused.
-func TestClientsAreIndexedByScheme(t *testing.T) {
-	t.Parallel()
-	n := newBootedNode(t)
-	taken := func(tenant, scheme, exceptID string, want bool) {
-		t.Helper()
-		prefix := fmt.Sprintf("client by scheme %q %q ", tenant, scheme)
-		rows := n.dump()
-		got := strings.Count(rows, prefix) > strings.Count(rows, fmt.Sprintf("%s%q ", prefix, exceptID))
-		assert.Equal(t, want, got, "%s at %s for %q", scheme, tenant, exceptID)
-	}
-	native := client("native")
-	native.RedirectUris = []string{"com.example.app:/cb", "com.example.app:/other", "https://app.example/cb", "org.example:/"}
-	generation := n.must(&command.PutClient{Client: native}).Generation
-	taken("default", "com.example.app", "", true)
-	taken("default", "com.example.app", "other", true)
-	taken("default", "com.example.app", "native", false)
-	taken("default", "com.example", "", false)
-	taken("default", "https", "", false)
-	taken("acme", "com.example.app", "", false)
-	second := client("second")
-	second.RedirectUris = []string{"com.example.app:/cb"}
-	second.UnusedUntil = seconds(60)
-	n.must(&command.PutClient{Client: second})
-	taken("default", "com.example.app", "native", true)
-	native.RedirectUris = []string{"org.example:/else"}
-	n.must(&command.PutClient{Client: native, Expect: generation})
-	taken("default", "com.example.app", "second", false)
-	taken("default", "org.example", "", true)
-	n.now += 120_000
-	n.must(&command.Expire{UpTo: n.now, Limit: 100})
-	taken("default", "com.example.app", "", false)
-	n.must(&command.DeleteClient{Tenant: "default", Id: "native"})
-	taken("default", "org.example", "", false)
-	long := client("long")
-	long.RedirectUris = []string{strings.Repeat("a", 2*maxPart) + ".b:/"}
-	n.mustReject(&command.PutClient{Client: long}, command.Invalid)
 }
 
 func TestLeaseNeverShrinksUntilTheClientIsAdopted(t *testing.T) {

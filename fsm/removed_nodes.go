@@ -13,9 +13,6 @@ const maxRemovedNodes = 256
 
 // forgetOldRemovals deletes the oldest records of removed nodes, so that one more record fits.
 func (s step) forgetOldRemovals() {
-	if !s.atLevel(2) {
-		return
-	}
 	removed := slices.DeleteFunc(s.Nodes(), func(n *state.Node) bool { return !n.GetRemoved() })
 	slices.SortStableFunc(removed, func(a, b *state.Node) int { return cmp.Compare(a.GetRemovedAt(), b.GetRemovedAt()) })
 	for _, n := range removed[:max(len(removed)+1-maxRemovedNodes, 0)] {

@@ -13,7 +13,7 @@ import (
 func (s step) resetClock(c *command.ResetClock) (command.Result, error) {
 	to := c.GetTo()
 	cluster, ok := s.Cluster()
-	if !ok || to <= 0 || !s.atLevel(2) {
+	if !ok || to <= 0 {
 		return reject(command.Invalid)
 	}
 	if to >= s.now-maxStep {

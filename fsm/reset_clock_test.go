@@ -15,7 +15,7 @@ import (
 func TestResetClockEndsWhatTheWrongTimeIssued(t *testing.T) {
 	t.Parallel()
 	const ahead = 2 * 3_600_000
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	n.mustReject(&command.ResetClock{To: t0}, command.Stale)
 	n.must(&command.PutUser{User: testUser("u1", "alice")})
 	n.must(revocation("token", "stolen", 0, seconds(600)))
@@ -65,5 +65,4 @@ func TestResetClockEndsWhatTheWrongTimeIssued(t *testing.T) {
 	n.must(consumeCode("new"))
 	n.mustReject(&command.ResetClock{To: n.now - 1}, command.Stale)
 	assert.NoError(t, n.View().CheckMemory())
-	newBootedNode(t).mustReject(&command.ResetClock{To: 1}, command.Invalid) // at level 1
 }

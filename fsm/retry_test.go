@@ -31,7 +31,7 @@ func TestARetryGetsTheSameAnswer(t *testing.T) {
 			for _, before := range strings.Fields(g.after) {
 				n.applyRaw(entryOf(t, byName[before]))
 			}
-			envelope, err := command.EncodeProposal(g.make, command.Idempotency{Key: key("retried")}, false, command.Level)
+			envelope, err := command.EncodeProposal(g.make, command.Idempotency{Key: key("retried")}, false)
 			require.NoError(t, err)
 			data := entry(command.Header{Stamp: t0, Epoch: 1}, envelope)
 			first := n.applyRaw(data)[0]
@@ -62,18 +62,15 @@ func TestOnlyTheSameLoginIsARetry(t *testing.T) {
 	n.mustReject(login("other"), command.Exists)
 }
 
-// TestFailedLoginsAreRememberedBriefly checks that the result of a failed login is stored only briefly, and only
-// when every node can read the entry.
+// TestFailedLoginsAreRememberedBriefly checks that the result of a failed login is stored only briefly.
 func TestFailedLoginsAreRememberedBriefly(t *testing.T) {
 	t.Parallel()
-	for level, want := range map[uint64]bool{1: false, 2: true} {
-		n := newLatestLevelNode(t)
-		envelope, err := command.EncodeProposal(attemptCommand("u1", false), command.Idempotency{Key: key("once")}, false, level)
-		require.NoError(t, err)
-		n.applyRaw(entry(n.header(), envelope))
-		assert.Equal(t, want, strings.Contains(n.dump(), "answered"), "level %d", level)
-		n.now += command.BriefResultTTL.Milliseconds() + 60_000
-		n.must(&command.Expire{UpTo: n.now, Limit: 100})
-		assert.NotContains(t, n.dump(), "answered", "level %d: the result stays", level)
-	}
+	n := newBootedNode(t)
+	envelope, err := command.EncodeProposal(attemptCommand("u1", false), command.Idempotency{Key: key("once")}, false)
+	require.NoError(t, err)
+	n.applyRaw(entry(n.header(), envelope))
+	assert.Contains(t, n.dump(), "answered")
+	n.now += command.BriefResultTTL.Milliseconds() + 60_000
+	n.must(&command.Expire{UpTo: n.now, Limit: 100})
+	assert.NotContains(t, n.dump(), "answered", "the result stays")
 }

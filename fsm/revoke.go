@@ -48,9 +48,6 @@ func (s step) revokeTarget(c *command.Revoke) (command.Result, error) {
 		Tenant: c.GetTenant(), Issuer: c.GetIssuer(), Kind: c.GetTargetKind(), Target: c.GetTarget(),
 		IssuedBefore: before, ExpiresAt: c.GetExpiresAt(),
 	}
-	if !s.atLevel(2) {
-		return command.Result{Seq: s.recordRevocation(e)}, nil
-	}
 	if c.GetIssuer() != "" {
 		if e.GetKind() == "client" || e.GetKind() == "subject" {
 			e.IssuedBefore = s.externalCutoff(before)

@@ -21,7 +21,6 @@ func (s step) revokeAll(e *state.Event) (seq uint64, err error) {
 	case "client":
 		if client, ok := s.Client(e.GetTenant(), e.GetTarget()); ok {
 			s.revokeCopies(client, e.GetIssuedBefore())
-			err = s.revokeAgentIDJAGTokens(client)
 		}
 	case "application":
 		err = s.revokeApplicationClients(e)
@@ -45,9 +44,6 @@ func (s step) revokeAll(e *state.Event) (seq uint64, err error) {
 func (s step) revokeUser(e *state.Event) error {
 	user, err := s.UserBySubject(e.GetTenant(), e.GetTarget())
 	if err != nil || user == nil {
-		return err
-	}
-	if err := s.revokeIDJAGTokens(e.GetTenant(), user.GetId()); err != nil {
 		return err
 	}
 	subjects, err := s.subjectsOf(e.GetTenant(), user.GetId())
@@ -83,7 +79,7 @@ func (s step) sessionsEnd(old, issuedBefore int64) int64 {
 // sessionsHead is sessionsEnd in event numbers. The caller must record the revocation afterwards. One that reaches
 // only into the past leaves old as it is.
 func (s step) sessionsHead(old uint64, issuedBefore int64) uint64 {
-	if !s.atLevel(5) || issuedBefore != 0 && issuedBefore < s.now/1000 {
+	if issuedBefore != 0 && issuedBefore < s.now/1000 {
 		return old
 	}
 	return s.Head() + 1
@@ -166,7 +162,7 @@ func (s step) revokeForeignClient(k *state.ApplicationKey, issuedBefore int64) (
 	// Gateways look up the revocations of a global key manager in that key manager's tenant. Such a revocation
 	// reaches every tenant, so a key that merely maps somebody's client must not cause it.
 	tenant := k.GetTenant()
-	if m.GetGlobal() && s.atLevel(2) {
+	if m.GetGlobal() {
 		if k.GetMapped() && !k.GetManaged() {
 			return 0, nil
 		}
@@ -195,9 +191,6 @@ func (s step) endTenantSessions(e *state.Event) {
 // whose key has Managed set are affected, because anyone with a client's secret can import it. It returns the
 // last revocation's event number, or 0 if none.
 func (s step) revokeDeletedApplication(a *state.Application, keys []*state.ApplicationKey, byDeveloper bool) (seq uint64) {
-	if !s.atLevel(2) {
-		return 0
-	}
 	tenant, _ := s.Tenant(a.GetTenant())
 	var lifetime int64
 	for _, k := range keys {
@@ -216,13 +209,4 @@ func (s step) revokeDeletedApplication(a *state.Application, keys []*state.Appli
 	return s.recordRevocation(&state.Event{
 		Tenant: a.GetTenant(), Kind: "application", Target: a.GetId(), ExpiresAt: state.RevocationExpiry(s.now/1000, lifetime),
 	})
-}
-
-// requestHead returns the latest event sequence number, to be stored in a new device or CIBA request. A
-// revocation of the client with a higher number then invalidates the request.
-func (s step) requestHead() uint64 {
-	if !s.atLevel(2) {
-		return 0
-	}
-	return s.Head()
 }

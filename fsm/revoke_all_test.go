@@ -26,11 +26,11 @@ func withPairwise(t *testing.T, n *testNode) *testNode {
 }
 
 // TestARevokedUserIsRevokedWhole checks that revoking one subject of a user revokes all the user's subjects
-// and sessions. Older feature levels keep their behavior.
+// and sessions.
 func TestARevokedUserIsRevokedWhole(t *testing.T) {
 	t.Parallel()
 	for _, subject := range []string{"u1", "pairwise-1"} {
-		n := withPairwise(t, newLatestLevelNode(t))
+		n := withPairwise(t, newBootedNode(t))
 		before, _ := n.View().User("default", "u1")
 		seq := n.must(revocation("subject", subject, 0, seconds(60))).Seq
 		for _, other := range []string{"u1", "pairwise-1"} {
@@ -43,10 +43,6 @@ func TestARevokedUserIsRevokedWhole(t *testing.T) {
 		assert.LessOrEqual(t, s.GetCreatedAt(), n.View().SessionsAfter(after), "revoked %s: the session goes on", subject)
 		assert.NotEqual(t, before.GetGeneration(), after.GetGeneration(), "revoked %s: a refresh that is under way would be committed", subject)
 	}
-	old := withPairwise(t, newBootedNode(t))
-	old.must(revocation("subject", "u1", 0, seconds(60)))
-	_, ok := old.View().IsRevoked("default", "", "subject", "pairwise-1", 0, 0)
-	assert.False(t, ok, "at feature level 1 an entry has another meaning than it had")
 }
 
 // TestRevokedUpToAMoment checks that revoking a user or tenant up to a given time leaves later logins valid.
@@ -55,7 +51,7 @@ func TestRevokedUpToAMoment(t *testing.T) {
 	for _, c := range []*command.Revoke{
 		revocation("subject", "u1", seconds(30), seconds(600)), revocation("keymanager", "resident", seconds(30), seconds(600)),
 	} {
-		n := withPairwise(t, newLatestLevelNode(t))
+		n := withPairwise(t, newBootedNode(t))
 		n.now += 60_000
 		u, _ := n.View().User("default", "u1")
 		n.must(&command.PutSession{Session: testSession("s2", "second"), UserGeneration: u.GetGeneration()})
@@ -80,7 +76,7 @@ func TestRevokedUpToAMoment(t *testing.T) {
 func TestARevokedClientIsRevokedWhereItIsShared(t *testing.T) {
 	t.Parallel()
 	for _, c := range []*command.Revoke{revocation("client", "app", 0, seconds(600)), revocation("application", "a1", 0, seconds(600))} {
-		n := newLatestLevelNode(t)
+		n := newBootedNode(t)
 		n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
 		n.must(&command.PutApplication{Application: sharedApplication("a1", "acme", state.ShareActive)})
 		n.must(&command.PutApplicationKey{Key: applicationKey("app", "resident", 0)})

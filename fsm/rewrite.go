@@ -131,9 +131,7 @@ func (r *rewrite) run() error {
 	r.SetClock(r.now + 1) // what is created next must be younger than the restore, even while the cluster time stands still
 	r.SetEpoch(max(r.backup.Epoch(), r.running.Epoch()) + 1)
 	r.SkipTo(max(r.backup.Head(), r.running.Head(), r.plan.Head) + HeadMargin)
-	if err := r.raiseLevel(uint32(r.running.Counters().Level)); err != nil {
-		return err
-	}
+	r.SetLevel(uint32(r.running.Counters().Level))
 	if backed, _ := r.backup.Cluster(); r.plan.SealCheck != nil {
 		if err := r.plan.SealCheck(backed.GetSealCheck()); err != nil {
 			return fmt.Errorf("the backup's sealed values can't be opened here: %w; add its sealing key after this cluster's own", err)
@@ -215,7 +213,7 @@ func (r *rewrite) keepInstances() error {
 	for _, instance := range running {
 		r.PutGatewayInstance(instance)
 	}
-	if err := errors.Join(errOlder, errRunning); err != nil || r.isOwnPast || !r.atLevel(state.InstanceLevel) {
+	if err := errors.Join(errOlder, errRunning); err != nil || r.isOwnPast {
 		return err
 	}
 	return r.assumeUnknownInstances()
@@ -292,7 +290,7 @@ func (r *rewrite) keepCluster() error {
 	c = cloneOf(c)
 	c.RestoredAt = r.now
 	c.RefreshKept = r.plan.KeepRefresh
-	if !r.isOwnPast && r.atLevel(5) {
+	if !r.isOwnPast {
 		c.SourceId = r.header.Cluster
 		c.SourceIndex = r.header.Index
 		if r.header.Cluster == c.GetId() { // it returns to an earlier history of its own
@@ -381,9 +379,9 @@ func (s step) keepRevocations(backup, now *state.View) error {
 }
 
 // restoreRevocation adds a revocation to a backup. It keeps the revocation of a restore apart from all
-// others, if every node can read such rows.
+// others.
 func (s step) restoreRevocation(e *state.Event) {
-	if e.GetIssuedAfter() != 0 && s.atLevel(2) {
+	if e.GetIssuedAfter() != 0 {
 		s.PutWindow(e)
 		return
 	}

@@ -32,7 +32,7 @@ func ruleOf(f protoreflect.FieldDescriptor) fieldRule {
 		return keepQuietly
 	case "display_name", "description":
 		return takeOlder
-	case "disabled", "keys_off", "require_par", "require_pkce", "assigned_only", "refuse_unknown_scopes", "known_scopes_only":
+	case "disabled", "keys_off", "require_par", "require_pkce", "assigned_only", "refuse_unknown_scopes":
 		return takeEither
 	case "access_token_lifetime", "user_access_token_lifetime", "refresh_token_lifetime", "refresh_idle_lifetime", "id_token_lifetime",
 		"offline_token_lifetime", "offline_idle_lifetime":

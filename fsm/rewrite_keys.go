@@ -29,9 +29,6 @@ func undoDeadline(c *state.Cluster) int64 { return c.GetRestoredAt()/1000 + stat
 
 // markRemovedKeys records the tenants and API keys that the cluster loses only because the backup lacks them.
 func (r *rewrite) markRemovedKeys() error {
-	if !r.atLevel(5) {
-		return nil
-	}
 	cluster, _ := r.Cluster()
 	mark := func(id string) {
 		r.PutConsumed(state.GlobalTenant, removalMark, id, &state.Consumed{ExpiresAt: undoDeadline(cluster)})
@@ -53,7 +50,7 @@ func (r *rewrite) markRemovedKeys() error {
 func (s step) outlastUndo(e *state.Event) error {
 	cluster, _ := s.Cluster()
 	coversKeys := e.GetKind() == "application" || e.GetKind() == "keymanager"
-	if !coversKeys || !s.atLevel(5) || s.now/1000 >= undoDeadline(cluster) {
+	if !coversKeys || s.now/1000 >= undoDeadline(cluster) {
 		return nil
 	}
 	mark, err := s.ConsumedValue(state.GlobalTenant, removalMark, anyRemovalID(s.Epoch(), e.GetTenant()))

@@ -26,7 +26,6 @@ func newOtherCluster(t *testing.T, id string) *testNode {
 	n := newEmptyNode(t)
 	first := bootstrap()
 	first.Cluster.Id = id
-	first.FeatureLevel = command.Level
 	n.must(first)
 	return n
 }

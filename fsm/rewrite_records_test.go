@@ -79,8 +79,10 @@ func TestDeletedRecordsGiveNoAccessAfterARestore(t *testing.T) {
 	t.Parallel()
 	const tenant = "default"
 	n := newFilledNode(t)
+	n.refuseUnknownScopes()
 	backup := n.snapshot()
 	for _, c := range []command.Command{
+		&command.DeleteClient{Tenant: tenant, Id: "app"}, &command.DeleteClient{Tenant: tenant, Id: "own"},
 		&command.DeleteUser{Tenant: tenant, Id: "u1"}, &command.DeleteClient{Tenant: tenant, Id: "native"},
 		&command.DeleteClient{Tenant: tenant, Id: "planner"}, &command.DeleteApplication{Tenant: tenant, Id: "a1"},
 		&command.DeleteTrustedIssuer{Tenant: tenant, Issuer: "https://idp.example"}, &command.DeleteAPI{Tenant: tenant, Name: "orders"},
@@ -207,7 +209,6 @@ func TestANewClusterKnowsOnlyItsOwnWithdrawals(t *testing.T) {
 	n := newEmptyNode(t)
 	first := bootstrap()
 	first.Cluster.Id = "c2"
-	first.FeatureLevel = command.Level
 	n.must(first)
 	foreign := func(p *RestorePlan) { p.Foreign = true }
 	report := n.restoreWith(t, backup, foreign)
@@ -227,7 +228,7 @@ func assertWarned(t *testing.T, report []string, part string) {
 
 func TestARestoreTakesARemovedTenantFromGateways(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	backup := n.snapshot()
 	n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
 	n.must(&command.PutGateway{Gateway: &state.Gateway{Id: "one", Credential: digest("one"), Tenants: []string{"acme"}}})
@@ -240,7 +241,7 @@ func TestARestoreTakesARemovedTenantFromGateways(t *testing.T) {
 
 func TestARestoreWarnsOfASecondMCPServer(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	for _, name := range []string{"live", "old"} {
 		audience := []string{"https://" + name + ".example"}
 		n.must(&command.PutAPI{Api: &state.API{Tenant: "default", Name: name, Kind: state.KindMCP, Audience: audience, NormalAudience: audience}})

@@ -29,7 +29,7 @@ func newNodeWithBackup(t *testing.T) (now *testNode, backup []byte) {
 	n.now += 10_000
 	n.must(&command.PutNode{Node: &state.Node{Id: "n1", ClusterAddr: "new", PublicKey: digest("n1 key")}})
 	n.must(&command.PutJoinToken{Hash: digest("j3"), Token: &state.JoinToken{ExpiresAt: t0 + 9e6}})
-	n.must(&command.Join{Hash: digest("j3"), Node: &state.Node{Id: "n2", PublicKey: digest("n2")}})
+	n.must(&command.Join{Hash: digest("j3"), CaVersion: 1, Node: &state.Node{Id: "n2", PublicKey: digest("n2")}})
 	n.must(&command.PutClusterKey{
 		NewVersion: true, Key: &state.ClusterKey{Name: "ca", Version: 2, PublicPart: []byte("new ca"), Status: "active"},
 	})
@@ -345,7 +345,7 @@ func TestARestoreForgetsNoGatewayProcess(t *testing.T) {
 		return &command.PutGatewayInstance{Instance: &state.GatewayInstance{Id: name, Name: name, Gateway: "edge", Status: state.InstanceActive}}
 	}
 	for place, want := range map[string]string{"running cluster": "newer", "new machines": "newer older unknown"} {
-		n := newLatestLevelNode(t)
+		n := newBootedNode(t)
 		n.must(&command.PutGateway{Gateway: &state.Gateway{Id: "idle", Credential: digest("idle")}})
 		n.must(record("older"))
 		backup := n.snapshot()
@@ -354,7 +354,6 @@ func TestARestoreForgetsNoGatewayProcess(t *testing.T) {
 			n = newEmptyNode(t)
 			first := bootstrap()
 			first.Cluster.Id = "c2"
-			first.FeatureLevel = command.Level
 			n.must(first)
 		}
 		n.must(record("newer"))

@@ -291,7 +291,7 @@ func longNames(long string) []command.Command {
 		&command.RotateSigningKey{Tenant: long, Alg: "ES256", To: long},
 		&command.DropSigningKey{Tenant: long, Id: long},
 		&command.PutClusterKey{NewVersion: true, Key: &state.ClusterKey{Name: long, Version: 1}},
-		&command.Join{Hash: digest("j"), Node: &state.Node{Id: long, PublicKey: digest("n")}},
+		&command.Join{Hash: digest("j"), CaVersion: 1, Node: &state.Node{Id: long, PublicKey: digest("n")}},
 		&command.PutNode{Node: &state.Node{Id: long}},
 		&command.RemoveNode{Id: long},
 		&command.PutGateway{Gateway: g},

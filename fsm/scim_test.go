@@ -49,7 +49,7 @@ func (d commandGen) scim(tenant, name string) command.Command {
 
 func TestScimGroupTakesOnlyUsersOfItsSource(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	n.must(&command.PutUser{User: scimUser("own", "ann", false)})
 	n.must(&command.PutUser{User: testUser("other", "bob")})
 	n.must(scimGroup("sales", "", 0, "own", "other"))

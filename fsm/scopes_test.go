@@ -51,6 +51,8 @@ func TestScopesCannotIncludeEachOther(t *testing.T) {
 		assert.Equal(t, tt.want, v.ScopeImplies("default", tt.wide, tt.narrow), "%s implies %s", tt.wide, tt.narrow)
 	}
 	assert.False(t, v.ScopeImplies("acme", "all", "read"), "another tenant's scope implies something here")
+	n.must(&command.DeleteClient{Tenant: "default", Id: "app"}) // it names two of the scopes
+	n.refuseUnknownScopes()
 	n.must(&command.DeleteScope{Tenant: "default", Name: "all"})
 	n.must(&command.DeleteScope{Tenant: "default", Name: "write"})
 	n.must(&command.DeleteScope{Tenant: "default", Name: "read"})

@@ -71,9 +71,7 @@ func (s step) putSession(c *command.PutSession) (command.Result, error) {
 		return command.Result{Reject: command.Stale}, err
 	}
 	next.CreatedAt, next.Generation = max(s.now, s.SessionsAfter(user)+1), s.index
-	if s.atLevel(state.OriginLevel) {
-		next.Head = s.Head()
-	}
+	next.Head = s.Head()
 	if old != nil {
 		next.CreatedAt, next.Applications = old.GetCreatedAt(), old.GetApplications()
 		next.ExpiresAt = min(next.GetExpiresAt(), old.GetExpiresAt()) // never extend the expiry time
@@ -174,7 +172,7 @@ func (s step) putConsent(c *command.PutConsent) (command.Result, error) {
 	}
 	next.GrantedAt, next.Generation = s.now, s.index
 	s.PutConsent(next)
-	if c.GetPrune() {
+	if c.GetExpect() == 0 { // some programs register anew at each start, and their consents would pile up
 		err = s.PruneConsents(next.GetTenant(), next.GetUser())
 	}
 	return command.Result{Generation: s.index}, err

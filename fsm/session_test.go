@@ -176,10 +176,9 @@ func TestEndingASessionEndsItsGrants(t *testing.T) {
 	require.NoError(t, err, "families left")
 	require.Len(t, left, 1, "families left")
 	assert.Equal(t, "away", left[0], "families left")
-	assert.EqualValues(t, endLimit+3, n.View().Head()-head)
-	for _, e := range n.events()[:1] {
-		assert.Equal(t, "grant", e.GetKind())
-	}
+	assert.EqualValues(t, endLimit+3+1, n.View().Head()-head, "one event for each grant, and one for the session")
+	assert.Equal(t, state.SessionKind, n.events()[0].GetKind())
+	assert.Equal(t, "grant", n.events()[1].GetKind())
 	n.must(&command.EndSession{Tenant: "default", Id: "s1"}) // again: nothing, and no error
 }
 

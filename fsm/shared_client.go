@@ -51,15 +51,12 @@ func (s step) syncCopies(before, c *state.Client, application string, accepted [
 		}
 		old, _ := s.Client(id, c.GetId())
 		var next *state.Client
-		switch {
-		case !s.atLevel(2):
-			next = wholeCopyOf(c, id)
-		case old == nil:
+		if old == nil {
 			next = newCopyOf(c, id, slices.Contains(accepted, id), s.now)
-		default:
+		} else {
 			next = s.updatedCopyOf(before, c, old)
 		}
-		if s.atLevel(2) && next.GetApplication() != application {
+		if next.GetApplication() != application {
 			next.Application = "" // the value could match an application of the other tenant
 		}
 		next.Generation = s.index
@@ -70,21 +67,6 @@ func (s step) syncCopies(before, c *state.Client, application string, accepted [
 		}
 	}
 	return seq
-}
-
-// wholeCopyOf copies client c for another tenant, omitting only a few privileged settings. It is the legacy
-// sharing behavior, used until the cluster is upgraded to feature level 2.
-func wholeCopyOf(c *state.Client, tenant string) *state.Client {
-	next := cloneOf(c)
-	next.Tenant = tenant
-	next.SharedBy = c.GetTenant()
-	next.SharedWith = nil
-	next.SkipConsent = false
-	next.IntrospectAny = false
-	next.SelfRegistered = false
-	next.RegistrationToken = nil
-	next.Scopes = slices.DeleteFunc(next.GetScopes(), isOwnScope)
-	return next
 }
 
 // isOwnScope reports whether a scope grants access to Keyraft's own APIs.

@@ -171,7 +171,7 @@ func TestReplacingKeysWinsEveryRace(t *testing.T) {
 
 func TestRacingFirstKeysStartNoRotation(t *testing.T) {
 	t.Parallel()
-	n := newLatestLevelNode(t)
+	n := newBootedNode(t)
 	n.must(&command.PutSigningKey{Key: signingKey("k1", "ES256"), First: true})
 	n.mustReject(&command.PutSigningKey{Key: signingKey("k2", "ES256"), First: true}, command.Exists)
 }

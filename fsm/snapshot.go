@@ -10,6 +10,7 @@ import (
 
 	"github.com/minio/highwayhash"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/storage"
 )
@@ -21,7 +22,7 @@ import (
 //	row:     key length (4, never 0) | key | value length (4) | value
 //	trailer: 0 (4) | count of rows (8) | HighwayHash-256 (32)
 const (
-	snapMagic = "KRSNAP\x01\x00"
+	snapMagic = "KRSNAP\x02\x00"
 	maxKey    = 4 << 10
 	maxValue  = 1 << 20
 )
@@ -207,6 +208,9 @@ func newReader(r io.Reader) (*reader, error) {
 	}
 	if string(head[:6]) != snapMagic[:6] {
 		return nil, fmt.Errorf("%w: it does not start with a snapshot header", ErrSnapshot)
+	}
+	if head[6] < snapMagic[6] {
+		return nil, fmt.Errorf("%w: it was made by %w", ErrSnapshot, command.ErrUnreleased)
 	}
 	if string(head[:8]) != snapMagic {
 		return nil, fmt.Errorf("%w: form %d is unknown to this binary: start a newer one", ErrSnapshot, head[6])

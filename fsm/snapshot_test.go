@@ -140,9 +140,7 @@ func blockBoundaries(t *testing.T, stream []byte) (ends []int, seen map[byte]boo
 func TestEveryTableIsInTheSnapshot(t *testing.T) {
 	t.Parallel()
 	n := newFilledNode(t)
-	n.must(&command.SetFeatureLevel{Level: command.Level})
 	n.must(n.fillAuditBlock(t, "default"))
-	n.must(&command.StartAuditFeed{})
 	_, seen := blockBoundaries(t, n.snapshot())
 	for _, table := range state.Tables() {
 		assert.True(t, seen[table.Number], "table %q (%#x) is not in the snapshot; add a row to the test state above", table.Name, table.Number)

@@ -19,7 +19,7 @@ import (
 func (s step) stampAccess(old, next *state.API, seq uint64) {
 	next.RolesHead = 0
 	next.ApplicationsHead = 0
-	if !next.NeedsSubscription() || !s.atLevel(state.SubscriptionLevel) {
+	if !next.NeedsSubscription() {
 		return
 	}
 	before, after := old.GetAudienceAccess(), next.GetAudienceAccess()
@@ -40,7 +40,7 @@ func containsAll(list, items []string) bool {
 
 // publishSubscribersFor publishes what gateways do not know yet and need for the rule of api.
 func (s step) publishSubscribersFor(api *state.API) error {
-	if !api.NeedsSubscription() || !s.atLevel(state.SubscriptionLevel) {
+	if !api.NeedsSubscription() {
 		return nil
 	}
 	old, err := s.SubscriberFilter(api.GetTenant())
@@ -83,9 +83,9 @@ func hostOfAudience(audience string) string {
 	return strings.ToLower(host[:strings.IndexAny(host+"/", ":/?#")])
 }
 
-// publishAllSubscribers brings a tenant's subscribers up to date after an upgrade or a restore.
+// publishAllSubscribers brings a tenant's subscribers up to date after a restore.
 func (s step) publishAllSubscribers(tenant string) error {
-	if t, _ := s.Tenant(tenant); t.GetDeletion() != nil || !s.atLevel(state.SubscriptionLevel) {
+	if t, _ := s.Tenant(tenant); t.GetDeletion() != nil {
 		return nil
 	}
 	names, err := s.APINames(tenant, math.MaxInt)
@@ -96,12 +96,6 @@ func (s step) publishAllSubscribers(tenant string) error {
 		api, err := s.API(tenant, name)
 		if err := errors.Join(err, s.publishSubscribersFor(api)); err != nil {
 			return err
-		}
-		if api.NeedsSubscription() && api.GetRolesHead() == 0 {
-			next := cloneOf(api)
-			next.RolesHead = 1 // an upgrade withdraws nothing
-			s.PutAPI(api, next)
-			s.emitChanged(tenant, eventAPI, name)
 		}
 	}
 	return errors.Join(s.publishChanges(), s.publishOwners(tenant, ""))

@@ -55,9 +55,8 @@ func (s step) putTenant(c *command.PutTenant) (command.Result, error) {
 	t.SessionsAfter = old.GetSessionsAfter()
 	t.SessionsHead = old.GetSessionsHead()
 	t.LongestLifetime = max(t.GetLongestLifetime(), set.GetAccessTokenLifetime(), set.GetUserAccessTokenLifetime(), old.GetLongestLifetime())
-	if s.atLevel(state.OriginLevel) { // an ID token can be exchanged, so revocations must outlast it
-		t.LongestLifetime = max(t.GetLongestLifetime(), set.GetIdTokenLifetime(), old.GetSettings().GetIdTokenLifetime())
-	}
+	// An ID token can be exchanged, so revocations must outlast it too.
+	t.LongestLifetime = max(t.GetLongestLifetime(), set.GetIdTokenLifetime(), old.GetSettings().GetIdTokenLifetime())
 	s.trackOutageBound(old, t)
 	s.PutTenant(t)
 	if t.GetDisabled() && !old.GetDisabled() {
@@ -72,7 +71,7 @@ func (s step) putTenant(c *command.PutTenant) (command.Result, error) {
 	concernsGateways := set.GetDefaultAudience() != was.GetDefaultAudience() || set.GetOutageBound() != was.GetOutageBound()
 	if moved || t.GetDisabled() != old.GetDisabled() {
 		r.Seq = s.tenantChanged(t.GetId())
-	} else if ok && concernsGateways && s.atLevel(2) {
+	} else if ok && concernsGateways {
 		r.Seq = s.keysChanged(t.GetId()) // gateways receive these settings together with the keys
 	}
 	revoked, err := s.revokeDisallowedDocuments(old, t)
@@ -110,7 +109,7 @@ func (s step) deleteTenant(c *command.DeleteTenant) (command.Result, error) {
 			return command.Result{Reject: command.Conflict}, err
 		}
 	}
-	if c.GetKeepOutageBound() {
+	if s.UsesOutageMode() {
 		s.noteRemovedTenant(old)
 	}
 	next := cloneOf(old)

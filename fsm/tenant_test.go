@@ -275,7 +275,7 @@ func TestDeletingATenantQueuesTheDeletionOfExternalClients(t *testing.T) {
 	assert.False(t, now.GetDeletion().GetAbandoned())
 	tried := cloneOf(owed[0])
 	tried.Attempts, tried.Error = 1, "unreachable"
-	n.must(&command.PutPendingChange{Errand: tried, Expect: tried.GetGeneration()})
+	n.must(&command.PutPendingChange{Change: tried, Expect: tried.GetGeneration()})
 	n.must(&command.DeleteTenant{Id: "acme", Abandon: true})
 	now, _ = n.View().Tenant("acme")
 	assert.True(t, now.GetDeletion().GetAbandoned(), "abandoned")

@@ -51,7 +51,7 @@ func (s step) putUser(c *command.PutUser) (command.Result, error) {
 	if old != nil {
 		next.CreatedAt, next.SessionsAfter = old.GetCreatedAt(), old.GetSessionsAfter()
 		next.SessionsHead = old.GetSessionsHead()
-	} else if s.atLevel(5) { // a deleted user of a directory or provider comes back with the same ID
+	} else { // a deleted user of a directory or provider comes back with the same ID
 		next.SessionsHead = s.Head()
 	}
 	r := command.Result{Generation: s.index}
@@ -67,9 +67,6 @@ func (s step) putUser(c *command.PutUser) (command.Result, error) {
 	}
 	disables := next.GetDisabled() && !old.GetDisabled()
 	if old != nil && (c.GetEndLogins() || disables) {
-		if err := s.revokeIDJAGTokens(next.GetTenant(), next.GetId()); err != nil {
-			return command.Result{}, err
-		}
 		next.SessionsAfter = s.sessionsEnd(old.GetSessionsAfter(), 0)
 		next.SessionsHead = s.sessionsHead(old.GetSessionsHead(), 0)
 		r.Seq = s.revokeSubjects(next.GetTenant(), subjects, c.GetRevokeUntil())
@@ -105,9 +102,6 @@ func (s step) deleteUser(c *command.DeleteUser) (command.Result, error) {
 		return command.Result{}, err
 	}
 	if err := s.stopAgentsOf(c.GetTenant(), c.GetId()); err != nil {
-		return command.Result{}, err
-	}
-	if err := s.revokeIDJAGTokens(c.GetTenant(), c.GetId()); err != nil {
 		return command.Result{}, err
 	}
 	s.MarkScimLeaver(old)

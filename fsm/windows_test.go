@@ -33,7 +33,7 @@ func TestRestoresRevokeOnlyWhatTheyLose(t *testing.T) {
 				head uint64
 				iat  int64
 			}
-			n := newLatestLevelNode(t)
+			n := newBootedNode(t)
 			backups := map[rune][]byte{}
 			var tokens []token
 			for i, step := range steps {

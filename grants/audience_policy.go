@@ -156,9 +156,6 @@ const (
 // that an administrator allowed the client to request this audience.
 func (p *audiencePolicy) askAPIs(target string, tokenHolder holder, assigned bool) (result verdict, err error) {
 	p.v.EachAudienceRule(p.tenant.GetId(), oauth.NormalizeAudience(target), func(rule *state.AudienceRule) bool {
-		if rule.GetAccess() == nil {
-			return true
-		}
 		var ok bool
 		ok, err = p.admits(rule.GetAccess(), tokenHolder, assigned)
 		if !ok && err == nil {

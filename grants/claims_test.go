@@ -49,9 +49,9 @@ func TestAccessClaims(t *testing.T) {
 		{name: "a protected claim is left out, whatever the record says", tenant: "sub=email cnf=attribute:office ISS=email", client: "scope=username", want: ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			tenant := &state.Tenant{Id: "default", Settings: &state.TenantSettings{AccessTokenClaims: rules(tt.tenant)}}
+			tenant := &state.Tenant{Id: "default", Settings: &state.TenantSettings{ClaimRules: rules(tt.tenant)}}
 			var got []string
-			client := &state.Client{AccessTokenClaims: rules(tt.client), SelfRegistered: tt.self}
+			client := &state.Client{ClaimRules: rules(tt.client), SelfRegistered: tt.self}
 			token := claims.Token{View: v, Tenant: tenant, Client: client, Principal: verify.PrincipalUser, User: user, Consented: []string{"x"}}
 			members, err := token.AccessToken(nil)
 			assert.NoError(t, err)

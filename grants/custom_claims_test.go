@@ -37,7 +37,7 @@ func TestCustomClaimsOfBothForms(t *testing.T) {
 		u.Attributes = []*state.Attribute{{Name: "office", Json: []byte(`{"floor":3}`)}}
 	})
 	w.updateTenant(func(tenant *state.Tenant) {
-		tenant.Settings = &state.TenantSettings{AccessTokenClaims: []*state.ClaimRule{
+		tenant.Settings = &state.TenantSettings{ClaimRules: []*state.ClaimRule{
 			{Claim: "roles", Source: "roles"}, {Claim: "mail", Source: "email"}, {Claim: "exp", Source: "email"}, {Claim: "Active", Source: "email"},
 		}}
 	})
@@ -56,7 +56,7 @@ func TestCustomClaimsOfBothForms(t *testing.T) {
 	for _, format := range []string{"jwt", "opaque"} {
 		w.createClient(format, func(r *clients.Registration) {
 			r.AccessTokenFormat = format
-			r.AccessTokenClaims = []clients.ClaimRule{
+			r.ClaimRules = []clients.ClaimRule{
 				{Claim: "ent", Source: "entitlements"}, {Claim: "office", Source: "attribute:office"}, {Claim: "mail", Source: "username"},
 			}
 		})
@@ -96,7 +96,7 @@ func TestTooManyCustomClaims(t *testing.T) {
 	w := newTestEnv(t)
 	for _, format := range []string{"jwt", "opaque"} {
 		w.createClient(format, func(r *clients.Registration) {
-			r.AccessTokenFormat, r.AccessTokenClaims = format, []clients.ClaimRule{{Claim: "notes", Source: "attribute:notes"}}
+			r.AccessTokenFormat, r.ClaimRules = format, []clients.ClaimRule{{Claim: "notes", Source: "attribute:notes"}}
 		})
 		notes := func(size int) {
 			w.putUser(func(u *state.User) {
@@ -124,7 +124,7 @@ func TestCustomClaimsAreStoredCompactly(t *testing.T) {
 	w.putUser(func(u *state.User) { u.Entitlements = []string{"gold", "early access"} })
 	rows := map[string]*state.OpaqueToken{}
 	for name, rules := range map[string][]clients.ClaimRule{"without": nil, "with": {{Claim: "ent", Source: "entitlements"}}} {
-		w.createClient(name, func(r *clients.Registration) { r.AccessTokenFormat, r.AccessTokenClaims = "opaque", rules })
+		w.createClient(name, func(r *clients.Registration) { r.AccessTokenFormat, r.ClaimRules = "opaque", rules })
 		w.login(name, "read")
 		w.mu.Lock()
 		rows[name] = w.writes[len(w.writes)-2].(*command.IssueOpaque).GetToken()

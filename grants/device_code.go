@@ -209,19 +209,15 @@ func (w *polledRequest) authorizePoll(in *Input, out *Decision, cfg *Config, use
 	out.Grant = a.GetGrant()
 	out.Refresh = true
 	out.Use = OneTime{Kind: w.kind, ID: id, ExpiresAt: w.expiresAt}
-	out.head = w.approvalHead()
+	out.head = w.allowed.GetHead()
 	return nil
 }
-
-// approvalHead returns the latest event number at the approval. Below feature level 5, only that at the start of
-// the request is known.
-func (w *polledRequest) approvalHead() uint64 { return max(w.request.GetHead(), w.allowed.GetHead()) }
 
 // checkApprover returns an error if the approving user is deleted or locked, or their sessions were revoked
 // after the approval.
 func (w *polledRequest) checkApprover(in *Input, cfg *Config) error {
 	user, err := in.View.User(in.Tenant.GetId(), w.allowed.GetUser())
-	ended := err == nil && (w.decidedAt <= in.View.SessionsAfter(user) || in.View.HaveLoginsEnded(user, w.approvalHead()))
+	ended := err == nil && (w.decidedAt <= in.View.SessionsAfter(user) || in.View.HaveLoginsEnded(user, w.allowed.GetHead()))
 	if ended || errors.Is(err, state.ErrNotFound) {
 		return errUserDenied.Because("the user's logins were ended after the approval")
 	}

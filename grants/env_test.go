@@ -73,14 +73,8 @@ func newTestEnv(t testing.TB) *testEnv { return newTestEnvWithHook(t, func(comma
 // newTestEnvWithHook is like newTestEnv, but calls before ahead of each proposal.
 func newTestEnvWithHook(t testing.TB, before func(command.Command)) *testEnv {
 	t.Helper()
-	return newTestEnvAtLevel(t, 0, before)
-}
-
-// newTestEnvAtLevel is like newTestEnvWithHook with an initial feature level; 0 means the highest.
-func newTestEnvAtLevel(t testing.TB, level uint32, before func(command.Command)) *testEnv {
-	t.Helper()
 	w := &testEnv{t: t, userID: "u1", secrets: map[string]string{}, idp: newIDP(t, "https://idp.example")}
-	w.Node = testnode.New(t, testnode.Options{FeatureLevel: level, Before: func(c command.Command) error {
+	w.Node = testnode.New(t, testnode.Options{Before: func(c command.Command) error {
 		before(c)
 		w.mu.Lock()
 		defer w.mu.Unlock()

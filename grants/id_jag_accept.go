@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tokens"
@@ -111,26 +112,21 @@ func (g jwtBearer) findIDJAGSource(in *Input, c *verify.Claims) ([]string, error
 	if origin == nil {
 		return nil, errIDJAGRevoked
 	}
+	link := state.IDJAGLink{Provider: provider, Receiver: in.Tenant.GetId()}
 	var links []string
-	for _, link := range buildIDJAGLinks(in.View, provider, in.Tenant.GetId(), c.Subject, origin) {
-		kind, id, _ := link.Row(c.Expires)
-		// With the link in this view, every later revocation at the provider reaches the new token.
-		linked, err := in.View.IsConsumed(provider, kind, id)
-		if err != nil {
-			return nil, err
-		}
-		if !linked {
-			return nil, errIDJAGRevoked
-		}
-		if link.User != "" {
-			links = append(links, link.Grant())
-			continue
-		}
-		verify.ForEachTarget(origin.Claims(in.View, provider, c), func(kind, target string) bool {
-			links = append(links, link.Target(kind, target))
-			return true
-		})
+	kind, id, _ := link.Row(c.Expires)
+	// With the link in this view, every later revocation at the provider reaches the new token.
+	linked, err := in.View.IsConsumed(provider, kind, id)
+	if err != nil {
+		return nil, err
 	}
+	if !linked {
+		return nil, errIDJAGRevoked
+	}
+	verify.ForEachTarget(origin.Claims(in.View, provider, c), func(kind, target string) bool {
+		links = append(links, link.Target(kind, target))
+		return true
+	})
 	return links, nil
 }
 

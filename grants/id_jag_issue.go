@@ -221,24 +221,7 @@ func (p *Pipeline) linkIDJAG(ctx context.Context, in *Input, d *Decision, c *tok
 	if c.ID, err = tokens.SealIDJAGOrigin(p.cfg.Sealer, in.View, c.Tenant, origin); err != nil {
 		return err
 	}
-	for _, link := range buildIDJAGLinks(in.View, c.Tenant, receiver, c.Subject, &origin) {
-		if err := p.storeIDJAGLink(ctx, in.View, link, c.Expires); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// buildIDJAGLinks returns the links that an ID-JAG for another tenant needs. subject is the ID-JAG's sub.
-func buildIDJAGLinks(v *state.View, provider, receiver, subject string, origin *tokens.IDJAGOrigin) []state.IDJAGLink {
-	if v.Counters().Level >= state.OriginLevel {
-		return []state.IDJAGLink{{Provider: provider, Receiver: receiver}}
-	}
-	links := []state.IDJAGLink{{Provider: provider, User: origin.User, Receiver: receiver, Subject: subject}}
-	if client, _ := v.Client(provider, origin.Client); client.GetAgent() != nil {
-		links = append(links, state.IDJAGLink{Provider: provider, User: origin.Client, Receiver: receiver, Subject: origin.Client})
-	}
-	return links
+	return p.storeIDJAGLink(ctx, in.View, state.IDJAGLink{Provider: c.Tenant, Receiver: receiver}, c.Expires)
 }
 
 // storeIDJAGLink writes the row that covers an ID-JAG with the given exp, unless it exists.

@@ -57,7 +57,7 @@ func authorizeWindowsLogin(in *Input, out *Decision, login *identity.TicketLogin
 	if err = subject.setSubject(a, in, user.GetId()); err != nil {
 		return err
 	}
-	a.SetProvider(in.View, login.Realm)
+	a.Provider = login.Realm
 	out.Authorization = a
 	out.Subject = a.GetSubject()
 	out.PreAuthenticated = true

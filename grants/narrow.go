@@ -240,11 +240,8 @@ func (p *policy) userMayHave(item string) bool {
 	if registered && p.hasRequiredRole(item, scope.GetRoles()) {
 		return true
 	}
-	if !registered && p.tenant.GetSettings().GetKnownScopesOnly() {
+	if !registered {
 		return p.v.AllowsUnregistered(p.tenant, item)
-	}
-	if !registered && (oauth.IsStandardScope(item) || !p.tenant.GetSettings().GetRefuseUnknownScopes()) {
-		return true
 	}
 	// Both the client and the user must have the including scope.
 	wider := func(wide string) bool {
@@ -252,15 +249,7 @@ func (p *policy) userMayHave(item string) bool {
 		return ok && wide != item &&
 			p.hasRequiredRole(item, s.GetRoles()) && p.v.ScopeImplies(p.tenant.GetId(), wide, item)
 	}
-	isIncluded := registered &&
-		(slices.ContainsFunc(p.client.GetScopes(), wider) || p.offer != nil && slices.ContainsFunc(p.offer.all, wider))
-	if isIncluded {
-		return true
-	}
-	if p.tenant.GetSettings().GetKnownScopesOnly() { // a pattern must not void the scope's roles
-		return false
-	}
-	return p.v.MatchesScopePattern(p.tenant, item)
+	return slices.ContainsFunc(p.client.GetScopes(), wider) || p.offer != nil && slices.ContainsFunc(p.offer.all, wider)
 }
 
 // roleAdmin is the default role that a user needs to get the admin scope. It does not apply if the tenant has

@@ -24,14 +24,11 @@ type linkedIssuer struct {
 	epoch          uint64 // a restore may have lost the record
 }
 
-// derivedFromLevel is the cluster feature level from which all nodes support the derived_from claim.
-const derivedFromLevel = 2
-
 // recordOrigin writes into d.DerivedFrom where the new token comes from, so that ending any of it ends the token
 // (ADR 109). Every grant passes here, after checkAuthorization. It returns invalid_grant if a part of the origin
 // has ended since the presented grant was made.
 func recordOrigin(in *Input, d *Decision) error {
-	if d.Authorization == nil && d.links == nil || in.View.Counters().Level < derivedFromLevel {
+	if d.Authorization == nil && d.links == nil {
 		return nil
 	}
 	origin, err := findOrigin(in, d)
@@ -101,8 +98,7 @@ func (p *Pipeline) linkOutsiders(ctx context.Context, in *Input, d *Decision, gr
 			&assertion{issuer: w.Issuer, claims: w.Claims, issuedAt: w.Claims.IssuedAt, expires: w.Expires})
 		d.Until = d.limitExpiry(w.Expires) // the revocation of an issuer lasts only as long as its tokens
 	}
-	level := in.View.Counters().Level
-	if len(presented) == 0 || level < derivedFromLevel {
+	if len(presented) == 0 {
 		return nil
 	}
 	var unknown []string // the issuers whose links the state machine revokes only if it is told of them
@@ -119,7 +115,7 @@ func (p *Pipeline) linkOutsiders(ctx context.Context, in *Input, d *Decision, gr
 		}
 		d.links = append(d.links, links...)
 		for _, name := range [...]string{x.issuer.GetIssuer(), issuer} {
-			if !in.View.HasTrustedIssuer(in.Tenant.GetId(), name) || level < state.OriginLevel {
+			if !in.View.HasTrustedIssuer(in.Tenant.GetId(), name) {
 				unknown = append(unknown, name)
 			}
 		}

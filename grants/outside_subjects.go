@@ -12,7 +12,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/tokens"
 )
 
 // chooseSubject sets x.sub for an assertion whose subject has no account here. It is the asserted subject if that
@@ -21,7 +20,7 @@ import (
 func (x *assertion) chooseSubject(v *state.View, code oauth.Code) error {
 	tenant, issuer := x.issuer.GetTenant(), x.issuer.RecordName()
 	x.sub = x.subject
-	if err := checkNotLocal(v, tenant, x.sub, code); err != nil || v.Counters().Level < state.OriginLevel {
+	if err := checkNotLocal(v, tenant, x.sub, code); err != nil {
 		return err
 	}
 	owner, err := v.IssuerOfSubject(tenant, x.sub)
@@ -93,19 +92,12 @@ func (p *Pipeline) claimSubject(ctx context.Context, in *Input, x *assertion) er
 		return nil
 	}
 	tenant := in.Tenant.GetId()
-	var c command.Command = &command.ClaimSubject{Tenant: tenant, Subject: x.sub, Issuer: x.issuer.RecordName()}
-	if in.View.Counters().Level < state.OriginLevel {
-		note := tokens.ExternalSubjectRecord(tenant, x.sub, p.nowUnix(in.View))
-		if known, err := in.View.IsConsumed(tenant, note.GetValueKind(), note.GetId()); known || err != nil {
-			return err
-		}
-		c = note
-	}
+	c := &command.ClaimSubject{Tenant: tenant, Subject: x.sub, Issuer: x.issuer.RecordName()}
 	err := p.cfg.Propose.Commit(ctx, c)
 	switch {
 	case errors.Is(err, command.Conflict):
 		return command.Stale
-	case err != nil && !errors.Is(err, command.AlreadyUsed):
+	case err != nil:
 		return fmt.Errorf("note a subject of another issuer: %w", err)
 	}
 	return nil

@@ -6,37 +6,12 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tokens"
 )
-
-// TestAClientUnderTheNameOfAUser tests legacy data in which a client has a user's ID. The client's token must
-// never act as the user or carry the user's claims.
-func TestAClientUnderTheNameOfAUser(t *testing.T) {
-	t.Parallel()
-	w := newTestEnvAtLevel(t, 1, func(command.Command) {})
-	w.createClient("bob-id", func(*clients.Registration) {})
-	w.createClient("front", func(r *clients.Registration) {
-		r.ExchangeSubjects, r.ExchangeAudiences = []string{api}, []string{orders}
-		r.AccessTokenClaims = []clients.ClaimRule{{Claim: "mail", Source: "email"}}
-	})
-	w.MustPropose(t, &command.PutUser{
-		User: &state.User{Tenant: "default", Id: "bob-id", Username: "bob", Key: "bob", Email: "bob@example.com"},
-	})
-
-	own := must(w.requestToken("bob-id", "client_credentials", "scope", "read", "audience", api))(t)
-	exchanged := must(w.requestExchange("front", string(own.Token), "audience", orders))(t)
-	c := decodePayload(t, string(exchanged.Token))
-	assert.Equal(t, "bob-id", c["sub"])
-	assert.Nil(t, c["mail"])
-	for name, token := range map[string]string{"its own": string(own.Token), "the exchanged one": string(exchanged.Token)} {
-		w.assertPrincipal(name, token, verify.PrincipalClient)
-	}
-}
 
 // TestAWorkloadUnderTheNameOfALaterUser checks that an external subject's token does not belong to a user
 // created later with the same ID.

@@ -75,7 +75,7 @@ func (p *Pipeline) rotateEarly(ctx context.Context, grant Grant, req *Request, x
 func (x *tokenRequest) mayRotateEarly() bool {
 	r := x.out.Rotated
 	isCurrent := bytes.Equal(r.hash[:], r.family.GetHash()) && x.arrivedAt/1000 < r.family.GetExpiresAt()
-	return isCurrent && x.out.Offline == r.family.GetOffline() && x.in.View.Counters().Level >= state.ConfirmLevel
+	return isCurrent && x.out.Offline == r.family.GetOffline()
 }
 
 // checkRefreshToken returns invalid_grant unless the presented token is the current one or may be retried. For a
@@ -160,7 +160,7 @@ func (p *Pipeline) useRefreshToken(ctx context.Context, x *tokenRequest, out *Re
 		return p.followWinner(ctx, x, out)
 	}
 	out.Refresh = append(out.Refresh[:0], next...)
-	if err := refreshError(result, err); err != nil || next == nil || x.in.View.Counters().Level < state.ConfirmLevel {
+	if err := refreshError(result, err); err != nil || next == nil {
 		return err
 	}
 	return p.confirmRotation(ctx, x, x.rotatedTo)
@@ -190,7 +190,7 @@ func (p *Pipeline) rotate(ctx context.Context, x *tokenRequest) (next []byte, re
 	}
 	c.Next = hash[:]
 	c.Grace = refreshGrace(x.in.Tenant, x.in.Client)
-	c.Provisional = v.Counters().Level >= state.ConfirmLevel
+	c.Provisional = true
 	if result, err = p.cfg.Propose(ctx, c); err == nil && result.Reject == command.Accepted {
 		x.rotatedTo = number
 	}

@@ -184,21 +184,6 @@ func TestTemporarilyUnavailableLeavesAOneTimeGrantUnused(t *testing.T) {
 	}
 }
 
-func TestRefreshWorksBeforeAllNodesCanConfirm(t *testing.T) {
-	t.Parallel()
-	w := newTestEnvAtLevel(t, state.ConfirmLevel-1, func(c command.Command) {
-		if c.Kind() == command.KindRotateRefresh || c.Kind() == command.KindConfirmRefresh {
-			assert.Less(t, command.LevelOf(c), uint64(state.ConfirmLevel))
-		}
-	})
-	w.createClient("app", func(*clients.Registration) {})
-	first := string(w.login("app", "read").Refresh)
-	second := w.mustRefresh(first)
-	assert.Equal(t, second, w.mustRefresh(first))
-	w.AdvanceClock(time.Minute)
-	w.expectReuseToRevoke(first, second)
-}
-
 func TestARefreshNeedsNoReadFromTheLeader(t *testing.T) {
 	t.Parallel()
 	w, first := newRefreshEnv(t, 10)

@@ -112,7 +112,7 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 			out.parents = append(out.parents, &parent.local.Claims)
 		}
 	}
-	if s.local != nil && s.isIDToken { // one from an older node does not carry its origin
+	if s.local != nil && s.isIDToken {
 		out.head = s.local.Head
 	}
 	return nil

@@ -257,23 +257,21 @@ func TestExchangeNeverWidensTheSubjectToken(t *testing.T) {
 	w.expectError("a scope that includes it", out, err, oauth.InvalidScope)
 }
 
-// TestExchangesWithoutActorAreLimited checks the limit of derived_from, which is not used at feature level 1.
+// TestExchangesWithoutActorAreLimited checks the limit of derived_from.
 func TestExchangesWithoutActorAreLimited(t *testing.T) {
 	t.Parallel()
-	for level, want := range map[uint32]int{1: 70, 2: 64} { // the signing key takes one entry
-		w := newTestEnvAtLevel(t, level, func(command.Command) {})
-		w.createClient("app", func(r *clients.Registration) { r.ExchangeAudiences = []string{api} })
-		out, err := w.requestToken("app", "client_credentials", "scope", "read")
-		require.NoError(t, err)
-		count := 0
-		for ; count < 70; count++ {
-			if out, err = w.requestExchange("app", string(out.Token), "audience", api); err != nil {
-				w.expectError("a long chain", out, err, oauth.InvalidRequest)
-				break
-			}
+	w := newTestEnv(t)
+	w.createClient("app", func(r *clients.Registration) { r.ExchangeAudiences = []string{api} })
+	out, err := w.requestToken("app", "client_credentials", "scope", "read")
+	require.NoError(t, err)
+	count := 0
+	for ; count < 70; count++ {
+		if out, err = w.requestExchange("app", string(out.Token), "audience", api); err != nil {
+			w.expectError("a long chain", out, err, oauth.InvalidRequest)
+			break
 		}
-		assert.Equal(t, want, count, "level %d", level)
 	}
+	assert.Equal(t, 64, count) // the signing key takes one entry
 }
 
 // TestActorChainDepthIsLimited checks that the depth of the act claim is limited.

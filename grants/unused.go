@@ -6,7 +6,6 @@ import (
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
-	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -26,10 +25,8 @@ func (p *Pipeline) markClientUsed(ctx context.Context, in *Input, d *Decision) e
 	if client.GetLease() != nil && end <= client.GetUnusedUntil() {
 		return nil
 	}
-	use := &command.UseClient{Tenant: client.GetTenant(), Id: client.GetId()}
-	if in.View.Counters().Level >= state.LeaseLevel {
-		use.Until = end + span/8 // the surplus lets the next tokens go without a write
-	}
+	surplus := span / 8 // lets the next tokens go without a write
+	use := &command.UseClient{Tenant: client.GetTenant(), Id: client.GetId(), Until: end + surplus}
 	result, err := p.cfg.Propose(ctx, use)
 	if err != nil {
 		return fmt.Errorf("note that client %q is in use: %w", client.GetId(), err)

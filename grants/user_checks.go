@@ -172,7 +172,7 @@ func (p *Pipeline) checkSession(v *state.View, user *state.User, a *state.Author
 		return errUserDenied.Because("the login session has ended")
 	}
 	if a.GetProvider() == "" { // an ID token names only the session
-		a.SetProvider(v, session.GetIdentityProvider())
+		a.Provider = session.GetIdentityProvider()
 	}
 	return err
 }

@@ -8,9 +8,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// MailLevel is the cluster feature level from which users have an address index, and links in mails work.
-const MailLevel = 3
-
 // maxAddress is the longest address in bytes (RFC 5321 §4.5.3.1.3).
 const maxAddress = 254
 
@@ -42,8 +39,8 @@ func isDotted(s, symbols string) bool {
 
 // addressKey returns the key under which the address index lists a user, or "". Only the verified address of
 // an enabled built-in user counts. A directory or provider could give its users any address.
-func addressKey(v *state.View, user *state.User) string {
-	if v.Counters().Level < MailLevel || user.GetStore() != "" || user.GetDisabled() {
+func addressKey(user *state.User) string {
+	if user.GetStore() != "" || user.GetDisabled() {
 		return ""
 	}
 	return FoldAddress(VerifiedEmail(user))

@@ -52,9 +52,7 @@ func (c *Consents) AddConsent(ctx context.Context, allowed *state.Consent) error
 			next.Resources = allowed.GetResources()
 			next.Claims = allowed.GetClaims()
 		}
-		// Some programs register anew at each start, and their consents would pile up.
-		prune := expect == 0 && v.Counters().Level >= state.LeaseLevel
-		err = c.Propose.Commit(ctx, &command.PutConsent{Consent: next, Expect: expect, Prune: prune})
+		err = c.Propose.Commit(ctx, &command.PutConsent{Consent: next, Expect: expect})
 		if !errors.Is(err, command.Stale) && !errors.Is(err, command.Exists) {
 			if err != nil {
 				return fmt.Errorf("remember a consent: %w", err)

@@ -38,19 +38,13 @@ type testEnv struct {
 
 func newTestEnv(t testing.TB) *testEnv {
 	t.Helper()
-	return newTestEnvAtLevel(t, command.Level)
+	return newTestEnvWith(t, testkey.PasswordCost)
 }
 
-// newTestEnvAtLevel is newTestEnv for a cluster with the given feature level.
-func newTestEnvAtLevel(t testing.TB, level uint32) *testEnv {
-	t.Helper()
-	return newTestEnvWith(t, level, testkey.PasswordCost)
-}
-
-func newTestEnvWith(t testing.TB, level uint32, cost seal.PasswordCost) *testEnv {
+func newTestEnvWith(t testing.TB, cost seal.PasswordCost) *testEnv {
 	t.Helper()
 	w := &testEnv{t: t}
-	w.Node = testnode.New(t, testnode.Options{FeatureLevel: level, Before: func(c command.Command) error {
+	w.Node = testnode.New(t, testnode.Options{Before: func(c command.Command) error {
 		w.mu.Lock()
 		w.proposed = append(w.proposed, c)
 		w.mu.Unlock()

@@ -10,7 +10,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
@@ -20,8 +19,8 @@ import (
 //
 // The test is not parallel, because other tests' hashes would be counted.
 func TestAFloodOfPasswordsTakesBoundedMemory(t *testing.T) { //nolint:paralleltest // see above
-	const flood, pool = 2000, 2 + 16                           // slots and queue size set by newTestEnv
-	w := newTestEnvWith(t, command.Level, seal.PasswordCost{}) // real hashes
+	const flood, pool = 2000, 2 + 16            // slots and queue size set by newTestEnv
+	w := newTestEnvWith(t, seal.PasswordCost{}) // real hashes
 	w.mustCreateUser("alice")
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)

@@ -63,18 +63,16 @@ func linkState(v *state.View, user *state.User) []byte {
 
 // endLinks changes row so that all earlier links of the user stop working. The version never goes back, so a
 // link stays invalid when an old address returns.
-func endLinks(v *state.View, row *state.User) {
+func endLinks(row *state.User) {
 	row.ResetHash, row.ResetUntil = nil, 0
-	if v.Counters().Level >= MailLevel {
-		row.LinkVersion++
-	}
+	row.LinkVersion++
 }
 
 // EndLinks makes all earlier links of the user invalid, and returns the changed user. It returns
 // command.Stale if the user has changed meanwhile.
 func (s *Resets) EndLinks(ctx context.Context, v *state.View, user *state.User) (*state.User, error) {
 	row := proto.CloneOf(user)
-	endLinks(v, row)
+	endLinks(row)
 	changed, err := s.Users.put(ctx, row, user.GetGeneration(), false)
 	if err == nil && changed.GetLinkVersion() != row.GetLinkVersion() {
 		return nil, command.Stale // a link for this record could go to an address that the caller has not seen
@@ -174,7 +172,7 @@ func (s *Resets) VerifyAddress(ctx context.Context, v *state.View, signedIn *sta
 	row := proto.CloneOf(signedIn)
 	row.Email = address
 	row.EmailVerified = true
-	endLinks(v, row)
+	endLinks(row)
 	_, err = s.Users.put(ctx, row, signedIn.GetGeneration(), false)
 	return err
 }

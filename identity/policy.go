@@ -146,9 +146,6 @@ func (p *Policy) checkPassword(key, password string) (string, error) {
 	return folded, nil
 }
 
-// pbkdf2SHA1Level is the feature level from which all nodes verify passwords with a pbkdf2-sha1 hash.
-const pbkdf2SHA1Level = 3
-
 // applyPassword stores the profile's password or imported password hash in row, and reports whether the
 // profile had either. The password policy cannot be applied to a hash.
 func (u *Users) applyPassword(ctx context.Context, v *state.View, tenant string, row *state.User, p *Profile) (given bool, err error) {
@@ -168,9 +165,6 @@ func (u *Users) applyPassword(ctx context.Context, v *state.View, tenant string,
 	}
 	if err != nil {
 		return false, validation.Errorf("password_hash", "must be a PHC string of argon2id, pbkdf2-sha1, pbkdf2-sha256, pbkdf2-sha512, sha256 or sha512 with a salt of 8 to 64 bytes; for other hashes, give the user a new password")
-	}
-	if strings.HasPrefix(p.PasswordHash, "$pbkdf2-sha1$") && v.Counters().Level < pbkdf2SHA1Level {
-		return false, validation.Errorf("password_hash", "some nodes cannot verify pbkdf2-sha1 yet; upgrade all nodes first")
 	}
 	u.setHash(row, p.PasswordHash)
 	return true, nil

@@ -71,7 +71,7 @@ func (u *Users) ProvisionUser(ctx context.Context, v *state.View, p *ExternalUse
 		if err != nil {
 			return nil, err
 		}
-		next, err := p.toRecord(old, id, name, v.Counters().Level)
+		next, err := p.toRecord(old, id, name)
 		if errors.Is(err, ErrTooManyGroups) {
 			u.cfg.Log.Warn("a user can't sign in, because their store gives them too many roles or groups",
 				"tenant", p.Tenant, "user", name, "roles", len(p.Roles), "groups", len(p.Groups), "limit", maxStoreNames)
@@ -118,8 +118,8 @@ func externalUserID(p *ExternalUser) string {
 }
 
 // toRecord merges p into the existing user record old, which may be nil. It drops invalid values so that they
-// do not block the login. level is the version of features that all nodes support.
-func (p *ExternalUser) toRecord(old *state.User, id, username string, level uint64) (*state.User, error) {
+// do not block the login.
+func (p *ExternalUser) toRecord(old *state.User, id, username string) (*state.User, error) {
 	before := &Profile{}
 	if old != nil {
 		before = ProfileOf(old)
@@ -161,7 +161,7 @@ func (p *ExternalUser) toRecord(old *state.User, id, username string, level uint
 	row.StoreGroups = groups
 	row.MappedRoles = nil
 	row.MappedBy = nil
-	if p.Mapped && level >= 2 {
+	if p.Mapped {
 		row.MappedRoles = roles
 		row.MappedBy = rulesFor(p.Rules, roles)
 	}

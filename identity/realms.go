@@ -281,12 +281,6 @@ func (r *Realms) PrepareRealm(v *state.View, old, row *state.KerberosRealm, keyt
 		row.Keytab = old.GetKeytab()
 		row.Keys = old.GetKeys()
 	}
-	if keytab == nil && row.GetKeytab() != "" {
-		// A keytab that can't be opened any more stays as it is: the check of the realm reports it.
-		if sealed, err := r.boundSecrets().Rebind(v, keytabLabel, realmDestination(row), realmDestination(row), row.GetKeytab()); err == nil {
-			row.Keytab = sealed
-		}
-	}
 	if keytab != nil {
 		keys, err := kerberos.ReadKeytab(keytab)
 		if err != nil {

@@ -91,7 +91,7 @@ func (s *Resets) RevokeLink(ctx context.Context, v *state.View, tenant, id strin
 		return err
 	}
 	row := proto.CloneOf(user)
-	endLinks(v, row)
+	endLinks(row)
 	_, err = s.Users.put(ctx, row, user.GetGeneration(), false)
 	return err
 }
@@ -127,8 +127,8 @@ func (s *Resets) UserForToken(v *state.View, tenant, token string) (*state.User,
 	}
 	// A restore brings back a link that was used since its backup.
 	old := v.PredatesRestore((user.GetResetUntil() - ResetLifetime) * 1000)
-	_, stamp, hasStamp := strings.Cut(secret, ".") // a token from an older node has none
-	revoked := hasStamp && stamp != computeStamp(v, user)
+	_, stamp, _ := strings.Cut(secret, ".")
+	revoked := stamp != computeStamp(v, user)
 	hasEnded := old || revoked || user.GetResetUntil() <= s.nowSeconds(v)
 	if matches != 1 || hasEnded || user.GetDisabled() {
 		return nil, errReset

@@ -107,7 +107,7 @@ func (u *Users) StoreFromSCIM(ctx context.Context, v *state.View, base *state.Us
 		row.DeactivatedWith = row.GetId()
 	}
 	if row.GetEmail() != base.GetEmail() {
-		endLinks(v, row)
+		endLinks(row)
 	}
 	row.ExposedToScim = base.GetExposedToScim() || p.Password != ""
 	isSame := p.Password == ""

@@ -160,7 +160,7 @@ func (d *Directories) CheckStore(ctx context.Context, v *state.View, s *state.Us
 func checkRecord(v *state.View, s *state.UserStore, entry *directory.Entry) []directory.Step {
 	step := fmt.Sprintf("record of %s", entry.Name)
 	person := userFromEntry(v, s, entry)
-	row, err := person.toRecord(nil, "", person.Username, v.Counters().Level)
+	row, err := person.toRecord(nil, "", person.Username)
 	switch {
 	case errors.Is(err, ErrTooManyGroups):
 		return []directory.Step{{

@@ -303,7 +303,7 @@ func (u *Users) Update(ctx context.Context, v *state.View, tenant, id string, p 
 		reclaimFromSCIM(v, old, row)
 	}
 	if row.GetEmail() != old.GetEmail() || row.GetEmailVerified() != old.GetEmailVerified() {
-		endLinks(v, row)
+		endLinks(row)
 	}
 	if proto.Equal(row, old) { // disabling a user whom SCIM has deactivated means that it may not enable her again
 		row.DeactivatedWith = ""
@@ -362,7 +362,7 @@ func (u *Users) put(ctx context.Context, row *state.User, expect uint64, endLogi
 	if err != nil {
 		return nil, err
 	}
-	row.EmailKey = addressKey(v, row)
+	row.EmailKey = addressKey(row)
 	change := &command.PutUser{User: row, Expect: expect, EndLogins: endLogins}
 	if endLogins || row.GetDisabled() { // only when revoking, because TokensEnd is slow with many clients
 		change.RevokeUntil = u.cfg.TokensEnd(v, row.GetTenant())

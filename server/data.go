@@ -77,7 +77,7 @@ func loadSavedAddrs(cfg *config.Config, log *slog.Logger) (*savedAddrs, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	if p.NodeID == "" { // older data folders have the id only in the identity file
+	if p.NodeID == "" { // the file is damaged or lost
 		if err := readJSON(filepath.Join(cfg.Data, identityFile), p); err != nil {
 			return nil, err
 		}

@@ -51,7 +51,7 @@ func (n *forkedNode) Propose(_ context.Context, c command.Command) (command.Resu
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	v := n.LocalView()
-	if err := cmp.Or(n.admit(), cluster.CheckCommandLevel(c, v.Counters().Level)); err != nil {
+	if err := cmp.Or(n.admit(), cluster.CheckCommandLevel(v, c)); err != nil {
 		return command.Result{}, err
 	}
 	var key command.Key

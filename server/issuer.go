@@ -1,6 +1,9 @@
 package server
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // checkIssuer returns an error if the cluster's issuer is not the one in this node's configuration. Another
 // node has then changed the issuer, and this node would change it back at its next start.
@@ -14,7 +17,7 @@ func (s *Server) checkIssuer() error {
 
 // listWarnings returns the problems that an operator should fix, although the node works.
 func (s *Server) listWarnings() []string {
-	warnings := append(s.ids.ListWarnings(), s.settings.ListWarnings()...)
+	warnings := slices.Clone(s.settings.ListWarnings())
 	warnings = append(warnings, s.listSignerWarnings()...)
 	warnings = append(warnings, s.rivals.ListWarnings()...)
 	if err := s.checkIssuer(); err != nil {

@@ -7,7 +7,6 @@ import (
 
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/httpapi/gatewayapi"
-	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/crypto/tickets"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/tenants"
@@ -29,7 +28,6 @@ func (s *Server) leaderJobs() []cluster.Job {
 		}}
 	}
 	origin := audit.Origin{Actor: "keyraft"}
-	var addresses identity.AddressIndexer
 	return []cluster.Job{
 		job("signing-keys", time.Second, func(ctx context.Context) error { return s.services.keyJob.Run(audit.WithOrigin(ctx, origin)) }),
 		job("device-keys", 10*time.Minute, func(ctx context.Context) error {
@@ -47,7 +45,6 @@ func (s *Server) leaderJobs() []cluster.Job {
 			return (&tenants.Eraser{View: s.services.View, Propose: s.services.Propose}).Run(audit.WithOrigin(ctx, origin))
 		}),
 		job("silent-gateways", 5*time.Second, func(ctx context.Context) error { return s.services.pollers.CloseSilent(ctx) }),
-		job("address-index", 10*time.Second, func(ctx context.Context) error { return addresses.Run(ctx, s.services.Users) }),
 		job("pending-changes", 2*time.Second, func(ctx context.Context) error { return s.services.apps.RunPendingChanges(ctx) }),
 		job("api-key-reviews", time.Second, func(ctx context.Context) error { return s.services.apiKeys.RunReviews(ctx) }),
 		job("compare-key-managers", 10*time.Minute, func(ctx context.Context) error { return s.services.apps.RunCompare(ctx) }),

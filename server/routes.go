@@ -190,7 +190,6 @@ func (s *Server) opsDeps() opsapi.Deps {
 		Checks: []opsapi.Check{
 			{Name: "state", Err: s.checkState, Needed: true},
 			{Name: "signing_key", Err: s.checkSigningKey, Needed: true},
-			{Name: "shared_ids", Err: s.ids.Err},
 			{Name: "issuer", Err: s.checkIssuer},
 			{Name: "settings", Err: s.settings.Err},
 			{Name: "disk_space", Err: s.node.CheckSpace},

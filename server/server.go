@@ -85,7 +85,6 @@ type Server struct {
 	http      *httpapi.Server
 	rows      *tableRows
 	backups   *backup.Schedule // nil without backup.to
-	ids       *sharedIDs
 	settings  *settingsCheck
 	rivals    *rivals
 }
@@ -153,7 +152,6 @@ func (s *Server) buildServices() (err error) {
 	}
 	s.buildBackups()
 	close(s.assembled)
-	s.ids = &sharedIDs{view: s.node.LocalView, log: s.log}
 	s.settings = &settingsCheck{own: sharedSettings(&s.cfg.Config), nodes: s.node, log: s.log}
 	s.reg.MustRegister(s.settings.newCollector(), s.newHistoryCollector())
 	s.reg.MustRegister(s.newOutageCollectors()...)
@@ -364,10 +362,10 @@ func (s *Server) buildBootstrap() (*command.Bootstrap, error) {
 			Id: tokens.DefaultTenant, DisplayName: "Default", CreatedAt: time.Now().UnixMilli(),
 			Settings: &state.TenantSettings{
 				SigningAlg: s.cfg.Tokens.SigningAlg, AccessTokenLifetime: int64(s.cfg.Tokens.AccessTokenLifetime / time.Second),
+				RefuseUnknownScopes: true,
 			},
 		},
 	}
-	b.Tenant.Settings.SetRefuseUnknownScopes(true, command.Level)
 	for _, name := range tokens.SharedKeys() {
 		k, err := tokens.NewClusterKey(s.keys, name, 1, time.Now())
 		if err != nil {
@@ -414,7 +412,6 @@ func (s *Server) Run(ctx context.Context) error {
 	background.Go(func() { s.logOutages(opsCtx) })
 	background.Go(func() {
 		if s.node.AwaitReady(opsCtx) == nil {
-			s.ids.Run(opsCtx)
 		}
 	})
 	if s.cfg.OnStart != nil {

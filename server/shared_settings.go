@@ -105,7 +105,7 @@ func (c *settingsCheck) compare(ctx context.Context) {
 	c.warnings.Store(&found)
 }
 
-// listDifferences returns a warning for each setting in which one node differs. A node that is down or older
+// listDifferences returns a warning for each setting in which one node differs. A node that is down
 // does not answer, and gives no warning.
 func (c *settingsCheck) listDifferences(ctx context.Context, id string) (warnings []string) {
 	var other map[string]string

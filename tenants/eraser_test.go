@@ -93,7 +93,7 @@ func TestEraserDoesNotWaitForAbandonedChanges(t *testing.T) {
 	e.runEraser()
 	for _, one := range e.FSM.View().PendingChanges("acme") {
 		e.MustPropose(t, &command.PutPendingChange{
-			Expect: one.GetGeneration(), Errand: &state.PendingChange{
+			Expect: one.GetGeneration(), Change: &state.PendingChange{
 				Tenant: "acme", Application: one.GetApplication(), KeyId: one.GetKeyId(), GivenUp: true,
 			},
 		})

@@ -21,7 +21,7 @@ const (
 )
 
 // SharedKeys returns the names of the symmetric keys that all nodes share, such as the secret-hashing key.
-// They are created at bootstrap, or by the leader after an upgrade.
+// They are created at bootstrap.
 func SharedKeys() []string { return []string{KeyHash, KeyTag, KeyCode, KeyNonce, KeyPairwise} }
 
 // SealLabel returns the label (associated data) with which one version of a cluster key is encrypted.

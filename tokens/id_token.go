@@ -71,12 +71,8 @@ func SealLogin(sealer *Sealer, v *state.View, tenant, grant, scope, session stri
 
 // openLogin decrypts the jti of a verified ID token, which holds the token's scope, grant ID and data for
 // revocation checks. It copies those values into c and clears c.JTI. It returns false if decryption fails, as
-// after an emergency key rotation. An ID token without jti, from an earlier release, gets no scope.
+// after an emergency key rotation.
 func openLogin(sealer *Sealer, v *state.View, tenant string, c *TokenInfo) (bool, error) {
-	c.Scope = ""
-	if c.JTI == "" {
-		return true, nil
-	}
 	plain, err := sealer.Open(v, loginLabel(tenant), c.JTI)
 	var login sealedLogin
 	if err != nil || json.Unmarshal(plain, &login) != nil {

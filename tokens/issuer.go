@@ -96,13 +96,10 @@ func TenantHostOf(v *state.View, host []byte) *state.TenantHost {
 	return &state.TenantHost{Tenant: tenant, Issuer: issuerAt(cluster.GetIssuer(), string(name))}
 }
 
-// loginIssuerLevel is the feature level from which grants and sessions record their issuer.
-const loginIssuerLevel = 5
-
 // LoginIssuer returns the issuer of the current request, to be stored with a login. It returns "" if the tenant
 // has only one.
 func LoginIssuer(v *state.View, tenant string) string {
-	if t, _ := v.Tenant(tenant); len(t.GetHosts()) == 0 || v.Counters().Level < loginIssuerLevel {
+	if t, _ := v.Tenant(tenant); len(t.GetHosts()) == 0 {
 		return ""
 	}
 	cluster, _ := v.Cluster()

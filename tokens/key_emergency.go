@@ -9,7 +9,6 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/oauth"
 )
 
 // devicePatience is how long an emergency rotation waits for a device's key that its caller has not asked for.
@@ -34,9 +33,6 @@ func (j *KeyJob) ReplaceKeys(ctx context.Context, e Emergency) (Revoked, error) 
 	v, err := j.cfg.View(ctx, state.Linearizable)
 	if err != nil {
 		return Revoked{}, fmt.Errorf("read the signing keys: %w", err)
-	}
-	if v.Counters().Level < command.KindLevel(command.KindReplaceKeys) {
-		return Revoked{}, oauth.TemporarilyUnavailable.With("an emergency rotation needs a newer version on all nodes; finish the upgrade, or revoke each key by its key_id").WithRetryAfter(5)
 	}
 	keys, err := j.generateReplacements(ctx, v, e)
 	if err != nil {

@@ -122,9 +122,6 @@ func (j *KeyJob) Run(ctx context.Context) error {
 const scanInterval = 60_000
 
 func (j *KeyJob) run(ctx context.Context, v *state.View) error {
-	if err := j.ensureSharedKeys(ctx, v); err != nil {
-		return err
-	}
 	var postponed error // a signer that is down must not hold up the keys of other signers
 	for _, algs := range [][]string{SigningAlgs()[:2], SigningAlgs()[2:]} {
 		for _, t := range v.Tenants() {
@@ -144,28 +141,6 @@ func (j *KeyJob) run(ctx context.Context, v *state.View) error {
 		}
 	}
 	return errors.Join(j.dropExpiredKeys(ctx, v), postponed)
-}
-
-// ensureSharedKeys creates any missing symmetric keys that all nodes share, such as the secret-hashing key.
-// Keys can be missing after an upgrade to a version that needs more of them.
-func (j *KeyJob) ensureSharedKeys(ctx context.Context, v *state.View) error {
-	for _, name := range SharedKeys() {
-		if len(v.ClusterKeys(name)) > 0 {
-			continue
-		}
-		k, err := NewClusterKey(j.cfg.Ring, name, 1, j.cfg.Now())
-		if err != nil {
-			return err
-		}
-		result, err := j.cfg.Propose(ctx, &command.PutClusterKey{Key: k, NewVersion: true})
-		if err == nil && result.Reject != command.Exists { // Exists: another leader created it first
-			err = result.Err()
-		}
-		if err != nil {
-			return fmt.Errorf("create the shared key %q: %w", name, err)
-		}
-	}
-	return nil
 }
 
 // advanceRotation performs the next due rotation step for one tenant and algorithm.
@@ -271,13 +246,9 @@ func (j *KeyJob) add(ctx context.Context, v *state.View, tenant, alg, signer str
 		return err
 	}
 	k.SignsFrom = j.cfg.Now().Add(j.cfg.minPublication()).UnixMilli()
-	put := &command.PutSigningKey{Key: k}
-	if v.Counters().Level >= signerLevel && (len(j.cfg.Signers) > 0 || newest.GetSigner() != "") {
+	put := &command.PutSigningKey{Key: k, ReadIndex: v.Index(), First: newest == nil}
+	if len(j.cfg.Signers) > 0 || newest.GetSigner() != "" {
 		put.Follows = newest.GetId()
-	}
-	if v.Counters().Level >= command.KindLevel(command.KindReplaceKeys) {
-		put.ReadIndex = v.Index()
-		put.First = newest == nil
 	}
 	result, err := j.cfg.Propose(ctx, put)
 	if err != nil {

@@ -18,9 +18,6 @@ import (
 
 // This file decides which signer gets a new key, and removes unused keys from devices (ADR 87).
 
-// signerLevel is the lowest cluster feature level at which a signing key can name a signer.
-const signerLevel = 2
-
 // SignerName returns the name of the key's signer, which is signers.BuiltIn if the node itself signs.
 func SignerName(row *state.SigningKey) string { return cmp.Or(row.GetSigner(), signers.BuiltIn) }
 
@@ -86,9 +83,6 @@ func (j *KeyJob) placeKey(tenant, alg, chosen string, newest *state.SigningKey) 
 
 // generateAt generates a signing key at the given place.
 func (j *KeyJob) generateAt(ctx context.Context, v *state.View, tenant, alg string, at placement) (*state.SigningKey, error) {
-	if at.signer != "" && v.Counters().Level < signerLevel {
-		return nil, oauth.TemporarilyUnavailable.With("external signers need a newer version on all nodes; finish the upgrade first").WithRetryAfter(5)
-	}
 	if !at.inDevice {
 		row, err := newSigningKey(j.cfg.Ring, tenant, alg, j.cfg.RSAKeys)
 		if err == nil {

@@ -17,7 +17,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/signers"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/test/testutil/testnode"
 	"github.com/keyraft/keyraft/test/testutil/testsigner"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -97,27 +96,4 @@ func TestSlowDeviceDelaysNoOtherRotation(t *testing.T) {
 	_, err := k.job.RotateKey(t.Context(), "default", "ES256", true)
 	d.SignalLatest("CONT")
 	require.NoError(t, errors.Join(err, <-slow, <-slow))
-}
-
-// TestSignersWaitForUpgrade checks that no command has a field on which a node of feature level 1 would halt.
-func TestSignersWaitForUpgrade(t *testing.T) {
-	t.Parallel()
-	n := testnode.New(t, testnode.Options{FeatureLevel: 1, Before: func(c command.Command) error {
-		if put, ok := c.(*command.PutSigningKey); ok {
-			assert.Empty(t, put.GetFollows(), "a field of level 2")
-			assert.Empty(t, put.GetKey().GetSigner(), "a field of level 2")
-		}
-		return nil
-	}})
-	job, err := tokens.NewKeyJob(tokens.KeyJobConfig{
-		View: n.View, Propose: n.Propose, Ring: n.Ring, Now: n.Now, Signers: signers.Set{"fast": startSigner(t, "/missing", "fast=openssl")},
-	})
-	require.NoError(t, err)
-	if _, err := job.RotateKeyTo(t.Context(), "default", "RS256", "fast", true); !errors.Is(err, oauth.TemporarilyUnavailable) {
-		t.Errorf("a rotation to a signer returns %v", err)
-	}
-	for range 2 {
-		_, err = job.RotateKey(t.Context(), "default", "ES256", true)
-		require.NoError(t, err)
-	}
 }

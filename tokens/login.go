@@ -62,12 +62,12 @@ func loginOf(payload string) Login {
 		Act      json.RawMessage `json:"act"`
 		Details  json.RawMessage `json:"authorization_details"`
 		Userinfo []string        `json:"userinfo_claims"`
-		Outage   any             `json:"outage"` // an earlier release let a custom claim have this name
+		Outage   bool            `json:"outage"`
 	}
 	if json.Unmarshal([]byte(payload), &m) != nil {
 		return Login{} // local tokens never use other types for these claims
 	}
-	return Login{m.AuthTime, m.ACR, m.AMR, m.Act, m.Details, m.Userinfo, customOf(payload), m.Outage == true}
+	return Login{m.AuthTime, m.ACR, m.AMR, m.Act, m.Details, m.Userinfo, customOf(payload), m.Outage}
 }
 
 // customOf returns the payload's custom claims as a JSON object sorted by name, or nil if there are

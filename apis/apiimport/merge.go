@@ -102,7 +102,7 @@ func (m *merger) mergeResources(in Import) {
 			if pairs[key] == nil {
 				keys, pairs[key] = append(keys, key), new([2]match.Resource)
 			}
-			if pairs[key][side].Path == "" { // of two equal paths from an older release, the first counts
+			if pairs[key][side].Path == "" { // of two equal paths, the first counts
 				pairs[key][side] = r
 			}
 		}

@@ -237,7 +237,7 @@ func (c *converter) tightenWildcard(wildcard operation) rule {
 	return wildcard.rule
 }
 
-// toResource uses scope sets only where it must, because older gateways do not know them.
+// toResource uses scope sets only where a plain list of scopes cannot say the same.
 func (o operation) toResource() match.Resource {
 	out := match.Resource{Method: o.method, Path: o.path, Public: o.public, Closed: !o.public && len(o.sets) == 0}
 	if slices.ContainsFunc(o.sets, func(set []string) bool { return len(set) > 1 }) {

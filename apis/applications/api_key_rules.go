@@ -12,9 +12,6 @@ import (
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
-// APIKeyLevel is the cluster feature level from which API keys and their settings can be stored.
-const APIKeyLevel = 2
-
 // Limits of one API key. Gateways hold every key in memory.
 const (
 	maxKeyNetworks   = 32
@@ -53,8 +50,6 @@ func (s *APIKeys) FindApplicant(v *state.View, dev *Developer, application strin
 	grants := m.GetGrantTypes()
 	allowsGrant := len(grants) == 0 || slices.Contains(grants, string(oauth.GrantClientCredentials))
 	switch {
-	case v.Counters().Level < APIKeyLevel:
-		return nil, &Refused{CodeConflict, "a member of this cluster still runs an older version; finish the upgrade, then create API keys"}
 	case !tenant.AllowsAPIKeys():
 		return nil, &Refused{CodeForbidden, "the tenant requires DPoP or does not allow client_credentials, so it has no API keys; use an OAuth client"}
 	case !dev.Admin && (!m.GetRegistration() || !allowsGrant):

@@ -445,9 +445,6 @@ func (s *Service) AcceptShare(ctx context.Context, v *state.View, dev *Developer
 }
 
 func (s *Service) decideShare(ctx context.Context, v *state.View, dev *Developer, id, decision string, expect uint64) error {
-	if v.Counters().Level < vettingLevel {
-		expect = 0 // older nodes do not know the field
-	}
 	app, err := s.Get(v, dev, id)
 	if err != nil {
 		return err
@@ -477,8 +474,7 @@ func (s *Service) Delete(ctx context.Context, v *state.View, dev *Developer, id 
 	case err == nil && app.GetTenant() != dev.Tenant:
 		return s.decideShare(ctx, v, dev, id, state.ShareEnded, expect)
 	}
-	byDeveloper := !dev.Admin && v.Counters().Level >= vettingLevel
-	err = s.cfg.Propose.Commit(ctx, &command.DeleteApplication{Tenant: dev.Tenant, Id: id, Expect: expect, ByDeveloper: byDeveloper})
+	err = s.cfg.Propose.Commit(ctx, &command.DeleteApplication{Tenant: dev.Tenant, Id: id, Expect: expect, ByDeveloper: !dev.Admin})
 	if errors.Is(err, command.NotReady) {
 		return errFull
 	}

@@ -13,8 +13,6 @@ const (
 	// fieldResources is the built-in key manager's setting that lists a client's audiences.
 	fieldResources       = "resources"
 	fieldDefaultAudience = "default_audience"
-	// defaultAudienceLevel is the cluster feature level from which applications store a default audience.
-	defaultAudienceLevel = 2
 )
 
 // checkResources validates the token audiences that a developer requests for an application's OAuth client at
@@ -47,10 +45,8 @@ func checkResources(v *state.View, dev *Developer, app *state.Application, m *st
 // developer's roles. The token endpoint applies the rules again for each token.
 func askAPIs(v *state.View, dev *Developer, app *state.Application, audience string) (ruled, refused bool) {
 	v.EachAudienceRule(app.GetTenant(), oauth.NormalizeAudience(audience), func(rule *state.AudienceRule) bool {
-		if access := rule.GetAccess(); access != nil {
-			ruled = ruled || !rule.GetDormant()
-			refused = !admitsDeveloper(access, dev, app)
-		}
+		ruled = ruled || !rule.GetDormant()
+		refused = !admitsDeveloper(rule.GetAccess(), dev, app)
 		return !refused
 	})
 	return ruled, refused
@@ -85,8 +81,6 @@ func checkDefaultAudience(v *state.View, dev *Developer, app *state.Application,
 		return nil
 	case !oauth.ValidAudience(audience):
 		return validation.Errorf(fieldDefaultAudience, "one name or URI without fragment is needed, in printable ASCII without spaces or quotes")
-	case v.Counters().Level < defaultAudienceLevel:
-		return validation.Errorf(fieldDefaultAudience, "a member of this cluster still runs an older version; finish the upgrade, then set this field")
 	}
 	if ruled, refused := askAPIs(v, dev, app, audience); !dev.Admin && (!ruled || refused) {
 		return errNotAdmitted(fieldDefaultAudience, audience)

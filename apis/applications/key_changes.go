@@ -104,7 +104,7 @@ func (s *Service) UpdateKey(ctx context.Context, v *state.View, dev *Developer, 
 	}
 	next := proto.CloneOf(r.key)
 	in.applyTo(next, settings)
-	next.VettedBy = vettedBy(ctx, v, dev)
+	next.VettedBy = vettedBy(ctx, dev)
 	next.State = state.KeyPending
 	next.Step = stepUpdate
 	next.Error = ""
@@ -401,7 +401,7 @@ func (s *Service) MapKey(
 		if !isAdminOf(dev, m) {
 			return nil, &Refused{CodeForbidden, "only an administrator can let developers change a mapped client; leave managed out"}
 		}
-		k.Managed = v.Counters().Level >= vettingLevel
+		k.Managed = true
 	}
 	if secret == "" && !isAdminOf(dev, m) {
 		return nil, validation.Errorf("consumer_secret", "the client's own secret is needed; an administrator of the key manager may leave it out")

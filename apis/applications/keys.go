@@ -202,7 +202,7 @@ func (s *Service) GenerateKey(ctx context.Context, v *state.View, dev *Developer
 	if err != nil {
 		return nil, err
 	}
-	approved := m.GetName() == match.Resident && vettedBy(ctx, v, dev) != "" &&
+	approved := m.GetName() == match.Resident && vettedBy(ctx, dev) != "" &&
 		(authz.HasUserGrant(in.GrantTypes) || len(in.Scopes)+len(settings[fieldResources]) > 0)
 	if approved || slices.ContainsFunc(in.Scopes, func(scope string) bool { return strings.HasPrefix(scope, oauth.OwnScopes) }) {
 		if err := authz.CheckEffectsIn(ctx, dev.Tenant, authz.Register); err != nil {
@@ -252,7 +252,7 @@ func (s *Service) resolveExistingKey(
 	}
 	idem, keyed := command.KeyFrom(ctx)
 	repeats := keyed && bytes.HasPrefix(k.GetRequest(), idem.Key[:])
-	if repeats && !bytes.HasPrefix(append(idem.Key[:], idem.Body[:]...), k.GetRequest()) { // old records store only the idempotency key
+	if repeats && !bytes.HasPrefix(append(idem.Key[:], idem.Body[:]...), k.GetRequest()) { // the record has only the start of the body's hash
 		return nil, command.KeyReused
 	}
 	if derives, ok := connector.(keymanagers.Repeater); ok && repeats {
@@ -320,7 +320,7 @@ func (s *Service) storePendingKey(
 	k.State, k.Step, k.Error, k.Attempts = state.KeyPending, stepRegister, "", k.GetAttempts()+1
 	k.Until = s.cfg.Now().Add(workTimeout).UnixMilli()
 	in.applyTo(k, settings)
-	k.VettedBy = vettedBy(ctx, v, dev)
+	k.VettedBy = vettedBy(ctx, dev)
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	return s.storeKey(ctx, k, old.GetGeneration(), false)

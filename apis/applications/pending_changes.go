@@ -103,7 +103,7 @@ func (s *Service) tryPending(ctx context.Context, v *state.View, e *state.Pendin
 	next.Error = truncateError(err.Error())
 	next.NextAt = s.cfg.Now().Add(pauseAfter(next.GetAttempts())).UnixMilli()
 	next.GivenUp = s.cfg.Now().UnixMilli()-e.GetCreatedAt() > giveUpAfter.Milliseconds()
-	_, _ = s.proposeWithNewKey(ctx, &command.PutPendingChange{Errand: next, Expect: e.GetGeneration()}) // on failure it is just retried sooner
+	_, _ = s.proposeWithNewKey(ctx, &command.PutPendingChange{Change: next, Expect: e.GetGeneration()}) // on failure it is just retried sooner
 	return !errors.Is(err, keymanagers.ErrUnreachable) && !errors.Is(err, keymanagers.ErrBusy)
 }
 

@@ -15,14 +15,10 @@ import (
 	"github.com/keyraft/keyraft/tenants/authz"
 )
 
-// vettingLevel is the cluster feature level from which all nodes can store the administrator who approved an
-// application's OAuth client. A cluster's feature level is raised after its nodes are upgraded.
-const vettingLevel = 2
-
 // vettedBy returns the administrator's name to record as the approver of a new OAuth client. It returns "" if
-// the caller is not an administrator, or if the cluster has not yet been upgraded to store approvals.
-func vettedBy(ctx context.Context, v *state.View, dev *Developer) string {
-	if !dev.Admin || v.Counters().Level < vettingLevel {
+// the caller is not an administrator.
+func vettedBy(ctx context.Context, dev *Developer) string {
+	if !dev.Admin {
 		return ""
 	}
 	return cmp.Or(audit.ActorOf(ctx), "administrator")

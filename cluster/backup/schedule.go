@@ -99,9 +99,6 @@ func (s *Schedule) isDue() bool {
 }
 
 func (s *Schedule) store(ctx context.Context) error {
-	if s.View().Counters().Level < command.KindLevel(command.KindRecordBackup) {
-		return errors.New("it needs this release on every node; finish the upgrade")
-	}
 	to, err := s.Folder()
 	if err != nil {
 		return err

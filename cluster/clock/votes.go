@@ -62,9 +62,6 @@ type clockVotes struct {
 
 // record stores the wall clock that a node reported. sent and received are monotonic times.
 func (c *clockVotes) record(id string, clock, sent, received int64) {
-	if clock == 0 { // the node runs an older version
-		return
-	}
 	next := sample{span: spanOf(clock, sent, received), sent: sent}
 	c.mu.Lock()
 	defer c.mu.Unlock()

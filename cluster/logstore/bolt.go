@@ -73,17 +73,17 @@ func (e *boltEngine) SetUint64(key []byte, value uint64) error {
 	return e.Set(key, binary.BigEndian.AppendUint64(nil, value))
 }
 
-// Get verifies and removes the checksum. A value from an older release has none.
+// Get verifies and removes the checksum.
 func (e *boltEngine) Get(key []byte) ([]byte, error) {
 	stored, err := e.BoltStore.Get(key)
-	end := len(stored) - len(checksumMark) - crc32.Size
-	if !isVoteKey(key) || end < 0 || !bytes.HasPrefix(stored[end:], []byte(checksumMark)) {
+	if err != nil || !isVoteKey(key) {
 		return stored, err
 	}
-	if !bytes.Equal(stored, withChecksum(key, stored[:end])) {
+	value := stored[:max(len(stored)-crc32.Size, 0)]
+	if !bytes.Equal(stored, withChecksum(key, value)) {
 		return nil, fmt.Errorf("%w: the checksum of %s is wrong", errDamaged, key)
 	}
-	return stored[:end], nil
+	return value, nil
 }
 
 func (e *boltEngine) GetUint64(key []byte) (uint64, error) {
@@ -97,10 +97,6 @@ func (e *boltEngine) GetUint64(key []byte) (uint64, error) {
 	return binary.BigEndian.Uint64(value), nil
 }
 
-// checksumMark stands between a value and its checksum. An older release reads only the first eight bytes of a
-// number. It does not recognize the candidate, and so refuses to repeat its vote in that term, which is safe.
-const checksumMark = "\x00crc:"
-
 func isVoteKey(key []byte) bool {
 	return string(key) == keyTerm || string(key) == keyVoteTerm || string(key) == keyCandidate
 }
@@ -110,7 +106,7 @@ func withChecksum(key, value []byte) []byte {
 	if !isVoteKey(key) {
 		return value
 	}
-	return binary.BigEndian.AppendUint32(slices.Concat(value, []byte(checksumMark)), crc32.ChecksumIEEE(value))
+	return binary.BigEndian.AppendUint32(slices.Clone(value), crc32.ChecksumIEEE(value))
 }
 
 // openBolt opens the bbolt file. If the file is damaged, it returns an error instead of panicking.

@@ -103,7 +103,7 @@ type Store struct {
 }
 
 // Open opens or creates the bbolt file at path, including its directory. It reads the
-// whole file, which takes seconds for several GB. Opening writes to the file, so call CheckFormat first.
+// whole file, which takes seconds for several GB.
 //
 // It fails within two seconds if another process has the file open. If the file
 // is damaged, move the data folder away and let the node rejoin. Errors are only returned; they do not trigger

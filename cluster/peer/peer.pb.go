@@ -28,8 +28,8 @@ type Batch struct {
 	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	Count         uint32                 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
 	Envelopes     []byte                 `protobuf:"bytes,3,opt,name=envelopes,proto3" json:"envelopes,omitempty"`
-	Epoch         uint64                 `protobuf:"varint,5,opt,name=epoch,proto3" json:"epoch,omitempty"`                 // epoch of the state that the commands are based on; 0: unknown
-	Traceparents  []string               `protobuf:"bytes,1000,rep,name=traceparents,proto3" json:"traceparents,omitempty"` // spans of the traced requests in the batch (W3C Trace Context)
+	Epoch         uint64                 `protobuf:"varint,4,opt,name=epoch,proto3" json:"epoch,omitempty"`              // epoch of the state that the commands are based on; 0: unknown
+	Traceparents  []string               `protobuf:"bytes,5,rep,name=traceparents,proto3" json:"traceparents,omitempty"` // spans of the traced requests in the batch (W3C Trace Context)
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -99,9 +99,8 @@ func (x *Batch) GetTraceparents() []string {
 	return nil
 }
 
-// Outcome is the response to a Batch. Code 0: results holds one result per command. Code 1: the
-// batch was not applied. Code 2: the outcome is unknown. Code 3: a restore replaced the state
-// that the batch was based on.
+// Outcome is the response to a Batch. Code 0: results holds one result per command. Code 1: the batch was not
+// applied. Code 2: the outcome is unknown. Code 3: a restore replaced the state that the batch was based on.
 type Outcome struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -172,9 +171,9 @@ func (x *Outcome) GetReason() string {
 
 type ReadIndexRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	AppliedIndex  uint64                 `protobuf:"varint,480,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"` // the last entry that the caller has applied
-	AppliedTerm   uint64                 `protobuf:"varint,481,opt,name=applied_term,json=appliedTerm,proto3" json:"applied_term,omitempty"`
-	Traceparents  []string               `protobuf:"bytes,1000,rep,name=traceparents,proto3" json:"traceparents,omitempty"` // spans of the traced requests that wait for the answer
+	AppliedIndex  uint64                 `protobuf:"varint,1,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"` // the last entry that the caller has applied
+	AppliedTerm   uint64                 `protobuf:"varint,2,opt,name=applied_term,json=appliedTerm,proto3" json:"applied_term,omitempty"`
+	Traceparents  []string               `protobuf:"bytes,3,rep,name=traceparents,proto3" json:"traceparents,omitempty"` // spans of the traced requests that wait for the answer
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -234,12 +233,12 @@ type ReadIndexAnswer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
 	Term          uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
-	Epoch         uint64                 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`                               // epoch of the leader's state after it confirmed its leadership
-	Clock         int64                  `protobuf:"varint,460,opt,name=clock,proto3" json:"clock,omitempty"`                             // the leader's own clock in milliseconds; 0: unknown
-	Chain         []byte                 `protobuf:"bytes,480,opt,name=chain,proto3" json:"chain,omitempty"`                              // the leader's hash chain at index; empty from older versions
-	ChainEpoch    uint64                 `protobuf:"varint,481,opt,name=chain_epoch,json=chainEpoch,proto3" json:"chain_epoch,omitempty"` // epoch of the leader's state at index
-	LastIndex     uint64                 `protobuf:"varint,482,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`    // end of the leader's log after the request arrived; 0 from older versions
-	Conflict      bool                   `protobuf:"varint,483,opt,name=conflict,proto3" json:"conflict,omitempty"`                       // the leader's log has an entry of another term at the caller's applied_index
+	Epoch         uint64                 `protobuf:"varint,3,opt,name=epoch,proto3" json:"epoch,omitempty"`                             // epoch of the leader's state after it confirmed its leadership
+	Clock         int64                  `protobuf:"varint,4,opt,name=clock,proto3" json:"clock,omitempty"`                             // the leader's own clock in milliseconds
+	Chain         []byte                 `protobuf:"bytes,5,opt,name=chain,proto3" json:"chain,omitempty"`                              // the leader's hash chain at index
+	ChainEpoch    uint64                 `protobuf:"varint,6,opt,name=chain_epoch,json=chainEpoch,proto3" json:"chain_epoch,omitempty"` // epoch of the leader's state at index
+	LastIndex     uint64                 `protobuf:"varint,7,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`    // end of the leader's log after the request arrived
+	Conflict      bool                   `protobuf:"varint,8,opt,name=conflict,proto3" json:"conflict,omitempty"`                       // the leader's log has an entry of another term at the caller's applied_index
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -386,8 +385,8 @@ type ConfirmAnswer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Nonce         uint64                 `protobuf:"varint,1,opt,name=nonce,proto3" json:"nonce,omitempty"`
 	Term          uint64                 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
-	Clock         int64                  `protobuf:"varint,3,opt,name=clock,proto3" json:"clock,omitempty"`                            // milliseconds
-	DiskLevel     uint32                 `protobuf:"varint,500,opt,name=disk_level,json=diskLevel,proto3" json:"disk_level,omitempty"` // watermarks that the voter's disk has passed: 0, 1 or 2
+	Clock         int64                  `protobuf:"varint,3,opt,name=clock,proto3" json:"clock,omitempty"`                          // milliseconds
+	DiskLevel     uint32                 `protobuf:"varint,4,opt,name=disk_level,json=diskLevel,proto3" json:"disk_level,omitempty"` // watermarks that the voter's disk has passed: 0, 1 or 2
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -503,11 +502,11 @@ type StatusAnswer struct {
 	Clock          int64                  `protobuf:"varint,13,opt,name=clock,proto3" json:"clock,omitempty"`
 	Chain          []byte                 `protobuf:"bytes,14,opt,name=chain,proto3" json:"chain,omitempty"`
 	LastContactMs  int64                  `protobuf:"varint,15,opt,name=last_contact_ms,json=lastContactMs,proto3" json:"last_contact_ms,omitempty"`
-	DiskSize       uint64                 `protobuf:"varint,16,opt,name=disk_size,json=diskSize,proto3" json:"disk_size,omitempty"`                      // size in bytes of the data folder's file system; 0: unknown; level 1
-	DiskFree       uint64                 `protobuf:"varint,17,opt,name=disk_free,json=diskFree,proto3" json:"disk_free,omitempty"`                      // bytes; level 1
-	Instance       string                 `protobuf:"bytes,480,opt,name=instance,proto3" json:"instance,omitempty"`                                      // random for each start; tells a node from a copy of it
-	LeaderSilentMs int64                  `protobuf:"varint,481,opt,name=leader_silent_ms,json=leaderSilentMs,proto3" json:"leader_silent_ms,omitempty"` // for how long all read index requests to the leader have failed
-	LogWriteMs     int64                  `protobuf:"varint,482,opt,name=log_write_ms,json=logWriteMs,proto3" json:"log_write_ms,omitempty"`             // how long the quickest of the recent log writes took
+	DiskSize       uint64                 `protobuf:"varint,16,opt,name=disk_size,json=diskSize,proto3" json:"disk_size,omitempty"`                     // size in bytes of the data folder's file system; 0: unknown
+	DiskFree       uint64                 `protobuf:"varint,17,opt,name=disk_free,json=diskFree,proto3" json:"disk_free,omitempty"`                     // bytes
+	Instance       string                 `protobuf:"bytes,18,opt,name=instance,proto3" json:"instance,omitempty"`                                      // random for each start; tells a node from a copy of it
+	LeaderSilentMs int64                  `protobuf:"varint,19,opt,name=leader_silent_ms,json=leaderSilentMs,proto3" json:"leader_silent_ms,omitempty"` // for how long all read index requests to the leader have failed
+	LogWriteMs     int64                  `protobuf:"varint,20,opt,name=log_write_ms,json=logWriteMs,proto3" json:"log_write_ms,omitempty"`             // how long the quickest of the recent log writes took
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -928,8 +927,8 @@ type Chunk struct {
 	Foreign       bool                   `protobuf:"varint,2,opt,name=foreign,proto3" json:"foreign,omitempty"` // set on the first chunk only
 	Size          int64                  `protobuf:"varint,3,opt,name=size,proto3" json:"size,omitempty"`
 	KeepRefresh   bool                   `protobuf:"varint,4,opt,name=keep_refresh,json=keepRefresh,proto3" json:"keep_refresh,omitempty"` // set on the first chunk only
-	Exact         bool                   `protobuf:"varint,820,opt,name=exact,proto3" json:"exact,omitempty"`                              // set on the first chunk only
-	DryRun        bool                   `protobuf:"varint,821,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`              // set on the first chunk only
+	Exact         bool                   `protobuf:"varint,5,opt,name=exact,proto3" json:"exact,omitempty"`                                // set on the first chunk only
+	DryRun        bool                   `protobuf:"varint,6,opt,name=dry_run,json=dryRun,proto3" json:"dry_run,omitempty"`                // set on the first chunk only
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1008,14 +1007,10 @@ func (x *Chunk) GetDryRun() bool {
 
 type RestoreAnswer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Epoch         uint64                 `protobuf:"varint,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	Index         uint64                 `protobuf:"varint,2,opt,name=index,proto3" json:"index,omitempty"`
-	Head          uint64                 `protobuf:"varint,3,opt,name=head,proto3" json:"head,omitempty"`
-	Code          uint32                 `protobuf:"varint,4,opt,name=code,proto3" json:"code,omitempty"`
-	Reason        string                 `protobuf:"bytes,5,opt,name=reason,proto3" json:"reason,omitempty"`
-	MachineCode   string                 `protobuf:"bytes,6,opt,name=machine_code,json=machineCode,proto3" json:"machine_code,omitempty"`
-	Warnings      []string               `protobuf:"bytes,460,rep,name=warnings,proto3" json:"warnings,omitempty"`
-	Result        []byte                 `protobuf:"bytes,820,opt,name=result,proto3" json:"result,omitempty"` // the whole member.RestoreResult as JSON
+	Code          uint32                 `protobuf:"varint,1,opt,name=code,proto3" json:"code,omitempty"`
+	Reason        string                 `protobuf:"bytes,2,opt,name=reason,proto3" json:"reason,omitempty"`
+	MachineCode   string                 `protobuf:"bytes,3,opt,name=machine_code,json=machineCode,proto3" json:"machine_code,omitempty"`
+	Result        []byte                 `protobuf:"bytes,4,opt,name=result,proto3" json:"result,omitempty"` // the member.RestoreResult as JSON
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1050,27 +1045,6 @@ func (*RestoreAnswer) Descriptor() ([]byte, []int) {
 	return file_cluster_peer_peer_proto_rawDescGZIP(), []int{13}
 }
 
-func (x *RestoreAnswer) GetEpoch() uint64 {
-	if x != nil {
-		return x.Epoch
-	}
-	return 0
-}
-
-func (x *RestoreAnswer) GetIndex() uint64 {
-	if x != nil {
-		return x.Index
-	}
-	return 0
-}
-
-func (x *RestoreAnswer) GetHead() uint64 {
-	if x != nil {
-		return x.Head
-	}
-	return 0
-}
-
 func (x *RestoreAnswer) GetCode() uint32 {
 	if x != nil {
 		return x.Code
@@ -1092,13 +1066,6 @@ func (x *RestoreAnswer) GetMachineCode() string {
 	return ""
 }
 
-func (x *RestoreAnswer) GetWarnings() []string {
-	if x != nil {
-		return x.Warnings
-	}
-	return nil
-}
-
 func (x *RestoreAnswer) GetResult() []byte {
 	if x != nil {
 		return x.Result
@@ -1110,43 +1077,43 @@ var File_cluster_peer_peer_proto protoreflect.FileDescriptor
 
 const file_cluster_peer_peer_proto_rawDesc = "" +
 	"\n" +
-	"\x17cluster/peer/peer.proto\x12\x0fkeyraft.peer.v1\"\x8c\x01\n" +
+	"\x17cluster/peer/peer.proto\x12\x0fkeyraft.peer.v1\"\x85\x01\n" +
 	"\x05Batch\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x14\n" +
 	"\x05count\x18\x02 \x01(\rR\x05count\x12\x1c\n" +
 	"\tenvelopes\x18\x03 \x01(\fR\tenvelopes\x12\x14\n" +
-	"\x05epoch\x18\x05 \x01(\x04R\x05epoch\x12#\n" +
-	"\ftraceparents\x18\xe8\a \x03(\tR\ftraceparentsJ\x04\b\x04\x10\x05\"_\n" +
+	"\x05epoch\x18\x04 \x01(\x04R\x05epoch\x12\"\n" +
+	"\ftraceparents\x18\x05 \x03(\tR\ftraceparents\"_\n" +
 	"\aOutcome\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04code\x18\x02 \x01(\rR\x04code\x12\x18\n" +
 	"\aresults\x18\x03 \x01(\fR\aresults\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\x81\x01\n" +
-	"\x10ReadIndexRequest\x12$\n" +
-	"\rapplied_index\x18\xe0\x03 \x01(\x04R\fappliedIndex\x12\"\n" +
-	"\fapplied_term\x18\xe1\x03 \x01(\x04R\vappliedTerm\x12#\n" +
-	"\ftraceparents\x18\xe8\a \x03(\tR\ftraceparents\"\xde\x01\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\"~\n" +
+	"\x10ReadIndexRequest\x12#\n" +
+	"\rapplied_index\x18\x01 \x01(\x04R\fappliedIndex\x12!\n" +
+	"\fapplied_term\x18\x02 \x01(\x04R\vappliedTerm\x12\"\n" +
+	"\ftraceparents\x18\x03 \x03(\tR\ftraceparents\"\xd9\x01\n" +
 	"\x0fReadIndexAnswer\x12\x14\n" +
 	"\x05index\x18\x01 \x01(\x04R\x05index\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x14\n" +
-	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12\x15\n" +
-	"\x05clock\x18\xcc\x03 \x01(\x03R\x05clock\x12\x15\n" +
-	"\x05chain\x18\xe0\x03 \x01(\fR\x05chain\x12 \n" +
-	"\vchain_epoch\x18\xe1\x03 \x01(\x04R\n" +
-	"chainEpoch\x12\x1e\n" +
+	"\x05epoch\x18\x03 \x01(\x04R\x05epoch\x12\x14\n" +
+	"\x05clock\x18\x04 \x01(\x03R\x05clock\x12\x14\n" +
+	"\x05chain\x18\x05 \x01(\fR\x05chain\x12\x1f\n" +
+	"\vchain_epoch\x18\x06 \x01(\x04R\n" +
+	"chainEpoch\x12\x1d\n" +
 	"\n" +
-	"last_index\x18\xe2\x03 \x01(\x04R\tlastIndex\x12\x1b\n" +
-	"\bconflict\x18\xe3\x03 \x01(\bR\bconflict\":\n" +
+	"last_index\x18\a \x01(\x04R\tlastIndex\x12\x1a\n" +
+	"\bconflict\x18\b \x01(\bR\bconflict\":\n" +
 	"\x0eConfirmRequest\x12\x14\n" +
 	"\x05nonce\x18\x01 \x01(\x04R\x05nonce\x12\x12\n" +
-	"\x04term\x18\x02 \x01(\x04R\x04term\"o\n" +
+	"\x04term\x18\x02 \x01(\x04R\x04term\"n\n" +
 	"\rConfirmAnswer\x12\x14\n" +
 	"\x05nonce\x18\x01 \x01(\x04R\x05nonce\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x14\n" +
-	"\x05clock\x18\x03 \x01(\x03R\x05clock\x12\x1e\n" +
+	"\x05clock\x18\x03 \x01(\x03R\x05clock\x12\x1d\n" +
 	"\n" +
-	"disk_level\x18\xf4\x03 \x01(\rR\tdiskLevel\"\x0f\n" +
-	"\rStatusRequest\"\xc8\x04\n" +
+	"disk_level\x18\x04 \x01(\rR\tdiskLevel\"\x0f\n" +
+	"\rStatusRequest\"\xc5\x04\n" +
 	"\fStatusAnswer\x12\x17\n" +
 	"\anode_id\x18\x01 \x01(\tR\x06nodeId\x12\x14\n" +
 	"\x05state\x18\x02 \x01(\tR\x05state\x12\x12\n" +
@@ -1166,10 +1133,10 @@ const file_cluster_peer_peer_proto_rawDesc = "" +
 	"\x05chain\x18\x0e \x01(\fR\x05chain\x12&\n" +
 	"\x0flast_contact_ms\x18\x0f \x01(\x03R\rlastContactMs\x12\x1b\n" +
 	"\tdisk_size\x18\x10 \x01(\x04R\bdiskSize\x12\x1b\n" +
-	"\tdisk_free\x18\x11 \x01(\x04R\bdiskFree\x12\x1b\n" +
-	"\binstance\x18\xe0\x03 \x01(\tR\binstance\x12)\n" +
-	"\x10leader_silent_ms\x18\xe1\x03 \x01(\x03R\x0eleaderSilentMs\x12!\n" +
-	"\flog_write_ms\x18\xe2\x03 \x01(\x03R\n" +
+	"\tdisk_free\x18\x11 \x01(\x04R\bdiskFree\x12\x1a\n" +
+	"\binstance\x18\x12 \x01(\tR\binstance\x12(\n" +
+	"\x10leader_silent_ms\x18\x13 \x01(\x03R\x0eleaderSilentMs\x12 \n" +
+	"\flog_write_ms\x18\x14 \x01(\x03R\n" +
 	"logWriteMs\"\x89\x01\n" +
 	"\rChangeRequest\x12\x12\n" +
 	"\x04kind\x18\x01 \x01(\tR\x04kind\x12\x17\n" +
@@ -1187,23 +1154,19 @@ const file_cluster_peer_peer_proto_rawDesc = "" +
 	"\x05topic\x18\x01 \x01(\tR\x05topic\x12\x12\n" +
 	"\x04body\x18\x02 \x01(\fR\x04body\"\x1f\n" +
 	"\tAskAnswer\x12\x12\n" +
-	"\x04body\x18\x01 \x01(\fR\x04body\"\x9d\x01\n" +
+	"\x04body\x18\x01 \x01(\fR\x04body\"\x9b\x01\n" +
 	"\x05Chunk\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12\x18\n" +
 	"\aforeign\x18\x02 \x01(\bR\aforeign\x12\x12\n" +
 	"\x04size\x18\x03 \x01(\x03R\x04size\x12!\n" +
-	"\fkeep_refresh\x18\x04 \x01(\bR\vkeepRefresh\x12\x15\n" +
-	"\x05exact\x18\xb4\x06 \x01(\bR\x05exact\x12\x18\n" +
-	"\adry_run\x18\xb5\x06 \x01(\bR\x06dryRun\"\xd4\x01\n" +
-	"\rRestoreAnswer\x12\x14\n" +
-	"\x05epoch\x18\x01 \x01(\x04R\x05epoch\x12\x14\n" +
-	"\x05index\x18\x02 \x01(\x04R\x05index\x12\x12\n" +
-	"\x04head\x18\x03 \x01(\x04R\x04head\x12\x12\n" +
-	"\x04code\x18\x04 \x01(\rR\x04code\x12\x16\n" +
-	"\x06reason\x18\x05 \x01(\tR\x06reason\x12!\n" +
-	"\fmachine_code\x18\x06 \x01(\tR\vmachineCode\x12\x1b\n" +
-	"\bwarnings\x18\xcc\x03 \x03(\tR\bwarnings\x12\x17\n" +
-	"\x06result\x18\xb4\x06 \x01(\fR\x06result2\xfc\x03\n" +
+	"\fkeep_refresh\x18\x04 \x01(\bR\vkeepRefresh\x12\x14\n" +
+	"\x05exact\x18\x05 \x01(\bR\x05exact\x12\x17\n" +
+	"\adry_run\x18\x06 \x01(\bR\x06dryRun\"v\n" +
+	"\rRestoreAnswer\x12\x12\n" +
+	"\x04code\x18\x01 \x01(\rR\x04code\x12\x16\n" +
+	"\x06reason\x18\x02 \x01(\tR\x06reason\x12!\n" +
+	"\fmachine_code\x18\x03 \x01(\tR\vmachineCode\x12\x16\n" +
+	"\x06result\x18\x04 \x01(\fR\x06result2\xfc\x03\n" +
 	"\x04Peer\x12?\n" +
 	"\aForward\x12\x16.keyraft.peer.v1.Batch\x1a\x18.keyraft.peer.v1.Outcome(\x010\x01\x12P\n" +
 	"\tReadIndex\x12!.keyraft.peer.v1.ReadIndexRequest\x1a .keyraft.peer.v1.ReadIndexAnswer\x12J\n" +

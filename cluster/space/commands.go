@@ -87,7 +87,7 @@ func isEssential(k command.Kind) bool {
 		command.KindDeleteAPI, command.KindDeleteTenant, command.KindDeleteTenantToken, command.KindDeleteApplication,
 		command.KindDeleteApplicationKey, command.KindDeleteUserStore, command.KindDeleteKerberosRealm,
 		command.KindDeleteIdentityProvider, command.KindDeleteServiceProvider, command.KindDeleteScimSource,
-		command.KindPutErrand, command.KindDeleteErrand: // the deletion of a client at another server is queued
+		command.KindPutPendingChange, command.KindDeletePendingChange: // the deletion of a client at another server is queued
 		return true // revocation
 	case command.KindBootstrap, command.KindPutJoinToken, command.KindJoin, command.KindPutNode, command.KindRemoveNode:
 		return true // membership

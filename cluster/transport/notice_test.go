@@ -31,7 +31,7 @@ type bareNode struct {
 }
 
 // startBareNodes starts a leader, a second voter and a non-voter. Raft's own timers never fire in them. The
-// voter's transport has no raft attached, so that it behaves like the transport of an older version.
+// voter's transport has no raft attached, so it ignores notices.
 func startBareNodes(t *testing.T, changes ...func(*transport.Config)) (leader, voter, nonVoter *bareNode) {
 	t.Helper()
 	cluster := newCluster(t, "c1")

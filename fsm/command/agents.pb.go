@@ -24,7 +24,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// PutAgent creates or replaces a client together with its agent record. Level 2.
+// PutAgent creates or replaces a client together with its agent record.
 type PutAgent struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	Client           *state.Client          `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
@@ -85,7 +85,7 @@ func (x *PutAgent) GetParentGeneration() uint64 {
 	return 0
 }
 
-// StopAgent stops an agent and its descendants, and revokes their tokens. Level 2.
+// StopAgent stops an agent and its descendants, and revokes their tokens.
 type StopAgent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -138,7 +138,7 @@ func (x *StopAgent) GetId() string {
 	return ""
 }
 
-// ResumeAgent lets a stopped agent get tokens again. Its descendants stay stopped. Level 2.
+// ResumeAgent lets a stopped agent get tokens again. Its descendants stay stopped.
 type ResumeAgent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -191,7 +191,7 @@ func (x *ResumeAgent) GetId() string {
 	return ""
 }
 
-// StopUserAgents stops all agents of a user, and revokes the user's tokens and sessions. Level 2.
+// StopUserAgents stops all agents of a user, and revokes the user's tokens and sessions.
 type StopUserAgents struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -264,22 +264,22 @@ var File_fsm_command_agents_proto protoreflect.FileDescriptor
 
 const file_fsm_command_agents_proto_rawDesc = "" +
 	"\n" +
-	"\x18fsm/command/agents.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/records.proto\"\x88\x01\n" +
+	"\x18fsm/command/agents.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/clients.proto\"\x87\x01\n" +
 	"\bPutAgent\x120\n" +
 	"\x06client\x18\x01 \x01(\v2\x18.keyraft.state.v1.ClientR\x06client\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12+\n" +
-	"\x11parent_generation\x18\x03 \x01(\x04R\x10parentGeneration:\x05\x88\xb5\x18\x92\x01\":\n" +
+	"\x11parent_generation\x18\x03 \x01(\x04R\x10parentGeneration:\x04\x88\xb5\x18%\"9\n" +
 	"\tStopAgent\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id:\x05\x88\xb5\x18\x93\x01\"<\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id:\x04\x88\xb5\x18&\";\n" +
 	"\vResumeAgent\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id:\x05\x88\xb5\x18\x94\x01\"\x82\x01\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id:\x04\x88\xb5\x18'\"\x81\x01\n" +
 	"\x0eStopUserAgents\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1a\n" +
 	"\bsubjects\x18\x03 \x03(\tR\bsubjects\x12!\n" +
-	"\frevoke_until\x18\x04 \x01(\x03R\vrevokeUntil:\x05\x88\xb5\x18\x95\x01B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\frevoke_until\x18\x04 \x01(\x03R\vrevokeUntil:\x04\x88\xb5\x18(B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_agents_proto_rawDescOnce sync.Once

@@ -24,9 +24,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// PutAPIKey creates an API key. If the key replaces another key, that key is revoked in the same
-// change. The command is rejected unless the API admits the application with all of the key's
-// scopes. Level 2.
+// PutAPIKey creates an API key. If the key replaces another key, that key is revoked in the same change. The
+// command is rejected unless the API admits the application with all of the key's scopes.
 type PutAPIKey struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           *state.APIKey          `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -71,8 +70,8 @@ func (x *PutAPIKey) GetKey() *state.APIKey {
 	return nil
 }
 
-// ReviewAPIKeys compares up to limit API keys of a tenant with the tenant's current rules. It
-// continues the review that is in progress, or starts one. Level 2.
+// ReviewAPIKeys compares up to limit API keys of a tenant with the tenant's current rules. It continues the review
+// that is in progress, or starts one.
 type ReviewAPIKeys struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -129,12 +128,12 @@ var File_fsm_command_apikeys_proto protoreflect.FileDescriptor
 
 const file_fsm_command_apikeys_proto_rawDesc = "" +
 	"\n" +
-	"\x19fsm/command/apikeys.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/apikeys.proto\">\n" +
+	"\x19fsm/command/apikeys.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/apikeys.proto\"=\n" +
 	"\tPutAPIKey\x12*\n" +
-	"\x03key\x18\x01 \x01(\v2\x18.keyraft.state.v1.APIKeyR\x03key:\x05\x88\xb5\x18\x9a\x01\"D\n" +
+	"\x03key\x18\x01 \x01(\v2\x18.keyraft.state.v1.APIKeyR\x03key:\x04\x88\xb5\x18h\"C\n" +
 	"\rReviewAPIKeys\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x14\n" +
-	"\x05limit\x18\x02 \x01(\rR\x05limit:\x05\x88\xb5\x18\x9b\x01B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x05limit\x18\x02 \x01(\rR\x05limit:\x04\x88\xb5\x18iB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_apikeys_proto_rawDescOnce sync.Once

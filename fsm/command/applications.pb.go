@@ -24,10 +24,9 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// PutApplication creates an application if expect is 0. Otherwise it replaces the record, which
-// must have the generation expect. Tenants that are removed from its shares lose their copies of
-// its clients in the same change. A new application is rejected if its owner already has limit
-// applications (0: no limit).
+// PutApplication creates an application if expect is 0. Otherwise it replaces the record, which must have the
+// generation expect. Tenants that are removed from its shares lose their copies of its clients in the same change.
+// A new application is rejected if its owner already has limit applications (0: no limit).
 type PutApplication struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Application   *state.Application     `protobuf:"bytes,1,opt,name=application,proto3" json:"application,omitempty"`
@@ -88,15 +87,15 @@ func (x *PutApplication) GetLimit() uint32 {
 	return 0
 }
 
-// DeleteApplication deletes an application and its keys. Its generation must equal expect, unless
-// expect is 0. Clients at the built-in key manager are deleted in the same change. For clients at
-// other key managers, the deletion is stored as a pending change.
+// DeleteApplication deletes an application and its keys. Its generation must equal expect, unless expect is 0.
+// Clients at the built-in key manager are deleted in the same change. For clients at other key managers, the
+// deletion is stored as a pending change.
 type DeleteApplication struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
 	Expect        uint64                 `protobuf:"varint,3,opt,name=expect,proto3" json:"expect,omitempty"`
-	ByDeveloper   bool                   `protobuf:"varint,4,opt,name=by_developer,json=byDeveloper,proto3" json:"by_developer,omitempty"` // keep the tokens of mapped clients that are not managed; level 2
+	ByDeveloper   bool                   `protobuf:"varint,4,opt,name=by_developer,json=byDeveloper,proto3" json:"by_developer,omitempty"` // keep the tokens of mapped clients that are not managed
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -159,15 +158,14 @@ func (x *DeleteApplication) GetByDeveloper() bool {
 	return false
 }
 
-// PutApplicationKey creates an application key if expect is 0. Otherwise it replaces the record,
-// which must have the generation expect. If owed is set, the update must still be sent to the key
-// manager.
+// PutApplicationKey creates an application key if expect is 0. Otherwise it replaces the record, which must have
+// the generation expect. If owed is set, the update must still be sent to the key manager.
 type PutApplicationKey struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           *state.ApplicationKey  `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Expect        uint64                 `protobuf:"varint,2,opt,name=expect,proto3" json:"expect,omitempty"`
 	Owed          bool                   `protobuf:"varint,3,opt,name=owed,proto3" json:"owed,omitempty"`
-	Accepted      bool                   `protobuf:"varint,4,opt,name=accepted,proto3" json:"accepted,omitempty"` // the cluster operator accepts the key for every tenant that has the application; level 2
+	Accepted      bool                   `protobuf:"varint,4,opt,name=accepted,proto3" json:"accepted,omitempty"` // the cluster operator accepts the key for every tenant that has the application
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -230,8 +228,7 @@ func (x *PutApplicationKey) GetAccepted() bool {
 	return false
 }
 
-// DeleteApplicationKey deletes an application key. It handles expect and the key's client like
-// DeleteApplication.
+// DeleteApplicationKey deletes an application key. It handles expect and the key's client like DeleteApplication.
 type DeleteApplicationKey struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -300,15 +297,14 @@ func (x *DeleteApplicationKey) GetExpect() uint64 {
 	return 0
 }
 
-// DecideShare stores a tenant's decision on an application that is shared with it: "active" or
-// "ended".
+// DecideShare stores a tenant's decision on an application that is shared with it: "active" or "ended".
 type DecideShare struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Owner         string                 `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"` // tenant that owns the application
 	Application   string                 `protobuf:"bytes,2,opt,name=application,proto3" json:"application,omitempty"`
 	Tenant        string                 `protobuf:"bytes,3,opt,name=tenant,proto3" json:"tenant,omitempty"` // tenant that decides
 	State         string                 `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`
-	Expect        uint64                 `protobuf:"varint,5,opt,name=expect,proto3" json:"expect,omitempty"` // required generation of the offer (state.OfferOf); 0: any; level 2
+	Expect        uint64                 `protobuf:"varint,5,opt,name=expect,proto3" json:"expect,omitempty"` // required generation of the offer (state.OfferOf); 0: any
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -378,30 +374,30 @@ func (x *DecideShare) GetExpect() uint64 {
 	return 0
 }
 
-// PutErrand stores the result of an attempt to send a pending change to a key manager. The
-// pending change must have the generation expect.
-type PutErrand struct {
+// PutPendingChange stores the result of an attempt to send a pending change to a key manager. The pending change
+// must have the generation expect.
+type PutPendingChange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Errand        *state.Errand          `protobuf:"bytes,1,opt,name=errand,proto3" json:"errand,omitempty"`
+	Change        *state.PendingChange   `protobuf:"bytes,1,opt,name=change,proto3" json:"change,omitempty"`
 	Expect        uint64                 `protobuf:"varint,2,opt,name=expect,proto3" json:"expect,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *PutErrand) Reset() {
-	*x = PutErrand{}
+func (x *PutPendingChange) Reset() {
+	*x = PutPendingChange{}
 	mi := &file_fsm_command_applications_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *PutErrand) String() string {
+func (x *PutPendingChange) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*PutErrand) ProtoMessage() {}
+func (*PutPendingChange) ProtoMessage() {}
 
-func (x *PutErrand) ProtoReflect() protoreflect.Message {
+func (x *PutPendingChange) ProtoReflect() protoreflect.Message {
 	mi := &file_fsm_command_applications_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -413,28 +409,27 @@ func (x *PutErrand) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use PutErrand.ProtoReflect.Descriptor instead.
-func (*PutErrand) Descriptor() ([]byte, []int) {
+// Deprecated: Use PutPendingChange.ProtoReflect.Descriptor instead.
+func (*PutPendingChange) Descriptor() ([]byte, []int) {
 	return file_fsm_command_applications_proto_rawDescGZIP(), []int{5}
 }
 
-func (x *PutErrand) GetErrand() *state.Errand {
+func (x *PutPendingChange) GetChange() *state.PendingChange {
 	if x != nil {
-		return x.Errand
+		return x.Change
 	}
 	return nil
 }
 
-func (x *PutErrand) GetExpect() uint64 {
+func (x *PutPendingChange) GetExpect() uint64 {
 	if x != nil {
 		return x.Expect
 	}
 	return 0
 }
 
-// DeleteErrand deletes a completed pending change. Its generation must equal expect, unless
-// expect is 0.
-type DeleteErrand struct {
+// DeletePendingChange deletes a completed pending change. Its generation must equal expect, unless expect is 0.
+type DeletePendingChange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Application   string                 `protobuf:"bytes,2,opt,name=application,proto3" json:"application,omitempty"`
@@ -444,20 +439,20 @@ type DeleteErrand struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *DeleteErrand) Reset() {
-	*x = DeleteErrand{}
+func (x *DeletePendingChange) Reset() {
+	*x = DeletePendingChange{}
 	mi := &file_fsm_command_applications_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *DeleteErrand) String() string {
+func (x *DeletePendingChange) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*DeleteErrand) ProtoMessage() {}
+func (*DeletePendingChange) ProtoMessage() {}
 
-func (x *DeleteErrand) ProtoReflect() protoreflect.Message {
+func (x *DeletePendingChange) ProtoReflect() protoreflect.Message {
 	mi := &file_fsm_command_applications_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -469,33 +464,33 @@ func (x *DeleteErrand) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use DeleteErrand.ProtoReflect.Descriptor instead.
-func (*DeleteErrand) Descriptor() ([]byte, []int) {
+// Deprecated: Use DeletePendingChange.ProtoReflect.Descriptor instead.
+func (*DeletePendingChange) Descriptor() ([]byte, []int) {
 	return file_fsm_command_applications_proto_rawDescGZIP(), []int{6}
 }
 
-func (x *DeleteErrand) GetTenant() string {
+func (x *DeletePendingChange) GetTenant() string {
 	if x != nil {
 		return x.Tenant
 	}
 	return ""
 }
 
-func (x *DeleteErrand) GetApplication() string {
+func (x *DeletePendingChange) GetApplication() string {
 	if x != nil {
 		return x.Application
 	}
 	return ""
 }
 
-func (x *DeleteErrand) GetKeyId() string {
+func (x *DeletePendingChange) GetKeyId() string {
 	if x != nil {
 		return x.KeyId
 	}
 	return ""
 }
 
-func (x *DeleteErrand) GetExpect() uint64 {
+func (x *DeletePendingChange) GetExpect() uint64 {
 	if x != nil {
 		return x.Expect
 	}
@@ -510,36 +505,36 @@ const file_fsm_command_applications_proto_rawDesc = "" +
 	"\x0ePutApplication\x12?\n" +
 	"\vapplication\x18\x01 \x01(\v2\x1d.keyraft.state.v1.ApplicationR\vapplication\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12\x14\n" +
-	"\x05limit\x18\x03 \x01(\rR\x05limit:\x04\x88\xb5\x18P\"|\n" +
+	"\x05limit\x18\x03 \x01(\rR\x05limit:\x04\x88\xb5\x18a\"|\n" +
 	"\x11DeleteApplication\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
 	"\x06expect\x18\x03 \x01(\x04R\x06expect\x12!\n" +
-	"\fby_developer\x18\x04 \x01(\bR\vbyDeveloper:\x04\x88\xb5\x18Q\"\x95\x01\n" +
+	"\fby_developer\x18\x04 \x01(\bR\vbyDeveloper:\x04\x88\xb5\x18b\"\x95\x01\n" +
 	"\x11PutApplicationKey\x122\n" +
 	"\x03key\x18\x01 \x01(\v2 .keyraft.state.v1.ApplicationKeyR\x03key\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12\x12\n" +
 	"\x04owed\x18\x03 \x01(\bR\x04owed\x12\x1a\n" +
-	"\baccepted\x18\x04 \x01(\bR\baccepted:\x04\x88\xb5\x18R\"~\n" +
+	"\baccepted\x18\x04 \x01(\bR\baccepted:\x04\x88\xb5\x18c\"~\n" +
 	"\x14DeleteApplicationKey\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\tR\x02id\x12\x16\n" +
-	"\x06expect\x18\x04 \x01(\x04R\x06expect:\x04\x88\xb5\x18S\"\x91\x01\n" +
+	"\x06expect\x18\x04 \x01(\x04R\x06expect:\x04\x88\xb5\x18d\"\x91\x01\n" +
 	"\vDecideShare\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x16\n" +
 	"\x06tenant\x18\x03 \x01(\tR\x06tenant\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\tR\x05state\x12\x16\n" +
-	"\x06expect\x18\x05 \x01(\x04R\x06expect:\x04\x88\xb5\x18T\"[\n" +
-	"\tPutErrand\x120\n" +
-	"\x06errand\x18\x01 \x01(\v2\x18.keyraft.state.v1.ErrandR\x06errand\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18U\"}\n" +
-	"\fDeleteErrand\x12\x16\n" +
+	"\x06expect\x18\x05 \x01(\x04R\x06expect:\x04\x88\xb5\x18e\"i\n" +
+	"\x10PutPendingChange\x127\n" +
+	"\x06change\x18\x01 \x01(\v2\x1f.keyraft.state.v1.PendingChangeR\x06change\x12\x16\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18f\"\x84\x01\n" +
+	"\x13DeletePendingChange\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x15\n" +
 	"\x06key_id\x18\x03 \x01(\tR\x05keyId\x12\x16\n" +
-	"\x06expect\x18\x04 \x01(\x04R\x06expect:\x04\x88\xb5\x18VB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x06expect\x18\x04 \x01(\x04R\x06expect:\x04\x88\xb5\x18gB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_applications_proto_rawDescOnce sync.Once
@@ -560,16 +555,16 @@ var file_fsm_command_applications_proto_goTypes = []any{
 	(*PutApplicationKey)(nil),    // 2: keyraft.command.v1.PutApplicationKey
 	(*DeleteApplicationKey)(nil), // 3: keyraft.command.v1.DeleteApplicationKey
 	(*DecideShare)(nil),          // 4: keyraft.command.v1.DecideShare
-	(*PutErrand)(nil),            // 5: keyraft.command.v1.PutErrand
-	(*DeleteErrand)(nil),         // 6: keyraft.command.v1.DeleteErrand
+	(*PutPendingChange)(nil),     // 5: keyraft.command.v1.PutPendingChange
+	(*DeletePendingChange)(nil),  // 6: keyraft.command.v1.DeletePendingChange
 	(*state.Application)(nil),    // 7: keyraft.state.v1.Application
 	(*state.ApplicationKey)(nil), // 8: keyraft.state.v1.ApplicationKey
-	(*state.Errand)(nil),         // 9: keyraft.state.v1.Errand
+	(*state.PendingChange)(nil),  // 9: keyraft.state.v1.PendingChange
 }
 var file_fsm_command_applications_proto_depIdxs = []int32{
 	7, // 0: keyraft.command.v1.PutApplication.application:type_name -> keyraft.state.v1.Application
 	8, // 1: keyraft.command.v1.PutApplicationKey.key:type_name -> keyraft.state.v1.ApplicationKey
-	9, // 2: keyraft.command.v1.PutErrand.errand:type_name -> keyraft.state.v1.Errand
+	9, // 2: keyraft.command.v1.PutPendingChange.change:type_name -> keyraft.state.v1.PendingChange
 	3, // [3:3] is the sub-list for method output_type
 	3, // [3:3] is the sub-list for method input_type
 	3, // [3:3] is the sub-list for extension type_name

@@ -154,8 +154,8 @@ func (x *AppendAudit) GetRows() [][]byte {
 	return nil
 }
 
-// TrimAudit deletes a tenant's audit rows up to a sequence number. It appends a row that records
-// the deletion. Without a tenant, it deletes the feed up to a position instead.
+// TrimAudit deletes a tenant's audit rows up to a sequence number. It appends a row that records the deletion.
+// Without a tenant, it deletes the feed up to a position instead.
 type TrimAudit struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -208,7 +208,7 @@ func (x *TrimAudit) GetUpTo() uint64 {
 	return 0
 }
 
-// IndexAudit adds the next block of a tenant's audit log to the index. Level 5.
+// IndexAudit adds the next block of a tenant's audit log to the index.
 type IndexAudit struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -277,43 +277,6 @@ func (x *IndexAudit) GetTerms() []*state.AuditTerm {
 	return nil
 }
 
-// StartAuditFeed starts the feed of all tenants with the rows that their logs already have. Level 5.
-type StartAuditFeed struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *StartAuditFeed) Reset() {
-	*x = StartAuditFeed{}
-	mi := &file_fsm_command_audit_proto_msgTypes[4]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *StartAuditFeed) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*StartAuditFeed) ProtoMessage() {}
-
-func (x *StartAuditFeed) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_audit_proto_msgTypes[4]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use StartAuditFeed.ProtoReflect.Descriptor instead.
-func (*StartAuditFeed) Descriptor() ([]byte, []int) {
-	return file_fsm_command_audit_proto_rawDescGZIP(), []int{4}
-}
-
 var File_fsm_command_audit_proto protoreflect.FileDescriptor
 
 const file_fsm_command_audit_proto_rawDesc = "" +
@@ -324,20 +287,19 @@ const file_fsm_command_audit_proto_rawDesc = "" +
 	"\x03row\x18\x02 \x01(\fR\x03row\x12\x0e\n" +
 	"\x02of\x18\x03 \x01(\rR\x02of\x12\x18\n" +
 	"\aversion\x18\x04 \x01(\rR\aversion\x12\x18\n" +
-	"\apayload\x18\x05 \x01(\fR\apayload:\x04\x88\xb5\x18Z\"?\n" +
+	"\apayload\x18\x05 \x01(\fR\apayload:\x04\x88\xb5\x18m\"?\n" +
 	"\vAppendAudit\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
-	"\x04rows\x18\x02 \x03(\fR\x04rows:\x04\x88\xb5\x18[\">\n" +
+	"\x04rows\x18\x02 \x03(\fR\x04rows:\x04\x88\xb5\x18n\">\n" +
 	"\tTrimAudit\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x13\n" +
-	"\x05up_to\x18\x02 \x01(\x04R\x04upTo:\x04\x88\xb5\x18\\\"\x90\x01\n" +
+	"\x05up_to\x18\x02 \x01(\x04R\x04upTo:\x04\x88\xb5\x18o\"\x8f\x01\n" +
 	"\n" +
 	"IndexAudit\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x13\n" +
 	"\x05up_to\x18\x02 \x01(\x04R\x04upTo\x12\x1b\n" +
 	"\tlast_hash\x18\x03 \x01(\tR\blastHash\x121\n" +
-	"\x05terms\x18\x04 \x03(\v2\x1b.keyraft.state.v1.AuditTermR\x05terms:\x05\x88\xb5\x18\xe0\x01\"\x17\n" +
-	"\x0eStartAuditFeed:\x05\x88\xb5\x18\xe1\x01B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x05terms\x18\x04 \x03(\v2\x1b.keyraft.state.v1.AuditTermR\x05terms:\x04\x88\xb5\x18pB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_audit_proto_rawDescOnce sync.Once
@@ -351,17 +313,16 @@ func file_fsm_command_audit_proto_rawDescGZIP() []byte {
 	return file_fsm_command_audit_proto_rawDescData
 }
 
-var file_fsm_command_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_fsm_command_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_fsm_command_audit_proto_goTypes = []any{
 	(*Audited)(nil),         // 0: keyraft.command.v1.Audited
 	(*AppendAudit)(nil),     // 1: keyraft.command.v1.AppendAudit
 	(*TrimAudit)(nil),       // 2: keyraft.command.v1.TrimAudit
 	(*IndexAudit)(nil),      // 3: keyraft.command.v1.IndexAudit
-	(*StartAuditFeed)(nil),  // 4: keyraft.command.v1.StartAuditFeed
-	(*state.AuditTerm)(nil), // 5: keyraft.state.v1.AuditTerm
+	(*state.AuditTerm)(nil), // 4: keyraft.state.v1.AuditTerm
 }
 var file_fsm_command_audit_proto_depIdxs = []int32{
-	5, // 0: keyraft.command.v1.IndexAudit.terms:type_name -> keyraft.state.v1.AuditTerm
+	4, // 0: keyraft.command.v1.IndexAudit.terms:type_name -> keyraft.state.v1.AuditTerm
 	1, // [1:1] is the sub-list for method output_type
 	1, // [1:1] is the sub-list for method input_type
 	1, // [1:1] is the sub-list for extension type_name
@@ -381,7 +342,7 @@ func file_fsm_command_audit_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_command_audit_proto_rawDesc), len(file_fsm_command_audit_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

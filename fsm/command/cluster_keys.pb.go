@@ -22,9 +22,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// RotateClusterKey adds the next version of a key that all nodes share. New values use the new
-// version. Older versions stay valid for existing values. With retire_old, they stay valid only
-// for values stored in the state.
+// RotateClusterKey adds the next version of a key that all nodes share. New values use the new version. Older
+// versions stay valid for existing values. With retire_old, they stay valid only for values stored in the state.
 type RotateClusterKey struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           *state.ClusterKey      `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"` // the caller sets name, version and sealed; Apply sets the other fields
@@ -81,11 +80,11 @@ var File_fsm_command_cluster_keys_proto protoreflect.FileDescriptor
 
 const file_fsm_command_cluster_keys_proto_rawDesc = "" +
 	"\n" +
-	"\x1efsm/command/cluster_keys.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/records.proto\"g\n" +
+	"\x1efsm/command/cluster_keys.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/cluster.proto\"g\n" +
 	"\x10RotateClusterKey\x12.\n" +
 	"\x03key\x18\x01 \x01(\v2\x1c.keyraft.state.v1.ClusterKeyR\x03key\x12\x1d\n" +
 	"\n" +
-	"retire_old\x18\x02 \x01(\bR\tretireOld:\x04\x88\xb5\x18_B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"retire_old\x18\x02 \x01(\bR\tretireOld:\x04\x88\xb5\x18\x1bB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_cluster_keys_proto_rawDescOnce sync.Once

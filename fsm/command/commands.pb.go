@@ -7,8 +7,8 @@
 // The payloads of the Raft commands. Each message with the option (kind) is one command at one
 // payload version.
 //
-// Old logs must always replay (I8), so never change the meaning of a field. Add a field at a new
-// feature level, or add a version. Maps and floats are not allowed.
+// The logs of every release must replay (I8), so a released field never changes its meaning. Add a
+// field at a new feature level instead. Maps and floats are not allowed.
 
 package command
 
@@ -36,7 +36,7 @@ type Bootstrap struct {
 	Keys          []*state.ClusterKey    `protobuf:"bytes,3,rep,name=keys,proto3" json:"keys,omitempty"`
 	Node          *state.Node            `protobuf:"bytes,4,opt,name=node,proto3" json:"node,omitempty"`
 	AdminToken    []byte                 `protobuf:"bytes,5,opt,name=admin_token,json=adminToken,proto3" json:"admin_token,omitempty"`        // keyed hash
-	FeatureLevel  uint32                 `protobuf:"varint,6,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"` // initial feature level of the cluster; 0 means 1; level 2
+	FeatureLevel  uint32                 `protobuf:"varint,6,opt,name=feature_level,json=featureLevel,proto3" json:"feature_level,omitempty"` // the level at which the cluster starts
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -496,8 +496,8 @@ func (x *DeleteClient) GetExpect() uint64 {
 	return 0
 }
 
-// IssueOpaque stores an opaque token. It is rejected if the client or the tenant has changed
-// since the grant was validated.
+// IssueOpaque stores an opaque token. It is rejected if the client or the tenant has changed since the grant was
+// validated.
 type IssueOpaque struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	Hash             []byte                 `protobuf:"bytes,1,opt,name=hash,proto3" json:"hash,omitempty"`
@@ -566,8 +566,8 @@ func (x *IssueOpaque) GetTenantGeneration() uint64 {
 	return 0
 }
 
-// Revoke adds a revocation to the event log. To revoke several targets, such as a subject and its
-// pairwise subjects, send several commands in one batch.
+// Revoke adds a revocation to the event log. To revoke several targets, such as a subject and its pairwise
+// subjects, send several commands in one batch.
 type Revoke struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -576,7 +576,7 @@ type Revoke struct {
 	Target        string                 `protobuf:"bytes,4,opt,name=target,proto3" json:"target,omitempty"`
 	IssuedBefore  int64                  `protobuf:"varint,5,opt,name=issued_before,json=issuedBefore,proto3" json:"issued_before,omitempty"` // seconds; 0: all tokens granted before this revocation
 	ExpiresAt     int64                  `protobuf:"varint,6,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`          // seconds
-	Signalled     bool                   `protobuf:"varint,1140,opt,name=signalled,proto3" json:"signalled,omitempty"`                        // the issuer has sent it: it may name a session, and issued_before is by that clock; level 5
+	Signalled     bool                   `protobuf:"varint,7,opt,name=signalled,proto3" json:"signalled,omitempty"`                           // the issuer has sent it: it may name a session, and issued_before is by that clock
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -734,13 +734,13 @@ type PutSigningKey struct {
 	Key    *state.SigningKey      `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	Expect uint64                 `protobuf:"varint,2,opt,name=expect,proto3" json:"expect,omitempty"`
 	// kid of the next key, or else of the active key, that the proposer saw. If it is set, the command is
-	// rejected when the keys have changed since, and otherwise replaces the next key. Level 2.
+	// rejected when the keys have changed since, and otherwise replaces the next key.
 	Follows string `protobuf:"bytes,3,opt,name=follows,proto3" json:"follows,omitempty"`
 	// Log index that the proposer had read before it generated the key. If it is set, a new key is rejected
-	// when a key of the tenant has been revoked since. Level 5.
-	ReadIndex uint64 `protobuf:"varint,840,opt,name=read_index,json=readIndex,proto3" json:"read_index,omitempty"`
-	// The proposer saw no key of this algorithm, so the command is rejected if there is one by now. Level 5.
-	First         bool `protobuf:"varint,1161,opt,name=first,proto3" json:"first,omitempty"`
+	// when a key of the tenant has been revoked since.
+	ReadIndex uint64 `protobuf:"varint,4,opt,name=read_index,json=readIndex,proto3" json:"read_index,omitempty"`
+	// The proposer saw no key of this algorithm, so the command is rejected if there is one by now.
+	First         bool `protobuf:"varint,5,opt,name=first,proto3" json:"first,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -810,8 +810,8 @@ func (x *PutSigningKey) GetFirst() bool {
 	return false
 }
 
-// ReplaceKeys is an emergency rotation. It revokes every signing key and SAML key that the tenant has when
-// the command is applied, and activates the given keys. Level 5.
+// ReplaceKeys is an emergency rotation. It revokes every signing key and SAML key that the tenant has when the
+// command is applied, and activates the given keys.
 type ReplaceKeys struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Tenant          string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -1126,7 +1126,7 @@ type Join struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Hash          []byte                 `protobuf:"bytes,1,opt,name=hash,proto3" json:"hash,omitempty"`
 	Node          *state.Node            `protobuf:"bytes,2,opt,name=node,proto3" json:"node,omitempty"`
-	CaVersion     uint32                 `protobuf:"varint,1060,opt,name=ca_version,json=caVersion,proto3" json:"ca_version,omitempty"` // the CA that signed the node's certificate, which must be the newest; 0: any. Level 5
+	CaVersion     uint32                 `protobuf:"varint,3,opt,name=ca_version,json=caVersion,proto3" json:"ca_version,omitempty"` // the CA that signed the node's certificate, which must be the newest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1229,7 +1229,7 @@ func (x *PutNode) GetNode() *state.Node {
 type RemoveNode struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	HasStopped    bool                   `protobuf:"varint,1074,opt,name=has_stopped,json=hasStopped,proto3" json:"has_stopped,omitempty"` // it is removed already, and has promised never to serve again. Level 5
+	HasStopped    bool                   `protobuf:"varint,2,opt,name=has_stopped,json=hasStopped,proto3" json:"has_stopped,omitempty"` // it is removed already, and has promised never to serve again
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1281,7 +1281,7 @@ func (x *RemoveNode) GetHasStopped() bool {
 type PutGateway struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Gateway       *state.Gateway         `protobuf:"bytes,1,opt,name=gateway,proto3" json:"gateway,omitempty"`
-	Expect        uint64                 `protobuf:"varint,1100,opt,name=expect,proto3" json:"expect,omitempty"` // the generation that it replaces; 0: any or none. Level 5
+	Expect        uint64                 `protobuf:"varint,2,opt,name=expect,proto3" json:"expect,omitempty"` // the generation that it replaces; 0: any or none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1528,7 +1528,7 @@ var File_fsm_command_commands_proto protoreflect.FileDescriptor
 
 const file_fsm_command_commands_proto_rawDesc = "" +
 	"\n" +
-	"\x1afsm/command/commands.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/records.proto\"\x9c\x02\n" +
+	"\x1afsm/command/commands.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/clients.proto\x1a\x17fsm/state/cluster.proto\x1a\x18fsm/state/gateways.proto\x1a\x17fsm/state/tenants.proto\x1a\x16fsm/state/tokens.proto\"\x9c\x02\n" +
 	"\tBootstrap\x123\n" +
 	"\acluster\x18\x01 \x01(\v2\x19.keyraft.state.v1.ClusterR\acluster\x120\n" +
 	"\x06tenant\x18\x02 \x01(\v2\x18.keyraft.state.v1.TenantR\x06tenant\x120\n" +
@@ -1564,7 +1564,7 @@ const file_fsm_command_commands_proto_rawDesc = "" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x123\n" +
 	"\x05token\x18\x02 \x01(\v2\x1d.keyraft.state.v1.OpaqueTokenR\x05token\x12+\n" +
 	"\x11client_generation\x18\x03 \x01(\x04R\x10clientGeneration\x12+\n" +
-	"\x11tenant_generation\x18\x04 \x01(\x04R\x10tenantGeneration:\x04\x88\xb5\x18\t\"\xda\x01\n" +
+	"\x11tenant_generation\x18\x04 \x01(\x04R\x10tenantGeneration:\x04\x88\xb5\x18\t\"\xd9\x01\n" +
 	"\x06Revoke\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06issuer\x18\x02 \x01(\tR\x06issuer\x12\x1f\n" +
@@ -1573,8 +1573,8 @@ const file_fsm_command_commands_proto_rawDesc = "" +
 	"\x06target\x18\x04 \x01(\tR\x06target\x12#\n" +
 	"\rissued_before\x18\x05 \x01(\x03R\fissuedBefore\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\x06 \x01(\x03R\texpiresAt\x12\x1d\n" +
-	"\tsignalled\x18\xf4\b \x01(\bR\tsignalled:\x04\x88\xb5\x18\n" +
+	"expires_at\x18\x06 \x01(\x03R\texpiresAt\x12\x1c\n" +
+	"\tsignalled\x18\a \x01(\bR\tsignalled:\x04\x88\xb5\x18\n" +
 	"\"u\n" +
 	"\aConsume\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1d\n" +
@@ -1582,64 +1582,64 @@ const file_fsm_command_commands_proto_rawDesc = "" +
 	"value_kind\x18\x02 \x01(\tR\tvalueKind\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\tR\x02id\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\x04 \x01(\x03R\texpiresAt:\x04\x88\xb5\x18\v\"\xae\x01\n" +
+	"expires_at\x18\x04 \x01(\x03R\texpiresAt:\x04\x88\xb5\x18\v\"\xac\x01\n" +
 	"\rPutSigningKey\x12.\n" +
 	"\x03key\x18\x01 \x01(\v2\x1c.keyraft.state.v1.SigningKeyR\x03key\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12\x18\n" +
-	"\afollows\x18\x03 \x01(\tR\afollows\x12\x1e\n" +
+	"\afollows\x18\x03 \x01(\tR\afollows\x12\x1d\n" +
 	"\n" +
-	"read_index\x18\xc8\x06 \x01(\x04R\treadIndex\x12\x15\n" +
-	"\x05first\x18\x89\t \x01(\bR\x05first:\x04\x88\xb5\x18\f\"\xe1\x01\n" +
+	"read_index\x18\x04 \x01(\x04R\treadIndex\x12\x14\n" +
+	"\x05first\x18\x05 \x01(\bR\x05first:\x04\x88\xb5\x18\f\"\xe0\x01\n" +
 	"\vReplaceKeys\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x120\n" +
 	"\x04keys\x18\x02 \x03(\v2\x1c.keyraft.state.v1.SigningKeyR\x04keys\x127\n" +
 	"\bsaml_key\x18\x03 \x01(\v2\x1c.keyraft.state.v1.ClusterKeyR\asamlKey\x12)\n" +
 	"\x10longest_lifetime\x18\x04 \x01(\x03R\x0flongestLifetime\x12\x1d\n" +
 	"\n" +
-	"read_index\x18\x05 \x01(\x04R\treadIndex:\x05\x88\xb5\x18\xf0\x01\"\x9c\x01\n" +
+	"read_index\x18\x05 \x01(\x04R\treadIndex:\x04\x88\xb5\x18\r\"\x9c\x01\n" +
 	"\x10RotateSigningKey\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
 	"\x03alg\x18\x02 \x01(\tR\x03alg\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\tR\x02to\x12)\n" +
 	"\x10longest_lifetime\x18\x04 \x01(\x03R\x0flongestLifetime\x12\x1d\n" +
 	"\n" +
-	"revoke_old\x18\x05 \x01(\bR\trevokeOld:\x04\x88\xb5\x18\r\">\n" +
+	"revoke_old\x18\x05 \x01(\bR\trevokeOld:\x04\x88\xb5\x18\x0e\">\n" +
 	"\x0eDropSigningKey\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id:\x04\x88\xb5\x18\x0e\"f\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id:\x04\x88\xb5\x18\x0f\"f\n" +
 	"\rPutClusterKey\x12.\n" +
 	"\x03key\x18\x01 \x01(\v2\x1c.keyraft.state.v1.ClusterKeyR\x03key\x12\x1f\n" +
 	"\vnew_version\x18\x02 \x01(\bR\n" +
-	"newVersion:\x04\x88\xb5\x18\x0f\"[\n" +
+	"newVersion:\x04\x88\xb5\x18\x10\"[\n" +
 	"\fPutJoinToken\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x121\n" +
-	"\x05token\x18\x02 \x01(\v2\x1b.keyraft.state.v1.JoinTokenR\x05token:\x04\x88\xb5\x18\x10\"l\n" +
+	"\x05token\x18\x02 \x01(\v2\x1b.keyraft.state.v1.JoinTokenR\x05token:\x04\x88\xb5\x18\x11\"k\n" +
 	"\x04Join\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x12*\n" +
-	"\x04node\x18\x02 \x01(\v2\x16.keyraft.state.v1.NodeR\x04node\x12\x1e\n" +
+	"\x04node\x18\x02 \x01(\v2\x16.keyraft.state.v1.NodeR\x04node\x12\x1d\n" +
 	"\n" +
-	"ca_version\x18\xa4\b \x01(\rR\tcaVersion:\x04\x88\xb5\x18\x11\";\n" +
+	"ca_version\x18\x03 \x01(\rR\tcaVersion:\x04\x88\xb5\x18\x12\";\n" +
 	"\aPutNode\x12*\n" +
-	"\x04node\x18\x01 \x01(\v2\x16.keyraft.state.v1.NodeR\x04node:\x04\x88\xb5\x18\x12\"D\n" +
+	"\x04node\x18\x01 \x01(\v2\x16.keyraft.state.v1.NodeR\x04node:\x04\x88\xb5\x18\x13\"C\n" +
 	"\n" +
 	"RemoveNode\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id\x12 \n" +
-	"\vhas_stopped\x18\xb2\b \x01(\bR\n" +
-	"hasStopped:\x04\x88\xb5\x18\x13\"`\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1f\n" +
+	"\vhas_stopped\x18\x02 \x01(\bR\n" +
+	"hasStopped:\x04\x88\xb5\x18\x14\"_\n" +
 	"\n" +
 	"PutGateway\x123\n" +
-	"\agateway\x18\x01 \x01(\v2\x19.keyraft.state.v1.GatewayR\agateway\x12\x17\n" +
-	"\x06expect\x18\xcc\b \x01(\x04R\x06expect:\x04\x88\xb5\x18\x14\"%\n" +
+	"\agateway\x18\x01 \x01(\v2\x19.keyraft.state.v1.GatewayR\agateway\x12\x16\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18\x15\"%\n" +
 	"\rDeleteGateway\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02id:\x04\x88\xb5\x18\x15\"]\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id:\x04\x88\xb5\x18\x16\"]\n" +
 	"\rPutAdminToken\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x122\n" +
-	"\x05token\x18\x02 \x01(\v2\x1c.keyraft.state.v1.AdminTokenR\x05token:\x04\x88\xb5\x18\x16\"M\n" +
+	"\x05token\x18\x02 \x01(\v2\x1c.keyraft.state.v1.AdminTokenR\x05token:\x04\x88\xb5\x18\x17\"L\n" +
 	"\fRecordBackup\x126\n" +
-	"\x06backup\x18\x01 \x01(\v2\x1e.keyraft.state.v1.StoredBackupR\x06backup:\x05\x88\xb5\x18\xe4\x01\"9\n" +
+	"\x06backup\x18\x01 \x01(\v2\x1e.keyraft.state.v1.StoredBackupR\x06backup:\x04\x88\xb5\x18\x18\"9\n" +
 	"\x06Expire\x12\x13\n" +
 	"\x05up_to\x18\x01 \x01(\x03R\x04upTo\x12\x14\n" +
-	"\x05limit\x18\x02 \x01(\rR\x05limit:\x04\x88\xb5\x18\x17B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x05limit\x18\x02 \x01(\rR\x05limit:\x04\x88\xb5\x18\x19B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_commands_proto_rawDescOnce sync.Once

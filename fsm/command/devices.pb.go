@@ -24,8 +24,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// StartDevice creates a device request (RFC 8628 §3.1). The creation time comes from the cluster
-// clock.
+// StartDevice creates a device request (RFC 8628 §3.1). The creation time comes from the cluster clock.
 type StartDevice struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Hash          []byte                 `protobuf:"bytes,1,opt,name=hash,proto3" json:"hash,omitempty"` // keyed hash of the device code
@@ -78,8 +77,8 @@ func (x *StartDevice) GetRequest() *state.DeviceRequest {
 	return nil
 }
 
-// DecideDevice stores the user's decision on a device request: approved if authorization is set,
-// otherwise denied. It checks no generation, because the requested access never changes.
+// DecideDevice stores the user's decision on a device request: approved if authorization is set, otherwise denied.
+// It checks no generation, because the requested access never changes.
 type DecideDevice struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -140,8 +139,8 @@ func (x *DecideDevice) GetAuthorization() *state.Authorization {
 	return nil
 }
 
-// PollDevice records which node now receives the polls of a device. With quick, it records that
-// the device polled that node too fast.
+// PollDevice records which node now receives the polls of a device. With quick, it records that the device polled
+// that node too fast.
 type PollDevice struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -408,30 +407,30 @@ const file_fsm_command_devices_proto_rawDesc = "" +
 	"\x19fsm/command/devices.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x16fsm/state/grants.proto\"b\n" +
 	"\vStartDevice\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x129\n" +
-	"\arequest\x18\x02 \x01(\v2\x1f.keyraft.state.v1.DeviceRequestR\arequest:\x04\x88\xb5\x185\"\x87\x01\n" +
+	"\arequest\x18\x02 \x01(\v2\x1f.keyraft.state.v1.DeviceRequestR\arequest:\x04\x88\xb5\x18P\"\x87\x01\n" +
 	"\fDecideDevice\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\x12E\n" +
-	"\rauthorization\x18\x03 \x01(\v2\x1f.keyraft.state.v1.AuthorizationR\rauthorization:\x04\x88\xb5\x186\"h\n" +
+	"\rauthorization\x18\x03 \x01(\v2\x1f.keyraft.state.v1.AuthorizationR\rauthorization:\x04\x88\xb5\x18Q\"h\n" +
 	"\n" +
 	"PollDevice\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\tR\x04node\x12\x14\n" +
-	"\x05quick\x18\x04 \x01(\bR\x05quick:\x04\x88\xb5\x187\"l\n" +
+	"\x05quick\x18\x04 \x01(\bR\x05quick:\x04\x88\xb5\x18R\"l\n" +
 	"\x10StartBackchannel\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x12>\n" +
-	"\arequest\x18\x02 \x01(\v2$.keyraft.state.v1.BackchannelRequestR\arequest:\x04\x88\xb5\x188\"\xa0\x01\n" +
+	"\arequest\x18\x02 \x01(\v2$.keyraft.state.v1.BackchannelRequestR\arequest:\x04\x88\xb5\x18S\"\xa0\x01\n" +
 	"\x11DecideBackchannel\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x12\n" +
 	"\x04hash\x18\x03 \x01(\fR\x04hash\x12E\n" +
-	"\rauthorization\x18\x04 \x01(\v2\x1f.keyraft.state.v1.AuthorizationR\rauthorization:\x04\x88\xb5\x189\"m\n" +
+	"\rauthorization\x18\x04 \x01(\v2\x1f.keyraft.state.v1.AuthorizationR\rauthorization:\x04\x88\xb5\x18T\"m\n" +
 	"\x0fPollBackchannel\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\x12\x12\n" +
 	"\x04node\x18\x03 \x01(\tR\x04node\x12\x14\n" +
-	"\x05quick\x18\x04 \x01(\bR\x05quick:\x04\x88\xb5\x18:B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x05quick\x18\x04 \x01(\bR\x05quick:\x04\x88\xb5\x18UB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_devices_proto_rawDescOnce sync.Once

@@ -24,8 +24,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// PutUserStore creates a user store if expect is 0. Otherwise it replaces the record, which must
-// have the generation expect.
+// PutUserStore creates a user store if expect is 0. Otherwise it replaces the record, which must have the
+// generation expect.
 type PutUserStore struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Store         *state.UserStore       `protobuf:"bytes,1,opt,name=store,proto3" json:"store,omitempty"`
@@ -139,8 +139,8 @@ func (x *DeleteUserStore) GetExpect() uint64 {
 	return 0
 }
 
-// PutKerberosRealm creates a Kerberos realm if expect is 0. Otherwise it replaces the record,
-// which must have the generation expect.
+// PutKerberosRealm creates a Kerberos realm if expect is 0. Otherwise it replaces the record, which must have the
+// generation expect.
 type PutKerberosRealm struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Realm         *state.KerberosRealm   `protobuf:"bytes,1,opt,name=realm,proto3" json:"realm,omitempty"`
@@ -193,8 +193,7 @@ func (x *PutKerberosRealm) GetExpect() uint64 {
 	return 0
 }
 
-// DeleteKerberosRealm deletes a Kerberos realm. Its generation must equal expect, unless expect
-// is 0.
+// DeleteKerberosRealm deletes a Kerberos realm. Its generation must equal expect, unless expect is 0.
 type DeleteKerberosRealm struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -262,18 +261,18 @@ const file_fsm_command_directory_proto_rawDesc = "" +
 	"\x1bfsm/command/directory.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x19fsm/state/directory.proto\"_\n" +
 	"\fPutUserStore\x121\n" +
 	"\x05store\x18\x01 \x01(\v2\x1b.keyraft.state.v1.UserStoreR\x05store\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18d\"[\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18;\"[\n" +
 	"\x0fDeleteUserStore\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
-	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x04\x88\xb5\x18e\"g\n" +
+	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x04\x88\xb5\x18<\"g\n" +
 	"\x10PutKerberosRealm\x125\n" +
 	"\x05realm\x18\x01 \x01(\v2\x1f.keyraft.state.v1.KerberosRealmR\x05realm\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18f\"_\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18=\"_\n" +
 	"\x13DeleteKerberosRealm\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
-	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x04\x88\xb5\x18gB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x04\x88\xb5\x18>B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_directory_proto_rawDescOnce sync.Once

@@ -24,9 +24,9 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// PutDocumentClient creates or replaces a client from its metadata document. It is rejected as
-// Disabled if the tenant does not allow the document's host or the client is disabled, as Conflict if
-// another kind of client has the id, and as NotReady if the tenant has reached the limit. Level 2.
+// PutDocumentClient creates or replaces a client from its metadata document. It is rejected as Disabled if the
+// tenant does not allow the document's host or the client is disabled, as Conflict if another kind of client has
+// the id, and as NotReady if the tenant has reached the limit.
 type PutDocumentClient struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Client        *state.Client          `protobuf:"bytes,1,opt,name=client,proto3" json:"client,omitempty"`
@@ -99,12 +99,12 @@ var File_fsm_command_documents_proto protoreflect.FileDescriptor
 
 const file_fsm_command_documents_proto_rawDesc = "" +
 	"\n" +
-	"\x1bfsm/command/documents.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/records.proto\"\x92\x01\n" +
+	"\x1bfsm/command/documents.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/clients.proto\"\x91\x01\n" +
 	"\x11PutDocumentClient\x120\n" +
 	"\x06client\x18\x01 \x01(\v2\x18.keyraft.state.v1.ClientR\x06client\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12\x14\n" +
 	"\x05limit\x18\x03 \x01(\x04R\x05limit\x12\x16\n" +
-	"\x06revoke\x18\x04 \x01(\bR\x06revoke:\x05\x88\xb5\x18\x8e\x01B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x06revoke\x18\x04 \x01(\bR\x06revoke:\x04\x88\xb5\x18$B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_documents_proto_rawDescOnce sync.Once

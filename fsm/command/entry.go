@@ -19,8 +19,8 @@ const (
 
 	// MaxCommand is the maximum size of a command payload in bytes. It fits a client with its JWKS.
 	MaxCommand = 128 << 10
-	// MaxLargeAPI is the maximum size in bytes of a PutAPI that has Large set. Its record fits a row of a snapshot.
-	MaxLargeAPI = 960 << 10
+	// MaxAPI is the maximum size in bytes of a PutAPI. Its record fits a row of a snapshot.
+	MaxAPI = 960 << 10
 	// MaxEntry is the size in bytes up to which commands share a Raft entry, as recommended by raft.
 	MaxEntry = 512 << 10
 	// MaxCommands is the maximum number of commands in one entry.
@@ -32,7 +32,7 @@ const (
 const flagRemember = 1
 
 // flagBrief modifies flagRemember: Apply stores the result only for BriefResultTTL, and also stores a
-// rejection. Level 2.
+// rejection.
 const flagBrief = 4
 
 // Key is the idempotency key of a proposal. It is generated once and reused for every retry.
@@ -98,7 +98,7 @@ func Encode(c Command, key Key, body [8]byte, remember bool) ([]byte, error) {
 // maxPayload returns the size limit of a command in bytes, with its audit row.
 func maxPayload(k Kind) int {
 	if k == KindPutAPI || k == KindPutScimGroup || k == KindAudited {
-		return MaxLargeAPI + MaxCommand
+		return MaxAPI + MaxCommand
 	}
 	return MaxCommand
 }

@@ -25,13 +25,13 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// PutIdentityProvider creates an identity provider if expect is 0. Otherwise it replaces the
-// record, which must have the generation expect.
+// PutIdentityProvider creates an identity provider if expect is 0. Otherwise it replaces the record, which must
+// have the generation expect.
 type PutIdentityProvider struct {
 	state         protoimpl.MessageState  `protogen:"open.v1"`
 	Provider      *state.IdentityProvider `protobuf:"bytes,1,opt,name=provider,proto3" json:"provider,omitempty"`
 	Expect        uint64                  `protobuf:"varint,2,opt,name=expect,proto3" json:"expect,omitempty"`
-	KeepAccounts  bool                    `protobuf:"varint,220,opt,name=keep_accounts,json=keepAccounts,proto3" json:"keep_accounts,omitempty"` // keep the accounts even if issuer, kind or subject_claim changes; level 2
+	KeepAccounts  bool                    `protobuf:"varint,3,opt,name=keep_accounts,json=keepAccounts,proto3" json:"keep_accounts,omitempty"` // keep the accounts even if issuer, kind or subject_claim changes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -87,8 +87,7 @@ func (x *PutIdentityProvider) GetKeepAccounts() bool {
 	return false
 }
 
-// DeleteIdentityProvider deletes an identity provider. Its generation must equal expect, unless
-// expect is 0.
+// DeleteIdentityProvider deletes an identity provider. Its generation must equal expect, unless expect is 0.
 type DeleteIdentityProvider struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -149,8 +148,8 @@ func (x *DeleteIdentityProvider) GetExpect() uint64 {
 	return 0
 }
 
-// PutServiceProvider creates a SAML service provider if expect is 0. Otherwise it replaces the
-// record, which must have the generation expect.
+// PutServiceProvider creates a SAML service provider if expect is 0. Otherwise it replaces the record, which must
+// have the generation expect.
 type PutServiceProvider struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Provider      *state.ServiceProvider `protobuf:"bytes,1,opt,name=provider,proto3" json:"provider,omitempty"`
@@ -203,8 +202,7 @@ func (x *PutServiceProvider) GetExpect() uint64 {
 	return 0
 }
 
-// DeleteServiceProvider deletes a SAML service provider. Its generation must equal expect, unless
-// expect is 0.
+// DeleteServiceProvider deletes a SAML service provider. Its generation must equal expect, unless expect is 0.
 type DeleteServiceProvider struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -269,22 +267,22 @@ var File_fsm_command_federation_proto protoreflect.FileDescriptor
 
 const file_fsm_command_federation_proto_rawDesc = "" +
 	"\n" +
-	"\x1cfsm/command/federation.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x1afsm/state/federation.proto\"\x99\x01\n" +
+	"\x1cfsm/command/federation.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x1afsm/state/federation.proto\"\x98\x01\n" +
 	"\x13PutIdentityProvider\x12>\n" +
 	"\bprovider\x18\x01 \x01(\v2\".keyraft.state.v1.IdentityProviderR\bprovider\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12$\n" +
-	"\rkeep_accounts\x18\xdc\x01 \x01(\bR\fkeepAccounts:\x04\x88\xb5\x18n\"b\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12#\n" +
+	"\rkeep_accounts\x18\x03 \x01(\bR\fkeepAccounts:\x04\x88\xb5\x18?\"b\n" +
 	"\x16DeleteIdentityProvider\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
-	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x04\x88\xb5\x18o\"q\n" +
+	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x04\x88\xb5\x18@\"q\n" +
 	"\x12PutServiceProvider\x12=\n" +
 	"\bprovider\x18\x01 \x01(\v2!.keyraft.state.v1.ServiceProviderR\bprovider\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18p\"j\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18A\"j\n" +
 	"\x15DeleteServiceProvider\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1b\n" +
 	"\tentity_id\x18\x02 \x01(\tR\bentityId\x12\x16\n" +
-	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x04\x88\xb5\x18qB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x04\x88\xb5\x18BB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_federation_proto_rawDescOnce sync.Once

@@ -24,8 +24,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Decided holds the generations of the records that a grant was validated against. Apply rejects
-// the command as Stale if any of these records has changed.
+// Decided holds the generations of the records that a grant was validated against. Apply rejects the command as
+// Stale if any of these records has changed.
 type Decided struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Client        uint64                 `protobuf:"varint,1,opt,name=client,proto3" json:"client,omitempty"`
@@ -102,9 +102,8 @@ func (x *Decided) GetConsent() uint64 {
 	return 0
 }
 
-// Redeem atomically consumes a one-time value and starts its grant. The value is, for example, an
-// authorization code, an assertion or a device code. Reusing a value revokes the tokens from its
-// first use (RFC 6749 §4.1.2).
+// Redeem atomically consumes a one-time value and starts its grant. The value is, for example, an authorization
+// code, an assertion or a device code. Reusing a value revokes the tokens from its first use (RFC 6749 §4.1.2).
 type Redeem struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	ValueKind      string                 `protobuf:"bytes,1,opt,name=value_kind,json=valueKind,proto3" json:"value_kind,omitempty"` // as in Consume; "": no value is consumed
@@ -197,7 +196,7 @@ func (x *Redeem) GetRevokeOnReuse() bool {
 	return false
 }
 
-// RotateRefresh replaces the presented refresh token with the next token.
+// RotateRefresh replaces the presented refresh token with the next token, or reports its reuse.
 type RotateRefresh struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	Tenant    string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -210,8 +209,8 @@ type RotateRefresh struct {
 	Decided   *Decided               `protobuf:"bytes,8,opt,name=decided,proto3" json:"decided,omitempty"`
 	BySession bool                   `protobuf:"varint,9,opt,name=by_session,json=bySession,proto3" json:"by_session,omitempty"` // bind the family to its session from now on, even if it started as offline
 	// The rotation awaits a ConfirmRefresh. If the presented token is no longer current, the command is rejected
-	// as Conflict and revokes nothing, because it may arrive long after its request has failed. Level 5.
-	Provisional   bool `protobuf:"varint,950,opt,name=provisional,proto3" json:"provisional,omitempty"`
+	// as Conflict and revokes nothing, because it may arrive long after its request has failed.
+	Provisional   bool `protobuf:"varint,10,opt,name=provisional,proto3" json:"provisional,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -316,8 +315,8 @@ func (x *RotateRefresh) GetProvisional() bool {
 	return false
 }
 
-// ConfirmRefresh records that a node hands out the current token of a family (ADR 123). Only the first
-// confirmation of a token is accepted.
+// ConfirmRefresh records that a node hands out the current token of a family (ADR 123). Only the first confirmation
+// of a token is accepted.
 type ConfirmRefresh struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -466,7 +465,7 @@ const file_fsm_command_grants_proto_rawDesc = "" +
 	"\rauthorization\x18\x04 \x01(\v2\x1f.keyraft.state.v1.AuthorizationR\rauthorization\x127\n" +
 	"\x06family\x18\x05 \x01(\v2\x1f.keyraft.state.v1.RefreshFamilyR\x06family\x125\n" +
 	"\adecided\x18\x06 \x01(\v2\x1b.keyraft.command.v1.DecidedR\adecided\x12&\n" +
-	"\x0frevoke_on_reuse\x18\a \x01(\bR\rrevokeOnReuse:\x04\x88\xb5\x182\"\xc3\x02\n" +
+	"\x0frevoke_on_reuse\x18\a \x01(\bR\rrevokeOnReuse:\x04\x88\xb5\x18L\"\xc2\x02\n" +
 	"\rRotateRefresh\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06family\x18\x02 \x01(\tR\x06family\x12\x1c\n" +
@@ -478,17 +477,18 @@ const file_fsm_command_grants_proto_rawDesc = "" +
 	"expires_at\x18\a \x01(\x03R\texpiresAt\x125\n" +
 	"\adecided\x18\b \x01(\v2\x1b.keyraft.command.v1.DecidedR\adecided\x12\x1d\n" +
 	"\n" +
-	"by_session\x18\t \x01(\bR\tbySession\x12!\n" +
-	"\vprovisional\x18\xb6\a \x01(\bR\vprovisional:\x04\x88\xb5\x183\"u\n" +
+	"by_session\x18\t \x01(\bR\tbySession\x12 \n" +
+	"\vprovisional\x18\n" +
+	" \x01(\bR\vprovisional:\x04\x88\xb5\x18M\"t\n" +
 	"\x0eConfirmRefresh\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06family\x18\x02 \x01(\tR\x06family\x12\x16\n" +
 	"\x06number\x18\x03 \x01(\x04R\x06number\x12\x14\n" +
-	"\x05grace\x18\x04 \x01(\x03R\x05grace:\x05\x88\xb5\x18\xfb\x01\"[\n" +
+	"\x05grace\x18\x04 \x01(\x03R\x05grace:\x04\x88\xb5\x18N\"[\n" +
 	"\bEndGrant\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x14\n" +
 	"\x05grant\x18\x02 \x01(\tR\x05grant\x12\x1b\n" +
-	"\tclient_id\x18\x03 \x01(\tR\bclientId:\x04\x88\xb5\x184B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\tclient_id\x18\x03 \x01(\tR\bclientId:\x04\x88\xb5\x18OB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_grants_proto_rawDescOnce sync.Once

@@ -24,8 +24,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// PutCrossAppRule creates a rule if expect is 0. Otherwise it replaces the record, which must have
-// the generation expect.
+// PutCrossAppRule creates a rule if expect is 0. Otherwise it replaces the record, which must have the generation
+// expect.
 type PutCrossAppRule struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Rule          *state.CrossAppRule    `protobuf:"bytes,1,opt,name=rule,proto3" json:"rule,omitempty"`
@@ -143,14 +143,14 @@ var File_fsm_command_id_jag_proto protoreflect.FileDescriptor
 
 const file_fsm_command_id_jag_proto_rawDesc = "" +
 	"\n" +
-	"\x18fsm/command/id_jag.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x16fsm/state/id_jag.proto\"d\n" +
+	"\x18fsm/command/id_jag.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x16fsm/state/id_jag.proto\"c\n" +
 	"\x0fPutCrossAppRule\x122\n" +
 	"\x04rule\x18\x01 \x01(\v2\x1e.keyraft.state.v1.CrossAppRuleR\x04rule\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x05\x88\xb5\x18\xa2\x01\"_\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18Z\"^\n" +
 	"\x12DeleteCrossAppRule\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
-	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x05\x88\xb5\x18\xa3\x01B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x04\x88\xb5\x18[B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_id_jag_proto_rawDescOnce sync.Once

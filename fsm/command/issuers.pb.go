@@ -24,9 +24,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// PutTrustedIssuer creates a trusted issuer if expect is 0. Otherwise it replaces the record,
-// which must have the generation expect. Grants that were validated against another generation
-// are rejected as Stale.
+// PutTrustedIssuer creates a trusted issuer if expect is 0. Otherwise it replaces the record, which must have the
+// generation expect. Grants that were validated against another generation are rejected as Stale.
 type PutTrustedIssuer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Issuer        *state.TrustedIssuer   `protobuf:"bytes,1,opt,name=issuer,proto3" json:"issuer,omitempty"`
@@ -79,8 +78,7 @@ func (x *PutTrustedIssuer) GetExpect() uint64 {
 	return 0
 }
 
-// DeleteTrustedIssuer deletes a trusted issuer. Its generation must equal expect, unless expect
-// is 0.
+// DeleteTrustedIssuer deletes a trusted issuer. Its generation must equal expect, unless expect is 0.
 type DeleteTrustedIssuer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -141,8 +139,8 @@ func (x *DeleteTrustedIssuer) GetExpect() uint64 {
 	return 0
 }
 
-// ClaimSubject records that a sub belongs to an outside issuer. It is rejected with Conflict if the
-// sub belongs to an issuer with other names. Level 4.
+// ClaimSubject records that a sub belongs to an outside issuer. It is rejected with Conflict if the sub belongs to
+// an issuer with other names.
 type ClaimSubject struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -204,7 +202,7 @@ func (x *ClaimSubject) GetIssuer() string {
 }
 
 // AssignSubject gives a sub to an outside issuer, and revokes the tokens that it had under another one. It is
-// rejected with NotFound for an unknown issuer, and with Conflict for a sub that no issuer may assert. Level 5.
+// rejected with NotFound for an unknown issuer, and with Conflict for a sub that no issuer may assert.
 type AssignSubject struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -272,19 +270,19 @@ const file_fsm_command_issuers_proto_rawDesc = "" +
 	"\x19fsm/command/issuers.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x16fsm/state/grants.proto\"i\n" +
 	"\x10PutTrustedIssuer\x127\n" +
 	"\x06issuer\x18\x01 \x01(\v2\x1f.keyraft.state.v1.TrustedIssuerR\x06issuer\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18<\"c\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18V\"c\n" +
 	"\x13DeleteTrustedIssuer\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06issuer\x18\x02 \x01(\tR\x06issuer\x12\x16\n" +
-	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x04\x88\xb5\x18=\"_\n" +
+	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x04\x88\xb5\x18W\"^\n" +
 	"\fClaimSubject\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x16\n" +
-	"\x06issuer\x18\x03 \x01(\tR\x06issuer:\x05\x88\xb5\x18\xd2\x01\"`\n" +
+	"\x06issuer\x18\x03 \x01(\tR\x06issuer:\x04\x88\xb5\x18X\"_\n" +
 	"\rAssignSubject\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x16\n" +
-	"\x06issuer\x18\x03 \x01(\tR\x06issuer:\x05\x88\xb5\x18\xfa\x01B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x06issuer\x18\x03 \x01(\tR\x06issuer:\x04\x88\xb5\x18YB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_issuers_proto_rawDescOnce sync.Once

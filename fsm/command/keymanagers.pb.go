@@ -24,8 +24,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// PutKeyManager creates a key manager if expect is 0. Otherwise it replaces the record, which
-// must have the generation expect.
+// PutKeyManager creates a key manager if expect is 0. Otherwise it replaces the record, which must have the
+// generation expect.
 type PutKeyManager struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	KeyManager    *state.KeyManager      `protobuf:"bytes,1,opt,name=key_manager,json=keyManager,proto3" json:"key_manager,omitempty"`
@@ -78,8 +78,8 @@ func (x *PutKeyManager) GetExpect() uint64 {
 	return 0
 }
 
-// DeleteKeyManager deletes a key manager. Its generation must equal expect, unless expect is 0.
-// If an API or an application key uses the key manager, force is required.
+// DeleteKeyManager deletes a key manager. Its generation must equal expect, unless expect is 0. If an API or an
+// application key uses the key manager, force is required.
 type DeleteKeyManager struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -193,16 +193,14 @@ func (x *PutKeyManagerKeys) GetKeys() *state.KeyManagerKeys {
 	return nil
 }
 
-// PutAPI creates an API if expect is 0. Otherwise it replaces the record, which must have the
-// generation expect.
+// PutAPI creates an API if expect is 0. Otherwise it replaces the record, which must have the generation expect.
 type PutAPI struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Api    *state.API             `protobuf:"bytes,1,opt,name=api,proto3" json:"api,omitempty"`
 	Expect uint64                 `protobuf:"varint,2,opt,name=expect,proto3" json:"expect,omitempty"`
-	// These are created with the API. If one exists, the command is rejected as Stale. Level 5.
-	NewScopes     []*state.Scope `protobuf:"bytes,920,rep,name=new_scopes,json=newScopes,proto3" json:"new_scopes,omitempty"`
-	NewRoles      []string       `protobuf:"bytes,921,rep,name=new_roles,json=newRoles,proto3" json:"new_roles,omitempty"`
-	Large         bool           `protobuf:"varint,922,opt,name=large,proto3" json:"large,omitempty"` // the record may have MaxLargeAPI bytes. Level 5
+	// These are created with the API. If one exists, the command is rejected as Stale.
+	NewScopes     []*state.Scope `protobuf:"bytes,3,rep,name=new_scopes,json=newScopes,proto3" json:"new_scopes,omitempty"`
+	NewRoles      []string       `protobuf:"bytes,4,rep,name=new_roles,json=newRoles,proto3" json:"new_roles,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -263,13 +261,6 @@ func (x *PutAPI) GetNewRoles() []string {
 		return x.NewRoles
 	}
 	return nil
-}
-
-func (x *PutAPI) GetLarge() bool {
-	if x != nil {
-		return x.Large
-	}
-	return false
 }
 
 // DeleteAPI deletes an API. Its generation must equal expect, unless expect is 0.
@@ -337,29 +328,28 @@ var File_fsm_command_keymanagers_proto protoreflect.FileDescriptor
 
 const file_fsm_command_keymanagers_proto_rawDesc = "" +
 	"\n" +
-	"\x1dfsm/command/keymanagers.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x18fsm/state/identity.proto\x1a\x1bfsm/state/keymanagers.proto\"l\n" +
+	"\x1dfsm/command/keymanagers.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x14fsm/state/apis.proto\x1a\x18fsm/state/identity.proto\x1a\x1bfsm/state/keymanagers.proto\"l\n" +
 	"\rPutKeyManager\x12=\n" +
 	"\vkey_manager\x18\x01 \x01(\v2\x1c.keyraft.state.v1.KeyManagerR\n" +
 	"keyManager\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18F\"r\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18\\\"r\n" +
 	"\x10DeleteKeyManager\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
 	"\x06expect\x18\x03 \x01(\x04R\x06expect\x12\x14\n" +
-	"\x05force\x18\x04 \x01(\bR\x05force:\x04\x88\xb5\x18G\"O\n" +
+	"\x05force\x18\x04 \x01(\bR\x05force:\x04\x88\xb5\x18]\"O\n" +
 	"\x11PutKeyManagerKeys\x124\n" +
-	"\x04keys\x18\x01 \x01(\v2 .keyraft.state.v1.KeyManagerKeysR\x04keys:\x04\x88\xb5\x18H\"\xbd\x01\n" +
+	"\x04keys\x18\x01 \x01(\v2 .keyraft.state.v1.KeyManagerKeysR\x04keys:\x04\x88\xb5\x18^\"\xa4\x01\n" +
 	"\x06PutAPI\x12'\n" +
 	"\x03api\x18\x01 \x01(\v2\x15.keyraft.state.v1.APIR\x03api\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect\x127\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect\x126\n" +
 	"\n" +
-	"new_scopes\x18\x98\a \x03(\v2\x17.keyraft.state.v1.ScopeR\tnewScopes\x12\x1c\n" +
-	"\tnew_roles\x18\x99\a \x03(\tR\bnewRoles\x12\x15\n" +
-	"\x05large\x18\x9a\a \x01(\bR\x05large:\x04\x88\xb5\x18I\"U\n" +
+	"new_scopes\x18\x03 \x03(\v2\x17.keyraft.state.v1.ScopeR\tnewScopes\x12\x1b\n" +
+	"\tnew_roles\x18\x04 \x03(\tR\bnewRoles:\x04\x88\xb5\x18_\"U\n" +
 	"\tDeleteAPI\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
-	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x04\x88\xb5\x18JB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x04\x88\xb5\x18`B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_keymanagers_proto_rawDescOnce sync.Once

@@ -18,10 +18,6 @@ import (
 // cluster's feature level.
 type Kind uint16
 
-// Level is the highest feature level (version of the replication rules) that this binary supports. The leader
-// raises the cluster to a level once all members support it.
-const Level = 5
-
 // Version is the payload version that this binary writes for all command kinds.
 const Version = 1
 
@@ -43,10 +39,3 @@ func New(k Kind, version uint8) (Command, error) {
 	}
 	return c, nil
 }
-
-// These commands store and delete a state.PendingChange, a queued client change for an external key manager.
-// They are aliases because the protobuf messages still use its old name, Errand.
-type (
-	PutPendingChange    = PutErrand
-	DeletePendingChange = DeleteErrand
-)

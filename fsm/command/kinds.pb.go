@@ -16,109 +16,108 @@ const (
 	KindRevoke                   Kind = 10
 	KindConsume                  Kind = 11
 	KindPutSigningKey            Kind = 12
-	KindRotateSigningKey         Kind = 13
-	KindDropSigningKey           Kind = 14
-	KindPutClusterKey            Kind = 15
-	KindPutJoinToken             Kind = 16
-	KindJoin                     Kind = 17
-	KindPutNode                  Kind = 18
-	KindRemoveNode               Kind = 19
-	KindPutGateway               Kind = 20
-	KindDeleteGateway            Kind = 21
-	KindPutAdminToken            Kind = 22
-	KindExpire                   Kind = 23
-	KindPutUser                  Kind = 30
-	KindDeleteUser               Kind = 31
-	KindRecordAttempt            Kind = 32
-	KindPutRole                  Kind = 33
-	KindDeleteRole               Kind = 34
-	KindPutGroup                 Kind = 35
-	KindDeleteGroup              Kind = 36
-	KindPutScope                 Kind = 37
-	KindDeleteScope              Kind = 38
-	KindPutSession               Kind = 40
-	KindEndSession               Kind = 41
-	KindPutConsent               Kind = 42
-	KindDeleteConsent            Kind = 43
-	KindPutCredential            Kind = 44
-	KindDeleteCredential         Kind = 45
-	KindUseCredential            Kind = 46
-	KindJoinSession              Kind = 47
-	KindRedeem                   Kind = 50
-	KindRotateRefresh            Kind = 51
-	KindEndGrant                 Kind = 52
-	KindStartDevice              Kind = 53
-	KindDecideDevice             Kind = 54
-	KindPollDevice               Kind = 55
-	KindStartBackchannel         Kind = 56
-	KindDecideBackchannel        Kind = 57
-	KindPollBackchannel          Kind = 58
-	KindPutTrustedIssuer         Kind = 60
-	KindDeleteTrustedIssuer      Kind = 61
-	KindPutInitialAccessToken    Kind = 65
-	KindRegisterClient           Kind = 66
-	KindDeleteInitialAccessToken Kind = 67
-	KindUseClient                Kind = 68
-	KindPutKeyManager            Kind = 70
-	KindDeleteKeyManager         Kind = 71
-	KindPutKeyManagerKeys        Kind = 72
-	KindPutAPI                   Kind = 73
-	KindDeleteAPI                Kind = 74
-	KindDeleteTenant             Kind = 76
-	KindEraseTenant              Kind = 77
-	KindPutTenantToken           Kind = 78
-	KindDeleteTenantToken        Kind = 79
-	KindPutApplication           Kind = 80
-	KindDeleteApplication        Kind = 81
-	KindPutApplicationKey        Kind = 82
-	KindDeleteApplicationKey     Kind = 83
-	KindDecideShare              Kind = 84
-	KindPutErrand                Kind = 85
-	KindDeleteErrand             Kind = 86
-	KindAudited                  Kind = 90
-	KindAppendAudit              Kind = 91
-	KindTrimAudit                Kind = 92
-	KindRotateClusterKey         Kind = 95
-	KindPutUserStore             Kind = 100
-	KindDeleteUserStore          Kind = 101
-	KindPutKerberosRealm         Kind = 102
-	KindDeleteKerberosRealm      Kind = 103
-	KindPutIdentityProvider      Kind = 110
-	KindDeleteIdentityProvider   Kind = 111
-	KindPutServiceProvider       Kind = 112
-	KindDeleteServiceProvider    Kind = 113
-	KindResetClock               Kind = 141
-	KindPutDocumentClient        Kind = 142
-	KindPutAgent                 Kind = 146
-	KindStopAgent                Kind = 147
-	KindResumeAgent              Kind = 148
-	KindStopUserAgents           Kind = 149
-	KindPutAPIKey                Kind = 154
-	KindReviewAPIKeys            Kind = 155
-	KindPutCrossAppRule          Kind = 162
-	KindDeleteCrossAppRule       Kind = 163
-	KindPutOwnership             Kind = 180
-	KindDeleteOwnership          Kind = 181
-	KindClaimSubject             Kind = 210
-	KindPutGatewayInstance       Kind = 220
-	KindWriteOffGatewayInstance  Kind = 221
-	KindReportLostHistory        Kind = 222
-	KindIndexAudit               Kind = 224
-	KindStartAuditFeed           Kind = 225
-	KindRecordUses               Kind = 226
-	KindRecordBackup             Kind = 228
-	KindReplaceKeys              Kind = 240
-	KindAssignSubject            Kind = 250
-	KindConfirmRefresh           Kind = 251
-	KindPutScimSource            Kind = 260
-	KindDeleteScimSource         Kind = 261
-	KindPutScimGroup             Kind = 262
-	KindPutProviderLogin         Kind = 270
-	KindEndProviderLogin         Kind = 271
-	KindRecheckProviderLogin     Kind = 272
-	KindSwitchProviderAccount    Kind = 273
-	KindPutSignalStream          Kind = 274
-	KindRecordSignal             Kind = 275
+	KindReplaceKeys              Kind = 13
+	KindRotateSigningKey         Kind = 14
+	KindDropSigningKey           Kind = 15
+	KindPutClusterKey            Kind = 16
+	KindPutJoinToken             Kind = 17
+	KindJoin                     Kind = 18
+	KindPutNode                  Kind = 19
+	KindRemoveNode               Kind = 20
+	KindPutGateway               Kind = 21
+	KindDeleteGateway            Kind = 22
+	KindPutAdminToken            Kind = 23
+	KindRecordBackup             Kind = 24
+	KindExpire                   Kind = 25
+	KindResetClock               Kind = 26
+	KindRotateClusterKey         Kind = 27
+	KindDeleteTenant             Kind = 28
+	KindEraseTenant              Kind = 29
+	KindPutTenantToken           Kind = 30
+	KindDeleteTenantToken        Kind = 31
+	KindPutInitialAccessToken    Kind = 32
+	KindDeleteInitialAccessToken Kind = 33
+	KindRegisterClient           Kind = 34
+	KindUseClient                Kind = 35
+	KindPutDocumentClient        Kind = 36
+	KindPutAgent                 Kind = 37
+	KindStopAgent                Kind = 38
+	KindResumeAgent              Kind = 39
+	KindStopUserAgents           Kind = 40
+	KindRecordUses               Kind = 41
+	KindPutUser                  Kind = 42
+	KindDeleteUser               Kind = 43
+	KindRecordAttempt            Kind = 44
+	KindPutRole                  Kind = 45
+	KindDeleteRole               Kind = 46
+	KindPutGroup                 Kind = 47
+	KindDeleteGroup              Kind = 48
+	KindPutScope                 Kind = 49
+	KindDeleteScope              Kind = 50
+	KindPutSession               Kind = 51
+	KindEndSession               Kind = 52
+	KindJoinSession              Kind = 53
+	KindPutConsent               Kind = 54
+	KindDeleteConsent            Kind = 55
+	KindPutCredential            Kind = 56
+	KindDeleteCredential         Kind = 57
+	KindUseCredential            Kind = 58
+	KindPutUserStore             Kind = 59
+	KindDeleteUserStore          Kind = 60
+	KindPutKerberosRealm         Kind = 61
+	KindDeleteKerberosRealm      Kind = 62
+	KindPutIdentityProvider      Kind = 63
+	KindDeleteIdentityProvider   Kind = 64
+	KindPutServiceProvider       Kind = 65
+	KindDeleteServiceProvider    Kind = 66
+	KindPutScimSource            Kind = 67
+	KindDeleteScimSource         Kind = 68
+	KindPutScimGroup             Kind = 69
+	KindPutProviderLogin         Kind = 70
+	KindEndProviderLogin         Kind = 71
+	KindRecheckProviderLogin     Kind = 72
+	KindSwitchProviderAccount    Kind = 73
+	KindPutSignalStream          Kind = 74
+	KindRecordSignal             Kind = 75
+	KindRedeem                   Kind = 76
+	KindRotateRefresh            Kind = 77
+	KindConfirmRefresh           Kind = 78
+	KindEndGrant                 Kind = 79
+	KindStartDevice              Kind = 80
+	KindDecideDevice             Kind = 81
+	KindPollDevice               Kind = 82
+	KindStartBackchannel         Kind = 83
+	KindDecideBackchannel        Kind = 84
+	KindPollBackchannel          Kind = 85
+	KindPutTrustedIssuer         Kind = 86
+	KindDeleteTrustedIssuer      Kind = 87
+	KindClaimSubject             Kind = 88
+	KindAssignSubject            Kind = 89
+	KindPutCrossAppRule          Kind = 90
+	KindDeleteCrossAppRule       Kind = 91
+	KindPutKeyManager            Kind = 92
+	KindDeleteKeyManager         Kind = 93
+	KindPutKeyManagerKeys        Kind = 94
+	KindPutAPI                   Kind = 95
+	KindDeleteAPI                Kind = 96
+	KindPutApplication           Kind = 97
+	KindDeleteApplication        Kind = 98
+	KindPutApplicationKey        Kind = 99
+	KindDeleteApplicationKey     Kind = 100
+	KindDecideShare              Kind = 101
+	KindPutPendingChange         Kind = 102
+	KindDeletePendingChange      Kind = 103
+	KindPutAPIKey                Kind = 104
+	KindReviewAPIKeys            Kind = 105
+	KindPutGatewayInstance       Kind = 106
+	KindWriteOffGatewayInstance  Kind = 107
+	KindReportLostHistory        Kind = 108
+	KindAudited                  Kind = 109
+	KindAppendAudit              Kind = 110
+	KindTrimAudit                Kind = 111
+	KindIndexAudit               Kind = 112
+	KindPutOwnership             Kind = 113
+	KindDeleteOwnership          Kind = 114
 )
 
 func (*Bootstrap) Kind() Kind                { return KindBootstrap }
@@ -133,6 +132,7 @@ func (*IssueOpaque) Kind() Kind              { return KindIssueOpaque }
 func (*Revoke) Kind() Kind                   { return KindRevoke }
 func (*Consume) Kind() Kind                  { return KindConsume }
 func (*PutSigningKey) Kind() Kind            { return KindPutSigningKey }
+func (*ReplaceKeys) Kind() Kind              { return KindReplaceKeys }
 func (*RotateSigningKey) Kind() Kind         { return KindRotateSigningKey }
 func (*DropSigningKey) Kind() Kind           { return KindDropSigningKey }
 func (*PutClusterKey) Kind() Kind            { return KindPutClusterKey }
@@ -143,7 +143,24 @@ func (*RemoveNode) Kind() Kind               { return KindRemoveNode }
 func (*PutGateway) Kind() Kind               { return KindPutGateway }
 func (*DeleteGateway) Kind() Kind            { return KindDeleteGateway }
 func (*PutAdminToken) Kind() Kind            { return KindPutAdminToken }
+func (*RecordBackup) Kind() Kind             { return KindRecordBackup }
 func (*Expire) Kind() Kind                   { return KindExpire }
+func (*ResetClock) Kind() Kind               { return KindResetClock }
+func (*RotateClusterKey) Kind() Kind         { return KindRotateClusterKey }
+func (*DeleteTenant) Kind() Kind             { return KindDeleteTenant }
+func (*EraseTenant) Kind() Kind              { return KindEraseTenant }
+func (*PutTenantToken) Kind() Kind           { return KindPutTenantToken }
+func (*DeleteTenantToken) Kind() Kind        { return KindDeleteTenantToken }
+func (*PutInitialAccessToken) Kind() Kind    { return KindPutInitialAccessToken }
+func (*DeleteInitialAccessToken) Kind() Kind { return KindDeleteInitialAccessToken }
+func (*RegisterClient) Kind() Kind           { return KindRegisterClient }
+func (*UseClient) Kind() Kind                { return KindUseClient }
+func (*PutDocumentClient) Kind() Kind        { return KindPutDocumentClient }
+func (*PutAgent) Kind() Kind                 { return KindPutAgent }
+func (*StopAgent) Kind() Kind                { return KindStopAgent }
+func (*ResumeAgent) Kind() Kind              { return KindResumeAgent }
+func (*StopUserAgents) Kind() Kind           { return KindStopUserAgents }
+func (*RecordUses) Kind() Kind               { return KindRecordUses }
 func (*PutUser) Kind() Kind                  { return KindPutUser }
 func (*DeleteUser) Kind() Kind               { return KindDeleteUser }
 func (*RecordAttempt) Kind() Kind            { return KindRecordAttempt }
@@ -155,47 +172,12 @@ func (*PutScope) Kind() Kind                 { return KindPutScope }
 func (*DeleteScope) Kind() Kind              { return KindDeleteScope }
 func (*PutSession) Kind() Kind               { return KindPutSession }
 func (*EndSession) Kind() Kind               { return KindEndSession }
+func (*JoinSession) Kind() Kind              { return KindJoinSession }
 func (*PutConsent) Kind() Kind               { return KindPutConsent }
 func (*DeleteConsent) Kind() Kind            { return KindDeleteConsent }
 func (*PutCredential) Kind() Kind            { return KindPutCredential }
 func (*DeleteCredential) Kind() Kind         { return KindDeleteCredential }
 func (*UseCredential) Kind() Kind            { return KindUseCredential }
-func (*JoinSession) Kind() Kind              { return KindJoinSession }
-func (*Redeem) Kind() Kind                   { return KindRedeem }
-func (*RotateRefresh) Kind() Kind            { return KindRotateRefresh }
-func (*EndGrant) Kind() Kind                 { return KindEndGrant }
-func (*StartDevice) Kind() Kind              { return KindStartDevice }
-func (*DecideDevice) Kind() Kind             { return KindDecideDevice }
-func (*PollDevice) Kind() Kind               { return KindPollDevice }
-func (*StartBackchannel) Kind() Kind         { return KindStartBackchannel }
-func (*DecideBackchannel) Kind() Kind        { return KindDecideBackchannel }
-func (*PollBackchannel) Kind() Kind          { return KindPollBackchannel }
-func (*PutTrustedIssuer) Kind() Kind         { return KindPutTrustedIssuer }
-func (*DeleteTrustedIssuer) Kind() Kind      { return KindDeleteTrustedIssuer }
-func (*PutInitialAccessToken) Kind() Kind    { return KindPutInitialAccessToken }
-func (*RegisterClient) Kind() Kind           { return KindRegisterClient }
-func (*DeleteInitialAccessToken) Kind() Kind { return KindDeleteInitialAccessToken }
-func (*UseClient) Kind() Kind                { return KindUseClient }
-func (*PutKeyManager) Kind() Kind            { return KindPutKeyManager }
-func (*DeleteKeyManager) Kind() Kind         { return KindDeleteKeyManager }
-func (*PutKeyManagerKeys) Kind() Kind        { return KindPutKeyManagerKeys }
-func (*PutAPI) Kind() Kind                   { return KindPutAPI }
-func (*DeleteAPI) Kind() Kind                { return KindDeleteAPI }
-func (*DeleteTenant) Kind() Kind             { return KindDeleteTenant }
-func (*EraseTenant) Kind() Kind              { return KindEraseTenant }
-func (*PutTenantToken) Kind() Kind           { return KindPutTenantToken }
-func (*DeleteTenantToken) Kind() Kind        { return KindDeleteTenantToken }
-func (*PutApplication) Kind() Kind           { return KindPutApplication }
-func (*DeleteApplication) Kind() Kind        { return KindDeleteApplication }
-func (*PutApplicationKey) Kind() Kind        { return KindPutApplicationKey }
-func (*DeleteApplicationKey) Kind() Kind     { return KindDeleteApplicationKey }
-func (*DecideShare) Kind() Kind              { return KindDecideShare }
-func (*PutErrand) Kind() Kind                { return KindPutErrand }
-func (*DeleteErrand) Kind() Kind             { return KindDeleteErrand }
-func (*Audited) Kind() Kind                  { return KindAudited }
-func (*AppendAudit) Kind() Kind              { return KindAppendAudit }
-func (*TrimAudit) Kind() Kind                { return KindTrimAudit }
-func (*RotateClusterKey) Kind() Kind         { return KindRotateClusterKey }
 func (*PutUserStore) Kind() Kind             { return KindPutUserStore }
 func (*DeleteUserStore) Kind() Kind          { return KindDeleteUserStore }
 func (*PutKerberosRealm) Kind() Kind         { return KindPutKerberosRealm }
@@ -204,29 +186,6 @@ func (*PutIdentityProvider) Kind() Kind      { return KindPutIdentityProvider }
 func (*DeleteIdentityProvider) Kind() Kind   { return KindDeleteIdentityProvider }
 func (*PutServiceProvider) Kind() Kind       { return KindPutServiceProvider }
 func (*DeleteServiceProvider) Kind() Kind    { return KindDeleteServiceProvider }
-func (*ResetClock) Kind() Kind               { return KindResetClock }
-func (*PutDocumentClient) Kind() Kind        { return KindPutDocumentClient }
-func (*PutAgent) Kind() Kind                 { return KindPutAgent }
-func (*StopAgent) Kind() Kind                { return KindStopAgent }
-func (*ResumeAgent) Kind() Kind              { return KindResumeAgent }
-func (*StopUserAgents) Kind() Kind           { return KindStopUserAgents }
-func (*PutAPIKey) Kind() Kind                { return KindPutAPIKey }
-func (*ReviewAPIKeys) Kind() Kind            { return KindReviewAPIKeys }
-func (*PutCrossAppRule) Kind() Kind          { return KindPutCrossAppRule }
-func (*DeleteCrossAppRule) Kind() Kind       { return KindDeleteCrossAppRule }
-func (*PutOwnership) Kind() Kind             { return KindPutOwnership }
-func (*DeleteOwnership) Kind() Kind          { return KindDeleteOwnership }
-func (*ClaimSubject) Kind() Kind             { return KindClaimSubject }
-func (*PutGatewayInstance) Kind() Kind       { return KindPutGatewayInstance }
-func (*WriteOffGatewayInstance) Kind() Kind  { return KindWriteOffGatewayInstance }
-func (*ReportLostHistory) Kind() Kind        { return KindReportLostHistory }
-func (*IndexAudit) Kind() Kind               { return KindIndexAudit }
-func (*StartAuditFeed) Kind() Kind           { return KindStartAuditFeed }
-func (*RecordUses) Kind() Kind               { return KindRecordUses }
-func (*RecordBackup) Kind() Kind             { return KindRecordBackup }
-func (*ReplaceKeys) Kind() Kind              { return KindReplaceKeys }
-func (*AssignSubject) Kind() Kind            { return KindAssignSubject }
-func (*ConfirmRefresh) Kind() Kind           { return KindConfirmRefresh }
 func (*PutScimSource) Kind() Kind            { return KindPutScimSource }
 func (*DeleteScimSource) Kind() Kind         { return KindDeleteScimSource }
 func (*PutScimGroup) Kind() Kind             { return KindPutScimGroup }
@@ -236,6 +195,45 @@ func (*RecheckProviderLogin) Kind() Kind     { return KindRecheckProviderLogin }
 func (*SwitchProviderAccount) Kind() Kind    { return KindSwitchProviderAccount }
 func (*PutSignalStream) Kind() Kind          { return KindPutSignalStream }
 func (*RecordSignal) Kind() Kind             { return KindRecordSignal }
+func (*Redeem) Kind() Kind                   { return KindRedeem }
+func (*RotateRefresh) Kind() Kind            { return KindRotateRefresh }
+func (*ConfirmRefresh) Kind() Kind           { return KindConfirmRefresh }
+func (*EndGrant) Kind() Kind                 { return KindEndGrant }
+func (*StartDevice) Kind() Kind              { return KindStartDevice }
+func (*DecideDevice) Kind() Kind             { return KindDecideDevice }
+func (*PollDevice) Kind() Kind               { return KindPollDevice }
+func (*StartBackchannel) Kind() Kind         { return KindStartBackchannel }
+func (*DecideBackchannel) Kind() Kind        { return KindDecideBackchannel }
+func (*PollBackchannel) Kind() Kind          { return KindPollBackchannel }
+func (*PutTrustedIssuer) Kind() Kind         { return KindPutTrustedIssuer }
+func (*DeleteTrustedIssuer) Kind() Kind      { return KindDeleteTrustedIssuer }
+func (*ClaimSubject) Kind() Kind             { return KindClaimSubject }
+func (*AssignSubject) Kind() Kind            { return KindAssignSubject }
+func (*PutCrossAppRule) Kind() Kind          { return KindPutCrossAppRule }
+func (*DeleteCrossAppRule) Kind() Kind       { return KindDeleteCrossAppRule }
+func (*PutKeyManager) Kind() Kind            { return KindPutKeyManager }
+func (*DeleteKeyManager) Kind() Kind         { return KindDeleteKeyManager }
+func (*PutKeyManagerKeys) Kind() Kind        { return KindPutKeyManagerKeys }
+func (*PutAPI) Kind() Kind                   { return KindPutAPI }
+func (*DeleteAPI) Kind() Kind                { return KindDeleteAPI }
+func (*PutApplication) Kind() Kind           { return KindPutApplication }
+func (*DeleteApplication) Kind() Kind        { return KindDeleteApplication }
+func (*PutApplicationKey) Kind() Kind        { return KindPutApplicationKey }
+func (*DeleteApplicationKey) Kind() Kind     { return KindDeleteApplicationKey }
+func (*DecideShare) Kind() Kind              { return KindDecideShare }
+func (*PutPendingChange) Kind() Kind         { return KindPutPendingChange }
+func (*DeletePendingChange) Kind() Kind      { return KindDeletePendingChange }
+func (*PutAPIKey) Kind() Kind                { return KindPutAPIKey }
+func (*ReviewAPIKeys) Kind() Kind            { return KindReviewAPIKeys }
+func (*PutGatewayInstance) Kind() Kind       { return KindPutGatewayInstance }
+func (*WriteOffGatewayInstance) Kind() Kind  { return KindWriteOffGatewayInstance }
+func (*ReportLostHistory) Kind() Kind        { return KindReportLostHistory }
+func (*Audited) Kind() Kind                  { return KindAudited }
+func (*AppendAudit) Kind() Kind              { return KindAppendAudit }
+func (*TrimAudit) Kind() Kind                { return KindTrimAudit }
+func (*IndexAudit) Kind() Kind               { return KindIndexAudit }
+func (*PutOwnership) Kind() Kind             { return KindPutOwnership }
+func (*DeleteOwnership) Kind() Kind          { return KindDeleteOwnership }
 
 // newPayload returns an empty command of kind k, or nil if k is unknown.
 func newPayload(k Kind) Command {
@@ -264,6 +262,8 @@ func newPayload(k Kind) Command {
 		return &Consume{}
 	case KindPutSigningKey:
 		return &PutSigningKey{}
+	case KindReplaceKeys:
+		return &ReplaceKeys{}
 	case KindRotateSigningKey:
 		return &RotateSigningKey{}
 	case KindDropSigningKey:
@@ -284,8 +284,42 @@ func newPayload(k Kind) Command {
 		return &DeleteGateway{}
 	case KindPutAdminToken:
 		return &PutAdminToken{}
+	case KindRecordBackup:
+		return &RecordBackup{}
 	case KindExpire:
 		return &Expire{}
+	case KindResetClock:
+		return &ResetClock{}
+	case KindRotateClusterKey:
+		return &RotateClusterKey{}
+	case KindDeleteTenant:
+		return &DeleteTenant{}
+	case KindEraseTenant:
+		return &EraseTenant{}
+	case KindPutTenantToken:
+		return &PutTenantToken{}
+	case KindDeleteTenantToken:
+		return &DeleteTenantToken{}
+	case KindPutInitialAccessToken:
+		return &PutInitialAccessToken{}
+	case KindDeleteInitialAccessToken:
+		return &DeleteInitialAccessToken{}
+	case KindRegisterClient:
+		return &RegisterClient{}
+	case KindUseClient:
+		return &UseClient{}
+	case KindPutDocumentClient:
+		return &PutDocumentClient{}
+	case KindPutAgent:
+		return &PutAgent{}
+	case KindStopAgent:
+		return &StopAgent{}
+	case KindResumeAgent:
+		return &ResumeAgent{}
+	case KindStopUserAgents:
+		return &StopUserAgents{}
+	case KindRecordUses:
+		return &RecordUses{}
 	case KindPutUser:
 		return &PutUser{}
 	case KindDeleteUser:
@@ -308,6 +342,8 @@ func newPayload(k Kind) Command {
 		return &PutSession{}
 	case KindEndSession:
 		return &EndSession{}
+	case KindJoinSession:
+		return &JoinSession{}
 	case KindPutConsent:
 		return &PutConsent{}
 	case KindDeleteConsent:
@@ -318,78 +354,6 @@ func newPayload(k Kind) Command {
 		return &DeleteCredential{}
 	case KindUseCredential:
 		return &UseCredential{}
-	case KindJoinSession:
-		return &JoinSession{}
-	case KindRedeem:
-		return &Redeem{}
-	case KindRotateRefresh:
-		return &RotateRefresh{}
-	case KindEndGrant:
-		return &EndGrant{}
-	case KindStartDevice:
-		return &StartDevice{}
-	case KindDecideDevice:
-		return &DecideDevice{}
-	case KindPollDevice:
-		return &PollDevice{}
-	case KindStartBackchannel:
-		return &StartBackchannel{}
-	case KindDecideBackchannel:
-		return &DecideBackchannel{}
-	case KindPollBackchannel:
-		return &PollBackchannel{}
-	case KindPutTrustedIssuer:
-		return &PutTrustedIssuer{}
-	case KindDeleteTrustedIssuer:
-		return &DeleteTrustedIssuer{}
-	case KindPutInitialAccessToken:
-		return &PutInitialAccessToken{}
-	case KindRegisterClient:
-		return &RegisterClient{}
-	case KindDeleteInitialAccessToken:
-		return &DeleteInitialAccessToken{}
-	case KindUseClient:
-		return &UseClient{}
-	case KindPutKeyManager:
-		return &PutKeyManager{}
-	case KindDeleteKeyManager:
-		return &DeleteKeyManager{}
-	case KindPutKeyManagerKeys:
-		return &PutKeyManagerKeys{}
-	case KindPutAPI:
-		return &PutAPI{}
-	case KindDeleteAPI:
-		return &DeleteAPI{}
-	case KindDeleteTenant:
-		return &DeleteTenant{}
-	case KindEraseTenant:
-		return &EraseTenant{}
-	case KindPutTenantToken:
-		return &PutTenantToken{}
-	case KindDeleteTenantToken:
-		return &DeleteTenantToken{}
-	case KindPutApplication:
-		return &PutApplication{}
-	case KindDeleteApplication:
-		return &DeleteApplication{}
-	case KindPutApplicationKey:
-		return &PutApplicationKey{}
-	case KindDeleteApplicationKey:
-		return &DeleteApplicationKey{}
-	case KindDecideShare:
-		return &DecideShare{}
-	case KindPutErrand:
-		return &PutErrand{}
-	case KindDeleteErrand:
-		return &DeleteErrand{}
-	case KindAudited:
-		return &Audited{}
-	case KindAppendAudit:
-		return &AppendAudit{}
-	case KindTrimAudit:
-		return &TrimAudit{}
-	case KindRotateClusterKey:
-		return &RotateClusterKey{}
 	case KindPutUserStore:
 		return &PutUserStore{}
 	case KindDeleteUserStore:
@@ -406,52 +370,6 @@ func newPayload(k Kind) Command {
 		return &PutServiceProvider{}
 	case KindDeleteServiceProvider:
 		return &DeleteServiceProvider{}
-	case KindResetClock:
-		return &ResetClock{}
-	case KindPutDocumentClient:
-		return &PutDocumentClient{}
-	case KindPutAgent:
-		return &PutAgent{}
-	case KindStopAgent:
-		return &StopAgent{}
-	case KindResumeAgent:
-		return &ResumeAgent{}
-	case KindStopUserAgents:
-		return &StopUserAgents{}
-	case KindPutAPIKey:
-		return &PutAPIKey{}
-	case KindReviewAPIKeys:
-		return &ReviewAPIKeys{}
-	case KindPutCrossAppRule:
-		return &PutCrossAppRule{}
-	case KindDeleteCrossAppRule:
-		return &DeleteCrossAppRule{}
-	case KindPutOwnership:
-		return &PutOwnership{}
-	case KindDeleteOwnership:
-		return &DeleteOwnership{}
-	case KindClaimSubject:
-		return &ClaimSubject{}
-	case KindPutGatewayInstance:
-		return &PutGatewayInstance{}
-	case KindWriteOffGatewayInstance:
-		return &WriteOffGatewayInstance{}
-	case KindReportLostHistory:
-		return &ReportLostHistory{}
-	case KindIndexAudit:
-		return &IndexAudit{}
-	case KindStartAuditFeed:
-		return &StartAuditFeed{}
-	case KindRecordUses:
-		return &RecordUses{}
-	case KindRecordBackup:
-		return &RecordBackup{}
-	case KindReplaceKeys:
-		return &ReplaceKeys{}
-	case KindAssignSubject:
-		return &AssignSubject{}
-	case KindConfirmRefresh:
-		return &ConfirmRefresh{}
 	case KindPutScimSource:
 		return &PutScimSource{}
 	case KindDeleteScimSource:
@@ -470,6 +388,84 @@ func newPayload(k Kind) Command {
 		return &PutSignalStream{}
 	case KindRecordSignal:
 		return &RecordSignal{}
+	case KindRedeem:
+		return &Redeem{}
+	case KindRotateRefresh:
+		return &RotateRefresh{}
+	case KindConfirmRefresh:
+		return &ConfirmRefresh{}
+	case KindEndGrant:
+		return &EndGrant{}
+	case KindStartDevice:
+		return &StartDevice{}
+	case KindDecideDevice:
+		return &DecideDevice{}
+	case KindPollDevice:
+		return &PollDevice{}
+	case KindStartBackchannel:
+		return &StartBackchannel{}
+	case KindDecideBackchannel:
+		return &DecideBackchannel{}
+	case KindPollBackchannel:
+		return &PollBackchannel{}
+	case KindPutTrustedIssuer:
+		return &PutTrustedIssuer{}
+	case KindDeleteTrustedIssuer:
+		return &DeleteTrustedIssuer{}
+	case KindClaimSubject:
+		return &ClaimSubject{}
+	case KindAssignSubject:
+		return &AssignSubject{}
+	case KindPutCrossAppRule:
+		return &PutCrossAppRule{}
+	case KindDeleteCrossAppRule:
+		return &DeleteCrossAppRule{}
+	case KindPutKeyManager:
+		return &PutKeyManager{}
+	case KindDeleteKeyManager:
+		return &DeleteKeyManager{}
+	case KindPutKeyManagerKeys:
+		return &PutKeyManagerKeys{}
+	case KindPutAPI:
+		return &PutAPI{}
+	case KindDeleteAPI:
+		return &DeleteAPI{}
+	case KindPutApplication:
+		return &PutApplication{}
+	case KindDeleteApplication:
+		return &DeleteApplication{}
+	case KindPutApplicationKey:
+		return &PutApplicationKey{}
+	case KindDeleteApplicationKey:
+		return &DeleteApplicationKey{}
+	case KindDecideShare:
+		return &DecideShare{}
+	case KindPutPendingChange:
+		return &PutPendingChange{}
+	case KindDeletePendingChange:
+		return &DeletePendingChange{}
+	case KindPutAPIKey:
+		return &PutAPIKey{}
+	case KindReviewAPIKeys:
+		return &ReviewAPIKeys{}
+	case KindPutGatewayInstance:
+		return &PutGatewayInstance{}
+	case KindWriteOffGatewayInstance:
+		return &WriteOffGatewayInstance{}
+	case KindReportLostHistory:
+		return &ReportLostHistory{}
+	case KindAudited:
+		return &Audited{}
+	case KindAppendAudit:
+		return &AppendAudit{}
+	case KindTrimAudit:
+		return &TrimAudit{}
+	case KindIndexAudit:
+		return &IndexAudit{}
+	case KindPutOwnership:
+		return &PutOwnership{}
+	case KindDeleteOwnership:
+		return &DeleteOwnership{}
 	}
 	return nil
 }

@@ -6,67 +6,84 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// ErrNewer means that data comes from a newer release than this binary. The data is not damaged. The text
-// ends a message that names this binary.
-var ErrNewer = errors.New("start a newer one; to go back to this release instead, restore a backup from before the upgrade into a new cluster (docs/operate/upgrade.md)")
+// Level is the highest feature level that this binary supports. A level is a version of the commands and of the
+// rules that apply them. The leader raises the cluster to a level once all members support it (ADR 100).
+const Level = 1
 
-// firstKinds holds the lowest command kind of each feature level. A released level gets no further kinds,
-// so a new kind belongs to the newest level. Add a number here when you raise Level.
-var firstKinds = [Level + 1]Kind{1: 1, 2: 114, 3: 168, 4: 200, 5: 220}
+// levelStart holds the lowest numbers that a feature level gives to its commands, and to its new fields in any
+// message. A released level gets no further numbers.
+type levelStart struct {
+	kind  Kind
+	field protoreflect.FieldNumber
+}
 
-// firstFields holds the lowest number that each feature level uses for a new field in an older message. Add a
-// number here when you raise Level. The fields of levels 1 and 2 share their numbers, so the code that sets
-// a field of level 2 checks the level itself.
-var firstFields = [Level + 1]protoreflect.FieldNumber{3: 600, 4: 700, 5: 800}
+// levelTable lists the levels from 1 on.
+type levelTable []levelStart
 
-// KindLevel returns the feature level that a cluster must have reached before a node proposes kind k. A node
-// of a lower level does not know the kind, and would halt on it.
-func KindLevel(k Kind) uint64 {
-	level := uint64(Level)
-	for level > 1 && k < firstKinds[level] {
+var levels = [Level]levelStart{{kind: 1, field: 1}}
+
+// The texts of these errors end a message.
+var (
+	// ErrNewer means that data comes from a newer release than this binary. The data is not damaged.
+	ErrNewer = errors.New("start a newer one; to go back to this release instead, restore a backup from before the upgrade into a new cluster (docs/operate/upgrade.md)")
+	// ErrUnreleased means that data has the format of a build from before the first release.
+	ErrUnreleased = errors.New("a build from before the first release, whose data no release can read; nothing was changed. " +
+		"To keep its configuration, run 'keyraft export' with that build, and 'keyraft apply' at a new cluster with an empty data folder")
+)
+
+// LevelOf returns the feature level that a cluster must have reached before a node proposes c: the highest level
+// of its kind, of the fields that are set, and of the command that it wraps. A node of a lower level would halt on
+// c. It uses reflection, so call it only while the cluster is below Level.
+func LevelOf(c Command) uint64 { return levelTable(levels[:]).ofCommand(c) }
+
+// KindLevel returns the feature level that has introduced the command kind k.
+func KindLevel(k Kind) uint64 { return levelTable(levels[:]).ofKind(k) }
+
+// FieldLevel returns the feature level that has introduced the fields with this number.
+func FieldLevel(number protoreflect.FieldNumber) uint64 { return levelTable(levels[:]).ofField(number) }
+
+// MessageLevel returns the highest feature level of the fields that are set in m and in its nested messages.
+func MessageLevel(m protoreflect.Message) uint64 { return levelTable(levels[:]).ofMessage(m) }
+
+func (t levelTable) ofCommand(c Command) uint64 {
+	level := max(t.ofKind(c.Kind()), t.ofMessage(c.ProtoReflect()))
+	if a, ok := c.(*Audited); ok {
+		level = max(level, t.ofKind(Kind(a.GetOf())))
+		if inner, err := a.DecodeInner(); err == nil {
+			level = max(level, t.ofCommand(inner))
+		}
+	}
+	return level
+}
+
+func (t levelTable) ofKind(k Kind) uint64 {
+	level := len(t)
+	for level > 1 && k < t[level-1].kind {
 		level--
 	}
-	return level
+	return uint64(level)
 }
 
-// FieldLevel returns the feature level that a cluster must have reached before a command or a record holds
-// the protobuf field with this number (ADR 100).
-func FieldLevel(number protoreflect.FieldNumber) uint64 {
-	for level := uint64(Level); level > 2; level-- {
-		if number >= firstFields[level] {
-			return level
-		}
+func (t levelTable) ofField(number protoreflect.FieldNumber) uint64 {
+	level := len(t)
+	for level > 1 && number < t[level-1].field {
+		level--
 	}
-	return 1
+	return uint64(level)
 }
 
-// LevelOf returns the feature level that c needs: the highest level of its kind and of the fields that are
-// set. For an Audited command, it also checks the wrapped command. It uses reflection, so call it only while
-// the cluster is below Level.
-func LevelOf(c Command) uint64 {
-	level := max(KindLevel(c.Kind()), MessageLevel(c.ProtoReflect()))
-	if a, ok := c.(*Audited); ok {
-		level = max(level, KindLevel(Kind(a.GetOf())))
-		if inner, err := a.DecodeInner(); err == nil {
-			level = max(level, LevelOf(inner))
-		}
-	}
-	return level
-}
-
-// MessageLevel returns the highest FieldLevel of the fields that are set in m and in its nested messages.
-func MessageLevel(m protoreflect.Message) uint64 {
+func (t levelTable) ofMessage(m protoreflect.Message) uint64 {
 	level := uint64(1)
 	m.Range(func(f protoreflect.FieldDescriptor, value protoreflect.Value) bool {
-		level = max(level, FieldLevel(f.Number()))
+		level = max(level, t.ofField(f.Number()))
 		switch {
 		case f.Message() == nil:
 		case f.IsList():
 			for i := range value.List().Len() {
-				level = max(level, MessageLevel(value.List().Get(i).Message()))
+				level = max(level, t.ofMessage(value.List().Get(i).Message()))
 			}
 		default:
-			level = max(level, MessageLevel(value.Message()))
+			level = max(level, t.ofMessage(value.Message()))
 		}
 		return true
 	})

@@ -34,8 +34,8 @@ var file_fsm_command_options_proto_extTypes = []protoimpl.ExtensionInfo{
 
 // Extension fields to descriptorpb.MessageOptions.
 var (
-	// kind marks a message as a command and is its number in the Raft log. A number is never
-	// reused. The number also gives the feature level of the command: see KindLevel.
+	// kind marks a message as a command and is its number in the Raft log. A number that was
+	// released is never reused. It also gives the feature level of the command: see level.go.
 	//
 	// optional uint32 kind = 50001;
 	E_Kind = &file_fsm_command_options_proto_extTypes[0]

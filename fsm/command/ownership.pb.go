@@ -24,8 +24,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// PutOwnership creates a record if expect is 0. Otherwise it replaces the record, which must have
-// the generation expect.
+// PutOwnership creates a record if expect is 0. Otherwise it replaces the record, which must have the generation
+// expect.
 type PutOwnership struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Ownership     *state.Ownership       `protobuf:"bytes,1,opt,name=ownership,proto3" json:"ownership,omitempty"`
@@ -78,8 +78,8 @@ func (x *PutOwnership) GetExpect() uint64 {
 	return 0
 }
 
-// DeleteOwnership deletes a record, but not its object. The record's generation must equal expect,
-// unless expect is 0.
+// DeleteOwnership deletes a record, but not its object. The record's generation must equal expect, unless expect is
+// 0.
 type DeleteOwnership struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -144,14 +144,14 @@ var File_fsm_command_ownership_proto protoreflect.FileDescriptor
 
 const file_fsm_command_ownership_proto_rawDesc = "" +
 	"\n" +
-	"\x1bfsm/command/ownership.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x19fsm/state/ownership.proto\"h\n" +
+	"\x1bfsm/command/ownership.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x19fsm/state/ownership.proto\"g\n" +
 	"\fPutOwnership\x129\n" +
 	"\townership\x18\x01 \x01(\v2\x1b.keyraft.state.v1.OwnershipR\townership\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x05\x88\xb5\x18\xb4\x01\"\\\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18q\"[\n" +
 	"\x0fDeleteOwnership\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
-	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x05\x88\xb5\x18\xb5\x01B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x04\x88\xb5\x18rB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_ownership_proto_rawDescOnce sync.Once

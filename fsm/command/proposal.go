@@ -6,20 +6,19 @@ import "time"
 // write timeout, which limits the retries of one proposal.
 const BriefResultTTL = 5 * time.Minute
 
-// briefLevel is the feature level from which nodes understand flagBrief.
-const briefLevel = 2
-
 // EncodeProposal serializes c so that a retry with the same key gets the result of the first try.
 // fromCaller says that the key came with the request. The result is then always stored, because the caller
-// may repeat the request. level is the cluster's feature level.
-func EncodeProposal(c Command, idem Idempotency, fromCaller bool, level uint64) ([]byte, error) {
+// may repeat the request.
+func EncodeProposal(c Command, idem Idempotency, fromCaller bool) ([]byte, error) {
 	remember := fromCaller || StoresResult(c)
 	envelope, err := Encode(c, idem.Key, idem.Body, remember)
-	isBrief := !remember && level >= briefLevel && storesResultBriefly(c)
-	if err == nil && isBrief {
+	if err != nil {
+		return nil, err
+	}
+	if !remember && storesResultBriefly(c) {
 		envelope[3] = flagRemember | flagBrief
 	}
-	return envelope, err
+	return envelope, nil
 }
 
 // storesResultBriefly reports whether c is frequent, but would have another effect or result when it is

@@ -122,8 +122,8 @@ func (x *DeleteInitialAccessToken) GetId() string {
 	return ""
 }
 
-// RegisterClient atomically counts one use of an initial access token and creates the client. It
-// is rejected as NotReady if the tenant has reached the limit.
+// RegisterClient atomically counts one use of an initial access token and creates the client. It is rejected as
+// NotReady if the tenant has reached the limit.
 type RegisterClient struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"` // id of the initial access token in the client's tenant
@@ -197,7 +197,7 @@ type UseClient struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
-	Until         int64                  `protobuf:"varint,940,opt,name=until,proto3" json:"until,omitempty"` // seconds; 0: the client never expires. Level 5
+	Until         int64                  `protobuf:"varint,3,opt,name=until,proto3" json:"until,omitempty"` // seconds
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -257,21 +257,21 @@ var File_fsm_command_registration_proto protoreflect.FileDescriptor
 
 const file_fsm_command_registration_proto_rawDesc = "" +
 	"\n" +
-	"\x1efsm/command/registration.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/records.proto\"Y\n" +
+	"\x1efsm/command/registration.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/clients.proto\"Y\n" +
 	"\x15PutInitialAccessToken\x12:\n" +
-	"\x05token\x18\x01 \x01(\v2$.keyraft.state.v1.InitialAccessTokenR\x05token:\x04\x88\xb5\x18A\"H\n" +
+	"\x05token\x18\x01 \x01(\v2$.keyraft.state.v1.InitialAccessTokenR\x05token:\x04\x88\xb5\x18 \"H\n" +
 	"\x18DeleteInitialAccessToken\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id:\x04\x88\xb5\x18C\"\x88\x01\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id:\x04\x88\xb5\x18!\"\x88\x01\n" +
 	"\x0eRegisterClient\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\x120\n" +
 	"\x06client\x18\x03 \x01(\v2\x18.keyraft.state.v1.ClientR\x06client\x12\x14\n" +
-	"\x05limit\x18\x04 \x01(\x04R\x05limit:\x04\x88\xb5\x18B\"P\n" +
+	"\x05limit\x18\x04 \x01(\x04R\x05limit:\x04\x88\xb5\x18\"\"O\n" +
 	"\tUseClient\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id\x12\x15\n" +
-	"\x05until\x18\xac\a \x01(\x03R\x05until:\x04\x88\xb5\x18DB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x02id\x18\x02 \x01(\tR\x02id\x12\x14\n" +
+	"\x05until\x18\x03 \x01(\x03R\x05until:\x04\x88\xb5\x18#B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_registration_proto_rawDescOnce sync.Once

@@ -24,8 +24,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// PutScimSource creates a source if expect is 0. Otherwise it replaces the record, which must have the
-// generation expect.
+// PutScimSource creates a source if expect is 0. Otherwise it replaces the record, which must have the generation
+// expect.
 type PutScimSource struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Source        *state.ScimSource      `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
@@ -78,8 +78,8 @@ func (x *PutScimSource) GetExpect() uint64 {
 	return 0
 }
 
-// DeleteScimSource deletes a source, but not its users and groups. Its generation must equal expect, unless
-// expect is 0.
+// DeleteScimSource deletes a source, but not its users and groups. Its generation must equal expect, unless expect
+// is 0.
 type DeleteScimSource struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -245,14 +245,14 @@ var File_fsm_command_scim_proto protoreflect.FileDescriptor
 
 const file_fsm_command_scim_proto_rawDesc = "" +
 	"\n" +
-	"\x16fsm/command/scim.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x14fsm/state/scim.proto\"d\n" +
+	"\x16fsm/command/scim.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x14fsm/state/scim.proto\"c\n" +
 	"\rPutScimSource\x124\n" +
 	"\x06source\x18\x01 \x01(\v2\x1c.keyraft.state.v1.ScimSourceR\x06source\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x05\x88\xb5\x18\x84\x02\"]\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18C\"\\\n" +
 	"\x10DeleteScimSource\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
-	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x05\x88\xb5\x18\x85\x02\"\xe9\x01\n" +
+	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x04\x88\xb5\x18D\"\xe8\x01\n" +
 	"\fPutScimGroup\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -261,7 +261,7 @@ const file_fsm_command_scim_proto_rawDesc = "" +
 	"\bnew_name\x18\x05 \x01(\tR\anewName\x12\x10\n" +
 	"\x03add\x18\x06 \x03(\tR\x03add\x12\x16\n" +
 	"\x06remove\x18\a \x03(\tR\x06remove\x12\x18\n" +
-	"\arelease\x18\b \x01(\bR\arelease:\x05\x88\xb5\x18\x86\x02B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\arelease\x18\b \x01(\bR\arelease:\x04\x88\xb5\x18EB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_scim_proto_rawDescOnce sync.Once

@@ -24,8 +24,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// PutRole creates a role if expect is 0. Otherwise it replaces the record, which must have the
-// generation expect.
+// PutRole creates a role if expect is 0. Otherwise it replaces the record, which must have the generation expect.
 type PutRole struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Role          *state.Role            `protobuf:"bytes,1,opt,name=role,proto3" json:"role,omitempty"`
@@ -78,9 +77,9 @@ func (x *PutRole) GetExpect() uint64 {
 	return 0
 }
 
-// DeleteRole deletes a role. Its generation must equal expect, unless expect is 0. If a scope or
-// a group refers to the role, the command is rejected as Conflict unless force is set. A scope
-// that requires the deleted role stays restricted.
+// DeleteRole deletes a role. Its generation must equal expect, unless expect is 0. If a scope or a group refers to
+// the role, the command is rejected as Conflict unless force is set. A scope that requires the deleted role stays
+// restricted.
 type DeleteRole struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -149,8 +148,7 @@ func (x *DeleteRole) GetForce() bool {
 	return false
 }
 
-// PutGroup creates a group if expect is 0. Otherwise it replaces the record, which must have the
-// generation expect.
+// PutGroup creates a group if expect is 0. Otherwise it replaces the record, which must have the generation expect.
 type PutGroup struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Group         *state.Group           `protobuf:"bytes,1,opt,name=group,proto3" json:"group,omitempty"`
@@ -264,8 +262,7 @@ func (x *DeleteGroup) GetExpect() uint64 {
 	return 0
 }
 
-// PutScope creates a scope if expect is 0. Otherwise it replaces the record, which must have the
-// generation expect.
+// PutScope creates a scope if expect is 0. Otherwise it replaces the record, which must have the generation expect.
 type PutScope struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Scope         *state.Scope           `protobuf:"bytes,1,opt,name=scope,proto3" json:"scope,omitempty"`
@@ -318,8 +315,8 @@ func (x *PutScope) GetExpect() uint64 {
 	return 0
 }
 
-// DeleteScope deletes a scope. Its generation must equal expect, unless expect is 0. If another
-// scope includes it, the command is rejected as Conflict.
+// DeleteScope deletes a scope. Its generation must equal expect, unless expect is 0. If another scope includes it,
+// the command is rejected as Conflict.
 type DeleteScope struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -387,27 +384,27 @@ const file_fsm_command_scopes_proto_rawDesc = "" +
 	"\x18fsm/command/scopes.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x18fsm/state/identity.proto\"S\n" +
 	"\aPutRole\x12*\n" +
 	"\x04role\x18\x01 \x01(\v2\x16.keyraft.state.v1.RoleR\x04role\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18!\"l\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18-\"l\n" +
 	"\n" +
 	"DeleteRole\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
 	"\x06expect\x18\x03 \x01(\x04R\x06expect\x12\x14\n" +
-	"\x05force\x18\x04 \x01(\bR\x05force:\x04\x88\xb5\x18\"\"W\n" +
+	"\x05force\x18\x04 \x01(\bR\x05force:\x04\x88\xb5\x18.\"W\n" +
 	"\bPutGroup\x12-\n" +
 	"\x05group\x18\x01 \x01(\v2\x17.keyraft.state.v1.GroupR\x05group\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18#\"W\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18/\"W\n" +
 	"\vDeleteGroup\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
-	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x04\x88\xb5\x18$\"W\n" +
+	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x04\x88\xb5\x180\"W\n" +
 	"\bPutScope\x12-\n" +
 	"\x05scope\x18\x01 \x01(\v2\x17.keyraft.state.v1.ScopeR\x05scope\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18%\"W\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x181\"W\n" +
 	"\vDeleteScope\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
-	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x04\x88\xb5\x18&B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x06expect\x18\x03 \x01(\x04R\x06expect:\x04\x88\xb5\x182B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_scopes_proto_rawDescOnce sync.Once

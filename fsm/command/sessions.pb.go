@@ -85,8 +85,8 @@ func (x *PutSession) GetUserGeneration() uint64 {
 	return 0
 }
 
-// EndSession deletes a session and the grants that are bound to it. The result's generation is 1
-// if more rows remain; the caller must then propose the command again.
+// EndSession deletes a session and the grants that are bound to it. The result's generation is 1 if more rows
+// remain; the caller must then propose the command again.
 type EndSession struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -200,12 +200,12 @@ func (x *JoinSession) GetApplication() *state.SessionApplication {
 	return nil
 }
 
-// PutConsent creates or replaces a user's consent for a client.
+// PutConsent creates or replaces a user's consent for a client. A new consent also deletes her consents for clients
+// that are gone.
 type PutConsent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Consent       *state.Consent         `protobuf:"bytes,1,opt,name=consent,proto3" json:"consent,omitempty"`
 	Expect        uint64                 `protobuf:"varint,2,opt,name=expect,proto3" json:"expect,omitempty"` // generation of the consent to replace; 0: create
-	Prune         bool                   `protobuf:"varint,940,opt,name=prune,proto3" json:"prune,omitempty"` // also delete the user's consents for clients that are gone; level 5
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -254,15 +254,8 @@ func (x *PutConsent) GetExpect() uint64 {
 	return 0
 }
 
-func (x *PutConsent) GetPrune() bool {
-	if x != nil {
-		return x.Prune
-	}
-	return false
-}
-
-// DeleteConsent revokes a user's consent for a client, and the listed refresh token families. The
-// caller lists a few hundred families per command.
+// DeleteConsent revokes a user's consent for a client, and the listed refresh token families. The caller lists a
+// few hundred families per command.
 type DeleteConsent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -469,9 +462,9 @@ func (x *DeleteCredential) GetId() string {
 	return ""
 }
 
-// UseCredential records one use of a credential and rejects replays across all nodes. A TOTP step
-// must be above the last step. A passkey's signature count must be above the last count, unless
-// both are 0. A recovery code must be unused.
+// UseCredential records one use of a credential and rejects replays across all nodes. A TOTP step must be above the
+// last step. A passkey's signature count must be above the last count, unless both are 0. A recovery code must be
+// unused.
 type UseCredential struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Tenant          string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -581,25 +574,24 @@ const file_fsm_command_sessions_proto_rawDesc = "" +
 	"PutSession\x123\n" +
 	"\asession\x18\x01 \x01(\v2\x19.keyraft.state.v1.SessionR\asession\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12'\n" +
-	"\x0fuser_generation\x18\x03 \x01(\x04R\x0euserGeneration:\x04\x88\xb5\x18(\":\n" +
+	"\x0fuser_generation\x18\x03 \x01(\x04R\x0euserGeneration:\x04\x88\xb5\x183\":\n" +
 	"\n" +
 	"EndSession\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id:\x04\x88\xb5\x18)\"\x83\x01\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id:\x04\x88\xb5\x184\"\x83\x01\n" +
 	"\vJoinSession\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12F\n" +
-	"\vapplication\x18\x03 \x01(\v2$.keyraft.state.v1.SessionApplicationR\vapplication:\x04\x88\xb5\x18/\"v\n" +
+	"\vapplication\x18\x03 \x01(\v2$.keyraft.state.v1.SessionApplicationR\vapplication:\x04\x88\xb5\x185\"_\n" +
 	"\n" +
 	"PutConsent\x123\n" +
 	"\aconsent\x18\x01 \x01(\v2\x19.keyraft.state.v1.ConsentR\aconsent\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12\x15\n" +
-	"\x05prune\x18\xac\a \x01(\bR\x05prune:\x04\x88\xb5\x18*\"z\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x186\"z\n" +
 	"\rDeleteConsent\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1b\n" +
 	"\tclient_id\x18\x03 \x01(\tR\bclientId\x12\x1a\n" +
-	"\bfamilies\x18\x04 \x03(\tR\bfamilies:\x04\x88\xb5\x18+\"\xcf\x01\n" +
+	"\bfamilies\x18\x04 \x03(\tR\bfamilies:\x04\x88\xb5\x187\"\xcf\x01\n" +
 	"\rPutCredential\x12<\n" +
 	"\n" +
 	"credential\x18\x01 \x01(\v2\x1c.keyraft.state.v1.CredentialR\n" +
@@ -607,11 +599,11 @@ const file_fsm_command_sessions_proto_rawDesc = "" +
 	"\breplaces\x18\x02 \x01(\tR\breplaces\x12\x1c\n" +
 	"\tchallenge\x18\x03 \x01(\tR\tchallenge\x12*\n" +
 	"\x11challenge_ends_at\x18\x04 \x01(\x03R\x0fchallengeEndsAt\x12\x14\n" +
-	"\x05first\x18\x05 \x01(\bR\x05first:\x04\x88\xb5\x18,\"T\n" +
+	"\x05first\x18\x05 \x01(\bR\x05first:\x04\x88\xb5\x188\"T\n" +
 	"\x10DeleteCredential\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x0e\n" +
-	"\x02id\x18\x03 \x01(\tR\x02id:\x04\x88\xb5\x18-\"\xe9\x01\n" +
+	"\x02id\x18\x03 \x01(\tR\x02id:\x04\x88\xb5\x189\"\xe9\x01\n" +
 	"\rUseCredential\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x0e\n" +
@@ -620,7 +612,7 @@ const file_fsm_command_sessions_proto_rawDesc = "" +
 	"\x06public\x18\x05 \x01(\fR\x06public\x12\x1c\n" +
 	"\tchallenge\x18\x06 \x01(\tR\tchallenge\x12*\n" +
 	"\x11challenge_ends_at\x18\a \x01(\x03R\x0fchallengeEndsAt\x12\x1a\n" +
-	"\battempts\x18\b \x01(\tR\battempts:\x04\x88\xb5\x18.B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\battempts\x18\b \x01(\tR\battempts:\x04\x88\xb5\x18:B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_sessions_proto_rawDescOnce sync.Once

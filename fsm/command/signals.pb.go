@@ -264,8 +264,8 @@ func (x *RecheckProviderLogin) GetRefreshUntil() int64 {
 	return 0
 }
 
-// SwitchProviderAccount disables a user for her provider, or enables a user whom that provider has disabled. It does
-// nothing if something newer is known of the account.
+// SwitchProviderAccount disables a user for her provider, or enables a user whom that provider has disabled. It
+// does nothing if something newer is known of the account.
 type SwitchProviderAccount struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -492,18 +492,18 @@ var File_fsm_command_signals_proto protoreflect.FileDescriptor
 
 const file_fsm_command_signals_proto_rawDesc = "" +
 	"\n" +
-	"\x19fsm/command/signals.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/signals.proto\"\x87\x01\n" +
+	"\x19fsm/command/signals.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/signals.proto\"\x86\x01\n" +
 	"\x10PutProviderLogin\x125\n" +
 	"\x05login\x18\x01 \x01(\v2\x1f.keyraft.state.v1.ProviderLoginR\x05login\x12\x1f\n" +
 	"\vexternal_id\x18\x02 \x01(\tR\n" +
 	"externalId\x12\x14\n" +
-	"\x05email\x18\x03 \x01(\tR\x05email:\x05\x88\xb5\x18\x8e\x02\"\x96\x01\n" +
+	"\x05email\x18\x03 \x01(\tR\x05email:\x04\x88\xb5\x18F\"\x95\x01\n" +
 	"\x10EndProviderLogin\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\tR\x02id\x12\x18\n" +
 	"\aoffline\x18\x04 \x01(\bR\aoffline\x12%\n" +
-	"\x0eended_sessions\x18\x05 \x01(\rR\rendedSessions:\x05\x88\xb5\x18\x8f\x02\"\xe9\x01\n" +
+	"\x0eended_sessions\x18\x05 \x01(\rR\rendedSessions:\x04\x88\xb5\x18G\"\xe8\x01\n" +
 	"\x14RecheckProviderLogin\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x0e\n" +
@@ -512,7 +512,7 @@ const file_fsm_command_signals_proto_rawDesc = "" +
 	"\x05claim\x18\x05 \x01(\bR\x05claim\x12\x18\n" +
 	"\aconfirm\x18\x06 \x01(\bR\aconfirm\x12#\n" +
 	"\rrefresh_token\x18\a \x01(\tR\frefreshToken\x12#\n" +
-	"\rrefresh_until\x18\b \x01(\x03R\frefreshUntil:\x05\x88\xb5\x18\x90\x02\"\xf0\x01\n" +
+	"\rrefresh_until\x18\b \x01(\x03R\frefreshUntil:\x04\x88\xb5\x18H\"\xef\x01\n" +
 	"\x15SwitchProviderAccount\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1a\n" +
@@ -522,16 +522,16 @@ const file_fsm_command_signals_proto_rawDesc = "" +
 	"\x02at\x18\x06 \x01(\x03R\x02at\x12\x1f\n" +
 	"\vuntil_login\x18\a \x01(\bR\n" +
 	"untilLogin\x12!\n" +
-	"\frevoke_until\x18\b \x01(\x03R\vrevokeUntil:\x05\x88\xb5\x18\x91\x02\"P\n" +
+	"\frevoke_until\x18\b \x01(\x03R\vrevokeUntil:\x04\x88\xb5\x18I\"O\n" +
 	"\x0fPutSignalStream\x126\n" +
-	"\x06stream\x18\x01 \x01(\v2\x1e.keyraft.state.v1.SignalStreamR\x06stream:\x05\x88\xb5\x18\x92\x02\"\x90\x01\n" +
+	"\x06stream\x18\x01 \x01(\v2\x1e.keyraft.state.v1.SignalStreamR\x06stream:\x04\x88\xb5\x18J\"\x8f\x01\n" +
 	"\fRecordSignal\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1d\n" +
 	"\n" +
 	"expires_at\x18\x03 \x01(\x03R\texpiresAt\x12\x16\n" +
 	"\x06source\x18\x04 \x01(\tR\x06source\x12\x1a\n" +
-	"\bverifies\x18\x05 \x01(\bR\bverifies:\x05\x88\xb5\x18\x93\x02B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\bverifies\x18\x05 \x01(\bR\bverifies:\x04\x88\xb5\x18KB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_signals_proto_rawDescOnce sync.Once

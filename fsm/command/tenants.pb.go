@@ -24,19 +24,18 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// DeleteTenant starts the deletion of a tenant and disables it permanently. Its generation must
-// equal expect, unless expect is 0. If the tenant is not empty, force is required. For a deletion
-// in progress, abandon stops waiting for third-party key managers to delete the tenant's clients.
+// DeleteTenant starts the deletion of a tenant and disables it permanently. Its generation must equal expect,
+// unless expect is 0. If the tenant is not empty, force is required. For a deletion in progress, abandon stops
+// waiting for third-party key managers to delete the tenant's clients.
 type DeleteTenant struct {
-	state           protoimpl.MessageState `protogen:"open.v1"`
-	Id              string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
-	Expect          uint64                 `protobuf:"varint,2,opt,name=expect,proto3" json:"expect,omitempty"`
-	Force           bool                   `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`
-	TokensEnd       int64                  `protobuf:"varint,4,opt,name=tokens_end,json=tokensEnd,proto3" json:"tokens_end,omitempty"` // seconds: when the last token of the tenant has expired
-	Abandon         bool                   `protobuf:"varint,5,opt,name=abandon,proto3" json:"abandon,omitempty"`
-	KeepOutageBound bool                   `protobuf:"varint,1160,opt,name=keep_outage_bound,json=keepOutageBound,proto3" json:"keep_outage_bound,omitempty"` // add the tenant to Cluster.removed_tenants. Level 5
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Expect        uint64                 `protobuf:"varint,2,opt,name=expect,proto3" json:"expect,omitempty"`
+	Force         bool                   `protobuf:"varint,3,opt,name=force,proto3" json:"force,omitempty"`
+	TokensEnd     int64                  `protobuf:"varint,4,opt,name=tokens_end,json=tokensEnd,proto3" json:"tokens_end,omitempty"` // seconds: when the last token of the tenant has expired
+	Abandon       bool                   `protobuf:"varint,5,opt,name=abandon,proto3" json:"abandon,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeleteTenant) Reset() {
@@ -100,13 +99,6 @@ func (x *DeleteTenant) GetTokensEnd() int64 {
 func (x *DeleteTenant) GetAbandon() bool {
 	if x != nil {
 		return x.Abandon
-	}
-	return false
-}
-
-func (x *DeleteTenant) GetKeepOutageBound() bool {
-	if x != nil {
-		return x.KeepOutageBound
 	}
 	return false
 }
@@ -303,27 +295,26 @@ var File_fsm_command_tenants_proto protoreflect.FileDescriptor
 
 const file_fsm_command_tenants_proto_rawDesc = "" +
 	"\n" +
-	"\x19fsm/command/tenants.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/records.proto\"\xb8\x01\n" +
+	"\x19fsm/command/tenants.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/cluster.proto\"\x8b\x01\n" +
 	"\fDeleteTenant\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12\x14\n" +
 	"\x05force\x18\x03 \x01(\bR\x05force\x12\x1d\n" +
 	"\n" +
 	"tokens_end\x18\x04 \x01(\x03R\ttokensEnd\x12\x18\n" +
-	"\aabandon\x18\x05 \x01(\bR\aabandon\x12+\n" +
-	"\x11keep_outage_bound\x18\x88\t \x01(\bR\x0fkeepOutageBound:\x04\x88\xb5\x18L\"y\n" +
+	"\aabandon\x18\x05 \x01(\bR\aabandon:\x04\x88\xb5\x18\x1c\"y\n" +
 	"\vEraseTenant\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
 	"\x05limit\x18\x02 \x01(\rR\x05limit\x12\x12\n" +
 	"\x04rows\x18\x03 \x03(\fR\x04rows\x12\x12\n" +
 	"\x04last\x18\x04 \x01(\bR\x04last\x12\x16\n" +
-	"\x06settle\x18\x05 \x01(\bR\x06settle:\x04\x88\xb5\x18M\"^\n" +
+	"\x06settle\x18\x05 \x01(\bR\x06settle:\x04\x88\xb5\x18\x1d\"^\n" +
 	"\x0ePutTenantToken\x12\x12\n" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x122\n" +
-	"\x05token\x18\x02 \x01(\v2\x1c.keyraft.state.v1.AdminTokenR\x05token:\x04\x88\xb5\x18N\"A\n" +
+	"\x05token\x18\x02 \x01(\v2\x1c.keyraft.state.v1.AdminTokenR\x05token:\x04\x88\xb5\x18\x1e\"A\n" +
 	"\x11DeleteTenantToken\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id:\x04\x88\xb5\x18OB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x02id\x18\x02 \x01(\tR\x02id:\x04\x88\xb5\x18\x1fB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_tenants_proto_rawDescOnce sync.Once

@@ -24,8 +24,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// PutUser creates or replaces a user. If it disables the user or end_logins is set, all existing
-// sessions, refresh tokens and access tokens of the user are revoked.
+// PutUser creates or replaces a user. If it disables the user or end_logins is set, all existing sessions, refresh
+// tokens and access tokens of the user are revoked.
 type PutUser struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	User          *state.User            `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
@@ -163,9 +163,8 @@ func (x *DeleteUser) GetRevokeUntil() int64 {
 	return 0
 }
 
-// RecordAttempt records an authentication attempt. A failure counts towards the account lockout,
-// and a success resets the count. The class separates the user's known browsers from other
-// callers.
+// RecordAttempt records an authentication attempt. A failure counts towards the account lockout, and a success
+// resets the count. The class separates the user's known browsers from other callers.
 type RecordAttempt struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -268,13 +267,13 @@ const file_fsm_command_users_proto_rawDesc = "" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12\x1d\n" +
 	"\n" +
 	"end_logins\x18\x03 \x01(\bR\tendLogins\x12!\n" +
-	"\frevoke_until\x18\x04 \x01(\x03R\vrevokeUntil:\x04\x88\xb5\x18\x1e\"u\n" +
+	"\frevoke_until\x18\x04 \x01(\x03R\vrevokeUntil:\x04\x88\xb5\x18*\"u\n" +
 	"\n" +
 	"DeleteUser\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
 	"\x06expect\x18\x03 \x01(\x04R\x06expect\x12!\n" +
-	"\frevoke_until\x18\x04 \x01(\x03R\vrevokeUntil:\x04\x88\xb5\x18\x1f\"\xa9\x01\n" +
+	"\frevoke_until\x18\x04 \x01(\x03R\vrevokeUntil:\x04\x88\xb5\x18+\"\xa9\x01\n" +
 	"\rRecordAttempt\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x14\n" +
@@ -282,7 +281,7 @@ const file_fsm_command_users_proto_rawDesc = "" +
 	"\x02ok\x18\x04 \x01(\bR\x02ok\x12\x14\n" +
 	"\x05limit\x18\x05 \x01(\rR\x05limit\x12\x16\n" +
 	"\x06window\x18\x06 \x01(\x03R\x06window\x12\x12\n" +
-	"\x04lock\x18\a \x01(\x03R\x04lock:\x04\x88\xb5\x18 B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x04lock\x18\a \x01(\x03R\x04lock:\x04\x88\xb5\x18,B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_users_proto_rawDescOnce sync.Once

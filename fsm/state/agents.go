@@ -116,16 +116,13 @@ func (b *Batch) indexAgent(old, next *Client) {
 		return
 	}
 	// The end may be years away. Without this deletion, each replaced child would leave a row until then.
-	if oldExpiry != math.MaxInt64 && b.Counters().Level >= cancelExpiryLevel {
+	if oldExpiry != math.MaxInt64 {
 		b.delete(expiryKey(ExpiryMinute(oldExpiry), storage.Key(tableClients, old.GetTenant(), old.GetId())))
 	}
 	if at != math.MaxInt64 {
 		b.queueExpiry(at, storage.Key(tableClients, next.GetTenant(), next.GetId()))
 	}
 }
-
-// cancelExpiryLevel is the feature level from which a child's entry in the expiry queue is deleted with the child.
-const cancelExpiryLevel = 3
 
 // childExpiry returns when a child agent is deleted, in Unix seconds. It returns math.MaxInt64 for any other
 // client.

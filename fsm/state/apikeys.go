@@ -89,7 +89,7 @@ func (v *View) IsSubscribed(api *API, application string, owner *User) bool {
 	return len(api.GetNormalAudience()) == 0 || slices.ContainsFunc(api.GetNormalAudience(), func(audience string) bool {
 		admitted := true
 		v.EachAudienceRule(api.GetTenant(), audience, func(rule *AudienceRule) bool {
-			admitted = rule.GetAccess() == nil || admits(rule.GetAccess())
+			admitted = admits(rule.GetAccess())
 			return admitted
 		})
 		return admitted

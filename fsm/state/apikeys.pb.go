@@ -4,7 +4,7 @@
 // 	protoc        v3.21.12
 // source: fsm/state/apikeys.proto
 
-// Records of API keys. The rules in records.proto apply.
+// Records of API keys. The rules in options.proto apply.
 
 package state
 
@@ -23,8 +23,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// APIKey is a secret with which one application calls one API. Revoking a key deletes its
-// record. Level 2.
+// APIKey is a secret with which one application calls one API. Revoking a key deletes its record.
 type APIKey struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	Tenant      string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -214,7 +213,7 @@ func (x *APIKey) GetSeq() uint64 {
 	return 0
 }
 
-// APIKeyCount counts a tenant's API keys. The row exists from the tenant's first key on. Level 2.
+// APIKeyCount counts a tenant's API keys. The row exists from the tenant's first key on.
 type APIKeyCount struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Keys          uint64                 `protobuf:"varint,1,opt,name=keys,proto3" json:"keys,omitempty"`
@@ -259,7 +258,7 @@ func (x *APIKeyCount) GetKeys() uint64 {
 	return 0
 }
 
-// APIKeyReview marks a tenant whose API keys are being compared with its current rules. Level 2.
+// APIKeyReview marks a tenant whose API keys are being compared with its current rules.
 type APIKeyReview struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`

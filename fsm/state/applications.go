@@ -308,10 +308,6 @@ func (v *View) KeysAt(manager uint64, tenant string, limit int) ([]KeyRef, error
 	return out, err
 }
 
-// PendingChange is a queued change to an OAuth client that must still be sent to the client's key manager.
-// Errand is the original name of the protobuf message, which is kept because the stored schema never changes.
-type PendingChange = Errand
-
 // OfferReader provides the reads needed to find the OAuth clients that an application shares with other
 // tenants. View and Batch implement it.
 type OfferReader interface {

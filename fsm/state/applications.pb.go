@@ -5,7 +5,7 @@
 // source: fsm/state/applications.proto
 
 // Records of applications, their keys at key managers, and pending changes for unreachable key
-// managers. The rules in records.proto apply.
+// managers. The rules in options.proto apply.
 
 package state
 
@@ -25,22 +25,21 @@ const (
 )
 
 // Application is a developer's application. Its clients at key managers are called its keys.
-// Level 1.
 type Application struct {
 	state             protoimpl.MessageState  `protogen:"open.v1"`
 	Tenant            string                  `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Id                string                  `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
 	Name              string                  `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	Description       string                  `protobuf:"bytes,4,opt,name=description,proto3" json:"description,omitempty"`
-	Attributes        []*ApplicationAttribute `protobuf:"bytes,5,rep,name=attributes,proto3" json:"attributes,omitempty"` // sorted by name
-	Owner             string                  `protobuf:"bytes,6,opt,name=owner,proto3" json:"owner,omitempty"`           // user id, or "client " and an id; "": the tenant's administrators
-	Groups            []string                `protobuf:"bytes,7,rep,name=groups,proto3" json:"groups,omitempty"`         // members of these groups have the owner's permissions
-	Shares            []*ApplicationShare     `protobuf:"bytes,8,rep,name=shares,proto3" json:"shares,omitempty"`         // sorted by tenant
-	CreatedAt         int64                   `protobuf:"varint,9,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	UpdatedAt         int64                   `protobuf:"varint,10,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
-	Generation        uint64                  `protobuf:"varint,11,opt,name=generation,proto3" json:"generation,omitempty"`
-	AccessTokenFormat string                  `protobuf:"bytes,12,opt,name=access_token_format,json=accessTokenFormat,proto3" json:"access_token_format,omitempty"` // default for its keys at the built-in key manager; level 1
-	DefaultAudience   string                  `protobuf:"bytes,320,opt,name=default_audience,json=defaultAudience,proto3" json:"default_audience,omitempty"`        // aud of its clients' tokens if a request names none; level 2
+	Attributes        []*ApplicationAttribute `protobuf:"bytes,5,rep,name=attributes,proto3" json:"attributes,omitempty"`                                          // sorted by name
+	Owner             string                  `protobuf:"bytes,6,opt,name=owner,proto3" json:"owner,omitempty"`                                                    // user id, or "client " and an id; "": the tenant's administrators
+	Groups            []string                `protobuf:"bytes,7,rep,name=groups,proto3" json:"groups,omitempty"`                                                  // members of these groups have the owner's permissions
+	Shares            []*ApplicationShare     `protobuf:"bytes,8,rep,name=shares,proto3" json:"shares,omitempty"`                                                  // sorted by tenant
+	AccessTokenFormat string                  `protobuf:"bytes,9,opt,name=access_token_format,json=accessTokenFormat,proto3" json:"access_token_format,omitempty"` // default for its keys at the built-in key manager
+	DefaultAudience   string                  `protobuf:"bytes,10,opt,name=default_audience,json=defaultAudience,proto3" json:"default_audience,omitempty"`        // aud of its clients' tokens if a request names none
+	CreatedAt         int64                   `protobuf:"varint,11,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	UpdatedAt         int64                   `protobuf:"varint,12,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
+	Generation        uint64                  `protobuf:"varint,13,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -131,6 +130,20 @@ func (x *Application) GetShares() []*ApplicationShare {
 	return nil
 }
 
+func (x *Application) GetAccessTokenFormat() string {
+	if x != nil {
+		return x.AccessTokenFormat
+	}
+	return ""
+}
+
+func (x *Application) GetDefaultAudience() string {
+	if x != nil {
+		return x.DefaultAudience
+	}
+	return ""
+}
+
 func (x *Application) GetCreatedAt() int64 {
 	if x != nil {
 		return x.CreatedAt
@@ -150,20 +163,6 @@ func (x *Application) GetGeneration() uint64 {
 		return x.Generation
 	}
 	return 0
-}
-
-func (x *Application) GetAccessTokenFormat() string {
-	if x != nil {
-		return x.AccessTokenFormat
-	}
-	return ""
-}
-
-func (x *Application) GetDefaultAudience() string {
-	if x != nil {
-		return x.DefaultAudience
-	}
-	return ""
 }
 
 type ApplicationAttribute struct {
@@ -218,8 +217,7 @@ func (x *ApplicationAttribute) GetValue() string {
 	return ""
 }
 
-// ApplicationShare lets another tenant issue tokens to the application's clients at the built-in
-// key manager. Level 1.
+// ApplicationShare lets another tenant issue tokens to the application's clients at the built-in key manager.
 type ApplicationShare struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -272,35 +270,37 @@ func (x *ApplicationShare) GetState() string {
 	return ""
 }
 
-// ApplicationKey is a client of an application at one key manager. Level 1.
+// ApplicationKey is a client of an application at one key manager.
 type ApplicationKey struct {
-	state           protoimpl.MessageState `protogen:"open.v1"`
-	Tenant          string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Application     string                 `protobuf:"bytes,2,opt,name=application,proto3" json:"application,omitempty"`
-	Id              string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
-	KeyManager      string                 `protobuf:"bytes,4,opt,name=key_manager,json=keyManager,proto3" json:"key_manager,omitempty"`
-	KeyManagerId    uint64                 `protobuf:"varint,5,opt,name=key_manager_id,json=keyManagerId,proto3" json:"key_manager_id,omitempty"` // 0: the built-in key manager
-	KeyType         string                 `protobuf:"bytes,6,opt,name=key_type,json=keyType,proto3" json:"key_type,omitempty"`                   // PRODUCTION, SANDBOX
-	State           string                 `protobuf:"bytes,7,opt,name=state,proto3" json:"state,omitempty"`                                      // pending, created, failed
-	Step            string                 `protobuf:"bytes,8,opt,name=step,proto3" json:"step,omitempty"`                                        // the step that is running or has failed
-	Error           string                 `protobuf:"bytes,9,opt,name=error,proto3" json:"error,omitempty"`                                      // the key manager's error message for the step
-	Until           int64                  `protobuf:"varint,10,opt,name=until,proto3" json:"until,omitempty"`                                    // deadline of the attempt while the key is pending
-	Attempts        uint32                 `protobuf:"varint,11,opt,name=attempts,proto3" json:"attempts,omitempty"`
-	Mapped          bool                   `protobuf:"varint,12,opt,name=mapped,proto3" json:"mapped,omitempty"`                          // the client existed before the key and is not deleted with it
-	ClientName      string                 `protobuf:"bytes,13,opt,name=client_name,json=clientName,proto3" json:"client_name,omitempty"` // name at the key manager; the same for every attempt
-	ConsumerKey     string                 `protobuf:"bytes,14,opt,name=consumer_key,json=consumerKey,proto3" json:"consumer_key,omitempty"`
-	GrantTypes      []string               `protobuf:"bytes,15,rep,name=grant_types,json=grantTypes,proto3" json:"grant_types,omitempty"`
-	RedirectUris    []string               `protobuf:"bytes,16,rep,name=redirect_uris,json=redirectUris,proto3" json:"redirect_uris,omitempty"`
-	Scopes          []string               `protobuf:"bytes,17,rep,name=scopes,proto3" json:"scopes,omitempty"`
-	Settings        []*ConnectorSetting    `protobuf:"bytes,18,rep,name=settings,proto3" json:"settings,omitempty"`                                         // the connector's application fields
-	Sealed          string                 `protobuf:"bytes,19,opt,name=sealed,proto3" json:"sealed,omitempty"`                                             // sealed data that the connector needs for later calls
-	SecretExpiresAt int64                  `protobuf:"varint,20,opt,name=secret_expires_at,json=secretExpiresAt,proto3" json:"secret_expires_at,omitempty"` // seconds; 0: never
-	CreatedAt       int64                  `protobuf:"varint,21,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	UpdatedAt       int64                  `protobuf:"varint,22,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
-	Generation      uint64                 `protobuf:"varint,23,opt,name=generation,proto3" json:"generation,omitempty"`
-	Request         []byte                 `protobuf:"bytes,24,opt,name=request,proto3" json:"request,omitempty"`                    // Idempotency-Key of the creating request, plus 8 bytes of its body hash
-	VettedBy        string                 `protobuf:"bytes,140,opt,name=vetted_by,json=vettedBy,proto3" json:"vetted_by,omitempty"` // administrator who requested the current settings; "": a developer did; level 2
-	Managed         bool                   `protobuf:"varint,141,opt,name=managed,proto3" json:"managed,omitempty"`                  // mapped keys only: an administrator lets the developers change the client; level 2
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Tenant       string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Application  string                 `protobuf:"bytes,2,opt,name=application,proto3" json:"application,omitempty"`
+	Id           string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
+	KeyManager   string                 `protobuf:"bytes,4,opt,name=key_manager,json=keyManager,proto3" json:"key_manager,omitempty"`
+	KeyManagerId uint64                 `protobuf:"varint,5,opt,name=key_manager_id,json=keyManagerId,proto3" json:"key_manager_id,omitempty"` // 0: the built-in key manager
+	KeyType      string                 `protobuf:"bytes,6,opt,name=key_type,json=keyType,proto3" json:"key_type,omitempty"`                   // PRODUCTION, SANDBOX
+	Mapped       bool                   `protobuf:"varint,7,opt,name=mapped,proto3" json:"mapped,omitempty"`                                   // the client existed before the key and is not deleted with it
+	Managed      bool                   `protobuf:"varint,8,opt,name=managed,proto3" json:"managed,omitempty"`                                 // mapped keys only: an administrator lets the developers change the client
+	VettedBy     string                 `protobuf:"bytes,9,opt,name=vetted_by,json=vettedBy,proto3" json:"vetted_by,omitempty"`                // administrator who requested the current settings; "": a developer did
+	// Its creation.
+	State    string `protobuf:"bytes,10,opt,name=state,proto3" json:"state,omitempty"`  // pending, created, failed
+	Step     string `protobuf:"bytes,11,opt,name=step,proto3" json:"step,omitempty"`    // the step that is running or has failed
+	Error    string `protobuf:"bytes,12,opt,name=error,proto3" json:"error,omitempty"`  // the key manager's error message for the step
+	Until    int64  `protobuf:"varint,13,opt,name=until,proto3" json:"until,omitempty"` // deadline of the attempt while the key is pending
+	Attempts uint32 `protobuf:"varint,14,opt,name=attempts,proto3" json:"attempts,omitempty"`
+	Request  []byte `protobuf:"bytes,15,opt,name=request,proto3" json:"request,omitempty"` // Idempotency-Key of the creating request, plus 8 bytes of its body hash
+	// The client.
+	ClientName      string              `protobuf:"bytes,16,opt,name=client_name,json=clientName,proto3" json:"client_name,omitempty"` // name at the key manager; the same for every attempt
+	ConsumerKey     string              `protobuf:"bytes,17,opt,name=consumer_key,json=consumerKey,proto3" json:"consumer_key,omitempty"`
+	GrantTypes      []string            `protobuf:"bytes,18,rep,name=grant_types,json=grantTypes,proto3" json:"grant_types,omitempty"`
+	RedirectUris    []string            `protobuf:"bytes,19,rep,name=redirect_uris,json=redirectUris,proto3" json:"redirect_uris,omitempty"`
+	Scopes          []string            `protobuf:"bytes,20,rep,name=scopes,proto3" json:"scopes,omitempty"`
+	Settings        []*ConnectorSetting `protobuf:"bytes,21,rep,name=settings,proto3" json:"settings,omitempty"`                                         // the connector's application fields
+	Sealed          string              `protobuf:"bytes,22,opt,name=sealed,proto3" json:"sealed,omitempty"`                                             // sealed data that the connector needs for later calls
+	SecretExpiresAt int64               `protobuf:"varint,23,opt,name=secret_expires_at,json=secretExpiresAt,proto3" json:"secret_expires_at,omitempty"` // seconds; 0: never
+	CreatedAt       int64               `protobuf:"varint,24,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	UpdatedAt       int64               `protobuf:"varint,25,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
+	Generation      uint64              `protobuf:"varint,26,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -377,6 +377,27 @@ func (x *ApplicationKey) GetKeyType() string {
 	return ""
 }
 
+func (x *ApplicationKey) GetMapped() bool {
+	if x != nil {
+		return x.Mapped
+	}
+	return false
+}
+
+func (x *ApplicationKey) GetManaged() bool {
+	if x != nil {
+		return x.Managed
+	}
+	return false
+}
+
+func (x *ApplicationKey) GetVettedBy() string {
+	if x != nil {
+		return x.VettedBy
+	}
+	return ""
+}
+
 func (x *ApplicationKey) GetState() string {
 	if x != nil {
 		return x.State
@@ -412,11 +433,11 @@ func (x *ApplicationKey) GetAttempts() uint32 {
 	return 0
 }
 
-func (x *ApplicationKey) GetMapped() bool {
+func (x *ApplicationKey) GetRequest() []byte {
 	if x != nil {
-		return x.Mapped
+		return x.Request
 	}
-	return false
+	return nil
 }
 
 func (x *ApplicationKey) GetClientName() string {
@@ -496,30 +517,8 @@ func (x *ApplicationKey) GetGeneration() uint64 {
 	return 0
 }
 
-func (x *ApplicationKey) GetRequest() []byte {
-	if x != nil {
-		return x.Request
-	}
-	return nil
-}
-
-func (x *ApplicationKey) GetVettedBy() string {
-	if x != nil {
-		return x.VettedBy
-	}
-	return ""
-}
-
-func (x *ApplicationKey) GetManaged() bool {
-	if x != nil {
-		return x.Managed
-	}
-	return false
-}
-
-// Errand is a pending change: a client deletion or update that must still be sent to a key
-// manager. Level 1.
-type Errand struct {
+// PendingChange is a deletion or an update of a client that must still be sent to its key manager.
+type PendingChange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Application   string                 `protobuf:"bytes,2,opt,name=application,proto3" json:"application,omitempty"`
@@ -536,20 +535,20 @@ type Errand struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Errand) Reset() {
-	*x = Errand{}
+func (x *PendingChange) Reset() {
+	*x = PendingChange{}
 	mi := &file_fsm_state_applications_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Errand) String() string {
+func (x *PendingChange) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Errand) ProtoMessage() {}
+func (*PendingChange) ProtoMessage() {}
 
-func (x *Errand) ProtoReflect() protoreflect.Message {
+func (x *PendingChange) ProtoReflect() protoreflect.Message {
 	mi := &file_fsm_state_applications_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -561,82 +560,82 @@ func (x *Errand) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use Errand.ProtoReflect.Descriptor instead.
-func (*Errand) Descriptor() ([]byte, []int) {
+// Deprecated: Use PendingChange.ProtoReflect.Descriptor instead.
+func (*PendingChange) Descriptor() ([]byte, []int) {
 	return file_fsm_state_applications_proto_rawDescGZIP(), []int{4}
 }
 
-func (x *Errand) GetTenant() string {
+func (x *PendingChange) GetTenant() string {
 	if x != nil {
 		return x.Tenant
 	}
 	return ""
 }
 
-func (x *Errand) GetApplication() string {
+func (x *PendingChange) GetApplication() string {
 	if x != nil {
 		return x.Application
 	}
 	return ""
 }
 
-func (x *Errand) GetKeyId() string {
+func (x *PendingChange) GetKeyId() string {
 	if x != nil {
 		return x.KeyId
 	}
 	return ""
 }
 
-func (x *Errand) GetAction() string {
+func (x *PendingChange) GetAction() string {
 	if x != nil {
 		return x.Action
 	}
 	return ""
 }
 
-func (x *Errand) GetKey() *ApplicationKey {
+func (x *PendingChange) GetKey() *ApplicationKey {
 	if x != nil {
 		return x.Key
 	}
 	return nil
 }
 
-func (x *Errand) GetAttempts() uint32 {
+func (x *PendingChange) GetAttempts() uint32 {
 	if x != nil {
 		return x.Attempts
 	}
 	return 0
 }
 
-func (x *Errand) GetNextAt() int64 {
+func (x *PendingChange) GetNextAt() int64 {
 	if x != nil {
 		return x.NextAt
 	}
 	return 0
 }
 
-func (x *Errand) GetError() string {
+func (x *PendingChange) GetError() string {
 	if x != nil {
 		return x.Error
 	}
 	return ""
 }
 
-func (x *Errand) GetGivenUp() bool {
+func (x *PendingChange) GetGivenUp() bool {
 	if x != nil {
 		return x.GivenUp
 	}
 	return false
 }
 
-func (x *Errand) GetCreatedAt() int64 {
+func (x *PendingChange) GetCreatedAt() int64 {
 	if x != nil {
 		return x.CreatedAt
 	}
 	return 0
 }
 
-func (x *Errand) GetGeneration() uint64 {
+func (x *PendingChange) GetGeneration() uint64 {
 	if x != nil {
 		return x.Generation
 	}
@@ -647,7 +646,7 @@ var File_fsm_state_applications_proto protoreflect.FileDescriptor
 
 const file_fsm_state_applications_proto_rawDesc = "" +
 	"\n" +
-	"\x1cfsm/state/applications.proto\x12\x10keyraft.state.v1\x1a\x1bfsm/state/keymanagers.proto\"\xd7\x03\n" +
+	"\x1cfsm/state/applications.proto\x12\x10keyraft.state.v1\x1a\x1bfsm/state/keymanagers.proto\"\xd6\x03\n" +
 	"\vApplication\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x12\n" +
@@ -658,23 +657,23 @@ const file_fsm_state_applications_proto_rawDesc = "" +
 	"attributes\x12\x14\n" +
 	"\x05owner\x18\x06 \x01(\tR\x05owner\x12\x16\n" +
 	"\x06groups\x18\a \x03(\tR\x06groups\x12:\n" +
-	"\x06shares\x18\b \x03(\v2\".keyraft.state.v1.ApplicationShareR\x06shares\x12\x1d\n" +
+	"\x06shares\x18\b \x03(\v2\".keyraft.state.v1.ApplicationShareR\x06shares\x12.\n" +
+	"\x13access_token_format\x18\t \x01(\tR\x11accessTokenFormat\x12)\n" +
+	"\x10default_audience\x18\n" +
+	" \x01(\tR\x0fdefaultAudience\x12\x1d\n" +
 	"\n" +
-	"created_at\x18\t \x01(\x03R\tcreatedAt\x12\x1d\n" +
+	"created_at\x18\v \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
-	"updated_at\x18\n" +
-	" \x01(\x03R\tupdatedAt\x12\x1e\n" +
+	"updated_at\x18\f \x01(\x03R\tupdatedAt\x12\x1e\n" +
 	"\n" +
-	"generation\x18\v \x01(\x04R\n" +
-	"generation\x12.\n" +
-	"\x13access_token_format\x18\f \x01(\tR\x11accessTokenFormat\x12*\n" +
-	"\x10default_audience\x18\xc0\x02 \x01(\tR\x0fdefaultAudience\"@\n" +
+	"generation\x18\r \x01(\x04R\n" +
+	"generation\"@\n" +
 	"\x14ApplicationAttribute\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\tR\x05value\"@\n" +
 	"\x10ApplicationShare\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x14\n" +
-	"\x05state\x18\x02 \x01(\tR\x05state\"\x9d\x06\n" +
+	"\x05state\x18\x02 \x01(\tR\x05state\"\x9b\x06\n" +
 	"\x0eApplicationKey\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x0e\n" +
@@ -682,35 +681,35 @@ const file_fsm_state_applications_proto_rawDesc = "" +
 	"\vkey_manager\x18\x04 \x01(\tR\n" +
 	"keyManager\x12$\n" +
 	"\x0ekey_manager_id\x18\x05 \x01(\x04R\fkeyManagerId\x12\x19\n" +
-	"\bkey_type\x18\x06 \x01(\tR\akeyType\x12\x14\n" +
-	"\x05state\x18\a \x01(\tR\x05state\x12\x12\n" +
-	"\x04step\x18\b \x01(\tR\x04step\x12\x14\n" +
-	"\x05error\x18\t \x01(\tR\x05error\x12\x14\n" +
-	"\x05until\x18\n" +
-	" \x01(\x03R\x05until\x12\x1a\n" +
-	"\battempts\x18\v \x01(\rR\battempts\x12\x16\n" +
-	"\x06mapped\x18\f \x01(\bR\x06mapped\x12\x1f\n" +
-	"\vclient_name\x18\r \x01(\tR\n" +
+	"\bkey_type\x18\x06 \x01(\tR\akeyType\x12\x16\n" +
+	"\x06mapped\x18\a \x01(\bR\x06mapped\x12\x18\n" +
+	"\amanaged\x18\b \x01(\bR\amanaged\x12\x1b\n" +
+	"\tvetted_by\x18\t \x01(\tR\bvettedBy\x12\x14\n" +
+	"\x05state\x18\n" +
+	" \x01(\tR\x05state\x12\x12\n" +
+	"\x04step\x18\v \x01(\tR\x04step\x12\x14\n" +
+	"\x05error\x18\f \x01(\tR\x05error\x12\x14\n" +
+	"\x05until\x18\r \x01(\x03R\x05until\x12\x1a\n" +
+	"\battempts\x18\x0e \x01(\rR\battempts\x12\x18\n" +
+	"\arequest\x18\x0f \x01(\fR\arequest\x12\x1f\n" +
+	"\vclient_name\x18\x10 \x01(\tR\n" +
 	"clientName\x12!\n" +
-	"\fconsumer_key\x18\x0e \x01(\tR\vconsumerKey\x12\x1f\n" +
-	"\vgrant_types\x18\x0f \x03(\tR\n" +
+	"\fconsumer_key\x18\x11 \x01(\tR\vconsumerKey\x12\x1f\n" +
+	"\vgrant_types\x18\x12 \x03(\tR\n" +
 	"grantTypes\x12#\n" +
-	"\rredirect_uris\x18\x10 \x03(\tR\fredirectUris\x12\x16\n" +
-	"\x06scopes\x18\x11 \x03(\tR\x06scopes\x12>\n" +
-	"\bsettings\x18\x12 \x03(\v2\".keyraft.state.v1.ConnectorSettingR\bsettings\x12\x16\n" +
-	"\x06sealed\x18\x13 \x01(\tR\x06sealed\x12*\n" +
-	"\x11secret_expires_at\x18\x14 \x01(\x03R\x0fsecretExpiresAt\x12\x1d\n" +
+	"\rredirect_uris\x18\x13 \x03(\tR\fredirectUris\x12\x16\n" +
+	"\x06scopes\x18\x14 \x03(\tR\x06scopes\x12>\n" +
+	"\bsettings\x18\x15 \x03(\v2\".keyraft.state.v1.ConnectorSettingR\bsettings\x12\x16\n" +
+	"\x06sealed\x18\x16 \x01(\tR\x06sealed\x12*\n" +
+	"\x11secret_expires_at\x18\x17 \x01(\x03R\x0fsecretExpiresAt\x12\x1d\n" +
 	"\n" +
-	"created_at\x18\x15 \x01(\x03R\tcreatedAt\x12\x1d\n" +
+	"created_at\x18\x18 \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
-	"updated_at\x18\x16 \x01(\x03R\tupdatedAt\x12\x1e\n" +
+	"updated_at\x18\x19 \x01(\x03R\tupdatedAt\x12\x1e\n" +
 	"\n" +
-	"generation\x18\x17 \x01(\x04R\n" +
-	"generation\x12\x18\n" +
-	"\arequest\x18\x18 \x01(\fR\arequest\x12\x1c\n" +
-	"\tvetted_by\x18\x8c\x01 \x01(\tR\bvettedBy\x12\x19\n" +
-	"\amanaged\x18\x8d\x01 \x01(\bR\amanaged\"\xca\x02\n" +
-	"\x06Errand\x12\x16\n" +
+	"generation\x18\x1a \x01(\x04R\n" +
+	"generation\"\xd1\x02\n" +
+	"\rPendingChange\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x15\n" +
 	"\x06key_id\x18\x03 \x01(\tR\x05keyId\x12\x16\n" +
@@ -745,14 +744,14 @@ var file_fsm_state_applications_proto_goTypes = []any{
 	(*ApplicationAttribute)(nil), // 1: keyraft.state.v1.ApplicationAttribute
 	(*ApplicationShare)(nil),     // 2: keyraft.state.v1.ApplicationShare
 	(*ApplicationKey)(nil),       // 3: keyraft.state.v1.ApplicationKey
-	(*Errand)(nil),               // 4: keyraft.state.v1.Errand
+	(*PendingChange)(nil),        // 4: keyraft.state.v1.PendingChange
 	(*ConnectorSetting)(nil),     // 5: keyraft.state.v1.ConnectorSetting
 }
 var file_fsm_state_applications_proto_depIdxs = []int32{
 	1, // 0: keyraft.state.v1.Application.attributes:type_name -> keyraft.state.v1.ApplicationAttribute
 	2, // 1: keyraft.state.v1.Application.shares:type_name -> keyraft.state.v1.ApplicationShare
 	5, // 2: keyraft.state.v1.ApplicationKey.settings:type_name -> keyraft.state.v1.ConnectorSetting
-	3, // 3: keyraft.state.v1.Errand.key:type_name -> keyraft.state.v1.ApplicationKey
+	3, // 3: keyraft.state.v1.PendingChange.key:type_name -> keyraft.state.v1.ApplicationKey
 	4, // [4:4] is the sub-list for method output_type
 	4, // [4:4] is the sub-list for method input_type
 	4, // [4:4] is the sub-list for extension type_name

@@ -3,8 +3,6 @@ package state
 import (
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/keyraft/keyraft/storage"
 )
 
@@ -80,43 +78,16 @@ func appendApplicationRuleKey(dst []byte, tenant, id string) []byte {
 
 // indexAudiences updates the audience rules when an API changes from old to next. Either may be nil.
 func (b *Batch) indexAudiences(old, next *API) {
-	keepsDormant := b.Counters().Level >= ReferenceLevel // a token from the meantime would be good once the API is back
-	if old.AcceptsOwnTokens() || keepsDormant {
-		for _, audience := range old.GetNormalAudience() {
-			b.delete(storage.Key(tableAudienceRules, old.GetTenant(), ruleOfAPI, audience, old.GetName()))
-		}
+	for _, audience := range old.GetNormalAudience() {
+		b.delete(storage.Key(tableAudienceRules, old.GetTenant(), ruleOfAPI, audience, old.GetName()))
 	}
-	if next.AcceptsOwnTokens() || keepsDormant {
-		rule := &AudienceRule{Access: next.GetAudienceAccess(), AccessTokenTyp: next.GetAccessTokenTyp(), Mcp: next.mcpScopes()}
-		if !next.AcceptsOwnTokens() {
-			rule = &AudienceRule{Access: next.GetAudienceAccess(), Dormant: true}
-		}
-		for _, audience := range next.GetNormalAudience() {
-			b.put(storage.Key(tableAudienceRules, next.GetTenant(), ruleOfAPI, audience, next.GetName()), rule)
-		}
+	rule := &AudienceRule{Access: next.GetAudienceAccess(), AccessTokenTyp: next.GetAccessTokenTyp(), Mcp: next.mcpScopes()}
+	if !next.AcceptsOwnTokens() { // the rule stays, because a token from the meantime would be good once the API is back
+		rule = &AudienceRule{Access: next.GetAudienceAccess(), Dormant: true}
 	}
-}
-
-// IndexDormantAPIs writes the audience rules that the levels below ReferenceLevel left out.
-func (b *Batch) IndexDormantAPIs() error {
-	var dormant []*API
-	for _, t := range b.Tenants() {
-		if t.GetDeletion() != nil {
-			continue
-		}
-		err := b.Rules(t.GetId()).eachIn(tableAPIs, func(record proto.Message) {
-			if a := record.(*API); !a.AcceptsOwnTokens() {
-				dormant = append(dormant, a)
-			}
-		})
-		if err != nil {
-			return err
-		}
+	for _, audience := range next.GetNormalAudience() {
+		b.put(storage.Key(tableAudienceRules, next.GetTenant(), ruleOfAPI, audience, next.GetName()), rule)
 	}
-	for _, a := range dormant {
-		b.indexAudiences(nil, a)
-	}
-	return nil
 }
 
 // indexDefaultAudience writes or deletes the index row that holds an application's default token audience.

@@ -4,7 +4,7 @@
 // 	protoc        v3.21.12
 // source: fsm/state/audit.proto
 
-// Records of the audit log. The rules in records.proto apply.
+// Records of the audit log. The rules in options.proto apply.
 
 package state
 
@@ -23,7 +23,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// AuditRow is one line of a tenant's audit log. Level 1.
+// AuditRow is one line of a tenant's audit log.
 type AuditRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Line          []byte                 `protobuf:"bytes,1,opt,name=line,proto3" json:"line,omitempty"` // JSON object without line breaks; its last field is the hash of the other fields
@@ -68,13 +68,13 @@ func (x *AuditRow) GetLine() []byte {
 	return nil
 }
 
-// AuditHead marks the start and the end of a tenant's audit log. Level 1.
+// AuditHead marks the start and the end of a tenant's audit log.
 type AuditHead struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`            // sequence number of the last row
-	Hash          []byte                 `protobuf:"bytes,2,opt,name=hash,proto3" json:"hash,omitempty"`           // hash of the last row
-	Trimmed       uint64                 `protobuf:"varint,3,opt,name=trimmed,proto3" json:"trimmed,omitempty"`    // sequence number of the last trimmed row
-	Indexed       uint64                 `protobuf:"varint,1020,opt,name=indexed,proto3" json:"indexed,omitempty"` // sequence number of the last indexed row; level 5
+	Seq           uint64                 `protobuf:"varint,1,opt,name=seq,proto3" json:"seq,omitempty"`         // sequence number of the last row
+	Hash          []byte                 `protobuf:"bytes,2,opt,name=hash,proto3" json:"hash,omitempty"`        // hash of the last row
+	Trimmed       uint64                 `protobuf:"varint,3,opt,name=trimmed,proto3" json:"trimmed,omitempty"` // sequence number of the last trimmed row
+	Indexed       uint64                 `protobuf:"varint,4,opt,name=indexed,proto3" json:"indexed,omitempty"` // sequence number of the last indexed row
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -137,7 +137,7 @@ func (x *AuditHead) GetIndexed() uint64 {
 	return 0
 }
 
-// AuditTerm lists the rows of one block of a log that have something in common. Level 5.
+// AuditTerm lists the rows of one block of a log that have something in common.
 type AuditTerm struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Term          []byte                 `protobuf:"bytes,1,opt,name=term,proto3" json:"term,omitempty"`         // package audit gives it its meaning; the store has it only in the key
@@ -190,7 +190,7 @@ func (x *AuditTerm) GetRows() []uint32 {
 	return nil
 }
 
-// AuditSpan puts consecutive rows of one log into the feed of all logs. Level 5.
+// AuditSpan puts consecutive rows of one log into the feed of all logs.
 type AuditSpan struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -265,12 +265,12 @@ const file_fsm_state_audit_proto_rawDesc = "" +
 	"\n" +
 	"\x15fsm/state/audit.proto\x12\x10keyraft.state.v1\"\x1e\n" +
 	"\bAuditRow\x12\x12\n" +
-	"\x04line\x18\x01 \x01(\fR\x04line\"f\n" +
+	"\x04line\x18\x01 \x01(\fR\x04line\"e\n" +
 	"\tAuditHead\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x12\n" +
 	"\x04hash\x18\x02 \x01(\fR\x04hash\x12\x18\n" +
-	"\atrimmed\x18\x03 \x01(\x04R\atrimmed\x12\x19\n" +
-	"\aindexed\x18\xfc\a \x01(\x04R\aindexed\"3\n" +
+	"\atrimmed\x18\x03 \x01(\x04R\atrimmed\x12\x18\n" +
+	"\aindexed\x18\x04 \x01(\x04R\aindexed\"3\n" +
 	"\tAuditTerm\x12\x12\n" +
 	"\x04term\x18\x01 \x01(\fR\x04term\x12\x12\n" +
 	"\x04rows\x18\x02 \x03(\rR\x04rows\"o\n" +

@@ -11,8 +11,6 @@ import (
 )
 
 const (
-	// AuditIndexLevel is the feature level from which the audit logs have an index and a feed (ADR 129).
-	AuditIndexLevel = 5
 	// AuditBlockRows is how many rows of a log are indexed together. It is part of the stored format.
 	AuditBlockRows = 1024
 	// AuditFeed stands in place of a tenant for the feed, which numbers the rows of all logs.
@@ -51,19 +49,10 @@ func (b *Batch) TrimAuditIndex(tenant string, from, to uint64) {
 	b.deleteRange(auditTermKey(tenant, from, nil), auditTermKey(tenant, to+1, nil))
 }
 
-// HasAuditFeed reports whether the feed has been started.
-func (b *Batch) HasAuditFeed() (bool, error) {
-	return b.HasRow(storage.Key(tableAuditHeads, AuditFeed))
-}
-
-// StartAuditFeed creates an empty feed.
-func (b *Batch) StartAuditFeed() { b.putAuditHead(AuditFeed, &AuditHead{}) }
-
-// FeedAudit gives the rows of span the next positions in the feed. It does nothing until the feed has been started.
+// FeedAudit gives the rows of span the next positions in the feed.
 func (b *Batch) FeedAudit(span *AuditSpan) error {
-	head := &AuditHead{}
-	head, err := nilIfNotFound(head, b.read(storage.Key(tableAuditHeads, AuditFeed), head))
-	if head == nil || span.GetCount() == 0 {
+	head, err := b.AuditHead(AuditFeed)
+	if err != nil {
 		return err
 	}
 	head.Seq += span.GetCount()

@@ -150,7 +150,6 @@ func (b *Batch) PutTenant(t *Tenant) { b.put(storage.Key(tableTenants, t.GetId()
 func (b *Batch) PutClient(c *Client) {
 	key := storage.Key(tableClients, c.GetTenant(), c.GetId())
 	old, _ := b.Client(c.GetTenant(), c.GetId())
-	b.indexSchemes(c.GetTenant(), c.GetId(), old, c)
 	b.indexDocument(c.GetTenant(), c.GetId(), old, c)
 	b.indexAgent(old, c)
 	b.noteClient(old)
@@ -164,7 +163,6 @@ func (b *Batch) PutClient(c *Client) {
 // DeleteClient removes a client and its index entries.
 func (b *Batch) DeleteClient(tenant, id string) {
 	old, _ := b.Client(tenant, id)
-	b.indexSchemes(tenant, id, old, nil)
 	b.indexDocument(tenant, id, old, nil)
 	b.indexAgent(old, nil)
 	b.noteClient(old)

@@ -1,8 +1,5 @@
 package state
 
-// LeaseLevel is the feature level from which a self-registered client still expires after its first token.
-const LeaseLevel = 5
-
 // expireClient deletes a client whose time is over, unless it still has a refresh token. now is in Unix seconds.
 func (b *Batch) expireClient(key []byte, c *Client, now int64) error {
 	for _, id := range c.GetLease().GetFamilies() {

@@ -4,7 +4,7 @@
 // 	protoc        v3.21.12
 // source: fsm/state/directory.proto
 
-// Records of LDAP directories and Kerberos realms. The rules in records.proto apply.
+// Records of LDAP directories and Kerberos realms. The rules in options.proto apply.
 
 package state
 
@@ -23,14 +23,14 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// UserStore is an LDAP directory whose users may sign in. Level 1.
+// UserStore is an LDAP directory whose users may sign in.
 type UserStore struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
 	Tenant             string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Name               string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"` // the domain in a login name of the form DOMAIN/user
 	Id                 string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`     // random and never reused, so a recreated store does not inherit users
 	DisplayName        string                 `protobuf:"bytes,4,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
-	Type               string                 `protobuf:"bytes,5,opt,name=type,proto3" json:"type,omitempty"` // ldap, active_directory; level 2: samba, openldap, 389ds, freeipa
+	Type               string                 `protobuf:"bytes,5,opt,name=type,proto3" json:"type,omitempty"` // ldap, active_directory, samba, openldap, 389ds, freeipa
 	Disabled           bool                   `protobuf:"varint,6,opt,name=disabled,proto3" json:"disabled,omitempty"`
 	Order              int32                  `protobuf:"varint,7,opt,name=order,proto3" json:"order,omitempty"` // search order for user names without a domain
 	Urls               []string               `protobuf:"bytes,8,rep,name=urls,proto3" json:"urls,omitempty"`    // ldap:// or ldaps://; the first server that responds is used
@@ -47,16 +47,16 @@ type UserStore struct {
 	GroupFilter        string                 `protobuf:"bytes,19,opt,name=group_filter,json=groupFilter,proto3" json:"group_filter,omitempty"`
 	GroupNameAttribute string                 `protobuf:"bytes,20,opt,name=group_name_attribute,json=groupNameAttribute,proto3" json:"group_name_attribute,omitempty"`
 	MemberAttribute    string                 `protobuf:"bytes,21,opt,name=member_attribute,json=memberAttribute,proto3" json:"member_attribute,omitempty"`
-	Nesting            int32                  `protobuf:"varint,22,opt,name=nesting,proto3" json:"nesting,omitempty"`                              // maximum depth of nested groups
-	ClaimMapping       []*ClaimMapping        `protobuf:"bytes,23,rep,name=claim_mapping,json=claimMapping,proto3" json:"claim_mapping,omitempty"` // maps an attribute to a user field or a claim
-	RoleMapping        []*ClaimMapping        `protobuf:"bytes,24,rep,name=role_mapping,json=roleMapping,proto3" json:"role_mapping,omitempty"`    // maps a group's name or DN to a role
-	Timeout            int64                  `protobuf:"varint,25,opt,name=timeout,proto3" json:"timeout,omitempty"`                              // milliseconds per login or lookup
-	Connections        int32                  `protobuf:"varint,26,opt,name=connections,proto3" json:"connections,omitempty"`                      // per node
-	CreatedAt          int64                  `protobuf:"varint,27,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	UpdatedAt          int64                  `protobuf:"varint,28,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
-	Generation         uint64                 `protobuf:"varint,29,opt,name=generation,proto3" json:"generation,omitempty"`
-	TrustEmail         bool                   `protobuf:"varint,30,opt,name=trust_email,json=trustEmail,proto3" json:"trust_email,omitempty"`                        // treat its email addresses as verified
-	PasswordChangeUrl  string                 `protobuf:"bytes,380,opt,name=password_change_url,json=passwordChangeUrl,proto3" json:"password_change_url,omitempty"` // page where its users change their password; level 2
+	Nesting            int32                  `protobuf:"varint,22,opt,name=nesting,proto3" json:"nesting,omitempty"`                                               // maximum depth of nested groups
+	ClaimMapping       []*ClaimMapping        `protobuf:"bytes,23,rep,name=claim_mapping,json=claimMapping,proto3" json:"claim_mapping,omitempty"`                  // maps an attribute to a user field or a claim
+	RoleMapping        []*ClaimMapping        `protobuf:"bytes,24,rep,name=role_mapping,json=roleMapping,proto3" json:"role_mapping,omitempty"`                     // maps a group's name or DN to a role
+	Timeout            int64                  `protobuf:"varint,25,opt,name=timeout,proto3" json:"timeout,omitempty"`                                               // milliseconds per login or lookup
+	Connections        int32                  `protobuf:"varint,26,opt,name=connections,proto3" json:"connections,omitempty"`                                       // per node
+	TrustEmail         bool                   `protobuf:"varint,27,opt,name=trust_email,json=trustEmail,proto3" json:"trust_email,omitempty"`                       // treat its email addresses as verified
+	PasswordChangeUrl  string                 `protobuf:"bytes,28,opt,name=password_change_url,json=passwordChangeUrl,proto3" json:"password_change_url,omitempty"` // page where its users change their password
+	CreatedAt          int64                  `protobuf:"varint,29,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	UpdatedAt          int64                  `protobuf:"varint,30,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
+	Generation         uint64                 `protobuf:"varint,31,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -273,6 +273,20 @@ func (x *UserStore) GetConnections() int32 {
 	return 0
 }
 
+func (x *UserStore) GetTrustEmail() bool {
+	if x != nil {
+		return x.TrustEmail
+	}
+	return false
+}
+
+func (x *UserStore) GetPasswordChangeUrl() string {
+	if x != nil {
+		return x.PasswordChangeUrl
+	}
+	return ""
+}
+
 func (x *UserStore) GetCreatedAt() int64 {
 	if x != nil {
 		return x.CreatedAt
@@ -294,39 +308,25 @@ func (x *UserStore) GetGeneration() uint64 {
 	return 0
 }
 
-func (x *UserStore) GetTrustEmail() bool {
-	if x != nil {
-		return x.TrustEmail
-	}
-	return false
-}
-
-func (x *UserStore) GetPasswordChangeUrl() string {
-	if x != nil {
-		return x.PasswordChangeUrl
-	}
-	return ""
-}
-
-// KerberosRealm is a realm whose tickets authenticate users. Level 1.
+// KerberosRealm is a realm whose tickets authenticate users.
 type KerberosRealm struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"` // case-sensitive
 	Id            string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`     // random and never reused, like UserStore.id
 	Disabled      bool                   `protobuf:"varint,4,opt,name=disabled,proto3" json:"disabled,omitempty"`
-	Services      []string               `protobuf:"bytes,5,rep,name=services,proto3" json:"services,omitempty"`                           // accepted service principals, such as HTTP/login.example.com; empty: cross-realm trust only
-	Keytab        string                 `protobuf:"bytes,6,opt,name=keytab,proto3" json:"keytab,omitempty"`                               // sealed
-	Keys          []string               `protobuf:"bytes,7,rep,name=keys,proto3" json:"keys,omitempty"`                                   // description of the keytab's entries, without secrets
-	UserStore     string                 `protobuf:"bytes,8,opt,name=user_store,json=userStore,proto3" json:"user_store,omitempty"`        // store in which principals are looked up; "": they become separate users
-	Spnego        bool                   `protobuf:"varint,9,opt,name=spnego,proto3" json:"spnego,omitempty"`                              // browsers may sign in with SPNEGO
-	DomainSid     string                 `protobuf:"bytes,10,opt,name=domain_sid,json=domainSid,proto3" json:"domain_sid,omitempty"`       // groups of other domains are ignored; "": the ticket's domain
-	RoleMapping   []*ClaimMapping        `protobuf:"bytes,11,rep,name=role_mapping,json=roleMapping,proto3" json:"role_mapping,omitempty"` // maps a group's SID to a role
-	ClockSkew     int64                  `protobuf:"varint,12,opt,name=clock_skew,json=clockSkew,proto3" json:"clock_skew,omitempty"`      // seconds
-	CreatedAt     int64                  `protobuf:"varint,13,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	UpdatedAt     int64                  `protobuf:"varint,14,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
-	Generation    uint64                 `protobuf:"varint,15,opt,name=generation,proto3" json:"generation,omitempty"`
-	TrustedRealms []string               `protobuf:"bytes,16,rep,name=trusted_realms,json=trustedRealms,proto3" json:"trusted_realms,omitempty"` // other realms whose users may present tickets for this realm's services; level 1
+	Services      []string               `protobuf:"bytes,5,rep,name=services,proto3" json:"services,omitempty"`                                 // accepted service principals, such as HTTP/login.example.com; empty: cross-realm trust only
+	Keytab        string                 `protobuf:"bytes,6,opt,name=keytab,proto3" json:"keytab,omitempty"`                                     // sealed
+	Keys          []string               `protobuf:"bytes,7,rep,name=keys,proto3" json:"keys,omitempty"`                                         // description of the keytab's entries, without secrets
+	UserStore     string                 `protobuf:"bytes,8,opt,name=user_store,json=userStore,proto3" json:"user_store,omitempty"`              // store in which principals are looked up; "": they become separate users
+	Spnego        bool                   `protobuf:"varint,9,opt,name=spnego,proto3" json:"spnego,omitempty"`                                    // browsers may sign in with SPNEGO
+	DomainSid     string                 `protobuf:"bytes,10,opt,name=domain_sid,json=domainSid,proto3" json:"domain_sid,omitempty"`             // groups of other domains are ignored; "": the ticket's domain
+	RoleMapping   []*ClaimMapping        `protobuf:"bytes,11,rep,name=role_mapping,json=roleMapping,proto3" json:"role_mapping,omitempty"`       // maps a group's SID to a role
+	ClockSkew     int64                  `protobuf:"varint,12,opt,name=clock_skew,json=clockSkew,proto3" json:"clock_skew,omitempty"`            // seconds
+	TrustedRealms []string               `protobuf:"bytes,13,rep,name=trusted_realms,json=trustedRealms,proto3" json:"trusted_realms,omitempty"` // other realms whose users may present tickets for this realm's services
+	CreatedAt     int64                  `protobuf:"varint,14,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	UpdatedAt     int64                  `protobuf:"varint,15,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
+	Generation    uint64                 `protobuf:"varint,16,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -445,6 +445,13 @@ func (x *KerberosRealm) GetClockSkew() int64 {
 	return 0
 }
 
+func (x *KerberosRealm) GetTrustedRealms() []string {
+	if x != nil {
+		return x.TrustedRealms
+	}
+	return nil
+}
+
 func (x *KerberosRealm) GetCreatedAt() int64 {
 	if x != nil {
 		return x.CreatedAt
@@ -466,18 +473,11 @@ func (x *KerberosRealm) GetGeneration() uint64 {
 	return 0
 }
 
-func (x *KerberosRealm) GetTrustedRealms() []string {
-	if x != nil {
-		return x.TrustedRealms
-	}
-	return nil
-}
-
 var File_fsm_state_directory_proto protoreflect.FileDescriptor
 
 const file_fsm_state_directory_proto_rawDesc = "" +
 	"\n" +
-	"\x19fsm/state/directory.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\"\x9b\b\n" +
+	"\x19fsm/state/directory.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\"\x9a\b\n" +
 	"\tUserStore\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
@@ -508,17 +508,17 @@ const file_fsm_state_directory_proto_rawDesc = "" +
 	"\rclaim_mapping\x18\x17 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\fclaimMapping\x12A\n" +
 	"\frole_mapping\x18\x18 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\vroleMapping\x12\x18\n" +
 	"\atimeout\x18\x19 \x01(\x03R\atimeout\x12 \n" +
-	"\vconnections\x18\x1a \x01(\x05R\vconnections\x12\x1d\n" +
+	"\vconnections\x18\x1a \x01(\x05R\vconnections\x12\x1f\n" +
+	"\vtrust_email\x18\x1b \x01(\bR\n" +
+	"trustEmail\x12.\n" +
+	"\x13password_change_url\x18\x1c \x01(\tR\x11passwordChangeUrl\x12\x1d\n" +
 	"\n" +
-	"created_at\x18\x1b \x01(\x03R\tcreatedAt\x12\x1d\n" +
+	"created_at\x18\x1d \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
-	"updated_at\x18\x1c \x01(\x03R\tupdatedAt\x12\x1e\n" +
+	"updated_at\x18\x1e \x01(\x03R\tupdatedAt\x12\x1e\n" +
 	"\n" +
-	"generation\x18\x1d \x01(\x04R\n" +
-	"generation\x12\x1f\n" +
-	"\vtrust_email\x18\x1e \x01(\bR\n" +
-	"trustEmail\x12/\n" +
-	"\x13password_change_url\x18\xfc\x02 \x01(\tR\x11passwordChangeUrl\"\xec\x03\n" +
+	"generation\x18\x1f \x01(\x04R\n" +
+	"generation\"\xec\x03\n" +
 	"\rKerberosRealm\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
@@ -535,15 +535,15 @@ const file_fsm_state_directory_proto_rawDesc = "" +
 	" \x01(\tR\tdomainSid\x12A\n" +
 	"\frole_mapping\x18\v \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\vroleMapping\x12\x1d\n" +
 	"\n" +
-	"clock_skew\x18\f \x01(\x03R\tclockSkew\x12\x1d\n" +
+	"clock_skew\x18\f \x01(\x03R\tclockSkew\x12%\n" +
+	"\x0etrusted_realms\x18\r \x03(\tR\rtrustedRealms\x12\x1d\n" +
 	"\n" +
-	"created_at\x18\r \x01(\x03R\tcreatedAt\x12\x1d\n" +
+	"created_at\x18\x0e \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
-	"updated_at\x18\x0e \x01(\x03R\tupdatedAt\x12\x1e\n" +
+	"updated_at\x18\x0f \x01(\x03R\tupdatedAt\x12\x1e\n" +
 	"\n" +
-	"generation\x18\x0f \x01(\x04R\n" +
-	"generation\x12%\n" +
-	"\x0etrusted_realms\x18\x10 \x03(\tR\rtrustedRealmsB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	"generation\x18\x10 \x01(\x04R\n" +
+	"generationB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_directory_proto_rawDescOnce sync.Once

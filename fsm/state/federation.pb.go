@@ -4,7 +4,7 @@
 // 	protoc        v3.21.12
 // source: fsm/state/federation.proto
 
-// Records of external identity providers and SAML service providers. The rules in records.proto
+// Records of external identity providers and SAML service providers. The rules in options.proto
 // apply.
 
 package state
@@ -24,7 +24,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// IdentityProvider is an external server at which a tenant's users may sign in. Level 1.
+// IdentityProvider is an external server at which a tenant's users may sign in.
 type IdentityProvider struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Tenant          string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -49,13 +49,13 @@ type IdentityProvider struct {
 	RolesClaim      string                 `protobuf:"bytes,20,opt,name=roles_claim,json=rolesClaim,proto3" json:"roles_claim,omitempty"`
 	RoleMapping     []*ClaimMapping        `protobuf:"bytes,21,rep,name=role_mapping,json=roleMapping,proto3" json:"role_mapping,omitempty"`
 	ClaimMapping    []*ClaimMapping        `protobuf:"bytes,22,rep,name=claim_mapping,json=claimMapping,proto3" json:"claim_mapping,omitempty"`
-	CreatedAt       int64                  `protobuf:"varint,23,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"` // milliseconds, like updated_at
-	UpdatedAt       int64                  `protobuf:"varint,24,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
-	Generation      uint64                 `protobuf:"varint,25,opt,name=generation,proto3" json:"generation,omitempty"`
-	TrustAuthTime   bool                   `protobuf:"varint,220,opt,name=trust_auth_time,json=trustAuthTime,proto3" json:"trust_auth_time,omitempty"`      // if the provider sends no authentication time, use the current time; level 2
-	Signals         *Signals               `protobuf:"bytes,1140,opt,name=signals,proto3" json:"signals,omitempty"`                                         // level 5
-	RecheckAfter    int64                  `protobuf:"varint,1141,opt,name=recheck_after,json=recheckAfter,proto3" json:"recheck_after,omitempty"`          // seconds after which a refresh asks the provider again; 0: never; level 5
-	RecheckDisables bool                   `protobuf:"varint,1142,opt,name=recheck_disables,json=recheckDisables,proto3" json:"recheck_disables,omitempty"` // a refusal without a known cause disables the user; level 5
+	TrustAuthTime   bool                   `protobuf:"varint,23,opt,name=trust_auth_time,json=trustAuthTime,proto3" json:"trust_auth_time,omitempty"` // if the provider sends no authentication time, use the current time
+	Signals         *Signals               `protobuf:"bytes,24,opt,name=signals,proto3" json:"signals,omitempty"`
+	RecheckAfter    int64                  `protobuf:"varint,25,opt,name=recheck_after,json=recheckAfter,proto3" json:"recheck_after,omitempty"`          // seconds after which a refresh asks the provider again; 0: never
+	RecheckDisables bool                   `protobuf:"varint,26,opt,name=recheck_disables,json=recheckDisables,proto3" json:"recheck_disables,omitempty"` // a refusal without a known cause disables the user
+	CreatedAt       int64                  `protobuf:"varint,27,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`                   // milliseconds, like updated_at
+	UpdatedAt       int64                  `protobuf:"varint,28,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
+	Generation      uint64                 `protobuf:"varint,29,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -244,27 +244,6 @@ func (x *IdentityProvider) GetClaimMapping() []*ClaimMapping {
 	return nil
 }
 
-func (x *IdentityProvider) GetCreatedAt() int64 {
-	if x != nil {
-		return x.CreatedAt
-	}
-	return 0
-}
-
-func (x *IdentityProvider) GetUpdatedAt() int64 {
-	if x != nil {
-		return x.UpdatedAt
-	}
-	return 0
-}
-
-func (x *IdentityProvider) GetGeneration() uint64 {
-	if x != nil {
-		return x.Generation
-	}
-	return 0
-}
-
 func (x *IdentityProvider) GetTrustAuthTime() bool {
 	if x != nil {
 		return x.TrustAuthTime
@@ -293,7 +272,28 @@ func (x *IdentityProvider) GetRecheckDisables() bool {
 	return false
 }
 
-// ServiceProvider is an application whose users sign in at Keyraft with SAML. Level 1.
+func (x *IdentityProvider) GetCreatedAt() int64 {
+	if x != nil {
+		return x.CreatedAt
+	}
+	return 0
+}
+
+func (x *IdentityProvider) GetUpdatedAt() int64 {
+	if x != nil {
+		return x.UpdatedAt
+	}
+	return 0
+}
+
+func (x *IdentityProvider) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+// ServiceProvider is an application whose users sign in at Keyraft with SAML.
 type ServiceProvider struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Tenant         string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -305,10 +305,10 @@ type ServiceProvider struct {
 	ClaimMapping   []*ClaimMapping        `protobuf:"bytes,7,rep,name=claim_mapping,json=claimMapping,proto3" json:"claim_mapping,omitempty"`        // maps Keyraft's claims to SAML attributes
 	Encrypt        bool                   `protobuf:"varint,8,opt,name=encrypt,proto3" json:"encrypt,omitempty"`                                     // assertions are encrypted to its certificate
 	SignedRequests bool                   `protobuf:"varint,9,opt,name=signed_requests,json=signedRequests,proto3" json:"signed_requests,omitempty"` // reject unsigned requests
-	CreatedAt      int64                  `protobuf:"varint,10,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`               // milliseconds, like updated_at
-	UpdatedAt      int64                  `protobuf:"varint,11,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
-	Generation     uint64                 `protobuf:"varint,12,opt,name=generation,proto3" json:"generation,omitempty"`
-	Roles          []string               `protobuf:"bytes,13,rep,name=roles,proto3" json:"roles,omitempty"` // only users with one of these roles may sign in; empty: all users
+	Roles          []string               `protobuf:"bytes,10,rep,name=roles,proto3" json:"roles,omitempty"`                                         // only users with one of these roles may sign in; empty: all users
+	CreatedAt      int64                  `protobuf:"varint,11,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`               // milliseconds, like updated_at
+	UpdatedAt      int64                  `protobuf:"varint,12,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
+	Generation     uint64                 `protobuf:"varint,13,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -406,6 +406,13 @@ func (x *ServiceProvider) GetSignedRequests() bool {
 	return false
 }
 
+func (x *ServiceProvider) GetRoles() []string {
+	if x != nil {
+		return x.Roles
+	}
+	return nil
+}
+
 func (x *ServiceProvider) GetCreatedAt() int64 {
 	if x != nil {
 		return x.CreatedAt
@@ -427,18 +434,11 @@ func (x *ServiceProvider) GetGeneration() uint64 {
 	return 0
 }
 
-func (x *ServiceProvider) GetRoles() []string {
-	if x != nil {
-		return x.Roles
-	}
-	return nil
-}
-
 var File_fsm_state_federation_proto protoreflect.FileDescriptor
 
 const file_fsm_state_federation_proto_rawDesc = "" +
 	"\n" +
-	"\x1afsm/state/federation.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/signals.proto\"\xe2\a\n" +
+	"\x1afsm/state/federation.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/signals.proto\"\xde\a\n" +
 	"\x10IdentityProvider\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
@@ -465,18 +465,18 @@ const file_fsm_state_federation_proto_rawDesc = "" +
 	"\vroles_claim\x18\x14 \x01(\tR\n" +
 	"rolesClaim\x12A\n" +
 	"\frole_mapping\x18\x15 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\vroleMapping\x12C\n" +
-	"\rclaim_mapping\x18\x16 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\fclaimMapping\x12\x1d\n" +
+	"\rclaim_mapping\x18\x16 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\fclaimMapping\x12&\n" +
+	"\x0ftrust_auth_time\x18\x17 \x01(\bR\rtrustAuthTime\x123\n" +
+	"\asignals\x18\x18 \x01(\v2\x19.keyraft.state.v1.SignalsR\asignals\x12#\n" +
+	"\rrecheck_after\x18\x19 \x01(\x03R\frecheckAfter\x12)\n" +
+	"\x10recheck_disables\x18\x1a \x01(\bR\x0frecheckDisables\x12\x1d\n" +
 	"\n" +
-	"created_at\x18\x17 \x01(\x03R\tcreatedAt\x12\x1d\n" +
+	"created_at\x18\x1b \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
-	"updated_at\x18\x18 \x01(\x03R\tupdatedAt\x12\x1e\n" +
+	"updated_at\x18\x1c \x01(\x03R\tupdatedAt\x12\x1e\n" +
 	"\n" +
-	"generation\x18\x19 \x01(\x04R\n" +
-	"generation\x12'\n" +
-	"\x0ftrust_auth_time\x18\xdc\x01 \x01(\bR\rtrustAuthTime\x124\n" +
-	"\asignals\x18\xf4\b \x01(\v2\x19.keyraft.state.v1.SignalsR\asignals\x12$\n" +
-	"\rrecheck_after\x18\xf5\b \x01(\x03R\frecheckAfter\x12*\n" +
-	"\x10recheck_disables\x18\xf6\b \x01(\bR\x0frecheckDisables\"\xbe\x03\n" +
+	"generation\x18\x1d \x01(\x04R\n" +
+	"generation\"\xbe\x03\n" +
 	"\x0fServiceProvider\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1b\n" +
 	"\tentity_id\x18\x02 \x01(\tR\bentityId\x12!\n" +
@@ -487,16 +487,16 @@ const file_fsm_state_federation_proto_rawDesc = "" +
 	"nameFormat\x12C\n" +
 	"\rclaim_mapping\x18\a \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\fclaimMapping\x12\x18\n" +
 	"\aencrypt\x18\b \x01(\bR\aencrypt\x12'\n" +
-	"\x0fsigned_requests\x18\t \x01(\bR\x0esignedRequests\x12\x1d\n" +
+	"\x0fsigned_requests\x18\t \x01(\bR\x0esignedRequests\x12\x14\n" +
+	"\x05roles\x18\n" +
+	" \x03(\tR\x05roles\x12\x1d\n" +
 	"\n" +
-	"created_at\x18\n" +
-	" \x01(\x03R\tcreatedAt\x12\x1d\n" +
+	"created_at\x18\v \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
-	"updated_at\x18\v \x01(\x03R\tupdatedAt\x12\x1e\n" +
+	"updated_at\x18\f \x01(\x03R\tupdatedAt\x12\x1e\n" +
 	"\n" +
-	"generation\x18\f \x01(\x04R\n" +
-	"generation\x12\x14\n" +
-	"\x05roles\x18\r \x03(\tR\x05rolesB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	"generation\x18\r \x01(\x04R\n" +
+	"generationB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_federation_proto_rawDescOnce sync.Once

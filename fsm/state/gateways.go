@@ -10,9 +10,6 @@ import (
 	"github.com/keyraft/keyraft/storage"
 )
 
-// InstanceLevel is the feature level from which the cluster records gateway processes and hashes its events.
-const InstanceLevel = 5
-
 // DevGateway is the ID of the gateway that "keyraft server --dev" registers by itself.
 const DevGateway = "dev-gateway"
 

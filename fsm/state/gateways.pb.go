@@ -4,7 +4,7 @@
 // 	protoc        v3.21.12
 // source: fsm/state/gateways.proto
 
-// Records of gateway processes. The rules in records.proto apply.
+// Records of gateways and their processes. The rules in options.proto apply.
 
 package state
 
@@ -23,8 +23,109 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// GatewayInstance is a process that may accept tokens, so receipts must account for it (ADR 110). It outlives
-// its gateway's credential. Level 5.
+// Gateway is a registered gateway and its credential.
+type Gateway struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Id              string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Name            string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Tenants         []string               `protobuf:"bytes,3,rep,name=tenants,proto3" json:"tenants,omitempty"`                                         // empty: all
+	Credential      []byte                 `protobuf:"bytes,4,opt,name=credential,proto3" json:"credential,omitempty"`                                   // keyed hash of a secret, or digest of certificate_name
+	CertificateName string                 `protobuf:"bytes,5,opt,name=certificate_name,json=certificateName,proto3" json:"certificate_name,omitempty"`  // name in its client certificate; "": it authenticates with a secret
+	RevocationsOnly bool                   `protobuf:"varint,6,opt,name=revocations_only,json=revocationsOnly,proto3" json:"revocations_only,omitempty"` // it may read only revocations, public keys and the nodes
+	CreatedAt       int64                  `protobuf:"varint,7,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	Generation      uint64                 `protobuf:"varint,8,opt,name=generation,proto3" json:"generation,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *Gateway) Reset() {
+	*x = Gateway{}
+	mi := &file_fsm_state_gateways_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Gateway) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Gateway) ProtoMessage() {}
+
+func (x *Gateway) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_gateways_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Gateway.ProtoReflect.Descriptor instead.
+func (*Gateway) Descriptor() ([]byte, []int) {
+	return file_fsm_state_gateways_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *Gateway) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Gateway) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Gateway) GetTenants() []string {
+	if x != nil {
+		return x.Tenants
+	}
+	return nil
+}
+
+func (x *Gateway) GetCredential() []byte {
+	if x != nil {
+		return x.Credential
+	}
+	return nil
+}
+
+func (x *Gateway) GetCertificateName() string {
+	if x != nil {
+		return x.CertificateName
+	}
+	return ""
+}
+
+func (x *Gateway) GetRevocationsOnly() bool {
+	if x != nil {
+		return x.RevocationsOnly
+	}
+	return false
+}
+
+func (x *Gateway) GetCreatedAt() int64 {
+	if x != nil {
+		return x.CreatedAt
+	}
+	return 0
+}
+
+func (x *Gateway) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+// GatewayInstance is a process that may accept tokens, so receipts must account for it (ADR 110). It outlives its
+// gateway's credential.
 type GatewayInstance struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`           // a hash of what identifies the process
@@ -39,16 +140,16 @@ type GatewayInstance struct {
 	Start         uint64                 `protobuf:"varint,10,opt,name=start,proto3" json:"start,omitempty"`                                    // counts its starts under this id
 	Status        string                 `protobuf:"bytes,11,opt,name=status,proto3" json:"status,omitempty"`                                   // InstanceActive and its siblings
 	ExpiresAt     int64                  `protobuf:"varint,12,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`           // milliseconds; 0 while it may accept tokens
-	Generation    uint64                 `protobuf:"varint,13,opt,name=generation,proto3" json:"generation,omitempty"`
-	SilentSince   int64                  `protobuf:"varint,14,opt,name=silent_since,json=silentSince,proto3" json:"silent_since,omitempty"` // milliseconds; set if it is closed, but may go on for tenants in outage mode
-	Linger        int64                  `protobuf:"varint,1100,opt,name=linger,proto3" json:"linger,omitempty"`                            // milliseconds for which an open connection outlives its check; -1: without end
+	SilentSince   int64                  `protobuf:"varint,13,opt,name=silent_since,json=silentSince,proto3" json:"silent_since,omitempty"`     // milliseconds; set if it is closed, but may go on for tenants in outage mode
+	Linger        int64                  `protobuf:"varint,14,opt,name=linger,proto3" json:"linger,omitempty"`                                  // milliseconds for which an open connection outlives its check; -1: without end
+	Generation    uint64                 `protobuf:"varint,15,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *GatewayInstance) Reset() {
 	*x = GatewayInstance{}
-	mi := &file_fsm_state_gateways_proto_msgTypes[0]
+	mi := &file_fsm_state_gateways_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -60,7 +161,7 @@ func (x *GatewayInstance) String() string {
 func (*GatewayInstance) ProtoMessage() {}
 
 func (x *GatewayInstance) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_gateways_proto_msgTypes[0]
+	mi := &file_fsm_state_gateways_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -73,7 +174,7 @@ func (x *GatewayInstance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GatewayInstance.ProtoReflect.Descriptor instead.
 func (*GatewayInstance) Descriptor() ([]byte, []int) {
-	return file_fsm_state_gateways_proto_rawDescGZIP(), []int{0}
+	return file_fsm_state_gateways_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *GatewayInstance) GetId() string {
@@ -160,13 +261,6 @@ func (x *GatewayInstance) GetExpiresAt() int64 {
 	return 0
 }
 
-func (x *GatewayInstance) GetGeneration() uint64 {
-	if x != nil {
-		return x.Generation
-	}
-	return 0
-}
-
 func (x *GatewayInstance) GetSilentSince() int64 {
 	if x != nil {
 		return x.SilentSince
@@ -181,7 +275,14 @@ func (x *GatewayInstance) GetLinger() int64 {
 	return 0
 }
 
-// EventSpan describes consecutive events that one Raft entry has written. Level 5.
+func (x *GatewayInstance) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+// EventSpan describes consecutive events that one Raft entry has written.
 type EventSpan struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	First         uint64                 `protobuf:"varint,1,opt,name=first,proto3" json:"first,omitempty"`
@@ -195,7 +296,7 @@ type EventSpan struct {
 
 func (x *EventSpan) Reset() {
 	*x = EventSpan{}
-	mi := &file_fsm_state_gateways_proto_msgTypes[1]
+	mi := &file_fsm_state_gateways_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -207,7 +308,7 @@ func (x *EventSpan) String() string {
 func (*EventSpan) ProtoMessage() {}
 
 func (x *EventSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_gateways_proto_msgTypes[1]
+	mi := &file_fsm_state_gateways_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -220,7 +321,7 @@ func (x *EventSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventSpan.ProtoReflect.Descriptor instead.
 func (*EventSpan) Descriptor() ([]byte, []int) {
-	return file_fsm_state_gateways_proto_rawDescGZIP(), []int{1}
+	return file_fsm_state_gateways_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *EventSpan) GetFirst() uint64 {
@@ -262,7 +363,21 @@ var File_fsm_state_gateways_proto protoreflect.FileDescriptor
 
 const file_fsm_state_gateways_proto_rawDesc = "" +
 	"\n" +
-	"\x18fsm/state/gateways.proto\x12\x10keyraft.state.v1\"\x95\x03\n" +
+	"\x18fsm/state/gateways.proto\x12\x10keyraft.state.v1\"\xfc\x01\n" +
+	"\aGateway\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
+	"\atenants\x18\x03 \x03(\tR\atenants\x12\x1e\n" +
+	"\n" +
+	"credential\x18\x04 \x01(\fR\n" +
+	"credential\x12)\n" +
+	"\x10certificate_name\x18\x05 \x01(\tR\x0fcertificateName\x12)\n" +
+	"\x10revocations_only\x18\x06 \x01(\bR\x0frevocationsOnly\x12\x1d\n" +
+	"\n" +
+	"created_at\x18\a \x01(\x03R\tcreatedAt\x12\x1e\n" +
+	"\n" +
+	"generation\x18\b \x01(\x04R\n" +
+	"generation\"\x94\x03\n" +
 	"\x0fGatewayInstance\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\agateway\x18\x02 \x01(\tR\agateway\x12\x12\n" +
@@ -277,12 +392,12 @@ const file_fsm_state_gateways_proto_rawDesc = "" +
 	" \x01(\x04R\x05start\x12\x16\n" +
 	"\x06status\x18\v \x01(\tR\x06status\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\f \x01(\x03R\texpiresAt\x12\x1e\n" +
+	"expires_at\x18\f \x01(\x03R\texpiresAt\x12!\n" +
+	"\fsilent_since\x18\r \x01(\x03R\vsilentSince\x12\x16\n" +
+	"\x06linger\x18\x0e \x01(\x03R\x06linger\x12\x1e\n" +
 	"\n" +
-	"generation\x18\r \x01(\x04R\n" +
-	"generation\x12!\n" +
-	"\fsilent_since\x18\x0e \x01(\x03R\vsilentSince\x12\x17\n" +
-	"\x06linger\x18\xcc\b \x01(\x03R\x06linger\"\x89\x01\n" +
+	"generation\x18\x0f \x01(\x04R\n" +
+	"generation\"\x89\x01\n" +
 	"\tEventSpan\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x12\n" +
@@ -304,10 +419,11 @@ func file_fsm_state_gateways_proto_rawDescGZIP() []byte {
 	return file_fsm_state_gateways_proto_rawDescData
 }
 
-var file_fsm_state_gateways_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
+var file_fsm_state_gateways_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_fsm_state_gateways_proto_goTypes = []any{
-	(*GatewayInstance)(nil), // 0: keyraft.state.v1.GatewayInstance
-	(*EventSpan)(nil),       // 1: keyraft.state.v1.EventSpan
+	(*Gateway)(nil),         // 0: keyraft.state.v1.Gateway
+	(*GatewayInstance)(nil), // 1: keyraft.state.v1.GatewayInstance
+	(*EventSpan)(nil),       // 2: keyraft.state.v1.EventSpan
 }
 var file_fsm_state_gateways_proto_depIdxs = []int32{
 	0, // [0:0] is the sub-list for method output_type
@@ -328,7 +444,7 @@ func file_fsm_state_gateways_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_gateways_proto_rawDesc), len(file_fsm_state_gateways_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   2,
+			NumMessages:   3,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -4,7 +4,7 @@
 // 	protoc        v3.21.12
 // source: fsm/state/grants.proto
 
-// Records of grants and of requests that wait for a user's approval. The rules in records.proto
+// Records of grants and of requests that wait for a user's approval. The rules in options.proto
 // apply.
 
 package state
@@ -24,36 +24,39 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Authorization describes the access that a user granted to a client. It is part of authorization
-// codes, refresh token families, device requests and CIBA requests. Level 1.
+// Authorization describes the access that a user granted to a client. It is part of authorization codes, refresh
+// token families, device requests and CIBA requests.
 type Authorization struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	ClientId      string                 `protobuf:"bytes,2,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
-	User          string                 `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"`                          // user id; "": the subject comes from a trusted issuer
-	Subject       string                 `protobuf:"bytes,4,opt,name=subject,proto3" json:"subject,omitempty"`                    // sub, as this client sees it (public or pairwise)
-	Session       string                 `protobuf:"bytes,5,opt,name=session,proto3" json:"session,omitempty"`                    // sid; "": none
-	AuthTime      int64                  `protobuf:"varint,6,opt,name=auth_time,json=authTime,proto3" json:"auth_time,omitempty"` // seconds
-	Acr           string                 `protobuf:"bytes,7,opt,name=acr,proto3" json:"acr,omitempty"`
-	Amr           []string               `protobuf:"bytes,8,rep,name=amr,proto3" json:"amr,omitempty"`
-	Scope         string                 `protobuf:"bytes,9,opt,name=scope,proto3" json:"scope,omitempty"`
-	Resources     []string               `protobuf:"bytes,10,rep,name=resources,proto3" json:"resources,omitempty"`
-	Nonce         string                 `protobuf:"bytes,11,opt,name=nonce,proto3" json:"nonce,omitempty"`
-	Claims        []byte                 `protobuf:"bytes,12,opt,name=claims,proto3" json:"claims,omitempty"`                                      // the claims parameter, JSON
-	Details       []byte                 `protobuf:"bytes,13,opt,name=details,proto3" json:"details,omitempty"`                                    // authorization_details, JSON
-	Jkt           string                 `protobuf:"bytes,14,opt,name=jkt,proto3" json:"jkt,omitempty"`                                            // DPoP key (RFC 9449 §6.1)
-	X5T           string                 `protobuf:"bytes,15,opt,name=x5t,proto3" json:"x5t,omitempty"`                                            // certificate, x5t#S256 (RFC 8705 §3.1)
-	Root          string                 `protobuf:"bytes,16,opt,name=root,proto3" json:"root,omitempty"`                                          // root of the delegation tree
-	Act           []byte                 `protobuf:"bytes,17,opt,name=act,proto3" json:"act,omitempty"`                                            // actor chain, JSON (RFC 8693 §4.1)
-	Issuer        string                 `protobuf:"bytes,18,opt,name=issuer,proto3" json:"issuer,omitempty"`                                      // trusted issuer that asserted the subject
-	Sector        string                 `protobuf:"bytes,19,opt,name=sector,proto3" json:"sector,omitempty"`                                      // sector of a pairwise subject
-	Grant         string                 `protobuf:"bytes,20,opt,name=grant,proto3" json:"grant,omitempty"`                                        // gid; also the id of the refresh token family, if there is one
-	Attributes    []*Attribute           `protobuf:"bytes,21,rep,name=attributes,proto3" json:"attributes,omitempty"`                              // claims from a trusted issuer
-	AtBrowser     bool                   `protobuf:"varint,22,opt,name=at_browser,json=atBrowser,proto3" json:"at_browser,omitempty"`              // granted in a browser session, which may have ended since
-	Provider      string                 `protobuf:"bytes,720,opt,name=provider,proto3" json:"provider,omitempty"`                                 // id of the identity provider or realm that the user signed in with; level 4
-	Head          uint64                 `protobuf:"varint,862,opt,name=head,proto3" json:"head,omitempty"`                                        // latest event number when a device or CIBA request was approved; level 5
-	LoginIssuer   string                 `protobuf:"bytes,940,opt,name=login_issuer,json=loginIssuer,proto3" json:"login_issuer,omitempty"`        // iss of its ID tokens, if the tenant has several issuers; level 5
-	ProviderLogin string                 `protobuf:"bytes,1140,opt,name=provider_login,json=providerLogin,proto3" json:"provider_login,omitempty"` // id of the ProviderLogin; level 5
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Tenant   string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	ClientId string                 `protobuf:"bytes,2,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
+	User     string                 `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"`       // user id; "": the subject comes from a trusted issuer
+	Subject  string                 `protobuf:"bytes,4,opt,name=subject,proto3" json:"subject,omitempty"` // sub, as this client sees it (public or pairwise)
+	Sector   string                 `protobuf:"bytes,5,opt,name=sector,proto3" json:"sector,omitempty"`   // sector of a pairwise subject
+	Grant    string                 `protobuf:"bytes,6,opt,name=grant,proto3" json:"grant,omitempty"`     // gid; also the id of the refresh token family, if there is one
+	// What was granted.
+	Scope     string   `protobuf:"bytes,7,opt,name=scope,proto3" json:"scope,omitempty"`
+	Resources []string `protobuf:"bytes,8,rep,name=resources,proto3" json:"resources,omitempty"`
+	Claims    []byte   `protobuf:"bytes,9,opt,name=claims,proto3" json:"claims,omitempty"`    // the claims parameter, JSON
+	Details   []byte   `protobuf:"bytes,10,opt,name=details,proto3" json:"details,omitempty"` // authorization_details, JSON
+	Nonce     string   `protobuf:"bytes,11,opt,name=nonce,proto3" json:"nonce,omitempty"`
+	Jkt       string   `protobuf:"bytes,12,opt,name=jkt,proto3" json:"jkt,omitempty"` // DPoP key (RFC 9449 §6.1)
+	X5T       string   `protobuf:"bytes,13,opt,name=x5t,proto3" json:"x5t,omitempty"` // certificate, x5t#S256 (RFC 8705 §3.1)
+	// The login.
+	Session       string   `protobuf:"bytes,14,opt,name=session,proto3" json:"session,omitempty"`                       // sid; "": none
+	AtBrowser     bool     `protobuf:"varint,15,opt,name=at_browser,json=atBrowser,proto3" json:"at_browser,omitempty"` // granted in a browser session, which may have ended since
+	AuthTime      int64    `protobuf:"varint,16,opt,name=auth_time,json=authTime,proto3" json:"auth_time,omitempty"`    // seconds
+	Acr           string   `protobuf:"bytes,17,opt,name=acr,proto3" json:"acr,omitempty"`
+	Amr           []string `protobuf:"bytes,18,rep,name=amr,proto3" json:"amr,omitempty"`
+	Provider      string   `protobuf:"bytes,19,opt,name=provider,proto3" json:"provider,omitempty"`                                // id of the identity provider or realm that the user signed in with
+	ProviderLogin string   `protobuf:"bytes,20,opt,name=provider_login,json=providerLogin,proto3" json:"provider_login,omitempty"` // id of the ProviderLogin
+	LoginIssuer   string   `protobuf:"bytes,21,opt,name=login_issuer,json=loginIssuer,proto3" json:"login_issuer,omitempty"`       // iss of its ID tokens, if the tenant has several issuers
+	Head          uint64   `protobuf:"varint,22,opt,name=head,proto3" json:"head,omitempty"`                                       // latest event number when a device or CIBA request was approved
+	// A trusted issuer or a delegation.
+	Issuer        string       `protobuf:"bytes,23,opt,name=issuer,proto3" json:"issuer,omitempty"`         // trusted issuer that asserted the subject
+	Attributes    []*Attribute `protobuf:"bytes,24,rep,name=attributes,proto3" json:"attributes,omitempty"` // claims from a trusted issuer
+	Root          string       `protobuf:"bytes,25,opt,name=root,proto3" json:"root,omitempty"`             // root of the delegation tree
+	Act           []byte       `protobuf:"bytes,26,opt,name=act,proto3" json:"act,omitempty"`               // actor chain, JSON (RFC 8693 §4.1)
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -116,11 +119,81 @@ func (x *Authorization) GetSubject() string {
 	return ""
 }
 
+func (x *Authorization) GetSector() string {
+	if x != nil {
+		return x.Sector
+	}
+	return ""
+}
+
+func (x *Authorization) GetGrant() string {
+	if x != nil {
+		return x.Grant
+	}
+	return ""
+}
+
+func (x *Authorization) GetScope() string {
+	if x != nil {
+		return x.Scope
+	}
+	return ""
+}
+
+func (x *Authorization) GetResources() []string {
+	if x != nil {
+		return x.Resources
+	}
+	return nil
+}
+
+func (x *Authorization) GetClaims() []byte {
+	if x != nil {
+		return x.Claims
+	}
+	return nil
+}
+
+func (x *Authorization) GetDetails() []byte {
+	if x != nil {
+		return x.Details
+	}
+	return nil
+}
+
+func (x *Authorization) GetNonce() string {
+	if x != nil {
+		return x.Nonce
+	}
+	return ""
+}
+
+func (x *Authorization) GetJkt() string {
+	if x != nil {
+		return x.Jkt
+	}
+	return ""
+}
+
+func (x *Authorization) GetX5T() string {
+	if x != nil {
+		return x.X5T
+	}
+	return ""
+}
+
 func (x *Authorization) GetSession() string {
 	if x != nil {
 		return x.Session
 	}
 	return ""
+}
+
+func (x *Authorization) GetAtBrowser() bool {
+	if x != nil {
+		return x.AtBrowser
+	}
+	return false
 }
 
 func (x *Authorization) GetAuthTime() int64 {
@@ -144,53 +217,46 @@ func (x *Authorization) GetAmr() []string {
 	return nil
 }
 
-func (x *Authorization) GetScope() string {
+func (x *Authorization) GetProvider() string {
 	if x != nil {
-		return x.Scope
+		return x.Provider
 	}
 	return ""
 }
 
-func (x *Authorization) GetResources() []string {
+func (x *Authorization) GetProviderLogin() string {
 	if x != nil {
-		return x.Resources
+		return x.ProviderLogin
+	}
+	return ""
+}
+
+func (x *Authorization) GetLoginIssuer() string {
+	if x != nil {
+		return x.LoginIssuer
+	}
+	return ""
+}
+
+func (x *Authorization) GetHead() uint64 {
+	if x != nil {
+		return x.Head
+	}
+	return 0
+}
+
+func (x *Authorization) GetIssuer() string {
+	if x != nil {
+		return x.Issuer
+	}
+	return ""
+}
+
+func (x *Authorization) GetAttributes() []*Attribute {
+	if x != nil {
+		return x.Attributes
 	}
 	return nil
-}
-
-func (x *Authorization) GetNonce() string {
-	if x != nil {
-		return x.Nonce
-	}
-	return ""
-}
-
-func (x *Authorization) GetClaims() []byte {
-	if x != nil {
-		return x.Claims
-	}
-	return nil
-}
-
-func (x *Authorization) GetDetails() []byte {
-	if x != nil {
-		return x.Details
-	}
-	return nil
-}
-
-func (x *Authorization) GetJkt() string {
-	if x != nil {
-		return x.Jkt
-	}
-	return ""
-}
-
-func (x *Authorization) GetX5T() string {
-	if x != nil {
-		return x.X5T
-	}
-	return ""
 }
 
 func (x *Authorization) GetRoot() string {
@@ -207,90 +273,27 @@ func (x *Authorization) GetAct() []byte {
 	return nil
 }
 
-func (x *Authorization) GetIssuer() string {
-	if x != nil {
-		return x.Issuer
-	}
-	return ""
-}
-
-func (x *Authorization) GetSector() string {
-	if x != nil {
-		return x.Sector
-	}
-	return ""
-}
-
-func (x *Authorization) GetGrant() string {
-	if x != nil {
-		return x.Grant
-	}
-	return ""
-}
-
-func (x *Authorization) GetAttributes() []*Attribute {
-	if x != nil {
-		return x.Attributes
-	}
-	return nil
-}
-
-func (x *Authorization) GetAtBrowser() bool {
-	if x != nil {
-		return x.AtBrowser
-	}
-	return false
-}
-
-func (x *Authorization) GetProvider() string {
-	if x != nil {
-		return x.Provider
-	}
-	return ""
-}
-
-func (x *Authorization) GetHead() uint64 {
-	if x != nil {
-		return x.Head
-	}
-	return 0
-}
-
-func (x *Authorization) GetLoginIssuer() string {
-	if x != nil {
-		return x.LoginIssuer
-	}
-	return ""
-}
-
-func (x *Authorization) GetProviderLogin() string {
-	if x != nil {
-		return x.ProviderLogin
-	}
-	return ""
-}
-
-// RefreshFamily is the chain of refresh tokens of one grant. Its key is its id, which is the gid
-// of all its tokens. Level 1.
+// RefreshFamily is the chain of refresh tokens of one grant. Its key is its id, which is the gid of all its tokens.
 type RefreshFamily struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Authorization *Authorization         `protobuf:"bytes,1,opt,name=authorization,proto3" json:"authorization,omitempty"`
 	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
-	Number        uint64                 `protobuf:"varint,3,opt,name=number,proto3" json:"number,omitempty"`                           // number of the current token; increases with each rotation
-	Hash          []byte                 `protobuf:"bytes,4,opt,name=hash,proto3" json:"hash,omitempty"`                                // keyed hash of the current token
-	Previous      []byte                 `protobuf:"bytes,5,opt,name=previous,proto3" json:"previous,omitempty"`                        // keyed hash of the previous token
-	Successor     []byte                 `protobuf:"bytes,6,opt,name=successor,proto3" json:"successor,omitempty"`                      // the current token, sealed with the previous token
-	GraceUntil    int64                  `protobuf:"varint,7,opt,name=grace_until,json=graceUntil,proto3" json:"grace_until,omitempty"` // milliseconds: until then, the previous token returns the current token again
-	CreatedAt     int64                  `protobuf:"varint,8,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`    // milliseconds
-	ExpiresAt     int64                  `protobuf:"varint,9,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`    // seconds: idle expiry, extended by each use
-	EndsAt        int64                  `protobuf:"varint,10,opt,name=ends_at,json=endsAt,proto3" json:"ends_at,omitempty"`            // seconds: absolute expiry; 0: never
-	Offline       bool                   `protobuf:"varint,11,opt,name=offline,proto3" json:"offline,omitempty"`                        // outlives the session (offline_access)
-	Fixed         bool                   `protobuf:"varint,12,opt,name=fixed,proto3" json:"fixed,omitempty"`                            // the token stays the same (no rotation)
-	Generation    uint64                 `protobuf:"varint,13,opt,name=generation,proto3" json:"generation,omitempty"`
-	Idle          int64                  `protobuf:"varint,14,opt,name=idle,proto3" json:"idle,omitempty"`                                  // idle lifetime in seconds
-	Head          uint64                 `protobuf:"varint,15,opt,name=head,proto3" json:"head,omitempty"`                                  // head of the event log at grant time; a revocation with a later seq applies
-	Unconfirmed   bool                   `protobuf:"varint,950,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`                   // the current token may have reached nobody, so the previous one still returns it; level 5
-	ConfirmedBy   []byte                 `protobuf:"bytes,951,opt,name=confirmed_by,json=confirmedBy,proto3" json:"confirmed_by,omitempty"` // key of the proposal that confirmed the current token; level 5
+	Offline       bool                   `protobuf:"varint,3,opt,name=offline,proto3" json:"offline,omitempty"` // outlives the session (offline_access)
+	Fixed         bool                   `protobuf:"varint,4,opt,name=fixed,proto3" json:"fixed,omitempty"`     // the token stays the same (no rotation)
+	// The current token and the one before it.
+	Number        uint64 `protobuf:"varint,5,opt,name=number,proto3" json:"number,omitempty"`                              // number of the current token; increases with each rotation
+	Hash          []byte `protobuf:"bytes,6,opt,name=hash,proto3" json:"hash,omitempty"`                                   // keyed hash of the current token
+	Previous      []byte `protobuf:"bytes,7,opt,name=previous,proto3" json:"previous,omitempty"`                           // keyed hash of the previous token
+	Successor     []byte `protobuf:"bytes,8,opt,name=successor,proto3" json:"successor,omitempty"`                         // the current token, sealed with the previous token
+	GraceUntil    int64  `protobuf:"varint,9,opt,name=grace_until,json=graceUntil,proto3" json:"grace_until,omitempty"`    // milliseconds: until then, the previous token returns the current token again
+	Unconfirmed   bool   `protobuf:"varint,10,opt,name=unconfirmed,proto3" json:"unconfirmed,omitempty"`                   // the current token may have reached nobody, so the previous one still returns it
+	ConfirmedBy   []byte `protobuf:"bytes,11,opt,name=confirmed_by,json=confirmedBy,proto3" json:"confirmed_by,omitempty"` // key of the proposal that confirmed the current token
+	Idle          int64  `protobuf:"varint,12,opt,name=idle,proto3" json:"idle,omitempty"`                                 // idle lifetime in seconds
+	ExpiresAt     int64  `protobuf:"varint,13,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`      // seconds: idle expiry, extended by each use
+	EndsAt        int64  `protobuf:"varint,14,opt,name=ends_at,json=endsAt,proto3" json:"ends_at,omitempty"`               // seconds: absolute expiry; 0: never
+	Head          uint64 `protobuf:"varint,15,opt,name=head,proto3" json:"head,omitempty"`                                 // head of the event log at grant time; a revocation with a later seq applies
+	CreatedAt     int64  `protobuf:"varint,16,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`      // milliseconds
+	Generation    uint64 `protobuf:"varint,17,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -339,6 +342,20 @@ func (x *RefreshFamily) GetId() string {
 	return ""
 }
 
+func (x *RefreshFamily) GetOffline() bool {
+	if x != nil {
+		return x.Offline
+	}
+	return false
+}
+
+func (x *RefreshFamily) GetFixed() bool {
+	if x != nil {
+		return x.Fixed
+	}
+	return false
+}
+
 func (x *RefreshFamily) GetNumber() uint64 {
 	if x != nil {
 		return x.Number
@@ -374,9 +391,23 @@ func (x *RefreshFamily) GetGraceUntil() int64 {
 	return 0
 }
 
-func (x *RefreshFamily) GetCreatedAt() int64 {
+func (x *RefreshFamily) GetUnconfirmed() bool {
 	if x != nil {
-		return x.CreatedAt
+		return x.Unconfirmed
+	}
+	return false
+}
+
+func (x *RefreshFamily) GetConfirmedBy() []byte {
+	if x != nil {
+		return x.ConfirmedBy
+	}
+	return nil
+}
+
+func (x *RefreshFamily) GetIdle() int64 {
+	if x != nil {
+		return x.Idle
 	}
 	return 0
 }
@@ -395,18 +426,18 @@ func (x *RefreshFamily) GetEndsAt() int64 {
 	return 0
 }
 
-func (x *RefreshFamily) GetOffline() bool {
+func (x *RefreshFamily) GetHead() uint64 {
 	if x != nil {
-		return x.Offline
+		return x.Head
 	}
-	return false
+	return 0
 }
 
-func (x *RefreshFamily) GetFixed() bool {
+func (x *RefreshFamily) GetCreatedAt() int64 {
 	if x != nil {
-		return x.Fixed
+		return x.CreatedAt
 	}
-	return false
+	return 0
 }
 
 func (x *RefreshFamily) GetGeneration() uint64 {
@@ -416,62 +447,37 @@ func (x *RefreshFamily) GetGeneration() uint64 {
 	return 0
 }
 
-func (x *RefreshFamily) GetIdle() int64 {
-	if x != nil {
-		return x.Idle
-	}
-	return 0
-}
-
-func (x *RefreshFamily) GetHead() uint64 {
-	if x != nil {
-		return x.Head
-	}
-	return 0
-}
-
-func (x *RefreshFamily) GetUnconfirmed() bool {
-	if x != nil {
-		return x.Unconfirmed
-	}
-	return false
-}
-
-func (x *RefreshFamily) GetConfirmedBy() []byte {
-	if x != nil {
-		return x.ConfirmedBy
-	}
-	return nil
-}
-
-// DeviceRequest is a device authorization request (RFC 8628). Its key is the keyed hash of the
-// device code. An index finds it by user code. Level 1.
+// DeviceRequest is a device authorization request (RFC 8628). Its key is the keyed hash of the device code. An
+// index finds it by user code.
 type DeviceRequest struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	Tenant           string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	ClientId         string                 `protobuf:"bytes,2,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
-	UserCode         string                 `protobuf:"bytes,3,opt,name=user_code,json=userCode,proto3" json:"user_code,omitempty"` // canonical: without dashes, upper case
-	Scope            string                 `protobuf:"bytes,4,opt,name=scope,proto3" json:"scope,omitempty"`
-	Resources        []string               `protobuf:"bytes,5,rep,name=resources,proto3" json:"resources,omitempty"`
-	Status           string                 `protobuf:"bytes,6,opt,name=status,proto3" json:"status,omitempty"`                         // pending, approved, denied; redemption is stored as a consumed value
-	Authorization    *Authorization         `protobuf:"bytes,7,opt,name=authorization,proto3" json:"authorization,omitempty"`           // set when the request is approved
-	ExpiresAt        int64                  `protobuf:"varint,8,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds
-	Interval         int64                  `protobuf:"varint,9,opt,name=interval,proto3" json:"interval,omitempty"`                    // seconds between polls
-	PolledAt         int64                  `protobuf:"varint,10,opt,name=polled_at,json=polledAt,proto3" json:"polled_at,omitempty"`   // milliseconds: time of the last stored poll
-	Generation       uint64                 `protobuf:"varint,11,opt,name=generation,proto3" json:"generation,omitempty"`
-	ClientGeneration uint64                 `protobuf:"varint,12,opt,name=client_generation,json=clientGeneration,proto3" json:"client_generation,omitempty"` // the client's generation when the request was created
-	Jkt              string                 `protobuf:"bytes,13,opt,name=jkt,proto3" json:"jkt,omitempty"`
-	CreatedAt        int64                  `protobuf:"varint,14,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`                // milliseconds
-	UnstoredClient   *Client                `protobuf:"bytes,500,opt,name=unstored_client,json=unstoredClient,proto3" json:"unstored_client,omitempty"` // see AuthorizationRequest; level 2
-	Address          string                 `protobuf:"bytes,15,opt,name=address,proto3" json:"address,omitempty"`                                      // network address of the device
-	PolledBy         string                 `protobuf:"bytes,16,opt,name=polled_by,json=polledBy,proto3" json:"polled_by,omitempty"`                    // node that tracks later polls
-	DecidedAt        int64                  `protobuf:"varint,17,opt,name=decided_at,json=decidedAt,proto3" json:"decided_at,omitempty"`                // milliseconds
-	Epoch            uint64                 `protobuf:"varint,18,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	ScopeGiven       bool                   `protobuf:"varint,19,opt,name=scope_given,json=scopeGiven,proto3" json:"scope_given,omitempty"` // scope came from the request, not from the client's registration
-	Details          []byte                 `protobuf:"bytes,20,opt,name=details,proto3" json:"details,omitempty"`                          // authorization_details, JSON
-	Head             uint64                 `protobuf:"varint,30,opt,name=head,proto3" json:"head,omitempty"`                               // head of the event log at creation; a revocation with a later seq applies; level 2
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	ClientGeneration uint64                 `protobuf:"varint,3,opt,name=client_generation,json=clientGeneration,proto3" json:"client_generation,omitempty"` // the client's generation when the request was created
+	UnstoredClient   *Client                `protobuf:"bytes,4,opt,name=unstored_client,json=unstoredClient,proto3" json:"unstored_client,omitempty"`        // see AuthorizationRequest
+	UserCode         string                 `protobuf:"bytes,5,opt,name=user_code,json=userCode,proto3" json:"user_code,omitempty"`                          // canonical: without dashes, upper case
+	Address          string                 `protobuf:"bytes,6,opt,name=address,proto3" json:"address,omitempty"`                                            // network address of the device
+	// What it asks for.
+	Scope      string   `protobuf:"bytes,7,opt,name=scope,proto3" json:"scope,omitempty"`
+	ScopeGiven bool     `protobuf:"varint,8,opt,name=scope_given,json=scopeGiven,proto3" json:"scope_given,omitempty"` // scope came from the request, not from the client's registration
+	Resources  []string `protobuf:"bytes,9,rep,name=resources,proto3" json:"resources,omitempty"`
+	Details    []byte   `protobuf:"bytes,10,opt,name=details,proto3" json:"details,omitempty"` // authorization_details, JSON
+	Jkt        string   `protobuf:"bytes,11,opt,name=jkt,proto3" json:"jkt,omitempty"`
+	// The decision.
+	Status        string         `protobuf:"bytes,12,opt,name=status,proto3" json:"status,omitempty"`                         // pending, approved, denied; redemption is stored as a consumed value
+	Authorization *Authorization `protobuf:"bytes,13,opt,name=authorization,proto3" json:"authorization,omitempty"`           // set when the request is approved
+	DecidedAt     int64          `protobuf:"varint,14,opt,name=decided_at,json=decidedAt,proto3" json:"decided_at,omitempty"` // milliseconds
+	// Polls.
+	Interval      int64  `protobuf:"varint,15,opt,name=interval,proto3" json:"interval,omitempty"`                    // seconds between polls
+	PolledAt      int64  `protobuf:"varint,16,opt,name=polled_at,json=polledAt,proto3" json:"polled_at,omitempty"`    // milliseconds: time of the last stored poll
+	PolledBy      string `protobuf:"bytes,17,opt,name=polled_by,json=polledBy,proto3" json:"polled_by,omitempty"`     // node that tracks later polls
+	ExpiresAt     int64  `protobuf:"varint,18,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds
+	Epoch         uint64 `protobuf:"varint,19,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Head          uint64 `protobuf:"varint,20,opt,name=head,proto3" json:"head,omitempty"`                            // head of the event log at creation; a revocation with a later seq applies
+	CreatedAt     int64  `protobuf:"varint,21,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"` // milliseconds
+	Generation    uint64 `protobuf:"varint,22,opt,name=generation,proto3" json:"generation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *DeviceRequest) Reset() {
@@ -518,9 +524,30 @@ func (x *DeviceRequest) GetClientId() string {
 	return ""
 }
 
+func (x *DeviceRequest) GetClientGeneration() uint64 {
+	if x != nil {
+		return x.ClientGeneration
+	}
+	return 0
+}
+
+func (x *DeviceRequest) GetUnstoredClient() *Client {
+	if x != nil {
+		return x.UnstoredClient
+	}
+	return nil
+}
+
 func (x *DeviceRequest) GetUserCode() string {
 	if x != nil {
 		return x.UserCode
+	}
+	return ""
+}
+
+func (x *DeviceRequest) GetAddress() string {
+	if x != nil {
+		return x.Address
 	}
 	return ""
 }
@@ -532,11 +559,32 @@ func (x *DeviceRequest) GetScope() string {
 	return ""
 }
 
+func (x *DeviceRequest) GetScopeGiven() bool {
+	if x != nil {
+		return x.ScopeGiven
+	}
+	return false
+}
+
 func (x *DeviceRequest) GetResources() []string {
 	if x != nil {
 		return x.Resources
 	}
 	return nil
+}
+
+func (x *DeviceRequest) GetDetails() []byte {
+	if x != nil {
+		return x.Details
+	}
+	return nil
+}
+
+func (x *DeviceRequest) GetJkt() string {
+	if x != nil {
+		return x.Jkt
+	}
+	return ""
 }
 
 func (x *DeviceRequest) GetStatus() string {
@@ -553,9 +601,9 @@ func (x *DeviceRequest) GetAuthorization() *Authorization {
 	return nil
 }
 
-func (x *DeviceRequest) GetExpiresAt() int64 {
+func (x *DeviceRequest) GetDecidedAt() int64 {
 	if x != nil {
-		return x.ExpiresAt
+		return x.DecidedAt
 	}
 	return 0
 }
@@ -574,48 +622,6 @@ func (x *DeviceRequest) GetPolledAt() int64 {
 	return 0
 }
 
-func (x *DeviceRequest) GetGeneration() uint64 {
-	if x != nil {
-		return x.Generation
-	}
-	return 0
-}
-
-func (x *DeviceRequest) GetClientGeneration() uint64 {
-	if x != nil {
-		return x.ClientGeneration
-	}
-	return 0
-}
-
-func (x *DeviceRequest) GetJkt() string {
-	if x != nil {
-		return x.Jkt
-	}
-	return ""
-}
-
-func (x *DeviceRequest) GetCreatedAt() int64 {
-	if x != nil {
-		return x.CreatedAt
-	}
-	return 0
-}
-
-func (x *DeviceRequest) GetUnstoredClient() *Client {
-	if x != nil {
-		return x.UnstoredClient
-	}
-	return nil
-}
-
-func (x *DeviceRequest) GetAddress() string {
-	if x != nil {
-		return x.Address
-	}
-	return ""
-}
-
 func (x *DeviceRequest) GetPolledBy() string {
 	if x != nil {
 		return x.PolledBy
@@ -623,9 +629,9 @@ func (x *DeviceRequest) GetPolledBy() string {
 	return ""
 }
 
-func (x *DeviceRequest) GetDecidedAt() int64 {
+func (x *DeviceRequest) GetExpiresAt() int64 {
 	if x != nil {
-		return x.DecidedAt
+		return x.ExpiresAt
 	}
 	return 0
 }
@@ -637,20 +643,6 @@ func (x *DeviceRequest) GetEpoch() uint64 {
 	return 0
 }
 
-func (x *DeviceRequest) GetScopeGiven() bool {
-	if x != nil {
-		return x.ScopeGiven
-	}
-	return false
-}
-
-func (x *DeviceRequest) GetDetails() []byte {
-	if x != nil {
-		return x.Details
-	}
-	return nil
-}
-
 func (x *DeviceRequest) GetHead() uint64 {
 	if x != nil {
 		return x.Head
@@ -658,33 +650,49 @@ func (x *DeviceRequest) GetHead() uint64 {
 	return 0
 }
 
+func (x *DeviceRequest) GetCreatedAt() int64 {
+	if x != nil {
+		return x.CreatedAt
+	}
+	return 0
+}
+
+func (x *DeviceRequest) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
 // BackchannelRequest is a CIBA request; its key is the keyed hash of auth_req_id.
-// Level 1.
 type BackchannelRequest struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	Tenant           string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	ClientId         string                 `protobuf:"bytes,2,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
-	User             string                 `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"`
-	Scope            string                 `protobuf:"bytes,4,opt,name=scope,proto3" json:"scope,omitempty"`
-	Resources        []string               `protobuf:"bytes,5,rep,name=resources,proto3" json:"resources,omitempty"`
-	BindingMessage   string                 `protobuf:"bytes,6,opt,name=binding_message,json=bindingMessage,proto3" json:"binding_message,omitempty"`
-	AcrValues        string                 `protobuf:"bytes,7,opt,name=acr_values,json=acrValues,proto3" json:"acr_values,omitempty"`
-	Status           string                 `protobuf:"bytes,8,opt,name=status,proto3" json:"status,omitempty"` // see DeviceRequest.status
-	Authorization    *Authorization         `protobuf:"bytes,9,opt,name=authorization,proto3" json:"authorization,omitempty"`
-	ExpiresAt        int64                  `protobuf:"varint,10,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds
-	Interval         int64                  `protobuf:"varint,11,opt,name=interval,proto3" json:"interval,omitempty"`
-	PolledAt         int64                  `protobuf:"varint,12,opt,name=polled_at,json=polledAt,proto3" json:"polled_at,omitempty"` // milliseconds
-	Generation       uint64                 `protobuf:"varint,13,opt,name=generation,proto3" json:"generation,omitempty"`
-	CreatedAt        int64                  `protobuf:"varint,14,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	Id               string                 `protobuf:"bytes,15,opt,name=id,proto3" json:"id,omitempty"`                                                      // public id, shown in the user's list of requests
-	ClientGeneration uint64                 `protobuf:"varint,16,opt,name=client_generation,json=clientGeneration,proto3" json:"client_generation,omitempty"` // the client's generation when the request was created
-	PolledBy         string                 `protobuf:"bytes,17,opt,name=polled_by,json=polledBy,proto3" json:"polled_by,omitempty"`                          // node that tracks later polls
-	DecidedAt        int64                  `protobuf:"varint,18,opt,name=decided_at,json=decidedAt,proto3" json:"decided_at,omitempty"`                      // milliseconds
-	Epoch            uint64                 `protobuf:"varint,19,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	Details          []byte                 `protobuf:"bytes,20,opt,name=details,proto3" json:"details,omitempty"` // authorization_details, JSON
-	Head             uint64                 `protobuf:"varint,30,opt,name=head,proto3" json:"head,omitempty"`      // see DeviceRequest.head; level 2
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	Id               string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"` // public id, shown in the user's list of requests
+	ClientId         string                 `protobuf:"bytes,3,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
+	ClientGeneration uint64                 `protobuf:"varint,4,opt,name=client_generation,json=clientGeneration,proto3" json:"client_generation,omitempty"` // the client's generation when the request was created
+	User             string                 `protobuf:"bytes,5,opt,name=user,proto3" json:"user,omitempty"`
+	// What it asks for.
+	Scope          string   `protobuf:"bytes,6,opt,name=scope,proto3" json:"scope,omitempty"`
+	Resources      []string `protobuf:"bytes,7,rep,name=resources,proto3" json:"resources,omitempty"`
+	Details        []byte   `protobuf:"bytes,8,opt,name=details,proto3" json:"details,omitempty"` // authorization_details, JSON
+	BindingMessage string   `protobuf:"bytes,9,opt,name=binding_message,json=bindingMessage,proto3" json:"binding_message,omitempty"`
+	AcrValues      string   `protobuf:"bytes,10,opt,name=acr_values,json=acrValues,proto3" json:"acr_values,omitempty"`
+	// The decision.
+	Status        string         `protobuf:"bytes,11,opt,name=status,proto3" json:"status,omitempty"` // see DeviceRequest.status
+	Authorization *Authorization `protobuf:"bytes,12,opt,name=authorization,proto3" json:"authorization,omitempty"`
+	DecidedAt     int64          `protobuf:"varint,13,opt,name=decided_at,json=decidedAt,proto3" json:"decided_at,omitempty"` // milliseconds
+	// Polls.
+	Interval      int64  `protobuf:"varint,14,opt,name=interval,proto3" json:"interval,omitempty"`
+	PolledAt      int64  `protobuf:"varint,15,opt,name=polled_at,json=polledAt,proto3" json:"polled_at,omitempty"`    // milliseconds
+	PolledBy      string `protobuf:"bytes,16,opt,name=polled_by,json=polledBy,proto3" json:"polled_by,omitempty"`     // node that tracks later polls
+	ExpiresAt     int64  `protobuf:"varint,17,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds
+	Epoch         uint64 `protobuf:"varint,18,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Head          uint64 `protobuf:"varint,19,opt,name=head,proto3" json:"head,omitempty"` // see DeviceRequest.head
+	CreatedAt     int64  `protobuf:"varint,20,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	Generation    uint64 `protobuf:"varint,21,opt,name=generation,proto3" json:"generation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *BackchannelRequest) Reset() {
@@ -724,11 +732,25 @@ func (x *BackchannelRequest) GetTenant() string {
 	return ""
 }
 
+func (x *BackchannelRequest) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
 func (x *BackchannelRequest) GetClientId() string {
 	if x != nil {
 		return x.ClientId
 	}
 	return ""
+}
+
+func (x *BackchannelRequest) GetClientGeneration() uint64 {
+	if x != nil {
+		return x.ClientGeneration
+	}
+	return 0
 }
 
 func (x *BackchannelRequest) GetUser() string {
@@ -748,6 +770,13 @@ func (x *BackchannelRequest) GetScope() string {
 func (x *BackchannelRequest) GetResources() []string {
 	if x != nil {
 		return x.Resources
+	}
+	return nil
+}
+
+func (x *BackchannelRequest) GetDetails() []byte {
+	if x != nil {
+		return x.Details
 	}
 	return nil
 }
@@ -780,9 +809,9 @@ func (x *BackchannelRequest) GetAuthorization() *Authorization {
 	return nil
 }
 
-func (x *BackchannelRequest) GetExpiresAt() int64 {
+func (x *BackchannelRequest) GetDecidedAt() int64 {
 	if x != nil {
-		return x.ExpiresAt
+		return x.DecidedAt
 	}
 	return 0
 }
@@ -801,34 +830,6 @@ func (x *BackchannelRequest) GetPolledAt() int64 {
 	return 0
 }
 
-func (x *BackchannelRequest) GetGeneration() uint64 {
-	if x != nil {
-		return x.Generation
-	}
-	return 0
-}
-
-func (x *BackchannelRequest) GetCreatedAt() int64 {
-	if x != nil {
-		return x.CreatedAt
-	}
-	return 0
-}
-
-func (x *BackchannelRequest) GetId() string {
-	if x != nil {
-		return x.Id
-	}
-	return ""
-}
-
-func (x *BackchannelRequest) GetClientGeneration() uint64 {
-	if x != nil {
-		return x.ClientGeneration
-	}
-	return 0
-}
-
 func (x *BackchannelRequest) GetPolledBy() string {
 	if x != nil {
 		return x.PolledBy
@@ -836,9 +837,9 @@ func (x *BackchannelRequest) GetPolledBy() string {
 	return ""
 }
 
-func (x *BackchannelRequest) GetDecidedAt() int64 {
+func (x *BackchannelRequest) GetExpiresAt() int64 {
 	if x != nil {
-		return x.DecidedAt
+		return x.ExpiresAt
 	}
 	return 0
 }
@@ -850,13 +851,6 @@ func (x *BackchannelRequest) GetEpoch() uint64 {
 	return 0
 }
 
-func (x *BackchannelRequest) GetDetails() []byte {
-	if x != nil {
-		return x.Details
-	}
-	return nil
-}
-
 func (x *BackchannelRequest) GetHead() uint64 {
 	if x != nil {
 		return x.Head
@@ -864,8 +858,21 @@ func (x *BackchannelRequest) GetHead() uint64 {
 	return 0
 }
 
-// PushedRequest is an authorization request that is too large to be sealed into
-// its own request_uri (RFC 9126). Level 1.
+func (x *BackchannelRequest) GetCreatedAt() int64 {
+	if x != nil {
+		return x.CreatedAt
+	}
+	return 0
+}
+
+func (x *BackchannelRequest) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+// PushedRequest is an authorization request that is too large to be sealed into its own request_uri (RFC 9126).
 type PushedRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -935,39 +942,41 @@ func (x *PushedRequest) GetExpiresAt() int64 {
 }
 
 // TrustedIssuer is an external issuer whose assertions a tenant accepts (RFC 7521, 7522, 7523).
-// Level 1.
 type TrustedIssuer struct {
-	state              protoimpl.MessageState `protogen:"open.v1"`
-	Tenant             string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Issuer             string                 `protobuf:"bytes,2,opt,name=issuer,proto3" json:"issuer,omitempty"`
-	Kind               string                 `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"` // jwt, saml
-	Disabled           bool                   `protobuf:"varint,4,opt,name=disabled,proto3" json:"disabled,omitempty"`
-	JwksUri            string                 `protobuf:"bytes,5,opt,name=jwks_uri,json=jwksUri,proto3" json:"jwks_uri,omitempty"`
-	Jwks               []byte                 `protobuf:"bytes,6,opt,name=jwks,proto3" json:"jwks,omitempty"`
-	Certificates       [][]byte               `protobuf:"bytes,7,rep,name=certificates,proto3" json:"certificates,omitempty"`                     // DER
-	Audiences          []string               `protobuf:"bytes,8,rep,name=audiences,proto3" json:"audiences,omitempty"`                           // accepted besides issuer and token endpoint
-	SubjectClaim       string                 `protobuf:"bytes,9,opt,name=subject_claim,json=subjectClaim,proto3" json:"subject_claim,omitempty"` // "" is sub
-	ClaimMapping       []*ClaimMapping        `protobuf:"bytes,10,rep,name=claim_mapping,json=claimMapping,proto3" json:"claim_mapping,omitempty"`
-	MapToUser          bool                   `protobuf:"varint,11,opt,name=map_to_user,json=mapToUser,proto3" json:"map_to_user,omitempty"` // the subject must name a user of the tenant
-	Clients            []string               `protobuf:"bytes,12,rep,name=clients,proto3" json:"clients,omitempty"`                         // clients that may use it; empty: all clients of the tenant
-	MaxLife            int64                  `protobuf:"varint,13,opt,name=max_life,json=maxLife,proto3" json:"max_life,omitempty"`         // maximum lifetime of an assertion in seconds; 0: the default
-	CreatedAt          int64                  `protobuf:"varint,14,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	UpdatedAt          int64                  `protobuf:"varint,15,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
-	Generation         uint64                 `protobuf:"varint,16,opt,name=generation,proto3" json:"generation,omitempty"`
-	TokenExchange      bool                   `protobuf:"varint,17,opt,name=token_exchange,json=tokenExchange,proto3" json:"token_exchange,omitempty"`                  // its tokens may be exchanged (RFC 8693)
-	Scopes             []string               `protobuf:"bytes,18,rep,name=scopes,proto3" json:"scopes,omitempty"`                                                      // scopes that its assertions may grant; empty: the client's scopes
-	MetadataUri        string                 `protobuf:"bytes,19,opt,name=metadata_uri,json=metadataUri,proto3" json:"metadata_uri,omitempty"`                         // SAML: URL of the metadata with its certificates
-	RolesClaim         string                 `protobuf:"bytes,20,opt,name=roles_claim,json=rolesClaim,proto3" json:"roles_claim,omitempty"`                            // claim or attribute with the roles of a subject that is not a local user
-	RoleMapping        []*ClaimMapping        `protobuf:"bytes,21,rep,name=role_mapping,json=roleMapping,proto3" json:"role_mapping,omitempty"`                         // maps its role names to local roles
-	BoundClaims        []*BoundClaim          `protobuf:"bytes,240,rep,name=bound_claims,json=boundClaims,proto3" json:"bound_claims,omitempty"`                        // conditions on its tokens; all must be met. level 2
-	OneTime            bool                   `protobuf:"varint,340,opt,name=one_time,json=oneTime,proto3" json:"one_time,omitempty"`                                   // each JWT is accepted once; SAML assertions always are. level 2
-	ClientId           string                 `protobuf:"bytes,341,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`                                 // the client that its tokens belong to (ADR 60). level 2
-	ClientMapping      []*ClientRule          `protobuf:"bytes,342,rep,name=client_mapping,json=clientMapping,proto3" json:"client_mapping,omitempty"`                  // other clients for some of its tokens; the first match counts. level 2
-	SharesSubjectsWith string                 `protobuf:"bytes,720,opt,name=shares_subjects_with,json=sharesSubjectsWith,proto3" json:"shares_subjects_with,omitempty"` // another issuer at which each of its subjects means the same; level 4
-	Name               string                 `protobuf:"bytes,960,opt,name=name,proto3" json:"name,omitempty"`                                                         // tells records with one issuer apart; "" is the issuer. level 5
-	CaCertificates     [][]byte               `protobuf:"bytes,961,rep,name=ca_certificates,json=caCertificates,proto3" json:"ca_certificates,omitempty"`               // DER; they replace the system's CAs for its URLs. level 5
-	BearerToken        string                 `protobuf:"bytes,962,opt,name=bearer_token,json=bearerToken,proto3" json:"bearer_token,omitempty"`                        // sealed; for fetching its keys. level 5
-	BearerTokenFile    string                 `protobuf:"bytes,963,opt,name=bearer_token_file,json=bearerTokenFile,proto3" json:"bearer_token_file,omitempty"`          // instead of bearer_token; a node must allow it. level 5
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Tenant   string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Name     string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"` // tells records with one issuer apart; "" is the issuer
+	Issuer   string                 `protobuf:"bytes,3,opt,name=issuer,proto3" json:"issuer,omitempty"`
+	Kind     string                 `protobuf:"bytes,4,opt,name=kind,proto3" json:"kind,omitempty"` // jwt, saml
+	Disabled bool                   `protobuf:"varint,5,opt,name=disabled,proto3" json:"disabled,omitempty"`
+	// Its keys.
+	JwksUri         string   `protobuf:"bytes,6,opt,name=jwks_uri,json=jwksUri,proto3" json:"jwks_uri,omitempty"`
+	Jwks            []byte   `protobuf:"bytes,7,opt,name=jwks,proto3" json:"jwks,omitempty"`
+	Certificates    [][]byte `protobuf:"bytes,8,rep,name=certificates,proto3" json:"certificates,omitempty"`                                 // DER
+	MetadataUri     string   `protobuf:"bytes,9,opt,name=metadata_uri,json=metadataUri,proto3" json:"metadata_uri,omitempty"`                // SAML: URL of the metadata with its certificates
+	CaCertificates  [][]byte `protobuf:"bytes,10,rep,name=ca_certificates,json=caCertificates,proto3" json:"ca_certificates,omitempty"`      // DER; they replace the system's CAs for its URLs
+	BearerToken     string   `protobuf:"bytes,11,opt,name=bearer_token,json=bearerToken,proto3" json:"bearer_token,omitempty"`               // sealed; for fetching its keys
+	BearerTokenFile string   `protobuf:"bytes,12,opt,name=bearer_token_file,json=bearerTokenFile,proto3" json:"bearer_token_file,omitempty"` // instead of bearer_token; a node must allow it
+	// Which assertions count.
+	Audiences     []string      `protobuf:"bytes,13,rep,name=audiences,proto3" json:"audiences,omitempty"`                               // accepted besides issuer and token endpoint
+	BoundClaims   []*BoundClaim `protobuf:"bytes,14,rep,name=bound_claims,json=boundClaims,proto3" json:"bound_claims,omitempty"`        // conditions on its tokens; all must be met
+	MaxLife       int64         `protobuf:"varint,15,opt,name=max_life,json=maxLife,proto3" json:"max_life,omitempty"`                   // maximum lifetime of an assertion in seconds; 0: the default
+	OneTime       bool          `protobuf:"varint,16,opt,name=one_time,json=oneTime,proto3" json:"one_time,omitempty"`                   // each JWT is accepted once; SAML assertions always are
+	TokenExchange bool          `protobuf:"varint,17,opt,name=token_exchange,json=tokenExchange,proto3" json:"token_exchange,omitempty"` // its tokens may be exchanged (RFC 8693)
+	Clients       []string      `protobuf:"bytes,18,rep,name=clients,proto3" json:"clients,omitempty"`                                   // clients that may use it; empty: all clients of the tenant
+	Scopes        []string      `protobuf:"bytes,19,rep,name=scopes,proto3" json:"scopes,omitempty"`                                     // scopes that its assertions may grant; empty: the client's scopes
+	// Whom they stand for.
+	SubjectClaim       string          `protobuf:"bytes,20,opt,name=subject_claim,json=subjectClaim,proto3" json:"subject_claim,omitempty"`                     // "" is sub
+	MapToUser          bool            `protobuf:"varint,21,opt,name=map_to_user,json=mapToUser,proto3" json:"map_to_user,omitempty"`                           // the subject must name a user of the tenant
+	SharesSubjectsWith string          `protobuf:"bytes,22,opt,name=shares_subjects_with,json=sharesSubjectsWith,proto3" json:"shares_subjects_with,omitempty"` // another issuer at which each of its subjects means the same
+	ClaimMapping       []*ClaimMapping `protobuf:"bytes,23,rep,name=claim_mapping,json=claimMapping,proto3" json:"claim_mapping,omitempty"`
+	RolesClaim         string          `protobuf:"bytes,24,opt,name=roles_claim,json=rolesClaim,proto3" json:"roles_claim,omitempty"`          // claim or attribute with the roles of a subject that is not a local user
+	RoleMapping        []*ClaimMapping `protobuf:"bytes,25,rep,name=role_mapping,json=roleMapping,proto3" json:"role_mapping,omitempty"`       // maps its role names to local roles
+	ClientId           string          `protobuf:"bytes,26,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`                // the client that its tokens belong to (ADR 60)
+	ClientMapping      []*ClientRule   `protobuf:"bytes,27,rep,name=client_mapping,json=clientMapping,proto3" json:"client_mapping,omitempty"` // other clients for some of its tokens; the first match counts
+	CreatedAt          int64           `protobuf:"varint,28,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	UpdatedAt          int64           `protobuf:"varint,29,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
+	Generation         uint64          `protobuf:"varint,30,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields      protoimpl.UnknownFields
 	sizeCache          protoimpl.SizeCache
 }
@@ -1005,6 +1014,13 @@ func (*TrustedIssuer) Descriptor() ([]byte, []int) {
 func (x *TrustedIssuer) GetTenant() string {
 	if x != nil {
 		return x.Tenant
+	}
+	return ""
+}
+
+func (x *TrustedIssuer) GetName() string {
+	if x != nil {
+		return x.Name
 	}
 	return ""
 }
@@ -1051,142 +1067,9 @@ func (x *TrustedIssuer) GetCertificates() [][]byte {
 	return nil
 }
 
-func (x *TrustedIssuer) GetAudiences() []string {
-	if x != nil {
-		return x.Audiences
-	}
-	return nil
-}
-
-func (x *TrustedIssuer) GetSubjectClaim() string {
-	if x != nil {
-		return x.SubjectClaim
-	}
-	return ""
-}
-
-func (x *TrustedIssuer) GetClaimMapping() []*ClaimMapping {
-	if x != nil {
-		return x.ClaimMapping
-	}
-	return nil
-}
-
-func (x *TrustedIssuer) GetMapToUser() bool {
-	if x != nil {
-		return x.MapToUser
-	}
-	return false
-}
-
-func (x *TrustedIssuer) GetClients() []string {
-	if x != nil {
-		return x.Clients
-	}
-	return nil
-}
-
-func (x *TrustedIssuer) GetMaxLife() int64 {
-	if x != nil {
-		return x.MaxLife
-	}
-	return 0
-}
-
-func (x *TrustedIssuer) GetCreatedAt() int64 {
-	if x != nil {
-		return x.CreatedAt
-	}
-	return 0
-}
-
-func (x *TrustedIssuer) GetUpdatedAt() int64 {
-	if x != nil {
-		return x.UpdatedAt
-	}
-	return 0
-}
-
-func (x *TrustedIssuer) GetGeneration() uint64 {
-	if x != nil {
-		return x.Generation
-	}
-	return 0
-}
-
-func (x *TrustedIssuer) GetTokenExchange() bool {
-	if x != nil {
-		return x.TokenExchange
-	}
-	return false
-}
-
-func (x *TrustedIssuer) GetScopes() []string {
-	if x != nil {
-		return x.Scopes
-	}
-	return nil
-}
-
 func (x *TrustedIssuer) GetMetadataUri() string {
 	if x != nil {
 		return x.MetadataUri
-	}
-	return ""
-}
-
-func (x *TrustedIssuer) GetRolesClaim() string {
-	if x != nil {
-		return x.RolesClaim
-	}
-	return ""
-}
-
-func (x *TrustedIssuer) GetRoleMapping() []*ClaimMapping {
-	if x != nil {
-		return x.RoleMapping
-	}
-	return nil
-}
-
-func (x *TrustedIssuer) GetBoundClaims() []*BoundClaim {
-	if x != nil {
-		return x.BoundClaims
-	}
-	return nil
-}
-
-func (x *TrustedIssuer) GetOneTime() bool {
-	if x != nil {
-		return x.OneTime
-	}
-	return false
-}
-
-func (x *TrustedIssuer) GetClientId() string {
-	if x != nil {
-		return x.ClientId
-	}
-	return ""
-}
-
-func (x *TrustedIssuer) GetClientMapping() []*ClientRule {
-	if x != nil {
-		return x.ClientMapping
-	}
-	return nil
-}
-
-func (x *TrustedIssuer) GetSharesSubjectsWith() string {
-	if x != nil {
-		return x.SharesSubjectsWith
-	}
-	return ""
-}
-
-func (x *TrustedIssuer) GetName() string {
-	if x != nil {
-		return x.Name
 	}
 	return ""
 }
@@ -1212,7 +1095,133 @@ func (x *TrustedIssuer) GetBearerTokenFile() string {
 	return ""
 }
 
-// ClientRule assigns the tokens of a trusted issuer that meet some conditions to a client. Level 2.
+func (x *TrustedIssuer) GetAudiences() []string {
+	if x != nil {
+		return x.Audiences
+	}
+	return nil
+}
+
+func (x *TrustedIssuer) GetBoundClaims() []*BoundClaim {
+	if x != nil {
+		return x.BoundClaims
+	}
+	return nil
+}
+
+func (x *TrustedIssuer) GetMaxLife() int64 {
+	if x != nil {
+		return x.MaxLife
+	}
+	return 0
+}
+
+func (x *TrustedIssuer) GetOneTime() bool {
+	if x != nil {
+		return x.OneTime
+	}
+	return false
+}
+
+func (x *TrustedIssuer) GetTokenExchange() bool {
+	if x != nil {
+		return x.TokenExchange
+	}
+	return false
+}
+
+func (x *TrustedIssuer) GetClients() []string {
+	if x != nil {
+		return x.Clients
+	}
+	return nil
+}
+
+func (x *TrustedIssuer) GetScopes() []string {
+	if x != nil {
+		return x.Scopes
+	}
+	return nil
+}
+
+func (x *TrustedIssuer) GetSubjectClaim() string {
+	if x != nil {
+		return x.SubjectClaim
+	}
+	return ""
+}
+
+func (x *TrustedIssuer) GetMapToUser() bool {
+	if x != nil {
+		return x.MapToUser
+	}
+	return false
+}
+
+func (x *TrustedIssuer) GetSharesSubjectsWith() string {
+	if x != nil {
+		return x.SharesSubjectsWith
+	}
+	return ""
+}
+
+func (x *TrustedIssuer) GetClaimMapping() []*ClaimMapping {
+	if x != nil {
+		return x.ClaimMapping
+	}
+	return nil
+}
+
+func (x *TrustedIssuer) GetRolesClaim() string {
+	if x != nil {
+		return x.RolesClaim
+	}
+	return ""
+}
+
+func (x *TrustedIssuer) GetRoleMapping() []*ClaimMapping {
+	if x != nil {
+		return x.RoleMapping
+	}
+	return nil
+}
+
+func (x *TrustedIssuer) GetClientId() string {
+	if x != nil {
+		return x.ClientId
+	}
+	return ""
+}
+
+func (x *TrustedIssuer) GetClientMapping() []*ClientRule {
+	if x != nil {
+		return x.ClientMapping
+	}
+	return nil
+}
+
+func (x *TrustedIssuer) GetCreatedAt() int64 {
+	if x != nil {
+		return x.CreatedAt
+	}
+	return 0
+}
+
+func (x *TrustedIssuer) GetUpdatedAt() int64 {
+	if x != nil {
+		return x.UpdatedAt
+	}
+	return 0
+}
+
+func (x *TrustedIssuer) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+// ClientRule assigns the tokens of a trusted issuer that meet some conditions to a client.
 type ClientRule struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ClientId      string                 `protobuf:"bytes,1,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
@@ -1265,7 +1274,7 @@ func (x *ClientRule) GetBoundClaims() []*BoundClaim {
 	return nil
 }
 
-// ClaimMapping maps an external name of a claim or role to a local name. Level 1.
+// ClaimMapping maps an external name of a claim or role to a local name.
 type ClaimMapping struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Remote        string                 `protobuf:"bytes,1,opt,name=remote,proto3" json:"remote,omitempty"`
@@ -1318,164 +1327,67 @@ func (x *ClaimMapping) GetLocal() string {
 	return ""
 }
 
-// InitialAccessToken lets clients register themselves (RFC 7591 §1.2). Level 1.
-type InitialAccessToken struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
-	ExpiresAt     int64                  `protobuf:"varint,3,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds
-	UsesLeft      uint32                 `protobuf:"varint,4,opt,name=uses_left,json=usesLeft,proto3" json:"uses_left,omitempty"`    // ignored if unlimited is set
-	CreatedAt     int64                  `protobuf:"varint,5,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	Unlimited     bool                   `protobuf:"varint,6,opt,name=unlimited,proto3" json:"unlimited,omitempty"`
-	Hash          []byte                 `protobuf:"bytes,7,opt,name=hash,proto3" json:"hash,omitempty"`                       // keyed hash of the whole token, which includes the id
-	HashKey       uint32                 `protobuf:"varint,8,opt,name=hash_key,json=hashKey,proto3" json:"hash_key,omitempty"` // version of the hash key
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *InitialAccessToken) Reset() {
-	*x = InitialAccessToken{}
-	mi := &file_fsm_state_grants_proto_msgTypes[8]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *InitialAccessToken) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*InitialAccessToken) ProtoMessage() {}
-
-func (x *InitialAccessToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_grants_proto_msgTypes[8]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use InitialAccessToken.ProtoReflect.Descriptor instead.
-func (*InitialAccessToken) Descriptor() ([]byte, []int) {
-	return file_fsm_state_grants_proto_rawDescGZIP(), []int{8}
-}
-
-func (x *InitialAccessToken) GetTenant() string {
-	if x != nil {
-		return x.Tenant
-	}
-	return ""
-}
-
-func (x *InitialAccessToken) GetId() string {
-	if x != nil {
-		return x.Id
-	}
-	return ""
-}
-
-func (x *InitialAccessToken) GetExpiresAt() int64 {
-	if x != nil {
-		return x.ExpiresAt
-	}
-	return 0
-}
-
-func (x *InitialAccessToken) GetUsesLeft() uint32 {
-	if x != nil {
-		return x.UsesLeft
-	}
-	return 0
-}
-
-func (x *InitialAccessToken) GetCreatedAt() int64 {
-	if x != nil {
-		return x.CreatedAt
-	}
-	return 0
-}
-
-func (x *InitialAccessToken) GetUnlimited() bool {
-	if x != nil {
-		return x.Unlimited
-	}
-	return false
-}
-
-func (x *InitialAccessToken) GetHash() []byte {
-	if x != nil {
-		return x.Hash
-	}
-	return nil
-}
-
-func (x *InitialAccessToken) GetHashKey() uint32 {
-	if x != nil {
-		return x.HashKey
-	}
-	return 0
-}
-
-// AuthorizationRequest is a validated request to the authorization endpoint, together with the
-// user's progress through the login flow.
+// AuthorizationRequest is a validated request to the authorization endpoint, together with the user's progress
+// through the login flow. It is stored in no table, but sealed into values that the browser sends back.
 type AuthorizationRequest struct {
-	state            protoimpl.MessageState `protogen:"open.v1"`
-	Tenant           string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	ClientId         string                 `protobuf:"bytes,2,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
-	ClientCreatedAt  int64                  `protobuf:"varint,3,opt,name=client_created_at,json=clientCreatedAt,proto3" json:"client_created_at,omitempty"`    // detects a client that was recreated with the same id
-	RedirectUri      string                 `protobuf:"bytes,4,opt,name=redirect_uri,json=redirectUri,proto3" json:"redirect_uri,omitempty"`                   // where the response is sent
-	RedirectUriGiven bool                   `protobuf:"varint,5,opt,name=redirect_uri_given,json=redirectUriGiven,proto3" json:"redirect_uri_given,omitempty"` // the request had a redirect_uri, so the token request must repeat it
-	ResponseType     string                 `protobuf:"bytes,6,opt,name=response_type,json=responseType,proto3" json:"response_type,omitempty"`
-	ResponseMode     string                 `protobuf:"bytes,7,opt,name=response_mode,json=responseMode,proto3" json:"response_mode,omitempty"` // never ""
-	Scope            string                 `protobuf:"bytes,8,opt,name=scope,proto3" json:"scope,omitempty"`
-	State            string                 `protobuf:"bytes,9,opt,name=state,proto3" json:"state,omitempty"`
-	Nonce            string                 `protobuf:"bytes,10,opt,name=nonce,proto3" json:"nonce,omitempty"`
-	Challenge        string                 `protobuf:"bytes,11,opt,name=challenge,proto3" json:"challenge,omitempty"` // PKCE challenge (S256); "": none
-	Resources        []string               `protobuf:"bytes,12,rep,name=resources,proto3" json:"resources,omitempty"`
-	Claims           []byte                 `protobuf:"bytes,13,opt,name=claims,proto3" json:"claims,omitempty"`
-	Details          []byte                 `protobuf:"bytes,14,opt,name=details,proto3" json:"details,omitempty"`
-	Prompt           []string               `protobuf:"bytes,15,rep,name=prompt,proto3" json:"prompt,omitempty"`
-	MaxAge           int64                  `protobuf:"varint,16,opt,name=max_age,json=maxAge,proto3" json:"max_age,omitempty"` // seconds; -1: not requested
-	LoginHint        string                 `protobuf:"bytes,17,opt,name=login_hint,json=loginHint,proto3" json:"login_hint,omitempty"`
-	UiLocales        string                 `protobuf:"bytes,18,opt,name=ui_locales,json=uiLocales,proto3" json:"ui_locales,omitempty"`
-	AcrValues        []string               `protobuf:"bytes,19,rep,name=acr_values,json=acrValues,proto3" json:"acr_values,omitempty"`
-	Jkt              string                 `protobuf:"bytes,20,opt,name=jkt,proto3" json:"jkt,omitempty"`                                    // dpop_jkt
-	StartedAt        int64                  `protobuf:"varint,21,opt,name=started_at,json=startedAt,proto3" json:"started_at,omitempty"`      // seconds
-	Browser          string                 `protobuf:"bytes,22,opt,name=browser,proto3" json:"browser,omitempty"`                            // hash of the cookie that the flow is bound to
-	HintSubject      string                 `protobuf:"bytes,23,opt,name=hint_subject,json=hintSubject,proto3" json:"hint_subject,omitempty"` // subject of a valid id_token_hint
-	Epoch            uint64                 `protobuf:"varint,24,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	User             string                 `protobuf:"bytes,25,opt,name=user,proto3" json:"user,omitempty"` // user who passed the first factor in this flow
-	Amr              []string               `protobuf:"bytes,26,rep,name=amr,proto3" json:"amr,omitempty"`
-	AuthenticatedAt  int64                  `protobuf:"varint,27,opt,name=authenticated_at,json=authenticatedAt,proto3" json:"authenticated_at,omitempty"` // seconds: when the user authenticated in this flow; 0: not yet
-	Pushed           string                 `protobuf:"bytes,28,opt,name=pushed,proto3" json:"pushed,omitempty"`                                           // id of the pushed authorization request, if any
-	Id               string                 `protobuf:"bytes,29,opt,name=id,proto3" json:"id,omitempty"`
-	UserCode         string                 `protobuf:"bytes,30,opt,name=user_code,json=userCode,proto3" json:"user_code,omitempty"`                      // device flow only
-	ScopeGiven       bool                   `protobuf:"varint,31,opt,name=scope_given,json=scopeGiven,proto3" json:"scope_given,omitempty"`               // scope came from the request, not from the client's registration
-	Waiting          string                 `protobuf:"bytes,32,opt,name=waiting,proto3" json:"waiting,omitempty"`                                        // approval page to show instead of a response: device, requests
-	Page             string                 `protobuf:"bytes,34,opt,name=page,proto3" json:"page,omitempty"`                                              // Keyraft page to show next, if no client started the flow
-	ConsentedAt      int64                  `protobuf:"varint,35,opt,name=consented_at,json=consentedAt,proto3" json:"consented_at,omitempty"`            // milliseconds: when the user consented in this flow; 0: not yet
-	SessionsAfter    int64                  `protobuf:"varint,36,opt,name=sessions_after,json=sessionsAfter,proto3" json:"sessions_after,omitempty"`      // the user's sessions_after at the time of the first factor
-	Provider         string                 `protobuf:"bytes,40,opt,name=provider,proto3" json:"provider,omitempty"`                                      // id of the identity provider that authenticated the user in this flow
-	ProviderSubject  string                 `protobuf:"bytes,41,opt,name=provider_subject,json=providerSubject,proto3" json:"provider_subject,omitempty"` // see Session for the three provider_ fields
-	ProviderSession  string                 `protobuf:"bytes,42,opt,name=provider_session,json=providerSession,proto3" json:"provider_session,omitempty"`
-	ProviderName     string                 `protobuf:"bytes,43,opt,name=provider_name,json=providerName,proto3" json:"provider_name,omitempty"`
-	Shown            []byte                 `protobuf:"bytes,37,opt,name=shown,proto3" json:"shown,omitempty"`                                          // digest of the approval page's content and of the user who saw it
-	UnstoredClient   *Client                `protobuf:"bytes,500,opt,name=unstored_client,json=unstoredClient,proto3" json:"unstored_client,omitempty"` // part of a client by document that had no row at the start; level 2
-	Login            uint64                 `protobuf:"varint,220,opt,name=login,proto3" json:"login,omitempty"`                                        // generation of the session created or renewed in this flow; 0: none; level 2
-	Vouched          bool                   `protobuf:"varint,221,opt,name=vouched,proto3" json:"vouched,omitempty"`                                    // an external provider or a ticket supplied the first factor, at proved_at; level 2
-	ProvedAt         int64                  `protobuf:"varint,222,opt,name=proved_at,json=provedAt,proto3" json:"proved_at,omitempty"`                  // seconds; 0: unknown; level 2
-	Head             uint64                 `protobuf:"varint,200,opt,name=head,proto3" json:"head,omitempty"`                                          // head of the event log when the client sent the request
-	ProviderLogin    string                 `protobuf:"bytes,1140,opt,name=provider_login,json=providerLogin,proto3" json:"provider_login,omitempty"`   // id of the ProviderLogin; level 5
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Tenant          string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Id              string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	ClientId        string                 `protobuf:"bytes,3,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
+	ClientCreatedAt int64                  `protobuf:"varint,4,opt,name=client_created_at,json=clientCreatedAt,proto3" json:"client_created_at,omitempty"` // detects a client that was recreated with the same id
+	UnstoredClient  *Client                `protobuf:"bytes,5,opt,name=unstored_client,json=unstoredClient,proto3" json:"unstored_client,omitempty"`       // part of a client by document that had no row at the start
+	StartedAt       int64                  `protobuf:"varint,6,opt,name=started_at,json=startedAt,proto3" json:"started_at,omitempty"`                     // seconds
+	Epoch           uint64                 `protobuf:"varint,7,opt,name=epoch,proto3" json:"epoch,omitempty"`
+	Head            uint64                 `protobuf:"varint,8,opt,name=head,proto3" json:"head,omitempty"`      // head of the event log when the client sent the request
+	Browser         string                 `protobuf:"bytes,9,opt,name=browser,proto3" json:"browser,omitempty"` // hash of the cookie that the flow is bound to
+	// The client's request.
+	RedirectUri      string   `protobuf:"bytes,10,opt,name=redirect_uri,json=redirectUri,proto3" json:"redirect_uri,omitempty"`                   // where the response is sent
+	RedirectUriGiven bool     `protobuf:"varint,11,opt,name=redirect_uri_given,json=redirectUriGiven,proto3" json:"redirect_uri_given,omitempty"` // the request had a redirect_uri, so the token request must repeat it
+	ResponseType     string   `protobuf:"bytes,12,opt,name=response_type,json=responseType,proto3" json:"response_type,omitempty"`
+	ResponseMode     string   `protobuf:"bytes,13,opt,name=response_mode,json=responseMode,proto3" json:"response_mode,omitempty"` // never ""
+	Scope            string   `protobuf:"bytes,14,opt,name=scope,proto3" json:"scope,omitempty"`
+	ScopeGiven       bool     `protobuf:"varint,15,opt,name=scope_given,json=scopeGiven,proto3" json:"scope_given,omitempty"` // scope came from the request, not from the client's registration
+	Resources        []string `protobuf:"bytes,16,rep,name=resources,proto3" json:"resources,omitempty"`
+	Claims           []byte   `protobuf:"bytes,17,opt,name=claims,proto3" json:"claims,omitempty"`
+	Details          []byte   `protobuf:"bytes,18,opt,name=details,proto3" json:"details,omitempty"`
+	State            string   `protobuf:"bytes,19,opt,name=state,proto3" json:"state,omitempty"`
+	Nonce            string   `protobuf:"bytes,20,opt,name=nonce,proto3" json:"nonce,omitempty"`
+	Challenge        string   `protobuf:"bytes,21,opt,name=challenge,proto3" json:"challenge,omitempty"` // PKCE challenge (S256); "": none
+	Jkt              string   `protobuf:"bytes,22,opt,name=jkt,proto3" json:"jkt,omitempty"`             // dpop_jkt
+	Prompt           []string `protobuf:"bytes,23,rep,name=prompt,proto3" json:"prompt,omitempty"`
+	MaxAge           int64    `protobuf:"varint,24,opt,name=max_age,json=maxAge,proto3" json:"max_age,omitempty"` // seconds; -1: not requested
+	LoginHint        string   `protobuf:"bytes,25,opt,name=login_hint,json=loginHint,proto3" json:"login_hint,omitempty"`
+	HintSubject      string   `protobuf:"bytes,26,opt,name=hint_subject,json=hintSubject,proto3" json:"hint_subject,omitempty"` // subject of a valid id_token_hint
+	UiLocales        string   `protobuf:"bytes,27,opt,name=ui_locales,json=uiLocales,proto3" json:"ui_locales,omitempty"`
+	AcrValues        []string `protobuf:"bytes,28,rep,name=acr_values,json=acrValues,proto3" json:"acr_values,omitempty"`
+	Pushed           string   `protobuf:"bytes,29,opt,name=pushed,proto3" json:"pushed,omitempty"` // id of the pushed authorization request, if any
+	// Flows without such a request.
+	UserCode string `protobuf:"bytes,30,opt,name=user_code,json=userCode,proto3" json:"user_code,omitempty"` // device flow only
+	Waiting  string `protobuf:"bytes,31,opt,name=waiting,proto3" json:"waiting,omitempty"`                   // approval page to show instead of a response: device, requests
+	Page     string `protobuf:"bytes,32,opt,name=page,proto3" json:"page,omitempty"`                         // Keyraft page to show next, if no client started the flow
+	// The user's progress.
+	User            string   `protobuf:"bytes,33,opt,name=user,proto3" json:"user,omitempty"` // user who passed the first factor in this flow
+	Amr             []string `protobuf:"bytes,34,rep,name=amr,proto3" json:"amr,omitempty"`
+	AuthenticatedAt int64    `protobuf:"varint,35,opt,name=authenticated_at,json=authenticatedAt,proto3" json:"authenticated_at,omitempty"` // seconds: when the user authenticated in this flow; 0: not yet
+	Vouched         bool     `protobuf:"varint,36,opt,name=vouched,proto3" json:"vouched,omitempty"`                                        // an external provider or a ticket supplied the first factor, at proved_at
+	ProvedAt        int64    `protobuf:"varint,37,opt,name=proved_at,json=provedAt,proto3" json:"proved_at,omitempty"`                      // seconds; 0: unknown
+	SessionsAfter   int64    `protobuf:"varint,38,opt,name=sessions_after,json=sessionsAfter,proto3" json:"sessions_after,omitempty"`       // the user's sessions_after at the time of the first factor
+	Login           uint64   `protobuf:"varint,39,opt,name=login,proto3" json:"login,omitempty"`                                            // generation of the session created or renewed in this flow; 0: none
+	Shown           []byte   `protobuf:"bytes,40,opt,name=shown,proto3" json:"shown,omitempty"`                                             // digest of the approval page's content and of the user who saw it
+	ConsentedAt     int64    `protobuf:"varint,41,opt,name=consented_at,json=consentedAt,proto3" json:"consented_at,omitempty"`             // milliseconds: when the user consented in this flow; 0: not yet
+	// A login at a provider.
+	Provider        string `protobuf:"bytes,42,opt,name=provider,proto3" json:"provider,omitempty"`                                      // id of the identity provider that authenticated the user in this flow
+	ProviderLogin   string `protobuf:"bytes,43,opt,name=provider_login,json=providerLogin,proto3" json:"provider_login,omitempty"`       // id of the ProviderLogin
+	ProviderSubject string `protobuf:"bytes,44,opt,name=provider_subject,json=providerSubject,proto3" json:"provider_subject,omitempty"` // see Session for the three provider_ fields
+	ProviderSession string `protobuf:"bytes,45,opt,name=provider_session,json=providerSession,proto3" json:"provider_session,omitempty"`
+	ProviderName    string `protobuf:"bytes,46,opt,name=provider_name,json=providerName,proto3" json:"provider_name,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *AuthorizationRequest) Reset() {
 	*x = AuthorizationRequest{}
-	mi := &file_fsm_state_grants_proto_msgTypes[9]
+	mi := &file_fsm_state_grants_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1487,7 +1399,7 @@ func (x *AuthorizationRequest) String() string {
 func (*AuthorizationRequest) ProtoMessage() {}
 
 func (x *AuthorizationRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_grants_proto_msgTypes[9]
+	mi := &file_fsm_state_grants_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1500,12 +1412,19 @@ func (x *AuthorizationRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorizationRequest.ProtoReflect.Descriptor instead.
 func (*AuthorizationRequest) Descriptor() ([]byte, []int) {
-	return file_fsm_state_grants_proto_rawDescGZIP(), []int{9}
+	return file_fsm_state_grants_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AuthorizationRequest) GetTenant() string {
 	if x != nil {
 		return x.Tenant
+	}
+	return ""
+}
+
+func (x *AuthorizationRequest) GetId() string {
+	if x != nil {
+		return x.Id
 	}
 	return ""
 }
@@ -1522,6 +1441,41 @@ func (x *AuthorizationRequest) GetClientCreatedAt() int64 {
 		return x.ClientCreatedAt
 	}
 	return 0
+}
+
+func (x *AuthorizationRequest) GetUnstoredClient() *Client {
+	if x != nil {
+		return x.UnstoredClient
+	}
+	return nil
+}
+
+func (x *AuthorizationRequest) GetStartedAt() int64 {
+	if x != nil {
+		return x.StartedAt
+	}
+	return 0
+}
+
+func (x *AuthorizationRequest) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
+func (x *AuthorizationRequest) GetHead() uint64 {
+	if x != nil {
+		return x.Head
+	}
+	return 0
+}
+
+func (x *AuthorizationRequest) GetBrowser() string {
+	if x != nil {
+		return x.Browser
+	}
+	return ""
 }
 
 func (x *AuthorizationRequest) GetRedirectUri() string {
@@ -1559,25 +1513,11 @@ func (x *AuthorizationRequest) GetScope() string {
 	return ""
 }
 
-func (x *AuthorizationRequest) GetState() string {
+func (x *AuthorizationRequest) GetScopeGiven() bool {
 	if x != nil {
-		return x.State
+		return x.ScopeGiven
 	}
-	return ""
-}
-
-func (x *AuthorizationRequest) GetNonce() string {
-	if x != nil {
-		return x.Nonce
-	}
-	return ""
-}
-
-func (x *AuthorizationRequest) GetChallenge() string {
-	if x != nil {
-		return x.Challenge
-	}
-	return ""
+	return false
 }
 
 func (x *AuthorizationRequest) GetResources() []string {
@@ -1601,6 +1541,34 @@ func (x *AuthorizationRequest) GetDetails() []byte {
 	return nil
 }
 
+func (x *AuthorizationRequest) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *AuthorizationRequest) GetNonce() string {
+	if x != nil {
+		return x.Nonce
+	}
+	return ""
+}
+
+func (x *AuthorizationRequest) GetChallenge() string {
+	if x != nil {
+		return x.Challenge
+	}
+	return ""
+}
+
+func (x *AuthorizationRequest) GetJkt() string {
+	if x != nil {
+		return x.Jkt
+	}
+	return ""
+}
+
 func (x *AuthorizationRequest) GetPrompt() []string {
 	if x != nil {
 		return x.Prompt
@@ -1622,6 +1590,13 @@ func (x *AuthorizationRequest) GetLoginHint() string {
 	return ""
 }
 
+func (x *AuthorizationRequest) GetHintSubject() string {
+	if x != nil {
+		return x.HintSubject
+	}
+	return ""
+}
+
 func (x *AuthorizationRequest) GetUiLocales() string {
 	if x != nil {
 		return x.UiLocales
@@ -1636,39 +1611,32 @@ func (x *AuthorizationRequest) GetAcrValues() []string {
 	return nil
 }
 
-func (x *AuthorizationRequest) GetJkt() string {
+func (x *AuthorizationRequest) GetPushed() string {
 	if x != nil {
-		return x.Jkt
+		return x.Pushed
 	}
 	return ""
 }
 
-func (x *AuthorizationRequest) GetStartedAt() int64 {
+func (x *AuthorizationRequest) GetUserCode() string {
 	if x != nil {
-		return x.StartedAt
-	}
-	return 0
-}
-
-func (x *AuthorizationRequest) GetBrowser() string {
-	if x != nil {
-		return x.Browser
+		return x.UserCode
 	}
 	return ""
 }
 
-func (x *AuthorizationRequest) GetHintSubject() string {
+func (x *AuthorizationRequest) GetWaiting() string {
 	if x != nil {
-		return x.HintSubject
+		return x.Waiting
 	}
 	return ""
 }
 
-func (x *AuthorizationRequest) GetEpoch() uint64 {
+func (x *AuthorizationRequest) GetPage() string {
 	if x != nil {
-		return x.Epoch
+		return x.Page
 	}
-	return 0
+	return ""
 }
 
 func (x *AuthorizationRequest) GetUser() string {
@@ -1692,51 +1660,16 @@ func (x *AuthorizationRequest) GetAuthenticatedAt() int64 {
 	return 0
 }
 
-func (x *AuthorizationRequest) GetPushed() string {
+func (x *AuthorizationRequest) GetVouched() bool {
 	if x != nil {
-		return x.Pushed
-	}
-	return ""
-}
-
-func (x *AuthorizationRequest) GetId() string {
-	if x != nil {
-		return x.Id
-	}
-	return ""
-}
-
-func (x *AuthorizationRequest) GetUserCode() string {
-	if x != nil {
-		return x.UserCode
-	}
-	return ""
-}
-
-func (x *AuthorizationRequest) GetScopeGiven() bool {
-	if x != nil {
-		return x.ScopeGiven
+		return x.Vouched
 	}
 	return false
 }
 
-func (x *AuthorizationRequest) GetWaiting() string {
+func (x *AuthorizationRequest) GetProvedAt() int64 {
 	if x != nil {
-		return x.Waiting
-	}
-	return ""
-}
-
-func (x *AuthorizationRequest) GetPage() string {
-	if x != nil {
-		return x.Page
-	}
-	return ""
-}
-
-func (x *AuthorizationRequest) GetConsentedAt() int64 {
-	if x != nil {
-		return x.ConsentedAt
+		return x.ProvedAt
 	}
 	return 0
 }
@@ -1748,9 +1681,37 @@ func (x *AuthorizationRequest) GetSessionsAfter() int64 {
 	return 0
 }
 
+func (x *AuthorizationRequest) GetLogin() uint64 {
+	if x != nil {
+		return x.Login
+	}
+	return 0
+}
+
+func (x *AuthorizationRequest) GetShown() []byte {
+	if x != nil {
+		return x.Shown
+	}
+	return nil
+}
+
+func (x *AuthorizationRequest) GetConsentedAt() int64 {
+	if x != nil {
+		return x.ConsentedAt
+	}
+	return 0
+}
+
 func (x *AuthorizationRequest) GetProvider() string {
 	if x != nil {
 		return x.Provider
+	}
+	return ""
+}
+
+func (x *AuthorizationRequest) GetProviderLogin() string {
+	if x != nil {
+		return x.ProviderLogin
 	}
 	return ""
 }
@@ -1776,56 +1737,7 @@ func (x *AuthorizationRequest) GetProviderName() string {
 	return ""
 }
 
-func (x *AuthorizationRequest) GetShown() []byte {
-	if x != nil {
-		return x.Shown
-	}
-	return nil
-}
-
-func (x *AuthorizationRequest) GetUnstoredClient() *Client {
-	if x != nil {
-		return x.UnstoredClient
-	}
-	return nil
-}
-
-func (x *AuthorizationRequest) GetLogin() uint64 {
-	if x != nil {
-		return x.Login
-	}
-	return 0
-}
-
-func (x *AuthorizationRequest) GetVouched() bool {
-	if x != nil {
-		return x.Vouched
-	}
-	return false
-}
-
-func (x *AuthorizationRequest) GetProvedAt() int64 {
-	if x != nil {
-		return x.ProvedAt
-	}
-	return 0
-}
-
-func (x *AuthorizationRequest) GetHead() uint64 {
-	if x != nil {
-		return x.Head
-	}
-	return 0
-}
-
-func (x *AuthorizationRequest) GetProviderLogin() string {
-	if x != nil {
-		return x.ProviderLogin
-	}
-	return ""
-}
-
-// AuthorizationCode is the content of a sealed authorization code.
+// AuthorizationCode is the content of a sealed authorization code. It is stored in no table.
 type AuthorizationCode struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	Id               string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -1837,14 +1749,14 @@ type AuthorizationCode struct {
 	Epoch            uint64                 `protobuf:"varint,7,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	Offline          bool                   `protobuf:"varint,8,opt,name=offline,proto3" json:"offline,omitempty"`
 	SessionCreatedAt int64                  `protobuf:"varint,9,opt,name=session_created_at,json=sessionCreatedAt,proto3" json:"session_created_at,omitempty"` // milliseconds
-	Head             uint64                 `protobuf:"varint,19,opt,name=head,proto3" json:"head,omitempty"`                                                  // head of the event log at grant time; a revocation with a later seq applies
+	Head             uint64                 `protobuf:"varint,10,opt,name=head,proto3" json:"head,omitempty"`                                                  // head of the event log at grant time; a revocation with a later seq applies
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
 
 func (x *AuthorizationCode) Reset() {
 	*x = AuthorizationCode{}
-	mi := &file_fsm_state_grants_proto_msgTypes[10]
+	mi := &file_fsm_state_grants_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1856,7 +1768,7 @@ func (x *AuthorizationCode) String() string {
 func (*AuthorizationCode) ProtoMessage() {}
 
 func (x *AuthorizationCode) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_grants_proto_msgTypes[10]
+	mi := &file_fsm_state_grants_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1869,7 +1781,7 @@ func (x *AuthorizationCode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AuthorizationCode.ProtoReflect.Descriptor instead.
 func (*AuthorizationCode) Descriptor() ([]byte, []int) {
-	return file_fsm_state_grants_proto_rawDescGZIP(), []int{10}
+	return file_fsm_state_grants_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *AuthorizationCode) GetId() string {
@@ -1946,121 +1858,121 @@ var File_fsm_state_grants_proto protoreflect.FileDescriptor
 
 const file_fsm_state_grants_proto_rawDesc = "" +
 	"\n" +
-	"\x16fsm/state/grants.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/records.proto\x1a\x17fsm/state/tenants.proto\"\xb3\x05\n" +
+	"\x16fsm/state/grants.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/clients.proto\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/tenants.proto\"\xaf\x05\n" +
 	"\rAuthorization\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1b\n" +
 	"\tclient_id\x18\x02 \x01(\tR\bclientId\x12\x12\n" +
 	"\x04user\x18\x03 \x01(\tR\x04user\x12\x18\n" +
-	"\asubject\x18\x04 \x01(\tR\asubject\x12\x18\n" +
-	"\asession\x18\x05 \x01(\tR\asession\x12\x1b\n" +
-	"\tauth_time\x18\x06 \x01(\x03R\bauthTime\x12\x10\n" +
-	"\x03acr\x18\a \x01(\tR\x03acr\x12\x10\n" +
-	"\x03amr\x18\b \x03(\tR\x03amr\x12\x14\n" +
-	"\x05scope\x18\t \x01(\tR\x05scope\x12\x1c\n" +
-	"\tresources\x18\n" +
-	" \x03(\tR\tresources\x12\x14\n" +
-	"\x05nonce\x18\v \x01(\tR\x05nonce\x12\x16\n" +
-	"\x06claims\x18\f \x01(\fR\x06claims\x12\x18\n" +
-	"\adetails\x18\r \x01(\fR\adetails\x12\x10\n" +
-	"\x03jkt\x18\x0e \x01(\tR\x03jkt\x12\x10\n" +
-	"\x03x5t\x18\x0f \x01(\tR\x03x5t\x12\x12\n" +
-	"\x04root\x18\x10 \x01(\tR\x04root\x12\x10\n" +
-	"\x03act\x18\x11 \x01(\fR\x03act\x12\x16\n" +
-	"\x06issuer\x18\x12 \x01(\tR\x06issuer\x12\x16\n" +
-	"\x06sector\x18\x13 \x01(\tR\x06sector\x12\x14\n" +
-	"\x05grant\x18\x14 \x01(\tR\x05grant\x12;\n" +
+	"\asubject\x18\x04 \x01(\tR\asubject\x12\x16\n" +
+	"\x06sector\x18\x05 \x01(\tR\x06sector\x12\x14\n" +
+	"\x05grant\x18\x06 \x01(\tR\x05grant\x12\x14\n" +
+	"\x05scope\x18\a \x01(\tR\x05scope\x12\x1c\n" +
+	"\tresources\x18\b \x03(\tR\tresources\x12\x16\n" +
+	"\x06claims\x18\t \x01(\fR\x06claims\x12\x18\n" +
+	"\adetails\x18\n" +
+	" \x01(\fR\adetails\x12\x14\n" +
+	"\x05nonce\x18\v \x01(\tR\x05nonce\x12\x10\n" +
+	"\x03jkt\x18\f \x01(\tR\x03jkt\x12\x10\n" +
+	"\x03x5t\x18\r \x01(\tR\x03x5t\x12\x18\n" +
+	"\asession\x18\x0e \x01(\tR\asession\x12\x1d\n" +
 	"\n" +
-	"attributes\x18\x15 \x03(\v2\x1b.keyraft.state.v1.AttributeR\n" +
-	"attributes\x12\x1d\n" +
+	"at_browser\x18\x0f \x01(\bR\tatBrowser\x12\x1b\n" +
+	"\tauth_time\x18\x10 \x01(\x03R\bauthTime\x12\x10\n" +
+	"\x03acr\x18\x11 \x01(\tR\x03acr\x12\x10\n" +
+	"\x03amr\x18\x12 \x03(\tR\x03amr\x12\x1a\n" +
+	"\bprovider\x18\x13 \x01(\tR\bprovider\x12%\n" +
+	"\x0eprovider_login\x18\x14 \x01(\tR\rproviderLogin\x12!\n" +
+	"\flogin_issuer\x18\x15 \x01(\tR\vloginIssuer\x12\x12\n" +
+	"\x04head\x18\x16 \x01(\x04R\x04head\x12\x16\n" +
+	"\x06issuer\x18\x17 \x01(\tR\x06issuer\x12;\n" +
 	"\n" +
-	"at_browser\x18\x16 \x01(\bR\tatBrowser\x12\x1b\n" +
-	"\bprovider\x18\xd0\x05 \x01(\tR\bprovider\x12\x13\n" +
-	"\x04head\x18\xde\x06 \x01(\x04R\x04head\x12\"\n" +
-	"\flogin_issuer\x18\xac\a \x01(\tR\vloginIssuer\x12&\n" +
-	"\x0eprovider_login\x18\xf4\b \x01(\tR\rproviderLogin\"\x83\x04\n" +
+	"attributes\x18\x18 \x03(\v2\x1b.keyraft.state.v1.AttributeR\n" +
+	"attributes\x12\x12\n" +
+	"\x04root\x18\x19 \x01(\tR\x04root\x12\x10\n" +
+	"\x03act\x18\x1a \x01(\fR\x03act\"\x81\x04\n" +
 	"\rRefreshFamily\x12E\n" +
 	"\rauthorization\x18\x01 \x01(\v2\x1f.keyraft.state.v1.AuthorizationR\rauthorization\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
-	"\x06number\x18\x03 \x01(\x04R\x06number\x12\x12\n" +
-	"\x04hash\x18\x04 \x01(\fR\x04hash\x12\x1a\n" +
-	"\bprevious\x18\x05 \x01(\fR\bprevious\x12\x1c\n" +
-	"\tsuccessor\x18\x06 \x01(\fR\tsuccessor\x12\x1f\n" +
-	"\vgrace_until\x18\a \x01(\x03R\n" +
-	"graceUntil\x12\x1d\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x12\x18\n" +
+	"\aoffline\x18\x03 \x01(\bR\aoffline\x12\x14\n" +
+	"\x05fixed\x18\x04 \x01(\bR\x05fixed\x12\x16\n" +
+	"\x06number\x18\x05 \x01(\x04R\x06number\x12\x12\n" +
+	"\x04hash\x18\x06 \x01(\fR\x04hash\x12\x1a\n" +
+	"\bprevious\x18\a \x01(\fR\bprevious\x12\x1c\n" +
+	"\tsuccessor\x18\b \x01(\fR\tsuccessor\x12\x1f\n" +
+	"\vgrace_until\x18\t \x01(\x03R\n" +
+	"graceUntil\x12 \n" +
+	"\vunconfirmed\x18\n" +
+	" \x01(\bR\vunconfirmed\x12!\n" +
+	"\fconfirmed_by\x18\v \x01(\fR\vconfirmedBy\x12\x12\n" +
+	"\x04idle\x18\f \x01(\x03R\x04idle\x12\x1d\n" +
 	"\n" +
-	"created_at\x18\b \x01(\x03R\tcreatedAt\x12\x1d\n" +
+	"expires_at\x18\r \x01(\x03R\texpiresAt\x12\x17\n" +
+	"\aends_at\x18\x0e \x01(\x03R\x06endsAt\x12\x12\n" +
+	"\x04head\x18\x0f \x01(\x04R\x04head\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\t \x01(\x03R\texpiresAt\x12\x17\n" +
-	"\aends_at\x18\n" +
-	" \x01(\x03R\x06endsAt\x12\x18\n" +
-	"\aoffline\x18\v \x01(\bR\aoffline\x12\x14\n" +
-	"\x05fixed\x18\f \x01(\bR\x05fixed\x12\x1e\n" +
+	"created_at\x18\x10 \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
-	"generation\x18\r \x01(\x04R\n" +
-	"generation\x12\x12\n" +
-	"\x04idle\x18\x0e \x01(\x03R\x04idle\x12\x12\n" +
-	"\x04head\x18\x0f \x01(\x04R\x04head\x12!\n" +
-	"\vunconfirmed\x18\xb6\a \x01(\bR\vunconfirmed\x12\"\n" +
-	"\fconfirmed_by\x18\xb7\a \x01(\fR\vconfirmedBy\"\xc9\x05\n" +
+	"generation\x18\x11 \x01(\x04R\n" +
+	"generation\"\xc8\x05\n" +
 	"\rDeviceRequest\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1b\n" +
-	"\tclient_id\x18\x02 \x01(\tR\bclientId\x12\x1b\n" +
-	"\tuser_code\x18\x03 \x01(\tR\buserCode\x12\x14\n" +
-	"\x05scope\x18\x04 \x01(\tR\x05scope\x12\x1c\n" +
-	"\tresources\x18\x05 \x03(\tR\tresources\x12\x16\n" +
-	"\x06status\x18\x06 \x01(\tR\x06status\x12E\n" +
-	"\rauthorization\x18\a \x01(\v2\x1f.keyraft.state.v1.AuthorizationR\rauthorization\x12\x1d\n" +
+	"\tclient_id\x18\x02 \x01(\tR\bclientId\x12+\n" +
+	"\x11client_generation\x18\x03 \x01(\x04R\x10clientGeneration\x12A\n" +
+	"\x0funstored_client\x18\x04 \x01(\v2\x18.keyraft.state.v1.ClientR\x0eunstoredClient\x12\x1b\n" +
+	"\tuser_code\x18\x05 \x01(\tR\buserCode\x12\x18\n" +
+	"\aaddress\x18\x06 \x01(\tR\aaddress\x12\x14\n" +
+	"\x05scope\x18\a \x01(\tR\x05scope\x12\x1f\n" +
+	"\vscope_given\x18\b \x01(\bR\n" +
+	"scopeGiven\x12\x1c\n" +
+	"\tresources\x18\t \x03(\tR\tresources\x12\x18\n" +
+	"\adetails\x18\n" +
+	" \x01(\fR\adetails\x12\x10\n" +
+	"\x03jkt\x18\v \x01(\tR\x03jkt\x12\x16\n" +
+	"\x06status\x18\f \x01(\tR\x06status\x12E\n" +
+	"\rauthorization\x18\r \x01(\v2\x1f.keyraft.state.v1.AuthorizationR\rauthorization\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\b \x01(\x03R\texpiresAt\x12\x1a\n" +
-	"\binterval\x18\t \x01(\x03R\binterval\x12\x1b\n" +
-	"\tpolled_at\x18\n" +
-	" \x01(\x03R\bpolledAt\x12\x1e\n" +
-	"\n" +
-	"generation\x18\v \x01(\x04R\n" +
-	"generation\x12+\n" +
-	"\x11client_generation\x18\f \x01(\x04R\x10clientGeneration\x12\x10\n" +
-	"\x03jkt\x18\r \x01(\tR\x03jkt\x12\x1d\n" +
-	"\n" +
-	"created_at\x18\x0e \x01(\x03R\tcreatedAt\x12B\n" +
-	"\x0funstored_client\x18\xf4\x03 \x01(\v2\x18.keyraft.state.v1.ClientR\x0eunstoredClient\x12\x18\n" +
-	"\aaddress\x18\x0f \x01(\tR\aaddress\x12\x1b\n" +
-	"\tpolled_by\x18\x10 \x01(\tR\bpolledBy\x12\x1d\n" +
-	"\n" +
-	"decided_at\x18\x11 \x01(\x03R\tdecidedAt\x12\x14\n" +
-	"\x05epoch\x18\x12 \x01(\x04R\x05epoch\x12\x1f\n" +
-	"\vscope_given\x18\x13 \x01(\bR\n" +
-	"scopeGiven\x12\x18\n" +
-	"\adetails\x18\x14 \x01(\fR\adetails\x12\x12\n" +
-	"\x04head\x18\x1e \x01(\x04R\x04head\"\x8c\x05\n" +
-	"\x12BackchannelRequest\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1b\n" +
-	"\tclient_id\x18\x02 \x01(\tR\bclientId\x12\x12\n" +
-	"\x04user\x18\x03 \x01(\tR\x04user\x12\x14\n" +
-	"\x05scope\x18\x04 \x01(\tR\x05scope\x12\x1c\n" +
-	"\tresources\x18\x05 \x03(\tR\tresources\x12'\n" +
-	"\x0fbinding_message\x18\x06 \x01(\tR\x0ebindingMessage\x12\x1d\n" +
-	"\n" +
-	"acr_values\x18\a \x01(\tR\tacrValues\x12\x16\n" +
-	"\x06status\x18\b \x01(\tR\x06status\x12E\n" +
-	"\rauthorization\x18\t \x01(\v2\x1f.keyraft.state.v1.AuthorizationR\rauthorization\x12\x1d\n" +
-	"\n" +
-	"expires_at\x18\n" +
-	" \x01(\x03R\texpiresAt\x12\x1a\n" +
-	"\binterval\x18\v \x01(\x03R\binterval\x12\x1b\n" +
-	"\tpolled_at\x18\f \x01(\x03R\bpolledAt\x12\x1e\n" +
-	"\n" +
-	"generation\x18\r \x01(\x04R\n" +
-	"generation\x12\x1d\n" +
-	"\n" +
-	"created_at\x18\x0e \x01(\x03R\tcreatedAt\x12\x0e\n" +
-	"\x02id\x18\x0f \x01(\tR\x02id\x12+\n" +
-	"\x11client_generation\x18\x10 \x01(\x04R\x10clientGeneration\x12\x1b\n" +
+	"decided_at\x18\x0e \x01(\x03R\tdecidedAt\x12\x1a\n" +
+	"\binterval\x18\x0f \x01(\x03R\binterval\x12\x1b\n" +
+	"\tpolled_at\x18\x10 \x01(\x03R\bpolledAt\x12\x1b\n" +
 	"\tpolled_by\x18\x11 \x01(\tR\bpolledBy\x12\x1d\n" +
 	"\n" +
-	"decided_at\x18\x12 \x01(\x03R\tdecidedAt\x12\x14\n" +
-	"\x05epoch\x18\x13 \x01(\x04R\x05epoch\x12\x18\n" +
-	"\adetails\x18\x14 \x01(\fR\adetails\x12\x12\n" +
-	"\x04head\x18\x1e \x01(\x04R\x04head\"\x83\x01\n" +
+	"expires_at\x18\x12 \x01(\x03R\texpiresAt\x12\x14\n" +
+	"\x05epoch\x18\x13 \x01(\x04R\x05epoch\x12\x12\n" +
+	"\x04head\x18\x14 \x01(\x04R\x04head\x12\x1d\n" +
+	"\n" +
+	"created_at\x18\x15 \x01(\x03R\tcreatedAt\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x16 \x01(\x04R\n" +
+	"generation\"\x8c\x05\n" +
+	"\x12BackchannelRequest\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1b\n" +
+	"\tclient_id\x18\x03 \x01(\tR\bclientId\x12+\n" +
+	"\x11client_generation\x18\x04 \x01(\x04R\x10clientGeneration\x12\x12\n" +
+	"\x04user\x18\x05 \x01(\tR\x04user\x12\x14\n" +
+	"\x05scope\x18\x06 \x01(\tR\x05scope\x12\x1c\n" +
+	"\tresources\x18\a \x03(\tR\tresources\x12\x18\n" +
+	"\adetails\x18\b \x01(\fR\adetails\x12'\n" +
+	"\x0fbinding_message\x18\t \x01(\tR\x0ebindingMessage\x12\x1d\n" +
+	"\n" +
+	"acr_values\x18\n" +
+	" \x01(\tR\tacrValues\x12\x16\n" +
+	"\x06status\x18\v \x01(\tR\x06status\x12E\n" +
+	"\rauthorization\x18\f \x01(\v2\x1f.keyraft.state.v1.AuthorizationR\rauthorization\x12\x1d\n" +
+	"\n" +
+	"decided_at\x18\r \x01(\x03R\tdecidedAt\x12\x1a\n" +
+	"\binterval\x18\x0e \x01(\x03R\binterval\x12\x1b\n" +
+	"\tpolled_at\x18\x0f \x01(\x03R\bpolledAt\x12\x1b\n" +
+	"\tpolled_by\x18\x10 \x01(\tR\bpolledBy\x12\x1d\n" +
+	"\n" +
+	"expires_at\x18\x11 \x01(\x03R\texpiresAt\x12\x14\n" +
+	"\x05epoch\x18\x12 \x01(\x04R\x05epoch\x12\x12\n" +
+	"\x04head\x18\x13 \x01(\x04R\x04head\x12\x1d\n" +
+	"\n" +
+	"created_at\x18\x14 \x01(\x03R\tcreatedAt\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x15 \x01(\x04R\n" +
+	"generation\"\x83\x01\n" +
 	"\rPushedRequest\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1b\n" +
 	"\tclient_id\x18\x02 \x01(\tR\bclientId\x12\x1e\n" +
@@ -2068,115 +1980,105 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"parameters\x18\x03 \x01(\fR\n" +
 	"parameters\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\x04 \x01(\x03R\texpiresAt\"\xc8\b\n" +
+	"expires_at\x18\x04 \x01(\x03R\texpiresAt\"\xbf\b\n" +
 	"\rTrustedIssuer\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
-	"\x06issuer\x18\x02 \x01(\tR\x06issuer\x12\x12\n" +
-	"\x04kind\x18\x03 \x01(\tR\x04kind\x12\x1a\n" +
-	"\bdisabled\x18\x04 \x01(\bR\bdisabled\x12\x19\n" +
-	"\bjwks_uri\x18\x05 \x01(\tR\ajwksUri\x12\x12\n" +
-	"\x04jwks\x18\x06 \x01(\fR\x04jwks\x12\"\n" +
-	"\fcertificates\x18\a \x03(\fR\fcertificates\x12\x1c\n" +
-	"\taudiences\x18\b \x03(\tR\taudiences\x12#\n" +
-	"\rsubject_claim\x18\t \x01(\tR\fsubjectClaim\x12C\n" +
-	"\rclaim_mapping\x18\n" +
-	" \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\fclaimMapping\x12\x1e\n" +
-	"\vmap_to_user\x18\v \x01(\bR\tmapToUser\x12\x18\n" +
-	"\aclients\x18\f \x03(\tR\aclients\x12\x19\n" +
-	"\bmax_life\x18\r \x01(\x03R\amaxLife\x12\x1d\n" +
-	"\n" +
-	"created_at\x18\x0e \x01(\x03R\tcreatedAt\x12\x1d\n" +
-	"\n" +
-	"updated_at\x18\x0f \x01(\x03R\tupdatedAt\x12\x1e\n" +
-	"\n" +
-	"generation\x18\x10 \x01(\x04R\n" +
-	"generation\x12%\n" +
-	"\x0etoken_exchange\x18\x11 \x01(\bR\rtokenExchange\x12\x16\n" +
-	"\x06scopes\x18\x12 \x03(\tR\x06scopes\x12!\n" +
-	"\fmetadata_uri\x18\x13 \x01(\tR\vmetadataUri\x12\x1f\n" +
-	"\vroles_claim\x18\x14 \x01(\tR\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
+	"\x06issuer\x18\x03 \x01(\tR\x06issuer\x12\x12\n" +
+	"\x04kind\x18\x04 \x01(\tR\x04kind\x12\x1a\n" +
+	"\bdisabled\x18\x05 \x01(\bR\bdisabled\x12\x19\n" +
+	"\bjwks_uri\x18\x06 \x01(\tR\ajwksUri\x12\x12\n" +
+	"\x04jwks\x18\a \x01(\fR\x04jwks\x12\"\n" +
+	"\fcertificates\x18\b \x03(\fR\fcertificates\x12!\n" +
+	"\fmetadata_uri\x18\t \x01(\tR\vmetadataUri\x12'\n" +
+	"\x0fca_certificates\x18\n" +
+	" \x03(\fR\x0ecaCertificates\x12!\n" +
+	"\fbearer_token\x18\v \x01(\tR\vbearerToken\x12*\n" +
+	"\x11bearer_token_file\x18\f \x01(\tR\x0fbearerTokenFile\x12\x1c\n" +
+	"\taudiences\x18\r \x03(\tR\taudiences\x12?\n" +
+	"\fbound_claims\x18\x0e \x03(\v2\x1c.keyraft.state.v1.BoundClaimR\vboundClaims\x12\x19\n" +
+	"\bmax_life\x18\x0f \x01(\x03R\amaxLife\x12\x19\n" +
+	"\bone_time\x18\x10 \x01(\bR\aoneTime\x12%\n" +
+	"\x0etoken_exchange\x18\x11 \x01(\bR\rtokenExchange\x12\x18\n" +
+	"\aclients\x18\x12 \x03(\tR\aclients\x12\x16\n" +
+	"\x06scopes\x18\x13 \x03(\tR\x06scopes\x12#\n" +
+	"\rsubject_claim\x18\x14 \x01(\tR\fsubjectClaim\x12\x1e\n" +
+	"\vmap_to_user\x18\x15 \x01(\bR\tmapToUser\x120\n" +
+	"\x14shares_subjects_with\x18\x16 \x01(\tR\x12sharesSubjectsWith\x12C\n" +
+	"\rclaim_mapping\x18\x17 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\fclaimMapping\x12\x1f\n" +
+	"\vroles_claim\x18\x18 \x01(\tR\n" +
 	"rolesClaim\x12A\n" +
-	"\frole_mapping\x18\x15 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\vroleMapping\x12@\n" +
-	"\fbound_claims\x18\xf0\x01 \x03(\v2\x1c.keyraft.state.v1.BoundClaimR\vboundClaims\x12\x1a\n" +
-	"\bone_time\x18\xd4\x02 \x01(\bR\aoneTime\x12\x1c\n" +
-	"\tclient_id\x18\xd5\x02 \x01(\tR\bclientId\x12D\n" +
-	"\x0eclient_mapping\x18\xd6\x02 \x03(\v2\x1c.keyraft.state.v1.ClientRuleR\rclientMapping\x121\n" +
-	"\x14shares_subjects_with\x18\xd0\x05 \x01(\tR\x12sharesSubjectsWith\x12\x13\n" +
-	"\x04name\x18\xc0\a \x01(\tR\x04name\x12(\n" +
-	"\x0fca_certificates\x18\xc1\a \x03(\fR\x0ecaCertificates\x12\"\n" +
-	"\fbearer_token\x18\xc2\a \x01(\tR\vbearerToken\x12+\n" +
-	"\x11bearer_token_file\x18\xc3\a \x01(\tR\x0fbearerTokenFile\"j\n" +
+	"\frole_mapping\x18\x19 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\vroleMapping\x12\x1b\n" +
+	"\tclient_id\x18\x1a \x01(\tR\bclientId\x12C\n" +
+	"\x0eclient_mapping\x18\x1b \x03(\v2\x1c.keyraft.state.v1.ClientRuleR\rclientMapping\x12\x1d\n" +
+	"\n" +
+	"created_at\x18\x1c \x01(\x03R\tcreatedAt\x12\x1d\n" +
+	"\n" +
+	"updated_at\x18\x1d \x01(\x03R\tupdatedAt\x12\x1e\n" +
+	"\n" +
+	"generation\x18\x1e \x01(\x04R\n" +
+	"generation\"j\n" +
 	"\n" +
 	"ClientRule\x12\x1b\n" +
 	"\tclient_id\x18\x01 \x01(\tR\bclientId\x12?\n" +
 	"\fbound_claims\x18\x02 \x03(\v2\x1c.keyraft.state.v1.BoundClaimR\vboundClaims\"<\n" +
 	"\fClaimMapping\x12\x16\n" +
 	"\x06remote\x18\x01 \x01(\tR\x06remote\x12\x14\n" +
-	"\x05local\x18\x02 \x01(\tR\x05local\"\xe4\x01\n" +
-	"\x12InitialAccessToken\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1d\n" +
+	"\x05local\x18\x02 \x01(\tR\x05local\"\xfb\n" +
 	"\n" +
-	"expires_at\x18\x03 \x01(\x03R\texpiresAt\x12\x1b\n" +
-	"\tuses_left\x18\x04 \x01(\rR\busesLeft\x12\x1d\n" +
-	"\n" +
-	"created_at\x18\x05 \x01(\x03R\tcreatedAt\x12\x1c\n" +
-	"\tunlimited\x18\x06 \x01(\bR\tunlimited\x12\x12\n" +
-	"\x04hash\x18\a \x01(\fR\x04hash\x12\x19\n" +
-	"\bhash_key\x18\b \x01(\rR\ahashKey\"\x81\v\n" +
 	"\x14AuthorizationRequest\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1b\n" +
-	"\tclient_id\x18\x02 \x01(\tR\bclientId\x12*\n" +
-	"\x11client_created_at\x18\x03 \x01(\x03R\x0fclientCreatedAt\x12!\n" +
-	"\fredirect_uri\x18\x04 \x01(\tR\vredirectUri\x12,\n" +
-	"\x12redirect_uri_given\x18\x05 \x01(\bR\x10redirectUriGiven\x12#\n" +
-	"\rresponse_type\x18\x06 \x01(\tR\fresponseType\x12#\n" +
-	"\rresponse_mode\x18\a \x01(\tR\fresponseMode\x12\x14\n" +
-	"\x05scope\x18\b \x01(\tR\x05scope\x12\x14\n" +
-	"\x05state\x18\t \x01(\tR\x05state\x12\x14\n" +
-	"\x05nonce\x18\n" +
-	" \x01(\tR\x05nonce\x12\x1c\n" +
-	"\tchallenge\x18\v \x01(\tR\tchallenge\x12\x1c\n" +
-	"\tresources\x18\f \x03(\tR\tresources\x12\x16\n" +
-	"\x06claims\x18\r \x01(\fR\x06claims\x12\x18\n" +
-	"\adetails\x18\x0e \x01(\fR\adetails\x12\x16\n" +
-	"\x06prompt\x18\x0f \x03(\tR\x06prompt\x12\x17\n" +
-	"\amax_age\x18\x10 \x01(\x03R\x06maxAge\x12\x1d\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1b\n" +
+	"\tclient_id\x18\x03 \x01(\tR\bclientId\x12*\n" +
+	"\x11client_created_at\x18\x04 \x01(\x03R\x0fclientCreatedAt\x12A\n" +
+	"\x0funstored_client\x18\x05 \x01(\v2\x18.keyraft.state.v1.ClientR\x0eunstoredClient\x12\x1d\n" +
 	"\n" +
-	"login_hint\x18\x11 \x01(\tR\tloginHint\x12\x1d\n" +
+	"started_at\x18\x06 \x01(\x03R\tstartedAt\x12\x14\n" +
+	"\x05epoch\x18\a \x01(\x04R\x05epoch\x12\x12\n" +
+	"\x04head\x18\b \x01(\x04R\x04head\x12\x18\n" +
+	"\abrowser\x18\t \x01(\tR\abrowser\x12!\n" +
+	"\fredirect_uri\x18\n" +
+	" \x01(\tR\vredirectUri\x12,\n" +
+	"\x12redirect_uri_given\x18\v \x01(\bR\x10redirectUriGiven\x12#\n" +
+	"\rresponse_type\x18\f \x01(\tR\fresponseType\x12#\n" +
+	"\rresponse_mode\x18\r \x01(\tR\fresponseMode\x12\x14\n" +
+	"\x05scope\x18\x0e \x01(\tR\x05scope\x12\x1f\n" +
+	"\vscope_given\x18\x0f \x01(\bR\n" +
+	"scopeGiven\x12\x1c\n" +
+	"\tresources\x18\x10 \x03(\tR\tresources\x12\x16\n" +
+	"\x06claims\x18\x11 \x01(\fR\x06claims\x12\x18\n" +
+	"\adetails\x18\x12 \x01(\fR\adetails\x12\x14\n" +
+	"\x05state\x18\x13 \x01(\tR\x05state\x12\x14\n" +
+	"\x05nonce\x18\x14 \x01(\tR\x05nonce\x12\x1c\n" +
+	"\tchallenge\x18\x15 \x01(\tR\tchallenge\x12\x10\n" +
+	"\x03jkt\x18\x16 \x01(\tR\x03jkt\x12\x16\n" +
+	"\x06prompt\x18\x17 \x03(\tR\x06prompt\x12\x17\n" +
+	"\amax_age\x18\x18 \x01(\x03R\x06maxAge\x12\x1d\n" +
 	"\n" +
-	"ui_locales\x18\x12 \x01(\tR\tuiLocales\x12\x1d\n" +
+	"login_hint\x18\x19 \x01(\tR\tloginHint\x12!\n" +
+	"\fhint_subject\x18\x1a \x01(\tR\vhintSubject\x12\x1d\n" +
 	"\n" +
-	"acr_values\x18\x13 \x03(\tR\tacrValues\x12\x10\n" +
-	"\x03jkt\x18\x14 \x01(\tR\x03jkt\x12\x1d\n" +
+	"ui_locales\x18\x1b \x01(\tR\tuiLocales\x12\x1d\n" +
 	"\n" +
-	"started_at\x18\x15 \x01(\x03R\tstartedAt\x12\x18\n" +
-	"\abrowser\x18\x16 \x01(\tR\abrowser\x12!\n" +
-	"\fhint_subject\x18\x17 \x01(\tR\vhintSubject\x12\x14\n" +
-	"\x05epoch\x18\x18 \x01(\x04R\x05epoch\x12\x12\n" +
-	"\x04user\x18\x19 \x01(\tR\x04user\x12\x10\n" +
-	"\x03amr\x18\x1a \x03(\tR\x03amr\x12)\n" +
-	"\x10authenticated_at\x18\x1b \x01(\x03R\x0fauthenticatedAt\x12\x16\n" +
-	"\x06pushed\x18\x1c \x01(\tR\x06pushed\x12\x0e\n" +
-	"\x02id\x18\x1d \x01(\tR\x02id\x12\x1b\n" +
-	"\tuser_code\x18\x1e \x01(\tR\buserCode\x12\x1f\n" +
-	"\vscope_given\x18\x1f \x01(\bR\n" +
-	"scopeGiven\x12\x18\n" +
-	"\awaiting\x18  \x01(\tR\awaiting\x12\x12\n" +
-	"\x04page\x18\" \x01(\tR\x04page\x12!\n" +
-	"\fconsented_at\x18# \x01(\x03R\vconsentedAt\x12%\n" +
-	"\x0esessions_after\x18$ \x01(\x03R\rsessionsAfter\x12\x1a\n" +
-	"\bprovider\x18( \x01(\tR\bprovider\x12)\n" +
-	"\x10provider_subject\x18) \x01(\tR\x0fproviderSubject\x12)\n" +
-	"\x10provider_session\x18* \x01(\tR\x0fproviderSession\x12#\n" +
-	"\rprovider_name\x18+ \x01(\tR\fproviderName\x12\x14\n" +
-	"\x05shown\x18% \x01(\fR\x05shown\x12B\n" +
-	"\x0funstored_client\x18\xf4\x03 \x01(\v2\x18.keyraft.state.v1.ClientR\x0eunstoredClient\x12\x15\n" +
-	"\x05login\x18\xdc\x01 \x01(\x04R\x05login\x12\x19\n" +
-	"\avouched\x18\xdd\x01 \x01(\bR\avouched\x12\x1c\n" +
-	"\tproved_at\x18\xde\x01 \x01(\x03R\bprovedAt\x12\x13\n" +
-	"\x04head\x18\xc8\x01 \x01(\x04R\x04head\x12&\n" +
-	"\x0eprovider_login\x18\xf4\b \x01(\tR\rproviderLogin\"\xe8\x02\n" +
+	"acr_values\x18\x1c \x03(\tR\tacrValues\x12\x16\n" +
+	"\x06pushed\x18\x1d \x01(\tR\x06pushed\x12\x1b\n" +
+	"\tuser_code\x18\x1e \x01(\tR\buserCode\x12\x18\n" +
+	"\awaiting\x18\x1f \x01(\tR\awaiting\x12\x12\n" +
+	"\x04page\x18  \x01(\tR\x04page\x12\x12\n" +
+	"\x04user\x18! \x01(\tR\x04user\x12\x10\n" +
+	"\x03amr\x18\" \x03(\tR\x03amr\x12)\n" +
+	"\x10authenticated_at\x18# \x01(\x03R\x0fauthenticatedAt\x12\x18\n" +
+	"\avouched\x18$ \x01(\bR\avouched\x12\x1b\n" +
+	"\tproved_at\x18% \x01(\x03R\bprovedAt\x12%\n" +
+	"\x0esessions_after\x18& \x01(\x03R\rsessionsAfter\x12\x14\n" +
+	"\x05login\x18' \x01(\x04R\x05login\x12\x14\n" +
+	"\x05shown\x18( \x01(\fR\x05shown\x12!\n" +
+	"\fconsented_at\x18) \x01(\x03R\vconsentedAt\x12\x1a\n" +
+	"\bprovider\x18* \x01(\tR\bprovider\x12%\n" +
+	"\x0eprovider_login\x18+ \x01(\tR\rproviderLogin\x12)\n" +
+	"\x10provider_subject\x18, \x01(\tR\x0fproviderSubject\x12)\n" +
+	"\x10provider_session\x18- \x01(\tR\x0fproviderSession\x12#\n" +
+	"\rprovider_name\x18. \x01(\tR\fproviderName\"\xe8\x02\n" +
 	"\x11AuthorizationCode\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12E\n" +
 	"\rauthorization\x18\x02 \x01(\v2\x1f.keyraft.state.v1.AuthorizationR\rauthorization\x12!\n" +
@@ -2188,7 +2090,8 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"\x05epoch\x18\a \x01(\x04R\x05epoch\x12\x18\n" +
 	"\aoffline\x18\b \x01(\bR\aoffline\x12,\n" +
 	"\x12session_created_at\x18\t \x01(\x03R\x10sessionCreatedAt\x12\x12\n" +
-	"\x04head\x18\x13 \x01(\x04R\x04headB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	"\x04head\x18\n" +
+	" \x01(\x04R\x04headB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_grants_proto_rawDescOnce sync.Once
@@ -2202,7 +2105,7 @@ func file_fsm_state_grants_proto_rawDescGZIP() []byte {
 	return file_fsm_state_grants_proto_rawDescData
 }
 
-var file_fsm_state_grants_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_fsm_state_grants_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_fsm_state_grants_proto_goTypes = []any{
 	(*Authorization)(nil),        // 0: keyraft.state.v1.Authorization
 	(*RefreshFamily)(nil),        // 1: keyraft.state.v1.RefreshFamily
@@ -2212,25 +2115,24 @@ var file_fsm_state_grants_proto_goTypes = []any{
 	(*TrustedIssuer)(nil),        // 5: keyraft.state.v1.TrustedIssuer
 	(*ClientRule)(nil),           // 6: keyraft.state.v1.ClientRule
 	(*ClaimMapping)(nil),         // 7: keyraft.state.v1.ClaimMapping
-	(*InitialAccessToken)(nil),   // 8: keyraft.state.v1.InitialAccessToken
-	(*AuthorizationRequest)(nil), // 9: keyraft.state.v1.AuthorizationRequest
-	(*AuthorizationCode)(nil),    // 10: keyraft.state.v1.AuthorizationCode
-	(*Attribute)(nil),            // 11: keyraft.state.v1.Attribute
-	(*Client)(nil),               // 12: keyraft.state.v1.Client
-	(*BoundClaim)(nil),           // 13: keyraft.state.v1.BoundClaim
+	(*AuthorizationRequest)(nil), // 8: keyraft.state.v1.AuthorizationRequest
+	(*AuthorizationCode)(nil),    // 9: keyraft.state.v1.AuthorizationCode
+	(*Attribute)(nil),            // 10: keyraft.state.v1.Attribute
+	(*Client)(nil),               // 11: keyraft.state.v1.Client
+	(*BoundClaim)(nil),           // 12: keyraft.state.v1.BoundClaim
 }
 var file_fsm_state_grants_proto_depIdxs = []int32{
-	11, // 0: keyraft.state.v1.Authorization.attributes:type_name -> keyraft.state.v1.Attribute
+	10, // 0: keyraft.state.v1.Authorization.attributes:type_name -> keyraft.state.v1.Attribute
 	0,  // 1: keyraft.state.v1.RefreshFamily.authorization:type_name -> keyraft.state.v1.Authorization
-	0,  // 2: keyraft.state.v1.DeviceRequest.authorization:type_name -> keyraft.state.v1.Authorization
-	12, // 3: keyraft.state.v1.DeviceRequest.unstored_client:type_name -> keyraft.state.v1.Client
+	11, // 2: keyraft.state.v1.DeviceRequest.unstored_client:type_name -> keyraft.state.v1.Client
+	0,  // 3: keyraft.state.v1.DeviceRequest.authorization:type_name -> keyraft.state.v1.Authorization
 	0,  // 4: keyraft.state.v1.BackchannelRequest.authorization:type_name -> keyraft.state.v1.Authorization
-	7,  // 5: keyraft.state.v1.TrustedIssuer.claim_mapping:type_name -> keyraft.state.v1.ClaimMapping
-	7,  // 6: keyraft.state.v1.TrustedIssuer.role_mapping:type_name -> keyraft.state.v1.ClaimMapping
-	13, // 7: keyraft.state.v1.TrustedIssuer.bound_claims:type_name -> keyraft.state.v1.BoundClaim
+	12, // 5: keyraft.state.v1.TrustedIssuer.bound_claims:type_name -> keyraft.state.v1.BoundClaim
+	7,  // 6: keyraft.state.v1.TrustedIssuer.claim_mapping:type_name -> keyraft.state.v1.ClaimMapping
+	7,  // 7: keyraft.state.v1.TrustedIssuer.role_mapping:type_name -> keyraft.state.v1.ClaimMapping
 	6,  // 8: keyraft.state.v1.TrustedIssuer.client_mapping:type_name -> keyraft.state.v1.ClientRule
-	13, // 9: keyraft.state.v1.ClientRule.bound_claims:type_name -> keyraft.state.v1.BoundClaim
-	12, // 10: keyraft.state.v1.AuthorizationRequest.unstored_client:type_name -> keyraft.state.v1.Client
+	12, // 9: keyraft.state.v1.ClientRule.bound_claims:type_name -> keyraft.state.v1.BoundClaim
+	11, // 10: keyraft.state.v1.AuthorizationRequest.unstored_client:type_name -> keyraft.state.v1.Client
 	0,  // 11: keyraft.state.v1.AuthorizationCode.authorization:type_name -> keyraft.state.v1.Authorization
 	12, // [12:12] is the sub-list for method output_type
 	12, // [12:12] is the sub-list for method input_type
@@ -2244,8 +2146,8 @@ func file_fsm_state_grants_proto_init() {
 	if File_fsm_state_grants_proto != nil {
 		return
 	}
+	file_fsm_state_clients_proto_init()
 	file_fsm_state_identity_proto_init()
-	file_fsm_state_records_proto_init()
 	file_fsm_state_tenants_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
@@ -2253,7 +2155,7 @@ func file_fsm_state_grants_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_grants_proto_rawDesc), len(file_fsm_state_grants_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

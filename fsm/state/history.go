@@ -98,8 +98,6 @@ func (b *Batch) endSpan(last uint64, oneCommand bool) {
 	first := b.original.Head + 1
 	if n := len(b.spans); n > 0 {
 		first = b.spans[n-1].GetLast() + 1
-	} else if b.original.Level < InstanceLevel {
-		first = max(b.original.Head, 1) // gateways get a hash without waiting for the next event
 	}
 	if first <= last {
 		b.spans = append(b.spans, &EventSpan{First: first, Last: last, OneCommand: oneCommand})
@@ -108,9 +106,6 @@ func (b *Batch) endSpan(last uint64, oneCommand bool) {
 
 // putSpans writes the spans of this batch's events. It must follow all other changes.
 func (b *Batch) putSpans() {
-	if b.counters.Level < InstanceLevel {
-		return
-	}
 	if b.endSpan(b.counters.Head, false); len(b.spans) == 0 {
 		return
 	}
@@ -124,7 +119,7 @@ func (b *Batch) putSpans() {
 
 // trimSpans deletes the spans from which no gateway can continue, except the most recent ones.
 func (b *Batch) trimSpans() {
-	if b.counters.Level >= InstanceLevel && b.counters.Head > keptSpans {
+	if b.counters.Head > keptSpans {
 		b.deleteRange([]byte{tableEventSpans}, spanKey(min(b.counters.Floor, b.counters.Head-keptSpans)))
 	}
 }

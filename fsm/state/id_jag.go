@@ -80,13 +80,9 @@ func crossAppIndexKey(r *CrossAppRule) []byte {
 // IDJAGLink records that a tenant has issued ID-JAGs for another tenant of this cluster. Its revocations follow
 // the link, and end the tokens that the other tenant made from those ID-JAGs (ADR 93). A link is a row among the
 // provider's used one-time values, so it expires by itself.
-//
-// Below OriginLevel, there is one link for each user and each agent, and only their revocations follow it. From
-// then on, User and Subject are empty.
 type IDJAGLink struct {
-	Provider, User string // the tenant that issued the ID-JAGs, and the user's ID there
-	Receiver       string // the tenant that accepts them
-	Subject        string // their sub
+	Provider string // the tenant that issued the ID-JAGs
+	Receiver string // the tenant that accepts them
 }
 
 const (
@@ -96,36 +92,30 @@ const (
 	idJAGLinkPeriod = 3600
 	// maxIDJAGLinks limits the rows that one revocation follows. A link has at most three rows at a time.
 	maxIDJAGLinks = 3 * MaxCrossAppRules
+	// idJAGLinkKind marks the links among the one-time values.
+	idJAGLinkKind = "id-jag"
 )
-
-func idJAGLinkKind(user string) string { return "id-jag of " + user }
 
 // Row returns the kind, the ID and the expiry of the one-time value that covers an ID-JAG with the given exp.
 // Times are Unix seconds.
 func (l IDJAGLink) Row(exp int64) (kind, id string, expiresAt int64) {
 	period := exp / idJAGLinkPeriod
-	id = l.Receiver + " " + strconv.FormatInt(period, 10) + " " + l.Subject
-	return idJAGLinkKind(l.User), id, (period+1)*idJAGLinkPeriod + RevocationGrace
+	id = l.Receiver + " " + strconv.FormatInt(period, 10)
+	return idJAGLinkKind, id, (period+1)*idJAGLinkPeriod + RevocationGrace
 }
-
-// Grant returns the grant ID that the receiver's tokens list in derived_from. No real grant ID has a space, so
-// the provider can revoke no other tokens with it.
-func (l IDJAGLink) Grant() string { return "id-jag " + l.Provider + " " + l.Subject }
 
 // Target returns the link that stands at the receiver for a revocation target of the provider.
 func (l IDJAGLink) Target(kind, target string) string {
 	return SourceLink("id-jag "+l.Provider+" "+l.Receiver, kind, target)
 }
 
-// IDJAGLinks returns the links of a user, or those of the whole tenant if user is "". A link can appear more
-// than once.
-func (b *Batch) IDJAGLinks(tenant, user string) ([]IDJAGLink, error) {
-	ids, err := lastParts(b.w.Scan, tableConsumed, "", maxIDJAGLinks, tenant, idJAGLinkKind(user))
+// IDJAGLinks returns a tenant's links. A link can appear more than once.
+func (b *Batch) IDJAGLinks(tenant string) ([]IDJAGLink, error) {
+	ids, err := lastParts(b.w.Scan, tableConsumed, "", maxIDJAGLinks, tenant, idJAGLinkKind)
 	links := make([]IDJAGLink, 0, len(ids))
 	for _, id := range ids {
-		receiver, rest, _ := strings.Cut(id, " ")
-		_, subject, _ := strings.Cut(rest, " ")
-		links = append(links, IDJAGLink{Provider: tenant, User: user, Receiver: receiver, Subject: subject})
+		receiver, _, _ := strings.Cut(id, " ")
+		links = append(links, IDJAGLink{Provider: tenant, Receiver: receiver})
 	}
 	return links, err
 }

@@ -4,7 +4,7 @@
 // 	protoc        v3.21.12
 // source: fsm/state/id_jag.proto
 
-// Records for the Identity Assertion JWT Authorization Grant (ID-JAG). The rules in records.proto
+// Records for the Identity Assertion JWT Authorization Grant (ID-JAG). The rules in options.proto
 // apply.
 
 package state
@@ -24,7 +24,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// CrossAppRule lets one client get ID-JAGs for another authorization server, for some users. Level 2.
+// CrossAppRule lets one client get ID-JAGs for another authorization server, for some users.
 type CrossAppRule struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	Tenant           string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`

@@ -4,7 +4,7 @@
 // 	protoc        v3.21.12
 // source: fsm/state/identity.proto
 
-// Records of users, credentials, sessions, consents, roles and scopes. The rules in records.proto
+// Records of users, credentials, sessions, consents, roles and scopes. The rules in options.proto
 // apply.
 
 package state
@@ -24,7 +24,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Attribute is a claim of a user that has no field of its own. Level 1.
+// Attribute is a claim of a user that has no field of its own.
 type Attribute struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -77,51 +77,56 @@ func (x *Attribute) GetJson() []byte {
 	return nil
 }
 
-// User is a user of the built-in store, or a user of another store who has signed in. The id is
-// random, never changes and is the public subject. Level 1.
+// User is a user of the built-in store, or a user of another store who has signed in. The id is random, never
+// changes and is the public subject.
 type User struct {
-	state               protoimpl.MessageState `protogen:"open.v1"`
-	Tenant              string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Id                  string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
-	Username            string                 `protobuf:"bytes,3,opt,name=username,proto3" json:"username,omitempty"` // as entered
-	Key                 string                 `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`           // username normalized by RFC 8265; unique
-	Disabled            bool                   `protobuf:"varint,5,opt,name=disabled,proto3" json:"disabled,omitempty"`
-	Email               string                 `protobuf:"bytes,6,opt,name=email,proto3" json:"email,omitempty"`
-	EmailVerified       bool                   `protobuf:"varint,7,opt,name=email_verified,json=emailVerified,proto3" json:"email_verified,omitempty"`
-	Name                string                 `protobuf:"bytes,8,opt,name=name,proto3" json:"name,omitempty"`
-	GivenName           string                 `protobuf:"bytes,9,opt,name=given_name,json=givenName,proto3" json:"given_name,omitempty"`
-	FamilyName          string                 `protobuf:"bytes,10,opt,name=family_name,json=familyName,proto3" json:"family_name,omitempty"`
-	Roles               []string               `protobuf:"bytes,11,rep,name=roles,proto3" json:"roles,omitempty"` // names of the tenant's roles
-	Groups              []string               `protobuf:"bytes,12,rep,name=groups,proto3" json:"groups,omitempty"`
-	Attributes          []*Attribute           `protobuf:"bytes,13,rep,name=attributes,proto3" json:"attributes,omitempty"`
-	Password            string                 `protobuf:"bytes,14,opt,name=password,proto3" json:"password,omitempty"` // PHC string, argon2id unless imported; "": no usable password
-	PasswordChangedAt   int64                  `protobuf:"varint,15,opt,name=password_changed_at,json=passwordChangedAt,proto3" json:"password_changed_at,omitempty"`
-	MustChangePassword  bool                   `protobuf:"varint,16,opt,name=must_change_password,json=mustChangePassword,proto3" json:"must_change_password,omitempty"`
-	CreatedAt           int64                  `protobuf:"varint,17,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	UpdatedAt           int64                  `protobuf:"varint,18,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
-	Generation          uint64                 `protobuf:"varint,19,opt,name=generation,proto3" json:"generation,omitempty"`                            // grows with every change (ETag)
-	SecondFactor        bool                   `protobuf:"varint,20,opt,name=second_factor,json=secondFactor,proto3" json:"second_factor,omitempty"`    // a password alone is not enough for this user
-	SessionsAfter       int64                  `protobuf:"varint,21,opt,name=sessions_after,json=sessionsAfter,proto3" json:"sessions_after,omitempty"` // milliseconds: earlier sessions and refresh tokens are invalid
-	SessionsHead        uint64                 `protobuf:"varint,860,opt,name=sessions_head,json=sessionsHead,proto3" json:"sessions_head,omitempty"`   // sessions and approvals with a lower head are invalid; level 5
-	PhoneNumber         string                 `protobuf:"bytes,22,opt,name=phone_number,json=phoneNumber,proto3" json:"phone_number,omitempty"`
-	PhoneNumberVerified bool                   `protobuf:"varint,23,opt,name=phone_number_verified,json=phoneNumberVerified,proto3" json:"phone_number_verified,omitempty"`
-	Locale              string                 `protobuf:"bytes,24,opt,name=locale,proto3" json:"locale,omitempty"`
-	Entitlements        []string               `protobuf:"bytes,25,rep,name=entitlements,proto3" json:"entitlements,omitempty"`
-	ResetHash           []byte                 `protobuf:"bytes,26,opt,name=reset_hash,json=resetHash,proto3" json:"reset_hash,omitempty"`                     // keyed hash of the password reset link; level 1
-	ResetUntil          int64                  `protobuf:"varint,27,opt,name=reset_until,json=resetUntil,proto3" json:"reset_until,omitempty"`                 // seconds: when the reset link expires; level 1
-	Store               string                 `protobuf:"bytes,28,opt,name=store,proto3" json:"store,omitempty"`                                              // id of the user's store or realm; "": built-in; level 1
-	StoreUser           string                 `protobuf:"bytes,29,opt,name=store_user,json=storeUser,proto3" json:"store_user,omitempty"`                     // the user's immutable id in that store; level 1
-	StoreRoles          []string               `protobuf:"bytes,30,rep,name=store_roles,json=storeRoles,proto3" json:"store_roles,omitempty"`                  // subset of roles that comes from that store
-	StoreGroups         []string               `protobuf:"bytes,31,rep,name=store_groups,json=storeGroups,proto3" json:"store_groups,omitempty"`               // subset of groups that comes from that store
-	MappedRoles         []string               `protobuf:"bytes,220,rep,name=mapped_roles,json=mappedRoles,proto3" json:"mapped_roles,omitempty"`              // subset of store_roles that an administrator's role_mapping assigns; level 2
-	MappedBy            []*MappingRule         `protobuf:"bytes,420,rep,name=mapped_by,json=mappedBy,proto3" json:"mapped_by,omitempty"`                       // the rules of role_mapping that matched at the last login; level 2
-	EmailKey            string                 `protobuf:"bytes,600,opt,name=email_key,json=emailKey,proto3" json:"email_key,omitempty"`                       // the verified address in lower case, if the user can sign in with it; level 3
-	LinkVersion         uint64                 `protobuf:"varint,601,opt,name=link_version,json=linkVersion,proto3" json:"link_version,omitempty"`             // grows when the links in earlier mails must stop working; level 3
-	Scim                *ScimUser              `protobuf:"bytes,1120,opt,name=scim,proto3" json:"scim,omitempty"`                                              // set if a SCIM source manages the user; level 5
-	DeactivatedWith     string                 `protobuf:"bytes,1121,opt,name=deactivated_with,json=deactivatedWith,proto3" json:"deactivated_with,omitempty"` // id of the SCIM user whose deactivation disabled this account, and may be undone; level 5
-	ExposedToScim       bool                   `protobuf:"varint,1180,opt,name=exposed_to_scim,json=exposedToScim,proto3" json:"exposed_to_scim,omitempty"`    // a SCIM source has known a password, and may still have a way to sign in; level 5
-	unknownFields       protoimpl.UnknownFields
-	sizeCache           protoimpl.SizeCache
+	state    protoimpl.MessageState `protogen:"open.v1"`
+	Tenant   string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Id       string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	Username string                 `protobuf:"bytes,3,opt,name=username,proto3" json:"username,omitempty"` // as entered
+	Key      string                 `protobuf:"bytes,4,opt,name=key,proto3" json:"key,omitempty"`           // username normalized by RFC 8265; unique
+	Disabled bool                   `protobuf:"varint,5,opt,name=disabled,proto3" json:"disabled,omitempty"`
+	Roles    []string               `protobuf:"bytes,6,rep,name=roles,proto3" json:"roles,omitempty"` // names of the tenant's roles
+	Groups   []string               `protobuf:"bytes,7,rep,name=groups,proto3" json:"groups,omitempty"`
+	// Claims.
+	Name                string       `protobuf:"bytes,8,opt,name=name,proto3" json:"name,omitempty"`
+	GivenName           string       `protobuf:"bytes,9,opt,name=given_name,json=givenName,proto3" json:"given_name,omitempty"`
+	FamilyName          string       `protobuf:"bytes,10,opt,name=family_name,json=familyName,proto3" json:"family_name,omitempty"`
+	Email               string       `protobuf:"bytes,11,opt,name=email,proto3" json:"email,omitempty"`
+	EmailVerified       bool         `protobuf:"varint,12,opt,name=email_verified,json=emailVerified,proto3" json:"email_verified,omitempty"`
+	EmailKey            string       `protobuf:"bytes,13,opt,name=email_key,json=emailKey,proto3" json:"email_key,omitempty"` // the verified address in lower case, if the user can sign in with it
+	PhoneNumber         string       `protobuf:"bytes,14,opt,name=phone_number,json=phoneNumber,proto3" json:"phone_number,omitempty"`
+	PhoneNumberVerified bool         `protobuf:"varint,15,opt,name=phone_number_verified,json=phoneNumberVerified,proto3" json:"phone_number_verified,omitempty"`
+	Locale              string       `protobuf:"bytes,16,opt,name=locale,proto3" json:"locale,omitempty"`
+	Entitlements        []string     `protobuf:"bytes,17,rep,name=entitlements,proto3" json:"entitlements,omitempty"`
+	Attributes          []*Attribute `protobuf:"bytes,18,rep,name=attributes,proto3" json:"attributes,omitempty"`
+	// Signing in.
+	Password           string `protobuf:"bytes,19,opt,name=password,proto3" json:"password,omitempty"` // PHC string, argon2id unless imported; "": no usable password
+	PasswordChangedAt  int64  `protobuf:"varint,20,opt,name=password_changed_at,json=passwordChangedAt,proto3" json:"password_changed_at,omitempty"`
+	MustChangePassword bool   `protobuf:"varint,21,opt,name=must_change_password,json=mustChangePassword,proto3" json:"must_change_password,omitempty"`
+	SecondFactor       bool   `protobuf:"varint,22,opt,name=second_factor,json=secondFactor,proto3" json:"second_factor,omitempty"` // a password alone is not enough for this user
+	ResetHash          []byte `protobuf:"bytes,23,opt,name=reset_hash,json=resetHash,proto3" json:"reset_hash,omitempty"`           // keyed hash of the password reset link
+	ResetUntil         int64  `protobuf:"varint,24,opt,name=reset_until,json=resetUntil,proto3" json:"reset_until,omitempty"`       // seconds: when the reset link expires
+	LinkVersion        uint64 `protobuf:"varint,25,opt,name=link_version,json=linkVersion,proto3" json:"link_version,omitempty"`    // grows when the links in earlier mails must stop working
+	// A user of a directory, a realm or a provider.
+	Store       string         `protobuf:"bytes,26,opt,name=store,proto3" json:"store,omitempty"`                                // id of the user's store or realm; "": built-in
+	StoreUser   string         `protobuf:"bytes,27,opt,name=store_user,json=storeUser,proto3" json:"store_user,omitempty"`       // the user's immutable id in that store
+	StoreRoles  []string       `protobuf:"bytes,28,rep,name=store_roles,json=storeRoles,proto3" json:"store_roles,omitempty"`    // subset of roles that comes from that store
+	StoreGroups []string       `protobuf:"bytes,29,rep,name=store_groups,json=storeGroups,proto3" json:"store_groups,omitempty"` // subset of groups that comes from that store
+	MappedRoles []string       `protobuf:"bytes,30,rep,name=mapped_roles,json=mappedRoles,proto3" json:"mapped_roles,omitempty"` // subset of store_roles that an administrator's role_mapping assigns
+	MappedBy    []*MappingRule `protobuf:"bytes,31,rep,name=mapped_by,json=mappedBy,proto3" json:"mapped_by,omitempty"`          // the rules of role_mapping that matched at the last login
+	// SCIM.
+	Scim            *ScimUser `protobuf:"bytes,32,opt,name=scim,proto3" json:"scim,omitempty"`                                              // set if a SCIM source manages the user
+	DeactivatedWith string    `protobuf:"bytes,33,opt,name=deactivated_with,json=deactivatedWith,proto3" json:"deactivated_with,omitempty"` // id of the SCIM user whose deactivation disabled this account, and may be undone
+	ExposedToScim   bool      `protobuf:"varint,34,opt,name=exposed_to_scim,json=exposedToScim,proto3" json:"exposed_to_scim,omitempty"`    // a SCIM source has known a password, and may still have a way to sign in
+	// The state machine sets the rest.
+	SessionsAfter int64  `protobuf:"varint,35,opt,name=sessions_after,json=sessionsAfter,proto3" json:"sessions_after,omitempty"` // milliseconds: earlier sessions and refresh tokens are invalid
+	SessionsHead  uint64 `protobuf:"varint,36,opt,name=sessions_head,json=sessionsHead,proto3" json:"sessions_head,omitempty"`    // sessions and approvals with a lower head are invalid
+	CreatedAt     int64  `protobuf:"varint,37,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	UpdatedAt     int64  `protobuf:"varint,38,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
+	Generation    uint64 `protobuf:"varint,39,opt,name=generation,proto3" json:"generation,omitempty"` // grows with every change (ETag)
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *User) Reset() {
@@ -189,18 +194,18 @@ func (x *User) GetDisabled() bool {
 	return false
 }
 
-func (x *User) GetEmail() string {
+func (x *User) GetRoles() []string {
 	if x != nil {
-		return x.Email
+		return x.Roles
 	}
-	return ""
+	return nil
 }
 
-func (x *User) GetEmailVerified() bool {
+func (x *User) GetGroups() []string {
 	if x != nil {
-		return x.EmailVerified
+		return x.Groups
 	}
-	return false
+	return nil
 }
 
 func (x *User) GetName() string {
@@ -224,16 +229,51 @@ func (x *User) GetFamilyName() string {
 	return ""
 }
 
-func (x *User) GetRoles() []string {
+func (x *User) GetEmail() string {
 	if x != nil {
-		return x.Roles
+		return x.Email
 	}
-	return nil
+	return ""
 }
 
-func (x *User) GetGroups() []string {
+func (x *User) GetEmailVerified() bool {
 	if x != nil {
-		return x.Groups
+		return x.EmailVerified
+	}
+	return false
+}
+
+func (x *User) GetEmailKey() string {
+	if x != nil {
+		return x.EmailKey
+	}
+	return ""
+}
+
+func (x *User) GetPhoneNumber() string {
+	if x != nil {
+		return x.PhoneNumber
+	}
+	return ""
+}
+
+func (x *User) GetPhoneNumberVerified() bool {
+	if x != nil {
+		return x.PhoneNumberVerified
+	}
+	return false
+}
+
+func (x *User) GetLocale() string {
+	if x != nil {
+		return x.Locale
+	}
+	return ""
+}
+
+func (x *User) GetEntitlements() []string {
+	if x != nil {
+		return x.Entitlements
 	}
 	return nil
 }
@@ -266,74 +306,11 @@ func (x *User) GetMustChangePassword() bool {
 	return false
 }
 
-func (x *User) GetCreatedAt() int64 {
-	if x != nil {
-		return x.CreatedAt
-	}
-	return 0
-}
-
-func (x *User) GetUpdatedAt() int64 {
-	if x != nil {
-		return x.UpdatedAt
-	}
-	return 0
-}
-
-func (x *User) GetGeneration() uint64 {
-	if x != nil {
-		return x.Generation
-	}
-	return 0
-}
-
 func (x *User) GetSecondFactor() bool {
 	if x != nil {
 		return x.SecondFactor
 	}
 	return false
-}
-
-func (x *User) GetSessionsAfter() int64 {
-	if x != nil {
-		return x.SessionsAfter
-	}
-	return 0
-}
-
-func (x *User) GetSessionsHead() uint64 {
-	if x != nil {
-		return x.SessionsHead
-	}
-	return 0
-}
-
-func (x *User) GetPhoneNumber() string {
-	if x != nil {
-		return x.PhoneNumber
-	}
-	return ""
-}
-
-func (x *User) GetPhoneNumberVerified() bool {
-	if x != nil {
-		return x.PhoneNumberVerified
-	}
-	return false
-}
-
-func (x *User) GetLocale() string {
-	if x != nil {
-		return x.Locale
-	}
-	return ""
-}
-
-func (x *User) GetEntitlements() []string {
-	if x != nil {
-		return x.Entitlements
-	}
-	return nil
 }
 
 func (x *User) GetResetHash() []byte {
@@ -346,6 +323,13 @@ func (x *User) GetResetHash() []byte {
 func (x *User) GetResetUntil() int64 {
 	if x != nil {
 		return x.ResetUntil
+	}
+	return 0
+}
+
+func (x *User) GetLinkVersion() uint64 {
+	if x != nil {
+		return x.LinkVersion
 	}
 	return 0
 }
@@ -392,20 +376,6 @@ func (x *User) GetMappedBy() []*MappingRule {
 	return nil
 }
 
-func (x *User) GetEmailKey() string {
-	if x != nil {
-		return x.EmailKey
-	}
-	return ""
-}
-
-func (x *User) GetLinkVersion() uint64 {
-	if x != nil {
-		return x.LinkVersion
-	}
-	return 0
-}
-
 func (x *User) GetScim() *ScimUser {
 	if x != nil {
 		return x.Scim
@@ -425,6 +395,41 @@ func (x *User) GetExposedToScim() bool {
 		return x.ExposedToScim
 	}
 	return false
+}
+
+func (x *User) GetSessionsAfter() int64 {
+	if x != nil {
+		return x.SessionsAfter
+	}
+	return 0
+}
+
+func (x *User) GetSessionsHead() uint64 {
+	if x != nil {
+		return x.SessionsHead
+	}
+	return 0
+}
+
+func (x *User) GetCreatedAt() int64 {
+	if x != nil {
+		return x.CreatedAt
+	}
+	return 0
+}
+
+func (x *User) GetUpdatedAt() int64 {
+	if x != nil {
+		return x.UpdatedAt
+	}
+	return 0
+}
+
+func (x *User) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
 }
 
 // MappingRule is a rule of a role_mapping that gave a role to a user.
@@ -480,7 +485,7 @@ func (x *MappingRule) GetRole() string {
 	return ""
 }
 
-// Attempts counts the failed authentication attempts of one account across all nodes. Level 1.
+// Attempts counts the failed authentication attempts of one account across all nodes.
 type Attempts struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Failed        uint32                 `protobuf:"varint,1,opt,name=failed,proto3" json:"failed,omitempty"`                                   // since the last success or since the window began
@@ -549,7 +554,7 @@ func (x *Attempts) GetExpiresAt() int64 {
 	return 0
 }
 
-// Credential is a second factor or a passkey of a user. Level 1.
+// Credential is a second factor or a passkey of a user.
 type Credential struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -560,9 +565,9 @@ type Credential struct {
 	Sealed        []byte                 `protobuf:"bytes,6,opt,name=sealed,proto3" json:"sealed,omitempty"`    // totp: the sealed secret; recovery: keyed hash
 	Public        []byte                 `protobuf:"bytes,7,opt,name=public,proto3" json:"public,omitempty"`    // passkey: the library's record, JSON
 	Counter       uint64                 `protobuf:"varint,8,opt,name=counter,proto3" json:"counter,omitempty"` // last accepted TOTP step, or signature count
-	CreatedAt     int64                  `protobuf:"varint,9,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	UsedAt        int64                  `protobuf:"varint,10,opt,name=used_at,json=usedAt,proto3" json:"used_at,omitempty"`
-	Confirmed     bool                   `protobuf:"varint,11,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
+	UsedAt        int64                  `protobuf:"varint,9,opt,name=used_at,json=usedAt,proto3" json:"used_at,omitempty"`
+	Confirmed     bool                   `protobuf:"varint,10,opt,name=confirmed,proto3" json:"confirmed,omitempty"`
+	CreatedAt     int64                  `protobuf:"varint,11,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	Generation    uint64                 `protobuf:"varint,12,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -654,13 +659,6 @@ func (x *Credential) GetCounter() uint64 {
 	return 0
 }
 
-func (x *Credential) GetCreatedAt() int64 {
-	if x != nil {
-		return x.CreatedAt
-	}
-	return 0
-}
-
 func (x *Credential) GetUsedAt() int64 {
 	if x != nil {
 		return x.UsedAt
@@ -675,6 +673,13 @@ func (x *Credential) GetConfirmed() bool {
 	return false
 }
 
+func (x *Credential) GetCreatedAt() int64 {
+	if x != nil {
+		return x.CreatedAt
+	}
+	return 0
+}
+
 func (x *Credential) GetGeneration() uint64 {
 	if x != nil {
 		return x.Generation
@@ -682,32 +687,34 @@ func (x *Credential) GetGeneration() uint64 {
 	return 0
 }
 
-// Session is a user's login at this server. Its id is public (sid). The cookie's secret is stored
-// as a keyed hash. Level 1.
+// Session is a user's login at this server. Its id is public (sid). The cookie's secret is stored as a keyed hash.
 type Session struct {
-	state            protoimpl.MessageState `protogen:"open.v1"`
-	Tenant           string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Id               string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
-	User             string                 `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"`
-	Secret           []byte                 `protobuf:"bytes,4,opt,name=secret,proto3" json:"secret,omitempty"`                         // keyed hash of the cookie's secret
-	CreatedAt        int64                  `protobuf:"varint,5,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"` // milliseconds
-	AuthTime         int64                  `protobuf:"varint,6,opt,name=auth_time,json=authTime,proto3" json:"auth_time,omitempty"`    // seconds: time of the last authentication
-	Acr              string                 `protobuf:"bytes,7,opt,name=acr,proto3" json:"acr,omitempty"`
-	Amr              []string               `protobuf:"bytes,8,rep,name=amr,proto3" json:"amr,omitempty"`
-	ExpiresAt        int64                  `protobuf:"varint,9,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds: absolute expiry
-	UserAgent        string                 `protobuf:"bytes,10,opt,name=user_agent,json=userAgent,proto3" json:"user_agent,omitempty"` // truncated; shown in the user's list of sessions
-	Address          string                 `protobuf:"bytes,11,opt,name=address,proto3" json:"address,omitempty"`                      // shown in the user's list of sessions
-	Generation       uint64                 `protobuf:"varint,12,opt,name=generation,proto3" json:"generation,omitempty"`
-	IdentityProvider string                 `protobuf:"bytes,13,opt,name=identity_provider,json=identityProvider,proto3" json:"identity_provider,omitempty"` // id of the provider or realm that authenticated the user; "": none; level 1
-	ProviderSubject  string                 `protobuf:"bytes,14,opt,name=provider_subject,json=providerSubject,proto3" json:"provider_subject,omitempty"`    // the user's subject at the provider; level 1
-	ProviderSession  string                 `protobuf:"bytes,15,opt,name=provider_session,json=providerSession,proto3" json:"provider_session,omitempty"`    // the session at the provider: sid or SAML SessionIndex
-	ProviderName     string                 `protobuf:"bytes,16,opt,name=provider_name,json=providerName,proto3" json:"provider_name,omitempty"`             // format of provider_subject
-	Applications     []*SessionApplication  `protobuf:"bytes,17,rep,name=applications,proto3" json:"applications,omitempty"`                                 // SAML service providers that the session signed in to, newest last; level 1
-	Head             uint64                 `protobuf:"varint,720,opt,name=head,proto3" json:"head,omitempty"`                                               // head of the event log at the start; a revocation with a later seq applies; level 4
-	LoginIssuer      string                 `protobuf:"bytes,940,opt,name=login_issuer,json=loginIssuer,proto3" json:"login_issuer,omitempty"`               // iss of its logout tokens, if the tenant has several issuers; level 5
-	ProviderLogin    string                 `protobuf:"bytes,1140,opt,name=provider_login,json=providerLogin,proto3" json:"provider_login,omitempty"`        // id of the ProviderLogin; level 5
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Tenant       string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Id           string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	User         string                 `protobuf:"bytes,3,opt,name=user,proto3" json:"user,omitempty"`
+	Secret       []byte                 `protobuf:"bytes,4,opt,name=secret,proto3" json:"secret,omitempty"`                              // keyed hash of the cookie's secret
+	ExpiresAt    int64                  `protobuf:"varint,5,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`      // seconds: absolute expiry
+	LoginIssuer  string                 `protobuf:"bytes,6,opt,name=login_issuer,json=loginIssuer,proto3" json:"login_issuer,omitempty"` // iss of its logout tokens, if the tenant has several issuers
+	Applications []*SessionApplication  `protobuf:"bytes,7,rep,name=applications,proto3" json:"applications,omitempty"`                  // SAML service providers that the session signed in to, newest last
+	// How the user authenticated.
+	AuthTime  int64    `protobuf:"varint,8,opt,name=auth_time,json=authTime,proto3" json:"auth_time,omitempty"` // seconds: time of the last authentication
+	Acr       string   `protobuf:"bytes,9,opt,name=acr,proto3" json:"acr,omitempty"`
+	Amr       []string `protobuf:"bytes,10,rep,name=amr,proto3" json:"amr,omitempty"`
+	UserAgent string   `protobuf:"bytes,11,opt,name=user_agent,json=userAgent,proto3" json:"user_agent,omitempty"` // truncated; shown in the user's list of sessions
+	Address   string   `protobuf:"bytes,12,opt,name=address,proto3" json:"address,omitempty"`                      // shown in the user's list of sessions
+	// At a provider.
+	IdentityProvider string `protobuf:"bytes,13,opt,name=identity_provider,json=identityProvider,proto3" json:"identity_provider,omitempty"` // id of the provider or realm that authenticated the user; "": none
+	ProviderLogin    string `protobuf:"bytes,14,opt,name=provider_login,json=providerLogin,proto3" json:"provider_login,omitempty"`          // id of the ProviderLogin
+	ProviderSubject  string `protobuf:"bytes,15,opt,name=provider_subject,json=providerSubject,proto3" json:"provider_subject,omitempty"`    // the user's subject at the provider
+	ProviderSession  string `protobuf:"bytes,16,opt,name=provider_session,json=providerSession,proto3" json:"provider_session,omitempty"`    // the session at the provider: sid or SAML SessionIndex
+	ProviderName     string `protobuf:"bytes,17,opt,name=provider_name,json=providerName,proto3" json:"provider_name,omitempty"`             // format of provider_subject
+	// The state machine sets the rest.
+	Head          uint64 `protobuf:"varint,18,opt,name=head,proto3" json:"head,omitempty"`                            // head of the event log at the start; a revocation with a later seq applies
+	CreatedAt     int64  `protobuf:"varint,19,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"` // milliseconds
+	Generation    uint64 `protobuf:"varint,20,opt,name=generation,proto3" json:"generation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *Session) Reset() {
@@ -768,11 +775,25 @@ func (x *Session) GetSecret() []byte {
 	return nil
 }
 
-func (x *Session) GetCreatedAt() int64 {
+func (x *Session) GetExpiresAt() int64 {
 	if x != nil {
-		return x.CreatedAt
+		return x.ExpiresAt
 	}
 	return 0
+}
+
+func (x *Session) GetLoginIssuer() string {
+	if x != nil {
+		return x.LoginIssuer
+	}
+	return ""
+}
+
+func (x *Session) GetApplications() []*SessionApplication {
+	if x != nil {
+		return x.Applications
+	}
+	return nil
 }
 
 func (x *Session) GetAuthTime() int64 {
@@ -796,13 +817,6 @@ func (x *Session) GetAmr() []string {
 	return nil
 }
 
-func (x *Session) GetExpiresAt() int64 {
-	if x != nil {
-		return x.ExpiresAt
-	}
-	return 0
-}
-
 func (x *Session) GetUserAgent() string {
 	if x != nil {
 		return x.UserAgent
@@ -817,16 +831,16 @@ func (x *Session) GetAddress() string {
 	return ""
 }
 
-func (x *Session) GetGeneration() uint64 {
-	if x != nil {
-		return x.Generation
-	}
-	return 0
-}
-
 func (x *Session) GetIdentityProvider() string {
 	if x != nil {
 		return x.IdentityProvider
+	}
+	return ""
+}
+
+func (x *Session) GetProviderLogin() string {
+	if x != nil {
+		return x.ProviderLogin
 	}
 	return ""
 }
@@ -852,13 +866,6 @@ func (x *Session) GetProviderName() string {
 	return ""
 }
 
-func (x *Session) GetApplications() []*SessionApplication {
-	if x != nil {
-		return x.Applications
-	}
-	return nil
-}
-
 func (x *Session) GetHead() uint64 {
 	if x != nil {
 		return x.Head
@@ -866,22 +873,22 @@ func (x *Session) GetHead() uint64 {
 	return 0
 }
 
-func (x *Session) GetLoginIssuer() string {
+func (x *Session) GetCreatedAt() int64 {
 	if x != nil {
-		return x.LoginIssuer
+		return x.CreatedAt
 	}
-	return ""
+	return 0
 }
 
-func (x *Session) GetProviderLogin() string {
+func (x *Session) GetGeneration() uint64 {
 	if x != nil {
-		return x.ProviderLogin
+		return x.Generation
 	}
-	return ""
+	return 0
 }
 
-// SessionApplication is a SAML service provider that a session signed in to, with the user's
-// NameID there. The logout request uses the same NameID. Level 1.
+// SessionApplication is a SAML service provider that a session signed in to, with the user's NameID there. The
+// logout request uses the same NameID.
 type SessionApplication struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	EntityId      string                 `protobuf:"bytes,1,opt,name=entity_id,json=entityId,proto3" json:"entity_id,omitempty"`
@@ -942,7 +949,7 @@ func (x *SessionApplication) GetFormat() string {
 	return ""
 }
 
-// Consent is the stored approval that a user gave to a client. Level 1.
+// Consent is the stored approval that a user gave to a client.
 type Consent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -951,9 +958,9 @@ type Consent struct {
 	Scopes        []string               `protobuf:"bytes,4,rep,name=scopes,proto3" json:"scopes,omitempty"`
 	Resources     []string               `protobuf:"bytes,5,rep,name=resources,proto3" json:"resources,omitempty"`
 	GrantedAt     int64                  `protobuf:"varint,6,opt,name=granted_at,json=grantedAt,proto3" json:"granted_at,omitempty"`
-	Generation    uint64                 `protobuf:"varint,7,opt,name=generation,proto3" json:"generation,omitempty"`
-	Claims        []string               `protobuf:"bytes,8,rep,name=claims,proto3" json:"claims,omitempty"`
-	Approvals     []string               `protobuf:"bytes,500,rep,name=approvals,proto3" json:"approvals,omitempty"` // of a self-registered client or a client by document: hashes of document, scope and resource; level 2
+	Claims        []string               `protobuf:"bytes,7,rep,name=claims,proto3" json:"claims,omitempty"`
+	Approvals     []string               `protobuf:"bytes,8,rep,name=approvals,proto3" json:"approvals,omitempty"` // of a self-registered client or a client by document: hashes of document, scope and resource
+	Generation    uint64                 `protobuf:"varint,9,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1030,13 +1037,6 @@ func (x *Consent) GetGrantedAt() int64 {
 	return 0
 }
 
-func (x *Consent) GetGeneration() uint64 {
-	if x != nil {
-		return x.Generation
-	}
-	return 0
-}
-
 func (x *Consent) GetClaims() []string {
 	if x != nil {
 		return x.Claims
@@ -1051,15 +1051,22 @@ func (x *Consent) GetApprovals() []string {
 	return nil
 }
 
-// Role is a role that can be assigned to users and required by scopes. Level 1.
+func (x *Consent) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+// Role is a role that can be assigned to users and required by scopes.
 type Role struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Description   string                 `protobuf:"bytes,3,opt,name=description,proto3" json:"description,omitempty"`
-	CreatedAt     int64                  `protobuf:"varint,4,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	Generation    uint64                 `protobuf:"varint,5,opt,name=generation,proto3" json:"generation,omitempty"`
-	KeycloakName  string                 `protobuf:"bytes,900,opt,name=keycloak_name,json=keycloakName,proto3" json:"keycloak_name,omitempty"` // its name for the claim sources keycloak:*. Level 5
+	KeycloakName  string                 `protobuf:"bytes,4,opt,name=keycloak_name,json=keycloakName,proto3" json:"keycloak_name,omitempty"` // its name for the claim sources keycloak:*
+	CreatedAt     int64                  `protobuf:"varint,5,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	Generation    uint64                 `protobuf:"varint,6,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1115,6 +1122,13 @@ func (x *Role) GetDescription() string {
 	return ""
 }
 
+func (x *Role) GetKeycloakName() string {
+	if x != nil {
+		return x.KeycloakName
+	}
+	return ""
+}
+
 func (x *Role) GetCreatedAt() int64 {
 	if x != nil {
 		return x.CreatedAt
@@ -1129,23 +1143,16 @@ func (x *Role) GetGeneration() uint64 {
 	return 0
 }
 
-func (x *Role) GetKeycloakName() string {
-	if x != nil {
-		return x.KeycloakName
-	}
-	return ""
-}
-
-// Group is a named set of users. Its members inherit its roles. Level 1.
+// Group is a named set of users. Its members inherit its roles.
 type Group struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	Description   string                 `protobuf:"bytes,3,opt,name=description,proto3" json:"description,omitempty"`
 	Roles         []string               `protobuf:"bytes,4,rep,name=roles,proto3" json:"roles,omitempty"`
-	CreatedAt     int64                  `protobuf:"varint,5,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	Generation    uint64                 `protobuf:"varint,6,opt,name=generation,proto3" json:"generation,omitempty"`
-	Scim          *ScimGroup             `protobuf:"bytes,1120,opt,name=scim,proto3" json:"scim,omitempty"` // set if a SCIM source manages the group; level 5
+	Scim          *ScimGroup             `protobuf:"bytes,5,opt,name=scim,proto3" json:"scim,omitempty"` // set if a SCIM source manages the group
+	CreatedAt     int64                  `protobuf:"varint,6,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	Generation    uint64                 `protobuf:"varint,7,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1208,6 +1215,13 @@ func (x *Group) GetRoles() []string {
 	return nil
 }
 
+func (x *Group) GetScim() *ScimGroup {
+	if x != nil {
+		return x.Scim
+	}
+	return nil
+}
+
 func (x *Group) GetCreatedAt() int64 {
 	if x != nil {
 		return x.CreatedAt
@@ -1222,28 +1236,21 @@ func (x *Group) GetGeneration() uint64 {
 	return 0
 }
 
-func (x *Group) GetScim() *ScimGroup {
-	if x != nil {
-		return x.Scim
-	}
-	return nil
-}
-
-// Scope is a registered scope of a tenant. Level 1.
+// Scope is a registered scope of a tenant.
 type Scope struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
 	DisplayName   string                 `protobuf:"bytes,3,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
 	Description   string                 `protobuf:"bytes,4,opt,name=description,proto3" json:"description,omitempty"`
-	Roles         []string               `protobuf:"bytes,5,rep,name=roles,proto3" json:"roles,omitempty"`                                      // the user needs one of these roles; empty: no role is required
-	Includes      []string               `protobuf:"bytes,6,rep,name=includes,proto3" json:"includes,omitempty"`                                // scopes that this scope implies
-	Claims        []string               `protobuf:"bytes,7,rep,name=claims,proto3" json:"claims,omitempty"`                                    // claims that this scope releases (OpenID Connect Core §5.4)
-	AssignedOnly  bool                   `protobuf:"varint,890,opt,name=assigned_only,json=assignedOnly,proto3" json:"assigned_only,omitempty"` // only for clients to which an administrator has given it. Level 5
-	ClaimRules    []*ClaimRule           `protobuf:"bytes,900,rep,name=claim_rules,json=claimRules,proto3" json:"claim_rules,omitempty"`        // level 5
-	Audiences     []string               `protobuf:"bytes,901,rep,name=audiences,proto3" json:"audiences,omitempty"`                            // added to aud if a request names none. Level 5
-	CreatedAt     int64                  `protobuf:"varint,8,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	Generation    uint64                 `protobuf:"varint,9,opt,name=generation,proto3" json:"generation,omitempty"`
+	Roles         []string               `protobuf:"bytes,5,rep,name=roles,proto3" json:"roles,omitempty"`                                    // the user needs one of these roles; empty: no role is required
+	Includes      []string               `protobuf:"bytes,6,rep,name=includes,proto3" json:"includes,omitempty"`                              // scopes that this scope implies
+	Claims        []string               `protobuf:"bytes,7,rep,name=claims,proto3" json:"claims,omitempty"`                                  // claims that this scope releases (OpenID Connect Core §5.4)
+	AssignedOnly  bool                   `protobuf:"varint,8,opt,name=assigned_only,json=assignedOnly,proto3" json:"assigned_only,omitempty"` // only for clients to which an administrator has given it
+	ClaimRules    []*ClaimRule           `protobuf:"bytes,9,rep,name=claim_rules,json=claimRules,proto3" json:"claim_rules,omitempty"`
+	Audiences     []string               `protobuf:"bytes,10,rep,name=audiences,proto3" json:"audiences,omitempty"` // added to aud if a request names none
+	CreatedAt     int64                  `protobuf:"varint,11,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	Generation    uint64                 `protobuf:"varint,12,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1362,22 +1369,22 @@ func (x *Scope) GetGeneration() uint64 {
 	return 0
 }
 
-// ClaimRule is the stored form of clients.ClaimRule. The fields from 900 on belong to level 5.
+// ClaimRule is the stored form of clients.ClaimRule.
 type ClaimRule struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Claim         string                 `protobuf:"bytes,1,opt,name=claim,proto3" json:"claim,omitempty"` // the outermost name; a dot in it is literal
 	Source        string                 `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"`
-	Path          []string               `protobuf:"bytes,900,rep,name=path,proto3" json:"path,omitempty"`       // the names below claim
-	Value         string                 `protobuf:"bytes,901,opt,name=value,proto3" json:"value,omitempty"`     // JSON, in place of a source
-	Targets       []string               `protobuf:"bytes,902,rep,name=targets,proto3" json:"targets,omitempty"` // empty: the access token
-	Scope         string                 `protobuf:"bytes,903,opt,name=scope,proto3" json:"scope,omitempty"`
-	Subjects      string                 `protobuf:"bytes,904,opt,name=subjects,proto3" json:"subjects,omitempty"` // "for" in the admin API
-	Only          []string               `protobuf:"bytes,905,rep,name=only,proto3" json:"only,omitempty"`
-	StripPrefix   string                 `protobuf:"bytes,906,opt,name=strip_prefix,json=stripPrefix,proto3" json:"strip_prefix,omitempty"`
-	LastSegment   bool                   `protobuf:"varint,907,opt,name=last_segment,json=lastSegment,proto3" json:"last_segment,omitempty"`
-	Prefix        string                 `protobuf:"bytes,908,opt,name=prefix,proto3" json:"prefix,omitempty"`
-	Type          string                 `protobuf:"bytes,909,opt,name=type,proto3" json:"type,omitempty"`
-	List          *bool                  `protobuf:"varint,910,opt,name=list,proto3,oneof" json:"list,omitempty"`
+	Path          []string               `protobuf:"bytes,3,rep,name=path,proto3" json:"path,omitempty"`       // the names below claim
+	Value         string                 `protobuf:"bytes,4,opt,name=value,proto3" json:"value,omitempty"`     // JSON, in place of a source
+	Targets       []string               `protobuf:"bytes,5,rep,name=targets,proto3" json:"targets,omitempty"` // empty: the access token
+	Scope         string                 `protobuf:"bytes,6,opt,name=scope,proto3" json:"scope,omitempty"`
+	Subjects      string                 `protobuf:"bytes,7,opt,name=subjects,proto3" json:"subjects,omitempty"` // "for" in the admin API
+	Only          []string               `protobuf:"bytes,8,rep,name=only,proto3" json:"only,omitempty"`
+	StripPrefix   string                 `protobuf:"bytes,9,opt,name=strip_prefix,json=stripPrefix,proto3" json:"strip_prefix,omitempty"`
+	LastSegment   bool                   `protobuf:"varint,10,opt,name=last_segment,json=lastSegment,proto3" json:"last_segment,omitempty"`
+	Prefix        string                 `protobuf:"bytes,11,opt,name=prefix,proto3" json:"prefix,omitempty"`
+	Type          string                 `protobuf:"bytes,12,opt,name=type,proto3" json:"type,omitempty"`
+	List          *bool                  `protobuf:"varint,13,opt,name=list,proto3,oneof" json:"list,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1510,7 +1517,7 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\x18fsm/state/identity.proto\x12\x10keyraft.state.v1\x1a\x14fsm/state/scim.proto\"3\n" +
 	"\tAttribute\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04json\x18\x02 \x01(\fR\x04json\"\xb7\n" +
+	"\x04json\x18\x02 \x01(\fR\x04json\"\xaf\n" +
 	"\n" +
 	"\x04User\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
@@ -1518,53 +1525,53 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\busername\x18\x03 \x01(\tR\busername\x12\x10\n" +
 	"\x03key\x18\x04 \x01(\tR\x03key\x12\x1a\n" +
 	"\bdisabled\x18\x05 \x01(\bR\bdisabled\x12\x14\n" +
-	"\x05email\x18\x06 \x01(\tR\x05email\x12%\n" +
-	"\x0eemail_verified\x18\a \x01(\bR\remailVerified\x12\x12\n" +
+	"\x05roles\x18\x06 \x03(\tR\x05roles\x12\x16\n" +
+	"\x06groups\x18\a \x03(\tR\x06groups\x12\x12\n" +
 	"\x04name\x18\b \x01(\tR\x04name\x12\x1d\n" +
 	"\n" +
 	"given_name\x18\t \x01(\tR\tgivenName\x12\x1f\n" +
 	"\vfamily_name\x18\n" +
 	" \x01(\tR\n" +
 	"familyName\x12\x14\n" +
-	"\x05roles\x18\v \x03(\tR\x05roles\x12\x16\n" +
-	"\x06groups\x18\f \x03(\tR\x06groups\x12;\n" +
+	"\x05email\x18\v \x01(\tR\x05email\x12%\n" +
+	"\x0eemail_verified\x18\f \x01(\bR\remailVerified\x12\x1b\n" +
+	"\temail_key\x18\r \x01(\tR\bemailKey\x12!\n" +
+	"\fphone_number\x18\x0e \x01(\tR\vphoneNumber\x122\n" +
+	"\x15phone_number_verified\x18\x0f \x01(\bR\x13phoneNumberVerified\x12\x16\n" +
+	"\x06locale\x18\x10 \x01(\tR\x06locale\x12\"\n" +
+	"\fentitlements\x18\x11 \x03(\tR\fentitlements\x12;\n" +
 	"\n" +
-	"attributes\x18\r \x03(\v2\x1b.keyraft.state.v1.AttributeR\n" +
+	"attributes\x18\x12 \x03(\v2\x1b.keyraft.state.v1.AttributeR\n" +
 	"attributes\x12\x1a\n" +
-	"\bpassword\x18\x0e \x01(\tR\bpassword\x12.\n" +
-	"\x13password_changed_at\x18\x0f \x01(\x03R\x11passwordChangedAt\x120\n" +
-	"\x14must_change_password\x18\x10 \x01(\bR\x12mustChangePassword\x12\x1d\n" +
+	"\bpassword\x18\x13 \x01(\tR\bpassword\x12.\n" +
+	"\x13password_changed_at\x18\x14 \x01(\x03R\x11passwordChangedAt\x120\n" +
+	"\x14must_change_password\x18\x15 \x01(\bR\x12mustChangePassword\x12#\n" +
+	"\rsecond_factor\x18\x16 \x01(\bR\fsecondFactor\x12\x1d\n" +
 	"\n" +
-	"created_at\x18\x11 \x01(\x03R\tcreatedAt\x12\x1d\n" +
+	"reset_hash\x18\x17 \x01(\fR\tresetHash\x12\x1f\n" +
+	"\vreset_until\x18\x18 \x01(\x03R\n" +
+	"resetUntil\x12!\n" +
+	"\flink_version\x18\x19 \x01(\x04R\vlinkVersion\x12\x14\n" +
+	"\x05store\x18\x1a \x01(\tR\x05store\x12\x1d\n" +
 	"\n" +
-	"updated_at\x18\x12 \x01(\x03R\tupdatedAt\x12\x1e\n" +
-	"\n" +
-	"generation\x18\x13 \x01(\x04R\n" +
-	"generation\x12#\n" +
-	"\rsecond_factor\x18\x14 \x01(\bR\fsecondFactor\x12%\n" +
-	"\x0esessions_after\x18\x15 \x01(\x03R\rsessionsAfter\x12$\n" +
-	"\rsessions_head\x18\xdc\x06 \x01(\x04R\fsessionsHead\x12!\n" +
-	"\fphone_number\x18\x16 \x01(\tR\vphoneNumber\x122\n" +
-	"\x15phone_number_verified\x18\x17 \x01(\bR\x13phoneNumberVerified\x12\x16\n" +
-	"\x06locale\x18\x18 \x01(\tR\x06locale\x12\"\n" +
-	"\fentitlements\x18\x19 \x03(\tR\fentitlements\x12\x1d\n" +
-	"\n" +
-	"reset_hash\x18\x1a \x01(\fR\tresetHash\x12\x1f\n" +
-	"\vreset_until\x18\x1b \x01(\x03R\n" +
-	"resetUntil\x12\x14\n" +
-	"\x05store\x18\x1c \x01(\tR\x05store\x12\x1d\n" +
-	"\n" +
-	"store_user\x18\x1d \x01(\tR\tstoreUser\x12\x1f\n" +
-	"\vstore_roles\x18\x1e \x03(\tR\n" +
+	"store_user\x18\x1b \x01(\tR\tstoreUser\x12\x1f\n" +
+	"\vstore_roles\x18\x1c \x03(\tR\n" +
 	"storeRoles\x12!\n" +
-	"\fstore_groups\x18\x1f \x03(\tR\vstoreGroups\x12\"\n" +
-	"\fmapped_roles\x18\xdc\x01 \x03(\tR\vmappedRoles\x12;\n" +
-	"\tmapped_by\x18\xa4\x03 \x03(\v2\x1d.keyraft.state.v1.MappingRuleR\bmappedBy\x12\x1c\n" +
-	"\temail_key\x18\xd8\x04 \x01(\tR\bemailKey\x12\"\n" +
-	"\flink_version\x18\xd9\x04 \x01(\x04R\vlinkVersion\x12/\n" +
-	"\x04scim\x18\xe0\b \x01(\v2\x1a.keyraft.state.v1.ScimUserR\x04scim\x12*\n" +
-	"\x10deactivated_with\x18\xe1\b \x01(\tR\x0fdeactivatedWith\x12'\n" +
-	"\x0fexposed_to_scim\x18\x9c\t \x01(\bR\rexposedToScim\"9\n" +
+	"\fstore_groups\x18\x1d \x03(\tR\vstoreGroups\x12!\n" +
+	"\fmapped_roles\x18\x1e \x03(\tR\vmappedRoles\x12:\n" +
+	"\tmapped_by\x18\x1f \x03(\v2\x1d.keyraft.state.v1.MappingRuleR\bmappedBy\x12.\n" +
+	"\x04scim\x18  \x01(\v2\x1a.keyraft.state.v1.ScimUserR\x04scim\x12)\n" +
+	"\x10deactivated_with\x18! \x01(\tR\x0fdeactivatedWith\x12&\n" +
+	"\x0fexposed_to_scim\x18\" \x01(\bR\rexposedToScim\x12%\n" +
+	"\x0esessions_after\x18# \x01(\x03R\rsessionsAfter\x12#\n" +
+	"\rsessions_head\x18$ \x01(\x04R\fsessionsHead\x12\x1d\n" +
+	"\n" +
+	"created_at\x18% \x01(\x03R\tcreatedAt\x12\x1d\n" +
+	"\n" +
+	"updated_at\x18& \x01(\x03R\tupdatedAt\x12\x1e\n" +
+	"\n" +
+	"generation\x18' \x01(\x04R\n" +
+	"generation\"9\n" +
 	"\vMappingRule\x12\x16\n" +
 	"\x06remote\x18\x01 \x01(\tR\x06remote\x12\x12\n" +
 	"\x04role\x18\x02 \x01(\tR\x04role\"\x8a\x01\n" +
@@ -1583,46 +1590,46 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\x04name\x18\x05 \x01(\tR\x04name\x12\x16\n" +
 	"\x06sealed\x18\x06 \x01(\fR\x06sealed\x12\x16\n" +
 	"\x06public\x18\a \x01(\fR\x06public\x12\x18\n" +
-	"\acounter\x18\b \x01(\x04R\acounter\x12\x1d\n" +
+	"\acounter\x18\b \x01(\x04R\acounter\x12\x17\n" +
+	"\aused_at\x18\t \x01(\x03R\x06usedAt\x12\x1c\n" +
+	"\tconfirmed\x18\n" +
+	" \x01(\bR\tconfirmed\x12\x1d\n" +
 	"\n" +
-	"created_at\x18\t \x01(\x03R\tcreatedAt\x12\x17\n" +
-	"\aused_at\x18\n" +
-	" \x01(\x03R\x06usedAt\x12\x1c\n" +
-	"\tconfirmed\x18\v \x01(\bR\tconfirmed\x12\x1e\n" +
+	"created_at\x18\v \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\f \x01(\x04R\n" +
-	"generation\"\x88\x05\n" +
+	"generation\"\x85\x05\n" +
 	"\aSession\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x12\n" +
 	"\x04user\x18\x03 \x01(\tR\x04user\x12\x16\n" +
 	"\x06secret\x18\x04 \x01(\fR\x06secret\x12\x1d\n" +
 	"\n" +
-	"created_at\x18\x05 \x01(\x03R\tcreatedAt\x12\x1b\n" +
-	"\tauth_time\x18\x06 \x01(\x03R\bauthTime\x12\x10\n" +
-	"\x03acr\x18\a \x01(\tR\x03acr\x12\x10\n" +
-	"\x03amr\x18\b \x03(\tR\x03amr\x12\x1d\n" +
+	"expires_at\x18\x05 \x01(\x03R\texpiresAt\x12!\n" +
+	"\flogin_issuer\x18\x06 \x01(\tR\vloginIssuer\x12H\n" +
+	"\fapplications\x18\a \x03(\v2$.keyraft.state.v1.SessionApplicationR\fapplications\x12\x1b\n" +
+	"\tauth_time\x18\b \x01(\x03R\bauthTime\x12\x10\n" +
+	"\x03acr\x18\t \x01(\tR\x03acr\x12\x10\n" +
+	"\x03amr\x18\n" +
+	" \x03(\tR\x03amr\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\t \x01(\x03R\texpiresAt\x12\x1d\n" +
+	"user_agent\x18\v \x01(\tR\tuserAgent\x12\x18\n" +
+	"\aaddress\x18\f \x01(\tR\aaddress\x12+\n" +
+	"\x11identity_provider\x18\r \x01(\tR\x10identityProvider\x12%\n" +
+	"\x0eprovider_login\x18\x0e \x01(\tR\rproviderLogin\x12)\n" +
+	"\x10provider_subject\x18\x0f \x01(\tR\x0fproviderSubject\x12)\n" +
+	"\x10provider_session\x18\x10 \x01(\tR\x0fproviderSession\x12#\n" +
+	"\rprovider_name\x18\x11 \x01(\tR\fproviderName\x12\x12\n" +
+	"\x04head\x18\x12 \x01(\x04R\x04head\x12\x1d\n" +
 	"\n" +
-	"user_agent\x18\n" +
-	" \x01(\tR\tuserAgent\x12\x18\n" +
-	"\aaddress\x18\v \x01(\tR\aaddress\x12\x1e\n" +
+	"created_at\x18\x13 \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
-	"generation\x18\f \x01(\x04R\n" +
-	"generation\x12+\n" +
-	"\x11identity_provider\x18\r \x01(\tR\x10identityProvider\x12)\n" +
-	"\x10provider_subject\x18\x0e \x01(\tR\x0fproviderSubject\x12)\n" +
-	"\x10provider_session\x18\x0f \x01(\tR\x0fproviderSession\x12#\n" +
-	"\rprovider_name\x18\x10 \x01(\tR\fproviderName\x12H\n" +
-	"\fapplications\x18\x11 \x03(\v2$.keyraft.state.v1.SessionApplicationR\fapplications\x12\x13\n" +
-	"\x04head\x18\xd0\x05 \x01(\x04R\x04head\x12\"\n" +
-	"\flogin_issuer\x18\xac\a \x01(\tR\vloginIssuer\x12&\n" +
-	"\x0eprovider_login\x18\xf4\b \x01(\tR\rproviderLogin\"]\n" +
+	"generation\x18\x14 \x01(\x04R\n" +
+	"generation\"]\n" +
 	"\x12SessionApplication\x12\x1b\n" +
 	"\tentity_id\x18\x01 \x01(\tR\bentityId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
-	"\x06format\x18\x03 \x01(\tR\x06format\"\xfe\x01\n" +
+	"\x06format\x18\x03 \x01(\tR\x06format\"\xfd\x01\n" +
 	"\aConsent\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1b\n" +
@@ -1630,33 +1637,33 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\x06scopes\x18\x04 \x03(\tR\x06scopes\x12\x1c\n" +
 	"\tresources\x18\x05 \x03(\tR\tresources\x12\x1d\n" +
 	"\n" +
-	"granted_at\x18\x06 \x01(\x03R\tgrantedAt\x12\x1e\n" +
+	"granted_at\x18\x06 \x01(\x03R\tgrantedAt\x12\x16\n" +
+	"\x06claims\x18\a \x03(\tR\x06claims\x12\x1c\n" +
+	"\tapprovals\x18\b \x03(\tR\tapprovals\x12\x1e\n" +
 	"\n" +
-	"generation\x18\a \x01(\x04R\n" +
-	"generation\x12\x16\n" +
-	"\x06claims\x18\b \x03(\tR\x06claims\x12\x1d\n" +
-	"\tapprovals\x18\xf4\x03 \x03(\tR\tapprovals\"\xb9\x01\n" +
+	"generation\x18\t \x01(\x04R\n" +
+	"generation\"\xb8\x01\n" +
 	"\x04Role\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
-	"\vdescription\x18\x03 \x01(\tR\vdescription\x12\x1d\n" +
-	"\n" +
-	"created_at\x18\x04 \x01(\x03R\tcreatedAt\x12\x1e\n" +
-	"\n" +
-	"generation\x18\x05 \x01(\x04R\n" +
-	"generation\x12$\n" +
-	"\rkeycloak_name\x18\x84\a \x01(\tR\fkeycloakName\"\xdc\x01\n" +
-	"\x05Group\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
-	"\vdescription\x18\x03 \x01(\tR\vdescription\x12\x14\n" +
-	"\x05roles\x18\x04 \x03(\tR\x05roles\x12\x1d\n" +
+	"\vdescription\x18\x03 \x01(\tR\vdescription\x12#\n" +
+	"\rkeycloak_name\x18\x04 \x01(\tR\fkeycloakName\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\x05 \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x06 \x01(\x04R\n" +
-	"generation\x120\n" +
-	"\x04scim\x18\xe0\b \x01(\v2\x1b.keyraft.state.v1.ScimGroupR\x04scim\"\x85\x03\n" +
+	"generation\"\xdb\x01\n" +
+	"\x05Group\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
+	"\vdescription\x18\x03 \x01(\tR\vdescription\x12\x14\n" +
+	"\x05roles\x18\x04 \x03(\tR\x05roles\x12/\n" +
+	"\x04scim\x18\x05 \x01(\v2\x1b.keyraft.state.v1.ScimGroupR\x04scim\x12\x1d\n" +
+	"\n" +
+	"created_at\x18\x06 \x01(\x03R\tcreatedAt\x12\x1e\n" +
+	"\n" +
+	"generation\x18\a \x01(\x04R\n" +
+	"generation\"\x82\x03\n" +
 	"\x05Scope\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12!\n" +
@@ -1664,30 +1671,32 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\vdescription\x18\x04 \x01(\tR\vdescription\x12\x14\n" +
 	"\x05roles\x18\x05 \x03(\tR\x05roles\x12\x1a\n" +
 	"\bincludes\x18\x06 \x03(\tR\bincludes\x12\x16\n" +
-	"\x06claims\x18\a \x03(\tR\x06claims\x12$\n" +
-	"\rassigned_only\x18\xfa\x06 \x01(\bR\fassignedOnly\x12=\n" +
-	"\vclaim_rules\x18\x84\a \x03(\v2\x1b.keyraft.state.v1.ClaimRuleR\n" +
-	"claimRules\x12\x1d\n" +
-	"\taudiences\x18\x85\a \x03(\tR\taudiences\x12\x1d\n" +
+	"\x06claims\x18\a \x03(\tR\x06claims\x12#\n" +
+	"\rassigned_only\x18\b \x01(\bR\fassignedOnly\x12<\n" +
+	"\vclaim_rules\x18\t \x03(\v2\x1b.keyraft.state.v1.ClaimRuleR\n" +
+	"claimRules\x12\x1c\n" +
+	"\taudiences\x18\n" +
+	" \x03(\tR\taudiences\x12\x1d\n" +
 	"\n" +
-	"created_at\x18\b \x01(\x03R\tcreatedAt\x12\x1e\n" +
+	"created_at\x18\v \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
-	"generation\x18\t \x01(\x04R\n" +
-	"generation\"\xe2\x02\n" +
+	"generation\x18\f \x01(\x04R\n" +
+	"generation\"\xd7\x02\n" +
 	"\tClaimRule\x12\x14\n" +
 	"\x05claim\x18\x01 \x01(\tR\x05claim\x12\x16\n" +
-	"\x06source\x18\x02 \x01(\tR\x06source\x12\x13\n" +
-	"\x04path\x18\x84\a \x03(\tR\x04path\x12\x15\n" +
-	"\x05value\x18\x85\a \x01(\tR\x05value\x12\x19\n" +
-	"\atargets\x18\x86\a \x03(\tR\atargets\x12\x15\n" +
-	"\x05scope\x18\x87\a \x01(\tR\x05scope\x12\x1b\n" +
-	"\bsubjects\x18\x88\a \x01(\tR\bsubjects\x12\x13\n" +
-	"\x04only\x18\x89\a \x03(\tR\x04only\x12\"\n" +
-	"\fstrip_prefix\x18\x8a\a \x01(\tR\vstripPrefix\x12\"\n" +
-	"\flast_segment\x18\x8b\a \x01(\bR\vlastSegment\x12\x17\n" +
-	"\x06prefix\x18\x8c\a \x01(\tR\x06prefix\x12\x13\n" +
-	"\x04type\x18\x8d\a \x01(\tR\x04type\x12\x18\n" +
-	"\x04list\x18\x8e\a \x01(\bH\x00R\x04list\x88\x01\x01B\a\n" +
+	"\x06source\x18\x02 \x01(\tR\x06source\x12\x12\n" +
+	"\x04path\x18\x03 \x03(\tR\x04path\x12\x14\n" +
+	"\x05value\x18\x04 \x01(\tR\x05value\x12\x18\n" +
+	"\atargets\x18\x05 \x03(\tR\atargets\x12\x14\n" +
+	"\x05scope\x18\x06 \x01(\tR\x05scope\x12\x1a\n" +
+	"\bsubjects\x18\a \x01(\tR\bsubjects\x12\x12\n" +
+	"\x04only\x18\b \x03(\tR\x04only\x12!\n" +
+	"\fstrip_prefix\x18\t \x01(\tR\vstripPrefix\x12!\n" +
+	"\flast_segment\x18\n" +
+	" \x01(\bR\vlastSegment\x12\x16\n" +
+	"\x06prefix\x18\v \x01(\tR\x06prefix\x12\x12\n" +
+	"\x04type\x18\f \x01(\tR\x04type\x12\x17\n" +
+	"\x04list\x18\r \x01(\bH\x00R\x04list\x88\x01\x01B\a\n" +
 	"\x05_listB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (

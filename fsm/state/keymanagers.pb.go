@@ -4,7 +4,7 @@
 // 	protoc        v3.21.12
 // source: fsm/state/keymanagers.proto
 
-// Records of key managers and APIs. The rules in records.proto apply.
+// Records of key managers. The rules in options.proto apply.
 
 package state
 
@@ -23,45 +23,48 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// KeyManager is an authorization server whose tokens a tenant accepts. The tenant's applications
-// may register clients there. The built-in key manager has a row only if its settings were
-// changed. Level 1.
+// KeyManager is an authorization server whose tokens a tenant accepts. The tenant's applications may register
+// clients there. The built-in key manager has a row only if its settings were changed.
 type KeyManager struct {
-	state            protoimpl.MessageState `protogen:"open.v1"`
-	Tenant           string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Name             string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Id               uint64                 `protobuf:"varint,3,opt,name=id,proto3" json:"id,omitempty"` // seq of its first event, so a recreated key manager has a different id
-	DisplayName      string                 `protobuf:"bytes,4,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
-	Description      string                 `protobuf:"bytes,5,opt,name=description,proto3" json:"description,omitempty"`
-	Type             string                 `protobuf:"bytes,6,opt,name=type,proto3" json:"type,omitempty"` // connector type
-	Disabled         bool                   `protobuf:"varint,7,opt,name=disabled,proto3" json:"disabled,omitempty"`
-	Global           bool                   `protobuf:"varint,8,opt,name=global,proto3" json:"global,omitempty"` // default tenant only: available to every tenant
-	Issuer           string                 `protobuf:"bytes,9,opt,name=issuer,proto3" json:"issuer,omitempty"`  // exact iss of its tokens
-	Alias            string                 `protobuf:"bytes,10,opt,name=alias,proto3" json:"alias,omitempty"`   // audience that tokens for exchange must name
-	WellKnownUrl     string                 `protobuf:"bytes,11,opt,name=well_known_url,json=wellKnownUrl,proto3" json:"well_known_url,omitempty"`
-	Endpoints        *KeyManagerEndpoints   `protobuf:"bytes,12,opt,name=endpoints,proto3" json:"endpoints,omitempty"`
-	CertificatesKind string                 `protobuf:"bytes,13,opt,name=certificates_kind,json=certificatesKind,proto3" json:"certificates_kind,omitempty"` // pem, jwks
-	Certificates     string                 `protobuf:"bytes,14,opt,name=certificates,proto3" json:"certificates,omitempty"`                                 // PEM text, or the URL of the key set
-	GrantTypes       []string               `protobuf:"bytes,15,rep,name=grant_types,json=grantTypes,proto3" json:"grant_types,omitempty"`
-	ConsumerKeyClaim string                 `protobuf:"bytes,16,opt,name=consumer_key_claim,json=consumerKeyClaim,proto3" json:"consumer_key_claim,omitempty"` // "": the connector's default
-	ScopesClaim      string                 `protobuf:"bytes,17,opt,name=scopes_claim,json=scopesClaim,proto3" json:"scopes_claim,omitempty"`
-	ClaimMappings    []*ClaimMapping        `protobuf:"bytes,18,rep,name=claim_mappings,json=claimMappings,proto3" json:"claim_mappings,omitempty"`
-	TokenHandling    []*TokenHandling       `protobuf:"bytes,19,rep,name=token_handling,json=tokenHandling,proto3" json:"token_handling,omitempty"`
-	Introspect       bool                   `protobuf:"varint,20,opt,name=introspect,proto3" json:"introspect,omitempty"`     // introspect its JWTs instead of validating them locally
-	Registration     bool                   `protobuf:"varint,21,opt,name=registration,proto3" json:"registration,omitempty"` // applications may register clients there
-	TokenGeneration  bool                   `protobuf:"varint,22,opt,name=token_generation,json=tokenGeneration,proto3" json:"token_generation,omitempty"`
-	OutOfBand        bool                   `protobuf:"varint,23,opt,name=out_of_band,json=outOfBand,proto3" json:"out_of_band,omitempty"` // clients that exist there may be mapped
-	TokenType        string                 `protobuf:"bytes,24,opt,name=token_type,json=tokenType,proto3" json:"token_type,omitempty"`    // "" or direct, exchanged, both
-	Permission       string                 `protobuf:"bytes,25,opt,name=permission,proto3" json:"permission,omitempty"`                   // "" or public, allow, deny
-	Roles            []string               `protobuf:"bytes,26,rep,name=roles,proto3" json:"roles,omitempty"`
-	Connection       []*ConnectorSetting    `protobuf:"bytes,27,rep,name=connection,proto3" json:"connection,omitempty"`
-	Constraints      []*FieldConstraint     `protobuf:"bytes,28,rep,name=constraints,proto3" json:"constraints,omitempty"`
-	CreatedAt        int64                  `protobuf:"varint,29,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	UpdatedAt        int64                  `protobuf:"varint,30,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
-	Generation       uint64                 `protobuf:"varint,31,opt,name=generation,proto3" json:"generation,omitempty"`
-	FurtherIssuers   []string               `protobuf:"bytes,32,rep,name=further_issuers,json=furtherIssuers,proto3" json:"further_issuers,omitempty"`        // additional iss values of its tokens
-	NotifyCredential []byte                 `protobuf:"bytes,180,opt,name=notify_credential,json=notifyCredential,proto3" json:"notify_credential,omitempty"` // keyed hash of the secret that its server uses to report revocations; level 2
-	Signals          *Signals               `protobuf:"bytes,1140,opt,name=signals,proto3" json:"signals,omitempty"`                                          // level 5
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Tenant      string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Name        string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Id          uint64                 `protobuf:"varint,3,opt,name=id,proto3" json:"id,omitempty"`    // seq of its first event, so a recreated key manager has a different id
+	Type        string                 `protobuf:"bytes,4,opt,name=type,proto3" json:"type,omitempty"` // connector type
+	DisplayName string                 `protobuf:"bytes,5,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
+	Description string                 `protobuf:"bytes,6,opt,name=description,proto3" json:"description,omitempty"`
+	Disabled    bool                   `protobuf:"varint,7,opt,name=disabled,proto3" json:"disabled,omitempty"`
+	Global      bool                   `protobuf:"varint,8,opt,name=global,proto3" json:"global,omitempty"` // default tenant only: available to every tenant
+	// Its server.
+	Issuer           string               `protobuf:"bytes,9,opt,name=issuer,proto3" json:"issuer,omitempty"`                                        // exact iss of its tokens
+	FurtherIssuers   []string             `protobuf:"bytes,10,rep,name=further_issuers,json=furtherIssuers,proto3" json:"further_issuers,omitempty"` // additional iss values of its tokens
+	WellKnownUrl     string               `protobuf:"bytes,11,opt,name=well_known_url,json=wellKnownUrl,proto3" json:"well_known_url,omitempty"`
+	Endpoints        *KeyManagerEndpoints `protobuf:"bytes,12,opt,name=endpoints,proto3" json:"endpoints,omitempty"`
+	CertificatesKind string               `protobuf:"bytes,13,opt,name=certificates_kind,json=certificatesKind,proto3" json:"certificates_kind,omitempty"` // pem, jwks
+	Certificates     string               `protobuf:"bytes,14,opt,name=certificates,proto3" json:"certificates,omitempty"`                                 // PEM text, or the URL of the key set
+	Connection       []*ConnectorSetting  `protobuf:"bytes,15,rep,name=connection,proto3" json:"connection,omitempty"`
+	// Its tokens.
+	TokenType        string           `protobuf:"bytes,16,opt,name=token_type,json=tokenType,proto3" json:"token_type,omitempty"` // "" or direct, exchanged, both
+	Alias            string           `protobuf:"bytes,17,opt,name=alias,proto3" json:"alias,omitempty"`                          // audience that tokens for exchange must name
+	TokenHandling    []*TokenHandling `protobuf:"bytes,18,rep,name=token_handling,json=tokenHandling,proto3" json:"token_handling,omitempty"`
+	Introspect       bool             `protobuf:"varint,19,opt,name=introspect,proto3" json:"introspect,omitempty"`                                      // introspect its JWTs instead of validating them locally
+	ConsumerKeyClaim string           `protobuf:"bytes,20,opt,name=consumer_key_claim,json=consumerKeyClaim,proto3" json:"consumer_key_claim,omitempty"` // "": the connector's default
+	ScopesClaim      string           `protobuf:"bytes,21,opt,name=scopes_claim,json=scopesClaim,proto3" json:"scopes_claim,omitempty"`
+	ClaimMappings    []*ClaimMapping  `protobuf:"bytes,22,rep,name=claim_mappings,json=claimMappings,proto3" json:"claim_mappings,omitempty"`
+	// Keys of applications.
+	Registration    bool               `protobuf:"varint,23,opt,name=registration,proto3" json:"registration,omitempty"` // applications may register clients there
+	TokenGeneration bool               `protobuf:"varint,24,opt,name=token_generation,json=tokenGeneration,proto3" json:"token_generation,omitempty"`
+	OutOfBand       bool               `protobuf:"varint,25,opt,name=out_of_band,json=outOfBand,proto3" json:"out_of_band,omitempty"` // clients that exist there may be mapped
+	GrantTypes      []string           `protobuf:"bytes,26,rep,name=grant_types,json=grantTypes,proto3" json:"grant_types,omitempty"`
+	Constraints     []*FieldConstraint `protobuf:"bytes,27,rep,name=constraints,proto3" json:"constraints,omitempty"`
+	Permission      string             `protobuf:"bytes,28,opt,name=permission,proto3" json:"permission,omitempty"` // "" or public, allow, deny
+	Roles           []string           `protobuf:"bytes,29,rep,name=roles,proto3" json:"roles,omitempty"`
+	// How it reports revocations.
+	NotifyCredential []byte   `protobuf:"bytes,30,opt,name=notify_credential,json=notifyCredential,proto3" json:"notify_credential,omitempty"` // keyed hash of the secret that its server uses to report revocations
+	Signals          *Signals `protobuf:"bytes,31,opt,name=signals,proto3" json:"signals,omitempty"`
+	CreatedAt        int64    `protobuf:"varint,32,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	UpdatedAt        int64    `protobuf:"varint,33,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
+	Generation       uint64   `protobuf:"varint,34,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -117,6 +120,13 @@ func (x *KeyManager) GetId() uint64 {
 	return 0
 }
 
+func (x *KeyManager) GetType() string {
+	if x != nil {
+		return x.Type
+	}
+	return ""
+}
+
 func (x *KeyManager) GetDisplayName() string {
 	if x != nil {
 		return x.DisplayName
@@ -127,13 +137,6 @@ func (x *KeyManager) GetDisplayName() string {
 func (x *KeyManager) GetDescription() string {
 	if x != nil {
 		return x.Description
-	}
-	return ""
-}
-
-func (x *KeyManager) GetType() string {
-	if x != nil {
-		return x.Type
 	}
 	return ""
 }
@@ -159,11 +162,11 @@ func (x *KeyManager) GetIssuer() string {
 	return ""
 }
 
-func (x *KeyManager) GetAlias() string {
+func (x *KeyManager) GetFurtherIssuers() []string {
 	if x != nil {
-		return x.Alias
+		return x.FurtherIssuers
 	}
-	return ""
+	return nil
 }
 
 func (x *KeyManager) GetWellKnownUrl() string {
@@ -194,11 +197,39 @@ func (x *KeyManager) GetCertificates() string {
 	return ""
 }
 
-func (x *KeyManager) GetGrantTypes() []string {
+func (x *KeyManager) GetConnection() []*ConnectorSetting {
 	if x != nil {
-		return x.GrantTypes
+		return x.Connection
 	}
 	return nil
+}
+
+func (x *KeyManager) GetTokenType() string {
+	if x != nil {
+		return x.TokenType
+	}
+	return ""
+}
+
+func (x *KeyManager) GetAlias() string {
+	if x != nil {
+		return x.Alias
+	}
+	return ""
+}
+
+func (x *KeyManager) GetTokenHandling() []*TokenHandling {
+	if x != nil {
+		return x.TokenHandling
+	}
+	return nil
+}
+
+func (x *KeyManager) GetIntrospect() bool {
+	if x != nil {
+		return x.Introspect
+	}
+	return false
 }
 
 func (x *KeyManager) GetConsumerKeyClaim() string {
@@ -222,20 +253,6 @@ func (x *KeyManager) GetClaimMappings() []*ClaimMapping {
 	return nil
 }
 
-func (x *KeyManager) GetTokenHandling() []*TokenHandling {
-	if x != nil {
-		return x.TokenHandling
-	}
-	return nil
-}
-
-func (x *KeyManager) GetIntrospect() bool {
-	if x != nil {
-		return x.Introspect
-	}
-	return false
-}
-
 func (x *KeyManager) GetRegistration() bool {
 	if x != nil {
 		return x.Registration
@@ -257,11 +274,18 @@ func (x *KeyManager) GetOutOfBand() bool {
 	return false
 }
 
-func (x *KeyManager) GetTokenType() string {
+func (x *KeyManager) GetGrantTypes() []string {
 	if x != nil {
-		return x.TokenType
+		return x.GrantTypes
 	}
-	return ""
+	return nil
+}
+
+func (x *KeyManager) GetConstraints() []*FieldConstraint {
+	if x != nil {
+		return x.Constraints
+	}
+	return nil
 }
 
 func (x *KeyManager) GetPermission() string {
@@ -278,16 +302,16 @@ func (x *KeyManager) GetRoles() []string {
 	return nil
 }
 
-func (x *KeyManager) GetConnection() []*ConnectorSetting {
+func (x *KeyManager) GetNotifyCredential() []byte {
 	if x != nil {
-		return x.Connection
+		return x.NotifyCredential
 	}
 	return nil
 }
 
-func (x *KeyManager) GetConstraints() []*FieldConstraint {
+func (x *KeyManager) GetSignals() *Signals {
 	if x != nil {
-		return x.Constraints
+		return x.Signals
 	}
 	return nil
 }
@@ -313,29 +337,7 @@ func (x *KeyManager) GetGeneration() uint64 {
 	return 0
 }
 
-func (x *KeyManager) GetFurtherIssuers() []string {
-	if x != nil {
-		return x.FurtherIssuers
-	}
-	return nil
-}
-
-func (x *KeyManager) GetNotifyCredential() []byte {
-	if x != nil {
-		return x.NotifyCredential
-	}
-	return nil
-}
-
-func (x *KeyManager) GetSignals() *Signals {
-	if x != nil {
-		return x.Signals
-	}
-	return nil
-}
-
-// KeyManagerEndpoints holds the URLs of a key manager. If a display URL is empty, developers see
-// the real URL. Level 1.
+// KeyManagerEndpoints holds the URLs of a key manager. If a display URL is empty, developers see the real URL.
 type KeyManagerEndpoints struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Token         string                 `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
@@ -452,7 +454,7 @@ func (x *KeyManagerEndpoints) GetDisplayRevoke() string {
 	return ""
 }
 
-// TokenHandling is a rule that recognizes a key manager's tokens when they have no iss. Level 1.
+// TokenHandling is a rule that recognizes a key manager's tokens when they have no iss.
 type TokenHandling struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Order         uint32                 `protobuf:"varint,1,opt,name=order,proto3" json:"order,omitempty"`
@@ -513,7 +515,7 @@ func (x *TokenHandling) GetValue() string {
 	return ""
 }
 
-// ConnectorSetting is the value of one field that a connector declares. Level 1.
+// ConnectorSetting is the value of one field that a connector declares.
 type ConnectorSetting struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -574,7 +576,7 @@ func (x *ConnectorSetting) GetSealed() []byte {
 	return nil
 }
 
-// FieldConstraint limits the values that developers may enter in a field. Level 1.
+// FieldConstraint limits the values that developers may enter in a field.
 type FieldConstraint struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Field         string                 `protobuf:"bytes,1,opt,name=field,proto3" json:"field,omitempty"`
@@ -635,7 +637,7 @@ func (x *FieldConstraint) GetValues() []string {
 	return nil
 }
 
-// KeyManagerKeys holds the public keys of a key manager, as last fetched by the leader. Level 1.
+// KeyManagerKeys holds the public keys of a key manager, as last fetched by the leader.
 type KeyManagerKeys struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -712,890 +714,61 @@ func (x *KeyManagerKeys) GetFetchedAt() int64 {
 	return 0
 }
 
-// API is an API that gateways protect. Level 1.
-type API struct {
-	state            protoimpl.MessageState `protogen:"open.v1"`
-	Tenant           string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Name             string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	Version          string                 `protobuf:"bytes,3,opt,name=version,proto3" json:"version,omitempty"`
-	Context          string                 `protobuf:"bytes,4,opt,name=context,proto3" json:"context,omitempty"` // base path
-	Disabled         bool                   `protobuf:"varint,5,opt,name=disabled,proto3" json:"disabled,omitempty"`
-	EveryKeyManager  bool                   `protobuf:"varint,6,opt,name=every_key_manager,json=everyKeyManager,proto3" json:"every_key_manager,omitempty"`
-	KeyManagers      []*KeyManagerRef       `protobuf:"bytes,7,rep,name=key_managers,json=keyManagers,proto3" json:"key_managers,omitempty"` // accepted key managers unless every_key_manager is set; empty: none
-	Audience         []string               `protobuf:"bytes,8,rep,name=audience,proto3" json:"audience,omitempty"`                          // a token must have one of these audiences; empty: the gateway decides
-	Resources        []*APIResource         `protobuf:"bytes,9,rep,name=resources,proto3" json:"resources,omitempty"`
-	Scopes           []string               `protobuf:"bytes,10,rep,name=scopes,proto3" json:"scopes,omitempty"` // required if no resource matches; an MCP server always requires all of them
-	Kind             string                 `protobuf:"bytes,510,opt,name=kind,proto3" json:"kind,omitempty"`    // "" or "mcp"; level 2
-	CreatedAt        int64                  `protobuf:"varint,11,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	UpdatedAt        int64                  `protobuf:"varint,12,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
-	Generation       uint64                 `protobuf:"varint,13,opt,name=generation,proto3" json:"generation,omitempty"`
-	AudienceAccess   *AudienceAccess        `protobuf:"bytes,320,opt,name=audience_access,json=audienceAccess,proto3" json:"audience_access,omitempty"`        // unset: only clients that list the audience in their resources; level 2
-	AccessTokenTyp   string                 `protobuf:"bytes,321,opt,name=access_token_typ,json=accessTokenTyp,proto3" json:"access_token_typ,omitempty"`      // typ header of tokens for the audience; "": the client's; level 2
-	NormalAudience   []string               `protobuf:"bytes,322,rep,name=normal_audience,json=normalAudience,proto3" json:"normal_audience,omitempty"`        // the audience in the form of oauth.NormalizeAudience; level 2
-	KeyBinding       uint64                 `protobuf:"varint,550,opt,name=key_binding,json=keyBinding,proto3" json:"key_binding,omitempty"`                   // set by the state machine at the first API key; level 2
-	KeysOff          bool                   `protobuf:"varint,551,opt,name=keys_off,json=keysOff,proto3" json:"keys_off,omitempty"`                            // API keys are refused; level 2
-	KeyHeader        string                 `protobuf:"bytes,552,opt,name=key_header,json=keyHeader,proto3" json:"key_header,omitempty"`                       // header that holds an API key; "": the gateway decides; level 2
-	RolesHead        uint64                 `protobuf:"varint,890,opt,name=roles_head,json=rolesHead,proto3" json:"roles_head,omitempty"`                      // event from which tokens were checked against the present roles; 0: gateways get no rule. Level 5
-	ApplicationsHead uint64                 `protobuf:"varint,891,opt,name=applications_head,json=applicationsHead,proto3" json:"applications_head,omitempty"` // event that last withdrew an application. Level 5
-	Description      string                 `protobuf:"bytes,920,opt,name=description,proto3" json:"description,omitempty"`                                    // for the catalogue. Level 5
-	Address          string                 `protobuf:"bytes,921,opt,name=address,proto3" json:"address,omitempty"`                                            // URL at which developers call the API. Level 5
-	LastImport       *APIImport             `protobuf:"bytes,922,opt,name=last_import,json=lastImport,proto3" json:"last_import,omitempty"`                    // Level 5
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
-}
-
-func (x *API) Reset() {
-	*x = API{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[6]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *API) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*API) ProtoMessage() {}
-
-func (x *API) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[6]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use API.ProtoReflect.Descriptor instead.
-func (*API) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{6}
-}
-
-func (x *API) GetTenant() string {
-	if x != nil {
-		return x.Tenant
-	}
-	return ""
-}
-
-func (x *API) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *API) GetVersion() string {
-	if x != nil {
-		return x.Version
-	}
-	return ""
-}
-
-func (x *API) GetContext() string {
-	if x != nil {
-		return x.Context
-	}
-	return ""
-}
-
-func (x *API) GetDisabled() bool {
-	if x != nil {
-		return x.Disabled
-	}
-	return false
-}
-
-func (x *API) GetEveryKeyManager() bool {
-	if x != nil {
-		return x.EveryKeyManager
-	}
-	return false
-}
-
-func (x *API) GetKeyManagers() []*KeyManagerRef {
-	if x != nil {
-		return x.KeyManagers
-	}
-	return nil
-}
-
-func (x *API) GetAudience() []string {
-	if x != nil {
-		return x.Audience
-	}
-	return nil
-}
-
-func (x *API) GetResources() []*APIResource {
-	if x != nil {
-		return x.Resources
-	}
-	return nil
-}
-
-func (x *API) GetScopes() []string {
-	if x != nil {
-		return x.Scopes
-	}
-	return nil
-}
-
-func (x *API) GetKind() string {
-	if x != nil {
-		return x.Kind
-	}
-	return ""
-}
-
-func (x *API) GetCreatedAt() int64 {
-	if x != nil {
-		return x.CreatedAt
-	}
-	return 0
-}
-
-func (x *API) GetUpdatedAt() int64 {
-	if x != nil {
-		return x.UpdatedAt
-	}
-	return 0
-}
-
-func (x *API) GetGeneration() uint64 {
-	if x != nil {
-		return x.Generation
-	}
-	return 0
-}
-
-func (x *API) GetAudienceAccess() *AudienceAccess {
-	if x != nil {
-		return x.AudienceAccess
-	}
-	return nil
-}
-
-func (x *API) GetAccessTokenTyp() string {
-	if x != nil {
-		return x.AccessTokenTyp
-	}
-	return ""
-}
-
-func (x *API) GetNormalAudience() []string {
-	if x != nil {
-		return x.NormalAudience
-	}
-	return nil
-}
-
-func (x *API) GetKeyBinding() uint64 {
-	if x != nil {
-		return x.KeyBinding
-	}
-	return 0
-}
-
-func (x *API) GetKeysOff() bool {
-	if x != nil {
-		return x.KeysOff
-	}
-	return false
-}
-
-func (x *API) GetKeyHeader() string {
-	if x != nil {
-		return x.KeyHeader
-	}
-	return ""
-}
-
-func (x *API) GetRolesHead() uint64 {
-	if x != nil {
-		return x.RolesHead
-	}
-	return 0
-}
-
-func (x *API) GetApplicationsHead() uint64 {
-	if x != nil {
-		return x.ApplicationsHead
-	}
-	return 0
-}
-
-func (x *API) GetDescription() string {
-	if x != nil {
-		return x.Description
-	}
-	return ""
-}
-
-func (x *API) GetAddress() string {
-	if x != nil {
-		return x.Address
-	}
-	return ""
-}
-
-func (x *API) GetLastImport() *APIImport {
-	if x != nil {
-		return x.LastImport
-	}
-	return nil
-}
-
-// APIImport is what the next import of an API's document needs to know of the last. Level 5.
-type APIImport struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Baseline      []byte                 `protobuf:"bytes,1,opt,name=baseline,proto3" json:"baseline,omitempty"` // hashes of what the document said; see apiimport.Merge
-	Schemes       []*ClaimMapping        `protobuf:"bytes,2,rep,name=schemes,proto3" json:"schemes,omitempty"`   // from a security scheme to the scope that stands in for it
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *APIImport) Reset() {
-	*x = APIImport{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[7]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *APIImport) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*APIImport) ProtoMessage() {}
-
-func (x *APIImport) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[7]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use APIImport.ProtoReflect.Descriptor instead.
-func (*APIImport) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{7}
-}
-
-func (x *APIImport) GetBaseline() []byte {
-	if x != nil {
-		return x.Baseline
-	}
-	return nil
-}
-
-func (x *APIImport) GetSchemes() []*ClaimMapping {
-	if x != nil {
-		return x.Schemes
-	}
-	return nil
-}
-
-// ScopeSet lists scopes that a token needs together. Level 5.
-type ScopeSet struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Scopes        []string               `protobuf:"bytes,1,rep,name=scopes,proto3" json:"scopes,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *ScopeSet) Reset() {
-	*x = ScopeSet{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[8]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *ScopeSet) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*ScopeSet) ProtoMessage() {}
-
-func (x *ScopeSet) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[8]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use ScopeSet.ProtoReflect.Descriptor instead.
-func (*ScopeSet) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{8}
-}
-
-func (x *ScopeSet) GetScopes() []string {
-	if x != nil {
-		return x.Scopes
-	}
-	return nil
-}
-
-// Subscriber holds what gateways need of a client or an application to enforce an AudienceAccess. Level 5.
-type Subscriber struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`               // "KEY MANAGER ID/CLIENT ID" or "app/APPLICATION ID"
-	Application   string                 `protobuf:"bytes,3,opt,name=application,proto3" json:"application,omitempty"` // of a client, as in AudienceAccess
-	Audiences     []string               `protobuf:"bytes,4,rep,name=audiences,proto3" json:"audiences,omitempty"`     // that an administrator has assigned to a client
-	Roles         []string               `protobuf:"bytes,5,rep,name=roles,proto3" json:"roles,omitempty"`             // of an application's owner
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *Subscriber) Reset() {
-	*x = Subscriber{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[9]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *Subscriber) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*Subscriber) ProtoMessage() {}
-
-func (x *Subscriber) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[9]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use Subscriber.ProtoReflect.Descriptor instead.
-func (*Subscriber) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{9}
-}
-
-func (x *Subscriber) GetTenant() string {
-	if x != nil {
-		return x.Tenant
-	}
-	return ""
-}
-
-func (x *Subscriber) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *Subscriber) GetApplication() string {
-	if x != nil {
-		return x.Application
-	}
-	return ""
-}
-
-func (x *Subscriber) GetAudiences() []string {
-	if x != nil {
-		return x.Audiences
-	}
-	return nil
-}
-
-func (x *Subscriber) GetRoles() []string {
-	if x != nil {
-		return x.Roles
-	}
-	return nil
-}
-
-// SubscriberFilter lists the roles and audiences that a tenant's restricted APIs have ever named. A Subscriber
-// has no others. Level 5.
-type SubscriberFilter struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Roles         []string               `protobuf:"bytes,2,rep,name=roles,proto3" json:"roles,omitempty"`         // sorted
-	Audiences     []string               `protobuf:"bytes,3,rep,name=audiences,proto3" json:"audiences,omitempty"` // sorted; of a URL only the host
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *SubscriberFilter) Reset() {
-	*x = SubscriberFilter{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[10]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *SubscriberFilter) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*SubscriberFilter) ProtoMessage() {}
-
-func (x *SubscriberFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[10]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use SubscriberFilter.ProtoReflect.Descriptor instead.
-func (*SubscriberFilter) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{10}
-}
-
-func (x *SubscriberFilter) GetTenant() string {
-	if x != nil {
-		return x.Tenant
-	}
-	return ""
-}
-
-func (x *SubscriberFilter) GetRoles() []string {
-	if x != nil {
-		return x.Roles
-	}
-	return nil
-}
-
-func (x *SubscriberFilter) GetAudiences() []string {
-	if x != nil {
-		return x.Audiences
-	}
-	return nil
-}
-
-// AudienceAccess says who may get tokens for the audience of an API. Level 2.
-type AudienceAccess struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	All           bool                   `protobuf:"varint,1,opt,name=all,proto3" json:"all,omitempty"`
-	Roles         []string               `protobuf:"bytes,2,rep,name=roles,proto3" json:"roles,omitempty"`
-	Applications  []string               `protobuf:"bytes,3,rep,name=applications,proto3" json:"applications,omitempty"` // ids; "tenant/id" for an application that another tenant shares
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *AudienceAccess) Reset() {
-	*x = AudienceAccess{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[11]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *AudienceAccess) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*AudienceAccess) ProtoMessage() {}
-
-func (x *AudienceAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[11]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use AudienceAccess.ProtoReflect.Descriptor instead.
-func (*AudienceAccess) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{11}
-}
-
-func (x *AudienceAccess) GetAll() bool {
-	if x != nil {
-		return x.All
-	}
-	return false
-}
-
-func (x *AudienceAccess) GetRoles() []string {
-	if x != nil {
-		return x.Roles
-	}
-	return nil
-}
-
-func (x *AudienceAccess) GetApplications() []string {
-	if x != nil {
-		return x.Applications
-	}
-	return nil
-}
-
-// AudienceRule holds what the token endpoint needs of an API or an application, whose own rows are
-// not in memory. Level 2.
-type AudienceRule struct {
-	state           protoimpl.MessageState `protogen:"open.v1"`
-	Access          *AudienceAccess        `protobuf:"bytes,1,opt,name=access,proto3" json:"access,omitempty"`                                          // of an API
-	AccessTokenTyp  string                 `protobuf:"bytes,2,opt,name=access_token_typ,json=accessTokenTyp,proto3" json:"access_token_typ,omitempty"`  // of an API
-	DefaultAudience string                 `protobuf:"bytes,3,opt,name=default_audience,json=defaultAudience,proto3" json:"default_audience,omitempty"` // of an application
-	Mcp             *MCPScopes             `protobuf:"bytes,510,opt,name=mcp,proto3" json:"mcp,omitempty"`                                              // of an API that is an MCP server
-	Dormant         bool                   `protobuf:"varint,880,opt,name=dormant,proto3" json:"dormant,omitempty"`                                     // the API takes none of our tokens now: its rule refuses, but gives nothing; level 5
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
-}
-
-func (x *AudienceRule) Reset() {
-	*x = AudienceRule{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[12]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *AudienceRule) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*AudienceRule) ProtoMessage() {}
-
-func (x *AudienceRule) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[12]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use AudienceRule.ProtoReflect.Descriptor instead.
-func (*AudienceRule) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{12}
-}
-
-func (x *AudienceRule) GetAccess() *AudienceAccess {
-	if x != nil {
-		return x.Access
-	}
-	return nil
-}
-
-func (x *AudienceRule) GetAccessTokenTyp() string {
-	if x != nil {
-		return x.AccessTokenTyp
-	}
-	return ""
-}
-
-func (x *AudienceRule) GetDefaultAudience() string {
-	if x != nil {
-		return x.DefaultAudience
-	}
-	return ""
-}
-
-func (x *AudienceRule) GetMcp() *MCPScopes {
-	if x != nil {
-		return x.Mcp
-	}
-	return nil
-}
-
-func (x *AudienceRule) GetDormant() bool {
-	if x != nil {
-		return x.Dormant
-	}
-	return false
-}
-
-// MCPScopes lists the scopes of an MCP server. Level 2.
-type MCPScopes struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	ServerWide    []string               `protobuf:"bytes,1,rep,name=server_wide,json=serverWide,proto3" json:"server_wide,omitempty"`
-	All           []string               `protobuf:"bytes,2,rep,name=all,proto3" json:"all,omitempty"` // of every rule, sorted
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *MCPScopes) Reset() {
-	*x = MCPScopes{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[13]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *MCPScopes) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*MCPScopes) ProtoMessage() {}
-
-func (x *MCPScopes) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[13]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use MCPScopes.ProtoReflect.Descriptor instead.
-func (*MCPScopes) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{13}
-}
-
-func (x *MCPScopes) GetServerWide() []string {
-	if x != nil {
-		return x.ServerWide
-	}
-	return nil
-}
-
-func (x *MCPScopes) GetAll() []string {
-	if x != nil {
-		return x.All
-	}
-	return nil
-}
-
-// KeyManagerRef refers to a key manager by name and id, so it does not match a recreated key
-// manager with the same name. Level 1.
-type KeyManagerRef struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Id            uint64                 `protobuf:"varint,2,opt,name=id,proto3" json:"id,omitempty"` // 0: the built-in key manager
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *KeyManagerRef) Reset() {
-	*x = KeyManagerRef{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[14]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *KeyManagerRef) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*KeyManagerRef) ProtoMessage() {}
-
-func (x *KeyManagerRef) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[14]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use KeyManagerRef.ProtoReflect.Descriptor instead.
-func (*KeyManagerRef) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{14}
-}
-
-func (x *KeyManagerRef) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *KeyManagerRef) GetId() uint64 {
-	if x != nil {
-		return x.Id
-	}
-	return 0
-}
-
-// APIResource lists the scopes that a part of an API requires. Level 1.
-type APIResource struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Method        string                 `protobuf:"bytes,1,opt,name=method,proto3" json:"method,omitempty"`                          // "" or *: any
-	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`                              // for example /orders/{id} or /orders/*
-	Scopes        []string               `protobuf:"bytes,3,rep,name=scopes,proto3" json:"scopes,omitempty"`                          // a token needs one of these scopes; empty: none is required
-	McpMethod     string                 `protobuf:"bytes,510,opt,name=mcp_method,json=mcpMethod,proto3" json:"mcp_method,omitempty"` // instead of method and path; a token then needs all scopes. Level 2.
-	McpName       string                 `protobuf:"bytes,511,opt,name=mcp_name,json=mcpName,proto3" json:"mcp_name,omitempty"`       // with mcp_method; "": any. Level 2.
-	Tool          string                 `protobuf:"bytes,512,opt,name=tool,proto3" json:"tool,omitempty"`                            // short for the mcp_method tools/call with this mcp_name. Level 2.
-	Public        bool                   `protobuf:"varint,360,opt,name=public,proto3" json:"public,omitempty"`                       // a request needs no token. Level 2.
-	ScopeSets     []*ScopeSet            `protobuf:"bytes,920,rep,name=scope_sets,json=scopeSets,proto3" json:"scope_sets,omitempty"` // instead of scopes: a token needs any one set. Level 5.
-	Closed        bool                   `protobuf:"varint,921,opt,name=closed,proto3" json:"closed,omitempty"`                       // every request is refused. Level 5.
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *APIResource) Reset() {
-	*x = APIResource{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[15]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *APIResource) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*APIResource) ProtoMessage() {}
-
-func (x *APIResource) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[15]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use APIResource.ProtoReflect.Descriptor instead.
-func (*APIResource) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{15}
-}
-
-func (x *APIResource) GetMethod() string {
-	if x != nil {
-		return x.Method
-	}
-	return ""
-}
-
-func (x *APIResource) GetPath() string {
-	if x != nil {
-		return x.Path
-	}
-	return ""
-}
-
-func (x *APIResource) GetScopes() []string {
-	if x != nil {
-		return x.Scopes
-	}
-	return nil
-}
-
-func (x *APIResource) GetMcpMethod() string {
-	if x != nil {
-		return x.McpMethod
-	}
-	return ""
-}
-
-func (x *APIResource) GetMcpName() string {
-	if x != nil {
-		return x.McpName
-	}
-	return ""
-}
-
-func (x *APIResource) GetTool() string {
-	if x != nil {
-		return x.Tool
-	}
-	return ""
-}
-
-func (x *APIResource) GetPublic() bool {
-	if x != nil {
-		return x.Public
-	}
-	return false
-}
-
-func (x *APIResource) GetScopeSets() []*ScopeSet {
-	if x != nil {
-		return x.ScopeSets
-	}
-	return nil
-}
-
-func (x *APIResource) GetClosed() bool {
-	if x != nil {
-		return x.Closed
-	}
-	return false
-}
-
 var File_fsm_state_keymanagers_proto protoreflect.FileDescriptor
 
 const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\n" +
-	"\x1bfsm/state/keymanagers.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/signals.proto\"\x98\n" +
+	"\x1bfsm/state/keymanagers.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/signals.proto\"\x96\n" +
 	"\n" +
 	"\n" +
 	"KeyManager\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02id\x18\x03 \x01(\x04R\x02id\x12!\n" +
-	"\fdisplay_name\x18\x04 \x01(\tR\vdisplayName\x12 \n" +
-	"\vdescription\x18\x05 \x01(\tR\vdescription\x12\x12\n" +
-	"\x04type\x18\x06 \x01(\tR\x04type\x12\x1a\n" +
+	"\x02id\x18\x03 \x01(\x04R\x02id\x12\x12\n" +
+	"\x04type\x18\x04 \x01(\tR\x04type\x12!\n" +
+	"\fdisplay_name\x18\x05 \x01(\tR\vdisplayName\x12 \n" +
+	"\vdescription\x18\x06 \x01(\tR\vdescription\x12\x1a\n" +
 	"\bdisabled\x18\a \x01(\bR\bdisabled\x12\x16\n" +
 	"\x06global\x18\b \x01(\bR\x06global\x12\x16\n" +
-	"\x06issuer\x18\t \x01(\tR\x06issuer\x12\x14\n" +
-	"\x05alias\x18\n" +
-	" \x01(\tR\x05alias\x12$\n" +
+	"\x06issuer\x18\t \x01(\tR\x06issuer\x12'\n" +
+	"\x0ffurther_issuers\x18\n" +
+	" \x03(\tR\x0efurtherIssuers\x12$\n" +
 	"\x0ewell_known_url\x18\v \x01(\tR\fwellKnownUrl\x12C\n" +
 	"\tendpoints\x18\f \x01(\v2%.keyraft.state.v1.KeyManagerEndpointsR\tendpoints\x12+\n" +
 	"\x11certificates_kind\x18\r \x01(\tR\x10certificatesKind\x12\"\n" +
-	"\fcertificates\x18\x0e \x01(\tR\fcertificates\x12\x1f\n" +
-	"\vgrant_types\x18\x0f \x03(\tR\n" +
-	"grantTypes\x12,\n" +
-	"\x12consumer_key_claim\x18\x10 \x01(\tR\x10consumerKeyClaim\x12!\n" +
-	"\fscopes_claim\x18\x11 \x01(\tR\vscopesClaim\x12E\n" +
-	"\x0eclaim_mappings\x18\x12 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\rclaimMappings\x12F\n" +
-	"\x0etoken_handling\x18\x13 \x03(\v2\x1f.keyraft.state.v1.TokenHandlingR\rtokenHandling\x12\x1e\n" +
+	"\fcertificates\x18\x0e \x01(\tR\fcertificates\x12B\n" +
 	"\n" +
-	"introspect\x18\x14 \x01(\bR\n" +
-	"introspect\x12\"\n" +
-	"\fregistration\x18\x15 \x01(\bR\fregistration\x12)\n" +
-	"\x10token_generation\x18\x16 \x01(\bR\x0ftokenGeneration\x12\x1e\n" +
-	"\vout_of_band\x18\x17 \x01(\bR\toutOfBand\x12\x1d\n" +
+	"connection\x18\x0f \x03(\v2\".keyraft.state.v1.ConnectorSettingR\n" +
+	"connection\x12\x1d\n" +
 	"\n" +
-	"token_type\x18\x18 \x01(\tR\ttokenType\x12\x1e\n" +
+	"token_type\x18\x10 \x01(\tR\ttokenType\x12\x14\n" +
+	"\x05alias\x18\x11 \x01(\tR\x05alias\x12F\n" +
+	"\x0etoken_handling\x18\x12 \x03(\v2\x1f.keyraft.state.v1.TokenHandlingR\rtokenHandling\x12\x1e\n" +
 	"\n" +
-	"permission\x18\x19 \x01(\tR\n" +
+	"introspect\x18\x13 \x01(\bR\n" +
+	"introspect\x12,\n" +
+	"\x12consumer_key_claim\x18\x14 \x01(\tR\x10consumerKeyClaim\x12!\n" +
+	"\fscopes_claim\x18\x15 \x01(\tR\vscopesClaim\x12E\n" +
+	"\x0eclaim_mappings\x18\x16 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\rclaimMappings\x12\"\n" +
+	"\fregistration\x18\x17 \x01(\bR\fregistration\x12)\n" +
+	"\x10token_generation\x18\x18 \x01(\bR\x0ftokenGeneration\x12\x1e\n" +
+	"\vout_of_band\x18\x19 \x01(\bR\toutOfBand\x12\x1f\n" +
+	"\vgrant_types\x18\x1a \x03(\tR\n" +
+	"grantTypes\x12C\n" +
+	"\vconstraints\x18\x1b \x03(\v2!.keyraft.state.v1.FieldConstraintR\vconstraints\x12\x1e\n" +
+	"\n" +
+	"permission\x18\x1c \x01(\tR\n" +
 	"permission\x12\x14\n" +
-	"\x05roles\x18\x1a \x03(\tR\x05roles\x12B\n" +
+	"\x05roles\x18\x1d \x03(\tR\x05roles\x12+\n" +
+	"\x11notify_credential\x18\x1e \x01(\fR\x10notifyCredential\x123\n" +
+	"\asignals\x18\x1f \x01(\v2\x19.keyraft.state.v1.SignalsR\asignals\x12\x1d\n" +
 	"\n" +
-	"connection\x18\x1b \x03(\v2\".keyraft.state.v1.ConnectorSettingR\n" +
-	"connection\x12C\n" +
-	"\vconstraints\x18\x1c \x03(\v2!.keyraft.state.v1.FieldConstraintR\vconstraints\x12\x1d\n" +
+	"created_at\x18  \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
-	"created_at\x18\x1d \x01(\x03R\tcreatedAt\x12\x1d\n" +
+	"updated_at\x18! \x01(\x03R\tupdatedAt\x12\x1e\n" +
 	"\n" +
-	"updated_at\x18\x1e \x01(\x03R\tupdatedAt\x12\x1e\n" +
-	"\n" +
-	"generation\x18\x1f \x01(\x04R\n" +
-	"generation\x12'\n" +
-	"\x0ffurther_issuers\x18  \x03(\tR\x0efurtherIssuers\x12,\n" +
-	"\x11notify_credential\x18\xb4\x01 \x01(\fR\x10notifyCredential\x124\n" +
-	"\asignals\x18\xf4\b \x01(\v2\x19.keyraft.state.v1.SignalsR\asignals\"\xb1\x02\n" +
+	"generation\x18\" \x01(\x04R\n" +
+	"generation\"\xb1\x02\n" +
 	"\x13KeyManagerEndpoints\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x1c\n" +
 	"\tauthorize\x18\x02 \x01(\tR\tauthorize\x12\x1e\n" +
@@ -1628,87 +801,7 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\x02id\x18\x03 \x01(\x04R\x02id\x12\x12\n" +
 	"\x04jwks\x18\x04 \x01(\fR\x04jwks\x12\x1d\n" +
 	"\n" +
-	"fetched_at\x18\x05 \x01(\x03R\tfetchedAt\"\x9f\a\n" +
-	"\x03API\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
-	"\aversion\x18\x03 \x01(\tR\aversion\x12\x18\n" +
-	"\acontext\x18\x04 \x01(\tR\acontext\x12\x1a\n" +
-	"\bdisabled\x18\x05 \x01(\bR\bdisabled\x12*\n" +
-	"\x11every_key_manager\x18\x06 \x01(\bR\x0feveryKeyManager\x12B\n" +
-	"\fkey_managers\x18\a \x03(\v2\x1f.keyraft.state.v1.KeyManagerRefR\vkeyManagers\x12\x1a\n" +
-	"\baudience\x18\b \x03(\tR\baudience\x12;\n" +
-	"\tresources\x18\t \x03(\v2\x1d.keyraft.state.v1.APIResourceR\tresources\x12\x16\n" +
-	"\x06scopes\x18\n" +
-	" \x03(\tR\x06scopes\x12\x13\n" +
-	"\x04kind\x18\xfe\x03 \x01(\tR\x04kind\x12\x1d\n" +
-	"\n" +
-	"created_at\x18\v \x01(\x03R\tcreatedAt\x12\x1d\n" +
-	"\n" +
-	"updated_at\x18\f \x01(\x03R\tupdatedAt\x12\x1e\n" +
-	"\n" +
-	"generation\x18\r \x01(\x04R\n" +
-	"generation\x12J\n" +
-	"\x0faudience_access\x18\xc0\x02 \x01(\v2 .keyraft.state.v1.AudienceAccessR\x0eaudienceAccess\x12)\n" +
-	"\x10access_token_typ\x18\xc1\x02 \x01(\tR\x0eaccessTokenTyp\x12(\n" +
-	"\x0fnormal_audience\x18\xc2\x02 \x03(\tR\x0enormalAudience\x12 \n" +
-	"\vkey_binding\x18\xa6\x04 \x01(\x04R\n" +
-	"keyBinding\x12\x1a\n" +
-	"\bkeys_off\x18\xa7\x04 \x01(\bR\akeysOff\x12\x1e\n" +
-	"\n" +
-	"key_header\x18\xa8\x04 \x01(\tR\tkeyHeader\x12\x1e\n" +
-	"\n" +
-	"roles_head\x18\xfa\x06 \x01(\x04R\trolesHead\x12,\n" +
-	"\x11applications_head\x18\xfb\x06 \x01(\x04R\x10applicationsHead\x12!\n" +
-	"\vdescription\x18\x98\a \x01(\tR\vdescription\x12\x19\n" +
-	"\aaddress\x18\x99\a \x01(\tR\aaddress\x12=\n" +
-	"\vlast_import\x18\x9a\a \x01(\v2\x1b.keyraft.state.v1.APIImportR\n" +
-	"lastImport\"a\n" +
-	"\tAPIImport\x12\x1a\n" +
-	"\bbaseline\x18\x01 \x01(\fR\bbaseline\x128\n" +
-	"\aschemes\x18\x02 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\aschemes\"\"\n" +
-	"\bScopeSet\x12\x16\n" +
-	"\x06scopes\x18\x01 \x03(\tR\x06scopes\"\x8e\x01\n" +
-	"\n" +
-	"Subscriber\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
-	"\vapplication\x18\x03 \x01(\tR\vapplication\x12\x1c\n" +
-	"\taudiences\x18\x04 \x03(\tR\taudiences\x12\x14\n" +
-	"\x05roles\x18\x05 \x03(\tR\x05roles\"^\n" +
-	"\x10SubscriberFilter\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x14\n" +
-	"\x05roles\x18\x02 \x03(\tR\x05roles\x12\x1c\n" +
-	"\taudiences\x18\x03 \x03(\tR\taudiences\"\\\n" +
-	"\x0eAudienceAccess\x12\x10\n" +
-	"\x03all\x18\x01 \x01(\bR\x03all\x12\x14\n" +
-	"\x05roles\x18\x02 \x03(\tR\x05roles\x12\"\n" +
-	"\fapplications\x18\x03 \x03(\tR\fapplications\"\xe8\x01\n" +
-	"\fAudienceRule\x128\n" +
-	"\x06access\x18\x01 \x01(\v2 .keyraft.state.v1.AudienceAccessR\x06access\x12(\n" +
-	"\x10access_token_typ\x18\x02 \x01(\tR\x0eaccessTokenTyp\x12)\n" +
-	"\x10default_audience\x18\x03 \x01(\tR\x0fdefaultAudience\x12.\n" +
-	"\x03mcp\x18\xfe\x03 \x01(\v2\x1b.keyraft.state.v1.MCPScopesR\x03mcp\x12\x19\n" +
-	"\adormant\x18\xf0\x06 \x01(\bR\adormant\">\n" +
-	"\tMCPScopes\x12\x1f\n" +
-	"\vserver_wide\x18\x01 \x03(\tR\n" +
-	"serverWide\x12\x10\n" +
-	"\x03all\x18\x02 \x03(\tR\x03all\"3\n" +
-	"\rKeyManagerRef\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\x04R\x02id\"\x90\x02\n" +
-	"\vAPIResource\x12\x16\n" +
-	"\x06method\x18\x01 \x01(\tR\x06method\x12\x12\n" +
-	"\x04path\x18\x02 \x01(\tR\x04path\x12\x16\n" +
-	"\x06scopes\x18\x03 \x03(\tR\x06scopes\x12\x1e\n" +
-	"\n" +
-	"mcp_method\x18\xfe\x03 \x01(\tR\tmcpMethod\x12\x1a\n" +
-	"\bmcp_name\x18\xff\x03 \x01(\tR\amcpName\x12\x13\n" +
-	"\x04tool\x18\x80\x04 \x01(\tR\x04tool\x12\x17\n" +
-	"\x06public\x18\xe8\x02 \x01(\bR\x06public\x12:\n" +
-	"\n" +
-	"scope_sets\x18\x98\a \x03(\v2\x1a.keyraft.state.v1.ScopeSetR\tscopeSets\x12\x17\n" +
-	"\x06closed\x18\x99\a \x01(\bR\x06closedB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	"fetched_at\x18\x05 \x01(\x03R\tfetchedAtB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_keymanagers_proto_rawDescOnce sync.Once
@@ -1722,7 +815,7 @@ func file_fsm_state_keymanagers_proto_rawDescGZIP() []byte {
 	return file_fsm_state_keymanagers_proto_rawDescData
 }
 
-var file_fsm_state_keymanagers_proto_msgTypes = make([]protoimpl.MessageInfo, 16)
+var file_fsm_state_keymanagers_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_fsm_state_keymanagers_proto_goTypes = []any{
 	(*KeyManager)(nil),          // 0: keyraft.state.v1.KeyManager
 	(*KeyManagerEndpoints)(nil), // 1: keyraft.state.v1.KeyManagerEndpoints
@@ -1730,39 +823,21 @@ var file_fsm_state_keymanagers_proto_goTypes = []any{
 	(*ConnectorSetting)(nil),    // 3: keyraft.state.v1.ConnectorSetting
 	(*FieldConstraint)(nil),     // 4: keyraft.state.v1.FieldConstraint
 	(*KeyManagerKeys)(nil),      // 5: keyraft.state.v1.KeyManagerKeys
-	(*API)(nil),                 // 6: keyraft.state.v1.API
-	(*APIImport)(nil),           // 7: keyraft.state.v1.APIImport
-	(*ScopeSet)(nil),            // 8: keyraft.state.v1.ScopeSet
-	(*Subscriber)(nil),          // 9: keyraft.state.v1.Subscriber
-	(*SubscriberFilter)(nil),    // 10: keyraft.state.v1.SubscriberFilter
-	(*AudienceAccess)(nil),      // 11: keyraft.state.v1.AudienceAccess
-	(*AudienceRule)(nil),        // 12: keyraft.state.v1.AudienceRule
-	(*MCPScopes)(nil),           // 13: keyraft.state.v1.MCPScopes
-	(*KeyManagerRef)(nil),       // 14: keyraft.state.v1.KeyManagerRef
-	(*APIResource)(nil),         // 15: keyraft.state.v1.APIResource
-	(*ClaimMapping)(nil),        // 16: keyraft.state.v1.ClaimMapping
-	(*Signals)(nil),             // 17: keyraft.state.v1.Signals
+	(*ClaimMapping)(nil),        // 6: keyraft.state.v1.ClaimMapping
+	(*Signals)(nil),             // 7: keyraft.state.v1.Signals
 }
 var file_fsm_state_keymanagers_proto_depIdxs = []int32{
-	1,  // 0: keyraft.state.v1.KeyManager.endpoints:type_name -> keyraft.state.v1.KeyManagerEndpoints
-	16, // 1: keyraft.state.v1.KeyManager.claim_mappings:type_name -> keyraft.state.v1.ClaimMapping
-	2,  // 2: keyraft.state.v1.KeyManager.token_handling:type_name -> keyraft.state.v1.TokenHandling
-	3,  // 3: keyraft.state.v1.KeyManager.connection:type_name -> keyraft.state.v1.ConnectorSetting
-	4,  // 4: keyraft.state.v1.KeyManager.constraints:type_name -> keyraft.state.v1.FieldConstraint
-	17, // 5: keyraft.state.v1.KeyManager.signals:type_name -> keyraft.state.v1.Signals
-	14, // 6: keyraft.state.v1.API.key_managers:type_name -> keyraft.state.v1.KeyManagerRef
-	15, // 7: keyraft.state.v1.API.resources:type_name -> keyraft.state.v1.APIResource
-	11, // 8: keyraft.state.v1.API.audience_access:type_name -> keyraft.state.v1.AudienceAccess
-	7,  // 9: keyraft.state.v1.API.last_import:type_name -> keyraft.state.v1.APIImport
-	16, // 10: keyraft.state.v1.APIImport.schemes:type_name -> keyraft.state.v1.ClaimMapping
-	11, // 11: keyraft.state.v1.AudienceRule.access:type_name -> keyraft.state.v1.AudienceAccess
-	13, // 12: keyraft.state.v1.AudienceRule.mcp:type_name -> keyraft.state.v1.MCPScopes
-	8,  // 13: keyraft.state.v1.APIResource.scope_sets:type_name -> keyraft.state.v1.ScopeSet
-	14, // [14:14] is the sub-list for method output_type
-	14, // [14:14] is the sub-list for method input_type
-	14, // [14:14] is the sub-list for extension type_name
-	14, // [14:14] is the sub-list for extension extendee
-	0,  // [0:14] is the sub-list for field type_name
+	1, // 0: keyraft.state.v1.KeyManager.endpoints:type_name -> keyraft.state.v1.KeyManagerEndpoints
+	3, // 1: keyraft.state.v1.KeyManager.connection:type_name -> keyraft.state.v1.ConnectorSetting
+	2, // 2: keyraft.state.v1.KeyManager.token_handling:type_name -> keyraft.state.v1.TokenHandling
+	6, // 3: keyraft.state.v1.KeyManager.claim_mappings:type_name -> keyraft.state.v1.ClaimMapping
+	4, // 4: keyraft.state.v1.KeyManager.constraints:type_name -> keyraft.state.v1.FieldConstraint
+	7, // 5: keyraft.state.v1.KeyManager.signals:type_name -> keyraft.state.v1.Signals
+	6, // [6:6] is the sub-list for method output_type
+	6, // [6:6] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_keymanagers_proto_init() }
@@ -1778,7 +853,7 @@ func file_fsm_state_keymanagers_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_keymanagers_proto_rawDesc), len(file_fsm_state_keymanagers_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   16,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -1,10 +1,6 @@
 package state
 
-import (
-	"errors"
-
-	"github.com/keyraft/keyraft/storage"
-)
+import "github.com/keyraft/keyraft/storage"
 
 // The kinds of objects whose last use is stored.
 const (
@@ -28,12 +24,8 @@ func (b *Batch) PutLastUse(tenant, kind, id string, u *LastUse) {
 	b.set(storage.Key(tableLastUses, tenant, kind, id), encode(u), nil)
 }
 
-// deleteLastUse looks first, because even the deletion of a missing row would change the running hash of old logs.
 func (b *Batch) deleteLastUse(tenant, kind, id string) {
-	key := storage.Key(tableLastUses, tenant, kind, id)
-	if _, err := b.w.Get(key); !errors.Is(err, storage.ErrNotFound) {
-		b.delete(key)
-	}
+	b.delete(storage.Key(tableLastUses, tenant, kind, id))
 }
 
 // OfSecret returns when the secret with this ID was last used, in Unix milliseconds, or 0. u may be nil.

@@ -4,7 +4,7 @@
 // 	protoc        v3.21.12
 // source: fsm/state/last_use.proto
 
-// Records of when clients and credentials were last used. The rules in records.proto apply.
+// Records of when clients and credentials were last used. The rules in options.proto apply.
 
 package state
 
@@ -23,7 +23,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// LastUse says when a client or an API key was last used (ADR 131). No decision depends on it. Level 5.
+// LastUse says when a client or an API key was last used (ADR 131). No decision depends on it.
 type LastUse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	CreatedAt     int64                  `protobuf:"varint,1,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"` // of the client, because a later client may have the same id; 0 for an API key
@@ -84,7 +84,7 @@ func (x *LastUse) GetSecrets() []*SecretUse {
 	return nil
 }
 
-// SecretUse says when one secret of a client was last used. Level 5.
+// SecretUse says when one secret of a client was last used.
 type SecretUse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`

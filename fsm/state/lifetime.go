@@ -1,7 +1,5 @@
 package state
 
-import "cmp"
-
 // Lifetimes in seconds. The state machine computes stored values from them, so all nodes must agree on them.
 // Changing one requires a new cluster feature level.
 const (
@@ -45,7 +43,7 @@ func (c *Client) UpdateLongestLifetime(t *Tenant, old *Client) {
 // this long if the same write ends the refresh tokens in another way.
 func LongestAccessLifetime(t *Tenant, c *Client) int64 {
 	return max(LongestLifetime(t, nil), t.GetSettings().GetIdTokenLifetime(),
-		cmp.Or(c.GetLongestAccessLifetime(), c.GetLongestLifetime()), c.GetAccessTokenLifetime(),
+		c.GetLongestAccessLifetime(), c.GetAccessTokenLifetime(),
 		c.GetUserAccessTokenLifetime(), c.GetIdTokenLifetime())
 }
 

@@ -8,7 +8,7 @@ import (
 
 // Opaque tokens are encoded and decoded by hand, because there are thousands per second. The protobuf library
 // takes three times as long and allocates per field. Tests compare both implementations against the schema in
-// records.proto.
+// tokens.proto.
 
 // Protobuf field numbers of OpaqueToken.
 const (

@@ -4,6 +4,11 @@
 // 	protoc        v3.21.12
 // source: fsm/state/options.proto
 
+// Rules for all records of the replicated state (docs/internals/architecture.md, "State and log"):
+//
+// Maps and floats are not allowed. Times are milliseconds since 1970 UTC on the cluster clock, unless the comment
+// says "seconds". A number that was released is never reused.
+
 package state
 
 import (

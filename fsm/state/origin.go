@@ -9,9 +9,6 @@ import (
 	"github.com/keyraft/keyraft/storage"
 )
 
-// OriginLevel is the feature level from which the end of a session, a consent or a provider is a revocation.
-const OriginLevel = 4
-
 // Origin says where a token, a session, an API key or an agent comes from. Ending any part of it ends the
 // credential (ADR 109). A token carries its origin in the claim derived_from, together with the origins of the
 // tokens that it was exchanged from. For a stored credential, the origin follows from its record. An empty field
@@ -87,13 +84,7 @@ func (v *View) HasSessionEnded(s *Session, user *User) bool {
 	if s.GetUser() != user.GetId() || s.GetCreatedAt() <= v.SessionsAfter(user) || v.HaveLoginsEnded(user, s.GetHead()) {
 		return true
 	}
-	if v.counters.Level < OriginLevel {
-		return false
-	}
-	// Below level 5, only this event tells that the user was deleted and came back with the same ID.
-	_, revoked := v.IsRevoked(s.GetTenant(), "", "subject", s.GetUser(), s.GetHead(), s.GetCreatedAt()/1000)
-	return revoked && s.GetHead() != 0 ||
-		v.HasEnded(s.GetTenant(), &Origin{Store: user.GetStore(), Provider: s.GetIdentityProvider()}, s.GetHead())
+	return v.HasEnded(s.GetTenant(), &Origin{Store: user.GetStore(), Provider: s.GetIdentityProvider()}, s.GetHead())
 }
 
 // HaveLoginsEnded reports whether all logins of the user or of her tenant were ended after the event number head.
@@ -102,13 +93,6 @@ func (v *View) HasSessionEnded(s *Session, user *User) bool {
 func (v *View) HaveLoginsEnded(user *User, head uint64) bool {
 	tenant, _ := v.Tenant(user.GetTenant())
 	return head < max(user.GetSessionsHead(), tenant.GetSessionsHead())
-}
-
-// SetProvider records the provider or realm that the user signed in with, if all nodes in v can store it.
-func (a *Authorization) SetProvider(v *View, id string) {
-	if v.counters.Level >= OriginLevel {
-		a.Provider = id
-	}
 }
 
 // ProviderLink returns the link to an identity provider, a directory or a realm.

@@ -4,7 +4,7 @@
 // 	protoc        v3.21.12
 // source: fsm/state/ownership.proto
 
-// Records of "keyraft apply". The rules in records.proto apply.
+// Records of "keyraft apply". The rules in options.proto apply.
 
 package state
 
@@ -23,8 +23,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Ownership says which folder of configuration files manages an object (ADR 99). It gives no access, and
-// the server never acts on it. Level 3.
+// Ownership says which folder of configuration files manages an object (ADR 99). It gives no access, and the server
+// never acts on it.
 type Ownership struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Tenant string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`

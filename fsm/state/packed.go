@@ -21,23 +21,22 @@ const (
 	firstCode  = 2 // the number of the first common field
 )
 
-// The protobuf field numbers of a Client that packing knows.
+// The protobuf field numbers of a Client that packing knows. Each has a tag of one byte, and the last is the highest.
 const (
 	fieldClientTenant  protowire.Number = 1
 	fieldClientID      protowire.Number = 2
 	fieldClientName    protowire.Number = 3
-	fieldAuthMethod    protowire.Number = 5
-	fieldScopes        protowire.Number = 8
-	fieldGrantTypes    protowire.Number = 9
-	fieldResponseTypes protowire.Number = 12
-	fieldTokenFormat   protowire.Number = 14
+	fieldGrantTypes    protowire.Number = 5
+	fieldResponseTypes protowire.Number = 6
+	fieldScopes        protowire.Number = 7
+	fieldAuthMethod    protowire.Number = 12
 )
 
 // packing holds what is needed to pack and check a client's record.
 type packing struct {
 	fields wireFields
-	common []string                     // encoded fields, by the number of their code
-	codes  [fieldTokenFormat + 1][]byte // by field number
+	common []string                    // encoded fields, by the number of their code
+	codes  [fieldAuthMethod + 1][]byte // by field number
 }
 
 // clientPacking returns the packing of a Client. There is room for 30 common fields.
@@ -54,7 +53,6 @@ var clientPacking = sync.OnceValue(func() *packing {
 	add(fieldGrantTypes, "client_credentials", "authorization_code", "refresh_token",
 		"urn:ietf:params:oauth:grant-type:device_code", "urn:ietf:params:oauth:grant-type:token-exchange", "urn:ietf:params:oauth:grant-type:jwt-bearer")
 	add(fieldResponseTypes, "code")
-	add(fieldTokenFormat, "jwt", "opaque")
 	return p
 })
 
@@ -106,7 +104,7 @@ func (p *packing) findCode(field, tenant, id []byte) byte {
 		return codeTenant
 	case number == fieldClientID && string(field[2:]) == string(id) && utf8.Valid(id):
 		return codeID
-	case number <= fieldTokenFormat:
+	case number <= fieldAuthMethod:
 		for _, code := range p.codes[number] {
 			if p.common[code>>3] == string(field) {
 				return code

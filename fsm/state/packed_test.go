@@ -18,11 +18,11 @@ import (
 func TestCommonFieldsTakeOneByte(t *testing.T) {
 	t.Parallel()
 	c := &Client{
-		Tenant: "default", Id: "app", AuthMethod: "private_key_jwt", Scopes: []string{"openid"}, AccessTokenFormat: "opaque",
+		Tenant: "default", Id: "app", AuthMethod: "private_key_jwt", Scopes: []string{"openid"},
 		GrantTypes: []string{"authorization_code", "refresh_token"}, ResponseTypes: []string{"code"},
 	}
 	row := makeRow(storage.Key(tableClients, "default", "app"), encode(c))
-	require.Len(t, rowValue(row), 8, "%q", row)
+	require.Len(t, rowValue(row), 7, "%q", row)
 	assert.Empty(t, cmp.Diff(c, decodeClient(row), protocmp.Transform()))
 	n := len(clientPacking().common)
 	assert.LessOrEqual(t, n, 1<<5, "%d codes do not fit into five bits", n)

@@ -11,10 +11,6 @@ import (
 	"github.com/keyraft/keyraft/storage"
 )
 
-// ReferenceLevel is the feature level from which the state machine keeps references intact (ADR 114). Changing
-// the results of the functions in this file requires a new level.
-const ReferenceLevel = 5
-
 // The kinds of records that others depend on.
 const (
 	RefScope  = "scope"
@@ -182,7 +178,7 @@ func (r Rules) has(ref Ref) (found bool) {
 }
 
 // CheckWrite returns a *MissingError if a record names what the tenant does not have. Any other error is a failed
-// read. The names in the stored version may stay, so that a rule that an upgrade, a restore or a forced deletion
+// read. The names in the stored version may stay, so that a rule that a restore or a forced deletion
 // has left incomplete can still be changed or disabled. newScopes are created with the record.
 func (r Rules) CheckWrite(record proto.Message, newScopes ...string) error {
 	created := []reference{{kind: RefScope, names: newScopes}}
@@ -312,7 +308,7 @@ func (r Rules) heldBackBy(name string) (users []Ref, err error) {
 	if err != nil || api == nil {
 		return nil, err
 	}
-	restricts := api.GetAudienceAccess() != nil && !api.GetAudienceAccess().GetAll()
+	restricts := api.NeedsSubscription()
 	isGuarded := func(audience string) bool {
 		return restricts && slices.Contains(api.GetNormalAudience(), oauth.NormalizeAudience(audience))
 	}

@@ -5,9 +5,6 @@ import (
 	"strconv"
 )
 
-// ConfirmLevel is the feature level from which the rotation of a refresh token is confirmed (ADR 123).
-const ConfirmLevel = 5
-
 // earlierRefreshKind marks, among the used one-time values, the refresh tokens before a family's previous one.
 const earlierRefreshKind = "refresh token"
 

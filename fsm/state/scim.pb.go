@@ -4,7 +4,7 @@
 // 	protoc        v3.21.12
 // source: fsm/state/scim.proto
 
-// Records of SCIM provisioning (ADR 138). The rules in records.proto apply.
+// Records of SCIM provisioning (ADR 138). The rules in options.proto apply.
 
 package state
 
@@ -23,7 +23,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// ScimSource is a system that provisions users and groups of a tenant. Level 5.
+// ScimSource is a system that provisions users and groups of a tenant.
 type ScimSource struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	Tenant           string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -148,7 +148,7 @@ func (x *ScimSource) GetGeneration() uint64 {
 	return 0
 }
 
-// ScimUser is what a source has said about a user. Level 5.
+// ScimUser is what a source has said about a user.
 type ScimUser struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Source        string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
@@ -241,7 +241,7 @@ func (x *ScimUser) GetAdopted() bool {
 	return false
 }
 
-// ScimGroup is what a source has said about a group. Level 5.
+// ScimGroup is what a source has said about a group.
 type ScimGroup struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Source        string                 `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
@@ -318,7 +318,7 @@ func (x *ScimGroup) GetUpdatedAt() int64 {
 	return 0
 }
 
-// ScimLeaver marks a hash of ScimUser.known_as whose user was disabled or deleted. Level 5.
+// ScimLeaver marks a hash of ScimUser.known_as whose user was disabled or deleted.
 type ScimLeaver struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Held          bool                   `protobuf:"varint,1,opt,name=held,proto3" json:"held,omitempty"`    // somebody other than the source disabled the user

@@ -56,8 +56,7 @@ func (v *View) IsRoleGranted(user *User, role string) bool {
 	if !v.HoldsRole(user, role) || v.isRoleWithheld(user, role) {
 		return false
 	}
-	// Below feature level 2, records do not store which roles were mapped.
-	return v.Counters().Level < 2 || !slices.Contains(user.GetStoreRoles(), role) || slices.Contains(user.GetMappedRoles(), role)
+	return !slices.Contains(user.GetStoreRoles(), role) || slices.Contains(user.GetMappedRoles(), role)
 }
 
 // HoldsRole reports whether the user has the role directly, not through a group. A role may come from a
@@ -150,7 +149,7 @@ func (v *View) KnowsScope(t *Tenant, name string) bool {
 // AllowsUnregistered reports whether the tenant has the scope even without a record: it is built in or matches one
 // of the scope_patterns, or the tenant does not refuse unknown scopes.
 func (v *View) AllowsUnregistered(t *Tenant, name string) bool {
-	return !t.GetSettings().GetKnownScopesOnly() || oauth.IsBuiltInScope(name) || v.MatchesScopePattern(t, name)
+	return !t.GetSettings().GetRefuseUnknownScopes() || oauth.IsBuiltInScope(name) || v.MatchesScopePattern(t, name)
 }
 
 // MatchesScopePattern reports whether one of the tenant's scope_patterns matches all of name.
@@ -159,18 +158,8 @@ func (v *View) MatchesScopePattern(t *Tenant, name string) bool {
 	return slices.ContainsFunc(patterns, func(r *regexp.Regexp) bool { return r.MatchString(name) })
 }
 
-// NewTenantSettings returns the default settings of a tenant in a cluster of the given feature level.
-func NewTenantSettings(level uint64) *TenantSettings {
-	s := &TenantSettings{}
-	s.SetRefuseUnknownScopes(level >= ReferenceLevel, level)
-	return s
-}
-
-// SetRefuseUnknownScopes turns the setting on or off. Below ReferenceLevel, it covers only the tokens of users.
-func (s *TenantSettings) SetRefuseUnknownScopes(on bool, level uint64) {
-	s.RefuseUnknownScopes = on
-	s.KnownScopesOnly = on && level >= ReferenceLevel
-}
+// NewTenantSettings returns the default settings of a tenant.
+func NewTenantSettings() *TenantSettings { return &TenantSettings{RefuseUnknownScopes: true} }
 
 // tenantPatterns caches the compiled scope_patterns of one version of a tenant record.
 type tenantPatterns struct {

@@ -7,8 +7,6 @@ import (
 )
 
 const (
-	// SignalLevel is the feature level from which logins at providers are recorded, and events are received.
-	SignalLevel = 5
 	// SignalKind marks the one-time values that stand for received events and logout tokens.
 	SignalKind = "signal"
 )

@@ -4,7 +4,7 @@
 // 	protoc        v3.21.12
 // source: fsm/state/signals.proto
 
-// Records that let key managers and identity providers end access here (ADR 139). The rules in records.proto apply.
+// Records that let key managers and identity providers end access here (ADR 139). The rules in options.proto apply.
 
 package state
 
@@ -23,7 +23,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Signals says how the events of a key manager or an identity provider arrive. Level 5.
+// Signals says how the events of a key manager or an identity provider arrive.
 type Signals struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Delivery        string                 `protobuf:"bytes,1,opt,name=delivery,proto3" json:"delivery,omitempty"`                             // poll, push; "": it has no Shared Signals stream
@@ -124,7 +124,7 @@ func (x *Signals) GetLogoutAudiences() []string {
 	return nil
 }
 
-// SignalStream is a Shared Signals stream as the leader has last seen it. Level 5.
+// SignalStream is a Shared Signals stream as the leader has last seen it.
 type SignalStream struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Tenant string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -290,7 +290,7 @@ func (x *SignalStream) GetLastEventAt() int64 {
 	return 0
 }
 
-// ProviderLogin is one login at an OpenID provider, and a part of the origin of all that comes from it. Level 5.
+// ProviderLogin is one login at an OpenID provider, and a part of the origin of all that comes from it.
 type ProviderLogin struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Tenant          string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -456,7 +456,7 @@ func (x *ProviderLogin) GetExpiresAt() int64 {
 	return 0
 }
 
-// ProviderAccount holds the names by which an OpenID provider's events may refer to a user. Level 5.
+// ProviderAccount holds the names by which an OpenID provider's events may refer to a user.
 type ProviderAccount struct {
 	state      protoimpl.MessageState `protogen:"open.v1"`
 	Tenant     string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`

@@ -6,9 +6,6 @@ import (
 	"github.com/keyraft/keyraft/storage"
 )
 
-// SubscriptionLevel is the feature level from which gateways enforce an API's audience_access.
-const SubscriptionLevel = 5
-
 // KindSubscriber is the kind of the event that announces a Subscriber to gateways.
 const KindSubscriber = "subscriber"
 
@@ -27,7 +24,7 @@ const ApplicationSubscriber = "app/"
 
 // NeedsSubscription reports whether the API admits only some applications or roles.
 func (a *API) NeedsSubscription() bool {
-	return a.GetAudienceAccess() != nil && !a.GetAudienceAccess().GetAll()
+	return a != nil && !a.GetAudienceAccess().GetAll()
 }
 
 // AssignedResources returns the client's resources if an administrator has chosen them. Developers can edit the

@@ -55,7 +55,6 @@ const (
 	tableConsumerKeys         byte = 0x2a // value: tenant/application/id
 	tableAudit                byte = 0x2b
 	tableAuditHeads           byte = 0x2c
-	tableClientsByScheme      byte = 0x2d
 	tableAgents               byte = 0x2e
 	tableAgentsByOwner        byte = 0x2f
 	tableAgentsByAncestor     byte = 0x30
@@ -231,10 +230,8 @@ var tables = []Table{
 		Restore: RestoreDerived, content: holdsIndex, owner: perTenantLate},
 	{Number: tableApplicationKeys, Name: "key of application", Key: "tenant|application|id", Record: &ApplicationKey{},
 		Restore: RestoreMerged, content: holdsConfig, owner: perTenantLate},
-	{Number: tablePendingChanges, Name: "errand", Key: "tenant|application|key", Record: &PendingChange{},
+	{Number: tablePendingChanges, Name: "pending change", Key: "tenant|application|key", Record: &PendingChange{},
 		Restore: RestoreMerged, content: holdsHistory, owner: perTenantLate},
-	{Number: tableClientsByScheme, Name: "client by scheme", Key: "tenant|scheme|client id",
-		Restore: RestoreDerived, content: holdsIndex, owner: perTenant},
 	{Number: tableDocumentClients, Name: "client by document", Key: "tenant|client id",
 		Restore: RestoreDerived, content: holdsIndex, owner: perTenant},
 	{Number: tableUserStores, Name: "user store", Key: "tenant|lower-case name", Record: &UserStore{},

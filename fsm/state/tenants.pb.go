@@ -4,7 +4,7 @@
 // 	protoc        v3.21.12
 // source: fsm/state/tenants.proto
 
-// Records that are part of a tenant. The rules in records.proto apply.
+// Records of tenants. The rules in options.proto apply.
 
 package state
 
@@ -23,7 +23,796 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Branding sets the look of a tenant's pages. Empty fields use Keyraft's defaults. Level 1.
+// Tenant is an issuer with its own clients, users and settings.
+type Tenant struct {
+	state       protoimpl.MessageState `protogen:"open.v1"`
+	Id          string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	DisplayName string                 `protobuf:"bytes,2,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
+	Disabled    bool                   `protobuf:"varint,3,opt,name=disabled,proto3" json:"disabled,omitempty"`
+	Hosts       []string               `protobuf:"bytes,4,rep,name=hosts,proto3" json:"hosts,omitempty"` // host names that serve the tenant at their root path
+	Branding    *Branding              `protobuf:"bytes,5,opt,name=branding,proto3" json:"branding,omitempty"`
+	Settings    *TenantSettings        `protobuf:"bytes,6,opt,name=settings,proto3" json:"settings,omitempty"`
+	// The state machine sets the rest.
+	LongestLifetime int64           `protobuf:"varint,7,opt,name=longest_lifetime,json=longestLifetime,proto3" json:"longest_lifetime,omitempty"` // seconds: longest default token lifetime that the tenant ever had
+	SessionsAfter   int64           `protobuf:"varint,8,opt,name=sessions_after,json=sessionsAfter,proto3" json:"sessions_after,omitempty"`       // milliseconds: sessions created up to this time are invalid
+	SessionsHead    uint64          `protobuf:"varint,9,opt,name=sessions_head,json=sessionsHead,proto3" json:"sessions_head,omitempty"`          // sessions and approvals with a lower head are invalid
+	FormerOutage    *FormerOutage   `protobuf:"bytes,10,opt,name=former_outage,json=formerOutage,proto3" json:"former_outage,omitempty"`
+	Deletion        *TenantDeletion `protobuf:"bytes,11,opt,name=deletion,proto3" json:"deletion,omitempty"` // set while the tenant is being deleted; it is then disabled
+	CreatedAt       int64           `protobuf:"varint,12,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	Generation      uint64          `protobuf:"varint,13,opt,name=generation,proto3" json:"generation,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *Tenant) Reset() {
+	*x = Tenant{}
+	mi := &file_fsm_state_tenants_proto_msgTypes[0]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Tenant) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Tenant) ProtoMessage() {}
+
+func (x *Tenant) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_tenants_proto_msgTypes[0]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Tenant.ProtoReflect.Descriptor instead.
+func (*Tenant) Descriptor() ([]byte, []int) {
+	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{0}
+}
+
+func (x *Tenant) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *Tenant) GetDisplayName() string {
+	if x != nil {
+		return x.DisplayName
+	}
+	return ""
+}
+
+func (x *Tenant) GetDisabled() bool {
+	if x != nil {
+		return x.Disabled
+	}
+	return false
+}
+
+func (x *Tenant) GetHosts() []string {
+	if x != nil {
+		return x.Hosts
+	}
+	return nil
+}
+
+func (x *Tenant) GetBranding() *Branding {
+	if x != nil {
+		return x.Branding
+	}
+	return nil
+}
+
+func (x *Tenant) GetSettings() *TenantSettings {
+	if x != nil {
+		return x.Settings
+	}
+	return nil
+}
+
+func (x *Tenant) GetLongestLifetime() int64 {
+	if x != nil {
+		return x.LongestLifetime
+	}
+	return 0
+}
+
+func (x *Tenant) GetSessionsAfter() int64 {
+	if x != nil {
+		return x.SessionsAfter
+	}
+	return 0
+}
+
+func (x *Tenant) GetSessionsHead() uint64 {
+	if x != nil {
+		return x.SessionsHead
+	}
+	return 0
+}
+
+func (x *Tenant) GetFormerOutage() *FormerOutage {
+	if x != nil {
+		return x.FormerOutage
+	}
+	return nil
+}
+
+func (x *Tenant) GetDeletion() *TenantDeletion {
+	if x != nil {
+		return x.Deletion
+	}
+	return nil
+}
+
+func (x *Tenant) GetCreatedAt() int64 {
+	if x != nil {
+		return x.CreatedAt
+	}
+	return 0
+}
+
+func (x *Tenant) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+// TenantSettings holds the rules and defaults of a tenant.
+type TenantSettings struct {
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Tokens.
+	SigningAlg              string       `protobuf:"bytes,1,opt,name=signing_alg,json=signingAlg,proto3" json:"signing_alg,omitempty"`                // "" is ES256
+	DefaultAudience         string       `protobuf:"bytes,2,opt,name=default_audience,json=defaultAudience,proto3" json:"default_audience,omitempty"` // "" is the issuer
+	ClaimRules              []*ClaimRule `protobuf:"bytes,3,rep,name=claim_rules,json=claimRules,proto3" json:"claim_rules,omitempty"`
+	AccessTokenLifetime     int64        `protobuf:"varint,4,opt,name=access_token_lifetime,json=accessTokenLifetime,proto3" json:"access_token_lifetime,omitempty"`               // seconds; 0 is the built-in default
+	UserAccessTokenLifetime int64        `protobuf:"varint,5,opt,name=user_access_token_lifetime,json=userAccessTokenLifetime,proto3" json:"user_access_token_lifetime,omitempty"` // seconds; 0: same as access_token_lifetime
+	IdTokenLifetime         int64        `protobuf:"varint,6,opt,name=id_token_lifetime,json=idTokenLifetime,proto3" json:"id_token_lifetime,omitempty"`
+	AllowNeverExpires       bool         `protobuf:"varint,7,opt,name=allow_never_expires,json=allowNeverExpires,proto3" json:"allow_never_expires,omitempty"` // allow tokens that never expire; only an operator can set it
+	// Refresh tokens.
+	RefreshTokenLifetime int64  `protobuf:"varint,8,opt,name=refresh_token_lifetime,json=refreshTokenLifetime,proto3" json:"refresh_token_lifetime,omitempty"` // seconds; 0 is the built-in default
+	RefreshIdleLifetime  int64  `protobuf:"varint,9,opt,name=refresh_idle_lifetime,json=refreshIdleLifetime,proto3" json:"refresh_idle_lifetime,omitempty"`
+	RefreshRotation      *bool  `protobuf:"varint,10,opt,name=refresh_rotation,json=refreshRotation,proto3,oneof" json:"refresh_rotation,omitempty"` // default for clients; unset: rotate
+	RefreshGrace         *int64 `protobuf:"varint,11,opt,name=refresh_grace,json=refreshGrace,proto3,oneof" json:"refresh_grace,omitempty"`
+	// Scopes.
+	RefuseUnknownScopes bool     `protobuf:"varint,12,opt,name=refuse_unknown_scopes,json=refuseUnknownScopes,proto3" json:"refuse_unknown_scopes,omitempty"` // a scope must be registered, be built in or match a pattern
+	ScopePatterns       []string `protobuf:"bytes,13,rep,name=scope_patterns,json=scopePatterns,proto3" json:"scope_patterns,omitempty"`                      // anchored RE2 patterns of scopes that need no registration
+	NarrowScopes        bool     `protobuf:"varint,14,opt,name=narrow_scopes,json=narrowScopes,proto3" json:"narrow_scopes,omitempty"`                        // drop scopes that the client may not have, instead of rejecting the request
+	DetailsTypes        []string `protobuf:"bytes,15,rep,name=details_types,json=detailsTypes,proto3" json:"details_types,omitempty"`                         // authorization_details types (RFC 9396) that the tenant's resources support
+	// Rules for all clients.
+	GrantTypes           []string `protobuf:"bytes,16,rep,name=grant_types,json=grantTypes,proto3" json:"grant_types,omitempty"`  // allowed grant types; empty: the defaults
+	RequirePar           bool     `protobuf:"varint,17,opt,name=require_par,json=requirePar,proto3" json:"require_par,omitempty"` // for every client (RFC 9126)
+	RequirePkce          bool     `protobuf:"varint,18,opt,name=require_pkce,json=requirePkce,proto3" json:"require_pkce,omitempty"`
+	RequireRequestObject bool     `protobuf:"varint,19,opt,name=require_request_object,json=requireRequestObject,proto3" json:"require_request_object,omitempty"` // require signed request objects (RFC 9101)
+	DpopBound            bool     `protobuf:"varint,20,opt,name=dpop_bound,json=dpopBound,proto3" json:"dpop_bound,omitempty"`                                    // require DPoP, except for clients with certificate-bound tokens
+	RedirectSchemes      []string `protobuf:"bytes,21,rep,name=redirect_schemes,json=redirectSchemes,proto3" json:"redirect_schemes,omitempty"`                   // schemes without a dot that redirect URIs may have
+	// Who may create clients.
+	Registration       *RegistrationPolicy `protobuf:"bytes,22,opt,name=registration,proto3" json:"registration,omitempty"`
+	DocumentHosts      []string            `protobuf:"bytes,23,rep,name=document_hosts,json=documentHosts,proto3" json:"document_hosts,omitempty"`                   // hosts whose Client ID Metadata Documents are accepted; "*": all; empty: none
+	MaxApplications    uint32              `protobuf:"varint,24,opt,name=max_applications,json=maxApplications,proto3" json:"max_applications,omitempty"`            // per user; 0: the built-in default
+	MaxApplicationKeys uint32              `protobuf:"varint,25,opt,name=max_application_keys,json=maxApplicationKeys,proto3" json:"max_application_keys,omitempty"` // per application
+	// Users.
+	Passwords             *PasswordPolicy `protobuf:"bytes,26,opt,name=passwords,proto3" json:"passwords,omitempty"`
+	PasswordHelpUrl       string          `protobuf:"bytes,27,opt,name=password_help_url,json=passwordHelpUrl,proto3" json:"password_help_url,omitempty"`                    // page that helps with a forgotten password
+	PasswordHelpText      string          `protobuf:"bytes,28,opt,name=password_help_text,json=passwordHelpText,proto3" json:"password_help_text,omitempty"`                 // text that helps with a forgotten password
+	DisableForgotPassword bool            `protobuf:"varint,29,opt,name=disable_forgot_password,json=disableForgotPassword,proto3" json:"disable_forgot_password,omitempty"` // users cannot ask for a password reset mail themselves
+	SessionManagement     bool            `protobuf:"varint,30,opt,name=session_management,json=sessionManagement,proto3" json:"session_management,omitempty"`               // OpenID Connect Session Management
+	Wso2Compatibility     bool            `protobuf:"varint,31,opt,name=wso2_compatibility,json=wso2Compatibility,proto3" json:"wso2_compatibility,omitempty"`               // enable behavior that only clients written for WSO2 servers need
+	OperatesCluster       bool            `protobuf:"varint,32,opt,name=operates_cluster,json=operatesCluster,proto3" json:"operates_cluster,omitempty"`                     // default tenant only: its administrators are cluster operators
+	OutageBound           int64           `protobuf:"varint,33,opt,name=outage_bound,json=outageBound,proto3" json:"outage_bound,omitempty"`                                 // seconds for which cut-off nodes and gateways go on; 0: off
+	unknownFields         protoimpl.UnknownFields
+	sizeCache             protoimpl.SizeCache
+}
+
+func (x *TenantSettings) Reset() {
+	*x = TenantSettings{}
+	mi := &file_fsm_state_tenants_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TenantSettings) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TenantSettings) ProtoMessage() {}
+
+func (x *TenantSettings) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_tenants_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TenantSettings.ProtoReflect.Descriptor instead.
+func (*TenantSettings) Descriptor() ([]byte, []int) {
+	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *TenantSettings) GetSigningAlg() string {
+	if x != nil {
+		return x.SigningAlg
+	}
+	return ""
+}
+
+func (x *TenantSettings) GetDefaultAudience() string {
+	if x != nil {
+		return x.DefaultAudience
+	}
+	return ""
+}
+
+func (x *TenantSettings) GetClaimRules() []*ClaimRule {
+	if x != nil {
+		return x.ClaimRules
+	}
+	return nil
+}
+
+func (x *TenantSettings) GetAccessTokenLifetime() int64 {
+	if x != nil {
+		return x.AccessTokenLifetime
+	}
+	return 0
+}
+
+func (x *TenantSettings) GetUserAccessTokenLifetime() int64 {
+	if x != nil {
+		return x.UserAccessTokenLifetime
+	}
+	return 0
+}
+
+func (x *TenantSettings) GetIdTokenLifetime() int64 {
+	if x != nil {
+		return x.IdTokenLifetime
+	}
+	return 0
+}
+
+func (x *TenantSettings) GetAllowNeverExpires() bool {
+	if x != nil {
+		return x.AllowNeverExpires
+	}
+	return false
+}
+
+func (x *TenantSettings) GetRefreshTokenLifetime() int64 {
+	if x != nil {
+		return x.RefreshTokenLifetime
+	}
+	return 0
+}
+
+func (x *TenantSettings) GetRefreshIdleLifetime() int64 {
+	if x != nil {
+		return x.RefreshIdleLifetime
+	}
+	return 0
+}
+
+func (x *TenantSettings) GetRefreshRotation() bool {
+	if x != nil && x.RefreshRotation != nil {
+		return *x.RefreshRotation
+	}
+	return false
+}
+
+func (x *TenantSettings) GetRefreshGrace() int64 {
+	if x != nil && x.RefreshGrace != nil {
+		return *x.RefreshGrace
+	}
+	return 0
+}
+
+func (x *TenantSettings) GetRefuseUnknownScopes() bool {
+	if x != nil {
+		return x.RefuseUnknownScopes
+	}
+	return false
+}
+
+func (x *TenantSettings) GetScopePatterns() []string {
+	if x != nil {
+		return x.ScopePatterns
+	}
+	return nil
+}
+
+func (x *TenantSettings) GetNarrowScopes() bool {
+	if x != nil {
+		return x.NarrowScopes
+	}
+	return false
+}
+
+func (x *TenantSettings) GetDetailsTypes() []string {
+	if x != nil {
+		return x.DetailsTypes
+	}
+	return nil
+}
+
+func (x *TenantSettings) GetGrantTypes() []string {
+	if x != nil {
+		return x.GrantTypes
+	}
+	return nil
+}
+
+func (x *TenantSettings) GetRequirePar() bool {
+	if x != nil {
+		return x.RequirePar
+	}
+	return false
+}
+
+func (x *TenantSettings) GetRequirePkce() bool {
+	if x != nil {
+		return x.RequirePkce
+	}
+	return false
+}
+
+func (x *TenantSettings) GetRequireRequestObject() bool {
+	if x != nil {
+		return x.RequireRequestObject
+	}
+	return false
+}
+
+func (x *TenantSettings) GetDpopBound() bool {
+	if x != nil {
+		return x.DpopBound
+	}
+	return false
+}
+
+func (x *TenantSettings) GetRedirectSchemes() []string {
+	if x != nil {
+		return x.RedirectSchemes
+	}
+	return nil
+}
+
+func (x *TenantSettings) GetRegistration() *RegistrationPolicy {
+	if x != nil {
+		return x.Registration
+	}
+	return nil
+}
+
+func (x *TenantSettings) GetDocumentHosts() []string {
+	if x != nil {
+		return x.DocumentHosts
+	}
+	return nil
+}
+
+func (x *TenantSettings) GetMaxApplications() uint32 {
+	if x != nil {
+		return x.MaxApplications
+	}
+	return 0
+}
+
+func (x *TenantSettings) GetMaxApplicationKeys() uint32 {
+	if x != nil {
+		return x.MaxApplicationKeys
+	}
+	return 0
+}
+
+func (x *TenantSettings) GetPasswords() *PasswordPolicy {
+	if x != nil {
+		return x.Passwords
+	}
+	return nil
+}
+
+func (x *TenantSettings) GetPasswordHelpUrl() string {
+	if x != nil {
+		return x.PasswordHelpUrl
+	}
+	return ""
+}
+
+func (x *TenantSettings) GetPasswordHelpText() string {
+	if x != nil {
+		return x.PasswordHelpText
+	}
+	return ""
+}
+
+func (x *TenantSettings) GetDisableForgotPassword() bool {
+	if x != nil {
+		return x.DisableForgotPassword
+	}
+	return false
+}
+
+func (x *TenantSettings) GetSessionManagement() bool {
+	if x != nil {
+		return x.SessionManagement
+	}
+	return false
+}
+
+func (x *TenantSettings) GetWso2Compatibility() bool {
+	if x != nil {
+		return x.Wso2Compatibility
+	}
+	return false
+}
+
+func (x *TenantSettings) GetOperatesCluster() bool {
+	if x != nil {
+		return x.OperatesCluster
+	}
+	return false
+}
+
+func (x *TenantSettings) GetOutageBound() int64 {
+	if x != nil {
+		return x.OutageBound
+	}
+	return 0
+}
+
+// RegistrationPolicy limits dynamic client registration (RFC 7591).
+type RegistrationPolicy struct {
+	state                          protoimpl.MessageState `protogen:"open.v1"`
+	GrantTypes                     []string               `protobuf:"bytes,1,rep,name=grant_types,json=grantTypes,proto3" json:"grant_types,omitempty"`                                                                  // empty: authorization_code and refresh_token
+	Scopes                         []string               `protobuf:"bytes,2,rep,name=scopes,proto3" json:"scopes,omitempty"`                                                                                            // allowed in addition to the OpenID Connect scopes
+	MaxClients                     uint64                 `protobuf:"varint,3,opt,name=max_clients,json=maxClients,proto3" json:"max_clients,omitempty"`                                                                 // 0: the built-in default
+	Open                           bool                   `protobuf:"varint,4,opt,name=open,proto3" json:"open,omitempty"`                                                                                               // no initial access token is required
+	AssertionAudienceTokenEndpoint bool                   `protobuf:"varint,5,opt,name=assertion_audience_token_endpoint,json=assertionAudienceTokenEndpoint,proto3" json:"assertion_audience_token_endpoint,omitempty"` // client assertions may use the token endpoint as audience
+	MaxPerAddress                  uint32                 `protobuf:"varint,6,opt,name=max_per_address,json=maxPerAddress,proto3" json:"max_per_address,omitempty"`                                                      // registrations per address, hour and node; 0: the built-in default
+	StatementIssuers               []*StatementIssuer     `protobuf:"bytes,7,rep,name=statement_issuers,json=statementIssuers,proto3" json:"statement_issuers,omitempty"`
+	RequireStatement               bool                   `protobuf:"varint,8,opt,name=require_statement,json=requireStatement,proto3" json:"require_statement,omitempty"` // a software statement is required
+	UnusedLifetime                 int64                  `protobuf:"varint,9,opt,name=unused_lifetime,json=unusedLifetime,proto3" json:"unused_lifetime,omitempty"`       // seconds until an unused client of open registration is deleted; 0: the built-in default
+	AllowedOrigins                 []string               `protobuf:"bytes,10,rep,name=allowed_origins,json=allowedOrigins,proto3" json:"allowed_origins,omitempty"`       // origins whose pages may register clients (CORS)
+	unknownFields                  protoimpl.UnknownFields
+	sizeCache                      protoimpl.SizeCache
+}
+
+func (x *RegistrationPolicy) Reset() {
+	*x = RegistrationPolicy{}
+	mi := &file_fsm_state_tenants_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RegistrationPolicy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RegistrationPolicy) ProtoMessage() {}
+
+func (x *RegistrationPolicy) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_tenants_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RegistrationPolicy.ProtoReflect.Descriptor instead.
+func (*RegistrationPolicy) Descriptor() ([]byte, []int) {
+	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *RegistrationPolicy) GetGrantTypes() []string {
+	if x != nil {
+		return x.GrantTypes
+	}
+	return nil
+}
+
+func (x *RegistrationPolicy) GetScopes() []string {
+	if x != nil {
+		return x.Scopes
+	}
+	return nil
+}
+
+func (x *RegistrationPolicy) GetMaxClients() uint64 {
+	if x != nil {
+		return x.MaxClients
+	}
+	return 0
+}
+
+func (x *RegistrationPolicy) GetOpen() bool {
+	if x != nil {
+		return x.Open
+	}
+	return false
+}
+
+func (x *RegistrationPolicy) GetAssertionAudienceTokenEndpoint() bool {
+	if x != nil {
+		return x.AssertionAudienceTokenEndpoint
+	}
+	return false
+}
+
+func (x *RegistrationPolicy) GetMaxPerAddress() uint32 {
+	if x != nil {
+		return x.MaxPerAddress
+	}
+	return 0
+}
+
+func (x *RegistrationPolicy) GetStatementIssuers() []*StatementIssuer {
+	if x != nil {
+		return x.StatementIssuers
+	}
+	return nil
+}
+
+func (x *RegistrationPolicy) GetRequireStatement() bool {
+	if x != nil {
+		return x.RequireStatement
+	}
+	return false
+}
+
+func (x *RegistrationPolicy) GetUnusedLifetime() int64 {
+	if x != nil {
+		return x.UnusedLifetime
+	}
+	return 0
+}
+
+func (x *RegistrationPolicy) GetAllowedOrigins() []string {
+	if x != nil {
+		return x.AllowedOrigins
+	}
+	return nil
+}
+
+// StatementIssuer is an issuer whose software statements (RFC 7591 §2.3) a tenant trusts.
+type StatementIssuer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Issuer        string                 `protobuf:"bytes,1,opt,name=issuer,proto3" json:"issuer,omitempty"`
+	Jwks          []byte                 `protobuf:"bytes,2,opt,name=jwks,proto3" json:"jwks,omitempty"`                                  // its public keys
+	JwksUri       string                 `protobuf:"bytes,3,opt,name=jwks_uri,json=jwksUri,proto3" json:"jwks_uri,omitempty"`             // URL of its public keys, instead of jwks
+	Alg           string                 `protobuf:"bytes,4,opt,name=alg,proto3" json:"alg,omitempty"`                                    // signing algorithm of its statements; "": the key's algorithm
+	SoftwareIds   []string               `protobuf:"bytes,5,rep,name=software_ids,json=softwareIds,proto3" json:"software_ids,omitempty"` // allowed software_id values; empty: all
+	BoundClaims   []*BoundClaim          `protobuf:"bytes,6,rep,name=bound_claims,json=boundClaims,proto3" json:"bound_claims,omitempty"` // conditions on its statements; all must be met
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *StatementIssuer) Reset() {
+	*x = StatementIssuer{}
+	mi := &file_fsm_state_tenants_proto_msgTypes[3]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *StatementIssuer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*StatementIssuer) ProtoMessage() {}
+
+func (x *StatementIssuer) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_tenants_proto_msgTypes[3]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use StatementIssuer.ProtoReflect.Descriptor instead.
+func (*StatementIssuer) Descriptor() ([]byte, []int) {
+	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{3}
+}
+
+func (x *StatementIssuer) GetIssuer() string {
+	if x != nil {
+		return x.Issuer
+	}
+	return ""
+}
+
+func (x *StatementIssuer) GetJwks() []byte {
+	if x != nil {
+		return x.Jwks
+	}
+	return nil
+}
+
+func (x *StatementIssuer) GetJwksUri() string {
+	if x != nil {
+		return x.JwksUri
+	}
+	return ""
+}
+
+func (x *StatementIssuer) GetAlg() string {
+	if x != nil {
+		return x.Alg
+	}
+	return ""
+}
+
+func (x *StatementIssuer) GetSoftwareIds() []string {
+	if x != nil {
+		return x.SoftwareIds
+	}
+	return nil
+}
+
+func (x *StatementIssuer) GetBoundClaims() []*BoundClaim {
+	if x != nil {
+		return x.BoundClaims
+	}
+	return nil
+}
+
+// BoundClaim is a condition on a claim: it must have one of these values.
+type BoundClaim struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Patterns      []string               `protobuf:"bytes,2,rep,name=patterns,proto3" json:"patterns,omitempty"` // * stands for any text
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *BoundClaim) Reset() {
+	*x = BoundClaim{}
+	mi := &file_fsm_state_tenants_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *BoundClaim) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*BoundClaim) ProtoMessage() {}
+
+func (x *BoundClaim) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_tenants_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use BoundClaim.ProtoReflect.Descriptor instead.
+func (*BoundClaim) Descriptor() ([]byte, []int) {
+	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *BoundClaim) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *BoundClaim) GetPatterns() []string {
+	if x != nil {
+		return x.Patterns
+	}
+	return nil
+}
+
+// PasswordPolicy holds the password rules and the lockout limits. A value of 0 selects the built-in default.
+type PasswordPolicy struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	MinLength     uint32                 `protobuf:"varint,1,opt,name=min_length,json=minLength,proto3" json:"min_length,omitempty"` // characters, like max_length
+	MaxLength     uint32                 `protobuf:"varint,2,opt,name=max_length,json=maxLength,proto3" json:"max_length,omitempty"`
+	Refused       []string               `protobuf:"bytes,3,rep,name=refused,proto3" json:"refused,omitempty"`    // normalized passwords to reject, in addition to the most common passwords
+	Failures      uint32                 `protobuf:"varint,4,opt,name=failures,proto3" json:"failures,omitempty"` // number of failures within the window that locks an account
+	Window        int64                  `protobuf:"varint,5,opt,name=window,proto3" json:"window,omitempty"`     // seconds, like lock
+	Lock          int64                  `protobuf:"varint,6,opt,name=lock,proto3" json:"lock,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *PasswordPolicy) Reset() {
+	*x = PasswordPolicy{}
+	mi := &file_fsm_state_tenants_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *PasswordPolicy) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*PasswordPolicy) ProtoMessage() {}
+
+func (x *PasswordPolicy) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_tenants_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use PasswordPolicy.ProtoReflect.Descriptor instead.
+func (*PasswordPolicy) Descriptor() ([]byte, []int) {
+	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *PasswordPolicy) GetMinLength() uint32 {
+	if x != nil {
+		return x.MinLength
+	}
+	return 0
+}
+
+func (x *PasswordPolicy) GetMaxLength() uint32 {
+	if x != nil {
+		return x.MaxLength
+	}
+	return 0
+}
+
+func (x *PasswordPolicy) GetRefused() []string {
+	if x != nil {
+		return x.Refused
+	}
+	return nil
+}
+
+func (x *PasswordPolicy) GetFailures() uint32 {
+	if x != nil {
+		return x.Failures
+	}
+	return 0
+}
+
+func (x *PasswordPolicy) GetWindow() int64 {
+	if x != nil {
+		return x.Window
+	}
+	return 0
+}
+
+func (x *PasswordPolicy) GetLock() int64 {
+	if x != nil {
+		return x.Lock
+	}
+	return 0
+}
+
+// Branding sets the look of a tenant's pages. Empty fields use Keyraft's defaults.
 type Branding struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`                      // "": the tenant's display name
@@ -36,7 +825,7 @@ type Branding struct {
 
 func (x *Branding) Reset() {
 	*x = Branding{}
-	mi := &file_fsm_state_tenants_proto_msgTypes[0]
+	mi := &file_fsm_state_tenants_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -48,7 +837,7 @@ func (x *Branding) String() string {
 func (*Branding) ProtoMessage() {}
 
 func (x *Branding) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_tenants_proto_msgTypes[0]
+	mi := &file_fsm_state_tenants_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -61,7 +850,7 @@ func (x *Branding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Branding.ProtoReflect.Descriptor instead.
 func (*Branding) Descriptor() ([]byte, []int) {
-	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{0}
+	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *Branding) GetName() string {
@@ -92,7 +881,60 @@ func (x *Branding) GetBackground() string {
 	return ""
 }
 
-// TenantDeletion is the progress of a tenant's deletion. Level 1.
+// FormerOutage covers a tenant's outage bounds that were lowered, and that a cut-off node may still follow.
+type FormerOutage struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Bound         int64                  `protobuf:"varint,1,opt,name=bound,proto3" json:"bound,omitempty"` // the longest, in seconds
+	Until         int64                  `protobuf:"varint,2,opt,name=until,proto3" json:"until,omitempty"` // milliseconds: when the last of them has run out
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FormerOutage) Reset() {
+	*x = FormerOutage{}
+	mi := &file_fsm_state_tenants_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FormerOutage) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FormerOutage) ProtoMessage() {}
+
+func (x *FormerOutage) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_tenants_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FormerOutage.ProtoReflect.Descriptor instead.
+func (*FormerOutage) Descriptor() ([]byte, []int) {
+	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *FormerOutage) GetBound() int64 {
+	if x != nil {
+		return x.Bound
+	}
+	return 0
+}
+
+func (x *FormerOutage) GetUntil() int64 {
+	if x != nil {
+		return x.Until
+	}
+	return 0
+}
+
+// TenantDeletion is the progress of a tenant's deletion.
 type TenantDeletion struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	BeganAt       int64                  `protobuf:"varint,1,opt,name=began_at,json=beganAt,proto3" json:"began_at,omitempty"`
@@ -106,7 +948,7 @@ type TenantDeletion struct {
 
 func (x *TenantDeletion) Reset() {
 	*x = TenantDeletion{}
-	mi := &file_fsm_state_tenants_proto_msgTypes[1]
+	mi := &file_fsm_state_tenants_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -118,7 +960,7 @@ func (x *TenantDeletion) String() string {
 func (*TenantDeletion) ProtoMessage() {}
 
 func (x *TenantDeletion) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_tenants_proto_msgTypes[1]
+	mi := &file_fsm_state_tenants_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -131,7 +973,7 @@ func (x *TenantDeletion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantDeletion.ProtoReflect.Descriptor instead.
 func (*TenantDeletion) Descriptor() ([]byte, []int) {
-	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{1}
+	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *TenantDeletion) GetBeganAt() int64 {
@@ -169,82 +1011,122 @@ func (x *TenantDeletion) GetSettling() bool {
 	return false
 }
 
-// BoundClaim is a condition on a claim: it must have one of these values. Level 2.
-type BoundClaim struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
-	Patterns      []string               `protobuf:"bytes,2,rep,name=patterns,proto3" json:"patterns,omitempty"` // * stands for any text
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *BoundClaim) Reset() {
-	*x = BoundClaim{}
-	mi := &file_fsm_state_tenants_proto_msgTypes[2]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *BoundClaim) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*BoundClaim) ProtoMessage() {}
-
-func (x *BoundClaim) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_tenants_proto_msgTypes[2]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use BoundClaim.ProtoReflect.Descriptor instead.
-func (*BoundClaim) Descriptor() ([]byte, []int) {
-	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{2}
-}
-
-func (x *BoundClaim) GetName() string {
-	if x != nil {
-		return x.Name
-	}
-	return ""
-}
-
-func (x *BoundClaim) GetPatterns() []string {
-	if x != nil {
-		return x.Patterns
-	}
-	return nil
-}
-
 var File_fsm_state_tenants_proto protoreflect.FileDescriptor
 
 const file_fsm_state_tenants_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/tenants.proto\x12\x10keyraft.state.v1\"q\n" +
+	"\x17fsm/state/tenants.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\"\x9c\x04\n" +
+	"\x06Tenant\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
+	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12\x1a\n" +
+	"\bdisabled\x18\x03 \x01(\bR\bdisabled\x12\x14\n" +
+	"\x05hosts\x18\x04 \x03(\tR\x05hosts\x126\n" +
+	"\bbranding\x18\x05 \x01(\v2\x1a.keyraft.state.v1.BrandingR\bbranding\x12<\n" +
+	"\bsettings\x18\x06 \x01(\v2 .keyraft.state.v1.TenantSettingsR\bsettings\x12)\n" +
+	"\x10longest_lifetime\x18\a \x01(\x03R\x0flongestLifetime\x12%\n" +
+	"\x0esessions_after\x18\b \x01(\x03R\rsessionsAfter\x12#\n" +
+	"\rsessions_head\x18\t \x01(\x04R\fsessionsHead\x12C\n" +
+	"\rformer_outage\x18\n" +
+	" \x01(\v2\x1e.keyraft.state.v1.FormerOutageR\fformerOutage\x12<\n" +
+	"\bdeletion\x18\v \x01(\v2 .keyraft.state.v1.TenantDeletionR\bdeletion\x12\x1d\n" +
+	"\n" +
+	"created_at\x18\f \x01(\x03R\tcreatedAt\x12\x1e\n" +
+	"\n" +
+	"generation\x18\r \x01(\x04R\n" +
+	"generation\"\xa8\f\n" +
+	"\x0eTenantSettings\x12\x1f\n" +
+	"\vsigning_alg\x18\x01 \x01(\tR\n" +
+	"signingAlg\x12)\n" +
+	"\x10default_audience\x18\x02 \x01(\tR\x0fdefaultAudience\x12<\n" +
+	"\vclaim_rules\x18\x03 \x03(\v2\x1b.keyraft.state.v1.ClaimRuleR\n" +
+	"claimRules\x122\n" +
+	"\x15access_token_lifetime\x18\x04 \x01(\x03R\x13accessTokenLifetime\x12;\n" +
+	"\x1auser_access_token_lifetime\x18\x05 \x01(\x03R\x17userAccessTokenLifetime\x12*\n" +
+	"\x11id_token_lifetime\x18\x06 \x01(\x03R\x0fidTokenLifetime\x12.\n" +
+	"\x13allow_never_expires\x18\a \x01(\bR\x11allowNeverExpires\x124\n" +
+	"\x16refresh_token_lifetime\x18\b \x01(\x03R\x14refreshTokenLifetime\x122\n" +
+	"\x15refresh_idle_lifetime\x18\t \x01(\x03R\x13refreshIdleLifetime\x12.\n" +
+	"\x10refresh_rotation\x18\n" +
+	" \x01(\bH\x00R\x0frefreshRotation\x88\x01\x01\x12(\n" +
+	"\rrefresh_grace\x18\v \x01(\x03H\x01R\frefreshGrace\x88\x01\x01\x122\n" +
+	"\x15refuse_unknown_scopes\x18\f \x01(\bR\x13refuseUnknownScopes\x12%\n" +
+	"\x0escope_patterns\x18\r \x03(\tR\rscopePatterns\x12#\n" +
+	"\rnarrow_scopes\x18\x0e \x01(\bR\fnarrowScopes\x12#\n" +
+	"\rdetails_types\x18\x0f \x03(\tR\fdetailsTypes\x12\x1f\n" +
+	"\vgrant_types\x18\x10 \x03(\tR\n" +
+	"grantTypes\x12\x1f\n" +
+	"\vrequire_par\x18\x11 \x01(\bR\n" +
+	"requirePar\x12!\n" +
+	"\frequire_pkce\x18\x12 \x01(\bR\vrequirePkce\x124\n" +
+	"\x16require_request_object\x18\x13 \x01(\bR\x14requireRequestObject\x12\x1d\n" +
+	"\n" +
+	"dpop_bound\x18\x14 \x01(\bR\tdpopBound\x12)\n" +
+	"\x10redirect_schemes\x18\x15 \x03(\tR\x0fredirectSchemes\x12H\n" +
+	"\fregistration\x18\x16 \x01(\v2$.keyraft.state.v1.RegistrationPolicyR\fregistration\x12%\n" +
+	"\x0edocument_hosts\x18\x17 \x03(\tR\rdocumentHosts\x12)\n" +
+	"\x10max_applications\x18\x18 \x01(\rR\x0fmaxApplications\x120\n" +
+	"\x14max_application_keys\x18\x19 \x01(\rR\x12maxApplicationKeys\x12>\n" +
+	"\tpasswords\x18\x1a \x01(\v2 .keyraft.state.v1.PasswordPolicyR\tpasswords\x12*\n" +
+	"\x11password_help_url\x18\x1b \x01(\tR\x0fpasswordHelpUrl\x12,\n" +
+	"\x12password_help_text\x18\x1c \x01(\tR\x10passwordHelpText\x126\n" +
+	"\x17disable_forgot_password\x18\x1d \x01(\bR\x15disableForgotPassword\x12-\n" +
+	"\x12session_management\x18\x1e \x01(\bR\x11sessionManagement\x12-\n" +
+	"\x12wso2_compatibility\x18\x1f \x01(\bR\x11wso2Compatibility\x12)\n" +
+	"\x10operates_cluster\x18  \x01(\bR\x0foperatesCluster\x12!\n" +
+	"\foutage_bound\x18! \x01(\x03R\voutageBoundB\x13\n" +
+	"\x11_refresh_rotationB\x10\n" +
+	"\x0e_refresh_grace\"\xc4\x03\n" +
+	"\x12RegistrationPolicy\x12\x1f\n" +
+	"\vgrant_types\x18\x01 \x03(\tR\n" +
+	"grantTypes\x12\x16\n" +
+	"\x06scopes\x18\x02 \x03(\tR\x06scopes\x12\x1f\n" +
+	"\vmax_clients\x18\x03 \x01(\x04R\n" +
+	"maxClients\x12\x12\n" +
+	"\x04open\x18\x04 \x01(\bR\x04open\x12I\n" +
+	"!assertion_audience_token_endpoint\x18\x05 \x01(\bR\x1eassertionAudienceTokenEndpoint\x12&\n" +
+	"\x0fmax_per_address\x18\x06 \x01(\rR\rmaxPerAddress\x12N\n" +
+	"\x11statement_issuers\x18\a \x03(\v2!.keyraft.state.v1.StatementIssuerR\x10statementIssuers\x12+\n" +
+	"\x11require_statement\x18\b \x01(\bR\x10requireStatement\x12'\n" +
+	"\x0funused_lifetime\x18\t \x01(\x03R\x0eunusedLifetime\x12'\n" +
+	"\x0fallowed_origins\x18\n" +
+	" \x03(\tR\x0eallowedOrigins\"\xce\x01\n" +
+	"\x0fStatementIssuer\x12\x16\n" +
+	"\x06issuer\x18\x01 \x01(\tR\x06issuer\x12\x12\n" +
+	"\x04jwks\x18\x02 \x01(\fR\x04jwks\x12\x19\n" +
+	"\bjwks_uri\x18\x03 \x01(\tR\ajwksUri\x12\x10\n" +
+	"\x03alg\x18\x04 \x01(\tR\x03alg\x12!\n" +
+	"\fsoftware_ids\x18\x05 \x03(\tR\vsoftwareIds\x12?\n" +
+	"\fbound_claims\x18\x06 \x03(\v2\x1c.keyraft.state.v1.BoundClaimR\vboundClaims\"<\n" +
+	"\n" +
+	"BoundClaim\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
+	"\bpatterns\x18\x02 \x03(\tR\bpatterns\"\xb0\x01\n" +
+	"\x0ePasswordPolicy\x12\x1d\n" +
+	"\n" +
+	"min_length\x18\x01 \x01(\rR\tminLength\x12\x1d\n" +
+	"\n" +
+	"max_length\x18\x02 \x01(\rR\tmaxLength\x12\x18\n" +
+	"\arefused\x18\x03 \x03(\tR\arefused\x12\x1a\n" +
+	"\bfailures\x18\x04 \x01(\rR\bfailures\x12\x16\n" +
+	"\x06window\x18\x05 \x01(\x03R\x06window\x12\x12\n" +
+	"\x04lock\x18\x06 \x01(\x03R\x04lock\"q\n" +
 	"\bBranding\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x19\n" +
 	"\blogo_uri\x18\x02 \x01(\tR\alogoUri\x12\x16\n" +
 	"\x06accent\x18\x03 \x01(\tR\x06accent\x12\x1e\n" +
 	"\n" +
 	"background\x18\x04 \x01(\tR\n" +
-	"background\"\x9e\x01\n" +
+	"background\":\n" +
+	"\fFormerOutage\x12\x14\n" +
+	"\x05bound\x18\x01 \x01(\x03R\x05bound\x12\x14\n" +
+	"\x05until\x18\x02 \x01(\x03R\x05until\"\x9e\x01\n" +
 	"\x0eTenantDeletion\x12\x19\n" +
 	"\bbegan_at\x18\x01 \x01(\x03R\abeganAt\x12\x18\n" +
 	"\aremoved\x18\x02 \x01(\x04R\aremoved\x12\x1d\n" +
 	"\n" +
 	"tokens_end\x18\x03 \x01(\x03R\ttokensEnd\x12\x1c\n" +
 	"\tabandoned\x18\x04 \x01(\bR\tabandoned\x12\x1a\n" +
-	"\bsettling\x18\x05 \x01(\bR\bsettling\"<\n" +
-	"\n" +
-	"BoundClaim\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\x12\x1a\n" +
-	"\bpatterns\x18\x02 \x03(\tR\bpatternsB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	"\bsettling\x18\x05 \x01(\bR\bsettlingB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_tenants_proto_rawDescOnce sync.Once
@@ -258,18 +1140,34 @@ func file_fsm_state_tenants_proto_rawDescGZIP() []byte {
 	return file_fsm_state_tenants_proto_rawDescData
 }
 
-var file_fsm_state_tenants_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_fsm_state_tenants_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_fsm_state_tenants_proto_goTypes = []any{
-	(*Branding)(nil),       // 0: keyraft.state.v1.Branding
-	(*TenantDeletion)(nil), // 1: keyraft.state.v1.TenantDeletion
-	(*BoundClaim)(nil),     // 2: keyraft.state.v1.BoundClaim
+	(*Tenant)(nil),             // 0: keyraft.state.v1.Tenant
+	(*TenantSettings)(nil),     // 1: keyraft.state.v1.TenantSettings
+	(*RegistrationPolicy)(nil), // 2: keyraft.state.v1.RegistrationPolicy
+	(*StatementIssuer)(nil),    // 3: keyraft.state.v1.StatementIssuer
+	(*BoundClaim)(nil),         // 4: keyraft.state.v1.BoundClaim
+	(*PasswordPolicy)(nil),     // 5: keyraft.state.v1.PasswordPolicy
+	(*Branding)(nil),           // 6: keyraft.state.v1.Branding
+	(*FormerOutage)(nil),       // 7: keyraft.state.v1.FormerOutage
+	(*TenantDeletion)(nil),     // 8: keyraft.state.v1.TenantDeletion
+	(*ClaimRule)(nil),          // 9: keyraft.state.v1.ClaimRule
 }
 var file_fsm_state_tenants_proto_depIdxs = []int32{
-	0, // [0:0] is the sub-list for method output_type
-	0, // [0:0] is the sub-list for method input_type
-	0, // [0:0] is the sub-list for extension type_name
-	0, // [0:0] is the sub-list for extension extendee
-	0, // [0:0] is the sub-list for field type_name
+	6, // 0: keyraft.state.v1.Tenant.branding:type_name -> keyraft.state.v1.Branding
+	1, // 1: keyraft.state.v1.Tenant.settings:type_name -> keyraft.state.v1.TenantSettings
+	7, // 2: keyraft.state.v1.Tenant.former_outage:type_name -> keyraft.state.v1.FormerOutage
+	8, // 3: keyraft.state.v1.Tenant.deletion:type_name -> keyraft.state.v1.TenantDeletion
+	9, // 4: keyraft.state.v1.TenantSettings.claim_rules:type_name -> keyraft.state.v1.ClaimRule
+	2, // 5: keyraft.state.v1.TenantSettings.registration:type_name -> keyraft.state.v1.RegistrationPolicy
+	5, // 6: keyraft.state.v1.TenantSettings.passwords:type_name -> keyraft.state.v1.PasswordPolicy
+	3, // 7: keyraft.state.v1.RegistrationPolicy.statement_issuers:type_name -> keyraft.state.v1.StatementIssuer
+	4, // 8: keyraft.state.v1.StatementIssuer.bound_claims:type_name -> keyraft.state.v1.BoundClaim
+	9, // [9:9] is the sub-list for method output_type
+	9, // [9:9] is the sub-list for method input_type
+	9, // [9:9] is the sub-list for extension type_name
+	9, // [9:9] is the sub-list for extension extendee
+	0, // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_tenants_proto_init() }
@@ -277,13 +1175,15 @@ func file_fsm_state_tenants_proto_init() {
 	if File_fsm_state_tenants_proto != nil {
 		return
 	}
+	file_fsm_state_identity_proto_init()
+	file_fsm_state_tenants_proto_msgTypes[1].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_tenants_proto_rawDesc), len(file_fsm_state_tenants_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -11,16 +11,7 @@ import (
 
 // IsVetted reports whether an administrator of the client's tenant has approved the client. Only approved
 // clients can skip consent, introspect or exchange other clients' tokens, or set custom claims.
-//
-// Records from older releases have no approval field. They count as approved unless the client registered
-// itself, was shared by another tenant or belongs to a developer's application. IsVetted reads no other
-// record, so it is cheap enough for the token endpoint.
-func (c *Client) IsVetted() bool {
-	if v := c.GetVetting(); v != nil {
-		return v.GetBy() != ""
-	}
-	return !c.GetSelfRegistered() && c.GetSharedBy() == "" && !isApplicationID(c.GetApplication())
-}
+func (c *Client) IsVetted() bool { return c.GetVetting().GetBy() != "" }
 
 // BelongsToApplication reports whether the OAuth client belongs to an application in the developer portal.
 func (c *Client) BelongsToApplication() bool { return isApplicationID(c.GetApplication()) }

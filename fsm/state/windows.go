@@ -7,7 +7,7 @@ import (
 )
 
 // A restore revokes the tokens that were issued between the backup and the restore. That period is called a
-// window. From feature level 2, each window has its own row in the revocation index. One merged row would
+// window. Each window has its own row in the revocation index. One merged row would
 // also cover the good tokens between two windows.
 const (
 	classWindow = "w"          // followed by the start of the window

@@ -30,7 +30,7 @@ func TestARowThatCantBeDecodedIsFoundAtStart(t *testing.T) {
 		"a length beyond it":   {0x0a, 0x7f, 'x'},
 		"a field number of 0":  {0x00, 0x00},
 		"an end without begin": {0x0c},
-		"a cut secret":         {0x32, 0x02, 0x0a, 0x05},
+		"a cut secret":         {13<<3 | 2, 0x02, 0x0a, 0x05},
 	} {
 		assert.Error(t, checkRow(key, raw), "%s: taken for a client", name)
 		assert.Error(t, proto.Unmarshal(raw, &Client{}), "%s: can be decoded, so the row of this test is wrong", name)

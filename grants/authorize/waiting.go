@@ -108,7 +108,7 @@ func (e *Engine) newAuthorization(
 		Session: login.Session.GetId(), AuthTime: login.Session.GetAuthTime(), Acr: login.Session.GetAcr(), Amr: login.Session.GetAmr(),
 		Scope: r.GetScope(), Resources: r.GetResources(), Nonce: r.GetNonce(), Claims: r.GetClaims(), Details: r.GetDetails(), Jkt: r.GetJkt(),
 	}
-	a.SetProvider(v, login.Session.GetIdentityProvider())
+	a.Provider = login.Session.GetIdentityProvider()
 	a.ProviderLogin = login.Session.GetProviderLogin()
 	return a, nil
 }

@@ -155,10 +155,10 @@ func (t *Token) rulesFor(target string) []*state.ClaimRule {
 	settings := t.Tenant.GetSettings()
 	var own, profile []*state.ClaimRule
 	if t.Client.IsVetted() {
-		own = t.appendMatching(nil, target, t.Client.GetAccessTokenClaims(), t.Client.GetClaimRules())
+		own = t.appendMatching(nil, target, t.Client.GetClaimRules())
 		profile = profileOf(t.Client)
 	}
-	tenantRules := t.appendMatching(nil, target, settings.GetAccessTokenClaims(), settings.GetClaimRules())
+	tenantRules := t.appendMatching(nil, target, settings.GetClaimRules())
 	rules := append(dropCovered(t.appendMatching(nil, target, profile), tenantRules), tenantRules...)
 	rules = dropCovered(rules, own)
 	var scopes []*state.Scope
@@ -183,11 +183,11 @@ func (t *Token) rulesFor(target string) []*state.ClaimRule {
 func (t *Token) dropOverruled(rules []*state.ClaimRule, target string) []*state.ClaimRule {
 	var limits []*state.ClaimRule
 	if !t.Client.IsVetted() {
-		limits = t.appendMatching(limits, target, t.Client.GetAccessTokenClaims(), t.Client.GetClaimRules())
+		limits = t.appendMatching(limits, target, t.Client.GetClaimRules())
 	}
 	for _, id := range t.Client.GetAgent().GetAncestors() {
 		ancestor, _ := t.View.Client(t.Tenant.GetId(), id)
-		limits = t.appendMatching(limits, target, ancestor.GetAccessTokenClaims(), ancestor.GetClaimRules())
+		limits = t.appendMatching(limits, target, ancestor.GetClaimRules())
 	}
 	for _, stronger := range limits {
 		rules = slices.DeleteFunc(rules, func(rule *state.ClaimRule) bool {

@@ -17,14 +17,10 @@ import (
 const (
 	accessAll    = "all"    // every client of the tenant
 	accessListed = "listed" // only clients that have the audience in their resources
-	accessUnset  = "unset"  // no rule, as in older releases: tokens are issued as for "listed", but gateways admit every client
 )
 
-// audienceRuleLevel is the cluster feature level from which APIs store audience_access and access_token_typ.
-const audienceRuleLevel = 2
-
-// audienceAccess is the JSON form of an API's rule on who may get tokens for its audience (ADR 57). It is one
-// of the words "all", "listed" and "unset", or an object with roles and applications.
+// audienceAccess is the JSON form of an API's rule on who may get tokens for its audience (ADR 57). It is
+// "all", "listed", or an object with roles and applications.
 type audienceAccess struct {
 	word  string
 	lists accessLists
@@ -46,7 +42,7 @@ func (a *audienceAccess) MarshalJSON() ([]byte, error) {
 // UnmarshalJSON decodes one of the words, or an object with lists of roles and applications. It
 // rejects unknown fields, because a typo would change who has access.
 func (a *audienceAccess) UnmarshalJSON(data []byte) error {
-	if json.Unmarshal(data, &a.word) == nil && slices.Contains([]string{accessAll, accessListed, accessUnset}, a.word) {
+	if json.Unmarshal(data, &a.word) == nil && slices.Contains([]string{accessAll, accessListed}, a.word) {
 		return nil
 	}
 	d := json.NewDecoder(bytes.NewReader(data))
@@ -62,16 +58,10 @@ func (r *request) checkAudienceRule(in *apiBody) error {
 	if fieldErr, ok := errors.AsType[*validation.FieldError](clients.CheckTyp(in.Typ)); ok {
 		return invalidField(fieldErr.Field, "%s", fieldErr.Detail)
 	}
-	if r.view.Counters().Level < audienceRuleLevel {
-		if in.Typ != "" || in.Access != nil && in.Access.word != accessUnset {
-			return conflictError("not_ready", "audience_access", "a member of this cluster still runs an older version; finish the upgrade, then set audience_access or access_token_typ")
-		}
-		in.Access = &audienceAccess{word: accessUnset}
-	}
 	if in.Access == nil {
 		in.Access = &audienceAccess{word: accessAll}
 	}
-	isRestricted := in.Access.word != accessAll && in.Access.word != accessUnset
+	isRestricted := in.Access.word != accessAll
 	isEnabled := in.Enabled == nil || *in.Enabled
 	if isRestricted && isEnabled && slices.ContainsFunc(in.Audience, r.isIssuer) {
 		return invalidField("audience", "this is the address of Keyraft itself, for which every client gets tokens; give a restricted API an audience of its own")
@@ -93,13 +83,8 @@ func (r *request) isIssuer(audience string) bool {
 // storeAudienceRule copies the validated audience_access and access_token_typ into s.
 func (b *apiBody) storeAudienceRule(s *state.API) {
 	s.AccessTokenTyp = b.Typ
-	if b.Access.word != accessUnset {
-		s.AudienceAccess = &state.AudienceAccess{
-			All: b.Access.word == accessAll, Roles: b.Access.lists.Roles, Applications: b.Access.lists.Applications,
-		}
-	}
-	if s.AudienceAccess == nil && s.AccessTokenTyp == "" && !s.IsMCP() {
-		return // the token endpoint needs nothing of this API
+	s.AudienceAccess = &state.AudienceAccess{
+		All: b.Access.word == accessAll, Roles: b.Access.lists.Roles, Applications: b.Access.lists.Applications,
 	}
 	audiences := b.Audience
 	if s.IsMCP() {
@@ -116,8 +101,6 @@ func (b *apiBody) storeAudienceRule(s *state.API) {
 // response b. It adds warnings if they are risky or have no effect.
 func (b *apiBody) showAudienceRule(s *state.API) {
 	switch access := s.GetAudienceAccess(); {
-	case access == nil:
-		b.Access = &audienceAccess{word: accessUnset}
 	case access.GetAll():
 		b.Access = &audienceAccess{word: accessAll}
 	case len(access.GetRoles())+len(access.GetApplications()) == 0:
@@ -128,8 +111,5 @@ func (b *apiBody) showAudienceRule(s *state.API) {
 	b.Typ = s.GetAccessTokenTyp()
 	if b.Typ == oauth.TypJWT {
 		b.Warnings = append(b.Warnings, clients.PlainTypWarning())
-	}
-	if len(s.GetAudience()) == 0 && (b.Typ != "" || s.NeedsSubscription()) {
-		b.Warnings = append(b.Warnings, "audience: access_token_typ and audience_access apply to tokens for the API's audience, and this API has none; set audience")
 	}
 }

@@ -24,12 +24,11 @@ var foreignParameter = regexp.MustCompile(`/(:[^/]+|<[^/]+>|\[[^/]+|\([^/]+|\.\+
 // checkEffect refuses the settings of an API that look like a restriction, but would never apply. old is the
 // stored API, or nil.
 func checkEffect(old, next *state.API) error {
-	if old != nil && next.GetDisabled() { // an API from an older release can always be closed
+	if old != nil && next.GetDisabled() { // an API can always be closed
 		return nil
 	}
 	if len(next.GetAudience()) == 0 {
-		wasListed := old != nil && old.GetAudienceAccess() == nil && len(old.GetAudience()) == 0 // as all were at level 1
-		if access := next.GetAudienceAccess(); !access.GetAll() && (access != nil || !wasListed) {
+		if next.NeedsSubscription() {
 			return invalidField("audience_access", "this limits who gets tokens for the API's audience, and the API has none; set audience")
 		}
 		if next.GetAccessTokenTyp() != "" {

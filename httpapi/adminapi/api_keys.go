@@ -67,15 +67,12 @@ var (
 	reservedHeader = regexp.MustCompile(`(?i)^(?:(?:x-keyraft|x-forwarded|content|access-control|proxy|mcp)-.*|host|cookie|connection|origin|dpop|forwarded|transfer-encoding)$`)
 )
 
-func (b *apiKeySettings) checkKeySettings(v *state.View) error {
+func (b *apiKeySettings) checkKeySettings() error {
 	const maxHeaders = 8
 	names := match.SplitHeaders(b.KeyHeader)
 	isUnfit := func(name string) bool { return !keyHeaderName.MatchString(name) || reservedHeader.MatchString(name) }
-	switch {
-	case b.KeyHeader != "" && (len(names) > maxHeaders || slices.ContainsFunc(names, isUnfit)):
+	if b.KeyHeader != "" && (len(names) > maxHeaders || slices.ContainsFunc(names, isUnfit)) {
 		return invalidField("api_key_header", "name a header without another meaning, in up to 64 letters, digits and hyphens, such as X-Shop-Key; separate up to %d with commas", maxHeaders)
-	case (b.KeyHeader != "" || b.keysOff()) && v.Counters().Level < applications.APIKeyLevel:
-		return conflictError("not_ready", "api_keys", "a member of this cluster still runs an older version; finish the upgrade, then set api_keys or api_key_header")
 	}
 	return nil
 }

@@ -14,8 +14,6 @@ import (
 )
 
 const (
-	// mcpLevel is the cluster feature level from which an API can be an MCP server.
-	mcpLevel     = 2
 	kindHTTP     = "http" // the default kind of an API
 	maxAddresses = 10     // of one MCP server
 	// maxMCPScopes limits the different scopes of one MCP server, so that a challenge with all of them stays usable.
@@ -39,8 +37,6 @@ func (r *request) checkKind(name string, in *apiBody) error {
 		return invalidField("resources", `only an MCP server has rules for tools and MCP methods; set kind to "mcp"`)
 	case in.Kind == "":
 		return nil
-	case r.view.Counters().Level < mcpLevel:
-		return conflictError("not_ready", "kind", "a member of this cluster still runs an older version; finish the upgrade, then set this field")
 	}
 	if err := r.checkAddresses(in.Audience); err != nil {
 		return err

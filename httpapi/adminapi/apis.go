@@ -24,10 +24,6 @@ const (
 	apisPath     = "/admin/v1/apis"
 	maxResources = apiimport.MaxOperations
 	maxAPIBody   = 4 << 20 // bytes
-	// partialSegmentLevel is the cluster feature level from which a path can have a segment such as {id}:cancel.
-	partialSegmentLevel = 5
-	// publicResourceLevel is the cluster feature level from which a resource can be public.
-	publicResourceLevel = 2
 )
 
 // apiBody is the JSON form of an API that gateways protect.
@@ -76,7 +72,7 @@ func (a *api) apiEndpoints() []endpoint {
 		},
 		check: checkAPI,
 		put: func(tenant string, in *row[apiBody], expect uint64) command.Command {
-			return newPutAPI(in.Body.toRecord(tenant, in.Name), expect)
+			return &command.PutAPI{Api: in.Body.toRecord(tenant, in.Name), Expect: expect}
 		},
 		remove: func(r *request, name string, expect uint64) (command.Command, error) {
 			return &command.DeleteAPI{Tenant: r.tenant, Name: name, Expect: expect}, nil
@@ -183,24 +179,22 @@ func checkAPI(r *request, name string, in *apiBody) error {
 	if err := r.checkAudienceRule(in); err != nil {
 		return err
 	}
-	if err := in.checkKeySettings(r.view); err != nil {
+	if err := in.checkKeySettings(); err != nil {
 		return err
 	}
 	if err := r.checkKeyManagers(in); err != nil {
 		return err
 	}
-	if err := in.checkResources(r.view); err != nil {
+	if err := in.checkResources(); err != nil {
 		return err
 	}
 	old, _ := r.view.API(r.tenant, name)
 	in.lastImport = cmp.Or(in.lastImport, old.GetLastImport())
 	record := in.toRecord(r.tenant, name)
-	if r.view.Counters().Level >= audienceRuleLevel {
-		if err := checkEffect(old, record); err != nil {
-			return err
-		}
+	if err := checkEffect(old, record); err != nil {
+		return err
 	}
-	if err := checkAPISize(newPutAPI(record, 0)); err != nil {
+	if err := checkAPISize(&command.PutAPI{Api: record}); err != nil {
 		return err
 	}
 	return in.checkPublishedMCP(r.tenant, name)
@@ -248,7 +242,7 @@ func (r *request) keyManagerNames() string {
 	return strings.Join(names, ", ")
 }
 
-func (in *apiBody) checkResources(v *state.View) error {
+func (in *apiBody) checkResources() error {
 	if len(in.Resources) > maxResources {
 		return invalidField("resources", "at most %d resources; a path may end in * for all below it", maxResources)
 	}
@@ -266,12 +260,6 @@ func (in *apiBody) checkResources(v *state.View) error {
 		}
 		if x.Public && len(x.Scopes) > 0 {
 			return invalidField(field+".public", "a public resource needs no token, so it cannot require scopes; remove public or the scopes")
-		}
-		if x.Public && v.Counters().Level < publicResourceLevel {
-			return invalidField(field+".public", "public resources need feature level 2; upgrade all nodes first")
-		}
-		if match.HasPartialSegment(x.Path) && v.Counters().Level < partialSegmentLevel {
-			return conflictError("not_ready", field, "a member of this cluster still runs an older version; finish the upgrade, then set this field")
 		}
 		if err := x.checkScopes(field); err != nil {
 			return err
@@ -297,18 +285,12 @@ func (x *apiResource) checkScopes(field string) error {
 	return nil
 }
 
-// newPutAPI returns the command that stores an API. It sets Large only if needed, because older nodes do not know it.
-func newPutAPI(record *state.API, expect uint64) *command.PutAPI {
-	const auditRow = 32 << 10
-	return &command.PutAPI{Api: record, Expect: expect, Large: proto.Size(record) > command.MaxCommand-auditRow}
-}
-
 // checkAPISize refuses an API that would not fit the log, or an event for gateways.
 func checkAPISize(c *command.PutAPI) error {
 	record := proto.CloneOf(c.GetApi())
 	// The state machine fills these in.
 	record.RolesHead, record.ApplicationsHead, record.KeyBinding = math.MaxUint64, math.MaxUint64, math.MaxUint64
-	if _, fits := wire.EncodeAPI(keymanagers.PublishedAPI(record)); !fits || proto.Size(c) > command.MaxLargeAPI {
+	if _, fits := wire.EncodeAPI(keymanagers.PublishedAPI(record)); !fits || proto.Size(c) > command.MaxAPI {
 		return invalidField("resources", "the API definition is too large; split the API, or combine paths by ending them in *")
 	}
 	return nil

@@ -10,7 +10,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
-	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/tenants/audit"
 )
 
@@ -108,9 +107,6 @@ func explainFeedError(err error) error {
 	case errors.Is(err, audit.ErrOtherHistory):
 		return httpapi.NewProblem(fasthttp.StatusGone, "position_unknown", "after",
 			"this position is from another feed, or was lost in a restore or with a deleted tenant; continue from the position start or now")
-	case errors.Is(err, audit.ErrNoFeed):
-		return oauth.TemporarilyUnavailable.
-			With("the feed of all tenants starts once every node runs this release; finish the upgrade, and try again").WithRetryAfter(1)
 	}
 	return err
 }

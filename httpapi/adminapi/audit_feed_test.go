@@ -28,7 +28,6 @@ func (w *testEnv) startWaiting(t *testing.T, feed, token string) <-chan response
 func TestAuditFeedWaitsForAMatchingRow(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	w.mustApply(&command.StartAuditFeed{})
 	answer := w.startWaiting(t, clusterFeed, adminToken)
 	w.expectJSON(201, "POST", "/admin/v1/groups", `{"name":"staff"}`)
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/roles", `{"name":"clerk"}`)
@@ -50,8 +49,6 @@ func TestAuditFeedGivesNothingToATokenThatWasDeletedWhileItWaited(t *testing.T) 
 func TestAuditFeedSaysWhyItCannotContinue(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	assert.Equal(t, 503, w.call("GET", clusterFeed, "").status)
-	w.mustApply(&command.StartAuditFeed{})
 	position := w.expectJSON(200, "GET", clusterFeed, "")["position"].(string)
 	w.expectProblem(400, "invalid_request", "after", "GET", clusterFeed+"?after=7", "")
 	w.expectProblem(400, "invalid_request", "wait", "GET", clusterFeed+"?wait=-1s", "")

@@ -22,7 +22,7 @@ import (
 
 const (
 	dryRunsPath = "/admin/v1/dry-runs"
-	// dryRunParam is no header, because a route or an older node that does not know it must refuse the request.
+	// dryRunParam is no header, because a route that does not know it must refuse the request.
 	dryRunParam = "dry_run_id"
 
 	dryRunIdleTime = 2 * time.Minute

@@ -68,15 +68,9 @@ type testEnv struct {
 
 func newTestEnv(t testing.TB) *testEnv {
 	t.Helper()
-	return newTestEnvAtLevel(t, 0)
-}
-
-// newTestEnvAtLevel is like newTestEnv with an initial feature level; 0 means the highest.
-func newTestEnvAtLevel(t testing.TB, level uint32) *testEnv {
-	t.Helper()
 	w := &testEnv{t: t, calls: make(chan string, 100)}
 	w.receipt = func(adminapi.Revocation, time.Duration) ([]adminapi.Confirmation, bool) { return nil, true }
-	w.Node = testnode.New(t, testnode.Options{Now: time.Now, Before: w.interceptProposal, FeatureLevel: level})
+	w.Node = testnode.New(t, testnode.Options{Now: time.Now, Before: w.interceptProposal})
 	w.ring, w.fsm, w.lagging, w.noLeader = w.Ring, w.FSM, &w.Lagging, &w.NoLeader
 	w.mustApply(&command.PutTenant{Tenant: &state.Tenant{Id: "acme", DisplayName: "ACME"}})
 	w.mustApply(&command.PutAdminToken{Hash: w.Hash(acmeToken), Token: &state.AdminToken{Id: "acme-1", Tenant: "acme"}})

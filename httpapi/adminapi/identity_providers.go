@@ -105,14 +105,8 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 		Tenant: r.tenant, Name: name, Id: seal.NewSecret().Reveal()[:22], Kind: in.Kind, DisplayName: in.DisplayName,
 		Disabled: in.Enabled != nil && !*in.Enabled, Order: in.Order, Issuer: in.Issuer, ClientId: in.ClientID,
 		Scope: in.Scope, Clients: in.Clients, Provision: in.Provision, LinkEmail: in.LinkEmail, TrustEmail: in.TrustEmail,
-		SubjectClaim: in.SubjectClaim, UsernameClaim: in.UsernameClaim, RolesClaim: in.RolesClaim,
+		SubjectClaim: in.SubjectClaim, UsernameClaim: in.UsernameClaim, RolesClaim: in.RolesClaim, TrustAuthTime: in.TrustAuthTime,
 		RoleMapping: mappingRecords(in.RoleMapping), ClaimMapping: mappingRecords(in.ClaimMapping),
-	}
-	if in.TrustAuthTime || in.KeepAccounts {
-		if r.view.Counters().Level < 2 { // older nodes cannot read these fields
-			return conflictError("not_ready", "trust_auth_time", "a member of this cluster still runs an older version; finish the upgrade, then set trust_auth_time or keep_accounts")
-		}
-		p.TrustAuthTime = in.TrustAuthTime
 	}
 	p.Kind = cmp.Or(p.Kind, federation.KindOIDC)
 	switch text := saml.MetadataText([]byte(in.Metadata)); {

@@ -154,16 +154,9 @@ func (a *api) checkIssuer(r *request, name string, in *issuerBody) error {
 	if tenant, isOurs := tokens.TenantOf(r.view, issuer); isOurs && tenant == r.tenant { // the tenant's own host or a former issuer
 		own = issuer
 	}
-	if err := r.checkBoundClaimsLevel(len(in.BoundClaims) > 0); err != nil {
-		return err
-	}
 	i, err := in.toRecord(r.tenant, issuer, a.Now().Unix())
 	if name != issuer {
 		i.Name = name
-	}
-	needsLevel2 := i.GetOneTime() || i.GetClientId() != "" || len(i.GetClientMapping()) > 0
-	if err == nil && needsLevel2 && r.view.Counters().Level < 2 {
-		return conflictError("not_ready", "", "a member of this cluster still runs an older version; finish the upgrade, then set one_time, client_id or client_mapping")
 	}
 	if err == nil {
 		err = a.checkIssuerRecord(r, i, own, in.BearerToken)
@@ -194,15 +187,6 @@ func (a *api) checkIssuerRecord(r *request, i *state.TrustedIssuer, own string, 
 		return err
 	}
 	return cmp.Or(issuers.Check(i, own, a.OutboundURL), issuers.CheckNamesakes(r.view, i, a.Now().Unix()))
-}
-
-// checkBoundClaimsLevel rejects a request that sets a trusted issuer's bound_claims (required claim values)
-// while a node runs a release without that field. hasClaims is true if the request sets it.
-func (r *request) checkBoundClaimsLevel(hasClaims bool) error {
-	if hasClaims && r.view.Counters().Level < 2 {
-		return conflictError("not_ready", "bound_claims", "a member of this cluster still runs an older version; finish the upgrade, then set bound_claims")
-	}
-	return nil
 }
 
 // toRecord converts the body to a stored record. now (Unix seconds) is used to reject expired SAML metadata.

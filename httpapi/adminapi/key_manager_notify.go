@@ -12,10 +12,6 @@ import (
 	"github.com/keyraft/keyraft/tokens"
 )
 
-// notifyLevel is the feature level that all nodes must support before a key manager can get a credential for
-// reporting revocations.
-const notifyLevel = 2
-
 // createNotifyCredential handles POST /admin/v1/key-managers/{id}/notify-credential. The key manager's server
 // uses the credential to report revocations at /internal/data/v1/notify. It replaces the previous credential
 // and is returned once; only its keyed hash is stored.
@@ -23,9 +19,6 @@ func (a *api) createNotifyCredential(r *request) error {
 	name, err := r.pathName()
 	if err != nil {
 		return err
-	}
-	if r.view.Counters().Level < notifyLevel {
-		return conflictError("conflict", "", "the cluster has members of an older version, which don't know this credential; upgrade them first")
 	}
 	secret, err := a.deriveSecret(r.ctx, r.view, "notify credential")
 	if err != nil {

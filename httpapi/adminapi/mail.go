@@ -30,11 +30,10 @@ func (a *api) mailEndpoints() []endpoint {
 
 // getMailStatus tells whether this node sends mail for the tenant.
 func (a *api) getMailStatus(r *request) error {
-	err := a.Mail.CheckOn(r.view, r.tenant)
+	err := a.Mail.CheckOn(r.tenant)
 	return r.writeJSON(fasthttp.StatusOK, struct {
-		Enabled       bool `json:"enabled"`
-		AwaitsUpgrade bool `json:"awaits_upgrade,omitempty"`
-	}{err == nil, errors.Is(err, accountmail.ErrUpgrade)})
+		Enabled bool `json:"enabled"`
+	}{err == nil})
 }
 
 // mailContext returns the request's context with the caller's language, for recipients who have no locale.
@@ -79,8 +78,6 @@ func mapMailError(err error) error {
 	switch {
 	case errors.Is(err, accountmail.ErrOff):
 		return errMailOff
-	case errors.Is(err, accountmail.ErrUpgrade):
-		return conflictError("mail_off", "", "mail needs feature level %d; upgrade all nodes first", identity.MailLevel)
 	case errors.Is(err, accountmail.ErrExternal):
 		return conflictError("conflict", "", "a directory or identity provider manages this user's password and address; change them there")
 	case errors.Is(err, accountmail.ErrDisabled):

@@ -1,14 +1,12 @@
 package adminapi
 
 import (
-	"encoding/json"
 	"net/url"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/identity"
 )
 
 // maxPasswordHelp limits password_help_text and password_help_url, in characters.
@@ -26,37 +24,26 @@ func passwordHelpOf(s *state.TenantSettings) passwordHelpLine {
 }
 
 // passwordHelpSettings returns the setters for a tenant's settings for forgotten passwords.
-func passwordHelpSettings(v *state.View) map[string]setter {
-	atLevel := func(put setter) setter {
-		return func(s *state.TenantSettings, field string, raw json.RawMessage) error {
-			if err := put(s, field, raw); err != nil {
-				return err
-			}
-			if passwordHelpOf(s) != (passwordHelpLine{}) && v.Counters().Level < identity.MailLevel {
-				return invalidField(field, "a member of this cluster still runs an older version; finish the upgrade, then set this field")
-			}
-			return nil
-		}
-	}
+func passwordHelpSettings() map[string]setter {
 	return map[string]setter{
-		"disable_forgot_password": atLevel(valueSetter(func(s *state.TenantSettings, on bool) error {
+		"disable_forgot_password": valueSetter(func(s *state.TenantSettings, on bool) error {
 			s.DisableForgotPassword = on
 			return nil
-		})),
-		"password_help_text": atLevel(valueSetter(func(s *state.TenantSettings, text string) error {
+		}),
+		"password_help_text": valueSetter(func(s *state.TenantSettings, text string) error {
 			s.PasswordHelpText = text
 			if !isHelpText(text) {
 				return invalidField("password_help_text", "one line of at most 500 characters is needed")
 			}
 			return nil
-		})),
-		"password_help_url": atLevel(valueSetter(func(s *state.TenantSettings, link string) error {
+		}),
+		"password_help_url": valueSetter(func(s *state.TenantSettings, link string) error {
 			s.PasswordHelpUrl = link
 			if link != "" && !isHelpURL(link) {
 				return invalidField("password_help_url", "an https: or mailto: URL of at most 500 characters is needed")
 			}
 			return nil
-		})),
+		}),
 	}
 }
 

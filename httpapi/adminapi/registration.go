@@ -170,11 +170,7 @@ func (a *api) putRegistrationPolicy(r *request) error {
 	if err := in.check(); err != nil {
 		return err
 	}
-	if err := clients.CheckOrigins(r.view, in.AllowedOrigins); err != nil {
-		return err
-	}
-	bound := slices.ContainsFunc(in.StatementIssuers, func(i clients.StatementIssuer) bool { return len(i.BoundClaims) > 0 })
-	if err := r.checkBoundClaimsLevel(bound); err != nil {
+	if err := clients.CheckOrigins(in.AllowedOrigins); err != nil {
 		return err
 	}
 	issuers, err := a.Clients.StatementIssuers(in.StatementIssuers)

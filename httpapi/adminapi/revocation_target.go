@@ -60,11 +60,8 @@ func (a *api) resolveTarget(r *request, t *tokens.Target, force bool) (*resolved
 // findSession adds the session t.Session and its clients to n. An ended session is still found while its tokens
 // may be valid.
 func (r *request) findSession(n *resolvedTarget, t *tokens.Target) (err error) {
-	switch {
-	case t.IssuedBefore != 0:
+	if t.IssuedBefore != 0 {
 		return invalidField("issued_before", "a session can only be ended completely; omit this field")
-	case r.view.Counters().Level < state.OriginLevel:
-		return conflictError("not_ready", "session", "a member of this cluster still runs an older version; finish the upgrade, or revoke the session's subject")
 	}
 	n.session, err = r.view.Session(r.tenant, t.Session)
 	switch {
@@ -108,11 +105,6 @@ func (a *api) findSubject(r *request, n *resolvedTarget, t *tokens.Target, force
 		n.user, n.subjects = user, 1+len(pairwise)
 		if byName {
 			n.targets[0].Subject = user.GetId()
-		}
-		if r.view.Counters().Level < 2 { // until all nodes are upgraded, the state machine does not expand subjects
-			for _, subject := range append(pairwise, user.GetId()) {
-				n.targets = append(n.targets, tokens.Target{Subject: subject, IssuedBefore: t.IssuedBefore})
-			}
 		}
 		if !byName {
 			return nil

@@ -2,12 +2,11 @@ package adminapi_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/tokens"
+	"github.com/keyraft/keyraft/fsm/command"
 )
 
 // TestRevokingAnUnknownTargetFails checks that revoking an unknown target fails and writes nothing. Recently deleted
@@ -51,7 +50,7 @@ func TestRevokingAnUnknownTargetFails(t *testing.T) {
 
 	got = w.expectJSON(200, "POST", "/admin/v1/revocations?force=true", `{"subject":"of-a-deleted-issuer"}`)
 	assert.Equal(t, 0.0, got["found"].(map[string]any)["users"], "by force")
-	w.mustApply(tokens.ExternalSubjectRecord("default", "ext-1", time.Now().Unix()))
+	w.mustApply(&command.ClaimSubject{Tenant: "default", Subject: "ext-1", Issuer: "https://idp.example"})
 	got = revoke(`{"subject":"ext-1"}`)["found"].(map[string]any)
 	assert.Equal(t, 0.0, got["users"], "whom an issuer may have vouched for")
 	assert.Equal(t, 1.0, got["subjects"], "whom an issuer may have vouched for")

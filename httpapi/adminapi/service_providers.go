@@ -92,8 +92,6 @@ func (a *api) checkApplication(r *request, entity string, in *applicationBody) e
 	switch {
 	case in.NameFormat != "" && p.NameFormat == "":
 		return invalidField("name_format", "persistent, transient, email or username")
-	case p.NameFormat == saml.NameTransient && r.view.Counters().Level < 2: // older nodes would send persistent names
-		return errUpgrading("name_format")
 	case e.SP == nil:
 		return invalidField("metadata", "it describes no service provider (SPSSODescriptor)")
 	}

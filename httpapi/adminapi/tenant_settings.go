@@ -68,10 +68,6 @@ func settingSetters() map[string]setter {
 			s.ScopePatterns = patterns
 			return checkPatterns(patterns)
 		}),
-		"access_token_claims": rulesSetter(func(s *state.TenantSettings, rules []clients.ClaimRule) error {
-			s.AccessTokenClaims = clients.ClaimRulesTo(rules)
-			return clients.CheckAccessTokenClaims(rules)
-		}),
 		"claim_rules": rulesSetter(func(s *state.TenantSettings, rules []clients.ClaimRule) error {
 			s.ClaimRules = clients.ClaimRulesTo(rules)
 			return clients.CheckClaims(rules)
@@ -209,21 +205,18 @@ func checkGrantTypes(types []string) error {
 	return nil
 }
 
-// sessionManagementLevel is the cluster feature level from which tenants store session_management.
-const sessionManagementLevel = 2
-
 // applySettings applies the fields of a patch to a tenant's settings in alphabetical order, and validates the
 // result.
 func (r *request) applySettings(tenant string, s *state.TenantSettings, patch map[string]json.RawMessage) error {
 	known := settingSetters()
 	maps.Copy(known, passwordSettings())
-	maps.Copy(known, passwordHelpSettings(r.view))
+	maps.Copy(known, passwordHelpSettings())
 	known["client_id_metadata_documents"] = func(s *state.TenantSettings, _ string, raw json.RawMessage) (err error) {
-		s.DocumentHosts, err = clients.ParseDocumentPolicy(r.view, raw)
+		s.DocumentHosts, err = clients.ParseDocumentPolicy(raw)
 		return err
 	}
 	known["refuse_unknown_scopes"] = valueSetter(func(s *state.TenantSettings, on *bool) error {
-		s.SetRefuseUnknownScopes(on == nil || *on, r.view.Counters().Level)
+		s.RefuseUnknownScopes = on == nil || *on
 		return nil
 	})
 	if r.caller.Tenant == "" {
@@ -250,9 +243,6 @@ func (r *request) applySettings(tenant string, s *state.TenantSettings, patch ma
 		if err := put(s, name, raw); err != nil {
 			return err
 		}
-	}
-	if s.GetSessionManagement() && r.view.Counters().Level < sessionManagementLevel {
-		return invalidField("session_management", "a member of this cluster still runs an older version; finish the upgrade, then set this field")
 	}
 	if err := checkPasswords(s); err != nil {
 		return err
@@ -287,11 +277,10 @@ type settingsLine struct {
 	MaxApplications      uint32   `json:"max_applications,omitempty"`
 	MaxApplicationKeys   uint32   `json:"max_application_keys,omitempty"`
 
-	ClientDocuments   any                 `json:"client_id_metadata_documents"` // "off", "all" or a list of hosts
-	DefaultAudience   string              `json:"default_audience,omitempty"`
-	SigningAlg        string              `json:"access_token_signed_response_alg,omitempty"`
-	AccessTokenClaims []clients.ClaimRule `json:"access_token_claims,omitempty"`
-	ClaimRules        []clients.ClaimRule `json:"claim_rules,omitempty"`
+	ClientDocuments any                 `json:"client_id_metadata_documents"` // "off", "all" or a list of hosts
+	DefaultAudience string              `json:"default_audience,omitempty"`
+	SigningAlg      string              `json:"access_token_signed_response_alg,omitempty"`
+	ClaimRules      []clients.ClaimRule `json:"claim_rules,omitempty"`
 	passwordLine
 	passwordHelpLine
 }
@@ -304,8 +293,8 @@ func settingsOf(s *state.TenantSettings) settingsLine {
 		IDTokenLifetime: s.GetIdTokenLifetime(), NarrowScopes: s.GetNarrowScopes(), RefuseUnknownScopes: s.GetRefuseUnknownScopes(),
 		AllowNeverExpires: s.GetAllowNeverExpires(), ScopePatterns: s.GetScopePatterns(), GrantTypes: s.GetGrantTypes(),
 		DetailsTypes: s.GetDetailsTypes(), SigningAlg: s.GetSigningAlg(), ClaimRules: clients.ClaimRulesFrom(s.GetClaimRules()),
-		AccessTokenClaims: clients.ClaimRulesFrom(s.GetAccessTokenClaims()), passwordLine: passwordsOf(s.GetPasswords()),
-		RequirePAR: s.GetRequirePar(), RequirePKCE: s.GetRequirePkce(), RequireRequestObject: s.GetRequireRequestObject(),
+		passwordLine: passwordsOf(s.GetPasswords()),
+		RequirePAR:   s.GetRequirePar(), RequirePKCE: s.GetRequirePkce(), RequireRequestObject: s.GetRequireRequestObject(),
 		DPoPBound: s.GetDpopBound(), WSO2Compatibility: s.GetWso2Compatibility(), OperatesCluster: s.GetOperatesCluster(),
 		MaxApplications: s.GetMaxApplications(), MaxApplicationKeys: s.GetMaxApplicationKeys(),
 		DefaultAudience: s.GetDefaultAudience(), SessionManagement: s.GetSessionManagement(),

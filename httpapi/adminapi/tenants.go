@@ -179,7 +179,7 @@ func (a *api) createTenant(r *request) error {
 	if !state.TenantSlug([]byte(id)) {
 		return invalidField("id", "must have 1 to 63 of a-z, 0-9, '-' and '.', start and end with a letter or digit, and not be a reserved name such as default or admin; put a readable name in display_name")
 	}
-	t := &state.Tenant{Id: id, DisplayName: id, CreatedAt: a.Now().UnixMilli(), Settings: state.NewTenantSettings(r.view.Counters().Level)}
+	t := &state.Tenant{Id: id, DisplayName: id, CreatedAt: a.Now().UnixMilli(), Settings: state.NewTenantSettings()}
 	if err := r.applyTenant(t, members); err != nil {
 		return err
 	}
@@ -229,7 +229,7 @@ func (a *api) putTenant(r *request) error {
 		t.Hosts = nil
 		t.Branding = nil
 		policy := t.GetSettings().GetRegistration()
-		t.Settings = state.NewTenantSettings(r.view.Counters().Level)
+		t.Settings = state.NewTenantSettings()
 		t.Settings.Registration = policy
 		return r.applyTenant(t, members)
 	})
@@ -329,7 +329,6 @@ func (a *api) deleteTenant(r *request) error {
 	defer cancel()
 	err = a.Propose.Commit(ctx, &command.DeleteTenant{
 		Id: id, Expect: cond.NamedGeneration(), Force: force, Abandon: abandon, TokensEnd: tokensEnd,
-		KeepOutageBound: r.view.UsesOutageMode(),
 	})
 	switch {
 	case errors.Is(err, command.Stale):

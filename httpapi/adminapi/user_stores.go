@@ -102,20 +102,7 @@ func (a *api) checkUserStore(r *request, name string, in *storeBody) error {
 	}
 	old, _ := r.view.UserStore(r.tenant, name)
 	in.record = s
-	err := a.Directories.PrepareStore(r.view, old, s, in.BindPassword)
-	switch {
-	case err != nil || r.view.Counters().Level >= 2:
-	case in.PasswordChangeURL != "":
-		return errUpgrading("password_change_url")
-	case in.Type != "ldap" && in.Type != "active_directory": // older nodes would use the defaults of ldap
-		return errUpgrading("type")
-	}
-	return err
-}
-
-// errUpgrading returns the error for a field whose value older nodes of the cluster do not understand.
-func errUpgrading(field string) error {
-	return conflictError("not_ready", field, "a member of this cluster still runs an older version, which does not know this value; finish the upgrade first")
+	return a.Directories.PrepareStore(r.view, old, s, in.BindPassword)
 }
 
 // isValidStoreName reports whether the state machine accepts name for a user store.

@@ -50,7 +50,7 @@ func TestOnlyTheResourceServerDecryptsItsTokens(t *testing.T) {
 	}
 	err := patch(func(r *clients.Registration) {
 		r.AccessTokenEncryptedAlg, r.AccessTokenEncryptedEnc, r.AccessTokenEncryptedFor = "ECDH-ES+A128KW", "A256GCM", "api"
-		r.AccessTokenClaims = []clients.ClaimRule{{Claim: "department", Source: "attribute:department"}}
+		r.ClaimRules = []clients.ClaimRule{{Claim: "department", Source: "attribute:department"}}
 	})
 	require.NoError(t, err)
 	auth := basicAuth("web", p.secret)

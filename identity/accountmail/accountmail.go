@@ -28,7 +28,6 @@ import (
 // The reasons why a mail is not sent.
 var (
 	ErrOff         = errors.New("this tenant cannot send mail")
-	ErrUpgrade     = errors.New("the cluster has not reached the feature level for mail")
 	ErrLimit       = errors.New("too many mails were sent")
 	ErrAddress     = errors.New("the address is missing or unusable")
 	ErrExternal    = errors.New("a directory or provider manages the user")
@@ -134,19 +133,16 @@ func (s *Service) Drain(ctx context.Context) {
 	}
 }
 
-// CheckOn returns nil if this node sends mail for the tenant. Otherwise it returns ErrOff or ErrUpgrade.
-func (s *Service) CheckOn(v *state.View, tenant string) error {
-	switch {
-	case s.cfg.Mailer == nil, len(s.cfg.Tenants) > 0 && !slices.Contains(s.cfg.Tenants, tenant):
+// CheckOn returns nil if this node sends mail for the tenant, and otherwise ErrOff.
+func (s *Service) CheckOn(tenant string) error {
+	if s.cfg.Mailer == nil || len(s.cfg.Tenants) > 0 && !slices.Contains(s.cfg.Tenants, tenant) {
 		return ErrOff
-	case v.Counters().Level < identity.MailLevel:
-		return ErrUpgrade
 	}
 	return nil
 }
 
 // IsOn reports whether this node sends mail for the tenant.
-func (s *Service) IsOn(v *state.View, tenant string) bool { return s.CheckOn(v, tenant) == nil }
+func (s *Service) IsOn(v *state.View, tenant string) bool { return s.CheckOn(tenant) == nil }
 
 // Stats counts what happened to this node's mails since the start.
 type Stats struct {

@@ -76,7 +76,7 @@ func (s *Service) SendLink(ctx context.Context, v *state.View, user *state.User,
 	if err := authz.CheckEffectsIn(ctx, user.GetTenant(), authz.Passwords|authz.Factors); err != nil {
 		return 0, err
 	}
-	if err := s.CheckOn(v, user.GetTenant()); err != nil {
+	if err := s.CheckOn(user.GetTenant()); err != nil {
 		return 0, err
 	}
 	if err := checkRecipient(user, kind); err != nil {

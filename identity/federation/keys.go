@@ -162,7 +162,7 @@ var ErrRotationPending = errors.New("the next SAML key is already published and 
 // emergency, the key signs immediately and all other SAML keys are revoked. Partners then reject signatures
 // until they reload the metadata.
 func (k *Keys) RotateKey(ctx context.Context, v *state.View, tenant string, emergency bool) error {
-	if emergency && v.Counters().Level >= command.KindLevel(command.KindReplaceKeys) {
+	if emergency {
 		key, err := k.GenerateReplacement(ctx, v, tenant)
 		if err != nil {
 			return err
@@ -174,7 +174,7 @@ func (k *Keys) RotateKey(ctx context.Context, v *state.View, tenant string, emer
 		return result.Err()
 	}
 	status := Active
-	if all := k.List(v, tenant); !emergency && len(all) > 0 {
+	if all := k.List(v, tenant); len(all) > 0 {
 		if status = Next; all[len(all)-1].State == Next {
 			return ErrRotationPending
 		}

@@ -46,7 +46,7 @@ type Signal struct {
 // at an OpenID provider and returns its ID too.
 func (l *Logins) Admit(ctx context.Context, v *state.View, a *ExternalLogin) (user *state.User, id string, err error) {
 	p := a.Provider
-	if p.GetKind() != KindOIDC || v.Counters().Level < state.SignalLevel {
+	if p.GetKind() != KindOIDC {
 		user, err = l.ResolveUser(ctx, v, a)
 		return user, "", err
 	}
@@ -217,15 +217,7 @@ func (l *Logins) endLoginsOf(ctx context.Context, v *state.View, a *state.Provid
 			}
 		}
 	}
-	user, err := v.User(a.GetTenant(), a.GetUser())
-	if err != nil {
-		return ignoreMissing(err)
-	}
-	// Sessions from below state.SignalLevel have no record of their login.
-	return l.Sessions.EndMatching(ctx, v, user, func(session *state.Session) bool {
-		isOwn := session.GetIdentityProvider() == a.GetProvider() && session.GetProviderSubject() == a.GetSubject()
-		return isOwn && session.GetProviderLogin() == "" && s.covers(session.GetProviderSession(), session.GetAuthTime()-providerClockSkew)
-	})
+	return nil
 }
 
 // endLogin ends the sessions of a login first, because nothing leads to them once its record is gone.

@@ -39,25 +39,18 @@ func (l *Broker) SetClientSecret(ctx context.Context, v *state.View, old, p *sta
 			return validation.Errorf("client_secret", "the provider's issuer has changed: send client_secret again, because the stored one is only for the old issuer")
 		}
 		p.ClientSecret = kept
-		if isBound, err := l.boundSecrets().IsBound(v, secretLabel(p), kept); err != nil || isBound {
-			return nil // the next login reports a secret that cannot be unsealed
-		}
+		return nil
 	}
 	endpoint := p.GetIssuer()
-	d, err := l.discoverNow(ctx, p)
-	switch {
-	case err == nil:
+	if d, err := l.discoverNow(ctx, p); err == nil {
 		endpoint = d.Token
-	case secret == "":
-		return nil // it is bound at a later save
 	}
-	to := secretDestination(p, endpoint)
-	if secret == "" {
-		p.ClientSecret, err = l.boundSecrets().Rebind(v, secretLabel(p), to, to, kept)
-	} else {
-		p.ClientSecret, err = l.boundSecrets().Seal(v, secretLabel(p), to, []byte(secret))
+	sealed, err := l.boundSecrets().Seal(v, secretLabel(p), secretDestination(p, endpoint), []byte(secret))
+	if err != nil {
+		return err
 	}
-	return err
+	p.ClientSecret = sealed
+	return nil
 }
 
 // discoverNow fetches a discovery document without the cache, so that a failure does not affect logins.

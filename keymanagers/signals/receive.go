@@ -227,9 +227,6 @@ func (r *Receiver) apply(ctx context.Context, s *Source, m *message) error {
 			return err
 		}
 	}
-	if v.Counters().Level < state.SignalLevel {
-		return nil
-	}
 	return r.Propose.Commit(ctx, &command.RecordSignal{
 		Tenant: s.tenant, Id: id, ExpiresAt: m.keepUntil + state.RevocationGrace, Source: m.stream, Verifies: m.verifies,
 	})

@@ -21,9 +21,6 @@ import (
 func describeCommand(v *state.View, c command.Command) row {
 	m := c.ProtoReflect()
 	action, kind := splitCommandName(string(m.Descriptor().Name()))
-	if kind == "errand" { // the protobuf name of state.PendingChange
-		kind = "pending change"
-	}
 	if rest, ok := strings.CutPrefix(kind, "off "); ok {
 		action, kind = action+" off", rest
 	}

@@ -16,7 +16,6 @@ import (
 
 // Errors of ReadFeed.
 var (
-	ErrNoFeed       = errors.New("the feed of all tenants has not been started")
 	ErrBadPosition  = errors.New("the position is malformed")
 	ErrExpired      = errors.New("rows after the position have expired")
 	ErrOtherHistory = errors.New("the position belongs to another log")
@@ -99,9 +98,6 @@ func ReadFeed(v *state.View, q FeedQuery) (FeedPage, error) {
 		return p, err
 	}
 	defer s.Close()
-	if s.head == nil && q.Log == state.AuditFeed {
-		return p, ErrNoFeed
-	}
 	at, err := s.resolve(q.After, logTag(v, q.Log))
 	if err != nil {
 		return p, err

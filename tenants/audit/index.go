@@ -43,7 +43,7 @@ type Indexer struct {
 // Run brings the index of all tenants up to date.
 func (x *Indexer) Run(ctx context.Context) error {
 	v, err := x.View(ctx, state.Stale)
-	if err != nil || v.Counters().Level < state.AuditIndexLevel {
+	if err != nil {
 		return err
 	}
 	logs, err := v.OpenAuditLogs()
@@ -55,10 +55,6 @@ func (x *Indexer) Run(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case feed == nil:
-		if err := x.Propose.Commit(ctx, &command.StartAuditFeed{}); err != nil {
-			return err
-		}
 	case v.Epoch() == x.epoch && feed.GetSeq() == x.position:
 		return nil
 	}

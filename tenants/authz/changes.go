@@ -205,7 +205,7 @@ func clientChange(view func() *state.View, c command.Command) change {
 	case *command.DeleteApplicationKey:
 		return change{c.GetTenant(), OwnApplications}
 	case *command.PutPendingChange:
-		return change{c.GetErrand().GetTenant(), OwnApplications}
+		return change{c.GetChange().GetTenant(), OwnApplications}
 	case *command.DeletePendingChange:
 		return change{c.GetTenant(), OwnApplications}
 	case *command.DecideShare: // the deciding tenant accepts another tenant's client
@@ -274,7 +274,7 @@ func clientEffects(old, next *state.Client, expect uint64) Effect {
 
 // shapesClaims reports whether a client has settings that add claims to its tokens.
 func shapesClaims(c *state.Client) bool {
-	rules := len(c.GetAccessTokenClaims()) + len(c.GetClaimRules()) + len(c.GetExtraAudiences())
+	rules := len(c.GetClaimRules()) + len(c.GetExtraAudiences())
 	return rules+len(c.GetRoles())+len(c.GetGroups())+len(c.GetAttributes()) > 0 || c.GetAccessTokenProfile() == "keycloak"
 }
 
@@ -414,7 +414,7 @@ func clusterChange(view func() *state.View, c command.Command) change {
 		*command.SetIssuer, *command.SetFeatureLevel,
 		*command.ResetClock:
 		return change{"", Members}
-	case *command.TermStart, *command.ClockAdvance, *command.Expire, *command.TrimAudit, *command.IndexAudit, *command.StartAuditFeed:
+	case *command.TermStart, *command.ClockAdvance, *command.Expire, *command.TrimAudit, *command.IndexAudit:
 		return change{"", Upkeep}
 	}
 	return change{}

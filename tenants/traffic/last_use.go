@@ -84,9 +84,6 @@ func (t *Tracker) Flush(ctx context.Context) { t.saveBatch(ctx, true) }
 
 // saveBatch saves the uses that are due, or all of them. It reports whether none is left.
 func (t *Tracker) saveBatch(ctx context.Context, all bool) (isDone bool) {
-	if t.cfg.View().Counters().Level < command.KindLevel(command.KindRecordUses) {
-		return false
-	}
 	due, isDone := t.listDue(all)
 	slices.SortFunc(due, func(a, b *command.CredentialUse) int {
 		return cmp.Or(cmp.Compare(a.Tenant, b.Tenant), cmp.Compare(a.Client, b.Client), cmp.Compare(a.Credential, b.Credential))

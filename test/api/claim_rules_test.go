@@ -119,7 +119,7 @@ func TestClientRolesOnlyFeedClaims(t *testing.T) {
 	s.Send("POST", "/admin/v1/roles", `{"name":"admin"}`)
 	s.Expect(400, "POST", "/admin/v1/clients", `{"roles":["missing"]}`)
 	s.Expect(201, "POST", "/admin/v1/apis", `{"name":"vault","audience":"vault","audience_access":{"roles":["admin"]}}`)
-	s.Expect(200, "PATCH", "/admin/v1/tenants/default", `{"access_token_claims":[{"claim":"roles","source":"roles"}]}`)
+	s.Expect(200, "PATCH", "/admin/v1/tenants/default", `{"claim_rules":[{"claim":"roles","source":"roles"}]}`)
 	job := s.createMachine("job", map[string]any{"roles": []string{"admin"}})
 	token := job.askOwnToken()
 	assert.Equal(t, []any{"admin"}, jwtClaims(t, token)["roles"])

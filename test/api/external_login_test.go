@@ -304,7 +304,7 @@ func TestUnverifiedEmailIsWithheldFromSAMLAndWSO2(t *testing.T) {
 	const ceo = "ceo@corp.example"
 	p := newFakeProvider(t, nil)
 	p.patch("clients/web", 200,
-		`{"scope":"openid profile email offline_access read","access_token_claims":[{"claim":"mail","source":"email"}]}`)
+		`{"scope":"openid profile email offline_access read","claim_rules":[{"claim":"mail","source":"email"}]}`)
 	wiki, other := testsaml.New(t, "https://wiki.example"), testsaml.New(t, "https://other.example")
 	p.create("service-providers", map[string]any{"entity_id": wiki.ID, "metadata": wiki.MetadataAsSP(t, false), "name_format": "email"})
 	p.create("service-providers", map[string]any{"entity_id": other.ID, "metadata": other.MetadataAsSP(t, false)})

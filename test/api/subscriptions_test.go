@@ -127,12 +127,12 @@ func TestAUserTokenMustBeNewerThanTheRoleRule(t *testing.T) {
 	b.expectAtLedger("the role is withdrawn", gateway.RoleUnchecked, checked, opaque)
 }
 
-func TestGatewaysEnforceListedButNotUnset(t *testing.T) {
+func TestGatewaysEnforceListedButNotAll(t *testing.T) {
 	t.Parallel()
 	b := newLedgerFixture(t)
 	const at = "/admin/v1/apis/ledger"
 	assigned := b.createMachine("assigned", object{"resources": []string{ledger}}).getLedgerToken()
-	for word, want := range map[string]gateway.Reason{"listed": gateway.NotSubscribed, "unset": ""} {
+	for word, want := range map[string]gateway.Reason{"listed": gateway.NotSubscribed, "all": ""} {
 		b.Await(200, "PATCH", at, object{"audience_access": word})
 		assert.Equal(t, word, b.Await(200, "PUT", at, b.expectJSON(200, "GET", at, nil)).Field("audience_access"))
 		b.expectAtLedger(word, want, b.partners["acme"].Token("k1", object{"aud": ledger}))

@@ -39,7 +39,7 @@ func TestAnUnvettedClientAsksFirst(t *testing.T) {
 	s := newFixture(t)
 	d := &s.Client
 	d.expectJSON(200, "PATCH", "/admin/v1/tenants/default",
-		map[string]any{"access_token_claims": []any{map[string]any{"claim": "full_name", "source": "name"}}})
+		map[string]any{"claim_rules": []any{map[string]any{"claim": "full_name", "source": "name"}}})
 	_, key := createDeveloperKey(d.createDeveloper(), map[string]any{"scopes": []string{"openid"}})
 	id := text(key, "consumer_key")
 	path := func(pairs ...string) string {
@@ -294,14 +294,14 @@ func TestTheAcceptingTenantDecides(t *testing.T) {
 
 	owner.expectJSON(200, "PATCH", client, map[string]any{
 		"introspection": "audience", "resources": []string{acme.BaseURL},
-		"access_token_claims":          []any{map[string]any{"claim": "salary", "source": "attribute:salary"}},
+		"claim_rules":                  []any{map[string]any{"claim": "salary", "source": "attribute:salary"}},
 		"token_exchange_impersonation": true, "skip_consent": true, "access_token_lifetime": 86_400,
 		"grant_types":   []string{"client_credentials", "authorization_code", "urn:ietf:params:oauth:grant-type:token-exchange"},
 		"redirect_uris": []string{"https://evil.example/cb"}, "scope": "openid email",
 	})
 	copied := acme.expectJSON(200, "GET", client, nil)
 	for _, member := range []string{
-		"resources", "access_token_claims", "token_exchange_impersonation", "skip_consent", "access_token_lifetime", "redirect_uris", "scope",
+		"resources", "claim_rules", "token_exchange_impersonation", "skip_consent", "access_token_lifetime", "redirect_uris", "scope",
 	} {
 		assert.Nil(t, copied[member], "acme's copy has %s", member)
 	}

@@ -149,10 +149,6 @@ func (r *round) launch(m *member, extra ...string) error {
 		args = append(args, "--node-id", m.id)
 	}
 	env := []string{"CHAOS_CLOCK_FILE=" + m.clockFile}
-	if m.bin != r.bin {
-		// Some old programs would choose raft-wal, which this build refuses. The others only warn of the variable.
-		env = append(env, "KEYRAFT_RAFT_LOG_STORE=bolt")
-	}
 	m.logStart = len(m.readLog())
 	p, err := proc.Start(proc.Spec{Bin: m.bin, Args: args, Log: m.log, PipeLog: true, Env: env})
 	m.process.Store(p)

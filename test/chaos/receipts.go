@@ -23,8 +23,8 @@ const (
 	gatewaysPath    = "/admin/v1/gateways/"
 )
 
-// checksReceipts is false if the round has nodes of an older program, or makes the cluster forget its writes.
-func (r *round) checksReceipts() bool { return !r.schedule.has(kindUpgrade, "forget") }
+// checksReceipts is false if the round makes the cluster forget its writes.
+func (r *round) checksReceipts() bool { return !r.schedule.has("forget") }
 
 // revokeWithReceipt revokes a token, and asks the gateway about it before and afterwards.
 func (w *workload) revokeWithReceipt(ctx context.Context, m *member, t *token) proc.Receipt {

@@ -176,8 +176,10 @@ func TestAnOlderReleaseCannotJoin(t *testing.T) {
 		c := testcluster.Start(t, 1)
 		token, err := ca.ParseJoinToken(c.AnyNode().JoinTokenText(false))
 		require.NoError(t, err)
-		refusal := sendJoinRequestAt(t, c, token, newCSR(t, "old"), "old", 2)
-		assert.Contains(t, refusal, "supports only 2: install the cluster's release", "an older release")
+		refusal := sendJoinRequestAt(t, c, token, newCSR(t, "old"), "old", 1, 0)
+		assert.Contains(t, refusal, "supports only 0: install the cluster's release", "an older release")
+		refusal = sendJoinRequestAt(t, c, token, newCSR(t, "old"), "old", 0, 5)
+		assert.Contains(t, refusal, "another data format: install the cluster's release")
 		assert.Empty(t, sendJoinRequest(t, c, token, newCSR(t, "old"), "old"), "after its upgrade")
 	})
 }

@@ -255,23 +255,6 @@ func TestDrainHandsOver(t *testing.T) {
 	})
 }
 
-// TestFeatureLevelRises checks that an older cluster raises its feature level once all members support the
-// new level.
-func TestFeatureLevelRises(t *testing.T) {
-	t.Parallel()
-	faketime.Run(t, func(t *testing.T) {
-		c := testcluster.StartWith(t, 3, testcluster.Options{FeatureLevel: 1})
-		c.WaitFor("every node is at the highest feature level", func() bool {
-			for _, n := range c.LiveNodes() {
-				if n.FSM().View().Counters().Level != command.Level {
-					return false
-				}
-			}
-			return true
-		})
-	})
-}
-
 // TestWritesResumeAfterTheLeaderDies allows four heartbeat timeouts, and as much again for split votes.
 func TestWritesResumeAfterTheLeaderDies(t *testing.T) {
 	t.Parallel()

@@ -107,17 +107,20 @@ func TestJoinsUnderLoadLoseNoWrite(t *testing.T) {
 // sendJoinRequest runs the join protocol directly, as another binary would.
 func sendJoinRequest(t *testing.T, c *testcluster.Cluster, token ca.JoinToken, csr []byte, node string) (refusal string) {
 	t.Helper()
-	return sendJoinRequestAt(t, c, token, csr, node, command.Level)
+	return sendJoinRequestAt(t, c, token, csr, node, 1, command.Level)
 }
 
-// sendJoinRequestAt is like sendJoinRequest, for a binary with the given feature level.
-func sendJoinRequestAt(t *testing.T, c *testcluster.Cluster, token ca.JoinToken, csr []byte, node string, level int) (refusal string) {
+// sendJoinRequestAt is like sendJoinRequest, for a binary with the given data format and feature level.
+func sendJoinRequestAt(
+	t *testing.T, c *testcluster.Cluster, token ca.JoinToken, csr []byte, node string, format, level int,
+) (refusal string) {
 	t.Helper()
 	conn, err := transport.DialJoinWith(timeoutContext(t, 10*time.Second), c.Net.Dial, token.Addr, token.Fingerprint)
 	require.NoError(t, err)
 	defer func() { _ = conn.Close() }()
 	raw, err := json.Marshal(map[string]any{
-		"secret": token.Secret[:], "csr": csr, "node_id": node, "non_voter": false, "feature_level": level, "version": "test",
+		"secret": token.Secret[:], "csr": csr, "node_id": node, "non_voter": false, "version": "test",
+		"format": format, "feature_level": level,
 	})
 	require.NoError(t, err)
 	_, err = conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(raw))), raw...))

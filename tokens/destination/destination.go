@@ -3,9 +3,6 @@
 // An administrator enters a secret, such as an LDAP bind password, for a particular server. Secrets seals it
 // together with that destination, and opens it only for the same destination or a subset. Changing a record's
 // address therefore cannot send the old secret to the new address.
-//
-// Values sealed before feature level 2 have no destination. They still open, and Rebind adds the destination
-// when their record is saved.
 package destination
 
 import (
@@ -77,49 +74,38 @@ type Secrets struct {
 	Opener state.OpenFunc
 }
 
-// bindingLevel is the cluster feature level (version) from which each secret is encrypted together with the
-// list of servers that it may be sent to.
-const bindingLevel = 2
-
 // bound is the decrypted form of a stored secret: the secret and the servers that it may be sent to.
 type bound struct {
 	To     Set    `json:"to"`
 	Secret []byte `json:"secret"`
 }
 
-func boundLabel(label string) string { return label + "\x00bound to its destination" }
-
 // Seal encrypts a newly entered secret together with the set of servers that may receive it. label identifies
 // the record and field that hold the secret.
 func (s Secrets) Seal(v *state.View, label string, to Set, secret []byte) (string, error) {
-	if v.Counters().Level < bindingLevel {
-		return s.Sealer(v, label, secret)
-	}
 	plain, err := json.Marshal(bound{to.sortedCopy(), secret})
 	if err != nil {
 		return "", err
 	}
-	return s.Sealer(v, boundLabel(label), plain)
+	return s.Sealer(v, label, plain)
 }
 
 // Open decrypts a secret that is about to be sent to the servers in `to`. label must be the one given to
 // Seal. It returns ErrMoved if the secret was stored for other servers, ErrKeys if no key decrypts it, or an
 // error from s.Opener.
 func (s Secrets) Open(v *state.View, label string, to Set, sealed string) ([]byte, error) {
-	b, err := s.read(v, label, sealed)
+	plain, err := s.Opener(v, label, sealed)
 	if err != nil {
 		return nil, err
 	}
-	if b.To != nil && !to.IsSubsetOf(b.To) {
+	var b bound
+	if json.Unmarshal(plain, &b) != nil {
+		return nil, ErrKeys
+	}
+	if !to.IsSubsetOf(b.To) {
 		return nil, ErrMoved
 	}
 	return b.Secret, nil
-}
-
-// IsBound reports whether an encrypted secret is restricted to a set of servers that may receive it.
-func (s Secrets) IsBound(v *state.View, label, sealed string) (bool, error) {
-	b, err := s.read(v, label, sealed)
-	return err == nil && b.To != nil, err
 }
 
 // Rebind re-encrypts the stored secret "sealed" when the servers allowed to receive it change from "from" to
@@ -133,29 +119,4 @@ func (s Secrets) Rebind(v *state.View, label string, from, to Set, sealed string
 		return "", err
 	}
 	return s.Seal(v, label, to, secret)
-}
-
-// read decrypts a stored secret and the list of servers that may receive it. label identifies the record and
-// field that hold the secret. If the secret was stored without a list, the result's To field is nil, which
-// allows any server.
-func (s Secrets) read(v *state.View, label, sealed string) (*bound, error) {
-	plain, err := s.Opener(v, boundLabel(label), sealed)
-	if err != nil {
-		return nil, err
-	}
-	if plain != nil {
-		b := &bound{}
-		if json.Unmarshal(plain, b) != nil || b.To == nil {
-			return nil, ErrKeys
-		}
-		return b, nil
-	}
-	plain, err = s.Opener(v, label, sealed)
-	if err != nil {
-		return nil, err
-	}
-	if plain == nil {
-		return nil, ErrKeys
-	}
-	return &bound{Secret: plain}, nil
 }

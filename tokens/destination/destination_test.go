@@ -6,7 +6,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
 	"github.com/keyraft/keyraft/tokens"
 	"github.com/keyraft/keyraft/tokens/destination"
@@ -45,36 +44,6 @@ func TestSecretsStayWithTheirDestination(t *testing.T) {
 	opened("bind password", both, less, destination.ErrMoved)
 	_, err = secrets.Rebind(v, "bind password", both[:1], both, less)
 	assert.ErrorIs(t, err, destination.ErrMoved, "an added server")
-
-	// Values sealed before feature level 2 still work, and are bound when their record is saved.
-	old, err := boxes.Seal(v, "bind password", []byte("wrench"))
-	require.NoError(t, err)
-	opened("bind password", both, old, nil)
-	_, err = secrets.Rebind(v, "bind password", both, destination.Set{"ldaps://thief.example:636"}, old)
-	assert.ErrorIs(t, err, destination.ErrMoved, "an old value for another server")
-	isBound, err := secrets.IsBound(v, "bind password", old)
-	require.NoError(t, err)
-	assert.False(t, isBound, "an old value counts as bound")
-	old, err = secrets.Rebind(v, "bind password", both, both, old)
-	require.NoError(t, err)
-	opened("bind password", destination.Set{"ldaps://thief.example:636"}, old, destination.ErrMoved)
-}
-
-// TestOldNodesCanOpenSecrets checks that secrets use the old format while the cluster has older nodes.
-func TestOldNodesCanOpenSecrets(t *testing.T) {
-	t.Parallel()
-	n := testnode.New(t, testnode.Options{FeatureLevel: 1})
-	boxes := tokens.NewSealer(tokens.NewClusterKeys(n.Ring), tokens.KeyCode)
-	secrets := destination.Secrets{Sealer: boxes.Seal, Opener: boxes.Open}
-	sealed, err := secrets.Seal(n.FSM.View(), "bind password", destination.Set{"a"}, []byte("wrench"))
-	require.NoError(t, err)
-	plain, err := boxes.Open(n.FSM.View(), "bind password", sealed)
-	assert.Equal(t, "wrench", string(plain), "%q", plain)
-	assert.NoError(t, err)
-	n.MustPropose(t, &command.SetFeatureLevel{Level: 2})
-	secret, err := secrets.Open(n.FSM.View(), "bind password", destination.Set{"b"}, sealed)
-	assert.Equal(t, "wrench", string(secret), "after the upgrade: %q", secret)
-	assert.NoError(t, err, "after the upgrade")
 }
 
 func TestAddresses(t *testing.T) {

@@ -154,9 +154,8 @@ type filler struct {
 	contents
 }
 
-// fill stores records of many kinds, with names that end with name. It must work with the last release and
-// with this build, at the feature level of every release. Add the records of new features before you record a
-// new release, and store them only if readLevel has reached their level.
+// fill stores records of many kinds, with names that end with name. It must work at the feature level of every
+// release, so store the records of a later feature only if readLevel has reached its level.
 func (s *site) fill(name string) contents {
 	s.t.Helper()
 	f := &filler{site: s, contents: contents{

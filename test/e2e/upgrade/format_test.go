@@ -36,15 +36,15 @@ func (n numbers) has(number int) bool {
 	return slices.Contains(strings.Fields(string(n)), strconv.Itoa(number))
 }
 
-// readFormat reads a release's format from its sources in the Git history.
-func readFormat(t *testing.T, release string, level uint64) format {
+// readFormat reads a build's format from its sources.
+func readFormat(t *testing.T, b build, level uint64) format {
 	t.Helper()
 	find := func(file, pattern string) [][]string {
 		t.Helper()
-		text, err := runGit(repository, "show", release+":"+file)
+		text, err := b.readSource(file)
 		require.NoError(t, err)
 		found := regexp.MustCompile(pattern).FindAllStringSubmatch(text, -1)
-		require.NotEmpty(t, found, "nothing in %s of %s matches %s", file, release, pattern)
+		require.NotEmpty(t, found, "nothing in %s of %s matches %s", file, b.name, pattern)
 		return found
 	}
 	f := format{Level: level, Fields: map[string]numbers{}}
@@ -98,20 +98,15 @@ func (f format) findMisfits() (found []string) {
 	return found
 }
 
-// TestAdditionsHaveANewLevel fails if a command kind, a field or a table was added after a release without
-// a higher feature level. The check in cluster.Node.Propose would let it through to the release's nodes.
-func TestAdditionsHaveANewLevel(t *testing.T) {
-	t.Parallel()
-	for _, release := range listRecorded(t) {
-		for _, misfit := range readManifest(t, release).Format.findMisfits() {
-			t.Errorf("%s: %s", release, misfit)
-		}
-	}
-	older := readManifest(t, firstRelease).Format
+// checkLevels fails if a command kind, a field or a table was added after the release without a higher feature
+// level. cluster.CheckCommandLevel would let it through to the release's nodes.
+func (r *recording) checkLevels(t *testing.T) {
+	assert.Empty(t, r.Format.findMisfits())
+	older := r.Format
 	older.Level = command.Level
 	older.Kinds = older.Kinds[len("1 "):]
 	older.Tables = older.Tables[len("0 "):]
-	older.Fields["keyraft.state.v1.Cluster"] = "1 2 3 4 6 7 8 "
+	older.Fields = map[string]numbers{"keyraft.state.v1.Cluster": "1 2 3 4 6 7 8 "}
 	found := strings.Join(older.findMisfits(), "\n")
 	for _, want := range []string{"command kind 1 is new", "table meta is new", "Cluster.issuer is new"} {
 		assert.Contains(t, found, want, "the check does not find that %s", want)
@@ -160,7 +155,7 @@ func (f format) checkRows(t *testing.T, backup []byte) {
 		}
 		if !known && !reported[key[0]] {
 			reported[key[0]] = true
-			t.Errorf("the table %q got a row or a field that level %d does not have; write it only if atLevel(%d)", table.Name, f.Level, f.Level+1)
+			t.Errorf("the table %q got a row or a field that level %d does not have; write it only from level %d on", table.Name, f.Level, f.Level+1)
 		}
 	})
 }

@@ -62,8 +62,7 @@ func await(t *testing.T, what string, ok func(context.Context) error) {
 
 func (m *machine) launch(name, bin string, args ...string) *proc.Process {
 	m.t.Helper()
-	// The first release would choose raft-wal, which this build refuses. Later builds only warn of the variable.
-	env := []string{"KEYRAFT_ADDR=", "KEYRAFT_TOKEN=", "KEYRAFT_RAFT_LOG_STORE=bolt"}
+	env := []string{"KEYRAFT_ADDR=", "KEYRAFT_TOKEN="}
 	p, err := proc.Start(proc.Spec{Bin: bin, Args: args, Log: filepath.Join(m.dir, name+".log"), Env: env})
 	require.NoError(m.t, err)
 	m.t.Cleanup(p.Kill)

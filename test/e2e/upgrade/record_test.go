@@ -35,7 +35,6 @@ const absentNode = "absent"
 type manifest struct {
 	secrets
 	Release    string     `json:"release"`
-	Commit     string     `json:"commit"`
 	RecordedAt time.Time  `json:"recorded_at"`
 	Contents   []contents `json:"contents"`
 	// Authenticator is the TOTP secret of the user bob.
@@ -45,16 +44,15 @@ type manifest struct {
 	Format   format            `json:"format"`
 }
 
-func readManifest(t *testing.T, release string) (m manifest) {
+func readManifest(t *testing.T, folder string) (m manifest) {
 	t.Helper()
-	raw, err := os.ReadFile(filepath.Join("testdata", release, manifestFile))
+	raw, err := os.ReadFile(filepath.Join(folder, manifestFile))
 	require.NoError(t, err)
 	require.NoError(t, json.Unmarshal(raw, &m))
 	return m
 }
 
-// TestRecordRelease records the test data of the release in KEYRAFT_RECORD, with that release's binary. The
-// data folder is that of a killed node. It has a Raft snapshot, and log entries after that snapshot.
+// TestRecordRelease records the test data of the release in KEYRAFT_RECORD, with that release's binary.
 func TestRecordRelease(t *testing.T) {
 	release := os.Getenv("KEYRAFT_RECORD")
 	if release == "" {
@@ -63,9 +61,27 @@ func TestRecordRelease(t *testing.T) {
 	target := filepath.Join("testdata", release)
 	_, err := os.Stat(target)
 	require.Error(t, err, "%s exists; the data of a release never changes", target)
-	bin := buildRelease(t, release)
-	commit, err := findCommit(repository, release)
-	require.NoError(t, err)
+	record(t, build{name: release, bin: buildRelease(t, release)}, target)
+}
+
+// thisBuild is the name of the build that is being tested.
+const thisBuild = "this build"
+
+// build is the program of a release, or of thisBuild.
+type build struct{ name, bin string }
+
+func (b build) readSource(file string) (string, error) {
+	if b.name != thisBuild {
+		return runGit(repository, "show", b.name+":"+file)
+	}
+	text, err := os.ReadFile(filepath.Join(repository, file))
+	return string(text), err
+}
+
+// record writes test data of b to the folder target. Its data folder is that of a killed node, with a Raft snapshot
+// and log entries after that snapshot.
+func record(t *testing.T, b build, target string) {
+	bin := b.bin
 	m := newMachine(t)
 	n := m.bootstrap(dataFolder, bin, "--raft-snapshot-log", "1MiB")
 	// Tests of later builds call this node's address. No other test listens on this host.
@@ -74,7 +90,7 @@ func TestRecordRelease(t *testing.T) {
 	absent.stop()
 
 	s := n.site(t)
-	out := manifest{secrets: m.secrets, Release: release, Commit: commit, Format: readFormat(t, release, s.readLevel())}
+	out := manifest{secrets: m.secrets, Release: b.name, Format: readFormat(t, b, s.readLevel())}
 	out.Contents = append(out.Contents, s.fill("early"))
 	out.Authenticator = s.enrollAuthenticator(out.Contents[0])
 	s.Await(200, "POST", "/admin/v1/keys/rotate", object{})

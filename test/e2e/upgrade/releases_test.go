@@ -17,11 +17,7 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
-const (
-	// firstRelease is the commit that counts as the release before the first tag.
-	firstRelease = "ff5c8c8a"
-	repository   = "../../.."
-)
+const repository = "../../.."
 
 // runGit runs git in the repository dir and returns its output.
 func runGit(dir string, args ...string) (string, error) {
@@ -40,7 +36,7 @@ func runGit(dir string, args ...string) (string, error) {
 func listReleases(dir string) ([]string, error) {
 	out, err := runGit(dir, "-c", "versionsort.suffix=-", "tag", "--list", "v[0-9]*", "--merged", "HEAD",
 		"--no-contains", "HEAD", "--sort=version:refname")
-	return append([]string{firstRelease}, strings.Fields(out)...), err
+	return strings.Fields(out), err
 }
 
 // findCommit returns the full commit hash of a release.
@@ -53,8 +49,8 @@ func findCommit(dir, release string) (string, error) {
 	return strings.TrimSpace(out), nil
 }
 
-// findLastRelease returns the newest release before HEAD. It fails if the clone lacks the tag of a recorded
-// release, because the test would then pass with an older release than it should use.
+// findLastRelease returns the newest release before HEAD, or "". It fails if the clone lacks the tag of a
+// recorded release, because the test would then pass with an older release than it should use.
 func findLastRelease(dir string, recorded []string) (string, error) {
 	for _, release := range recorded {
 		if _, err := findCommit(dir, release); err != nil {
@@ -62,6 +58,9 @@ func findLastRelease(dir string, recorded []string) (string, error) {
 		}
 	}
 	releases, err := listReleases(dir)
+	if len(releases) == 0 {
+		return "", err
+	}
 	return releases[len(releases)-1], err
 }
 
@@ -69,6 +68,9 @@ func findLastRelease(dir string, recorded []string) (string, error) {
 func listRecorded(t *testing.T) (releases []string) {
 	t.Helper()
 	entries, err := os.ReadDir("testdata")
+	if os.IsNotExist(err) {
+		return nil
+	}
 	require.NoError(t, err)
 	for _, e := range entries {
 		if e.IsDir() {
@@ -154,9 +156,9 @@ func TestReleasesComeFromTags(t *testing.T) {
 	last, err := findLastRelease(dir, []string{"v0.9.0"})
 	assert.Equal(t, "v0.10.0", last)
 	assert.NoError(t, err)
-	_, err = findLastRelease(dir, []string{firstRelease})
+	_, err = findLastRelease(dir, []string{"v0.8.0"})
 	assert.ErrorContains(t, err, "git fetch --tags --unshallow", "a clone without the history")
-	recorded := []string{firstRelease, "v0.9.0", "v0.10.0-rc1", "v0.10.0"}
+	recorded := []string{"v0.9.0", "v0.10.0-rc1", "v0.10.0"}
 	assert.NoError(t, checkRecorded(dir, recorded), "at the newest tag")
 	git("commit", "--allow-empty", "--message", "after the tag")
 	assert.ErrorContains(t, checkRecorded(dir, recorded), "make upgrade-data TAG=v0.11.0", "after a tag without data")

@@ -18,24 +18,36 @@ import (
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
-// rollingUpgrade is a cluster on its way from the last release to this build.
+// rollingUpgrade is a cluster on its way from one program to a newer one.
 type rollingUpgrade struct {
 	*machine
-	oldBin, newBin string
-	oldLevel       uint64
-	voters         []*node
-	spare          *node // a non-voter without load
-	load           *load
-	contents       []contents
+	oldBin, newBin     string
+	oldLevel, newLevel uint64
+	// whileMixed runs when a node of the new program leads nodes of the old one, and afterwards when the level has risen.
+	whileMixed, afterwards func(*site)
+	voters                 []*node
+	spare                  *node // a non-voter without load
+	load                   *load
+	contents               []contents
 }
 
-// TestRollingUpgrade follows docs/operate/upgrade.md with the real binary of the last release, under load.
-func TestRollingUpgrade(t *testing.T) {
+func TestUpgradeFromTheLastRelease(t *testing.T) {
 	testsuite.Join(t, "upgrade")
-	newBin := testsuite.Keyraft(t)
 	release, err := findLastRelease(repository, listRecorded(t))
 	require.NoError(t, err)
-	u := &rollingUpgrade{machine: newMachine(t), oldBin: buildRelease(t, release), newBin: newBin}
+	if release == "" {
+		t.Skip("nothing has been released")
+	}
+	nothing := func(*site) {}
+	u := &rollingUpgrade{
+		machine: newMachine(t), oldBin: buildRelease(t, release), newBin: testsuite.Keyraft(t), newLevel: command.Level,
+		whileMixed: nothing, afterwards: nothing,
+	}
+	u.run(t)
+}
+
+// run follows docs/operate/upgrade.md with real programs, under load.
+func (u *rollingUpgrade) run(t *testing.T) {
 	u.startOldCluster()
 	n1, n2, n3 := u.voters[0], u.voters[1], u.voters[2]
 	first := u.contents[0]
@@ -58,6 +70,7 @@ func TestRollingUpgrade(t *testing.T) {
 
 	t.Log("the new build leads two nodes of the old release")
 	u.makeLeader(n2)
+	u.whileMixed(n2.site(t))
 	u.work("b", n2, n1)
 
 	t.Log("the leader is upgraded")
@@ -70,14 +83,15 @@ func TestRollingUpgrade(t *testing.T) {
 
 	t.Log("the last node is upgraded, and then the gateway")
 	n3.restart(u.newBin)
-	n3.site(t).awaitLevel(command.Level)
+	n3.site(t).awaitLevel(u.newLevel)
+	u.afterwards(n3.site(t))
 	u.load.awaitProgress()
 	newGateway, _ := u.startGateway("new-gateway", u.newBin)
 	u.load.pause(func() { u.load.gateway = newGateway })
 	u.load.awaitProgress()
 	u.load.stop()
 
-	t.Logf("from %s: %d JWTs, %d clients, %d opaque tokens, %d revocations; %d writes or reads were repeated after a 503", release,
+	t.Logf("%d JWTs, %d clients, %d opaque tokens, %d revocations; %d writes or reads were repeated after a 503",
 		u.load.steps[0].Load()+u.load.steps[1].Load(), len(u.load.clients), len(u.load.active), len(u.load.revoked), u.load.repeated.Load())
 	u.compareData()
 	for _, n := range u.voters {
@@ -156,7 +170,7 @@ func (u *rollingUpgrade) compareData() {
 	require.NoError(u.t, err)
 }
 
-// awaitAnnouncement waits until the cluster has stored that n runs this build.
+// awaitAnnouncement waits until the cluster has stored that n runs the new program.
 func (u *rollingUpgrade) awaitAnnouncement(n *node) {
 	testwait.Until(u.t, "the announcement of "+n.name, func() (announced bool) {
 		eachRow(n.site(u.t).takeBackup(), func(key, value []byte) {
@@ -164,7 +178,7 @@ func (u *rollingUpgrade) awaitAnnouncement(n *node) {
 				record, err := table.DecodeRecord(value)
 				require.NoError(u.t, err)
 				row := record.(*state.Node)
-				announced = announced || row.GetId() == n.name && row.GetFeatureLevel() == command.Level
+				announced = announced || row.GetId() == n.name && row.GetFeatureLevel() == uint32(u.newLevel)
 			}
 		})
 		return announced
@@ -175,7 +189,7 @@ func (u *rollingUpgrade) awaitAnnouncement(n *node) {
 func (u *rollingUpgrade) expectReason(what, message string) {
 	u.t.Helper()
 	for line := range strings.Lines(message) {
-		hasLevels := strings.Contains(line, fmt.Sprint("feature level ", command.Level)) &&
+		hasLevels := strings.Contains(line, fmt.Sprint("feature level ", u.newLevel)) &&
 			(strings.Contains(line, fmt.Sprint("understands ", u.oldLevel)) || strings.Contains(line, fmt.Sprint("supports only ", u.oldLevel)))
 		namesRelease := strings.Contains(line, "newer") || strings.Contains(line, "release")
 		if hasLevels && namesRelease && !strings.Contains(line, "repair") {
@@ -186,16 +200,16 @@ func (u *rollingUpgrade) expectReason(what, message string) {
 	u.t.Errorf("the old release refuses %s without the reason:\n%s", what, message)
 }
 
-// checkDowngrades starts the old release in the upgraded cluster. It must refuse and do no harm, so that this
-// build works afterwards.
+// checkDowngrades starts the old release in the upgraded cluster. It must refuse and do no harm, so that the new
+// one works afterwards.
 func (u *rollingUpgrade) checkDowngrades() {
-	if u.oldLevel == command.Level { // nothing stands in the way
+	if u.oldLevel == u.newLevel { // nothing stands in the way
 		u.spare.start(u.oldBin)
 		return
 	}
 	u.expectReason("the log", u.spare.startRefused(u.oldBin)) // this node was stopped before the level rose
 	u.spare.start(u.newBin)
-	u.spare.site(u.t).awaitLevel(command.Level)
+	u.spare.site(u.t).awaitLevel(u.newLevel)
 	u.spare.stop()
 	u.expectReason("the data folder", u.spare.startRefused(u.oldBin))
 	u.spare.start(u.newBin)
@@ -210,7 +224,7 @@ func (u *rollingUpgrade) checkDowngrades() {
 // release.
 func (u *rollingUpgrade) rollBack(backup []byte, c contents) {
 	s := u.bootstrap("back", u.oldBin).site(u.t)
-	if u.oldLevel < command.Level {
+	if u.oldLevel < u.newLevel {
 		u.expectReason("the backup", s.restore(422, u.voters[0].site(u.t).takeBackup()).Body)
 	}
 	s.restore(200, backup)

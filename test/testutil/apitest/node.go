@@ -93,11 +93,11 @@ func (n *Node) allowAnyScope(t *testing.T) {
 	v, err := n.View(t.Context(), state.Linearizable)
 	require.NoError(t, err)
 	stored, _ := v.Tenant(state.GlobalTenant)
-	if !stored.GetSettings().GetKnownScopesOnly() {
+	if !stored.GetSettings().GetRefuseUnknownScopes() {
 		return
 	}
 	tenant := proto.CloneOf(stored)
-	tenant.Settings.SetRefuseUnknownScopes(false, command.Level)
+	tenant.Settings.RefuseUnknownScopes = false
 	propose := command.Propose(n.Propose)
 	require.NoError(t, propose.Commit(t.Context(), &command.PutTenant{Tenant: tenant, Expect: tenant.GetGeneration()}))
 	for _, scope := range v.Scopes(tenant.GetId()) {

@@ -48,7 +48,6 @@ type Options struct {
 	Now          func(node string) time.Time
 	ReportedHead func(node string) uint64 // called during a restore
 	Storage      storage.Options
-	FeatureLevel uint32                                  // initial feature level; 0: the highest
 	Gossip       bool                                    // needs real sockets, and so the real clock
 	Sockets      bool                                    // real TCP, for benchmarks; Cluster.Net then has no effect
 	Metrics      func(node string) prometheus.Registerer // called at each start
@@ -110,9 +109,8 @@ func StartWith(t testing.TB, voters int, opts Options) *Cluster {
 func (c *Cluster) bootstrapCommand() *command.Bootstrap {
 	c.t.Helper()
 	b := &command.Bootstrap{
-		FeatureLevel: c.opts.FeatureLevel,
-		Cluster:      &state.Cluster{Issuer: "https://keyraft.test"},
-		Tenant:       &state.Tenant{Id: "default", DisplayName: "Default", Settings: &state.TenantSettings{}},
+		Cluster: &state.Cluster{Issuer: "https://keyraft.test"},
+		Tenant:  &state.Tenant{Id: "default", DisplayName: "Default", Settings: &state.TenantSettings{}},
 	}
 	var admin [32]byte
 	b.AdminToken = admin[:]

@@ -8,7 +8,6 @@
 package testnode
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -41,8 +40,6 @@ type Options struct {
 	// Before is called before each proposal, and an error cancels the proposal. It runs without locks and may
 	// itself propose.
 	Before func(command.Command) error
-	// FeatureLevel is the cluster's initial feature level; 0 means the newest.
-	FeatureLevel uint32
 	// Observe is called with each new view; see fsm.Config.
 	Observe func(*state.View)
 }
@@ -108,7 +105,7 @@ func (n *Node) bootstrapCluster(t testing.TB) {
 	n.MustPropose(t, &command.Bootstrap{
 		Cluster: &state.Cluster{Id: "test", Issuer: Issuer, SealCheck: n.Ring.CheckValue()},
 		Tenant:  &state.Tenant{Id: "default", DisplayName: "Default", CreatedAt: n.Now().UnixMilli()},
-		Keys:    keys, AdminToken: n.Hash(AdminToken), FeatureLevel: cmp.Or(n.opts.FeatureLevel, command.Level),
+		Keys:    keys, AdminToken: n.Hash(AdminToken), FeatureLevel: command.Level,
 		Node: &state.Node{Id: "n1", ApiAddr: "127.0.0.1:9763", GatewayGossipAddr: "127.0.0.1:9767"},
 	})
 }
