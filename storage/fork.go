@@ -20,7 +20,13 @@ type fork struct {
 	size atomic.Int64
 }
 
-type forkRows = btree.BTreeG[forkRow]
+// forkRows is a sorted set of rows. It hides the type of its tree, for the reason given in engine.go.
+type forkRows struct{ tree any }
+
+func treeOf(rows *forkRows) *btree.BTreeG[forkRow] { return rows.tree.(*btree.BTreeG[forkRow]) }
+
+// Clone returns a copy in constant time.
+func (r *forkRows) Clone() *forkRows { return &forkRows{treeOf(r).Clone()} }
 
 type forkRow struct {
 	key, value []byte
@@ -31,7 +37,7 @@ type forkRow struct {
 // Scan, ScanPrefix, ForkedBytes, and one batch at a time. Closing the snapshot ends it.
 func (s *Snapshot) Fork() *DB {
 	f := &fork{base: s}
-	f.rows.Store(btree.NewG(16, func(a, b forkRow) bool { return bytes.Compare(a.key, b.key) < 0 }))
+	f.rows.Store(&forkRows{btree.NewG(16, func(a, b forkRow) bool { return bytes.Compare(a.key, b.key) < 0 })})
 	return &DB{fork: f, guard: s.db.guard, faults: s.db.faults, cache: newRowCache(nil)}
 }
 
@@ -39,12 +45,12 @@ func (s *Snapshot) Fork() *DB {
 func (d *DB) ForkedBytes() int64 { return d.fork.size.Load() }
 
 func (f *fork) put(rows *forkRows, key, value []byte, isDeleted bool) {
-	rows.ReplaceOrInsert(forkRow{append([]byte{}, key...), append([]byte{}, value...), isDeleted})
+	treeOf(rows).ReplaceOrInsert(forkRow{append([]byte{}, key...), append([]byte{}, value...), isDeleted})
 	f.size.Add(int64(len(key) + len(value) + forkRowOverhead))
 }
 
 func (f *fork) get(rows *forkRows, key []byte) ([]byte, error) {
-	switch row, isWritten := rows.Get(forkRow{key: key}); {
+	switch row, isWritten := treeOf(rows).Get(forkRow{key: key}); {
 	case !isWritten:
 		return f.base.Get(key)
 	case row.isDeleted:
@@ -83,7 +89,7 @@ func (f *fork) scan(rows *forkRows, lower, upper []byte, fn func(key, value []by
 
 // firstRowFrom returns the first row at or after key, or a row without a key.
 func firstRowFrom(rows *forkRows, key []byte) (first forkRow) {
-	rows.AscendGreaterOrEqual(forkRow{key: key}, func(row forkRow) bool {
+	treeOf(rows).AscendGreaterOrEqual(forkRow{key: key}, func(row forkRow) bool {
 		first = row
 		return false
 	})

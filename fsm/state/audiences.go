@@ -24,7 +24,7 @@ func (v *View) EachAudienceRule(tenant, audience string, fn func(*AudienceRule) 
 	}
 	var buf [256]byte
 	prefix := storage.AppendString(appendKey(buf[:0], tableAudienceRules, tenant, ruleOfAPI), audience)
-	v.tree.Root().WalkPrefix(prefix, func(_ []byte, rule any) bool { return !fn(rule.(*AudienceRule)) })
+	treeOf(v).Root().WalkPrefix(prefix, func(_ []byte, rule any) bool { return !fn(rule.(*AudienceRule)) })
 }
 
 // ApplicationAudience returns the default audience of the client's application, or "". The default does not

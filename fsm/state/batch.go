@@ -18,7 +18,7 @@ import (
 type Batch struct {
 	View     // in-memory lookups see the batch's own writes
 	w        *storage.Batch
-	txn      *iradix.Txn[any]
+	txn      any // see txnOf
 	change   *owner
 	changes  []byte // input for the chain hash: the previous hash, then all writes
 	row      []byte // reusable buffer for opaque token rows
@@ -39,7 +39,7 @@ var chainKey = []byte("keyraft chain of applied changes") // 32 bytes
 // NewBatch starts a batch of changes on top of view v.
 func NewBatch(v *View) *Batch {
 	return &Batch{
-		View: *v, w: v.db.NewBatch(), txn: v.tree.Txn(), change: &owner{}, original: v.counters,
+		View: *v, w: v.db.NewBatch(), txn: treeOf(v).Txn(), change: &owner{}, original: v.counters,
 		changes: append(make([]byte, 0, 1024), v.applied.Chain[:]...),
 	}
 }
@@ -70,7 +70,7 @@ func (b *Batch) Commit(index, term uint64) (*View, error) {
 	if err := b.w.Commit(); err != nil {
 		return nil, fmt.Errorf("commit entry %d: %w", index, err)
 	}
-	next.tree = b.txn.CommitOnly()
+	next.tree = txnOf(b).CommitOnly()
 	return next, nil
 }
 
@@ -97,8 +97,8 @@ func (b *Batch) set(key, value []byte, mem any) {
 	case isLargeTable(key):
 		b.largeTables = b.largeTables.put(b.change, key, makeRow(key, value))
 	case inMemory(key):
-		b.txn.Insert(key, mem)
-		b.tree = b.txn.CommitOnly() // constant time; later reads of this entry see it
+		txnOf(b).Insert(key, mem)
+		b.tree = txnOf(b).CommitOnly() // constant time; later reads of this entry see it
 	}
 }
 
@@ -111,8 +111,8 @@ func (b *Batch) delete(key []byte) {
 	case isLargeTable(key):
 		b.largeTables = b.largeTables.remove(b.change, key)
 	case inMemory(key):
-		b.txn.Delete(key)
-		b.tree = b.txn.CommitOnly()
+		txnOf(b).Delete(key)
+		b.tree = txnOf(b).CommitOnly()
 	}
 }
 
@@ -199,7 +199,7 @@ func (b *Batch) DeleteAdminTokens() {
 
 func (b *Batch) deleteTable(table byte) {
 	var keys [][]byte
-	it := b.tree.Root().Iterator()
+	it := treeOf(&b.View).Root().Iterator()
 	it.SeekPrefix([]byte{table})
 	for key, _, ok := it.Next(); ok; key, _, ok = it.Next() {
 		keys = append(keys, key)
@@ -351,3 +351,6 @@ func nilIfNotFound[T any](m *T, err error) (*T, error) {
 func (b *Batch) queueExpiry(expiresAt int64, row []byte) {
 	b.set(expiryKey(ExpiryMinute(expiresAt), row), nil, nil)
 }
+
+// txnOf returns the changes of b to the small tables. The field hides its type; see treeOf.
+func txnOf(b *Batch) *iradix.Txn[any] { return b.txn.(*iradix.Txn[any]) }

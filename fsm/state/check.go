@@ -20,7 +20,7 @@ func (v *View) CheckMemory() error {
 	if err := v.largeTables.checkEqual(fresh.largeTables); err != nil {
 		return err
 	}
-	memory, store := v.tree.Root().Iterator(), fresh.tree.Root().Iterator()
+	memory, store := treeOf(v).Root().Iterator(), treeOf(fresh).Root().Iterator()
 	for {
 		key, mem, more := memory.Next()
 		want, row, moreRows := store.Next()

@@ -65,7 +65,7 @@ func (v *View) APINames(tenant, audience string) (names []string) {
 		return nil
 	}
 	prefix := storage.Key(tableAudienceRules, tenant, ruleOfAPI, audience)
-	v.tree.Root().WalkPrefix(prefix, func(key []byte, _ any) bool {
+	treeOf(v).Root().WalkPrefix(prefix, func(key []byte, _ any) bool {
 		if name, _, ok := storage.CutString(key[len(prefix):]); ok {
 			names = append(names, name)
 		}

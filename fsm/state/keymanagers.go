@@ -67,7 +67,7 @@ func (v *View) IssuerOwner(tenant, issuer string) string {
 
 // IssuerOwners calls fn for each key manager with this issuer in any tenant, until fn returns false.
 func (v *View) IssuerOwners(issuer string, fn func(tenant, name string) bool) {
-	it := v.tree.Root().Iterator()
+	it := treeOf(v).Root().Iterator()
 	prefix := storage.Key(tableKeyManagersByIssuer, issuer)
 	it.SeekPrefix(prefix)
 	for key, name, ok := it.Next(); ok; key, name, ok = it.Next() {

@@ -22,7 +22,7 @@ func (a *API) mcpScopes() *MCPScopes {
 // only memory, but visits the audiences of all the tenant's APIs.
 func (v *View) IsMCPScope(tenant string, scopes ...string) bool {
 	found := false
-	v.tree.Root().WalkPrefix(appendKey(nil, tableAudienceRules, tenant, ruleOfAPI), func(_ []byte, rule any) bool {
+	treeOf(v).Root().WalkPrefix(appendKey(nil, tableAudienceRules, tenant, ruleOfAPI), func(_ []byte, rule any) bool {
 		all := rule.(*AudienceRule).GetMcp().GetAll()
 		found = len(all) > 0 && slices.ContainsFunc(scopes, func(scope string) bool { return slices.Contains(all, scope) })
 		return found

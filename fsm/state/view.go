@@ -31,13 +31,17 @@ var ErrNotFound = storage.ErrNotFound
 type View struct {
 	applied     Applied
 	counters    Counters
-	tree        *iradix.Tree[any]
+	tree        any      // see treeOf
 	cluster     *Cluster // cached from tree, because every request needs it; may be nil
 	largeTables rows
 	decoded     *clientCache
 	db          *storage.DB
 	host        *TenantHost
 }
+
+// treeOf returns the small tables of v. The field hides its type, because Go would compile the library's generic
+// code again in every package that can reach it. An interface would move each key that is looked up to the heap.
+func treeOf(v *View) *iradix.Tree[any] { return v.tree.(*iradix.Tree[any]) }
 
 // TenantHost identifies the tenant that owns a custom host name, and the issuer URL for requests to that
 // host.
@@ -152,7 +156,7 @@ func (v *View) Clock() int64 { return v.counters.Clock }
 
 // getRecord looks up a record in the in-memory tables.
 func getRecord[T any](v *View, key []byte) (T, bool) {
-	got, ok := v.tree.Get(key)
+	got, ok := treeOf(v).Get(key)
 	if !ok {
 		var none T
 		return none, false
@@ -162,7 +166,7 @@ func getRecord[T any](v *View, key []byte) (T, bool) {
 
 // eachRecord calls fn for each in-memory record with the key prefix, in key order, until fn returns false.
 func eachRecord[T any](v *View, prefix []byte, fn func(T) bool) {
-	it := v.tree.Root().Iterator()
+	it := treeOf(v).Root().Iterator()
 	it.SeekPrefix(prefix)
 	for _, got, ok := it.Next(); ok; _, got, ok = it.Next() {
 		if !fn(got.(T)) {
@@ -193,7 +197,7 @@ func (v *View) Tenants() []*Tenant { return allRecords[*Tenant](v, []byte{tableT
 // ordered by length, then by their bytes.
 func (v *View) TenantsAfter(after string, limit int) []*Tenant {
 	var out []*Tenant
-	it := v.tree.Root().Iterator()
+	it := treeOf(v).Root().Iterator()
 	it.SeekLowerBound(storage.AppendString([]byte{tableTenants}, after))
 	for key, got, ok := it.Next(); ok && len(out) < limit && key[0] == tableTenants; key, got, ok = it.Next() {
 		if t := got.(*Tenant); t.GetId() != after {
@@ -415,7 +419,7 @@ func ReadPosition(s *storage.Snapshot) (p Position, err error) {
 
 // AdminTokens calls fn with the hash and the record of each bearer token for the admin API.
 func (v *View) AdminTokens(fn func(hash [32]byte, t *AdminToken)) {
-	it := v.tree.Root().Iterator()
+	it := treeOf(v).Root().Iterator()
 	it.SeekPrefix([]byte{tableAdminTokens})
 	for key, got, ok := it.Next(); ok; key, got, ok = it.Next() {
 		if hash, _, ok := storage.CutString(key[1:]); ok && len(hash) == 32 {
