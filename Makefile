@@ -1,8 +1,8 @@
 # The build needs only Go and make.
 GO       ?= go
 # Programs and tests are compiled in the same way, so Go compiles each package only once.
-# The programs have no debug information, so the compiler need not write any.
-override GOFLAGS += -buildvcs=false -trimpath -gcflags=all=-dwarf=false
+# The compiler writes no debug information, which the linker would drop, and both collect garbage less often.
+override GOFLAGS += -buildvcs=false -trimpath -gcflags=all=-dwarf=false '-toolexec=env GOGC=400'
 export GOFLAGS
 export CGO_ENABLED = 0
 VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
