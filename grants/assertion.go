@@ -230,7 +230,8 @@ func (x *assertion) limitToOneUse(v *state.View, life int64, code oauth.Code) er
 		return code.With("it may have been used before the last restore of this cluster; get a new one")
 	}
 	// By iss and not by record, so that a used JWT stays used when its issuer gets a record with another name.
-	x.use = OneTime{Kind: grantAssertion, ID: seal.Fingerprint(x.issuer.GetIssuer(), "jti", x.claims.JTI), ExpiresAt: x.expires + assertionSkew}
+	id := seal.Fingerprint(x.issuer.GetIssuer(), "jti", x.claims.JTI)
+	x.use = OneTime{Kind: grantAssertion, ID: id, ExpiresAt: x.expires + assertionSkew}
 	return nil
 }
 

@@ -269,7 +269,8 @@ func findExchangeIssuer(v *state.View, tenant, issuer string) []*state.TrustedIs
 		return nil
 	}
 	out := &state.TrustedIssuer{
-		Tenant: tenant, Issuer: issuer, Kind: issuers.KindJWT, Disabled: m.GetDisabled(), TokenExchange: true, MaxLife: state.MaxAssertionLifetime,
+		Tenant: tenant, Issuer: issuer, Kind: issuers.KindJWT, Disabled: m.GetDisabled(), TokenExchange: true,
+		MaxLife:      state.MaxAssertionLifetime,
 		ClaimMapping: m.GetClaimMappings(), Generation: m.GetGeneration(), JwksUri: m.GetEndpoints().GetJwks(),
 	}
 	if m.GetAlias() != "" {

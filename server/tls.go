@@ -50,7 +50,8 @@ func serverTLS(cfg *config.Config, log *slog.Logger) (*tls.Config, *process.Cert
 		if err != nil {
 			return nil, nil, fmt.Errorf("create a certificate for --dev-tls: %w", err)
 		}
-		return &tls.Config{MinVersion: tls.VersionTLS12, CipherSuites: process.TLS12CipherSuites(), Certificates: []tls.Certificate{*cert}}, nil, nil
+		conf := &tls.Config{MinVersion: tls.VersionTLS12, CipherSuites: process.TLS12CipherSuites(), Certificates: []tls.Certificate{*cert}}
+		return conf, nil, nil
 	}
 	return nil, nil, nil
 }

@@ -87,7 +87,7 @@ func (c Config) redactedString() string {
 type Pool struct {
 	cfg       Config
 	intervals intervals
-	list      *memberlist.Memberlist
+	list      memberList
 	keys      keys
 	delegate  *delegate
 	addr      string
@@ -343,4 +343,13 @@ func (p *Pool) Close() error {
 	err := p.list.Shutdown()
 	p.wg.Wait()
 	return err
+}
+
+// memberList is the part of memberlist.Memberlist that a pool uses. It keeps the library's generic code out of the
+// packages that hold a pool.
+type memberList interface {
+	Join(addrs []string) (int, error)
+	UpdateNode(timeout time.Duration) error
+	Leave(timeout time.Duration) error
+	Shutdown() error
 }
