@@ -52,6 +52,9 @@ func TestAccessClaims(t *testing.T) {
 			tenant := &state.Tenant{Id: "default", Settings: &state.TenantSettings{ClaimRules: rules(tt.tenant)}}
 			var got []string
 			client := &state.Client{ClaimRules: rules(tt.client), SelfRegistered: tt.self}
+			if !tt.self {
+				client.Vetting = &state.Vetting{By: "ops"}
+			}
 			token := claims.Token{View: v, Tenant: tenant, Client: client, Principal: verify.PrincipalUser, User: user, Consented: []string{"x"}}
 			members, err := token.AccessToken(nil)
 			assert.NoError(t, err)
@@ -70,7 +73,7 @@ func TestAProofAndAnAddressFromDifferentSourcesMustAgree(t *testing.T) {
 	token := claims.Token{View: newScopeView(t), Tenant: &state.Tenant{Id: "default"}, Principal: verify.PrincipalUser, User: user}
 	introspect := func(rule *state.ClaimRule, issued ...tokens.Claim) string {
 		rule.Targets = []string{clients.InIntrospection}
-		token.Client = &state.Client{ClaimRules: []*state.ClaimRule{rule}}
+		token.Client = &state.Client{Vetting: &state.Vetting{By: "ops"}, ClaimRules: []*state.ClaimRule{rule}}
 		var response tokens.Introspection
 		response.SetCustomClaims(issued)
 		token.Introspection(&response)
@@ -83,7 +86,7 @@ func TestAProofAndAnAddressFromDifferentSourcesMustAgree(t *testing.T) {
 		assert.Contains(t, introspect(&state.ClaimRule{Claim: "email_verified", Source: "email_verified"}, email), want)
 		assert.Contains(t, introspect(&state.ClaimRule{Claim: "x", Value: "1"}, email, proof), `"email_verified":true`, "issued together")
 
-		token.Client = &state.Client{ClaimRules: []*state.ClaimRule{{Claim: "email_verified", Source: "email_verified"}}}
+		token.Client.ClaimRules = []*state.ClaimRule{{Claim: "email_verified", Source: "email_verified"}}
 		members, err := token.AccessToken([]*state.Attribute{{Name: "email", Json: email.JSON}})
 		assert.NoError(t, err)
 		assert.Contains(t, string(tokens.AppendObject(nil, members)), want, "asserted by an issuer")

@@ -28,6 +28,7 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testproof"
 	"github.com/keyraft/keyraft/test/testutil/testserver"
 	"github.com/keyraft/keyraft/tokens"
+	"github.com/keyraft/keyraft/tokens/destination"
 )
 
 func TestMain(m *testing.M) { testnode.Main(m) }
@@ -113,7 +114,8 @@ func carol() *identity.ExternalUser {
 func (w *testEnv) createRealm() *testpeer.Service {
 	w.t.Helper()
 	svc := testpeer.NewService(w.t, "HTTP/sts.example")
-	sealed := must(w.svc.Sealer.Seal(w.FSM.View(), "keytab", svc.Keytab))(w.t)
+	secrets := destination.Secrets{Sealer: w.svc.Sealer.Seal, Opener: w.svc.Sealer.Open}
+	sealed := must(secrets.Seal(w.FSM.View(), "keytab", destination.Set{"realm " + svc.Realm + " of the tenant default"}, svc.Keytab))(w.t)
 	w.MustPropose(w.t, &command.PutKerberosRealm{
 		Realm: &state.KerberosRealm{Tenant: "default", Name: svc.Realm, Id: carol().Store, Services: []string{svc.Name}, Keytab: sealed},
 	})

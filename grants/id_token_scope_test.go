@@ -44,6 +44,7 @@ func TestAnIDTokenGivesNoMoreThanItsLogin(t *testing.T) {
 		id := must(w.svc.Minter.AppendIDToken(t.Context(), nil, w.FSM.View(), &tokens.IDClaims{
 			Tenant: "default", Subject: u.GetId(), ClientID: "app", IssuedAt: w.Now().Unix(),
 			Expires: w.Now().Unix() + 60, Alg: "ES256", Extra: extra,
+			ID: must(tokens.SealLogin(w.svc.Sealer, w.FSM.View(), "default", tokens.NewGrantID(), "", ""))(t),
 		}))(t)
 		assert.Nil(t, w.expectClaims(ask(id))["scope"], name)
 		out, err := ask(id, "scope", "read")
@@ -66,7 +67,7 @@ func TestIDTokenNeedsItsOwnSealedLogin(t *testing.T) {
 	}
 	c := w.expectClaims(exchangeWith(must(tokens.SealLogin(w.svc.Sealer, v, "default", tokens.NewGrantID(), "read", ""))(t)))
 	assert.Equal(t, "read", c["scope"])
-	for _, jti := range []string{"plain", must(tokens.SealLogin(w.svc.Sealer, v, "other", tokens.NewGrantID(), "read", ""))(t)} {
+	for _, jti := range []string{"", "plain", must(tokens.SealLogin(w.svc.Sealer, v, "other", tokens.NewGrantID(), "read", ""))(t)} {
 		_, err := exchangeWith(jti)
 		assert.Error(t, err, "an ID token with the jti %q was exchanged", jti)
 	}

@@ -66,7 +66,7 @@ func TestScopeIsNarrowedForTheUser(t *testing.T) {
 		{name: "unless the tenant refuses unknown ones", user: nobody, client: "other", settings: strict, asked: "other", refused: true},
 		{name: "standard ones are known", user: nobody, client: "openid email", settings: strict, asked: "openid email", want: "openid email"},
 		{name: "a pattern knows it", user: nobody, client: "misc", settings: strict, asked: "misc", want: "misc"},
-		{name: "a pattern passes without the role", user: nobody, client: "device_1", settings: strict, asked: "device_1", want: "device_1"},
+		{name: "a pattern does not void the role", user: nobody, client: "device_1", settings: strict, asked: "device_1", refused: true},
 		{name: "a pattern does not widen the client", user: nobody, client: "misc", settings: strict, asked: "device_1", refused: true},
 		{name: "a pattern is anchored", user: nobody, client: "my_misc", settings: strict, asked: "my_misc", refused: true},
 		{name: "a wider scope of client and user implies it", user: head, client: "all", asked: "read", want: "read"},

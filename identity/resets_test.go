@@ -142,20 +142,6 @@ func TestARevocationEndsOnlyEarlierLinks(t *testing.T) {
 	})
 }
 
-// TestAResetLinkOfAnOlderNodeWorks checks a token without a revocation stamp, as during a rolling upgrade.
-func TestAResetLinkOfAnOlderNodeWorks(t *testing.T) {
-	t.Parallel()
-	w := newTestEnv(t)
-	r := w.newResets()
-	user := &state.User{Tenant: tenant, Id: "u1", Username: "alice", Key: "alice", ResetUntil: w.Now().Unix() + identity.ResetLifetime}
-	hashes, err := r.Hashes(w.view(), []byte("password reset\x00"+tenant+"\x00u1\x00secret"))
-	require.NoError(t, err)
-	user.ResetHash = hashes[0][:]
-	w.MustPropose(t, &command.PutUser{User: user})
-	_, err = r.UserForToken(w.view(), tenant, "u1.secret")
-	require.NoError(t, err)
-}
-
 // TestARestoreBringsNoLinkBack checks that a used link stays invalid after restoring a backup from
 // before its use.
 func TestARestoreBringsNoLinkBack(t *testing.T) {

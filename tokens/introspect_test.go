@@ -64,22 +64,22 @@ func TestUnauthorizedCallerSeesInactiveToken(t *testing.T) {
 		}{
 			{"the client that got it", tokens.Caller{Client: &state.Client{Tenant: "default", Id: "orders"}}, true},
 			{"the API that it is for, by resource", tokens.Caller{
-				Client: &state.Client{Tenant: "default", Id: "api", IntrospectAudience: true, Resources: []string{"https://api.example"}},
+				Client: audienceOf("https://api.example"),
 			}, true},
 			{"another client that may ask for the same API",
 				tokens.Caller{Client: &state.Client{Tenant: "default", Id: "shop", Resources: []string{"https://api.example"}}}, false},
 			{"an API of another resource", tokens.Caller{
-				Client: &state.Client{Tenant: "default", Id: "api", IntrospectAudience: true, Resources: []string{"https://api.example/other"}},
+				Client: audienceOf("https://api.example/other"),
 			}, false},
 			{"the same API with a slash", tokens.Caller{
-				Client: &state.Client{Tenant: "default", Id: "api", IntrospectAudience: true, Resources: []string{"https://api.example/"}},
+				Client: audienceOf("https://api.example/"),
 			}, true},
 			{"the API that it is for, by client id", tokens.Caller{Client: &state.Client{Tenant: "default", Id: "https://api.example"}}, true},
-			{"a client that may see any", tokens.Caller{Client: &state.Client{Tenant: "default", Id: "audit", IntrospectAny: true}}, true},
+			{"a client that may see any", tokens.Caller{Client: &state.Client{Tenant: "default", Id: "audit", IntrospectAny: true, Vetting: approved}}, true},
 			{"another client", tokens.Caller{Client: &state.Client{Tenant: "default", Id: "other"}}, false},
 			{"an API with a prefix of the audience",
 				tokens.Caller{Client: &state.Client{Tenant: "default", Id: "api", Resources: []string{"https://api"}}}, false},
-			{"a client of the same id in another tenant", tokens.Caller{Client: &state.Client{Tenant: "acme", Id: "orders", IntrospectAny: true}}, false},
+			{"a client of the same id in another tenant", tokens.Caller{Client: &state.Client{Tenant: "acme", Id: "orders", IntrospectAny: true, Vetting: approved}}, false},
 			{"a gateway of all tenants", tokens.Caller{}, true},
 			{"a gateway of this tenant", tokens.Caller{Tenants: []string{"default"}}, true},
 			{"a gateway of another tenant", tokens.Caller{Tenants: []string{"acme"}}, false},
@@ -285,4 +285,11 @@ func TestJWTIsNeverAnError(t *testing.T) {
 		require.NoError(t, err, "%.40q", bad)
 		assert.False(t, a.Active, "%.40q", bad)
 	}
+}
+
+var approved = &state.Vetting{By: "ops"}
+
+// audienceOf returns a client that may introspect the tokens for a resource.
+func audienceOf(resource string) *state.Client {
+	return &state.Client{Tenant: "default", Id: "api", IntrospectAudience: true, Resources: []string{resource}, Vetting: approved}
 }

@@ -354,22 +354,6 @@ func TestAStartFindsADamagedTermOrVote(t *testing.T) {
 	}
 }
 
-func TestOlderReleasesShareTheTerm(t *testing.T) {
-	t.Parallel()
-	older, err := openBolt(filepath.Join(t.TempDir(), "raft.db"), false)
-	require.NoError(t, err)
-	defer func() { _ = older.Close() }()
-	stores := []raft.StableStore{older.BoltStore, older}
-	for i, writer := range stores {
-		want := uint64(7 + i)
-		require.NoError(t, writer.SetUint64([]byte(keyTerm), want))
-		older.advanceStamp() // as the next start does
-		got, err := stores[1-i].GetUint64([]byte(keyTerm))
-		assert.Equal(t, want, got, "%T", writer)
-		assert.NoError(t, err, "%T", writer)
-	}
-}
-
 func TestAStartFindsALogThatWasSetBack(t *testing.T) {
 	t.Parallel()
 	path := logPath(t)

@@ -329,7 +329,7 @@ func TestAccountChangesNeedARecentLogin(t *testing.T) {
 	w.createSigningKey("")
 	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"admin"}`)
 	w.mustApply(&command.PutUser{User: &state.User{Tenant: "default", Id: "id-ann", Username: "ann", Key: "ann", Roles: []string{"admin"}}})
-	w.mustApply(&command.PutClient{Client: &state.Client{Tenant: "default", Id: "console", Scopes: []string{"keyraft:admin"}}})
+	w.mustApply(putConsoleClient())
 	ann := func(ago time.Duration) string {
 		return "Bearer " + w.mintToken(&tokens.Claims{
 			Tenant: "default", Subject: "id-ann", ClientID: "console", Scope: "keyraft:admin",

@@ -33,7 +33,7 @@ func TestPrivilegeChangesNeedARecentLogin(t *testing.T) {
 	}
 	w.mustApply(&command.PutUser{User: &state.User{Tenant: "default", Id: "id-ann", Username: "ann", Key: "ann", Roles: []string{"admin"}}})
 	w.mustApply(&command.PutUser{User: &state.User{Tenant: "default", Id: "id-bob", Username: "bob", Key: "bob"}})
-	w.mustApply(&command.PutClient{Client: &state.Client{Tenant: "default", Id: "console", Scopes: []string{"keyraft:admin"}}})
+	w.mustApply(putConsoleClient())
 	login := func(at int64) string {
 		return "Bearer " + w.mintToken(&tokens.Claims{
 			Tenant: "default", Subject: "id-ann", ClientID: "console", Scope: "keyraft:admin", Audience: []string{issuer}, AuthTime: at,

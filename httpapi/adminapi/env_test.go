@@ -296,3 +296,10 @@ func (w *testEnv) createSigningKey(path string) map[string]any {
 	w.t.Helper()
 	return w.expectJSON(200, "POST", path+"/admin/v1/keys/rotate", `{"alg":"ES256"}`)
 }
+
+// putConsoleClient creates the client "console", which an administrator has given the scope for administration.
+func putConsoleClient() *command.PutClient {
+	return &command.PutClient{Client: &state.Client{
+		Tenant: "default", Id: "console", Scopes: []string{"keyraft:admin"}, Vetting: &state.Vetting{By: "ops"},
+	}}
+}

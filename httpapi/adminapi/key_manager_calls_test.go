@@ -95,7 +95,7 @@ func TestKeyManagerLockoutNeedsConfirmation(t *testing.T) {
 	for name, role := range map[string]string{"ann": "admin", "bob": "clerk", "cat": "guest"} {
 		w.mustApply(&command.PutUser{User: &state.User{Tenant: "default", Id: "id-" + name, Username: name, Key: name, Roles: []string{role}}})
 	}
-	w.mustApply(&command.PutClient{Client: &state.Client{Tenant: "default", Id: "console", Scopes: []string{"keyraft:admin"}}})
+	w.mustApply(putConsoleClient())
 	ann := "Bearer " + w.mintToken(&tokens.Claims{
 		Tenant: "default", Subject: "id-ann", ClientID: "console", Scope: "keyraft:admin", Audience: []string{issuer},
 		AuthTime: time.Now().Unix(),
@@ -152,7 +152,7 @@ func TestRemovingOwnAccessNeedsConfirmation(t *testing.T) {
 		user.Tenant, user.Id, user.Username, user.Key = "default", "id-"+name, name, name
 		w.mustApply(&command.PutUser{User: user})
 	}
-	w.mustApply(&command.PutClient{Client: &state.Client{Tenant: "default", Id: "console", Scopes: []string{"keyraft:admin"}}})
+	w.mustApply(putConsoleClient())
 	as := func(name string) []string {
 		return []string{
 			"Authorization", "Bearer " + w.mintToken(&tokens.Claims{
