@@ -9,7 +9,7 @@ import (
 	"github.com/keyraft/keyraft/internal/net/member"
 )
 
-func TestRefusalsKeepTheNumbersOfOlderReleases(t *testing.T) {
+func TestRefusalsKeepTheirNumbers(t *testing.T) {
 	for number, kind := range map[uint32]member.RefusalKind{
 		400: member.Invalid, 403: member.Forbidden, 404: member.NotFound,
 		409: member.Conflict, 422: member.Unusable, 503: member.Unavailable,

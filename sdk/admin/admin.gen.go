@@ -23,7 +23,7 @@ type API struct {
 	// Audience A token needs one of these audiences. If omitted, the audience setting of the gateway decides
 	Audience []string `json:"audience,omitzero"`
 
-	// AudienceAccess Who may get tokens for the audience: every client (`all`, the default), only clients with the audience in their `resources` (`listed`), or roles and applications. APIs from older releases have `unset`, with which gateways admit every client
+	// AudienceAccess Who may get tokens for the audience: every client (`all`, the default), only clients with the audience in their `resources` (`listed`), or roles and applications
 	AudienceAccess AudienceAccess `json:"audience_access,omitzero"`
 
 	// Context The base path of the API. {version} is replaced with the API's version
@@ -168,7 +168,7 @@ type APIMembers struct {
 	// Audience A token needs one of these audiences. If omitted, the audience setting of the gateway decides
 	Audience any `json:"audience,omitzero"`
 
-	// AudienceAccess Who may get tokens for the audience: every client (`all`, the default), only clients with the audience in their `resources` (`listed`), or roles and applications. APIs from older releases have `unset`, with which gateways admit every client
+	// AudienceAccess Who may get tokens for the audience: every client (`all`, the default), only clients with the audience in their `resources` (`listed`), or roles and applications
 	AudienceAccess AudienceAccess `json:"audience_access,omitzero"`
 
 	// Context The base path of the API. {version} is replaced with the API's version
@@ -245,9 +245,6 @@ type AdmitRequest struct {
 
 // Agent defines model for Agent.
 type Agent struct {
-	// AccessTokenClaims Further claim rules, without `targets`
-	AccessTokenClaims []ClaimRule `json:"access_token_claims,omitzero"`
-
 	// AccessTokenEncryptedFor client_id of the resource server whose jwks has the encryption key. Defaults to this client
 	AccessTokenEncryptedFor string `json:"access_token_encrypted_for,omitzero"`
 
@@ -509,9 +506,6 @@ type AgentPatch map[string]any
 
 // AgentRequest defines model for AgentRequest.
 type AgentRequest struct {
-	// AccessTokenClaims Further claim rules, without `targets`
-	AccessTokenClaims []ClaimRule `json:"access_token_claims,omitzero"`
-
 	// AccessTokenEncryptedFor client_id of the resource server whose jwks has the encryption key. Defaults to this client
 	AccessTokenEncryptedFor string `json:"access_token_encrypted_for,omitzero"`
 
@@ -776,7 +770,7 @@ type AgentTree struct {
 	Tokens []AgentToken `json:"tokens"`
 }
 
-// AudienceAccess Who may get tokens for the audience: every client (`all`, the default), only clients with the audience in their `resources` (`listed`), or roles and applications. APIs from older releases have `unset`, with which gateways admit every client
+// AudienceAccess Who may get tokens for the audience: every client (`all`, the default), only clients with the audience in their `resources` (`listed`), or roles and applications
 type AudienceAccess = any
 
 // AuditEntry defines model for AuditEntry.
@@ -973,9 +967,6 @@ type ClaimsPreviewRequest struct {
 
 // Client defines model for Client.
 type Client struct {
-	// AccessTokenClaims Further claim rules, without `targets`
-	AccessTokenClaims []ClaimRule `json:"access_token_claims,omitzero"`
-
 	// AccessTokenEncryptedFor client_id of the resource server whose jwks has the encryption key. Defaults to this client
 	AccessTokenEncryptedFor string `json:"access_token_encrypted_for,omitzero"`
 
@@ -1217,9 +1208,6 @@ type ClientPatch map[string]any
 
 // ClientRegistration defines model for ClientRegistration.
 type ClientRegistration struct {
-	// AccessTokenClaims Further claim rules, without `targets`
-	AccessTokenClaims []ClaimRule `json:"access_token_claims,omitzero"`
-
 	// AccessTokenEncryptedFor client_id of the resource server whose jwks has the encryption key. Defaults to this client
 	AccessTokenEncryptedFor string `json:"access_token_encrypted_for,omitzero"`
 
@@ -1519,9 +1507,6 @@ type ClientUsage struct {
 
 // ClientWithSecret defines model for ClientWithSecret.
 type ClientWithSecret struct {
-	// AccessTokenClaims Further claim rules, without `targets`
-	AccessTokenClaims []ClaimRule `json:"access_token_claims,omitzero"`
-
 	// AccessTokenEncryptedFor client_id of the resource server whose jwks has the encryption key. Defaults to this client
 	AccessTokenEncryptedFor string `json:"access_token_encrypted_for,omitzero"`
 
@@ -2814,9 +2799,7 @@ type LogLevels struct {
 
 // MailStatus defines model for MailStatus.
 type MailStatus struct {
-	// AwaitsUpgrade Mail is set up, but stays off until all nodes are upgraded.
-	AwaitsUpgrade *bool `json:"awaits_upgrade,omitzero"`
-	Enabled       bool  `json:"enabled"`
+	Enabled bool `json:"enabled"`
 }
 
 // Member defines model for Member.
@@ -3693,9 +3676,6 @@ type StoredBackup struct {
 
 // Tenant defines model for Tenant.
 type Tenant struct {
-	// AccessTokenClaims Further claim rules, without `targets`
-	AccessTokenClaims []ClaimRule `json:"access_token_claims,omitzero"`
-
 	// AccessTokenLifetime In seconds. Omitted if the default applies. -1 means no expiry
 	AccessTokenLifetime          *int64   `json:"access_token_lifetime,omitzero"`
 	AccessTokenSignedResponseAlg string   `json:"access_token_signed_response_alg,omitzero"`
@@ -3819,8 +3799,6 @@ type Tenant struct {
 
 // TenantChange Settings can be nested under `settings` or given at the top level
 type TenantChange struct {
-	AccessTokenClaims []ClaimRule `json:"access_token_claims,omitzero"`
-
 	// AccessTokenLifetime Seconds, or a duration such as `24h`. null selects the default. -1 means no expiry and requires `allow_never_expires`
 	AccessTokenLifetime any `json:"access_token_lifetime,omitzero"`
 
@@ -3967,8 +3945,6 @@ type TenantChange struct {
 
 // TenantCreation Settings can be nested under `settings` or given at the top level
 type TenantCreation struct {
-	AccessTokenClaims []ClaimRule `json:"access_token_claims,omitzero"`
-
 	// AccessTokenLifetime Seconds, or a duration such as `24h`. null selects the default. -1 means no expiry and requires `allow_never_expires`
 	AccessTokenLifetime any `json:"access_token_lifetime,omitzero"`
 
@@ -4103,8 +4079,6 @@ type TenantList struct {
 
 // TenantSettings defines model for TenantSettings.
 type TenantSettings struct {
-	AccessTokenClaims []ClaimRule `json:"access_token_claims,omitzero"`
-
 	// AccessTokenLifetime Seconds, or a duration such as `24h`. null selects the default. -1 means no expiry and requires `allow_never_expires`
 	AccessTokenLifetime any `json:"access_token_lifetime,omitzero"`
 
@@ -4217,9 +4191,6 @@ type TenantSettings struct {
 
 // TenantSettingsNow defines model for TenantSettingsNow.
 type TenantSettingsNow struct {
-	// AccessTokenClaims Further claim rules, without `targets`
-	AccessTokenClaims []ClaimRule `json:"access_token_claims,omitzero"`
-
 	// AccessTokenLifetime In seconds. Omitted if the default applies. -1 means no expiry
 	AccessTokenLifetime          *int64   `json:"access_token_lifetime,omitzero"`
 	AccessTokenSignedResponseAlg string   `json:"access_token_signed_response_alg,omitzero"`
