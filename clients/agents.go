@@ -18,7 +18,7 @@ import (
 // maxAgentEnd is the latest end of an agent: the year 2200, in Unix seconds. It catches times in milliseconds.
 const maxAgentEnd = 7_258_118_400
 
-// AgentSettings holds what an agent has in addition to the registration of a client (ADR 94).
+// AgentSettings holds what an agent has in addition to the registration of a client (ADR 26).
 type AgentSettings struct {
 	Name      string // becomes the client's name
 	Owner     string // user ID

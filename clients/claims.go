@@ -14,7 +14,7 @@ import (
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-// ClaimRule says where a claim gets its value, and where it appears (ADR 118). Tenants, clients and scopes have
+// ClaimRule says where a claim gets its value, and where it appears (ADR 7). Tenants, clients and scopes have
 // such rules.
 type ClaimRule struct {
 	Claim   string          `json:"claim"` // a path; see JoinClaimPath

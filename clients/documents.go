@@ -33,7 +33,7 @@ const (
 )
 
 // Documents finds the clients whose ID is the URL of a Client ID Metadata Document
-// (draft-ietf-oauth-client-id-metadata-document-03, ADR 91).
+// (draft-ietf-oauth-client-id-metadata-document-03, ADR 26).
 //
 // Such a client has no row until a user consents. After that, each use compares the row with the document and
 // updates the row. Errors for the client are *oauth.Error: invalid_client, or temporarily_unavailable if a

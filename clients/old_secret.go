@@ -40,7 +40,7 @@ func hasSlowHash(c *state.Client) bool {
 }
 
 // verifySlowHash reports whether the presented secret matches an unexpired slow hash of the client. After a
-// match, it replaces that hash with the usual keyed hash (ADR 98).
+// match, it replaces that hash with the usual keyed hash (ADR 43).
 func (a *Authenticator) verifySlowHash(ctx context.Context, v *state.View, client *state.Client, c *credentials, now int64) (bool, error) {
 	if a.cfg.VerifySlowHash == nil || !mayLearnCause(v, client) {
 		return false, nil

@@ -51,7 +51,7 @@ type Registration struct {
 	SigningAlg          string          `json:"access_token_signed_response_alg,omitempty" store:"SigningAlg" rule:"server_alg"`
 	AccessTokenProfile  string          `json:"access_token_profile,omitempty" store:"AccessTokenProfile"` // adds the claims of "wso2" or "keycloak"
 
-	// TokenReuse answers a repeated client credentials request with the same token (ADR 128).
+	// TokenReuse answers a repeated client credentials request with the same token (ADR 39).
 	TokenReuse bool `json:"token_reuse,omitempty" store:"TokenReuse"`
 
 	// JWE encryption of access tokens (RFC 9068 §4). The key belongs to the client named by

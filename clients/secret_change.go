@@ -6,7 +6,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// SecretChange describes the secrets that a client should have (ADR 121). Its zero value changes nothing. Unless it
+// SecretChange describes the secrets that a client should have (ADR 4). Its zero value changes nothing. Unless it
 // generates a secret, applying it again changes nothing either.
 type SecretChange struct {
 	// Chosen becomes the current secret, unless it is that already. The current one then becomes the previous one.

@@ -11,7 +11,7 @@ import (
 )
 
 // Workload describes the verified JWT with which a workload, such as a pod or a CI job, authenticates a client
-// (RFC 7521 §4.2, ADR 60).
+// (RFC 7521 §4.2, ADR 34).
 type Workload struct {
 	Client  *state.Client // the client that the JWT belongs to
 	Scopes  []string      // the most that the client may get for itself; empty: no limit

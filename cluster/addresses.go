@@ -33,7 +33,7 @@ const (
 const noAddress = "no-address-of-"
 
 // addressBook holds the addresses at which members have proved their identity, where these differ from the
-// Raft configuration (ADR 74). The configuration cannot change without a leader, and an election needs the
+// Raft configuration (ADR 19). The configuration cannot change without a leader, and an election needs the
 // addresses. The zero value is ready. It is safe for concurrent use.
 type addressBook struct {
 	mu    sync.RWMutex

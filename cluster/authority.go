@@ -64,7 +64,7 @@ func checkCASettled(rows []*state.ClusterKey) error {
 }
 
 // RotateCA starts to replace the cluster's CA, ends all join tokens and returns the new version. The leader does the
-// rest in the background (ADR 116). It refuses while a rotation is running, or if a member could not take part.
+// rest in the background (ADR 19). It refuses while a rotation is running, or if a member could not take part.
 func (n *Node) RotateCA(ctx context.Context) (*state.ClusterKey, error) {
 	if err := n.reader.confirmFresh(ctx); err != nil {
 		return nil, wrapUnavailable(err)

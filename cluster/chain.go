@@ -42,7 +42,7 @@ func (d *difference) Error() string {
 
 func (d *difference) Unwrap() error { return ErrStale }
 
-// chainHistory compares this node's hash chain with the points that the leader sends (ADR 73). The zero value
+// chainHistory compares this node's hash chain with the points that the leader sends (ADR 17). The zero value
 // is ready. It is safe for concurrent use.
 type chainHistory struct {
 	mu       sync.Mutex

@@ -5,7 +5,7 @@ import (
 )
 
 // Raft tells the followers of a commit only with the next entries, or after Config.CommitTimeout. The leader
-// therefore sends commit notices (ADR 85). A node that has forwarded a write or asked for a read index
+// therefore sends commit notices (ADR 10). A node that has forwarded a write or asked for a read index
 // gets its notice from that call's handler. The loops in this file serve all other nodes.
 
 // announceEvents tells all nodes at once of each commit that holds an event, such as a revocation. Their

@@ -18,7 +18,7 @@ const (
 	compareTimeout = 2 * time.Second
 )
 
-// integrity compares this node's data with the cluster's, and makes the node rejoin if they differ (ADR 73).
+// integrity compares this node's data with the cluster's, and makes the node rejoin if they differ (ADR 17).
 type integrity struct {
 	*env
 	group  *group

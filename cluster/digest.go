@@ -16,7 +16,7 @@ import (
 )
 
 // The hash chain covers what a node has written, but not what its store holds now. So the nodes also compare
-// a checksum of all rows, once in each digestPeriod of cluster time (ADR 77).
+// a checksum of all rows, once in each digestPeriod of cluster time (ADR 17).
 const (
 	digestPeriod = time.Hour
 	keptDigests  = 8

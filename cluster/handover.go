@@ -17,7 +17,7 @@ import (
 	"github.com/keyraft/keyraft/internal/net/member"
 )
 
-// A leader hands over if it is clearly worse than the other voters (ADR 75). The limits are wide, so that
+// A leader hands over if it is clearly worse than the other voters (ADR 11). The limits are wide, so that
 // load or a slow disk that all nodes share moves nothing.
 const (
 	slowWrite      = 500 * time.Millisecond // each of the leader's last recentWrites log writes took this long

@@ -34,7 +34,7 @@ func (g *group) isDead(ctx context.Context, id string, silence time.Duration) bo
 }
 
 // demoteDeadJob takes the vote from a voter that has been silent for Config.DeadVoterTimeout. The node stays a member,
-// because it may only be cut off, and promoteJob gives the vote back when it returns (ADR 134).
+// because it may only be cut off, and promoteJob gives the vote back when it returns (ADR 20).
 func (m *membership) demoteDeadJob(ctx context.Context) error {
 	if m.cfg.DeadVoterTimeout == 0 {
 		return nil

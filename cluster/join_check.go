@@ -14,7 +14,7 @@ import (
 	"github.com/keyraft/keyraft/cluster/ca"
 )
 
-// Before a node spends its join token, it checks that connections work in both directions (ADR 101). The node
+// Before a node spends its join token, it checks that connections work in both directions (ADR 19). The node
 // listens on its cluster port, and asks a member to connect to the advertised address. The member sends
 // checkGreeting, and expects the nonce from the request.
 const (

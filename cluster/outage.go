@@ -19,7 +19,7 @@ import (
 )
 
 // This file tells how old the state of a node is that no leader confirms, even after a restart. Package outage
-// decides what such a state may be used for (ADR 135).
+// decides what such a state may be used for (ADR 13).
 
 const (
 	// cutOffAfter is the time without a confirmation after which a node counts as cut off.

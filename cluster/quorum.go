@@ -19,7 +19,7 @@ const (
 )
 
 // quorum remembers the voters that confirmed this leader first. They form a majority with the leader, so
-// later rounds ask only them (ADR 86). Only reader.runRounds uses it.
+// later rounds ask only them (ADR 9). Only reader.runRounds uses it.
 type quorum struct {
 	voters   []raft.Server // the configuration in which they were chosen
 	fastest  []raft.Server // without the leader

@@ -23,7 +23,7 @@ import (
 const roundTimeout = 2 * time.Second
 
 // reader asks the leader for the log index that linearizable reads must wait for (Raft's read index). All
-// callers that arrive while a query is running share the next query (ADR 1).
+// callers that arrive while a query is running share the next query (ADR 9).
 type reader struct {
 	*env
 	clock     *clock.Clock

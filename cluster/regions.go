@@ -66,7 +66,7 @@ func trueFirst(a, b bool) int {
 }
 
 // newRegionJob returns the job that moves the leadership to a better region, once a voter there has been fit to
-// lead for Config.LeaderHold without a break (ADR 133). Each term needs a new job.
+// lead for Config.LeaderHold without a break (ADR 11). Each term needs a new job.
 func (h *handover) newRegionJob() Job {
 	hold := h.cfg.LeaderHold
 	var fitSince map[string]time.Time // by process, so that a restart begins anew

@@ -33,7 +33,7 @@ const (
 // disk. Keyraft never deletes these folders, because they may hold the only copy of acknowledged writes.
 const maxSetAside = 3
 
-// rejoinPlan is stored from the decision to rejoin until the node has caught up (ADR 73). Each step can be
+// rejoinPlan is stored from the decision to rejoin until the node has caught up (ADR 17). Each step can be
 // repeated after a crash.
 type rejoinPlan struct {
 	Reason string `json:"reason"`

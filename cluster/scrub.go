@@ -18,7 +18,7 @@ import (
 	"github.com/keyraft/keyraft/storage"
 )
 
-// The scrub finds damage in data that nobody reads (ADR 77). A short Config.ScrubEvery also shortens the
+// The scrub finds damage in data that nobody reads (ADR 17). A short Config.ScrubEvery also shortens the
 // first two durations.
 const (
 	checkFilesEvery = 10 * time.Second // how often a node looks for deleted files

@@ -36,7 +36,7 @@ const (
 // every node must prove its identity. An operator may add lines.
 const peersFile = "peers.txt"
 
-// locator finds the other members, and checks their new addresses (ADR 74).
+// locator finds the other members, and checks their new addresses (ADR 19).
 type locator struct {
 	*env
 	group     *group
@@ -55,7 +55,7 @@ type helloAnswer struct {
 	Addrs  []string `json:"addrs,omitempty"` // of the members, as the answering node knows them
 }
 
-// searchLoop looks for the other members while this node has no contact with a leader (ADR 74). While it has
+// searchLoop looks for the other members while this node has no contact with a leader. While it has
 // contact, the loop records their addresses for later searches.
 func (l *locator) searchLoop(ctx context.Context) {
 	var saved, hints []string

@@ -7,7 +7,7 @@ import (
 	"github.com/keyraft/keyraft/cluster/transport"
 )
 
-// isSimulated reports whether the node runs on a simulated network (ADR 83).
+// isSimulated reports whether the node runs on a simulated network (ADR 45).
 func (c *Config) isSimulated() bool { return c.Listen != nil }
 
 // dialJoin opens a connection for the join protocol. See transport.DialJoin.

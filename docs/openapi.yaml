@@ -2806,7 +2806,7 @@ paths:
       tags: [Operations]
       summary: Ask this node for its state or for a join token, as one of its peers
       description: |-
-        Only nodes with the setting `peers` call this. The request and the response are encrypted with the sealing key and the join secret (ADR 103). A node without that setting answers 404.
+        Only nodes with the setting `peers` call this. The request and the response are encrypted with the sealing key and the join secret. A node without that setting answers 404.
       security: []
       requestBody:
         required: true

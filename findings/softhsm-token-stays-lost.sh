@@ -11,7 +11,7 @@
 #   back: 0x5
 #   initialized again: test
 #
-# Keyraft therefore starts a new keyraft-signer process after a device has failed (ADR 87).
+# Keyraft therefore starts a new keyraft-signer process after a device has failed (ADR 21).
 # This script needs Debian 12 with current package lists, and python3. It exits 1 if the behaviour has changed.
 set -euo pipefail
 version=2.6.1-2.1

@@ -8,7 +8,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// An agent is a client with an agent record (ADR 94). It is stopped while the client is disabled. These rules
+// An agent is a client with an agent record (ADR 26). It is stopped while the client is disabled. These rules
 // always hold: a running child has a running parent, the same owner, no later end and no more rights.
 
 // putClient creates or replaces a client. It never changes who is an agent, and it never resumes an agent.

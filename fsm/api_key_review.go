@@ -10,7 +10,7 @@ import (
 )
 
 // A review compares API keys with the rules that apply to a client credentials token of their application
-// (ADR 95). These limits keep a review from stalling Apply. The leader continues an unfinished review.
+// (ADR 36). These limits keep a review from stalling Apply. The leader continues an unfinished review.
 const (
 	keysAtOnce       = 256  // of a tenant, in the command that changes its rules
 	keysInBackground = 512  // of a tenant, in one ReviewAPIKeys command

@@ -152,7 +152,7 @@ func (s step) revokeClientBefore(t *state.Tenant, c *state.Client, issuedBefore 
 
 // issueOpaque stores an opaque token if its client and tenant have not changed since the token request was
 // validated. It needs no duplicate check: a retry writes the same bytes, and random 256-bit tokens do not
-// collide (ADR 16).
+// collide (ADR 4).
 func (s step) issueOpaque(c *command.IssueOpaque) (command.Result, error) {
 	t := c.GetToken()
 	if len(c.GetHash()) != 32 || t.GetId() == "" || !fitsKey(t.GetTenant(), t.GetClientId()) {

@@ -7,7 +7,7 @@ import (
 )
 
 // A node in outage mode goes on with the state that it had. The rules in this file make the rest of the cluster
-// allow for that (ADR 135). None of them changes anything until a tenant sets an outage bound.
+// allow for that (ADR 13). None of them changes anything until a tenant sets an outage bound.
 
 // latestTime returns the Unix millisecond by which the current entry is taken to be committed. The cluster time can lag.
 func (s step) latestTime() int64 { return s.now + state.RevocationGrace*1000 }

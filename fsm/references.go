@@ -8,7 +8,7 @@ import (
 )
 
 // checkReferences returns Invalid if c stores a rule that names a missing record, and Conflict if it deletes a
-// record that others depend on (ADR 114).
+// record that others depend on (ADR 25).
 func (s step) checkReferences(c command.Command) (command.Reject, error) {
 	change, ok := command.RuleChangeOf(c)
 	if !ok || !fitsKey(change.Tenant) {

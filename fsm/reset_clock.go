@@ -5,7 +5,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// resetClock sets the cluster time back (ADR 70). It returns Stale unless the cluster time is more than
+// resetClock sets the cluster time back (ADR 12). It returns Stale unless the cluster time is more than
 // maxStep ahead, so that a second reset ends no further tokens.
 //
 // While the cluster time was ahead, revocations and used one-time values may have been deleted too early.

@@ -10,7 +10,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// This file holds the rules by which key managers and identity providers end access (ADR 139).
+// This file holds the rules by which key managers and identity providers end access (ADR 33).
 
 const (
 	// loginLifetime is how long a provider login is kept at least, in seconds. It outlasts the session that begins with it.

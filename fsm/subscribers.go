@@ -12,7 +12,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// Gateways follow a token's client to its application and to the roles of that application's owner (ADR 115).
+// Gateways follow a token's client to its application and to the roles of that application's owner (ADR 25).
 // This file derives the rows that tell them so. A tenant has none until one of its APIs needs a subscription.
 
 // stampAccess records in next when its rule last withdrew access. seq is the number of the API's new event.

@@ -10,7 +10,7 @@ import (
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-// applyAgentRules applies the rules for agents to the decision of any grant (ADR 94). No token outlives the
+// applyAgentRules applies the rules for agents to the decision of any grant (ADR 26). No token outlives the
 // agent, and a token for a person names the agent in act. It does nothing if client is not an agent.
 func (p *Pipeline) applyAgentRules(v *state.View, client *state.Client, d *Decision) error {
 	agent := client.GetAgent()

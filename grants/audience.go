@@ -278,7 +278,7 @@ func (x *tokenRequest) checkConsented(policy *audiencePolicy, target string) err
 	return oauth.InvalidTarget.Withf("the user has not consented to %.200s; name it as resource in the authorization request", target)
 }
 
-// usesPlainTyp reports whether an access token gets the typ header JWT instead of at+jwt (ADR 58). The
+// usesPlainTyp reports whether an access token gets the typ header JWT instead of at+jwt (ADR 7). The
 // access_token_typ setting of the APIs in audience overrides that of the client. If those APIs disagree, the
 // token gets at+jwt.
 func usesPlainTyp(in *Input, audience []string) bool {

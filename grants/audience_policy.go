@@ -9,7 +9,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// audiencePolicy decides which audiences a client's tokens may have (ADR 57). It reads only memory, except to
+// audiencePolicy decides which audiences a client's tokens may have (ADR 25). It reads only memory, except to
 // find the roles of an application's owner.
 type audiencePolicy struct {
 	v      *state.View

@@ -190,7 +190,7 @@ type Config struct {
 	Now     func() time.Time
 	Grants  []Grant // defaults to DefaultGrants
 	Propose command.Propose
-	// ConfirmLater saves a refresh one round trip, by confirming its rotation after the response (ADR 136).
+	// ConfirmLater saves a refresh one round trip, by confirming its rotation after the response (ADR 5).
 	ConfirmLater bool
 	Refresh      *tokens.RefreshTokens
 	Sealer       *tokens.Sealer // must use tokens.KeyCode

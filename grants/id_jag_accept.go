@@ -15,7 +15,7 @@ import (
 )
 
 // This file is the resource authorization server's half of the Identity Assertion JWT Authorization Grant
-// (draft-ietf-oauth-identity-assertion-authz-grant §4.4, ADR 93).
+// (draft-ietf-oauth-identity-assertion-authz-grant §4.4, ADR 34).
 
 // asGrantOrIDJAG is asGrant for a request that names its client. Only such a request may present an ID-JAG.
 var asGrantOrIDJAG = jwtUse{findIssuer: asGrant.findIssuer, code: asGrant.code, fits: func(c *verify.Claims) (verify.Kind, bool) {
@@ -180,7 +180,7 @@ func narrowIDJAGScope(in *Input, x *assertion) (string, error) {
 
 // buildIDJAGActClaim returns the act claim for the new token, or nil. It keeps the actors of the ID-JAG. An actor
 // without iss gets the ID-JAG's issuer, so that it cannot pass for a client of this tenant. If the client is an
-// agent, it becomes the current actor (ADR 94).
+// agent, it becomes the current actor.
 func buildIDJAGActClaim(in *Input, x *assertion) ([]byte, error) {
 	isAgent := in.Client.GetAgent() != nil
 	depth := 0

@@ -16,7 +16,7 @@ import (
 )
 
 // This file is the identity provider's half of the Identity Assertion JWT Authorization Grant
-// (draft-ietf-oauth-identity-assertion-authz-grant §4.3, ADR 93).
+// (draft-ietf-oauth-identity-assertion-authz-grant §4.3, ADR 34).
 
 // asksForIDJAG reports whether a token request is a token exchange for an ID-JAG.
 func asksForIDJAG(grant Grant, form Form) bool {

@@ -81,7 +81,7 @@ func findCrossAppRules(in *Input, user *state.User) ([]*state.CrossAppRule, erro
 		return r.GetDisabled() || r.GetClientId() != in.Client.GetId() || !oauth.SameAudience(r.GetAudience(), audiences[0]) ||
 			!admitsUser(in.View, r, user) || isOwnAudience(in.View, r)
 	})
-	// An unvetted client may have taken the ID of a deleted client (ADR 42).
+	// An unvetted client may have taken the ID of a deleted client (ADR 24).
 	if len(rules) == 0 || !in.Client.IsVetted() {
 		return nil, oauth.InvalidTarget.Withf("no cross-app rule lets this client reach %.200s for this user; ask the tenant's administrator", audiences[0])
 	}

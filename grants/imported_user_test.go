@@ -23,7 +23,7 @@ func (w *testEnv) importAnn() *state.User {
 }
 
 // TestDeletedUserIsImportedAgain checks that the logins of a deleted user stay invalid when the user's ID comes
-// back (ADR 98).
+// back (ADR 43).
 func TestDeletedUserIsImportedAgain(t *testing.T) {
 	t.Parallel()
 	t.Run("a refresh token that outlives the revocation", func(t *testing.T) {

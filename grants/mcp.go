@@ -10,7 +10,7 @@ import (
 )
 
 // mcpOffer holds the scopes that a client may ask for because its token is only for MCP servers that use them
-// (ADR 92). They are never stored with the client, so no other audience and no grant without a user gets them.
+// (ADR 25). They are never stored with the client, so no other audience and no grant without a user gets them.
 type mcpOffer struct {
 	serverWide []string
 	all        []string

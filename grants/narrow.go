@@ -42,7 +42,7 @@ func remainingScope(
 
 // OperatesCluster reports whether the tenant's administrators also have the privileges of cluster operators.
 // Only the default tenant can enable this. It applies to all of that tenant's administrators, because they
-// can take over each other's accounts (ADR 39).
+// can take over each other's accounts (ADR 23).
 func OperatesCluster(t *state.Tenant) bool {
 	return t.GetId() == tokens.DefaultTenant && !t.GetDisabled() && t.GetSettings().GetOperatesCluster()
 }

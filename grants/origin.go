@@ -25,7 +25,7 @@ type linkedIssuer struct {
 }
 
 // recordOrigin writes into d.DerivedFrom where the new token comes from, so that ending any of it ends the token
-// (ADR 109). Every grant passes here, after checkAuthorization. It returns invalid_grant if a part of the origin
+// (ADR 2). Every grant passes here, after checkAuthorization. It returns invalid_grant if a part of the origin
 // has ended since the presented grant was made.
 func recordOrigin(in *Input, d *Decision) error {
 	if d.Authorization == nil && d.links == nil {

@@ -11,7 +11,7 @@ import (
 	"github.com/keyraft/keyraft/tenants/outage"
 )
 
-// This file says which token requests can do without their writes in outage mode (ADR 135). Package outage decides
+// This file says which token requests can do without their writes in outage mode (ADR 13). Package outage decides
 // whether a request is in that mode.
 
 // confineGrant keeps logins out of outage mode. A new grant stays out until it is listed here.

@@ -16,7 +16,7 @@ import (
 
 // chooseSubject sets x.sub for an assertion whose subject has no account here. It is the asserted subject if that
 // belongs to the assertion's issuer, or is free. Otherwise it is qualified by the issuer's name, so that two
-// outsiders never yield the same sub (ADR 109). It fails if the sub is that of a local user or client.
+// outsiders never yield the same sub (ADR 3). It fails if the sub is that of a local user or client.
 func (x *assertion) chooseSubject(v *state.View, code oauth.Code) error {
 	tenant, issuer := x.issuer.GetTenant(), x.issuer.RecordName()
 	x.sub = x.subject

@@ -24,7 +24,7 @@ const (
 )
 
 // mintAndCommit creates the tokens of a granted request, and then uses up its code or refresh token. In this
-// order, a signer or a node that fails leaves the client with a grant that it can present again (ADR 123).
+// order, a signer or a node that fails leaves the client with a grant that it can present again (ADR 5).
 func (p *Pipeline) mintAndCommit(ctx context.Context, x *tokenRequest, out *Response) error {
 	in := &x.in
 	if err := p.prepareGrant(ctx, x, out); err != nil {

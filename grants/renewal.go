@@ -26,7 +26,7 @@ func (p *Pipeline) detectRenewal(v *state.View, tenant *state.Tenant, grant Gran
 	kind := oauth.TokenType(form.Get("subject_token_type"))
 	hasActor := form.Get("actor_token") != "" || form.Get("actor_token_type") != ""
 	isPlain := (kind == oauth.TypeAccessToken || kind == oauth.TypeJWT) && !hasActor
-	// An agent's exchanges form a tree that its owner can stop (ADR 94).
+	// An agent's exchanges form a tree that its owner can stop (ADR 26).
 	mayRenew := !x.withoutClient && client.GetAgent() == nil && mayActForItself(tenant, client)
 	if !isPlain || !mayRenew || asksForIDJAG(grant, form) {
 		return grant, nil

@@ -8,7 +8,7 @@ import (
 	"github.com/keyraft/keyraft/tokens"
 )
 
-// prepareReuse decides whether the request may get an earlier token (ADR 128). Another node may have revoked that
+// prepareReuse decides whether the request may get an earlier token (ADR 39). Another node may have revoked that
 // token a moment ago, so this needs the latest state. If the leader does not confirm it promptly, the request gets
 // a new token as if the client had no token_reuse.
 func (p *Pipeline) prepareReuse(ctx context.Context, grant Grant, req *Request, x *tokenRequest) error {

@@ -18,7 +18,7 @@ import (
 )
 
 // A rotation has two writes: one replaces the token, and the other confirms that the new token is handed out.
-// Only after the second can the old token count as stolen (ADR 123).
+// Only after the second can the old token count as stolen (ADR 5).
 
 const (
 	// maxGenerations limits how far a replaced token is followed to the current one. Each step reads a row.
@@ -41,7 +41,7 @@ func (r *rotation) tenant() string { return r.family.GetAuthorization().GetTenan
 
 // rotateEarly authenticates the client of a refresh again, on a linearizable view. If this node's own state allows
 // the refresh, it first replaces the token, because a write that is applied here serves as that read too. The
-// request is then decided as usual. Should it fail, the rotation stays unconfirmed and has no effect (ADR 136).
+// request is then decided as usual. Should it fail, the rotation stays unconfirmed and has no effect.
 func (p *Pipeline) rotateEarly(ctx context.Context, grant Grant, req *Request, x *tokenRequest) error {
 	v, client := x.auth.View, x.auth.Client
 	x.arrivedAt = max(p.cfg.Now().UnixMilli(), v.Clock())

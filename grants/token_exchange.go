@@ -15,7 +15,7 @@ import (
 
 // tokenExchange implements token exchange (RFC 8693) for this server's tokens and for JWTs of trusted
 // issuers. The new token never has more rights or expires later than the subject token. Revoking the subject
-// or actor token also revokes the new token (ADR 18). The client's registration controls what the client may
+// or actor token also revokes the new token (ADR 2). The client's registration controls what the client may
 // exchange and whether it may impersonate the subject.
 type tokenExchange struct {
 	assertions *assertions

@@ -13,7 +13,7 @@ import (
 const leaseMargin = 10
 
 // markClientUsed postpones the deletion of a self-registered client until it has been idle for long enough, and
-// the tokens of d have expired (ADR 122). It must run before the grant is stored, because the state machine
+// the tokens of d have expired (ADR 26). It must run before the grant is stored, because the state machine
 // notes refresh tokens only for clients that were marked.
 func (p *Pipeline) markClientUsed(ctx context.Context, in *Input, d *Decision) error {
 	client := in.Client

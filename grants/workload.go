@@ -15,7 +15,7 @@ import (
 )
 
 // A trusted issuer's record can say which client its tokens belong to. Such a token needs no client credentials
-// beside it, and a JWT can also authenticate that client (ADR 60).
+// beside it, and a JWT can also authenticate that client (ADR 34).
 
 // assertionGrant is a grant for which client authentication is optional (RFC 7521 §4.1, RFC 8693 §2.1).
 type assertionGrant interface {
@@ -159,7 +159,7 @@ var errNotOwned = oauth.InvalidClient.With("the token belongs to no client, or n
 // findOwner returns the client that the trusted issuer's settings assign to a verified assertion, or nil. If
 // several match, it picks the one with the ID `wanted`, or the first if wanted is empty. It fails unless an
 // administrator approved the client, so that nobody gains access by registering a client with that ID (ADR
-// 42).
+// 24).
 func (x *assertion) findOwner(v *state.View, wanted string) (*state.Client, error) {
 	for _, id := range x.listOwners() {
 		if wanted != "" && wanted != id {

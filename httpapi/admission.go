@@ -27,7 +27,7 @@ func laneOf(route *Route) admission.Lane {
 }
 
 // awaitTurn reports whether the request may start. On an overloaded node, it first waits for the request's
-// turn (ADR 79). Health checks and metrics never wait.
+// turn (ADR 40). Health checks and metrics never wait.
 func (s *Server) awaitTurn(c *fasthttp.RequestCtx, route *Route) bool {
 	if route.Class == Ops || !s.admission.MustQueue() {
 		return true

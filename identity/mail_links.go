@@ -43,7 +43,7 @@ const (
 )
 
 // mailLink is the sealed content of a link in a mail. The server stores nothing for it, so a stranger who asks
-// for a link cannot change the account or end an earlier link (ADR 96).
+// for a link cannot change the account or end an earlier link (ADR 29).
 type mailLink struct {
 	Kind    LinkKind `json:"k"`
 	User    string   `json:"u"`

@@ -1,5 +1,5 @@
 // Command packaging builds a release from the tag at HEAD into the folder dist. "make release" runs it in the
-// root of the repository (docs/internals/releasing.md, ADR 97).
+// root of the repository (docs/internals/releasing.md, ADR 44).
 //
 // It calls goreleaser, helm, syft and cosign in order, and builds the OCI image with go-containerregistry. Two
 // runs on one tag give the same bytes, except for the signature. It publishes nothing.

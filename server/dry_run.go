@@ -21,7 +21,7 @@ import (
 	"github.com/keyraft/keyraft/storage"
 )
 
-// forkedNode is a Node whose writes stay in a fork of the state, and which has no peers (ADR 140).
+// forkedNode is a Node whose writes stay in a fork of the state, and which has no peers (ADR 42).
 type forkedNode struct {
 	Node
 	now      func() time.Time

@@ -7,7 +7,7 @@ import (
 	"github.com/keyraft/keyraft/cluster"
 )
 
-// Hooks connects a server to a simulated network and disk (ADR 83). The zero value changes nothing.
+// Hooks connects a server to a simulated network and disk (ADR 45). The zero value changes nothing.
 type Hooks struct {
 	// Listen opens the API port instead of TCP.
 	Listen func(addr string) (net.Listener, error)

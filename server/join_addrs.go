@@ -17,8 +17,8 @@ func (s *Server) describeSetup() adminapi.NodeSetup {
 	}
 }
 
-// chooseAddrs replaces the default listen addresses, which are on loopback, if the cluster is on the network
-// (ADR 101). A joining node takes the IP address by which it reaches the member. Later starts reuse that
+// chooseAddrs replaces the default listen addresses, which are on loopback, if the cluster is on the network.
+// A joining node takes the IP address by which it reaches the member. Later starts reuse that
 // choice. Addresses that the operator has set never change. fresh tells whether the data folder is empty.
 func (s *Server) chooseAddrs(ctx context.Context, fresh bool) error {
 	if fresh {

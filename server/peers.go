@@ -31,7 +31,7 @@ const (
 	minJoinSecret = 22
 )
 
-// chooseFirstStart turns the setting peers into either bootstrap or join (ADR 97). It does nothing if the data
+// chooseFirstStart turns the setting peers into either bootstrap or join (ADR 19). It does nothing if the data
 // folder holds a node. Otherwise it waits until a peer gives a join token, or until this node may create the
 // cluster, or until ctx is done.
 func (c *Config) chooseFirstStart(ctx context.Context) error {

@@ -28,7 +28,7 @@ const (
 	kindJoinToken = "join token"
 )
 
-// peerAnswerer is a member's side of the setting peers (ADRs 103 and 112). It is safe for concurrent use.
+// peerAnswerer is a member's side of the setting peers (ADR 19). It is safe for concurrent use.
 type peerAnswerer struct {
 	server *Server
 	issued window.Window
@@ -153,7 +153,7 @@ func (p *peerAnswerer) createJoinToken(ctx context.Context, from audit.Origin, j
 	return token, err
 }
 
-// removeFormerSelf removes the member that the asking node was before it lost its data (ADR 134). The evidence is that
+// removeFormerSelf removes the member that the asking node was before it lost its data (ADR 20). The evidence is that
 // an empty process answers at that member's API address, which checkPeer has established.
 func (p *peerAnswerer) removeFormerSelf(ctx context.Context, v *state.View, from audit.Origin, q peerproof.Question) error {
 	s := p.server

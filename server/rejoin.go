@@ -10,7 +10,7 @@ import (
 )
 
 // RunNode runs a node like New and Server.Run. If the node finds that its data differs from the cluster's,
-// RunNode starts it again in this process, so that it rejoins without a supervisor (ADR 73). The API and the
+// RunNode starts it again in this process, so that it rejoins without a supervisor (ADR 17). The API and the
 // operations port keep their addresses.
 func RunNode(ctx context.Context, cfg Config) error {
 	if runtime.GOOS == "windows" { // Windows cannot sync a folder, so a power failure could lose a vote

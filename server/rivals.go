@@ -44,7 +44,7 @@ type rival struct {
 	Verdict   verdict `json:"verdict"`
 }
 
-// rivals keeps peers of two clusters from both serving (ADR 134). It is safe for concurrent use.
+// rivals keeps peers of two clusters from both serving (ADR 20). It is safe for concurrent use.
 type rivals struct {
 	file   string
 	log    *slog.Logger

@@ -1,7 +1,7 @@
 // Package server runs a Keyraft node or the reference gateway.
 //
 // Assemble creates the services on top of a Node and starts nothing. New and Server.Run add
-// the data folder, the Raft node, the HTTP listeners and the background jobs (ADR 51).
+// the data folder, the Raft node, the HTTP listeners and the background jobs (ADR 44).
 //
 // A Server changes nothing that belongs to the whole process, so a test can run many of them.
 package server

@@ -12,7 +12,7 @@ const (
 	maxCachedRow = 2048 // bytes of key and value
 )
 
-// rowCache holds recently used rows of some tables (ADR 90). A sign-in reads the same user and session several
+// rowCache holds recently used rows of some tables (ADR 39). A sign-in reads the same user and session several
 // times, and each read from Pebble costs several microseconds.
 //
 // The cache never changes what a read returns. A commit removes its rows before Pebble has the new values, and

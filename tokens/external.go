@@ -15,7 +15,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// This file signs through external signers (ADR 87). A key in a device works only while its signer is up. A
+// This file signs through external signers (ADR 21). A key in a device works only while its signer is up. A
 // key for OpenSSL is stored like any other, so the node signs with it whenever OpenSSL is missing.
 
 // These errors do not say why a signer is down, because OAuth clients read them. The node's log says it.

@@ -14,7 +14,7 @@ import (
 // issuedSlots is the capacity of issuedTokens. Each slot takes 16 bytes.
 const issuedSlots = 1 << 18
 
-// issuedTokens remembers fingerprints of the access tokens that this process signed last (ADR 90). A token with
+// issuedTokens remembers fingerprints of the access tokens that this process signed last (ADR 39). A token with
 // a known fingerprint needs no signature check, which costs three times as much as the signature.
 //
 // A fingerprint is 128 bits of the whole token's HighwayHash, under a random key that belongs to the signing

@@ -23,7 +23,7 @@ type Emergency struct {
 }
 
 // ReplaceKeys revokes all signing keys and SAML keys of a tenant and activates fresh ones, in one write
-// (ADR 112). Each algorithm but e.Alg keeps its signer. If such a signer is down, the old keys are revoked
+// (ADR 22). Each algorithm but e.Alg keeps its signer. If such a signer is down, the old keys are revoked
 // anyway, and EnsureKey or Run adds the new key later. The errors are those of RotateKeyTo.
 // It is safe for concurrent use.
 func (j *KeyJob) ReplaceKeys(ctx context.Context, e Emergency) (Revoked, error) {

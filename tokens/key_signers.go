@@ -16,7 +16,7 @@ import (
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-// This file decides which signer gets a new key, and removes unused keys from devices (ADR 87).
+// This file decides which signer gets a new key, and removes unused keys from devices (ADR 21).
 
 // SignerName returns the name of the key's signer, which is signers.BuiltIn if the node itself signs.
 func SignerName(row *state.SigningKey) string { return cmp.Or(row.GetSigner(), signers.BuiltIn) }

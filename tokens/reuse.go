@@ -24,7 +24,7 @@ const (
 	reusableOverhead = 300
 )
 
-// Reusable keeps access tokens in this node's memory, to hand them out again in place of equal new ones (ADR 128).
+// Reusable keeps access tokens in this node's memory, to hand them out again in place of equal new ones (ADR 39).
 // It is safe for concurrent use.
 type Reusable struct {
 	minter *Minter

@@ -158,7 +158,7 @@ func (r *Revoker) RevokeTarget(ctx context.Context, v *state.View, tenant string
 }
 
 // RevokeTree revokes the access token with the given jti and every token that was derived from it. One event
-// covers them all (ADR 18). JWTs are not stored, so it cannot check that the token exists.
+// covers them all (ADR 2). JWTs are not stored, so it cannot check that the token exists.
 func (r *Revoker) RevokeTree(ctx context.Context, v *state.View, tenant, id string) (Revoked, error) {
 	if err := (&Target{Root: id}).Check(); err != nil {
 		return Revoked{}, err

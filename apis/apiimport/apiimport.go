@@ -1,5 +1,5 @@
 // Package apiimport converts OpenAPI 2 and 3 documents, and the api.yaml of WSO2's apictl, to the rules of an API
-// (ADR 120). It reads no files and makes no requests. What it cannot convert, it closes or reports.
+// (ADR 43). It reads no files and makes no requests. What it cannot convert, it closes or reports.
 package apiimport
 
 import (

@@ -19,7 +19,7 @@ import (
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-// APIKeys manages the API keys of applications (ADR 95). It is safe for concurrent use. Its methods return the
+// APIKeys manages the API keys of applications (ADR 36). It is safe for concurrent use. Its methods return the
 // same kinds of error as those of Applications.
 type APIKeys struct {
 	Applications *Service

@@ -15,7 +15,7 @@ import (
 // maxCatalogueApplications limits how many of a developer's applications are read to decide what they may see.
 const maxCatalogueApplications = 1000
 
-// Catalogue is the set of APIs that one developer may see (ADR 102). It serves one request, and is not safe for
+// Catalogue is the set of APIs that one developer may see (ADR 25). It serves one request, and is not safe for
 // concurrent use.
 type Catalogue struct {
 	v            *state.View

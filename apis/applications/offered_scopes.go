@@ -8,7 +8,7 @@ import (
 	"github.com/keyraft/keyraft/internal/validation"
 )
 
-// checkOffered returns a *validation.FieldError unless some record offers each registered scope to the developer (ADR 115).
+// checkOffered returns a *validation.FieldError unless some record offers each registered scope to the developer (ADR 25).
 // Scopes with roles are left to checkScopes and the token endpoint. Administrators may give any scope.
 func checkOffered(v *state.View, dev *Developer, app *state.Application, scopes []string) error {
 	if dev.Admin {

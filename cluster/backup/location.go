@@ -1,5 +1,5 @@
 // Package backup stores snapshots of a cluster in a folder or an S3 bucket, verifies them, and removes old ones.
-// The leader's schedule and the command line both use it (ADR 132). It is safe for concurrent use.
+// The leader's schedule and the command line both use it (ADR 18). It is safe for concurrent use.
 package backup
 
 import (

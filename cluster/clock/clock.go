@@ -1,5 +1,5 @@
 // Package clock finds the time on which a majority of the voters agrees, and judges a node's own clock and the
-// cluster time by it (ADR 70). The cluster time is the timestamp of the replicated state. All times are milliseconds.
+// cluster time by it (ADR 12). The cluster time is the timestamp of the replicated state. All times are milliseconds.
 package clock
 
 import (

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 )
 
-// The limits of the comparison of clocks, in milliseconds (ADR 70).
+// The limits of the comparison of clocks, in milliseconds (ADR 12).
 const (
 	// clockTolerance is how far two clocks may differ and still agree.
 	clockTolerance = 5_000

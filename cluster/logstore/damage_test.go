@@ -324,8 +324,8 @@ func TestAWriteDoesNotHideALostEntry(t *testing.T) {
 	assert.Len(t, rescued, 199)
 }
 
-// TestAnOlderReleaseMayWriteInBetween appends through raft-boltdb itself, which leaves no stamp.
-func TestAnOlderReleaseMayWriteInBetween(t *testing.T) {
+// TestAStampMayLagBehindTheLog appends through raft-boltdb itself, which leaves no stamp, as after a power cut.
+func TestAStampMayLagBehindTheLog(t *testing.T) {
 	t.Parallel()
 	path := logPath(t)
 	s := openStore(t, path, Options{})

@@ -1,7 +1,7 @@
 // Package logstore stores a node's Raft log, vote and snapshots. It wraps raft-boltdb and
 // raft's file snapshot store, so that a bad disk stops the node instead of harming the cluster.
 //
-// One bbolt file holds the entries, the term and the vote (ADR 105).
+// One bbolt file holds the entries, the term and the vote (ADR 14).
 //
 // Failures. All stores share a storage.Latch. A failed write or sync, a write slower than Options.Stall,
 // or a checksum mismatch trips it. Options.Fatal is then called once on its own goroutine and should exit the

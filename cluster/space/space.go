@@ -1,4 +1,4 @@
-// Package space keeps a node from filling its disk (ADR 76). As free space falls below two watermarks, it admits
+// Package space keeps a node from filling its disk (ADR 14). As free space falls below two watermarks, it admits
 // fewer kinds of writes, and at last gives back the space of a ballast file.
 package space
 
@@ -18,7 +18,7 @@ import (
 	"github.com/keyraft/keyraft/internal/net/member"
 )
 
-// Reserve configures how a node protects itself from a full disk (ADR 76). All sizes are in bytes. The
+// Reserve configures how a node protects itself from a full disk. All sizes are in bytes. The
 // zero value turns the protection off.
 type Reserve struct {
 	Ballast uint64 // size of the file that the node deletes at the second watermark

@@ -7,7 +7,7 @@ import (
 )
 
 // Raft tells a follower of a commit only with the next entries, or after its CommitTimeout. A commit notice
-// tells it at once (ADR 85). The notice is an ordinary AppendEntries request without entries (Raft
+// tells it at once (ADR 10). The notice is an ordinary AppendEntries request without entries (Raft
 // paper, figure 2), so followers of every version understand it.
 
 // notices tracks what each follower has stored, and which commits it knows.

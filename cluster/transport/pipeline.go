@@ -8,7 +8,7 @@ import (
 )
 
 // A near follower gets one append at a time, which batches best. A far one would then wait up to a whole round
-// trip for each entry and each commit, so its appends are pipelined (ADR 136).
+// trip for each entry and each commit, so its appends are pipelined (ADR 10).
 
 const (
 	// MaxAppendEntries is the value for raft.Config: the most that raft allows.

@@ -9,7 +9,7 @@ import (
 
 // An idle leader repeats its last append, without entries, after each CommitTimeout. That timeout must be short,
 // because raft also retries with it. So the transport answers a repeat itself while the follower has accepted
-// the very same request and still answers its heartbeats (ADR 130).
+// the very same request and still answers its heartbeats (ADR 11).
 
 // repeatAnyway is the time after which a repeat is sent in any case, because a heartbeat does not compare the logs.
 const repeatAnyway = 2 * time.Second

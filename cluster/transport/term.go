@@ -6,7 +6,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// QueryTerm returns the term that the node id has when the query arrives there (ADR 86). It blocks for
+// QueryTerm returns the term that the node id has when the query arrives there (ADR 9). It blocks for
 // up to RaftConfig.Timeout, and it is safe for concurrent use.
 //
 // The query is an AppendEntries request of term 0. Every node rejects that request, changes nothing, and

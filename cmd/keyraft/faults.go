@@ -12,7 +12,7 @@ import (
 	"github.com/keyraft/keyraft/server"
 )
 
-// injectFaults prepares a node for "make chaos" (ADR 82). The file in CHAOS_CLOCK_FILE holds the offset of the
+// injectFaults prepares a node for "make chaos" (ADR 45). The file in CHAOS_CLOCK_FILE holds the offset of the
 // node's clock in nanoseconds, as 8 bytes in little-endian order. A change of the file takes effect at once.
 func injectFaults(node *server.Config) error {
 	path, ok := os.LookupEnv("CHAOS_CLOCK_FILE")

@@ -4,7 +4,7 @@
 // 	protoc        v3.21.12
 // source: fsm/command/agents.proto
 
-// The commands for agents (ADR 94). The rules in commands.proto apply.
+// The commands for agents (ADR 26). The rules in commands.proto apply.
 
 package command
 

@@ -23,7 +23,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// ResetClock sets the cluster time back, and ends all tokens and sessions (ADR 70).
+// ResetClock sets the cluster time back, and ends all tokens and sessions (ADR 12).
 type ResetClock struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	To            int64                  `protobuf:"varint,1,opt,name=to,proto3" json:"to,omitempty"` // the time that a majority of the voters agrees on, in milliseconds

@@ -315,7 +315,7 @@ func (x *RotateRefresh) GetProvisional() bool {
 	return false
 }
 
-// ConfirmRefresh records that a node hands out the current token of a family (ADR 123). Only the first confirmation
+// ConfirmRefresh records that a node hands out the current token of a family (ADR 5). Only the first confirmation
 // of a token is accepted.
 type ConfirmRefresh struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`

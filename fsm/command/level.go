@@ -7,7 +7,7 @@ import (
 )
 
 // Level is the highest feature level that this binary supports. A level is a version of the commands and of the
-// rules that apply them. The leader raises the cluster to a level once all members support it (ADR 100).
+// rules that apply them. The leader raises the cluster to a level once all members support it (ADR 16).
 const Level = 1
 
 // levelStart holds the lowest numbers that a feature level gives to its commands, and to its new fields in any

@@ -1108,7 +1108,7 @@ func (x *Vetting) GetAt() int64 {
 	return 0
 }
 
-// Agent makes a client an agent (ADR 94). It is part of the client's row.
+// Agent makes a client an agent (ADR 26). It is part of the client's row.
 type Agent struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Owner         string                 `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"` // user id
@@ -1262,7 +1262,7 @@ func (x *ClientDocument) GetFetchedAt() int64 {
 	return 0
 }
 
-// ClientLease says what keeps a client beyond its unused_until (ADR 122).
+// ClientLease says what keeps a client beyond its unused_until (ADR 26).
 type ClientLease struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Families      []string               `protobuf:"bytes,1,rep,name=families,proto3" json:"families,omitempty"` // its newest refresh token families; it stays while one of them lives

@@ -124,7 +124,7 @@ func (x *Gateway) GetGeneration() uint64 {
 	return 0
 }
 
-// GatewayInstance is a process that may accept tokens, so receipts must account for it (ADR 110). It outlives its
+// GatewayInstance is a process that may accept tokens, so receipts must account for it (ADR 37). It outlives its
 // gateway's credential.
 type GatewayInstance struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`

@@ -972,7 +972,7 @@ type TrustedIssuer struct {
 	ClaimMapping       []*ClaimMapping `protobuf:"bytes,23,rep,name=claim_mapping,json=claimMapping,proto3" json:"claim_mapping,omitempty"`
 	RolesClaim         string          `protobuf:"bytes,24,opt,name=roles_claim,json=rolesClaim,proto3" json:"roles_claim,omitempty"`          // claim or attribute with the roles of a subject that is not a local user
 	RoleMapping        []*ClaimMapping `protobuf:"bytes,25,rep,name=role_mapping,json=roleMapping,proto3" json:"role_mapping,omitempty"`       // maps its role names to local roles
-	ClientId           string          `protobuf:"bytes,26,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`                // the client that its tokens belong to (ADR 60)
+	ClientId           string          `protobuf:"bytes,26,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`                // the client that its tokens belong to (ADR 34)
 	ClientMapping      []*ClientRule   `protobuf:"bytes,27,rep,name=client_mapping,json=clientMapping,proto3" json:"client_mapping,omitempty"` // other clients for some of its tokens; the first match counts
 	CreatedAt          int64           `protobuf:"varint,28,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	UpdatedAt          int64           `protobuf:"varint,29,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`

@@ -11,7 +11,7 @@ import (
 )
 
 // An event's number does not say which history it belongs to: a cluster that has lost writes uses the numbers
-// again. So every Raft entry that writes events also stores a hash, in a row that outlives them (ADR 110).
+// again. So every Raft entry that writes events also stores a hash, in a row that outlives them (ADR 37).
 const (
 	// SpanHashSize is the length of EventSpan.Hash in bytes.
 	SpanHashSize = 16

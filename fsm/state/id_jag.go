@@ -78,7 +78,7 @@ func crossAppIndexKey(r *CrossAppRule) []byte {
 }
 
 // IDJAGLink records that a tenant has issued ID-JAGs for another tenant of this cluster. Its revocations follow
-// the link, and end the tokens that the other tenant made from those ID-JAGs (ADR 93). A link is a row among the
+// the link, and end the tokens that the other tenant made from those ID-JAGs. A link is a row among the
 // provider's used one-time values, so it expires by itself.
 type IDJAGLink struct {
 	Provider string // the tenant that issued the ID-JAGs

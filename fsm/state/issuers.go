@@ -7,7 +7,7 @@ import (
 )
 
 // RecordName returns the name that identifies the record, which is its iss unless it was given another. Subjects
-// and issued tokens belong to this name, since several records may have one iss (ADR 124).
+// and issued tokens belong to this name, since several records may have one iss (ADR 34).
 func (i *TrustedIssuer) RecordName() string { return cmp.Or(i.GetName(), i.GetIssuer()) }
 
 // TrustedIssuer returns a tenant's trusted issuer by its RecordName. The comparison is exact.

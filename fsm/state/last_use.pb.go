@@ -23,7 +23,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// LastUse says when a client or an API key was last used (ADR 131). No decision depends on it.
+// LastUse says when a client or an API key was last used (ADR 41). No decision depends on it.
 type LastUse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	CreatedAt     int64                  `protobuf:"varint,1,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"` // of the client, because a later client may have the same id; 0 for an API key

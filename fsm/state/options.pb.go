@@ -28,7 +28,7 @@ const (
 )
 
 // Sharing determines how a field of Client is copied when the client is shared with another
-// tenant, and whether a change needs a new approval (ADR 42).
+// tenant, and whether a change needs a new approval (ADR 24).
 type Sharing int32
 
 const (

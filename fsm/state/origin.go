@@ -10,7 +10,7 @@ import (
 )
 
 // Origin says where a token, a session, an API key or an agent comes from. Ending any part of it ends the
-// credential (ADR 109). A token carries its origin in the claim derived_from, together with the origins of the
+// credential (ADR 2). A token carries its origin in the claim derived_from, together with the origins of the
 // tokens that it was exchanged from. For a stored credential, the origin follows from its record. An empty field
 // is no part of the origin.
 type Origin struct {

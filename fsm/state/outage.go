@@ -1,6 +1,6 @@
 package state
 
-// The limits of outage mode in seconds (ADR 135). The state machine computes stored values from them.
+// The limits of outage mode in seconds (ADR 13). The state machine computes stored values from them.
 const (
 	// MaxOutageBound limits a tenant's outage_bound.
 	MaxOutageBound = 86_400

@@ -23,7 +23,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Ownership says which folder of configuration files manages an object (ADR 99). It gives no access, and the server
+// Ownership says which folder of configuration files manages an object (ADR 42). It gives no access, and the server
 // never acts on it.
 type Ownership struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`

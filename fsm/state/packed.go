@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// A client's row in memory is packed (ADR 89). One byte, a code, replaces each field that the key already
+// A client's row in memory is packed (ADR 15). One byte, a code, replaces each field that the key already
 // holds or that most clients have. All other fields keep their protobuf encoding. Packed rows are never stored
 // or sent, so a release may change the codes.
 //

@@ -8,7 +8,7 @@ import (
 	"github.com/keyraft/keyraft/storage"
 )
 
-// RestoreRule says what becomes of a table's rows when a backup replaces the running state (ADR 111).
+// RestoreRule says what becomes of a table's rows when a backup replaces the running state (ADR 18).
 type RestoreRule uint8
 
 // The restore rules. An exact restore differs only in RestoreMerged.

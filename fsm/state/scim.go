@@ -148,7 +148,7 @@ func (v *View) IsAdministrator(u *User) bool {
 	return slices.ContainsFunc(v.RolesOf(u), func(role string) bool { return v.IsAdminRole(u.GetTenant(), role) })
 }
 
-// isRoleWithheld reports whether a role would let a SCIM source administer by signing in as the user (ADR 138).
+// isRoleWithheld reports whether a role would let a SCIM source administer by signing in as the user (ADR 32).
 func (v *View) isRoleWithheld(u *User, role string) bool {
 	return u.GetExposedToScim() && v.IsAdminRole(u.GetTenant(), role)
 }

@@ -4,7 +4,7 @@
 // 	protoc        v3.21.12
 // source: fsm/state/scim.proto
 
-// Records of SCIM provisioning (ADR 138). The rules in options.proto apply.
+// Records of SCIM provisioning (ADR 32). The rules in options.proto apply.
 
 package state
 

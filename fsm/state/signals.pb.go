@@ -4,7 +4,7 @@
 // 	protoc        v3.21.12
 // source: fsm/state/signals.proto
 
-// Records that let key managers and identity providers end access here (ADR 139). The rules in options.proto apply.
+// Records that let key managers and identity providers end access here (ADR 33). The rules in options.proto apply.
 
 package state
 

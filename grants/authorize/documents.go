@@ -76,7 +76,7 @@ func needsNewApproval(v *state.View, client *state.Client, r *state.Authorizatio
 // for one scope at one resource, because two MCP servers can use the same scope name. For a client by document,
 // an item also depends on the document's version (Client ID Metadata Document §10.5, §10.12).
 //
-// The result is nil unless the client has a document, or gets its scopes from MCP servers (ADR 92).
+// The result is nil unless the client has a document, or gets its scopes from MCP servers (ADR 25).
 func ConsentApprovals(v *state.View, r *state.AuthorizationRequest) (approvals []string) {
 	client := v.ClientOf(r)
 	if !client.HasDocument() && !grants.HasMCPOffer(v, client, r.GetResources()) {

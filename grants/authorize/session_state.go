@@ -10,7 +10,7 @@ import (
 )
 
 // SessionState is the content of the response parameter session_state (OpenID Connect Session Management §2).
-// The parameter is encrypted and names the session itself, so checking it needs no cookie (ADR 66).
+// The parameter is encrypted and names the session itself, so checking it needs no cookie (ADR 29).
 type SessionState struct {
 	ClientID string `json:"c"`
 	Origin   string `json:"o"` // of the redirect URI

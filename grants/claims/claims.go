@@ -1,4 +1,4 @@
-// Package claims applies the claim rules of a tenant, a client and the granted scopes (ADR 118). Access tokens, ID
+// Package claims applies the claim rules of a tenant, a client and the granted scopes (ADR 7). Access tokens, ID
 // tokens, userinfo, introspection, the consent page and the preview all get their custom claims from it.
 package claims
 

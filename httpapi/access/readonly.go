@@ -15,7 +15,7 @@ import (
 // Document is a JSON object whose members are not decoded yet.
 type Document = map[string]json.RawMessage
 
-// DropReadOnly lets a caller send back what it has read (ADR 59). It removes the read-only members from the
+// DropReadOnly lets a caller send back what it has read (ADR 42). It removes the read-only members from the
 // request's JSON body. shown is the response that a GET gives now. writable is the type into which the body
 // will be decoded. A member is read-only if the type of shown has it and the type of writable does not.
 //

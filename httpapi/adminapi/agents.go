@@ -24,7 +24,7 @@ const agentsPath = "/admin/v1/agents"
 // maxID is the length in bytes above which no ID or name is stored.
 const maxID = 1024
 
-// agentEndpoints returns the endpoints that manage and stop a tenant's agents (ADR 94).
+// agentEndpoints returns the endpoints that manage and stop a tenant's agents (ADR 26).
 func (a *api) agentEndpoints() []endpoint {
 	itemPath := agentsPath + "/{id}"
 	stop := func(path string, serve func(*request) error) endpoint {
@@ -275,7 +275,7 @@ func (a *api) patchAgent(r *request) error {
 }
 
 // dropReadOnlyOfAgent removes the read-only members from the request body, so that a caller can send back what
-// it has read (ADR 59). It returns an error if the request tries to change one of them.
+// it has read (ADR 42). It returns an error if the request tries to change one of them.
 func (a *api) dropReadOnlyOfAgent(r *request, c *state.Client) error {
 	sent := access.Document{}
 	if err := httpapi.DecodeJSON(r.RequestCtx, &sent); err != nil {

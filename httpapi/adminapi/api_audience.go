@@ -19,7 +19,7 @@ const (
 	accessListed = "listed" // only clients that have the audience in their resources
 )
 
-// audienceAccess is the JSON form of an API's rule on who may get tokens for its audience (ADR 57). It is
+// audienceAccess is the JSON form of an API's rule on who may get tokens for its audience (ADR 25). It is
 // "all", "listed", or an object with roles and applications.
 type audienceAccess struct {
 	word  string

@@ -62,7 +62,7 @@ func (a *api) apiImportEndpoint() endpoint {
 	}
 }
 
-// importAPI creates or updates an API and its new scopes from a document, in one command (ADR 120).
+// importAPI creates or updates an API and its new scopes from a document, in one command (ADR 43).
 func (a *api) importAPI(r *request) error {
 	var in apiImportBody
 	if err := httpapi.DecodeJSON(r.RequestCtx, &in); err != nil {

@@ -65,7 +65,7 @@ type Fork struct {
 	Close   func()
 }
 
-// DryRuns holds the open dry runs of a node (ADR 140). All fields but MaxBytes are required.
+// DryRuns holds the open dry runs of a node (ADR 42). All fields but MaxBytes are required.
 // It is safe for concurrent use.
 type DryRuns struct {
 	// Fork copies the node's current state. The copy calls admit before each write.

@@ -21,7 +21,7 @@ const (
 )
 
 // ownershipBody is the JSON form of the record that says which folder of "keyraft apply" manages an object
-// (ADR 99).
+// (ADR 42).
 type ownershipBody struct {
 	Owner           string   `json:"owner"`
 	ObjectCreatedAt int64    `json:"object_created_at,omitempty"`

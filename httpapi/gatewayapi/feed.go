@@ -19,7 +19,7 @@ import (
 )
 
 // The revocation feed is a gateway's poll in which the node makes the decisions that a gateway makes for itself.
-// See docs/reference/revocation-feed.md and ADR 137.
+// See docs/reference/revocation-feed.md and ADR 37.
 const (
 	feedPath = "/gateway/v1/feed"
 

@@ -1,7 +1,7 @@
 // Package gatewayapi implements the API that gateways poll. It serves event log deltas by long-poll,
 // snapshots for gateways that are too far behind, and keys, members, key managers and APIs. The first poll of a
 // process records it in the replicated state. Pollers builds revocation receipts from these records and from
-// the polls that the nodes have seen (ADR 110).
+// the polls that the nodes have seen (ADR 37).
 //
 // A gateway presents its credential as a bearer token, or a certificate. In --dev mode an admin token also
 // works. A credential that is limited to some tenants gets only their events and keys, but the head is

@@ -9,7 +9,7 @@ import (
 )
 
 // In outage mode, nodes and gateways accept tokens without the latest revocations. A receipt names each of them until
-// it has the revocation or its bound has ended (ADR 135).
+// it has the revocation or its bound has ended (ADR 13).
 
 // clockSpread is how far the clocks of two serving nodes can differ.
 const clockSpread = 10 * time.Second

@@ -26,7 +26,7 @@ const (
 	StopAgentPath = "/oauth2/agents/stop"
 )
 
-// agentHandler lets agents manage their children (ADR 94). An agent authenticates as at the token endpoint.
+// agentHandler lets agents manage their children (ADR 26). An agent authenticates as at the token endpoint.
 type agentHandler struct {
 	clients  *clients.Authenticator
 	registry *clients.Registry

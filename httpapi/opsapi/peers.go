@@ -18,7 +18,7 @@ import (
 // error is peerproof.ErrNoProof if the sender is no peer.
 type AnswerPeer func(ctx context.Context, from audit.Origin, question peerproof.Envelope) (peerproof.Envelope, error)
 
-// PeerRoutes returns the route at which nodes with the setting peers get their join tokens (ADR 103). answer
+// PeerRoutes returns the route at which nodes with the setting peers get their join tokens (ADR 19). answer
 // is nil if this node does not have that setting.
 func PeerRoutes(answer AnswerPeer) []httpapi.Route {
 	serve := func(c *fasthttp.RequestCtx, _ *state.View) error {

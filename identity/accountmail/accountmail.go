@@ -3,7 +3,7 @@
 //
 // A mail contains only fixed text and the tenant's issuer URL. Tenants and users supply no text, not even a
 // name, so they cannot use the operator's mail server for their own messages. Limits for each recipient, user,
-// tenant and IP address stop floods (ADR 96).
+// tenant and IP address stop floods (ADR 29).
 //
 // Everything is safe for concurrent use.
 package accountmail

@@ -13,7 +13,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// Logins records the logins at OpenID providers, and ends them when a provider says so (ADR 139). All fields are
+// Logins records the logins at OpenID providers, and ends them when a provider says so (ADR 33). All fields are
 // required. It is safe for concurrent use.
 type Logins struct {
 	*Broker

@@ -15,7 +15,7 @@ import (
 
 var errLeft = fmt.Errorf("%w: the user of a SCIM source with this subject, name or address is disabled or deleted", ErrUnknown)
 
-// resolveWithSCIM is ResolveUser for a provider whose users the sources provision (ADR 138).
+// resolveWithSCIM is ResolveUser for a provider whose users the sources provision (ADR 32).
 func (l *Broker) resolveWithSCIM(ctx context.Context, a *ExternalLogin, sources []*state.ScimSource) (*state.User, error) {
 	person := l.mapUser(a)
 	v, err := l.refuseLeaver(ctx, person, sources)

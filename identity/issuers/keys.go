@@ -39,7 +39,7 @@ type loadedKeys struct {
 }
 
 // FindSigner returns the one among the records of an iss whose key has signed the token. now is in Unix seconds.
-// If none or several have the key, the error has the given code (ADR 124).
+// If none or several have the key, the error has the given code (ADR 34).
 func (k *Keys) FindSigner(
 	ctx context.Context, v *state.View, records []*state.TrustedIssuer, t *verify.Token, now int64, code oauth.Code,
 ) (*state.TrustedIssuer, error) {

@@ -1,5 +1,5 @@
 // Package scim provisions users and groups by SCIM 2.0 (RFC 7643, RFC 7644). Each source sees and changes only its own
-// (ADR 138). Package scimapi serves it over HTTP.
+// (ADR 32). Package scimapi serves it over HTTP.
 //
 // A resource is handled as decoded JSON, spelled as in its schema. A change is worked out on a copy and then written
 // with one command, so a refused request changes nothing. Errors for the caller are *oauth.Error, with the scimType of

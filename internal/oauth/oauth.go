@@ -44,7 +44,7 @@ const (
 	AuthSelfSignedTLS AuthMethod = "self_signed_tls_client_auth"
 
 	// AuthWorkloadJWT is Keyraft's method for a client without credentials of its own. The JWT of a workload
-	// authenticates the client, if a trusted issuer's record names the client (ADR 60).
+	// authenticates the client, if a trusted issuer's record names the client (ADR 34).
 	AuthWorkloadJWT AuthMethod = "workload_jwt"
 )
 

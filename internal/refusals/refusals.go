@@ -1,4 +1,4 @@
-// Package refusals tells operators why requests were refused (ADR 131). Nodes and gateways describe each refusal
+// Package refusals tells operators why requests were refused (ADR 41). Nodes and gateways describe each refusal
 // in a Record and give it to a Log. Nodes also keep it in Recent, for the admin API.
 //
 // Both limit each source by itself, so that a flood from one hides nobody else. A source is a registered client, or

@@ -1,4 +1,4 @@
-// Package tracing records OpenTelemetry spans (ADR 126). It links only the API; package export sends them.
+// Package tracing records OpenTelemetry spans (ADR 41). It links only the API; package export sends them.
 //
 // A span never holds a path, a query, a body, a header with a credential or the text of an error, because each
 // of them can quote a secret.

@@ -1,6 +1,6 @@
 // Package signals lets key managers and identity providers end access here. It receives their logout tokens (OpenID
 // Connect Back-Channel Logout) and their security events (OpenID Shared Signals, with CAEP and RISC), and keeps the
-// streams on which those arrive (ADR 139).
+// streams on which those arrive (ADR 33).
 package signals
 
 import (

@@ -9,7 +9,7 @@ import (
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-// For a tenant in outage mode, the tenant's bound takes the place of Config.MaxStaleness (ADR 135).
+// For a tenant in outage mode, the tenant's bound takes the place of Config.MaxStaleness (ADR 13).
 
 // noteEvery is how often a gateway with such a tenant stores the age of its data. A crash adds that much to the age.
 const noteEvery = 2 * time.Second

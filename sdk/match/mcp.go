@@ -12,7 +12,7 @@ import (
 // BadMCPRequest is the verdict for a request whose MCP headers or body do not clearly name its operation.
 const BadMCPRequest Verdict = "bad_mcp_request"
 
-// MCPServer makes an API a server of the Model Context Protocol (ADR 92). The API's Audience lists the server's
+// MCPServer makes an API a server of the Model Context Protocol (ADR 25). The API's Audience lists the server's
 // addresses, and its Scopes are the server-wide rule.
 type MCPServer struct {
 	Rules []MCPRule

@@ -37,7 +37,7 @@ type Route struct {
 	UpstreamPath string // Path without needless escapes, and with the upstream's path in place of the context
 }
 
-// FindRoute selects the mount for a request's host and escaped path (ADR 113). The longest context wins. The
+// FindRoute selects the mount for a request's host and escaped path (ADR 38). The longest context wins. The
 // client chooses the host, so it decides only between equal contexts with different upstreams.
 //
 // The verdict is UnknownResource unless exactly one API fits. It is AmbiguousPath if a server could read the

@@ -53,7 +53,7 @@ func (e *Expect) acceptsPlainType(c *Claims) bool {
 }
 
 // isPlainAccessToken reports whether c is a Keyraft access token whose typ header is JWT instead of at+jwt
-// (ADR 58). ID tokens and signed userinfo responses also have the typ JWT, but they lack the claims token_use
+// (ADR 7). ID tokens and signed userinfo responses also have the typ JWT, but they lack the claims token_use
 // and client_id.
 func (c *Claims) isPlainAccessToken() bool {
 	hasIDs := c.ClientID != "" && c.JTI != ""

@@ -47,7 +47,7 @@ type Claims struct {
 	RootClient  string // root_client: client of the tree's first token
 	Application string // app
 	// DerivedFrom is the derived_from claim: the token's origin, such as its session or the token that it was
-	// exchanged from. It lists the revocation targets that no other claim names, each as "kind:target" (ADR 109).
+	// exchanged from. It lists the revocation targets that no other claim names, each as "kind:target" (ADR 2).
 	DerivedFrom []string
 
 	Raw string // the payload, JSON, for claims that are not listed here

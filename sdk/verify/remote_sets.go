@@ -36,7 +36,7 @@ const (
 var ErrNoSet = errors.New("the key set can't be fetched now")
 
 // RemoteSets fetches and caches JWK sets by URL. Concurrent callers share one fetch, and a new set replaces
-// the previous one. Each tenant gets a fair share of the fetches and of the cache (ADR 50). It is safe for
+// the previous one. Each tenant gets a fair share of the fetches and of the cache (ADR 40). It is safe for
 // concurrent use.
 type RemoteSets struct {
 	// Fetch downloads the document at url, up to limit bytes. If nil, every lookup without a Source fails.

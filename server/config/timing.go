@@ -3,7 +3,7 @@ package config
 import "time"
 
 // LANTimeout is the heartbeat and election timeout of the timing profile "lan". A failover takes at most about
-// four timeouts (ADR 80).
+// four timeouts (ADR 11).
 const LANTimeout = 200 * time.Millisecond
 
 // timingProfiles holds the defaults that each value of the setting "timing" changes. In "wan", writes and local
@@ -16,7 +16,7 @@ var timingProfiles = map[string]map[string]time.Duration{
 	},
 }
 
-// IsWAN reports whether the timing profile is the one for nodes in several regions (ADR 136).
+// IsWAN reports whether the timing profile is the one for nodes in several regions (ADR 10).
 func (c *Config) IsWAN() bool { return c.Timing == "wan" }
 
 // applyTiming sets the timeouts of the timing profile. A timeout that the operator has set stays.

@@ -14,7 +14,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// A term of the index begins with one of these letters (ADR 129). They are part of the stored format.
+// A term of the index begins with one of these letters (ADR 28). They are part of the stored format.
 const (
 	termAction  = "a" // followed by a hash, like the next three
 	termKind    = "k"

@@ -15,7 +15,7 @@ import (
 const KindLogin = "login"
 
 // A node gives only so many sign-ins a row of their own in each hour. It counts the others in one row per
-// tenant and minute (ADR 101). The limit per actor keeps one account from using up its tenant's rows.
+// tenant and minute (ADR 28). The limit per actor keeps one account from using up its tenant's rows.
 const (
 	maxSignInsPerTenant = 600
 	maxSignInsPerActor  = 20

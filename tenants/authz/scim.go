@@ -15,7 +15,7 @@ var (
 	)
 )
 
-// mayProvision reports whether c stays within what the SCIM source of this name may do (ADR 138).
+// mayProvision reports whether c stays within what the SCIM source of this name may do (ADR 32).
 func mayProvision(v *state.View, source string, c command.Command) bool {
 	switch c := c.(type) {
 	case *command.PutUser:

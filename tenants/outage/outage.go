@@ -1,4 +1,4 @@
-// Package outage decides whether a node that reaches no leader may serve a request from its own state (ADR 135).
+// Package outage decides whether a node that reaches no leader may serve a request from its own state (ADR 13).
 //
 // A Gate stands between the services and the node. A request first takes its usual way. If the cluster fails it, and
 // its route and its tenant allow that, the request enters outage mode and stays there: all its reads get the node's

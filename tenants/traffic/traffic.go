@@ -1,4 +1,4 @@
-// Package traffic knows how clients and API keys are used, and which requests were refused (ADR 131). Each node
+// Package traffic knows how clients and API keys are used, and which requests were refused (ADR 41). Each node
 // counts in its own memory, and a query asks all nodes. Only the times of last use are replicated, in batches.
 //
 // Times are Unix milliseconds, except in the results for the admin API, where they are seconds.

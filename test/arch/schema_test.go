@@ -103,7 +103,7 @@ func TestRecordsAndCommandsAreDeterministic(t *testing.T) {
 	}
 }
 
-// handwrittenProto is the only .proto file without generated code (ADR 6).
+// handwrittenProto is the only .proto file without generated code (ADR 16).
 const handwrittenProto = "sdk/gateway/wire/delta.proto"
 
 // protoFiles returns all .proto files except handwrittenProto, sorted by path. Each must be linked into this

@@ -1,7 +1,7 @@
 //go:build linux
 
 // Command chaos runs real clusters under random faults and checks the invariants I1 to I9 of
-// docs/internals/architecture.md. "make chaos" builds and runs it. ADR 82 explains the design.
+// docs/internals/architecture.md. "make chaos" builds and runs it. ADR 45 explains the design.
 //
 // A run is a series of rounds. Each round has its own seed, from which it derives a schedule of faults. A
 // round starts a new cluster, injects the faults under load, heals the cluster and checks the history.

@@ -53,7 +53,7 @@ func startWithoutCommitTimeout(t *testing.T) *testcluster.Cluster {
 }
 
 // TestEveryNodeReadsItsOwnWrites writes at every node, first alone and then at all nodes at once. No write may
-// wait for raft's CommitTimeout, and each node must read what it has answered (ADR 85).
+// wait for raft's CommitTimeout, and each node must read what it has answered (ADR 10).
 func TestEveryNodeReadsItsOwnWrites(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {

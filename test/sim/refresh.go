@@ -40,7 +40,7 @@ func (h *history) sendRefresh(token string) response {
 	return h.send(h.anyNode(), clientRequest("refresh", h.model.app, "/oauth2/token", "grant_type=refresh_token&refresh_token="+token))
 }
 
-// refresh checks that no series of 503 responses ends a login (ADR 123). It reports whether the request must be
+// refresh checks that no series of 503 responses ends a login (ADR 5). It reports whether the request must be
 // repeated.
 func (h *history) refresh(l *login) (again bool) {
 	if l.current == "" {

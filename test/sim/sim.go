@@ -2,7 +2,7 @@
 // injects faults, sends requests, and checks the invariants of docs/internals/architecture.md.
 //
 // A seed creates one cluster and runs many short histories on it. A history injects one or two faults while
-// clients send requests, then heals everything, waits until the nodes agree, and checks them. ADR 83 says
+// clients send requests, then heals everything, waits until the nodes agree, and checks them. ADR 45 says
 // what is real and what is simulated. CONTRIBUTING.md shows how to run and replay seeds.
 package sim
 

@@ -1,4 +1,4 @@
-// Package peerproof protects the messages between nodes that have the setting peers (ADR 103).
+// Package peerproof protects the messages between nodes that have the setting peers (ADR 19).
 //
 // A node sends a Question, and a peer returns an Answer. Both are encrypted and authenticated
 // twice: with a key derived from the join secret, and then with the sealing key. So only a node that has both

@@ -52,7 +52,7 @@ const (
 	maxLanes  = 4
 )
 
-// After a hash has waited for hashQueueTime, its tenant's queue is cut to safeHashQueue (ADR 79).
+// After a hash has waited for hashQueueTime, its tenant's queue is cut to safeHashQueue (ADR 40).
 const (
 	hashQueueTime = 2 * time.Second
 	safeHashQueue = 128

@@ -1,5 +1,5 @@
 // Package signers lets a library outside the node sign tokens: OpenSSL for speed, or a PKCS #11 module for
-// keys that never leave a device (ADR 87, docs/operate/signers.md).
+// keys that never leave a device (ADR 21, docs/operate/signers.md).
 //
 // Signer is the interface that package tokens uses. Helper implements it with a process of the program
 // keyraft-signer, so the node stays static Go and survives a crash of the library.

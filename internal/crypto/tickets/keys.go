@@ -1,5 +1,5 @@
 // Package tickets lets a TLS client resume its session at any node of a cluster (RFC 8446 §2.2, RFC 5077,
-// ADR 88).
+// ADR 22).
 //
 // Each node encrypts session tickets with a key of its own, replaces that key every hour, and gives its keys to
 // the other nodes. The keys exist only in memory: a key in the Raft log would stay in snapshots and backups, and

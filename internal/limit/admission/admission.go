@@ -1,4 +1,4 @@
-// Package admission decides which request a busy node starts next, and which requests it refuses (ADR 79).
+// Package admission decides which request a busy node starts next, and which requests it refuses (ADR 40).
 //
 // A node that has too little CPU builds a queue that no handler can see: requests wait in their sockets and in
 // Go's scheduler. A Controller measures that queue with a probe. While the probe is quick, a request costs two

@@ -1,4 +1,4 @@
-// Package bounded provides the cache for values that can be computed again (ADR 127). It sets up the library
+// Package bounded provides the cache for values that can be computed again (ADR 39). It sets up the library
 // otter so that a cache needs no constructor, no goroutine and no Close.
 package bounded
 

@@ -2,13 +2,13 @@
 // only itself.
 //
 // Each expensive operation, such as a password hash, an RSA signature or an outgoing request, takes one slot.
-// Two rules apply (ADR 50):
+// Two rules apply (ADR 40):
 //
 //   - A tenant may take a slot while it holds fewer slots than are free. A single tenant thus takes at most
 //     half, and others find free slots even if its work is slow.
 //   - Among waiting tenants, the one with the lowest total cost so far goes first.
 //
-// Within a tenant, the callers that AcquireSlotFor names take turns (ADR 79).
+// Within a tenant, the callers that AcquireSlotFor names take turns.
 package fairshare
 
 import (

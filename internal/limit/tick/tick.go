@@ -1,5 +1,5 @@
 // Package tick lets the periodic loops of a process wake together. Waking an idle Go process costs far more CPU
-// time than most of our loops need for their work (ADR 130).
+// time than most of our loops need for their work (ADR 11).
 package tick
 
 import "time"

@@ -1,6 +1,6 @@
 // Package fetchcache keeps in memory what was fetched from other servers, such as key sets and metadata.
 //
-// It runs at most one fetch for each entry at a time, and shares its room fairly among tenants (ADR 50). Its
+// It runs at most one fetch for each entry at a time, and shares its room fairly among tenants (ADR 40). Its
 // users decide when an entry is too old and how often a server may be asked, because their protocols differ
 // in that. The gateway SDK links this package, so it imports only the standard library.
 package fetchcache

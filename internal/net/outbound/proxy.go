@@ -78,7 +78,7 @@ func (p *Proxy) serves(address string) bool {
 }
 
 // dialHTTP connects to an allowed host:port, through the proxy if there is one. The proxy is given the checked
-// address, because its own lookup of the name could lead into a private network (ADR 124).
+// address, because its own lookup of the name could lead into a private network (ADR 35).
 func (c *Client) dialHTTP(ctx context.Context, _, target string) (net.Conn, error) {
 	if !c.cfg.Proxy.serves(target) {
 		return c.Dial(ctx, target)

@@ -1,4 +1,4 @@
-// Package upgrade tests that one release can take over from another (invariant I8, ADR 100).
+// Package upgrade tests that one release can take over from another (invariant I8, ADR 16).
 //
 // The folder testdata gets a data folder and a backup of each release, made by that release's own binary.
 // "make upgrade-data" records them, and "go test" opens them, together with a fresh recording of this build. Never

@@ -6,7 +6,7 @@ import (
 	"github.com/keyraft/keyraft/test/sim/seed"
 )
 
-// seedRuntime adds the edits that make Go's runtime a function of the seed (ADR 83). The edits need one
+// seedRuntime adds the edits that make Go's runtime a function of the seed (ADR 45). The edits need one
 // processor and no background garbage collection; seed.Run sets both. No edit moves a line, so the build cache
 // keeps most packages.
 func (o overlay) seedRuntime() error {

@@ -1,5 +1,5 @@
 // Package apply keeps a cluster's configuration equal to a folder of YAML files, and exports a cluster to such
-// files. It implements "keyraft apply" and "keyraft export" (docs/operate/apply.md, ADR 99).
+// files. It implements "keyraft apply" and "keyraft export" (docs/operate/apply.md, ADR 42).
 //
 // The package is an ordinary client of the admin API, so it has only the caller's permissions. It knows the
 // kinds of objects, but not their members: it takes those from the OpenAPI document that the server publishes.

@@ -1,4 +1,4 @@
-// Package wire defines the messages between a node and the program keyraft-signer (ADR 87).
+// Package wire defines the messages between a node and the program keyraft-signer (ADR 21).
 //
 // The node writes Setup to the program's standard input and reads one Reply from SetupReplyFile. Each session
 // then has two pipes of its own, and carries one Request and one Reply at a time. All messages use

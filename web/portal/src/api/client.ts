@@ -144,7 +144,7 @@ const silence = 4000 // ms without an event before a node counts as down; nodes 
 
 /**
  * watch passes each cluster event to tell until signal is aborted. If the page's own node is down, watch reads from
- * another node and authenticates with a pass (ADR 36). The pass is stored only in this function. tell receives undefined
+ * another node and authenticates with a pass (ADR 29). The pass is stored only in this function. tell receives undefined
  * when no node responds.
  */
 export const watch = async <T>(tell: (event: T | undefined, elsewhere: boolean) => void, signal: AbortSignal) => {
