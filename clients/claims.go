@@ -11,6 +11,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/storetag"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
@@ -306,6 +307,9 @@ func pathOf(r *state.ClaimRule) []string { return append([]string{r.GetClaim()},
 
 // ClaimNameOf returns the name of a rule's claim for people to read, and for their consents.
 func ClaimNameOf(r *state.ClaimRule) string { return strings.Join(pathOf(r), ".") }
+
+// ConvertClaimRules lets a field of claim rules have a store tag.
+var ConvertClaimRules = storetag.Convert(ClaimRulesTo, ClaimRulesFrom)
 
 // ClaimRulesTo converts claim rules to their stored form. It splits the paths and encodes the fixed values, so
 // that no token request has to.

@@ -12,20 +12,13 @@ import (
 	"github.com/keyraft/keyraft/internal/validation"
 )
 
-// TestEveryRegistrationFieldIsStoredDocumentedAndChecked checks that every field of Registration is stored and documented, and that its
+// TestEveryRegistrationFieldIsDocumentedAndChecked checks that every field of Registration is documented, and that its
 // rule rejects an invalid value.
-func TestEveryRegistrationFieldIsStoredDocumentedAndChecked(t *testing.T) {
+func TestEveryRegistrationFieldIsDocumentedAndChecked(t *testing.T) {
 	t.Parallel()
 	_, schema, _ := bytes.Cut(docs.OpenAPI, []byte("&client-fields"))
 	schema, _, _ = bytes.Cut(schema, []byte("\n\n"))
-	used := map[string]bool{}
 	for i, f := range clientFields() {
-		store := reflect.TypeFor[Registration]().Field(i).Tag.Get("store")
-		if store != "-" {
-			assert.NotNil(t, f.stored, "%s: store tag %q names no field of state.Client", f.name, store)
-			assert.False(t, used[store], "%s: store tag %q is used twice", f.name, store)
-		}
-		used[store] = true
 		if f.name != "-" && !bytes.Contains(schema, []byte(" "+f.name+":")) {
 			t.Errorf("%s is missing from ClientRegistration in docs/openapi.yaml", f.name)
 		}

@@ -18,14 +18,14 @@ import (
 // Keyraft's own. A nil or missing field means the default.
 //
 // This struct is the one table of a client's fields. Its tags are:
-//   - store: the field of state.Client that stores the value, or "-" if it is converted by hand.
+//   - store: the field of state.Client that stores the value; see package storetag.
 //   - self: "true" if a client may set the field in dynamic registration.
 //   - rule: a standard check for a string: text, link (http or https), endpoint (https or
 //     loopback), server_alg, client_alg, jwe_alg or jwe_enc.
 type Registration struct {
 	ClientID   string `json:"client_id,omitempty" store:"Id"`
 	ClientName string `json:"client_name,omitempty" store:"Name" self:"true" rule:"text"`
-	Enabled    *bool  `json:"enabled,omitempty" store:"-"`
+	Enabled    *bool  `json:"enabled,omitempty" store:"!Disabled"`
 
 	AuthMethod          string          `json:"token_endpoint_auth_method,omitempty" store:"AuthMethod" self:"true"`
 	AuthSigningAlg      string          `json:"token_endpoint_auth_signing_alg,omitempty" store:"AssertionAlg" self:"true"`
@@ -128,10 +128,10 @@ type Registration struct {
 
 	// ClaimRules adds claims to tokens. Only such rules read Roles, Groups and Attributes.
 	// All of these, and ExtraAudiences, apply only to vetted clients.
-	ClaimRules     []ClaimRule                `json:"claim_rules,omitempty" store:"-"`
+	ClaimRules     []ClaimRule                `json:"claim_rules,omitempty" store:"ClaimRules"`
 	Roles          []string                   `json:"roles,omitempty" store:"Roles"`
 	Groups         []string                   `json:"groups,omitempty" store:"Groups"`
-	Attributes     map[string]json.RawMessage `json:"attributes,omitempty" store:"-"`
+	Attributes     map[string]json.RawMessage `json:"attributes,omitempty" store:"Attributes"`
 	ExtraAudiences []string                   `json:"extra_audiences,omitempty" store:"ExtraAudiences"` // added to the default audience
 
 	ClientURI       string   `json:"client_uri,omitempty" store:"Uri" self:"true" rule:"link"`
@@ -211,14 +211,8 @@ func (r *Registered) MarshalWithSecret() ([]byte, error) {
 
 // FromClient converts a stored client to its API form.
 func FromClient(c *state.Client) *Registered {
-	enabled := !c.GetDisabled()
-	r := Registration{
-		Enabled:    &enabled,
-		Scope:      strings.Join(c.GetScopes(), " "),
-		ClaimRules: ClaimRulesFrom(c.GetClaimRules()),
-		Attributes: attributesFrom(c.GetAttributes()),
-	}
-	r.copyFromRecord(c)
+	r := registrationFields.ToBody(c)
+	r.Scope = strings.Join(c.GetScopes(), " ")
 	r.GrantTypes = append([]string{}, r.GrantTypes...) // never null in JSON
 	if len(c.GetJwks()) > 0 {
 		r.JWKS = json.RawMessage(c.GetJwks())
@@ -321,17 +315,14 @@ func (r *Registration) toClient(tenant string, old *state.Client, served []oauth
 	if old != nil {
 		c = proto.CloneOf(old)
 	}
-	d.copyToRecord(c)
+	registrationFields.ToRecord(&d, c)
 	c.Tenant = tenant
-	c.Disabled = d.Enabled != nil && !*d.Enabled
 	c.SecretPostAllowed = *d.SecretPostAllowed
 	c.Jwks = jwks
 	c.Scopes = scopes
 	c.IntrospectAny = d.Introspection == introspectAny
 	c.IntrospectAudience = d.Introspection == introspectAudience
 	c.RefreshGrace = (*int64)(d.RefreshGrace)
-	c.ClaimRules = ClaimRulesTo(d.ClaimRules)
-	c.Attributes = attributesTo(d.Attributes)
 	return c, nil
 }
 

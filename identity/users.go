@@ -25,6 +25,7 @@ import (
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/limit/bounded"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/storetag"
 	"github.com/keyraft/keyraft/internal/validation"
 )
 
@@ -99,36 +100,32 @@ func randomID() string {
 // Profile is a user as the admin API reads and writes it. Nil and omitted fields use the defaults. Password
 // and PasswordHash are write-only.
 type Profile struct {
-	Username      string                     `json:"username"`
-	Password      string                     `json:"password,omitempty"`
-	PasswordHash  string                     `json:"password_hash,omitempty"` // imported from another server; see seal.CheckPasswordHash
-	Enabled       *bool                      `json:"enabled,omitempty"`
-	Email         string                     `json:"email,omitempty"`
-	EmailVerified bool                       `json:"email_verified,omitempty"`
-	Name          string                     `json:"name,omitempty"`
-	GivenName     string                     `json:"given_name,omitempty"`
-	FamilyName    string                     `json:"family_name,omitempty"`
-	PhoneNumber   string                     `json:"phone_number,omitempty"`
-	PhoneVerified bool                       `json:"phone_number_verified,omitempty"`
-	Locale        string                     `json:"locale,omitempty"`
-	Roles         []string                   `json:"roles,omitempty"`
-	Groups        []string                   `json:"groups,omitempty"`
-	Entitlements  []string                   `json:"entitlements,omitempty"`
-	Claims        map[string]json.RawMessage `json:"claims,omitempty"`
-	SecondFactor  bool                       `json:"second_factor,omitempty"`
+	Username      string                     `json:"username" store:"Username"`
+	Password      string                     `json:"password,omitempty" store:"-"`
+	PasswordHash  string                     `json:"password_hash,omitempty" store:"-"` // imported from another server; see seal.CheckPasswordHash
+	Enabled       *bool                      `json:"enabled,omitempty" store:"!Disabled"`
+	Email         string                     `json:"email,omitempty" store:"Email"`
+	EmailVerified bool                       `json:"email_verified,omitempty" store:"EmailVerified"`
+	Name          string                     `json:"name,omitempty" store:"Name"`
+	GivenName     string                     `json:"given_name,omitempty" store:"GivenName"`
+	FamilyName    string                     `json:"family_name,omitempty" store:"FamilyName"`
+	PhoneNumber   string                     `json:"phone_number,omitempty" store:"PhoneNumber"`
+	PhoneVerified bool                       `json:"phone_number_verified,omitempty" store:"PhoneNumberVerified"`
+	Locale        string                     `json:"locale,omitempty" store:"Locale"`
+	Roles         []string                   `json:"roles,omitempty" store:"Roles"`
+	Groups        []string                   `json:"groups,omitempty" store:"Groups"`
+	Entitlements  []string                   `json:"entitlements,omitempty" store:"Entitlements"`
+	Claims        map[string]json.RawMessage `json:"claims,omitempty" store:"-"`
+	SecondFactor  bool                       `json:"second_factor,omitempty" store:"SecondFactor"`
 	// MustChange forces a password change at the next password login.
-	MustChange bool `json:"must_change_password,omitempty"`
+	MustChange bool `json:"must_change_password,omitempty" store:"MustChangePassword"`
 }
+
+var profileFields = storetag.MustMap[Profile, state.User]()
 
 // ProfileOf returns the profile of a stored user, without the password.
 func ProfileOf(u *state.User) *Profile {
-	enabled := !u.GetDisabled()
-	p := &Profile{
-		Username: u.GetUsername(), Enabled: &enabled, Email: u.GetEmail(), EmailVerified: u.GetEmailVerified(), Name: u.GetName(),
-		GivenName: u.GetGivenName(), FamilyName: u.GetFamilyName(), PhoneNumber: u.GetPhoneNumber(), PhoneVerified: u.GetPhoneNumberVerified(),
-		Locale: u.GetLocale(), Roles: u.GetRoles(), Groups: u.GetGroups(), Entitlements: u.GetEntitlements(), SecondFactor: u.GetSecondFactor(),
-		MustChange: u.GetMustChangePassword(),
-	}
+	p := new(profileFields.ToBody(u))
 	for _, a := range u.GetAttributes() {
 		if p.Claims == nil {
 			p.Claims = make(map[string]json.RawMessage)
@@ -189,22 +186,8 @@ func (p *Profile) toRecord(old *state.User) (*state.User, error) {
 	if err != nil {
 		return nil, err
 	}
-	u.Username = p.Username
+	profileFields.ToRecord(p, u)
 	u.Key = key
-	u.Disabled = p.Enabled != nil && !*p.Enabled
-	u.Email = p.Email
-	u.EmailVerified = p.EmailVerified
-	u.Name = p.Name
-	u.GivenName = p.GivenName
-	u.FamilyName = p.FamilyName
-	u.PhoneNumber = p.PhoneNumber
-	u.PhoneNumberVerified = p.PhoneVerified
-	u.Locale = p.Locale
-	u.Roles = p.Roles
-	u.Groups = p.Groups
-	u.Entitlements = p.Entitlements
-	u.SecondFactor = p.SecondFactor
-	u.MustChangePassword = p.MustChange
 	// A store's role or group that an administrator removes and adds again counts as locally assigned.
 	isRemoved := func(name string) bool { return !slices.Contains(p.Roles, name) }
 	u.StoreRoles, u.MappedRoles = slices.DeleteFunc(u.StoreRoles, isRemoved), slices.DeleteFunc(u.MappedRoles, isRemoved)

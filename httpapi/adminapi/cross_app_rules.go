@@ -8,24 +8,27 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/internal/storetag"
 )
 
 // crossAppBody is the JSON form of a cross-app rule, which lets a client get ID-JAGs for another server.
 type crossAppBody struct {
-	Description      string   `json:"description,omitempty"`
-	Enabled          *bool    `json:"enabled,omitempty"`
-	ClientID         string   `json:"client_id"`
-	Audience         string   `json:"audience"`
-	AudienceClientID string   `json:"audience_client_id,omitempty"`
-	Resources        []string `json:"resources,omitempty"`
-	Scopes           []string `json:"scopes,omitempty"`
-	DetailsTypes     []string `json:"authorization_details_types,omitempty"`
-	AllUsers         bool     `json:"all_users,omitempty"`
-	Roles            []string `json:"roles,omitempty"`
-	Groups           []string `json:"groups,omitempty"`
-	SSOClientID      string   `json:"sso_client_id,omitempty"`
-	IncludeEmail     bool     `json:"include_email,omitempty"`
+	Description      string   `json:"description,omitempty" store:"Description"`
+	Enabled          *bool    `json:"enabled,omitempty" store:"!Disabled"`
+	ClientID         string   `json:"client_id" store:"ClientId"`
+	Audience         string   `json:"audience" store:"Audience"`
+	AudienceClientID string   `json:"audience_client_id,omitempty" store:"AudienceClientId"`
+	Resources        []string `json:"resources,omitempty" store:"Resources"`
+	Scopes           []string `json:"scopes,omitempty" store:"Scopes"`
+	DetailsTypes     []string `json:"authorization_details_types,omitempty" store:"DetailsTypes"`
+	AllUsers         bool     `json:"all_users,omitempty" store:"AllUsers"`
+	Roles            []string `json:"roles,omitempty" store:"Roles"`
+	Groups           []string `json:"groups,omitempty" store:"Groups"`
+	SSOClientID      string   `json:"sso_client_id,omitempty" store:"SsoClientId"`
+	IncludeEmail     bool     `json:"include_email,omitempty" store:"IncludeEmail"`
 }
+
+var crossAppFields = storetag.MustMap[crossAppBody, state.CrossAppRule]()
 
 // crossAppEndpoints returns the endpoints that manage a tenant's cross-app rules.
 func (a *api) crossAppEndpoints() []endpoint { return diskEndpoints(a, crossAppCollection) }
@@ -68,20 +71,10 @@ func checkCrossAppRule(r *request, name string, in *crossAppBody) error {
 }
 
 func (b *crossAppBody) toRecord(tenant, name string) *state.CrossAppRule {
-	return &state.CrossAppRule{
-		Tenant: tenant, Name: name, Description: b.Description, Disabled: b.Enabled != nil && !*b.Enabled,
-		ClientId: b.ClientID, Audience: b.Audience, AudienceClientId: b.AudienceClientID, SsoClientId: b.SSOClientID,
-		Resources: b.Resources, Scopes: b.Scopes, DetailsTypes: b.DetailsTypes,
-		AllUsers: b.AllUsers, Roles: b.Roles, Groups: b.Groups, IncludeEmail: b.IncludeEmail,
-	}
+	return crossAppFields.ToRecord(b, &state.CrossAppRule{Tenant: tenant, Name: name})
 }
 
 func crossAppRowOf(r *state.CrossAppRule) row[crossAppBody] {
-	body := crossAppBody{
-		Description: r.GetDescription(), Enabled: new(!r.GetDisabled()),
-		ClientID: r.GetClientId(), Audience: r.GetAudience(), AudienceClientID: r.GetAudienceClientId(), SSOClientID: r.GetSsoClientId(),
-		Resources: r.GetResources(), Scopes: r.GetScopes(), DetailsTypes: r.GetDetailsTypes(),
-		AllUsers: r.GetAllUsers(), Roles: r.GetRoles(), Groups: r.GetGroups(), IncludeEmail: r.GetIncludeEmail(),
-	}
+	body := crossAppFields.ToBody(r)
 	return row[crossAppBody]{Name: r.GetName(), Body: body, Created: toSeconds(r.GetCreatedAt()), Generation: r.GetGeneration()}
 }

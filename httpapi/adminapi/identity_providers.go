@@ -15,39 +15,42 @@ import (
 	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/storetag"
 	"github.com/keyraft/keyraft/keymanagers/signals"
 )
 
 // providerBody is the JSON form of an external identity provider.
 type providerBody struct {
-	Kind          string         `json:"kind,omitempty"`
-	DisplayName   string         `json:"display_name,omitempty"`
-	Enabled       *bool          `json:"enabled,omitempty"`
-	Order         int32          `json:"order,omitempty"`
-	Issuer        string         `json:"issuer,omitempty"`
-	ClientID      string         `json:"client_id,omitempty"`
-	ClientSecret  string         `json:"client_secret,omitempty"` // write-only
-	Confidential  bool           `json:"confidential,omitempty"`  // read-only: a client secret is stored
-	Scope         string         `json:"scope,omitempty"`
-	Metadata      string         `json:"metadata,omitempty"`
-	Clients       []string       `json:"clients,omitempty"`
-	Provision     bool           `json:"provision,omitempty"`
-	LinkEmail     bool           `json:"link_email,omitempty"`
-	TrustEmail    bool           `json:"trust_email,omitempty"`
-	SubjectClaim  string         `json:"subject_claim,omitempty"`
-	UsernameClaim string         `json:"username_claim,omitempty"`
-	RolesClaim    string         `json:"roles_claim,omitempty"`
-	RoleMapping   []claimMapping `json:"role_mapping,omitempty"`
-	ClaimMapping  []claimMapping `json:"claim_mapping,omitempty"`
-	TrustAuthTime bool           `json:"trust_auth_time,omitempty"`
-	KeepAccounts  bool           `json:"keep_accounts,omitempty"` // write-only
+	Kind          string         `json:"kind,omitempty" store:"Kind"`
+	DisplayName   string         `json:"display_name,omitempty" store:"DisplayName"`
+	Enabled       *bool          `json:"enabled,omitempty" store:"!Disabled"`
+	Order         int32          `json:"order,omitempty" store:"Order"`
+	Issuer        string         `json:"issuer,omitempty" store:"Issuer"`
+	ClientID      string         `json:"client_id,omitempty" store:"ClientId"`
+	ClientSecret  string         `json:"client_secret,omitempty" store:"-"` // write-only
+	Confidential  bool           `json:"confidential,omitempty" store:"-"`  // read-only: a client secret is stored
+	Scope         string         `json:"scope,omitempty" store:"Scope"`
+	Metadata      string         `json:"metadata,omitempty" store:"-"`
+	Clients       []string       `json:"clients,omitempty" store:"Clients"`
+	Provision     bool           `json:"provision,omitempty" store:"Provision"`
+	LinkEmail     bool           `json:"link_email,omitempty" store:"LinkEmail"`
+	TrustEmail    bool           `json:"trust_email,omitempty" store:"TrustEmail"`
+	SubjectClaim  string         `json:"subject_claim,omitempty" store:"SubjectClaim"`
+	UsernameClaim string         `json:"username_claim,omitempty" store:"UsernameClaim"`
+	RolesClaim    string         `json:"roles_claim,omitempty" store:"RolesClaim"`
+	RoleMapping   []claimMapping `json:"role_mapping,omitempty" store:"RoleMapping"`
+	ClaimMapping  []claimMapping `json:"claim_mapping,omitempty" store:"ClaimMapping"`
+	TrustAuthTime bool           `json:"trust_auth_time,omitempty" store:"TrustAuthTime"`
+	KeepAccounts  bool           `json:"keep_accounts,omitempty" store:"-"` // write-only
 
-	Signals         *signals.Settings `json:"signals,omitempty"`
-	RecheckAfter    json.RawMessage   `json:"recheck_after,omitempty"`
-	RecheckDisables bool              `json:"recheck_disables,omitempty"`
+	Signals         *signals.Settings `json:"signals,omitempty" store:"-"`
+	RecheckAfter    json.RawMessage   `json:"recheck_after,omitempty" store:"-"`
+	RecheckDisables bool              `json:"recheck_disables,omitempty" store:"RecheckDisables"`
 
 	record *state.IdentityProvider // built from the fields during validation
 }
+
+var providerFields = storetag.MustMap[providerBody, state.IdentityProvider](convertClaimMappings)
 
 // providerEndpoints returns the endpoints that manage and test a tenant's external identity providers.
 func (a *api) providerEndpoints() []endpoint {
@@ -101,13 +104,7 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 	if err != nil {
 		return err
 	}
-	p := &state.IdentityProvider{
-		Tenant: r.tenant, Name: name, Id: seal.NewSecret().Reveal()[:22], Kind: in.Kind, DisplayName: in.DisplayName,
-		Disabled: in.Enabled != nil && !*in.Enabled, Order: in.Order, Issuer: in.Issuer, ClientId: in.ClientID,
-		Scope: in.Scope, Clients: in.Clients, Provision: in.Provision, LinkEmail: in.LinkEmail, TrustEmail: in.TrustEmail,
-		SubjectClaim: in.SubjectClaim, UsernameClaim: in.UsernameClaim, RolesClaim: in.RolesClaim, TrustAuthTime: in.TrustAuthTime,
-		RoleMapping: mappingRecords(in.RoleMapping), ClaimMapping: mappingRecords(in.ClaimMapping),
-	}
+	p := providerFields.ToRecord(in, &state.IdentityProvider{Tenant: r.tenant, Name: name, Id: seal.NewSecret().Reveal()[:22]})
 	p.Kind = cmp.Or(p.Kind, federation.KindOIDC)
 	switch text := saml.MetadataText([]byte(in.Metadata)); {
 	case strings.HasPrefix(text, "<"):
@@ -134,7 +131,7 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 	if recheck%time.Second != 0 || recheck > maxSeconds*time.Second {
 		return invalidField("recheck_after", durationForm)
 	}
-	p.RecheckAfter, p.RecheckDisables = int64(recheck/time.Second), in.RecheckDisables
+	p.RecheckAfter = int64(recheck / time.Second)
 	if err := a.Federation.CheckProvider(p, own); err != nil {
 		return err
 	}
@@ -146,15 +143,10 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 }
 
 func providerBodyOf(p *state.IdentityProvider) providerBody {
-	enabled := !p.GetDisabled()
-	b := providerBody{
-		Kind: p.GetKind(), DisplayName: p.GetDisplayName(), Enabled: &enabled, Order: p.GetOrder(), Issuer: p.GetIssuer(),
-		ClientID: p.GetClientId(), Scope: p.GetScope(), Metadata: p.GetMetadataUri(), Clients: p.GetClients(),
-		Provision: p.GetProvision(), LinkEmail: p.GetLinkEmail(), TrustEmail: p.GetTrustEmail(), SubjectClaim: p.GetSubjectClaim(),
-		UsernameClaim: p.GetUsernameClaim(), RolesClaim: p.GetRolesClaim(), RoleMapping: mappingsOf(p.GetRoleMapping()),
-		ClaimMapping: mappingsOf(p.GetClaimMapping()), TrustAuthTime: p.GetTrustAuthTime(), Confidential: p.GetClientSecret() != "",
-		Signals: signals.SettingsOf(p.GetSignals()), RecheckDisables: p.GetRecheckDisables(),
-	}
+	b := providerFields.ToBody(p)
+	b.Metadata = p.GetMetadataUri()
+	b.Confidential = p.GetClientSecret() != ""
+	b.Signals = signals.SettingsOf(p.GetSignals())
 	if p.GetRecheckAfter() != 0 {
 		b.RecheckAfter = strconv.AppendInt(nil, p.GetRecheckAfter(), 10)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/identity/issuers"
 	"github.com/keyraft/keyraft/identity/saml"
+	"github.com/keyraft/keyraft/internal/storetag"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -22,39 +23,43 @@ import (
 // issuerBody is the JSON form of a trusted issuer. A JWT issuer's keys are in exactly one of jwks, jwks_uri
 // and pem; without any of them, jwks_uri is discovered. A SAML issuer's keys are in certificates or metadata.
 type issuerBody struct {
-	Issuer        string          `json:"issuer,omitempty"`
-	Kind          string          `json:"kind,omitempty"`
-	Enabled       *bool           `json:"enabled,omitempty"`
-	Certificates  stringList      `json:"certificates,omitempty"` // each entry has one or more PEM certificates
-	Metadata      string          `json:"metadata,omitempty"`
-	JWKS          json.RawMessage `json:"jwks,omitempty"`
-	JWKSURI       string          `json:"jwks_uri,omitempty"`
-	PEM           string          `json:"pem,omitempty"`
-	Audiences     []string        `json:"audiences,omitempty"`
-	SubjectClaim  string          `json:"subject_claim,omitempty"`
-	SharesWith    string          `json:"shares_subjects_with,omitempty"`
-	MapToUser     bool            `json:"map_to_user,omitempty"`
-	ClaimMapping  []claimMapping  `json:"claim_mapping,omitempty"`
-	Clients       []string        `json:"clients,omitempty"`
-	Scopes        []string        `json:"scopes,omitempty"`
-	MaxLifetime   clients.Seconds `json:"max_lifetime,omitempty"`
-	TokenExchange bool            `json:"token_exchange,omitempty"`
-	RolesClaim    string          `json:"roles_claim,omitempty"`
-	RoleMapping   []claimMapping  `json:"role_mapping,omitempty"`
+	Issuer        string          `json:"issuer,omitempty" store:"-"`
+	Kind          string          `json:"kind,omitempty" store:"Kind"`
+	Enabled       *bool           `json:"enabled,omitempty" store:"!Disabled"`
+	Certificates  stringList      `json:"certificates,omitempty" store:"-"` // each entry has one or more PEM certificates
+	Metadata      string          `json:"metadata,omitempty" store:"-"`
+	JWKS          json.RawMessage `json:"jwks,omitempty" store:"-"`
+	JWKSURI       string          `json:"jwks_uri,omitempty" store:"JwksUri"`
+	PEM           string          `json:"pem,omitempty" store:"-"`
+	Audiences     []string        `json:"audiences,omitempty" store:"Audiences"`
+	SubjectClaim  string          `json:"subject_claim,omitempty" store:"SubjectClaim"`
+	SharesWith    string          `json:"shares_subjects_with,omitempty" store:"SharesSubjectsWith"`
+	MapToUser     bool            `json:"map_to_user,omitempty" store:"MapToUser"`
+	ClaimMapping  []claimMapping  `json:"claim_mapping,omitempty" store:"ClaimMapping"`
+	Clients       []string        `json:"clients,omitempty" store:"Clients"`
+	Scopes        []string        `json:"scopes,omitempty" store:"Scopes"`
+	MaxLifetime   clients.Seconds `json:"max_lifetime,omitempty" store:"MaxLife"`
+	TokenExchange bool            `json:"token_exchange,omitempty" store:"TokenExchange"`
+	RolesClaim    string          `json:"roles_claim,omitempty" store:"RolesClaim"`
+	RoleMapping   []claimMapping  `json:"role_mapping,omitempty" store:"RoleMapping"`
 
-	BoundClaims clients.BoundClaims `json:"bound_claims,omitempty"`
+	BoundClaims clients.BoundClaims `json:"bound_claims,omitempty" store:"BoundClaims"`
 
-	OneTime       *bool        `json:"one_time,omitempty"`
-	ClientID      string       `json:"client_id,omitempty"`
-	ClientMapping []clientRule `json:"client_mapping,omitempty"`
+	OneTime       *bool        `json:"one_time,omitempty" store:"-"`
+	ClientID      string       `json:"client_id,omitempty" store:"ClientId"`
+	ClientMapping []clientRule `json:"client_mapping,omitempty" store:"-"`
 
-	CACertificates  string  `json:"ca_certificates,omitempty"`
-	BearerToken     *string `json:"bearer_token,omitempty"`     // write-only; nil keeps the stored one
-	HasBearerToken  bool    `json:"has_bearer_token,omitempty"` // read-only
-	BearerTokenFile string  `json:"bearer_token_file,omitempty"`
+	CACertificates  string  `json:"ca_certificates,omitempty" store:"-"`
+	BearerToken     *string `json:"bearer_token,omitempty" store:"-"`     // write-only; nil keeps the stored one
+	HasBearerToken  bool    `json:"has_bearer_token,omitempty" store:"-"` // read-only
+	BearerTokenFile string  `json:"bearer_token_file,omitempty" store:"BearerTokenFile"`
 
 	record *state.TrustedIssuer // built from the fields during validation
 }
+
+var issuerFields = storetag.MustMap[issuerBody, state.TrustedIssuer](
+	convertClaimMappings, storetag.Convert(clients.BoundClaims.ToRecords, clients.BoundClaimsOf),
+)
 
 // clientRule assigns a trusted issuer's JWTs to the OAuth client ClientID if their claims match BoundClaims.
 type clientRule struct {
@@ -192,13 +197,8 @@ func (a *api) checkIssuerRecord(r *request, i *state.TrustedIssuer, own string, 
 // toRecord converts the body to a stored record. now (Unix seconds) is used to reject expired SAML metadata.
 // The error is a *validation.FieldError.
 func (b *issuerBody) toRecord(tenant, issuer string, now int64) (*state.TrustedIssuer, error) {
-	i := &state.TrustedIssuer{
-		Tenant: tenant, Issuer: issuer, Kind: cmp.Or(b.Kind, issuers.KindJWT), Disabled: b.Enabled != nil && !*b.Enabled,
-		JwksUri: b.JWKSURI, Audiences: b.Audiences, SubjectClaim: b.SubjectClaim, MapToUser: b.MapToUser,
-		Clients: b.Clients, Scopes: b.Scopes, MaxLife: int64(b.MaxLifetime), TokenExchange: b.TokenExchange,
-		RolesClaim: b.RolesClaim, ClaimMapping: mappingRecords(b.ClaimMapping), RoleMapping: mappingRecords(b.RoleMapping),
-		BoundClaims: b.BoundClaims.ToRecords(), ClientId: b.ClientID, SharesSubjectsWith: b.SharesWith, BearerTokenFile: b.BearerTokenFile,
-	}
+	i := issuerFields.ToRecord(b, &state.TrustedIssuer{Tenant: tenant, Issuer: issuer})
+	i.Kind = cmp.Or(b.Kind, issuers.KindJWT)
 	for _, rule := range b.ClientMapping {
 		i.ClientMapping = append(i.ClientMapping, &state.ClientRule{ClientId: rule.ClientID, BoundClaims: rule.BoundClaims.ToRecords()})
 	}
@@ -242,6 +242,8 @@ func (b *issuerBody) toRecord(tenant, issuer string, now int64) (*state.TrustedI
 	return i, err
 }
 
+var convertClaimMappings = storetag.Convert(mappingRecords, mappingsOf)
+
 func mappingRecords(all []claimMapping) (out []*state.ClaimMapping) {
 	for _, m := range all {
 		out = append(out, &state.ClaimMapping{Remote: m.Remote, Local: m.Local})
@@ -257,16 +259,10 @@ func mappingsOf(all []*state.ClaimMapping) (out []claimMapping) {
 }
 
 func issuerBodyOf(i *state.TrustedIssuer) issuerBody {
-	enabled := !i.GetDisabled()
-	b := issuerBody{
-		Kind: i.GetKind(), Metadata: i.GetMetadataUri(), RolesClaim: i.GetRolesClaim(), ClaimMapping: mappingsOf(i.GetClaimMapping()),
-		RoleMapping: mappingsOf(i.GetRoleMapping()), Enabled: &enabled, JWKS: i.GetJwks(), JWKSURI: i.GetJwksUri(),
-		Audiences: i.GetAudiences(), SubjectClaim: i.GetSubjectClaim(), MapToUser: i.GetMapToUser(), Clients: i.GetClients(),
-		Scopes: i.GetScopes(), MaxLifetime: clients.Seconds(i.GetMaxLife()), TokenExchange: i.GetTokenExchange(),
-		BoundClaims: clients.BoundClaimsOf(i.GetBoundClaims()), ClientID: i.GetClientId(), SharesWith: i.GetSharesSubjectsWith(),
-		Issuer: i.GetIssuer(), CACertificates: issuers.FormatPEM(i.GetCaCertificates()),
-		HasBearerToken: i.GetBearerToken() != "", BearerTokenFile: i.GetBearerTokenFile(),
-	}
+	b := issuerFields.ToBody(i)
+	b.Issuer, b.Metadata, b.JWKS = i.GetIssuer(), i.GetMetadataUri(), i.GetJwks()
+	b.CACertificates = issuers.FormatPEM(i.GetCaCertificates())
+	b.HasBearerToken = i.GetBearerToken() != ""
 	if i.GetKind() != issuers.KindSAML {
 		b.OneTime = new(i.GetOneTime())
 	}

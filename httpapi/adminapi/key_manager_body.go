@@ -10,40 +10,43 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/internal/storetag"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/signals"
 )
 
 // keyManagerBody is the JSON form of a key manager.
 type keyManagerBody struct {
-	DisplayName      string                     `json:"display_name,omitempty"`
-	Description      string                     `json:"description,omitempty"`
-	Type             string                     `json:"type"`
-	Enabled          *bool                      `json:"enabled,omitempty"`
-	Issuer           string                     `json:"issuer,omitempty"`
-	FurtherIssuers   []string                   `json:"further_issuers,omitempty"`
-	Alias            string                     `json:"alias,omitempty"`
-	WellKnownURL     string                     `json:"well_known_url,omitempty"`
-	Endpoints        keyManagerURLs             `json:"endpoints"`
-	Certificates     *keySource                 `json:"certificates,omitempty"`
-	GrantTypes       []string                   `json:"grant_types,omitempty"`
-	ConsumerKeyClaim string                     `json:"consumer_key_claim,omitempty"`
-	ScopesClaim      string                     `json:"scopes_claim,omitempty"`
-	ClaimMappings    []claimMapping             `json:"claim_mappings,omitempty"`
-	TokenHandling    []tokenHandling            `json:"token_handling,omitempty"`
-	SelfValidateJWT  *bool                      `json:"self_validate_jwt,omitempty"`
-	Registration     *bool                      `json:"registration,omitempty"`
-	TokenGeneration  *bool                      `json:"token_generation,omitempty"`
-	OutOfBand        *bool                      `json:"out_of_band,omitempty"`
-	TokenType        string                     `json:"token_type,omitempty"`
-	Permissions      *permissions               `json:"permissions,omitempty"`
-	Connection       map[string]json.RawMessage `json:"connection,omitempty"`
-	Constraints      map[string]constraint      `json:"constraints,omitempty"`
-	Global           bool                       `json:"global"`
-	Signals          *signals.Settings          `json:"signals,omitempty"`
+	DisplayName      string                     `json:"display_name,omitempty" store:"DisplayName"`
+	Description      string                     `json:"description,omitempty" store:"Description"`
+	Type             string                     `json:"type" store:"Type"`
+	Enabled          *bool                      `json:"enabled,omitempty" store:"!Disabled"`
+	Issuer           string                     `json:"issuer,omitempty" store:"Issuer"`
+	FurtherIssuers   []string                   `json:"further_issuers,omitempty" store:"FurtherIssuers"`
+	Alias            string                     `json:"alias,omitempty" store:"Alias"`
+	WellKnownURL     string                     `json:"well_known_url,omitempty" store:"WellKnownUrl"`
+	Endpoints        keyManagerURLs             `json:"endpoints" store:"-"`
+	Certificates     *keySource                 `json:"certificates,omitempty" store:"-"`
+	GrantTypes       []string                   `json:"grant_types,omitempty" store:"GrantTypes"`
+	ConsumerKeyClaim string                     `json:"consumer_key_claim,omitempty" store:"ConsumerKeyClaim"`
+	ScopesClaim      string                     `json:"scopes_claim,omitempty" store:"ScopesClaim"`
+	ClaimMappings    []claimMapping             `json:"claim_mappings,omitempty" store:"ClaimMappings"`
+	TokenHandling    []tokenHandling            `json:"token_handling,omitempty" store:"-"`
+	SelfValidateJWT  *bool                      `json:"self_validate_jwt,omitempty" store:"!Introspect"`
+	Registration     *bool                      `json:"registration,omitempty" store:"-"`
+	TokenGeneration  *bool                      `json:"token_generation,omitempty" store:"-"`
+	OutOfBand        *bool                      `json:"out_of_band,omitempty" store:"-"`
+	TokenType        string                     `json:"token_type,omitempty" store:"-"`
+	Permissions      *permissions               `json:"permissions,omitempty" store:"-"`
+	Connection       map[string]json.RawMessage `json:"connection,omitempty" store:"-"`
+	Constraints      map[string]constraint      `json:"constraints,omitempty" store:"-"`
+	Global           bool                       `json:"global" store:"Global"`
+	Signals          *signals.Settings          `json:"signals,omitempty" store:"-"`
 
 	record *state.KeyManager // built during validation
 }
+
+var keyManagerFields = storetag.MustMap[keyManagerBody, state.KeyManager](convertClaimMappings)
 
 type keyManagerURLs struct {
 	keymanagers.Endpoints
@@ -80,26 +83,20 @@ const secretSet = `{"set":true}`
 // encrypted.
 func (b *keyManagerBody) keyManager(tenant, name string) (*state.KeyManager, error) {
 	e, on := b.Endpoints, b.TokenType != keymanagers.TokensExchanged
-	m := &state.KeyManager{
-		Tenant: tenant, Name: name, DisplayName: b.DisplayName, Description: b.Description,
-		Type: b.Type, Disabled: !isTrue(b.Enabled, true), Global: b.Global, Issuer: b.Issuer,
-		FurtherIssuers: b.FurtherIssuers, Alias: b.Alias, WellKnownUrl: b.WellKnownURL,
+	m := keyManagerFields.ToRecord(b, &state.KeyManager{
+		Tenant: tenant, Name: name,
 		Endpoints: &state.KeyManagerEndpoints{
 			Token: e.Token, Authorize: e.Authorize, Introspect: e.Introspect, Revoke: e.Revoke, Userinfo: e.Userinfo, Register: e.Register,
 			Scopes: e.Scopes, Jwks: e.JWKS, DisplayToken: e.DisplayToken, DisplayRevoke: e.DisplayRevoke,
 		},
-		GrantTypes: b.GrantTypes, ConsumerKeyClaim: b.ConsumerKeyClaim, ScopesClaim: b.ScopesClaim, Introspect: !isTrue(b.SelfValidateJWT, true),
 		Registration: isTrue(b.Registration, on), TokenGeneration: isTrue(b.TokenGeneration, on), OutOfBand: isTrue(b.OutOfBand, on),
 		TokenType: cmp.Or(b.TokenType, keymanagers.TokensDirect),
-	}
+	})
 	if b.Certificates != nil {
 		m.CertificatesKind, m.Certificates = b.Certificates.Kind, b.Certificates.Value
 	}
 	if b.Permissions != nil {
 		m.Permission, m.Roles = b.Permissions.Kind, b.Permissions.Roles
-	}
-	for _, c := range b.ClaimMappings {
-		m.ClaimMappings = append(m.ClaimMappings, &state.ClaimMapping{Remote: c.Remote, Local: c.Local})
 	}
 	for i, h := range b.TokenHandling {
 		t, err := h.toRecord(i)
@@ -181,26 +178,18 @@ func (a *api) keyManagerBodyOf(m *state.KeyManager) keyManagerBody {
 	vendor, _ := a.KeyManagers.Vendor(m.GetType())
 	client, scopes := vendor.ClaimNames()
 	e := m.GetEndpoints()
-	b := keyManagerBody{
-		DisplayName: m.GetDisplayName(), Description: m.GetDescription(), Type: m.GetType(), Enabled: new(!m.GetDisabled()),
-		Issuer: m.GetIssuer(), FurtherIssuers: m.GetFurtherIssuers(), Alias: m.GetAlias(), WellKnownURL: m.GetWellKnownUrl(),
-		Endpoints: keyManagerURLs{keymanagers.Endpoints{
-			Token: e.GetToken(), Authorize: e.GetAuthorize(), Introspect: e.GetIntrospect(), Revoke: e.GetRevoke(),
-			Userinfo: e.GetUserinfo(), Register: e.GetRegister(), Scopes: e.GetScopes(), JWKS: e.GetJwks(),
-		}, e.GetDisplayToken(), e.GetDisplayRevoke()},
-		GrantTypes: m.GetGrantTypes(), ConsumerKeyClaim: cmp.Or(m.GetConsumerKeyClaim(), client), ScopesClaim: cmp.Or(m.GetScopesClaim(), scopes),
-		SelfValidateJWT: new(!m.GetIntrospect()), Registration: new(m.GetRegistration()),
-		TokenGeneration: new(m.GetTokenGeneration()), OutOfBand: new(m.GetOutOfBand()),
-		TokenType:   cmp.Or(m.GetTokenType(), keymanagers.TokensDirect),
-		Permissions: &permissions{cmp.Or(m.GetPermission(), keymanagers.PermissionPublic), m.GetRoles()},
-		Global:      m.GetGlobal(),
-		Signals:     signals.SettingsOf(m.GetSignals()),
-	}
+	b := keyManagerFields.ToBody(m)
+	b.Endpoints = keyManagerURLs{keymanagers.Endpoints{
+		Token: e.GetToken(), Authorize: e.GetAuthorize(), Introspect: e.GetIntrospect(), Revoke: e.GetRevoke(),
+		Userinfo: e.GetUserinfo(), Register: e.GetRegister(), Scopes: e.GetScopes(), JWKS: e.GetJwks(),
+	}, e.GetDisplayToken(), e.GetDisplayRevoke()}
+	b.ConsumerKeyClaim, b.ScopesClaim = cmp.Or(b.ConsumerKeyClaim, client), cmp.Or(b.ScopesClaim, scopes)
+	b.Registration, b.TokenGeneration, b.OutOfBand = new(m.GetRegistration()), new(m.GetTokenGeneration()), new(m.GetOutOfBand())
+	b.TokenType = cmp.Or(m.GetTokenType(), keymanagers.TokensDirect)
+	b.Permissions = &permissions{cmp.Or(m.GetPermission(), keymanagers.PermissionPublic), m.GetRoles()}
+	b.Signals = signals.SettingsOf(m.GetSignals())
 	if m.GetCertificatesKind() != "" {
 		b.Certificates = &keySource{m.GetCertificatesKind(), m.GetCertificates()}
-	}
-	for _, c := range m.GetClaimMappings() {
-		b.ClaimMappings = append(b.ClaimMappings, claimMapping{c.GetRemote(), c.GetLocal()})
 	}
 	for _, h := range m.GetTokenHandling() {
 		value := json.RawMessage(h.GetValue())

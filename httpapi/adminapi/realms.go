@@ -10,6 +10,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/internal/storetag"
 )
 
 const realmsPath = "/admin/v1/kerberos-realms"
@@ -17,28 +18,27 @@ const realmsPath = "/admin/v1/kerberos-realms"
 // realmBody is the JSON form of a Kerberos realm that authenticates users. The keytab is write-only; if it is
 // omitted, the stored keytab is kept.
 type realmBody struct {
-	Enabled     *bool           `json:"enabled,omitempty"`
-	Services    []string        `json:"services"`
-	Keytab      string          `json:"keytab,omitempty"`
-	Keys        []string        `json:"keys"`
-	Trusted     []string        `json:"trusted_realms,omitempty"`
-	UserStore   string          `json:"user_store,omitempty"`
-	SPNEGO      bool            `json:"spnego,omitempty"`
-	DomainSID   string          `json:"domain_sid,omitempty"`
-	RoleMapping []claimMapping  `json:"role_mapping,omitempty"`
-	ClockSkew   clients.Seconds `json:"clock_skew,omitempty"`
+	Enabled     *bool           `json:"enabled,omitempty" store:"!Disabled"`
+	Services    []string        `json:"services" store:"Services"`
+	Keytab      string          `json:"keytab,omitempty" store:"-"`
+	Keys        []string        `json:"keys" store:"-"`
+	Trusted     []string        `json:"trusted_realms,omitempty" store:"TrustedRealms"`
+	UserStore   string          `json:"user_store,omitempty" store:"UserStore"`
+	SPNEGO      bool            `json:"spnego,omitempty" store:"Spnego"`
+	DomainSID   string          `json:"domain_sid,omitempty" store:"DomainSid"`
+	RoleMapping []claimMapping  `json:"role_mapping,omitempty" store:"RoleMapping"`
+	ClockSkew   clients.Seconds `json:"clock_skew,omitempty" store:"ClockSkew"`
 
 	record *state.KerberosRealm // built during validation
 }
 
+var realmFields = storetag.MustMap[realmBody, state.KerberosRealm](convertClaimMappings)
+
 func (a *api) realmEndpoints() []endpoint {
 	line := func(s *state.KerberosRealm) row[realmBody] {
-		enabled := !s.GetDisabled()
-		return row[realmBody]{Name: s.GetName(), Created: toSeconds(s.GetCreatedAt()), Generation: s.GetGeneration(), Body: realmBody{
-			Enabled: &enabled, Services: append([]string{}, s.GetServices()...), Keys: append([]string{}, s.GetKeys()...),
-			Trusted: s.GetTrustedRealms(), UserStore: s.GetUserStore(), SPNEGO: s.GetSpnego(), DomainSID: s.GetDomainSid(),
-			RoleMapping: mappingsOf(s.GetRoleMapping()), ClockSkew: clients.Seconds(s.GetClockSkew()),
-		}}
+		b := realmFields.ToBody(s)
+		b.Services, b.Keys = append([]string{}, b.Services...), append([]string{}, s.GetKeys()...) // never null in JSON
+		return row[realmBody]{Name: s.GetName(), Body: b, Created: toSeconds(s.GetCreatedAt()), Generation: s.GetGeneration()}
 	}
 	g := &collection[realmBody]{
 		path: realmsPath, list: "kerberos realms", noun: "Kerberos realm",
@@ -71,11 +71,7 @@ func (a *api) checkRealm(r *request, name string, in *realmBody) error {
 			return invalidField("keytab", "must be the keytab file in base64: base64 -w0 http.keytab")
 		}
 	}
-	in.record = &state.KerberosRealm{
-		Tenant: r.tenant, Name: name, Disabled: in.Enabled != nil && !*in.Enabled, Services: in.Services,
-		UserStore: in.UserStore, Spnego: in.SPNEGO, DomainSid: in.DomainSID,
-		RoleMapping: mappingRecords(in.RoleMapping), ClockSkew: int64(in.ClockSkew), TrustedRealms: in.Trusted,
-	}
+	in.record = realmFields.ToRecord(in, &state.KerberosRealm{Tenant: r.tenant, Name: name})
 	old, _ := r.view.KerberosRealm(r.tenant, name)
 	return a.Realms.PrepareRealm(r.view, old, in.record, keytab)
 }

@@ -13,23 +13,26 @@ import (
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/identity/scim"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/storetag"
 )
 
 const scimSourcesPath = "/admin/v1/scim-sources"
 
 // scimSourceBody is the JSON form of a system that provisions users and groups.
 type scimSourceBody struct {
-	Description      string `json:"description,omitempty"`
-	Enabled          *bool  `json:"enabled,omitempty"`
-	IdentityProvider string `json:"identity_provider,omitempty"`
-	LinkUsername     bool   `json:"link_username,omitempty"`
-	AdoptExisting    bool   `json:"adopt_existing,omitempty"`
-	TrustEmail       bool   `json:"trust_email,omitempty"`
-	HasToken         bool   `json:"has_token"` // read-only, like URL
-	URL              string `json:"url"`
+	Description      string `json:"description,omitempty" store:"Description"`
+	Enabled          *bool  `json:"enabled,omitempty" store:"!Disabled"`
+	IdentityProvider string `json:"identity_provider,omitempty" store:"IdentityProvider"`
+	LinkUsername     bool   `json:"link_username,omitempty" store:"LinkUsername"`
+	AdoptExisting    bool   `json:"adopt_existing,omitempty" store:"AdoptExisting"`
+	TrustEmail       bool   `json:"trust_email,omitempty" store:"TrustEmail"`
+	HasToken         bool   `json:"has_token" store:"-"` // read-only, like URL
+	URL              string `json:"url" store:"-"`
 
 	tokenHash []byte
 }
+
+var scimSourceFields = storetag.MustMap[scimSourceBody, state.ScimSource]()
 
 func (a *api) scimEndpoints() []endpoint {
 	token := endpoint{method: "POST", path: scimSourcesPath + "/{id}/token", tenanted: true, idempotent: true, serve: a.createSCIMToken}
@@ -52,11 +55,8 @@ func findSCIMSource(v *state.View, tenant, name string) (*state.ScimSource, erro
 
 func (a *api) scimCollection(readErr *error) *collection[scimSourceBody] {
 	line := func(v *state.View, s *state.ScimSource) row[scimSourceBody] {
-		body := scimSourceBody{
-			Description: s.GetDescription(), Enabled: new(!s.GetDisabled()), IdentityProvider: s.GetIdentityProvider(),
-			LinkUsername: s.GetLinkUsername(), AdoptExisting: s.GetAdoptExisting(), TrustEmail: s.GetTrustEmail(),
-			HasToken: len(s.GetTokenHash()) > 0, URL: a.scimURL(v, s.GetTenant()),
-		}
+		body := scimSourceFields.ToBody(s)
+		body.HasToken, body.URL = len(s.GetTokenHash()) > 0, a.scimURL(v, s.GetTenant())
 		return row[scimSourceBody]{Name: s.GetName(), Body: body, Created: toSeconds(s.GetCreatedAt()), Generation: s.GetGeneration()}
 	}
 	return &collection[scimSourceBody]{
@@ -73,11 +73,8 @@ func (a *api) scimCollection(readErr *error) *collection[scimSourceBody] {
 		},
 		check: checkSCIMSource,
 		put: func(tenant string, in *row[scimSourceBody], expect uint64) command.Command {
-			b := &in.Body
-			return &command.PutScimSource{Expect: expect, Source: &state.ScimSource{
-				Tenant: tenant, Name: in.Name, Description: b.Description, Disabled: !isTrue(b.Enabled, true), TokenHash: b.tokenHash,
-				IdentityProvider: b.IdentityProvider, LinkUsername: b.LinkUsername, AdoptExisting: b.AdoptExisting, TrustEmail: b.TrustEmail,
-			}}
+			source := scimSourceFields.ToRecord(&in.Body, &state.ScimSource{Tenant: tenant, Name: in.Name, TokenHash: in.Body.tokenHash})
+			return &command.PutScimSource{Source: source, Expect: expect}
 		},
 		remove: func(r *request, name string, expect uint64) (command.Command, error) {
 			return &command.DeleteScimSource{Tenant: r.tenant, Name: name, Expect: expect}, nil

@@ -10,6 +10,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/storetag"
 )
 
 const (
@@ -19,23 +20,18 @@ const (
 )
 
 type scopeBody struct {
-	DisplayName string   `json:"display_name,omitempty"`
-	Description string   `json:"description,omitempty"`
-	Roles       []string `json:"roles,omitempty"`
-	Includes    []string `json:"includes,omitempty"`
-	Claims      []string `json:"claims,omitempty"`
+	DisplayName string   `json:"display_name,omitempty" store:"DisplayName"`
+	Description string   `json:"description,omitempty" store:"Description"`
+	Roles       []string `json:"roles,omitempty" store:"Roles"`
+	Includes    []string `json:"includes,omitempty" store:"Includes"`
+	Claims      []string `json:"claims,omitempty" store:"Claims"`
 
-	AssignedOnly bool                `json:"assigned_only,omitempty"`
-	ClaimRules   []clients.ClaimRule `json:"claim_rules,omitempty"`
-	Audiences    []string            `json:"audiences,omitempty"`
+	AssignedOnly bool                `json:"assigned_only,omitempty" store:"AssignedOnly"`
+	ClaimRules   []clients.ClaimRule `json:"claim_rules,omitempty" store:"ClaimRules"`
+	Audiences    []string            `json:"audiences,omitempty" store:"Audiences"`
 }
 
-func scopeBodyOf(s *state.Scope) scopeBody {
-	return scopeBody{
-		DisplayName: s.GetDisplayName(), Description: s.GetDescription(), Roles: s.GetRoles(), Includes: s.GetIncludes(), Claims: s.GetClaims(),
-		AssignedOnly: s.GetAssignedOnly(), ClaimRules: clients.ClaimRulesFrom(s.GetClaimRules()), Audiences: s.GetAudiences(),
-	}
-}
+var scopeFields = storetag.MustMap[scopeBody, state.Scope](clients.ConvertClaimRules)
 
 type roleBody struct {
 	Description  string `json:"description,omitempty"`
@@ -54,7 +50,7 @@ func (a *api) registryEndpoints() []endpoint {
 
 func scopeCollection() *collection[scopeBody] {
 	line := func(s *state.Scope) row[scopeBody] {
-		return row[scopeBody]{s.GetName(), scopeBodyOf(s), toSeconds(s.GetCreatedAt()), s.GetGeneration(), ""}
+		return row[scopeBody]{s.GetName(), scopeFields.ToBody(s), toSeconds(s.GetCreatedAt()), s.GetGeneration(), ""}
 	}
 	return &collection[scopeBody]{
 		path: "/admin/v1/scopes", list: "scopes", noun: "scope", apiScope: true,
@@ -68,9 +64,7 @@ func scopeCollection() *collection[scopeBody] {
 		},
 		check: checkScope,
 		put: func(tenant string, in *row[scopeBody], expect uint64) command.Command {
-			return &command.PutScope{Expect: expect, Scope: &state.Scope{Tenant: tenant, Name: in.Name, DisplayName: in.Body.DisplayName,
-				Description: in.Body.Description, Roles: in.Body.Roles, Includes: in.Body.Includes, Claims: in.Body.Claims,
-				AssignedOnly: in.Body.AssignedOnly, ClaimRules: clients.ClaimRulesTo(in.Body.ClaimRules), Audiences: in.Body.Audiences}}
+			return &command.PutScope{Expect: expect, Scope: scopeFields.ToRecord(&in.Body, &state.Scope{Tenant: tenant, Name: in.Name})}
 		},
 		remove: func(r *request, name string, expect uint64) (command.Command, error) {
 			return &command.DeleteScope{Tenant: r.tenant, Name: name, Expect: expect}, nil

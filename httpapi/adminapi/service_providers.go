@@ -8,21 +8,24 @@ import (
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/identity/saml"
+	"github.com/keyraft/keyraft/internal/storetag"
 )
 
 // applicationBody is the JSON form of a SAML service provider.
 type applicationBody struct {
-	DisplayName    string         `json:"display_name,omitempty"`
-	Enabled        *bool          `json:"enabled,omitempty"`
-	Metadata       string         `json:"metadata,omitempty"`
-	NameFormat     string         `json:"name_format,omitempty"`
-	ClaimMapping   []claimMapping `json:"claim_mapping,omitempty"`
-	Encrypt        bool           `json:"encrypt_assertions,omitempty"`
-	SignedRequests bool           `json:"signed_requests,omitempty"`
-	Roles          []string       `json:"roles,omitempty"`
+	DisplayName    string         `json:"display_name,omitempty" store:"DisplayName"`
+	Enabled        *bool          `json:"enabled,omitempty" store:"!Disabled"`
+	Metadata       string         `json:"metadata,omitempty" store:"-"`
+	NameFormat     string         `json:"name_format,omitempty" store:"-"`
+	ClaimMapping   []claimMapping `json:"claim_mapping,omitempty" store:"ClaimMapping"`
+	Encrypt        bool           `json:"encrypt_assertions,omitempty" store:"Encrypt"`
+	SignedRequests bool           `json:"signed_requests,omitempty" store:"SignedRequests"`
+	Roles          []string       `json:"roles,omitempty" store:"Roles"`
 
 	record *state.ServiceProvider // built from the fields during validation
 }
+
+var applicationFields = storetag.MustMap[applicationBody, state.ServiceProvider](convertClaimMappings)
 
 // nameFormats maps the API's short names to SAML NameID formats.
 func nameFormats() map[string]string {
@@ -83,11 +86,8 @@ func (a *api) checkApplication(r *request, entity string, in *applicationBody) e
 	if err != nil {
 		return err
 	}
-	p := &state.ServiceProvider{
-		Tenant: r.tenant, EntityId: entity, DisplayName: in.DisplayName, Disabled: in.Enabled != nil && !*in.Enabled,
-		Metadata: []byte(text), ClaimMapping: mappingRecords(in.ClaimMapping), Encrypt: in.Encrypt,
-		SignedRequests: in.SignedRequests, Roles: in.Roles, NameFormat: nameFormats()[in.NameFormat],
-	}
+	p := applicationFields.ToRecord(in, &state.ServiceProvider{Tenant: r.tenant, EntityId: entity, Metadata: []byte(text)})
+	p.NameFormat = nameFormats()[in.NameFormat]
 	in.record = p
 	switch {
 	case in.NameFormat != "" && p.NameFormat == "":
@@ -99,12 +99,8 @@ func (a *api) checkApplication(r *request, entity string, in *applicationBody) e
 }
 
 func applicationBodyOf(p *state.ServiceProvider) applicationBody {
-	enabled := !p.GetDisabled()
-	b := applicationBody{
-		DisplayName: p.GetDisplayName(), Enabled: &enabled,
-		Metadata: string(p.GetMetadata()), ClaimMapping: mappingsOf(p.GetClaimMapping()),
-		Encrypt: p.GetEncrypt(), SignedRequests: p.GetSignedRequests(), Roles: p.GetRoles(),
-	}
+	b := applicationFields.ToBody(p)
+	b.Metadata = string(p.GetMetadata())
 	for short, format := range nameFormats() {
 		if format == p.GetNameFormat() {
 			b.NameFormat = short

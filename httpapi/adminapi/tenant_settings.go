@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/storetag"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -252,60 +253,48 @@ func (r *request) applySettings(tenant string, s *state.TenantSettings, patch ma
 
 // settingsLine is the JSON form of a tenant's settings. Omitted fields have their defaults.
 type settingsLine struct {
-	AccessTokenLifetime  int64    `json:"access_token_lifetime,omitempty"`
-	UserTokenLifetime    int64    `json:"user_access_token_lifetime,omitempty"`
-	RefreshTokenLifetime int64    `json:"refresh_token_lifetime,omitempty"`
-	RefreshIdleLifetime  int64    `json:"refresh_idle_lifetime,omitempty"`
-	IDTokenLifetime      int64    `json:"id_token_lifetime,omitempty"`
-	RefreshGrace         *int64   `json:"refresh_grace,omitempty"`
-	OutageBound          int64    `json:"outage_bound,omitempty"`
-	NarrowScopes         bool     `json:"narrow_scopes"`
-	RefuseUnknownScopes  bool     `json:"refuse_unknown_scopes"`
-	AllowNeverExpires    bool     `json:"allow_never_expires"`
-	ScopePatterns        []string `json:"scope_patterns,omitempty"`
-	RedirectSchemes      []string `json:"redirect_schemes,omitempty"`
-	GrantTypes           []string `json:"grant_types,omitempty"`
-	DetailsTypes         []string `json:"authorization_details_types,omitempty"`
-	RefreshRotation      *bool    `json:"refresh_token_rotation,omitempty"`
-	RequirePAR           bool     `json:"require_pushed_authorization_requests"`
-	RequirePKCE          bool     `json:"require_pkce"`
-	RequireRequestObject bool     `json:"require_signed_request_object"`
-	DPoPBound            bool     `json:"dpop_bound_access_tokens"`
-	WSO2Compatibility    bool     `json:"wso2_compatibility"`
-	SessionManagement    bool     `json:"session_management"`
-	OperatesCluster      bool     `json:"operates_cluster"`
-	MaxApplications      uint32   `json:"max_applications,omitempty"`
-	MaxApplicationKeys   uint32   `json:"max_application_keys,omitempty"`
+	AccessTokenLifetime  int64    `json:"access_token_lifetime,omitempty" store:"-"`
+	UserTokenLifetime    int64    `json:"user_access_token_lifetime,omitempty" store:"-"`
+	RefreshTokenLifetime int64    `json:"refresh_token_lifetime,omitempty" store:"-"`
+	RefreshIdleLifetime  int64    `json:"refresh_idle_lifetime,omitempty" store:"RefreshIdleLifetime"`
+	IDTokenLifetime      int64    `json:"id_token_lifetime,omitempty" store:"IdTokenLifetime"`
+	RefreshGrace         *int64   `json:"refresh_grace,omitempty" store:"RefreshGrace"`
+	OutageBound          int64    `json:"outage_bound,omitempty" store:"OutageBound"`
+	NarrowScopes         bool     `json:"narrow_scopes" store:"NarrowScopes"`
+	RefuseUnknownScopes  bool     `json:"refuse_unknown_scopes" store:"RefuseUnknownScopes"`
+	AllowNeverExpires    bool     `json:"allow_never_expires" store:"AllowNeverExpires"`
+	ScopePatterns        []string `json:"scope_patterns,omitempty" store:"ScopePatterns"`
+	RedirectSchemes      []string `json:"redirect_schemes,omitempty" store:"RedirectSchemes"`
+	GrantTypes           []string `json:"grant_types,omitempty" store:"GrantTypes"`
+	DetailsTypes         []string `json:"authorization_details_types,omitempty" store:"DetailsTypes"`
+	RefreshRotation      *bool    `json:"refresh_token_rotation,omitempty" store:"RefreshRotation"`
+	RequirePAR           bool     `json:"require_pushed_authorization_requests" store:"RequirePar"`
+	RequirePKCE          bool     `json:"require_pkce" store:"RequirePkce"`
+	RequireRequestObject bool     `json:"require_signed_request_object" store:"RequireRequestObject"`
+	DPoPBound            bool     `json:"dpop_bound_access_tokens" store:"DpopBound"`
+	WSO2Compatibility    bool     `json:"wso2_compatibility" store:"Wso2Compatibility"`
+	SessionManagement    bool     `json:"session_management" store:"SessionManagement"`
+	OperatesCluster      bool     `json:"operates_cluster" store:"OperatesCluster"`
+	MaxApplications      uint32   `json:"max_applications,omitempty" store:"MaxApplications"`
+	MaxApplicationKeys   uint32   `json:"max_application_keys,omitempty" store:"MaxApplicationKeys"`
 
-	ClientDocuments any                 `json:"client_id_metadata_documents"` // "off", "all" or a list of hosts
-	DefaultAudience string              `json:"default_audience,omitempty"`
-	SigningAlg      string              `json:"access_token_signed_response_alg,omitempty"`
-	ClaimRules      []clients.ClaimRule `json:"claim_rules,omitempty"`
+	ClientDocuments any                 `json:"client_id_metadata_documents" store:"-"` // "off", "all" or a list of hosts
+	DefaultAudience string              `json:"default_audience,omitempty" store:"DefaultAudience"`
+	SigningAlg      string              `json:"access_token_signed_response_alg,omitempty" store:"SigningAlg"`
+	ClaimRules      []clients.ClaimRule `json:"claim_rules,omitempty" store:"ClaimRules"`
 	passwordLine
 	passwordHelpLine
 }
 
+var settingsFields = storetag.MustMap[settingsLine, state.TenantSettings](clients.ConvertClaimRules)
+
 func settingsOf(s *state.TenantSettings) settingsLine {
-	line := settingsLine{
-		AccessTokenLifetime:  lifetimeToJSON(s.GetAccessTokenLifetime()),
-		UserTokenLifetime:    lifetimeToJSON(s.GetUserAccessTokenLifetime()),
-		RefreshTokenLifetime: lifetimeToJSON(s.GetRefreshTokenLifetime()), RefreshIdleLifetime: s.GetRefreshIdleLifetime(),
-		IDTokenLifetime: s.GetIdTokenLifetime(), NarrowScopes: s.GetNarrowScopes(), RefuseUnknownScopes: s.GetRefuseUnknownScopes(),
-		AllowNeverExpires: s.GetAllowNeverExpires(), ScopePatterns: s.GetScopePatterns(), GrantTypes: s.GetGrantTypes(),
-		DetailsTypes: s.GetDetailsTypes(), SigningAlg: s.GetSigningAlg(), ClaimRules: clients.ClaimRulesFrom(s.GetClaimRules()),
-		passwordLine: passwordsOf(s.GetPasswords()),
-		RequirePAR:   s.GetRequirePar(), RequirePKCE: s.GetRequirePkce(), RequireRequestObject: s.GetRequireRequestObject(),
-		DPoPBound: s.GetDpopBound(), WSO2Compatibility: s.GetWso2Compatibility(), OperatesCluster: s.GetOperatesCluster(),
-		MaxApplications: s.GetMaxApplications(), MaxApplicationKeys: s.GetMaxApplicationKeys(),
-		DefaultAudience: s.GetDefaultAudience(), SessionManagement: s.GetSessionManagement(),
-	}
-	line.passwordHelpLine = passwordHelpOf(s)
+	line := settingsFields.ToBody(s)
+	line.AccessTokenLifetime = lifetimeToJSON(s.GetAccessTokenLifetime())
+	line.UserTokenLifetime = lifetimeToJSON(s.GetUserAccessTokenLifetime())
+	line.RefreshTokenLifetime = lifetimeToJSON(s.GetRefreshTokenLifetime())
 	line.ClientDocuments = clients.DescribeDocumentPolicy(s.GetDocumentHosts())
-	line.RedirectSchemes = s.GetRedirectSchemes()
-	line.OutageBound = s.GetOutageBound()
-	if s != nil {
-		line.RefreshGrace, line.RefreshRotation = s.RefreshGrace, s.RefreshRotation
-	}
+	line.passwordLine, line.passwordHelpLine = passwordsOf(s.GetPasswords()), passwordHelpOf(s)
 	return line
 }
 

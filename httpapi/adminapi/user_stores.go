@@ -12,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/internal/storetag"
 )
 
 const userStoresPath = "/admin/v1/user-stores"
@@ -19,39 +20,41 @@ const userStoresPath = "/admin/v1/user-stores"
 // storeBody is the JSON form of a user store (an LDAP directory). The bind password is write-only; if it is
 // omitted, the stored password is kept.
 type storeBody struct {
-	DisplayName string   `json:"display_name,omitempty"`
-	Type        string   `json:"type"`
-	Enabled     *bool    `json:"enabled,omitempty"`
-	Order       int32    `json:"order"`
-	URLs        []string `json:"urls"`
-	StartTLS    bool     `json:"start_tls,omitempty"`
-	ServerName  string   `json:"server_name,omitempty"`
-	PEM         string   `json:"certificates,omitempty"`
+	DisplayName string   `json:"display_name,omitempty" store:"DisplayName"`
+	Type        string   `json:"type" store:"Type"`
+	Enabled     *bool    `json:"enabled,omitempty" store:"!Disabled"`
+	Order       int32    `json:"order" store:"Order"`
+	URLs        []string `json:"urls" store:"Urls"`
+	StartTLS    bool     `json:"start_tls,omitempty" store:"StartTls"`
+	ServerName  string   `json:"server_name,omitempty" store:"ServerName"`
+	PEM         string   `json:"certificates,omitempty" store:"-"`
 
-	BindDN       string `json:"bind_dn,omitempty"`
-	BindPassword string `json:"bind_password,omitempty"`
+	BindDN       string `json:"bind_dn,omitempty" store:"BindDn"`
+	BindPassword string `json:"bind_password,omitempty" store:"-"`
 
-	UserBase   string   `json:"user_base"`
-	UserFilter string   `json:"user_filter,omitempty"`
-	Login      []string `json:"login_attributes,omitempty"`
-	ID         string   `json:"id_attribute,omitempty"`
+	UserBase   string   `json:"user_base" store:"UserBase"`
+	UserFilter string   `json:"user_filter,omitempty" store:"UserFilter"`
+	Login      []string `json:"login_attributes,omitempty" store:"LoginAttributes"`
+	ID         string   `json:"id_attribute,omitempty" store:"IdAttribute"`
 
-	GroupBase   string `json:"group_base,omitempty"`
-	GroupFilter string `json:"group_filter,omitempty"`
-	GroupName   string `json:"group_name_attribute,omitempty"`
-	Member      string `json:"member_attribute,omitempty"`
-	Nesting     int32  `json:"group_nesting,omitempty"`
+	GroupBase   string `json:"group_base,omitempty" store:"GroupBase"`
+	GroupFilter string `json:"group_filter,omitempty" store:"GroupFilter"`
+	GroupName   string `json:"group_name_attribute,omitempty" store:"GroupNameAttribute"`
+	Member      string `json:"member_attribute,omitempty" store:"MemberAttribute"`
+	Nesting     int32  `json:"group_nesting,omitempty" store:"Nesting"`
 
-	ClaimMapping []claimMapping  `json:"claim_mapping,omitempty"`
-	RoleMapping  []claimMapping  `json:"role_mapping,omitempty"`
-	TrustEmail   bool            `json:"trust_email,omitempty"`
-	Timeout      clients.Seconds `json:"timeout,omitempty"`
-	Connections  int32           `json:"connections,omitempty"`
+	ClaimMapping []claimMapping  `json:"claim_mapping,omitempty" store:"ClaimMapping"`
+	RoleMapping  []claimMapping  `json:"role_mapping,omitempty" store:"RoleMapping"`
+	TrustEmail   bool            `json:"trust_email,omitempty" store:"TrustEmail"`
+	Timeout      clients.Seconds `json:"timeout,omitempty" store:"-"`
+	Connections  int32           `json:"connections,omitempty" store:"Connections"`
 
-	PasswordChangeURL string `json:"password_change_url,omitempty"`
+	PasswordChangeURL string `json:"password_change_url,omitempty" store:"PasswordChangeUrl"`
 
 	record *state.UserStore // built during validation
 }
+
+var storeFields = storetag.MustMap[storeBody, state.UserStore](convertClaimMappings)
 
 func (a *api) userStoreEndpoints() []endpoint {
 	line := func(s *state.UserStore) row[storeBody] {
@@ -85,14 +88,7 @@ func (a *api) checkUserStore(r *request, name string, in *storeBody) error {
 	if !isValidStoreName(name) {
 		return invalidField("name", "1 to 64 letters, digits, dots, hyphens and underscores: it prefixes usernames, as in CORP/alice")
 	}
-	s := &state.UserStore{
-		Tenant: r.tenant, Name: name, DisplayName: in.DisplayName, Type: in.Type, Disabled: in.Enabled != nil && !*in.Enabled, Order: in.Order,
-		Urls: in.URLs, StartTls: in.StartTLS, ServerName: in.ServerName, BindDn: in.BindDN, UserBase: in.UserBase, UserFilter: in.UserFilter,
-		LoginAttributes: in.Login, IdAttribute: in.ID, GroupBase: in.GroupBase, GroupFilter: in.GroupFilter, GroupNameAttribute: in.GroupName,
-		MemberAttribute: in.Member, Nesting: in.Nesting, TrustEmail: in.TrustEmail,
-		Timeout: int64(in.Timeout) * 1000, Connections: in.Connections, ClaimMapping: mappingRecords(in.ClaimMapping),
-		RoleMapping: mappingRecords(in.RoleMapping), PasswordChangeUrl: in.PasswordChangeURL,
-	}
+	s := storeFields.ToRecord(in, &state.UserStore{Tenant: r.tenant, Name: name, Timeout: int64(in.Timeout) * 1000})
 	for rest := []byte(in.PEM); len(rest) > 0; {
 		block, after := pem.Decode(rest)
 		if block == nil || block.Type != "CERTIFICATE" {
@@ -116,15 +112,8 @@ func isValidStoreName(name string) bool {
 }
 
 func storeBodyOf(s *state.UserStore) storeBody {
-	enabled := !s.GetDisabled()
-	b := storeBody{
-		DisplayName: s.GetDisplayName(), Type: s.GetType(), Enabled: &enabled, Order: s.GetOrder(), URLs: s.GetUrls(),
-		StartTLS: s.GetStartTls(), ServerName: s.GetServerName(), BindDN: s.GetBindDn(), UserBase: s.GetUserBase(),
-		UserFilter: s.GetUserFilter(), Login: s.GetLoginAttributes(), ID: s.GetIdAttribute(), GroupBase: s.GetGroupBase(),
-		GroupFilter: s.GetGroupFilter(), GroupName: s.GetGroupNameAttribute(), Member: s.GetMemberAttribute(), Nesting: s.GetNesting(),
-		ClaimMapping: mappingsOf(s.GetClaimMapping()), RoleMapping: mappingsOf(s.GetRoleMapping()), TrustEmail: s.GetTrustEmail(),
-		Timeout: clients.Seconds(s.GetTimeout() / 1000), Connections: s.GetConnections(), PasswordChangeURL: s.GetPasswordChangeUrl(),
-	}
+	b := storeFields.ToBody(s)
+	b.Timeout = clients.Seconds(s.GetTimeout() / 1000)
 	for _, der := range s.GetAuthorities() {
 		b.PEM += string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}))
 	}
