@@ -198,7 +198,7 @@ func (a *api) awaitFeed(ctx context.Context, who *caller, q *pollRequest, cursor
 	v, err = a.awaitEvents(ctx, who, q, active)
 	if _, ok := errors.AsType[needsSnapshotError](err); ok {
 		*cursor = feedCursor{}
-		return a.awaitEvents(ctx, who, &pollRequest{}, active)
+		return a.awaitEvents(ctx, who, &pollRequest{wantsAll: true}, active)
 	}
 	return v, err
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi/gatewayapi"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 type follower struct {
@@ -117,6 +118,24 @@ func TestFeedBeginsAgainWhenACursorCannotGoOn(t *testing.T) {
 		f.query.Set("process", rand.Text())
 		assert.Contains(t, f.next().targets(), "a", "for a process that has inherited the cursor")
 		n.assertMissing(0, "web unconfirmed")
+	})
+}
+
+func TestFeedBeginsAfterARevocationHasExpired(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		n := startServer(newTestEnv(t), options{})
+		f := n.newFollower()
+		short := n.must(&command.Revoke{Tenant: "default", TargetKind: "token", Target: "t1", ExpiresAt: time.Now().Unix() + 60}).Seq
+		n.mustRevokeClient("default", "a")
+		testwait.Until(t, "the first revocation to expire", func() bool {
+			n.must(&command.Expire{UpTo: time.Now().Add(4 * time.Minute).UnixMilli(), Limit: 100})
+			n.must(&command.ClockAdvance{To: n.fsm.View().Clock() + 60_000})
+			return n.fsm.View().Counters().Floor >= short
+		})
+		assert.Equal(t, []string{"a"}, f.next().targets())
+		f.next()
+		n.assertMissing(0)
 	})
 }
 

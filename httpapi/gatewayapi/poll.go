@@ -174,7 +174,7 @@ func (a *api) viewForPoll(ctx context.Context, q *pollRequest) (*state.View, err
 		return nil, positionError(v, fasthttp.StatusConflict, wire.Epoch, "the log was replaced by a restore; load the snapshot and continue from its head")
 	case v.Head() < q.since:
 		return nil, positionError(v, fasthttp.StatusConflict, wire.Ahead, `"since" is greater than the head of the log; load the snapshot and continue from its head`)
-	case q.since < v.Counters().Floor:
+	case q.since < v.Counters().Floor && !q.wantsAll:
 		return nil, compactedError(v)
 	}
 	return v, nil

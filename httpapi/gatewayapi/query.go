@@ -17,6 +17,7 @@ import (
 type pollRequest struct {
 	since     uint64
 	confirmed uint64 // at most since; see wire.ParamConfirmed
+	wantsAll  bool   // a follower begins anew, so it misses nothing that has expired
 	wait      time.Duration
 	epoch     uint64
 	hasEpoch  bool
