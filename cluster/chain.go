@@ -166,12 +166,12 @@ func (in *integrity) addChain(req *peer.ReadIndexRequest, resp *peer.ReadIndexAn
 }
 
 // compareWithLeader checks this node's data against a read index answer. before is this node's state from
-// before the request.
+// before the request. While the leader installs a backup, its answer has nothing to compare with.
 func (in *integrity) compareWithLeader(before *state.View, resp *peer.ReadIndexAnswer) error {
 	switch {
-	case before.Epoch() > resp.GetEpoch():
+	case resp.GetEpoch() != 0 && before.Epoch() > resp.GetEpoch():
 		return in.stopToRejoin("it holds epoch %d from a restore that the cluster did not commit; the cluster is at epoch %d", before.Epoch(), resp.GetEpoch())
-	case before.Index() > resp.GetLastIndex():
+	case resp.GetLastIndex() != 0 && before.Index() > resp.GetLastIndex():
 		return in.stopToRejoin("it has applied entry %d, but the leader's log ends at %d, so %s", before.Index(), resp.GetLastIndex(), lostWrites)
 	case resp.GetConflict():
 		return in.stopToRejoin("it has applied entry %d, but the leader has another entry there, so %s", before.Index(), lostWrites)
