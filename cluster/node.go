@@ -11,6 +11,18 @@
 // A Node is safe for concurrent use. Timestamps are Unix milliseconds. Write errors wrap
 // command.ErrUnavailable (nothing was written) or command.ErrOutcomeUnknown. Read errors wrap ErrStale or
 // ErrBehind. Locks are never held during a call to raft, the disk or a peer.
+//
+// # Files
+//
+//   - The node and its parts: node, env, group, open, close, stores, reconcile, adapter, identity and sealing.
+//   - Writes: propose, queue, gather, batcher, forward, commits and fastwait.
+//   - Reads: readindex, quorum, freshness, age and outage.
+//   - The leader: leader, leadership, handover, regions and timekeeper.
+//   - Members: bootstrap, join*, admission, announce, membership, removed, heal, addresses, search and contacts.
+//   - Talking to other nodes: server, peers, wire, gossip*, and the certificates in authority and renew.
+//   - Snapshots and backups: snapshot*, backup, safety_backup and restore_commit.
+//   - Damage: chain, digest, compare, scrub, rejoin, repair and rescue.
+//   - What operators and tests see: status, metrics, observe, log, trace and simulated.
 package cluster
 
 import (

@@ -9131,7 +9131,7 @@ components:
     Wait: {name: wait, in: query, description: 'How long to wait for new events, in seconds or as a duration such as `30s`. The maximum is one minute', schema: {type: string}}
     Instance: {name: instance, in: query, description: Name of this gateway process in receipts, schema: {type: string, pattern: '^[A-Za-z0-9_.-]{0,64}$'}}
     Kinds: {name: kinds, in: query, description: Comma-separated event kinds to return. A poll confirms no revocation of another kind, schema: {type: string}}
-    Also: {name: also, in: query, description: 'Additional event kinds to return: `manager,api` for key managers and APIs, `apikey_hash` for API keys, and `subscriber` for subscriptions. The response header `X-Keyraft-Also` lists the included kinds. Older nodes omit these events', schema: {type: string}}
+    Also: {name: also, in: query, description: 'Additional event kinds to return: `manager,api` for key managers and APIs, `apikey_hash` for API keys, and `subscriber` for subscriptions. The response header `X-Keyraft-Also` lists the included kinds', schema: {type: string}}
     PositionHash: {name: hash, in: query, description: 'The hash that came with the position `since`. If the cluster has another history, the response is 409 `diverged`', schema: {type: string}}
     Process: {name: X-Keyraft-Process, in: header, description: 'A random ID that tells this process from others with its name. After it has signed off, its polls get 409 `signed_off`', schema: {type: string, maxLength: 64}}
     Start: {name: X-Keyraft-Start, in: header, description: 'Counts the starts of a process that keeps its ID across restarts. That ID must then be a secret of at least 20 characters', schema: {type: integer, minimum: 1}}

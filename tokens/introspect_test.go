@@ -75,11 +75,11 @@ func TestUnauthorizedCallerSeesInactiveToken(t *testing.T) {
 				Client: audienceOf("https://api.example/"),
 			}, true},
 			{"the API that it is for, by client id", tokens.Caller{Client: &state.Client{Tenant: "default", Id: "https://api.example"}}, true},
-			{"a client that may see any", tokens.Caller{Client: &state.Client{Tenant: "default", Id: "audit", IntrospectAny: true, Vetting: approved}}, true},
+			{"a client that may see any", auditor("default", "audit"), true},
 			{"another client", tokens.Caller{Client: &state.Client{Tenant: "default", Id: "other"}}, false},
 			{"an API with a prefix of the audience",
 				tokens.Caller{Client: &state.Client{Tenant: "default", Id: "api", Resources: []string{"https://api"}}}, false},
-			{"a client of the same id in another tenant", tokens.Caller{Client: &state.Client{Tenant: "acme", Id: "orders", IntrospectAny: true, Vetting: approved}}, false},
+			{"a client of the same id in another tenant", auditor("acme", "orders"), false},
 			{"a gateway of all tenants", tokens.Caller{}, true},
 			{"a gateway of this tenant", tokens.Caller{Tenants: []string{"default"}}, true},
 			{"a gateway of another tenant", tokens.Caller{Tenants: []string{"acme"}}, false},
@@ -292,4 +292,9 @@ var approved = &state.Vetting{By: "ops"}
 // audienceOf returns a client that may introspect the tokens for a resource.
 func audienceOf(resource string) *state.Client {
 	return &state.Client{Tenant: "default", Id: "api", IntrospectAudience: true, Resources: []string{resource}, Vetting: approved}
+}
+
+// auditor returns a client that may introspect any token of its tenant.
+func auditor(tenant, id string) tokens.Caller {
+	return tokens.Caller{Client: &state.Client{Tenant: tenant, Id: id, IntrospectAny: true, Vetting: approved}}
 }
