@@ -31,7 +31,7 @@ func (s step) runAudited(c *command.Audited) (command.Result, error) {
 	if s.isTenantClosed(inner) {
 		return reject(command.NotFound)
 	}
-	result, err := s.runAndReview(inner)
+	result, err := s.runAndRecord(inner)
 	if err != nil || result.Reject != command.Accepted {
 		return result, err
 	}

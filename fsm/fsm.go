@@ -249,7 +249,7 @@ func (s step) applyCommand(h command.Header, e command.Envelope, c command.Comma
 	if s.isTenantClosed(c) {
 		return command.Result{Reject: command.NotFound}, nil
 	}
-	r, err := s.runAndReview(c)
+	r, err := s.runAndRecord(c)
 	keepsResult := e.Remember && (r.Reject == command.Accepted || e.Brief)
 	if err != nil || !keepsResult {
 		return r, err

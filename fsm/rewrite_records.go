@@ -416,6 +416,9 @@ func (r *rewrite) mergeClient(backup, running *state.Client) *state.Client {
 	case backup == nil, backup.GetSharedBy() != "" && !r.continues(backup.GetSharedBy()):
 	case running == nil || running.GetCreatedAt() != backup.GetCreatedAt():
 		c = withoutShares(mergeRecord(backup, nil)).(*state.Client)
+		retired, err := r.running.RetiredSecrets(c.GetTenant(), c.GetId())
+		r.Fail(err)
+		c.Secrets = slices.DeleteFunc(c.GetSecrets(), func(s *state.SecretHash) bool { return slices.ContainsFunc(retired, s.IsSameAs) })
 	default:
 		c = mergeFields(backup, running)
 		if c.IsVetted() && !backup.IsVetted() && !c.LooksLike(running) { // nobody has approved the older name

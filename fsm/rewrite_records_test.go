@@ -184,6 +184,29 @@ func TestNewerRestrictionsOutlastARestore(t *testing.T) {
 	}
 }
 
+func TestARestoreBringsNoReplacedSecretBack(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	withSecret := func(id string) *state.Client {
+		c := client("shop")
+		c.Secrets = []*state.SecretHash{{Id: id, Hash: digest(id)}}
+		return c
+	}
+	generation := n.must(&command.PutClient{Client: withSecret("leaked")}).Generation
+	backup := n.snapshot()
+	n.must(&command.PutClient{Client: withSecret("next"), Expect: generation})
+	n.must(&command.DeleteClient{Tenant: "default", Id: "shop"})
+	n.restoreWith(t, backup, func(*RestorePlan) {})
+
+	restored, ok := n.View().Client("default", "shop")
+	require.True(t, ok)
+	assert.Empty(t, restored.GetSecrets())
+	retired, err := n.View().RetiredSecrets("default", "shop")
+	require.NoError(t, err)
+	require.Len(t, retired, 1)
+	assert.Equal(t, digest("leaked"), retired[0].GetHash())
+}
+
 func TestARestoreKeepsUserNamesUnique(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)

@@ -24,6 +24,7 @@ type Batch struct {
 	row      []byte // reusable buffer for opaque token rows
 	original Counters
 	spans    []*EventSpan // see EndCommand
+	events   []*Event     // see TakeEvents
 	failed   error        // see Fail
 
 	subscriberChanges SubscriberChanges
@@ -152,6 +153,7 @@ func (b *Batch) PutClient(c *Client) {
 	old, _ := b.Client(c.GetTenant(), c.GetId())
 	b.indexDocument(c.GetTenant(), c.GetId(), old, c)
 	b.indexAgent(old, c)
+	b.retireSecrets(old, c)
 	b.noteClient(old)
 	b.noteClient(c)
 	b.set(key, encode(c), nil)
@@ -221,6 +223,7 @@ func (b *Batch) PutJoinToken(hash [32]byte, t *JoinToken) {
 
 // PutGateway writes a gateway and indexes its credential. old is the previous record, or nil.
 func (b *Batch) PutGateway(old, g *Gateway) {
+	b.retireCredential(old, g)
 	if old != nil {
 		b.delete(storage.Key(tableGatewaysByCred, string(old.GetCredential())))
 	}
@@ -254,6 +257,7 @@ func (b *Batch) PutOpaque(hash [32]byte, t *OpaqueToken) {
 func (b *Batch) PutEvent(e *Event) uint64 {
 	b.counters.Head++
 	e.Seq = b.counters.Head
+	b.events = append(b.events, e)
 	key := eventKey(e.Seq)
 	b.set(key, encode(e), nil)
 	if e.GetExpiresAt() != 0 {

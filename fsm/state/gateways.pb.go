@@ -282,6 +282,83 @@ func (x *GatewayInstance) GetGeneration() uint64 {
 	return 0
 }
 
+// Reach stands for the events of one sort that a tenant's changes have caused beyond that tenant.
+type Reach struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"` // of the events, like issuer and kind
+	Issuer        string                 `protobuf:"bytes,2,opt,name=issuer,proto3" json:"issuer,omitempty"`
+	Kind          string                 `protobuf:"bytes,3,opt,name=kind,proto3" json:"kind,omitempty"`
+	Seq           uint64                 `protobuf:"varint,4,opt,name=seq,proto3" json:"seq,omitempty"`                              // of the last one
+	ExpiresAt     int64                  `protobuf:"varint,5,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds: when all have expired; 0: never
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Reach) Reset() {
+	*x = Reach{}
+	mi := &file_fsm_state_gateways_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Reach) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Reach) ProtoMessage() {}
+
+func (x *Reach) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_gateways_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Reach.ProtoReflect.Descriptor instead.
+func (*Reach) Descriptor() ([]byte, []int) {
+	return file_fsm_state_gateways_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *Reach) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *Reach) GetIssuer() string {
+	if x != nil {
+		return x.Issuer
+	}
+	return ""
+}
+
+func (x *Reach) GetKind() string {
+	if x != nil {
+		return x.Kind
+	}
+	return ""
+}
+
+func (x *Reach) GetSeq() uint64 {
+	if x != nil {
+		return x.Seq
+	}
+	return 0
+}
+
+func (x *Reach) GetExpiresAt() int64 {
+	if x != nil {
+		return x.ExpiresAt
+	}
+	return 0
+}
+
 // EventSpan describes consecutive events that one Raft entry has written.
 type EventSpan struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -296,7 +373,7 @@ type EventSpan struct {
 
 func (x *EventSpan) Reset() {
 	*x = EventSpan{}
-	mi := &file_fsm_state_gateways_proto_msgTypes[2]
+	mi := &file_fsm_state_gateways_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -308,7 +385,7 @@ func (x *EventSpan) String() string {
 func (*EventSpan) ProtoMessage() {}
 
 func (x *EventSpan) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_gateways_proto_msgTypes[2]
+	mi := &file_fsm_state_gateways_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -321,7 +398,7 @@ func (x *EventSpan) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EventSpan.ProtoReflect.Descriptor instead.
 func (*EventSpan) Descriptor() ([]byte, []int) {
-	return file_fsm_state_gateways_proto_rawDescGZIP(), []int{2}
+	return file_fsm_state_gateways_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *EventSpan) GetFirst() uint64 {
@@ -397,7 +474,14 @@ const file_fsm_state_gateways_proto_rawDesc = "" +
 	"\x06linger\x18\x0e \x01(\x03R\x06linger\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x0f \x01(\x04R\n" +
-	"generation\"\x89\x01\n" +
+	"generation\"|\n" +
+	"\x05Reach\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
+	"\x06issuer\x18\x02 \x01(\tR\x06issuer\x12\x12\n" +
+	"\x04kind\x18\x03 \x01(\tR\x04kind\x12\x10\n" +
+	"\x03seq\x18\x04 \x01(\x04R\x03seq\x12\x1d\n" +
+	"\n" +
+	"expires_at\x18\x05 \x01(\x03R\texpiresAt\"\x89\x01\n" +
 	"\tEventSpan\x12\x14\n" +
 	"\x05first\x18\x01 \x01(\x04R\x05first\x12\x12\n" +
 	"\x04last\x18\x02 \x01(\x04R\x04last\x12\x12\n" +
@@ -419,11 +503,12 @@ func file_fsm_state_gateways_proto_rawDescGZIP() []byte {
 	return file_fsm_state_gateways_proto_rawDescData
 }
 
-var file_fsm_state_gateways_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
+var file_fsm_state_gateways_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_fsm_state_gateways_proto_goTypes = []any{
 	(*Gateway)(nil),         // 0: keyraft.state.v1.Gateway
 	(*GatewayInstance)(nil), // 1: keyraft.state.v1.GatewayInstance
-	(*EventSpan)(nil),       // 2: keyraft.state.v1.EventSpan
+	(*Reach)(nil),           // 2: keyraft.state.v1.Reach
+	(*EventSpan)(nil),       // 3: keyraft.state.v1.EventSpan
 }
 var file_fsm_state_gateways_proto_depIdxs = []int32{
 	0, // [0:0] is the sub-list for method output_type
@@ -444,7 +529,7 @@ func file_fsm_state_gateways_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_gateways_proto_rawDesc), len(file_fsm_state_gateways_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   3,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

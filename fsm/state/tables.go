@@ -55,6 +55,7 @@ const (
 	tableConsumerKeys         byte = 0x2a // value: tenant/application/id
 	tableAudit                byte = 0x2b
 	tableAuditHeads           byte = 0x2c
+	tableReach                byte = 0x2d
 	tableAgents               byte = 0x2e
 	tableAgentsByOwner        byte = 0x2f
 	tableAgentsByAncestor     byte = 0x30
@@ -96,6 +97,7 @@ const (
 	tableProviderLogins       byte = 0x54
 	tableProviderAccounts     byte = 0x55
 	tableUsersAtProvider      byte = 0x56
+	tableRetiredSecrets       byte = 0x57
 	tableSignalStreams        byte = 0x58
 
 	// lastTable is the highest table number.
@@ -294,6 +296,8 @@ var tables = []Table{
 		Restore: RestoreDerived, content: holdsIndex, owner: perTenant},
 	{Number: tableScimLeavers, Name: "scim leaver", Key: "tenant|source|hash", Record: &ScimLeaver{},
 		Restore: RestoreRunning, content: holdsHistory, owner: perTenant},
+	{Number: tableRetiredSecrets, Name: "retired secret", Key: "tenant|client id|id", Record: &SecretHash{},
+		Restore: RestoreBoth, content: holdsHistory, owner: perTenant},
 	{Number: tableOwnerships, Name: "ownership", Key: "tenant|kind/name", Record: &Ownership{},
 		Restore: RestoreBackup, content: holdsConfig, owner: perTenant},
 	// Revocations are the last per-tenant table, so that gateways learn of all other deletions.
@@ -340,6 +344,8 @@ var tables = []Table{
 		Restore: RestoreCustom, content: holdsHistory, owner: clusterWide, expiry: instanceExpiry},
 	{Number: tableEventSpans, Name: "event span", Key: "last seq:uint", Record: &EventSpan{},
 		Restore: RestoreBackup, content: holdsHistory, owner: clusterWide},
+	{Number: tableReach, Name: "reach", Key: "tenant|other tenant|issuer|kind", Record: &Reach{},
+		Restore: RestoreRunning, content: holdsHistory, owner: clusterWide, expiry: reachExpiry},
 	{Number: tableHosts, Name: "tenant by host", Key: "host",
 		Restore: RestoreDerived, content: holdsIndex, owner: clusterWide},
 }

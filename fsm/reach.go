@@ -1,0 +1,47 @@
+package fsm
+
+import (
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// runAndRecord is runAndReview, and notes which of the command's events end access beyond its tenant.
+func (s step) runAndRecord(c command.Command) (command.Result, error) {
+	r, err := s.runAndReview(c)
+	events := s.TakeEvents()
+	if err != nil || len(events) == 0 {
+		return r, err
+	}
+	tenant := changedTenant(c)
+	for _, e := range events {
+		if tenant == "" || !reachesBeyond(tenant, e) {
+			continue
+		}
+		if err := s.PutReach(tenant, e); err != nil {
+			return r, err
+		}
+	}
+	return r, nil
+}
+
+// changedTenant is tenantOf, also for the commands that change the tenant's own record.
+func changedTenant(c command.Command) string {
+	switch c := c.(type) {
+	case *command.PutTenant:
+		return c.GetTenant().GetId()
+	case *command.DeleteTenant:
+		return c.GetId()
+	case *command.EraseTenant:
+		return c.GetId()
+	}
+	return tenantOf(c)
+}
+
+// reachesBeyond reports whether e can end tokens at gateways that do not serve the tenant.
+func reachesBeyond(tenant string, e *state.Event) bool {
+	if !isRevocationKind(e.GetKind()) {
+		return e.GetTenant() == "" && e.GetKind() == eventKeyManager // a global one may have been disabled
+	}
+	mayBeGlobal := e.GetTenant() == state.GlobalTenant && e.GetIssuer() != ""
+	return e.GetTenant() != tenant || mayBeGlobal
+}

@@ -1,0 +1,56 @@
+package state
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keyraft/keyraft/storage"
+)
+
+// A change in one tenant can end tokens in another, by an ID-JAG, a shared application or a global key manager. The
+// receipt may be asked for long after that, when the share or even the tenant is gone. So the state keeps the tenant's
+// reach: the last event of each sort that it has caused elsewhere, until those events have expired (ADR 37).
+
+// Reach returns the events that a tenant's changes have caused beyond it. It reads from disk.
+func (v *View) Reach(tenant string) (all []*Reach, err error) {
+	prefix := storage.Key(tableReach, tenant)
+	err = v.db.Scan(prefix, storage.PrefixEnd(prefix), func(_, value []byte) error {
+		reach := &Reach{}
+		if err := proto.Unmarshal(value, reach); err != nil {
+			return fmt.Errorf("row of a tenant's reach: %w: the store is damaged", err)
+		}
+		all = append(all, reach)
+		return nil
+	})
+	return all, err
+}
+
+// TakeEvents returns the events that the batch has written since the last call.
+func (b *Batch) TakeEvents() []*Event {
+	events := b.events
+	b.events = nil
+	return events
+}
+
+// PutReach records that a change of the tenant has caused the event e.
+func (b *Batch) PutReach(tenant string, e *Event) error {
+	key := storage.Key(tableReach, tenant, e.GetTenant(), e.GetIssuer(), e.GetKind())
+	old := &Reach{}
+	old, err := nilIfNotFound(old, b.read(key, old))
+	if err != nil {
+		return err
+	}
+	next := &Reach{Tenant: e.GetTenant(), Issuer: e.GetIssuer(), Kind: e.GetKind(), Seq: e.GetSeq(), ExpiresAt: e.GetExpiresAt()}
+	if old != nil && reachExpiry(old) >= reachExpiry(next) {
+		next.ExpiresAt = old.GetExpiresAt()
+	} else if next.GetExpiresAt() != 0 {
+		b.queueExpiry(next.GetExpiresAt(), key)
+	}
+	b.set(key, encode(next), nil)
+	return nil
+}
+
+func reachExpiry(m proto.Message) int64 { return cmp.Or(expiryInSeconds(m), math.MaxInt64) }

@@ -1,0 +1,69 @@
+package state
+
+import (
+	"bytes"
+	"encoding/hex"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keyraft/keyraft/storage"
+)
+
+// A secret is often replaced because it has leaked, while some job still sends it as the one to set. So the hash of
+// a replaced secret stays, also when its holder is deleted or a backup is restored (ADR 4).
+
+// gatewayHolder stands for all gateways among the holders of retired secrets. No client has an empty ID.
+const gatewayHolder = ""
+
+// RetiredSecrets returns the secrets that a client of this ID has replaced, also one that is still valid as
+// the previous one. It reads from disk.
+func (v *View) RetiredSecrets(tenant, client string) (all []*SecretHash, err error) {
+	prefix := storage.Key(tableRetiredSecrets, tenant, client)
+	err = v.db.Scan(prefix, storage.PrefixEnd(prefix), func(_, value []byte) error {
+		secret := &SecretHash{}
+		if err := proto.Unmarshal(value, secret); err != nil {
+			return fmt.Errorf("row of a retired secret: %w: the store is damaged", err)
+		}
+		all = append(all, secret)
+		return nil
+	})
+	return all, err
+}
+
+// IsRetiredCredential reports whether this is the keyed hash of a gateway's replaced credential. It reads from disk.
+func (v *View) IsRetiredCredential(hash [32]byte) (bool, error) {
+	row, err := nilIfNotFound(rowAt(v, &SecretHash{}, tableRetiredSecrets, GlobalTenant, gatewayHolder, hex.EncodeToString(hash[:])))
+	return row != nil, err
+}
+
+// IsSameAs reports whether two records are known to hold the same secret.
+func (s *SecretHash) IsSameAs(other *SecretHash) bool {
+	return s.GetId() == other.GetId() || len(s.GetHash()) > 0 && bytes.Equal(s.GetHash(), other.GetHash())
+}
+
+// retireSecrets records each secret of a client that is not its current one any more. old may be nil. The secrets of
+// a copy are those of its original.
+func (b *Batch) retireSecrets(old, next *Client) {
+	isEqual := func(a, b *SecretHash) bool { return proto.Equal(a, b) }
+	if next.GetSharedBy() != "" || slices.EqualFunc(old.GetSecrets(), next.GetSecrets(), isEqual) {
+		return
+	}
+	for _, s := range slices.Concat(old.GetSecrets(), next.GetSecrets()) {
+		if len(next.GetSecrets()) == 0 || !s.IsSameAs(next.GetSecrets()[0]) {
+			b.putRetired(next.GetTenant(), next.GetId(), &SecretHash{Id: s.GetId(), Hash: s.GetHash(), KeyVersion: s.GetKeyVersion()})
+		}
+	}
+}
+
+// retireCredential records the credential of old if next has another. old may be nil.
+func (b *Batch) retireCredential(old, next *Gateway) {
+	if old != nil && !bytes.Equal(old.GetCredential(), next.GetCredential()) {
+		b.putRetired(GlobalTenant, gatewayHolder, &SecretHash{Id: hex.EncodeToString(old.GetCredential())})
+	}
+}
+
+func (b *Batch) putRetired(tenant, holder string, s *SecretHash) {
+	b.set(storage.Key(tableRetiredSecrets, tenant, holder, s.GetId()), encode(s), nil)
+}
