@@ -18,6 +18,7 @@ import (
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -342,8 +343,7 @@ func (a *api) deleteTenant(r *request) error {
 		return err
 	}
 	if timeout != 0 {
-		position := tokens.Revoked{Epoch: r.view.Epoch(), Seq: r.view.Head(), Head: r.view.Head()}
-		return a.writeReceipt(r, revokeResponse{Revoked: position, tenant: id}, r.Time(), timeout)
+		return a.writeDeletionReceipt(ctx, r, id, timeout)
 	}
 	if t, ok = r.view.Tenant(id); !ok { // gone already
 		r.SetStatusCode(fasthttp.StatusNoContent)
@@ -388,4 +388,31 @@ func (r *request) checkNotSuspended(tenant string) error {
 		return access.ErrSuspended
 	}
 	return nil
+}
+
+// writeDeletionReceipt sends the receipt for a tenant that is being deleted. Its applications go first and take their
+// tokens in other tenants with them, so it waits for that until ctx ends.
+func (a *api) writeDeletionReceipt(ctx context.Context, r *request, id string, timeout time.Duration) error {
+	for after := ""; ; {
+		page, err := r.view.ListApplications(id, after, 100)
+		switch {
+		case err != nil:
+			return err
+		case len(page) == 0:
+			if err := a.refreshView(r); err != nil {
+				return err
+			}
+			position := tokens.Revoked{Epoch: r.view.Epoch(), Seq: r.view.Head(), Head: r.view.Head()}
+			return a.writeReceipt(r, revokeResponse{Revoked: position, tenant: id}, r.Time(), timeout)
+		case !slices.ContainsFunc(page, func(app *state.Application) bool { return len(app.GetShares()) > 0 }):
+			after = page[len(page)-1].GetId()
+			continue
+		}
+		select {
+		case <-ctx.Done():
+			return oauth.TemporarilyUnavailable.With("the deletion has begun, but has not ended all shared applications yet; repeat the request").
+				WithRetryAfter(1)
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
 }

@@ -86,6 +86,10 @@ func (a *api) admitPoll(ctx context.Context, who *caller, q *pollRequest, addr s
 		return nil, a.outdatedError(ctx)
 	}
 	record := q.describe(who, addr)
+	if who.revocationsOnly && (record.GetFailOpen() || q.bound > maxFeedBound) {
+		return nil, badRequest("", "with a credential for revocations only, send %s: closed and a %s of at most %d; or follow %s",
+			wire.HeaderFailMode, wire.HeaderBound, maxFeedBound.Milliseconds(), feedPath)
+	}
 	stored, err := v.GatewayInstance(record.GetId())
 	if stored.MayAcceptInOutage() { // it may still hold the keys that an earlier credential gave it
 		record.Tenants = uniteTenants(stored.GetTenants(), record.GetTenants())

@@ -15,17 +15,28 @@ import (
 const clockSpread = 10 * time.Second
 
 // outageTenants returns the tenants that are in outage mode or were so lately, as far as include accepts them.
-func outageTenants(v *state.View, include func(tenant string) bool) (tenants []*state.Tenant) {
+func outageTenants(v *state.View, include func(*state.Tenant) bool) (tenants []*state.Tenant) {
 	if !v.UsesOutageMode() {
 		return nil
 	}
 	cluster, _ := v.Cluster()
 	for _, t := range slices.Concat(v.Tenants(), cluster.GetRemovedTenants()) {
-		if t.OutageReach(v.Clock()) > 0 && include(t.GetId()) {
+		if t.OutageReach(v.Clock()) > 0 && include(t) {
 			tenants = append(tenants, t)
 		}
 	}
 	return tenants
+}
+
+// mayLackInOutage reports whether a tenant's outage mode matters to the receipt. That of another tenant stops
+// mattering one bound after the last event that has reached it.
+func (b *receiptBuilder) mayLackInOutage(t *state.Tenant) bool {
+	owed := b.dutyOf(&state.GatewayInstance{Tenants: []string{t.GetId()}})
+	if !owed.concerned || owed.isNews {
+		return owed.concerned
+	}
+	written := b.writtenBy(owed.seq)
+	return written.Add(withMargin(t.OutageReach(written.UnixMilli()))).After(b.committed)
 }
 
 // outageEnd returns when data that was last confirmed at the given time stops serving the revocation's tenants, or
@@ -59,7 +70,8 @@ func (b *receiptBuilder) closesAt(record *state.GatewayInstance, lastFresh time.
 // closedRecord returns the record of a process that has had no fresh data since the given time, and so has closed.
 func closedRecord(v *state.View, record *state.GatewayInstance, since time.Time) *state.GatewayInstance {
 	closed := record.WithStatus(state.InstanceClosed)
-	if knowsOutageMode(record) && outageTenants(v, func(id string) bool { return servesTenant(record.GetTenants(), id) }) != nil {
+	isServed := func(t *state.Tenant) bool { return servesTenant(record.GetTenants(), t.GetId()) }
+	if knowsOutageMode(record) && outageTenants(v, isServed) != nil {
 		closed.SilentSince = since.UnixMilli()
 	}
 	return closed

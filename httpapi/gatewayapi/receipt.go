@@ -83,8 +83,10 @@ const (
 
 // AwaitReceipt waits up to timeout for the gateways to enforce a committed revocation. complete is true if every
 // recorded process has confirmed it, has signed off or has provably closed, and if no node can serve without it in
-// outage mode. The receipt lists the processes that have confirmed and whatever is missing, and it returns early if
-// none of the missing ones can be expected. The optional progress callback receives the partial lists.
+// outage mode. That includes the tenants that the changes of r.Tenant have reached.
+//
+// The receipt lists the processes that have confirmed and whatever is missing, and it returns early if none of the
+// missing ones can be expected. The optional progress callback receives the partial lists.
 func (p *Pollers) AwaitReceipt(
 	ctx context.Context, r Revocation, timeout time.Duration, progress func([]Confirmation),
 ) (receipt []Confirmation, complete bool) {
@@ -112,7 +114,9 @@ type receiptBuilder struct {
 	view         *state.View
 	committed    time.Time // the revocation was committed before this time
 	query        statusQuery
-	events       []*state.Event // what the revocation has written: one event for each tenant, issuer and kind
+	first        uint64         // the number of the revocation's first event; 0 if it stands for all so far
+	events       []*state.Event // one for each issuer and kind that it has written in its own tenant
+	reach        []*state.Event // the last of each sort that the tenant's changes have caused elsewhere
 	nodes        []string
 	reports      []*report       // by node; nil until it has answered
 	inOutageMode []*state.Tenant // those that the revocation concerns
@@ -138,10 +142,7 @@ func (b *receiptBuilder) collect(ctx context.Context, progress func([]Confirmati
 	defer cancel()
 	nodes := b.pollers.listNodes()
 	b.nodes = nodes
-	b.inOutageMode = outageTenants(b.view, func(tenant string) bool {
-		concerned, _ := b.concerns(&state.GatewayInstance{Tenants: []string{tenant}})
-		return concerned
-	})
+	b.inOutageMode = outageTenants(b.view, b.mayLackInOutage)
 	b.query.Outage = b.inOutageMode != nil
 	b.reports = make([]*report, len(nodes))
 	for i, node := range nodes {
@@ -206,42 +207,63 @@ func (b *receiptBuilder) findEvents(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case r.Seq == 0: // an earlier write has ended the access
-		first, last = v.Head()+1, v.Head()
-	case v.Epoch() != r.Epoch || r.Seq < resumedAt(v): // its events have new numbers
-		last = v.Head()
+	case r.Seq == 0, v.Epoch() != r.Epoch, r.Seq < resumedAt(v): // an earlier write has ended the access, or its events have new numbers
+		first, last = 0, v.Head()
 	case span.GetOneCommand():
 		first, last = span.GetFirst(), span.GetLast()
 	}
-	if span, err = v.SpanAt(last); err != nil {
+	b.first = first
+	if b.events, err = sampleEvents(v, r.Tenant, first, last); err != nil {
 		return err
 	}
-	b.query = statusQuery{Tenant: r.Tenant, Epoch: v.Epoch(), Seq: last, Hash: span.GetHash()}
-	b.events = nil
-	seen := make(map[[3]string]bool)
-	_, _, err = v.EachChange(first-1, func(e *state.Event) bool {
-		if class := [3]string{e.GetTenant(), e.GetIssuer(), e.GetKind()}; e.GetSeq() <= last && !seen[class] {
-			seen[class] = true
-			b.events = append(b.events, e)
-		}
-		return e.GetSeq() < last
-	})
-	if err == nil && len(b.events) == 0 { // another write has done the same, so any of the tenant's kinds may matter
-		b.events, err = sampleKinds(v, r.Tenant)
+	if b.reach, err = listReach(v, r.Tenant); err != nil {
+		return err
 	}
+	for _, e := range b.reach {
+		last = max(last, e.GetSeq())
+	}
+	span, err = v.SpanAt(last)
+	b.query = statusQuery{Tenant: r.Tenant, Epoch: v.Epoch(), Seq: last, Hash: span.GetHash()}
 	return err
 }
 
-// sampleKinds returns one of the tenant's revocations for each kind.
-func sampleKinds(v *state.View, tenant string) (sample []*state.Event, err error) {
-	seen := make(map[string]bool)
-	err = v.EachRevocation("", func(e *state.Event) {
-		if e.GetTenant() == tenant && !seen[e.GetKind()] {
-			seen[e.GetKind()] = true
-			sample = append(sample, e)
+// sampleEvents returns the tenant's last event of each issuer and kind from first to last. If first is 0 or there is
+// none, another write has done the work, so it takes all of the tenant's revocations.
+func sampleEvents(v *state.View, tenant string, first, last uint64) (sample []*state.Event, err error) {
+	add := func(e *state.Event) {
+		if e.GetTenant() != tenant {
+			return
 		}
-	})
+		i := slices.IndexFunc(sample, func(s *state.Event) bool { return s.GetKind() == e.GetKind() && s.GetIssuer() == e.GetIssuer() })
+		if i < 0 {
+			sample = append(sample, e)
+		} else if e.GetSeq() > sample[i].GetSeq() {
+			sample[i] = e
+		}
+	}
+	if first != 0 {
+		_, _, err = v.EachChange(first-1, func(e *state.Event) bool {
+			if e.GetSeq() <= last {
+				add(e)
+			}
+			return e.GetSeq() < last
+		})
+	}
+	if err == nil && len(sample) == 0 {
+		err = v.EachRevocation("", add)
+	}
 	return sample, err
+}
+
+// listReach returns the last event of each sort that the tenant's changes have caused elsewhere, under the number
+// that a gateway must confirm for it.
+func listReach(v *state.View, tenant string) (events []*state.Event, err error) {
+	rows, err := v.Reach(tenant)
+	for _, row := range rows {
+		seq := min(max(row.GetSeq(), resumedAt(v)), v.Head()) // the rows may be newer than the view
+		events = append(events, &state.Event{Seq: seq, Tenant: row.GetTenant(), Issuer: row.GetIssuer(), Kind: row.GetKind()})
+	}
+	return events, err
 }
 
 // resumedAt returns the head from which the cluster went on after it last lost events, or 0.
@@ -270,12 +292,15 @@ func (b *receiptBuilder) judge(ctx context.Context) (settled bool, err error) {
 	settled = len(b.lines) == 0
 	b.complete = settled
 	for _, record := range records {
-		concerned, understood := b.concerns(record)
-		if !concerned || !record.MayAcceptInOutage() {
+		owed := b.dutyOf(record)
+		if !owed.concerned || !record.MayAcceptInOutage() {
 			continue
 		}
 		poll, polled := polls[record.GetId()]
-		line := b.newLine(record, &poll, understood)
+		line := b.newLine(record, &poll, owed)
+		if line.OK && !owed.isNews {
+			continue
+		}
 		if line.Reason == wire.Unconfirmed && !line.FailOpen {
 			line.ClosesAt = b.closesAt(record, later(poll.seenAt, blindUntil))
 			line.LingersUntil = lingersUntil(record, line.ClosesAt)
@@ -336,22 +361,45 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// concerns reports whether the revocation matters to a process, and whether the process understands it. A
-// revocation can reach into other tenants, such as by a shared application or a global key manager.
-func (b *receiptBuilder) concerns(record *state.GatewayInstance) (concerned, understood bool) {
-	gw := caller{tenants: record.GetTenants()}
-	concerned = servesTenant(gw.tenants, b.revocation.Tenant)
-	understood = true
-	for _, e := range b.events {
-		if wire.HasKind(revocationKinds, e.GetKind()) && gw.canSeeEvent(b.view, e) {
-			concerned = true
-			understood = understood && wire.HasKind(record.GetKinds(), e.GetKind())
-		}
-	}
-	return concerned, understood
+// duty is what a receipt needs from one process.
+type duty struct {
+	concerned  bool
+	understood bool   // it enforces every kind of revocation that concerns it
+	seq        uint64 // the event that it must confirm
+	isNews     bool   // the revocation itself concerns it, and not only an earlier change of the tenant
 }
 
-func (b *receiptBuilder) newLine(record *state.GatewayInstance, poll *instanceStatus, understood bool) Confirmation {
+// dutyOf returns what the revocation needs from a process. One of another tenant must confirm only the last event
+// that has reached it from the revocation's tenant.
+func (b *receiptBuilder) dutyOf(record *state.GatewayInstance) duty {
+	gw := caller{tenants: record.GetTenants()}
+	d := duty{understood: true}
+	if servesTenant(gw.tenants, b.revocation.Tenant) {
+		d.concerned, d.isNews, d.seq = true, true, b.query.Seq
+	}
+	for _, e := range slices.Concat(b.events, b.reach) {
+		if !gw.canSeeEvent(b.view, e) {
+			continue
+		}
+		d.concerned, d.seq = true, max(d.seq, e.GetSeq())
+		if wire.HasKind(revocationKinds, e.GetKind()) {
+			d.isNews = d.isNews || e.GetSeq() >= b.first
+			d.understood = d.understood && wire.HasKind(record.GetKinds(), e.GetKind())
+		}
+	}
+	return d
+}
+
+// writtenBy returns a time at which the event with this number had been committed.
+func (b *receiptBuilder) writtenBy(seq uint64) time.Time {
+	span, err := b.view.SpanAt(seq)
+	if err != nil || span == nil {
+		return b.committed
+	}
+	return earlier(b.committed, time.UnixMilli(span.GetWrittenAt()).Add(clockSpread))
+}
+
+func (b *receiptBuilder) newLine(record *state.GatewayInstance, poll *instanceStatus, owed duty) Confirmation {
 	line := Confirmation{Gateway: record.GetGateway(), Instance: record.GetName(), FailOpen: record.GetFailOpen(), Head: poll.Head, MS: -1}
 	gateway, _ := b.view.Gateway(record.GetGateway())
 	line.Name = gateway.GetName()
@@ -359,9 +407,9 @@ func (b *receiptBuilder) newLine(record *state.GatewayInstance, poll *instanceSt
 	switch {
 	case record.GetStatus() == state.InstanceUnknown:
 		line.Reason = wire.UnknownProcesses
-	case !understood && record.MayAccept():
+	case !owed.understood && record.MayAccept():
 		line.Reason = wire.UnsupportedKind
-	case poll.Generation != record.GetGeneration() || !poll.hasAcked(&b.query):
+	case poll.Generation != record.GetGeneration() || !poll.hasAcked(&statusQuery{Epoch: b.query.Epoch, Seq: owed.seq}):
 		line.Reason = wire.Unconfirmed
 	default:
 		if _, ok := b.delays[record.GetId()]; !ok {

@@ -11,6 +11,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/gatewayapi"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/test/testutil/faketime"
@@ -89,6 +91,66 @@ func TestReceiptNamesTheConfirmingGateways(t *testing.T) {
 		got, complete = waitForReceipt(n, "acme", n.mustRevokeClient("acme", "c1"), 5*time.Second)
 		require.Len(t, got, 3, "of another tenant")
 		assert.True(t, complete, "of another tenant")
+	})
+}
+
+func TestReceiptCoversTheTenantsThatEarlierChangesHaveReached(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(n *testServer){
+		"an ID-JAG": func(n *testServer) {
+			kind, id, end := state.IDJAGLink{Provider: "default", Receiver: "acme"}.Row(time.Now().Unix() + 300)
+			n.must(&command.Consume{Tenant: "default", ValueKind: kind, Id: id, ExpiresAt: end})
+			n.mustRevokeClient("default", "web")
+		},
+		"an application that is no longer shared": func(n *testServer) {
+			app := &state.Application{Tenant: "default", Id: "a1", Name: "a1", Owner: "u"}
+			app.Shares = []*state.ApplicationShare{{Tenant: "acme", State: state.ShareActive}}
+			n.must(&command.PutApplication{Application: app})
+			n.must(&command.PutClient{Client: &state.Client{Tenant: "default", Id: "web", Application: "a1"}})
+			n.must(&command.PutApplicationKey{Key: &state.ApplicationKey{
+				Tenant: "default", Application: "a1", Id: "k", KeyManager: state.ResidentKeyManager, KeyType: "PRODUCTION",
+				State: state.KeyCreated, ClientName: "web", ConsumerKey: "web",
+			}})
+			n.must(&command.DeleteApplication{Tenant: "default", Id: "a1"})
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			faketime.Run(t, func(t *testing.T) {
+				n := startServer(newTestEnv(t), options{})
+				n.mustCreateTenant("acme")
+				n.mustCreateTenant("globex")
+				reached := n.mustCreateGateway("g1", "acme")
+				n.pollHead(reached, "instance=reached")
+				n.pollHead(n.mustCreateGateway("g2", "globex"), "instance=unrelated")
+				change(n)
+				revokeToken := func(id string) uint64 {
+					return n.must(&command.Revoke{Tenant: "default", TargetKind: "token", Target: id, ExpiresAt: time.Now().Unix() + 99}).Seq
+				}
+				n.assertMissing(0, "reached unconfirmed")
+				n.assertMissing(revokeToken("t1"), "reached unconfirmed")
+
+				n.pollHead(reached, "instance=reached")
+				assert.Empty(t, n.assertMissing(revokeToken("t2")), "it need not confirm what has not reached it")
+				assert.Len(t, n.assertMissing(0), 1)
+			})
+		})
+	}
+}
+
+func TestReceiptCoversAllTenantsAfterAGlobalKeyManagerIsDisabled(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		n := startServer(newTestEnv(t), options{})
+		n.mustCreateTenant("acme")
+		manager := func(disabled bool) *state.KeyManager {
+			return &state.KeyManager{Tenant: "default", Name: "okta", Type: "okta", Issuer: "https://okta", Global: true, Disabled: disabled}
+		}
+		generation := n.must(&command.PutKeyManager{KeyManager: manager(false)}).Generation
+		n.pollHead(n.mustCreateGateway("g1", "acme"), "instance=edge")
+		n.assertMissing(0)
+		n.must(&command.PutKeyManager{KeyManager: manager(true), Expect: generation})
+		n.assertMissing(0, "edge unconfirmed")
 	})
 }
 

@@ -397,6 +397,13 @@ func TestIDJAGBetweenTenants(t *testing.T) {
 		expectTokenError(s.web(), user+": the refresh token", "invalid_request", idJAGForm(c.refresh, "audience", acme.BaseURL))
 	}
 	checkIDJAGsOfAgents(s, s.forTenant("acme"), edge)
+	for _, tenant := range []string{"acme", "globex"} {
+		silent := s.create("gateways", jsonObject{"name": tenant, "tenants": []string{tenant}})
+		s.As("Bearer "+text(silent, "credential")).Await(200, "GET", "/gateway/v1/revocations?since=0&instance=of-"+tenant, nil)
+	}
+	receipt := s.Expect(200, "GET", "/admin/v1/receipt?timeout=1ms", nil)
+	assert.Contains(t, receipt.Body, "of-acme")
+	assert.NotContains(t, receipt.Body, "of-globex")
 	assert.True(t, isActive(alice.token), "the stop of an agent has ended the token of another client")
 	acme.Expect(200, "POST", "/oauth2/token", assertionForm(alice.jag))
 	s.Expect(200, "POST", "/admin/v1/revocations", jsonObject{"client_id": "web"})
