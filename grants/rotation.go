@@ -102,13 +102,16 @@ func (p *Pipeline) checkRefreshToken(ctx context.Context, v *state.View, x *toke
 	}
 	isInGrace := sealed != nil && x.arrivedAt < graceUntil
 	isUnanswered := r.family.GetUnconfirmed() && bytes.Equal(r.hash[:], r.family.GetPrevious())
-	if !isInGrace && !isUnanswered {
-		if x.in.inOutage {
-			return errRefresh.Because("the refresh token was reused after its rotation")
-		}
-		if err := p.reportReuse(ctx, r); err != nil {
+	if isInGrace || isUnanswered {
+		if err := r.findCurrent(v); !errors.Is(err, errOvertaken) {
 			return err
 		}
+	}
+	if x.in.inOutage {
+		return errRefresh.Because("the refresh token was reused after its rotation")
+	}
+	if err := p.reportReuse(ctx, r); err != nil {
+		return err
 	}
 	return r.findCurrent(v)
 }
@@ -127,7 +130,9 @@ func (p *Pipeline) reportReuse(ctx context.Context, r *rotation) error {
 
 var errRefreshReused = errRefresh.Because("the refresh token was reused after its rotation, so its grant is now revoked")
 
-var errOvertaken = oauth.InvalidGrant.With("the refresh token has been replaced several times; use the newest one, which stays valid")
+// errOvertaken means that the current token is out of reach. That counts as reuse, or a thief could shake off the
+// owner by rotating fast.
+var errOvertaken = errRefresh.Because("the refresh token has been replaced too often")
 
 // findCurrent sets r.current. Each token opens its successor, so only the holder of a genuine token gets there.
 func (r *rotation) findCurrent(v *state.View) error {

@@ -95,16 +95,14 @@ func TestEveryGenerationInItsGraceGetsTheCurrentToken(t *testing.T) {
 	w.expectReuseToRevoke(first, chain[20]) // neither its retry nor later rotations gave the first more time
 }
 
-func TestATokenFarBehindInItsGraceEndsNothing(t *testing.T) {
+func TestRotatingFastDoesNotShakeOffTheOwner(t *testing.T) {
 	t.Parallel()
 	w, first := newRefreshEnv(t, 60)
 	current := first
 	for range 300 {
 		current = w.mustRefresh(current)
 	}
-	_, err := w.tryRefresh(first)
-	require.ErrorContains(t, err, "use the newest one")
-	w.mustRefresh(current)
+	w.expectReuseToRevoke(first, current)
 }
 
 func TestAFailedRefreshCanBeRetriedLongAfterTheGrace(t *testing.T) {
