@@ -24,6 +24,7 @@ type jwk struct {
 	N      string   `json:"n,omitempty"`
 	E      string   `json:"e,omitempty"`
 	Chain  []string `json:"x5c,omitempty"`
+	SHA1   string   `json:"x5t,omitempty"`
 	Thumbs string   `json:"x5t#S256,omitempty"`
 }
 
@@ -43,10 +44,37 @@ func decodeJWKSet(document []byte) (set jwkSet, err error) {
 	for _, text := range raw.Keys {
 		var key jwk
 		if json.Unmarshal(text, &key) == nil {
-			set.Keys = append(set.Keys, key)
+			set.Keys = append(set.Keys, key.publicPart())
 		}
 	}
 	return set, err
+}
+
+// publicPart returns the members that are known to be public for the key's type. Of an unknown type, only the labels
+// stay, so that a warning can name the key.
+func (k jwk) publicPart() jwk {
+	public := jwk{Type: k.Type, Use: k.Use, Ops: k.Ops, Alg: k.Alg, ID: k.ID, Curve: k.Curve}
+	switch k.Type {
+	case "RSA":
+		public.N, public.E = k.N, k.E
+	case "EC":
+		public.X, public.Y = k.X, k.Y
+	case "OKP":
+		public.X = k.X
+	default:
+		return public
+	}
+	public.Chain, public.SHA1, public.Thumbs = k.Chain, k.SHA1, k.Thumbs
+	return public
+}
+
+// PublicKeySet returns what may be stored of a JWK set that verify.ImportJWKS has accepted.
+func PublicKeySet(document []byte) ([]byte, error) {
+	set, err := decodeJWKSet(document)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(set)
 }
 
 // jwkSet decodes the client's JWKS. The result is empty if the client has no valid JWKS.

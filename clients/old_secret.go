@@ -58,6 +58,10 @@ func (a *Authenticator) verifySlowHash(ctx context.Context, v *state.View, clien
 				return false, err
 			}
 			if isCorrect {
+				// Only now can it be seen whether the hash was made from a replaced secret.
+				if isRetired, err := a.cfg.Keys.isRetired(v, client, Secret{Text: secret}, s.GetId()); isRetired || err != nil {
+					return false, err
+				}
 				c.secretID = s.GetId()
 				a.replaceSlowHash(ctx, v, client, i, secret)
 				return true, nil

@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -10,6 +11,7 @@ import (
 // generates a secret, applying it again changes nothing either.
 type SecretChange struct {
 	// Chosen becomes the current secret, unless it is that already. The current one then becomes the previous one.
+	// A secret that has been replaced is refused.
 	Chosen Secret
 	// Generate asks for a new secret if none is chosen.
 	Generate bool
@@ -64,6 +66,9 @@ func (r *Registry) changeSecrets(v *state.View, m generator, c *state.Client, ch
 		c.Secrets = nil
 		return "", nil
 	}
+	if err := r.cfg.Keys.checkNotRetired(v, c, change.Chosen); err != nil {
+		return "", err
+	}
 	before := currentSecret(c)
 	generated, err := r.rotateIfNeeded(v, m, c, change)
 	if err != nil {
@@ -109,6 +114,31 @@ func (r *Registry) rotateIfNeeded(v *state.View, m generator, c *state.Client, c
 		return "", nil
 	}
 	return secret, nil
+}
+
+var errRetired = fieldErrorf("client_secret", "this secret has been replaced, and never becomes valid again; send the current one or a new one")
+
+// checkNotRetired returns errRetired if a client with the tenant and ID of c has replaced the secret.
+func (k Keys) checkNotRetired(v *state.View, c *state.Client, secret Secret) error {
+	if isCurrent, err := k.isStoredAs(v, secret, currentSecret(c)); isCurrent || err != nil || secret == (Secret{}) {
+		return err
+	}
+	isRetired, err := k.isRetired(v, c, secret, "")
+	if isRetired {
+		return errRetired
+	}
+	return err
+}
+
+// isRetired reports whether the secret is among the replaced ones of c, except for the one with the given ID.
+func (k Keys) isRetired(v *state.View, c *state.Client, secret Secret, except string) (bool, error) {
+	retired, err := v.RetiredSecrets(cmp.Or(c.GetSharedBy(), c.GetTenant()), c.GetId())
+	for _, row := range retired {
+		if isSame, err := k.isStoredAs(v, secret, row); isSame && row.GetId() != except || err != nil {
+			return isSame, err
+		}
+	}
+	return false, err
 }
 
 // describeSecrets says which secrets of c work at now, in Unix milliseconds.

@@ -140,22 +140,35 @@ func (a *api) makeCredential(r *request, id string, in *gatewayMembers) (shown s
 	case !chosenCredential.MatchString(in.Credential):
 		return "", hash, invalidField("credential", "32 to 200 random characters are needed, as from 'openssl rand -hex 32'")
 	}
-	isTaken := false
+	var refusal error
+	isCurrent := false // it may be retired under an older version of the key
 	err = a.Shared.ForEachVersion(r.view, tokens.KeyHash, func(_ uint32, key *seal.Key) bool {
 		hash := seal.Hash(key, []byte(in.Credential))
-		g, isGateway := r.view.GatewayByCredential(hash)
-		_, isAdmin := r.view.AdminToken(hash)
-		isTaken = isAdmin || isGateway && g.GetId() != id
-		return !isTaken
+		g, _ := r.view.GatewayByCredential(hash)
+		isCurrent, refusal = g.GetId() == id, cmp.Or(refusal, checkUnused(r.view, hash))
+		return !isCurrent
 	})
-	if err != nil || isTaken {
-		return "", hash, cmp.Or(err, conflictError("conflict", "credential", "this credential is in use already; choose another"))
+	if err != nil || refusal != nil && !isCurrent {
+		return "", hash, cmp.Or(err, refusal)
 	}
 	key, err := a.Shared.NewestKey(r.view, tokens.KeyHash)
 	if err != nil {
 		return "", hash, err
 	}
 	return "", seal.Hash(key, []byte(in.Credential)), nil
+}
+
+// checkUnused refuses the hash of a credential that is in use or has been replaced.
+func checkUnused(v *state.View, hash [32]byte) error {
+	_, isGateway := v.GatewayByCredential(hash)
+	if _, isAdmin := v.AdminToken(hash); isAdmin || isGateway {
+		return conflictError("conflict", "credential", "this credential is in use already; choose another")
+	}
+	isRetired, err := v.IsRetiredCredential(hash)
+	if isRetired {
+		return invalidField("credential", "this credential has been replaced, and never becomes valid again; send the current one or a new one")
+	}
+	return err
 }
 
 // pathGateway returns the gateway whose ID or name is in the path.

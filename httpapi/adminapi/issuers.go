@@ -185,6 +185,13 @@ func (a *api) checkIssuerRecord(r *request, i *state.TrustedIssuer, own string, 
 	if err := issuers.Check(i, own, a.OutboundURL); err != nil {
 		return err
 	}
+	if len(i.GetJwks()) > 0 {
+		public, err := clients.PublicKeySet(i.GetJwks())
+		if err != nil {
+			return validation.Errorf("jwks", "%v", err)
+		}
+		i.Jwks = public
+	}
 	if err := cmp.Or(issuers.CheckName(r.view, i), issuers.CheckClients(r.view, i)); err != nil {
 		return err
 	}

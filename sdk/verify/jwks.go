@@ -55,16 +55,18 @@ func (s *scanner) readJWK(j *jwk) bool {
 	})
 }
 
-// isSecretMember reports whether a JWK member holds a private or symmetric key (RFC 7518 §6).
+// isSecretMember reports whether a JWK member holds a private or symmetric key (RFC 7518 §6, RFC 9964).
 func isSecretMember(name string) bool {
 	switch name {
-	case "d", "p", "q", "dp", "dq", "qi", "oth", "k":
+	case "d", "p", "q", "dp", "dq", "qi", "oth", "k", "priv":
 		return true
 	}
 	return false
 }
 
-var jwkNames = []string{"kty", "use", "key_ops", "alg", "kid", "crv", "x", "y", "n", "e", "d", "p", "q", "dp", "dq", "qi", "oth", "k"}
+var jwkNames = []string{
+	"kty", "use", "key_ops", "alg", "kid", "crv", "x", "y", "n", "e", "d", "p", "q", "dp", "dq", "qi", "oth", "k", "priv",
+}
 
 func (s *scanner) keyOps(j *jwk) bool {
 	j.cannotVerify, j.cannotEncrypt = true, true

@@ -2,7 +2,9 @@ package api
 
 import (
 	"crypto/rand"
+	"crypto/sha256"
 	"crypto/x509"
+	"encoding/hex"
 	"encoding/json"
 	"encoding/pem"
 	"net/url"
@@ -177,6 +179,7 @@ func TestEveryDoorRotatesToAChosenSecret(t *testing.T) {
 		assert.Subset(t, shown, object{"client_secret_expires_at": float64(end), "previous_secret_valid": true})
 		assert.Contains(t, shown, "previous_secret_expires_at")
 		s.RequestToken("", id, first, "")
+		assert.Contains(t, s.Expect(400, door.method, "/admin/v1/"+door.path, object{"client_secret": first}).Body, "has been replaced")
 
 		shown = s.Expect(200, "PATCH", path, `{"previous_secret_keep":0,"client_secret_expires_at":null}`).JSON
 		assert.NotContains(t, shown, "previous_secret_valid")
@@ -185,6 +188,46 @@ func TestEveryDoorRotatesToAChosenSecret(t *testing.T) {
 		s.RequestToken("", id, storeSecret, "")
 	}
 	assert.NotContains(t, s.Expect(200, "GET", "/admin/v1/audit/export", nil).Body, storeSecret)
+}
+
+func TestAReplacedSecretNeverReturns(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	const path = "/admin/v1/clients/app"
+	old := object{"client_id": "app", "client_secret": storeSecret}
+	s.create("clients", old)
+	for range 3 {
+		s.Expect(200, "POST", path+"/secret", object{"keep": 0})
+	}
+	digest := sha256.Sum256([]byte(storeSecret))
+	s.Expect(400, "PUT", path, old)
+	s.Expect(400, "PATCH", path, object{"client_secret_sha256": hex.EncodeToString(digest[:])})
+	hash, err := bcrypt.GenerateFromPassword([]byte(storeSecret), bcrypt.MinCost)
+	require.NoError(t, err)
+	s.Expect(200, "PATCH", path, object{"client_secret_hash": string(hash)})
+	s.AsClient("app", storeSecret).Expect(401, "POST", "/oauth2/token", ownTokenForm)
+
+	s.Expect(204, "DELETE", path, nil)
+	s.Expect(400, "POST", "/admin/v1/clients", old)
+}
+
+func TestOnlyThePublicPartOfAKeySetIsStored(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	const seed = "c2VlZC1vZi1hLXByaXZhdGUta2V5"
+	var set struct{ Keys []object }
+	require.NoError(t, json.Unmarshal(testproof.New(t).JWKS(t, "k1"), &set))
+	public := set.Keys[0]
+	for kind, name := range map[string]string{"trusted-issuers": "issuer", "clients": "client_name"} {
+		with := func(key object) object {
+			return object{name: "https://idp.example", "jwks": object{"keys": []any{public, key}, "note": seed}}
+		}
+		refusal := s.Expect(400, "POST", "/admin/v1/"+kind, with(object{"kty": "AKP", "alg": "ML-DSA-44", "pub": "AA", "priv": seed}))
+		assert.Contains(t, refusal.Body, "leaked", kind)
+		s.create(kind, with(object{"kty": "future", "kid": "next", "seed": seed, "x": seed}))
+		assert.NotContains(t, s.Expect(200, "GET", "/admin/v1/"+kind, nil).Body, seed, kind)
+	}
+	assert.NotContains(t, s.Expect(200, "GET", "/admin/v1/audit/export", nil).Body, seed)
 }
 
 func TestASlowHashIsRecognizedAfterItsFirstUse(t *testing.T) {

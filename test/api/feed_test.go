@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
@@ -30,6 +31,12 @@ func TestCredentialForRevocationsReadsNothingElse(t *testing.T) {
 	} {
 		service.Await(403, "GET", "/gateway/v1/"+path, nil)
 	}
+	const ghost = "/gateway/v1/revocations?since=0&instance=ghost"
+	service.Await(400, "GET", ghost, nil)
+	service.Await(400, "GET", ghost, nil, wire.HeaderFailMode, "open", wire.HeaderBound, "1000")
+	service.Await(400, "GET", ghost, nil, wire.HeaderFailMode, "closed", wire.HeaderBound, "86400001")
+	assert.NotContains(t, f.Expect(200, "GET", "/admin/v1/gateways", nil).Body, "ghost")
+	service.Await(200, "GET", ghost, nil, wire.HeaderFailMode, "closed", wire.HeaderBound, "1000")
 	service.Await(403, "GET", "/internal/data/v1/keymanagers", nil)
 	service.Await(403, "POST", "/gateway/v1/introspect", "token=x")
 	service.Await(403, "POST", "/gateway/v1/usage", object{})
@@ -47,6 +54,9 @@ func TestChosenGatewayCredentialCanBeReplaced(t *testing.T) {
 	f.Await(400, "PATCH", "/admin/v1/gateways/orders", object{"credential": second, "revocations_only": false})
 	f.Await(412, "PATCH", "/admin/v1/gateways/orders", object{"credential": second}, "If-Match", `"1"`)
 	f.Await(200, "PATCH", "/admin/v1/gateways/orders", object{"credential": second})
+	f.Await(200, "PATCH", "/admin/v1/gateways/orders", object{"credential": second})
+	f.Await(400, "PATCH", "/admin/v1/gateways/orders", object{"credential": first})
+	f.Await(400, "POST", "/admin/v1/gateways", object{"name": "other", "credential": first})
 	f.As("Bearer "+first).Await(401, "GET", feedRequest, nil)
 	f.As("Bearer "+second).Await(403, "GET", "/gateway/v1/apis", nil)
 	assert.NotContains(t, f.Await(200, "GET", "/admin/v1/audit", nil).Body, second)
