@@ -210,7 +210,7 @@ func newReader(r io.Reader) (*reader, error) {
 		return nil, fmt.Errorf("%w: it does not start with a snapshot header", ErrSnapshot)
 	}
 	if head[6] < snapMagic[6] {
-		return nil, fmt.Errorf("%w: it was made by %w", ErrSnapshot, command.ErrUnreleased)
+		return nil, fmt.Errorf("it was made by %w", command.ErrUnreleased)
 	}
 	if string(head[:8]) != snapMagic {
 		return nil, fmt.Errorf("%w: form %d is unknown to this binary: start a newer one", ErrSnapshot, head[6])

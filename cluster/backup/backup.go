@@ -53,7 +53,7 @@ func describe(h fsm.Header) Backup {
 	return Backup{Cluster: h.Cluster, TakenAt: time.UnixMilli(h.TakenAt).UTC()}
 }
 
-// Verify reads a whole snapshot and checks its checksum. The result has no Location. An error wraps fsm.ErrSnapshot.
+// Verify reads a whole snapshot and checks its checksum. The result has no Location. Damage is fsm.ErrSnapshot.
 func Verify(r io.Reader) (Backup, error) {
 	var size byteCounter
 	header, _, err := fsm.InspectSnapshot(io.TeeReader(r, &size))
