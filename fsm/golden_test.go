@@ -283,8 +283,8 @@ func goldenCases() []goldenCase {
 		{name: "disallow_documents", after: "bootstrap term_start allow_documents put_document_client", make: documentTenant(3)},
 		{name: "record_uses", after: "bootstrap put_client", make: useOf("app", t0, "s1", t0)},
 		{name: "use_client", after: "bootstrap open_registration register_without_token", make: &command.UseClient{
-Tenant: "default", Id: "own", Until: seconds(86_400),
-}},
+			Tenant: "default", Id: "own", Until: seconds(86_400),
+		}},
 		{name: "expire_unused", after: "bootstrap open_registration register_without_token clock_far", make: &command.Expire{UpTo: t0 + 86_400_000, Limit: 100}},
 		{
 			name: "delete_initial_access_token", after: "bootstrap put_initial_access_token",

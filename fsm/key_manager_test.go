@@ -37,7 +37,7 @@ func keyManager(name string) *state.KeyManager {
 		Tenant: "default", Name: name, DisplayName: "Okta", Type: "oidc", Issuer: "https://" + name + ".example",
 		FurtherIssuers: []string{"https://" + name + ".example/v2"},
 		Endpoints:      &state.KeyManagerEndpoints{Token: "https://" + name + ".example/token"}, GrantTypes: []string{"client_credentials"},
-		Registration: true,
+		Registration:  true,
 		TokenHandling: []*state.TokenHandling{{Order: 1, Kind: "reference", Value: name + "_"}},
 		Connection: []*state.ConnectorSetting{
 			{Name: "client_id", Values: []string{"keyraft"}}, {Name: "client_secret", Sealed: []byte("sealed")},
@@ -49,7 +49,7 @@ func api(name, manager string, id uint64) *state.API {
 	return &state.API{Tenant: "default", Name: name, Version: "v1", Context: "/" + name,
 		KeyManagers: []*state.KeyManagerRef{{Name: manager, Id: id}, {Name: "resident"}},
 		Audience:    []string{"https://orders.example"}, AudienceAccess: &state.AudienceAccess{All: true},
-		Resources:   []*state.APIResource{{Method: "GET", Path: "/{id}", Scopes: []string{"read"}}}}
+		Resources: []*state.APIResource{{Method: "GET", Path: "/{id}", Scopes: []string{"read"}}}}
 }
 
 // TestIssuerBelongsToOneKeyManagerPerTenant checks that an issuer is unique among a tenant's own and global key
