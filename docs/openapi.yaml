@@ -4207,6 +4207,36 @@ paths:
             application/json:
               schema: {$ref: '#/components/schemas/Revocation'}
         <<: *read-problems
+  /admin/v1/revocations/lift:
+    post:
+      operationId: liftRevocation
+      tags: [Tokens]
+      summary: Accept a key manager's tokens without iat again after a revocation
+      description: |-
+        A token without `iat` does not show whether it is older than a revocation, so the revocation blocks later ones too.
+        This lifts that block, also for the old tokens without `iat`. Tokens with `iat` stay revoked, and a new revocation
+        blocks again. What counts in all tenants can be lifted only by an operator in the tenant `default`.
+        404 means that the tenant has no such revocation.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/WaitGateways'
+        - $ref: '#/components/parameters/Timeout'
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/LiftRequest'}
+      responses:
+        '200':
+          description: Lifted
+          headers: *no-store
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Revocation'}
+            text/event-stream: {schema: {type: string}}
+        <<: *create-problems
   /admin/v1/revocations/preview:
     post:
       operationId: previewRevocation
@@ -9675,7 +9705,10 @@ components:
               jwks: {type: object, description: The public keys of a third-party key manager}
               pinned: {type: boolean, description: 'The keys have no kid, so any of them may have signed a token'}
               consumer_key_claim: {type: string}
+              subject_claim: {type: string}
               scopes_claim: {type: string}
+              max_token_lifetime: {type: integer, format: int64, description: 'Seconds. Refuse a token that lives longer'}
+              tokens_after: {type: integer, format: int64, description: Refuse a token whose iat is at or before this time}
               further_claims:
                 type: object
                 description: Other claims in which the vendor names the client, the subject or scopes. A revocation of any of these names applies to the token
@@ -9770,7 +9803,7 @@ components:
         scope: {type: string}
         aud: {type: array, items: {type: string}}
         jti: {type: string, description: The ID that identifies this token in revocations}
-        derived_from: {type: array, items: {type: string}, description: 'Further targets by which the token can be revoked, each as `kind:target`. `client:*` means that the token names no client, so a revocation of any client of its key manager applies'}
+        derived_from: {type: array, items: {type: string}, description: 'Further targets by which the token can be revoked, each as `kind:target`. They include the classes of tokens that the gateway protocol describes'}
         iat: {type: integer, format: int64}
         nbf: {type: integer, format: int64}
         exp: {type: integer, format: int64}
@@ -10848,10 +10881,30 @@ components:
         api_key: {type: string, description: 'Revokes an API key, identified by its ID or its text. `token` accepts the text too'}
         key_id: {type: string, description: Revokes all tokens signed with this key}
         root: {type: string, description: 'Revokes all tokens in a delegation tree, identified by the jti of its first token'}
-        all: {type: boolean, description: 'Revokes everything in the tenant. All users must sign in again, and all clients need new tokens'}
+        all: {type: boolean, description: 'Revokes everything in the tenant, at every key manager or only at `key_manager`. All users must sign in again, and all clients need new tokens'}
         issued_before: {type: integer, format: int64, minimum: 0, description: Limits the revocation to tokens issued (iat) and sessions started at or before this time}
-        key_manager: {type: string, description: 'The key manager that the token, client or subject belongs to. Gateways then reject the matching tokens. Defaults to the built-in key manager'}
+        key_manager: {type: string, description: 'The key manager that the token, client or subject belongs to; by default the built-in one. At a global key manager, the revocation counts in this tenant, or in all if an operator sends it in the tenant `default`'}
       additionalProperties: false
+    LiftRequest:
+      type: object
+      description: The key manager, and exactly one target
+      required: [key_manager]
+      properties:
+        key_manager: {type: string}
+        client_id: {type: string}
+        subject: {type: string}
+        all: {type: boolean, description: Lifts the revocation of all tokens of the key manager}
+      additionalProperties: false
+    Ending:
+      type: object
+      required: [key_manager, kind]
+      properties:
+        key_manager: {type: string}
+        kind: {type: string, enum: [token, client, subject, all, no_client, nobody], description: '`no_client` stands for the tokens that name no client, and `nobody` for those that name no subject either'}
+        target: {type: string}
+        all_tenants: {type: boolean, description: It counts in every tenant that uses this global key manager}
+        reason: {type: string, enum: [key_manager_gone, no_client_claim, no_subject_claim], description: Why the tokens stay valid}
+        detail: {type: string, description: What to do about that}
     Revocation:
       type: object
       required: [seq, head]
@@ -10859,8 +10912,11 @@ components:
         seq: {type: integer, format: int64, description: Position in the event log. The revocation covers tokens issued at a lower head}
         head: {type: integer, format: int64}
         found: {$ref: '#/components/schemas/Found'}
+        ended: {type: array, items: {$ref: '#/components/schemas/Ending'}, description: What ends at other key managers}
+        not_ended: {type: array, items: {$ref: '#/components/schemas/Ending'}, description: What cannot be ended there. A receipt is then not complete}
+        warnings: {type: array, items: {type: string}}
         receipt: {type: array, items: {$ref: '#/components/schemas/Confirmation'}}
-        complete: {type: boolean, description: "Every recorded gateway process has confirmed the revocation, has signed off or has closed"}
+        complete: {type: boolean, description: "Every recorded gateway process has confirmed the revocation, has signed off or has closed, and `not_ended` is empty"}
     Confirmation:
       type: object
       required: [gateway, head, ms, ok, fail_mode]
@@ -10910,6 +10966,9 @@ components:
         users: {$ref: '#/components/schemas/Party'}
         sessions: {type: integer, description: The user's sessions that would end}
         refresh_tokens: {type: integer, description: Refresh tokens that would be revoked}
+        ended: {type: array, items: {$ref: '#/components/schemas/Ending'}, description: What ends at other key managers}
+        not_ended: {type: array, items: {$ref: '#/components/schemas/Ending'}, description: What cannot be ended there. A receipt is then not complete}
+        warnings: {type: array, items: {type: string}}
         complete: {type: boolean, description: 'If false, the actual numbers may be higher'}
     Party:
       type: object
@@ -11168,6 +11227,7 @@ components:
       properties:
         type: {type: string, description: 'The connector type, which determines the claims that contain the client and scopes'}
         consumer_key_claim: {type: string}
+        subject_claim: {type: string}
         scopes_claim: {type: string}
         claim_mappings: {type: array, items: {$ref: '#/components/schemas/ClaimMapping'}}
         claims: {type: object, additionalProperties: true, description: The payload of a token}
@@ -11231,8 +11291,10 @@ components:
             kind: {type: string, enum: [pem, jwks]}
             value: {type: string, description: 'Certificates or public keys, or the URL of the key set'}
         grant_types: {type: array, maxItems: 100, items: {type: string}, description: Grant types that developers can choose. Defaults to all}
-        consumer_key_claim: {type: string, description: The claim that contains the client ID. The default depends on the connector}
+        consumer_key_claim: {type: string, description: 'The claim that contains the client ID. The default depends on the connector. `none` says that the tokens name no client'}
+        subject_claim: {type: string, description: 'The claim that contains the subject. The default is `sub`, or else `username`. `none` says that the tokens name no user'}
         scopes_claim: {type: string, description: The claim that contains the scopes. The default depends on the connector}
+        max_token_lifetime: {$ref: '#/components/schemas/Lifetime', description: 'Tokens that live longer are refused, so that none outlives its revocation. The default is 30 days'}
         claim_mappings: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimMapping'}}
         token_handling:
           type: array
@@ -11286,8 +11348,10 @@ components:
             kind: {type: string, enum: [pem, jwks]}
             value: {type: string, description: 'Certificates or public keys, or the URL of the key set'}
         grant_types: {type: array, maxItems: 100, items: {type: string}, description: Grant types that developers can choose. Defaults to all}
-        consumer_key_claim: {type: string, description: The claim that contains the client ID. The default depends on the connector}
+        consumer_key_claim: {type: string, description: 'The claim that contains the client ID. The default depends on the connector. `none` says that the tokens name no client'}
+        subject_claim: {type: string, description: 'The claim that contains the subject. The default is `sub`, or else `username`. `none` says that the tokens name no user'}
         scopes_claim: {type: string, description: The claim that contains the scopes. The default depends on the connector}
+        max_token_lifetime: {$ref: '#/components/schemas/Lifetime', description: 'Tokens that live longer are refused, so that none outlives its revocation. The default is 30 days'}
         claim_mappings: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimMapping'}}
         token_handling:
           type: array
@@ -11341,8 +11405,10 @@ components:
             kind: {type: string, enum: [pem, jwks]}
             value: {type: string, description: 'Certificates or public keys, or the URL of the key set'}
         grant_types: {type: array, maxItems: 100, items: {type: string}, description: Grant types that developers can choose. Defaults to all}
-        consumer_key_claim: {type: string, description: The claim that contains the client ID. The default depends on the connector}
+        consumer_key_claim: {type: string, description: 'The claim that contains the client ID. The default depends on the connector. `none` says that the tokens name no client'}
+        subject_claim: {type: string, description: 'The claim that contains the subject. The default is `sub`, or else `username`. `none` says that the tokens name no user'}
         scopes_claim: {type: string, description: The claim that contains the scopes. The default depends on the connector}
+        max_token_lifetime: {$ref: '#/components/schemas/Lifetime', description: 'Tokens that live longer are refused, so that none outlives its revocation. The default is 30 days'}
         claim_mappings: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimMapping'}}
         token_handling:
           type: array

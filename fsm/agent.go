@@ -297,7 +297,7 @@ func (s step) stopUserAgents(c *command.StopUserAgents) (r command.Result, err e
 	for _, subject := range subjects {
 		s.recordRevocation(&state.Event{
 			Tenant: c.GetTenant(), Kind: state.LinkKind, Target: state.StopLink(subject),
-			IssuedBefore: max(now, 1), ExpiresAt: now + foreignTokenLifetime,
+			IssuedBefore: max(now, 1), ExpiresAt: now + state.DefaultForeignLifetime,
 		})
 		until := max(c.GetRevokeUntil(), now+state.DefaultLifetime) + state.RevocationGrace
 		if r.Seq, err = s.revokeAll(&state.Event{Tenant: c.GetTenant(), Kind: "subject", Target: subject, ExpiresAt: until}); err != nil {

@@ -21,9 +21,6 @@ const (
 	maxPendingChanges = 5000
 	// maxID limits the length of application and key IDs, which are combined in storage keys.
 	maxID = 64
-	// foreignTokenLifetime is how long the revocation of a third-party client lasts, in seconds. The real
-	// lifetime of its tokens is unknown.
-	foreignTokenLifetime = 30 * 86_400
 )
 
 // putApplication creates or replaces an application. If the application is shared with other tenants, it also
@@ -82,9 +79,10 @@ func (s step) storeApplication(old, next *state.Application) (command.Result, er
 	var shared []*state.Client
 	var among [][]string
 	tenants, before := next.ActiveShares(), old.ActiveShares()
+	var keys []*state.ApplicationKey
 	if !slices.Equal(tenants, before) {
-		keys, err := s.ApplicationKeys(next.GetTenant(), next.GetId())
-		if err != nil {
+		var err error
+		if keys, err = s.ApplicationKeys(next.GetTenant(), next.GetId()); err != nil {
 			return command.Result{}, err
 		}
 		for _, k := range keys {
@@ -108,9 +106,19 @@ func (s step) storeApplication(old, next *state.Application) (command.Result, er
 	}
 	next.Generation, next.UpdatedAt = s.index, s.now
 	s.PutApplication(old, next)
+	var seq uint64
+	for _, tenant := range before {
+		if t, _ := s.Tenant(tenant); t == nil || t.GetDeletion() != nil || slices.Contains(tenants, tenant) {
+			continue
+		}
+		ended, err := s.endElsewhere(&state.Principal{Tenant: tenant, Keys: keys}, 0, 0)
+		if err != nil {
+			return command.Result{}, err
+		}
+		seq = max(seq, ended)
+	}
 	// Only new shares count as accepted. Existing tenants have not seen a client that was recreated since.
 	accepted := slices.DeleteFunc(tenants, func(tenant string) bool { return slices.Contains(before, tenant) })
-	var seq uint64
 	for i, client := range shared {
 		seq = max(seq, s.shareClient(client, next.GetId(), among[i], accepted))
 	}
@@ -144,7 +152,13 @@ func (s step) deleteApplication(c *command.DeleteApplication) (command.Result, e
 	if !s.canQueueChanges(c.GetTenant(), len(keys)) {
 		return reject(command.NotReady)
 	}
-	seq := s.revokeDeletedApplication(old, keys, c.GetByDeveloper())
+	p := old.AsPrincipal(c.GetTenant(), keys)
+	p.IsDeleted, p.ByAdmin = true, !c.GetByDeveloper()
+	seq, err := s.endElsewhere(p, 0, 0)
+	if err != nil {
+		return command.Result{}, err
+	}
+	seq = max(seq, s.revokeDeletedApplication(old, keys, c.GetByDeveloper()))
 	for _, k := range keys {
 		dropped, err := s.dropKey(k)
 		if err != nil {

@@ -138,13 +138,21 @@ func (s step) deleteApplicationKey(c *command.DeleteApplicationKey) (command.Res
 	if !s.canQueueChanges(c.GetTenant(), 1) {
 		return reject(command.NotReady)
 	}
+	p := &state.Principal{Tenant: c.GetTenant(), IsDeleted: true, ByAdmin: !c.GetByDeveloper()}
+	if !old.GetMapped() { // a linked client is only unlinked
+		p.Keys = []*state.ApplicationKey{old}
+	}
+	ended, err := s.endElsewhere(p, 0, 0)
+	if err != nil {
+		return command.Result{}, err
+	}
 	seq, err := s.dropKey(old)
-	return command.Result{Seq: seq}, err
+	return command.Result{Seq: max(seq, ended)}, err
 }
 
 // dropKey removes k, the record that links an application to an OAuth client. It also deletes the client
-// (later, if on an external server) and revokes its tokens. An imported client is only unlinked from the
-// application. It returns the sequence number of the revocation event, or 0 if there is none.
+// (later, if on an external server), and revokes its tokens if they are Keyraft's. An imported client is only
+// unlinked from the application. It returns the sequence number of the revocation event, or 0 if there is none.
 func (s step) dropKey(k *state.ApplicationKey) (seq uint64, err error) {
 	s.removeKeyRow(k)
 	client, resident := s.residentClient(k)
@@ -159,10 +167,8 @@ func (s step) dropKey(k *state.ApplicationKey) (seq uint64, err error) {
 		next.UpdatedAt = s.now
 		s.PutClient(next)
 		return s.shareClient(next, "", nil, nil), nil
-	case k.GetKeyManagerId() == 0 || k.GetMapped():
-		return 0, nil
 	}
-	return s.revokeForeignClient(k, 0)
+	return 0, nil
 }
 
 // removeKeyRow deletes an application key and any change queued for it. If the key's OAuth client was created

@@ -131,7 +131,7 @@ func TestDeletingAnApplicationEndsAll(t *testing.T) {
 	_, isRevoked := v.IsRevoked("default", m.GetIssuer(), "client", "k1", 0, 0)
 	assert.True(t, isRevoked, "the tokens of the client at okta are taken yet")
 	_, isRevoked = v.IsRevoked("default", m.GetIssuer(), "client", "k2", 0, 0)
-	assert.False(t, isRevoked, "those of a client that was there before are refused")
+	assert.True(t, isRevoked, "an administrator ends those of a linked client too")
 	owed := v.PendingChanges("default")
 	require.Len(t, owed, 1)
 	assert.Equal(t, "k1", owed[0].GetKeyId())

@@ -234,10 +234,13 @@ func (d commandGen) keyManager(tenant string) command.Command {
 			},
 		}
 	case 4:
+		if d.flag("lift") {
+			return &command.LiftBlock{Tenant: tenant, KeyManager: name, TargetKind: "client", Target: d.id(), OnlyHere: d.flag("only here")}
+		}
 		return &command.DeleteAPI{Tenant: tenant, Name: d.pick("api", "a1", "a2")}
 	default:
 		return &command.PutKeyManager{Expect: d.generation() % 3,
-			KeyManager: &state.KeyManager{Tenant: tenant, Name: name, Type: "oidc", Global: d.flag("global"),
+			KeyManager: &state.KeyManager{Tenant: tenant, Name: name, Type: "oidc", Global: d.flag("global"), MaxTokenLifetime: int64(id),
 				Issuer: d.pick("its issuer", "", "https://a", "https://b")}}
 	}
 }

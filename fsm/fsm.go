@@ -294,6 +294,8 @@ func (s step) run(c command.Command) (command.Result, error) {
 		return s.stopUserAgents(c)
 	case *command.IssueOpaque:
 		return s.issueOpaque(c)
+	case *command.LiftBlock:
+		return s.liftBlock(c)
 	case *command.Revoke:
 		return s.revokeTarget(c)
 	case *command.Consume:

@@ -181,6 +181,12 @@ func goldenCases() []goldenCase {
 			Tenant: "default", Issuer: "https://idp.example", TargetKind: "session", Target: "sid", IssuedBefore: seconds(90),
 			ExpiresAt: seconds(600), Signalled: true,
 		}},
+		{name: "revoke_external_client", after: "bootstrap put_key_manager", make: &command.Revoke{
+			Tenant: "default", Issuer: keyManager("okta").GetIssuer(), TargetKind: "client", Target: "shop", ByAdmin: true,
+		}},
+		{name: "lift_block", after: "bootstrap put_key_manager revoke_external_client", make: &command.LiftBlock{
+			Tenant: "default", KeyManager: "okta", TargetKind: "client", Target: "shop",
+		}},
 		{name: "end_session", after: "bootstrap put_client put_user put_session redeem_by_session", make: &command.EndSession{Tenant: "default", Id: "s1"}},
 		{name: "put_consent", after: "bootstrap put_client put_user", make: &command.PutConsent{Consent: testConsent("read", "write")}},
 		{

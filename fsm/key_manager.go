@@ -80,6 +80,9 @@ func (s step) putKeyManager(c *command.PutKeyManager) (command.Result, error) {
 	if next.GetGlobal() && (next.GetTenant() != state.GlobalTenant || next.GetName() == state.ResidentKeyManager) {
 		return reject(command.Invalid)
 	}
+	if next.GetMaxTokenLifetime() < 0 || next.GetMaxTokenLifetime() > state.KeptForGood {
+		return reject(command.Invalid)
+	}
 	old := s.ownKeyManager(next.GetTenant(), next.GetName())
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
@@ -93,6 +96,9 @@ func (s step) putKeyManager(c *command.PutKeyManager) (command.Result, error) {
 		}
 	}
 	if err := s.revokeUntrustedIssuers(old, next); err != nil {
+		return command.Result{}, err
+	}
+	if err := s.keepEndings(old, next); err != nil {
 		return command.Result{}, err
 	}
 	if old != nil && old.GetGlobal() != next.GetGlobal() {

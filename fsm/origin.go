@@ -143,44 +143,10 @@ func (s step) revokeTrustedIssuer(i *state.TrustedIssuer) error {
 	return nil
 }
 
-// externalCutoff returns the issued_before of a revocation of another issuer's tokens: the given one, or else the
-// current second. Those tokens carry no event number, so only their iat tells that they were issued later.
-func (s step) externalCutoff(issuedBefore int64) int64 {
-	if issuedBefore != 0 {
-		return issuedBefore
-	}
-	return max(s.now/1000, 1)
-}
-
-// unknownClient is verify.UnknownClient: a token that names no client may belong to any.
-const unknownClient = "*"
-
-// revokeExternal records e, a revocation of another issuer's tokens. It also revokes the tokens that were
-// exchanged from them. It returns the highest sequence number.
-func (s step) revokeExternal(e *state.Event) (seq uint64, err error) {
-	switch e.GetKind() {
-	case "token", "client", "subject", state.SessionKind:
-		// An exchanged token is newer than its source, so issued_before cannot apply to it.
-		m, _ := s.KeyManagerOf(e.GetTenant(), e.GetIssuer())
-		targets := []string{e.GetTarget()}
-		if e.GetKind() == "client" {
-			targets = append(targets, unknownClient)
-		}
-		for _, target := range targets {
-			link := state.SourceLink(e.GetIssuer(), e.GetKind(), target)
-			if seq, err = s.revokeLink(s.tenantsUsing(m, e.GetTenant()), e.GetIssuer(), link, e.GetExpiresAt()); err != nil {
-				return 0, err
-			}
-		}
-	}
-	return max(seq, s.recordRevocation(e)), nil
-}
-
-// tenantsUsing returns the tenants that a change of the key manager m affects, if tenant makes that change. m
-// may be nil.
-func (s step) tenantsUsing(m *state.KeyManager, tenant string) []string {
-	if !m.GetGlobal() || m.GetTenant() != tenant {
-		return []string{tenant}
+// tenantsUsing returns the tenants that may have exchanged tokens of the key manager m.
+func (s step) tenantsUsing(m *state.KeyManager) []string {
+	if !m.GetGlobal() {
+		return []string{m.GetTenant()}
 	}
 	var all []string
 	for _, t := range s.Tenants() {
@@ -213,7 +179,7 @@ func (s step) revokeLink(tenants []string, issuer, link string, until int64) (se
 
 // revokeIssuerLink revokes the tenants' tokens that were exchanged from any token of issuer.
 func (s step) revokeIssuerLink(issuer string, tenants ...string) error {
-	_, err := s.revokeLink(tenants, issuer, state.IssuerLink(issuer), s.now/1000+foreignTokenLifetime)
+	_, err := s.revokeLink(tenants, issuer, state.IssuerLink(issuer), state.KeptForGood)
 	return err
 }
 
@@ -230,7 +196,7 @@ func (s step) revokeUntrustedIssuers(old, next *state.KeyManager) error {
 		if !ended && slices.Contains(next.AllIssuers(), issuer) {
 			continue
 		}
-		if err := s.revokeIssuerLink(issuer, s.tenantsUsing(old, old.GetTenant())...); err != nil {
+		if err := s.revokeIssuerLink(issuer, s.tenantsUsing(old)...); err != nil {
 			return err
 		}
 	}

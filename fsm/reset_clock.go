@@ -40,6 +40,16 @@ func (s step) resetClock(c *command.ResetClock) (command.Result, error) {
 			ExpiresAt: state.RevocationExpiry(s.now/1000, s.LongestTenantLifetime(t.GetId())),
 		})
 	}
+	for _, t := range s.Tenants() {
+		for _, m := range s.KeyManagers(t.GetId()) {
+			if m.GetTenant() == t.GetId() && m.GetName() != state.ResidentKeyManager {
+				next := cloneOf(m)
+				next.TokensAfter = to / 1000
+				s.PutKeyManager(m, next)
+				r.Seq = s.keyManagerChanged(next)
+			}
+		}
+	}
 	s.redateSigningKeys(to)
 	s.RequireSnapshot() // a gateway remembers the cluster time of its last snapshot
 	return r, nil

@@ -24,7 +24,8 @@ func (s step) revokeTarget(c *command.Revoke) (command.Result, error) {
 	if !validKind || !validTarget || c.GetIssuedBefore() < 0 {
 		return reject(command.Invalid)
 	}
-	if s.hasExpired(c.GetExpiresAt()) {
+	isOpenEnded := c.GetIssuer() != "" && c.GetExpiresAt() == 0
+	if s.hasExpired(c.GetExpiresAt()) && !isOpenEnded {
 		return reject(command.AlreadyExpired)
 	}
 	before := c.GetIssuedBefore()
@@ -33,7 +34,11 @@ func (s step) revokeTarget(c *command.Revoke) (command.Result, error) {
 	} else if before != 0 {
 		before = min(before, max(s.now/1000, 1)) // never in the future, and never 0, which means all
 	}
-	if c.GetTargetKind() == "key" && c.GetIssuer() == "" { // another issuer's kid does not refer to a local key
+	if c.GetIssuer() != "" {
+		seq, err := s.endElsewhere(s.principalOf(c), before, c.GetExpiresAt())
+		return command.Result{Seq: seq}, err
+	}
+	if c.GetTargetKind() == "key" {
 		if k, ok := s.SigningKey(c.GetTenant(), c.GetTarget()); ok && k.GetStatus() != statusRevoked {
 			if k.GetStatus() == statusActive {
 				return reject(command.NotReady) // the active key must be rotated first
@@ -44,19 +49,22 @@ func (s step) revokeTarget(c *command.Revoke) (command.Result, error) {
 			s.keysChanged(c.GetTenant())
 		}
 	}
-	e := &state.Event{
-		Tenant: c.GetTenant(), Issuer: c.GetIssuer(), Kind: c.GetTargetKind(), Target: c.GetTarget(),
-		IssuedBefore: before, ExpiresAt: c.GetExpiresAt(),
-	}
-	if c.GetIssuer() != "" {
-		if e.GetKind() == "client" || e.GetKind() == "subject" {
-			e.IssuedBefore = s.externalCutoff(before)
-		}
-		seq, err := s.revokeExternal(e)
-		return command.Result{Seq: seq}, err
-	}
-	seq, err := s.revokeAll(e)
+	seq, err := s.revokeAll(&state.Event{
+		Tenant: c.GetTenant(), Kind: c.GetTargetKind(), Target: c.GetTarget(), IssuedBefore: before, ExpiresAt: c.GetExpiresAt(),
+	})
 	return command.Result{Seq: seq}, err
+}
+
+// principalOf returns whom a revocation of another issuer's tokens ends.
+func (s step) principalOf(c *command.Revoke) *state.Principal {
+	m, ok := s.KeyManagerOfRevocation(c.GetTenant(), c.GetIssuer())
+	if !ok { // it may be added again
+		m = &state.KeyManager{Tenant: c.GetTenant(), Issuer: c.GetIssuer()}
+	}
+	return &state.Principal{
+		Tenant: c.GetTenant(), Manager: m, Kind: c.GetTargetKind(), Target: c.GetTarget(),
+		ByAdmin: c.GetByAdmin(), OnlyHere: c.GetOnlyHere(),
+	}
 }
 
 // recordRevocation writes a revocation event, merged with any earlier event for the same target, and returns

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/outside"
 )
 
 // maxSharedScan limits the search for the tenant that owns a revoked application. At most this many of the
@@ -25,6 +26,10 @@ func (s step) revokeAll(e *state.Event) (seq uint64, err error) {
 	case "application":
 		err = s.revokeApplicationClients(e)
 	case "keymanager":
+		if e.GetTarget() == outside.AllTokens {
+			e.Target = state.ResidentKeyManager
+			_, err = s.endElsewhere(&state.Principal{Tenant: e.GetTenant(), Kind: e.GetKind(), ByAdmin: true}, e.GetIssuedBefore(), 0)
+		}
 		s.endTenantSessions(e)
 	case revokedAPIKey:
 		e.ExpiresAt = max(e.GetExpiresAt(), s.now/1000+state.APIKeyRetention)
@@ -110,17 +115,12 @@ func (s step) revokeApplicationClients(e *state.Event) error {
 	if err != nil {
 		return err
 	}
+	application, err := s.Application(owner, e.GetTarget())
+	if err != nil {
+		return err
+	}
 	for _, k := range keys {
-		if k.GetConsumerKey() == "" {
-			continue
-		}
-		if k.GetKeyManagerId() != 0 {
-			if owner != e.GetTenant() {
-				continue
-			}
-			if _, err := s.revokeForeignClient(k, s.externalCutoff(e.GetIssuedBefore())); err != nil {
-				return err
-			}
+		if k.GetConsumerKey() == "" || k.GetKeyManagerId() != 0 {
 			continue
 		}
 		client, ok := s.Client(e.GetTenant(), k.GetConsumerKey())
@@ -131,7 +131,8 @@ func (s step) revokeApplicationClients(e *state.Event) error {
 		s.revokeClientBefore(tenant, client, e.GetIssuedBefore())
 		s.revokeCopies(client, e.GetIssuedBefore())
 	}
-	return nil
+	_, err = s.endElsewhere(application.AsPrincipal(e.GetTenant(), keys), e.GetIssuedBefore(), 0)
+	return err
 }
 
 // ownerOfApplication returns the tenant that owns application id: the given tenant, or a tenant that shares
@@ -148,30 +149,6 @@ func (s step) ownerOfApplication(tenant, id string) (string, error) {
 		}
 	}
 	return "", err
-}
-
-// revokeForeignClient revokes the tokens that an external key manager issued to k's OAuth client. It returns
-// the revocation's sequence number, or 0 if there is nothing to revoke. The lifetime of those tokens is
-// unknown, so the revocation is kept for 30 days (foreignTokenLifetime).
-func (s step) revokeForeignClient(k *state.ApplicationKey, issuedBefore int64) (uint64, error) {
-	m, ok := s.KeyManager(k.GetTenant(), k.GetKeyManager())
-	sameManager := ok && m.GetId() == k.GetKeyManagerId()
-	if !sameManager || m.GetIssuer() == "" || k.GetConsumerKey() == "" {
-		return 0, nil
-	}
-	// Gateways look up the revocations of a global key manager in that key manager's tenant. Such a revocation
-	// reaches every tenant, so a key that merely maps somebody's client must not cause it.
-	tenant := k.GetTenant()
-	if m.GetGlobal() {
-		if k.GetMapped() && !k.GetManaged() {
-			return 0, nil
-		}
-		tenant = m.GetTenant()
-	}
-	return s.revokeExternal(&state.Event{
-		Tenant: tenant, Issuer: m.GetIssuer(), Kind: "client", Target: k.GetConsumerKey(), IssuedBefore: issuedBefore,
-		ExpiresAt: s.now/1000 + foreignTokenLifetime,
-	})
 }
 
 // endTenantSessions ends a tenant's login sessions if e revokes all of the tenant's Keyraft-issued tokens.

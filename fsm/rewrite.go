@@ -228,6 +228,9 @@ func (r *rewrite) finishTenant(tenant string) error {
 	if r.isRelated {
 		r.keepFetchedKeys(tenant)
 	}
+	if err := r.keepEndingsOf(tenant); err != nil {
+		return err
+	}
 	window := &state.Event{
 		Tenant: tenant, Kind: "keymanager", Target: state.ResidentKeyManager, ExpiresAt: end,
 		// Also revoke tokens from the second of the backup, because iat has no milliseconds.
@@ -246,6 +249,11 @@ func (r *rewrite) finishTenant(tenant string) error {
 		}
 		if _, err := r.revokeAll(&state.Event{Tenant: tenant, Kind: "keymanager", Target: state.ResidentKeyManager, ExpiresAt: end}); err != nil {
 			return err
+		}
+		if seq, err := r.endElsewhere(&state.Principal{Tenant: tenant, Kind: "keymanager"}, 0, 0); err != nil {
+			return err
+		} else if seq != 0 {
+			r.warn("the tenant %q has lost its revocations, so all tokens of its key managers end; lift that for those whose tokens have no iat", tenant)
 		}
 	}
 	if err := errors.Join(r.stopUnfitAgents(tenant), r.dropRevokedAPIKeys(tenant), r.publishAllSubscribers(tenant)); err != nil {

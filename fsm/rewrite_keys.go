@@ -136,7 +136,7 @@ func (r *rewrite) revokeRemovedClients() error {
 		}
 		r.warn("the application %q of the tenant %q loses a key, but the client %q at the key manager %q remains; delete it there",
 			k.GetApplication(), k.GetTenant(), cmp.Or(k.GetConsumerKey(), k.GetClientName()), k.GetKeyManager())
-		_, err := r.revokeForeignClient(k, 0)
+		_, err := r.endElsewhere(&state.Principal{Tenant: k.GetTenant(), Keys: []*state.ApplicationKey{k}, IsDeleted: true}, 0, 0)
 		return err
 	})
 }

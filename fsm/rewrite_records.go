@@ -271,6 +271,24 @@ func (r *rewrite) keepFetchedKeys(tenant string) {
 	}
 }
 
+// keepEndingsOf is keepEndings for the tenant's key managers, whose tokens may live longer in the backup.
+func (r *rewrite) keepEndingsOf(tenant string) error {
+	for _, m := range r.KeyManagers(tenant) {
+		running, ok := r.running.KeyManager(tenant, m.GetName())
+		if !ok || m.GetTenant() != tenant || running.GetId() != m.GetId() {
+			continue
+		}
+		next := cloneOf(m)
+		if err := r.keepEndings(running, next); err != nil {
+			return err
+		}
+		if next.GetTokensAfter() > m.GetTokensAfter() {
+			r.PutKeyManager(m, next)
+		}
+	}
+	return nil
+}
+
 // mergeAPI keeps every newer API, because its paths and audiences could otherwise fall under another API's weaker rules.
 func mergeAPI(backup, running *state.API) *state.API {
 	if backup == nil {

@@ -186,8 +186,8 @@ func (s step) endShares(tenant string, settle bool) (n int, err error) {
 			return 0, err
 		}
 		var keys []*state.ApplicationKey
-		if settle && application.Owner == tenant {
-			if keys, err = s.ApplicationKeys(application.Owner, application.ID); err != nil || !s.canQueueChanges(tenant, len(keys)) {
+		if application.Owner == tenant {
+			if keys, err = s.ApplicationKeys(tenant, application.ID); err != nil || settle && !s.canQueueChanges(tenant, len(keys)) {
 				return n, err
 			}
 		}
@@ -199,14 +199,32 @@ func (s step) endShares(tenant string, settle bool) (n int, err error) {
 			return 0, err
 		}
 		if application.Owner == tenant {
-			for _, k := range keys {
-				s.removeKeyRow(k)
+			if err := s.dropKeysOfTenant(keys, settle); err != nil {
+				return 0, err
 			}
 			s.DeleteApplication(next)
 		}
 		n++
 	}
 	return n, nil
+}
+
+// dropKeysOfTenant ends the clients that a deleted tenant has created at global key managers, whose tokens the other
+// tenants accept. If settle is true, it queues the deletion of its clients at all external servers.
+func (s step) dropKeysOfTenant(keys []*state.ApplicationKey, settle bool) error {
+	for _, k := range keys {
+		if settle {
+			s.removeKeyRow(k)
+		}
+		if k.GetMapped() || s.ownKeyManager(k.GetTenant(), k.GetKeyManager()).GetId() == k.GetKeyManagerId() {
+			continue
+		}
+		p := &state.Principal{Tenant: k.GetTenant(), Keys: []*state.ApplicationKey{k}, IsDeleted: true}
+		if _, err := s.endElsewhere(p, 0, 0); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // removeTenant deletes the tenant record and removes the tenant from all gateway registrations. It writes an

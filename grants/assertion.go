@@ -34,7 +34,7 @@ type assertions struct {
 	ownIssuer    func(v *state.View, tenant string) (string, error)
 	onOpenIssuer func(tenant, issuer string) // optional; see Config.OnOpenIssuer
 
-	isRevoked func(v *state.View, tenant string, claims *verify.Claims) bool // optional; see Config.IsRevokedExternal
+	checkExternal func(v *state.View, tenant string, claims *verify.Claims, now int64) error // optional; see Config
 }
 
 func newAssertions(cfg *Config) *assertions {
@@ -42,8 +42,9 @@ func newAssertions(cfg *Config) *assertions {
 		keys: &issuers.Keys{Access: cfg.IssuerAccess, Remote: verify.RemoteSets{
 			Failed: cfg.KeysFailed, Skipped: cfg.KeySkipped, Now: cfg.Now, Archive: cfg.KeyArchive,
 		}},
-		now: cfg.Now, tokenPath: cfg.TokenPath, ownIssuer: cfg.Keys.Issuer, onOpenIssuer: cfg.OnOpenIssuer, isRevoked: cfg.IsRevokedExternal,
-		signatures: verify.NewSignatureCache(),
+		now: cfg.Now, tokenPath: cfg.TokenPath, ownIssuer: cfg.Keys.Issuer, onOpenIssuer: cfg.OnOpenIssuer,
+		checkExternal: cfg.CheckExternal,
+		signatures:    verify.NewSignatureCache(),
 	}
 }
 
@@ -174,8 +175,10 @@ func (a *assertions) verifyJWT(ctx context.Context, v *state.View, tenant string
 	case t.Claims.Expires <= now: // the new token ends with this JWT, so the allowed clock skew cannot help
 		return nil, use.code.Withf("%v; get a new one", verify.ErrExpired)
 	}
-	if a.isRevoked != nil && a.isRevoked(v, tenant, &t.Claims) {
-		return nil, use.code.With("it was revoked; get a new token from its issuer")
+	if a.checkExternal != nil {
+		if err := a.checkExternal(v, tenant, &t.Claims, now); err != nil {
+			return nil, use.code.With(err.Error())
+		}
 	}
 	x := &assertion{issuer: issuer, candidates: records, claims: &t.Claims, issuedAt: t.Claims.IssuedAt, expires: t.Claims.Expires}
 	if err := json.Unmarshal([]byte(t.Claims.Raw), &x.fields); err != nil {

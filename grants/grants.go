@@ -217,8 +217,8 @@ type Config struct {
 	Subject SubjectFunc
 	// Introspector validates this server's tokens for token exchange.
 	Introspector *tokens.Introspector
-	// IsRevokedExternal, if set, reports whether a revocation covers a token of one of the tenant's key managers.
-	IsRevokedExternal func(v *state.View, tenant string, claims *verify.Claims) bool
+	// CheckExternal, if set, refuses a token of one of the tenant's key managers that is revoked or lives too long.
+	CheckExternal func(v *state.View, tenant string, claims *verify.Claims, now int64) error
 	// ReadExternal, if set, returns the revocation issuer and the mapped claims of a key manager's token.
 	ReadExternal func(m *state.KeyManager, claims *verify.Claims) (issuer string, read verify.Claims)
 	// Activity, if set, remembers the latest tokens of agents.

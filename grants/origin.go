@@ -11,6 +11,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/limit/bounded"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -138,6 +139,10 @@ func (p *Pipeline) buildLinks(in *Input, x *assertion) (issuer string, links []s
 		switch kind {
 		case verify.KindToken, verify.KindClient, verify.KindSubject, verify.KindSession:
 			links = append(links, state.SourceLink(issuer, kind, target))
+		case verify.KindKeyManager:
+			if target == outside.AllTokens || target == outside.NoClient || target == outside.Nobody {
+				links = append(links, state.SourceLink(issuer, kind, target))
+			}
 		}
 		return true
 	})

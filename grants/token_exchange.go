@@ -9,6 +9,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/issuers"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -272,6 +273,9 @@ func findExchangeIssuer(v *state.View, tenant, issuer string) []*state.TrustedIs
 		Tenant: tenant, Issuer: issuer, Kind: issuers.KindJWT, Disabled: m.GetDisabled(), TokenExchange: true,
 		MaxLife:      state.MaxAssertionLifetime,
 		ClaimMapping: m.GetClaimMappings(), Generation: m.GetGeneration(), JwksUri: m.GetEndpoints().GetJwks(),
+	}
+	if m.GetSubjectClaim() != outside.NoClaim {
+		out.SubjectClaim = m.GetSubjectClaim()
 	}
 	if m.GetAlias() != "" {
 		out.Audiences = []string{m.GetAlias()}

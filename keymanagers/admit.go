@@ -11,6 +11,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -120,6 +121,10 @@ func findExternalSetting(m *state.KeyManager) string {
 		return "further_issuers"
 	case m.GetAlias() != "":
 		return "alias"
+	case m.GetSubjectClaim() != "":
+		return "subject_claim"
+	case m.GetMaxTokenLifetime() != 0:
+		return "max_token_lifetime"
 	}
 	return ""
 }
@@ -204,6 +209,8 @@ func (r *Registry) checkIssuers(v *state.View, _, m *state.KeyManager) error {
 		switch {
 		case issuer == "" || len(issuer) > maxIssuer || strings.ContainsFunc(issuer, func(c rune) bool { return c <= ' ' || c >= 0x7f }):
 			return validation.Errorf(field, "1 to %d bytes of printable ASCII without spaces", maxIssuer)
+		case strings.HasPrefix(issuer, outside.Reserved):
+			return validation.Errorf(field, "issuers that begin with %s are reserved", outside.Reserved)
 		case slices.Contains(m.AllIssuers()[:i], issuer):
 			return validation.Errorf(field, "an issuer is listed twice")
 		case issuer == own || strings.HasPrefix(issuer, oauth.EndpointURL(own, "/t/")) || r.ownHost(v, m, issuer):
@@ -345,7 +352,9 @@ func claimName(name string) bool {
 }
 
 func (r *Registry) checkClaims(_ *state.View, _, m *state.KeyManager) error {
-	for field, name := range map[string]string{"consumer_key_claim": m.GetConsumerKeyClaim(), "scopes_claim": m.GetScopesClaim()} {
+	for field, name := range map[string]string{
+		"consumer_key_claim": m.GetConsumerKeyClaim(), "subject_claim": m.GetSubjectClaim(), "scopes_claim": m.GetScopesClaim(),
+	} {
 		if name != "" && !claimName(name) {
 			return validation.Errorf(field, "the name of a claim, of at most %d bytes", maxClaim)
 		}

@@ -46,7 +46,8 @@ func (r *Registry) IntrospectToken(
 	if claims, err = verify.ParseClaims(string(text)); err != nil {
 		return nil, false, fmt.Errorf("%w: %w", ErrBadResponse, err)
 	}
-	if kind := claims.StatedKind(); kind != verify.Unknown && kind != verify.AccessToken {
+	kind := claims.StatedKind()
+	if kind != verify.Unknown && kind != verify.AccessToken {
 		return nil, false, nil // some servers call their ID and refresh tokens active, too
 	}
 	form := PublishedManager(m, nil, r.ClaimsOf)
@@ -54,19 +55,27 @@ func (r *Registry) IntrospectToken(
 	if _, exists := info.Claims[reading.Scope]; !exists {
 		reading.Scope = "" // RFC 7662 §2.2 calls it scope, whatever the server's JWTs do
 	}
-	toldID := claims.JTI
+	toldID, toldSubject := claims.JTI, claims.Subject
 	if claims.Subject, err = reading.Apply(claims); err != nil {
 		return nil, false, fmt.Errorf("%w: %w", ErrBadResponse, err)
 	}
 	claims.JTI = wire.TokenTarget(token)
+	claims.AddName(verify.KindSubject, toldSubject)
 	claims.AddName(verify.KindToken, toldID)
 	claims.AddName(verify.KindToken, wire.OpaqueTarget(token))
+	// Spring calls its refresh tokens active, and says no more of them than their client and their times.
+	tokenType, _ := info.Claims["token_type"].(string)
+	showsAccess := kind == verify.AccessToken || tokenType+claims.Scope+claims.Subject != "" || len(claims.Audience) > 0
 	if jwt, err := verify.Parse(token); err == nil {
+		showsAccess = showsAccess || jwt.Claims.Kind() == verify.AccessToken
 		if isWrongKind(&jwt.Claims, claims) {
 			return nil, false, nil
 		}
 		_, _ = reading.Apply(&jwt.Claims) // the server has accepted the token, so only its names matter
 		claims.AddNamesOf(&jwt.Claims)
+	}
+	if !showsAccess {
+		return nil, false, nil
 	}
 	return claims, true, nil
 }

@@ -5,17 +5,12 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
-
-// LongestTokens is the assumed maximum lifetime of third-party tokens, whose real lifetime is unknown. Their
-// revocations are stored for this long.
-const LongestTokens = 30 * 24 * time.Hour
 
 // ClaimsOf returns the vendor of a type of key manager, for the names of the claims in its tokens.
 type ClaimsOf func(vendor string) Vendor
@@ -33,10 +28,12 @@ func PublishedManager(m *state.KeyManager, keys *state.KeyManagerKeys, claims Cl
 	out := wire.Manager{
 		Tenant: m.GetTenant(), Name: m.GetName(), ID: m.GetId(), Type: m.GetType(), Enabled: !m.GetDisabled(), Global: m.GetGlobal(),
 		Issuers: append([]string{}, m.AllIssuers()...), ConsumerKeyClaim: m.GetConsumerKeyClaim(), ScopesClaim: m.GetScopesClaim(),
-		SelfValidateJWT: !m.GetIntrospect(), TokenType: m.GetTokenType(),
+		SelfValidateJWT: !m.GetIntrospect(), TokenType: m.GetTokenType(), SubjectClaim: m.GetSubjectClaim(),
 	}
 	if m.GetName() == match.Resident {
 		out.ID = 0
+	} else {
+		out.MaxTokenLifetime, out.TokensAfter = m.TokenLifetime(), m.GetTokensAfter()
 	}
 	out.TokenType = cmp.Or(out.TokenType, "direct")
 	if ids := settingOf(m, "client_id").GetValues(); len(ids) > 0 { // a secret setting has no Values

@@ -1,50 +1,67 @@
 package keymanagers
 
 import (
+	"errors"
+
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-// IsRevoked reports whether a revocation covers a JWT of one of the tenant's external key managers. It reads the
-// claims as a gateway does. It returns false if no key manager has the token's issuer.
-func (r *Registry) IsRevoked(v *state.View, tenant string, claims *verify.Claims) bool {
+var errRevoked = errors.New("it was revoked; get a new token from its issuer")
+
+// CheckToken returns an error if a JWT of one of the tenant's external key managers is revoked, or could outlive a
+// revocation. It reads the claims as a gateway does, and lets the tokens of other issuers pass. now is in Unix seconds.
+func (r *Registry) CheckToken(v *state.View, tenant string, claims *verify.Claims, now int64) error {
 	m, ok := v.KeyManagerOf(tenant, claims.Issuer)
 	if !ok {
-		return false
+		return nil
 	}
-	published := PublishedManager(m, nil, nil)
 	_, read := r.ReadTargets(m, claims)
-	kind, _ := FindRevocation(v, published.BuildRules().Match, &read)
-	return kind != ""
+	if _, found := FindRevocation(v, tenant, m, &read); found {
+		return errRevoked
+	}
+	return LifetimeOf(m).Check(claims, now)
 }
 
-// FindRevocation returns the kind and event number of a revocation that covers a token of the external key manager
-// m, or "" and 0. m's claim mapping must have read the claims.
-func FindRevocation(v *state.View, m *match.Manager, claims *verify.Claims) (kind string, seq uint64) {
-	issuers := m.RevocationIssuers()
-	verify.ForEachTarget(claims, func(k, target string) bool {
-		for _, issuer := range issuers {
-			at, hit := v.IsRevoked(m.Tenant, issuer, k, target, 0, claims.IssuedAt)
-			if k == verify.KindClient && target == verify.UnknownClient {
-				at, hit = v.IsAnyRevoked(m.Tenant, issuer, k, claims.IssuedAt)
+// LifetimeOf returns the limits of an external key manager's tokens.
+func LifetimeOf(m *state.KeyManager) verify.Lifetime {
+	return verify.Lifetime{Max: m.TokenLifetime(), IssuedAfter: m.GetTokensAfter()}
+}
+
+// Revocation is the event that covers a token.
+type Revocation struct {
+	Kind, Target string
+	Seq          uint64
+}
+
+// FindRevocation returns a revocation that covers, in the tenant, a token of the external key manager m. m's claim
+// mapping must have read the claims.
+func FindRevocation(v *state.View, tenant string, m *state.KeyManager, claims *verify.Claims) (r Revocation, found bool) {
+	scopes := outside.Scopes(m.GetTenant(), tenant, m.RevocationIssuers())
+	verify.ForEachTarget(claims, func(kind, target string) bool {
+		for _, scope := range scopes {
+			issuedAt := claims.IssuedAt
+			if issuedAt == 0 {
+				if lift, ok := v.Revocation(scope.Tenant, scope.Lifts().Issuer, kind, target, 1); ok {
+					issuedAt = lift.IssuedBefore + 1
+				}
 			}
-			if hit {
-				kind, seq = k, at
-				return false
+			if seq, hit := v.IsRevoked(scope.Tenant, scope.Issuer, kind, target, 0, issuedAt); hit {
+				r, found = Revocation{kind, target, seq}, true
+				break
 			}
 		}
-		return true
+		return !found
 	})
-	return kind, seq
+	return r, found
 }
 
 // ReadTargets applies the claim mappings of the key manager m to one of its JWTs, as a gateway does. It also
 // returns the issuer under which revocations of that JWT are stored.
 func (r *Registry) ReadTargets(m *state.KeyManager, claims *verify.Claims) (issuer string, read verify.Claims) {
 	published := PublishedManager(m, nil, r.ClaimsOf)
-	rules := published.BuildRules()
 	read = *claims
-	_, _ = rules.Claims.Apply(&read) // with a malformed claim, the token's other names still count
-	return rules.Match.RevocationIssuer(), read
+	_, _ = published.BuildRules().Claims.Apply(&read) // with a malformed claim, the token's other names still count
+	return m.RevocationIssuers()[0], read
 }

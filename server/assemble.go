@@ -343,8 +343,8 @@ func (s *Services) buildGrants() error {
 		Sealer: s.Sealer, Proofs: s.DPoP, Pending: s.Pending, Subject: s.subjects.ForClient, Introspector: s.Introspector,
 		Locked: s.Users.IsLocked, Check: s.checkPassword, RefreshUser: s.Users.RefreshUser, Ticket: s.acceptTicket, NTLM: s.ntlm.Accept,
 		IssuerAccess: s.issuerAccess, SAMLKeys: s.samlKeys.DecryptionKeys, Recheck: s.providerLogins.Recheck,
-		IsRevokedExternal: func(v *state.View, tenant string, claims *verify.Claims) bool {
-			return s.managers.IsRevoked(v, tenant, claims) // buildKeyManagers runs later
+		CheckExternal: func(v *state.View, tenant string, claims *verify.Claims, now int64) error {
+			return s.managers.CheckToken(v, tenant, claims, now) // buildKeyManagers runs later
 		},
 		ReadExternal: func(m *state.KeyManager, claims *verify.Claims) (string, verify.Claims) {
 			return s.managers.ReadTargets(m, claims)

@@ -11,6 +11,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
@@ -108,7 +109,8 @@ type Target struct {
 	Root         string `json:"root,omitempty"`          // every token of a delegation tree
 	All          bool   `json:"all,omitempty"`           // all tokens of the tenant
 	IssuedBefore int64  `json:"issued_before,omitempty"` // revoke only tokens with iat up to this second; 0: all so far
-	// KeyManager is the external key manager that issued the tokens. It is empty for this server's tokens.
+	// KeyManager is the key manager that issued the tokens. Without it, Application and All mean every key manager,
+	// and the other targets mean the built-in one.
 	KeyManager string `json:"key_manager,omitempty"`
 }
 
@@ -174,6 +176,10 @@ const maxExtensions = 4
 // revocation is stored until they all expire, even if a token lifetime is raised meanwhile.
 func (r *Revoker) revokeAll(ctx context.Context, v *state.View, tenant, kind, target string, before int64) (done Revoked, err error) {
 	longest := r.longestOf(v, tenant, kind, target)
+	stored := target
+	if kind == verify.KindKeyManager {
+		stored = ResidentKeyManager
+	}
 	for n := range maxExtensions {
 		end := state.RevocationExpiry(nowUnix(r.now, v), longest)
 		if done, err = r.proposeRevocation(withDerivedKey(ctx, n), tenant, kind, target, before, end); err != nil {
@@ -191,7 +197,7 @@ func (r *Revoker) revokeAll(ctx context.Context, v *state.View, tenant, kind, ta
 			}
 		})
 		v = now
-		row, ok := v.Revocation(tenant, "", kind, target, before)
+		row, ok := v.Revocation(tenant, "", kind, stored, before)
 		if !ok || row.ExpiresAt >= v.Clock()/1000+longest+state.RevocationGrace/2 {
 			return done, nil
 		}
@@ -258,7 +264,10 @@ func (t *Target) kindAndValue() (kind, target string, err error) {
 	member := ""
 	wildcard := ""
 	if t.All {
-		wildcard = ResidentKeyManager // the built-in key manager issues all of the tenant's tokens
+		wildcard = outside.AllTokens
+		if t.KeyManager == ResidentKeyManager {
+			wildcard = ResidentKeyManager
+		}
 	}
 	for _, m := range [...]struct{ kind, member, value string }{
 		{verify.KindToken, "token", t.Token}, {verify.KindClient, "client_id", t.ClientID}, {verify.KindSubject, "subject", t.Subject},

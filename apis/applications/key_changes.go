@@ -431,6 +431,7 @@ func (s *Service) MapKey(
 	if err := adoptClient(ctx, connector, client); err != nil {
 		deletion := &command.DeleteApplicationKey{
 			Tenant: k.GetTenant(), Application: k.GetApplication(), Id: k.GetId(), Expect: stored.GetGeneration(),
+			ByDeveloper: !dev.Admin,
 		}
 		_, undone := s.proposeWithNewKey(shortCtx, deletion)
 		return nil, errors.Join(err, undone)
@@ -514,7 +515,9 @@ func (s *Service) DeleteKey(
 	}
 	shortCtx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
-	_, err = propose(shortCtx, &command.DeleteApplicationKey{Tenant: dev.Tenant, Application: application, Id: id, Expect: k.GetGeneration()})
+	_, err = propose(shortCtx, &command.DeleteApplicationKey{
+		Tenant: dev.Tenant, Application: application, Id: id, Expect: k.GetGeneration(), ByDeveloper: !dev.Admin,
+	})
 	switch {
 	case errors.Is(err, command.NotReady):
 		return nil, errFull

@@ -235,6 +235,7 @@ type DeleteApplicationKey struct {
 	Application   string                 `protobuf:"bytes,2,opt,name=application,proto3" json:"application,omitempty"`
 	Id            string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
 	Expect        uint64                 `protobuf:"varint,4,opt,name=expect,proto3" json:"expect,omitempty"`
+	ByDeveloper   bool                   `protobuf:"varint,5,opt,name=by_developer,json=byDeveloper,proto3" json:"by_developer,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -295,6 +296,13 @@ func (x *DeleteApplicationKey) GetExpect() uint64 {
 		return x.Expect
 	}
 	return 0
+}
+
+func (x *DeleteApplicationKey) GetByDeveloper() bool {
+	if x != nil {
+		return x.ByDeveloper
+	}
+	return false
 }
 
 // DecideShare stores a tenant's decision on an application that is shared with it: "active" or "ended".
@@ -515,12 +523,13 @@ const file_fsm_command_applications_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\v2 .keyraft.state.v1.ApplicationKeyR\x03key\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12\x12\n" +
 	"\x04owed\x18\x03 \x01(\bR\x04owed\x12\x1a\n" +
-	"\baccepted\x18\x04 \x01(\bR\baccepted:\x04\x88\xb5\x18c\"~\n" +
+	"\baccepted\x18\x04 \x01(\bR\baccepted:\x04\x88\xb5\x18c\"\xa1\x01\n" +
 	"\x14DeleteApplicationKey\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\tR\x02id\x12\x16\n" +
-	"\x06expect\x18\x04 \x01(\x04R\x06expect:\x04\x88\xb5\x18d\"\x91\x01\n" +
+	"\x06expect\x18\x04 \x01(\x04R\x06expect\x12!\n" +
+	"\fby_developer\x18\x05 \x01(\bR\vbyDeveloper:\x04\x88\xb5\x18d\"\x91\x01\n" +
 	"\vDecideShare\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x16\n" +

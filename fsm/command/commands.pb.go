@@ -567,7 +567,8 @@ func (x *IssueOpaque) GetTenantGeneration() uint64 {
 }
 
 // Revoke adds a revocation to the event log. To revoke several targets, such as a subject and its pairwise
-// subjects, send several commands in one batch.
+// subjects, send several commands in one batch. The kind "keymanager" with the target "*" and no issuer ends the
+// tokens of all key managers in the tenant.
 type Revoke struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -575,8 +576,10 @@ type Revoke struct {
 	TargetKind    string                 `protobuf:"bytes,3,opt,name=target_kind,json=targetKind,proto3" json:"target_kind,omitempty"`
 	Target        string                 `protobuf:"bytes,4,opt,name=target,proto3" json:"target,omitempty"`
 	IssuedBefore  int64                  `protobuf:"varint,5,opt,name=issued_before,json=issuedBefore,proto3" json:"issued_before,omitempty"` // seconds; 0: all tokens granted before this revocation
-	ExpiresAt     int64                  `protobuf:"varint,6,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`          // seconds
+	ExpiresAt     int64                  `protobuf:"varint,6,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`          // seconds; with an issuer, 0 means as long as its tokens may live
 	Signalled     bool                   `protobuf:"varint,7,opt,name=signalled,proto3" json:"signalled,omitempty"`                           // the issuer has sent it: it may name a session, and issued_before is by that clock
+	ByAdmin       bool                   `protobuf:"varint,8,opt,name=by_admin,json=byAdmin,proto3" json:"by_admin,omitempty"`                // with an issuer: see state.Principal
+	OnlyHere      bool                   `protobuf:"varint,9,opt,name=only_here,json=onlyHere,proto3" json:"only_here,omitempty"`             // the same
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -656,6 +659,20 @@ func (x *Revoke) GetExpiresAt() int64 {
 func (x *Revoke) GetSignalled() bool {
 	if x != nil {
 		return x.Signalled
+	}
+	return false
+}
+
+func (x *Revoke) GetByAdmin() bool {
+	if x != nil {
+		return x.ByAdmin
+	}
+	return false
+}
+
+func (x *Revoke) GetOnlyHere() bool {
+	if x != nil {
+		return x.OnlyHere
 	}
 	return false
 }
@@ -1564,7 +1581,7 @@ const file_fsm_command_commands_proto_rawDesc = "" +
 	"\x04hash\x18\x01 \x01(\fR\x04hash\x123\n" +
 	"\x05token\x18\x02 \x01(\v2\x1d.keyraft.state.v1.OpaqueTokenR\x05token\x12+\n" +
 	"\x11client_generation\x18\x03 \x01(\x04R\x10clientGeneration\x12+\n" +
-	"\x11tenant_generation\x18\x04 \x01(\x04R\x10tenantGeneration:\x04\x88\xb5\x18\t\"\xd9\x01\n" +
+	"\x11tenant_generation\x18\x04 \x01(\x04R\x10tenantGeneration:\x04\x88\xb5\x18\t\"\x91\x02\n" +
 	"\x06Revoke\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06issuer\x18\x02 \x01(\tR\x06issuer\x12\x1f\n" +
@@ -1574,7 +1591,9 @@ const file_fsm_command_commands_proto_rawDesc = "" +
 	"\rissued_before\x18\x05 \x01(\x03R\fissuedBefore\x12\x1d\n" +
 	"\n" +
 	"expires_at\x18\x06 \x01(\x03R\texpiresAt\x12\x1c\n" +
-	"\tsignalled\x18\a \x01(\bR\tsignalled:\x04\x88\xb5\x18\n" +
+	"\tsignalled\x18\a \x01(\bR\tsignalled\x12\x19\n" +
+	"\bby_admin\x18\b \x01(\bR\abyAdmin\x12\x1b\n" +
+	"\tonly_here\x18\t \x01(\bR\bonlyHere:\x04\x88\xb5\x18\n" +
 	"\"u\n" +
 	"\aConsume\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1d\n" +

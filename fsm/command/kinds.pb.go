@@ -118,6 +118,7 @@ const (
 	KindIndexAudit               Kind = 112
 	KindPutOwnership             Kind = 113
 	KindDeleteOwnership          Kind = 114
+	KindLiftBlock                Kind = 115
 )
 
 func (*Bootstrap) Kind() Kind                { return KindBootstrap }
@@ -234,6 +235,7 @@ func (*TrimAudit) Kind() Kind                { return KindTrimAudit }
 func (*IndexAudit) Kind() Kind               { return KindIndexAudit }
 func (*PutOwnership) Kind() Kind             { return KindPutOwnership }
 func (*DeleteOwnership) Kind() Kind          { return KindDeleteOwnership }
+func (*LiftBlock) Kind() Kind                { return KindLiftBlock }
 
 // newPayload returns an empty command of kind k, or nil if k is unknown.
 func newPayload(k Kind) Command {
@@ -466,6 +468,8 @@ func newPayload(k Kind) Command {
 		return &PutOwnership{}
 	case KindDeleteOwnership:
 		return &DeleteOwnership{}
+	case KindLiftBlock:
+		return &LiftBlock{}
 	}
 	return nil
 }

@@ -92,8 +92,12 @@ func eachEvent(fn func(*Event) bool) func(key, value []byte) error {
 
 // EachRevocation calls fn for each stored revocation, in storage key order. If kind is not empty, only
 // revocations of that kind are included. It reads only memory, so the result matches this view exactly.
-func (v *View) EachRevocation(kind string, fn func(*Event)) (err error) {
-	v.largeTables.scanPrefix([]byte{tableRevocations}, func(row string) bool {
+func (v *View) EachRevocation(kind string, fn func(*Event)) error {
+	return v.eachRevocationAt([]byte{tableRevocations}, kind, fn)
+}
+
+func (v *View) eachRevocationAt(prefix []byte, kind string, fn func(*Event)) (err error) {
+	v.largeTables.scanPrefix(prefix, func(row string) bool {
 		var e Event
 		if err = e.parseTarget(rowKey(row)[1:]); err != nil || kind != "" && e.Kind != kind {
 			return err == nil

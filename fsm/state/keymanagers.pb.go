@@ -49,22 +49,25 @@ type KeyManager struct {
 	TokenHandling    []*TokenHandling `protobuf:"bytes,18,rep,name=token_handling,json=tokenHandling,proto3" json:"token_handling,omitempty"`
 	Introspect       bool             `protobuf:"varint,19,opt,name=introspect,proto3" json:"introspect,omitempty"`                                      // introspect its JWTs instead of validating them locally
 	ConsumerKeyClaim string           `protobuf:"bytes,20,opt,name=consumer_key_claim,json=consumerKeyClaim,proto3" json:"consumer_key_claim,omitempty"` // "": the connector's default
-	ScopesClaim      string           `protobuf:"bytes,21,opt,name=scopes_claim,json=scopesClaim,proto3" json:"scopes_claim,omitempty"`
-	ClaimMappings    []*ClaimMapping  `protobuf:"bytes,22,rep,name=claim_mappings,json=claimMappings,proto3" json:"claim_mappings,omitempty"`
+	SubjectClaim     string           `protobuf:"bytes,21,opt,name=subject_claim,json=subjectClaim,proto3" json:"subject_claim,omitempty"`               // "": sub
+	ScopesClaim      string           `protobuf:"bytes,22,opt,name=scopes_claim,json=scopesClaim,proto3" json:"scopes_claim,omitempty"`
+	ClaimMappings    []*ClaimMapping  `protobuf:"bytes,23,rep,name=claim_mappings,json=claimMappings,proto3" json:"claim_mappings,omitempty"`
+	MaxTokenLifetime int64            `protobuf:"varint,24,opt,name=max_token_lifetime,json=maxTokenLifetime,proto3" json:"max_token_lifetime,omitempty"` // seconds; 0: the default
+	TokensAfter      int64            `protobuf:"varint,25,opt,name=tokens_after,json=tokensAfter,proto3" json:"tokens_after,omitempty"`                  // seconds; older tokens are refused, as their revocations may be forgotten
 	// Keys of applications.
-	Registration    bool               `protobuf:"varint,23,opt,name=registration,proto3" json:"registration,omitempty"` // applications may register clients there
-	TokenGeneration bool               `protobuf:"varint,24,opt,name=token_generation,json=tokenGeneration,proto3" json:"token_generation,omitempty"`
-	OutOfBand       bool               `protobuf:"varint,25,opt,name=out_of_band,json=outOfBand,proto3" json:"out_of_band,omitempty"` // clients that exist there may be mapped
-	GrantTypes      []string           `protobuf:"bytes,26,rep,name=grant_types,json=grantTypes,proto3" json:"grant_types,omitempty"`
-	Constraints     []*FieldConstraint `protobuf:"bytes,27,rep,name=constraints,proto3" json:"constraints,omitempty"`
-	Permission      string             `protobuf:"bytes,28,opt,name=permission,proto3" json:"permission,omitempty"` // "" or public, allow, deny
-	Roles           []string           `protobuf:"bytes,29,rep,name=roles,proto3" json:"roles,omitempty"`
+	Registration    bool               `protobuf:"varint,26,opt,name=registration,proto3" json:"registration,omitempty"` // applications may register clients there
+	TokenGeneration bool               `protobuf:"varint,27,opt,name=token_generation,json=tokenGeneration,proto3" json:"token_generation,omitempty"`
+	OutOfBand       bool               `protobuf:"varint,28,opt,name=out_of_band,json=outOfBand,proto3" json:"out_of_band,omitempty"` // clients that exist there may be mapped
+	GrantTypes      []string           `protobuf:"bytes,29,rep,name=grant_types,json=grantTypes,proto3" json:"grant_types,omitempty"`
+	Constraints     []*FieldConstraint `protobuf:"bytes,30,rep,name=constraints,proto3" json:"constraints,omitempty"`
+	Permission      string             `protobuf:"bytes,31,opt,name=permission,proto3" json:"permission,omitempty"` // "" or public, allow, deny
+	Roles           []string           `protobuf:"bytes,32,rep,name=roles,proto3" json:"roles,omitempty"`
 	// How it reports revocations.
-	NotifyCredential []byte   `protobuf:"bytes,30,opt,name=notify_credential,json=notifyCredential,proto3" json:"notify_credential,omitempty"` // keyed hash of the secret that its server uses to report revocations
-	Signals          *Signals `protobuf:"bytes,31,opt,name=signals,proto3" json:"signals,omitempty"`
-	CreatedAt        int64    `protobuf:"varint,32,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	UpdatedAt        int64    `protobuf:"varint,33,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
-	Generation       uint64   `protobuf:"varint,34,opt,name=generation,proto3" json:"generation,omitempty"`
+	NotifyCredential []byte   `protobuf:"bytes,33,opt,name=notify_credential,json=notifyCredential,proto3" json:"notify_credential,omitempty"` // keyed hash of the secret that its server uses to report revocations
+	Signals          *Signals `protobuf:"bytes,34,opt,name=signals,proto3" json:"signals,omitempty"`
+	CreatedAt        int64    `protobuf:"varint,35,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	UpdatedAt        int64    `protobuf:"varint,36,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
+	Generation       uint64   `protobuf:"varint,37,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -239,6 +242,13 @@ func (x *KeyManager) GetConsumerKeyClaim() string {
 	return ""
 }
 
+func (x *KeyManager) GetSubjectClaim() string {
+	if x != nil {
+		return x.SubjectClaim
+	}
+	return ""
+}
+
 func (x *KeyManager) GetScopesClaim() string {
 	if x != nil {
 		return x.ScopesClaim
@@ -251,6 +261,20 @@ func (x *KeyManager) GetClaimMappings() []*ClaimMapping {
 		return x.ClaimMappings
 	}
 	return nil
+}
+
+func (x *KeyManager) GetMaxTokenLifetime() int64 {
+	if x != nil {
+		return x.MaxTokenLifetime
+	}
+	return 0
+}
+
+func (x *KeyManager) GetTokensAfter() int64 {
+	if x != nil {
+		return x.TokensAfter
+	}
+	return 0
 }
 
 func (x *KeyManager) GetRegistration() bool {
@@ -718,8 +742,7 @@ var File_fsm_state_keymanagers_proto protoreflect.FileDescriptor
 
 const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\n" +
-	"\x1bfsm/state/keymanagers.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/signals.proto\"\x96\n" +
-	"\n" +
+	"\x1bfsm/state/keymanagers.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/signals.proto\"\x8c\v\n" +
 	"\n" +
 	"KeyManager\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
@@ -747,27 +770,30 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\n" +
 	"introspect\x18\x13 \x01(\bR\n" +
 	"introspect\x12,\n" +
-	"\x12consumer_key_claim\x18\x14 \x01(\tR\x10consumerKeyClaim\x12!\n" +
-	"\fscopes_claim\x18\x15 \x01(\tR\vscopesClaim\x12E\n" +
-	"\x0eclaim_mappings\x18\x16 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\rclaimMappings\x12\"\n" +
-	"\fregistration\x18\x17 \x01(\bR\fregistration\x12)\n" +
-	"\x10token_generation\x18\x18 \x01(\bR\x0ftokenGeneration\x12\x1e\n" +
-	"\vout_of_band\x18\x19 \x01(\bR\toutOfBand\x12\x1f\n" +
-	"\vgrant_types\x18\x1a \x03(\tR\n" +
+	"\x12consumer_key_claim\x18\x14 \x01(\tR\x10consumerKeyClaim\x12#\n" +
+	"\rsubject_claim\x18\x15 \x01(\tR\fsubjectClaim\x12!\n" +
+	"\fscopes_claim\x18\x16 \x01(\tR\vscopesClaim\x12E\n" +
+	"\x0eclaim_mappings\x18\x17 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\rclaimMappings\x12,\n" +
+	"\x12max_token_lifetime\x18\x18 \x01(\x03R\x10maxTokenLifetime\x12!\n" +
+	"\ftokens_after\x18\x19 \x01(\x03R\vtokensAfter\x12\"\n" +
+	"\fregistration\x18\x1a \x01(\bR\fregistration\x12)\n" +
+	"\x10token_generation\x18\x1b \x01(\bR\x0ftokenGeneration\x12\x1e\n" +
+	"\vout_of_band\x18\x1c \x01(\bR\toutOfBand\x12\x1f\n" +
+	"\vgrant_types\x18\x1d \x03(\tR\n" +
 	"grantTypes\x12C\n" +
-	"\vconstraints\x18\x1b \x03(\v2!.keyraft.state.v1.FieldConstraintR\vconstraints\x12\x1e\n" +
+	"\vconstraints\x18\x1e \x03(\v2!.keyraft.state.v1.FieldConstraintR\vconstraints\x12\x1e\n" +
 	"\n" +
-	"permission\x18\x1c \x01(\tR\n" +
+	"permission\x18\x1f \x01(\tR\n" +
 	"permission\x12\x14\n" +
-	"\x05roles\x18\x1d \x03(\tR\x05roles\x12+\n" +
-	"\x11notify_credential\x18\x1e \x01(\fR\x10notifyCredential\x123\n" +
-	"\asignals\x18\x1f \x01(\v2\x19.keyraft.state.v1.SignalsR\asignals\x12\x1d\n" +
+	"\x05roles\x18  \x03(\tR\x05roles\x12+\n" +
+	"\x11notify_credential\x18! \x01(\fR\x10notifyCredential\x123\n" +
+	"\asignals\x18\" \x01(\v2\x19.keyraft.state.v1.SignalsR\asignals\x12\x1d\n" +
 	"\n" +
-	"created_at\x18  \x01(\x03R\tcreatedAt\x12\x1d\n" +
+	"created_at\x18# \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
-	"updated_at\x18! \x01(\x03R\tupdatedAt\x12\x1e\n" +
+	"updated_at\x18$ \x01(\x03R\tupdatedAt\x12\x1e\n" +
 	"\n" +
-	"generation\x18\" \x01(\x04R\n" +
+	"generation\x18% \x01(\x04R\n" +
 	"generation\"\xb1\x02\n" +
 	"\x13KeyManagerEndpoints\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x1c\n" +

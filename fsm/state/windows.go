@@ -1,10 +1,6 @@
 package state
 
-import (
-	"fmt"
-
-	"github.com/keyraft/keyraft/storage"
-)
+import "fmt"
 
 // A restore revokes the tokens that were issued between the backup and the restore. That period is called a
 // window. Each window has its own row in the revocation index. One merged row would
@@ -38,12 +34,6 @@ func (v *View) HasRevocation(e *Event) bool {
 	}
 	r, ok := v.revocationAt(windowKey(e))
 	return ok && r == want
-}
-
-// IsAnyRevoked is like IsRevoked for a third party's token whose target of this kind is unknown. It looks at the
-// issuer's revocations of all such targets.
-func (v *View) IsAnyRevoked(tenant, issuer, kind string, iat int64) (seq uint64, revoked bool) {
-	return v.findCovering(storage.Key(tableRevocations, tenant, issuer, kind), 0, iat)
 }
 
 // findCovering returns the sequence number of a revocation that covers the token. It looks at all index rows

@@ -14,7 +14,6 @@ import (
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/identity"
-	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -77,7 +76,7 @@ func (a *api) stopUserOrTree(r *request) error {
 		}
 		// An ID-JAG is a third party's token even if another tenant of this cluster issued it.
 		if t, err := verify.Parse(in.Token); err == nil && (t.Claims.IsIDJAG() || !a.Introspector.IsOwnIssuer(r.view, t.Claims.Issuer)) {
-			return a.stopExternalTree(ctx, r, &t.Claims)
+			return a.stopExternalTree(ctx, r, in.Token, &t.Claims)
 		}
 		return a.Revoker.RevokeTarget(ctx, r.view, r.tenant, &tokens.Target{Token: in.Token})
 	})
@@ -181,24 +180,19 @@ func (a *api) findExternalSubjects(r *request, user *state.User, typed string) (
 }
 
 // stopExternalTree revokes the tokens that were exchanged from a third party's JWT, and prevents further
-// exchanges of it. If the JWT belongs to one of the tenant's own key managers, gateways refuse it too.
-func (a *api) stopExternalTree(ctx context.Context, r *request, claims *verify.Claims) (tokens.Revoked, error) {
+// exchanges of it. If the JWT belongs to a key manager, the tenant's gateways refuse it too.
+func (a *api) stopExternalTree(ctx context.Context, r *request, token string, claims *verify.Claims) (tokens.Revoked, error) {
 	issuer := grants.IssuerOf(claims)
 	m, managed := r.view.KeyManagerOf(r.tenant, issuer)
 	if !managed && !r.view.HasTrustedIssuer(r.tenant, issuer) {
 		return tokens.Revoked{}, invalidField("token", "its issuer is neither a key manager nor a trusted issuer of this tenant, so there is nothing to stop")
 	}
-	if managed {
-		issuer = m.GetIssuer()
-	}
-	c := &command.Revoke{Tenant: r.tenant, ExpiresAt: r.Time().Add(keymanagers.LongestTokens).Unix()}
-	if managed && !m.GetGlobal() { // the state machine also revokes the link
-		c.Issuer = issuer
-		c.TargetKind = verify.KindToken
-		c.Target = claims.TokenID()
+	c := &command.Revoke{Tenant: r.tenant, ExpiresAt: tokenExpiry(token, r.Time())}
+	if managed { // the state machine also revokes the link
+		c.Issuer, c.TargetKind, c.Target = m.GetIssuer(), verify.KindToken, claims.TokenID()
+		c.ByAdmin, c.OnlyHere = true, true
 	} else {
-		c.TargetKind = state.LinkKind
-		c.Target = state.SourceLink(issuer, verify.KindToken, claims.TokenID())
+		c.TargetKind, c.Target = state.LinkKind, state.SourceLink(issuer, verify.KindToken, claims.TokenID())
 	}
 	return a.commitStop(ctx, c)
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
@@ -137,6 +138,7 @@ func (a *api) rulesFor(r *request, q *explainQuery) error {
 		if m.GetName() != match.Resident {
 			form := keymanagers.PublishedManager(m, nil, a.KeyManagers.ClaimsOf)
 			rules := form.BuildRules().Match
+			rules.Disabled = rules.Disabled || t.GetDisabled()
 			c.Managers = append(c.Managers, rules)
 		}
 	}
@@ -216,7 +218,7 @@ func (q *explainQuery) checkAPIRules(v *state.View, c *verify.Claims, bound bool
 		e = e.withDetail("it is bound to a key or a certificate, and is accepted only with proof of possession")
 	}
 	check := match.AudienceCheck{
-		Tenant: q.tenant, API: q.api, Gateway: q.Audience, Manager: q.manager, ClientID: c.ClientID, Audience: c.Audience,
+		Tenant: q.tenant, API: q.api, Gateway: q.Audience, Manager: q.manager, ClientID: c.StatedClient(), Audience: c.Audience,
 	}
 	if !q.rules.AcceptsAudience(check) {
 		return q.explainRefusal(gateway.WrongAudience).withDetail("the token's aud is %q", c.Audience)
@@ -307,8 +309,8 @@ func (a *api) explainJWT(r *request, q *explainQuery, t *verify.Token) (explanat
 // token is not revoked and has the audience and scopes that the API requires.
 func (q *explainQuery) checkClaims(r *request, c *verify.Claims) explanation {
 	c.KeyManager = q.manager.Name
-	if kind, seq := findRevocation(r.view, q.manager, c); kind != "" {
-		e := q.explainRefusal(gateway.Revoked).withDetail("the %s was revoked", kind)
+	if detail, seq := findRevocation(r.view, r.tenant, q.manager, c); detail != "" {
+		e := q.explainRefusal(gateway.Revoked).withDetail("%s", detail)
 		e.Seq = seq
 		return e
 	}
@@ -328,6 +330,9 @@ func (a *api) explainByIntrospection(r *request, q *explainQuery) explanation {
 		return q.explainRefusal(gateway.Unreachable).withDetail("%s", err)
 	case !active:
 		return q.explainRefusal(gateway.Inactive)
+	}
+	if err := keymanagers.LifetimeOf(row).Check(claims, r.now().Unix()); err != nil {
+		return q.explainRefusal(gateway.LifetimeExceeded).withDetail("%s", err)
 	}
 	return q.checkClaims(r, claims)
 }
@@ -353,12 +358,17 @@ func (a *api) publishedManager(r *request, m *match.Manager) (*wire.Manager, err
 	return new(keymanagers.PublishedManager(row, previous, a.KeyManagers.ClaimsOf)), nil
 }
 
-// findRevocation returns the kind and event number of a revocation that applies to the token with claims c,
+// findRevocation returns a description and the event number of a revocation that applies to the token with claims c,
 // or "" and 0. m is the key manager that issued the token. Revoking a signing key also covers tokens that
 // claim to be newer than the revocation, because anyone with the key can forge that claim.
-func findRevocation(v *state.View, m *match.Manager, c *verify.Claims) (kind string, seq uint64) {
+func findRevocation(v *state.View, tenant string, m *match.Manager, c *verify.Claims) (detail string, seq uint64) {
 	if !m.Own {
-		return keymanagers.FindRevocation(v, m, c)
+		row, _ := v.KeyManager(tenant, m.Name)
+		found, ok := keymanagers.FindRevocation(v, tenant, row, c)
+		if !ok {
+			return "", 0
+		}
+		return describeRevocation(found, c.IssuedAt == 0), found.Seq
 	}
 	verify.ForEachTarget(c, func(k, target string) bool {
 		head := c.Head
@@ -370,9 +380,31 @@ func findRevocation(v *state.View, m *match.Manager, c *verify.Claims) (kind str
 		}
 		at, hit := v.IsRevoked(m.Tenant, "", k, target, head, c.IssuedAt)
 		if hit {
-			kind, seq = k, at
+			detail, seq = "the "+k+" was revoked", at
 		}
 		return !hit
 	})
-	return kind, seq
+	return detail, seq
+}
+
+// describeRevocation says why another key manager's token is revoked, and how to lift that if it has no iat.
+func describeRevocation(r keymanagers.Revocation, lacksTime bool) string {
+	detail, flag := "the "+r.Kind+" was revoked", "--subject"
+	switch {
+	case r.Kind == verify.KindToken, r.Kind == verify.KindSession && !strings.HasPrefix(r.Target, outside.SessionsOf("")):
+		return detail
+	case r.Kind == verify.KindClient:
+		flag = "--client-id"
+	case r.Kind != verify.KindKeyManager:
+	case r.Target == outside.AllTokens:
+		detail, flag = "all tokens of its key manager were revoked", "--all"
+	case r.Target == outside.NoClient:
+		detail, flag = "a client was revoked, and the token names none", "--client-id"
+	default:
+		detail = "a subject was revoked, and the token names nobody"
+	}
+	if lacksTime {
+		detail += "; it has no iat, so it is blocked even if it is newer, until 'keyraft token lift " + flag + "'"
+	}
+	return detail
 }

@@ -7,6 +7,8 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strconv"
+	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/access"
@@ -29,8 +31,10 @@ type keyManagerBody struct {
 	Certificates     *keySource                 `json:"certificates,omitempty" store:"-"`
 	GrantTypes       []string                   `json:"grant_types,omitempty" store:"GrantTypes"`
 	ConsumerKeyClaim string                     `json:"consumer_key_claim,omitempty" store:"ConsumerKeyClaim"`
+	SubjectClaim     string                     `json:"subject_claim,omitempty" store:"SubjectClaim"`
 	ScopesClaim      string                     `json:"scopes_claim,omitempty" store:"ScopesClaim"`
 	ClaimMappings    []claimMapping             `json:"claim_mappings,omitempty" store:"ClaimMappings"`
+	MaxTokenLifetime json.RawMessage            `json:"max_token_lifetime,omitempty" store:"-"`
 	TokenHandling    []tokenHandling            `json:"token_handling,omitempty" store:"-"`
 	SelfValidateJWT  *bool                      `json:"self_validate_jwt,omitempty" store:"!Introspect"`
 	Registration     *bool                      `json:"registration,omitempty" store:"-"`
@@ -92,6 +96,14 @@ func (b *keyManagerBody) keyManager(tenant, name string) (*state.KeyManager, err
 		Registration: isTrue(b.Registration, on), TokenGeneration: isTrue(b.TokenGeneration, on), OutOfBand: isTrue(b.OutOfBand, on),
 		TokenType: cmp.Or(b.TokenType, keymanagers.TokensDirect),
 	})
+	lifetime, err := decodeDuration("max_token_lifetime", b.MaxTokenLifetime, 0)
+	if err != nil {
+		return nil, err
+	}
+	m.MaxTokenLifetime = int64(lifetime / time.Second)
+	if len(b.MaxTokenLifetime) > 0 && (lifetime < time.Second || m.GetMaxTokenLifetime() > maxSeconds) {
+		return nil, invalidField("max_token_lifetime", "from one second to a hundred years; leave it out for 30 days")
+	}
 	if b.Certificates != nil {
 		m.CertificatesKind, m.Certificates = b.Certificates.Kind, b.Certificates.Value
 	}
@@ -187,6 +199,9 @@ func (a *api) keyManagerBodyOf(m *state.KeyManager) keyManagerBody {
 	b.Registration, b.TokenGeneration, b.OutOfBand = new(m.GetRegistration()), new(m.GetTokenGeneration()), new(m.GetOutOfBand())
 	b.TokenType = cmp.Or(m.GetTokenType(), keymanagers.TokensDirect)
 	b.Permissions = &permissions{cmp.Or(m.GetPermission(), keymanagers.PermissionPublic), m.GetRoles()}
+	if m.GetName() != state.ResidentKeyManager {
+		b.MaxTokenLifetime = strconv.AppendInt(nil, m.TokenLifetime(), 10)
+	}
 	b.Signals = signals.SettingsOf(m.GetSignals())
 	if m.GetCertificatesKind() != "" {
 		b.Certificates = &keySource{m.GetCertificatesKind(), m.GetCertificates()}

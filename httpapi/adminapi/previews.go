@@ -12,7 +12,6 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/keymanagers"
-	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -45,6 +44,7 @@ type revocationImpact struct {
 	Sessions      int       `json:"sessions"`
 	RefreshTokens int       `json:"refresh_tokens"`
 	Complete      bool      `json:"complete"` // false: there may be more
+	endings
 
 	r     *request
 	limit int // maximum number of sessions and refresh tokens to scan
@@ -109,6 +109,16 @@ func (x *revocationImpact) addClient(id string) {
 	})
 }
 
+// addEndings notes what happens at other key managers, and counts the clients that end there.
+func (x *revocationImpact) addEndings(all []state.Ending) {
+	x.endings = describeEndings(all)
+	for _, e := range x.Ended {
+		if e.Kind == verify.KindClient {
+			x.Clients.add(e.KeyManager+"\x00"+e.Target, func() string { return e.Target })
+		}
+	}
+}
+
 func (x *revocationImpact) addUser(id string) {
 	x.Users.add(id, func() string {
 		if u, err := x.r.view.User(x.r.tenant, id); err == nil {
@@ -143,7 +153,12 @@ func (a *api) previewRevocation(r *request) error {
 		return err
 	}
 	x := a.newImpact(r, maxPreviewScan)
-	if t.KeyManager != "" && t.KeyManager != match.Resident {
+	if namesOtherManager(t) {
+		p, err := r.principalAt(t)
+		if err != nil {
+			return err
+		}
+		x.addEndings(r.view.Endings(p))
 		return r.writeJSON(fasthttp.StatusOK, x) // the holders of external tokens are unknown
 	}
 	n, err := a.resolveTarget(r, t, false)
@@ -160,6 +175,7 @@ func (a *api) countAffected(x *revocationImpact, t *tokens.Target, n *resolvedTa
 	for _, id := range n.clients {
 		x.addClient(id)
 	}
+	x.addEndings(n.elsewhere)
 	switch {
 	case t.Token != "":
 		return a.countToken(x, t.Token)
@@ -274,6 +290,7 @@ func (x *revocationImpact) addClientFamilies(wanted func(client string) bool) er
 type claimsPreview struct {
 	Type             string          `json:"type"`
 	ConsumerKeyClaim string          `json:"consumer_key_claim"`
+	SubjectClaim     string          `json:"subject_claim"`
 	ScopesClaim      string          `json:"scopes_claim"`
 	ClaimMappings    []claimMapping  `json:"claim_mappings"`
 	Claims           json.RawMessage `json:"claims"`
@@ -287,7 +304,8 @@ func (a *api) previewClaims(r *request) error {
 		return err
 	}
 	row := &state.KeyManager{
-		Type: in.Type, ConsumerKeyClaim: in.ConsumerKeyClaim, ScopesClaim: in.ScopesClaim, ClaimMappings: mappingRecords(in.ClaimMappings),
+		Type: in.Type, ConsumerKeyClaim: in.ConsumerKeyClaim, SubjectClaim: in.SubjectClaim, ScopesClaim: in.ScopesClaim,
+		ClaimMappings: mappingRecords(in.ClaimMappings),
 	}
 	form := keymanagers.PublishedManager(row, nil, a.KeyManagers.ClaimsOf)
 	rules := form.BuildRules()

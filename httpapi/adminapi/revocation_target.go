@@ -19,11 +19,12 @@ const maxClientScan = 100_000
 
 // resolvedTarget holds the user, clients and individual revocations that a revocation target refers to.
 type resolvedTarget struct {
-	targets  []tokens.Target // to be revoked, in order
-	user     *state.User     // nil: none
-	session  *state.Session
-	clients  []string
-	subjects int // number of sub values that tokens may use for the user, client or external subject
+	targets   []tokens.Target // to be revoked, in order
+	user      *state.User     // nil: none
+	session   *state.Session
+	clients   []string
+	elsewhere []state.Ending // at other key managers
+	subjects  int            // number of sub values that tokens may use for the user, client or external subject
 }
 
 // resolveTarget looks up the user, client, application or key that a revocation targets. An unknown target is
@@ -53,6 +54,8 @@ func (a *api) resolveTarget(r *request, t *tokens.Target, force bool) (*resolved
 		return n, a.findSubject(r, n, t, force)
 	case t.Session != "":
 		return n, r.findSession(n, t)
+	case t.All && t.KeyManager == "":
+		n.elsewhere = r.view.Endings(&state.Principal{Tenant: r.tenant, Kind: verify.KindKeyManager, ByAdmin: true})
 	}
 	return n, nil
 }
@@ -138,7 +141,7 @@ func (a *api) findSubject(r *request, n *resolvedTarget, t *tokens.Target, force
 // clients to n.targets, so that they are revoked individually.
 func (a *api) findApplication(r *request, n *resolvedTarget, t *tokens.Target) error {
 	owner := r.tenant
-	_, err := r.view.Application(owner, t.Application)
+	application, err := r.view.Application(owner, t.Application)
 	if errors.Is(err, state.ErrNotFound) {
 		if owner, err = a.sharingTenant(r, t.Application); err != nil {
 			return err
@@ -150,10 +153,11 @@ func (a *api) findApplication(r *request, n *resolvedTarget, t *tokens.Target) e
 	if owner != "" {
 		keys, err := r.view.ApplicationKeys(owner, t.Application)
 		for _, k := range keys {
-			if k.GetConsumerKey() != "" {
+			if _, ok := r.view.Client(r.tenant, k.GetConsumerKey()); ok && k.GetKeyManagerId() == 0 {
 				n.clients = append(n.clients, k.GetConsumerKey())
 			}
 		}
+		n.elsewhere = r.view.Endings(application.AsPrincipal(r.tenant, keys))
 		return err
 	}
 	for after, looked := "", 0; looked < maxClientScan; {

@@ -12,11 +12,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/keymanagers"
-	"github.com/keyraft/keyraft/sdk/gateway/wire"
-	"github.com/keyraft/keyraft/sdk/match"
-	"github.com/keyraft/keyraft/sdk/verify"
-	"github.com/keyraft/keyraft/tenants/authz"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -33,6 +28,10 @@ func (a *api) revocationEndpoints() []endpoint {
 			query: []string{"wait", "timeout", "force"}, timeout: a.WriteTimeout + maxReceiptTimeout + 2*time.Second, serve: a.handleRevoke,
 		},
 		{
+			method: "POST", path: "/admin/v1/revocations/lift", tenanted: true, idempotent: true,
+			query: []string{"wait", "timeout"}, timeout: a.WriteTimeout + maxReceiptTimeout + 2*time.Second, serve: a.handleLift,
+		},
+		{
 			method: "GET", path: "/admin/v1/receipt", tenanted: true,
 			query: []string{"timeout"}, timeout: a.WriteTimeout + maxReceiptTimeout + 2*time.Second, serve: a.handleReceipt,
 		},
@@ -44,6 +43,7 @@ type revokeResponse struct {
 	*rotatedKey // only after an emergency rotation
 
 	tokens.Revoked
+	endings
 	Found    *revocationCounts `json:"found,omitempty"` // omitted for external tokens, whose holders are unknown
 	Receipt  *[]Confirmation   `json:"receipt,omitempty"`
 	Complete *bool             `json:"complete,omitempty"`
@@ -74,8 +74,8 @@ func (a *api) handleRevoke(r *request) error {
 	ctx, cancel := context.WithDeadline(r.ctx, r.Time().Add(a.WriteTimeout)) // leave the remaining time for the receipt
 	defer cancel()
 	var done revokeResponse
-	if target.KeyManager != "" && target.KeyManager != match.Resident {
-		done.Revoked, err = a.revokeExternal(ctx, r, target)
+	if namesOtherManager(target) {
+		done, err = a.revokeAtManager(ctx, r, target)
 	} else {
 		done, err = a.revokeOwn(ctx, r, target, force)
 	}
@@ -141,11 +141,12 @@ func (a *api) streamReceipt(r *request, done revokeResponse, revocation Revocati
 
 func withReceipt(done revokeResponse, lines []Confirmation, complete bool) revokeResponse {
 	receipt := append([]Confirmation{}, lines...)
+	complete = complete && len(done.NotEnded) == 0
 	done.Receipt, done.Complete = &receipt, &complete
 	return done
 }
 
-// revokeOwn revokes the tokens that match t and were issued by this server, not by an external key manager.
+// revokeOwn revokes the tokens that match t, which names no other key manager.
 // The response counts what was affected. An unknown subject gives a 404 error. If force is true, that
 // subject's tokens are revoked anyway.
 func (a *api) revokeOwn(ctx context.Context, r *request, t *tokens.Target, force bool) (revokeResponse, error) {
@@ -165,7 +166,7 @@ func (a *api) revokeOwn(ctx context.Context, r *request, t *tokens.Target, force
 	if err == nil && n.user != nil {
 		err = a.Users.NotifyEndedSessions(ctx, n.user)
 	}
-	return revokeResponse{Revoked: done, Found: met}, err
+	return revokeResponse{Revoked: done, Found: met, endings: describeEndings(n.elsewhere)}, err
 }
 
 // revokeSession ends a session. That can take several writes, so the position is read afterwards.
@@ -208,41 +209,6 @@ func (a *api) revokeTargets(ctx context.Context, r *request, all []tokens.Target
 		return tokens.Revoked{}, err
 	}
 	return a.Revoker.RevokeTarget(ctx, r.view, r.tenant, t)
-}
-
-// revokeExternal makes the gateways reject tokens of an external key manager, even if the key manager
-// considers them valid. It cannot check that the targeted client or subject exists.
-func (a *api) revokeExternal(ctx context.Context, r *request, t *tokens.Target) (tokens.Revoked, error) {
-	m, ok := a.KeyManagers.Get(r.view, r.tenant, t.KeyManager)
-	if !ok || m.GetTenant() != r.tenant { // a global key manager also has other tenants' tokens
-		return tokens.Revoked{}, httpapi.NewProblem(fasthttp.StatusNotFound, "not_found", "key_manager", "the tenant has no such key manager of its own")
-	}
-	if m.GetGlobal() { // the revocation reaches every tenant
-		if err := authz.CheckEffects(ctx, authz.Tenants); err != nil {
-			return tokens.Revoked{}, err
-		}
-	}
-	published := keymanagers.PublishedManager(m, nil, a.KeyManagers.ClaimsOf)
-	rules := published.BuildRules().Match // unreadable keys do not affect the issuer
-	c := &command.Revoke{
-		Tenant: r.tenant, Issuer: rules.RevocationIssuer(), IssuedBefore: t.IssuedBefore,
-		ExpiresAt: r.Time().Add(keymanagers.LongestTokens).Unix(),
-	}
-	switch {
-	case t.Token != "":
-		c.TargetKind, c.Target = verify.KindToken, wire.TokenTarget(t.Token)
-	case t.ClientID != "":
-		c.TargetKind, c.Target = verify.KindClient, t.ClientID
-	case t.Subject != "":
-		c.TargetKind, c.Target = verify.KindSubject, t.Subject
-	default:
-		return tokens.Revoked{}, invalidField("key_manager", "for an external key manager, only a token, client_id or subject can be revoked")
-	}
-	result, err := a.Propose(ctx, c)
-	if err == nil {
-		err = result.Err()
-	}
-	return tokens.Revoked{Epoch: result.Epoch, Seq: result.Seq, Head: result.Head}, err
 }
 
 // receiptTimeout returns how long to wait for gateways to confirm a revocation. It returns 0 if the request

@@ -18,7 +18,6 @@ import (
 	"github.com/keyraft/keyraft/httpapi/wso2"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -33,7 +32,6 @@ const (
 	maxTarget = 1024
 	// noticeSlack is how long a revocation is kept after the token expires, to allow for clock skew.
 	noticeSlack = 2 * time.Minute
-	maxEnd      = 366 * 24 * time.Hour
 )
 
 // domainOf returns the WSO2 tenant domain from the tenantDomain parameter or, if that is empty, the
@@ -64,9 +62,7 @@ func (a *api) handleNotify(c *fasthttp.RequestCtx, v *state.View, manager *state
 	}
 	r.Tenant = manager.GetTenant()
 	if manager.GetName() != match.Resident {
-		published := keymanagers.PublishedManager(manager, nil, a.Claims)
-		rules := published.BuildRules().Match
-		r.Issuer = rules.RevocationIssuer()
+		r.Issuer = manager.RevocationIssuers()[0]
 	} else if r.GetTargetKind() != verify.KindToken {
 		r.ExpiresAt = a.TokensEnd(v, r.GetTenant())
 	}
@@ -164,14 +160,14 @@ func (a *api) writeNotifyResult(c *fasthttp.RequestCtx, err error) error {
 
 // toRevocation converts the notice to a revocation command. It returns nil if the token has already expired.
 func (n *notice) toRevocation(now time.Time) (*command.Revoke, error) {
-	r := &command.Revoke{ExpiresAt: now.Add(keymanagers.LongestTokens).Unix()}
+	r := new(command.Revoke)
 	switch n.Type {
 	case "token_revocation":
 		end, ok := parseTimestamp(n.ExpiryTime)
 		if n.AccessToken == "" || !ok {
 			return nil, badRequest("accessToken", "a token_revocation needs accessToken and expiryTime, in milliseconds")
 		}
-		if r.ExpiresAt = min(end, now.Add(maxEnd).Unix()) + int64(noticeSlack.Seconds()); r.GetExpiresAt() <= now.Unix() {
+		if r.ExpiresAt = min(end+int64(noticeSlack.Seconds()), state.KeptForGood); r.GetExpiresAt() <= now.Unix() {
 			return nil, nil
 		}
 		r.TargetKind, r.Target = verify.KindToken, wire.TokenTarget(n.AccessToken)

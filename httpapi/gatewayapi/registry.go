@@ -9,6 +9,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/match"
@@ -84,7 +85,7 @@ func (w *caller) canSeeEvent(v *state.View, e *state.Event) bool {
 	if e.GetTenant() != state.GlobalTenant || e.GetIssuer() == "" {
 		return false
 	}
-	m, _ := v.KeyManager(state.GlobalTenant, v.IssuerOwner(state.GlobalTenant, e.GetIssuer()))
+	m, _ := v.KeyManagerOfRevocation(state.GlobalTenant, outside.LiftedIssuer(e.GetIssuer()))
 	return m.GetGlobal()
 }
 

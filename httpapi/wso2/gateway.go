@@ -16,6 +16,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/match"
@@ -143,7 +144,8 @@ func WriteRevoked(to io.Writer, v *state.View, tenants map[string]bool, now int6
 		_, err := fmt.Fprintf(out, `%s"%s":[`, before, list.name)
 		comma := ""
 		if walk := v.EachRevocation(list.kind, func(e *state.Event) {
-			if err != nil || e.GetIssuedAfter() != 0 || !tenants[e.GetTenant()] {
+			isPlain := e.GetIssuedAfter() == 0 && outside.LiftedIssuer(e.GetIssuer()) == e.GetIssuer()
+			if err != nil || !isPlain || !tenants[e.GetTenant()] {
 				return
 			}
 			at := cmp.Or(e.GetIssuedBefore()*1000, now)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -12,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/internal/net/fetchcache"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tenants/audit"
@@ -19,7 +21,7 @@ import (
 
 const (
 	// maxAge is how late a signal may arrive, in seconds.
-	maxAge = int64(keymanagers.LongestTokens / time.Second)
+	maxAge = 30 * 86_400
 	// anyAudience in logout_audiences stands for all clients of a key manager.
 	anyAudience = "*"
 )
@@ -50,6 +52,7 @@ func refuse(reason error) error { return &RefusedError{"invalid_request", reason
 var (
 	errNoKeys    = oauth.TemporarilyUnavailable.With("the sender's keys cannot be fetched now; send the token again later").WithRetryAfter(5)
 	errNoStream  = oauth.TemporarilyUnavailable.With("the stream is not set up yet; send the token again later").WithRetryAfter(5)
+	errNoUsers   = refuse(oauth.InvalidRequest.With("it has no effect, because this key manager's tokens name no user; name a session, or set its subject_claim"))
 	errSignature = &RefusedError{"invalid_key", oauth.InvalidRequest.With("the token is not signed with any key that its issuer publishes")}
 )
 
@@ -227,6 +230,9 @@ func (r *Receiver) apply(ctx context.Context, s *Source, m *message) error {
 			return err
 		}
 	}
+	if err := checkEffect(s, m); err != nil { // only now, since some tokens may name a user after all
+		return err
+	}
 	return r.Propose.Commit(ctx, &command.RecordSignal{
 		Tenant: s.tenant, Id: id, ExpiresAt: m.keepUntil + state.RevocationGrace, Source: m.stream, Verifies: m.verifies,
 	})
@@ -237,13 +243,33 @@ func (r *Receiver) revokeTokens(ctx context.Context, m *state.KeyManager, s fede
 	if s.Effect == federation.EnableAccount {
 		return nil
 	}
-	c := &command.Revoke{
-		Tenant: m.GetTenant(), Issuer: m.GetIssuer(), TargetKind: verify.KindSubject, Target: cmp.Or(s.Session, s.Subject, s.Email),
-		IssuedBefore: s.At, ExpiresAt: r.Now().Add(keymanagers.LongestTokens).Unix(), Signalled: true,
-	}
-	if s.Session != "" {
-		c.TargetKind = verify.KindSession
+	kind, targets := verify.KindSubject, slices.Compact([]string{s.Subject, s.Email, strings.ToLower(s.Email)})
+	targets = slices.DeleteFunc(targets, func(name string) bool { return name == "" })
+	if s.Session != "" { // a token without sid may come from that session
+		for i, name := range targets {
+			targets[i] = outside.SessionsOf(name)
+		}
+		kind, targets = verify.KindSession, append(targets, s.Session)
 	}
 	ctx = audit.WithOrigin(ctx, audit.Origin{Tenant: m.GetTenant(), Actor: "key manager " + m.GetName(), Counted: s.Session != ""})
-	return r.Propose.Commit(ctx, c)
+	for _, target := range targets {
+		c := &command.Revoke{
+			Tenant: m.GetTenant(), Issuer: m.GetIssuer(), TargetKind: kind, Target: target, IssuedBefore: s.At, Signalled: true,
+		}
+		if err := r.Propose.Commit(ctx, c); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkEffect refuses a message that no token of the source can match.
+func checkEffect(s *Source, m *message) error {
+	ends := func(signal federation.Signal) bool { return signal.Effect != federation.EnableAccount }
+	namesSession := func(signal federation.Signal) bool { return signal.Session != "" }
+	needsUser := slices.ContainsFunc(m.signals, ends) && !slices.ContainsFunc(m.signals, namesSession)
+	if needsUser && s.manager.GetSubjectClaim() == outside.NoClaim {
+		return errNoUsers
+	}
+	return nil
 }

@@ -960,6 +960,7 @@ type ClaimsPreviewRequest struct {
 	Claims           map[string]any `json:"claims"`
 	ConsumerKeyClaim string         `json:"consumer_key_claim,omitzero"`
 	ScopesClaim      string         `json:"scopes_claim,omitzero"`
+	SubjectClaim     string         `json:"subject_claim,omitzero"`
 
 	// Type The connector type, which determines the claims that contain the client and scopes
 	Type string `json:"type,omitzero"`
@@ -1963,7 +1964,7 @@ type DiscoveredKeyManager struct {
 		Values []any  `json:"values"`
 	} `json:"constraints,omitzero"`
 
-	// ConsumerKeyClaim The claim that contains the client ID. The default depends on the connector
+	// ConsumerKeyClaim The claim that contains the client ID. The default depends on the connector. `none` says that the tokens name no client
 	ConsumerKeyClaim string `json:"consumer_key_claim,omitzero"`
 	Description      string `json:"description,omitzero"`
 	DisplayName      string `json:"display_name,omitzero"`
@@ -1983,7 +1984,10 @@ type DiscoveredKeyManager struct {
 
 	// Issuer The exact iss value of the key manager's tokens. Must be unique among the tenant's key managers
 	Issuer string `json:"issuer,omitzero"`
-	Name   string `json:"name,omitzero"`
+
+	// MaxTokenLifetime Whole seconds (at least 1), or a Go duration such as `"10m"`. Responses use seconds.
+	MaxTokenLifetime Lifetime `json:"max_token_lifetime,omitzero"`
+	Name             string   `json:"name,omitzero"`
 
 	// OutOfBand Lets developers map clients that already exist at the key manager
 	OutOfBand *bool `json:"out_of_band,omitzero"`
@@ -2005,6 +2009,9 @@ type DiscoveredKeyManager struct {
 
 	// Signals How a key manager or an OpenID Connect provider ends access here
 	Signals Signals `json:"signals,omitzero"`
+
+	// SubjectClaim The claim that contains the subject. The default is `sub`, or else `username`. `none` says that the tokens name no user
+	SubjectClaim string `json:"subject_claim,omitzero"`
 
 	// TokenGeneration Lets developers get test tokens
 	TokenGeneration *bool `json:"token_generation,omitzero"`
@@ -2036,6 +2043,23 @@ type Duration = any
 
 // Empty defines model for Empty.
 type Empty = map[string]any
+
+// Ending defines model for Ending.
+type Ending struct {
+	// AllTenants It counts in every tenant that uses this global key manager
+	AllTenants *bool `json:"all_tenants,omitzero"`
+
+	// Detail What to do about that
+	Detail     string `json:"detail,omitzero"`
+	KeyManager string `json:"key_manager"`
+
+	// Kind `no_client` stands for the tokens that name no client, and `nobody` for those that name no subject either
+	Kind string `json:"kind"`
+
+	// Reason Why the tokens stay valid
+	Reason string `json:"reason,omitzero"`
+	Target string `json:"target,omitzero"`
+}
 
 // EndlessLifetime A Lifetime, or -1 for no expiry. -1 requires that a cluster operator has set `allow_never_expires` for the tenant
 type EndlessLifetime = any
@@ -2593,7 +2617,7 @@ type KeyManager struct {
 		Values []any  `json:"values"`
 	} `json:"constraints,omitzero"`
 
-	// ConsumerKeyClaim The claim that contains the client ID. The default depends on the connector
+	// ConsumerKeyClaim The claim that contains the client ID. The default depends on the connector. `none` says that the tokens name no client
 	ConsumerKeyClaim string `json:"consumer_key_claim,omitzero"`
 	CreatedAt        int64  `json:"created_at"`
 	Description      string `json:"description,omitzero"`
@@ -2614,7 +2638,10 @@ type KeyManager struct {
 
 	// Issuer The exact iss value of the key manager's tokens. Must be unique among the tenant's key managers
 	Issuer string `json:"issuer,omitzero"`
-	Name   string `json:"name"`
+
+	// MaxTokenLifetime Whole seconds (at least 1), or a Go duration such as `"10m"`. Responses use seconds.
+	MaxTokenLifetime Lifetime `json:"max_token_lifetime,omitzero"`
+	Name             string   `json:"name"`
 
 	// OutOfBand Lets developers map clients that already exist at the key manager
 	OutOfBand *bool `json:"out_of_band,omitzero"`
@@ -2633,6 +2660,9 @@ type KeyManager struct {
 
 	// Signals How a key manager or an OpenID Connect provider ends access here
 	Signals Signals `json:"signals,omitzero"`
+
+	// SubjectClaim The claim that contains the subject. The default is `sub`, or else `username`. `none` says that the tokens name no user
+	SubjectClaim string `json:"subject_claim,omitzero"`
 
 	// TokenGeneration Lets developers get test tokens
 	TokenGeneration *bool `json:"token_generation,omitzero"`
@@ -2709,7 +2739,7 @@ type KeyManagerMembers struct {
 		Values []any  `json:"values"`
 	} `json:"constraints,omitzero"`
 
-	// ConsumerKeyClaim The claim that contains the client ID. The default depends on the connector
+	// ConsumerKeyClaim The claim that contains the client ID. The default depends on the connector. `none` says that the tokens name no client
 	ConsumerKeyClaim string `json:"consumer_key_claim,omitzero"`
 	Description      string `json:"description,omitzero"`
 	DisplayName      string `json:"display_name,omitzero"`
@@ -2729,6 +2759,9 @@ type KeyManagerMembers struct {
 
 	// Issuer The exact iss value of the key manager's tokens. Must be unique among the tenant's key managers
 	Issuer string `json:"issuer,omitzero"`
+
+	// MaxTokenLifetime Whole seconds (at least 1), or a Go duration such as `"10m"`. Responses use seconds.
+	MaxTokenLifetime Lifetime `json:"max_token_lifetime,omitzero"`
 
 	// Name Required on creation. It cannot be changed
 	Name string `json:"name,omitzero"`
@@ -2750,6 +2783,9 @@ type KeyManagerMembers struct {
 
 	// Signals How a key manager or an OpenID Connect provider ends access here
 	Signals Signals `json:"signals,omitzero"`
+
+	// SubjectClaim The claim that contains the subject. The default is `sub`, or else `username`. `none` says that the tokens name no user
+	SubjectClaim string `json:"subject_claim,omitzero"`
 
 	// TokenGeneration Lets developers get test tokens
 	TokenGeneration *bool `json:"token_generation,omitzero"`
@@ -2775,6 +2811,15 @@ type KeyManagerMembers struct {
 
 // Lifetime Whole seconds (at least 1), or a Go duration such as `"10m"`. Responses use seconds.
 type Lifetime = any
+
+// LiftRequest The key manager, and exactly one target
+type LiftRequest struct {
+	// All Lifts the revocation of all tokens of the key manager
+	All        *bool  `json:"all,omitzero"`
+	ClientID   string `json:"client_id,omitzero"`
+	KeyManager string `json:"key_manager"`
+	Subject    string `json:"subject,omitzero"`
+}
 
 // LogLevelRequest defines model for LogLevelRequest.
 type LogLevelRequest struct {
@@ -3123,17 +3168,24 @@ type Restored struct {
 
 // Revocation defines model for Revocation.
 type Revocation struct {
-	// Complete Every recorded gateway process has confirmed the revocation, has signed off or has closed
+	// Complete Every recorded gateway process has confirmed the revocation, has signed off or has closed, and `not_ended` is empty
 	Complete *bool `json:"complete,omitzero"`
+
+	// Ended What ends at other key managers
+	Ended []Ending `json:"ended,omitzero"`
 
 	// Found The objects that were active for the target when it was revoked. Omitted for a token, signing key, delegation
 	// tree or third-party tokens, because Keyraft does not know their holders
-	Found   *Found         `json:"found,omitzero"`
-	Head    int64          `json:"head"`
-	Receipt []Confirmation `json:"receipt,omitzero"`
+	Found *Found `json:"found,omitzero"`
+	Head  int64  `json:"head"`
+
+	// NotEnded What cannot be ended there. A receipt is then not complete
+	NotEnded []Ending       `json:"not_ended,omitzero"`
+	Receipt  []Confirmation `json:"receipt,omitzero"`
 
 	// Seq Position in the event log. The revocation covers tokens issued at a lower head
-	Seq int64 `json:"seq"`
+	Seq      int64    `json:"seq"`
+	Warnings []string `json:"warnings,omitzero"`
 }
 
 // RevocationPreview defines model for RevocationPreview.
@@ -3143,17 +3195,24 @@ type RevocationPreview struct {
 	// Complete If false, the actual numbers may be higher
 	Complete bool `json:"complete"`
 
+	// Ended What ends at other key managers
+	Ended []Ending `json:"ended,omitzero"`
+
+	// NotEnded What cannot be ended there. A receipt is then not complete
+	NotEnded []Ending `json:"not_ended,omitzero"`
+
 	// RefreshTokens Refresh tokens that would be revoked
 	RefreshTokens int `json:"refresh_tokens"`
 
 	// Sessions The user's sessions that would end
-	Sessions int   `json:"sessions"`
-	Users    Party `json:"users"`
+	Sessions int      `json:"sessions"`
+	Users    Party    `json:"users"`
+	Warnings []string `json:"warnings,omitzero"`
 }
 
 // RevocationRequest Exactly one target, and optionally issued_before
 type RevocationRequest struct {
-	// All Revokes everything in the tenant. All users must sign in again, and all clients need new tokens
+	// All Revokes everything in the tenant, at every key manager or only at `key_manager`. All users must sign in again, and all clients need new tokens
 	All *bool `json:"all,omitzero"`
 
 	// APIKey Revokes an API key, identified by its ID or its text. `token` accepts the text too
@@ -3171,7 +3230,7 @@ type RevocationRequest struct {
 	// KeyID Revokes all tokens signed with this key
 	KeyID string `json:"key_id,omitzero"`
 
-	// KeyManager The key manager that the token, client or subject belongs to. Gateways then reject the matching tokens. Defaults to the built-in key manager
+	// KeyManager The key manager that the token, client or subject belongs to; by default the built-in one. At a global key manager, the revocation counts in this tenant, or in all if an operator sends it in the tenant `default`
 	KeyManager string `json:"key_manager,omitzero"`
 
 	// Root Revokes all tokens in a delegation tree, identified by the jti of its first token
@@ -5366,6 +5425,15 @@ type CreateRevocationParams struct {
 	Force   Force   `form:"force,omitempty" json:"force,omitzero"`
 }
 
+// LiftRevocationParams defines parameters for LiftRevocation.
+type LiftRevocationParams struct {
+	// Wait With `gateways`, the server waits for gateway acknowledgements and returns a receipt
+	Wait WaitGateways `form:"wait,omitempty" json:"wait,omitzero"`
+
+	// Timeout How long to wait for the receipt. Defaults to 5 s. The maximum is 60 s
+	Timeout Timeout `form:"timeout,omitempty" json:"timeout,omitzero"`
+}
+
 // ListRolesParams defines parameters for ListRoles.
 type ListRolesParams struct {
 	// Limit Number of items per page. Defaults to 100. Values are clamped to the range 1 to 1000
@@ -6652,6 +6720,16 @@ func CreateRevocation(params *CreateRevocationParams, body RevocationRequest) Ca
 		setQuery(&req, "wait", params.Wait)
 		setQuery(&req, "timeout", params.Timeout)
 		setQuery(&req, "force", params.Force)
+	}
+	return Call[Revocation]{req}
+}
+
+// LiftRevocation is POST /admin/v1/revocations/lift: Accept a key manager's tokens without iat again after a revocation.
+func LiftRevocation(params *LiftRevocationParams, body LiftRequest) Call[Revocation] {
+	req := Request{Method: "POST", Path: "/admin/v1/revocations/lift", Body: body}
+	if params != nil {
+		setQuery(&req, "wait", params.Wait)
+		setQuery(&req, "timeout", params.Timeout)
 	}
 	return Call[Revocation]{req}
 }

@@ -27,9 +27,6 @@ func (s *revset) add(h *hasher, e *wire.Event) {
 		s.named.Store(true)
 	}
 	s.insertRecord(newRecord(h.hashTarget(e.Tenant, e.Issuer, e.Kind, e.Target), e.Seq, e.IssuedBefore, e.ExpiresAt))
-	if e.Kind == verify.KindClient && e.Issuer != "" && e.Issuer != ownIssuer {
-		s.insertRecord(newRecord(h.hashTarget(e.Tenant, e.Issuer, e.Kind, verify.UnknownClient), e.Seq, e.IssuedBefore, e.ExpiresAt))
-	}
 }
 
 // apply atomically applies a batch of events from a node. *since is the number of the last applied event:

@@ -3,6 +3,7 @@ package gateway
 import (
 	"math/bits"
 	"sync/atomic"
+	"unsafe"
 )
 
 // cache holds verified tokens, up to a byte limit. Lookups use a hash and then compare the whole token. It is
@@ -48,7 +49,13 @@ func newCache(hash hasher, limit int64) *cache {
 }
 
 // size estimates the entry's memory use in bytes: the token, its claims and a fixed overhead.
-func (e *entry) size() int64 { return entryOverhead + 2*int64(len(e.token)) }
+func (e *entry) size() int64 {
+	size := entryOverhead + 2*len(e.token) + cap(e.claims.lifts)*int(unsafe.Sizeof(digest{}))
+	if cap(e.claims.targets) > maxTargets {
+		size += cap(e.claims.targets) * int(unsafe.Sizeof(target{}))
+	}
+	return int64(size)
+}
 
 func (c *cache) bucketFor(id digest) *bucket { return &c.buckets[id[0]&uint64(len(c.buckets)-1)] }
 

@@ -160,7 +160,7 @@ var checks = map[Reason]string{
 	KeyManagerDisabled: "key_manager", ExchangeNeeded: "key_manager",
 	UnknownKey:   "signing_key",
 	BadSignature: "signature",
-	WrongType:    "claims", Expired: "claims", NotYetValid: "claims",
+	WrongType:    "claims", Expired: "claims", NotYetValid: "claims", LifetimeExceeded: "claims",
 	WrongAudience: "audience",
 	Inactive:      "introspection", Unreachable: "introspection",
 	Revoked: "revocation",

@@ -94,10 +94,12 @@ func (i *Identity) HasScope(scope string) bool {
 // token after keys or revocations change.
 type claims struct {
 	verify.Claims
-	verifier *verifier  // the version that verified the token
-	key      verify.Key // verification key; zero for an opaque token
-	targets  []target
-	space    [maxTargets]target // backing array of targets
+	verifier     *verifier  // the version that verified the token
+	key          verify.Key // verification key; zero for an opaque token
+	statedClient string     // see verify.Claims.StatedClient
+	lifts        []digest   // of each target, for another issuer's token without iat
+	targets      []target
+	space        [maxTargets]target // backing array of targets
 }
 
 // target is a token property that a revocation can match, such as the client ID. It has two hashes for

@@ -43,6 +43,7 @@ type verifier struct {
 
 	// Only for third-party key managers.
 	reading        *verify.ClaimMapping
+	lifetime       verify.Lifetime
 	pinned         []verify.Key // tried regardless of the token's kid
 	introspectJWTs bool         // JWTs are introspected through a node
 	event          *wire.Event

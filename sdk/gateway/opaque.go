@@ -105,7 +105,7 @@ func (g *Gateway) introspectAndCache(ctx context.Context, id digest, u *resolved
 	}
 	c := answer.toClaims()
 	now := u.now.Unix()
-	ttl := g.cfg.OpaqueTTL
+	ttl, told := g.cfg.OpaqueTTL, c
 	if m != nil {
 		ttl = g.cfg.ForeignTTL
 		c.Own = false
@@ -126,15 +126,17 @@ func (g *Gateway) introspectAndCache(ctx context.Context, id digest, u *resolved
 	if refusal != nil {
 		return nil, refusal
 	}
+	if from.lifetime.Check(&told, now) != nil {
+		return nil, newRefusal(LifetimeExceeded).withManager(m)
+	}
 	e := g.newEntry(id, u, c, from)
 	e.identity.Opaque = true
 	if from.manager.Own {
 		e.identity.Actors = formatActors(answer.Act)
 	}
 	e.until = u.now.Add(ttl).Unix()
-	e.gen.Store(v.gen)
-	if v.isRevoked(e) {
-		return nil, newRefusal(Revoked).withManager(m)
+	if refusal := v.checkEnded(e); refusal != nil {
+		return nil, newRefusal(refusal.Reason).withManager(m)
 	}
 	g.cache.put(e)
 	return e, nil

@@ -28,6 +28,7 @@ const (
 	WrongType          Reason = "wrong_type"
 	Expired            Reason = "expired"
 	NotYetValid        Reason = "not_yet_valid"
+	LifetimeExceeded   Reason = "lifetime_exceeded" // another issuer's token could outlive its revocation
 	WrongAudience      Reason = "wrong_audience"
 	Inactive           Reason = "inactive" // introspection reports the token as not active
 	Revoked            Reason = "revoked"
@@ -99,7 +100,7 @@ func allReasons() []Reason {
 	return []Reason{UnknownAPIKey, WrongAPI, APIKeysOff, NotSubscribed, RoleUnchecked, WrongNetwork,
 		NoToken, BadScheme, NotSynced, Stale, Malformed, UnknownAPI, APIDisabled, APIUnsupported, UnknownIssuer, KeyManagerDisabled,
 		KeyManagerNotAtAPI, ExchangeNeeded, AmbiguousPath, UnknownResource, UnknownKey, BadSignature, WrongType,
-		Expired, NotYetValid, WrongAudience, Inactive, Revoked,
+		Expired, NotYetValid, LifetimeExceeded, WrongAudience, Inactive, Revoked,
 		Bound, Unbound, BadProof, ProofUsed, ProofsFull, BadMCPRequest, InsufficientScope, Unreachable, Internal}
 }
 
@@ -169,6 +170,8 @@ func newRefusal(reason Reason) *Refusal {
 		r.Message = "the access token has expired; get a new one"
 	case NotYetValid:
 		r.Message = "the access token is not valid yet; check the clocks"
+	case LifetimeExceeded:
+		r.Message = "the access token is older or lives longer than its key manager's max_token_lifetime allows"
 	case WrongAudience:
 		r.Message = "the access token is meant for another audience"
 	case Inactive:

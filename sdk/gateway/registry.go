@@ -141,7 +141,7 @@ func newVerifier(in *wire.Manager, log *slog.Logger) *verifier {
 	}
 	p := &verifier{
 		manager: rules.Match, jwks: in.JWKS, introspectJWTs: !in.SelfValidateJWT, refresh: &refresher{},
-		slots: make(chan struct{}, maxFlights), reading: rules.Claims,
+		slots: make(chan struct{}, maxFlights), reading: rules.Claims, lifetime: rules.Lifetime,
 	}
 	if len(in.JWKS) > 0 {
 		var err error

@@ -9,6 +9,7 @@ import (
 	"unsafe"
 
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
@@ -236,13 +237,25 @@ func (g *Gateway) recheckEntry(e *entry, v *view, u *resolvedRequest) (refusal *
 		g.cache.removeEntry(e)
 		return nil, false
 	}
-	if v.isRevoked(e) {
-		refusal := newRefusal(Revoked).withClient(e.identity.Tenant, e.identity.ClientID)
-		e.finalRefusal.Store(refusal)
-		return refusal, true
+	return v.checkEnded(e), true
+}
+
+// checkEnded refuses a token that is revoked, or that another issuer gave for a tenant which is suspended, deleted or
+// not served here. It remembers the outcome in e, unless a refusal can be lifted.
+func (v *view) checkEnded(e *entry) *Refusal {
+	m := e.claims.verifier.manager
+	if !m.Own && v.keys.residentVerifier(e.tenant) == nil {
+		return newRefusal(UnknownIssuer)
 	}
-	e.gen.Store(v.gen)
-	return nil, true
+	if !v.isRevoked(e) {
+		e.gen.Store(v.gen)
+		return nil
+	}
+	refusal := newRefusal(Revoked).withClient(e.identity.Tenant, e.identity.ClientID)
+	if e.claims.lifts == nil {
+		e.finalRefusal.Store(refusal)
+	}
+	return refusal
 }
 
 // isRevoked reports whether any revocation in the set covers the token.
@@ -250,24 +263,41 @@ func (s *revset) isRevoked(e *entry) bool {
 	named, bare := s.named.Load(), s.bare.Load()
 	for i := range e.claims.targets {
 		t := &e.claims.targets[i]
-		if named && s.coversTarget(t.named, t, &e.claims.Claims) {
+		var lifted uint32
+		if e.claims.lifts != nil {
+			lifted = s.latestCutoff(e.claims.lifts[i])
+		}
+		if named && s.coversTarget(t.named, t, &e.claims.Claims, lifted) {
 			return true
 		}
-		if bare && s.coversTarget(t.bare, t, &e.claims.Claims) {
+		if bare && s.coversTarget(t.bare, t, &e.claims.Claims, lifted) {
 			return true
 		}
 	}
 	return false
 }
 
-func (s *revset) coversTarget(id digest, t *target, c *verify.Claims) bool {
+// latestCutoff returns the latest issued_before of a target, or 0.
+func (s *revset) latestCutoff(id digest) (latest uint32) {
+	search := s.newSearch(id)
+	for r, ok := search.next(); ok; r, ok = search.next() {
+		latest = max(latest, r.issuedBefore)
+	}
+	return latest
+}
+
+// coversTarget ignores the revocations with an issued_before up to lifted.
+func (s *revset) coversTarget(id digest, t *target, c *verify.Claims, lifted uint32) bool {
 	for search := s.newSearch(id); ; {
 		r, ok := search.next()
 		if !ok {
 			return false
 		}
-		revocation := verify.Revocation{Seq: r.seq, Issuer: c.Issuer, Kind: t.kind, Target: t.value, IssuedBefore: int64(r.issuedBefore)}
-		if verify.CoversToken(revocation, c) {
+		if r.issuedBefore != 0 && r.issuedBefore <= lifted {
+			continue
+		}
+		found := verify.Revocation{Seq: r.seq, Issuer: c.Issuer, Kind: t.kind, Target: t.value, IssuedBefore: int64(r.issuedBefore)}
+		if verify.CoversToken(found, c) {
 			return true
 		}
 	}
@@ -319,13 +349,9 @@ func (g *Gateway) verify(ctx context.Context, id digest, u *resolvedRequest, v *
 	}
 	e := g.newEntry(id, u, *c, from)
 	e.identity.Subject, e.claims.key = subject, key
-	e.gen.Store(v.gen)
-	if v.isRevoked(e) {
-		// Cached, so that rejecting it again is cheap.
-		e.finalRefusal.Store(newRefusal(Revoked).withClient(m.Tenant, c.ClientID))
-	}
-	g.cache.put(e)
-	return e, v, e.finalRefusal.Load()
+	refusal := v.checkEnded(e)
+	g.cache.put(e) // even if it is revoked, so that rejecting it again is cheap
+	return e, v, refusal
 }
 
 // check validates the type and claims of a token whose signature is verified. It applies the key manager's
@@ -345,11 +371,13 @@ func (p *verifier) check(t *verify.Token, now, skew int64) (subject string, err 
 	if err := t.Check(expect); err != nil || p.reading == nil {
 		return c.Subject, err
 	}
-	subject, err = p.reading.Apply(c)
-	if err == nil && other && !c.GrantsAccess() {
+	if subject, err = p.reading.Apply(c); err != nil {
+		return "", err
+	}
+	if other && !c.GrantsAccess() {
 		return "", fmt.Errorf("%w: %s", verify.ErrType, kind)
 	}
-	return subject, err
+	return subject, p.lifetime.Check(c, now)
 }
 
 func reasonOfCheck(err error) Reason {
@@ -358,6 +386,8 @@ func reasonOfCheck(err error) Reason {
 		return Expired
 	case errors.Is(err, verify.ErrNotYet):
 		return NotYetValid
+	case errors.Is(err, verify.ErrLifetime):
+		return LifetimeExceeded
 	case errors.Is(err, verify.ErrType):
 		return WrongType
 	case errors.Is(err, verify.ErrIssuer):
@@ -374,27 +404,17 @@ func (g *Gateway) newEntry(id digest, u *resolvedRequest, c verify.Claims, from 
 	issuer := c.Issuer
 	c.KeyManager = m.Name
 	c.Issuer = ownIssuer
-	var otherIssuers []string
-	if !m.Own {
-		all := m.RevocationIssuers()
-		c.Issuer, otherIssuers = all[0], all[1:]
-	}
 	e := &entry{id: id, token: strings.Clone(u.Token), tenant: u.tenant, claims: claims{Claims: c, verifier: from}}
-	e.claims.targets = e.claims.space[:0]
-	verify.ForEachTarget(&c, func(kind, value string) bool {
-		t := target{kind: kind, value: value, named: g.cache.hash.hashTarget(m.Tenant, c.Issuer, kind, value)}
-		if t.bare = t.named; c.MatchesEmptyIssuer(kind) {
-			t.bare = g.cache.hash.hashTarget(m.Tenant, "", kind, value)
-		}
-		e.claims.targets = append(e.claims.targets, t)
-		if kind == verify.KindToken || kind == verify.KindClient || kind == verify.KindSubject {
-			for _, other := range otherIssuers {
-				id := g.cache.hash.hashTarget(m.Tenant, other, kind, value)
-				e.claims.targets = append(e.claims.targets, target{kind: kind, value: value, named: id, bare: id})
-			}
-		}
-		return true
-	})
+	e.claims.targets, e.claims.statedClient = e.claims.space[:0], c.ClientID
+	if m.Own {
+		verify.ForEachTarget(&c, func(kind, value string) bool {
+			named, bare := g.cache.hash.hashTarget(m.Tenant, ownIssuer, kind, value), g.cache.hash.hashTarget(m.Tenant, "", kind, value)
+			e.claims.targets = append(e.claims.targets, target{kind: kind, value: value, named: named, bare: bare})
+			return true
+		})
+	} else {
+		g.addForeignTargets(e)
+	}
 	e.identity = Identity{
 		Tenant: m.Tenant, KeyManager: m.Name, Issuer: issuer,
 		Subject: c.Subject, ClientID: c.ClientID, Application: c.Application, TokenID: c.JTI, Grant: c.Grant,
@@ -405,6 +425,30 @@ func (g *Gateway) newEntry(id digest, u *resolvedRequest, c verify.Claims, from 
 		e.identity.Actors = actorsOfJWT(&c)
 	}
 	return e
+}
+
+// addForeignTargets gives the entry of another issuer's token its targets in every scope that counts in its tenant.
+func (g *Gateway) addForeignTargets(e *entry) {
+	c, m := &e.claims, e.claims.verifier.manager
+	scopes := outside.Scopes(m.Tenant, e.tenant, m.RevocationIssuers())
+	c.Issuer, c.statedClient = scopes[0].Issuer, c.StatedClient()
+	verify.ForEachTarget(&c.Claims, func(kind, value string) bool {
+		isName := kind == verify.KindKeyManager && value == m.Name
+		for i, scope := range scopes {
+			if i > 0 && (isName || kind == verify.KindKey) { // no tenant revokes these by itself
+				break
+			}
+			t := target{kind: kind, value: value, named: g.cache.hash.hashTarget(scope.Tenant, scope.Issuer, kind, value)}
+			if t.bare = t.named; isName {
+				t.bare = g.cache.hash.hashTarget(m.Tenant, "", kind, value)
+			}
+			c.targets = append(c.targets, t)
+			if c.IssuedAt == 0 {
+				c.lifts = append(c.lifts, g.cache.hash.hashTarget(scope.Tenant, scope.Lifts().Issuer, kind, value))
+			}
+		}
+		return true
+	})
 }
 
 // authorizeRequest checks that the valid token e may be used for request u. It checks the token's issuer,
@@ -421,7 +465,7 @@ func (g *Gateway) authorizeRequest(e *entry, v *view, u *resolvedRequest) *Refus
 		return newRefusal(UnknownIssuer) // the subject belongs to another tenant
 	}
 	if !v.keys.table.AcceptsAudience(match.AudienceCheck{
-		Tenant: u.tenant, API: u.api, Gateway: g.cfg.Audience, Manager: m, ClientID: e.identity.ClientID, Audience: e.identity.Audience,
+		Tenant: u.tenant, API: u.api, Gateway: g.cfg.Audience, Manager: m, ClientID: e.claims.statedClient, Audience: e.identity.Audience,
 	}) {
 		return newRefusal(WrongAudience)
 	}

@@ -16,6 +16,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"github.com/keyraft/keyraft/internal/outside"
 )
 
 // Resident is the name of the built-in key manager of every tenant.
@@ -153,15 +155,9 @@ func New(managers []Manager, apis []API) (*Table, error) {
 	return new(Table).WithChange(c)
 }
 
-// RevocationIssuer returns the issuer under which revocations of this third-party key manager's tokens are
-// stored. This is m.Issuers[0], or a URN built from m.Name if the list is empty.
-func (m *Manager) RevocationIssuer() string { return m.RevocationIssuers()[0] }
-
 // RevocationIssuers returns all issuers under which revocations of this third-party key manager's tokens may be
-// stored. An administrator may have added an issuer or changed their order since a revocation.
-func (m *Manager) RevocationIssuers() []string {
-	return append(slices.Clip(m.Issuers), "urn:keyraft:key-manager:"+m.Name)
-}
+// stored. New ones get the first.
+func (m *Manager) RevocationIssuers() []string { return outside.Issuers(m.Name, m.Issuers) }
 
 // indexTenant returns the tenant under which the key manager is indexed, or "*" if it is global.
 func (m *Manager) indexTenant() string {

@@ -10,12 +10,15 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/keyraft/keyraft/internal/outside"
 )
 
-// ClaimMapping describes where an external issuer's tokens hold the client and the scopes, and which claims
-// to rename. The zero value reads azp or client_id, and scope.
+// ClaimMapping describes where an external issuer's tokens hold the client, the subject and the scopes, and which
+// claims to rename. The zero value reads azp, client_id or a single aud, then sub or username, and scope.
 type ClaimMapping struct {
 	ClientID string   // claim with the client id; falls back to client_id
+	Subject  string   // claim with the subject; falls back to sub
 	Scope    string   // claim with the scopes: a string or an array
 	Renamed  []Rename // a renamed claim disappears under its old name
 	Further  FurtherClaims
@@ -30,9 +33,9 @@ type FurtherClaims struct {
 	NeedsClient bool `json:"needs_client,omitempty"`
 }
 
-// UnknownClient is the revocation target of a third party's token that names no client. The token may belong to
-// any client of its issuer, so the revocation of each of them must also apply to this target.
-const UnknownClient = "*"
+// guessedClient marks a token whose client was taken from its audience. It is a target of the kind keymanager, so
+// that it reaches gateways in an introspection response.
+const guessedClient = "*audience"
 
 // Rename maps the name of an external issuer's claim (Remote) to the name that Keyraft uses (Local).
 type Rename struct{ Remote, Local string }
@@ -60,6 +63,10 @@ func (r *ClaimMapping) Apply(c *Claims) (subject string, err error) {
 	}
 	c.JTI = c.TokenID()
 	c.ClientID, err = r.readClientID(all)
+	if err == nil && c.ClientID == "" && r.guessesClient(c) {
+		c.ClientID = c.Audience[0]
+		c.AddName(KindKeyManager, guessedClient)
+	}
 	r.addNames(c, all)
 	if err != nil {
 		return "", err
@@ -79,7 +86,44 @@ func (r *ClaimMapping) Apply(c *Claims) (subject string, err error) {
 			c.Scope = strings.TrimSpace(c.Scope + " " + more)
 		}
 	}
-	return r.renameClaims(c, all)
+	subject = cmp.Or(c.Subject, textOf(all["username"])) // RFC 7662 §2.2
+	if r.Subject != "" && (r.Subject != "email" || verifiedAddress(all)) {
+		subject = cmp.Or(textOf(all[r.Subject]), subject)
+	}
+	return r.renameClaims(c, all, subject)
+}
+
+// guessesClient reports whether the only audience of a token without a client claim is taken for its client, as at
+// Spring and Gitea. A URI names an API.
+func (r *ClaimMapping) guessesClient(c *Claims) bool {
+	isDefault := cmp.Or(r.ClientID, "azp") == "azp" && !r.Further.NeedsClient
+	return isDefault && len(c.Audience) == 1 && !strings.Contains(c.Audience[0], ":")
+}
+
+// StatedClient returns the client ID, or "" if it was only guessed from the audience. Such an audience may well name
+// another API.
+func (c *Claims) StatedClient() string {
+	if slices.Contains(c.DerivedFrom, KindKeyManager+":"+guessedClient) {
+		return ""
+	}
+	return c.ClientID
+}
+
+// textOf returns a JSON string, a whole number or the only string of a list as text, and otherwise "".
+func textOf(raw json.RawMessage) string {
+	var list []string
+	switch {
+	case len(raw) == 0:
+	case len(bytes.Trim(raw, "0123456789")) == 0:
+		return string(raw)
+	case raw[0] == '"':
+		var text string
+		_ = json.Unmarshal(raw, &text) // it has been parsed before
+		return text
+	case json.Unmarshal(raw, &list) == nil && len(list) == 1:
+		return list[0]
+	}
+	return ""
 }
 
 func (r *ClaimMapping) clientClaims() []string {
@@ -88,7 +132,9 @@ func (r *ClaimMapping) clientClaims() []string {
 
 func (r *ClaimMapping) readClientID(all map[string]json.RawMessage) (id string, err error) {
 	for _, name := range r.clientClaims() {
-		if raw, ok := all[name]; ok && json.Unmarshal(raw, &id) != nil {
+		if name == "aud" { // a list of one is as good as a string
+			id = textOf(all[name])
+		} else if raw, ok := all[name]; ok && json.Unmarshal(raw, &id) != nil {
 			return "", fmt.Errorf("%w: the claim that names the client is not a string", ErrMalformed)
 		}
 		if id != "" {
@@ -100,28 +146,62 @@ func (r *ClaimMapping) readClientID(all map[string]json.RawMessage) (id string, 
 
 // addNames makes all names of the token's client, subject and session targets of revocations.
 func (r *ClaimMapping) addNames(c *Claims, all map[string]json.RawMessage) {
-	add := func(kind string, claims []string) (found bool) {
+	add := func(kind string, claims ...string) {
 		for _, name := range claims {
-			var value string
-			if raw, ok := all[name]; ok && json.Unmarshal(raw, &value) == nil && value != "" {
-				c.AddName(kind, value)
-				found = true
-			}
+			c.AddName(kind, textOf(all[name]))
 		}
-		return found
 	}
-	add(KindSubject, r.Further.Subject)
-	add(KindSession, []string{"sid"})
-	if add(KindClient, append(r.clientClaims(), "azp")) {
-		return
+	add(KindSubject, r.Further.Subject...)
+	add(KindSubject, "username")
+	if r.Subject != "" {
+		add(KindSubject, r.Subject)
 	}
-	clients := []string{UnknownClient}
-	if len(c.Audience) > 0 && c.Kind() == IDToken { // OpenID Connect Core §2
-		clients = c.Audience
+	if verifiedAddress(all) {
+		c.AddName(KindSubject, strings.ToLower(textOf(all["email"])))
 	}
-	for _, client := range clients {
-		c.AddName(KindClient, client)
+	add(KindSession, "sid")
+	add(KindClient, append(r.clientClaims(), "azp")...)
+	if c.ClientID == "" && len(c.Audience) > 0 && c.Kind() == IDToken { // OpenID Connect Core §2
+		for _, client := range c.Audience {
+			c.AddName(KindClient, client)
+		}
 	}
+	c.addClasses()
+}
+
+// addClasses adds the targets that stand for what the token does not name. It replaces earlier ones.
+func (c *Claims) addClasses() {
+	c.DerivedFrom = slices.DeleteFunc(slices.Clone(c.DerivedFrom), isClassOfUnnamed)
+	var subjects []string
+	var namesClient, namesSession bool
+	ForEachTarget(c, func(kind, target string) bool {
+		namesClient = namesClient || kind == KindClient
+		namesSession = namesSession || kind == KindSession
+		if kind == KindSubject {
+			subjects = append(subjects, target)
+		}
+		return true
+	})
+	c.AddName(KindKeyManager, outside.AllTokens)
+	if !namesClient {
+		c.AddName(KindKeyManager, outside.NoClient)
+	}
+	if !namesClient && len(subjects) == 0 {
+		c.AddName(KindKeyManager, outside.Nobody)
+	}
+	if !namesSession {
+		for _, subject := range subjects {
+			c.AddName(KindSession, outside.SessionsOf(subject))
+		}
+	}
+}
+
+func isClassOfUnnamed(source string) bool {
+	kind, target, _ := strings.Cut(source, ":")
+	if kind == KindSession {
+		return strings.HasPrefix(target, outside.SessionsOf(""))
+	}
+	return kind == KindKeyManager && (target == outside.NoClient || target == outside.Nobody)
 }
 
 // AddName makes a revocation of target also apply to a third party's token. An empty target adds nothing.
@@ -134,14 +214,13 @@ func (c *Claims) AddName(kind, target string) {
 // AddNamesOf adds the revocation targets of another description of the same token, such as the JWT that an
 // introspection response is about. Apply must have read both.
 func (c *Claims) AddNamesOf(other *Claims) {
-	unknown := c.hasTarget(KindClient, UnknownClient) && other.hasTarget(KindClient, UnknownClient)
 	ForEachTarget(other, func(kind, target string) bool {
-		c.AddName(kind, target)
+		if kind != KindKeyManager {
+			c.AddName(kind, target)
+		}
 		return true
 	})
-	if !unknown {
-		c.DerivedFrom = slices.DeleteFunc(slices.Clone(c.DerivedFrom), func(s string) bool { return s == KindClient+":"+UnknownClient })
-	}
+	c.addClasses()
 }
 
 // TokenID returns the target by which a third party's JWT is revoked: its jti, or else a hash of its payload.
@@ -170,9 +249,9 @@ func scopesOf(raw json.RawMessage) (string, error) {
 	return strings.Join(names, " "), nil
 }
 
-func (r *ClaimMapping) renameClaims(c *Claims, all map[string]json.RawMessage) (subject string, err error) {
+func (r *ClaimMapping) renameClaims(c *Claims, all map[string]json.RawMessage, subject string) (string, error) {
 	if len(r.Renamed) == 0 {
-		return c.Subject, nil
+		return subject, nil
 	}
 	values := make(map[string]json.RawMessage, len(r.Renamed))
 	for _, m := range r.Renamed {
@@ -185,8 +264,7 @@ func (r *ClaimMapping) renameClaims(c *Claims, all map[string]json.RawMessage) (
 		delete(all, m.Remote)
 	}
 	maps.Copy(all, values)
-	subject = c.Subject // a mapping that gives sub another name must not leave the token without a subject
-	if raw, ok := all["sub"]; ok && json.Unmarshal(raw, &subject) != nil {
+	if raw, ok := values["sub"]; ok && json.Unmarshal(raw, &subject) != nil {
 		return "", fmt.Errorf("%w: the claim that is mapped to sub is not a string", ErrMalformed)
 	}
 	var b bytes.Buffer

@@ -343,6 +343,12 @@ func trustChange(view func() *state.View, c command.Command) change {
 			return change{c.GetTenant(), Trust | Tenants}
 		}
 		return change{c.GetTenant(), Trust}
+	case *command.LiftBlock:
+		m, _ := view().KeyManager(c.GetTenant(), c.GetKeyManager())
+		if m.GetGlobal() && m.GetTenant() == c.GetTenant() && !c.GetOnlyHere() {
+			return change{c.GetTenant(), Trust | Tenants}
+		}
+		return change{c.GetTenant(), Trust}
 	case *command.PutAPI:
 		if len(c.GetNewScopes())+len(c.GetNewRoles()) > 0 {
 			return change{c.GetApi().GetTenant(), GuardedAPIs | Roles}

@@ -404,3 +404,34 @@ func TestRefusedRecheckEndsThePersonOnlyIfSheIsGone(t *testing.T) {
 	refuse(nil)
 	f.expectLive(true, offline)
 }
+
+func TestKeyManagersSignalFindsTokensByTheNamesThatTheyHave(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, nil)
+	f.create("key-managers", object{
+		"name": "corp", "type": "oidc", "issuer": f.corp.URL, "endpoints": object{"jwks": f.corp.URL + "/jwks"}, "registration": false,
+		"token_generation": false, "signals": object{"logout_audiences": []string{"shop"}, "delivery": "push", "audience": "stream"},
+	})
+	token := func(claims object) gateway.Request { return gateway.Request{Token: f.corp.Token("k1", claims)} }
+	withoutSID, otherSession := token(nil), token(object{"sid": "s2"})
+	verified := token(object{"sub": "1", "email": "Ann@corp.example", "email_verified": true})
+	unverified := token(object{"sub": "2", "email": "ann@corp.example", "email_verified": false})
+	f.awaitReason("", withoutSID)
+	logout := newForm("logout_token", f.logoutToken("k1", object{"sub": "bob", "sid": "s1", "aud": "shop"}))
+	f.As("").Expect(200, "POST", "/signals/key-managers/corp/logout", logout)
+	assert.False(t, f.accepts(withoutSID))
+	assert.True(t, f.accepts(otherSession))
+
+	disable := func(status int) {
+		event := f.corp.Token("k1", object{
+			"typ": "secevent+jwt", "aud": "stream", "sub": nil, "exp": nil, "events": object{accountDisabled: object{}},
+			"sub_id": object{"format": "email", "email": "ANN@corp.example"},
+		})
+		f.As("").Expect(status, "POST", "/signals/key-managers/corp/events", event, "Content-Type", "application/secevent+jwt")
+	}
+	disable(202)
+	assert.False(t, f.accepts(verified))
+	assert.True(t, f.accepts(unverified))
+	f.patch("key-managers/corp", 200, `{"subject_claim":"none"}`)
+	disable(400)
+}

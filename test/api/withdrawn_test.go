@@ -162,18 +162,6 @@ func TestRevokedExternalTokenIsNotExchanged(t *testing.T) {
 	}
 }
 
-// TestOnlyOperatorsRevokeAtAGlobalKeyManager checks that the administrators of the default tenant cannot revoke
-// the tokens that other tenants accept from a global key manager.
-func TestOnlyOperatorsRevokeAtAGlobalKeyManager(t *testing.T) {
-	t.Parallel()
-	root := adminOf(t, apitest.StartDev(t))
-	root.addOkta("world", testokta.Start(t).URL, map[string]any{"global": true})
-	admin := root.As("Bearer " + root.Expect(201, "POST", "/admin/v1/tenants/default/admin-tokens", `{"name":"test"}`).Field("token"))
-	const target = `{"key_manager":"world","client_id":"shop"}`
-	admin.Expect(403, "POST", "/admin/v1/revocations", target)
-	root.Expect(200, "POST", "/admin/v1/revocations", target)
-}
-
 // TestDeletedKeyAtAGlobalKeyManager checks that deleting a tenant's key revokes the tokens of its client, although
 // the key manager belongs to another tenant.
 func TestDeletedKeyAtAGlobalKeyManager(t *testing.T) {

@@ -39,11 +39,15 @@ type Manager struct {
 	JWKS             json.RawMessage `json:"jwks,omitempty"`
 	Pinned           bool            `json:"pinned,omitempty"` // the keys have no kid, so each key is tried
 	ConsumerKeyClaim string          `json:"consumer_key_claim,omitempty"`
+	SubjectClaim     string          `json:"subject_claim,omitempty"`
 	ScopesClaim      string          `json:"scopes_claim,omitempty"`
 	ClaimMappings    []ClaimMapping  `json:"claim_mappings,omitempty"`
 	TokenHandling    []TokenHandling `json:"token_handling,omitempty"`
 	SelfValidateJWT  bool            `json:"self_validate_jwt"` // if false, JWTs are introspected through a node
 	TokenType        string          `json:"token_type"`        // direct, exchanged, both
+	// MaxTokenLifetime and TokensAfter are the members of a verify.Lifetime.
+	MaxTokenLifetime int64 `json:"max_token_lifetime,omitempty"`
+	TokensAfter      int64 `json:"tokens_after,omitempty"`
 	// OwnClientID is Keyraft's client ID at the key manager. A token with this audience is meant for Keyraft.
 	OwnClientID string `json:"own_client_id,omitempty"`
 	// Requires names the features without which its tokens must be refused. This package knows none.

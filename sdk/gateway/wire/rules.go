@@ -11,9 +11,10 @@ import (
 // ManagerRules holds the rules for recognizing a key manager's tokens and for reading their claims. Nodes and
 // gateways use the same rules.
 type ManagerRules struct {
-	Match   *match.Manager
-	Claims  *verify.ClaimMapping
-	Invalid []error // one error for each rule that was skipped
+	Match    *match.Manager
+	Claims   *verify.ClaimMapping
+	Lifetime verify.Lifetime
+	Invalid  []error // one error for each rule that was skipped
 }
 
 // BuildRules converts the key manager definition into the rules for recognizing its tokens and mapping their
@@ -32,7 +33,7 @@ func (m *Manager) BuildRules() ManagerRules {
 		}
 		out.Handling = append(out.Handling, rule)
 	}
-	reading := &verify.ClaimMapping{ClientID: m.ConsumerKeyClaim, Scope: m.ScopesClaim, Further: m.FurtherClaims}
+	reading := &verify.ClaimMapping{ClientID: m.ConsumerKeyClaim, Subject: m.SubjectClaim, Scope: m.ScopesClaim, Further: m.FurtherClaims}
 	for _, c := range m.ClaimMappings {
 		rule := []verify.Rename{{Remote: c.Remote, Local: c.Local}}
 		if err := (&verify.ClaimMapping{Renamed: rule}).Check(); err != nil {
@@ -41,7 +42,8 @@ func (m *Manager) BuildRules() ManagerRules {
 		}
 		reading.Renamed = append(reading.Renamed, rule...)
 	}
-	return ManagerRules{Match: out, Claims: reading, Invalid: errs}
+	lifetime := verify.Lifetime{Max: m.MaxTokenLifetime, IssuedAfter: m.TokensAfter}
+	return ManagerRules{Match: out, Claims: reading, Lifetime: lifetime, Invalid: errs}
 }
 
 // BuildRules converts the API definition into matching rules. An API is disabled if its key manager list is empty,

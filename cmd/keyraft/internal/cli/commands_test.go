@@ -599,6 +599,12 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 			name: "revoke one token from standard input", args: "token revoke -", stdin: " t0k \n", method: "POST",
 			target: "/admin/v1/revocations", sends: `{"token":"t0k"}`, answer: `{"seq":7,"head":8}`, shows: []string{"seq 7"},
 		},
+		{name: "lift a block", args: "token lift --key-manager corp --client-id web", method: "POST", target: "/admin/v1/revocations/lift",
+			sends: `{"client_id":"web","key_manager":"corp"}`, answer: `{"seq":5,"head":5}`, shows: []string{"lifted"}},
+		{name: "what was not ended", args: "token revoke --application a", method: "POST", target: "/admin/v1/revocations",
+			sends: `{"application":"a"}`, code: 1, shows: []string{"ended at corp: all tokens", "NOT ended at old: client c: gone"},
+			answer: `{"seq":5,"head":5,"ended":[{"key_manager":"corp","kind":"all"}],` +
+				`"not_ended":[{"key_manager":"old","kind":"client","target":"c","detail":"gone"}]}`},
 		{name: "revoke and wait", args: "token revoke --key-id k1 --wait gateways --timeout 2", method: "POST",
 			target: "/admin/v1/revocations?timeout=2s&wait=gateways", sends: `{"key_id":"k1"}`,
 			answer: `{"seq":7,"head":7,"receipt":[{"gateway":"edge1","instance":"i1","head":7,"ms":12,"ok":true}],"complete":true}`, shows: []string{"seq 7", "edge1    i1        true       7     12ms"}},

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -25,7 +26,8 @@ import (
 func newTokenCommand(c console, dial dialer) *cobra.Command {
 	cmd := newParentCommand("token", "Issue, inspect and revoke tokens", "  keyraft token inspect \"$TOKEN\"",
 		newTokenIssueCommand(c, dial), newTokenIntrospectCommand(c, dial), newTokenRevokeCommand(c, dial),
-		newTokenInspectCommand(c, dial), newTokenExplainCommand(c, dial), newTokenPreviewCommand(dial), newTokenReceiptCommand(dial))
+		newTokenInspectCommand(c, dial), newTokenExplainCommand(c, dial), newTokenPreviewCommand(dial), newTokenReceiptCommand(dial),
+		newTokenLiftCommand(dial))
 	addClientFlags(cmd)
 	return cmd
 }
@@ -202,8 +204,8 @@ codes and pending requests. The command prints what it found. If the user, clien
 application does not exist, nothing is revoked and the exit code is 1.
 
 With --wait gateways, the command prints a receipt that lists the gateways that now refuse
-the tokens. If a gateway does not confirm in time, the exit code is 1, but the revocation
-still applies.`,
+the tokens. If a gateway does not confirm in time, or if some tokens could not be ended at
+another key manager, the exit code is 1, but the revocation still applies.`,
 		Example: "  keyraft token revoke --client-id orders\n  keyraft token revoke \"$TOKEN\" --wait gateways\n" +
 			"  keyraft token revoke --subject alice --issued-before 2026-11-24T12:00:00Z",
 		Args: requireArgs("[TOKEN]"),
@@ -219,7 +221,11 @@ still applies.`,
 				return usage.Errorf("name one of TOKEN, --client-id, --subject, --session, --application, --api-key, --key-id, --root and --all, not %d", n)
 			}
 			if all {
-				if err := prompt.confirm(c, "This signs out every user of the tenant and revokes every token, including yours. It cannot be undone."); err != nil {
+				question := "This signs out every user of the tenant and revokes every token, including yours. It cannot be undone."
+				if target.KeyManager != "" && target.KeyManager != "resident" {
+					question = "This revokes every token of " + oneLine(target.KeyManager) + ". It cannot be undone."
+				}
+				if err := prompt.confirm(c, question); err != nil {
 					return err
 				}
 			}
@@ -234,7 +240,7 @@ still applies.`,
 			}
 			note := ""
 			if target.KeyManager != "" && target.KeyManager != "resident" {
-				note = "your gateways now refuse matching tokens; Keyraft does not know whether " + oneLine(target.KeyManager) + " issued any\n"
+				note = "Keyraft does not know whether " + oneLine(target.KeyManager) + " issued any such tokens\n"
 			}
 			call := admin.CreateRevocation(&admin.CreateRevocationParams{Wait: wait, Timeout: timeout, Force: force}, target)
 			return dial.run(cmd, call, asReceipt(wait != "", note))
@@ -248,13 +254,47 @@ still applies.`,
 	f.StringVar(&target.KeyID, "key-id", "", "revoke every token that this signing key signed")
 	f.StringVar(&target.Session, "session", "", "end a login session by its sid, and revoke the tokens that came from it")
 	f.StringVar(&target.Root, "root", "", "revoke a delegation tree, by its root")
-	f.BoolVar(&all, "all", false, "revoke all tokens of the tenant")
+	f.BoolVar(&all, "all", false, "revoke all tokens of the tenant, or only those of --key-manager")
 	f.BoolVar(&force, "force", false, "revoke a --subject even if it matches no known user")
-	f.StringVar(&target.KeyManager, "key-manager", "", "key manager of the token, client or user (default: Keyraft itself)")
+	f.StringVar(&target.KeyManager, "key-manager", "", "key manager of the tokens (default: all for --application and --all, else Keyraft itself)")
 	f.StringVar(&before, "issued-before", "", "revoke only tokens issued up to this time (RFC 3339 or Unix seconds)")
 	f.StringVar(&wait, "wait", "", "set to gateways to wait for their confirmation and show the receipt")
 	f.StringVar(&timeout, "timeout", "5s", "how long to wait for the gateways")
 	prompt.add(cmd)
+	return cmd
+}
+
+func newTokenLiftCommand(dial dialer) *cobra.Command {
+	var target admin.LiftRequest
+	var all bool
+	cmd := &cobra.Command{
+		Use:   "lift",
+		Short: "Accept a key manager's tokens without iat again after a revocation",
+		Long: `A token without iat does not show whether it is older than a revocation, so revoking a
+client, a subject or all tokens of a key manager also blocks the later ones. This command
+lifts that block. Tokens with iat stay revoked, but the old ones without it pass again, so
+revoke them at their own server first.`,
+		Example: "  keyraft token lift --key-manager partner --client-id web\n  keyraft token lift --key-manager partner --all",
+		Args:    requireArgs(),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			target.All = optional(all)
+			named := countTargets(admin.RevocationRequest{ClientID: target.ClientID, Subject: target.Subject, All: target.All})
+			if named != 1 || target.KeyManager == "" {
+				return usage.Errorf("give --key-manager, and one of --client-id, --subject and --all")
+			}
+			return dial.run(cmd, admin.LiftRevocation(&admin.LiftRevocationParams{}, target), func(a *api, answer json.RawMessage) error {
+				if a.out.json {
+					return a.out.printJSON(answer)
+				}
+				return a.out.write("lifted: tokens without iat pass this revocation now\n")
+			})
+		},
+	}
+	f := cmd.Flags()
+	f.StringVar(&target.KeyManager, "key-manager", "", "key manager of the tokens")
+	f.StringVar(&target.ClientID, "client-id", "", "lift the revocation of this client")
+	f.StringVar(&target.Subject, "subject", "", "lift the revocation of this subject")
+	f.BoolVar(&all, "all", false, "lift the revocation of all its tokens")
 	return cmd
 }
 
@@ -331,7 +371,7 @@ func printReceipt(out printer, answer json.RawMessage, waited bool, note string)
 		}
 	} else {
 		position := fmt.Sprintf("revoked: seq %d, head %d\n", revocation.Seq, revocation.Head)
-		if err := out.write(position + formatFound(revocation.Found) + note); err != nil {
+		if err := out.write(position + formatFound(revocation.Found) + formatEndings(revocation.Revocation) + note); err != nil {
 			return err
 		}
 		if waited {
@@ -346,6 +386,9 @@ func printReceipt(out printer, answer json.RawMessage, waited bool, note string)
 			}
 		}
 	}
+	if len(revocation.NotEnded) > 0 {
+		return errors.New("revoked, but some tokens of other key managers stay valid; see what was not ended")
+	}
 	if slices.ContainsFunc(revocation.Receipt, isNodeLine) {
 		return errors.New("revoked, but not every node has confirmed in time; 'keyraft operator members' shows their status")
 	}
@@ -353,6 +396,29 @@ func printReceipt(out printer, answer json.RawMessage, waited bool, note string)
 		return errors.New("revoked, but not every gateway has confirmed in time; 'keyraft gateway list' shows their status")
 	}
 	return nil
+}
+
+// formatEndings returns a line for each thing that a revocation has ended or missed at another key manager.
+func formatEndings(r admin.Revocation) string {
+	classes := map[string]string{"all": "all tokens", "no_client": "tokens that name no client", "nobody": "tokens that name nobody"}
+	describe := func(e admin.Ending) string {
+		return e.KeyManager + ": " + cmp.Or(classes[string(e.Kind)], string(e.Kind)+" "+e.Target)
+	}
+	var text strings.Builder
+	for _, e := range r.Ended {
+		line := "ended at " + describe(e)
+		if e.AllTenants != nil && *e.AllTenants {
+			line += ", in all tenants"
+		}
+		text.WriteString(oneLine(line) + "\n")
+	}
+	for _, e := range r.NotEnded {
+		text.WriteString(oneLine("NOT ended at "+describe(e)+": "+e.Detail) + "\n")
+	}
+	for _, warning := range r.Warnings {
+		text.WriteString(oneLine("note: "+warning) + "\n")
+	}
+	return text.String()
 }
 
 func isNodeLine(raw json.RawMessage) bool {

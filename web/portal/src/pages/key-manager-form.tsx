@@ -31,6 +31,7 @@ const valuesOf = (m: Manager) => ({
   token_type: m.token_type ?? 'direct', self_validate_jwt: m.self_validate_jwt ?? true, certificates: keysOf(m),
   well_known_url: m.well_known_url ?? '', endpoints: m.endpoints ?? {}, connection: (m.connection ?? {}) as Values,
   consumer_key_claim: m.consumer_key_claim ?? '', scopes_claim: m.scopes_claim ?? '', claim_mappings: pairsToText(m.claim_mappings),
+  subject_claim: m.subject_claim ?? '', max_token_lifetime: String(m.max_token_lifetime ?? ''),
   registration: m.registration ?? true, token_generation: m.token_generation ?? true, out_of_band: m.out_of_band ?? true,
   grant_types: m.grant_types ?? [], permissions: { kind: m.permissions?.kind ?? 'public', roles: m.permissions?.roles ?? [] },
   token_handling: handlingToRows(m.token_handling), constraints: limitsToRows(m.constraints),
@@ -41,7 +42,7 @@ type Form = ReturnType<typeof useForm<ReturnType<typeof valuesOf>>>
 const claimRulesOf = (v: Form['values'], connector?: Connector) => ({
   consumer_key_claim: v.consumer_key_claim === connector?.consumer_key_claim ? '' : v.consumer_key_claim,
   scopes_claim: v.scopes_claim === connector?.scopes_claim ? '' : v.scopes_claim,
-  claim_mappings: pairsOf(v.claim_mappings),
+  subject_claim: v.subject_claim, claim_mappings: pairsOf(v.claim_mappings),
 })
 
 const bodyOf = (v: Form['values'], now: Manager, connector?: Connector) => {
@@ -56,6 +57,7 @@ const bodyOf = (v: Form['values'], now: Manager, connector?: Connector) => {
   const isStoredSecret = (value: unknown) => typeof value === 'object' && !Array.isArray(value)
   return {
     ...v, ...common, ...claimRulesOf(v, connector), name: undefined, token_handling: handlingOf(v.token_handling),
+    max_token_lifetime: v.max_token_lifetime.trim() || (now.max_token_lifetime ? null : undefined),
     certificates: keys ? { kind: /^https?:/.test(keys) ? 'jwks' : 'pem', value: keys } : now.certificates && null,
     connection: Object.fromEntries(Object.entries(v.connection).filter(([, value]) => !isStoredSecret(value))),
   }
@@ -179,8 +181,10 @@ const Claims = ({ form, connector }: { form: Form; connector?: Connector }) => {
           {(['consumer_key_claim', 'scopes_claim'] as const).map((name) => (
             <TextInput key={name} label={t(`managers.${name}`)} placeholder={connector?.[name]} {...form.text(name)} />
           ))}
+          <TextInput label={t('managers.subject_claim')} description={t('managers.subject_claim_help')} placeholder="sub" {...form.text('subject_claim')} />
+          <TextInput label={t('managers.max_token_lifetime')} description={t('managers.max_token_lifetime_help')} placeholder="720h" {...form.text('max_token_lifetime')} />
         </SimpleGrid>
-        <Textarea label={t('managers.claim_mappings')} description={t('stores.mapping_help')} placeholder="upn = sub" autosize
+        <Textarea label={t('managers.claim_mappings')} description={t('stores.mapping_help')} placeholder="upn = login" autosize
           {...form.text('claim_mappings')} />
         <ClaimsTrial rules={{ type: connector?.type, ...claimRulesOf(form.values, connector) }} />
       </Stack>

@@ -1,4 +1,4 @@
-import { Alert, Button, NativeSelect, Stack, Text, Textarea } from '@mantine/core'
+import { Alert, Button, NativeSelect, Stack, Text, Textarea, TextInput } from '@mantine/core'
 import { useDebouncedValue } from '@mantine/hooks'
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
@@ -8,7 +8,7 @@ import type { components } from '../api/schema'
 import { useExplain, useForm } from '../parts/form'
 import { NamesInput } from '../parts/names'
 import { Failure, Page, Section, Submit, useAct } from '../parts/parts'
-import { Receipt } from '../parts/receipt'
+import { Endings, Receipt } from '../parts/receipt'
 import { useWork } from '../parts/work'
 import { count, useText } from '../text/text'
 
@@ -50,10 +50,37 @@ const Revoke = () => {
       </Section>
       {/* A receipt below another target would seem to be about that target. */}
       {revoke.told && (now === last || !v.value.trim()) && <Receipt of={revoke.told} waiting={revoke.running} />}
+      <Lift />
     </Page>
   )
 }
 export default Revoke
+
+const lifted = ['client_id', 'subject', 'all'] as const
+
+/** Lift accepts a key manager's tokens without iat again after a revocation. */
+const Lift = () => {
+  const t = useText()
+  const [isOpen, open] = useState(false)
+  const form = useForm({ lifted: 'client_id' as (typeof lifted)[number], name: '', manager: '' })
+  const v = form.values
+  const lift = useAct(() => call('post', '/admin/v1/revocations/lift', { body: { key_manager: v.manager, [v.lifted]: v.lifted === 'all' || v.name.trim() } }), [])
+  return (
+    <Section title={t('lift.title')} intro={t('lift.intro')}>
+      {!isOpen ? <Button variant="default" onClick={() => open(true)}>{t('lift.open')}</Button> : (
+        <form onChange={() => lift.reset()} onSubmit={(e) => { e.preventDefault(); lift.mutate() }}>
+          <Stack>
+            <NamesInput of="key-managers" maxTags={1} label={t('lift.key_manager')} value={v.manager ? [v.manager] : []} onChange={([name]) => form.set('manager', name ?? '')} />
+            <NativeSelect label={t('lift.what')} data={lifted.map((value) => ({ value, label: t(`lift.kind.${value}`) }))} value={v.lifted} onChange={(e) => form.set('lifted', e.currentTarget.value as typeof v.lifted)} />
+            {v.lifted !== 'all' && <TextInput label={t('lift.name')} required spellCheck={false} {...form.text('name')} />}
+            <Submit error={lift.error} busy={lift.isPending} label={t('lift.do')} />
+            {lift.data && <Alert role="status" color="green" variant="light">{t('lift.done')}</Alert>}
+          </Stack>
+        </form>
+      )}
+    </Section>
+  )
+}
 
 /** Affected previews who a revocation would affect. */
 const Affected = ({ target }: { target: Record<string, string> }) => {
@@ -65,7 +92,7 @@ const Affected = ({ target }: { target: Record<string, string> }) => {
   if (found.error) return <Text size="sm" role="status" c="dimmed">{explain(found.error)}</Text>
   const x = found.data
   if (!x) return null
-  if (!x.complete && !x.users.count && !x.clients.count) return <Text size="sm" role="status" c="dimmed">{t('revoke.unknown')}</Text>
+  if (!x.complete && !x.users.count && !x.clients.count) return <><Text size="sm" role="status" c="dimmed">{t('revoke.unknown')}</Text><Endings of={x} /></>
   const party = (name: string, p: typeof x.users) => p.count > 0 && <Text size="sm">{name}: {count(t, p.count)} ({p.names.join(', ')}{p.count > p.names.length && ' …'})</Text>
   return (
     <Alert variant="light" color="blue" role="status" title={t('revoke.affected')}>
@@ -73,6 +100,7 @@ const Affected = ({ target }: { target: Record<string, string> }) => {
       {party(t('clients.title'), x.clients)}
       {x.sessions > 0 && <Text size="sm">{t('revoke.sessions')}: {count(t, x.sessions)}</Text>}
       <Text size="sm">{t('revoke.refresh_tokens')}: {count(t, x.refresh_tokens)}{!x.complete && ` ${t('revoke.perhaps_more')}`}</Text>
+      <Endings of={x} />
     </Alert>
   )
 }

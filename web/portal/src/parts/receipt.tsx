@@ -8,6 +8,21 @@ type Revocation = components['schemas']['Revocation']
 
 const reveal = (element: HTMLElement | null) => void element?.scrollIntoView({ block: 'nearest' })
 
+/** Endings lists what a revocation ends at other key managers, and what it cannot end there. */
+export const Endings = ({ of }: { of: Pick<Revocation, 'ended' | 'not_ended'> }) => {
+  const t = useText()
+  const ended = of.ended ?? []
+  const what = (e: (typeof ended)[number]) => `${e.key_manager}: ${t(`revoke.ending.${e.kind}`, { target: e.target ?? '' })}`
+  return (
+    <>
+      {(of.not_ended ?? []).map((e, i) => <Text size="sm" fw={600} key={i}>{t('revoke.not_ended', { what: what(e) })} {e.reason && t(`revoke.gap.${e.reason}`)}</Text>)}
+      {ended.map((e, i) => <Text size="sm" key={i}>{what(e)}{e.all_tenants && ` ${t('revoke.all_tenants')}`}</Text>)}
+      {ended.some((e) => e.kind === 'subject') && <Text size="sm">{t('revoke.clients_own')}</Text>}
+      {ended.some((e) => e.kind !== 'token') && <Text size="sm">{t('revoke.undated')}</Text>}
+    </>
+  )
+}
+
 /** Receipt shows each gateway as it confirms the revocation. */
 export const Receipt = ({ of, waiting, title }: { of: Revocation; waiting: boolean; title?: string }) => {
   const t = useText()
@@ -25,9 +40,10 @@ export const Receipt = ({ of, waiting, title }: { of: Revocation; waiting: boole
     if (g.linger_ms! < 0) return t('revoke.lingers', values)
     return t(g.lingers_until ? 'revoke.lingers_until' : 'revoke.lingers_for', values)
   })
+  const missing = nodes.length ? 'revoke.reason.cut_off' : of.not_ended?.length && confirmed === gateways.length ? 'revoke.some_stay' : 'revoke.incomplete'
   const [colour, text] = of.complete
     ? ['green', t(gateways.length ? 'revoke.complete' : 'revoke.no_gateway')]
-    : waiting ? ['blue', t('revoke.so_far', { confirmed, all: gateways.length })] : ['yellow', t(nodes.length ? 'revoke.reason.cut_off' : 'revoke.incomplete')]
+    : waiting ? ['blue', t('revoke.so_far', { confirmed, all: gateways.length })] : ['yellow', t(missing)]
   return (
     <Section title={title ?? t('revoke.done', { seq: of.seq })}>
       <Stack ref={reveal}>
@@ -35,6 +51,7 @@ export const Receipt = ({ of, waiting, title }: { of: Revocation; waiting: boole
         <Warnings of={lingering} />
         {!waiting && nodes.map((n, i) => <Text size="sm" key={i}>{t('revoke.node_closes', { node: n.node ?? '', time: timeOf(n.closes_at) })}</Text>)}
         {of.found && <Text size="sm">{t('revoke.found', { users: of.found.users, clients: of.found.clients, sessions: of.found.sessions, grants: of.found.grants })}{!of.found.complete && ` ${t('revoke.perhaps_more')}`}</Text>}
+        <Endings of={of} />
         {gateways.length > 0 && (
           <Rows rows={gateways} rowKey={(g) => `${g.gateway} ${g.instance}`} columns={[
             { head: t('revoke.gateway'), cell: (g) => <>{g.name || g.gateway}{(!g.ok || hasTwin(g)) && <Text size="xs" c="dimmed">{g.instance}</Text>}</> },

@@ -1,0 +1,183 @@
+package fsm
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/outside"
+)
+
+// This file ends the tokens of other key managers (ADR 33).
+
+// deletionTime is how long a deleted key's client may remain at a server that cannot be reached, in seconds.
+const deletionTime = 7 * 86_400
+
+// endElsewhere ends p at the other key managers, and with it the tokens that were exchanged from its tokens. It
+// covers those issued up to issuedBefore, or up to now if that is 0. until is when they have all expired, or 0 if
+// only their key manager's record tells. Both are Unix seconds. It returns the last event's number, or 0.
+func (s step) endElsewhere(p *state.Principal, issuedBefore, until int64) (seq uint64, err error) {
+	for _, e := range s.Endings(p) {
+		if e.Manager == nil {
+			continue
+		}
+		end := s.endingExpiry(p, &e, until)
+		linked, err := s.revokeExchanged(&e, end)
+		if err != nil {
+			return 0, err
+		}
+		seq = max(seq, linked)
+		for _, scope := range e.Scopes(e.Manager.RevocationIssuers()[0]) {
+			seq = max(seq, s.recordRevocation(&state.Event{
+				Tenant: scope.Tenant, Issuer: scope.Issuer, Kind: e.Kind, Target: e.Target,
+				IssuedBefore: s.endingCutoff(&e, scope, issuedBefore), ExpiresAt: end,
+			}))
+		}
+	}
+	return seq, nil
+}
+
+// endingExpiry returns when the events of e may be deleted. Nothing bounds the life of a token without iat, so what
+// an administrator ends stays ended for good. Signals and developers could fill the memory that way.
+func (s step) endingExpiry(p *state.Principal, e *state.Ending, until int64) int64 {
+	end := state.RevocationExpiry(s.now/1000+signalSkew, e.Manager.TokenLifetime())
+	switch {
+	case e.IsDeleted:
+		return end + deletionTime
+	case !p.ByAdmin:
+		return cmp.Or(until, end)
+	case e.Kind == "token":
+		return max(until, end)
+	}
+	return state.KeptForGood
+}
+
+// endingCutoff returns the issued_before of e's event. The tokens carry no event number, so only their iat tells
+// that they were issued later.
+func (s step) endingCutoff(e *state.Ending, scope outside.Scope, issuedBefore int64) int64 {
+	if e.IsDeleted || e.Kind == "token" {
+		return issuedBefore
+	}
+	lift, _ := s.Revocation(scope.Tenant, scope.Lifts().Issuer, e.Kind, e.Target, 1)
+	return max(cmp.Or(issuedBefore, s.now/1000), lift.IssuedBefore+1)
+}
+
+// revokeExchanged revokes the tokens that were exchanged from those that e ends. They are newer than their source,
+// so no issued_before applies to them.
+func (s step) revokeExchanged(e *state.Ending, until int64) (seq uint64, err error) {
+	tenants := e.Tenants
+	if tenants == nil {
+		tenants = s.tenantsUsing(e.Manager)
+	}
+	for _, issuer := range e.Manager.AllIssuers() {
+		last, err := s.revokeLink(tenants, issuer, state.SourceLink(issuer, e.Kind, e.Target), until)
+		if err != nil {
+			return 0, err
+		}
+		seq = max(seq, last)
+	}
+	return seq, nil
+}
+
+// liftBlock lets the tokens without iat pass the revocations of a target so far. Those with iat stay revoked.
+func (s step) liftBlock(c *command.LiftBlock) (r command.Result, err error) {
+	kind, target := c.GetTargetKind(), c.GetTarget()
+	if !validIDs(c.GetTenant(), c.GetKeyManager(), target) || !slices.Contains([]string{"client", "subject", "keymanager"}, kind) {
+		return reject(command.Invalid)
+	}
+	m, ok := s.KeyManager(c.GetTenant(), c.GetKeyManager())
+	if !ok {
+		return reject(command.NotFound)
+	}
+	scopes := outside.Scopes(m.GetTenant(), c.GetTenant(), m.RevocationIssuers())
+	if m.GetGlobal() && (c.GetOnlyHere() || m.GetTenant() != c.GetTenant()) {
+		scopes = scopes[len(scopes)/2:] // the owner's revocations stay
+	}
+	targets := [][2]string{{kind, target}}
+	switch kind {
+	case "client":
+		targets = append(targets, [2]string{"keymanager", outside.NoClient})
+	case "subject":
+		targets = append(targets, [2]string{"keymanager", outside.Nobody})
+		for _, name := range slices.Compact([]string{target, strings.ToLower(target)}) { // an address is matched in lower case
+			targets = append(targets, [2]string{kind, name}, [2]string{state.SessionKind, outside.SessionsOf(name)})
+		}
+	}
+	for _, scope := range scopes {
+		for _, t := range targets {
+			if block, ok := s.Revocation(scope.Tenant, scope.Issuer, t[0], t[1], 1); ok {
+				r.Seq = s.recordRevocation(&state.Event{
+					Tenant: scope.Tenant, Issuer: scope.Lifts().Issuer, Kind: t[0], Target: t[1],
+					IssuedBefore: block.IssuedBefore, ExpiresAt: block.ExpiresAt,
+				})
+			}
+		}
+	}
+	if r.Seq == 0 {
+		return reject(command.NotFound)
+	}
+	return r, nil
+}
+
+// keepEndings makes sure that no revoked token comes back when the key manager old, which may be nil, becomes next.
+// If tokens may now live longer, it prolongs the revocations, and notes in next which tokens are too old for that.
+// If next becomes global, it repeats them for the gateways of the other tenants. Those of a dropped issuer move.
+func (s step) keepEndings(old, next *state.KeyManager) error {
+	raise := max(next.TokenLifetime()-old.TokenLifetime(), 0)
+	next.TokensAfter = old.GetTokensAfter()
+	if forgotten := s.now/1000 - old.TokenLifetime(); old != nil && raise > 0 && forgotten > old.GetCreatedAt()/1000 {
+		next.TokensAfter = max(next.GetTokensAfter(), forgotten)
+	}
+	issuers, spreads := next.RevocationIssuers(), next.GetGlobal() && !old.GetGlobal()
+	for _, issuer := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(issuers, old.AllIssuers())))) {
+		to, more := issuer, raise
+		if !slices.Contains(issuers, issuer) { // its revocations also cover the tokens with another iss, or none
+			to = issuers[0]
+		} else if old == nil || spreads || !slices.Contains(old.RevocationIssuers(), issuer) { // they may be from another record
+			more = next.TokenLifetime()
+		}
+		if more == 0 && to == issuer {
+			continue
+		}
+		targets := s.scopesOf(next, to)
+		for i, from := range s.scopesOf(next, issuer) {
+			err := errors.Join(s.repeatRevocations(from, targets[i], more), s.repeatRevocations(from.Lifts(), targets[i].Lifts(), more))
+			if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// scopesOf returns the scopes of all tenants for one of m's issuers.
+func (s step) scopesOf(m *state.KeyManager, issuer string) []outside.Scope {
+	scopes := []outside.Scope{{Tenant: m.GetTenant(), Issuer: issuer}}
+	if m.GetTenant() != state.GlobalTenant {
+		return scopes
+	}
+	for _, t := range s.Tenants() {
+		if t.GetId() == state.GlobalTenant || m.GetGlobal() { // or else that scope belongs to the tenant's own record
+			scopes = append(scopes, outside.Local(t.GetId(), issuer))
+		}
+	}
+	return scopes
+}
+
+// repeatRevocations writes the revocations of one scope again in another, or in the same, for more seconds longer.
+func (s step) repeatRevocations(from, to outside.Scope, more int64) error {
+	events, err := s.RevocationsIn(from)
+	for _, e := range events {
+		if e.Issuer = to.Issuer; e.GetKind() != "token" { // which is kept until its exp
+			e.ExpiresAt = min(e.GetExpiresAt()+more, state.KeptForGood)
+		} else if old, ok := s.Revocation(to.Tenant, to.Issuer, e.GetKind(), e.GetTarget(), e.GetIssuedBefore()); ok && from == to {
+			s.PutRevocation(&old, e) // a merge would keep its number
+			continue
+		}
+		s.mergeRevocation(e)
+	}
+	return err
+}

@@ -1,0 +1,209 @@
+package state
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/keyraft/keyraft/internal/outside"
+	"github.com/keyraft/keyraft/storage"
+)
+
+const (
+	// DefaultForeignLifetime is how long the tokens of another key manager may live unless its record says
+	// otherwise, in seconds.
+	DefaultForeignLifetime = 30 * 86_400
+	// KeptForGood is the expiry of a revocation that is never deleted. No token has a later exp.
+	KeptForGood = 1<<33 + RevocationGrace
+)
+
+// TokenLifetime returns how long the key manager's tokens may live, in seconds.
+func (m *KeyManager) TokenLifetime() int64 {
+	return cmp.Or(m.GetMaxTokenLifetime(), DefaultForeignLifetime)
+}
+
+// RevocationIssuers returns the issuers under which the key manager's revocations are stored. New ones get the first.
+func (m *KeyManager) RevocationIssuers() []string {
+	return outside.Issuers(m.GetName(), m.AllIssuers())
+}
+
+// KeyManagerOfRevocation is KeyManagerOf for any of the RevocationIssuers.
+func (v *View) KeyManagerOfRevocation(tenant, issuer string) (*KeyManager, bool) {
+	if name, ok := outside.NameIn(issuer); ok {
+		return v.KeyManager(tenant, name)
+	}
+	return v.KeyManagerOf(tenant, issuer)
+}
+
+// RevocationsIn returns the stored revocations of one scope.
+func (v *View) RevocationsIn(scope outside.Scope) (all []*Event, err error) {
+	err = v.eachRevocationAt(storage.Key(tableRevocations, scope.Tenant, scope.Issuer), "", func(e *Event) { all = append(all, e) })
+	return all, err
+}
+
+// Principal says whose tokens a tenant ends at other key managers: those of an application's Keys, those that Kind
+// and Target select at one Manager, or with the kind "keymanager" and no Manager, all that the tenant accepts.
+type Principal struct {
+	Tenant string
+
+	Keys   []*ApplicationKey
+	Shares []string // the other tenants that have the application from Tenant
+	// IsDeleted means that the keys go, and with them the clients that were created for them.
+	IsDeleted bool
+
+	Manager      *KeyManager
+	Kind, Target string
+	OnlyHere     bool // even if Tenant owns the global Manager
+
+	// ByAdmin lets the ending reach tokens that may be another's: those of a linked client, and those that name nobody.
+	ByAdmin bool
+}
+
+// AsPrincipal returns the application with these keys, for an administrator of the tenant who ends its tokens.
+func (a *Application) AsPrincipal(tenant string, keys []*ApplicationKey) *Principal {
+	p := &Principal{Tenant: tenant, Keys: keys, ByAdmin: true}
+	if a.GetTenant() == tenant {
+		p.Shares = a.ActiveShares()
+	}
+	return p
+}
+
+// Ending is one thing that ends at one key manager, or that cannot be ended there.
+type Ending struct {
+	KeyManager   string
+	Manager      *KeyManager // nil if it is gone
+	Kind, Target string
+	Tenants      []string // where it counts; nil: wherever the key manager is used
+	IsDeleted    bool     // the client is being deleted, so its later tokens end too
+	Gap          Gap
+}
+
+// Gap says why tokens stay valid. It is empty if none does.
+type Gap string
+
+// The gaps of an Ending.
+const (
+	GapManagerGone Gap = "key_manager_gone" // its server may be trusted again under another record
+	GapNoClient    Gap = "no_client_claim"
+	GapNoSubject   Gap = "no_subject_claim"
+)
+
+// Scopes returns where the ending's events are stored, for one of its key manager's RevocationIssuers.
+func (e *Ending) Scopes(issuer string) (scopes []outside.Scope) {
+	if e.Tenants == nil {
+		return []outside.Scope{{Tenant: e.Manager.GetTenant(), Issuer: issuer}}
+	}
+	for _, tenant := range e.Tenants {
+		scopes = append(scopes, outside.Local(tenant, issuer))
+	}
+	return scopes
+}
+
+// Endings returns all that it takes to end p at the other key managers. The state machine writes its events from
+// this list, and previews, counts and receipts report it.
+func (v *View) Endings(p *Principal) (all []Ending) {
+	add := func(e Ending) {
+		isSame := func(o Ending) bool {
+			hasSameTarget := o.Kind == e.Kind && o.Target == e.Target
+			return o.Manager == e.Manager && hasSameTarget && slices.Equal(o.Tenants, e.Tenants)
+		}
+		if !slices.ContainsFunc(all, isSame) {
+			all = append(all, e)
+		}
+	}
+	switch {
+	case p.Manager != nil:
+		e := p.endingAt(p.Manager, p.Kind, p.Target)
+		if p.Manager.GetTenant() == p.Tenant && !p.OnlyHere { // its owner
+			e.Tenants = nil
+		}
+		p.addWithUnnamed(e, e.Tenants, add)
+	case p.Kind == "keymanager":
+		for _, m := range v.otherKeyManagers(p.Tenant) {
+			all = append(all, p.endingAt(m, p.Kind, outside.AllTokens))
+		}
+	}
+	for _, k := range p.Keys {
+		v.addEndingsOfKey(p, k, add)
+	}
+	return all
+}
+
+func (p *Principal) endingAt(m *KeyManager, kind, target string) Ending {
+	e := Ending{KeyManager: m.GetName(), Manager: m, Kind: kind, Target: target}
+	if m.GetGlobal() {
+		e.Tenants = []string{p.Tenant}
+	}
+	return e
+}
+
+// addWithUnnamed adds e. For an administrator, it also ends in the given tenants the tokens that do not say whether
+// they belong to e's target. If the record says that tokens never do, that would be all of them, so the
+// administrator is told instead. A deletion has no answer in which to tell.
+func (p *Principal) addWithUnnamed(e Ending, tenants []string, add func(Ending)) {
+	unnamed := Ending{KeyManager: e.KeyManager, Manager: e.Manager, Kind: "keymanager", Tenants: tenants}
+	switch {
+	case e.Kind == "client" && e.Manager.GetConsumerKeyClaim() == outside.NoClaim && !p.IsDeleted:
+		e.Gap = GapNoClient
+	case e.Kind == "subject" && e.Manager.GetSubjectClaim() == outside.NoClaim:
+		e.Gap = GapNoSubject
+	case e.Kind == "client":
+		unnamed.Target = outside.NoClient
+	case e.Kind == "subject":
+		unnamed.Target = outside.Nobody
+	}
+	add(e)
+	if p.ByAdmin && unnamed.Target != "" {
+		add(unnamed)
+	}
+}
+
+func (v *View) addEndingsOfKey(p *Principal, k *ApplicationKey, add func(Ending)) {
+	isOwn := !k.GetMapped() || k.GetManaged() // anybody who knows a client's secret can link it
+	isElsewhere := k.GetKeyManagerId() != 0 && k.GetConsumerKey() != ""
+	if !isElsewhere || !isOwn && !p.ByAdmin {
+		return
+	}
+	m := v.keyManagerOfKey(k)
+	if m == nil {
+		add(Ending{KeyManager: k.GetKeyManager(), Kind: "client", Target: k.GetConsumerKey(), Gap: GapManagerGone})
+		return
+	}
+	if !m.GetGlobal() && m.GetTenant() != p.Tenant { // a shared application, whose server this tenant may trust as well
+		if m, _ = v.KeyManagerOf(p.Tenant, m.GetIssuer()); m == nil || !p.ByAdmin { // the owner's record can claim any issuer
+			return
+		}
+	}
+	e := p.endingAt(m, "client", k.GetConsumerKey())
+	here := e.Tenants
+	switch {
+	case p.IsDeleted && !k.GetMapped():
+		e.Tenants, e.IsDeleted = nil, true
+	case isOwn && m.GetGlobal():
+		e.Tenants = slices.Concat(here, p.Shares)
+	}
+	p.addWithUnnamed(e, here, add)
+}
+
+// keyManagerOfKey returns the key manager that holds k's client, or nil. The tenant may have hidden a global one since.
+func (v *View) keyManagerOfKey(k *ApplicationKey) *KeyManager {
+	for _, owner := range [...]string{k.GetTenant(), GlobalTenant} {
+		m, ok := v.KeyManager(owner, k.GetKeyManager())
+		isUsable := owner == k.GetTenant() || m.GetGlobal()
+		if ok && m.GetId() == k.GetKeyManagerId() && isUsable {
+			return m
+		}
+	}
+	return nil
+}
+
+// otherKeyManagers returns the tenant's key managers but the built-in one. It includes those that are disabled or
+// hidden, whose tokens could otherwise come back.
+func (v *View) otherKeyManagers(tenant string) []*KeyManager {
+	all := allRecords[*KeyManager](v, storage.Key(tableKeyManagers, tenant))
+	if tenant != GlobalTenant {
+		all = append(all, v.KeyManagers(GlobalTenant)...)
+	}
+	return slices.DeleteFunc(all, func(m *KeyManager) bool {
+		return m.GetName() == ResidentKeyManager || m.GetTenant() != tenant && !m.GetGlobal()
+	})
+}

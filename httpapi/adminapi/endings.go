@@ -1,0 +1,160 @@
+package adminapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/valyala/fasthttp"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/internal/outside"
+	"github.com/keyraft/keyraft/sdk/gateway/wire"
+	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/tenants/authz"
+	"github.com/keyraft/keyraft/tokens"
+)
+
+// endings says what a revocation does at other key managers.
+type endings struct {
+	Ended    []ending `json:"ended,omitempty"`
+	NotEnded []ending `json:"not_ended,omitempty"` // a receipt with any is not complete
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+type ending struct {
+	KeyManager string    `json:"key_manager"`
+	Kind       string    `json:"kind"`
+	Target     string    `json:"target,omitempty"`
+	AllTenants bool      `json:"all_tenants,omitempty"`
+	Reason     state.Gap `json:"reason,omitempty"`
+	Detail     string    `json:"detail,omitempty"`
+}
+
+var (
+	classNames = map[string]string{outside.AllTokens: "all", outside.NoClient: "no_client", outside.Nobody: "nobody"}
+	gapDetails = map[state.Gap]string{
+		state.GapManagerGone: "the key manager of this key is gone; if you trust its server under another record, revoke the client there; then delete the key",
+		state.GapNoClient:    "its tokens name no client; revoke all tokens of the key manager, or set its consumer_key_claim",
+		state.GapNoSubject:   "its tokens name no user; revoke their client or all tokens of the key manager, or set its subject_claim",
+	}
+)
+
+func describeEndings(all []state.Ending) (out endings) {
+	warn := func(format, manager string) {
+		if text := fmt.Sprintf(format, manager); !slices.Contains(out.Warnings, text) {
+			out.Warnings = append(out.Warnings, text)
+		}
+	}
+	for _, e := range all {
+		line := ending{KeyManager: e.KeyManager, Kind: e.Kind, Target: e.Target, AllTenants: e.Tenants == nil && e.Manager.GetGlobal()}
+		if e.Kind == verify.KindKeyManager {
+			line.Kind, line.Target = classNames[e.Target], ""
+		}
+		if e.Gap != "" {
+			line.Reason, line.Detail = e.Gap, gapDetails[e.Gap]
+			out.NotEnded = append(out.NotEnded, line)
+			continue
+		}
+		out.Ended = append(out.Ended, line)
+		if e.Kind != verify.KindToken {
+			warn("if tokens of %s have no iat, later ones are blocked too, until an administrator lifts that (keyraft token lift)", e.KeyManager)
+		}
+		if e.Kind == verify.KindSubject {
+			warn("a token of %s that names a client but no user counts as the client's own, and stays valid", e.KeyManager)
+		}
+	}
+	return out
+}
+
+func namesOtherManager(t *tokens.Target) bool {
+	return t.KeyManager != "" && t.KeyManager != match.Resident
+}
+
+// principalAt returns whom t names at another key manager. Nothing tells whether that client or subject exists.
+func (r *request) principalAt(t *tokens.Target) (*state.Principal, error) {
+	m, ok := r.view.KeyManager(r.tenant, t.KeyManager)
+	if !ok {
+		return nil, httpapi.NewProblem(fasthttp.StatusNotFound, "not_found", "key_manager", "the tenant has no such key manager")
+	}
+	p := &state.Principal{Tenant: r.tenant, Manager: m, ByAdmin: true, OnlyHere: r.caller.Tenant != ""}
+	switch {
+	case t.Token != "":
+		p.Kind, p.Target = verify.KindToken, wire.TokenTarget(t.Token)
+	case t.ClientID != "":
+		p.Kind, p.Target = verify.KindClient, t.ClientID
+	case t.Subject != "":
+		p.Kind, p.Target = verify.KindSubject, t.Subject
+	case t.All:
+		p.Kind, p.Target = verify.KindKeyManager, outside.AllTokens
+	default:
+		return nil, invalidField("key_manager", "with another key manager, give token, client_id, subject or all")
+	}
+	return p, nil
+}
+
+// revokeAtManager makes gateways and nodes refuse tokens of another key manager, even if its server takes them.
+func (a *api) revokeAtManager(ctx context.Context, r *request, t *tokens.Target) (done revokeResponse, err error) {
+	p, err := r.principalAt(t)
+	if err != nil {
+		return done, err
+	}
+	if p.Manager.GetGlobal() && p.Manager.GetTenant() == p.Tenant && !p.OnlyHere { // it reaches every tenant
+		if err := authz.CheckEffects(ctx, authz.Tenants); err != nil {
+			return done, err
+		}
+	}
+	done.endings = describeEndings(r.view.Endings(p))
+	done.Revoked, err = a.commitStop(ctx, &command.Revoke{
+		Tenant: p.Tenant, Issuer: p.Manager.RevocationIssuers()[0], TargetKind: p.Kind, Target: p.Target,
+		IssuedBefore: t.IssuedBefore, ExpiresAt: tokenExpiry(t.Token, r.Time()), ByAdmin: true, OnlyHere: p.OnlyHere,
+	})
+	return done, err
+}
+
+// tokenExpiry returns when the revocation of another issuer's token may be deleted, in Unix seconds.
+func tokenExpiry(token string, now time.Time) int64 {
+	jwt, err := verify.Parse(token)
+	if err != nil || jwt.Claims.Expires == 0 {
+		return state.KeptForGood
+	}
+	return max(jwt.Claims.Expires, now.Unix()) + state.RevocationGrace
+}
+
+// handleLift handles POST /admin/v1/revocations/lift.
+func (a *api) handleLift(r *request) error {
+	var in struct {
+		KeyManager string `json:"key_manager"`
+		ClientID   string `json:"client_id"`
+		Subject    string `json:"subject"`
+		All        bool   `json:"all"`
+	}
+	if err := httpapi.DecodeJSON(r.RequestCtx, &in); err != nil {
+		return err
+	}
+	t := &tokens.Target{KeyManager: in.KeyManager, ClientID: in.ClientID, Subject: in.Subject, All: in.All}
+	if !namesOtherManager(t) {
+		return invalidField("key_manager", "name the key manager whose tokens have no iat; Keyraft's own always have one")
+	}
+	if t.Check() != nil {
+		return invalidField("", "give exactly one of client_id, subject and all, of at most 1024 bytes")
+	}
+	p, err := r.principalAt(t)
+	if err != nil {
+		return err
+	}
+	return a.runStop(r, func(ctx context.Context) (tokens.Revoked, error) {
+		done, err := a.commitStop(ctx, &command.LiftBlock{
+			Tenant: p.Tenant, KeyManager: t.KeyManager, TargetKind: p.Kind, Target: p.Target, OnlyHere: p.OnlyHere,
+		})
+		if errors.Is(err, command.NotFound) {
+			err = notFound("nothing was lifted: this tenant has no such revocation; 'keyraft token explain' tells which one blocks a token")
+		}
+		return done, err
+	})
+}

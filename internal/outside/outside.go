@@ -1,0 +1,74 @@
+// Package outside holds the names under which the tokens of other key managers are revoked. The state machine
+// writes them, and nodes and gateways look them up (ADR 33).
+package outside
+
+import (
+	"slices"
+	"strings"
+)
+
+// Targets of the kind keymanager. Each stands for a class of tokens, and none can be the name of a key manager.
+const (
+	AllTokens = "*"
+	NoClient  = "*client" // the tokens that name no client
+	Nobody    = "*nobody" // the tokens that name neither a client nor a subject
+)
+
+// NoClaim in place of a claim's name says that a key manager's tokens do not name their client, or their subject.
+const NoClaim = "none"
+
+// SessionsOf returns the target of the kind session that stands for a subject's tokens without sid.
+func SessionsOf(subject string) string { return "of:" + subject }
+
+// Reserved begins the issuers that Keyraft makes up. No key manager may have one.
+const Reserved = "urn:keyraft:"
+
+const (
+	namePrefix  = Reserved + "key-manager:"
+	localPrefix = Reserved + "local:"
+	liftPrefix  = Reserved + "lifted:"
+
+	globalTenant = "default"
+)
+
+// Issuers returns the issuers under which a key manager's revocations may be stored. New ones get the first, but an
+// administrator may have added an issuer or changed their order since.
+func Issuers(name string, issuers []string) []string {
+	return append(slices.Clip(issuers), namePrefix+name)
+}
+
+// NameIn returns the name of the key manager, if issuer was made from it.
+func NameIn(issuer string) (name string, ok bool) { return strings.CutPrefix(issuer, namePrefix) }
+
+// Scope is the tenant and the issuer of an event. In the tenant that owns a key manager, an event under one of its
+// issuers counts wherever that key manager is used.
+type Scope struct{ Tenant, Issuer string }
+
+// Local returns the scope of a revocation at a global key manager that counts only in the tenant.
+func Local(tenant, issuer string) Scope {
+	if tenant == globalTenant {
+		issuer = localPrefix + issuer
+	}
+	return Scope{tenant, issuer}
+}
+
+// Scopes returns all scopes that count in the tenant, for a key manager of owner with these Issuers.
+func Scopes(owner, tenant string, issuers []string) []Scope {
+	scopes := make([]Scope, 0, 2*len(issuers))
+	for _, issuer := range issuers {
+		scopes = append(scopes, Scope{owner, issuer})
+	}
+	if owner == globalTenant { // it is global, or may have been
+		for _, issuer := range issuers {
+			scopes = append(scopes, Local(tenant, issuer))
+		}
+	}
+	return scopes
+}
+
+// Lifts returns the scope of the events that lift the revocations in s. A token without iat counts as issued just
+// after the issued_before of such an event with the same kind and target.
+func (s Scope) Lifts() Scope { return Scope{s.Tenant, liftPrefix + s.Issuer} }
+
+// LiftedIssuer returns the issuer whose revocation an event lifts. It returns any other issuer as it is.
+func LiftedIssuer(issuer string) string { return strings.TrimPrefix(issuer, liftPrefix) }

@@ -1,0 +1,271 @@
+package api
+
+import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
+	"github.com/keyraft/keyraft/test/testutil/testpeer"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
+)
+
+// endingFixture has a gateway and the key manager world, whose introspection gives the answers that a test sets.
+type endingFixture struct {
+	*gatewayFixture
+	world   *testpeer.Issuer
+	answers sync.Map
+}
+
+func newEndingFixture(t *testing.T, members object) *endingFixture {
+	f := &endingFixture{gatewayFixture: &gatewayFixture{fixture: newFixture(t)}, world: testpeer.NewIssuer(t, "world", "none")}
+	introspection := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		answer, _ := f.answers.LoadOrStore(r.PostFormValue("token"), object{"active": false})
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(answer)
+	}))
+	t.Cleanup(introspection.Close)
+	body := f.world.KeyManager(object{"kind": "reference", "value": "world_"})
+	body["endpoints"] = object{"introspect": introspection.URL, "token": f.world.URL + "/token"}
+	for name, value := range members {
+		body[name] = value
+	}
+	f.create("key-managers", body)
+	f.credential = text(f.create("gateways", object{"name": "edge"}), "credential")
+	f.audience = []string{"*"}
+	f.startGateway()
+	t.Cleanup(func() { f.close() })
+	f.awaitReason("", gateway.Request{Token: f.jwt(object{"exp": time.Now().Unix() + 60})})
+	return f
+}
+
+func (f *endingFixture) jwt(claims object) string { return f.world.Token("k1", claims) }
+
+func (f *endingFixture) opaque(name string, answer object) string {
+	answer["active"] = true
+	f.answers.Store("world_"+name, answer)
+	return "world_" + name
+}
+
+// addTenant returns the administrator of a new tenant, once the gateway serves it.
+func (f *endingFixture) addTenant(id string) *Client {
+	admin := f.createTenant(id)
+	f.awaitReason("", gateway.Request{Tenant: id, Token: f.jwt(nil)})
+	return admin
+}
+
+// expectIn checks what the gateway and the node say of a token in a tenant.
+func (f *endingFixture) expectIn(tenant string, want gateway.Reason, token, what string) {
+	f.t.Helper()
+	testwait.Until(f.t, "the gateway has all events", func() bool { return f.g.Status().Head == f.node.LocalView().Head() })
+	assert.Equal(f.t, want, f.reason(gateway.Request{Tenant: tenant, Token: token}), "the gateway in %s: %s", tenant, what)
+	path := "/admin/v1/explain"
+	if tenant != "default" {
+		path = "/t/" + tenant + path
+	}
+	explained := f.Expect(200, "POST", path, object{"token": token, "audience": "*"})
+	assert.Equal(f.t, string(want), explained.Field("reason"), "the node in %s: %s", tenant, what)
+}
+
+func (f *endingFixture) expect(want gateway.Reason, token, what string) {
+	f.t.Helper()
+	f.expectIn("default", want, token, what)
+}
+
+// addKey gives a new application of the tenant a client of world, and returns the application's ID.
+func (f *endingFixture) addKey(admin *Client, tenant, client string, isLinked bool) string {
+	f.t.Helper()
+	id := admin.createApp(client)[len(apps)+1:]
+	m, _ := f.node.LocalView().KeyManager(tenant, "world")
+	f.commit(&command.PutApplicationKey{Key: &state.ApplicationKey{
+		Tenant: tenant, Application: id, Id: "k", KeyManager: "world", KeyManagerId: m.GetId(), KeyType: "PRODUCTION",
+		State: state.KeyCreated, ConsumerKey: client, Mapped: isLinked,
+	}})
+	return id
+}
+
+func (f *endingFixture) commit(c command.Command) {
+	f.t.Helper()
+	r, err := f.node.Propose(f.t.Context(), c)
+	require.NoError(f.t, err)
+	require.NoError(f.t, r.Err())
+}
+
+func revokeAndWait(admin *Client, target object) object {
+	admin.t.Helper()
+	return admin.expectJSON(200, "POST", "/admin/v1/revocations?wait=gateways&timeout=30s", target)
+}
+
+func TestATenantsRevocationCountsOnlyThere(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"global": true})
+	admins := map[string]*Client{
+		"acme": f.addTenant("acme"), "default": f.As("Bearer " + text(f.create("tenants/default/admin-tokens", object{"name": "a"}), "token")),
+	}
+	for tenant, other := range map[string]string{"acme": "default", "default": "acme"} {
+		admin := admins[tenant]
+		for client, end := range map[string]func(client string){
+			tenant + "-named": func(client string) { revokeAndWait(admin, object{"key_manager": "world", "client_id": client}) },
+			tenant + "-linked": func(client string) {
+				target := object{"application": f.addKey(admin, tenant, client, true)}
+				preview := admin.expectJSON(200, "POST", "/admin/v1/revocations/preview", target)
+				got := revokeAndWait(admin, target)
+				assert.Equal(t, true, got["complete"])
+				assert.Contains(t, got["ended"], map[string]any{"key_manager": "world", "kind": "client", "target": client})
+				assert.Equal(t, got["ended"], preview["ended"])
+			},
+			tenant + "-deleted": func(client string) { admin.Expect(204, "DELETE", apps+"/"+f.addKey(admin, tenant, client, true), nil) },
+		} {
+			token := f.jwt(object{"azp": client})
+			f.expectIn(tenant, "", token, client)
+			end(client)
+			f.expectIn(tenant, gateway.Revoked, token, client)
+			f.expectIn(other, "", token, client)
+		}
+	}
+	everywhere, token := f.jwt(object{"sub": "ann"}), f.jwt(nil)
+	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "ann"})
+	f.expectIn("acme", gateway.Revoked, everywhere, "the operator's revocation")
+	admins["acme"].Expect(404, "POST", "/admin/v1/revocations/lift", object{"key_manager": "world", "subject": "ann"})
+	admins["default"].Expect(404, "POST", "/admin/v1/revocations/lift", object{"key_manager": "world", "subject": "ann"})
+	revokeAndWait(&f.Client, object{"all": true})
+	f.expect(gateway.Revoked, token, "all of the tenant")
+	f.expectIn("acme", "", token, "all of another tenant")
+
+	f.Expect(200, "POST", "/admin/v1/tenants/acme/suspend", nil)
+	f.awaitReason(gateway.UnknownIssuer, gateway.Request{Tenant: "acme", Token: token})
+	f.Expect(200, "POST", "/admin/v1/tenants/acme/resume", nil)
+	f.awaitReason("", gateway.Request{Tenant: "acme", Token: token})
+}
+
+func TestRevokingAllEndsEveryKeyManagersTokens(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	now := time.Now().Unix()
+	client := f.create("clients", object{"client_id": "gate", "grant_types": []oauth.GrantType{oauth.GrantTokenExchange}, "scope": "read"})
+	gate, source := f.AsClient("gate", text(client, "client_secret")), f.jwt(object{"aud": "sts", "scope": "read"})
+	form := agentExchangeForm(source, "subject_token_type", agentJWT)
+	exchanged := gate.Await(200, "POST", "/oauth2/token", form).Field("access_token")
+	opaque := f.opaque("a", object{"sub": "ann", "iat": now})
+	f.expect("", opaque, "before")
+
+	revokeAndWait(&f.Client, object{"all": true, "key_manager": "world"})
+	for what, token := range map[string]string{"a JWT": source, "an opaque token": opaque, "an exchanged token": exchanged} {
+		f.expect(gateway.Revoked, token, what)
+	}
+	gate.Expect(400, "POST", "/oauth2/token", form)
+	later := f.jwt(object{"iat": time.Now().Unix() + 30})
+	f.expect("", later, "a later token")
+	assert.Nil(t, revokeAndWait(&f.Client, object{"all": true, "key_manager": "resident"})["ended"])
+
+	f.patch("key-managers/world", 200, `{"issuer":"https://moved.example","connection":{"client_secret":"s3cret"}}`)
+	f.expect(gateway.Revoked, opaque, "after a change of the issuer")
+}
+
+func TestTokensAreReadAsTheirServersWriteThem(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	now := time.Now().Unix()
+	f.expect(gateway.Inactive, f.opaque("refresh", object{"client_id": "shop", "iat": now, "exp": now + 600}), "Spring's refresh token")
+	f.expect("", f.opaque("typed", object{"client_id": "shop", "token_type": "Bearer"}), "a token with a type")
+
+	django := f.opaque("django", object{"client_id": "web", "username": "alice", "scope": "read", "exp": now + 600})
+	who, err := f.g.Validate(t.Context(), gateway.Request{Token: django})
+	if assert.NoError(t, err) {
+		assert.Equal(t, "alice", who.Subject)
+	}
+	machine, nobody := f.jwt(object{"sub": nil}), f.jwt(object{"sub": nil, "azp": nil})
+	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "alice"})
+	f.expect(gateway.Revoked, django, "a user in username")
+	f.expect(gateway.Revoked, nobody, "a token that names nobody")
+	f.expect("", machine, "a client's own token")
+
+	spring := func(client string) string { return f.jwt(object{"azp": nil, "aud": []string{client}}) }
+	shop, mine, unnamed := spring("shop"), spring("mine"), f.jwt(object{"azp": nil, "aud": "https://api.example"})
+	f.commit(&command.DeleteApplication{Tenant: "default", Id: f.addKey(&f.Client, "default", "mine", false), ByDeveloper: true})
+	f.commit(&command.DeleteApplication{Tenant: "default", Id: f.addKey(&f.Client, "default", "shop", true), ByDeveloper: true})
+	f.expect(gateway.Revoked, mine, "the developer's client")
+	f.expect("", shop, "a client that she has linked")
+	f.expect("", unnamed, "no client, after a developer's act")
+	revokeAndWait(&f.Client, object{"key_manager": "world", "client_id": "other"})
+	f.expect("", shop, "another client in aud")
+	f.expect(gateway.Revoked, unnamed, "no client, after an administrator's act")
+
+	f.patch("key-managers/world", 200, `{"subject_claim":"uid","consumer_key_claim":"aud"}`)
+	numbered := f.opaque("numbered", object{"aud": []string{"gitea"}, "uid": 7, "iat": now})
+	f.expect("", numbered, "a list in aud")
+	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "7"})
+	f.expect(gateway.Revoked, numbered, "the subject claim")
+}
+
+func TestReceiptNamesWhatCannotBeEnded(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"subject_claim": "none"})
+	nobody := f.jwt(object{"sub": nil, "azp": nil})
+	got := revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "alice"})
+	assert.Equal(t, false, got["complete"])
+	assert.Contains(t, apitest.ToJSON(got["not_ended"]), "no_subject_claim")
+	f.expect("", nobody, "another user's token")
+
+	application := f.addKey(&f.Client, "default", "shop", true)
+	f.Expect(204, "DELETE", "/admin/v1/key-managers/world?force=true", nil)
+	got = revokeAndWait(&f.Client, object{"application": application})
+	assert.Equal(t, false, got["complete"])
+	assert.Contains(t, apitest.ToJSON(got["not_ended"]), "key_manager_gone")
+	assert.EqualValues(t, 0, got["found"].(map[string]any)["clients"])
+}
+
+func TestBlockOfTokensWithoutTimeCanBeLifted(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	target, dated := object{"key_manager": "world", "client_id": "shop"}, f.jwt(nil)
+	undated := map[string]string{"a JWT": f.jwt(object{"iat": nil}), "opaque": f.opaque("a", object{"client_id": "shop", "scope": "read"})}
+	expectAll := func(want gateway.Reason) {
+		t.Helper()
+		for what, token := range undated {
+			f.expect(want, token, what)
+		}
+	}
+	expectAll("")
+	for range 2 {
+		assert.Contains(t, apitest.ToJSON(revokeAndWait(&f.Client, target)["warnings"]), "later ones are blocked too")
+		expectAll(gateway.Revoked)
+		f.Expect(200, "POST", "/admin/v1/revocations/lift", target)
+		expectAll("")
+		f.expect(gateway.Revoked, dated, "a token with iat")
+	}
+}
+
+func TestTokensThatLiveTooLongAreRefused(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"max_token_lifetime": "1h", "token_type": "both", "alias": "sts"})
+	now := time.Now().Unix()
+	long := f.jwt(object{"exp": now + 7200, "aud": "sts", "scope": "read"})
+	all := map[string]string{
+		"a JWT": long, "an old one": f.jwt(object{"iat": now - 7000}), "without iat": f.jwt(object{"iat": nil, "exp": now + 7200}),
+		"without exp": f.opaque("a", object{"sub": "ann", "iat": now - 7200}),
+	}
+	for what, token := range all {
+		f.expect(gateway.LifetimeExceeded, token, what)
+	}
+	client := f.create("clients", object{"client_id": "gate", "grant_types": []oauth.GrantType{oauth.GrantTokenExchange}, "scope": "read"})
+	gate, form := f.AsClient("gate", text(client, "client_secret")), agentExchangeForm(long, "subject_token_type", agentJWT)
+	assert.Contains(t, gate.Expect(400, "POST", "/oauth2/token", form).Field("error_description"), "max_token_lifetime")
+
+	f.patch("key-managers/world", 200, `{"max_token_lifetime":"3h"}`)
+	for what, token := range all {
+		f.expect("", token, what)
+	}
+	gate.Expect(200, "POST", "/oauth2/token", form)
+	f.patch("key-managers/world", 400, `{"max_token_lifetime":0}`)
+}
