@@ -1,6 +1,7 @@
 package io.github.keyraft.revocations.spring;
 
 import java.util.List;
+import java.util.Locale;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
 import org.springframework.beans.DirectFieldAccessor;
@@ -33,10 +34,18 @@ import org.springframework.util.function.SingletonSupplier;
 final class Guard implements BeanPostProcessor, SmartInitializingSingleton {
     private final ConfigurableListableBeanFactory beans;
     private final Supplier<RevocationValidator> validator;
+    private final boolean allowsSockets;
     private volatile boolean seesTokens;
 
-    Guard(ConfigurableListableBeanFactory beans) {
+    /** The last step in accepting a request's token. tie is null if the request has passed none of our filters. */
+    interface Admission {
+        void admit(Tie tie, String method, String upgrade);
+    }
+
+    /** allowsSockets means that receipts know for how long a WebSocket may last. */
+    Guard(ConfigurableListableBeanFactory beans, boolean allowsSockets) {
         this.beans = beans;
+        this.allowsSockets = allowsSockets;
         validator = SingletonSupplier.of(() -> beans.getBean(KeyraftAutoConfiguration.VALIDATOR, RevocationValidator.class));
     }
 
@@ -74,7 +83,7 @@ final class Guard implements BeanPostProcessor, SmartInitializingSingleton {
         if (filter instanceof BearerTokenAuthenticationFilter || filter instanceof AuthenticationFilter) { // the second serves DPoP
             Guard.<AuthenticationManagerResolver<Object>>replaceResolver(filter, resolver -> request -> attempt -> {
                 Authentication result = resolver.resolve(request).authenticate(attempt);
-                checkAttempt(attempt);
+                ServletStreams.tie(request, checkAttempt(attempt));
                 return result;
             });
         }
@@ -93,7 +102,8 @@ final class Guard implements BeanPostProcessor, SmartInitializingSingleton {
                 seesTokens |= converter instanceof ServerBearerTokenAuthenticationConverter
                         || !converter.getClass().getName().startsWith("org.springframework.");
                 Guard.<ReactiveAuthenticationManagerResolver<Object>>replaceResolver(filter, resolver -> exchange -> resolver.resolve(exchange)
-                        .map(manager -> attempt -> manager.authenticate(attempt).doOnNext(result -> checkAttempt(attempt))));
+                        .map(manager -> attempt -> manager.authenticate(attempt)
+                                .doOnNext(result -> ReactiveStreams.tie(exchange, checkAttempt(attempt)))));
             }
         }
     }
@@ -105,17 +115,26 @@ final class Guard implements BeanPostProcessor, SmartInitializingSingleton {
         fields.setPropertyValue("authenticationManagerResolver", wrap.apply((R) fields.getPropertyValue("authenticationManagerResolver")));
     }
 
-    private void checkAttempt(Authentication attempt) {
+    private Admission checkAttempt(Authentication attempt) {
         String token = attempt instanceof BearerTokenAuthenticationToken bearer ? bearer.getToken()
                 : attempt instanceof DPoPAuthenticationToken bound ? bound.getAccessToken() : "";
         if (!token.contains(".")) { // another kind of login, or an opaque token, which only its issuer can have vouched for
-            return;
+            return (tie, method, upgrade) -> {};
         }
         try {
             validator.get().check(token);
         } catch (BadJwtException e) {
             throw new InvalidBearerTokenException(e.getMessage(), e);
         }
+        return (tie, method, upgrade) -> {
+            boolean isSocket = "CONNECT".equals(method) || upgrade != null && upgrade.toLowerCase(Locale.ROOT).contains("websocket");
+            if (isSocket && !allowsSockets) { // its messages pass none of our filters
+                throw new InvalidBearerTokenException("this service takes no WebSockets until its operator sets keyraft.linger");
+            }
+            if (tie != null) {
+                tie.setCheck(validator.get().recheckOf(token));
+            }
+        };
     }
 
     private Jwt checkDecoded(Jwt jwt) {

@@ -3,7 +3,9 @@ package io.github.keyraft.revocations.spring;
 import io.github.keyraft.revocations.Follower;
 import io.github.keyraft.revocations.Options;
 import jakarta.servlet.Filter;
-import jakarta.servlet.http.HttpServletResponse;
+import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.util.List;
 import org.springframework.beans.factory.config.ConfigurableListableBeanFactory;
 import org.springframework.boot.autoconfigure.AutoConfiguration;
 import org.springframework.boot.autoconfigure.condition.ConditionalOnClass;
@@ -17,6 +19,8 @@ import org.springframework.context.annotation.Configuration;
 import org.springframework.core.env.Environment;
 import org.springframework.security.oauth2.jwt.JwtDecoder;
 import org.springframework.security.oauth2.jwt.JwtTypeValidator;
+import org.springframework.util.ClassUtils;
+import org.springframework.web.server.WebFilter;
 
 /** Makes Spring Security refuse revoked tokens. The properties below {@code keyraft} are the {@link Options}. */
 @AutoConfiguration
@@ -25,10 +29,28 @@ import org.springframework.security.oauth2.jwt.JwtTypeValidator;
 public class KeyraftAutoConfiguration {
     static final String VALIDATOR = "keyraftRevocationValidator";
 
+    /** With one of these, a token may open a connection whose messages we never see. */
+    private static final List<String> SOCKET_CLASSES = List.of(
+            "org.springframework.web.socket.WebSocketHandler", "io.rsocket.RSocket");
+
     @Bean
     @ConditionalOnMissingBean
-    Follower keyraftFollower(Environment environment) {
-        return Follower.start(Binder.get(environment).bindOrCreate("keyraft", Options.class));
+    Follower keyraftFollower(Environment environment, ConfigurableListableBeanFactory beans) {
+        var set = Binder.get(environment).bindOrCreate("keyraft", Options.class);
+        if (setsLinger(environment) || !hasSockets(beans)) {
+            return Follower.start(set);
+        }
+        System.getLogger(Follower.class.getName()).log(Level.WARNING,
+                "no receipt will be complete, as this service may have sockets; set keyraft.linger to their longest life");
+        return Follower.start(new Options(set.nodes(), set.credentialFile(), set.instance(), set.bound(), Options.UNBOUNDED));
+    }
+
+    private static boolean setsLinger(Environment environment) {
+        return Binder.get(environment).bind("keyraft.linger", Duration.class).isBound();
+    }
+
+    private static boolean hasSockets(ConfigurableListableBeanFactory beans) {
+        return SOCKET_CLASSES.stream().anyMatch(name -> ClassUtils.isPresent(name, beans.getBeanClassLoader()));
     }
 
     @Bean(VALIDATOR)
@@ -44,28 +66,27 @@ public class KeyraftAutoConfiguration {
     }
 
     @Bean
-    static Guard keyraftGuard(ConfigurableListableBeanFactory beans) {
-        return new Guard(beans);
+    static Guard keyraftGuard(ConfigurableListableBeanFactory beans, Environment environment) {
+        return new Guard(beans, setsLinger(environment) || hasSockets(beans));
     }
 
     @Configuration(proxyBeanMethods = false)
     @ConditionalOnWebApplication(type = ConditionalOnWebApplication.Type.SERVLET)
     static class ServletConfiguration {
         @Bean
-        FilterRegistrationBean<Filter> keyraftStaleFilter(Environment environment) {
-            var registration = new FilterRegistrationBean<Filter>((request, response, chain) -> {
-                try {
-                    chain.doFilter(request, response);
-                } catch (RevocationValidator.StaleException e) {
-                    var http = (HttpServletResponse) response;
-                    http.setStatus(e.getStatusCode().value());
-                    http.setHeader("Retry-After", "1");
-                    http.setContentType("text/plain");
-                    http.getWriter().println(e.getReason());
-                }
-            });
+        FilterRegistrationBean<Filter> keyraftStreamFilter(Environment environment) {
+            var registration = new FilterRegistrationBean<Filter>(new ServletStreams());
             registration.setOrder(environment.getProperty("spring.security.filter.order", int.class, -100) - 1);
             return registration;
+        }
+    }
+
+    @Configuration(proxyBeanMethods = false)
+    @ConditionalOnWebApplication(type = ConditionalOnWebApplication.Type.REACTIVE)
+    static class ReactiveConfiguration {
+        @Bean
+        WebFilter keyraftStreamFilter() {
+            return new ReactiveStreams();
         }
     }
 }

@@ -6,6 +6,7 @@ import io.github.keyraft.revocations.Follower;
 import io.github.keyraft.revocations.Verdict;
 import java.io.IOException;
 import java.util.Base64;
+import java.util.function.Supplier;
 import org.springframework.http.HttpStatus;
 import org.springframework.security.oauth2.core.OAuth2Error;
 import org.springframework.security.oauth2.core.OAuth2ErrorCodes;
@@ -57,15 +58,25 @@ public final class RevocationValidator implements OAuth2TokenValidator<Jwt> {
      * @throws StaleException while the follower is stale
      */
     public void check(String verifiedToken) {
-        Jwt jwt = lastParsed.get();
-        if (jwt == null || !jwt.getTokenValue().equals(verifiedToken)) {
-            jwt = parse(verifiedToken);
-            lastParsed.set(jwt);
-        }
-        var result = validate(jwt);
+        var result = validate(parseOnce(verifiedToken));
         if (result.hasErrors()) {
             throw new BadJwtException(result.getErrors().iterator().next().getDescription());
         }
+    }
+
+    /** Returns what checks a token again that has passed {@link #check}, in any thread. */
+    Supplier<Verdict> recheckOf(String acceptedToken) {
+        Jwt jwt = parseOnce(acceptedToken);
+        return () -> follower.check(jwt.getHeaders(), jwt.getClaims());
+    }
+
+    private Jwt parseOnce(String token) {
+        Jwt jwt = lastParsed.get();
+        if (jwt == null || !jwt.getTokenValue().equals(token)) {
+            jwt = parse(token);
+            lastParsed.set(jwt);
+        }
+        return jwt;
     }
 
     private static Jwt parse(String token) {

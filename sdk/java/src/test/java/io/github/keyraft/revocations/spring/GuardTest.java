@@ -1,5 +1,6 @@
 package io.github.keyraft.revocations.spring;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -18,12 +19,16 @@ import io.github.keyraft.revocations.Follower;
 import io.github.keyraft.revocations.ScriptedNode;
 import io.github.keyraft.revocations.Tokens;
 import jakarta.servlet.Filter;
+import java.io.IOException;
 import java.security.MessageDigest;
 import java.time.Instant;
+import java.util.ArrayList;
 import java.util.Base64;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.BeforeAll;
@@ -56,6 +61,8 @@ import org.springframework.security.web.server.SecurityWebFilterChain;
 import org.springframework.security.web.server.WebFilterChainProxy;
 import org.springframework.web.filter.CompositeFilter;
 import org.springframework.web.filter.RequestContextFilter;
+import org.springframework.web.server.ResponseStatusException;
+import reactor.core.publisher.Flux;
 import reactor.core.publisher.Mono;
 
 /** Sends tokens through Spring Security's filter chains, whose decoders know nothing of revocations. */
@@ -162,6 +169,68 @@ class GuardTest {
     void doesNotStartWithOnlyPasswords() {
         var error = assertThrows(IllegalStateException.class, () -> startReactive(this::addPasswords));
         assertTrue(error.getMessage().contains("nothing checks"), error.getMessage());
+    }
+
+    @Test
+    void cutsAServletStreamOnceItsTokenIsRevoked() throws Exception {
+        startServlet(server -> server.jwt(jwt -> jwt.jwkSetUri(keys)));
+        var request = new MockHttpServletRequest("POST", "/");
+        request.addHeader("Authorization", "Bearer " + sign("kept", Map.of()));
+        request.setContent(new byte[2]);
+        var response = new MockHttpServletResponse();
+        var filters = new CompositeFilter();
+        filters.setFilters(List.of(new ServletStreams(), context.getBean("springSecurityFilterChain", Filter.class)));
+        assertThrows(IOException.class, () -> filters.doFilter(request, response, (in, out) -> {
+            out.getOutputStream().print("before");
+            out.getOutputStream().flush();
+            revokeKept();
+            assertThrows(IOException.class, () -> in.getInputStream().read());
+            assertThrows(IOException.class, () -> out.getOutputStream().print("after"));
+        }));
+        assertEquals("before", response.getContentAsString());
+    }
+
+    @Test
+    void cutsAReactiveStreamOnceItsTokenIsRevoked() throws Exception {
+        startReactive(http -> http.oauth2ResourceServer(server -> server.jwt(jwt -> jwt.jwkSetUri(keys))));
+        var exchange = MockServerWebExchange.from(MockServerHttpRequest.get("/").header("Authorization", "Bearer " + sign("kept", Map.of())));
+        var sent = new ArrayList<String>();
+        exchange.getResponse().setWriteHandler(body -> body.doOnNext(buffer -> sent.add(buffer.toString(UTF_8))).then());
+        var events = Flux.just("before", "after").map(text -> {
+            if (text.equals("after")) {
+                revokeKept();
+            }
+            return exchange.getResponse().bufferFactory().wrap(text.getBytes(UTF_8));
+        });
+        var handled = new ReactiveStreams().filter(exchange,
+                tied -> context.getBean(WebFilterChainProxy.class).filter(tied, passed -> passed.getResponse().writeWith(events)));
+        assertThrows(ResponseStatusException.class, handled::block);
+        assertEquals(List.of("before"), sent);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void takesAWebSocketOnlyIfReceiptsKnowItsLife(boolean setsLinger) throws Exception {
+        if (setsLinger) {
+            context.getEnvironment().getPropertySources().addFirst(new MapPropertySource("linger", Map.of("keyraft.linger", "1h")));
+        }
+        startServlet(server -> server.jwt(jwt -> jwt.jwkSetUri(keys)));
+        String authorization = "Bearer " + sign("kept", Map.of());
+        assertEquals(setsLinger ? 204 : 401, callServlet(Map.of("Authorization", authorization, "Upgrade", "WebSocket")));
+        assertEquals(204, callServlet(Map.of("Authorization", authorization, "Upgrade", "h2c")));
+    }
+
+    /** Returns when the follower has confirmed that the token "kept" is revoked. */
+    void revokeKept() {
+        var confirmed = new CompletableFuture<Void>();
+        var page = ScriptedNode.reply(200, ScriptedNode.PAGE.replace(Tokens.ISSUER, node.url()).replace("gone", "kept").replace("a+b", "next"));
+        node.answer = exchange -> {
+            if (exchange.getRequestURI().getRawQuery().endsWith("cursor=next")) {
+                confirmed.complete(null);
+            }
+            page.handle(exchange);
+        };
+        confirmed.orTimeout(2, TimeUnit.MINUTES).join();
     }
 
     void expectChecks(Api api, Map<String, Object> claims) throws Exception {

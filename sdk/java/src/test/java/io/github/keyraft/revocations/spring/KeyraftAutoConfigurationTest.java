@@ -11,6 +11,8 @@ import java.util.HashMap;
 import java.util.Map;
 import org.junit.jupiter.api.AutoClose;
 import org.junit.jupiter.api.Test;
+import org.springframework.asm.ClassWriter;
+import org.springframework.asm.Opcodes;
 import org.springframework.beans.factory.BeanCreationException;
 import org.springframework.context.annotation.AnnotationConfigApplicationContext;
 import org.springframework.context.annotation.Bean;
@@ -25,6 +27,7 @@ class KeyraftAutoConfigurationTest {
     @AutoClose final ScriptedNode node = new ScriptedNode();
     final Map<String, Object> properties = new HashMap<>(
             Map.of("keyraft.nodes[0]", node.url(), "keyraft.credential-file", node.credentialFile.toString()));
+    ClassLoader loader = getClass().getClassLoader();
 
     static class NoDecoder {}
 
@@ -44,6 +47,7 @@ class KeyraftAutoConfigurationTest {
     AnnotationConfigApplicationContext start(Class<?> application) {
         var context = new AnnotationConfigApplicationContext();
         context.getEnvironment().getPropertySources().addFirst(new MapPropertySource("test", properties));
+        context.setClassLoader(loader);
         context.register(application, KeyraftAutoConfiguration.class);
         context.refresh();
         return context;
@@ -69,6 +73,24 @@ class KeyraftAutoConfigurationTest {
         properties.putAll(Map.of("keyraft.bound", "1m", "keyraft.linger", "1h"));
         start(CheckingDecoder.class).close();
         assertTrue(node.signOffs.get(0).endsWith("&bound_ms=60000&linger_ms=3600000"), node.signOffs.get(0));
+    }
+
+    @Test
+    void declaresNoLimitIfTheApplicationMayHaveSockets() {
+        loader = new ClassLoader(loader) {
+            @Override
+            protected Class<?> findClass(String name) throws ClassNotFoundException {
+                if (!name.equals("org.springframework.web.socket.WebSocketHandler")) {
+                    return super.findClass(name);
+                }
+                var empty = new ClassWriter(0);
+                empty.visit(Opcodes.V17, Opcodes.ACC_PUBLIC, name.replace('.', '/'), null, "java/lang/Object", null);
+                byte[] code = empty.toByteArray();
+                return defineClass(name, code, 0, code.length);
+            }
+        };
+        start(CheckingDecoder.class).close();
+        assertTrue(node.signOffs.get(0).endsWith("&linger_ms=unbounded"), node.signOffs.get(0));
     }
 
     @Test
