@@ -10916,7 +10916,7 @@ components:
         not_ended: {type: array, items: {$ref: '#/components/schemas/Ending'}, description: What cannot be ended there. A receipt is then not complete}
         warnings: {type: array, items: {type: string}}
         receipt: {type: array, items: {$ref: '#/components/schemas/Confirmation'}}
-        complete: {type: boolean, description: "Every recorded gateway process has confirmed the revocation, has signed off or has closed, and `not_ended` is empty"}
+        complete: {type: boolean, description: "Every recorded gateway process has confirmed the revocation, has signed off or has closed, and none may have a connection of the tokens open, and `not_ended` is empty"}
     Confirmation:
       type: object
       required: [gateway, head, ms, ok, fail_mode]
@@ -10929,7 +10929,7 @@ components:
         ms: {type: integer, nullable: true, description: Milliseconds from the revocation to the gateway's acknowledgement}
         ok: {type: boolean}
         fail_mode: {type: string, enum: [closed, open]}
-        reason: {type: string, enum: [unconfirmed, unsupported_kind, unknown_processes, cut_off, closed], description: 'Why `ok` is false. Only `closed` goes with true: the process is silent and refuses all tokens, but may have open connections'}
+        reason: {type: string, enum: [unconfirmed, unsupported_kind, unknown_processes, cut_off, lingering], description: 'Why `ok` is false. `lingering`: the process refuses the tokens, but connections that are already open may still use them'}
         linger_ms: {type: integer, format: int64, description: 'For how long its open connections outlive the check of their token; -1 for no limit'}
         lingers_until: {type: integer, format: int64, description: 'When the last open connection with a revoked token ends, in Unix seconds, if that is known'}
         closes_at: {type: integer, format: int64, description: 'When a missing gateway stops accepting tokens if it stays silent, in Unix seconds. Omitted if it never does'}

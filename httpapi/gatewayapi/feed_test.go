@@ -166,7 +166,7 @@ func TestReceiptForEverythingNeedsEveryKindSoFar(t *testing.T) {
 	})
 }
 
-func TestReceiptsShowOpenConnectionsUntilTheyEnd(t *testing.T) {
+func TestReceiptsAreIncompleteUntilOpenConnectionsEnd(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		n := startServer(newTestEnv(t), options{})
@@ -176,23 +176,38 @@ func TestReceiptsShowOpenConnectionsUntilTheyEnd(t *testing.T) {
 			f.next()
 			f.next()
 		}
-		lines := n.assertMissing(seq)
-		require.Len(t, lines, 2)
+		lines := n.assertMissing(seq, "300000 lingering", "unbounded lingering")
 		assert.WithinRange(t, lines[0].LingersUntil, began.Add(300*time.Second), began.Add(305*time.Second))
 		assert.EqualValues(t, wire.Unbounded, lines[1].LingerMS)
 		assert.Zero(t, lines[1].LingersUntil)
 
-		for _, want := range [][]string{{"300000 closed", "unbounded closed"}, {"unbounded closed"}} {
+		for _, want := range [][]string{{"300000 lingering", "unbounded lingering"}, {"unbounded lingering"}} {
 			for range 20 {
 				time.Sleep(12 * time.Second)
 				require.NoError(t, n.pollers.CloseSilent(t.Context()))
 			}
-			var got []string
-			for _, line := range n.assertMissing(n.mustRevokeClient("default", "b")) {
-				got = append(got, line.Instance+" "+line.Reason)
-			}
-			assert.Equal(t, want, got)
+			n.assertMissing(n.mustRevokeClient("default", "b"), want...)
 		}
+	})
+}
+
+func TestLaterEventsDoNotKeepAReceiptLingering(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		n := startServer(newTestEnv(t), options{})
+		n.mustCreateTenant("acme")
+		f := n.newFollower("linger_ms", "60000")
+		n.mustRevokeClient("default", "a")
+		f.next()
+		f.next()
+		n.assertMissing(0, "web lingering")
+		for i := range 6 {
+			time.Sleep(20 * time.Second)
+			n.mustRevokeClient("acme", fmt.Sprint(i))
+			f.next()
+			f.next()
+		}
+		assert.Len(t, n.assertMissing(0), 1)
 	})
 }
 

@@ -82,8 +82,9 @@ const (
 )
 
 // AwaitReceipt waits up to timeout for the gateways to enforce a committed revocation. complete is true if every
-// recorded process has confirmed it, has signed off or has provably closed, and if no node can serve without it in
-// outage mode. That includes the tenants that the changes of r.Tenant have reached.
+// recorded process has confirmed it, has signed off or has provably closed, if none may have a connection of the
+// tokens open, and if no node can serve without it in outage mode. That includes the tenants that the changes of
+// r.Tenant have reached.
 //
 // The receipt lists the processes that have confirmed and whatever is missing, and it returns early if none of the
 // missing ones can be expected. The optional progress callback receives the partial lists.
@@ -92,7 +93,8 @@ func (p *Pollers) AwaitReceipt(
 ) (receipt []Confirmation, complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	b := &receiptBuilder{pollers: p, revocation: r, lines: []Confirmation{}, delays: make(map[string]int64)}
+	b := &receiptBuilder{pollers: p, revocation: r, lines: []Confirmation{}, acked: make(map[string]time.Time)}
+	b.deadline = p.cfg.Clock().Add(timeout)
 	for {
 		if err := b.collect(ctx, progress); err == nil {
 			return b.lines, b.complete
@@ -109,6 +111,7 @@ func (p *Pollers) AwaitReceipt(
 type receiptBuilder struct {
 	pollers    *Pollers
 	revocation Revocation
+	deadline   time.Time
 
 	// These fields describe one attempt of collect.
 	view         *state.View
@@ -123,7 +126,7 @@ type receiptBuilder struct {
 
 	lines    []Confirmation
 	complete bool
-	delays   map[string]int64 // milliseconds until each process acknowledged
+	acked    map[string]time.Time // when each process acknowledged
 }
 
 // collect asks the nodes until the receipt is settled or ctx ends.
@@ -297,21 +300,16 @@ func (b *receiptBuilder) judge(ctx context.Context) (settled bool, err error) {
 			continue
 		}
 		poll, polled := polls[record.GetId()]
-		line := b.newLine(record, &poll, owed)
-		if line.OK && !owed.isNews {
+		line, isShown := b.judgeProcess(record, &poll, owed, now)
+		if !isShown {
 			continue
-		}
-		if line.Reason == wire.Unconfirmed && !line.FailOpen {
-			line.ClosesAt = b.closesAt(record, later(poll.seenAt, blindUntil))
-			line.LingersUntil = lingersUntil(record, line.ClosesAt)
-			if now.After(line.ClosesAt) {
-				b.addLingering(line, now)
-				continue
-			}
 		}
 		mayBePolling := polled && poll.isLive() || now.Sub(blindUntil) < defaultBound
 		canConfirm := !line.OK && line.Reason != wire.UnsupportedKind
 		expected := canConfirm && (mayBePolling || !line.FailOpen)
+		if line.Reason == wire.Lingering {
+			expected = !line.LingersUntil.IsZero() && line.LingersUntil.Before(b.deadline)
+		}
 		settled = settled && !expected
 		b.complete = b.complete && line.OK
 		b.lines = append(b.lines, line)
@@ -319,12 +317,32 @@ func (b *receiptBuilder) judge(ctx context.Context) (settled bool, err error) {
 	return settled, nil
 }
 
-// addLingering keeps the line of a process that has closed, for as long as it may have open connections.
-func (b *receiptBuilder) addLingering(line Confirmation, now time.Time) {
-	if line.LingerMS == wire.Unbounded || now.Before(line.LingersUntil) {
-		line.OK, line.Reason = true, wire.Closed
-		b.lines = append(b.lines, line)
+// judgeProcess returns the line of a process. isShown is false if it has closed, or has nothing to do with the
+// revocation itself and owes nothing.
+func (b *receiptBuilder) judgeProcess(
+	record *state.GatewayInstance, poll *instanceStatus, owed duty, now time.Time,
+) (line Confirmation, isShown bool) {
+	line = b.newLine(record, poll, owed)
+	lastAccepted := b.acked[record.GetId()]
+	switch {
+	case line.Reason == wire.Unconfirmed && !line.FailOpen:
+		lastAccepted = b.closesAt(record, later(poll.seenAt, b.blindUntil()))
+		if !now.After(lastAccepted) {
+			line.ClosesAt, line.LingersUntil = lastAccepted, lingersUntil(record, lastAccepted)
+			return line, true
+		}
+	case !line.OK:
+		return line, true
 	}
+	if record.GetLinger() != 0 && owed.lastEnding != 0 {
+		// Without the event, it would have gone stale. That limit stays put while the process confirms later events.
+		line.LingersUntil = lingersUntil(record, earlier(lastAccepted, b.writtenBy(owed.lastEnding).Add(closingTime(record))))
+		if record.GetLinger() == wire.Unbounded || now.Before(line.LingersUntil) {
+			line.OK, line.Reason = false, wire.Lingering
+			return line, true
+		}
+	}
+	return line, line.OK && owed.isNews
 }
 
 // lingersUntil returns when the connections that a process has accepted up to lastAccepted end. It returns the zero
@@ -361,11 +379,15 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
+// endingKinds lists the kinds of event that can end tokens: a tenant or its key manager may also be disabled.
+const endingKinds = defaultKinds + "," + wire.KindManager
+
 // duty is what a receipt needs from one process.
 type duty struct {
 	concerned  bool
 	understood bool   // it enforces every kind of revocation that concerns it
 	seq        uint64 // the event that it must confirm
+	lastEnding uint64 // the last event that may have ended one of the cluster's own tokens there; 0: none
 	isNews     bool   // the revocation itself concerns it, and not only an earlier change of the tenant
 }
 
@@ -376,12 +398,18 @@ func (b *receiptBuilder) dutyOf(record *state.GatewayInstance) duty {
 	d := duty{understood: true}
 	if servesTenant(gw.tenants, b.revocation.Tenant) {
 		d.concerned, d.isNews, d.seq = true, true, b.query.Seq
+		if b.first == 0 { // a connection may outlive the revocation of its token
+			d.lastEnding = b.view.Counters().Floor
+		}
 	}
 	for _, e := range slices.Concat(b.events, b.reach) {
 		if !gw.canSeeEvent(b.view, e) {
 			continue
 		}
 		d.concerned, d.seq = true, max(d.seq, e.GetSeq())
+		if e.GetTenant() != "" && e.GetIssuer() == "" && wire.HasKind(endingKinds, e.GetKind()) {
+			d.lastEnding = max(d.lastEnding, e.GetSeq())
+		}
 		if wire.HasKind(revocationKinds, e.GetKind()) {
 			d.isNews = d.isNews || e.GetSeq() >= b.first
 			d.understood = d.understood && wire.HasKind(record.GetKinds(), e.GetKind())
@@ -412,12 +440,11 @@ func (b *receiptBuilder) newLine(record *state.GatewayInstance, poll *instanceSt
 	case poll.Generation != record.GetGeneration() || !poll.hasAcked(&statusQuery{Epoch: b.query.Epoch, Seq: owed.seq}):
 		line.Reason = wire.Unconfirmed
 	default:
-		if _, ok := b.delays[record.GetId()]; !ok {
-			b.delays[record.GetId()] = max(poll.headAt.Sub(cmp.Or(b.revocation.At, b.committed)).Milliseconds(), 0)
+		if _, ok := b.acked[record.GetId()]; !ok {
+			b.acked[record.GetId()] = poll.headAt
 		}
 		line.OK = true
-		line.LingersUntil = lingersUntil(record, poll.headAt)
-		line.MS = b.delays[record.GetId()]
+		line.MS = max(b.acked[record.GetId()].Sub(cmp.Or(b.revocation.At, b.committed)).Milliseconds(), 0)
 	}
 	return line
 }

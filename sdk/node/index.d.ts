@@ -27,7 +27,7 @@ export interface FollowerOptions {
   instance?: string
   /** How old the data may become before all tokens are refused. Defaults to 30,000. */
   boundMs?: number
-  /** For how long a connection that you do not `watch` outlives its check, or Infinity. Receipts show it. */
+  /** For how long a connection that you do not `watch` outlives its check, or Infinity. Receipts wait that long. */
   lingerMs?: number
   /** TLS settings for the nodes, such as `ca`. */
   tls?: SecureContextOptions

@@ -41,7 +41,7 @@ type Confirmation struct {
 	MS       int64  // time from Revocation.At to the acknowledgement; -1 if unacknowledged
 	OK       bool
 	FailOpen bool
-	Reason   string // why OK is false: Unconfirmed, UnsupportedKind, UnknownProcesses or CutOff; Closed goes with OK
+	Reason   string // why OK is false: Unconfirmed, UnsupportedKind, UnknownProcesses, Lingering or CutOff
 	// ClosesAt is when an instance that has not confirmed stops accepting the token, if it stays silent. It is
 	// zero if there is no such time.
 	ClosesAt time.Time
@@ -54,14 +54,12 @@ type Confirmation struct {
 // Unbounded is the LingerMS of an instance that never checks an open connection again.
 const Unbounded = -1
 
-// Closed is the reason on the line of an instance that refuses all tokens, but may still have open connections.
-const Closed = "closed"
-
 // The reasons why a receipt misses a gateway instance.
 const (
 	Unconfirmed      = "unconfirmed"
 	UnsupportedKind  = "unsupported_kind"  // it does not understand this kind of revocation
 	UnknownProcesses = "unknown_processes" // the gateway may have processes that the cluster has no record of
+	Lingering        = "lingering"         // it refuses the token, but connections that are open may still use it
 	CutOff           = "cut_off"           // a node may serve the tenant in outage mode
 )
 
@@ -96,7 +94,7 @@ func (c Confirmation) MarshalJSON() ([]byte, error) {
 	if !c.LingersUntil.IsZero() {
 		line.LingersUntil = c.LingersUntil.Unix() + 1
 	}
-	if c.OK && c.Reason != Closed {
+	if c.OK {
 		line.MS = &c.MS
 	}
 	if !c.ClosesAt.IsZero() {

@@ -103,7 +103,6 @@ func TestKafkaConnectionEndsWhenTheReceiptSays(t *testing.T) {
 
 	got := r.revoke(token)
 	require.Len(t, got.Receipt, 1, "the network threads must share a follower")
-	time.Sleep(time.Duration(got.Receipt[0].LingerMS) * time.Millisecond)
 	assert.ErrorIs(t, testjava.FetchKafkaMetadata(open), io.EOF)
 }
 
@@ -113,7 +112,9 @@ func TestKafkaWithDelegationTokensLingersWithoutBound(t *testing.T) {
 	r.launch(map[string]launcher{"kafka": broker.launch})
 	r.services["kafka"].Stop() // its delegation tokens work again after the next start
 
-	got := r.revoke(r.issue())
+	var got receipt
+	r.call("POST", "/admin/v1/revocations?wait=gateways&timeout=1s", object{"token": r.issue()}, &got)
+	assert.False(t, got.Complete)
 	require.Len(t, got.Receipt, 1)
 	assert.EqualValues(t, -1, got.Receipt[0].LingerMS)
 }

@@ -618,9 +618,9 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 			target: "/admin/v1/gateways", sends: `{"name":"orders","revocations_only":true}`,
 			status: 201, answer: `{"id":"orders","credential":"krg_x"}`, shows: []string{"credential  krg_x"}},
 		{name: "token receipt", args: "token receipt", method: "GET", target: "/admin/v1/receipt?timeout=5s",
-			answer: `{"seq":7,"head":7,"complete":true,"receipt":[{"gateway":"kafka","instance":"b1","ok":true,"linger_ms":20000,"lingers_until":1800000000},` +
-				`{"gateway":"kafka","instance":"b2","ok":true,"reason":"closed","linger_ms":-1}]}`,
-			shows: []string{"for up to 20s, until 2027-01-15T08:00:00Z", "without a time limit", "write-off kafka b2"}},
+			answer: `{"seq":7,"head":7,"complete":false,"receipt":[{"gateway":"kafka","instance":"b1","reason":"lingering","linger_ms":20000,"lingers_until":1800000000},` +
+				`{"gateway":"kafka","instance":"b2","reason":"lingering","linger_ms":-1}]}`,
+			shows: []string{"for up to 20s, until 2027-01-15T08:00:00Z", "without a time limit", "write-off kafka b2"}, code: 1},
 		{name: "gateway register", args: "gateway register edge1 --tenants default,acme", method: "POST",
 			target: "/admin/v1/gateways", sends: `{"name":"edge1","tenants":["default","acme"]}`,
 			status: 201, answer: `{"id":"edge1","credential":"krg_x","gossip_key":"Z2s="}`, shows: []string{"credential  krg_x", "gossip_key  Z2s="}},

@@ -431,7 +431,7 @@ func explainMissing(receipt []json.RawMessage) string {
 	var text strings.Builder
 	for _, raw := range receipt {
 		var line admin.Confirmation
-		if json.Unmarshal(raw, &line) != nil || line.OK {
+		if json.Unmarshal(raw, &line) != nil || line.OK || line.Reason == wire.Lingering {
 			continue
 		}
 		name := oneLine(line.Gateway + " " + line.Instance)
@@ -457,7 +457,7 @@ func explainLingering(receipt []json.RawMessage) string {
 	var text strings.Builder
 	for _, raw := range receipt {
 		var line admin.Confirmation
-		if json.Unmarshal(raw, &line) != nil || line.LingerMs == nil {
+		if json.Unmarshal(raw, &line) != nil || line.OK || line.LingerMs == nil {
 			continue
 		}
 		name, end := oneLine(line.Gateway+" "+line.Instance), "without a time limit"
@@ -468,8 +468,8 @@ func explainLingering(receipt []json.RawMessage) string {
 			end += ", until " + time.Unix(*line.LingersUntil, 0).UTC().Format(time.RFC3339)
 		}
 		fmt.Fprintf(&text, "%s: connections that are already open keep their access %s\n", name, end)
-		if line.Reason == wire.Closed {
-			fmt.Fprintf(&text, "%s is silent and refuses new ones; if it is dead: keyraft gateway write-off %s\n", name, name)
+		if *line.LingerMs == wire.Unbounded {
+			fmt.Fprintf(&text, "restart %s to end them; if it is dead: keyraft gateway write-off %s\n", name, name)
 		}
 	}
 	return text.String()

@@ -68,7 +68,7 @@ class Follower:
         credential_file: From `keyraft gateway register --revocations-only`. It may be replaced at any time.
         instance: The name on receipts. Defaults to the host's name and the process ID.
         bound: How many seconds old the data may become before all tokens are refused.
-        linger: For how many seconds your own connections outlive their last check, or math.inf. Receipts show it.
+        linger: For how many seconds your own connections outlive their last check, or math.inf. Receipts wait that long.
         ssl_context: TLS settings for the nodes, such as a private CA.
 
     Raises:

@@ -35,7 +35,7 @@ export const Receipt = ({ of, waiting, title }: { of: Revocation; waiting: boole
     if (g.closes_at) return t('revoke.closes', { time: timeOf(g.closes_at) })
     return g.reason ? t(`revoke.reason.${g.reason}`) : ''
   }
-  const lingering = gateways.filter((g) => g.linger_ms).map((g) => {
+  const lingering = gateways.filter((g) => g.linger_ms && !g.ok).map((g) => {
     const values = { name: g.name || g.gateway, time: timeOf(g.lingers_until), span: duration(t, Math.ceil(g.linger_ms! / 1000)) }
     if (g.linger_ms! < 0) return t('revoke.lingers', values)
     return t(g.lingers_until ? 'revoke.lingers_until' : 'revoke.lingers_for', values)
@@ -56,7 +56,7 @@ export const Receipt = ({ of, waiting, title }: { of: Revocation; waiting: boole
           <Rows rows={gateways} rowKey={(g) => `${g.gateway} ${g.instance}`} columns={[
             { head: t('revoke.gateway'), cell: (g) => <>{g.name || g.gateway}{(!g.ok || hasTwin(g)) && <Text size="xs" c="dimmed">{g.instance}</Text>}</> },
             { head: t('revoke.after'), cell: (g) => (g.ms === null ? '–' : span(t, g.ms)) },
-            { head: t('common.status'), cell: (g) => <State on={g.ok} yes={t(g.reason === 'closed' ? 'revoke.closed' : 'revoke.confirmed')} no={t('revoke.waiting')} /> },
+            { head: t('common.status'), cell: (g) => <State on={g.ok} yes={t('revoke.confirmed')} no={t('revoke.waiting')} /> },
             ...(waiting || of.complete ? [] : [{ head: t('revoke.outlook'), cell: outlook }]),
           ]} />
         )}
