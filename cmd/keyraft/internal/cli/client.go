@@ -324,7 +324,7 @@ func newClientDeleteCommand(c console, dial dialer) *cobra.Command {
 // secretFile is a flag that writes a secret to a file instead of printing it.
 type secretFile struct {
 	path    string
-	isKnown bool // the caller has sent the secret, so it is only left out of the output
+	isKnown bool // the caller has sent the secret or does not want it, so it is only left out of the output
 }
 
 func (s *secretFile) add(cmd *cobra.Command, flag, what string) {

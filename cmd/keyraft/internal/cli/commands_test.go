@@ -611,7 +611,7 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 		{name: "a gateway that has not confirmed", args: "token revoke --root r --wait gateways", method: "POST",
 			target: "/admin/v1/revocations?timeout=5s&wait=gateways", sends: `{"root":"r"}`,
 			answer: `{"seq":7,"head":7,"receipt":[{"gateway":"edge1","head":5,"ms":5000,"ok":false}],"complete":false}`, shows: []string{"edge1", "revoked, but not every gateway has confirmed"}, code: 1},
-		{name: "gateway register with a certificate", args: "gateway register edge1 --certificate-name edge1.example",
+		{name: "gateway register with a certificate", args: "gateway register edge1 --certificate-name edge1.example --show-gossip-key",
 			method: "POST", target: "/admin/v1/gateways", sends: `{"name":"edge1","certificate_name":"edge1.example"}`,
 			answer: `{"id":"edge1-0a1b","name":"edge1","certificate_name":"edge1.example","gossip_key":"Zw=="}`, shows: []string{"certificate_name  edge1.example"}},
 		{name: "gateway register for revocations", args: "gateway register orders --revocations-only", method: "POST",
@@ -621,7 +621,7 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 			answer: `{"seq":7,"head":7,"complete":false,"receipt":[{"gateway":"kafka","instance":"b1","reason":"lingering","linger_ms":20000,"lingers_until":1800000000},` +
 				`{"gateway":"kafka","instance":"b2","reason":"lingering","linger_ms":-1}]}`,
 			shows: []string{"for up to 20s, until 2027-01-15T08:00:00Z", "without a time limit", "write-off kafka b2"}, code: 1},
-		{name: "gateway register", args: "gateway register edge1 --tenants default,acme", method: "POST",
+		{name: "gateway register", args: "gateway register edge1 --tenants default,acme --show-gossip-key", method: "POST",
 			target: "/admin/v1/gateways", sends: `{"name":"edge1","tenants":["default","acme"]}`,
 			status: 201, answer: `{"id":"edge1","credential":"krg_x","gossip_key":"Z2s="}`, shows: []string{"credential  krg_x", "gossip_key  Z2s="}},
 		{

@@ -59,7 +59,7 @@ file. SIGHUP reloads log_level.`,
 func newGatewayRegisterCommand(dial dialer) *cobra.Command {
 	var body admin.GatewayRequest
 	var credential, gossipKey secretFile
-	var revocationsOnly bool
+	var revocationsOnly, showGossipKey bool
 	cmd := &cobra.Command{
 		Use:   "register NAME",
 		Short: "Register a gateway; its credential is shown only once",
@@ -73,6 +73,7 @@ func newGatewayRegisterCommand(dial dialer) *cobra.Command {
 			if revocationsOnly && cmd.Flags().Changed("gossip-key-out") {
 				return usage.Errorf("--revocations-only gives no gossip key; leave out --gossip-key-out")
 			}
+			gossipKey.isKnown = gossipKey.path == "" && !showGossipKey // all gateways share it, so it must not land in a log unasked
 			return dial.run(cmd, admin.CreateGateway(body), func(api *api, answer json.RawMessage) error {
 				rest, err := credential.extractSecret(answer, "credential")
 				if err != nil {
@@ -87,6 +88,7 @@ func newGatewayRegisterCommand(dial dialer) *cobra.Command {
 	cmd.Flags().BoolVar(&revocationsOnly, "revocations-only", false, "let the credential read only revocations, as the libraries for Java, Node and Python need")
 	credential.add(cmd, "credential-out", "credential")
 	gossipKey.add(cmd, "gossip-key-out", "gossip key")
+	cmd.Flags().BoolVar(&showGossipKey, "show-gossip-key", false, "print the gossip key, which all gateways share")
 	return cmd
 }
 
