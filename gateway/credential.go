@@ -1,28 +1,26 @@
 package gateway
 
 import (
-	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptrace"
 	"net/textproto"
 	"os"
-	"slices"
 	"strings"
 	"sync/atomic"
 
 	sdk "github.com/keyraft/keyraft/sdk/gateway"
 )
 
-// Limits in bytes.
-const (
-	maxCredential = 16 << 10
-	maxErrorBody  = 1 << 20 // of an error response that is searched for the credential
-)
+const maxCredential = 16 << 10 // bytes
 
 var errCredentialRefused = errors.New("the upstream answers 401; check upstream_credential_file and upstream_credential_header")
 
@@ -108,73 +106,32 @@ type credentialTransport struct {
 // would take it for a verdict on its own.
 func (t credentialTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	value := t.credential.readValue()
-	secret := value[strings.LastIndexByte(value, ' ')+1:]
 	// This hook runs before that of ReverseProxy, which sends the same headers to the client.
 	trace := &httptrace.ClientTrace{Got1xxResponse: func(_ int, header textproto.MIMEHeader) error {
-		maskHeader(http.Header(header), secret)
+		clear(header)
 		return nil
 	}}
 	r = r.Clone(httptrace.WithClientTrace(r.Context(), trace))
 	r.Header.Set(t.credential.header, value)
-	r.Header.Set("Accept-Encoding", "identity") // for hideSecret
+	r.Header.Set("Accept-Encoding", "identity") // so that the type of an error can be read
 	response, err := t.next.RoundTrip(r)
 	if err != nil {
-		return nil, err
+		return nil, withoutQuotes(r.Context(), err)
 	}
 	if response.StatusCode == http.StatusUnauthorized {
 		_ = response.Body.Close()
 		return nil, errCredentialRefused
 	}
-	if err := hideSecret(response, secret); err != nil {
-		return nil, err
-	}
-	return response, nil
+	return newAnswerFilter(r, value).apply(response), nil
 }
 
-// hideSecret masks a secret in the headers and trailers of a response, and in the body of a redirect or an error. Other
-// bodies are the API's data, and must stream unchanged. After an error, the body is closed.
-func hideSecret(response *http.Response, secret string) error {
-	mask := strings.Repeat("*", len(secret)) // Content-Length stays true
-	maskHeader(response.Header, secret)
-	if response.StatusCode != http.StatusSwitchingProtocols { // that body must stay writable
-		response.Body = &trailerMask{response.Body, response, secret}
+// withoutQuotes returns an error of the transport that is fit for the log. One about a malformed answer quotes it.
+func withoutQuotes(ctx context.Context, err error) error {
+	if failure, ok := errors.AsType[net.Error](err); ok {
+		return failure
 	}
-	if response.StatusCode < http.StatusMultipleChoices {
-		return nil
+	if failure, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return failure
 	}
-	body, err := io.ReadAll(io.LimitReader(response.Body, maxErrorBody+1))
-	_ = response.Body.Close()
-	if err != nil {
-		return err
-	}
-	isCompressed := len(body) > 0 && !slices.Contains([]string{"", "identity"}, response.Header.Get("Content-Encoding"))
-	if isCompressed || len(body) > maxErrorBody {
-		return fmt.Errorf("the body of a %d is compressed or too large to be searched for the credential", response.StatusCode)
-	}
-	response.Body = io.NopCloser(bytes.NewReader(bytes.ReplaceAll(body, []byte(secret), []byte(mask))))
-	return nil
-}
-
-func maskHeader(header http.Header, secret string) {
-	mask := strings.Repeat("*", len(secret))
-	for _, values := range header {
-		for i, value := range values {
-			values[i] = strings.ReplaceAll(value, secret, mask)
-		}
-	}
-}
-
-// trailerMask is a body that masks a secret in the trailers, which arrive with its end.
-type trailerMask struct {
-	io.ReadCloser
-	response *http.Response
-	secret   string
-}
-
-func (m *trailerMask) Read(into []byte) (int, error) {
-	n, err := m.ReadCloser.Read(into)
-	if err == io.EOF {
-		maskHeader(m.response.Trailer, m.secret)
-	}
-	return n, err
+	return cmp.Or(ctx.Err(), errors.New("the connection has ended without a well-formed answer"))
 }

@@ -1,15 +1,21 @@
 package gateway
 
 import (
+	"encoding/base64"
+	"encoding/hex"
 	"errors"
 	"io"
 	"io/fs"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httptrace"
 	"net/textproto"
+	"net/url"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -56,9 +62,58 @@ func TestEarlyHintsAndTrailersHideTheCredential(t *testing.T) {
 		require.NoError(t, err)
 		_, err = io.ReadAll(response.Body)
 		require.NoError(t, errors.Join(err, response.Body.Close()))
-		assert.Equal(t, "******", hint, status)
-		assert.Equal(t, "******", response.Trailer.Get("X-Late"), status)
+		assert.Empty(t, hint, status)
+		assert.Empty(t, response.Trailer, status)
 	}
+}
+
+func filterAnswer(t *testing.T, key string, status int, header http.Header, body string) (http.Header, string) {
+	request := httptest.NewRequest(http.MethodGet, "http://backend:8000/v1/Models?limit=5", nil)
+	response := &http.Response{StatusCode: status, Header: header, Body: io.NopCloser(strings.NewReader(body))}
+	response = newAnswerFilter(request, "Bearer "+key).apply(response)
+	text, err := io.ReadAll(response.Body)
+	require.NoError(t, err)
+	return response.Header, string(text)
+}
+
+func TestNoEncodingCarriesTheCredentialInAnError(t *testing.T) {
+	for _, key := range []string{"sk-Zx9/Qw+7LmP4aT/k2Vb8=", "only_small_letters", "5f0c2a9b-e1d4-5f0c-2a9b-e1d45f0c2a9b"} {
+		for _, echo := range []string{
+			key, url.QueryEscape(key), strings.ReplaceAll(key, "/", `\/`), strings.ToUpper(key), hex.EncodeToString([]byte(key)),
+			base64.RawURLEncoding.EncodeToString([]byte(key)),
+		} {
+			header := http.Header{"Location": {"/login?key=" + echo, "/keys/" + echo, "https://" + echo + "@backend/"}}
+			for _, name := range []string{"X-Seen", "X-Request-Id", "Retry-After", "X-Ratelimit-Key", "Content-Type", "Etag", "Set-Cookie"} {
+				header.Set(name, echo)
+			}
+			body := `{"error":{"type":"` + echo + `","code":"` + echo + `","message":"` + echo + `"}}`
+			for _, status := range []int{http.StatusFound, http.StatusForbidden} {
+				passed, text := filterAnswer(t, key, status, header, body)
+				assert.ElementsMatch(t, []string{"Content-Type", "Content-Length"}, slices.Collect(maps.Keys(passed)), echo)
+				assert.Equal(t, "application/json", passed.Get("Content-Type"))
+				_, plain := filterAnswer(t, key, status, nil, "")
+				assert.Equal(t, plain, text)
+			}
+		}
+	}
+}
+
+func TestClientsOfModelsKeepWhatTheyNeedOfAnError(t *testing.T) {
+	header := http.Header{
+		"Retry-After": {"20"}, "X-Should-Retry": {"true"}, "X-Ratelimit-Reset-Tokens": {"6m0.5s"}, "X-Request-Id": {"req_011CS"},
+		"Anthropic-Ratelimit-Input-Tokens-Reset": {"2030-01-31T12:00:00Z"}, "Location": {"http://backend:8000/v2/Models/?limit=5"},
+	}
+	passed, text := filterAnswer(t, "sk-hidden", 429, header, `{"error":{"type":"rate_limit_error","code":429,"message":"sk-hidden"}}`)
+	assert.Subset(t, passed, header)
+	assert.JSONEq(t, `{"type":"error","error":{"type":"rate_limit_error","code":429,
+		"message":"the API's server answers 429 Too Many Requests; the gateway withholds its text"}}`, text)
+}
+
+func TestASuccessKeepsItsBodyAndOnlyKnownHeaders(t *testing.T) {
+	header := http.Header{"Content-Type": {"text/event-stream"}, "X-Debug": {"anything"}, "Etag": {"sk%2Dhidden"}}
+	passed, text := filterAnswer(t, "sk-hidden", 200, header, "data: 1")
+	assert.Equal(t, http.Header{"Content-Type": {"text/event-stream"}}, passed)
+	assert.Equal(t, "data: 1", text)
 }
 
 func FuzzParseCredential(f *testing.F) {

@@ -114,8 +114,8 @@ func TestOnlyItsUpstreamSeesACredential(t *testing.T) {
 		status, want   int
 		encoding, body string
 	}{
-		{429, 429, "", "no Basic ********"}, {307, 307, "", "no Basic"},
-		{401, 502, "", "upstream_unauthorized"}, {500, 502, "br", "api_error"},
+		{429, 429, "", "answers 429"}, {307, 307, "", "answers 307"},
+		{401, 502, "", "upstream_unauthorized"}, {500, 500, "br", "api_error"},
 	} {
 		f.serve(t, func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("X-Seen", r.Header.Get("Authorization"))

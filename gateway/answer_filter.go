@@ -1,0 +1,169 @@
+package gateway
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// A backend may repeat its key anywhere and in any encoding, most often in an error. So when the proxy has sent a key,
+// it passes on only the parts of the answer that are known to be safe, and the body of a success (ADR 38).
+
+// maxErrorBody is how many bytes of an error are read for its type.
+const maxErrorBody = 64 << 10
+
+// The forms of values that have no room for a key.
+var (
+	numberForm    = regexp.MustCompile(`^(\d{1,12}(\.\d{1,9})?(ms|[hms])?){1,3}$`) // also a duration, such as 6m0s
+	timeForm      = regexp.MustCompile(`^(\d{4}-\d\d-\d\dT[\d:.]{8,18}(Z|[+-]\d\d:\d\d)|[A-Z][a-z]{2}, \d\d [A-Z][a-z]{2} \d{4} [\d:]{8} GMT)$`)
+	flagForm      = regexp.MustCompile(`^(true|false)$`)
+	requestIDForm = regexp.MustCompile(`^(req_[0-9A-Za-z]{1,32}|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})$`)
+	wordsForm     = regexp.MustCompile(`^([a-z]{1,16}(_[a-z]{1,16}){0,5}|[A-Z]{1,16}(_[A-Z]{1,16}){0,5})$`) // such as rate_limit_error
+	segmentForm   = regexp.MustCompile(`^([a-z_-]{0,16}\d{0,5}|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})$`)
+
+	// The names of the headers by which clients pace themselves.
+	limitHeader = regexp.MustCompile(`^(Retry-After(-Ms)?|X-Should-Retry|Date|((X|Anthropic)-)?Rate-?[Ll]imit(-[A-Z][a-z]{1,11}){1,4})$`)
+)
+
+// contentHeaders lists the headers without which a successful body cannot be used.
+var contentHeaders = map[string]bool{
+	"Content-Type": true, "Content-Length": true, "Content-Encoding": true, "Content-Language": true, "Content-Range": true,
+	"Content-Disposition": true, "Accept-Ranges": true, "Etag": true, "Last-Modified": true, "Cache-Control": true, "Expires": true,
+	"Vary": true, "Allow": true, "X-Accel-Buffering": true, "X-Content-Type-Options": true, "Mcp-Session-Id": true,
+	"Mcp-Protocol-Version": true, "Connection": true, "Upgrade": true, "Sec-Websocket-Accept": true, "Sec-Websocket-Protocol": true,
+	"Sec-Websocket-Extensions": true, "Access-Control-Expose-Headers": true,
+}
+
+// answerFilter decides what a caller gets of the answer to a request that has carried a backend's key.
+type answerFilter struct {
+	request *http.Request
+	key     string // its skeleton
+}
+
+func newAnswerFilter(request *http.Request, credential string) answerFilter {
+	return answerFilter{request, skeleton(credential[strings.LastIndexByte(credential, ' ')+1:])}
+}
+
+// apply returns the response to pass on. It is a copy, because the transport adds trailers to the original.
+func (f answerFilter) apply(response *http.Response) *http.Response {
+	isSuccess := response.StatusCode < http.StatusMultipleChoices || response.StatusCode == http.StatusNotModified
+	out := *response
+	out.Status, out.Header, out.Trailer = "", http.Header{}, nil
+	for name, values := range response.Header {
+		for _, value := range values {
+			if f.isSafeHeader(name, value, isSuccess) {
+				out.Header.Add(name, value)
+			}
+		}
+	}
+	if !isSuccess {
+		body := f.describeError(response)
+		_ = response.Body.Close()
+		out.Body, out.ContentLength, out.TransferEncoding = io.NopCloser(bytes.NewReader(body)), int64(len(body)), nil
+		out.Header.Set("Content-Type", "application/json")
+		out.Header.Set("Content-Length", strconv.Itoa(len(body)))
+	}
+	return &out
+}
+
+func (f answerFilter) isSafeHeader(name, value string, isSuccess bool) bool {
+	switch {
+	case f.resemblesKey(value):
+		return false
+	case limitHeader.MatchString(name):
+		hasSafeForm := numberForm.MatchString(value) || timeForm.MatchString(value) || flagForm.MatchString(value)
+		return hasSafeForm && !f.resemblesKey(name)
+	}
+	switch name {
+	case "X-Request-Id", "Request-Id":
+		return requestIDForm.MatchString(value)
+	case "Location", "Content-Location":
+		return f.isSafeLocation(value)
+	case "Access-Control-Allow-Origin":
+		return value == "*" || value == f.request.Header.Get("Origin")
+	case "Access-Control-Allow-Credentials":
+		return flagForm.MatchString(value)
+	}
+	return isSuccess && contentHeaders[name]
+}
+
+// isSafeLocation reports whether an address consists of plain words and of what the request had in its own.
+func (f answerFilter) isSafeLocation(location string) bool {
+	address, query, hasQuery := strings.Cut(location, "?")
+	if hasQuery && query != f.request.URL.RawQuery {
+		return false
+	}
+	isSeparator := func(r rune) bool { return r == '/' || r == '.' || r == ':' }
+	asked := f.request.URL.Host + f.request.URL.EscapedPath()
+	for segment := range strings.FieldsFuncSeq(address, isSeparator) {
+		if !segmentForm.MatchString(segment) && !strings.Contains(asked, segment) {
+			return false
+		}
+	}
+	return true
+}
+
+// resemblesKey reports whether a value shares a stretch with the key. It is for a key that happens to have a safe form.
+func (f answerFilter) resemblesKey(value string) bool {
+	if plain, err := url.PathUnescape(value); err == nil {
+		value = plain
+	}
+	value = skeleton(value)
+	stretch := min(len(f.key), 10)
+	for i := 0; stretch > 0 && i+stretch <= len(f.key); i++ {
+		if strings.Contains(value, f.key[i:i+stretch]) {
+			return true
+		}
+	}
+	return false
+}
+
+// skeleton returns the letters and digits of a text, in lower case.
+func skeleton(text string) string {
+	return strings.Map(func(r rune) rune {
+		isLetter := 'a' <= r && r <= 'z'
+		if isLetter || '0' <= r && r <= '9' {
+			return r
+		}
+		return -1
+	}, strings.ToLower(text))
+}
+
+// describeError returns the body that replaces that of a redirect or an error. It has the form of the gateway's own
+// refusals, and keeps the members by which the clients of model APIs and JSON-RPC tell errors apart.
+func (f answerFilter) describeError(response *http.Response) []byte {
+	var sent struct {
+		JSONRPC string
+		Error   map[string]any
+	}
+	_ = json.NewDecoder(io.LimitReader(response.Body, maxErrorBody)).Decode(&sent) // any other body has nothing to keep
+	detail := map[string]any{
+		"message": fmt.Sprintf("the API's server answers %d %s; the gateway withholds its text", response.StatusCode, http.StatusText(response.StatusCode)),
+	}
+	for _, name := range [...]string{"type", "code", "param", "status"} {
+		switch value := sent.Error[name].(type) {
+		case string:
+			if wordsForm.MatchString(value) && !f.resemblesKey(value) {
+				detail[name] = value
+			}
+		case float64:
+			if value == float64(int16(value)) {
+				detail[name] = value
+			}
+		}
+	}
+	detail["type"] = cmp.Or(detail["type"], any("api_error"))
+	document := map[string]any{"type": "error", "error": detail}
+	if sent.JSONRPC == "2.0" {
+		document = map[string]any{"jsonrpc": "2.0", "id": nil, "error": detail}
+	}
+	body, _ := json.Marshal(document) // strings and small numbers always marshal
+	return body
+}
