@@ -6,15 +6,14 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/internal/refusals"
 )
 
-// IDForLog returns the client ID that the request claims, or "" if it may be a secret in the wrong place. That is
-// so if no client has the ID, and it is long enough for a secret or the request's secret is the ID of a client.
+// IDForLog returns the client ID that the request claims, if the tenant has that client or accepts its document. Any
+// other may be a secret in the wrong place.
 func (r *Request) IDForLog(v *state.View) string {
-	id, secret := r.ID, r.Secret
+	id := r.ID
 	if basic, ok := ParseBasic(r.Authorization); ok {
-		id, secret = basic.ID, basic.Secret
+		id = basic.ID
 	} else if id == "" && r.Assertion != "" {
 		signed := Request{Assertion: r.Assertion, AssertionType: oauth.ClientAssertionJWT}
 		claimed, _ := signed.assertionCredentials() // an unreadable assertion names nobody
@@ -24,10 +23,9 @@ func (r *Request) IDForLog(v *state.View) string {
 		return ""
 	}
 	_, isKnown := v.Client(r.Tenant, id)
-	_, isSwapped := v.Client(r.Tenant, secret[:min(len(secret), maxURLID)])
-	isHarmless := len(id) < refusals.MinSecret && !isSwapped && id != secret
-	isDocument := IsURLID(id) && !strings.ContainsAny(id, "@?")
-	if isKnown || isHarmless || isDocument {
+	tenant, _ := v.Tenant(r.Tenant)
+	isDocument := IsURLID(id) && !strings.ContainsAny(id, "@?") && tenant.AllowsDocument(id)
+	if isKnown || isDocument {
 		return id
 	}
 	return ""

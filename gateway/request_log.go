@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/internal/refusals"
@@ -14,8 +15,11 @@ import (
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
-// secretInPath matches an API key, an opaque token or a JWT, which a confused client may put into a path.
-var secretInPath = regexp.MustCompile(`(?:kr[a-z]?1(?:_|%5[Ff])|eyJ)[^/]{20,}`)
+// plainSegment matches a segment of a path that has no room for a key or token.
+var plainSegment = regexp.MustCompile(`^\.?[a-z_.-]{0,16}[0-9]{0,10}$`)
+
+// hidden stands for a value of the caller that may be a secret in the wrong place.
+const hidden = "REDACTED"
 
 // headerRequestID carries the ID under which a refusal is logged. The gateway adopts the ID of a proxy or client.
 const headerRequestID = "X-Request-Id"
@@ -31,8 +35,11 @@ func (s *Server) logRefusal(in *inputs, refused *sdk.Refusal) string {
 	}
 	r := refusals.Record{
 		RequestID: in.requestID, Tenant: refused.Tenant, Client: refused.ClientID, APIKey: in.findKeyID(),
-		API: in.values[inAPI], Method: in.values[inMethod], Path: in.pathForLog(), Remote: in.remoteHost(),
+		API: in.values[inAPI], Method: in.methodForLog(), Path: in.pathForLog(), Remote: in.remoteHost(),
 		Status: refused.Status, Error: refused.Code, Reason: string(refused.Reason), Cause: refused.Message,
+	}
+	if refused.Reason == sdk.UnknownAPI && r.API != "" {
+		r.API = hidden
 	}
 	if in.who != nil {
 		r.Tenant, r.Client = in.who.Tenant, in.who.ClientID
@@ -63,6 +70,7 @@ func (in *inputs) remoteHost() string {
 }
 
 // pathForLog leaves out the query, the fragment and the authority of a whole URL, because they may hold secrets.
+// So may the path, of which it keeps the plain words at the beginning.
 func (in *inputs) pathForLog() string {
 	const maxPath = 256
 	path, _, _ := strings.Cut(in.values[inURI], "?")
@@ -71,8 +79,20 @@ func (in *inputs) pathForLog() string {
 		_, path, _ = strings.Cut(rest, "/")
 		path = "/" + path
 	}
-	path = secretInPath.ReplaceAllString(path[:min(len(path), 2*maxPath)], "REDACTED")
-	return path[:min(len(path), maxPath)]
+	segments := strings.Split(path[:min(len(path), maxPath)], "/")
+	if i := slices.IndexFunc(segments, func(s string) bool { return !plainSegment.MatchString(s) }); i >= 0 {
+		segments = append(segments[:i], hidden) // a secret may have slashes in it
+	}
+	return strings.Join(segments, "/")
+}
+
+// methodForLog returns the request's method if HTTP defines it.
+func (in *inputs) methodForLog() string {
+	switch method := in.values[inMethod]; method {
+	case "", "GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE", "CONNECT", "QUERY":
+		return method
+	}
+	return hidden
 }
 
 // logAcceptance writes one line at debug level.
@@ -80,7 +100,7 @@ func (s *Server) logAcceptance(in *inputs, who *sdk.Identity) {
 	if !s.cfg.Logger.Enabled(context.Background(), slog.LevelDebug) {
 		return
 	}
-	fields := []any{"api", in.values[inAPI], "method", in.values[inMethod], "path", in.pathForLog()}
+	fields := []any{"api", in.values[inAPI], "method", in.methodForLog(), "path", in.pathForLog()}
 	switch {
 	case who.Principal == sdk.PrincipalAPIKey:
 		fields = append(fields, "api_key_id", who.ClientID, "application", who.Application)

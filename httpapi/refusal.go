@@ -38,7 +38,31 @@ func (s *Server) reportRefusal(c *fasthttp.RequestCtx, r *request, status int) {
 	if x.caller != record.Client {
 		record.Caller = x.caller
 	}
-	s.cfg.Refused(record, x.caller != "" && x.callerTenant != record.Tenant)
+	byOutsider := x.caller != "" && x.callerTenant != record.Tenant
+	s.keepKnown(c, r, record)
+	s.cfg.Refused(record, byOutsider)
+}
+
+// keepKnown takes the caller's unknown values out of a record.
+func (s *Server) keepKnown(c *fasthttp.RequestCtx, r *request, record *refusals.Record) {
+	isKnown := func(value string) bool { return s.cfg.IsKnown != nil && s.cfg.IsKnown(record, value) }
+	if record.Grant != "" && !isKnown(record.Grant) {
+		record.Grant = hidden
+	}
+	// Shedding load must stay cheap, and its answers quote nothing.
+	if isShed := record.Status == fasthttp.StatusTooManyRequests || record.Status == fasthttp.StatusServiceUnavailable; !isShed {
+		sent := collectSent(c, r)
+		record.Cause, record.Detail = hideUnknown(record.Cause, sent, isKnown), hideUnknown(record.Detail, sent, isKnown)
+	}
+	record.Tenant = s.tenantForLog(record.Tenant)
+}
+
+// tenantForLog hides the name of a tenant that does not exist.
+func (s *Server) tenantForLog(id string) string {
+	if id == "" || s.cfg.HasTenant == nil || s.cfg.HasTenant(id) {
+		return id
+	}
+	return hidden
 }
 
 // describeError fills in the error code, the cause and the detail of a record.

@@ -364,7 +364,7 @@ func (s *Server) finishRequest(c *fasthttp.RequestCtx, r *request) {
 		s.writeInternal(c, r)
 	}
 	s.observeResponse(c, r, c.Response.StatusCode(), cause != nil, c.Time())
-	r.endSpan(c)
+	s.endSpan(c, r)
 	c.RemoveUserValue(requestKey{})
 	c.Request.ResetBody()
 	if cause != nil || !r.deadline.endRequest() {
@@ -417,7 +417,7 @@ func (s *Server) observeResponse(c *fasthttp.RequestCtx, r *request, status int,
 		if r.match.tenant != nil {
 			tenant = string(r.match.tenant)
 		}
-		s.cfg.Access(Access{Observation: o, RequestID: string(r.id[:r.idLen]), Tenant: tenant, Remote: ClientIP(c)})
+		s.cfg.Access(Access{Observation: o, RequestID: string(r.id[:r.idLen]), Tenant: s.tenantForLog(tenant), Remote: ClientIP(c)})
 	}
 }
 

@@ -97,7 +97,7 @@ type Config struct {
 	Limits    Limits
 	// Admission configures how requests wait, and when they are refused, while the node is overloaded.
 	Admission admission.Config
-	// HasTenant, if set, reports whether a tenant exists. It is called only while the node is overloaded.
+	// HasTenant, if set, reports whether a tenant exists. It is not called for an ordinary request.
 	HasTenant func(id string) bool
 	// Tracer, if set, records a span for each request.
 	Tracer *tracing.Tracer
@@ -121,6 +121,8 @@ type Config struct {
 	// Refused, if set, gets the record of each refused request, not yet cleaned. byOutsider means that the caller has
 	// authenticated, but not in the record's tenant. It must not block.
 	Refused func(record *refusals.Record, byOutsider bool)
+	// IsKnown, if set, reports whether a record may show a value that the refused request has sent. Without it, none does.
+	IsKnown func(record *refusals.Record, value string) bool
 	// NameClient, if set, adds the client and grant that a refused OAuth or page request names to its record.
 	NameClient func(c *fasthttp.RequestCtx, record *refusals.Record)
 }

@@ -16,7 +16,7 @@ func (s *Server) startSpan(c *fasthttp.RequestCtx, r *request) {
 	}
 }
 
-func (r *request) endSpan(c *fasthttp.RequestCtx) {
+func (s *Server) endSpan(c *fasthttp.RequestCtx, r *request) {
 	if !r.span.IsRecording() {
 		return
 	}
@@ -24,7 +24,7 @@ func (r *request) endSpan(c *fasthttp.RequestCtx) {
 	r.span.SetStatus(c.Response.StatusCode())
 	r.span.SetText("client.address", ClientIP(c))
 	r.span.SetText("keyraft.request_id", RequestID(c))
-	r.span.SetText("keyraft.tenant", TenantID(c))
+	r.span.SetText("keyraft.tenant", s.tenantForLog(TenantID(c)))
 	r.span.End()
 	r.span = tracing.Span{}
 }

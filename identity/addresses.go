@@ -82,6 +82,12 @@ func findByAddress(v *state.View, tenant, address string) (*state.User, error) {
 	return users[0], nil
 }
 
+// IsUserName reports whether the tenant has a record of a user with this name.
+func IsUserName(v *state.View, tenant, name string) bool {
+	_, err := findBuiltinByName(v, tenant, name)
+	return err == nil
+}
+
 // findBuiltinByName returns the user with this name, without looking for it in the domains of directories.
 func findBuiltinByName(v *state.View, tenant, name string) (*state.User, error) {
 	key, err := FoldName(name)

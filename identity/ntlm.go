@@ -75,6 +75,9 @@ func (n *NTLM) Accept(ctx context.Context, v *state.View, client *state.Client, 
 		n.Log.Warn("the Windows domain is unavailable for NTLM logins; run 'keyraft user-store check' for details", "err", err)
 		return nil, errDirectory
 	case errors.As(err, &refusal):
+		if !IsUserName(v, client.GetTenant(), name) { // it may be a password
+			name = ""
+		}
 		if err := n.Audit(ctx, client, name, false); err != nil {
 			return nil, err
 		}
@@ -137,7 +140,7 @@ func (n *NTLM) verifyResponse(
 	case predatesRestore(v, time.UnixMilli(c.Made), 0):
 		return refuse("the challenge was given before the last restore of this cluster")
 	case hasHost && !strings.EqualFold(wanted, host):
-		return refuse("the client meant another service, %s: this may be a relay attack", a.Target)
+		return refuse("the client meant another service than %s: this may be a relay attack", host)
 	}
 	s, ok := v.UserStore(client.GetTenant(), a.Domain)
 	if !ok {

@@ -31,6 +31,7 @@ import (
 	"github.com/keyraft/keyraft/internal/limit/admission"
 	"github.com/keyraft/keyraft/internal/net/listen"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/refusals"
 	"github.com/keyraft/keyraft/tokens"
 	webportal "github.com/keyraft/keyraft/web/portal"
 )
@@ -88,6 +89,7 @@ func (s *Server) buildHTTP() error {
 		TLS: s.tls, Proxies: trusted, ClientCerts: clientCerts(&s.cfg.Config),
 		Logger: s.log, Observe: svc.metrics.observeRequest, Access: s.logAccess, ShouldLog: s.shouldLogAccess,
 		Refused: svc.recordRefusal, NameClient: oauthapi.NewClientNamer(s.node.LocalView),
+		IsKnown:   func(r *refusals.Record, value string) bool { return isKnownValue(s.node.LocalView(), r, value) },
 		Admission: admission.Config{QueueTime: s.cfg.Limits.QueueTime, Probe: s.cfg.Hooks.Probe}, HasTenant: s.hasTenant,
 		Limits: httpapi.Limits{
 			Body: int(s.cfg.Limits.Body), Headers: int(s.cfg.Limits.Header), ReadTimeout: s.cfg.Limits.ReadTimeout,

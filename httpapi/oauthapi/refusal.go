@@ -1,8 +1,6 @@
 package oauthapi
 
 import (
-	"strings"
-
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/clients"
@@ -19,13 +17,11 @@ func NewClientNamer(view func() *state.View) func(*fasthttp.RequestCtx, *refusal
 		if !c.Request.IsBodyStream() { // a rejected body must stay unread
 			form, _, _ = httpapi.ParseQueryOrForm(c) // without a form, the header may still name the client
 		}
-		if grant := form.Get("grant_type"); len(grant) < refusals.MinSecret || strings.Contains(grant, ":") {
-			record.Grant = grant
-		}
+		record.Grant = form.Get("grant_type")
 		if record.Client == "" {
 			request := clients.Request{
 				Tenant: record.Tenant, Authorization: c.Request.Header.Peek(fasthttp.HeaderAuthorization),
-				ID: form.Get("client_id"), Secret: form.Get("client_secret"), Assertion: form.Get("client_assertion"),
+				ID: form.Get("client_id"), Assertion: form.Get("client_assertion"),
 			}
 			record.Client = request.IDForLog(view())
 		}

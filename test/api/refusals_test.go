@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"net/http"
+	"net/url"
 	"os"
 	"path/filepath"
 	"strings"
@@ -56,7 +57,7 @@ func TestOnlyOperatorsLearnWhyAClientWasRefused(t *testing.T) {
 	var text []byte
 	for _, c := range []struct{ id, secret, client, cause string }{
 		{"shop", ofSigner, "shop", "wrong client secret"},
-		{"shpo", secret, "shpo", "unknown client"},
+		{"shpo", secret, "", "unknown client"},
 		{secret, "x", "", "unknown client"},
 		{"short-secret", "shop", "", "unknown client"},
 		{"off", ofDisabled, "off", "the client is disabled"},
@@ -75,6 +76,33 @@ func TestOnlyOperatorsLearnWhyAClientWasRefused(t *testing.T) {
 	}
 	for _, hidden := range []string{secret, ofDisabled, ofSigner, "short-secret"} {
 		assert.NotContains(t, string(text), hidden)
+	}
+}
+
+func TestARefusalShowsOnlyKnownValuesOfTheCaller(t *testing.T) {
+	t.Parallel()
+	admin := apitest.StartDev(t).Admin(t)
+	shop := admin.AsClient("shop", createSecret(admin, object{"client_id": "shop", "scope": "read"}))
+	recordOf := func(response Response) string {
+		found := admin.Expect(200, "GET", "/admin/v1/refusals?all_tenants=true&request_id="+response.Header.Get("X-Request-Id"), nil)
+		require.Len(t, found.JSON["items"], 1)
+		return found.Body
+	}
+	const start = "grant_type=client_credentials&"
+	admin.Expect(201, "POST", "/admin/v1/scopes", object{"name": "pay"})
+	assert.Contains(t, recordOf(shop.Send("POST", "/oauth2/token", start+"scope=pay")), "scope pay;")
+	for _, secret := range []string{"tiger~lily.Moon~river.9", "tigerlily", "tiger/lily+moon=" + strings.Repeat("z", 300), "tiger lily moon"} {
+		value := url.QueryEscape(secret)
+		for i, response := range []Response{
+			shop.Send("POST", "/oauth2/token", start+"scope="+value),
+			shop.Send("POST", "/oauth2/token", start+"resource=https://api.example/"+value),
+			shop.Send("POST", "/oauth2/token", "grant_type="+value),
+			shop.Send("POST", "/t/"+url.PathEscape(secret)+"/oauth2/token", start),
+			admin.AsClient(value, "x").Send("POST", "/oauth2/token", start),
+			admin.Send("POST", "/admin/v1/clients", object{"grant_types": []string{secret}}),
+		} {
+			assert.NotContains(t, recordOf(response), "tiger", "request %d", i)
+		}
 	}
 }
 

@@ -48,6 +48,7 @@ func TestSecretsGoToFiles(t *testing.T) {
 			assert.NotContains(t, got.out+got.err, strings.TrimSpace(want), "the secret is shown: %s%s", got.out, got.err)
 		}
 	}
+	assert.NotContains(t, n.runCLI(t, cliCall{args: []string{"gateway", "register", "edge1", "--credential-out", path("c2")}}).out, "Z2s=")
 	got := n.runCLI(t, cliCall{args: []string{"client", "rotate-secret", "orders", "--secret-out", path("none")}})
 	assert.Equal(t, 1, got.code, got.err)
 	assert.Contains(t, got.err, "has no client_secret")
