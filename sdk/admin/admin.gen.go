@@ -1779,7 +1779,7 @@ type Confirmation struct {
 	Node string `json:"node,omitzero"`
 	OK   bool   `json:"ok"`
 
-	// Reason Why `ok` is false. Only `closed` goes with true: the process is silent and refuses all tokens, but may have open connections
+	// Reason Why `ok` is false. `lingering`: the process refuses the tokens, but connections that are already open may still use them
 	Reason string `json:"reason,omitzero"`
 }
 
@@ -3168,7 +3168,7 @@ type Restored struct {
 
 // Revocation defines model for Revocation.
 type Revocation struct {
-	// Complete Every recorded gateway process has confirmed the revocation, has signed off or has closed, and `not_ended` is empty
+	// Complete Every recorded gateway process has confirmed the revocation, has signed off or has closed, and none may have a connection of the tokens open, and `not_ended` is empty
 	Complete *bool `json:"complete,omitzero"`
 
 	// Ended What ends at other key managers
