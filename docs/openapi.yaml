@@ -7695,6 +7695,7 @@ paths:
         - $ref: '#/components/parameters/Limit'
         - $ref: '#/components/parameters/Cursor'
         - $ref: '#/components/parameters/Search'
+        - {name: suspended, in: query, description: 'If true, only the suspended applications', schema: {type: boolean}}
       responses:
         '200':
           description: One page of the list
@@ -10969,6 +10970,9 @@ components:
         ended: {type: array, items: {$ref: '#/components/schemas/Ending'}, description: What ends at other key managers}
         not_ended: {type: array, items: {$ref: '#/components/schemas/Ending'}, description: What cannot be ended there. A receipt is then not complete}
         warnings: {type: array, items: {type: string}}
+        suspends:
+          description: For a user, the applications that disabling or deleting her would suspend. Omitted if there are none. A revocation suspends nothing
+          allOf: [{$ref: '#/components/schemas/Party'}]
         complete: {type: boolean, description: 'If false, the actual numbers may be higher'}
     Party:
       type: object
@@ -11673,6 +11677,7 @@ components:
         default_audience: {type: string, maxLength: 2048, description: The aud of access tokens if a request names none. A developer can choose only the audience of an API that admits the application}
         id: {description: 'Read-only. An update may repeat the value that a GET returns'}
         shares: {description: 'Read-only. An update may repeat the value that a GET returns'}
+        suspended: {description: 'Read-only. An update may repeat the value that a GET returns'}
         owner_name: {description: 'Read-only. An update may repeat the value that a GET returns'}
         owner_tenant: {description: 'Read-only. An update may repeat the value that a GET returns'}
         share: {description: 'Read-only. An update may repeat the value that a GET returns'}
@@ -11705,6 +11710,7 @@ components:
         shares: {type: array, items: {type: object, required: [tenant, state], properties: {tenant: {type: string}, state: {type: string, enum: [offered, active, ended]}}}}
         owner: {type: string, description: 'A user ID, or `client ` followed by a client ID. Omitted if the administrators own the application'}
         owner_name: {type: string, description: User name of the owner}
+        suspended: {type: boolean, description: 'It has no enabled owner and no group, so its clients get no tokens. Set `owner` or `groups` to take it over'}
         access_token_format: {type: string, enum: [jwt, opaque], description: Default token format for the application's keys at the built-in key manager}
         default_audience: {type: string, maxLength: 2048, description: The aud of access tokens if a request names none. A developer can choose only the audience of an API that admits the application}
         owner_tenant: {type: string, description: 'The owning tenant, if another tenant shares this application'}

@@ -25,7 +25,7 @@ func (s step) putAPIKey(c *command.PutAPIKey) (command.Result, error) {
 	}
 	validSizes := len(k.GetId()) <= maxID && len(k.GetHash()) == sha256.Size && proto.Size(k) <= maxAPIKey
 	validLimits := validLifetimes(k.GetLifetime()) && validLists(k.GetScopes(), k.GetNetworks())
-	if !validSizes || !validLimits || !fitsKey(k.GetApplication(), k.GetApi(), k.GetReplaces()) {
+	if !validSizes || !validLimits || !fitsKey(k.GetApplication(), k.GetApi(), k.GetReplaces(), k.GetMaker()) {
 		return reject(command.Invalid)
 	}
 	same, errSame := s.APIKey(k.GetTenant(), k.GetId())
@@ -41,13 +41,15 @@ func (s step) putAPIKey(c *command.PutAPIKey) (command.Result, error) {
 	case app == nil, api == nil, k.GetReplaces() != "" && replaced.GetApplication() != app.GetId():
 		return reject(command.NotFound)
 	}
-	owner, active, err := s.findOwner(app)
-	if err != nil {
+	owner, active, errOwner := s.findOwner(app)
+	hasMaker, errMaker := s.hasActiveMaker(k)
+	if err := errors.Join(errOwner, errMaker); err != nil {
 		return command.Result{}, err
 	}
 	s.applyRules(k, app, owner, api)
 	acceptsKeys := active && api.AcceptsOwnTokens() && !api.GetKeysOff()
-	if !acceptsKeys || k.GetSuspended() || len(k.GetWithheld()) > 0 {
+	isAdmitted := !k.GetSuspended() && len(k.GetWithheld()) == 0
+	if !acceptsKeys || !hasMaker || !isAdmitted {
 		return reject(command.Disabled)
 	}
 	if replaced != nil {
@@ -64,7 +66,7 @@ func (s step) putAPIKey(c *command.PutAPIKey) (command.Result, error) {
 	if k.GetLifetime() != 0 {
 		k.ExpiresAt = (s.now+999)/1000 + k.GetLifetime()
 	}
-	err = s.PutAPIKey(nil, k)
+	err := s.PutAPIKey(nil, k)
 	return command.Result{Seq: k.GetSeq()}, err
 }
 

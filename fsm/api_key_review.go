@@ -23,7 +23,7 @@ func (s step) runAndReview(c command.Command) (command.Result, error) {
 	if verdict, err := s.checkReferences(c); err != nil || verdict != command.Accepted {
 		return command.Result{Reject: verdict}, err
 	}
-	r, err := s.run(c)
+	r, err := s.runAndCompare(c)
 	if err != nil || r.Reject != command.Accepted {
 		return r, errors.Join(err, s.publishChanges())
 	}
@@ -41,12 +41,12 @@ func (s step) runAndReview(c command.Command) (command.Result, error) {
 		err = s.reviewKeysOf(c.GetTenant(), state.HeldByOwner(c.GetId()))
 	case *command.PutClient:
 		if c.GetClient().GetDisabled() {
-			err = s.reviewKeysOf(c.GetClient().GetTenant(), state.HeldByOwner(clientOwner+c.GetClient().GetId()))
+			err = s.reviewKeysOf(c.GetClient().GetTenant(), state.HeldByOwner(state.ClientOwner+c.GetClient().GetId()))
 		}
 	case *command.PutAgent:
-		err = s.reviewKeysOf(c.GetClient().GetTenant(), state.HeldByOwner(clientOwner+c.GetClient().GetId()))
+		err = s.reviewKeysOf(c.GetClient().GetTenant(), state.HeldByOwner(state.ClientOwner+c.GetClient().GetId()))
 	case *command.DeleteClient:
-		err = s.reviewKeysOf(c.GetTenant(), state.HeldByOwner(clientOwner+c.GetId()))
+		err = s.reviewKeysOf(c.GetTenant(), state.HeldByOwner(state.ClientOwner+c.GetId()))
 	case *command.PutTenant:
 		err = s.startReview(c.GetTenant().GetId())
 	case *command.DeleteTenant:
@@ -152,10 +152,12 @@ func (s step) reviewKeys(tenant string, ids []string) error {
 func (s step) reviewKey(k *state.APIKey, api *state.API) error {
 	app, errApp := s.Application(k.GetTenant(), k.GetApplication())
 	owner, active, errOwner := s.findOwner(app)
-	if err := errors.Join(errApp, errOwner); err != nil {
+	hasMaker, errMaker := s.hasActiveMaker(k)
+	if err := errors.Join(errApp, errOwner, errMaker); err != nil {
 		return err
 	}
-	isOrphan := app == nil || !active || api.GetKeyBinding() != k.GetBinding()
+	isHeld := app != nil && active && hasMaker
+	isOrphan := !isHeld || api.GetKeyBinding() != k.GetBinding()
 	if isOrphan || s.isRevokedWith(k, "application", k.GetApplication()) || s.isRevokedWith(k, "keymanager", state.ResidentKeyManager) {
 		return s.revokeAPIKey(k)
 	}
@@ -165,6 +167,15 @@ func (s step) reviewKey(k *state.APIKey, api *state.API) error {
 		return nil
 	}
 	return s.PutAPIKey(k, next)
+}
+
+// hasActiveMaker reports false if the member of a group who made the key is disabled or deleted, or her master is.
+func (s step) hasActiveMaker(k *state.APIKey) (bool, error) {
+	if k.GetMaker() == "" {
+		return true, nil
+	}
+	maker, err := s.User(k.GetTenant(), k.GetMaker())
+	return s.IsActive(maker), err
 }
 
 // isRevokedWith reports whether a revocation of the key's application or tenant covers the key.
@@ -187,9 +198,6 @@ func (s step) applyRules(k *state.APIKey, app *state.Application, owner *state.U
 	}
 }
 
-// clientOwner is the prefix of an application's owner that is a client.
-const clientOwner = "client "
-
 // findOwner returns the user who owns an application, or nil if no user does. active is false if the owner, a
 // user or a client, is disabled or deleted, or if the user's provider is. It is also false for an agent, because a key would outlive the
 // agent's stop and its end.
@@ -197,10 +205,10 @@ func (s step) findOwner(app *state.Application) (user *state.User, active bool, 
 	if app.GetOwner() == "" {
 		return nil, true, nil
 	}
-	if id, isClient := strings.CutPrefix(app.GetOwner(), clientOwner); isClient {
+	if id, isClient := strings.CutPrefix(app.GetOwner(), state.ClientOwner); isClient {
 		client, ok := s.Client(app.GetTenant(), id)
 		return nil, ok && !client.GetDisabled() && client.GetAgent() == nil, nil
 	}
 	user, err = s.User(app.GetTenant(), app.GetOwner())
-	return user, user != nil && !user.GetDisabled() && !s.hasEnded(user, ""), err
+	return user, s.IsActive(user), err
 }

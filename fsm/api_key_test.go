@@ -77,7 +77,7 @@ func TestAPIKeysEndWithTheClientThatOwnsThem(t *testing.T) {
 			n.must(&command.PutClient{Client: client("robot")})
 			n.must(&command.PutApplicationKey{Key: applicationKey("robot", state.ResidentKeyManager, 0)})
 			owned := testApplication("a2")
-			owned.Owner = clientOwner + "robot"
+			owned.Owner = state.ClientOwner + "robot"
 			n.must(&command.PutApplication{Application: owned})
 			put := func(id string) *command.PutAPIKey {
 				c := putAPIKeyCommand(id)

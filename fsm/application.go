@@ -42,7 +42,7 @@ func (s step) putApplication(c *command.PutApplication) (command.Result, error) 
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
-	next.CreatedAt = s.now
+	next.CreatedAt, next.Suspended = s.now, old.GetSuspended()
 	if old != nil {
 		next.CreatedAt = old.GetCreatedAt()
 	} else if limit := int(c.GetLimit()); limit > 0 {

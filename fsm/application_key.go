@@ -159,7 +159,7 @@ func (s step) dropKey(k *state.ApplicationKey) (seq uint64, err error) {
 	switch {
 	case resident && !k.GetMapped():
 		seq = s.dropClient(client)
-		return seq, s.reviewKeysOf(client.GetTenant(), state.HeldByOwner(clientOwner+client.GetId()))
+		return seq, s.reviewKeysOf(client.GetTenant(), state.HeldByOwner(state.ClientOwner+client.GetId()))
 	case resident:
 		next := cloneOf(client)
 		next.Application = ""

@@ -50,6 +50,9 @@ func (s step) putCredential(c *command.PutCredential) (command.Result, error) {
 	if user.GetDisabled() {
 		return reject(command.Disabled)
 	}
+	if c.GetUserGeneration() != 0 && c.GetUserGeneration() != user.GetGeneration() {
+		return reject(command.Stale)
+	}
 	if next.HasUniqueID() {
 		owner, err := s.UserByPasskey(next.GetTenant(), next.GetId())
 		if err != nil {

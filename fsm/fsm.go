@@ -173,6 +173,8 @@ type step struct {
 	index uint64
 	now   int64 // cluster time, milliseconds
 	key   command.Key
+	// byDeveloper keeps the end of an application from reaching tokens that may be another's; see state.Principal.
+	byDeveloper bool
 }
 
 func apply(v *state.View, index, term uint64, entry []byte) (*state.View, []command.Result, error) {

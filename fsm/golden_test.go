@@ -430,10 +430,9 @@ func goldenCases() []goldenCase {
 		{name: "put_scim_user", after: "bootstrap", make: &command.PutUser{User: scimUser("u1", "ann", false)}},
 		{name: "disable_scim_user", after: "bootstrap put_scim_user", make: &command.PutUser{User: scimUser("u1", "ann", true), Expect: 2}},
 		{name: "delete_scim_user", after: "bootstrap put_scim_user", make: &command.DeleteUser{Tenant: "default", Id: "u1"}},
-		{name: "put_exposed_user", after: "bootstrap put_user put_passkey", make: &command.PutUser{User: exposedUser("u1", "ann"), Expect: 2}},
 		{
-			name: "reclaim_exposed_user", after: "bootstrap put_user put_passkey put_exposed_user",
-			make: &command.PutUser{User: scimUser("u1", "ann", false), Expect: 4, EndLogins: true},
+			name: "give_scim_users_a_master", after: "bootstrap put_scim_user put_identity_provider",
+			make: &command.PutScimSource{Source: &state.ScimSource{Tenant: "default", Name: "hr", IdentityProvider: "corp"}},
 		},
 		{name: "put_scim_group", after: "bootstrap put_scim_user", make: scimGroup("sales", "", 0, "u1", "nobody")},
 		{name: "rename_scim_group", after: "bootstrap put_scim_user put_scim_group", make: scimGroup("sales", "trade", 3)},

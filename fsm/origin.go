@@ -57,10 +57,10 @@ type provider interface {
 	GetGeneration() uint64
 }
 
-// hasEnded reports whether the provider of the user's account, or the one that she signs in with, is disabled or
+// hasEnded reports whether the master of the user's account, or the provider that she signs in with, is disabled or
 // deleted. signedInWith may be "".
 func (s step) hasEnded(user *state.User, signedInWith string) bool {
-	return s.HasEnded(user.GetTenant(), &state.Origin{Store: user.GetStore(), Provider: signedInWith}, s.Head())
+	return s.HasEnded(user.GetTenant(), &state.Origin{Store: s.MasterOf(user), Provider: signedInWith}, s.Head())
 }
 
 // providerReplaced returns the result of storing next in place of old, which may hold nil. It ends what came from

@@ -131,7 +131,9 @@ func (s step) revokeApplicationClients(e *state.Event) error {
 		s.revokeClientBefore(tenant, client, e.GetIssuedBefore())
 		s.revokeCopies(client, e.GetIssuedBefore())
 	}
-	_, err = s.endElsewhere(application.AsPrincipal(e.GetTenant(), keys), e.GetIssuedBefore(), 0)
+	p := application.AsPrincipal(e.GetTenant(), keys)
+	p.ByAdmin = !s.byDeveloper
+	_, err = s.endElsewhere(p, e.GetIssuedBefore(), 0)
 	return err
 }
 

@@ -369,7 +369,11 @@ func (r *rewrite) mergeUser(backup, running *state.User) *state.User {
 		}
 	case running == nil:
 		u.SessionsAfter = r.sessionsEnd(u.GetSessionsAfter(), 0)
-		u.Scim, u.DeactivatedWith = nil, "" // her source may have given her userName to somebody else
+		if u.HasPasswordOfSource() {
+			u.Password = ""
+		}
+		u.Scim = nil // her source may have given her userName to somebody else
+		u.DisabledBy = []string{state.ByAdministrator}
 		if r.keepsUser(lookUp(r, u.GetTenant(), u.GetKey(), r.running.UserByName)) {
 			suffix := fmt.Sprintf(".restored-%d", r.index)
 			u.Username += suffix
@@ -379,8 +383,8 @@ func (r *rewrite) mergeUser(backup, running *state.User) *state.User {
 		u.Roles = running.GetRoles()
 		u.Groups = running.GetGroups()
 	}
-	if u.GetDisabled() && running != nil && !running.GetDisabled() { // her source may reactivate her once more
-		u.DeactivatedWith = backup.GetDeactivatedWith()
+	if backup != nil && running != nil { // each author may lift theirs once more
+		u.DisabledBy = append(u.DisabledBy, without(backup.GetDisabledBy(), u.GetDisabledBy())...)
 	}
 	if u.GetScim() != nil { // her source reads the newer values, so it would never send them again
 		u.Name, u.Locale = running.GetName(), running.GetLocale()
@@ -398,6 +402,9 @@ func (r *rewrite) mergeCredential(backup, running *state.Credential) *state.Cred
 	}
 	if r.keepsUser(lookUp(r, c.GetTenant(), c.GetUser(), r.running.User)) {
 		return running
+	}
+	if u := lookUp(r, c.GetTenant(), c.GetUser(), r.backup.User); u.GetScim() != nil && !u.GetScim().GetAdopted() {
+		return nil // she comes back without her source, which may have added it
 	}
 	holder := lookUp(r, c.GetTenant(), c.GetId(), r.running.UserByPasskey)
 	if c.HasUniqueID() && r.keepsUser(lookUp(r, c.GetTenant(), holder, r.running.User)) {

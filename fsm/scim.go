@@ -27,7 +27,10 @@ func (s step) putScimSource(c *command.PutScimSource) (command.Result, error) {
 	}
 	next.Generation, next.CreatedAt = s.index, s.creationTime(old, old != nil)
 	s.PutScimSource(next)
-	return command.Result{Generation: s.index}, nil
+	if old != nil && old.GetIdentityProvider() == next.GetIdentityProvider() {
+		return command.Result{Generation: s.index}, nil
+	}
+	return command.Result{Generation: s.index}, s.settleUsersOf(next)
 }
 
 func (s step) deleteScimSource(c *command.DeleteScimSource) (command.Result, error) {
@@ -149,15 +152,18 @@ func (s step) setMembership(tenant, source, group string, ids []string, isMember
 	return nil
 }
 
-// deleteGroup removes a group. The members that a SCIM source chose leave it, or they would get the roles of the next
-// group with this name.
+// deleteGroup removes a group. Its applications and the members that a SCIM source chose leave it, or they would belong to
+// the next group with this name.
 func (s step) deleteGroup(c *command.DeleteGroup) (command.Result, error) {
 	if !fitsKey(c.GetTenant(), c.GetName()) {
 		return reject(command.Invalid)
 	}
 	old, _ := s.Group(c.GetTenant(), c.GetName())
 	r, err := deleteRecord(c.GetTenant(), c.GetName(), c.GetExpect(), s.Group, s.DeleteGroup)
-	if err != nil || r.Reject != command.Accepted || old.GetScim() == nil {
+	if err != nil || r.Reject != command.Accepted {
+		return r, err
+	}
+	if err := s.unshareWithGroup(c.GetTenant(), c.GetName()); err != nil || old.GetScim() == nil {
 		return r, err
 	}
 	source := old.GetScim().GetSource()

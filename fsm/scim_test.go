@@ -19,12 +19,6 @@ func scimUser(id, name string, disabled bool) *state.User {
 	return &state.User{Tenant: "default", Id: id, Username: id, Key: id, Disabled: disabled, Scim: scim}
 }
 
-func exposedUser(id, name string) *state.User {
-	u := scimUser(id, name, false)
-	u.ExposedToScim = true
-	return u
-}
-
 func scimGroup(name, newName string, expect uint64, add ...string) *command.PutScimGroup {
 	scim := &state.ScimGroup{Source: "hr", Id: "g1", DisplayName: "Sales"}
 	return &command.PutScimGroup{Tenant: "default", Name: name, NewName: newName, Expect: expect, Add: add, Scim: scim}

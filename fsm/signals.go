@@ -140,7 +140,7 @@ func (s step) recheckProviderLogin(c *command.RecheckProviderLogin) (command.Res
 }
 
 // switchProviderAccount changes the user by PutUser, so that all of hers ends as it does when an administrator or
-// SCIM disables her. A provider can undo only its own change, and only if nobody has written the user since.
+// SCIM disables her. A provider lifts only its own disabling.
 func (s step) switchProviderAccount(c *command.SwitchProviderAccount) (r command.Result, err error) {
 	if !validIDs(c.GetTenant(), c.GetUser(), c.GetProvider(), c.GetSubject()) {
 		return reject(command.Invalid)
@@ -150,26 +150,24 @@ func (s step) switchProviderAccount(c *command.SwitchProviderAccount) (r command
 	if err := cmp.Or(errUser, errAccount); err != nil || user == nil || c.GetAt() < old.GetKnownAt() {
 		return r, err
 	}
-	isOwn := user.GetDisabled() && old.GetDisabledGeneration() == user.GetGeneration()
-	if c.GetUntilLogin() && user.GetDisabled() && !old.GetUntilLogin() {
+	author := state.ByProvider + c.GetProvider()
+	isOwn := user.IsDisabledBy(author)
+	if c.GetUntilLogin() && isOwn && !old.GetUntilLogin() {
 		return r, nil // only an event undoes an event
 	}
 	account := &state.ProviderAccount{
 		Tenant: c.GetTenant(), User: c.GetUser(), Provider: c.GetProvider(), Subject: c.GetSubject(),
 		ExternalId: cmp.Or(old.GetExternalId(), c.GetSubject()), Email: old.GetEmail(), KnownAt: c.GetAt(),
 	}
-	// A user who is disabled already is written too, so that whoever has disabled her can no longer undo it.
-	if c.GetDisabled() || isOwn {
+	if c.GetDisabled() != isOwn {
 		next := cloneOf(user)
-		next.Disabled, next.DeactivatedWith = c.GetDisabled(), ""
+		next.SetDisabledBy(author, c.GetDisabled())
 		r, err = s.runAndReview(&command.PutUser{User: next, Expect: user.GetGeneration(), RevokeUntil: c.GetRevokeUntil()})
 		if err != nil || r.Reject != command.Accepted {
 			return r, err
 		}
 	}
-	if c.GetDisabled() && (isOwn || !user.GetDisabled()) {
-		account.DisabledGeneration, account.UntilLogin = r.Generation, c.GetUntilLogin()
-	}
+	account.UntilLogin = c.GetDisabled() && c.GetUntilLogin()
 	s.ReplaceProviderAccount(old, account)
 	return r, nil
 }

@@ -13,7 +13,8 @@ import (
 )
 
 // Gateways follow a token's client to its application and to the roles of that application's owner (ADR 25).
-// This file derives the rows that tell them so. A tenant has none until one of its APIs needs a subscription.
+// This file derives the rows that tell them so. A tenant has none until one of its APIs needs a subscription, except
+// for the clients that suspended applications have at other key managers.
 
 // stampAccess records in next when its rule last withdrew access. seq is the number of the API's new event.
 func (s step) stampAccess(old, next *state.API, seq uint64) {
@@ -121,7 +122,7 @@ func (s step) updateSubscribers(c command.Command) error {
 		}
 	case *command.DeleteTenant: // its events are erased with it, so only a snapshot is sure to reach every gateway
 		filter, err := s.SubscriberFilter(c.GetId())
-		if filter != nil {
+		if filter != nil || s.HasSubscribers(c.GetId()) {
 			s.RequireSnapshot()
 		}
 		return err
@@ -146,7 +147,9 @@ func (s step) findFilter(tenant string) *state.SubscriberFilter {
 func (s step) publishChanges() (err error) {
 	changes := s.TakeSubscriberChanges()
 	for _, client := range slices.Compact(changes.Clients) {
-		if filter := s.findFilter(client.Tenant); filter != nil {
+		t, ok := s.Tenant(client.Tenant)
+		mayBeSuspended := client.KeyManager != 0 && ok && t.GetDeletion() == nil
+		if filter := s.findFilter(client.Tenant); filter != nil || mayBeSuspended {
 			err = errors.Join(err, s.publishClient(filter, client))
 		}
 	}
@@ -222,7 +225,12 @@ func (s step) publishClient(filter *state.SubscriberFilter, ref state.ClientRef)
 	if ref.KeyManager != 0 {
 		holder, err := s.ConsumerKeyOf(&state.ApplicationKey{Tenant: ref.Tenant, KeyManagerId: ref.KeyManager, ConsumerKey: ref.ID})
 		if key, isOwn := strings.CutPrefix(holder, ref.Tenant+"/"); isOwn { // tenants share a global key manager
-			next.Application, _, _ = strings.Cut(key, "/")
+			id, _, _ := strings.Cut(key, "/")
+			app, errApp := s.Application(ref.Tenant, id)
+			next.Suspended, err = app.GetSuspended(), errors.Join(err, errApp)
+			if filter != nil {
+				next.Application = id
+			}
 		}
 		return errors.Join(err, s.storeSubscriber(next))
 	}
@@ -242,7 +250,7 @@ func (s step) publishClient(filter *state.SubscriberFilter, ref state.ClientRef)
 // storeSubscriber writes a changed subscriber and tells gateways. It deletes one that no API could admit.
 func (s step) storeSubscriber(next *state.Subscriber) error {
 	old, err := s.Subscriber(next.GetTenant(), next.GetName())
-	isEmpty := next.GetApplication() == "" && len(next.GetRoles())+len(next.GetAudiences()) == 0
+	isEmpty := next.GetApplication() == "" && len(next.GetRoles())+len(next.GetAudiences()) == 0 && !next.GetSuspended()
 	switch {
 	case err != nil, proto.Equal(old, next):
 	case !isEmpty:

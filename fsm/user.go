@@ -55,26 +55,29 @@ func (s step) putUser(c *command.PutUser) (command.Result, error) {
 		next.SessionsHead = s.Head()
 	}
 	r := command.Result{Generation: s.index}
-	if old != nil && next.GetDisabled() && !old.GetDisabled() {
+	settleAuthors(next)
+	changesHands, err := s.settleMaster(old, next)
+	if err != nil {
+		return command.Result{}, err
+	}
+	if s.IsActive(old) && !s.IsActive(next) {
 		if err := s.stopAgentsOf(next.GetTenant(), next.GetId()); err != nil {
 			return command.Result{}, err
 		}
 	}
-	if old.GetExposedToScim() && !next.GetExposedToScim() { // the source may have added a passkey or linked an account
-		if err := s.DeleteCredentials(next.GetTenant(), next.GetId()); err != nil {
-			return command.Result{}, err
-		}
+	until := c.GetRevokeUntil()
+	if changesHands && until == 0 { // the caller could not know
+		until = s.tokensEnd(next.GetTenant())
 	}
 	disables := next.GetDisabled() && !old.GetDisabled()
-	if old != nil && (c.GetEndLogins() || disables) {
+	if endsLogins := c.GetEndLogins() || disables || changesHands; old != nil && endsLogins {
 		next.SessionsAfter = s.sessionsEnd(old.GetSessionsAfter(), 0)
 		next.SessionsHead = s.sessionsHead(old.GetSessionsHead(), 0)
-		r.Seq = s.revokeSubjects(next.GetTenant(), subjects, c.GetRevokeUntil())
+		r.Seq = s.revokeSubjects(next.GetTenant(), subjects, until)
 	}
 	if next.GetDisabled() {
 		s.MarkScimLeaver(next)
 	} else {
-		next.DeactivatedWith = ""
 		s.UnmarkScimLeaver(next)
 	}
 	s.PutUser(old, next)

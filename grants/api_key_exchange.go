@@ -16,9 +16,7 @@ import (
 
 const (
 	typeAPIKey = "urn:keyraft:params:oauth:token-type:api-key"
-	// apiKeySubject and the application's ID make the sub. No other issuer's subject may look like that.
-	apiKeySubject = "apikey:"
-	// apiKeyTokenLife is short, in seconds, because a key that is only suspended or loses a scope revokes nothing.
+	// apiKeyTokenLife is short, in seconds, because a key that is only suspended revokes nothing.
 	apiKeyTokenLife = 300
 )
 
@@ -48,7 +46,7 @@ func exchangeAPIKey(in *Input, now int64, out *Decision) error {
 	case slices.ContainsFunc(in.Audience, func(a string) bool { return !oauth.HasAudience(parent.Audience, a) }):
 		return oauth.InvalidTarget.With("an API key gives a token only for its own API; leave out resource and audience")
 	}
-	out.Subject = apiKeySubject + key.GetApplication()
+	out.Subject = state.APIKeySubject(key.GetApplication())
 	if err := checkNotLocal(in.View, in.Tenant.GetId(), out.Subject, oauth.InvalidRequest); err != nil {
 		return err
 	}

@@ -89,8 +89,7 @@ func MayHaveWithoutUser(v *state.View, tenant *state.Tenant, client *state.Clien
 // gets it only after approval. The administrative scopes always need approval.
 func withheldScopes(in *Input) func(item string) bool {
 	shared, application := in.Client.GetSharedBy() != "", in.Client.GetApplication()
-	isOwnerless := !shared && application == ""
-	if isOwnerless && in.Client.IsVetted() {
+	if !in.Client.NeedsRolesForItself() {
 		return isUserOnlyScope
 	}
 	return func(item string) bool {
@@ -104,8 +103,7 @@ func withheldScopes(in *Input) func(item string) bool {
 		if isUserOnlyScope(item) || len(scope.GetRoles()) == 0 {
 			return isUserOnlyScope(item)
 		}
-		isStranger := in.Client.GetSelfRegistered() && !in.Client.IsVetted()
-		if shared || isOwnerless || isStranger {
+		if !in.Client.HasRolesOfOwner() {
 			return true
 		}
 		ownerHasRole := in.View.OwnerHasRole

@@ -1,6 +1,7 @@
 package grants
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -40,7 +41,7 @@ func (p *Pipeline) issueImplicit(
 	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, a *state.Authorization,
 	tokenKinds Front, code, clientState string, out *Response,
 ) error {
-	if err := checkAllowed(tenant, client, oauth.GrantImplicit); err != nil {
+	if err := cmp.Or(checkAllowed(tenant, client, oauth.GrantImplicit), checkSuspension(v, client)); err != nil {
 		return err
 	}
 	if tokenKinds != FrontID && (requiresDPoP(tenant, client) || client.GetTlsBound()) {

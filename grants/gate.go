@@ -33,6 +33,14 @@ func checkAllowed(tenant *state.Tenant, client *state.Client, grant oauth.GrantT
 	return nil
 }
 
+// checkSuspension refuses the clients of a suspended application.
+func checkSuspension(v *state.View, client *state.Client) error {
+	if v.IsSuspended(client) {
+		return oauth.InvalidClient.With("the client's application is suspended, because its owner has left; ask an administrator to give it a new owner or a group")
+	}
+	return nil
+}
+
 // TenantAllows reports whether a tenant allows a grant type.
 func TenantAllows(t *state.Tenant, grant oauth.GrantType) bool { return tenantAllows(t, grant) }
 

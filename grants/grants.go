@@ -65,6 +65,7 @@ type Input struct {
 	workload      *clients.Workload // set if a workload's JWT authenticated the client
 	withoutClient bool              // the client was not authenticated, but derived from the grant's assertion
 	namedBy       *assertion        // that assertion, as verified on View
+	maker         *state.User       // the developer who asks for a test token
 	inOutage      bool              // the request is decided in outage mode
 
 	assertions []*assertion // the third parties' tokens that the grant has accepted
@@ -126,6 +127,9 @@ type Decision struct {
 	head    uint64
 	links   []string         // to the tokens of other issuers; see state.Origin
 	parents []*verify.Claims // the tenant's own tokens that are exchanged
+	// accessOrigin is DerivedFrom with what the access token has by a role; set by linkRoles.
+	accessOrigin []string
+	crossAppRule *state.CrossAppRule // that allows an ID-JAG
 	// outsideActor is the actor token of an exchange, if another issuer made it.
 	outsideActor *assertion
 

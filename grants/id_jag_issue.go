@@ -134,6 +134,10 @@ func (p *Pipeline) issueIDJAG(ctx context.Context, x *tokenRequest, out *Respons
 	if err != nil {
 		return err
 	}
+	d.crossAppRule = access.rule
+	if err := p.linkRoles(x); err != nil {
+		return err
+	}
 	claims, err := p.buildIDJAGClaims(in, d, access)
 	if err != nil {
 		return err
@@ -216,7 +220,7 @@ func (p *Pipeline) linkIDJAG(ctx context.Context, in *Input, d *Decision, c *tok
 		return nil
 	}
 	origin := tokens.IDJAGOrigin{
-		Head: in.View.Head(), User: d.user.GetId(), Client: in.Client.GetId(), Grant: d.Grant, DerivedFrom: d.DerivedFrom,
+		Head: in.View.Head(), User: d.user.GetId(), Client: in.Client.GetId(), Grant: d.Grant, DerivedFrom: d.accessOrigin,
 	}
 	if c.ID, err = tokens.SealIDJAGOrigin(p.cfg.Sealer, in.View, c.Tenant, origin); err != nil {
 		return err

@@ -25,11 +25,13 @@ type linkedIssuer struct {
 	epoch          uint64 // a restore may have lost the record
 }
 
+var errLongChain = oauth.InvalidRequest.With("the chain of token exchanges is too long; exchange an earlier token")
+
 // recordOrigin writes into d.DerivedFrom where the new token comes from, so that ending any of it ends the token
 // (ADR 2). Every grant passes here, after checkAuthorization. It returns invalid_grant if a part of the origin
 // has ended since the presented grant was made.
 func recordOrigin(in *Input, d *Decision) error {
-	if d.Authorization == nil && d.links == nil {
+	if d.Authorization == nil && d.links == nil && in.maker == nil {
 		return nil
 	}
 	origin, err := findOrigin(in, d)
@@ -48,19 +50,27 @@ func recordOrigin(in *Input, d *Decision) error {
 		next.InheritTargets(parent)
 	}
 	if x := d.outsideActor; x != nil {
-		next.AddTarget(verify.KindSubject, x.localSubject())
-		if store := x.user.GetStore(); store != "" {
-			next.AddTarget(state.LinkKind, state.ProviderLink(store))
-		}
+		addPerson(in.View, &next, x.localSubject(), x.user)
+	}
+	if in.maker != nil {
+		addPerson(in.View, &next, in.maker.GetId(), in.maker)
 	}
 	for kind, target := range origin.Targets {
 		next.AddTarget(kind, target)
 	}
 	if len(next.DerivedFrom) > verify.MaxDerivedFrom {
-		return oauth.InvalidRequest.With("the chain of token exchanges is too long; exchange an earlier token")
+		return errLongChain
 	}
 	d.DerivedFrom = next.DerivedFrom
 	return nil
+}
+
+// addPerson makes the token c end with somebody who is not its subject. user is nil if she has no account here.
+func addPerson(v *state.View, c *verify.Claims, subject string, user *state.User) {
+	c.AddTarget(verify.KindSubject, subject)
+	if user.HasMaster() {
+		c.AddTarget(state.LinkKind, state.ProviderLink(v.MasterOf(user)))
+	}
 }
 
 // findOrigin returns the parts of a token's origin that belong to its local user, if it has one.
@@ -69,7 +79,7 @@ func findOrigin(in *Input, d *Decision) (origin state.Origin, err error) {
 	if d.user == nil {
 		return origin, nil
 	}
-	origin.Store, origin.Provider = d.user.GetStore(), a.GetProvider()
+	origin.Store, origin.Provider = in.View.MasterOf(d.user), a.GetProvider()
 	if origin.Login = a.GetProviderLogin(); origin.Login != "" { // its revocation lasts only as long as access tokens
 		if login, err := in.View.ProviderLogin(in.Tenant.GetId(), a.GetUser(), origin.Login); login == nil {
 			return origin, cmp.Or[error](err, errUserDenied.Because("the identity provider has ended the login"))

@@ -32,7 +32,7 @@ func (x *assertion) chooseSubject(v *state.View, code oauth.Code) error {
 	qualified := v.QualifiedSubject(tenant, issuer, x.subject)
 	ownerOfQualified, err := v.IssuerOfSubject(tenant, qualified)
 	x.ownsSub = ownerOfQualified != "" && v.ShareSubjects(tenant, ownerOfQualified, issuer)
-	isFree := isPlain && owner == "" && !strings.HasPrefix(x.subject, apiKeySubject)
+	isFree := isPlain && owner == "" && !strings.HasPrefix(x.subject, state.APIKeySubject(""))
 	switch {
 	case err != nil:
 		return err

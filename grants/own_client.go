@@ -2,6 +2,7 @@ package grants
 
 import (
 	"context"
+	"errors"
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -9,14 +10,23 @@ import (
 )
 
 // IssueForClient issues a client credentials token without authenticating the client, so that its managers
-// can test it. All other checks of the token endpoint apply. v should be linearizable.
-func (p *Pipeline) IssueForClient(ctx context.Context, v *state.View, client *state.Client, scope string, out *Response) error {
+// can test it. All other checks of the token endpoint apply. The token also ends with maker, the ID of the user who asks for
+// it, unless that is "". v should be linearizable.
+func (p *Pipeline) IssueForClient(ctx context.Context, v *state.View, client *state.Client, maker, scope string, out *Response) error {
 	grant, err := p.findGrant(string(oauth.GrantClientCredentials))
 	if err != nil {
 		return err
 	}
 	tenant, _ := v.Tenant(client.GetTenant())
 	x := &tokenRequest{auth: clients.Authenticated{Client: client, View: v}}
+	if maker != "" {
+		if x.maker, err = v.User(client.GetTenant(), maker); err != nil && !errors.Is(err, state.ErrNotFound) {
+			return err
+		}
+		if !v.IsActive(x.maker) {
+			return errUserDenied
+		}
+	}
 	return p.authorizeAndMint(ctx, v, tenant, client, grant, &Request{Scope: scope, Form: noForm{}}, x, out)
 }
 

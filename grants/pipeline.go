@@ -23,6 +23,8 @@ type Pipeline struct {
 	pool   *sync.Pool // *tokenRequest
 	linked linkedIssuers
 
+	clientLinks clientLinks
+
 	reusable    *tokens.Reusable
 	unconfirmed chan *command.ConfirmRefresh // see SendConfirmations
 }
@@ -40,6 +42,7 @@ type tokenRequest struct {
 	auth            clients.Authenticated
 	withoutClient   bool                  // auth.Client was derived from the grant's assertion
 	namedBy         *assertion            // that assertion
+	maker           *state.User           // see Input
 	mayReuse        bool                  // see prepareReuse
 	dpopProof       tokens.PresentedProof // JKT is empty until the proof has been verified
 	proofConsumed   bool                  // so that a retry does not take dpopProof for a replay
@@ -65,6 +68,10 @@ func New(cfg Config) (*Pipeline, error) {
 			return nil, fmt.Errorf("grants: the grant type %q is empty or listed twice", g.Type())
 		}
 		p.grants[string(g.Type())] = g
+	}
+	p.clientLinks.Max = maxCachedLinks
+	p.clientLinks.Weigh = func(key clientScope, entries []string) int {
+		return len(key.client) + len(key.scope) + linkSize*(len(entries)+2)
 	}
 	p.unconfirmed = make(chan *command.ConfirmRefresh, maxUnconfirmed)
 	p.pool = &sync.Pool{New: func() any { return new(tokenRequest) }}
@@ -146,6 +153,7 @@ func (p *Pipeline) serve(ctx context.Context, v *state.View, grant Grant, req *R
 	freshTenant, _ := fresh.Tenant(client.GetTenant())
 	freshClient, _ := fresh.Client(client.GetTenant(), client.GetId())
 	changed = changed || isRefusal(err) && fresh.Index() != v.Index() // an API may have been registered
+	changed = changed || v.IsSuspended(client) != fresh.IsSuspended(client)
 	if !changed && freshTenant == tenant && freshClient.GetGeneration() == client.GetGeneration() {
 		return err
 	}
@@ -201,7 +209,7 @@ func (p *Pipeline) authorize(
 	if err != nil {
 		return err
 	}
-	if err := checkAllowed(tenant, client, grant.Type()); err != nil {
+	if err := cmp.Or(checkAllowed(tenant, client, grant.Type()), checkSuspension(v, client)); err != nil {
 		return err
 	}
 	issuer, err := p.cfg.Keys.Issuer(v, tenant.GetId())
@@ -217,7 +225,7 @@ func (p *Pipeline) authorize(
 	}
 	x.in = Input{View: v, Tenant: tenant, Client: client, Issuer: issuer, Scope: req.Scope, Audience: audience, Form: req.Form}
 	x.in.workload, x.in.withoutClient, x.in.namedBy = x.auth.Workload, x.withoutClient, x.namedBy
-	x.in.inOutage = outage.IsActive(ctx)
+	x.in.inOutage, x.in.maker = outage.IsActive(ctx), x.maker
 	if x.in.Binding, err = p.tokenBinding(v, tenant, client, issuer, req, x); err != nil {
 		return err
 	}
@@ -284,6 +292,9 @@ func (p *Pipeline) prepareClaims(x *tokenRequest) error {
 		if err := x.decideAudience(); err != nil {
 			return err
 		}
+		if err := p.linkRoles(x); err != nil {
+			return err
+		}
 	}
 	return x.decideClaims()
 }
@@ -302,7 +313,7 @@ func (p *Pipeline) fillClaims(tenant *state.Tenant, client *state.Client, x *tok
 	}
 	x.claims = tokens.Claims{
 		Tenant: tenant.GetId(), Subject: d.Subject, ClientID: client.GetId(), Scope: d.Scope, Audience: d.Audience,
-		Grant: d.Grant, Root: d.Root, RootClient: d.RootClient, DerivedFrom: d.DerivedFrom, Application: client.GetApplication(),
+		Grant: d.Grant, Root: d.Root, RootClient: d.RootClient, DerivedFrom: d.accessOrigin, Application: client.GetApplication(),
 		IssuedAt: now, Expires: now + lifetime, Alg: client.GetSigningAlg(),
 	}
 	if x.claims.Alg == "" {

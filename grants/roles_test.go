@@ -23,11 +23,11 @@ func (w *testEnv) requireRoleForRead() {
 }
 
 // grantsReadScope reports whether a grant currently gives the scope "read". Any error other than
-// invalid_scope fails the test.
+// invalid_scope, or the refusal of an ended subject token, fails the test.
 func (w *testEnv) grantsReadScope(grant string, pairs []string) bool {
 	w.t.Helper()
 	out, err := w.requestToken("app", grant, pairs...)
-	if errors.Is(err, oauth.InvalidScope) {
+	if errors.Is(err, oauth.InvalidScope) || grant == exchange && errors.Is(err, oauth.InvalidRequest) {
 		return false
 	}
 	require.NoError(w.t, err)
@@ -55,7 +55,8 @@ func TestAScopeThatGetsRolesLater(t *testing.T) {
 					if role && how.user {
 						w.putUser(func(u *state.User) { u.Roles = []string{"clerk"} })
 					}
-					assert.Equal(t, role && how.user, w.grantsReadScope(string(g), pairs), "has the role: %v", role)
+					hasEnded := name == "a user's token" || name == "a user's opaque token" // with the scope that it had
+					assert.Equal(t, role && how.user && !hasEnded, w.grantsReadScope(string(g), pairs), "has the role: %v", role)
 				}
 			})
 		}
@@ -82,15 +83,16 @@ func TestAClientsOwnScopeThatGetsRolesLater(t *testing.T) {
 			t.Parallel()
 			w := newTestEnv(t)
 			w.createClient("app", func(r *clients.Registration) { r.Application = "shop" })
+			w.createClient("robot", func(*clients.Registration) {})
 			if tt.application {
 				w.MustPropose(t, &command.PutApplication{Application: &state.Application{Tenant: "default", Id: "shop", Name: "Shop", Owner: tt.owner}})
 			}
 			require.True(t, w.grantsReadScope("client_credentials", itself), "a scope without roles is not given")
 			before := string(must(w.requestToken("app", "client_credentials", "scope", "read write"))(t).Token)
-			w.requireRoleForRead()
 			if tt.role {
 				w.putUser(func(u *state.User) { u.Roles = []string{"clerk"} })
 			}
+			w.requireRoleForRead()
 			if got := w.grantsReadScope("client_credentials", itself); got != tt.want {
 				t.Errorf("it gets the scope: %v, want %v", got, tt.want)
 			}

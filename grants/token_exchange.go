@@ -310,7 +310,7 @@ func mayExchange(client *state.Client, s *presentedToken) bool {
 func (g tokenExchange) checkActor(in *Input, actor *presentedToken) error {
 	if actor.external != nil {
 		user := actor.external.user
-		if user.GetDisabled() || in.View.HasEnded(in.Tenant.GetId(), &state.Origin{Store: user.GetStore()}, in.View.Head()) {
+		if user != nil && !in.View.IsActive(user) {
 			return errNotExchangeable("actor", "belongs to a disabled user")
 		}
 		return nil

@@ -254,9 +254,9 @@ func (u *Users) RefreshUser(ctx context.Context, v *state.View, user *state.User
 }
 
 // NeedsExternalLogin reports whether the user must sign in at the identity provider or Kerberos realm that the
-// account comes from. Only such a login shows that the user still exists there, and with which roles. A directory
+// account belongs to. Only such a login shows that the user still exists there, and with which roles. A directory
 // is different, because RefreshUser can ask it at any time.
 func NeedsExternalLogin(v *state.View, user *state.User) bool {
 	_, inDirectory := v.UserStoreByID(user.GetTenant(), user.GetStore())
-	return user.GetStore() != "" && !inDirectory
+	return user.HasMaster() && !inDirectory
 }

@@ -77,6 +77,7 @@ func (f *Factors) ImportUser(ctx context.Context, v *state.View, tenant string, 
 	}
 	bare.Generation = created.GetGeneration()
 	bare.SessionsHead = created.GetSessionsHead()
+	bare.DisabledBy = created.GetDisabledBy()
 	bare.CreatedAt = created.GetCreatedAt()
 	bare.UpdatedAt = created.GetCreatedAt()
 	if hasLogins && created.GetSessionsAfter() != 0 { // an earlier attempt has ended them

@@ -156,7 +156,7 @@ func (u *Users) applyPassword(ctx context.Context, v *state.View, tenant string,
 		return true, u.setPassword(ctx, v, tenant, row, p.Password)
 	case p.Password != "":
 		return false, validation.Errorf("password_hash", "the password is given too; keep one of them")
-	case row.GetStore() != "":
+	case row.HasMaster():
 		return false, errDirectoryManaged("password_hash")
 	}
 	err = seal.CheckPasswordHash(p.PasswordHash)
@@ -171,12 +171,12 @@ func (u *Users) applyPassword(ctx context.Context, v *state.View, tenant string,
 }
 
 func errDirectoryManaged(field string) error {
-	return validation.Errorf(field, "it is managed by the user's directory; change it there")
+	return validation.Errorf(field, "the user signs in at a directory or an identity provider, and has no password here; change it there")
 }
 
 // setPassword validates a new password and stores its hash in row. This invalidates any password reset link.
 func (u *Users) setPassword(ctx context.Context, v *state.View, tenant string, row *state.User, password string) error {
-	if row.GetStore() != "" {
+	if row.HasMaster() {
 		return errDirectoryManaged("password")
 	}
 	p := u.PolicyFor(v, tenant)

@@ -50,7 +50,7 @@ type ResetToken struct {
 
 // New creates a reset token for a user and replaces any previous token. The token has the form
 // ID.RANDOM.STAMP, and the stored hash covers all three parts.
-// Errors: command.NotFound, command.Disabled.
+// Errors: command.NotFound, command.Disabled, or a *validation.FieldError for a user who can have no password.
 func (s *Resets) New(ctx context.Context, v *state.View, tenant, id string) (ResetToken, error) {
 	user, err := s.Users.getUser(v, tenant, id)
 	if err != nil {
@@ -58,6 +58,9 @@ func (s *Resets) New(ctx context.Context, v *state.View, tenant, id string) (Res
 	}
 	if user.GetDisabled() {
 		return ResetToken{}, command.Disabled
+	}
+	if user.HasMaster() {
+		return ResetToken{}, errDirectoryManaged("password")
 	}
 	var raw [32]byte
 	rand.Read(raw[:]) // never fails: crypto/rand ends the process instead

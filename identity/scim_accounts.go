@@ -93,8 +93,8 @@ func HasLeft(v *state.View, source *state.ScimSource, knownAs []string) (bool, e
 }
 
 // StoreFromSCIM writes base with the profile p. base is a stored user with her new SCIM fields, or a new user without a
-// generation. It returns a *validation.FieldError for a bad value, command.Conflict if the name is taken, and
-// command.Stale after a concurrent change.
+// generation. p.Enabled adds or lifts only the source's own disabling, and nil leaves that as it is. It returns a
+// *validation.FieldError for a bad value, command.Conflict if the name is taken, and command.Stale after a concurrent change.
 func (u *Users) StoreFromSCIM(ctx context.Context, v *state.View, base *state.User, p *Profile) (*state.User, error) {
 	row, err := p.toRecord(base)
 	if err != nil {
@@ -103,13 +103,13 @@ func (u *Users) StoreFromSCIM(ctx context.Context, v *state.View, base *state.Us
 	if row.GetId() == "" {
 		row.Id = randomID()
 	}
-	if row.GetDisabled() && !base.GetDisabled() {
-		row.DeactivatedWith = row.GetId()
+	row.Disabled = base.GetDisabled()
+	if p.Enabled != nil {
+		row.SetDisabledBy(state.ByScim+row.GetId(), !*p.Enabled)
 	}
 	if row.GetEmail() != base.GetEmail() {
 		endLinks(row)
 	}
-	row.ExposedToScim = base.GetExposedToScim() || p.Password != ""
 	isSame := p.Password == ""
 	if folded, err := foldPassword(p.Password); err == nil && base.GetPassword() != "" { // some clients repeat it in every PUT
 		if isSame, _, err = u.cfg.Passwords.Verify(ctx, base.GetTenant(), base.GetPassword(), folded); err != nil {
@@ -124,23 +124,35 @@ func (u *Users) StoreFromSCIM(ctx context.Context, v *state.View, base *state.Us
 	return u.put(ctx, row, base.GetGeneration(), !isSame)
 }
 
-// reclaimFromSCIM changes row, whose password an administrator is setting, so that her withheld roles work. The state
-// machine then removes her credentials. Other users stay marked, since a routine reset must not cost a second factor.
-func reclaimFromSCIM(v *state.View, old, row *state.User) {
-	if !v.HasWithheldRole(row) {
-		return
-	}
-	row.ExposedToScim = false
-	if FoldAddress(row.GetEmail()) == FoldAddress(old.GetEmail()) { // the source could ask for a reset link to its own address
-		row.EmailVerified = false
-	}
-}
-
-// DeactivateWith disables an account together with the SCIM user whose ID is given, or enables it if that is "". It
-// returns command.Stale after a concurrent change.
-func (u *Users) DeactivateWith(ctx context.Context, account *state.User, id string) error {
+// DeactivateWith disables an account together with the SCIM user whose ID is given, or lifts that. It returns command.Stale
+// after a concurrent change.
+func (u *Users) DeactivateWith(ctx context.Context, account *state.User, id string, isDisabled bool) error {
 	row := proto.CloneOf(account)
-	row.Disabled, row.DeactivatedWith = id != "", id
+	row.SetDisabledBy(state.ByScim+id, isDisabled)
 	_, err := u.put(ctx, row, account.GetGeneration(), false)
 	return err
+}
+
+// DomainsOf returns the names of a tenant's directories, realms and identity providers. Each, with a slash, begins the names
+// of its users and groups.
+func DomainsOf(v *state.View, tenant string) (names []string) {
+	for _, s := range v.UserStores(tenant) {
+		names = append(names, s.GetName())
+	}
+	for _, r := range v.KerberosRealms(tenant) {
+		names = append(names, r.GetName())
+	}
+	for _, p := range v.IdentityProviders(tenant) {
+		names = append(names, p.GetName())
+	}
+	return names
+}
+
+// ServiceAccountPrefix begins the user name that Keycloak's tokens give a client.
+const ServiceAccountPrefix = "service-account-"
+
+// IsInDomain reports whether the name of a user or a group is one that a directory, realm or identity provider gives.
+func IsInDomain(v *state.View, tenant, name string) bool {
+	i := strings.IndexAny(name, `/\`)
+	return i > 0 && slices.ContainsFunc(DomainsOf(v, tenant), func(domain string) bool { return strings.EqualFold(domain, name[:i]) })
 }

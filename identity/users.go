@@ -119,6 +119,8 @@ type Profile struct {
 	SecondFactor  bool                       `json:"second_factor,omitempty" store:"SecondFactor"`
 	// MustChange forces a password change at the next password login.
 	MustChange bool `json:"must_change_password,omitempty" store:"MustChangePassword"`
+	// KeepsStatus means that the caller has not said whether she is enabled, so an update is no disabling of its own.
+	KeepsStatus bool `json:"-" store:"-"`
 }
 
 var profileFields = storetag.MustMap[Profile, state.User]()
@@ -282,14 +284,11 @@ func (u *Users) Update(ctx context.Context, v *state.View, tenant, id string, p 
 	if err != nil {
 		return nil, err
 	}
-	if given {
-		reclaimFromSCIM(v, old, row)
-	}
 	if row.GetEmail() != old.GetEmail() || row.GetEmailVerified() != old.GetEmailVerified() {
 		endLinks(row)
 	}
-	if proto.Equal(row, old) { // disabling a user whom SCIM has deactivated means that it may not enable her again
-		row.DeactivatedWith = ""
+	if row.GetDisabled() && !p.KeepsStatus {
+		row.SetDisabledBy(state.ByAdministrator, true)
 	}
 	expect = cmp.Or(expect, old.GetGeneration())
 	return u.put(ctx, row, expect, given)

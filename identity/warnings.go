@@ -14,8 +14,8 @@ const maxNamesInWarning = 5
 // UserWarnings returns warnings about user data that is valid but can make logins to applications fail. It
 // reports withheld roles, an unverified email address, and unregistered groups and roles, which tokens omit.
 func UserWarnings(v *state.View, u *state.User) (warnings []string) {
-	if v.HasWithheldRole(u) {
-		warnings = append(warnings, "roles: the user cannot administer, because a SCIM source has known a password of this account; run 'keyraft user set-password', which also removes its second factors, passkeys and linked accounts, and marks its email address as unverified")
+	if u.HasPasswordOfSource() && v.IsAdministrator(u) {
+		warnings = append(warnings, "roles: the user cannot administer, because her SCIM source can set her password; let the source name an identity provider, or give her a built-in account for that")
 	}
 	if u.GetEmail() != "" && !u.GetEmailVerified() {
 		warnings = append(warnings, "email: the address is not verified, and applications such as oauth2-proxy refuse such users; set email_verified to true if the address belongs to the user")

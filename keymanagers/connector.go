@@ -117,6 +117,7 @@ type Client struct {
 	// the client existed before its key.
 	VettedBy string
 	Mapped   bool
+	Tester   string // ID of the user who asks for a test token, or ""
 
 	// Management holds the data needed to change the client later, such as an RFC 7592 token and URI or an
 	// object ID. It is stored sealed and passed back unchanged. Create, Read and Update may return new data.

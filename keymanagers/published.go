@@ -96,6 +96,7 @@ func PublishedAPI(a *state.API) wire.API {
 func PublishedSubscriber(s *state.Subscriber) *match.Subscriber {
 	return &match.Subscriber{
 		Tenant: s.GetTenant(), Name: s.GetName(), Application: s.GetApplication(), Audiences: s.GetAudiences(), Roles: s.GetRoles(),
+		Suspended: s.GetSuspended(),
 	}
 }
 

@@ -18,7 +18,7 @@ func (r *Registry) CheckToken(v *state.View, tenant string, claims *verify.Claim
 		return nil
 	}
 	_, read := r.ReadTargets(m, claims)
-	if _, found := FindRevocation(v, tenant, m, &read); found {
+	if _, found := FindRevocation(v, tenant, m, &read); found || v.IsSuspendedAt(tenant, m.GetId(), read.ClientID) {
 		return errRevoked
 	}
 	return LifetimeOf(m).Check(claims, now)

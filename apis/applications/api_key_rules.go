@@ -155,9 +155,13 @@ func (s *APIKeys) buildRecord(v *state.View, dev *Developer, application string,
 		return nil, err
 	}
 	scopes, err := applicant.chooseScopes(api, in)
-	return &state.APIKey{
+	key := &state.APIKey{
 		Tenant: dev.Tenant, Application: application, Api: in.API, Name: in.Name, Scopes: scopes, Networks: networks, Lifetime: in.Lifetime,
-	}, err
+	}
+	if !dev.Admin && dev.Owner != applicant.app.GetOwner() {
+		key.Maker = dev.userID()
+	}
+	return key, err
 }
 
 // parseNetworks returns the networks in CIDR notation, without duplicates.

@@ -136,6 +136,14 @@ type Developer struct {
 	Cluster bool // cluster operator: shares without the other tenant's consent
 }
 
+// userID returns "" unless the developer is a user of the tenant.
+func (d *Developer) userID() string {
+	if strings.HasPrefix(d.Owner, state.ClientOwner) {
+		return ""
+	}
+	return d.Owner
+}
+
 func (d *Developer) canAccess(a *state.Application) bool {
 	return d.Admin || d.Owner != "" && d.Owner == a.GetOwner() ||
 		slices.ContainsFunc(a.GetGroups(), func(g string) bool { return slices.Contains(d.Groups, g) })

@@ -350,7 +350,9 @@ func (s *Service) Token(
 	if r.key.GetKeyManagerId() != 0 && secrets.Secret == "" {
 		return keymanagers.Token{}, &Refused{CodeNotSupported, fmt.Sprintf("the secret of this client is not known here, so no test token is available; use the token endpoint %s", r.manager.GetEndpoints().GetToken())}
 	}
-	token, err := issuer.Token(ctx, clientOf(r.app.GetName(), r.key, secrets), scopes)
+	client := clientOf(r.app.GetName(), r.key, secrets)
+	client.Tester = dev.userID()
+	token, err := issuer.Token(ctx, client, scopes)
 	if err != nil {
 		return keymanagers.Token{}, &KeyError{r.manager.GetName(), nil, err}
 	}

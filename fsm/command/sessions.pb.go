@@ -332,6 +332,7 @@ type PutCredential struct {
 	Challenge       string                 `protobuf:"bytes,3,opt,name=challenge,proto3" json:"challenge,omitempty"`                                       // challenge that this command consumes; "": none
 	ChallengeEndsAt int64                  `protobuf:"varint,4,opt,name=challenge_ends_at,json=challengeEndsAt,proto3" json:"challenge_ends_at,omitempty"` // seconds
 	First           bool                   `protobuf:"varint,5,opt,name=first,proto3" json:"first,omitempty"`                                              // reject the command if the user already has a factor
+	UserGeneration  uint64                 `protobuf:"varint,6,opt,name=user_generation,json=userGeneration,proto3" json:"user_generation,omitempty"`      // that the user must still have; 0: any
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -399,6 +400,13 @@ func (x *PutCredential) GetFirst() bool {
 		return x.First
 	}
 	return false
+}
+
+func (x *PutCredential) GetUserGeneration() uint64 {
+	if x != nil {
+		return x.UserGeneration
+	}
+	return 0
 }
 
 // DeleteCredential deletes a user's credential.
@@ -591,7 +599,7 @@ const file_fsm_command_sessions_proto_rawDesc = "" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1b\n" +
 	"\tclient_id\x18\x03 \x01(\tR\bclientId\x12\x1a\n" +
-	"\bfamilies\x18\x04 \x03(\tR\bfamilies:\x04\x88\xb5\x187\"\xcf\x01\n" +
+	"\bfamilies\x18\x04 \x03(\tR\bfamilies:\x04\x88\xb5\x187\"\xf8\x01\n" +
 	"\rPutCredential\x12<\n" +
 	"\n" +
 	"credential\x18\x01 \x01(\v2\x1c.keyraft.state.v1.CredentialR\n" +
@@ -599,7 +607,8 @@ const file_fsm_command_sessions_proto_rawDesc = "" +
 	"\breplaces\x18\x02 \x01(\tR\breplaces\x12\x1c\n" +
 	"\tchallenge\x18\x03 \x01(\tR\tchallenge\x12*\n" +
 	"\x11challenge_ends_at\x18\x04 \x01(\x03R\x0fchallengeEndsAt\x12\x14\n" +
-	"\x05first\x18\x05 \x01(\bR\x05first:\x04\x88\xb5\x188\"T\n" +
+	"\x05first\x18\x05 \x01(\bR\x05first\x12'\n" +
+	"\x0fuser_generation\x18\x06 \x01(\x04R\x0euserGeneration:\x04\x88\xb5\x188\"T\n" +
 	"\x10DeleteCredential\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x0e\n" +

@@ -191,8 +191,10 @@ func (b *Batch) unlistAPIKey(k *APIKey) {
 
 func (k *APIKey) indexKeys() [][]byte {
 	keys := [][]byte{storage.Key(tableAPIKeysByHolder, k.GetTenant(), HeldByApplication(k.GetApplication()), k.GetId())}
-	if k.GetOwner() != "" {
-		keys = append(keys, storage.Key(tableAPIKeysByHolder, k.GetTenant(), HeldByOwner(k.GetOwner()), k.GetId()))
+	for _, holder := range [...]string{k.GetOwner(), k.GetMaker()} {
+		if holder != "" {
+			keys = append(keys, storage.Key(tableAPIKeysByHolder, k.GetTenant(), HeldByOwner(holder), k.GetId()))
+		}
 	}
 	return keys
 }

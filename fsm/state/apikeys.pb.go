@@ -37,15 +37,16 @@ type APIKey struct {
 	Networks    []string               `protobuf:"bytes,9,rep,name=networks,proto3" json:"networks,omitempty"`   // CIDR; empty: every address
 	Lifetime    int64                  `protobuf:"varint,10,opt,name=lifetime,proto3" json:"lifetime,omitempty"` // seconds; 0: the key never expires
 	Replaces    string                 `protobuf:"bytes,11,opt,name=replaces,proto3" json:"replaces,omitempty"`  // id of the key that was revoked when this key was created
+	Maker       string                 `protobuf:"bytes,12,opt,name=maker,proto3" json:"maker,omitempty"`        // id of the user who made it as a member of a group; it ends with her too
 	// The state machine sets the fields below.
-	Owner         string   `protobuf:"bytes,12,opt,name=owner,proto3" json:"owner,omitempty"`          // of the application
-	Binding       uint64   `protobuf:"varint,13,opt,name=binding,proto3" json:"binding,omitempty"`     // the API's key_binding
-	Withheld      []string `protobuf:"bytes,14,rep,name=withheld,proto3" json:"withheld,omitempty"`    // scopes that the application may not have at present
-	Suspended     bool     `protobuf:"varint,15,opt,name=suspended,proto3" json:"suspended,omitempty"` // the API does not admit the application at present
-	CreatedAt     int64    `protobuf:"varint,16,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	ExpiresAt     int64    `protobuf:"varint,17,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds; 0: never
-	Head          uint64   `protobuf:"varint,18,opt,name=head,proto3" json:"head,omitempty"`                            // head of the event log at the creation
-	Seq           uint64   `protobuf:"varint,19,opt,name=seq,proto3" json:"seq,omitempty"`                              // the event that announces the key to gateways
+	Owner         string   `protobuf:"bytes,13,opt,name=owner,proto3" json:"owner,omitempty"`          // of the application
+	Binding       uint64   `protobuf:"varint,14,opt,name=binding,proto3" json:"binding,omitempty"`     // the API's key_binding
+	Withheld      []string `protobuf:"bytes,15,rep,name=withheld,proto3" json:"withheld,omitempty"`    // scopes that the application may not have at present
+	Suspended     bool     `protobuf:"varint,16,opt,name=suspended,proto3" json:"suspended,omitempty"` // the API does not admit the application at present
+	CreatedAt     int64    `protobuf:"varint,17,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	ExpiresAt     int64    `protobuf:"varint,18,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds; 0: never
+	Head          uint64   `protobuf:"varint,19,opt,name=head,proto3" json:"head,omitempty"`                            // head of the event log at the creation
+	Seq           uint64   `protobuf:"varint,20,opt,name=seq,proto3" json:"seq,omitempty"`                              // the event that announces the key to gateways
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -153,6 +154,13 @@ func (x *APIKey) GetLifetime() int64 {
 func (x *APIKey) GetReplaces() string {
 	if x != nil {
 		return x.Replaces
+	}
+	return ""
+}
+
+func (x *APIKey) GetMaker() string {
+	if x != nil {
+		return x.Maker
 	}
 	return ""
 }
@@ -323,7 +331,7 @@ var File_fsm_state_apikeys_proto protoreflect.FileDescriptor
 
 const file_fsm_state_apikeys_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/apikeys.proto\x12\x10keyraft.state.v1\"\xda\x03\n" +
+	"\x17fsm/state/apikeys.proto\x12\x10keyraft.state.v1\"\xf0\x03\n" +
 	"\x06APIKey\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x12\n" +
@@ -337,16 +345,17 @@ const file_fsm_state_apikeys_proto_rawDesc = "" +
 	"\blifetime\x18\n" +
 	" \x01(\x03R\blifetime\x12\x1a\n" +
 	"\breplaces\x18\v \x01(\tR\breplaces\x12\x14\n" +
-	"\x05owner\x18\f \x01(\tR\x05owner\x12\x18\n" +
-	"\abinding\x18\r \x01(\x04R\abinding\x12\x1a\n" +
-	"\bwithheld\x18\x0e \x03(\tR\bwithheld\x12\x1c\n" +
-	"\tsuspended\x18\x0f \x01(\bR\tsuspended\x12\x1d\n" +
+	"\x05maker\x18\f \x01(\tR\x05maker\x12\x14\n" +
+	"\x05owner\x18\r \x01(\tR\x05owner\x12\x18\n" +
+	"\abinding\x18\x0e \x01(\x04R\abinding\x12\x1a\n" +
+	"\bwithheld\x18\x0f \x03(\tR\bwithheld\x12\x1c\n" +
+	"\tsuspended\x18\x10 \x01(\bR\tsuspended\x12\x1d\n" +
 	"\n" +
-	"created_at\x18\x10 \x01(\x03R\tcreatedAt\x12\x1d\n" +
+	"created_at\x18\x11 \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\x11 \x01(\x03R\texpiresAt\x12\x12\n" +
-	"\x04head\x18\x12 \x01(\x04R\x04head\x12\x10\n" +
-	"\x03seq\x18\x13 \x01(\x04R\x03seq\"!\n" +
+	"expires_at\x18\x12 \x01(\x03R\texpiresAt\x12\x12\n" +
+	"\x04head\x18\x13 \x01(\x04R\x04head\x12\x10\n" +
+	"\x03seq\x18\x14 \x01(\x04R\x03seq\"!\n" +
 	"\vAPIKeyCount\x12\x12\n" +
 	"\x04keys\x18\x01 \x01(\x04R\x04keys\"R\n" +
 	"\fAPIKeyReview\x12\x16\n" +

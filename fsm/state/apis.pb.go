@@ -593,6 +593,7 @@ type AudienceRule struct {
 	DefaultAudience string                 `protobuf:"bytes,3,opt,name=default_audience,json=defaultAudience,proto3" json:"default_audience,omitempty"` // of an application
 	Mcp             *MCPScopes             `protobuf:"bytes,4,opt,name=mcp,proto3" json:"mcp,omitempty"`                                                // of an API that is an MCP server
 	Dormant         bool                   `protobuf:"varint,5,opt,name=dormant,proto3" json:"dormant,omitempty"`                                       // the API takes none of our tokens now: its rule refuses, but gives nothing
+	Suspended       bool                   `protobuf:"varint,6,opt,name=suspended,proto3" json:"suspended,omitempty"`                                   // of an application
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -662,6 +663,13 @@ func (x *AudienceRule) GetDormant() bool {
 	return false
 }
 
+func (x *AudienceRule) GetSuspended() bool {
+	if x != nil {
+		return x.Suspended
+	}
+	return false
+}
+
 // MCPScopes lists the scopes of an MCP server.
 type MCPScopes struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -723,6 +731,7 @@ type Subscriber struct {
 	Application   string                 `protobuf:"bytes,3,opt,name=application,proto3" json:"application,omitempty"` // of a client, as in AudienceAccess
 	Audiences     []string               `protobuf:"bytes,4,rep,name=audiences,proto3" json:"audiences,omitempty"`     // that an administrator has assigned to a client
 	Roles         []string               `protobuf:"bytes,5,rep,name=roles,proto3" json:"roles,omitempty"`             // of an application's owner
+	Suspended     bool                   `protobuf:"varint,6,opt,name=suspended,proto3" json:"suspended,omitempty"`    // the client is another key manager's, and its application is suspended
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -790,6 +799,13 @@ func (x *Subscriber) GetRoles() []string {
 		return x.Roles
 	}
 	return nil
+}
+
+func (x *Subscriber) GetSuspended() bool {
+	if x != nil {
+		return x.Suspended
+	}
+	return false
 }
 
 // SubscriberFilter lists the roles and audiences that a tenant's restricted APIs have ever named. A Subscriber has
@@ -917,24 +933,26 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\x0eAudienceAccess\x12\x10\n" +
 	"\x03all\x18\x01 \x01(\bR\x03all\x12\x14\n" +
 	"\x05roles\x18\x02 \x03(\tR\x05roles\x12\"\n" +
-	"\fapplications\x18\x03 \x03(\tR\fapplications\"\xe6\x01\n" +
+	"\fapplications\x18\x03 \x03(\tR\fapplications\"\x84\x02\n" +
 	"\fAudienceRule\x128\n" +
 	"\x06access\x18\x01 \x01(\v2 .keyraft.state.v1.AudienceAccessR\x06access\x12(\n" +
 	"\x10access_token_typ\x18\x02 \x01(\tR\x0eaccessTokenTyp\x12)\n" +
 	"\x10default_audience\x18\x03 \x01(\tR\x0fdefaultAudience\x12-\n" +
 	"\x03mcp\x18\x04 \x01(\v2\x1b.keyraft.state.v1.MCPScopesR\x03mcp\x12\x18\n" +
-	"\adormant\x18\x05 \x01(\bR\adormant\">\n" +
+	"\adormant\x18\x05 \x01(\bR\adormant\x12\x1c\n" +
+	"\tsuspended\x18\x06 \x01(\bR\tsuspended\">\n" +
 	"\tMCPScopes\x12\x1f\n" +
 	"\vserver_wide\x18\x01 \x03(\tR\n" +
 	"serverWide\x12\x10\n" +
-	"\x03all\x18\x02 \x03(\tR\x03all\"\x8e\x01\n" +
+	"\x03all\x18\x02 \x03(\tR\x03all\"\xac\x01\n" +
 	"\n" +
 	"Subscriber\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
 	"\vapplication\x18\x03 \x01(\tR\vapplication\x12\x1c\n" +
 	"\taudiences\x18\x04 \x03(\tR\taudiences\x12\x14\n" +
-	"\x05roles\x18\x05 \x03(\tR\x05roles\"^\n" +
+	"\x05roles\x18\x05 \x03(\tR\x05roles\x12\x1c\n" +
+	"\tsuspended\x18\x06 \x01(\bR\tsuspended\"^\n" +
 	"\x10SubscriberFilter\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x14\n" +
 	"\x05roles\x18\x02 \x03(\tR\x05roles\x12\x1c\n" +

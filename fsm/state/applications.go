@@ -92,7 +92,28 @@ func (v *View) ownerHas(tenant, application string, has func(owner *User) bool) 
 	if errors.Is(err, storage.ErrNotFound) {
 		return false, nil
 	}
-	return err == nil && !owner.GetDisabled() && has(owner), err
+	return err == nil && v.IsActive(owner) && has(owner), err
+}
+
+// NeedsRolesForItself reports whether the roles of scopes limit the client's own tokens. An approved client without an
+// application has what an administrator has given it.
+func (c *Client) NeedsRolesForItself() bool {
+	return c.GetSharedBy() != "" || c.GetApplication() != "" || !c.IsVetted()
+}
+
+// HasRolesOfOwner reports whether the client acts for itself with the roles of its application's owner.
+func (c *Client) HasRolesOfOwner() bool {
+	isStranger := c.GetSelfRegistered() && !c.IsVetted()
+	return c.GetSharedBy() == "" && c.GetApplication() != "" && !isStranger
+}
+
+// IsSuspended reports whether the client belongs to a suspended application, in this tenant or in the one that shares it.
+// It reads only memory.
+func (v *View) IsSuspended(c *Client) bool {
+	if c.GetSharedBy() != "" {
+		c, _ = v.Client(c.GetSharedBy(), c.GetId())
+	}
+	return v.applicationRuleOf(c).GetSuspended()
 }
 
 // ListApplications returns up to limit applications of a tenant, starting after the given ID.
@@ -193,7 +214,7 @@ func (b *Batch) ApplicationsHeldBy(tenant, holder string, limit int) ([]string, 
 // PutApplication writes an application and its index rows. old is the previous record, or nil.
 func (b *Batch) PutApplication(old, a *Application) {
 	b.unindexHolders(old)
-	b.indexDefaultAudience(old, a)
+	b.indexApplicationRule(old, a)
 	b.noteApplication(a)
 	b.set(storage.Key(tableApplications, a.GetTenant(), a.GetId()), encode(a), nil)
 	for _, holder := range a.HolderKeys() {
@@ -220,7 +241,7 @@ func (b *Batch) unindexHolders(a *Application) {
 // DeleteApplication removes an application. The caller must remove its keys.
 func (b *Batch) DeleteApplication(a *Application) {
 	b.unindexHolders(a)
-	b.indexDefaultAudience(a, nil)
+	b.indexApplicationRule(a, nil)
 	b.noteApplication(a)
 	b.delete(storage.Key(tableApplications, a.GetTenant(), a.GetId()))
 }

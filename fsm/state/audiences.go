@@ -30,12 +30,16 @@ func (v *View) EachAudienceRule(tenant, audience string, fn func(*AudienceRule) 
 // ApplicationAudience returns the default audience of the client's application, or "". The default does not
 // apply in tenants with which the application is shared. ApplicationAudience reads only memory.
 func (v *View) ApplicationAudience(c *Client) string {
+	return v.applicationRuleOf(c).GetDefaultAudience()
+}
+
+func (v *View) applicationRuleOf(c *Client) *AudienceRule {
 	if c.GetApplication() == "" || c.GetSharedBy() != "" {
-		return ""
+		return nil
 	}
 	var buf [192]byte
 	rule, _ := getRecord[*AudienceRule](v, appendApplicationRuleKey(buf[:0], c.GetTenant(), c.GetApplication()))
-	return rule.GetDefaultAudience()
+	return rule
 }
 
 // AcceptsOwnTokens reports whether the API is enabled and accepts tokens of the built-in key manager.
@@ -90,13 +94,14 @@ func (b *Batch) indexAudiences(old, next *API) {
 	}
 }
 
-// indexDefaultAudience writes or deletes the index row that holds an application's default token audience.
-// old and next are the application before and after a change; either may be nil.
-func (b *Batch) indexDefaultAudience(old, next *Application) {
+// indexApplicationRule writes or deletes the row that holds in memory what token requests need of an application. old and
+// next are the application before and after a change; either may be nil.
+func (b *Batch) indexApplicationRule(old, next *Application) {
 	switch {
-	case next.GetDefaultAudience() != "":
-		b.put(appendApplicationRuleKey(nil, next.GetTenant(), next.GetId()), &AudienceRule{DefaultAudience: next.GetDefaultAudience()})
-	case old.GetDefaultAudience() != "":
+	case next.GetDefaultAudience() != "" || next.GetSuspended():
+		rule := &AudienceRule{DefaultAudience: next.GetDefaultAudience(), Suspended: next.GetSuspended()}
+		b.put(appendApplicationRuleKey(nil, next.GetTenant(), next.GetId()), rule)
+	case old.GetDefaultAudience() != "" || old.GetSuspended():
 		b.delete(appendApplicationRuleKey(nil, old.GetTenant(), old.GetId()))
 	}
 }

@@ -28,6 +28,7 @@ type Batch struct {
 	failed   error        // see Fail
 
 	subscriberChanges SubscriberChanges
+	ownerChanges      []OwnerChange
 }
 
 // Fail makes Commit return err, unless it is nil. It is for a failed read whose caller returns no error.
@@ -156,6 +157,9 @@ func (b *Batch) PutClient(c *Client) {
 	b.retireSecrets(old, c)
 	b.noteClient(old)
 	b.noteClient(c)
+	if old != nil && old.GetDisabled() != c.GetDisabled() {
+		b.noteOwner(c.GetTenant(), ClientOwner+c.GetId(), nil)
+	}
 	b.set(key, encode(c), nil)
 	if c.GetUnusedUntil() != 0 {
 		b.queueExpiry(c.GetUnusedUntil(), key)
@@ -168,6 +172,7 @@ func (b *Batch) DeleteClient(tenant, id string) {
 	b.indexDocument(tenant, id, old, nil)
 	b.indexAgent(old, nil)
 	b.noteClient(old)
+	b.noteOwner(tenant, ClientOwner+id, nil)
 	b.delete(storage.Key(tableClients, tenant, id))
 	b.deleteLastUse(tenant, UseOfClient, id)
 }

@@ -115,16 +115,14 @@ type User struct {
 	StoreGroups []string       `protobuf:"bytes,29,rep,name=store_groups,json=storeGroups,proto3" json:"store_groups,omitempty"` // subset of groups that comes from that store
 	MappedRoles []string       `protobuf:"bytes,30,rep,name=mapped_roles,json=mappedRoles,proto3" json:"mapped_roles,omitempty"` // subset of store_roles that an administrator's role_mapping assigns
 	MappedBy    []*MappingRule `protobuf:"bytes,31,rep,name=mapped_by,json=mappedBy,proto3" json:"mapped_by,omitempty"`          // the rules of role_mapping that matched at the last login
-	// SCIM.
-	Scim            *ScimUser `protobuf:"bytes,32,opt,name=scim,proto3" json:"scim,omitempty"`                                              // set if a SCIM source manages the user
-	DeactivatedWith string    `protobuf:"bytes,33,opt,name=deactivated_with,json=deactivatedWith,proto3" json:"deactivated_with,omitempty"` // id of the SCIM user whose deactivation disabled this account, and may be undone
-	ExposedToScim   bool      `protobuf:"varint,34,opt,name=exposed_to_scim,json=exposedToScim,proto3" json:"exposed_to_scim,omitempty"`    // a SCIM source has known a password, and may still have a way to sign in
+	Scim        *ScimUser      `protobuf:"bytes,32,opt,name=scim,proto3" json:"scim,omitempty"`                                  // set if a SCIM source manages the user
+	DisabledBy  []string       `protobuf:"bytes,33,rep,name=disabled_by,json=disabledBy,proto3" json:"disabled_by,omitempty"`    // the authors of her disabling; see state.ByAdministrator
 	// The state machine sets the rest.
-	SessionsAfter int64  `protobuf:"varint,35,opt,name=sessions_after,json=sessionsAfter,proto3" json:"sessions_after,omitempty"` // milliseconds: earlier sessions and refresh tokens are invalid
-	SessionsHead  uint64 `protobuf:"varint,36,opt,name=sessions_head,json=sessionsHead,proto3" json:"sessions_head,omitempty"`    // sessions and approvals with a lower head are invalid
-	CreatedAt     int64  `protobuf:"varint,37,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	UpdatedAt     int64  `protobuf:"varint,38,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
-	Generation    uint64 `protobuf:"varint,39,opt,name=generation,proto3" json:"generation,omitempty"` // grows with every change (ETag)
+	SessionsAfter int64  `protobuf:"varint,34,opt,name=sessions_after,json=sessionsAfter,proto3" json:"sessions_after,omitempty"` // milliseconds: earlier sessions and refresh tokens are invalid
+	SessionsHead  uint64 `protobuf:"varint,35,opt,name=sessions_head,json=sessionsHead,proto3" json:"sessions_head,omitempty"`    // sessions and approvals with a lower head are invalid
+	CreatedAt     int64  `protobuf:"varint,36,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	UpdatedAt     int64  `protobuf:"varint,37,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
+	Generation    uint64 `protobuf:"varint,38,opt,name=generation,proto3" json:"generation,omitempty"` // grows with every change (ETag)
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -383,18 +381,11 @@ func (x *User) GetScim() *ScimUser {
 	return nil
 }
 
-func (x *User) GetDeactivatedWith() string {
+func (x *User) GetDisabledBy() []string {
 	if x != nil {
-		return x.DeactivatedWith
+		return x.DisabledBy
 	}
-	return ""
-}
-
-func (x *User) GetExposedToScim() bool {
-	if x != nil {
-		return x.ExposedToScim
-	}
-	return false
+	return nil
 }
 
 func (x *User) GetSessionsAfter() int64 {
@@ -1517,8 +1508,7 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\x18fsm/state/identity.proto\x12\x10keyraft.state.v1\x1a\x14fsm/state/scim.proto\"3\n" +
 	"\tAttribute\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04json\x18\x02 \x01(\fR\x04json\"\xaf\n" +
-	"\n" +
+	"\x04json\x18\x02 \x01(\fR\x04json\"\xfd\t\n" +
 	"\x04User\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1a\n" +
@@ -1560,17 +1550,17 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\fstore_groups\x18\x1d \x03(\tR\vstoreGroups\x12!\n" +
 	"\fmapped_roles\x18\x1e \x03(\tR\vmappedRoles\x12:\n" +
 	"\tmapped_by\x18\x1f \x03(\v2\x1d.keyraft.state.v1.MappingRuleR\bmappedBy\x12.\n" +
-	"\x04scim\x18  \x01(\v2\x1a.keyraft.state.v1.ScimUserR\x04scim\x12)\n" +
-	"\x10deactivated_with\x18! \x01(\tR\x0fdeactivatedWith\x12&\n" +
-	"\x0fexposed_to_scim\x18\" \x01(\bR\rexposedToScim\x12%\n" +
-	"\x0esessions_after\x18# \x01(\x03R\rsessionsAfter\x12#\n" +
-	"\rsessions_head\x18$ \x01(\x04R\fsessionsHead\x12\x1d\n" +
+	"\x04scim\x18  \x01(\v2\x1a.keyraft.state.v1.ScimUserR\x04scim\x12\x1f\n" +
+	"\vdisabled_by\x18! \x03(\tR\n" +
+	"disabledBy\x12%\n" +
+	"\x0esessions_after\x18\" \x01(\x03R\rsessionsAfter\x12#\n" +
+	"\rsessions_head\x18# \x01(\x04R\fsessionsHead\x12\x1d\n" +
 	"\n" +
-	"created_at\x18% \x01(\x03R\tcreatedAt\x12\x1d\n" +
+	"created_at\x18$ \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
-	"updated_at\x18& \x01(\x03R\tupdatedAt\x12\x1e\n" +
+	"updated_at\x18% \x01(\x03R\tupdatedAt\x12\x1e\n" +
 	"\n" +
-	"generation\x18' \x01(\x04R\n" +
+	"generation\x18& \x01(\x04R\n" +
 	"generation\"9\n" +
 	"\vMappingRule\x12\x16\n" +
 	"\x06remote\x18\x01 \x01(\tR\x06remote\x12\x12\n" +

@@ -14,7 +14,7 @@ import (
 // tokens that it was exchanged from. For a stored credential, the origin follows from its record. An empty field
 // is no part of the origin.
 type Origin struct {
-	Store    string   // ID of the directory, realm or identity provider that the user's account comes from
+	Store    string   // see View.MasterOf
 	Provider string   // ID of the identity provider or realm that the user signed in with
 	Login    string   // ID of the ProviderLogin
 	Session  string   // sid
@@ -84,7 +84,7 @@ func (v *View) HasSessionEnded(s *Session, user *User) bool {
 	if s.GetUser() != user.GetId() || s.GetCreatedAt() <= v.SessionsAfter(user) || v.HaveLoginsEnded(user, s.GetHead()) {
 		return true
 	}
-	return v.HasEnded(s.GetTenant(), &Origin{Store: user.GetStore(), Provider: s.GetIdentityProvider()}, s.GetHead())
+	return v.HasEnded(s.GetTenant(), &Origin{Store: v.MasterOf(user), Provider: s.GetIdentityProvider()}, s.GetHead())
 }
 
 // HaveLoginsEnded reports whether all logins of the user or of her tenant were ended after the event number head.

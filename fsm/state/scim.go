@@ -123,8 +123,9 @@ func (v *View) ScimLeaver(tenant, source, hash string) (*ScimLeaver, error) {
 
 // MarkScimLeaver marks all that a source's user is known as. It does nothing for other users.
 func (b *Batch) MarkScimLeaver(u *User) {
+	isHeld := slices.ContainsFunc(u.GetDisabledBy(), func(author string) bool { return author != ByScim+u.GetId() })
 	for _, hash := range u.GetScim().GetKnownAs() {
-		mark := &ScimLeaver{Held: u.GetDisabled() && u.GetDeactivatedWith() == "", Person: u.GetScim().GetKnownAs()[0]}
+		mark := &ScimLeaver{Held: isHeld, Person: u.GetScim().GetKnownAs()[0]}
 		b.set(storage.Key(tableScimLeavers, u.GetTenant(), u.GetScim().GetSource(), hash), encode(mark), nil)
 	}
 }
@@ -140,7 +141,7 @@ func (b *Batch) UnmarkScimLeaver(u *User) {
 func (v *View) IsAdminRole(tenant, role string) bool {
 	admin, _ := v.Scope(tenant, oauth.ScopeAdmin)
 	apis, _ := v.Scope(tenant, oauth.ScopeAPIs)
-	return role == "admin" || slices.Contains(admin.GetRoles(), role) || slices.Contains(apis.GetRoles(), role)
+	return role == roleAdmin || slices.Contains(admin.GetRoles(), role) || slices.Contains(apis.GetRoles(), role)
 }
 
 // IsAdministrator reports whether a user, who may be nil or disabled, has a role for which IsAdminRole is true.
@@ -148,13 +149,15 @@ func (v *View) IsAdministrator(u *User) bool {
 	return slices.ContainsFunc(v.RolesOf(u), func(role string) bool { return v.IsAdminRole(u.GetTenant(), role) })
 }
 
-// isRoleWithheld reports whether a role would let a SCIM source administer by signing in as the user (ADR 32).
-func (v *View) isRoleWithheld(u *User, role string) bool {
-	return u.GetExposedToScim() && v.IsAdminRole(u.GetTenant(), role)
+// HasPasswordOfSource reports whether a SCIM source can set the user's password. She then never administers, because the
+// source could sign in as her (ADR 32).
+func (u *User) HasPasswordOfSource() bool {
+	return u.GetScim() != nil && !u.GetScim().GetAdopted() && !u.HasMaster()
 }
 
-// HasWithheldRole reports whether a user is an administrator who may not act as one, because of User.ExposedToScim.
-func (v *View) HasWithheldRole(u *User) bool { return u.GetExposedToScim() && v.IsAdministrator(u) }
+func (v *View) isRoleWithheld(u *User, role string) bool {
+	return u.HasPasswordOfSource() && v.IsAdminRole(u.GetTenant(), role)
+}
 
 // RolesGivenBy returns the roles that the members of a group have. A SCIM source chooses the members of its groups, so
 // those give no role that administers. The caller must not modify the result.

@@ -158,6 +158,7 @@ type ScimUser struct {
 	Document      []byte                 `protobuf:"bytes,5,opt,name=document,proto3" json:"document,omitempty"`              // all attributes but the password, as JSON
 	KnownAs       []string               `protobuf:"bytes,6,rep,name=known_as,json=knownAs,proto3" json:"known_as,omitempty"` // hashes of the person's subjects, names and addresses, the most lasting first
 	Adopted       bool                   `protobuf:"varint,7,opt,name=adopted,proto3" json:"adopted,omitempty"`               // the source did not create the account
+	Provider      string                 `protobuf:"bytes,8,opt,name=provider,proto3" json:"provider,omitempty"`              // name of the identity provider that is her master; set by the state machine
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -239,6 +240,13 @@ func (x *ScimUser) GetAdopted() bool {
 		return x.Adopted
 	}
 	return false
+}
+
+func (x *ScimUser) GetProvider() string {
+	if x != nil {
+		return x.Provider
+	}
+	return ""
 }
 
 // ScimGroup is what a source has said about a group.
@@ -394,7 +402,7 @@ const file_fsm_state_scim_proto_rawDesc = "" +
 	" \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\v \x01(\x04R\n" +
-	"generation\"\xc3\x01\n" +
+	"generation\"\xdf\x01\n" +
 	"\bScimUser\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x1b\n" +
 	"\tuser_name\x18\x02 \x01(\tR\buserName\x12\x10\n" +
@@ -403,7 +411,8 @@ const file_fsm_state_scim_proto_rawDesc = "" +
 	"externalId\x12\x1a\n" +
 	"\bdocument\x18\x05 \x01(\fR\bdocument\x12\x19\n" +
 	"\bknown_as\x18\x06 \x03(\tR\aknownAs\x12\x18\n" +
-	"\aadopted\x18\a \x01(\bR\aadopted\"\x96\x01\n" +
+	"\aadopted\x18\a \x01(\bR\aadopted\x12\x1a\n" +
+	"\bprovider\x18\b \x01(\tR\bprovider\"\x96\x01\n" +
 	"\tScimGroup\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12!\n" +

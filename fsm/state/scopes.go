@@ -70,24 +70,24 @@ func (v *View) HoldsRole(user *User, role string) bool {
 	if !slices.Contains(user.GetMappedRoles(), role) || !slices.ContainsFunc(user.GetMappedBy(), givesRole) {
 		return true
 	}
-	return slices.ContainsFunc(v.roleMappingOf(user), func(m *ClaimMapping) bool {
+	return slices.ContainsFunc(v.RoleMappingOf(user.GetTenant(), user.GetStore()), func(m *ClaimMapping) bool {
 		return m.GetLocal() == role && slices.ContainsFunc(user.GetMappedBy(), func(rule *MappingRule) bool {
 			return givesRole(rule) && rule.GetRemote() == m.GetRemote()
 		})
 	})
 }
 
-// roleMappingOf returns the role_mapping of the provider, directory or realm that the user comes from. It returns
+// RoleMappingOf returns the role_mapping of the provider, directory or realm with the ID store. It returns
 // nil if that source is disabled or deleted.
-func (v *View) roleMappingOf(user *User) []*ClaimMapping {
-	if p, ok := v.IdentityProviderByID(user.GetTenant(), user.GetStore()); ok && !p.GetDisabled() {
+func (v *View) RoleMappingOf(tenant, store string) []*ClaimMapping {
+	if p, ok := v.IdentityProviderByID(tenant, store); ok && !p.GetDisabled() {
 		return p.GetRoleMapping()
 	}
-	if s, ok := v.UserStoreByID(user.GetTenant(), user.GetStore()); ok && !s.GetDisabled() {
+	if s, ok := v.UserStoreByID(tenant, store); ok && !s.GetDisabled() {
 		return s.GetRoleMapping()
 	}
-	for _, r := range v.KerberosRealms(user.GetTenant()) {
-		if r.GetId() == user.GetStore() && !r.GetDisabled() {
+	for _, r := range v.KerberosRealms(tenant) {
+		if r.GetId() == store && !r.GetDisabled() {
 			return r.GetRoleMapping()
 		}
 	}

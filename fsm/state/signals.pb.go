@@ -466,11 +466,10 @@ type ProviderAccount struct {
 	ExternalId string                 `protobuf:"bytes,5,opt,name=external_id,json=externalId,proto3" json:"external_id,omitempty"` // the value of subject_claim, or else subject
 	Email      string                 `protobuf:"bytes,6,opt,name=email,proto3" json:"email,omitempty"`                             // in lower case
 	// The state machine sets the rest.
-	KnownAt            int64  `protobuf:"varint,7,opt,name=known_at,json=knownAt,proto3" json:"known_at,omitempty"`                                  // seconds by the provider's clock: its last login or change; older events are outdated
-	DisabledGeneration uint64 `protobuf:"varint,8,opt,name=disabled_generation,json=disabledGeneration,proto3" json:"disabled_generation,omitempty"` // the user's generation after the provider has disabled her; 0: it has not
-	UntilLogin         bool   `protobuf:"varint,9,opt,name=until_login,json=untilLogin,proto3" json:"until_login,omitempty"`                         // her next login there enables her again
-	unknownFields      protoimpl.UnknownFields
-	sizeCache          protoimpl.SizeCache
+	KnownAt       int64 `protobuf:"varint,7,opt,name=known_at,json=knownAt,proto3" json:"known_at,omitempty"`          // seconds by the provider's clock: its last login or change; older events are outdated
+	UntilLogin    bool  `protobuf:"varint,8,opt,name=until_login,json=untilLogin,proto3" json:"until_login,omitempty"` // the provider has disabled her, and her next login there lifts that
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *ProviderAccount) Reset() {
@@ -552,13 +551,6 @@ func (x *ProviderAccount) GetKnownAt() int64 {
 	return 0
 }
 
-func (x *ProviderAccount) GetDisabledGeneration() uint64 {
-	if x != nil {
-		return x.DisabledGeneration
-	}
-	return 0
-}
-
 func (x *ProviderAccount) GetUntilLogin() bool {
 	if x != nil {
 		return x.UntilLogin
@@ -619,7 +611,7 @@ const file_fsm_state_signals_proto_rawDesc = "" +
 	"\rclaimed_until\x18\x0e \x01(\x03R\fclaimedUntil\x12\x14\n" +
 	"\x05round\x18\x0f \x01(\x04R\x05round\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\x10 \x01(\x03R\texpiresAt\"\x97\x02\n" +
+	"expires_at\x18\x10 \x01(\x03R\texpiresAt\"\xe6\x01\n" +
 	"\x0fProviderAccount\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1a\n" +
@@ -628,9 +620,8 @@ const file_fsm_state_signals_proto_rawDesc = "" +
 	"\vexternal_id\x18\x05 \x01(\tR\n" +
 	"externalId\x12\x14\n" +
 	"\x05email\x18\x06 \x01(\tR\x05email\x12\x19\n" +
-	"\bknown_at\x18\a \x01(\x03R\aknownAt\x12/\n" +
-	"\x13disabled_generation\x18\b \x01(\x04R\x12disabledGeneration\x12\x1f\n" +
-	"\vuntil_login\x18\t \x01(\bR\n" +
+	"\bknown_at\x18\a \x01(\x03R\aknownAt\x12\x1f\n" +
+	"\vuntil_login\x18\b \x01(\bR\n" +
 	"untilLoginB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (

@@ -46,6 +46,16 @@ func (v *View) Subscriber(tenant, name string) (*Subscriber, error) {
 	return rowAt(v, &Subscriber{}, tableSubscribers, tenant, name)
 }
 
+// IsSuspendedAt reports whether a client at another key manager belongs to a suspended application of the tenant. It reads
+// from disk, and takes a failed read for a yes.
+func (v *View) IsSuspendedAt(tenant string, manager uint64, client string) bool {
+	if manager == 0 {
+		return false
+	}
+	s, err := nilIfNotFound(v.Subscriber(tenant, ClientRef{KeyManager: manager, ID: client}.SubscriberName()))
+	return err != nil || s.GetSuspended()
+}
+
 // Subscriber returns a subscriber from the database snapshot that l reads. It returns nil if there is none, or if
 // the tenant is being deleted.
 func (l *Log) Subscriber(tenant, name string) (*Subscriber, error) {
@@ -121,4 +131,11 @@ func (b *Batch) APINames(tenant string, limit int) ([]string, error) {
 // ApplicationIDs returns the IDs of up to limit applications of a tenant.
 func (b *Batch) ApplicationIDs(tenant string, limit int) ([]string, error) {
 	return lastParts(b.w.Scan, tableApplications, "", limit, tenant)
+}
+
+// HasSubscribers reports whether the tenant has any subscriber. A failed read fails the batch.
+func (b *Batch) HasSubscribers(tenant string) bool {
+	names, err := lastParts(b.w.Scan, tableSubscribers, "", 1, tenant)
+	b.Fail(err)
+	return len(names) > 0
 }

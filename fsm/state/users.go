@@ -1,8 +1,10 @@
 package state
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -20,6 +22,7 @@ func (b *Batch) PutUser(old, u *User) {
 	}
 	b.indexAddress(old, u)
 	b.indexScimUser(old, u)
+	b.noteOwner(u.GetTenant(), u.GetId(), old)
 }
 
 // indexAddress updates the address index when a user changes from old to next. Either may be nil.
@@ -50,6 +53,7 @@ func (b *Batch) DeleteUser(u *User, subjects []string) {
 	b.delete(storage.Key(tableUsersByName, u.GetTenant(), u.GetKey()))
 	b.indexAddress(u, nil)
 	b.indexScimUser(u, nil)
+	b.noteOwner(u.GetTenant(), u.GetId(), u)
 	prefix := storage.Key(tableSectors, u.GetTenant(), u.GetId())
 	b.deleteRange(prefix, storage.PrefixEnd(prefix))
 }
@@ -141,4 +145,27 @@ func (v *View) LockedAccounts(tenant, class string, now int64, fn func(account s
 // ListUsers returns up to limit users of a tenant in ID order, starting after the given ID.
 func (v *View) ListUsers(tenant, after string, limit int) ([]*User, error) {
 	return rowsAfter[User](v, tableUsers, tenant, after, limit)
+}
+
+// EachUserNaming calls fn for the users whose record holds one of the names anywhere, until fn returns false. It looks at up
+// to limit users of the tenant, and reports whether it came to the end.
+func (b *Batch) EachUserNaming(tenant string, names []string, limit int, fn func(*User) bool) (isComplete bool, err error) {
+	prefix := storage.Key(tableUsers, tenant)
+	isComplete = true
+	err = b.w.Scan(prefix, storage.PrefixEnd(prefix), func(_, value []byte) error {
+		limit--
+		isComplete = limit >= 0
+		if isComplete && slices.ContainsFunc(names, func(name string) bool { return bytes.Contains(value, []byte(name)) }) {
+			u := &User{}
+			if err := proto.Unmarshal(value, u); err != nil {
+				return fmt.Errorf("user: %w: the store is damaged", err)
+			}
+			isComplete = fn(u)
+		}
+		if !isComplete {
+			return storage.ErrStop
+		}
+		return nil
+	})
+	return isComplete, err
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -22,7 +23,7 @@ var (
 		{Claim: "azp", Source: clients.SourceClientID, Targets: bothTokens},
 		{Claim: "realm_access.roles", Source: clients.SourceRealmRoles},
 		{Claim: "resource_access", Source: clients.SourceResourceAccess},
-		{Claim: "preferred_username", Source: clients.SourceSubject, Prefix: "service-account-", For: clients.ForClients},
+		{Claim: "preferred_username", Source: clients.SourceSubject, Prefix: identity.ServiceAccountPrefix, For: clients.ForClients},
 		{Claim: "preferred_username", Source: "username", Targets: bothTokens},
 		{Claim: "name", Source: "name", Targets: bothTokens},
 		{Claim: "given_name", Source: "given_name", Targets: bothTokens},

@@ -17,6 +17,28 @@ func readsSubject(source string) bool {
 	return source != "" && !isInToken && !strings.HasPrefix(source, clients.ClientSource)
 }
 
+// readsRoles reports whether a source reads the roles of the token's subject.
+func readsRoles(source string) bool {
+	return source == sourceRoles || strings.HasPrefix(source, keycloakSources)
+}
+
+// NamedRoles returns the roles of a user or a workload that the claims of the access token name. A role can repeat.
+func (t *Token) NamedRoles() (named []string) {
+	for _, rule := range t.rulesFor(clients.InAccessToken) {
+		if !readsRoles(rule.GetSource()) || t.isWithheld(rule) || t.holderFor(rule) == nil {
+			continue
+		}
+		for _, role := range t.View.RolesOf(t.User) {
+			probe := *t
+			probe.User = &state.User{Tenant: t.Tenant.GetId(), Roles: []string{role}}
+			if probe.valueOf(rule) != "" {
+				named = append(named, role)
+			}
+		}
+	}
+	return named
+}
+
 // valueOf returns the JSON that a rule gives, or "" if there is none.
 func (t *Token) valueOf(rule *state.ClaimRule) string {
 	if rule.GetValue() != "" {
@@ -24,10 +46,14 @@ func (t *Token) valueOf(rule *state.ClaimRule) string {
 	}
 	value := t.read(rule)
 	isKeycloak := strings.HasPrefix(rule.GetSource(), keycloakSources)
-	if value == "" || !isKeycloak && !clients.HasSteps(rule) {
+	isPlain := !isKeycloak && !clients.HasSteps(rule) && !t.readsSourceNames(rule)
+	if value == "" || isPlain {
 		return value
 	}
 	items := splitList(value)
+	if t.readsSourceNames(rule) {
+		items = t.dropImpostors(rule, items)
+	}
 	if only := rule.GetOnly(); len(only) > 0 {
 		items = slices.DeleteFunc(items, func(item string) bool { return !slices.Contains(only, unquote(item)) })
 	}

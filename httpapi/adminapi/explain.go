@@ -217,6 +217,9 @@ func (q *explainQuery) checkAPIRules(v *state.View, c *verify.Claims, bound bool
 	if bound {
 		e = e.withDetail("it is bound to a key or a certificate, and is accepted only with proof of possession")
 	}
+	if v.IsSuspendedAt(q.tenant, q.manager.ID, c.ClientID) {
+		return q.explainRefusal(gateway.Revoked).withDetail("its client's application is suspended; give that an owner or a group")
+	}
 	check := match.AudienceCheck{
 		Tenant: q.tenant, API: q.api, Gateway: q.Audience, Manager: q.manager, ClientID: c.StatedClient(), Audience: c.Audience,
 	}

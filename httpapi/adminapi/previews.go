@@ -45,6 +45,8 @@ type revocationImpact struct {
 	RefreshTokens int       `json:"refresh_tokens"`
 	Complete      bool      `json:"complete"` // false: there may be more
 	endings
+	// Suspends lists the applications that disabling or deleting the user would suspend. A revocation does not.
+	Suspends *nameCount `json:"suspends,omitempty"`
 
 	r     *request
 	limit int // maximum number of sessions and refresh tokens to scan
@@ -165,10 +167,29 @@ func (a *api) previewRevocation(r *request) error {
 	if err != nil {
 		return err
 	}
-	if err := a.countAffected(x, t, n); err != nil {
+	if err := errors.Join(a.countAffected(x, t, n), x.addSuspended(n.user)); err != nil {
 		return err
 	}
 	return r.writeJSON(fasthttp.StatusOK, x)
+}
+
+// addSuspended counts the applications that have only this user, who may be nil, to answer for them.
+func (x *revocationImpact) addSuspended(u *state.User) error {
+	if u == nil {
+		return nil
+	}
+	ids, err := x.r.view.ApplicationsHeldBy(x.r.tenant, state.HeldByOwner(u.GetId()), "", x.limit)
+	for _, id := range ids {
+		app, err := x.r.view.Application(x.r.tenant, id)
+		if err != nil && !errors.Is(err, state.ErrNotFound) {
+			return err
+		}
+		if err == nil && len(app.GetGroups()) == 0 && !app.GetSuspended() {
+			x.Suspends = cmp.Or(x.Suspends, &nameCount{seen: map[string]bool{}})
+			x.Suspends.add(id, app.GetName)
+		}
+	}
+	return err
 }
 
 func (a *api) countAffected(x *revocationImpact, t *tokens.Target, n *resolvedTarget) error {

@@ -238,6 +238,7 @@ func (a *api) patchUser(r *request) error {
 		if err := r.decodePatched(identity.ProfileOf(u), patch, p); err != nil {
 			return nil, err
 		}
+		p.KeepsStatus = patch["enabled"] == nil
 		// A changed email address or phone number is unverified, unless the patch says otherwise.
 		if _, ok := patch["email_verified"]; !ok && p.Email != u.GetEmail() {
 			p.EmailVerified = false
@@ -263,7 +264,7 @@ func (a *api) setPassword(r *request) error {
 	}
 	return a.changeUser(r, func(u *state.User) (*identity.Profile, error) {
 		p := identity.ProfileOf(u)
-		p.Password, p.MustChange = in.Password, in.MustChange
+		p.Password, p.MustChange, p.KeepsStatus = in.Password, in.MustChange, true
 		return p, nil
 	})
 }

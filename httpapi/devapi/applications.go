@@ -17,13 +17,14 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 )
 
 func (a *api) applicationEndpoints() []endpoint {
 	return []endpoint{
 		{method: "POST", path: Path, serve: a.createApplication},
-		{method: "GET", path: Path, query: []string{"limit", "cursor", "search"}, serve: a.listApplications},
+		{method: "GET", path: Path, query: []string{"limit", "cursor", "search", "suspended"}, serve: a.listApplications},
 		{method: "GET", path: applicationPath, serve: a.getApplication},
 		{method: "PUT", path: applicationPath, serve: a.putApplication},
 		{method: "PATCH", path: applicationPath, serve: a.patchApplication},
@@ -62,6 +63,7 @@ type applicationLine struct {
 	ID string `json:"id"`
 	application
 	OwnerName  string      `json:"owner_name,omitempty"` // the owner's username, for display
+	Suspended  bool        `json:"suspended,omitempty"`  // it has no enabled owner and no group
 	Shares     []shareLine `json:"shares,omitempty"`
 	Tenant     string      `json:"owner_tenant,omitempty"` // set if another tenant shares the application
 	Share      string      `json:"share,omitempty"`        // state of that share
@@ -104,7 +106,7 @@ func (r *request) offerOf(a *state.Application) (*offer, uint64) {
 func (r *request) applicationLineOf(a *state.Application) applicationLine {
 	l := applicationLine{
 		ID: a.GetId(), application: application{Name: a.GetName(), Description: a.GetDescription()},
-		CreatedAt: a.GetCreatedAt() / 1000, UpdatedAt: a.GetUpdatedAt() / 1000, Generation: a.GetGeneration(),
+		CreatedAt: a.GetCreatedAt() / 1000, UpdatedAt: a.GetUpdatedAt() / 1000, Generation: a.GetGeneration(), Suspended: a.GetSuspended(),
 	}
 	if a.GetTenant() != r.developer.Tenant { // hide the owning tenant's private fields
 		l.Tenant = a.GetTenant()
@@ -202,6 +204,13 @@ func (a *api) listApplications(r *request) error {
 		},
 		Cursor: r.developer.CursorOf,
 		Names:  func(app *state.Application) []string { return []string{app.GetId(), app.GetName()} },
+	}
+	switch r.query.Get("suspended") {
+	case "", "false":
+	case "true":
+		list.Filter = (*state.Application).GetSuspended
+	default:
+		return validation.Errorf("suspended", "must be true or false")
 	}
 	found, err := list.QueryPage(r.view, a.Cursors, "applications/"+r.developer.Tenant+"/"+r.developer.Owner, r.query)
 	if err != nil {

@@ -167,7 +167,7 @@ func (a *api) developerOf(v *state.View, tenant string, c *access.Caller) (*appl
 		return d, nil
 	}
 	if c.Kind == verify.PrincipalClient && c.Token.Subject == c.Token.ClientID { // a client that manages its own applications
-		d.Owner = "client " + c.Token.ClientID
+		d.Owner = state.ClientOwner + c.Token.ClientID
 		return d, nil
 	}
 	user := c.User

@@ -64,6 +64,7 @@ type (
 		Portal            string // link to the portal, if the tenant has one
 		Done              string // selects the confirmation message
 		HasPassword       bool
+		CanPassword       bool
 		PasswordChanged   instant
 		Email             emailLine
 		Sessions          accountList[sessionLine]
@@ -188,8 +189,9 @@ func (p *pages) handleAccount(x *pageRequest, login authorize.CurrentLogin) erro
 	m := &accountPage{
 		Base: x.tenantPath(AccountPath), Token: x.csrfToken(login.Session), User: login.User.GetUsername(), Done: x.form.Get("done"),
 		HasPassword: login.User.GetPassword() != "", PasswordChanged: instant(login.User.GetPasswordChangedAt()),
-		Name:  cmp.Or(login.User.GetName(), strings.TrimSpace(login.User.GetGivenName()+" "+login.User.GetFamilyName())),
-		Email: x.describeEmail(login.User), Logout: x.tenantPath(LogoutPath),
+		CanPassword: !login.User.HasMaster(),
+		Name:        cmp.Or(login.User.GetName(), strings.TrimSpace(login.User.GetGivenName()+" "+login.User.GetFamilyName())),
+		Email:       x.describeEmail(login.User), Logout: x.tenantPath(LogoutPath),
 	}
 	if c, ok := x.view.Client(x.tenant, oauth.PortalClient); ok && !c.GetDisabled() {
 		m.Portal = x.tenantPath("/portal")

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"html/template"
 	"net/url"
+	"slices"
 
 	"github.com/valyala/fasthttp"
 
@@ -221,8 +222,13 @@ func (p *pages) removeFactor(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
-	if _, err := x.requireFactors(login.User); err != nil {
+	factors, err := x.requireFactors(login.User)
+	if err != nil {
 		return err
+	}
+	isPasskey := slices.ContainsFunc(factors.Passkeys, func(c *state.Credential) bool { return c.GetId() == id })
+	if !isPasskey && id != factors.TOTP.GetId() && id != factors.Recovery.GetId() { // a linked account has rules of its own
+		return x.redirectToAccount()
 	}
 	if err := p.Factors.Remove(x.ctx, x.view, login.User, id); err != nil && !errors.Is(err, command.NotFound) {
 		return err
@@ -230,8 +236,14 @@ func (p *pages) removeFactor(x *pageRequest) error {
 	return x.redirectToAccount()
 }
 
+var errNoPasswordHere = oauth.AccessDenied.With("the user signs in at a directory or an identity provider, and has no password here").
+	ShownAs("refusal.provider_account")
+
 // showPassword handles GET /account/password, which shows the change password form.
 func (p *pages) showPassword(x *pageRequest, login authorize.CurrentLogin) error {
+	if login.User.HasMaster() {
+		return errNoPasswordHere
+	}
 	return x.renderPassword(login, "")
 }
 
@@ -246,6 +258,9 @@ func (x *pageRequest) renderPassword(login authorize.CurrentLogin, errKey string
 // this browser.
 func (p *pages) changePassword(x *pageRequest, login authorize.CurrentLogin) error {
 	user := login.User
+	if user.HasMaster() {
+		return errNoPasswordHere
+	}
 	if user.GetPassword() != "" {
 		browser, err := p.Browsers.BrowserID(x.view, x.tenant, x.readCookie(knownCookie), user.GetUsername())
 		if err != nil {

@@ -27,6 +27,9 @@ type (
 
 // listLinkedAccounts adds the user's linked external accounts, and the providers available for linking, to m.
 func (x *pageRequest) listLinkedAccounts(m *accountPage, user *state.User) error {
+	if identity.NeedsExternalLogin(x.view, user) {
+		return nil
+	}
 	have, err := x.p.Federation.LinkedAccounts(x.view, user)
 	if err != nil {
 		return err
@@ -37,9 +40,6 @@ func (x *pageRequest) listLinkedAccounts(m *accountPage, user *state.User) error
 			name = providerName(p)
 		}
 		m.Elsewhere = append(m.Elsewhere, linkedAccount{c.GetId(), name, instant(c.GetCreatedAt())})
-	}
-	if identity.NeedsExternalLogin(x.view, user) {
-		return nil
 	}
 	for _, p := range x.p.Federation.OfferedProviders(x.view, x.tenant, "") {
 		query := url.Values{"provider": {p.GetName()}}
@@ -84,7 +84,7 @@ func (x *pageRequest) finishConnect(a *federation.ExternalLogin) error {
 	if login.Session == nil {
 		return oauth.InvalidRequest.With("you have signed out meanwhile; sign in, and connect the account again").ShownAs("refusal.signed_out_connect")
 	}
-	if err := x.p.Federation.LinkAccount(x.ctx, login.User, a); err != nil {
+	if err := x.p.Federation.LinkAccount(x.ctx, x.view, login.User, a); err != nil {
 		return err
 	}
 	return x.redirectToAccount()

@@ -2,13 +2,10 @@ package federation
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -38,7 +35,7 @@ func (l *Broker) ResolveUser(ctx context.Context, v *state.View, a *ExternalLogi
 
 func (l *Broker) resolveAccount(ctx context.Context, v *state.View, a *ExternalLogin, provision bool) (*state.User, error) {
 	p := a.Provider
-	if user, err := l.linkedUser(v, p, a.externalID); err != nil || user != nil && !identity.NeedsExternalLogin(v, user) {
+	if user, err := l.linkedUser(v, p, a.externalID); err != nil || user != nil && maySignInAt(v, user, p) {
 		return user, err
 	}
 	person := l.mapUser(a)
@@ -60,7 +57,7 @@ func (l *Broker) resolveAccount(ctx context.Context, v *state.View, a *ExternalL
 
 // linkedUser returns the user linked to the provider's subject, or nil.
 func (l *Broker) linkedUser(v *state.View, p *state.IdentityProvider, subject string) (*state.User, error) {
-	id, err := v.UserByPasskey(p.GetTenant(), linkID(p.GetId(), subject))
+	id, err := v.UserByPasskey(p.GetTenant(), state.LinkedAccountID(p.GetId(), subject))
 	if err == nil && id != "" {
 		var user *state.User
 		if user, err = v.User(p.GetTenant(), id); err == nil {
@@ -90,7 +87,9 @@ func (l *Broker) byEmail(v *state.View, a *ExternalLogin, person *identity.Exter
 		return nil, nil
 	case err != nil:
 		return nil, err
-	case user.GetStore() != "" || !user.GetEmailVerified() || !strings.EqualFold(user.GetEmail(), person.Email):
+	case user.GetStore() != "" || !maySignInAt(v, user, p):
+		return nil, nil
+	case !user.GetEmailVerified() || !strings.EqualFold(user.GetEmail(), person.Email):
 		return nil, nil
 	}
 	links, err := l.LinkedAccounts(v, user)
@@ -125,18 +124,23 @@ func (l *Broker) LinkedSubjects(v *state.View, user *state.User) (subjects []str
 	return subjects, err
 }
 
-// linkID returns the ID of the credential that links an external account to a user. The same account always
-// gives the same ID, so it cannot be linked to two users of a tenant.
-func linkID(provider, subject string) string {
-	sum := sha256.Sum256([]byte("external\x00" + strconv.Itoa(len(provider)) + ":" + provider + subject))
-	return "x" + base64.RawURLEncoding.EncodeToString(sum[:])
+// errMaster refuses a change to the links of an account that belongs to a provider.
+var errMaster = oauth.AccessDenied.With("your account belongs to an identity provider, so you cannot connect or remove other accounts").
+	ShownAs("refusal.provider_account")
+
+// maySignInAt reports whether a link at the provider p may lead to the user.
+func maySignInAt(v *state.View, user *state.User, p *state.IdentityProvider) bool {
+	return !identity.NeedsExternalLogin(v, user) || user.GetScim().GetProvider() == p.GetName()
 }
 
 // LinkAccount links an external account to user so they can sign in with it. The user must have requested the
 // link and freshly authenticated at the provider.
-func (l *Broker) LinkAccount(ctx context.Context, user *state.User, a *ExternalLogin) error {
+func (l *Broker) LinkAccount(ctx context.Context, v *state.View, user *state.User, a *ExternalLogin) error {
 	if a.Link == "" || a.Link != user.GetId() {
 		return errLoginState
+	}
+	if identity.NeedsExternalLogin(v, user) {
+		return errMaster
 	}
 	if !a.Fresh {
 		if a.AuthTime == 0 {
@@ -161,9 +165,12 @@ func (l *Broker) storeLink(ctx context.Context, user *state.User, a *ExternalLog
 		return err
 	}
 	result, err := l.cfg.Propose(ctx, &command.PutCredential{Credential: &state.Credential{
-		Tenant: user.GetTenant(), User: user.GetId(), Id: linkID(p.GetId(), a.externalID), Kind: state.KindExternal,
+		Tenant: user.GetTenant(), User: user.GetId(), Id: state.LinkedAccountID(p.GetId(), a.externalID), Kind: state.KindExternal,
 		Name: p.GetName(), Public: account,
-	}})
+	}, UserGeneration: user.GetGeneration()})
+	if err == nil && result.Reject == command.Stale { // the names that led to her may have changed
+		return errLoginState
+	}
 	if err == nil && result.Reject != command.Exists {
 		err = result.Err()
 	}
@@ -181,6 +188,9 @@ func (l *Broker) LinkedAccounts(v *state.View, user *state.User) ([]*state.Crede
 
 // UnlinkAccount removes one of the user's linked external accounts.
 func (l *Broker) UnlinkAccount(ctx context.Context, v *state.View, user *state.User, id string) error {
+	if identity.NeedsExternalLogin(v, user) {
+		return errMaster
+	}
 	all, err := l.LinkedAccounts(v, user)
 	if err != nil || !slices.ContainsFunc(all, func(c *state.Credential) bool { return c.GetId() == id }) {
 		return err
@@ -255,7 +265,7 @@ func (l *Broker) mapUser(a *ExternalLogin) *identity.ExternalUser {
 		subject = a.externalID
 	}
 	// Use the first candidate that is a valid user name. The last is always valid.
-	for _, name := range []string{username, address, subject, linkID(p.GetId(), a.externalID)} {
+	for _, name := range []string{username, address, subject, state.LinkedAccountID(p.GetId(), a.externalID)} {
 		out.Username = p.GetName() + "/" + name
 		if _, err := identity.FoldName(out.Username); name != "" && err == nil {
 			break

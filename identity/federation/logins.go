@@ -164,18 +164,10 @@ func (l *Logins) findAccounts(v *state.View, p *state.IdentityProvider, s Signal
 func (l *Logins) switchAccount(ctx context.Context, v *state.View, a *state.ProviderAccount, c *command.SwitchProviderAccount) error {
 	user, err := v.User(a.GetTenant(), a.GetUser())
 	if err == nil && user.GetStore() != a.GetProvider() {
-		_, err = v.Credential(a.GetTenant(), a.GetUser(), linkID(a.GetProvider(), a.GetExternalId()))
+		_, err = v.Credential(a.GetTenant(), a.GetUser(), state.LinkedAccountID(a.GetProvider(), a.GetExternalId()))
 	}
 	if err != nil {
 		return ignoreMissing(err)
-	}
-	if !c.GetDisabled() { // SCIM may have deactivated her meanwhile, which leaves no trace on a disabled user
-		p, _ := v.IdentityProviderByID(a.GetTenant(), a.GetProvider())
-		sources, err := v.ScimSources(a.GetTenant())
-		isTied := slices.ContainsFunc(sources, func(s *state.ScimSource) bool { return s.GetIdentityProvider() == p.GetName() })
-		if err != nil || isTied || user.GetScim() != nil {
-			return err
-		}
 	}
 	c.Tenant, c.User = a.GetTenant(), a.GetUser()
 	c.Provider, c.Subject = a.GetProvider(), a.GetSubject()

@@ -69,11 +69,9 @@ func (l *Broker) findSCIMUser(v *state.View, source *state.ScimSource, person *i
 		return nil, err
 	}
 	user := users[0]
-	// The source has chosen the externalId of an adopted administrator after she became one.
-	isAdoptedAdmin := user.GetScim().GetAdopted() && v.IsAdministrator(user)
 	subjects, err := l.SubjectsAt(v, user, person.Store)
-	isTaken := user.GetStore() != "" || len(subjects) > 0 || user.GetDisabled()
-	if err != nil || isTaken || isAdoptedAdmin {
+	isFree := user.GetScim().GetProvider() != "" && len(subjects) == 0 && !user.GetDisabled()
+	if err != nil || !isFree {
 		return nil, err
 	}
 	return user, nil

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -63,7 +64,10 @@ func (s userStore) findAdoptable(doc Object) (_ *state.User, err error) {
 // needsOtherName reports whether the account u cannot have its userName as its name, although the source must be able
 // to provision the person. Otherwise it could never end her access.
 func (s userStore) needsOtherName(u *state.User, name string) bool {
-	_, err := identity.FoldName(name)
+	key, err := identity.FoldName(name)
+	if strings.HasPrefix(key, identity.ServiceAccountPrefix) || identity.IsInDomain(s.View, u.GetTenant(), key) {
+		return true // it would stand for a client, or for a user of a directory or provider
+	}
 	owner := s.findByName(name)
 	isTaken := owner != nil && owner.GetId() != u.GetId()
 	return err != nil || isTaken && s.findAtProvider(name) != nil
@@ -110,12 +114,10 @@ func (s userStore) takesHeldIdentity(old, next *state.ScimUser) (bool, error) {
 func (s userStore) updateOtherAccounts(ctx context.Context, u *state.User) error {
 	accounts, err := s.findOtherAccounts(u)
 	for _, account := range accounts {
-		switch {
-		case err != nil || account.GetScim() != nil:
-		case u.GetDisabled() && !account.GetDisabled():
-			err = s.cfg.Users.DeactivateWith(ctx, account, u.GetId())
-		case !u.GetDisabled() && account.GetDeactivatedWith() == u.GetId() && !s.View.IsAdministrator(account):
-			err = s.cfg.Users.DeactivateWith(ctx, account, "")
+		isDue := account.GetScim() == nil && account.IsDisabledBy(state.ByScim+u.GetId()) != u.GetDisabled()
+		mayChange := u.GetDisabled() || !s.View.IsAdministrator(account)
+		if err == nil && isDue && mayChange {
+			err = s.cfg.Users.DeactivateWith(ctx, account, u.GetId(), u.GetDisabled())
 		}
 	}
 	if errors.Is(err, command.NotFound) {
@@ -133,7 +135,7 @@ func (s userStore) findOtherAccounts(u *state.User) (accounts []*state.User, err
 	subjects := []string{u.GetScim().GetExternalId(), u.GetScim().GetUserName()}
 	isHers := func(hash string) bool { return slices.Contains(u.GetScim().GetKnownAs(), hash) }
 	err = s.View.EachUserOfStore(u.GetTenant(), p.GetId(), func(account *state.User) error {
-		if account.GetDeactivatedWith() == u.GetId() || slices.ContainsFunc(identity.AccountKnownAs(account), isHers) {
+		if account.IsDisabledBy(state.ByScim+u.GetId()) || slices.ContainsFunc(identity.AccountKnownAs(account), isHers) {
 			accounts = append(accounts, account)
 		}
 		return nil

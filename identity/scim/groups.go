@@ -11,6 +11,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity"
 )
 
 // maxMemberChanges limits the members that one request adds and removes, so that its command fits the log.
@@ -75,7 +76,7 @@ func (s groupStore) create(ctx context.Context, doc Object) (string, error) {
 	id, name := rand.Text(), textOf(doc["displayName"])
 	old, _ := s.View.Group(s.Source.GetTenant(), name)
 	administers := s.View.IsAdministrator(&state.User{Tenant: s.Source.GetTenant(), Groups: []string{name}})
-	if !s.Source.GetAdoptExisting() || old.GetScim() != nil || administers {
+	if isAdoptable := old != nil && old.GetScim() == nil && !administers; !s.Source.GetAdoptExisting() || !isAdoptable {
 		if err := s.checkUnused(name); err != nil {
 			return "", err
 		}
@@ -118,7 +119,10 @@ func (s groupStore) isNamed(name string) (bool, error) {
 // checkUnused keeps a source from gaining access by its choice of a name.
 func (s groupStore) checkUnused(name string) error {
 	isNamed, err := s.isNamed(name)
-	if _, exists := s.View.Group(s.Source.GetTenant(), name); exists || isNamed {
+	looksTaken := slices.ContainsFunc(s.View.Groups(s.Source.GetTenant()), func(g *state.Group) bool {
+		return g.GetName() == name || strings.EqualFold(g.GetName(), name) && g.GetScim().GetSource() != s.Source.GetName()
+	})
+	if looksTaken || isNamed || identity.IsInDomain(s.View, s.Source.GetTenant(), name) {
 		return errGroupTaken
 	}
 	return err

@@ -17,7 +17,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/internal/validation"
 )
 
 // Limits of a user.
@@ -109,10 +108,6 @@ func (s userStore) create(ctx context.Context, doc Object) (string, error) {
 		delete(doc, "password") // Okta sends a random one with every new user
 	}
 	u, err := s.write(ctx, cmp.Or(account, &state.User{Tenant: s.Source.GetTenant()}), doc)
-	if bad, ok := errors.AsType[*validation.FieldError](err); ok && bad.Field == "password" && s.provider() != nil {
-		delete(doc, "password") // Okta's is too short, and she needs none
-		return s.create(ctx, doc)
-	}
 	return u.GetId(), err
 }
 
@@ -164,11 +159,12 @@ func (s userStore) write(ctx context.Context, old *state.User, doc Object) (*sta
 	if isHeld, err := s.takesHeldIdentity(old.GetScim(), next.GetScim()); err != nil {
 		return nil, err
 	} else if isHeld {
-		next.Disabled, next.DeactivatedWith = true, ""
+		next.SetDisabledBy(state.ByAdministrator, true)
 	}
 	profile := s.profileOf(next, before, doc)
 	profile.Password = password
-	if !proto.Equal(old, next) || password != "" || *profile.Enabled == old.GetDisabled() {
+	changesStatus := profile.Enabled != nil && *profile.Enabled == old.IsDisabledBy(state.ByScim+old.GetId())
+	if !proto.Equal(old, next) || password != "" || changesStatus {
 		next, err = s.cfg.Users.StoreFromSCIM(ctx, s.View, next, profile)
 	}
 	wasInactive := before["active"] == false || old.GetDisabled()
@@ -186,11 +182,14 @@ func (s userStore) write(ctx context.Context, old *state.User, doc Object) (*sta
 // protectSignIn refuses the changes with which a source could take over an account. A deactivation must succeed, so
 // there it takes them out of doc.
 func (s userStore) protectSignIn(old *state.User, before, doc Object) error {
+	if old.HasMaster() || s.Source.GetIdentityProvider() != "" { // she has none here, but Okta sends one for everybody
+		delete(doc, "password")
+	}
 	if old.GetScim() == nil {
 		return nil
 	}
 	deactivates, isAdmin := doc["active"] == false, s.View.IsAdministrator(old)
-	if deactivates || old.GetStore() != "" {
+	if deactivates {
 		delete(doc, "password")
 	}
 	keepsNames := doc["userName"] == before["userName"] && doc["externalId"] == before["externalId"]
@@ -225,7 +224,8 @@ func (s userStore) describe(old *state.User, doc Object) (*state.ScimUser, error
 	name := textOf(doc["userName"])
 	u := &state.ScimUser{
 		Source: s.Source.GetName(), UserName: name, Key: identity.SCIMKey(name), ExternalId: textOf(doc["externalId"]), Document: document,
-		Adopted: old.GetScim().GetAdopted() || old.GetId() != "" && old.GetScim() == nil,
+		Adopted:  old.GetScim().GetAdopted() || old.GetId() != "" && old.GetScim() == nil,
+		Provider: old.GetScim().GetProvider(),
 	}
 	u.KnownAs, err = s.knownAs(old, doc)
 	return u, err
@@ -248,8 +248,8 @@ func (s userStore) profileOf(u *state.User, before, doc Object) *identity.Profil
 	follow(&p.GivenName, func(d Object) string { return textOf(objectOf(d["name"])["givenName"]) })
 	follow(&p.FamilyName, func(d Object) string { return textOf(objectOf(d["name"])["familyName"]) })
 	follow(&p.Locale, func(d Object) string { return cmp.Or(textOf(d["locale"]), textOf(d["preferredLanguage"])) })
-	mayEnable := u.GetDeactivatedWith() == u.GetId() && u.GetId() != "" && !isAdmin
-	if active, ok := doc["active"].(bool); ok && (!active || mayEnable) {
+	p.Enabled = nil
+	if active, ok := doc["active"].(bool); ok && (!active || !isAdmin) {
 		p.Enabled = &active
 	}
 	if isAdmin || u.GetScim().GetAdopted() {

@@ -3205,7 +3205,10 @@ type RevocationPreview struct {
 	RefreshTokens int `json:"refresh_tokens"`
 
 	// Sessions The user's sessions that would end
-	Sessions int      `json:"sessions"`
+	Sessions int `json:"sessions"`
+
+	// Suspends For a user, the applications that disabling or deleting her would suspend. Omitted if there are none. A revocation suspends nothing
+	Suspends Party    `json:"suspends,omitzero"`
 	Users    Party    `json:"users"`
 	Warnings []string `json:"warnings,omitzero"`
 }

@@ -464,6 +464,9 @@ func (g *Gateway) authorizeRequest(e *entry, v *view, u *resolvedRequest) *Refus
 	if m.Own && m.Tenant != u.tenant && !u.open {
 		return newRefusal(UnknownIssuer) // the subject belongs to another tenant
 	}
+	if v.keys.table.IsSuspended(u.tenant, m, e.identity.ClientID) {
+		return newRefusal(Revoked)
+	}
 	if !v.keys.table.AcceptsAudience(match.AudienceCheck{
 		Tenant: u.tenant, API: u.api, Gateway: g.cfg.Audience, Manager: m, ClientID: e.claims.statedClient, Audience: e.identity.Audience,
 	}) {

@@ -32,9 +32,12 @@ type Subscriber struct {
 	Application string   `json:"application,omitempty"` // of a client
 	Audiences   []string `json:"audiences,omitempty"`   // that an administrator has assigned to a client
 	Roles       []string `json:"roles,omitempty"`       // of an application's owner
+	Suspended   bool     `json:"suspended,omitempty"`   // the client is another key manager's, and its application is suspended
 }
 
-func (s *Subscriber) isEmpty() bool { return s.Application == "" && len(s.Audiences)+len(s.Roles) == 0 }
+func (s *Subscriber) isEmpty() bool {
+	return s.Application == "" && len(s.Audiences)+len(s.Roles) == 0 && !s.Suspended
+}
 
 // Caller holds the claims of a valid token that decide about its subscription.
 type Caller struct {
@@ -69,6 +72,13 @@ func (t *Table) CheckSubscription(a *API, m *Manager, c Caller) Verdict {
 		return RoleUnchecked
 	}
 	return Allowed
+}
+
+// IsSuspended reports whether a client of the key manager m belongs to a suspended application of the tenant. Another key
+// manager goes on issuing tokens to such a client, which no revocation covers.
+func (t *Table) IsSuspended(tenant string, m *Manager, client string) bool {
+	var digits [20]byte
+	return !m.Own && t.findSubscriber(tenant, strconv.AppendUint(digits[:0], m.ID, 10), client).Suspended
 }
 
 func (t *Table) admitsClient(a *API, client *Subscriber) bool {

@@ -134,7 +134,7 @@ func userEffects(old, next *state.User, expect uint64) Effect {
 	if old.GetMustChangePassword() && !next.GetMustChangePassword() {
 		effects |= Passwords
 	}
-	if old != nil && old.GetDisabled() != next.GetDisabled() {
+	if old != nil && (old.GetDisabled() != next.GetDisabled() || !slices.Equal(old.GetDisabledBy(), next.GetDisabledBy())) {
 		effects |= Accounts
 	}
 	isNewAddress := old != nil && old.GetEmail() != next.GetEmail() // invitations go to unverified addresses too
@@ -144,9 +144,6 @@ func userEffects(old, next *state.User, expect uint64) Effect {
 	directory := old.GetStore() != next.GetStore() || old.GetStoreUser() != next.GetStoreUser()
 	changesIdentity := email || phone || name
 	dropsFactor := old.GetSecondFactor() && !next.GetSecondFactor()
-	if old.GetExposedToScim() && !next.GetExposedToScim() { // her credentials go, and her withheld roles begin to work
-		effects |= Factors | Roles
-	}
 	if changesIdentity || directory || dropsFactor {
 		effects |= Factors
 	}

@@ -1,17 +1,19 @@
 package authz
 
 import (
+	"strings"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
 // The fields of a user that a SCIM source may change.
 var (
-	scimStatusFields  = newFieldSet("disabled", "deactivated_with", "email_key")
+	scimStatusFields  = newFieldSet("disabled", "disabled_by", "email_key")
 	scimProfileFields = newFieldSet("scim", "name", "given_name", "family_name", "locale")
 	scimSignInFields  = newFieldSet(
 		"tenant", "id", "username", "key", "email", "email_verified", "phone_number", "phone_number_verified",
-		"password", "password_changed_at", "reset_hash", "reset_until", "link_version", "exposed_to_scim",
+		"password", "password_changed_at", "reset_hash", "reset_until", "link_version",
 	)
 )
 
@@ -36,12 +38,11 @@ func mayProvision(v *state.View, source string, c command.Command) bool {
 
 func mayProvisionUser(v *state.View, source string, old, next *state.User) bool {
 	isAdmin := v.IsAdministrator(old)
-	enables := old.GetDisabled() && !next.GetDisabled()
-	if enables && (isAdmin || old.GetDeactivatedWith() == "") {
-		return false
-	}
-	if old.GetExposedToScim() && !next.GetExposedToScim() {
-		return false
+	for _, author := range old.GetDisabledBy() {
+		isLifted := !next.GetDisabled() || !next.IsDisabledBy(author)
+		if isLifted && (isAdmin || !strings.HasPrefix(author, state.ByScim)) {
+			return false
+		}
 	}
 	isOwn := next.GetScim().GetSource() == source && (old.GetScim() == nil || old.GetScim().GetSource() == source)
 	ownsSignIn := isOwn && !isAdmin && !next.GetScim().GetAdopted()

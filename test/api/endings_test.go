@@ -356,7 +356,7 @@ func newWorld(provider *fakeProvider, edge *gatewayFixture, idp *testsaml.Server
 	first := provider.login(object{"sub": w.id("ada"), "oid": w.id("ada")})
 	w.sid = text(first, "sid")
 	w.users = []string{text(first, "sub"), text(w.create("users", object{"username": w.id("pat"), "password": phrase}), "id")}
-	w.app = strings.TrimPrefix(w.createApp(w.id("Shop"), object{"owner": w.users[0]}), apps+"/")
+	w.app = strings.TrimPrefix(w.createApp(w.id("Shop"), object{"owner": w.users[0], "groups": []string{"team"}}), apps+"/")
 	w.agent = w.newAgent(w.id("agent"), w.users[0], nil)
 	code, own := oauth.GrantAuthorizationCode, oauth.GrantClientCredentials
 	for id, more := range map[string]object{

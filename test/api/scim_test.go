@@ -14,7 +14,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/apitest"
-	"github.com/keyraft/keyraft/test/testutil/testfactor"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
@@ -272,7 +271,7 @@ func TestSCIMMakesNoAdministrator(t *testing.T) {
 	assert.False(t, gets("keyraft:admin"), "through the name of a group")
 
 	s.admin.Expect(200, "PATCH", "/admin/v1/users/"+eve, `{"groups":["ops"]}`)
-	assert.True(t, gets("keyraft:admin"))
+	assert.False(t, gets("keyraft:admin"), "the source can set her password")
 	const address = `"emails":[{"value":"m@evil.example"}]`
 	for _, attribute := range []string{`"password":"another long password"`, address, `"userName":"x"`, `"externalId":"x"`} {
 		s.change(403, "/Users/"+eve, `{"op":"replace","value":{`+attribute+`}}`)
@@ -316,41 +315,11 @@ func TestSCIMPasswordAdministersNothingAfterAPromotion(t *testing.T) {
 		s.change(200, "/Users/"+id, `{"op":"replace","path":"displayName","value":"Eve"}`)
 		assert.Equal(t, "invalid_scope", login(c.name, phrase, c.scope).JSON["error"], c.name)
 		assert.Equal(t, 200, login(c.name, phrase, "profile").Status, c.name)
-		assert.Contains(t, fmt.Sprint(s.account(id)["warnings"]), "keyraft user set-password", c.name)
-
-		reset := s.admin.Expect(200, "POST", "/admin/v1/users/"+id+"/password", `{"password":"one that only she knows"}`)
-		assert.Empty(t, reset.JSON["warnings"], c.name)
-		assert.Equal(t, 200, login(c.name, "one that only she knows", c.scope).Status, c.name)
+		assert.Contains(t, fmt.Sprint(s.account(id)["warnings"]), "cannot administer", c.name)
+		s.admin.Expect(200, "POST", "/admin/v1/users/"+id+"/password", `{"password":"one that only she knows"}`)
+		assert.Equal(t, "invalid_scope", login(c.name, "one that only she knows", c.scope).JSON["error"], c.name)
 		client.Expect(400, "POST", "/oauth2/token", newForm("grant_type", "refresh_token", "refresh_token", refresh))
 	}
-}
-
-func TestSCIMPasswordLeavesNoWayIntoAnAdministratorsAccount(t *testing.T) {
-	t.Parallel()
-	f := newFixture(t, namedIssuer)
-	s := newSCIMClient(&f.Client, "hr", `"trust_email":true`)
-	_, login := s.newPasswordLogin()
-	eve := s.addUser("eve", `"emails":[{"value":"m@evil.example"}]`)
-	s.change(200, "/Users/"+eve, `{"op":"replace","value":{`+scimPassword+`}}`)
-	path := "/admin/v1/users/" + eve
-	const changed = "another phrase of the source"
-	f.SubmitForm(t, f.Open(t, "/account"), "username", "eve", "password", phrase)
-	page := f.Open(t, "/account/password")
-	expectAccountPage(t, f.SubmitTo(t, page, "/account/password", "current", phrase, "new", changed, "again", changed))
-	f.Expect(200, "PATCH", path, `{"roles":["admin"]}`)
-	assert.Equal(t, "invalid_scope", login("eve", changed, "keyraft:admin").JSON["error"], "after a change on the account page")
-
-	page, key := f.Open(t, "/account/passkey"), &testfactor.Authenticator{Origin: namedIssuer}
-	expectAccountPage(t, f.SubmitTo(t, page, "/account/passkey", "answer", key.Create(t, page.FormTo(t, "/account/passkey").Data["options"])))
-	credentials := func() any { return f.Expect(200, "GET", path+"/credentials", nil).JSON["items"] }
-	f.Expect(200, "PATCH", path, `{"roles":[],"password":"one from the help desk"}`)
-	assert.Len(t, credentials(), 1, "an ordinary user keeps her second factor")
-	assert.Equal(t, true, s.account(eve)["email_verified"], "and her address")
-
-	f.Expect(200, "PATCH", path, `{"roles":["admin"],"password":"one that only she knows"}`)
-	assert.Empty(t, credentials())
-	assert.Nil(t, s.account(eve)["email_verified"], "no reset link may go there")
-	assert.Equal(t, 200, login("eve", "one that only she knows", "keyraft:admin").Status)
 }
 
 func TestSCIMCannotUndoAnAdministratorsDisabling(t *testing.T) {
@@ -468,13 +437,14 @@ func TestSCIMRefusesAMemberWithoutAValue(t *testing.T) {
 	assert.Equal(t, []string{ann}, s.collect(group, "members", "value"))
 }
 
-func TestSCIMDropsAPlaceholderPasswordOnlyWithAProvider(t *testing.T) {
+func TestSCIMDropsAPasswordOnlyWithAProvider(t *testing.T) {
 	t.Parallel()
 	const placeholder = `"password":"1mz050nq"`
 	s, _ := startSCIMWithProvider(t)
 	ann := s.addUser("ann", placeholder)
 	assert.Equal(t, false, s.account(ann)["has_password"])
-	s.Expect(400, "PUT", "/Users/"+ann, scimUser("ann", placeholder))
+	s.Expect(200, "PUT", "/Users/"+ann, scimUser("ann", scimPassword))
+	assert.Equal(t, false, s.account(ann)["has_password"])
 	newSCIMClient(s.admin, "other").Expect(400, "POST", "/Users", scimUser("bob", placeholder))
 }
 

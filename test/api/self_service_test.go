@@ -41,13 +41,13 @@ func TestAClientForUsersWithARole(t *testing.T) {
 	for _, form := range [][]string{
 		{"grant_type", "refresh_token", "refresh_token", text(tokens, "refresh_token")},
 		{"grant_type", "password", "username", "alice", "password", phrase},
-		{"grant_type", exchange, "subject_token", text(tokens, "access_token"), "subject_token_type", "urn:ietf:params:oauth:token-type:access_token"},
 		asWorkload(),
 	} {
 		if got := text(s.webToken(400, form...), "error_description"); got != want {
 			t.Errorf("%s: got %q, want %q", form[1], got, want)
 		}
 	}
+	assert.True(t, s.isRevoked(text(tokens, "access_token")))
 	s.webToken(200, "grant_type", "client_credentials")
 }
 
@@ -66,7 +66,7 @@ func TestAUserIsNoDeveloper(t *testing.T) {
 	assert.Equal(t, 200, status, "%v", answer)
 	s.patchUser("alice", object{"roles": []string{}})
 	status, answer = sendAsPortal(t, browser, "GET", apps, "")
-	assert.Equal(t, 403, status, "%v", answer)
+	assert.Equal(t, 401, status, "%v", answer)
 }
 
 func TestDevelopersGetOnlyOfferedScopes(t *testing.T) {

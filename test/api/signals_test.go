@@ -270,14 +270,20 @@ func TestDisabledAccountLosesAgentsAndAPIKeys(t *testing.T) {
 	assert.Contains(t, f.Await(200, "GET", "/admin/v1/audit", nil).Body, "identity provider corp")
 }
 
-func TestProviderEnablesNobodyWhomSCIMMayHaveDeactivated(t *testing.T) {
+func TestProviderLiftsOnlyItsOwnDisabling(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, nil)
-	f.create("scim-sources", object{"name": "hr", "identity_provider": "corp"})
+	s := newSCIMClient(&f.Client, "hr", `"identity_provider":"corp"`)
 	online, _ := f.loginAtCorp(nil)
+	id := subjectOf(t, online)
+	user, err := f.node.LocalView().User("default", id)
+	require.NoError(t, err)
 	f.pushEvent(202, f.event("k1", accountDisabled, nil))
+	require.Equal(t, id, s.addUser("ada", `"externalId":"`+user.GetStoreUser()+`"`, `"active":false`))
 	f.pushEvent(202, f.event("k1", accountEnabled, nil))
-	assert.Equal(t, false, f.Await(200, "GET", "/admin/v1/users/"+subjectOf(t, online), nil).JSON["enabled"])
+	assert.Equal(t, false, s.account(id)["enabled"], "the source has deactivated her too")
+	s.change(200, "/Users/"+id, scimActivate)
+	assert.Equal(t, true, s.account(id)["enabled"])
 }
 
 func TestPolledEventIsAcknowledgedOnlyAfterItsEffect(t *testing.T) {

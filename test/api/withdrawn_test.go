@@ -43,7 +43,7 @@ func TestDisabledOwnerLendsNoRole(t *testing.T) {
 	root.Expect(201, "POST", "/admin/v1/roles", `{"name":"buyer"}`)
 	root.Expect(201, "POST", "/admin/v1/scopes", `{"name":"pay","roles":["buyer"]}`)
 	bob := root.Expect(201, "POST", "/admin/v1/users", `{"username":"bob","roles":["buyer"]}`).Field("id")
-	app := root.createApp("Shop", map[string]any{"owner": bob})
+	app := root.createApp("Shop", map[string]any{"owner": bob, "groups": []string{"team"}})
 	client := root.As(keyAuth(root.Expect(201, "POST", app+"/keys", `{"key_type":"PRODUCTION","grant_types":["client_credentials"],"scopes":["pay"]}`).JSON))
 	const form = "grant_type=client_credentials&scope=pay"
 	client.Expect(200, "POST", "/oauth2/token", form)

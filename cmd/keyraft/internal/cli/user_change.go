@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"encoding/json"
+	"fmt"
 	"net/http"
 	"strings"
 
@@ -114,7 +116,11 @@ func newUserDeleteCommand(c console, dial dialer) *cobra.Command {
 		Example: "  keyraft user delete alice\n  keyraft user delete alice --yes",
 		Args:    requireArgs("USER"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := prompt.confirm(c, "Deleting "+typedArg(cmd, 0)+" revokes all their sessions and tokens. This cannot be undone."); err != nil {
+			consequence := "Deleting " + typedArg(cmd, 0) + " revokes all their sessions and tokens. This cannot be undone."
+			if prompt.isNeeded(c) {
+				consequence += describeSuspensions(cmd, dial, args[0])
+			}
+			if err := prompt.confirm(c, consequence); err != nil {
 				return err
 			}
 			call := admin.DeleteUser(args[0], nil)
@@ -123,4 +129,22 @@ func newUserDeleteCommand(c console, dial dialer) *cobra.Command {
 	}
 	prompt.add(cmd)
 	return cmd
+}
+
+// describeSuspensions returns a sentence on the applications that the user's departure would suspend. It is "" if there are
+// none, or if the server does not tell.
+func describeSuspensions(cmd *cobra.Command, dial dialer, user string) string {
+	api, err := dial(cmd)
+	if err != nil {
+		return ""
+	}
+	var preview struct {
+		Suspends admin.Party `json:"suspends"`
+	}
+	answer, err := api.send(cmd.Context(), admin.PreviewRevocation(admin.RevocationRequest{Subject: user}))
+	if err != nil || json.Unmarshal(answer, &preview) != nil || preview.Suspends.Count == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" It suspends their applications (%d) until somebody takes them over: %s.",
+		preview.Suspends.Count, oneLine(strings.Join(preview.Suspends.Names, ", ")))
 }

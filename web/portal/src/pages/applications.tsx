@@ -39,6 +39,7 @@ const All = () => {
   const [making, setMaking] = useState(false)
   return (
     <Page title={t('apps.title')} intro={t('apps.intro')} actions={<Button onClick={() => setMaking(true)}>{t('apps.new')}</Button>}>
+      <Suspended />
       <Listing of={['applications']} ask={(page, signal) => call('get', '/devportal/v1/applications', { query: page, signal })} search={t('common.search_names')} rowKey={(a) => a.id} sortBy={(a) => a.name} empty={t('apps.empty')} columns={[
         { head: t('common.name'), cell: (a) => <Anchor component={Link} href={at(a.id)}>{a.name}</Anchor> },
         { head: t('common.description'), cell: (a) => a.description ?? '' },
@@ -47,6 +48,21 @@ const All = () => {
       ]} />
       {making && <New onClose={() => setMaking(false)} done={(a) => go(at(a.id))} />}
     </Page>
+  )
+}
+
+/** Suspended lists any applications that wait for somebody to take them over. */
+const Suspended = () => {
+  const t = useText()
+  const list = useQuery({ queryKey: ['applications', 'suspended'], queryFn: ({ signal }) => call('get', '/devportal/v1/applications', { query: { suspended: true, limit: 50 }, signal }) })
+  if (!list.data?.items.length) return null
+  return (
+    <Section title={t('apps.suspended')} intro={t('apps.suspended_help')}>
+      <Rows rows={list.data.items} rowKey={(a) => a.id} columns={[
+        { head: t('common.name'), cell: (a) => <Anchor component={Link} href={at(a.id)}>{a.name}</Anchor> },
+        { head: t('apps.owner'), cell: (a) => (a.owner_tenant ? t('app.tenant', { tenant: a.owner_tenant }) : a.owner_name ?? a.owner ?? '') },
+      ]} />
+    </Section>
   )
 }
 
@@ -133,6 +149,7 @@ const Ours = ({ a }: { a: Application }) => {
   }
   return (
     <Page title={a.name} intro={a.description} actions={<Back />}>
+      {a.suspended && <Alert color="yellow" variant="light" role="status" title={t('apps.suspended')}>{t('apps.suspended_help')}</Alert>}
       <Section title={t('apps.keys')} intro={t('apps.keys_help')} actions={(
         <Group>
           {managers.data?.items.some((m) => m.out_of_band) && <Button size="xs" variant="default" onClick={() => setDialog('map')}>{t('apps.map')}</Button>}

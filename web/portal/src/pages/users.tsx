@@ -121,12 +121,15 @@ const One = ({ id }: { id: string }) => {
   const sessions = useQuery({ queryKey: ['users', id, 'sessions'], queryFn: ({ signal }) => call('get', '/admin/v1/users/{id}/sessions', { path, signal }) })
   const consents = useQuery({ queryKey: ['users', id, 'consents'], queryFn: ({ signal }) => call('get', '/admin/v1/users/{id}/consents', { path, signal }) })
   const factors = useQuery({ queryKey: ['users', id, 'credentials'], queryFn: ({ signal }) => call('get', '/admin/v1/users/{id}/credentials', { path, signal }) })
+  const leaving = useQuery({ queryKey: ['users', id, 'leaving'], queryFn: ({ signal }) => call('post', '/admin/v1/revocations/preview', { body: { subject: id }, signal }) })
   const change = useAct(({ enabled, ...query }: { enabled: boolean } & ReturnType<typeof sure>) => call('patch', '/admin/v1/users/{id}', { path, query, body: { enabled } }), lists)
   const unlock = useAct(() => unlocking(id), lists, undefined, 'users.unlocked')
   const reset = useAct(() => call('post', '/admin/v1/users/{id}/reset-link', { path }), lists, (r) => setLink(r.url))
   if (user.isPending) return <Loading />
   if (user.isError) return <Page title={id}><Failure error={user.error} /></Page>
   const u = user.data
+  const owned = leaving.data?.suspends
+  const suspends = owned ? t('users.suspends', { n: owned.count, names: owned.names.join(', ') }) : ''
   return (
     <Page title={u.name || u.username} intro={`${u.username} · ${u.id}`} actions={<Button component={Link} href="/users" variant="default">{t('common.back')}</Button>}>
       <Section title={t('common.status')}>
@@ -139,6 +142,7 @@ const One = ({ id }: { id: string }) => {
               <RevokeThese of={{ subject: id }} />
             </Group>
           </Group>
+          {suspends && <Text size="sm">{suspends}</Text>}
           {u.scim_source && <Text size="sm">{t('scim.managed', { source: u.scim_source })}</Text>}
           {u.locked_until && <Alert color="yellow" variant="light" role="status">{t('users.is_locked', { time: moment(t, u.locked_until) })}</Alert>}
           <Failure error={change.error ?? unlock.error ?? reset.error} />
@@ -176,7 +180,7 @@ const One = ({ id }: { id: string }) => {
           ]} />
         </Section>
       )}
-      <Group><Danger label={t('common.delete')} title={u.username} text={t('users.delete_help')} word={u.username} act={(query) => call('delete', '/admin/v1/users/{id}', { path, query })} changes={lists} done={() => go('/users')} /></Group>
+      <Group><Danger label={t('common.delete')} title={u.username} text={`${t('users.delete_help')} ${suspends}`.trim()} word={u.username} act={(query) => call('delete', '/admin/v1/users/{id}', { path, query })} changes={lists} done={() => go('/users')} /></Group>
       {link && <Once title={t('users.reset')} values={[{ label: t('users.reset_link'), value: link }]} onClose={() => setLink(undefined)} />}
     </Page>
   )

@@ -420,6 +420,8 @@ export const de: Record<string, string> = {
   'apps.delete_help': 'Die Anwendung verschwindet samt Zugangsdaten und API-Schlüsseln, und ihre Tokens werden sofort abgelehnt.',
   'apps.delete_key_help': 'Auch der Client beim Key-Manager verschwindet.',
   'apps.owner': 'Besitzer',
+  'apps.suspended': 'Ausgesetzt',
+  'apps.suspended_help': 'Eine Anwendung erhält keine Tokens, solange sie weder einen aktiven Besitzer noch eine Gruppe hat. Ein Administrator kann das in ihren Einstellungen ändern.',
   'apps.no_owner': 'die Verwaltung',
   'apps.groups': 'Geteilt mit Gruppen',
   'apps.groups_help': 'Ihre Mitglieder dürfen alles, was der Besitzer darf.',

@@ -31,6 +31,7 @@ export const identity = {
   'users.credentials': 'Second factors',
   'users.reset': 'Create password reset link',
   'users.reset_link': 'Password reset link',
+  'users.suspends': 'Disabling or deleting this user suspends their applications ({n}) until somebody takes them over: {names}.',
   'users.delete_help': 'This deletes the user with their sessions and consents, and revokes all their tokens.',
   'users.factor.totp': 'authenticator',
   'users.factor.passkey': 'passkey',

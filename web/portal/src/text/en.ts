@@ -419,6 +419,8 @@ export const en = {
   'apps.delete_help': 'This deletes the application with its credentials and API keys, and revokes its tokens.',
   'apps.delete_key_help': 'This also deletes the client at the key manager.',
   'apps.owner': 'Owner',
+  'apps.suspended': 'Suspended',
+  'apps.suspended_help': 'An application gets no tokens while it has no enabled owner and no group. An administrator can give it one in its settings.',
   'apps.no_owner': 'the administrators',
   'apps.groups': 'Shared with groups',
   'apps.groups_help': 'Members of these groups have the same permissions as the owner.',

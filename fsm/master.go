@@ -1,0 +1,116 @@
+package fsm
+
+import (
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// An account has one master (ADR 32). A user of a SCIM source that names an identity provider belongs to that provider: she
+// has no password here, and one link, which follows from the names that the source gives her.
+
+// settleMaster gives next, which replaces old, the provider of her source, and removes every other way to sign in. It
+// reports whether her logins must end, because they came from another master or another person.
+func (s step) settleMaster(old, next *state.User) (endsLogins bool, err error) {
+	if next.GetScim() == nil {
+		return false, nil
+	}
+	source, errSource := s.ScimSource(next.GetTenant(), next.GetScim().GetSource())
+	links, errLinks := s.CredentialsOf(next.GetTenant(), next.GetId())
+	if err := errors.Join(errSource, errLinks); err != nil {
+		return false, err
+	}
+	links = slices.DeleteFunc(links, func(c *state.Credential) bool { return c.GetKind() != state.KindExternal })
+	scim, before := next.GetScim(), old.GetScim()
+	scim.Provider = before.GetProvider()
+	if source != nil && next.GetStore() == "" {
+		scim.Provider = source.GetIdentityProvider()
+	}
+	provider, _ := s.IdentityProvider(next.GetTenant(), scim.GetProvider())
+	linkOf := func(u *state.ScimUser) string { return state.LinkedAccountID(provider.GetId(), u.GetExternalId()) }
+	isHerSubject := func(c *state.Credential) bool { return c.GetId() == linkOf(scim) }
+	// A source must not get an administrator's account by adopting it with a subject of its choice.
+	keepsHerOwn := scim.GetAdopted() && before.GetProvider() == "" && s.IsAdministrator(next)
+	if keepsHerOwn && !slices.ContainsFunc(links, isHerSubject) {
+		scim.Provider = ""
+	}
+	if scim.GetProvider() == "" {
+		return false, nil
+	}
+	next.Password, next.PasswordChangedAt, next.MustChangePassword = "", 0, false
+	next.ResetHash, next.ResetUntil = nil, 0
+	if scim.GetProvider() != before.GetProvider() {
+		for _, c := range links {
+			isHers := isHerSubject(c) || scim.GetAdopted() && c.GetName() == scim.GetProvider()
+			if !isHers {
+				s.DeleteCredential(c)
+			}
+		}
+		return old != nil, nil
+	}
+	hasLostItsName := func(c *state.Credential) bool {
+		return !isHerSubject(c) && (c.GetId() == linkOf(before) || scim.GetKey() != before.GetKey())
+	}
+	if !slices.ContainsFunc(links, hasLostItsName) {
+		return false, nil
+	}
+	return true, s.endAllMadeBy(next)
+}
+
+// endAllMadeBy ends what would outlast the logins of a user whose account passes to another person.
+func (s step) endAllMadeBy(u *state.User) error {
+	tenant := u.GetTenant()
+	ids, err := s.APIKeysHeldBy(tenant, state.HeldByOwner(u.GetId()), math.MaxInt)
+	for _, id := range ids {
+		k, err := s.APIKey(tenant, id)
+		if err == nil {
+			err = s.revokeAPIKey(k)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return errors.Join(err, s.stopAgentsOf(tenant, u.GetId()), s.DeleteCredentials(tenant, u.GetId()),
+		s.DeleteProviderRecords(tenant, u.GetId()))
+}
+
+// settleUsersOf applies settleMaster to the users of a source that is new, or names another provider now.
+func (s step) settleUsersOf(source *state.ScimSource) error {
+	ids, err := s.ScimUserIDs(source.GetTenant(), source.GetName(), state.ScimEverybody)
+	var until int64
+	for _, id := range ids {
+		u, err := s.User(source.GetTenant(), id)
+		if err != nil {
+			return err
+		}
+		if u.GetStore() != "" || u.GetScim().GetProvider() == source.GetIdentityProvider() {
+			continue
+		}
+		if until == 0 {
+			until = s.tokensEnd(source.GetTenant())
+		}
+		if _, err := s.runAndReview(&command.PutUser{User: u, Expect: u.GetGeneration(), RevokeUntil: until}); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+// tokensEnd returns when all tokens that the tenant has issued so far will have expired, in Unix seconds. It decodes every
+// client.
+func (s step) tokensEnd(tenant string) int64 {
+	return min(s.now/1000+s.LongestTenantLifetime(tenant), maxClock/1000)
+}
+
+// settleAuthors makes sure that a disabling has an author, and that only a disabled user has any.
+func settleAuthors(u *state.User) {
+	switch {
+	case !u.GetDisabled():
+		u.DisabledBy = nil
+	case len(u.GetDisabledBy()) == 0:
+		u.DisabledBy = []string{state.ByAdministrator}
+	}
+}

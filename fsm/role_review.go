@@ -1,0 +1,454 @@
+package fsm
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// Losing a role ends the access tokens that rest on it (ADR 24). No command does that by itself. Instead, what users and
+// applications may have is compared before and after each command, so a new way to lose a role cannot be forgotten.
+
+// These limits keep one command from stalling Apply and flooding gateways. Beyond them, the tokens of all users end that
+// rest on the roles in question.
+const (
+	maxScannedUsers = 250_000
+	maxUserLinks    = 4096
+)
+
+// roleReview collects what one command takes away in one tenant.
+type roleReview struct {
+	step
+	tenant string
+	before *state.View // only its roles, groups, scopes and providers are older than the command
+
+	roles    []string // that somebody may have lost
+	narrowed []string // scopes that fewer roles give now, or that needed none before
+	closed   []string // those of narrowed that any user may have lost
+	scopes   []string // see restrictedScopes
+
+	userLinks  []string
+	isTooMuch  bool // userLinks is incomplete
+	otherLinks []string
+	losses     []applicationLoss
+	end        int64 // see cachedTokensEnd
+}
+
+// applicationLoss lists the scopes that an application had by its owner's roles.
+type applicationLoss struct {
+	id     string
+	scopes []string
+}
+
+// runAndCompare applies a command, and ends what it has taken away from users and applications.
+func (s step) runAndCompare(c command.Command) (r command.Result, err error) {
+	before, ruled := &s.View, ""
+	var app *state.Application
+	if changesRules(c) {
+		before, ruled = new(s.View), tenantOf(c)
+	}
+	if put, ok := c.(*command.PutApplication); ok && fitsKey(ruled, put.GetApplication().GetId()) {
+		if app, err = s.Application(ruled, put.GetApplication().GetId()); err != nil {
+			return r, err
+		}
+	}
+	if r, err = s.run(c); r.Reject != command.Accepted {
+		ruled = ""
+	}
+	changes := s.TakeOwnerChanges()
+	if err != nil || len(changes) == 0 && ruled == "" {
+		return r, err
+	}
+	head := s.Head()
+	byOwner := func(a, b state.OwnerChange) int {
+		return cmp.Or(strings.Compare(a.Tenant, b.Tenant), strings.Compare(a.Owner, b.Owner))
+	}
+	slices.SortStableFunc(changes, byOwner)
+	changes = slices.CompactFunc(changes, func(a, b state.OwnerChange) bool { return byOwner(a, b) == 0 })
+	var tenants []string
+	for _, change := range changes {
+		tenants = append(tenants, change.Tenant)
+	}
+	tenants = append(tenants, ruled)
+	slices.Sort(tenants)
+	for _, tenant := range slices.Compact(tenants) {
+		if t, ok := s.Tenant(tenant); !ok || t.GetDeletion() != nil {
+			continue
+		}
+		review := &roleReview{step: s, tenant: tenant, before: before}
+		if tenant == ruled {
+			err = errors.Join(err, review.compareRules(c, app))
+		}
+		for _, change := range changes {
+			if change.Tenant == tenant {
+				err = errors.Join(err, review.compareOwner(change))
+			}
+		}
+		review.revokeLinks()
+	}
+	if s.Head() > head {
+		r.Seq = s.Head()
+	}
+	return r, err
+}
+
+// changesRules reports whether c can take something away without writing a user or a client.
+func changesRules(c command.Command) bool {
+	switch c.(type) {
+	case *command.PutApplication, *command.PutAPI, *command.PutScope, *command.DeleteScope, *command.DeleteRole,
+		*command.PutGroup, *command.PutScimGroup, *command.DeleteGroup,
+		*command.PutIdentityProvider, *command.DeleteIdentityProvider, *command.PutUserStore, *command.DeleteUserStore,
+		*command.PutKerberosRealm, *command.DeleteKerberosRealm:
+		return true
+	}
+	return false
+}
+
+// compareRules finds the roles and scopes that c puts in question, and then who has lost them.
+func (r *roleReview) compareRules(c command.Command, app *state.Application) error {
+	changesMaster := false
+	switch c := c.(type) {
+	case *command.PutApplication:
+		return r.compareHandover(app, c.GetApplication().GetId())
+	case *command.PutAPI:
+		for _, scope := range c.GetNewScopes() {
+			r.compareScope(scope.GetName())
+		}
+	case *command.PutScope:
+		r.compareScope(c.GetScope().GetName())
+	case *command.DeleteScope:
+		r.compareScope(c.GetName())
+	case *command.DeleteRole:
+		r.compareDeletedRole(c.GetName())
+	case *command.PutGroup:
+		r.compareGroup(c.GetGroup().GetName())
+	case *command.PutScimGroup:
+		r.compareGroup(c.GetName())
+	case *command.DeleteGroup:
+		r.compareGroup(c.GetName())
+	default:
+		changesMaster = true
+		r.compareMappings()
+	}
+	if len(r.roles)+len(r.narrowed) == 0 && !changesMaster {
+		return nil
+	}
+	return errors.Join(r.compareAllUsers(), r.eachApplication(r.tenant, "", func(app *state.Application) error {
+		owner, err := r.User(r.tenant, app.GetOwner())
+		return errors.Join(err, r.compareApplication(app, app, owner))
+	}))
+}
+
+func (r *roleReview) compareScope(name string) {
+	names := []string{name}
+	if all := state.ScopesOfAdministrators(); name == all[0] {
+		names = all
+	}
+	for _, name := range names {
+		old, next := r.before.RolesForScope(r.tenant, name), r.RolesForScope(r.tenant, name)
+		if state.MakesAdminRoles(name) { // a SCIM source's groups cease to give its new roles
+			r.roles = append(r.roles, without(next, old)...)
+		}
+		_, wasRegistered := r.before.Scope(r.tenant, name)
+		switch lost := without(old, next); {
+		case len(next) == 0:
+		case len(old) == 0 && (!wasRegistered || !state.NamesHolderWhileOpen(name)):
+			// Few tokens have a scope that is new, and none names its holder for a standard one.
+			r.narrowed = append(r.narrowed, name)
+			r.otherLinks = append(r.otherLinks, state.ScopeLink(name), state.ManyScopesLink)
+		case len(old) == 0 || len(lost) > 0:
+			r.narrowed, r.roles = append(r.narrowed, name), append(r.roles, lost...)
+			if len(old) == 0 {
+				r.closed = append(r.closed, name)
+			}
+			r.otherLinks = appendLinks(r.otherLinks, state.Workloads, needsOf(nil, []string{name}))
+		}
+	}
+}
+
+func (r *roleReview) compareDeletedRole(name string) {
+	r.roles = []string{name}
+	r.otherLinks = appendLinks(r.otherLinks, state.Workloads, needsOf(r.roles, r.scopesGivenBy(r.roles)))
+}
+
+func (r *roleReview) compareGroup(name string) {
+	old, _ := r.before.Group(r.tenant, name)
+	next, _ := r.Group(r.tenant, name)
+	r.roles = without(r.before.RolesGivenBy(old), r.RolesGivenBy(next))
+}
+
+// compareMappings finds the roles of the rules that have left a role_mapping.
+func (r *roleReview) compareMappings() {
+	var stores []string
+	for _, p := range r.before.IdentityProviders(r.tenant) {
+		stores = append(stores, p.GetId())
+	}
+	for _, p := range r.before.UserStores(r.tenant) {
+		stores = append(stores, p.GetId())
+	}
+	for _, p := range r.before.KerberosRealms(r.tenant) {
+		stores = append(stores, p.GetId())
+	}
+	for _, store := range stores {
+		if !r.IsActive(&state.User{Tenant: r.tenant, Store: store}) { // all tokens of its users have ended
+			continue
+		}
+		rules := r.RoleMappingOf(r.tenant, store)
+		for _, old := range r.before.RoleMappingOf(r.tenant, store) {
+			isSame := func(m *state.ClaimMapping) bool {
+				return m.GetLocal() == old.GetLocal() && m.GetRemote() == old.GetRemote()
+			}
+			if !slices.ContainsFunc(rules, isSame) {
+				r.roles = append(r.roles, old.GetLocal())
+			}
+		}
+	}
+}
+
+// compareAllUsers compares the users who may have one of r.roles or r.closed.
+func (r *roleReview) compareAllUsers() error {
+	names := slices.Clone(r.roles)
+	if len(r.closed) > 0 {
+		names = []string{r.tenant} // every user names it
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	for _, g := range r.before.Groups(r.tenant) {
+		if overlaps(g.GetRoles(), r.roles) {
+			names = append(names, g.GetName())
+		}
+	}
+	var found []*state.User
+	isComplete, err := r.EachUserNaming(r.tenant, names, maxScannedUsers, func(u *state.User) bool {
+		if len(r.findLostNeeds(u, u)) > 0 {
+			found = append(found, u)
+		}
+		return len(found) <= maxUserLinks
+	})
+	r.isTooMuch = !isComplete
+	for _, u := range found {
+		err = errors.Join(err, r.compareUser(u, u))
+	}
+	return err
+}
+
+// compareOwner compares a user or a client that was written, and its applications.
+func (r *roleReview) compareOwner(change state.OwnerChange) error {
+	next, err := r.User(r.tenant, change.Owner)
+	if err != nil {
+		return err
+	}
+	return errors.Join(r.compareUser(change.Before, next),
+		r.eachApplication(r.tenant, state.HeldByOwner(change.Owner), func(app *state.Application) error {
+			return r.compareApplication(app, app, change.Before)
+		}))
+}
+
+func (r *roleReview) compareUser(old, next *state.User) error {
+	needs := r.findLostNeeds(old, next)
+	if len(needs) == 0 || r.isTooMuch {
+		return nil
+	}
+	subjects, err := r.subjectsOf(r.tenant, next.GetId())
+	for _, subject := range subjects {
+		r.userLinks = appendLinks(r.userLinks, subject, needs)
+	}
+	r.isTooMuch = len(r.userLinks) > maxUserLinks
+	return err
+}
+
+// findLostNeeds returns the needs that a user no longer meets, and adds their roles to r.roles. It returns none for a user
+// who has lost all her tokens anyway.
+func (r *roleReview) findLostNeeds(old, next *state.User) []state.Need {
+	if !r.before.IsActive(old) || !r.IsActive(next) {
+		return nil
+	}
+	var roles []string
+	isWeaker := len(r.narrowed) > 0
+	for _, role := range r.before.RolesOf(old) {
+		isLost := r.before.HasRole(r.tenant, old, role) && !r.HasRole(r.tenant, next, role)
+		if isLost && !slices.Contains(roles, role) {
+			roles = append(roles, role)
+		}
+		if isLost || isGranted(r.before, old, role) && !isGranted(&r.View, next, role) {
+			isWeaker = true
+			r.roles = append(r.roles, without([]string{role}, r.roles)...)
+		}
+	}
+	if !isWeaker {
+		return nil
+	}
+	return needsOf(roles, slices.DeleteFunc(slices.Concat(r.restrictedScopes(), r.closed), func(scope string) bool {
+		return !r.before.HasRoleForScope(r.tenant, old, scope) || r.HasRoleForScope(r.tenant, next, scope)
+	}))
+}
+
+func isGranted(v *state.View, u *state.User, role string) bool {
+	return v.IsRoleGranted(u, role) || v.HasGrantedRole(u.GetTenant(), u, role)
+}
+
+// restrictedScopes returns the scopes that needed a role before the command.
+func (r *roleReview) restrictedScopes() []string {
+	if r.scopes == nil {
+		r.scopes = state.ScopesOfAdministrators()
+		for _, scope := range r.before.Scopes(r.tenant) {
+			if len(scope.GetRoles()) > 0 && !slices.Contains(r.scopes[:3], scope.GetName()) {
+				r.scopes = append(r.scopes, scope.GetName())
+			}
+		}
+	}
+	return r.scopes
+}
+
+func (r *roleReview) scopesGivenBy(roles []string) []string {
+	return slices.DeleteFunc(slices.Clone(r.restrictedScopes()), func(scope string) bool {
+		return !overlaps(r.before.RolesForScope(r.tenant, scope), roles)
+	})
+}
+
+// compareHandover compares an application that was written with its old record, which may be nil.
+func (r *roleReview) compareHandover(old *state.Application, id string) error {
+	next, errApp := r.Application(r.tenant, id)
+	owner, errOwner := r.User(r.tenant, old.GetOwner())
+	if err := errors.Join(errApp, errOwner); err != nil || next == nil {
+		return err
+	}
+	return r.compareApplication(old, next, owner)
+}
+
+// compareApplication suspends or resumes the stored application next, and notes the scopes that it has lost. old and
+// oldOwner are the records from before the command, and may be nil.
+func (r *roleReview) compareApplication(old, next *state.Application, oldOwner *state.User) error {
+	isSuspended, err := r.updateSuspension(next, r.cachedTokensEnd)
+	hadTokens := old != nil && !old.GetSuspended()
+	if err != nil || isSuspended || !hadTokens {
+		return err
+	}
+	owner, err := r.User(r.tenant, next.GetOwner())
+	var lost []string
+	for _, scope := range slices.Concat(r.restrictedScopes(), without(r.narrowed, r.restrictedScopes())) {
+		if hasByOwner(r.before, old, oldOwner, scope) && !hasByOwner(&r.View, next, owner, scope) {
+			lost = append(lost, scope)
+		}
+	}
+	if err != nil || len(lost) == 0 {
+		return err
+	}
+	r.losses = append(r.losses, applicationLoss{next.GetId(), lost})
+	keys, err := r.APIKeysHeldBy(r.tenant, state.HeldByApplication(next.GetId()), state.MaxAPIKeysOfApplication)
+	if len(keys) > 0 {
+		r.otherLinks = appendLinks(r.otherLinks, state.APIKeySubject(next.GetId()), needsOf(nil, lost))
+	}
+	return errors.Join(err, r.reviewKeys(r.tenant, keys))
+}
+
+// hasByOwner reports whether the roles of an application's owner allow it a scope.
+func hasByOwner(v *state.View, app *state.Application, owner *state.User, name string) bool {
+	scope, _ := v.Scope(app.GetTenant(), name)
+	if app.GetOwner() == "" || len(scope.GetRoles()) == 0 {
+		return true
+	}
+	return v.IsActive(owner) && v.HasRoleForScope(app.GetTenant(), owner, name)
+}
+
+// findClientLinks returns the links to the scopes that clients have lost for themselves.
+func (r *roleReview) findClientLinks() (links []string) {
+	if len(r.losses)+len(r.narrowed) == 0 {
+		return nil
+	}
+	slices.SortStableFunc(r.losses, func(a, b applicationLoss) int { return strings.Compare(a.id, b.id) })
+	const page = 1000
+	for after := ""; ; {
+		clients := r.ListClients(r.tenant, after, page)
+		for _, c := range clients {
+			after = c.GetId()
+			links = appendLinks(links, c.GetId(), needsOf(nil, r.scopesLostBy(c)))
+		}
+		if len(clients) < page {
+			return links
+		}
+	}
+}
+
+// scopesLostBy needs r.losses to be sorted.
+func (r *roleReview) scopesLostBy(c *state.Client) (lost []string) {
+	switch {
+	case !c.NeedsRolesForItself():
+		return nil
+	case !c.HasRolesOfOwner():
+		lost = slices.Clone(r.narrowed)
+	default:
+		i, _ := slices.BinarySearchFunc(r.losses, c.GetApplication(), func(l applicationLoss, id string) int { return strings.Compare(l.id, id) })
+		for ; i < len(r.losses) && r.losses[i].id == c.GetApplication(); i++ {
+			lost = append(lost, r.losses[i].scopes...)
+		}
+	}
+	// A new rule concerns all clients of the tenant, of which few can have the scope.
+	tenant, _ := r.Tenant(r.tenant)
+	return slices.DeleteFunc(lost, func(scope string) bool {
+		_, wasRegistered := r.before.Scope(r.tenant, scope)
+		couldHave := slices.Contains(c.GetScopes(), scope) || !wasRegistered && r.MatchesScopePattern(tenant, scope)
+		return slices.Contains(r.narrowed, scope) && !couldHave
+	})
+}
+
+// revokeLinks records a revocation for each link that the review has found.
+func (r *roleReview) revokeLinks() {
+	if r.isTooMuch {
+		r.userLinks = []string{state.ManyScopesLink}
+		if len(r.roles) > 0 {
+			r.userLinks = append(r.userLinks, state.RolesLink)
+		}
+		for _, scope := range append(r.scopesGivenBy(r.roles), r.closed...) {
+			r.userLinks = append(r.userLinks, state.ScopeLink(scope))
+		}
+	}
+	links := slices.Concat(r.userLinks, r.otherLinks, r.findClientLinks())
+	if len(links) == 0 {
+		return
+	}
+	end := state.RevocationExpiry(r.now/1000, r.LongestOfClients(r.tenant, state.LongestAccessLifetime))
+	slices.Sort(links)
+	for _, link := range slices.Compact(links) {
+		r.recordRevocation(&state.Event{Tenant: r.tenant, Kind: state.LinkKind, Target: link, ExpiresAt: end})
+	}
+}
+
+// cachedTokensEnd is step.tokensEnd, computed once.
+func (r *roleReview) cachedTokensEnd() int64 {
+	if r.end == 0 {
+		r.end = r.tokensEnd(r.tenant)
+	}
+	return r.end
+}
+
+// needsOf returns the needs that are unmet without these roles and scopes.
+func needsOf(roles, scopes []string) (needs []state.Need) {
+	for _, role := range roles {
+		needs = append(needs, state.NeedOfRole(role))
+	}
+	for _, scope := range scopes {
+		needs = append(needs, state.NeedOfScope(scope))
+	}
+	if len(needs) > 0 {
+		needs = append(needs, state.AnyNeed)
+	}
+	return needs
+}
+
+func appendLinks(links []string, holder string, needs []state.Need) []string {
+	for _, need := range needs {
+		links = append(links, need.LinkOf(holder))
+	}
+	return links
+}
+
+// without returns a new list with the items of all that are not in some.
+func without(all, some []string) []string {
+	return slices.DeleteFunc(slices.Clone(all), func(item string) bool { return slices.Contains(some, item) })
+}

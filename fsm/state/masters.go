@@ -1,0 +1,61 @@
+package state
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"slices"
+	"strconv"
+)
+
+// deletedProvider is the ID of no provider.
+const deletedProvider = "deleted"
+
+// MasterOf returns the ID of the directory, realm or identity provider that the user's account belongs to, or "" if it is
+// the built-in store's. Such an account has no password here, and all that its user has made ends with the master (ADR 32).
+func (v *View) MasterOf(u *User) string {
+	if u.GetScim().GetProvider() == "" {
+		return u.GetStore()
+	}
+	if p, ok := v.IdentityProvider(u.GetTenant(), u.GetScim().GetProvider()); ok {
+		return p.GetId()
+	}
+	return deletedProvider
+}
+
+// HasMaster reports whether View.MasterOf names one.
+func (u *User) HasMaster() bool { return u.GetStore() != "" || u.GetScim().GetProvider() != "" }
+
+// IsActive reports whether the user exists, and neither she nor her master is disabled.
+func (v *View) IsActive(u *User) bool {
+	hasLostMaster := u.HasMaster() && !v.isProviderEnabled(u.GetTenant(), v.MasterOf(u))
+	return u != nil && !u.GetDisabled() && !hasLostMaster
+}
+
+// LinkedAccountID returns the ID of the credential that links a provider's subject to a user. The same account always
+// gives the same ID, so it cannot be linked to two users of a tenant.
+func LinkedAccountID(provider, subject string) string {
+	sum := sha256.Sum256([]byte("external\x00" + strconv.Itoa(len(provider)) + ":" + provider + subject))
+	return "x" + base64.RawURLEncoding.EncodeToString(sum[:])
+}
+
+// Prefixes and values of User.DisabledBy.
+const (
+	ByAdministrator = "administrator"
+	ByScim          = "scim "     // and the ID of the source's user who was deactivated
+	ByProvider      = "provider " // and its ID
+)
+
+// IsDisabledBy reports whether this author has disabled the user.
+func (u *User) IsDisabledBy(author string) bool { return slices.Contains(u.GetDisabledBy(), author) }
+
+// SetDisabledBy adds or lifts the disabling of one author. The user is enabled once none is left.
+func (u *User) SetDisabledBy(author string, isDisabled bool) {
+	if u.IsDisabledBy(author) == isDisabled {
+		return
+	}
+	u.DisabledBy = slices.DeleteFunc(u.DisabledBy, func(other string) bool { return other == author })
+	if isDisabled {
+		u.DisabledBy = append(u.DisabledBy, author)
+	}
+	u.Disabled = len(u.DisabledBy) > 0
+}

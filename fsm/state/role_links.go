@@ -1,0 +1,113 @@
+package state
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/internal/oauth"
+)
+
+// An access token names in its origin what it has by a role, so that losing the role ends it (ADR 24). Refresh tokens,
+// ID tokens and sessions have none of these links.
+
+// A Need is something that a token has only as long as its holder has a role.
+type Need string
+
+// AnyNeed stands for all needs in a token that has too many to list.
+const AnyNeed Need = "any"
+
+// NeedOfScope returns the need for one of the roles that give a scope.
+func NeedOfScope(scope string) Need { return Need("scope " + scope) }
+
+// NeedOfRole returns the need for one role.
+func NeedOfRole(role string) Need { return Need("role " + role) }
+
+// LinkOf returns the link to what a holder has by this need. The holder is a user's sub, a client's ID, Workloads, or the
+// result of APIKeySubject.
+func (n Need) LinkOf(holder string) string { return SourceLink("", "need of "+holder, string(n)) }
+
+// Workloads is the holder of all tokens whose roles a trusted issuer has asserted.
+const Workloads = ""
+
+// APIKeySubject returns the sub of the tokens that are exchanged from an application's API keys. No other issuer's subject
+// may look like that.
+func APIKeySubject(application string) string { return "apikey:" + application }
+
+// Links that the tokens of all users and workloads share.
+const (
+	ManyScopesLink = "scopes" // in place of ScopeLink, if the scopes are too many to list
+	RolesLink      = "roles"  // the token has a need that no ScopeLink covers
+)
+
+// ScopeLink returns the link of the tokens that users and workloads have with a scope.
+func ScopeLink(scope string) string {
+	const longestPlain = 22 // as long as a hash
+	if len(scope) > longestPlain {
+		return SourceLink("", "scope", scope)
+	}
+	return "s." + scope
+}
+
+// roleAdmin exists in every tenant, even if it is not registered.
+const roleAdmin = "admin"
+
+// RolesForScope returns the roles of which a user needs one to get a scope, unless another scope includes it. The caller
+// must not modify the result.
+func (v *View) RolesForScope(tenant, name string) []string {
+	scope, _ := v.Scope(tenant, name)
+	switch {
+	case name == oauth.ScopeCluster:
+		return v.RolesForScope(tenant, oauth.ScopeAdmin)
+	case len(scope.GetRoles()) > 0:
+		return scope.GetRoles()
+	case name == oauth.ScopeAdmin:
+		return []string{roleAdmin}
+	case name == oauth.ScopeApplications:
+		return append([]string{oauth.RoleDeveloper}, v.RolesForScope(tenant, oauth.ScopeAdmin)...)
+	}
+	return nil
+}
+
+// ScopesOfAdministrators returns keyraft:admin, and then the other scopes whose RolesForScope follow from its roles.
+func ScopesOfAdministrators() []string {
+	return []string{oauth.ScopeAdmin, oauth.ScopeCluster, oauth.ScopeApplications}
+}
+
+// MakesAdminRoles reports whether IsAdminRole is true for the roles of this scope.
+func MakesAdminRoles(scope string) bool { return scope == oauth.ScopeAdmin || scope == oauth.ScopeAPIs }
+
+// NamesHolderWhileOpen reports whether a user's token has NeedOfScope even while the scope needs no role.
+func NamesHolderWhileOpen(scope string) bool { return !oauth.IsStandardScope(scope) }
+
+// HasRoleForScope reports whether the user, who may be nil, has one of RolesForScope, or needs none. For the scopes of
+// Keyraft's own APIs, a role counts only if an administrator has granted it.
+func (v *View) HasRoleForScope(tenant string, user *User, name string) bool {
+	roles := v.RolesForScope(tenant, name)
+	switch {
+	case len(roles) == 0:
+		return true
+	case !strings.HasPrefix(name, oauth.OwnScopes):
+		return v.HasRole(tenant, user, roles...)
+	}
+	return v.HasGrantedRole(tenant, user, roles...) || slices.Contains(roles, roleAdmin) && v.IsRoleGranted(user, roleAdmin)
+}
+
+// OwnerChange names a user or a client that was written or deleted, in the form of Application.Owner.
+type OwnerChange struct {
+	Tenant, Owner string
+	Before        *User // nil for a client or a new user
+}
+
+// ClientOwner is the prefix of an application's owner that is a client.
+const ClientOwner = "client "
+
+// TakeOwnerChanges returns the changes since the last call, in their order.
+func (b *Batch) TakeOwnerChanges() []OwnerChange {
+	changes := b.ownerChanges
+	b.ownerChanges = nil
+	return changes
+}
+
+func (b *Batch) noteOwner(tenant, owner string, before *User) {
+	b.ownerChanges = append(b.ownerChanges, OwnerChange{tenant, owner, before})
+}

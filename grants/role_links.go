@@ -1,0 +1,169 @@
+package grants
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/limit/bounded"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/sdk/verify"
+)
+
+// maxListedLinks limits the scopes, and separately the needs, that a token lists. One link stands for more, and ends the
+// token with any of them.
+const maxListedLinks = 12
+
+// clientLinks caches what a client's own tokens add to derived_from, so that they need no hashing and no allocation.
+type clientLinks = bounded.Map[clientScope, []string]
+
+// Sizes in bytes.
+const (
+	maxCachedLinks = 16 << 20
+	linkSize       = 48
+)
+
+type clientScope struct{ client, scope string }
+
+// linkRoles sets d.accessOrigin to the access token's origin with all that the token has by a role, so that it ends when
+// the role is lost (ADR 24). Scope and audience must be final.
+func (p *Pipeline) linkRoles(x *tokenRequest) error {
+	in, d := &x.in, &x.out
+	var entries []string
+	switch {
+	case d.user != nil:
+		entries = x.linkUser(d.user, d.Subject)
+	case in.assertedUser != nil:
+		entries = x.linkUser(in.assertedUser, state.Workloads)
+	case d.Scope != "" && in.Client.NeedsRolesForItself():
+		entries = p.linkClient(in.Client.GetId(), d.Scope)
+	}
+	if d.fromAPIKey {
+		entries = slices.Concat(entries, p.linkClient(d.Subject, d.Scope))
+	}
+	if len(d.DerivedFrom) == 0 {
+		d.accessOrigin = entries
+		return nil
+	}
+	d.accessOrigin = slices.Clip(d.DerivedFrom)
+	for _, entry := range entries {
+		if !slices.Contains(d.accessOrigin, entry) {
+			d.accessOrigin = append(d.accessOrigin, entry)
+		}
+	}
+	if len(d.accessOrigin) > verify.MaxDerivedFrom {
+		return errLongChain
+	}
+	return nil
+}
+
+// linkClient returns the entries of a token without a user. It names every scope, since each may come to need a role. The
+// caller must not modify the result.
+func (p *Pipeline) linkClient(holder, scope string) []string {
+	entries, ok := p.clientLinks.Load(clientScope{holder, scope})
+	if ok {
+		return entries
+	}
+	var needs []state.Need
+	for item := range strings.FieldsSeq(scope) {
+		needs = append(needs, state.NeedOfScope(item))
+	}
+	entries = slices.Clip(appendNeeds(nil, holder, needs))
+	p.clientLinks.Store(clientScope{strings.Clone(holder), strings.Clone(scope)}, entries)
+	return entries
+}
+
+// linkUser returns the entries of a token whose subject has the roles of user.
+func (x *tokenRequest) linkUser(user *state.User, holder string) (entries []string) {
+	v, tenant := x.in.View, x.in.Tenant.GetId()
+	var scopes []string
+	for item := range strings.FieldsSeq(x.out.Scope) {
+		if item = x.findGivingScope(user, item); !slices.Contains(scopes, item) {
+			scopes = append(scopes, item)
+		}
+	}
+	var needs []state.Need
+	for _, scope := range scopes {
+		entries = append(entries, linkEntry(state.ScopeLink(scope)))
+		if state.NamesHolderWhileOpen(scope) || len(v.RolesForScope(tenant, scope)) > 0 { // it may get a role later
+			needs = append(needs, state.NeedOfScope(scope))
+		}
+	}
+	if len(entries) > maxListedLinks {
+		entries = []string{linkEntry(state.ManyScopesLink)}
+	}
+	roles := x.findAdmittingRoles(user)
+	if x.out.IssuedTokenType != oauth.TypeIDJAG {
+		token := x.describeToken()
+		roles = append(roles, token.NamedRoles()...)
+	}
+	slices.Sort(roles)
+	for _, role := range slices.Compact(roles) {
+		needs = append(needs, state.NeedOfRole(role))
+	}
+	if len(roles) > 0 {
+		entries = append(entries, linkEntry(state.RolesLink))
+	}
+	return appendNeeds(entries, holder, needs)
+}
+
+// findGivingScope returns the scope by which the user has item: item itself, or else one that includes it.
+func (x *tokenRequest) findGivingScope(user *state.User, item string) string {
+	v, tenant := x.in.View, x.in.Tenant.GetId()
+	if v.HasRoleForScope(tenant, user, item) {
+		return item
+	}
+	gives := func(wide string) bool {
+		return v.ScopeImplies(tenant, wide, item) && v.HasRoleForScope(tenant, user, wide)
+	}
+	if i := slices.IndexFunc(x.in.Client.GetScopes(), gives); i >= 0 {
+		return x.in.Client.GetScopes()[i]
+	}
+	for _, scope := range v.Scopes(tenant) { // an MCP server has offered it
+		if gives(scope.GetName()) {
+			return scope.GetName()
+		}
+	}
+	return item
+}
+
+// findAdmittingRoles returns a role of the user for each rule that admits her by one: those of the client, of the agents
+// above it, of the token's APIs and of an ID-JAG.
+func (x *tokenRequest) findAdmittingRoles(user *state.User) (roles []string) {
+	v, tenant, client := x.in.View, x.in.Tenant.GetId(), x.in.Client
+	addFirst := func(required []string) {
+		if i := slices.IndexFunc(required, func(role string) bool { return v.HasRole(tenant, user, role) }); i >= 0 {
+			roles = append(roles, required[i])
+		}
+	}
+	addFirst(client.GetOnlyRoles())
+	for _, id := range client.GetAgent().GetAncestors() {
+		ancestor, _ := v.Client(tenant, id)
+		addFirst(ancestor.GetOnlyRoles())
+	}
+	if rule := x.out.crossAppRule; !rule.GetAllUsers() {
+		addFirst(rule.GetRoles())
+	}
+	for _, audience := range x.out.Audience {
+		v.EachAudienceRule(tenant, oauth.NormalizeAudience(audience), func(rule *state.AudienceRule) bool {
+			if access := rule.GetAccess(); !access.AdmitsApplication(client.GetSharedBy(), client.GetApplication()) {
+				addFirst(access.GetRoles())
+			}
+			return true
+		})
+	}
+	return roles
+}
+
+func appendNeeds(entries []string, holder string, needs []state.Need) []string {
+	if len(needs) > maxListedLinks {
+		needs = []state.Need{state.AnyNeed}
+	}
+	for _, need := range needs {
+		entries = append(entries, linkEntry(need.LinkOf(holder)))
+	}
+	return entries
+}
+
+// linkEntry returns the entry of derived_from for a link.
+func linkEntry(link string) string { return state.LinkKind + ":" + link }

@@ -1,0 +1,199 @@
+package api
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/sdk/gateway"
+)
+
+// roleWorld has the scope pay, which needs the role payer or boss, and the open scopes read and later.
+type roleWorld struct {
+	scimClient
+	client *Client
+}
+
+func newRoleWorld(t *testing.T) roleWorld {
+	s := startSCIM(t)
+	s.admin.register("roles", "payer", "boss", "other")
+	s.admin.register("scopes", "read", "later")
+	s.admin.Expect(201, "POST", "/admin/v1/scopes", `{"name":"pay","roles":["payer","boss"]}`)
+	s.admin.Expect(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["password","refresh_token","client_credentials"]}`)
+	w := roleWorld{scimClient: s}
+	w.client = w.addClient("c", `"scope":"pay read later offline_access"`)
+	return w
+}
+
+func (w roleWorld) addClient(id, members string) *Client {
+	body := `{"client_id":"` + id + `","skip_consent":true,"grant_types":["password","refresh_token"],` + members + "}"
+	return w.admin.AsClient(id, w.admin.Expect(201, "POST", "/admin/v1/clients", body).Field("client_secret"))
+}
+
+func (w roleWorld) addPerson(name, members string) string {
+	return w.admin.Expect(201, "POST", "/admin/v1/users", `{"username":"`+name+`",`+scimPassword+","+members+"}").Field("id")
+}
+
+func passwordGrant(client *Client, name, scope string) Response {
+	return client.Expect(200, "POST", "/oauth2/token", newForm("grant_type", "password", "username", name, "password", phrase, "scope", scope))
+}
+
+// addApplication returns an application's path, its key's path, and a client with that key.
+func (w roleWorld) addApplication(members map[string]any) (app, key string, client *Client) {
+	app = w.admin.createApp("Orders", members)
+	made := w.admin.expectJSON(201, "POST", app+"/keys",
+		`{"key_manager":"resident","key_type":"PRODUCTION","grant_types":["client_credentials"],"scopes":["pay","read","later"]}`)
+	return app, app + "/keys/" + text(made, "id"), w.admin.As(keyAuth(made))
+}
+
+func ownToken(client *Client, scope string) string {
+	return client.Expect(200, "POST", "/oauth2/token", newForm("grant_type", "client_credentials", "scope", scope)).Field("access_token")
+}
+
+func TestLosingARoleEndsOnlyTheTokensThatRestOnIt(t *testing.T) {
+	t.Parallel()
+	for name, lose := range map[string]func(w roleWorld, user, group string){
+		"at the source": func(w roleWorld, _, group string) { w.Expect(200, "PUT", group, scimGroup("staff")) },
+		"membership": func(w roleWorld, user, _ string) {
+			w.admin.Expect(200, "PATCH", "/admin/v1/users/"+user, `{"groups":[]}`)
+		},
+		"group's roles": func(w roleWorld, _, _ string) { w.admin.Expect(200, "PATCH", "/admin/v1/groups/staff", `{"roles":[]}`) },
+		"group":         func(w roleWorld, _, group string) { w.Expect(204, "DELETE", group, nil) },
+		"role":          func(w roleWorld, _, _ string) { w.admin.Expect(204, "DELETE", "/admin/v1/roles/payer?force=true", nil) },
+		"scope's roles": func(w roleWorld, _, _ string) {
+			w.admin.Expect(200, "PATCH", "/admin/v1/scopes/pay", `{"roles":["boss"]}`)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newRoleWorld(t)
+			ann, bob := w.addUser("ann", scimPassword), w.addUser("bob", scimPassword)
+			group := w.addGroup("staff", ann, bob)
+			w.admin.Expect(200, "PATCH", "/admin/v1/groups/staff", `{"roles":["payer"]}`)
+			w.admin.Expect(200, "PATCH", "/admin/v1/users/"+bob, `{"roles":["boss"]}`)
+			_, _, owned := w.addApplication(map[string]any{"owner": ann})
+			_, _, ownerless := w.addApplication(nil)
+			paying := passwordGrant(w.client, "ann", "pay read offline_access")
+			ended := []string{paying.Field("access_token"), ownToken(owned, "pay")}
+			kept := []string{
+				passwordGrant(w.client, "ann", "read").Field("access_token"), passwordGrant(w.client, "bob", "pay").Field("access_token"),
+				ownToken(owned, "read"), ownToken(ownerless, "pay"),
+			}
+			lose(w, ann, group)
+			for i, token := range ended {
+				assert.True(t, w.admin.isRevoked(token), i)
+			}
+			for i, token := range kept {
+				assert.False(t, w.admin.isRevoked(token), i)
+			}
+			refresh := newForm("grant_type", "refresh_token", "refresh_token", paying.Field("refresh_token"))
+			left := w.client.Expect(200, "POST", "/oauth2/token", refresh)
+			assert.Equal(t, "read offline_access", left.Field("scope"))
+			assert.False(t, w.admin.isRevoked(left.Field("access_token")))
+		})
+	}
+}
+
+func TestScopeThatGainsARoleEndsItsTokens(t *testing.T) {
+	t.Parallel()
+	w := newRoleWorld(t)
+	_, _, owned := w.addApplication(map[string]any{"owner": w.addPerson("ann", `"roles":["payer"]`)})
+	_, _, ownerless := w.addApplication(nil)
+	ended := []string{passwordGrant(w.client, "ann", "later").Field("access_token"), ownToken(owned, "later")}
+	bob := w.addPerson("bob", `"roles":["boss"]`)
+	ofBob := passwordGrant(w.client, "bob", "later").Field("access_token")
+	kept := []string{passwordGrant(w.client, "ann", "pay").Field("access_token"), ownToken(owned, "pay"), ownToken(ownerless, "later"), ofBob}
+	w.admin.Expect(200, "PATCH", "/admin/v1/scopes/later", `{"roles":["boss"]}`)
+	for i, token := range ended {
+		assert.True(t, w.admin.isRevoked(token), i)
+	}
+	for i, token := range kept {
+		assert.False(t, w.admin.isRevoked(token), i)
+	}
+	w.admin.Expect(200, "PATCH", "/admin/v1/users/"+bob, `{"roles":[]}`)
+	assert.True(t, w.admin.isRevoked(ofBob), "it rests on the role now")
+}
+
+func TestTokenRestsOnTheRolesThatAdmitItOrThatItNames(t *testing.T) {
+	t.Parallel()
+	w := newRoleWorld(t)
+	ann := w.addPerson("ann", `"roles":["payer","other"]`)
+	w.admin.Expect(201, "POST", "/admin/v1/scopes", `{"name":"everything","roles":["other"],"includes":["pay"]}`)
+	w.admin.Expect(201, "POST", "/admin/v1/apis",
+		`{"name":"bank","context":"/bank","audience":["https://bank.example"],"audience_access":{"roles":["other"]}}`)
+	w.admin.Expect(200, "PATCH", "/admin/v1/users/"+ann, `{"roles":["other"]}`)
+	tokens := map[string]string{}
+	for name, members := range map[string]string{
+		"only_roles": `"scope":"read","only_roles":["other"]`,
+		"audience":   `"scope":"read","default_audience":"https://bank.example"`,
+		"claim":      `"scope":"read","claim_rules":[{"claim":"r","source":"roles"}]`,
+	} {
+		tokens[name] = passwordGrant(w.addClient(name, members), "ann", "read").Field("access_token")
+	}
+	tokens["includes"] = passwordGrant(w.addClient("wide", `"scope":"everything"`), "ann", "pay").Field("access_token")
+	w.admin.Expect(200, "PATCH", "/admin/v1/users/"+ann, `{"roles":["other","boss"]}`)
+	for name, token := range tokens {
+		require.False(t, w.admin.isRevoked(token), name)
+	}
+	w.admin.Expect(200, "PATCH", "/admin/v1/users/"+ann, `{"roles":[]}`)
+	for name, token := range tokens {
+		assert.True(t, w.admin.isRevoked(token), name)
+	}
+}
+
+func TestApplicationIsSuspendedUntilSomebodyTakesItOver(t *testing.T) {
+	t.Parallel()
+	w := newRoleWorld(t)
+	w.admin.register("groups", "team")
+	ann, bob := w.addPerson("ann", `"roles":["payer"]`), w.addPerson("bob", `"roles":[]`)
+	app, _, alone := w.addApplication(map[string]any{"owner": ann})
+	_, _, shared := w.addApplication(map[string]any{"owner": ann, "groups": []string{"team"}})
+	token, ofGroup, byHerRole := ownToken(alone, "read"), ownToken(shared, "read"), ownToken(shared, "pay")
+	preview := w.admin.Expect(200, "POST", "/admin/v1/revocations/preview", `{"subject":"ann"}`)
+	assert.Equal(t, map[string]any{"count": 1.0, "names": []any{"Orders"}}, preview.JSON["suspends"])
+	suspended := func() []any { return w.admin.Expect(200, "GET", apps+"?suspended=true", nil).JSON["items"].([]any) }
+	require.Empty(t, suspended())
+
+	w.admin.Expect(204, "DELETE", "/admin/v1/users/"+ann, nil)
+	assert.True(t, w.admin.isRevoked(token))
+	assert.True(t, w.admin.isRevoked(byHerRole))
+	assert.False(t, w.admin.isRevoked(ofGroup))
+	assert.Contains(t, alone.Expect(401, "POST", "/oauth2/token", newForm("grant_type", "client_credentials")).Body, "suspended")
+	assert.Len(t, suspended(), 1)
+
+	w.admin.Expect(200, "PATCH", app, `{"owner":"`+bob+`"}`)
+	assert.Empty(t, suspended())
+	assert.False(t, w.admin.isRevoked(ownToken(alone, "read")))
+	w.admin.Expect(204, "DELETE", "/admin/v1/groups/team", nil)
+	assert.True(t, w.admin.isRevoked(ofGroup), "its last group is gone")
+}
+
+func TestTestTokenEndsWithTheDeveloperWhoAskedForIt(t *testing.T) {
+	t.Parallel()
+	w := newRoleWorld(t)
+	ann := w.addPerson("ann", `"groups":["team"]`)
+	_, key, client := w.addApplication(map[string]any{"groups": []string{"team"}})
+	portal := w.addClient("portal", `"scope":"keyraft:applications"`)
+	developer := w.admin.As("Bearer " + passwordGrant(portal, "ann", "keyraft:applications").Field("access_token"))
+	tested, own := developer.Expect(200, "POST", key+"/token", nil).Field("access_token"), ownToken(client, "read")
+	w.admin.Expect(200, "PATCH", "/admin/v1/users/"+ann, `{"enabled":false}`)
+	assert.True(t, w.admin.isRevoked(tested))
+	assert.False(t, w.admin.isRevoked(own))
+}
+
+func TestGatewayRefusesNewTokensOfASuspendedApplicationFromAnotherKeyManager(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	ann := f.Expect(201, "POST", "/admin/v1/users", `{"username":"ann"}`).Field("id")
+	app := apps + "/" + f.addKey(&f.Client, "default", "shop", false)
+	f.Expect(200, "PATCH", app, `{"owner":"`+ann+`"}`)
+	earlier := f.jwt(object{"client_id": "shop"})
+	f.Expect(200, "PATCH", "/admin/v1/users/"+ann, `{"enabled":false}`)
+	later := f.jwt(object{"client_id": "shop", "iat": time.Now().Unix() + 20})
+	f.expect(gateway.Revoked, later, "while it is suspended")
+	f.Expect(200, "PATCH", app, `{"groups":["team"]}`)
+	f.expect("", later, "after a group has taken it over")
+	f.expect(gateway.Revoked, earlier, "what has ended stays so")
+}

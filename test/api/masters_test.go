@@ -1,0 +1,116 @@
+package api
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/keyraft/keyraft/test/testutil/testbrowser"
+)
+
+// signIn signs in at the provider with a new browser, and returns a client with the access token.
+func (p *fakeProvider) signIn(subject string) *Client {
+	p.t.Helper()
+	p.Browser = p.newBrowser()
+	page, _ := p.followButton(p.Open(p.t, authorizePath()), map[string]any{"sub": subject, "auth_time": time.Now().Unix()})
+	return p.fixture.As("Bearer " + p.redeem(200, p.obtainCode(page))["access_token"].(string))
+}
+
+func (s scimClient) credentialsOf(id string) []any {
+	return s.admin.Expect(200, "GET", "/admin/v1/users/"+id+"/credentials", nil).JSON["items"].([]any)
+}
+
+func TestUserOfAProviderGetsNoPasswordAndKeepsHerLink(t *testing.T) {
+	t.Parallel()
+	s, p := startSCIMWithProvider(t)
+	ann := s.addUser("ann", `"externalId":"1"`, scimPassword)
+	p.signIn("1")
+	path := "/admin/v1/users/" + ann
+	s.admin.Expect(400, "POST", path+"/password", "{"+scimPassword+"}")
+	s.admin.Expect(400, "PATCH", path, "{"+scimPassword+"}")
+	s.admin.Expect(400, "POST", path+"/reset-link", nil)
+	assert.Equal(t, 400, p.Open(t, "/account/password").Status)
+
+	link := s.credentialsOf(ann)[0].(map[string]any)["id"].(string)
+	page := p.Open(t, "/account")
+	form := page.FormTo(t, "/account/sessions")
+	for _, action := range []string{"/account/password", "/account/connect", "/account/remove"} {
+		forged := &testbrowser.Page{URL: page.URL, Forms: []testbrowser.Form{{Action: action, Method: form.Method, Values: form.Values}}}
+		p.SubmitTo(t, forged, action, "new", phrase, "again", phrase, "remove", link, "id", link)
+	}
+	assert.Equal(t, false, s.account(ann)["has_password"])
+	assert.Len(t, s.credentialsOf(ann), 1)
+}
+
+func TestAccountThatASourcePointsElsewhereKeepsNothingOfItsLastHolder(t *testing.T) {
+	t.Parallel()
+	s, p := startSCIMWithProvider(t)
+	ann := s.addUser("ann", `"externalId":"thief"`)
+	thief := p.signIn("thief")
+	s.change(200, "/Users/"+ann, `{"op":"replace","path":"userName","value":"ann.lee"}`)
+	thief.Expect(200, "GET", "/oauth2/userinfo", nil)
+
+	s.change(200, "/Users/"+ann, `{"op":"replace","path":"externalId","value":"1"}`)
+	thief.Expect(401, "GET", "/oauth2/userinfo", nil)
+	assert.NotEqual(t, ann, p.login(map[string]any{"sub": "thief"})["sub"])
+	assert.Equal(t, ann, p.login(map[string]any{"sub": "1"})["sub"])
+}
+
+func TestAdoptionAndANewProviderChangeTheMaster(t *testing.T) {
+	t.Parallel()
+	p := newFakeProvider(t, nil)
+	s := newSCIMClient(&p.fixture.Client, "hr", `"adopt_existing":true`)
+	_, login := s.newPasswordLogin()
+	p.patch("tenants/default", 200, `{"grant_types":["password","authorization_code"]}`)
+	created := s.addUser("created", scimPassword)
+	token := login("created", phrase, "profile").Field("access_token")
+	p.patch("scim-sources/hr", 200, `{"identity_provider":"corp"}`)
+	assert.Equal(t, false, s.account(created)["has_password"])
+	assert.True(t, s.admin.isRevoked(token))
+
+	p.create("users", map[string]any{"username": "bob", "password": phrase})
+	p.create("users", map[string]any{"username": "boss", "password": phrase, "roles": []string{"admin"}})
+	bob := s.addUser("bob", `"externalId":"2"`)
+	s.addUser("boss", `"externalId":"3"`)
+	assert.Equal(t, 400, login("bob", phrase, "profile").Status)
+	assert.Equal(t, bob, p.login(map[string]any{"sub": "2"})["sub"])
+	assert.Equal(t, 200, login("boss", phrase, "keyraft:admin").Status, "a source takes no administrator's account")
+
+	app := s.admin.createApp("Orders", map[string]any{"owner": bob})
+	p.patch("identity-providers/corp", 200, `{"enabled":false}`)
+	assert.Equal(t, true, s.admin.Expect(200, "GET", app, nil).JSON["suspended"], "it ends with her master")
+}
+
+func TestOnlyItsAuthorOrAnAdministratorLiftsADisabling(t *testing.T) {
+	t.Parallel()
+	s := startSCIM(t)
+	for change, isEnabled := range map[string]bool{`{"enabled":false,"name":"A"}`: false, `{"name":"B"}`: true} {
+		id := s.addUser(map[bool]string{false: "held", true: "edited"}[isEnabled], `"active":false`)
+		s.admin.Expect(200, "PATCH", "/admin/v1/users/"+id, change)
+		s.change(200, "/Users/"+id, scimActivate)
+		assert.Equal(t, isEnabled, s.account(id)["enabled"], change)
+	}
+}
+
+func TestNamesOfASourceStandForNoOtherRecord(t *testing.T) {
+	t.Parallel()
+	s := startSCIM(t)
+	s.admin.register("groups", "finance")
+	s.admin.register("roles", "auditor")
+	s.admin.Expect(201, "POST", "/admin/v1/users", `{"username":"alice"}`)
+	s.admin.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"c","grant_types":["client_credentials"],"claim_rules":[
+		{"claim":"short","source":"groups","last_segment":true},{"claim":"bare","source":"groups","strip_prefix":"x/"},
+		{"claim":"all","source":"groups"},{"claim":"all","source":"roles"},{"claim":"who","source":"username","last_segment":true}]}`)
+	eve := s.addUser("x/alice")
+	for _, name := range []string{"x/finance", "x/sales", "auditor"} {
+		s.addGroup(name, eve)
+	}
+	s.Expect(409, "POST", "/Groups", scimGroup("Finance"))
+	claims := s.admin.Expect(200, "POST", "/admin/v1/clients/c/token-preview", `{"user":"`+eve+`"}`).JSON["access_token"].(map[string]any)
+	assert.ElementsMatch(t, []any{"sales", "auditor"}, claims["short"])
+	assert.Equal(t, []any{"sales"}, claims["bare"])
+	assert.ElementsMatch(t, []any{"x/finance", "x/sales"}, claims["all"])
+	assert.Nil(t, claims["who"])
+	assert.Regexp(t, "^scim-", s.account(s.addUser("Service-Account-orders"))["username"])
+}
