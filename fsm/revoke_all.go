@@ -178,6 +178,7 @@ func (s step) revokeDeletedApplication(a *state.Application, keys []*state.Appli
 		case !ok || !k.GetMapped():
 		case !byDeveloper:
 			lifetime = max(lifetime, state.LongestLifetime(tenant, client))
+			s.revokeClient(tenant, client) // its tokens from before the link do not name the application
 		case k.GetManaged():
 			seq = s.revokeClient(tenant, client)
 		}

@@ -187,7 +187,7 @@ func (a *api) stopExternalTree(ctx context.Context, r *request, token string, cl
 	if !managed && !r.view.HasTrustedIssuer(r.tenant, issuer) {
 		return tokens.Revoked{}, invalidField("token", "its issuer is neither a key manager nor a trusted issuer of this tenant, so there is nothing to stop")
 	}
-	c := &command.Revoke{Tenant: r.tenant, ExpiresAt: tokenExpiry(token, r.Time())}
+	c := &command.Revoke{Tenant: r.tenant, ExpiresAt: tokenExpiry(token, a.Now())}
 	if managed { // the state machine also revokes the link
 		c.Issuer, c.TargetKind, c.Target = m.GetIssuer(), verify.KindToken, claims.TokenID()
 		c.ByAdmin, c.OnlyHere = true, true

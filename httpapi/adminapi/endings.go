@@ -112,7 +112,7 @@ func (a *api) revokeAtManager(ctx context.Context, r *request, t *tokens.Target)
 	done.endings = describeEndings(r.view.Endings(p))
 	done.Revoked, err = a.commitStop(ctx, &command.Revoke{
 		Tenant: p.Tenant, Issuer: p.Manager.RevocationIssuers()[0], TargetKind: p.Kind, Target: p.Target,
-		IssuedBefore: t.IssuedBefore, ExpiresAt: tokenExpiry(t.Token, r.Time()), ByAdmin: true, OnlyHere: p.OnlyHere,
+		IssuedBefore: t.IssuedBefore, ExpiresAt: tokenExpiry(t.Token, a.Now()), ByAdmin: true, OnlyHere: p.OnlyHere,
 	})
 	return done, err
 }

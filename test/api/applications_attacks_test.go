@@ -211,3 +211,14 @@ func TestMappedKeyCannotReachARecreatedClient(t *testing.T) {
 	dev.expectJSON(204, "DELETE", key, nil)
 	root.expectJSON(200, "GET", "/admin/v1/clients/payroll", nil)
 }
+
+func TestDeletingAnApplicationEndsALinkedClientsEarlierTokens(t *testing.T) {
+	t.Parallel()
+	root := adminOf(t, apitest.StartDev(t))
+	secret := root.Expect(201, "POST", "/admin/v1/clients", object{"client_id": "payroll"}).Field("client_secret")
+	token := root.RequestToken("", "payroll", secret, "").Field("access_token")
+	app := root.createApp("Payroll")
+	root.Expect(201, "POST", app+"/map-keys", object{"key_type": "PRODUCTION", "consumer_key": "payroll", "consumer_secret": secret})
+	root.Expect(204, "DELETE", app, nil)
+	assert.True(t, root.isRevoked(token))
+}
