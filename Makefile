@@ -107,6 +107,17 @@ simulate: ## run seeded histories of faults on simulated clusters and check the 
 mutants: ## put known defects back, one at a time, and check that the simulation finds each
 	$(GO) run ./test/sim/simulate -mutants all $(SIM)
 
+# The length of the search. It begins a new round, on a new node and with a new seed, until that time is over.
+MINUTES ?= 1
+.PHONY: model model-mutants
+model: ## search for MINUTES for a receipt that is not true
+	$(GO) test -vet=off -c -o bin/model.test ./test/model
+	@end=$$(($$(date +%s) + 60 * $(MINUTES))); while [ $$(date +%s) -lt $$end ]; do \
+		RAPID_SEED=0 RAPID_CHECKS=20 bin/model.test -test.v -test.run '^TestEveryCompleteReceiptIsTrue$$' || exit; done
+
+model-mutants: ## put old faults back, one at a time, and check that the search finds each
+	KEYRAFT_SUITE=long-model $(GO) test -vet=off -count=1 -timeout 60m -v -run '^TestSearchFindsOldFaults$$' ./test/model
+
 lint: ## run golangci-lint, which includes go vet
 	cd tools/thirdparty && $(GO) build -o ../../bin/golangci-lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 	bin/golangci-lint run ./...

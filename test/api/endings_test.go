@@ -54,6 +54,9 @@ var grantsOfRealPeers = map[oauth.GrantType]func(*testing.T){
 	oauth.GrantNTLM:     TestActiveDirectory,
 }
 
+// searched are the grants and kinds of credentials that need no row, because the search in test/model has them.
+var searched = []string{string(oauth.GrantRefreshToken), "access token", "opaque access token", "exchanged token", "refresh token"}
+
 func credentialRows() []credentialRow {
 	bearer := func(name string, grant oauth.GrantType, from string, obtain func(w *world) Response) credentialRow {
 		return credentialRow{name, grant, from, func(w *world) (gateway.Request, func() bool) {
@@ -71,20 +74,8 @@ func credentialRows() []credentialRow {
 	}
 	own := newForm("grant_type", "client_credentials")
 	return []credentialRow{
-		bearer("client's token", oauth.GrantClientCredentials, ofClient+" key", func(w *world) Response { return w.token("web", own) }),
-		bearer("client's opaque token", oauth.GrantClientCredentials, ofClient, func(w *world) Response { return w.token("opaque", own) }),
-		bearer("access token", oauth.GrantAuthorizationCode, ofSession+" key", func(w *world) Response { return w.signIn("short", "read") }),
-		bearer("opaque access token", oauth.GrantAuthorizationCode, ofSession, func(w *world) Response { return w.signIn("opaque", "read") }),
 		bearer("offline token without a refresh token", oauth.GrantAuthorizationCode, ofSession+" key",
 			func(w *world) Response { return w.signIn("short", "read offline_access") }),
-		bearer("offline token", oauth.GrantAuthorizationCode, ofUser+" key",
-			func(w *world) Response { return w.signIn("web", "read offline_access") }),
-		bearer("first token of a grant", oauth.GrantAuthorizationCode, ofSession+" key grant token", func(w *world) Response { return w.login }),
-		bearer("refreshed token", oauth.GrantRefreshToken, ofSession+" key grant",
-			func(w *world) Response { return w.token("web", refreshForm(w.login)) }),
-		bearer("exchanged token", oauth.GrantTokenExchange, ofSession+" key grant token", func(w *world) Response {
-			return w.token("gate", agentExchangeForm(w.login.Field("access_token")))
-		}),
 		bearer("token for an ID token", oauth.GrantTokenExchange, ofSession+" key grant",
 			func(w *world) Response { return w.token("web", idTokenForm(w.login)) }),
 		bearer("device's token", oauth.GrantDeviceCode, ofUser+" key", func(w *world) Response { return w.token("web", w.approveDevice()) }),
@@ -129,8 +120,6 @@ func credentialRows() []credentialRow {
 			w.keyID = apiKey.Field("id")
 			return gateway.Request{APIKey: apiKey.Field("key"), API: "orders", Method: "GET", URL: "https://api.example/orders/1"}, nil
 		}},
-		grant("refresh token", ofSession, func(w *world) url.Values { return refreshForm(w.signIn("web", "read")) }),
-		grant("offline refresh token", ofUser, func(w *world) url.Values { return refreshForm(w.signIn("web", "read offline_access")) }),
 		grant("ID token", ofSession+" key grant", func(w *world) url.Values { return idTokenForm(w.login) }),
 		other("vouched user's ID token", ofVouched, func(w *world) func() bool {
 			form := w.vouchedIDTokenForm()
@@ -173,7 +162,6 @@ type ending struct {
 
 func endings() []ending {
 	return []ending{
-		{"revoke a token", "token", func(w *world) { w.revoke("token", w.login.Field("access_token")) }},
 		{"revoke a refresh token", "grant", func(w *world) { w.revoke("token", w.login.Field("refresh_token")) }},
 		{"revoke an API key", "apikey", func(w *world) { w.revoke("api_key", w.keyID) }},
 		{"revoke a signing key", "key", func(w *world) { w.revoke("key_id", keyIDOf(w.t, w.login.Field("access_token"))) }},
@@ -195,7 +183,7 @@ func endings() []ending {
 			w.Open(w.t, "/oauth2/logout?"+newForm("id_token_hint", w.login.Field("id_token")).Encode())
 		}},
 		{"withdraw the consents", "consent", func(w *world) {
-			w.each(worldClients[:4], func(id string) {
+			w.each(worldClients[:3], func(id string) {
 				w.remove("users/" + w.users[0] + "/consents/" + w.id(id))
 			})
 			w.authorize("web", "openid read offline_access")
@@ -219,13 +207,14 @@ func TestEveryCredentialHasARow(t *testing.T) {
 	t.Parallel()
 	rows := credentialRows()
 	for _, grant := range grants.SupportedTypes() {
-		if grantsOfRealPeers[grant] == nil && !slices.ContainsFunc(rows, func(r credentialRow) bool { return r.grant == grant }) {
+		isElsewhere := grantsOfRealPeers[grant] != nil || slices.Contains(searched, string(grant))
+		if !isElsewhere && !slices.ContainsFunc(rows, func(r credentialRow) bool { return r.grant == grant }) {
 			t.Errorf("add a row for the grant %s to credentialRows", grant)
 		}
 	}
 	for _, kind := range state.RevocableKinds() {
-		assert.True(t, slices.ContainsFunc(rows, func(r credentialRow) bool { return r.name == kind.Name }),
-			"add the row %q to credentialRows", kind.Name)
+		hasRow := slices.ContainsFunc(rows, func(r credentialRow) bool { return r.name == kind.Name })
+		assert.True(t, hasRow || slices.Contains(searched, kind.Name), "add the row %q to credentialRows", kind.Name)
 	}
 	for _, row := range rows {
 		for part := range strings.FieldsSeq(row.from) {
@@ -288,8 +277,9 @@ func sharePart(a, b string) bool {
 	return slices.ContainsFunc(strings.Fields(a), func(part string) bool { return slices.Contains(strings.Fields(b), part) })
 }
 
-// TestEveryWayToEndAccessOnEveryCredential tries every way to end access on every kind of credential, at a node and at
-// a gateway. All rounds share the node, so each one also shows that the earlier revocations spare what is issued later.
+// TestEveryWayToEndAccessOnEveryCredential tries each way to end access, at a node and at a gateway, on the kinds of
+// credentials that the search in test/model lacks. All rounds share the node, so each one also shows that the earlier
+// revocations spare what is issued later.
 func TestEveryWayToEndAccessOnEveryCredential(t *testing.T) {
 	t.Parallel()
 	provider := newFakeProvider(t, nil)
@@ -327,8 +317,8 @@ func TestEveryWayToEndAccessOnEveryCredential(t *testing.T) {
 	}
 }
 
-// worldClients are the clients of a world. The user consents to the first four.
-var worldClients = []string{"web", "short", "opaque", "implicit", "gate", "workload"}
+// worldClients are the clients of a world. The user consents to the first three.
+var worldClients = []string{"web", "short", "implicit", "opaque", "gate", "workload"}
 
 // world is one round of TestEveryWayToEndAccessOnEveryCredential: its own users, clients, issuers and agent at the shared node.
 type world struct {
@@ -366,7 +356,7 @@ func newWorld(provider *fakeProvider, edge *gatewayFixture, idp *testsaml.Server
 		}},
 		"short": {"grant_types": []oauth.GrantType{code}, "subject_type": "pairwise"},
 		"opaque": {
-			"grant_types": []oauth.GrantType{code, own, oauth.GrantTokenExchange}, "access_token_format": "opaque",
+			"grant_types": []oauth.GrantType{oauth.GrantTokenExchange}, "redirect_uris": nil, "access_token_format": "opaque",
 			"token_exchange_subjects": []string{w.issuer},
 		},
 		"implicit": {"grant_types": []oauth.GrantType{oauth.GrantImplicit}, "response_types": []string{"id_token token"}},

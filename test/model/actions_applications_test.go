@@ -1,0 +1,226 @@
+package model
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/test/testutil/apitest"
+)
+
+// applicationActions are those of developers and administrators on applications, their keys and their API keys.
+func applicationActions() []action {
+	return []action{
+		{3, (*world).addApplication}, {4, (*world).addKey}, {4, (*world).linkClient}, {3, (*world).addAPIKey}, {2, (*world).tryKey},
+		{1, (*world).regenerateSecret}, {1, (*world).revokeAPIKey}, {3, (*world).removeKey}, {3, (*world).removeApplication},
+		{3, (*world).revokeTokensOfApplication}, {2, (*world).handOver}, {3, (*world).share}, {1, (*world).endShare},
+		{2, (*world).disableUser}, {2, (*world).enableUser}, {1, (*world).changeRoles}, {1, (*world).removeUser},
+	}
+}
+
+func (w *world) pickApplication(fits func(*application) bool) *application {
+	return pick(w, where(w.applications, func(a *application) bool { return a.tenant == w.in && !a.deleted && fits(a) }))
+}
+
+func anyApplication(*application) bool { return true }
+func hasOwner(a *application) bool     { return a.owner.enabled() }
+
+// asDeveloper signs a user in, and returns her client for the developers' API.
+func (w *world) asDeveloper(u *user) *apitest.Client {
+	token := w.redeem(w.here().as("console"), w.signIn(u), "console", "keyraft:applications").Field("access_token")
+	return w.here().admin.As("Bearer " + token)
+}
+
+// byOwnerOrAdministrator begins a change that both can make.
+func (w *world) byOwnerOrAdministrator(a *application, what string) (as *apitest.Client, isDeveloper bool) {
+	if hasOwner(a) && w.oneIn(2) {
+		w.tellChange("its owner, %s, %s", a.owner.name, what)
+		return w.asDeveloper(a.owner), true
+	}
+	w.tellChange("an administrator %s", what)
+	return w.here().admin, false
+}
+
+func (w *world) addApplication() {
+	a := &application{tenant: w.in, owner: w.pickUser((*user).enabled), hasGroup: w.oneIn(4), name: w.newName("application")}
+	w.tell("%s gets %s, which has a group: %t", a.owner.name, a.name, a.hasGroup)
+	body := object{"name": a.name, "owner": a.owner.id}
+	if a.hasGroup {
+		body["groups"] = []string{"staff"}
+	}
+	a.id = w.do(w.here().admin, "createApplication", body).Field("id")
+	w.applications = append(w.applications, a)
+	w.createKey(a, nil, "PRODUCTION")
+}
+
+// pickSlot returns a key manager, or nil for Keyraft, and a type of key that an application does not have there.
+func (w *world) pickSlot(a *application) (k *manager, keyType string) {
+	k = pick(w, append(where(w.managersHere(), func(k *manager) bool { return !k.disabled }), nil))
+	return k, pick(w, where([]string{"PRODUCTION", "SANDBOX"}, func(keyType string) bool {
+		return !slices.ContainsFunc(w.clientsOf(a), func(c *client) bool { return c.manager == k && c.keyType == keyType })
+	}))
+}
+
+func managerID(k *manager) string {
+	if k == nil {
+		return "resident"
+	}
+	return k.id
+}
+
+func (w *world) addKey() {
+	a := w.pickApplication(hasOwner)
+	k, keyType := w.pickSlot(a)
+	w.tell("%s gets a key", a.name)
+	w.createKey(a, k, keyType)
+}
+
+func (w *world) createKey(a *application, k *manager, keyType string) {
+	c := &client{name: w.newName("client"), tenant: w.in, manager: k, app: a, keyType: keyType, mayPay: k == nil && a.owner.pays()}
+	got := w.do(w.here().admin, "generateApplicationKey", object{
+		"key_manager": managerID(k), "key_type": keyType, "grant_types": []string{"client_credentials"},
+		"scopes": strings.Fields(scopeFor(c.mayPay)),
+	}, a.id)
+	c.id, c.key = got.Field("consumer_key"), got.Field("id")
+	w.clients = append(w.clients, c)
+	w.note("\tThe key is %s, with the ID %s.", c.name, c.id)
+	if k != nil {
+		w.mint(c)
+		return
+	}
+	w.addSecret(c, got.Field("consumer_secret"))
+	if a.sharedWith != nil {
+		w.do(w.sites[a.sharedWith].admin, "acceptApplication", nil, a.id)
+	}
+	w.getTokenOf(c)
+}
+
+func (w *world) linkClient() {
+	a := w.pickApplication(hasOwner)
+	k, keyType := w.pickSlot(a)
+	if k == nil && a.wasShared {
+		panic(nothingToPick{})
+	}
+	c := &client{name: w.newName("client"), tenant: w.in, manager: k}
+	c.id = strings.ReplaceAll(c.name, " ", "")
+	w.tell("%s links %s, which exists at %s", a.name, c.name, managerID(k))
+	secret := "the-secret-of-" + c.id
+	if k == nil {
+		secret = w.do(w.here().admin, "createClient", object{"client_id": c.id, "scope": "read"}).Field("client_secret")
+		w.addSecret(c, secret)
+		w.getTokenOf(c)
+	} else {
+		w.mint(c)
+	}
+	w.clients = append(w.clients, c)
+	body := object{"key_manager": managerID(k), "key_type": keyType, "consumer_key": c.id, "consumer_secret": secret}
+	c.key = w.do(w.here().admin, "mapApplicationKey", body, a.id).Field("id")
+	c.app, c.keyType, c.linked = a, keyType, true
+}
+
+func (w *world) pickOwnKey() *client {
+	return w.pickClient(func(c *client) bool { return c.wasMadeIn(w.in) && c.worksIn(w.in) })
+}
+
+func (w *world) tryKey() {
+	c := w.pickOwnKey()
+	u := pick(w, where([]*user{c.app.owner}, (*user).enabled))
+	w.tell("%s gets a test token for %s", u.name, c.name)
+	got := w.do(w.asDeveloper(u), "tryApplicationKey", object{"scopes": strings.Fields(scopeFor(c.mayPay && u.pays()))}, c.app.id, c.key)
+	w.keepToken(&credential{client: c, grounds: []string{workOf(u)}, perhaps: []string{loginsOf(u), sessionsOf(u)}}, got, u)
+}
+
+func (w *world) regenerateSecret() {
+	c := w.pickOwnKey()
+	as, _ := w.byOwnerOrAdministrator(c.app, "replaces the secret of "+c.name)
+	got := w.do(as, "regenerateApplicationSecret", nil, c.app.id, c.key)
+	w.retireSecrets(c, false)
+	w.addSecret(c, got.Field("consumer_secret"))
+}
+
+func (w *world) addAPIKey() {
+	a := w.pickApplication(hasOwner)
+	w.tell("%s makes an API key for %s", a.owner.name, a.name)
+	w.keepAPIKey(a, w.do(w.asDeveloper(a.owner), "createAPIKey", object{"api": "shop"}, a.id), a.owner.pays())
+}
+
+func (w *world) keepAPIKey(a *application, got apitest.Response, pays bool) {
+	c := w.issue(&credential{kind: apiKey, tenant: w.in, app: a, pays: pays, grounds: []string{keysOf(a), apiOf(w.in)}}, never)
+	c.text, c.id = got.Field("key"), got.Field("id")
+	w.note("\tThat is %s.", c.name)
+}
+
+func (w *world) revokeAPIKey() {
+	c := w.pickWorking(apiKey)
+	switch w.dice.IntN(3) {
+	case 0:
+		w.tellChange("an administrator revokes %s", c.name)
+		w.revoke(oneOf(w, object{"api_key": c.id}, object{"token": c.text}))
+	case 1:
+		as, _ := w.byOwnerOrAdministrator(c.app, "deletes "+c.name)
+		w.do(as, "revokeAPIKey", nil, c.app.id, c.id)
+	default:
+		as, _ := w.byOwnerOrAdministrator(c.app, "regenerates "+c.name)
+		w.keepAPIKey(c.app, w.do(as, "regenerateAPIKey", nil, c.app.id, c.id), c.pays)
+	}
+	w.end(c.name)
+}
+
+func (w *world) removeKey() {
+	a := w.pickApplication(anyApplication)
+	c := pick(w, w.clientsOf(a))
+	as, isDeveloper := w.byOwnerOrAdministrator(a, "deletes the key "+c.name+" of "+a.name)
+	w.do(as, "deleteApplicationKey", nil, a.id, c.key)
+	w.deleteKey(c, isDeveloper)
+}
+
+func (w *world) removeApplication() {
+	a := w.pickApplication(anyApplication)
+	as, isDeveloper := w.byOwnerOrAdministrator(a, "deletes "+a.name)
+	w.do(as, "deleteApplication", nil, a.id)
+	w.deleteApplication(a, isDeveloper)
+}
+
+func (w *world) revokeTokensOfApplication() {
+	a := pick(w, where(w.applications, func(a *application) bool { return !a.deleted && (a.tenant == w.in || a.sharedWith == w.in) }))
+	w.tellChange("an administrator revokes the tokens of %s", a.name)
+	w.revoke(object{"application": a.id})
+	w.revokeApplication(a, w.in)
+}
+
+func (w *world) handOver() {
+	a := w.pickApplication(anyApplication)
+	u := w.pickUser(func(u *user) bool { return u.enabled() && u != a.owner })
+	w.tellChange("an administrator hands %s over to %s", a.name, u.name)
+	w.do(w.here().admin, "changeApplication", object{"owner": u.id}, a.id)
+	w.changeOwner(a, u)
+}
+
+func (w *world) share() {
+	a := w.pickApplication(func(a *application) bool {
+		return !a.wasShared && !slices.ContainsFunc(w.clientsOf(a), func(c *client) bool { return c.linked && c.manager == nil })
+	})
+	other := pick(w, where(w.tenants, func(t *tenant) bool { return t != w.in }))
+	w.tell("an administrator shares %s with tenant %s, which accepts it", a.name, other.name)
+	w.changed = true
+	w.do(w.here().admin, "changeApplication", object{"tenants": []string{w.sites[other].id}}, a.id)
+	w.do(w.sites[other].admin, "acceptApplication", nil, a.id)
+	a.sharedWith, a.wasShared, w.in = other, true, other
+	for _, c := range w.clientsOf(a) {
+		if c.manager == nil && c.worksIn(other) {
+			w.getTokenOf(c)
+		}
+	}
+}
+
+func (w *world) endShare() {
+	a := w.pickApplication(func(a *application) bool { return a.sharedWith != nil })
+	if w.oneIn(2) {
+		w.tellChange("an administrator stops sharing %s", a.name)
+		w.do(w.here().admin, "changeApplication", object{"tenants": []string{}}, a.id)
+	} else {
+		w.in = a.sharedWith
+		w.tellChange("an administrator gives up the share of %s", a.name)
+		w.do(w.here().admin, "deleteApplication", nil, a.id)
+	}
+	w.unshare(a)
+}
