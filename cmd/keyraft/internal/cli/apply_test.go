@@ -224,7 +224,9 @@ func checkApplyRotation(e *applyEnv) {
 	expect(200, second)
 
 	endless := joinDocuments(ownerA, "{kind: Client, name: app, spec: {client_secret: {env: APP_SECRET, version: 4}}}")
-	e.with("APP_SECRET", first).apply(0, endless).says("a new one will not")
+	e.with("APP_SECRET", first).apply(2, endless).says("has been replaced")
+	expect(401, first)
+	e.with("APP_SECRET", secretMark+"-the-third-long-secret").apply(0, endless).says("a new one will not")
 }
 
 func checkApplyClientWithItsNeeds(e *applyEnv) {
