@@ -41,7 +41,7 @@ func (r *Registry) PreviewRegistration(
 	}
 	rules := append(effective.rulesFor(old, r.cfg.Grants),
 		func() error { return draft.checkCopy(old) },
-		func() error { return draft.SecretChange.check(v, old, effective.AuthMethod, r.nowUnix(v)) },
+		func() error { return draft.SecretChange.check(old, effective.AuthMethod, r.nowUnix(v)) },
 		func() error {
 			holder := &state.Client{Tenant: tenant, Id: draft.ClientID, Secrets: old.GetSecrets()}
 			return r.cfg.Keys.checkNotRetired(v, holder, draft.SecretChange.Chosen)

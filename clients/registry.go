@@ -139,7 +139,7 @@ func (r *Registry) Update(ctx context.Context, v *state.View, tenant, id string,
 		return nil, err
 	}
 	if old.GetSharedBy() != "" {
-		if err := draft.SecretChange.check(v, old, old.GetAuthMethod(), r.nowUnix(v)); err != nil {
+		if err := draft.SecretChange.check(old, old.GetAuthMethod(), r.nowUnix(v)); err != nil {
 			return nil, err
 		}
 		changed := proto.CloneOf(old)

@@ -114,7 +114,7 @@ func (m generator) newSecret(now time.Time) (string, *state.SecretHash) {
 // could be found by brute force. WSO2 secrets have 28 characters.
 const minSecret = refusals.MinSecret
 
-func checkImported(v *state.View, method string, imported Secret) error {
+func checkImported(method string, imported Secret) error {
 	if imported.SlowHash != "" {
 		return checkSlowHash(method, imported)
 	}

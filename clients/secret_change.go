@@ -39,7 +39,7 @@ var errSecretEnd = fieldErrorf("client_secret_expires_at", "a time in the future
 
 // check validates the change for the client c, which will use method. now is in Unix seconds. A new client may bring
 // a secret that has expired, so that an import does not revive it.
-func (s *SecretChange) check(v *state.View, c *state.Client, method string, now int64) error {
+func (s *SecretChange) check(c *state.Client, method string, now int64) error {
 	movesEnd := s.ExpiresAt != nil && *s.ExpiresAt != SecretExpiry(c)
 	changesSecrets := s.Chosen != Secret{} || s.Keep != nil || movesEnd
 	switch {
@@ -53,13 +53,13 @@ func (s *SecretChange) check(v *state.View, c *state.Client, method string, now 
 	case *s.ExpiresAt < 0, *s.ExpiresAt > maxSecretEnd, *s.ExpiresAt <= now && c.GetGeneration() != 0:
 		return errSecretEnd
 	}
-	return checkImported(v, method, s.Chosen)
+	return checkImported(method, s.Chosen)
 }
 
 // changeSecrets applies a change to c, and gives c a secret if its method needs one. It returns the secret only if
 // it has generated it.
 func (r *Registry) changeSecrets(v *state.View, m generator, c *state.Client, change SecretChange) (string, error) {
-	if err := change.check(v, c, c.GetAuthMethod(), r.nowUnix(v)); err != nil {
+	if err := change.check(c, c.GetAuthMethod(), r.nowUnix(v)); err != nil {
 		return "", err
 	}
 	if !hasSecret(c.GetAuthMethod()) {

@@ -50,7 +50,7 @@ func (s step) putTrustedIssuer(c *command.PutTrustedIssuer) (command.Result, err
 	next.UpdatedAt = s.now
 	s.PutTrustedIssuer(next)
 	if ok && next.GetDisabled() && !old.GetDisabled() {
-		return command.Result{Generation: s.index}, s.revokeTrustedIssuer(old)
+		s.revokeTrustedIssuer(old)
 	}
 	return command.Result{Generation: s.index}, nil
 }
@@ -65,7 +65,8 @@ func (s step) deleteTrustedIssuer(c *command.DeleteTrustedIssuer) (command.Resul
 	if err != nil || r.Reject != command.Accepted {
 		return r, err
 	}
-	return r, s.revokeTrustedIssuer(old)
+	s.revokeTrustedIssuer(old)
+	return r, nil
 }
 
 // claimSubject gives a sub to an outside issuer, unless it belongs to another one.

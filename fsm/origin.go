@@ -134,13 +134,12 @@ func (s step) stopOrphanedAgents(tenant string) error {
 }
 
 // revokeTrustedIssuer revokes the tokens that were issued for the tokens of i, which is no longer trusted.
-func (s step) revokeTrustedIssuer(i *state.TrustedIssuer) error {
+func (s step) revokeTrustedIssuer(i *state.TrustedIssuer) {
 	end := state.RevocationExpiry(s.now/1000, cmp.Or(i.GetMaxLife(), state.DefaultAssertionLifetime))
 	if i.GetUpdatedAt() != i.GetCreatedAt() { // before the last change, its tokens may have lived longer
 		end = max(end, state.RevocationExpiry(i.GetUpdatedAt()/1000, state.MaxAssertionLifetime))
 	}
 	s.recordRevocation(&state.Event{Tenant: i.GetTenant(), Kind: state.LinkKind, Target: state.IssuerLink(i.RecordName()), ExpiresAt: end})
-	return nil
 }
 
 // tenantsUsing returns the tenants that may have exchanged tokens of the key manager m.

@@ -410,10 +410,6 @@ func (s *Server) Run(ctx context.Context) error {
 	background.Go(func() { s.settings.Run(opsCtx) })
 	background.Go(func() { s.watchPeers(opsCtx) })
 	background.Go(func() { s.logOutages(opsCtx) })
-	background.Go(func() {
-		if s.node.AwaitReady(opsCtx) == nil {
-		}
-	})
 	if s.cfg.OnStart != nil {
 		background.Go(func() { s.cfg.OnStart(opsCtx) })
 	}

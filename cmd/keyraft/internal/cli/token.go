@@ -402,7 +402,7 @@ func printReceipt(out printer, answer json.RawMessage, waited bool, note string)
 func formatEndings(r admin.Revocation) string {
 	classes := map[string]string{"all": "all tokens", "no_client": "tokens that name no client", "nobody": "tokens that name nobody"}
 	describe := func(e admin.Ending) string {
-		return e.KeyManager + ": " + cmp.Or(classes[string(e.Kind)], string(e.Kind)+" "+e.Target)
+		return e.KeyManager + ": " + cmp.Or(classes[e.Kind], e.Kind+" "+e.Target)
 	}
 	var text strings.Builder
 	for _, e := range r.Ended {
