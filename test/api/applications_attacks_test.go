@@ -186,7 +186,7 @@ func TestFormerAdministratorsTokensLoseAccess(t *testing.T) {
 	admin := NewClient(t, root.BaseURL, "Bearer "+text(answer, "access_token"))
 	admin.expectJSON(200, "GET", "/admin/v1/roles", nil)
 	root.expectJSON(200, "PATCH", "/admin/v1/users/"+text(ann, "id"), map[string]any{"roles": []string{}})
-	admin.expectJSON(403, "GET", "/admin/v1/roles", nil)
+	admin.expectJSON(401, "GET", "/admin/v1/roles", nil)
 }
 
 // TestMappedKeyCannotReachARecreatedClient checks that a mapped key gives no access to a client that an administrator

@@ -8,13 +8,13 @@ import "slices"
 //     revokes the tokens exchanged from it. A suspended tenant's tokens are inactive.
 //   - An enabled client gets tokens at its own tenant. A shared client also gets tokens at a tenant that
 //     accepts its application.
-//   - A user needs the role clerk to get the scope pay, and the role admin to get keyraft:admin.
+//   - A user needs the role clerk to get the scope pay, and the role admin to get keyraft:admin. Losing the
+//     role revokes her tokens with that scope.
 //   - A client can exchange its own active tokens, for scopes that the token has and the user may still get.
 //   - A client can introspect its own tokens. With "any", it can introspect all tokens of the granting
 //     tenant.
 //   - A client can revoke its own tokens.
-//   - Reading a tenant's records requires an active token of that tenant with keyraft:admin. Its user must
-//     still have the role admin.
+//   - Reading a tenant's records requires an active token of that tenant with keyraft:admin.
 //   - Only the tenant's administrators can change a registration. The client's secret is not enough.
 type powerModel struct {
 	suspended map[string]bool // tenants
@@ -67,8 +67,7 @@ func (m *powerModel) seesActive(tenant, client string, t *powerToken) bool {
 
 func (m *powerModel) canRead(tenant string, t *powerToken) bool {
 	isAdminToken := t.tenant == tenant && t.user != "" && slices.Contains(t.scopes, "keyraft:admin")
-	return m.isActive(t) && isAdminToken &&
-		m.userMay(tenant, t.user, "keyraft:admin")
+	return m.isActive(t) && isAdminToken
 }
 
 // revokeMatching revokes the tokens for which ends is true, and those that were exchanged from them.

@@ -316,7 +316,12 @@ func (w *powerEnv) runAdminStep(step, tenant, client, user, scope string) {
 		if role == "" {
 			role = "clerk"
 		}
-		flip(w.roles, tenant+"/"+user+"/"+role)
+		if !flip(w.roles, tenant+"/"+user+"/"+role) {
+			w.revokeMatching(func(t *powerToken) bool {
+				needsRole := slices.ContainsFunc(t.scopes, func(scope string) bool { return roleOf[scope] == role })
+				return t.tenant == tenant && t.user == user && needsRole
+			})
+		}
 		roles := slices.DeleteFunc([]string{"clerk", "admin"}, func(r string) bool { return !w.roles[tenant+"/"+user+"/"+r] })
 		w.mustSend("PATCH", path+"users/"+w.ids[tenant+"/"+user], apitest.ToJSON(map[string]any{"roles": roles}), "")
 	case "revoke all":

@@ -44,7 +44,7 @@ func listMutants() []mutant {
 		{"used-twice", "the state machine accepts a used one-time value", edit{"fsm/client.go",
 			"if string(old.GetProposal()) == string(s.key[:]) {", "if string(old.GetProposal()) == string(s.key[:]) || DEFECT {"}},
 		{"false-alarm", "the retry of a refresh that got a 503 counts as reuse", edit{"grants/rotation.go",
-			"if !isInGrace && !isUnanswered {", "if !isInGrace && (!isUnanswered || DEFECT) {"}},
+			"if isInGrace || isUnanswered {", "if isInGrace || isUnanswered && !DEFECT {"}},
 		{"late-refusal", "a node that becomes stale replaces a confirmed refresh with a 503", edit{"httpapi/oauthapi/token.go",
 			"if w.answer.Final {", "if w.answer.Final && !DEFECT {"}},
 		{"new-key", "a retried proposal gets a new idempotency key", edit{"cluster/propose.go",
