@@ -58,7 +58,7 @@ func listMutants() []mutant {
 		{"restore-enables", "a restore enables a client that was disabled since the backup", edit{"fsm/rewrite_records.go",
 			"if r.plan.Exact ||", "if DEFECT || r.plan.Exact ||"}},
 		{"same-number", "two revocations in a row report the same number", edit{"fsm/revoke.go",
-			"seq, err := s.revokeAll(e)", "seq, err := s.revokeAll(e); if DEFECT { seq -= seq % 2 }"}},
+			"})\n\treturn command.Result{Seq: seq}, err", "})\n\tif DEFECT { seq -= seq % 2 }; return command.Result{Seq: seq}, err"}},
 		{"delta-gap", "a delta of several events lacks its first event", edit{"httpapi/gatewayapi/delta.go",
 			"d.Epoch, d.Head = l.Epoch, l.Head", "if DEFECT && len(d.Items) > 1 { d.Items = d.Items[1:] }; d.Epoch, d.Head = l.Epoch, l.Head"}},
 		{"cached-decision", "a gateway does not check a cached token against new revocations", edit{"sdk/gateway/validate.go",
@@ -74,7 +74,7 @@ func listMutants() []mutant {
 		{"unsaved-event", "a node confirms a revocation that a crash can make it forget", edit{"cluster/outage.go",
 			"return saved.Head >= head", "return saved.Head >= head || DEFECT"}},
 		{"forgotten-gateway", "a receipt leaves out a gateway whose polls no node remembers", edit{"httpapi/gatewayapi/receipt.go",
-			"line := b.newLine(record, &poll, understood)", "if DEFECT && !polled { continue }; line := b.newLine(record, &poll, understood)"}},
+			"line, isShown := b.judgeProcess(", "if DEFECT && !polled { continue }; line, isShown := b.judgeProcess("}},
 		{"logged-secret", "the first node logs the admin token", edit{"server/server.go",
 			"c.Bootstrap, err = s.buildBootstrap()", `if DEFECT { s.log.Info("first start", "with", s.creds.AdminToken) }; c.Bootstrap, err = s.buildBootstrap()`}},
 	}
