@@ -12,7 +12,7 @@ import (
 const (
 	// maxKeyManagers limits the key managers of a tenant, because all nodes hold them in memory.
 	maxKeyManagers = 2000
-	// maxKeyManager and maxAPI are the maximum encoded sizes of a key manager and an API in bytes.
+	// maxKeyManager is the maximum encoded size of a key manager in bytes.
 	maxKeyManager = 64 << 10
 	// maxKeyManagerKeys is the maximum size of a key manager's JWKS in bytes.
 	maxKeyManagerKeys = 128 << 10

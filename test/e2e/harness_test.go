@@ -4,12 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -124,12 +126,31 @@ func (w *testEnv) newNode(name string, first []string, flags ...string) *node {
 	return n
 }
 
-// args returns the arguments for the next start. The first start picks free ports, and later starts reuse
-// them.
+// portsTried counts the calls of findLastingAddr, so that no two nodes get the same port.
+var portsTried atomic.Int64
+
+// findLastingAddr returns a free address below the ports that the kernel hands out (from 32768 on Linux, from 49152 on
+// macOS). One of those could go to another socket while the node is stopped.
+func findLastingAddr(t *testing.T) string {
+	t.Helper()
+	const first, count = 20_000, 12_000
+	start := int64(os.Getpid()) * 1000 // apart from another run's ports
+	for range count {
+		addr := fmt.Sprint("127.0.0.1:", first+(start+portsTried.Add(1))%count)
+		if l, err := net.Listen("tcp", addr); err == nil {
+			require.NoError(t, l.Close())
+			return addr
+		}
+	}
+	t.Fatal("no port is free")
+	return ""
+}
+
+// args returns the arguments for the next start. The first start picks the API's port, and later starts reuse it.
 func (n *node) args() []string {
 	addr := n.addr
 	if addr == "" {
-		addr = "127.0.0.1:0"
+		addr = findLastingAddr(n.w.t)
 	}
 	args := []string{"server", "--data-dir", n.dir, "--node-id", n.name, "--api-addr", addr}
 	if n.w.dev {
