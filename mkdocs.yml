@@ -51,6 +51,7 @@ nav:
       - guides/apis/claims.md
       - guides/apis/audiences.md
       - guides/apis/gateway.md
+      - guides/apis/backend.md
       - guides/apis/reverse-proxy.md
       - guides/apis/go-sdk.md
       - guides/apis/api-keys.md

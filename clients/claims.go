@@ -54,8 +54,9 @@ const (
 
 // The sources of a ClaimRule that are not fields of a user.
 const (
-	AttributeSource      = "attribute:" // followed by a name
-	ClientSource         = "client:"    // followed by roles, groups or an AttributeSource
+	AttributeSource      = "attribute:"   // followed by a name
+	ClientSource         = "client:"      // followed by roles, groups or an AttributeSource
+	ApplicationSource    = "application:" // followed by name or an AttributeSource
 	SourceSubject        = "sub"
 	SourceClientID       = "client_id"
 	SourceAnyEmail       = "any_email" // even if it is not verified
@@ -83,12 +84,15 @@ var (
 	// claimSources lists all sources but the attributes.
 	claimSources = append([]string{
 		SourceSubject, SourceClientID, "username", "email", SourceAnyEmail, "email_verified", "name", "given_name", "family_name",
-		"phone_number", "phone_number_verified", "locale", SourceResourceAccess,
+		"phone_number", "phone_number_verified", "locale", SourceResourceAccess, ApplicationSource + "name",
 	}, listSources...)
 	claimTargets = []string{InAccessToken, InIDToken, InUserinfo, InIntrospection}
 )
 
 func validClaimSource(source string) bool {
+	if name, ok := strings.CutPrefix(source, ApplicationSource+AttributeSource); ok { // its name may have spaces
+		return name != "" && len(name) <= maxClaimName
+	}
 	name, isAttribute := strings.CutPrefix(strings.TrimPrefix(source, ClientSource), AttributeSource)
 	return isAttribute && ValidClaimName(name) || slices.Contains(claimSources, source)
 }
@@ -200,7 +204,7 @@ func checkClaimName(r *state.ClaimRule) error {
 func checkClaimValue(r *state.ClaimRule) error {
 	switch value, name := r.GetValue(), ClaimNameOf(r); {
 	case value == "" && !validClaimSource(r.GetSource()):
-		return fieldErrorf(claimRulesField, "the claim %s needs a value, or as its source attribute:NAME, client:attribute:NAME or one of %s", name, strings.Join(claimSources, ", "))
+		return fieldErrorf(claimRulesField, "the claim %s needs a value, or as its source attribute:NAME, client:attribute:NAME, application:attribute:NAME or one of %s", name, strings.Join(claimSources, ", "))
 	case r.GetSource() == SourceAnyEmail && (name != "email" || HasSteps(r)):
 		return fieldErrorf(claimRulesField, "any_email can only fill the claim email, unchanged, because email_verified must accompany it; use the source email")
 	case value == "":

@@ -9663,6 +9663,7 @@ components:
               former_issuers: {type: array, items: {type: string}, description: 'Earlier names of the issuer, which use the same keys'}
               disabled: {type: boolean, description: 'The built-in key manager is disabled, so its tokens must be refused'}
               outage_bound: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if outage mode is off}
+              wso2_compatibility: {type: boolean, description: The tenant's setting}
               default_audience: {type: string, description: "The tenant's audience for tokens whose client names none. If omitted, such tokens have the issuer as their audience"}
               jwks: {$ref: '#/components/schemas/JWKSet'}
     GatewayMembers:
@@ -9753,7 +9754,7 @@ components:
               requires:
                 type: array
                 items: {type: string}
-                description: 'The features without which the API must not be served: `mcp`, `subscription`, `scope_sets`, `closed_resources` and `partial_segments`, and in events also `resources_gzip`. Refuse every request if you lack one'
+                description: 'The features without which the API must not be served: `mcp`, `subscription`, `scope_sets`, `closed_resources`, `partial_segments`, `users_only` and `claim_headers`, and in events also `resources_gzip`. Refuse every request if you lack one'
               mcp:
                 type: object
                 description: The rules of an MCP server
@@ -9777,6 +9778,18 @@ components:
                   binding: {type: integer, format: int64, description: A number that each of the API's keys has too}
                   'off': {type: boolean}
                   header: {type: string}
+              token:
+                type: object
+                description: Where the token may be, besides Authorization
+                properties:
+                  header: {type: string}
+                  websocket: {type: boolean}
+              backend:
+                type: object
+                description: What the backend learns besides the identity
+                properties:
+                  claims: {type: array, items: {type: string}}
+                  jwt: {type: boolean}
               audience: {type: array, items: {type: string}}
               resources: {type: array, items: {$ref: '#/components/schemas/APIResource'}}
         next_cursor: {type: string}
@@ -9813,6 +9826,7 @@ components:
           properties:
             jkt: {type: string}
             x5t#S256: {type: string}
+        claims: {type: object, additionalProperties: true, description: "The issuer's own response, after the claim mappings. Omitted if it exceeds 32 KiB"}
     WSO2OperationsClient:
       type: object
       additionalProperties: true
@@ -11502,6 +11516,7 @@ components:
         public: {type: boolean, description: 'If true, a request needs no token. A public resource cannot have scopes'}
         scope_sets: {$ref: '#/components/schemas/ScopeSets'}
         closed: {type: boolean, description: 'If true, every request is refused, even if a wider resource would allow it'}
+        users_only: {type: boolean, description: 'If true, the token must stand for a user. API keys and the tokens of clients and workloads are refused'}
     ScopeSets:
       description: Instead of `scopes`. A token needs all scopes of any one set
       type: array
@@ -11513,7 +11528,7 @@ components:
       required: [document]
       properties:
         document: {type: string, description: 'The text of the file, in JSON or YAML, up to 24 MiB'}
-        name: {type: string, maxLength: 255, description: "The API to create or update. By default, it is made from the document's title"}
+        name: {type: string, maxLength: 255, description: "The API to create or update. By default, it is made from the document's title, and another version of the API is never replaced"}
         context: {type: string, description: Replaces the document's base path}
         address: {type: string, description: Replaces the document's address}
         audience: {type: array, maxItems: 100, items: {type: string}}
@@ -11575,10 +11590,10 @@ components:
         description: {type: string, maxLength: 2000, description: Plain text for the catalogue}
         address: {type: string, maxLength: 2000, description: The URL at which developers call the API}
         key_managers:
-          description: 'Key managers whose tokens the API accepts: "all" (default) or a list of names'
+          description: 'Key managers whose tokens the API accepts: "all" (default) or a list of names. A deleted one leaves the list. Only a disabled API can be given an empty list'
           oneOf:
             - {type: string, enum: [all]}
-            - {type: array, minItems: 1, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}}
+            - {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}}
         audience:
           description: A token needs one of these audiences. If omitted, the audience setting of the gateway decides
           oneOf:
@@ -11589,6 +11604,10 @@ components:
         audience_access: {$ref: '#/components/schemas/AudienceAccess'}
         api_keys: {type: boolean, description: Whether the API accepts API keys. Defaults to true}
         api_key_header: {type: string, description: 'The only headers that may hold an API key, up to eight with commas between them. By default, gateways read Authorization (as Bearer), ApiKey and X-API-Key'}
+        token_header: {type: string, description: 'A header that holds the access token, with or without its scheme. If a request lacks it, Authorization counts'}
+        websocket_token: {type: boolean, description: 'If true, a WebSocket handshake may have its token in the query parameter `access_token`, or in the subprotocol that follows `bearer`'}
+        claim_headers: {type: array, maxItems: 32, items: {type: string, minLength: 1, maxLength: 100}, description: 'Claims that the backend gets, each as X-Keyraft-Claim-NAME'}
+        backend_jwt: {type: boolean, description: 'If true, the backend gets a short JWT that the gateway signs'}
         access_token_typ: {type: string, enum: [at+jwt, JWT], description: 'The typ header of access tokens for the audience. It overrides the setting of the client. With JWT, an API that does not check aud also accepts ID tokens'}
         warnings: {type: array, items: {type: string}, description: Read-only. Settings that are risky or have no effect}
         created_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
@@ -11604,16 +11623,20 @@ components:
         description: {type: string, maxLength: 2000, description: Plain text for the catalogue}
         address: {type: string, maxLength: 2000, description: The URL at which developers call the API}
         key_managers:
-          description: 'Key managers whose tokens the API accepts: "all" (default) or a list of names'
+          description: 'Key managers whose tokens the API accepts: "all" (default) or a list of names. A deleted one leaves the list. Only a disabled API can be given an empty list'
           oneOf:
             - {type: string, enum: [all]}
-            - {type: array, minItems: 1, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}}
+            - {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}}
         audience: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: 'A token needs one of these audiences. If omitted, the audience setting of the gateway decides'}
         resources: {type: array, maxItems: 5000, items: {$ref: '#/components/schemas/APIResource'}, description: 'If the list is not empty, requests that match no resource are rejected'}
         enabled: {type: boolean, description: 'If false, all tokens are rejected for this API'}
         audience_access: {$ref: '#/components/schemas/AudienceAccess'}
         api_keys: {type: boolean, description: Whether the API accepts API keys. Defaults to true}
         api_key_header: {type: string, description: 'The only headers that may hold an API key, up to eight with commas between them. By default, gateways read Authorization (as Bearer), ApiKey and X-API-Key'}
+        token_header: {type: string, description: 'A header that holds the access token, with or without its scheme. If a request lacks it, Authorization counts'}
+        websocket_token: {type: boolean, description: 'If true, a WebSocket handshake may have its token in the query parameter `access_token`, or in the subprotocol that follows `bearer`'}
+        claim_headers: {type: array, maxItems: 32, items: {type: string, minLength: 1, maxLength: 100}, description: 'Claims that the backend gets, each as X-Keyraft-Claim-NAME'}
+        backend_jwt: {type: boolean, description: 'If true, the backend gets a short JWT that the gateway signs'}
         access_token_typ: {type: string, enum: [at+jwt, JWT], description: 'The typ header of access tokens for the audience. It overrides the setting of the client. With JWT, an API that does not check aud also accepts ID tokens'}
         warnings: {type: array, items: {type: string}, description: Read-only. Settings that are risky or have no effect}
         created_at: {type: integer, format: int64}

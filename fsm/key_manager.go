@@ -199,7 +199,7 @@ func (s step) putKeyManagerKeys(c *command.PutKeyManagerKeys) (command.Result, e
 	return command.Result{Generation: s.index, Seq: s.keyManagerChanged(m)}, nil
 }
 
-// putAPI creates or replaces an API. The key managers that it names must exist.
+// putAPI creates or replaces an API. The key managers that it adds must exist.
 func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 	next := c.GetApi()
 	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), next.GetVersion(), next.GetContext()); r != command.Accepted {
@@ -217,7 +217,8 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 		return reject(r)
 	}
 	for _, ref := range next.GetKeyManagers() {
-		if m, ok := s.KeyManager(next.GetTenant(), ref.GetName()); ref.GetId() != 0 && (!ok || m.GetId() != ref.GetId()) {
+		isKept := slices.ContainsFunc(old.GetKeyManagers(), func(was *state.KeyManagerRef) bool { return proto.Equal(was, ref) })
+		if !isKept && !s.HasKeyManager(next.GetTenant(), ref) {
 			return reject(command.Conflict)
 		}
 	}

@@ -114,7 +114,8 @@ func TestARecreatedKeyManagerGetsANewID(t *testing.T) {
 	require.NoError(t, err, "the API names the new one")
 	require.NotEqual(t, second.GetId(), a.GetKeyManagers()[0].GetId(), "the API names the new one")
 	stale := api("orders", "okta", first.GetId())
-	n.mustReject(&command.PutAPI{Api: stale, Expect: a.GetGeneration()}, command.Conflict)
+	n.must(&command.PutAPI{Api: stale, Expect: a.GetGeneration()}) // an update may keep what it had
+	n.mustReject(&command.PutAPI{Api: api("stock", "okta", first.GetId())}, command.Conflict)
 	n.must(&command.DeleteKeyManager{Tenant: "default", Name: "okta"}) // nothing uses this one
 }
 

@@ -68,7 +68,8 @@ func (s step) putTenant(c *command.PutTenant) (command.Result, error) {
 	}
 	r := command.Result{Generation: s.index}
 	was := old.GetSettings()
-	concernsGateways := set.GetDefaultAudience() != was.GetDefaultAudience() || set.GetOutageBound() != was.GetOutageBound()
+	concernsGateways := set.GetDefaultAudience() != was.GetDefaultAudience() || set.GetOutageBound() != was.GetOutageBound() ||
+		set.GetWso2Compatibility() != was.GetWso2Compatibility()
 	if moved || t.GetDisabled() != old.GetDisabled() {
 		r.Seq = s.tenantChanged(t.GetId())
 	} else if ok && concernsGateways {

@@ -93,11 +93,7 @@ func (s *Server) readClientAddress(c *fasthttp.RequestCtx, in *inputs) {
 	if !in.mayHaveAPIKey() {
 		return
 	}
-	var lines []string
-	for _, line := range c.Request.Header.PeekAll(s.addressHeader()) {
-		lines = append(lines, string(line))
-	}
-	in.address = pickAddress(lines, s.trustedHops())
+	in.address = pickAddress(peekAll(c, s.addressHeader()), s.trustedHops())
 }
 
 // readSourceAddress reads the client's address from an Envoy ext_authz gRPC request. Envoy's own peer counts as
@@ -106,16 +102,7 @@ func (s *Server) readSourceAddress(attributes *authv3.AttributeContext, in *inpu
 	if !in.mayHaveAPIKey() {
 		return
 	}
-	request := attributes.GetRequest().GetHttp()
-	var lines []string
-	if line, ok := request.GetHeaders()[strings.ToLower(s.addressHeader())]; ok {
-		lines = append(lines, line)
-	}
-	for _, h := range request.GetHeaderMap().GetHeaders() {
-		if strings.EqualFold(h.GetKey(), s.addressHeader()) {
-			lines = append(lines, cmp.Or(string(h.GetRawValue()), h.GetValue()))
-		}
-	}
+	lines := headerValues(attributes.GetRequest().GetHttp(), s.addressHeader())
 	source := attributes.GetSource().GetAddress().GetSocketAddress().GetAddress()
 	last := pickAddress(lines, 1)
 	if strings.EqualFold(s.addressHeader(), headerForwardedFor) && (!last.IsValid() || last != parseAddress(source)) {

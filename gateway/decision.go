@@ -5,22 +5,16 @@ import (
 	"fmt"
 	"net/http"
 	"runtime/debug"
+	"slices"
 	"time"
 
 	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/sdk/match"
 )
 
-// Names of the X-Keyraft headers. A response reports the token's identity or the reason for a denial in them.
-// A request names the API being called in headerAPI.
 const (
-	headerSubject = "X-Keyraft-Subject"
-	headerClient  = "X-Keyraft-Client"
-	headerScope   = "X-Keyraft-Scope"
-	headerIssuer  = "X-Keyraft-Issuer"    // a subject is unique only within its issuer (RFC 7519 §4.1.2)
-	headerKind    = "X-Keyraft-Principal" // user, client, workload or apikey; empty for other issuers' tokens
-	headerActors  = "X-Keyraft-Actors"    // see sdk.Identity.Actors
-	headerReason  = "X-Keyraft-Reason"
-	headerAPI     = "X-Keyraft-Api"
+	headerReason = "X-Keyraft-Reason" // of a response: why the request is refused
+	headerAPI    = "X-Keyraft-Api"    // of a request: the API that is called
 )
 
 // BadRequest is the rejection reason for a malformed or ambiguous request.
@@ -95,27 +89,38 @@ func (s *Server) validateSafely(in *inputs, start time.Time) (who *sdk.Identity,
 		}
 		return nil, newInternalRefusal()
 	}
-	for _, h := range identityHeaders(who) {
-		if !isHeaderSafe(h.value) {
+	for _, h := range who.Headers() {
+		if !isHeaderSafe(h.Value) {
 			return nil, &sdk.Refusal{
 				Reason: sdk.Malformed, Status: http.StatusUnauthorized, Code: "invalid_token", Message: "a claim in the token cannot be sent in a header",
 			}
 		}
 	}
+	if s.cfg.APIHeaders != nil {
+		if in.ofAPI, err = s.cfg.APIHeaders(r.Tenant, r.API, who); err != nil {
+			s.cfg.Logger.Error("the headers for a backend cannot be built; the request was refused", "error", err)
+			return nil, newInternalRefusal()
+		}
+	}
+	if !in.canRemove && len(in.listForgedClaims()) > 0 {
+		return nil, newBadRequest("the request has an " + match.ClaimHeaderPrefix + " header, which only the gateway may set; leave it out")
+	}
 	return who, nil
+}
+
+// listForgedClaims returns the client's headers for claims that no header of the gateway replaces.
+func (in *inputs) listForgedClaims() (names []string) {
+	for _, name := range in.claimHeaders {
+		if !slices.ContainsFunc(in.ofAPI, func(h sdk.Header) bool { return equalName(name, h.Name) }) {
+			names = append(names, name)
+		}
+	}
+	return names
 }
 
 // logPanic logs the type of a panic's value. The value itself may quote a request.
 func (s *Server) logPanic(p any) {
 	s.cfg.Logger.Error("internal error while handling a request; it was refused", "panic", fmt.Sprintf("%T", p), "stack", string(debug.Stack()))
-}
-
-// identityHeaders returns the headers that tell the backend who is calling. A value may be empty.
-func identityHeaders(who *sdk.Identity) [6]header {
-	return [...]header{
-		{headerSubject, who.Subject}, {headerClient, who.ClientID}, {headerScope, who.Scope},
-		{headerIssuer, who.Issuer}, {headerKind, who.Principal}, {headerActors, who.Actors},
-	}
 }
 
 // refusalResponse is the HTTP response that a client gets for a refused request.

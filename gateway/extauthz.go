@@ -13,7 +13,6 @@ import (
 func (s *Server) handleExtAuthz(c *fasthttp.RequestCtx) {
 	var in inputs
 	s.readHeaders(c, &in)
-	s.readClientAddress(c, &in)
 	target := removePrefix(string(c.Request.Header.RequestURI()), s.cfg.ExtAuthzPrefix)
 	// Envoy does not set X-Forwarded-Method, -Uri and -Host, so such headers come from the client.
 	in.setTarget(string(c.Method()), in.values[inProto], string(c.Request.Header.Host()), target)

@@ -59,7 +59,7 @@ func (s *Server) newGRPCServer() *grpc.Server {
 // a normal response, never as an error. With failure_mode_allow, Envoy would let the request pass after an
 // error.
 func (a *authorizationService) Check(ctx context.Context, check *authv3.CheckRequest) (*authv3.CheckResponse, error) {
-	var in inputs
+	in := inputs{canRemove: true}
 	defer a.server.startGRPCSpan(ctx, check.GetAttributes().GetRequest().GetHttp(), &in).End()
 	if proxy, ok := peer.FromContext(ctx); ok {
 		in.proxy = proxy.Addr
@@ -72,7 +72,7 @@ func (a *authorizationService) Check(ctx context.Context, check *authv3.CheckReq
 	if refused != nil {
 		return buildDenied(a.server.buildRefusal(&in, refused)), nil
 	}
-	return buildOK(who), nil
+	return buildOK(who, &in, check.GetAttributes().GetRequest().GetHttp()), nil
 }
 
 // readCheck copies the client's headers, method and URL, and the route's API name, from an Envoy ext_authz
@@ -85,7 +85,6 @@ func (s *Server) readCheck(attributes *authv3.AttributeContext, in *inputs) {
 	for _, h := range request.GetHeaderMap().GetHeaders() { // used instead of the map with encode_raw_headers
 		readHeader(s, in, h.GetKey(), cmp.Or(string(h.GetRawValue()), h.GetValue()))
 	}
-	s.readSourceAddress(attributes, in)
 	in.setTarget(request.GetMethod(), request.GetScheme(), request.GetHost(), request.GetPath())
 	// Envoy sends all headers of the client, so only the route's configuration may name the API.
 	extensions := attributes.GetContextExtensions()
@@ -98,19 +97,58 @@ func (s *Server) readCheck(attributes *authv3.AttributeContext, in *inputs) {
 	if s.cfg.ClientCertHeader == "" {
 		in.values[inCertificate] = attributes.GetSource().GetCertificate() // with include_peer_certificate
 	}
+	if s.findSource(in) {
+		in.takeToken(request.GetPath(), func(name string) []string { return headerValues(request, name) })
+	}
+	s.readSourceAddress(attributes, in)
 }
 
-// buildOK returns the response that lets a request pass. Envoy overwrites or removes each identity header, so
-// that no value from the client remains.
-func buildOK(who *sdk.Identity) *authv3.CheckResponse {
-	all := identityHeaders(who)
-	allowed := &authv3.OkHttpResponse{Headers: make([]*corev3.HeaderValueOption, 0, len(all))}
-	for _, h := range all {
-		if h.value == "" {
-			allowed.HeadersToRemove = append(allowed.HeadersToRemove, strings.ToLower(h.name))
-			continue
+// headerValues returns all values of a header of the client.
+func headerValues(request *authv3.AttributeContext_HttpRequest, name string) (values []string) {
+	if value, ok := request.GetHeaders()[strings.ToLower(name)]; ok {
+		values = append(values, value)
+	}
+	for _, h := range request.GetHeaderMap().GetHeaders() {
+		if strings.EqualFold(h.GetKey(), name) {
+			values = append(values, cmp.Or(string(h.GetRawValue()), h.GetValue()))
 		}
-		allowed.Headers = append(allowed.Headers, buildHeaderOption(h))
+	}
+	return values
+}
+
+// buildOK returns the response that lets a request pass. Envoy overwrites or removes each header for the backend, so
+// that no value from the client remains. It also removes a token from the API's own places.
+func buildOK(who *sdk.Identity, in *inputs, request *authv3.AttributeContext_HttpRequest) *authv3.CheckResponse {
+	identity := who.Headers()
+	allowed := &authv3.OkHttpResponse{Headers: make([]*corev3.HeaderValueOption, 0, len(identity))}
+	replace := func(name, value string) {
+		if value == "" {
+			allowed.HeadersToRemove = append(allowed.HeadersToRemove, strings.ToLower(name))
+			return
+		}
+		allowed.Headers = append(allowed.Headers, buildHeaderOption(header{name, value}))
+	}
+	for _, list := range [][]sdk.Header{identity[:], in.ofAPI} {
+		for _, h := range list {
+			replace(h.Name, h.Value)
+		}
+	}
+	for _, name := range in.listForgedClaims() {
+		replace(name, "")
+	}
+	if in.source.Header != "" {
+		replace(in.source.Header, "")
+	}
+	if in.source.WebSocket {
+		if _, query, _ := strings.Cut(request.GetPath(), "?"); query != "" {
+			allowed.QueryParametersToRemove = []string{sdk.TokenParameter}
+		}
+		if protocols := sdk.SplitProtocols(headerValues(request, sdk.HeaderProtocol)); protocols.Marker != "" {
+			replace(sdk.HeaderProtocol, protocols.Rest)
+			answer := buildHeaderOption(header{sdk.HeaderProtocol, protocols.Marker})
+			answer.AppendAction = corev3.HeaderValueOption_ADD_IF_ABSENT
+			allowed.ResponseHeadersToAdd = append(allowed.ResponseHeadersToAdd, answer)
+		}
 	}
 	return &authv3.CheckResponse{Status: status.New(codes.OK, "").Proto(), HttpResponse: &authv3.CheckResponse_OkResponse{OkResponse: allowed}}
 }

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -63,6 +64,11 @@ type inputs struct {
 	problem  string // why the request is ambiguous; empty if it is not
 	mcp      *sdk.MCPRequest
 
+	source       sdk.TokenSource // of the API
+	claimHeaders []string        // the names of the client's headers that look like those for claims
+	canRemove    bool            // the answer can remove headers of the client, and not only replace them
+	ofAPI        []sdk.Header    // for the backend, once the request is accepted
+
 	// For the log of refusals.
 	requestID string
 	peer      string        // the address of the reverse proxy's client
@@ -106,14 +112,44 @@ func readHeader[Text string | []byte](s *Server, in *inputs, name, value Text) {
 		return
 	}
 	for i := range len(name) {
-		if name[i] != '_' {
+		if plainInName[name[i]] {
 			continue
 		}
-		if s.isUnderscoreAlias(string(name)) {
-			in.problem = "a header name uses an underscore instead of a hyphen; let the proxy drop it"
+		if s.isAlias(string(name)) {
+			in.problem = "a header name uses an underscore or another sign instead of a hyphen; let the proxy drop it"
 		}
 		return
 	}
+	if n := len(match.ClaimHeaderPrefix); len(name) > n && equalName(name[:n], match.ClaimHeaderPrefix) {
+		in.claimHeaders = append(in.claimHeaders, string(name))
+	}
+}
+
+// plainInName marks the bytes that match.PlainHeaderName keeps.
+var plainInName = func() (marks [256]bool) {
+	for i := range marks {
+		marks[i] = match.PlainHeaderName(string(rune(i))) == string(rune(i))
+	}
+	return marks
+}()
+
+// findSource looks up where the request's API takes its token from. It reports whether that is more than Authorization.
+func (s *Server) findSource(in *inputs) bool {
+	if s.cfg.TokenSource != nil && in.values[inAPI] != "" {
+		in.source = s.cfg.TokenSource(in.values[inTenant], in.values[inAPI])
+	}
+	return in.source != sdk.TokenSource{}
+}
+
+// takeToken puts a token from one of the API's own places where that of Authorization would be. target has the request's
+// query, and values returns all values of one of its headers.
+func (in *inputs) takeToken(target string, values func(name string) []string) {
+	_, query, _ := strings.Cut(target, "?")
+	authorization, err := in.source.Find(in.values[inMethod], query, values)
+	if err != nil {
+		in.problem = err.Error()
+	}
+	in.values[inAuthorization] = cmp.Or(authorization, in.values[inAuthorization])
 }
 
 // equalName reports whether two header names are equal, ignoring case.
@@ -131,15 +167,12 @@ func isOverrideHeader[Text string | []byte](name Text) bool {
 	return false
 }
 
-// isUnderscoreAlias reports whether name equals a trusted header once underscores become hyphens. CGI-style
+// isAlias reports whether name equals a trusted header once underscores and other signs become hyphens. CGI-style
 // servers treat both spellings as the same header.
-func (s *Server) isUnderscoreAlias(name string) bool {
-	const prefix = "X-Keyraft-"
-	n := strings.ReplaceAll(name, "_", "-")
-	if len(n) > len(prefix) && strings.EqualFold(n[:len(prefix)], prefix) {
-		return true
-	}
-	return isOverrideHeader(n) || slices.ContainsFunc(s.names[:], func(known string) bool { return strings.EqualFold(n, known) })
+func (s *Server) isAlias(name string) bool {
+	n := match.PlainHeaderName(name)
+	isInput := slices.ContainsFunc(s.names[:], func(known string) bool { return strings.EqualFold(n, known) })
+	return isInput || sdk.IsBackendHeader(n) || isOverrideHeader(n)
 }
 
 // buildRequest converts the header values that a proxy sent into a sdk.Request. problem is "" for a valid

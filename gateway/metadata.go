@@ -28,6 +28,8 @@ func (s *Server) handleMetadata(c *fasthttp.RequestCtx) {
 // writeMetadata sets the empty identity headers too, because a proxy may take the response for a decision.
 func writeMetadata(c *fasthttp.RequestCtx, response *sdk.MetadataResponse, status int) {
 	setIdentityHeaders(c, &sdk.Identity{})
+	c.Response.Header.Set(sdk.HeaderAssertion, "")
+	c.Response.Header.Set(sdk.HeaderWSO2Assertion, "")
 	for name, value := range response.Header {
 		c.Response.Header.Set(name, value)
 	}
@@ -45,7 +47,8 @@ func (s *Server) findMetadata(in *inputs) *sdk.MetadataResponse {
 	if s.cfg.Metadata == nil || !sdk.IsMetadataPath(v[inURI]) {
 		return nil
 	}
-	if in.problem != "" || in.override != "" || in.mcp.HasSession() {
+	isUnclear := in.problem != "" || in.override != "" || len(in.claimHeaders) > 0
+	if isUnclear || in.mcp.HasSession() {
 		return nil
 	}
 	r := sdk.MetadataRequest{Method: v[inMethod], Host: v[inHost], Path: v[inURI], Tenant: v[inTenant], ExactHost: v[inAPI] == ""}

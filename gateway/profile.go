@@ -40,6 +40,8 @@ func wso2FaultOf(reason sdk.Reason) wso2Fault {
 		return wso2Fault{"900908", "Resource forbidden", "The gateway knows no such API"}
 	case sdk.WrongAPI, sdk.APIKeysOff, sdk.NotSubscribed, sdk.WrongNetwork:
 		return wso2Fault{"900908", "Resource forbidden", "The API key may not be used for this API or from this address"}
+	case sdk.UsersOnly:
+		return wso2Fault{"900905", "Incorrect Access Token Type is provided", "Send a token for which a user has signed in"}
 	case sdk.InsufficientScope:
 		return wso2Fault{"900910", "The access token does not allow you to access the requested resource", "Ask for a token with the scope that the resource needs"}
 	case sdk.NotSynced, sdk.Stale, sdk.Unreachable, sdk.Internal, sdk.ProofsFull, ShuttingDown,

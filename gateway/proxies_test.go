@@ -205,7 +205,8 @@ func TestExtAuthzByGRPC(t *testing.T) {
 	ok := resp.GetOkResponse()
 	assert.Zero(t, resp.GetStatus().GetCode(), "a good token")
 	assert.Equal(t, "alice", toMap(ok.GetHeaders())["X-Keyraft-Subject"], "a good token")
-	assert.Equal(t, []string{"x-keyraft-issuer", "x-keyraft-principal", "x-keyraft-actors"}, ok.GetHeadersToRemove(), "a good token")
+	assert.Equal(t, []string{"x-keyraft-issuer", "x-keyraft-principal", "x-keyraft-actors", "x-keyraft-application", "x-keyraft-key-type"},
+		ok.GetHeadersToRemove(), "a good token")
 	check(withToken("good"), nil)
 	api := f.lastRequest().API
 	assert.Empty(t, api, "the client has named the API %q", api)

@@ -50,6 +50,9 @@ type ProxyConfig struct {
 	Upstreams map[string]*url.URL
 	// Credentials holds the keys of the backends that need one, under the names of Upstreams.
 	Credentials map[string]*Credential
+	// SandboxUpstreams and SandboxCredentials take the place of both for sandbox keys, at the APIs that the first names.
+	SandboxUpstreams   map[string]*url.URL
+	SandboxCredentials map[string]*Credential
 	// MaxBody limits the body of a request to an MCP server, in bytes. Default 4 MiB.
 	MaxBody int64
 	// ForwardProxy, if set, chooses the forward proxy for a request to a backend.
@@ -150,13 +153,12 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.Gateway.MetadataHandler(p.names...).ServeHTTP(w, r)
 		return
 	}
-	route, err := p.Gateway.FindRoute(p.Upstreams, r.Host, path)
-	in := p.readRequest(r, route.Origin)
+	route, err := p.findRoute(r, false)
+	in := p.readRequest(r, route)
 	if err != nil {
 		p.writeRefusal(w, in, asRefusal(err))
 		return
 	}
-	in.values[inAPI] = route.API.Name
 	if in.trace != nil {
 		tracing.SpanOf(in.trace).SetRequest(r.Method, route.API.Context)
 	}
@@ -172,6 +174,9 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		// A server that ignores the path or the method would run the call.
 		refused = newBadRequest("a request with a body needs an access token")
 	}
+	if refused == nil && p.goesToSandbox(route, who) {
+		route, refused = p.findSandbox(r, route)
+	}
 	if refused != nil {
 		p.writeRefusal(w, in, refused)
 		return
@@ -182,10 +187,40 @@ func (p *proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	p.forward(w, r, route, who, in)
 }
 
+func (p *proxy) findRoute(r *http.Request, sandbox bool) (sdk.Route, error) {
+	return p.Gateway.FindRoute(sdk.Upstreams{Production: p.Upstreams, Sandbox: p.SandboxUpstreams}, r.Host, r.URL.EscapedPath(), sandbox)
+}
+
+// upstreamName returns the name under which the settings list the backends of a route.
+func (p *proxy) upstreamName(route sdk.Route) string {
+	if len(p.names) == 0 {
+		return ""
+	}
+	return route.API.Name
+}
+
+func (p *proxy) goesToSandbox(route sdk.Route, who *sdk.Identity) bool {
+	return who.KeyType == sdk.KeyTypeSandbox && p.SandboxUpstreams[p.upstreamName(route)] != nil
+}
+
+// findSandbox returns the route to the sandbox of the API whose rules the request has passed.
+func (p *proxy) findSandbox(r *http.Request, checked sdk.Route) (sdk.Route, *sdk.Refusal) {
+	route, err := p.findRoute(r, true)
+	if err != nil {
+		return route, asRefusal(err)
+	}
+	if route.API.Name != checked.API.Name {
+		return route, &sdk.Refusal{
+			Reason: sdk.Stale, Status: http.StatusServiceUnavailable, Code: "temporarily_unavailable", Message: "the APIs have just changed; try again",
+		}
+	}
+	return route, nil
+}
+
 // readRequest collects what the decision depends on. The peer is a client, so no header may name the API, the
-// URL, the tenant or a certificate. origin is the registered one, or empty.
-func (p *proxy) readRequest(r *http.Request, origin string) *inputs {
-	in := &inputs{peer: r.RemoteAddr}
+// URL, the tenant or a certificate. route is the zero value if the request has none.
+func (p *proxy) readRequest(r *http.Request, route sdk.Route) *inputs {
+	in := &inputs{peer: r.RemoteAddr, canRemove: true}
 	if p.server.cfg.Tracer != nil {
 		in.trace = context.WithoutCancel(r.Context())
 	}
@@ -194,7 +229,7 @@ func (p *proxy) readRequest(r *http.Request, origin string) *inputs {
 			readHeader(p.server, in, name, value)
 		}
 	}
-	scheme, host, registered := strings.Cut(origin, "://")
+	scheme, host, registered := strings.Cut(route.Origin, "://")
 	if !registered {
 		scheme = "http"
 		if r.TLS != nil {
@@ -206,6 +241,12 @@ func (p *proxy) readRequest(r *http.Request, origin string) *inputs {
 	in.values[inAPI] = ""
 	in.values[inTenant] = ""
 	in.values[inCertificate] = ""
+	if route.API != nil {
+		in.values[inAPI], in.source = route.API.Name, sdk.TokenSource(route.API.Token)
+	}
+	if in.source != (sdk.TokenSource{}) {
+		in.takeToken("?"+r.URL.RawQuery, r.Header.Values)
+	}
 	if in.mayHaveAPIKey() {
 		// This proxy is the last of the trusted hops. With one hop, no header of the client counts.
 		lines := append(slices.Clone(r.Header.Values(p.server.addressHeader())), r.RemoteAddr)
@@ -271,10 +312,12 @@ func (p *proxy) checkToken(ctx context.Context, in *inputs) *sdk.Refusal {
 	request.MCP = nil
 	request.Preflight = false
 	request.URL = "" // no public resource applies
-	if err := p.Gateway.Recheck(ctx, request); err != nil && sdk.ReasonOf(err) != sdk.InsufficientScope {
-		return asRefusal(err)
+	if err := p.Gateway.Recheck(ctx, request); err != nil {
+		if reason := sdk.ReasonOf(err); reason != sdk.InsufficientScope && reason != sdk.UsersOnly { // these depend on body and path
+			return asRefusal(err)
+		}
 	}
-	return nil // the challenge for missing scopes depends on the body
+	return nil
 }
 
 // forward sends an accepted request to its upstream, and streams the response for as long as the token is valid.
@@ -290,7 +333,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 		return
 	}
 	backend := upstream{p.server.cfg.Tracer.WrapTransport(p.transport), route}
-	if credential := p.findCredential(route); credential != nil && mayCarryCredential(&request, who) {
+	if credential := p.findCredential(route, who); credential != nil && mayCarryCredential(&request, who) {
 		backend.transport = credentialTransport{backend.transport, credential}
 	}
 	guard, err := p.startGuard(w, r, backend, request)
@@ -312,6 +355,9 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 		Transport: guard.upstream, ErrorLog: p.http.ErrorLog, BufferPool: p.buffers,
 		ModifyResponse: func(response *http.Response) error {
 			p.endpoints.watch(response, route, who)
+			if in.source.WebSocket {
+				confirmProtocol(response, r)
+			}
 			return guard.watchResponse(response)
 		},
 		Rewrite: func(pr *httputil.ProxyRequest) {
@@ -323,7 +369,9 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 				// ReverseProxy hides that the body is in memory. The transport would send the headers in a packet of their own.
 				pr.Out.Body, _ = pr.Out.GetBody() // from setBody
 			}
+			removeToken(pr.Out, in.source)
 			p.replaceHeaders(pr.Out, route, who)
+			sdk.ReplaceBackendHeaders(pr.Out.Header, who, in.ofAPI)
 			pr.SetXForwarded()
 			pr.Out.Header.Set("X-Forwarded-Proto", in.values[inProto])
 			pr.Out.Header.Set("X-Forwarded-Host", in.values[inHost])
@@ -345,12 +393,12 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 	guard.endUpload(r.Body)
 }
 
-// findCredential returns the key of the route's backend, or nil.
-func (p *proxy) findCredential(route sdk.Route) *Credential {
-	if len(p.names) == 0 {
-		return p.Credentials[""]
+// findCredential returns the key of the caller's backend, or nil.
+func (p *proxy) findCredential(route sdk.Route, who *sdk.Identity) *Credential {
+	if p.goesToSandbox(route, who) {
+		return p.SandboxCredentials[p.upstreamName(route)]
 	}
-	return p.Credentials[route.API.Name]
+	return p.Credentials[p.upstreamName(route)]
 }
 
 func (p *proxy) writeUpstreamError(w http.ResponseWriter, r *http.Request, in *inputs, route sdk.Route, err error) {
@@ -384,19 +432,19 @@ func resetConnection(client *http.ResponseController) {
 	_ = conn.Close()
 }
 
-// replaceHeaders removes the client's credentials and every header that a backend might trust, and adds the identity.
+// replaceHeaders removes the client's credentials, and the headers of proxies that a backend might trust.
 func (p *proxy) replaceHeaders(out *http.Request, route sdk.Route, who *sdk.Identity) {
 	keyHeaders := p.Gateway.APIKeyHeaders("", route.API.Name)
-	credential := p.findCredential(route)
+	credential := p.findCredential(route, who)
 	// Some clients repeat their key in a vendor's header.
 	holdsKey := func(value string) bool { return match.LooksLikeAPIKey(strings.TrimPrefix(value, "Bearer ")) }
 	for name, values := range out.Header {
-		plain := strings.ReplaceAll(name, "_", "-")
+		plain := match.PlainHeaderName(name)
 		is := func(known string) bool { return equalName(plain, known) || equalName(name, known) }
 		begins := func(prefix string) bool { return equalName(plain[:min(len(plain), len(prefix))], prefix) }
-		isRemoved := slices.ContainsFunc(p.removed, is) || slices.ContainsFunc(keyHeaders, is)
+		isRemoved := slices.ContainsFunc(p.removed, is) || slices.ContainsFunc(keyHeaders, is) || is(route.API.Token.Header)
 		isBackendKey := credential != nil && is(credential.header)
-		isTrusted := begins("X-Keyraft-") || begins("X-Forwarded-") || isBackendKey
+		isTrusted := begins("X-Forwarded-") || isBackendKey
 		// The backend must see the MCP headers that selected the rule.
 		isKey := slices.ContainsFunc(values, holdsKey) && !match.IsMCPHeader(name)
 		if isRemoved || isTrusted || isKey {
@@ -409,10 +457,25 @@ func (p *proxy) replaceHeaders(out *http.Request, route sdk.Route, who *sdk.Iden
 		out.Header.Del("Upgrade")
 		out.Header.Del("Connection")
 	}
-	for _, h := range identityHeaders(who) {
-		if h.value != "" {
-			out.Header.Set(h.name, h.value)
-		}
+}
+
+// removeToken takes the token of a WebSocket handshake out of the query and the subprotocols.
+func removeToken(out *http.Request, source sdk.TokenSource) {
+	if !source.WebSocket {
+		return
+	}
+	out.URL.RawQuery, _ = sdk.CutQueryTokens(out.URL.RawQuery)
+	protocols := sdk.SplitProtocols(out.Header.Values(sdk.HeaderProtocol))
+	if out.Header.Del(sdk.HeaderProtocol); protocols.Rest != "" {
+		out.Header.Set(sdk.HeaderProtocol, protocols.Rest)
+	}
+}
+
+// confirmProtocol names the subprotocol that has announced the token, unless the backend has chosen another.
+func confirmProtocol(response *http.Response, r *http.Request) {
+	marker := sdk.SplitProtocols(r.Header.Values(sdk.HeaderProtocol)).Marker
+	if response.StatusCode == http.StatusSwitchingProtocols && marker != "" && response.Header.Get(sdk.HeaderProtocol) == "" {
+		response.Header.Set(sdk.HeaderProtocol, marker)
 	}
 }
 

@@ -70,6 +70,7 @@ func Run(ctx context.Context, cfg config.Gateway, p process.Process) error {
 		ClientCertHeader: cfg.ClientCertHeader, TenantHeader: cfg.TenantHeader, ErrorProfile: cfg.ErrorProfile,
 		APIKeyHeaders: g.APIKeyHeaders, ClientAddressHeader: cfg.ClientAddressHeader, TrustedHops: cfg.TrustedHops,
 		CheckPreflights: cfg.Preflights == "check", ExtAuthzPrefix: cfg.ExtAuthzPrefix, GRPCTLS: serverConfig,
+		TokenSource: g.TokenSource, APIHeaders: g.APIHeaders, BackendKeys: g.BackendKeys,
 		Metadata: g.BuildMetadata, Proxy: proxy, Tracer: tracer,
 		Collectors: []prometheus.Collector{
 			process.NewBuildInfo(p.Version), process.CertificateMetrics{"api": process.ListenerExpires(serverConfig)},
@@ -157,24 +158,36 @@ func warnOfUnknownUpstreams(ctx context.Context, g *sdk.Gateway, names []string,
 }
 
 func newProxyConfig(cfg config.Gateway, g *sdk.Gateway, log *slog.Logger) (*ProxyConfig, error) {
-	upstreams, err := cfg.Upstreams()
-	if err != nil {
-		return nil, err
-	}
 	forwardProxy, err := cfg.ForwardProxy()
 	if err != nil {
 		return nil, err
 	}
+	proxy := &ProxyConfig{Gateway: g, MaxBody: int64(cfg.ProxyMaxBody), ForwardProxy: forwardProxy.ForRequest}
+	if proxy.Upstreams, err = cfg.Upstreams(); err != nil {
+		return nil, err
+	}
+	if proxy.SandboxUpstreams, err = cfg.SandboxUpstreams(); err != nil {
+		return nil, err
+	}
+	production, sandbox := cfg.UpstreamCredentials()
+	if proxy.Credentials, err = loadCredentials("upstream_credential_file", production, log); err != nil {
+		return nil, err
+	}
+	proxy.SandboxCredentials, err = loadCredentials("sandbox_upstream_credential_file", sandbox, log)
+	return proxy, err
+}
+
+// loadCredentials reads the files that the setting key names.
+func loadCredentials(key string, sources map[string]config.UpstreamCredential, log *slog.Logger) (map[string]*Credential, error) {
 	credentials := map[string]*Credential{}
-	for name, source := range cfg.UpstreamCredentials() {
+	for name, source := range sources {
+		var err error
 		if credentials[name], err = LoadCredential(source.File, source.Header, log); err != nil {
 			problem := fmt.Sprintf("the file for %s is unusable: %v", cmp.Or(name, "the upstream"), err)
-			return nil, config.NewError("upstream_credential_file", problem, "name a readable file that holds only the backend's key")
+			return nil, config.NewError(key, problem, "name a readable file that holds only the backend's key")
 		}
 	}
-	return &ProxyConfig{
-		Gateway: g, Upstreams: upstreams, Credentials: credentials, MaxBody: int64(cfg.ProxyMaxBody), ForwardProxy: forwardProxy.ForRequest,
-	}, nil
+	return credentials, nil
 }
 
 // startListeners opens all configured addresses, serves them and prints the ready line. Each listener
@@ -245,6 +258,9 @@ func newValidator(cfg config.Gateway, log *slog.Logger, tracer *tracing.Tracer) 
 	c.Proxy = forwardProxy.ForRequest
 	c.TrustMCPHeaders = cfg.TrustMCPHeaders
 	c.APIKeyHeaders = cfg.APIKeyHeader
+	if c.BackendKeys, err = loadBackendKeys(cfg.BackendKeyFile); err != nil {
+		return nil, config.NewError("backend_key_file", err.Error(), "name a PEM file with a private key, such as one from 'openssl genpkey -algorithm RSA'")
+	}
 	for _, n := range cfg.Nodes {
 		if !strings.Contains(n, "://") {
 			n = "http://" + n

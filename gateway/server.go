@@ -3,8 +3,8 @@
 //
 // Serve answers nginx, Traefik, Caddy, HAProxy and APISIX:
 //
-//	GET /validate  204 with X-Keyraft-Subject, -Client, -Scope, -Issuer,
-//	               -Principal and -Actors; or 401, 403 or 503 with
+//	GET /validate  204 with the headers for the backend, such as
+//	               X-Keyraft-Subject; or 401, 403 or 503 with
 //	               X-Keyraft-Reason and WWW-Authenticate; ?api=NAME names the
 //	               API; other methods work too, because some proxies keep the
 //	               original method
@@ -12,6 +12,8 @@
 //	GET /livez     200 while the process runs
 //	GET /readyz    200 while tokens can be validated, or 503 with the reason
 //	GET /metrics   Prometheus metrics
+//	GET /.well-known/jwks.json
+//	               the keys with which backends verify the gateway's JWTs
 //	GET /.well-known/oauth-protected-resource[/PATH]
 //	               the metadata of an MCP server (RFC 9728)
 //
@@ -83,6 +85,11 @@ type Config struct {
 	TenantHeader string
 	// APIKeyHeaders is Gateway.APIKeyHeaders. If it is nil, only Authorization is read.
 	APIKeyHeaders func(tenant, api string) []string
+	// TokenSource, APIHeaders and BackendKeys are the methods of Gateway. Without them, tokens come only from Authorization,
+	// and backends get only the headers of the identity.
+	TokenSource func(tenant, api string) sdk.TokenSource
+	APIHeaders  func(tenant, api string, who *sdk.Identity) ([]sdk.Header, error)
+	BackendKeys func() ([]byte, error)
 	// ClientAddressHeader names the header to which the proxy adds the client's address. The default is
 	// X-Forwarded-For. TrustedHops is the number of proxies that add to it; the default is 1. The address
 	// matters only for API keys that are limited to networks. ServeProxy counts itself as the last proxy.
@@ -246,10 +253,34 @@ func (s *Server) route(c *fasthttp.RequestCtx) {
 		s.handleReady(c)
 	case "/metrics":
 		s.metrics.serve(c)
+	case keysPath:
+		s.handleKeys(c)
 	default:
-		setIdentityHeaders(c, &sdk.Identity{})
-		writeText(c, fasthttp.StatusNotFound, "not found; the paths are /validate, /status, /livez, /readyz and /metrics\n")
+		writeNotFound(c)
 	}
+}
+
+func writeNotFound(c *fasthttp.RequestCtx) {
+	setIdentityHeaders(c, &sdk.Identity{})
+	writeText(c, fasthttp.StatusNotFound, "not found; the paths are /validate, /status, /livez, /readyz, /metrics and "+keysPath+"\n")
+}
+
+const keysPath = "/.well-known/jwks.json"
+
+func (s *Server) handleKeys(c *fasthttp.RequestCtx) {
+	if s.cfg.BackendKeys == nil {
+		writeNotFound(c)
+		return
+	}
+	keys, err := s.cfg.BackendKeys()
+	if err != nil {
+		s.cfg.Logger.Error("the gateway has no key for the JWTs of backends", "error", err)
+		writeText(c, fasthttp.StatusServiceUnavailable, "the gateway has no key; see its log\n")
+		return
+	}
+	c.Response.Header.Set("Cache-Control", "no-cache") // a restart may bring another key
+	c.SetContentType("application/json")
+	c.SetBody(keys)
 }
 
 // handleReadError responds to an HTTP request that could not be read. It sends 408 for a timeout, and denies

@@ -12,7 +12,6 @@ import (
 func (s *Server) handleValidate(c *fasthttp.RequestCtx) {
 	var in inputs
 	s.readHeaders(c, &in)
-	s.readClientAddress(c, &in)
 	readAPIParameter(c, &in)
 	if in.values[inMethod] == "" && c.IsOptions() && in.hasPreflightHeaders() {
 		in.values[inMethod] = fasthttp.MethodOptions // the proxy has kept the client's method
@@ -68,6 +67,10 @@ func (s *Server) respond(c *fasthttp.RequestCtx, in *inputs, accepted int) {
 		span.SetStatus(c.Response.StatusCode())
 		span.End()
 	}()
+	if s.findSource(in) {
+		in.takeToken(in.values[inURI], func(name string) []string { return peekAll(c, name) })
+	}
+	s.readClientAddress(c, in)
 	if metadata := s.findMetadata(in); metadata != nil {
 		writeMetadata(c, metadata, accepted)
 		return
@@ -79,15 +82,26 @@ func (s *Server) respond(c *fasthttp.RequestCtx, in *inputs, accepted int) {
 	}
 	c.Response.Header.DisableNormalizing() // the names below are already canonical
 	setIdentityHeaders(c, who)
+	for _, h := range in.ofAPI {
+		c.Response.Header.Add(h.Name, h.Value)
+	}
 	c.Response.Header.Set("Cache-Control", "no-store")
 	c.SetStatusCode(accepted)
 }
 
 // setIdentityHeaders sets all identity headers of the response, even if empty.
 func setIdentityHeaders(c *fasthttp.RequestCtx, who *sdk.Identity) {
-	for _, h := range identityHeaders(who) {
-		c.Response.Header.Set(h.name, h.value)
+	for _, h := range who.Headers() {
+		c.Response.Header.Add(h.Name, h.Value)
 	}
+}
+
+// peekAll returns all values of a request header.
+func peekAll(c *fasthttp.RequestCtx, name string) (values []string) {
+	for _, value := range c.Request.Header.PeekAll(name) {
+		values = append(values, string(value))
+	}
+	return values
 }
 
 // writeRefusal writes the status, reason and WWW-Authenticate challenge of a rejection.

@@ -106,6 +106,8 @@ func publishedOperations(a *state.API) wire.API {
 		Context: strings.ReplaceAll(a.GetContext(), "{version}", a.GetVersion()),
 	}
 	out.Keys = match.APIKeyRule{Binding: a.GetKeyBinding(), Off: a.GetKeysOff(), Header: a.GetKeyHeader()}
+	out.Token = match.TokenSource{Header: a.GetTokenHeader(), WebSocket: a.GetWebsocketToken()}
+	out.Backend = match.Backend{Claims: a.GetClaimHeaders(), JWT: a.GetBackendJwt()}
 	if !a.GetEveryKeyManager() {
 		out.KeyManagers = wire.KeyManagers{}
 		for _, ref := range a.GetKeyManagers() {
@@ -115,7 +117,7 @@ func publishedOperations(a *state.API) wire.API {
 	for _, r := range a.GetResources() {
 		out.Resources = append(out.Resources, wire.Resource{
 			Method: cmp.Or(r.GetMethod(), "*"), Path: r.GetPath(), Scopes: append([]string{}, r.GetScopes()...), Public: r.GetPublic(),
-			ScopeSets: r.ListScopeSets(), Closed: r.GetClosed(),
+			ScopeSets: r.ListScopeSets(), Closed: r.GetClosed(), UsersOnly: r.GetUsersOnly(),
 		})
 	}
 	if a.IsMCP() {

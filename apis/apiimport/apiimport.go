@@ -61,28 +61,58 @@ func (n *Note) Error() string {
 	return fmt.Sprintf("line %d, %s: %s", n.Line, n.Place, n.Detail)
 }
 
+// Heading says which API a document describes.
+type Heading struct {
+	Name     string            // the one that the document suggests
+	Settings map[string]string // as in Definition
+	IsWSO2   bool
+}
+
+// VersionedName returns the name for an API beside another version of itself.
+func (h Heading) VersionedName() string { return h.Name + "-" + nameOf(h.Settings["version"]) }
+
+// IsOtherVersion reports whether a stored API is another version that must stay, and not an earlier state of this one.
+// In WSO2, each version is an API. Elsewhere a version changes with every edit, so it must also be served at another
+// place. The arguments are those of Import.
+func (h Heading) IsOtherVersion(stored, chosen map[string]string, baseline []byte) bool {
+	last := parseBaseline(baseline)
+	differs := func(name string) bool {
+		if chosen[name] != "" {
+			return chosen[name] != stored[name]
+		}
+		text := h.Settings[name]
+		return text != "" && text != stored[name] && hash(text) != last[hash(name)] // or else it was changed by hand
+	}
+	if stored["version"] == "" || !differs("version") {
+		return false
+	}
+	hasOtherPath := differs("context") || strings.Contains(stored["context"], "{version}")
+	hasOtherAddress := stored["address"] != "" && differs("address")
+	return h.IsWSO2 || hasOtherPath || hasOtherAddress
+}
+
 // converter holds the state of one conversion.
 type converter struct {
 	*reader
 	Result
-	standIns   map[string]string
-	schemes    value // the security schemes of an OpenAPI document
-	isWSO2     bool
-	operations []operation
+	standInsFor  func(Heading) map[string]string
+	standIns     map[string]string
+	schemes      value // the security schemes of an OpenAPI document
+	isWSO2       bool
+	tokenSchemes int // how many of the schemes put a token or key into Authorization
+	operations   []operation
 }
 
 // Convert reads a document in JSON or YAML. Errors are of the type *Note.
 //
-// Once it knows the name that the document suggests for the API, it calls standInsFor. The result maps security schemes
+// Once it knows which API the document describes, it calls standInsFor. The result maps security schemes
 // that gateways cannot check, such as Basic, to the scope that a token needs in their place, or to "" for any token.
-func Convert(document string, standInsFor func(name string) map[string]string) (*Result, error) {
-	c := &converter{reader: newReader(document), Result: Result{Scopes: map[string]Scope{}}}
+func Convert(document string, standInsFor func(Heading) map[string]string) (*Result, error) {
+	c := &converter{reader: newReader(document), standInsFor: standInsFor, Result: Result{Scopes: map[string]Scope{}}}
 	switch root := c.root; {
 	case root.has("openapi"), root.has("swagger"):
-		c.standIns = standInsFor(nameOf(root.get("info").get("title").text()))
 		c.convertOpenAPI()
 	case root.has("data") && strings.EqualFold(root.get("type").text(), "api"):
-		c.standIns = standInsFor(root.get("data").get("name").text())
 		c.convertProject(root.get("data"))
 	default:
 		root.fail("this is neither an OpenAPI document nor an api.yaml of apictl 4; of an older project, import its swagger.yaml")
@@ -93,6 +123,11 @@ func Convert(document string, standInsFor func(name string) map[string]string) (
 	}
 	c.Notes = c.notes
 	return &c.Result, nil
+}
+
+// announce passes the heading on. The settings must be complete.
+func (c *converter) announce(name string) {
+	c.standIns = c.standInsFor(Heading{name, c.Settings, c.isWSO2})
 }
 
 var (
@@ -134,8 +169,8 @@ func IsAddress(text string) bool {
 // checkContext returns a base path without a slash at its end, and fails if no API can have it.
 func checkContext(at value, path string) string {
 	path = strings.TrimSuffix("/"+strings.TrimPrefix(path, "/"), "/")
-	sample := match.Resource{Path: cmp.Or(strings.ReplaceAll(path, "{version}", "v"), "/")}
-	if sample.Check() != nil || strings.ContainsAny(sample.Path, "{}*") {
+	sample := match.Resource{Path: cmp.Or(path, "/")}
+	if sample.Check() != nil || strings.ContainsAny(strings.ReplaceAll(path, "{version}", ""), "{}*") {
 		at.fail("the base path must be a plain path, such as /orders/v1")
 	}
 	return path

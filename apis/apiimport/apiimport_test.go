@@ -33,7 +33,7 @@ data:
 `
 
 func convert(document string) (*Result, error) {
-	return Convert(document, func(string) map[string]string { return map[string]string{"basic": "legacy"} })
+	return Convert(document, func(Heading) map[string]string { return map[string]string{"basic": "legacy"} })
 }
 
 func mustConvert(t *testing.T, document string) *Result {
@@ -62,7 +62,8 @@ func TestSecurityRequirementsKeepTheirMeaning(t *testing.T) {
 		{"security: [o: [a], id: [b]]", "a, b", false},
 		{"security: [{o: [a], id: [b]}, near: [c]]", "a + b, c", false},
 		{"security: [o: [a, b], o: [a]]", "a", false},
-		{"security: [o: [a], jwt: []]", "any valid token", false},
+		{"security: [o: [a], jwt: []]", "a", true},
+		{"security: [jwt: []]", "any valid token", false},
 		{"security: [jwt: [boss]]", "boss", false},
 		{"security: [{basic: [], o: [a]}]", "a + legacy", false},
 		{"<<: {security: [o: [a]]}", "a", false},
@@ -76,6 +77,10 @@ func TestSecurityRequirementsKeepTheirMeaning(t *testing.T) {
 		{"securty: [o: [a]]", "root", true},
 		{"x-required-roles: [a]", "root", true},
 		{"x-auth-type: None", "root", true},
+		{"x-auth-type: Application_User", "root (users only)", false},
+		{"x-auth-type: Application & Application User", "root", false},
+		{"x-auth-type: Application", "root", true},
+		{"x-auth-type: Staff", "closed to all", true},
 	} {
 		got := mustConvert(t, head+"security: [o: [root]]\npaths: {/a: {get: {"+tt.operation+"}}}")
 		assert.Equal(t, "GET /a: "+tt.want, got.summarize(), tt.operation)
@@ -83,6 +88,47 @@ func TestSecurityRequirementsKeepTheirMeaning(t *testing.T) {
 	}
 	elsewhere := strings.Replace(head, "'#/", "'other.yaml#/", 1)
 	assert.Equal(t, "GET /a: closed to all", mustConvert(t, elsewhere+"paths: {/a: {get: {security: [near: []]}}}").summarize())
+}
+
+func TestAKeyInAuthorizationVoidsNoScope(t *testing.T) {
+	t.Parallel()
+	const key = "key: {type: apiKey, in: header, name: Authorization}"
+	for _, tt := range []struct{ schemes, security, want string }{
+		{key, "[key: []]", "any valid token"},
+		{key + ", basic2: {type: basic}", "[key: []]", "any valid token"},
+		{key + ", o: {type: oauth2}", "[key: [], o: [write]]", "write"},
+		{key + ", o: {type: oauth2}", "[key: []]", "closed to all"},
+		{key + ", other: {type: apiKey, in: header, name: authorization}", "[key: []]", "closed to all"},
+		{"key: {type: apiKey, in: header, name: Authorization, x-amazon-apigateway-authtype: custom}", "[key: []]", "closed to all"},
+	} {
+		got := mustConvert(t, "swagger: 2.0\nsecurityDefinitions: {"+tt.schemes+"}\npaths: {/a: {get: {security: "+tt.security+"}}}")
+		assert.Equal(t, "GET /a: "+tt.want, got.summarize(), "%+v", tt)
+		assert.NotEmpty(t, got.Notes, "%+v", tt)
+	}
+}
+
+func TestFlowsSayWhoseTokensPass(t *testing.T) {
+	t.Parallel()
+	const schemes = `openapi: 3.1.0
+components:
+  securitySchemes:
+    client: {type: oauth2, flows: {clientCredentials: {scopes: {a: A}}}}
+    user: {type: oauth2, flows: {authorizationCode: {scopes: {a: A}}}}
+    old: {type: oauth2, flow: accessCode}
+    default: {type: oauth2, flows: {implicit: {}}}
+    both: {type: oauth2, flows: {clientCredentials: {scopes: {a: A}}, password: {scopes: {a: A, b: B}}}}
+`
+	for security, want := range map[string]string{
+		"[user: [a]]": "a (users only)", "[user: []]": "any valid token (users only)", "[old: [a]]": "a (users only)",
+		"[client: [a]]": "a", "[user: [a], client: [a]]": "a", "[{user: [a], client: [b]}]": "a + b (users only)",
+		"[both: [a]]": "a", "[both: [b]]": "b (users only)", "[user: [b], client: [a]]": "a",
+	} {
+		got := mustConvert(t, schemes+"paths: {/a: {get: {security: "+security+"}}}")
+		assert.Equal(t, "GET /a: "+want, got.summarize(), security)
+		assert.Equal(t, security != "[both: [a]]", len(got.Notes) > 0, security)
+	}
+	ofWSO2 := mustConvert(t, schemes+"x-wso2-basePath: /a\npaths: {/a: {get: {security: [default: [a]]}}}")
+	assert.Equal(t, "GET /a: a", ofWSO2.summarize())
 }
 
 func TestNoTokenPassesForASignatureOrCertificate(t *testing.T) {
@@ -102,6 +148,7 @@ func TestPathTemplatesAreConverted(t *testing.T) {
 		"/{id}:cancel": "/{id}:cancel", "/{name}.{ext}": "/{name}.{ext}", "/{a}{b}": "/{a}", "/a{.ext}": "/a.{ext}", "/a{?q}": "/a",
 		"/a b": "/a%20b", "/a#b": "/a", "/{proxy+}": "/{path}/*", "/{name=shelves/*}:move": "/shelves/{id}:move",
 		"/{+name}:move": "/{name}:move", `/{id:\d{3}}`: "/{id}", "/*": "/%2A", "/:id": "/%3Aid",
+		"/{user id}": "/{user}", "/{$}": "/{id}", "/u-:id": "/u-%3Aid", "/<id>.json": "/%3Cid%3E.json",
 	} {
 		assert.Equal(t, "GET "+want+": any valid token", mustConvert(t, head+"paths: {'"+path+"': {get: {}}}").summarize())
 	}
@@ -115,11 +162,14 @@ func TestNoRequestFallsToAWeakerOperation(t *testing.T) {
 		"'/x?acl': *a, /x: *b":                               "GET /x: a + b",
 		"'/x/{*y}': *a, '/{z}': *b":                          "GET /x/{path}/*: a; GET /{z}: b; GET /x: closed to all",
 		"'/x/{y=**}': *a, /x: *b":                            "GET /x/{path}/*: a; GET /x: b",
+		"'/x/{y...}': *a":                                    "GET /x/{path}/*: a; GET /x: closed to all",
 		"'/x?acl': *a":                                       "GET /x: closed to all",
 		"'/{+x}:end': *a, '/{y+}': *b":                       "GET /{x}:end: a; GET /{path}/*: a + b",
 		`'/u/{id:\d+}': {get: {security: []}}, '/{y+}': *b`:  "GET /u/{id}: b; GET /{path}/*: b",
 		`'/u/{id:\d+}': *a, /u/me: *b, '/v/{y}': *b`:         "GET /u/{id}: a; GET /u/me: b; GET /v/{y}: b",
 		"'/u/:id': *a, '/{x}/{y}': *b":                       "GET /u/%3Aid: a; GET /{x}/{y}: a + b",
+		"'/u/a-:id': *a, '/{x}/{y}': *b":                     "GET /u/a-%3Aid: a; GET /{x}/{y}: a + b",
+		"'/u/${id}': *a, '/{x}/{y}': *b":                     "GET /u/%24{id}: a; GET /{x}/{y}: a + b",
 		"'/u/:id': *a, /u/me: *b, '/{x}': *b":                "GET /u/%3Aid: a; GET /u/me: b; GET /{x}: b",
 		"'/u/{+id}': *a, '/{x}/{y}/{z}': *b":                 "GET /u/{id}: a; GET /{x}/{y}/{z}: a + b",
 		"/x: {$ref: /etc/passwd}":                            " /x: closed to all",
@@ -155,15 +205,14 @@ func TestJSONMayUseAllItsEscapes(t *testing.T) {
 func TestAProjectKeepsItsRestrictions(t *testing.T) {
 	t.Parallel()
 	got := mustConvert(t, project)
-	assert.Equal(t, "GET /menu: no token needed; POST /*: bake, order", got.summarize())
+	assert.Equal(t, "GET /menu: no token needed; POST /*: bake, order (users only)", got.summarize())
 	assert.Equal(t, map[string]string{
 		"version": "1.10", "context": "/pizza/{version}", "enabled": "false", "api_keys": "false", "key_managers": "resident\nokta",
-		"address": "", "audience": "", "description": "",
+		"address": "", "audience": "", "description": "", "token_header": "",
 	}, got.Settings)
 	assert.Equal(t, Scope{DisplayName: "Bake", Roles: []string{"cook"}}, got.Scopes["bake"])
-	for _, place := range []string{"data.visibility", "data.operations[1].authType"} {
-		assert.Contains(t, fmt.Sprint(got.Notes), place)
-	}
+	assert.Contains(t, fmt.Sprint(got.Notes), "data.visibility")
+	assert.Equal(t, "X-Token", mustConvert(t, project+"  authorizationHeader: X-Token").Settings["token_header"])
 	got = mustConvert(t, project+"  securityScheme: [oauth2, mutualssl, mutualssl_mandatory]")
 	assert.Equal(t, "GET /menu: closed to all; POST /*: closed to all", got.summarize())
 }

@@ -61,7 +61,20 @@ func describe(r match.Resource) string {
 		alternatives = append(alternatives, strings.Join(slices.Sorted(slices.Values(set)), " + "))
 	}
 	slices.Sort(alternatives)
-	return cmp.Or(strings.Join(alternatives, ", "), "any valid token")
+	text := cmp.Or(strings.Join(alternatives, ", "), "any valid token")
+	if r.UsersOnly {
+		return text + " (users only)"
+	}
+	return text
+}
+
+// parseBaseline returns the hash of each value by the hash of its name.
+func parseBaseline(baseline []byte) map[string]string {
+	values := map[string]string{}
+	for rest := string(baseline); len(rest) >= 2*hashSize; rest = rest[2*hashSize:] {
+		values[rest[:hashSize]] = rest[hashSize : 2*hashSize]
+	}
+	return values
 }
 
 type merger struct {
@@ -73,10 +86,7 @@ type merger struct {
 // Merge applies a document to an API. What is still as the last import left it follows the document, and what somebody
 // has added, changed or deleted since then stays so.
 func Merge(in Import) Merged {
-	m := merger{last: map[string]string{}}
-	for rest := string(in.Baseline); len(rest) >= 2*hashSize; rest = rest[2*hashSize:] {
-		m.last[rest[:hashSize]] = rest[hashSize : 2*hashSize]
-	}
+	m := merger{last: parseBaseline(in.Baseline)}
 	m.Settings = maps.Clone(in.Stored.Settings)
 	for _, name := range slices.Sorted(maps.Keys(m.Settings)) {
 		text, isInFormat := in.Document.Settings[name]

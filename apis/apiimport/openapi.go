@@ -13,10 +13,11 @@ import (
 // The members that are converted, or that have no bearing on access.
 var (
 	rootMembers = strings.Fields(`openapi swagger info servers host basePath schemes paths security securityDefinitions components
-		definitions parameters responses consumes produces tags externalDocs webhooks jsonSchemaDialect $self x-wso2-security`)
+		definitions parameters responses consumes produces tags externalDocs webhooks jsonSchemaDialect $self x-wso2-security
+		x-wso2-auth-header`)
 	pathMembers      = strings.Fields("$ref summary description servers parameters")
 	operationMembers = strings.Fields(`$ref security servers summary description operationId tags externalDocs parameters requestBody
-		responses callbacks deprecated consumes produces schemes x-scope`)
+		responses callbacks deprecated consumes produces schemes x-scope x-auth-type`)
 	methods = strings.Fields("get put post delete options head patch trace query")
 )
 
@@ -49,6 +50,10 @@ func (c *converter) convertOpenAPI() {
 	if root.has("x-wso2-basePath") { // the servers may then be the backend
 		c.Settings["context"], c.Settings["address"] = c.contextInWSO2(root.get("x-wso2-basePath")), ""
 	}
+	if c.isWSO2 {
+		c.Settings["token_header"] = tokenHeaderOf(root.get("x-wso2-auth-header"))
+	}
+	c.announce(nameOf(info.get("title").text()))
 	c.readScopes()
 	for _, paths := range []value{root.get("paths"), root.get("x-ms-paths")} {
 		for path, item := range paths.members() {
@@ -113,7 +118,9 @@ func readServers(list value) (address, base string) {
 
 func (c *converter) readScopes() {
 	for _, scheme := range c.schemes.members() {
-		scheme, _ = scheme.resolve()
+		if scheme, _ = scheme.resolve(); kindOf(scheme) != otherScheme {
+			c.tokenSchemes++
+		}
 		flows := []value{scheme} // as in version 2
 		for name, flow := range scheme.get("flows").members() {
 			if !strings.HasPrefix(name, "x-") {
@@ -212,12 +219,13 @@ func (c *converter) findRule(at value) (r rule) {
 	if tls := c.root.get("x-wso2-mutual-ssl"); tls.text() != "" && !strings.EqualFold(tls.text(), "optional") {
 		r = r.and(tls, c.requireStandIn(tls, "mutualssl"))
 	}
+	if authType := at.get("x-auth-type"); !strings.EqualFold(authType.text(), "None") {
+		r = r.and(authType, convertAuthType(authType))
+	} else if !isExempt {
+		noteUnknown("x-auth-type", authType, nil)
+	}
 	for name, member := range at.members() {
-		if name == "x-auth-type" && c.isWSO2 {
-			noteAuthType(member)
-		} else {
-			noteUnknown(name, member, operationMembers)
-		}
+		noteUnknown(name, member, operationMembers)
 	}
 	return r
 }
@@ -229,32 +237,13 @@ func (c *converter) convertSecurity(list value) (r rule) {
 	if len(requirements) == 0 {
 		return public
 	}
+	asksForScopes := slices.ContainsFunc(requirements, c.asksForScopes)
 	for _, requirement := range requirements {
-		all := public
+		all, wouldVoidScopes := public, asksForScopes && !c.asksForScopes(requirement)
 		for name, scopes := range requirement.required().members() {
-			all = all.and(scopes, c.convertScheme(scopes, name)).and(scopes, allOf(scopes, scopes.required().texts()...))
+			all = all.and(scopes, c.convertScheme(scopes, name, wouldVoidScopes)).and(scopes, allOf(scopes, scopes.required().texts()...))
 		}
 		r = r.or(requirement, all)
 	}
 	return r
-}
-
-func (c *converter) convertScheme(at value, name string) rule {
-	if _, hasStandIn := c.standIns[name]; hasStandIn {
-		return c.requireStandIn(at, name)
-	}
-	if !c.schemes.has(name) {
-		at.fail("the document does not define this security scheme; define it, or say with --scheme which scope stands in for it")
-	}
-	scheme, _ := c.schemes.get(name).resolve()
-	says := func(member, text string) bool { return strings.EqualFold(scheme.get(member).text(), text) }
-	switch {
-	case says("type", "oauth2"), says("type", "openIdConnect"), says("type", "http") && says("scheme", "bearer"):
-		return anyToken
-	case says("x-amazon-apigateway-authtype", "awsSigv4"): // written as a key in Authorization, but IAM policies decide
-	case says("type", "apiKey") && says("in", "header") && says("name", "Authorization"): // version 2 has no other way to say it
-		scheme.note("a key in the Authorization header is taken to be an access token")
-		return anyToken
-	}
-	return c.requireStandIn(at, name)
 }

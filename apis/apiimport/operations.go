@@ -20,7 +20,11 @@ type rule struct {
 var (
 	public   = rule{public: true}
 	anyToken = rule{sets: [][]string{{}}}
+	anyUser  = rule{sets: [][]string{{ofUser}}}
 )
+
+// ofUser is in the sets that only a user's token can meet. It is no valid scope, and sorts before them all.
+const ofUser = " user"
 
 // allOf returns the rule that requires all of the scopes.
 func allOf(at value, scopes ...string) rule {
@@ -110,14 +114,12 @@ const restSegments = "/{path}/*"
 var (
 	// The forms of RFC 6570, WSO2 and Google's HTTP rules, beside OpenAPI's {name}.
 	queryVariables = regexp.MustCompile(`(\{[?&][^{}]*\}|[?&][^=&{}]+=\{[^{}]+\})+$`)
-	restVariable   = regexp.MustCompile(`/\{(\w+\+|\*\*?\w+|\w+=\*\*)\}$`)
+	restVariable   = regexp.MustCompile(`/\{(\w+\+|\*\*?\w+|\w+=\*\*|\w+\.\.\.)\}$`)
 	namedSegments  = regexp.MustCompile(`\{[\w.]+=((?:[\w.-]+|\*)(?:/(?:[\w.-]+|\*))*)\}`)
-	oddVariable    = regexp.MustCompile(`\{[^{}]*[+*:=/?#;%\\](?:[^{}]|\{[^{}]*\})*\}`)
+	oddVariable    = regexp.MustCompile(`\{[^{}]*(?:[^\pL\pN_.{}-]|\.\.)(?:[^{}]|\{[^{}]*\})*\}`)
 	variableRun    = regexp.MustCompile(`(\{[^{}]+\})(\{[^{}]+\})+`)
-	// foreignSyntax matches the beginning of what other routers take for a parameter.
-	foreignSyntax = regexp.MustCompile(`/[:<\[(]|\*`)
-	notRouted     = regexp.MustCompile(`\?.*|;[^/]*`)
-	slashes       = regexp.MustCompile(`//+`)
+	notRouted      = regexp.MustCompile(`\?.*|;[^/]*`)
+	slashes        = regexp.MustCompile(`//+`)
 )
 
 func (c *converter) convertPath(at value, path string) (t template) {
@@ -142,20 +144,29 @@ func (c *converter) convertPath(at value, path string) (t template) {
 		t.isNarrower = true
 		t.isConstrained = t.isConstrained || strings.ContainsAny(variable, ":=")
 		name, _, _ := strings.Cut(nameOf(variable), "-")
-		return "{" + cmp.Or(name, "id") + "}"
+		if name = strings.Trim(name, "."); !match.IsPlainName(name) {
+			name = "id"
+		}
+		return "{" + name + "}"
 	})
 	path, _, _ = strings.Cut(variableRun.ReplaceAllString(path, "$1"), "#") // clients send no fragment
 	if plain := slashes.ReplaceAllString(notRouted.ReplaceAllString(path, ""), "/"); plain != path {
 		at.note("rules cannot depend on a query, a semicolon or an empty segment, so this is closed unless the document has the plain path too")
 		path, t.isWider = plain, true
 	}
-	path = foreignSyntax.ReplaceAllStringFunc(path, func(text string) string {
-		at.note(fmt.Sprintf("%s matches only itself in OpenAPI; write a parameter as {id}, and the rest of a path as {path+}", text))
+	path = strings.ReplaceAll(path, " ", "%20")
+	for i := findForeignSyntax(path); i >= 0 && at.spend(1+len(path)/16); i = findForeignSyntax(path) {
+		at.note(fmt.Sprintf("%c matches only itself in OpenAPI; write a parameter as {id}, and the rest of a path as {path+}", path[i]))
 		t.isNarrower = true
-		return fmt.Sprintf("%s%%%X", text[:len(text)-1], text[len(text)-1])
-	})
-	t.path = strings.ReplaceAll(path, " ", "%20") + rest
+		path = fmt.Sprintf("%s%%%X%s", path[:i], path[i], path[i+1:])
+	}
+	t.path = path + rest
 	return t
+}
+
+// findForeignSyntax is match.FindForeignSyntax for a path in which * is no wildcard either.
+func findForeignSyntax(path string) int {
+	return max(match.FindForeignSyntax(path), strings.IndexByte(path, '*'))
 }
 
 func (c *converter) addOperation(o operation) {
@@ -240,6 +251,21 @@ func (c *converter) tightenWildcard(wildcard operation) rule {
 // toResource uses scope sets only where a plain list of scopes cannot say the same.
 func (o operation) toResource() match.Resource {
 	out := match.Resource{Method: o.method, Path: o.path, Public: o.public, Closed: !o.public && len(o.sets) == 0}
+	var ofUsers, ofAll [][]string
+	for _, set := range o.sets {
+		if len(set) > 0 && set[0] == ofUser {
+			ofUsers = append(ofUsers, set[1:])
+		} else {
+			ofAll = append(ofAll, set)
+		}
+	}
+	switch o.sets = ofAll; {
+	case len(ofUsers) == 0:
+	case len(ofAll) == 0:
+		o.sets, out.UsersOnly = ofUsers, true
+	default:
+		o.at.note("an operation is either for users only or for all, so this one loses the alternatives that only users can meet; to keep them for all, import with --scheme NAME=")
+	}
 	if slices.ContainsFunc(o.sets, func(set []string) bool { return len(set) > 1 }) {
 		out.ScopeSets = o.sets
 	} else {

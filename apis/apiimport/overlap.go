@@ -10,9 +10,8 @@ import (
 
 var (
 	// spanningVariable matches a parameter whose values may have slashes, such as {+name} or {name:.+}.
-	spanningVariable = regexp.MustCompile(`^\{[^:]*[+*/]|:.*([./^]|\\[SDW]|path)`)
-	spanningTail     = regexp.MustCompile(`/([^/]*\*|<path:|\[+\.\.\.).*`)
-	foreignSegment   = regexp.MustCompile(`/[:<\[(][^/]*`)
+	spanningVariable = regexp.MustCompile(`^\{[^:]*([+*/]|\.\.)|:.*([./^]|\\[SDW]|path)`)
+	spanningTail     = regexp.MustCompile(`/([^/]*(\*|<path:|\.\.\.|\.\+)).*`)
 	// anySegment is what match.Shape writes for a parameter.
 	anySegment = match.Shape("{id}")
 )
@@ -27,7 +26,13 @@ func widenPath(path string) string {
 	})
 	path, _, _ = strings.Cut(variableRun.ReplaceAllString(path, "$1"), "#")
 	path = slashes.ReplaceAllString(notRouted.ReplaceAllString(path, ""), "/")
-	return foreignSegment.ReplaceAllString(spanningTail.ReplaceAllString(path, "/*"), "/{id}")
+	segments := strings.Split(spanningTail.ReplaceAllString(path, "/*"), "/")
+	for i, segment := range segments {
+		if match.FindForeignSyntax("/"+segment) >= 0 {
+			segments[i] = "{id}"
+		}
+	}
+	return strings.Join(segments, "/")
 }
 
 // pattern is a path in a form for comparing.

@@ -12,7 +12,8 @@ var projectMembers = strings.Fields(`name description context version type lifeC
 	audiences advertiseInfo id provider tags categories businessInformation createdTime lastUpdatedTime lastUpdatedTimestamp hasThumbnail
 	cacheTimeout responseCachingEnabled isRevision revisionId revisionedApiId enableStore transport endpointImplementationType
 	gatewayVendor gatewayType organizationId additionalProperties additionalPropertiesMap websubSubscriptionConfiguration
-	displayName subscriptionAvailability subtypeConfiguration workflowStatus target verb authType usedProductIds`)
+	displayName subscriptionAvailability subtypeConfiguration workflowStatus target verb authType usedProductIds
+	authorizationHeader`)
 
 // convertProject converts the member data of apictl's api.yaml.
 func (c *converter) convertProject(data value) {
@@ -21,6 +22,7 @@ func (c *converter) convertProject(data value) {
 		data.get("type").fail("only an API with HTTP methods and paths can be imported")
 	}
 	c.readProjectSettings(data)
+	c.announce(data.get("name").text())
 	if protocols := data.get("transport").texts(); len(protocols) > 0 && !slices.Contains(protocols, "http") {
 		noteUnknown("transport", data.get("transport"), nil)
 	}
@@ -39,9 +41,8 @@ func (c *converter) convertProject(data value) {
 			at.get("verb").fail("this must be an HTTP method")
 		}
 		if !strings.EqualFold(at.get("authType").text(), "None") {
-			o.rule = o.and(at, credential).and(at, anyOf(at.get("scopes")))
+			o.rule = o.and(at, credential).and(at, anyOf(at.get("scopes"))).and(at, convertAuthType(at.get("authType")))
 		}
-		noteAuthType(at.get("authType"))
 		noteProjectMembers(at)
 		c.addOperation(o)
 	}
@@ -56,6 +57,7 @@ func (c *converter) readProjectSettings(data value) {
 	c.Settings = map[string]string{
 		"version": versionOf(data.get("version").required()), "description": descriptionOf(data.get("description")),
 		"address": "", "enabled": "", "api_keys": "", "key_managers": "", "audience": "",
+		"token_header": tokenHeaderOf(data.get("authorizationHeader")),
 	}
 	c.Settings["context"] = c.contextInWSO2(data.get("context").required())
 	// endpointConfig names the backend, which developers must not call directly.
@@ -137,10 +139,29 @@ func rolesOf(v value) (roles []string) {
 	return roles
 }
 
-func noteAuthType(v value) {
-	if !slices.Contains([]string{"", "none", "any", "application & application user"}, strings.ToLower(v.text())) {
-		v.note("rules do not tell the tokens of users from those of applications; require a scope that only one of them gets")
+var authTypeSpellings = strings.NewReplacer("_", " ", "%20", " ", "%26", "&")
+
+// convertAuthType returns what an authType other than None adds to the other requirements of its operation.
+func convertAuthType(v value) rule {
+	switch authTypeSpellings.Replace(strings.ToLower(v.text())) {
+	case "", "any", "application & application user":
+		return public
+	case "application user":
+		return anyUser
+	case "application":
+		noteClientsOnly(v)
+		return anyToken
 	}
+	v.note("this type of authentication is not known, so the operation is closed")
+	return rule{}
+}
+
+// tokenHeaderOf returns the setting token_header for the header from which WSO2 takes an API's tokens.
+func tokenHeaderOf(v value) string {
+	if strings.EqualFold(v.text(), "Authorization") {
+		return ""
+	}
+	return v.text()
 }
 
 func noteProjectMembers(v value) {

@@ -45,9 +45,15 @@ type API struct {
 	Resources []*APIResource `protobuf:"bytes,15,rep,name=resources,proto3" json:"resources,omitempty"`
 	Scopes    []string       `protobuf:"bytes,16,rep,name=scopes,proto3" json:"scopes,omitempty"` // required if no resource matches; an MCP server always requires all of them
 	// API keys.
-	KeysOff          bool       `protobuf:"varint,17,opt,name=keys_off,json=keysOff,proto3" json:"keys_off,omitempty"`          // API keys are refused
-	KeyHeader        string     `protobuf:"bytes,18,opt,name=key_header,json=keyHeader,proto3" json:"key_header,omitempty"`     // header that holds an API key; "": the gateway decides
-	KeyBinding       uint64     `protobuf:"varint,19,opt,name=key_binding,json=keyBinding,proto3" json:"key_binding,omitempty"` // set by the state machine at the first API key
+	KeysOff    bool   `protobuf:"varint,17,opt,name=keys_off,json=keysOff,proto3" json:"keys_off,omitempty"`          // API keys are refused
+	KeyHeader  string `protobuf:"bytes,18,opt,name=key_header,json=keyHeader,proto3" json:"key_header,omitempty"`     // header that holds an API key; "": the gateway decides
+	KeyBinding uint64 `protobuf:"varint,19,opt,name=key_binding,json=keyBinding,proto3" json:"key_binding,omitempty"` // set by the state machine at the first API key
+	// Where else a token may come from.
+	TokenHeader    string `protobuf:"bytes,30,opt,name=token_header,json=tokenHeader,proto3" json:"token_header,omitempty"`           // header that holds the access token; "": only Authorization
+	WebsocketToken bool   `protobuf:"varint,31,opt,name=websocket_token,json=websocketToken,proto3" json:"websocket_token,omitempty"` // the query or a subprotocol of a WebSocket handshake may hold it
+	// What the backend learns.
+	ClaimHeaders     []string   `protobuf:"bytes,32,rep,name=claim_headers,json=claimHeaders,proto3" json:"claim_headers,omitempty"` // names of the claims that it gets as headers
+	BackendJwt       bool       `protobuf:"varint,33,opt,name=backend_jwt,json=backendJwt,proto3" json:"backend_jwt,omitempty"`      // it gets a JWT that the gateway signs
 	LastImport       *APIImport `protobuf:"bytes,20,opt,name=last_import,json=lastImport,proto3" json:"last_import,omitempty"`
 	RolesHead        uint64     `protobuf:"varint,21,opt,name=roles_head,json=rolesHead,proto3" json:"roles_head,omitempty"`                      // event from which tokens were checked against the present roles; 0: gateways get no rule
 	ApplicationsHead uint64     `protobuf:"varint,22,opt,name=applications_head,json=applicationsHead,proto3" json:"applications_head,omitempty"` // event that last withdrew an application
@@ -221,6 +227,34 @@ func (x *API) GetKeyBinding() uint64 {
 	return 0
 }
 
+func (x *API) GetTokenHeader() string {
+	if x != nil {
+		return x.TokenHeader
+	}
+	return ""
+}
+
+func (x *API) GetWebsocketToken() bool {
+	if x != nil {
+		return x.WebsocketToken
+	}
+	return false
+}
+
+func (x *API) GetClaimHeaders() []string {
+	if x != nil {
+		return x.ClaimHeaders
+	}
+	return nil
+}
+
+func (x *API) GetBackendJwt() bool {
+	if x != nil {
+		return x.BackendJwt
+	}
+	return false
+}
+
 func (x *API) GetLastImport() *APIImport {
 	if x != nil {
 		return x.LastImport
@@ -320,15 +354,16 @@ func (x *KeyManagerRef) GetId() uint64 {
 // APIResource lists the scopes that a part of an API requires.
 type APIResource struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Method        string                 `protobuf:"bytes,1,opt,name=method,proto3" json:"method,omitempty"`                        // "" or *: any
-	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`                            // for example /orders/{id} or /orders/*
-	McpMethod     string                 `protobuf:"bytes,3,opt,name=mcp_method,json=mcpMethod,proto3" json:"mcp_method,omitempty"` // instead of method and path; a token then needs all scopes
-	McpName       string                 `protobuf:"bytes,4,opt,name=mcp_name,json=mcpName,proto3" json:"mcp_name,omitempty"`       // with mcp_method; "": any
-	Tool          string                 `protobuf:"bytes,5,opt,name=tool,proto3" json:"tool,omitempty"`                            // short for the mcp_method tools/call with this mcp_name
-	Scopes        []string               `protobuf:"bytes,6,rep,name=scopes,proto3" json:"scopes,omitempty"`                        // a token needs one of these scopes; empty: none is required
-	ScopeSets     []*ScopeSet            `protobuf:"bytes,7,rep,name=scope_sets,json=scopeSets,proto3" json:"scope_sets,omitempty"` // instead of scopes: a token needs any one set
-	Public        bool                   `protobuf:"varint,8,opt,name=public,proto3" json:"public,omitempty"`                       // a request needs no token
-	Closed        bool                   `protobuf:"varint,9,opt,name=closed,proto3" json:"closed,omitempty"`                       // every request is refused
+	Method        string                 `protobuf:"bytes,1,opt,name=method,proto3" json:"method,omitempty"`                          // "" or *: any
+	Path          string                 `protobuf:"bytes,2,opt,name=path,proto3" json:"path,omitempty"`                              // for example /orders/{id} or /orders/*
+	McpMethod     string                 `protobuf:"bytes,3,opt,name=mcp_method,json=mcpMethod,proto3" json:"mcp_method,omitempty"`   // instead of method and path; a token then needs all scopes
+	McpName       string                 `protobuf:"bytes,4,opt,name=mcp_name,json=mcpName,proto3" json:"mcp_name,omitempty"`         // with mcp_method; "": any
+	Tool          string                 `protobuf:"bytes,5,opt,name=tool,proto3" json:"tool,omitempty"`                              // short for the mcp_method tools/call with this mcp_name
+	Scopes        []string               `protobuf:"bytes,6,rep,name=scopes,proto3" json:"scopes,omitempty"`                          // a token needs one of these scopes; empty: none is required
+	ScopeSets     []*ScopeSet            `protobuf:"bytes,7,rep,name=scope_sets,json=scopeSets,proto3" json:"scope_sets,omitempty"`   // instead of scopes: a token needs any one set
+	Public        bool                   `protobuf:"varint,8,opt,name=public,proto3" json:"public,omitempty"`                         // a request needs no token
+	Closed        bool                   `protobuf:"varint,9,opt,name=closed,proto3" json:"closed,omitempty"`                         // every request is refused
+	UsersOnly     bool                   `protobuf:"varint,10,opt,name=users_only,json=usersOnly,proto3" json:"users_only,omitempty"` // the token must stand for a user
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -422,6 +457,13 @@ func (x *APIResource) GetPublic() bool {
 func (x *APIResource) GetClosed() bool {
 	if x != nil {
 		return x.Closed
+	}
+	return false
+}
+
+func (x *APIResource) GetUsersOnly() bool {
+	if x != nil {
+		return x.UsersOnly
 	}
 	return false
 }
@@ -874,7 +916,7 @@ var File_fsm_state_apis_proto protoreflect.FileDescriptor
 
 const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
-	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\"\x93\a\n" +
+	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\"\xa5\b\n" +
 	"\x03API\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -897,7 +939,12 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
 	"key_header\x18\x12 \x01(\tR\tkeyHeader\x12\x1f\n" +
 	"\vkey_binding\x18\x13 \x01(\x04R\n" +
-	"keyBinding\x12<\n" +
+	"keyBinding\x12!\n" +
+	"\ftoken_header\x18\x1e \x01(\tR\vtokenHeader\x12'\n" +
+	"\x0fwebsocket_token\x18\x1f \x01(\bR\x0ewebsocketToken\x12#\n" +
+	"\rclaim_headers\x18  \x03(\tR\fclaimHeaders\x12\x1f\n" +
+	"\vbackend_jwt\x18! \x01(\bR\n" +
+	"backendJwt\x12<\n" +
 	"\vlast_import\x18\x14 \x01(\v2\x1b.keyraft.state.v1.APIImportR\n" +
 	"lastImport\x12\x1d\n" +
 	"\n" +
@@ -912,7 +959,7 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"generation\"3\n" +
 	"\rKeyManagerRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\x04R\x02id\"\x8a\x02\n" +
+	"\x02id\x18\x02 \x01(\x04R\x02id\"\xa9\x02\n" +
 	"\vAPIResource\x12\x16\n" +
 	"\x06method\x18\x01 \x01(\tR\x06method\x12\x12\n" +
 	"\x04path\x18\x02 \x01(\tR\x04path\x12\x1d\n" +
@@ -924,7 +971,10 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
 	"scope_sets\x18\a \x03(\v2\x1a.keyraft.state.v1.ScopeSetR\tscopeSets\x12\x16\n" +
 	"\x06public\x18\b \x01(\bR\x06public\x12\x16\n" +
-	"\x06closed\x18\t \x01(\bR\x06closed\"\"\n" +
+	"\x06closed\x18\t \x01(\bR\x06closed\x12\x1d\n" +
+	"\n" +
+	"users_only\x18\n" +
+	" \x01(\bR\tusersOnly\"\"\n" +
 	"\bScopeSet\x12\x16\n" +
 	"\x06scopes\x18\x01 \x03(\tR\x06scopes\"a\n" +
 	"\tAPIImport\x12\x1a\n" +

@@ -3,6 +3,7 @@
 package claims
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -29,6 +30,9 @@ type Token struct {
 	User *state.User
 	// Consented lists the claims to which the user has agreed. It counts if no administrator has approved Client.
 	Consented []string
+
+	application *state.Application // of Client, once a rule has read it
+	readErr     error              // why it could not be read
 }
 
 // AccessToken returns the custom claims of the access token. asserted holds those that a trusted issuer maps, over
@@ -44,7 +48,7 @@ func (t *Token) AccessToken(asserted []*state.Attribute) ([]tokens.Claim, error)
 	}
 	t.limitProofs(&root, rules)
 	claims := root.encode()
-	return claims, checkSize(claims)
+	return claims, cmp.Or(t.readErr, checkSize(claims))
 }
 
 // IDToken returns the custom claims of the ID token. released holds the user's claims that the client asked for
@@ -52,7 +56,7 @@ func (t *Token) AccessToken(asserted []*state.Attribute) ([]tokens.Claim, error)
 func (t *Token) IDToken(released []identity.Claim) ([]tokens.Claim, error) {
 	var root node
 	t.apply(&root, t.rulesFor(clients.InIDToken))
-	if err := checkSize(root.encode()); err != nil {
+	if err := cmp.Or(t.readErr, checkSize(root.encode())); err != nil {
 		return nil, err
 	}
 	t.addReleased(&root, released, clients.InIDToken)
@@ -106,7 +110,7 @@ func CompleteIntrospection(v *state.View, response *tokens.Introspection) (err e
 		}
 	}
 	t.Introspection(response)
-	return nil
+	return t.readErr
 }
 
 // LoadConsent sets Consented from the user's stored consent, if the client needs it.

@@ -1,6 +1,7 @@
 package claims
 
 import (
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,7 +15,8 @@ import (
 // readsSubject reports whether a source reads the record of the token's subject.
 func readsSubject(source string) bool {
 	isInToken := source == clients.SourceSubject || source == clients.SourceClientID
-	return source != "" && !isInToken && !strings.HasPrefix(source, clients.ClientSource)
+	isOfClient := strings.HasPrefix(source, clients.ClientSource) || strings.HasPrefix(source, clients.ApplicationSource)
+	return source != "" && !isInToken && !isOfClient
 }
 
 // readsRoles reports whether a source reads the roles of the token's subject.
@@ -80,6 +82,9 @@ func (t *Token) valueOf(rule *state.ClaimRule) string {
 
 // read returns the JSON of a rule's source, or "" if there is none.
 func (t *Token) read(rule *state.ClaimRule) string {
+	if source, ok := strings.CutPrefix(rule.GetSource(), clients.ApplicationSource); ok {
+		return t.readApplication(source)
+	}
 	source := strings.TrimPrefix(rule.GetSource(), clients.ClientSource)
 	switch source {
 	case clients.SourceSubject:
@@ -99,6 +104,30 @@ func (t *Token) read(rule *state.ClaimRule) string {
 		source = "roles"
 	}
 	return string(identity.FieldJSON(t.View, holder, source))
+}
+
+// readApplication returns the JSON of the name or of an attribute of the client's application, or "". That of a shared
+// client belongs to another tenant, and gives nothing.
+func (t *Token) readApplication(source string) string {
+	if t.application == nil && t.Client.GetApplication() != "" && t.Client.GetSharedBy() == "" {
+		app, err := t.View.Application(t.Tenant.GetId(), t.Client.GetApplication())
+		if err != nil {
+			if app = new(state.Application); !errors.Is(err, state.ErrNotFound) {
+				t.readErr = err
+			}
+		}
+		t.application = app
+	}
+	name, isAttribute := strings.CutPrefix(source, clients.AttributeSource)
+	if !isAttribute && t.application.GetName() != "" {
+		return quote(t.application.GetName())
+	}
+	for _, attribute := range t.application.GetAttributes() {
+		if isAttribute && attribute.GetName() == name {
+			return validOrEmpty(quote(attribute.GetValue()))
+		}
+	}
+	return ""
 }
 
 // holderFor returns the record that a rule reads, or nil if there is none.

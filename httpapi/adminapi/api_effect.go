@@ -18,8 +18,9 @@ const (
 		"tasks/get tasks/list tasks/result tasks/cancel roots/list"
 )
 
-// foreignParameter matches a path segment that other routers take for a parameter or a pattern.
-var foreignParameter = regexp.MustCompile(`/(:[^/]+|<[^/]+>|\[[^/]+|\([^/]+|\.\+)(/|$)`)
+// possibleParameter matches text that is common in literal paths, as in /$metadata and /users:search, but that some
+// routers take for a parameter.
+var possibleParameter = regexp.MustCompile(`\$\pL|[\pL\pN]:\pL`)
 
 // checkEffect refuses the settings of an API that look like a restriction, but would never apply. old is the
 // stored API, or nil.
@@ -38,9 +39,6 @@ func checkEffect(old, next *state.API) error {
 	if next.GetVersion() == "" && strings.Contains(next.GetContext(), "{version}") {
 		return invalidField("version", "the context contains {version}; set a version")
 	}
-	if foreignParameter.MatchString(next.GetContext()) {
-		return invalidField("context", "the path below which the API is served, such as /orders or /orders/{version}")
-	}
 	return checkRulesMatch(next)
 }
 
@@ -54,9 +52,6 @@ func checkRulesMatch(a *state.API) error {
 		}
 		if x.GetPath() == "" {
 			continue
-		}
-		if foreignParameter.MatchString(x.GetPath()) {
-			return invalidField(field, "this path would match only literally; write a parameter as {id}, or percent-encode the segment's first character")
 		}
 		shape := match.Shape(x.GetPath())
 		if slices.Contains(shapes[shape], x.GetMethod()) {
@@ -107,6 +102,10 @@ func findMistyped(word, names string) string {
 func warnOfAPI(a *state.API) (warnings []string) {
 	if a.IsMCP() && len(a.GetScopes()) == 0 {
 		warnings = append(warnings, "scopes: without a server-wide scope, many MCP clients ask users for every scope of the issuer, including phone and address; give the server a scope")
+	}
+	mayHaveParameter := func(x *state.APIResource) bool { return possibleParameter.MatchString(x.GetPath()) }
+	if i := slices.IndexFunc(a.GetResources(), mayHaveParameter); i >= 0 {
+		warnings = append(warnings, fmt.Sprintf("resources: in %s, the word after : or $ matches only itself; write a parameter as {id}", a.GetResources()[i].GetPath()))
 	}
 	for _, x := range a.GetResources() {
 		if suggestion := withoutContext(a, x); suggestion != "" {

@@ -110,11 +110,8 @@ func (a *api) commitImport(x *apiImport) error {
 func (x *apiImport) convert() (err error) {
 	var unreadable error
 	x.standIns = map[string]string{}
-	x.document, err = apiimport.Convert(x.in.Document, func(name string) map[string]string {
-		x.report.Name = cmp.Or(x.in.Name, name)
-		if unreadable = checkTexts(x.report.Name, "", ""); unreadable == nil {
-			x.old, unreadable = x.view.API(x.tenant, x.report.Name)
-		}
+	x.document, err = apiimport.Convert(x.in.Document, func(heading apiimport.Heading) map[string]string {
+		unreadable = x.findAPI(heading)
 		for _, scheme := range x.old.GetLastImport().GetSchemes() {
 			x.standIns[scheme.GetRemote()] = scheme.GetLocal()
 		}
@@ -134,10 +131,55 @@ func (x *apiImport) convert() (err error) {
 		return invalidField("schemes", "at most 100 names")
 	case x.old.IsMCP():
 		return conflictError("exists", "name", "an MCP server has this name; choose another")
-	case errors.Is(unreadable, state.ErrNotFound):
-		return nil
 	}
 	return unreadable
+}
+
+// findAPI sets the API's name, and x.old. Unless the request names an API, a document never replaces another version
+// of it, whose callers would be locked out.
+func (x *apiImport) findAPI(h apiimport.Heading) error {
+	if err := x.readAPI(cmp.Or(x.in.Name, h.Name)); err != nil || x.in.Name != "" {
+		return err
+	}
+	if !h.IsWSO2 && x.holdsOtherVersion(h) {
+		return conflictError("exists", "name", "the API %s is version %s, which is served elsewhere; to keep both, give this one a name such as %s, and to replace it, name %[1]s", h.Name, x.old.GetVersion(), h.VersionedName())
+	}
+	if !h.IsWSO2 || x.old != nil && !x.holdsOtherVersion(h) {
+		return nil
+	}
+	// In WSO2, name and version together identify an API. The first version may have been deleted since.
+	isTaken := x.old != nil
+	if err := x.readAPI(h.VersionedName()); err != nil {
+		return err
+	}
+	switch {
+	case x.holdsOtherVersion(h):
+		return conflictError("exists", "name", "other versions have the names %s and %s; give this one another name", h.Name, h.VersionedName())
+	case x.old == nil && !isTaken:
+		x.report.Name = h.Name
+	}
+	return nil
+}
+
+// readAPI sets the API's name, and x.old to the stored API or nil.
+func (x *apiImport) readAPI(name string) error {
+	x.report.Name, x.old = name, nil
+	if err := checkTexts(name, "", ""); err != nil {
+		return err
+	}
+	old, err := x.view.API(x.tenant, name)
+	if err == nil {
+		x.old = old
+	} else if !errors.Is(err, state.ErrNotFound) {
+		return err
+	}
+	return nil
+}
+
+func (x *apiImport) holdsOtherVersion(h apiimport.Heading) bool {
+	stored := map[string]string{"version": x.old.GetVersion(), "context": x.old.GetContext(), "address": x.old.GetAddress()}
+	chosen := map[string]string{"context": x.in.Context, "address": x.in.Address}
+	return h.IsOtherVersion(stored, chosen, x.old.GetLastImport().GetBaseline())
 }
 
 // planAPI merges the document into the API, and validates the result like that of any other request.
@@ -147,7 +189,7 @@ func (x *apiImport) planAPI() error {
 	}
 	var body apiBody
 	if x.old != nil {
-		body = apiRow(x.old).Body
+		body = apiRow(x.view, x.old).Body
 	}
 	before := body
 	merged := apiimport.Merge(apiimport.Import{
@@ -165,9 +207,6 @@ func (x *apiImport) planAPI() error {
 	if err := checkAPI(x.request, x.report.Name, &body); err != nil {
 		return body.nameOperation(err)
 	}
-	if err := x.checkSameManagers(body.refs); err != nil {
-		return err
-	}
 	record := body.toRecord(x.tenant, x.report.Name)
 	x.put = &command.PutAPI{Api: record, Expect: x.old.GetGeneration()}
 	x.report.Result, x.report.DryRun, x.report.Operations = "created", x.in.DryRun, len(body.Resources)
@@ -181,19 +220,6 @@ func (x *apiImport) planAPI() error {
 	}
 	for _, warning := range warnOfAPI(record) {
 		x.note(warning)
-	}
-	return nil
-}
-
-// checkSameManagers refuses to pass the trust in a deleted key manager on to its namesake, unless the request names it.
-func (x *apiImport) checkSameManagers(refs []*state.KeyManagerRef) error {
-	for _, old := range x.old.GetKeyManagers() {
-		isNamesake := func(ref *state.KeyManagerRef) bool {
-			return ref.GetName() == old.GetName() && ref.GetId() != old.GetId()
-		}
-		if slices.ContainsFunc(refs, isNamesake) && !slices.Contains(x.in.KeyManagers, old.GetName()) {
-			return invalidField("key_managers", "the key manager %s was deleted and created again; to trust the new one, name it in key_managers", old.GetName())
-		}
 	}
 	return nil
 }
@@ -289,7 +315,7 @@ func (x *apiImport) planRole(name string) error {
 func (b *apiBody) toDefinition() apiimport.Definition {
 	d := apiimport.Definition{Settings: map[string]string{
 		"version": b.Version, "context": b.Context, "description": b.Description, "address": b.Address, "enabled": "", "api_keys": "",
-		"audience": strings.Join(b.Audience, "\n"), "key_managers": strings.Join(b.KeyManagers, "\n"),
+		"audience": strings.Join(b.Audience, "\n"), "key_managers": strings.Join(b.KeyManagers, "\n"), "token_header": b.TokenHeader,
 	}}
 	if b.Enabled != nil && !*b.Enabled {
 		d.Settings["enabled"] = "false"
@@ -299,7 +325,7 @@ func (b *apiBody) toDefinition() apiimport.Definition {
 	}
 	for _, r := range b.Resources {
 		d.Resources = append(d.Resources, match.Resource{
-			Method: r.Method, Path: r.Path, Scopes: r.Scopes, Public: r.Public, ScopeSets: r.ScopeSets, Closed: r.Closed,
+			Method: r.Method, Path: r.Path, Scopes: r.Scopes, Public: r.Public, ScopeSets: r.ScopeSets, Closed: r.Closed, UsersOnly: r.UsersOnly,
 		})
 	}
 	return d
@@ -308,6 +334,7 @@ func (b *apiBody) toDefinition() apiimport.Definition {
 func (b *apiBody) setDefinition(d apiimport.Definition) {
 	settings := d.Settings
 	b.Version, b.Context, b.Description, b.Address = settings["version"], settings["context"], settings["description"], settings["address"]
+	b.TokenHeader = settings["token_header"]
 	b.Enabled, b.AcceptsKeys = new(settings["enabled"] == ""), new(settings["api_keys"] == "")
 	if audience := settings["audience"]; audience != strings.Join(b.Audience, "\n") {
 		b.Audience = strings.FieldsFunc(audience, func(c rune) bool { return c == '\n' })
@@ -322,7 +349,7 @@ func (b *apiBody) setDefinition(d apiimport.Definition) {
 	b.Resources = nil
 	for _, r := range d.Resources {
 		b.Resources = append(b.Resources, apiResource{
-			Method: r.Method, Path: r.Path, Scopes: r.Scopes, Public: r.Public, ScopeSets: r.ScopeSets, Closed: r.Closed,
+			Method: r.Method, Path: r.Path, Scopes: r.Scopes, Public: r.Public, ScopeSets: r.ScopeSets, Closed: r.Closed, UsersOnly: r.UsersOnly,
 		})
 	}
 }

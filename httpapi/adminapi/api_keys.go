@@ -64,13 +64,18 @@ func (b *apiKeySettings) keysOff() bool { return b.AcceptsKeys != nil && !*b.Acc
 var (
 	keyHeaderName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9-]{0,63}$`)
 	// reservedHeader matches the headers that have another meaning for proxies or gateways.
-	reservedHeader = regexp.MustCompile(`(?i)^(?:(?:x-keyraft|x-forwarded|content|access-control|proxy|mcp)-.*|host|cookie|connection|origin|dpop|forwarded|transfer-encoding)$`)
+	reservedHeader = regexp.MustCompile(`(?i)^(?:(?:x-keyraft|x-forwarded|content|access-control|proxy|mcp|sec)-.*|x-jwt-assertion|x-request-id|x-http-method.*|x-method-override|upgrade|host|cookie|connection|origin|dpop|forwarded|transfer-encoding)$`)
 )
+
+// isCredentialHeader reports whether an API may take a token or an API key from this header.
+func isCredentialHeader(name string) bool {
+	return keyHeaderName.MatchString(name) && !reservedHeader.MatchString(name)
+}
 
 func (b *apiKeySettings) checkKeySettings() error {
 	const maxHeaders = 8
 	names := match.SplitHeaders(b.KeyHeader)
-	isUnfit := func(name string) bool { return !keyHeaderName.MatchString(name) || reservedHeader.MatchString(name) }
+	isUnfit := func(name string) bool { return !isCredentialHeader(name) }
 	if b.KeyHeader != "" && (len(names) > maxHeaders || slices.ContainsFunc(names, isUnfit)) {
 		return invalidField("api_key_header", "name a header without another meaning, in up to 64 letters, digits and hyphens, such as X-Shop-Key; separate up to %d with commas", maxHeaders)
 	}

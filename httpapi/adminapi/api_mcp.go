@@ -97,6 +97,9 @@ func (in *apiBody) checkMCPRules() error {
 		if !x.isMCPRule() {
 			continue
 		}
+		if x.UsersOnly {
+			return invalidField(field+".users_only", "only a path can be for users only; to limit the whole server, use the path /*")
+		}
 		rule := match.MCPRule{Method: x.MCPMethod, Name: x.MCPName}
 		if x.Tool != "" {
 			rule = match.MCPRule{Method: match.ToolsCall, Name: x.Tool}

@@ -42,6 +42,7 @@ type apiBody struct {
 	Enabled     *bool            `json:"enabled,omitempty"`
 	Warnings    []string         `json:"warnings,omitempty"` // read-only
 	apiKeySettings
+	backendSettings
 
 	refs       []*state.KeyManagerRef // KeyManagers, resolved during validation
 	lastImport *state.APIImport       // taken from the stored API during validation, unless it is set
@@ -55,6 +56,7 @@ type apiResource struct {
 
 	ScopeSets [][]string `json:"scope_sets,omitempty"`
 	Closed    bool       `json:"closed,omitempty"`
+	UsersOnly bool       `json:"users_only,omitempty"`
 
 	MCPMethod string `json:"mcp_method,omitempty"`
 	MCPName   string `json:"mcp_name,omitempty"`
@@ -68,7 +70,7 @@ func (a *api) apiEndpoints() []endpoint {
 		path: apisPath, list: "apis", noun: "API",
 		row: func(v *state.View, tenant, name string) (row[apiBody], bool) {
 			s, err := v.API(tenant, name)
-			return apiRow(s), err == nil
+			return apiRow(v, s), err == nil
 		},
 		check: checkAPI,
 		put: func(tenant string, in *row[apiBody], expect uint64) command.Command {
@@ -104,10 +106,10 @@ func (a *api) listAPIs(r *request) error {
 	return writeListPage(a, r, "apis", access.Listing[*state.API]{
 		Read:   func(q state.Query) ([]*state.API, string, error) { return r.view.FindAPIs(r.tenant, q) },
 		Cursor: (*state.API).GetName,
-	}, apiRow)
+	}, func(s *state.API) row[apiBody] { return apiRow(r.view, s) })
 }
 
-func apiRow(s *state.API) row[apiBody] {
+func apiRow(v *state.View, s *state.API) row[apiBody] {
 	enabled := !s.GetDisabled()
 	b := apiBody{
 		Kind: s.GetKind(), Scopes: s.GetScopes(), Version: s.GetVersion(), Context: s.GetContext(), Audience: s.GetAudience(), Enabled: &enabled,
@@ -116,19 +118,36 @@ func apiRow(s *state.API) row[apiBody] {
 	b.showAudienceRule(s)
 	b.Warnings = append(b.Warnings, warnOfAPI(s)...)
 	b.apiKeySettings = apiKeySettingsOf(s)
-	if !s.GetEveryKeyManager() {
-		b.KeyManagers = wire.KeyManagers{}
-		for _, ref := range s.GetKeyManagers() {
-			b.KeyManagers = append(b.KeyManagers, ref.GetName())
-		}
+	b.backendSettings = backendSettingsOf(s)
+	var deleted []string
+	b.KeyManagers, deleted = splitKeyManagers(v, s)
+	for _, name := range deleted {
+		b.Warnings = append(b.Warnings, fmt.Sprintf("key_managers: %s was deleted; to trust a new key manager of this name, add it again", name))
 	}
 	for _, x := range s.GetResources() {
 		b.Resources = append(b.Resources, apiResource{
-			x.GetMethod(), x.GetPath(), append([]string{}, x.GetScopes()...), x.GetPublic(), x.ListScopeSets(), x.GetClosed(),
+			x.GetMethod(), x.GetPath(), append([]string{}, x.GetScopes()...), x.GetPublic(), x.ListScopeSets(), x.GetClosed(), x.GetUsersOnly(),
 			x.GetMcpMethod(), x.GetMcpName(), x.GetTool(),
 		})
 	}
 	return row[apiBody]{s.GetName(), b, toSeconds(s.GetCreatedAt()), s.GetGeneration(), ""}
+}
+
+// splitKeyManagers returns the names of the key managers that an API accepts, and of those that were deleted. The API's
+// JSON form has only the first. Otherwise whoever sends it back, as an update or an export does, would trust a namesake.
+func splitKeyManagers(v *state.View, s *state.API) (accepted wire.KeyManagers, deleted []string) {
+	if s.GetEveryKeyManager() {
+		return nil, nil
+	}
+	accepted = wire.KeyManagers{}
+	for _, ref := range s.GetKeyManagers() {
+		if v.HasKeyManager(s.GetTenant(), ref) {
+			accepted = append(accepted, ref.GetName())
+		} else {
+			deleted = append(deleted, ref.GetName())
+		}
+	}
+	return accepted, deleted
 }
 
 func (b *apiBody) toRecord(tenant, name string) *state.API {
@@ -140,6 +159,7 @@ func (b *apiBody) toRecord(tenant, name string) *state.API {
 	b.storeAudienceRule(s)
 	s.KeysOff = b.keysOff()
 	s.KeyHeader = b.KeyHeader
+	b.storeBackendSettings(s)
 	for _, x := range b.Resources {
 		var sets []*state.ScopeSet
 		for _, set := range x.ScopeSets {
@@ -147,7 +167,7 @@ func (b *apiBody) toRecord(tenant, name string) *state.API {
 		}
 		s.Resources = append(s.Resources, &state.APIResource{
 			Method: x.Method, Path: x.Path, Scopes: x.Scopes, Public: x.Public, McpMethod: x.MCPMethod, McpName: x.MCPName, Tool: x.Tool,
-			ScopeSets: sets, Closed: x.Closed,
+			ScopeSets: sets, Closed: x.Closed, UsersOnly: x.UsersOnly,
 		})
 	}
 	return s
@@ -168,7 +188,7 @@ func checkAPI(r *request, name string, in *apiBody) error {
 	}
 	if in.Context != "" {
 		unversioned := strings.ReplaceAll(in.Context, "{version}", "")
-		sample := &match.Resource{Path: strings.ReplaceAll(in.Context, "{version}", "v")}
+		sample := &match.Resource{Path: in.Context}
 		if sample.Check() != nil || strings.ContainsAny(unversioned, "{}*") {
 			return invalidField("context", "the path below which the API is served, such as /orders or /orders/{version}")
 		}
@@ -182,13 +202,16 @@ func checkAPI(r *request, name string, in *apiBody) error {
 	if err := in.checkKeySettings(); err != nil {
 		return err
 	}
-	if err := r.checkKeyManagers(in); err != nil {
+	if err := in.checkBackendSettings(); err != nil {
+		return err
+	}
+	old, _ := r.view.API(r.tenant, name)
+	if err := r.checkKeyManagers(old, in); err != nil {
 		return err
 	}
 	if err := in.checkResources(); err != nil {
 		return err
 	}
-	old, _ := r.view.API(r.tenant, name)
 	in.lastImport = cmp.Or(in.lastImport, old.GetLastImport())
 	record := in.toRecord(r.tenant, name)
 	if err := checkEffect(old, record); err != nil {
@@ -201,12 +224,16 @@ func checkAPI(r *request, name string, in *apiBody) error {
 }
 
 // checkKeyManagers verifies that the key managers named in an API definition exist; they may be disabled. It
-// stores their names and IDs in in.refs.
-func (r *request) checkKeyManagers(in *apiBody) error {
+// stores their names and IDs in in.refs. old is the stored API, or nil.
+func (r *request) checkKeyManagers(old *state.API, in *apiBody) error {
 	if in.KeyManagers == nil {
 		return nil
 	}
-	if len(in.KeyManagers) == 0 {
+	if accepted, deleted := splitKeyManagers(r.view, old); len(deleted) > 0 && slices.Equal(accepted, in.KeyManagers) {
+		in.refs = old.GetKeyManagers()
+		return nil
+	}
+	if isEnabled := in.Enabled == nil || *in.Enabled; isEnabled && len(in.KeyManagers) == 0 {
 		return invalidField("key_managers", `name at least one key manager, or write "all"; to close the API set enabled to false`)
 	}
 	if err := checkList("key_managers", in.KeyManagers); err != nil {
@@ -260,6 +287,9 @@ func (in *apiBody) checkResources() error {
 		}
 		if x.Public && len(x.Scopes) > 0 {
 			return invalidField(field+".public", "a public resource needs no token, so it cannot require scopes; remove public or the scopes")
+		}
+		if x.UsersOnly && (x.Public || x.Closed) {
+			return invalidField(field+".users_only", "a public or closed resource cannot be for users only; remove one of the two")
 		}
 		if err := x.checkScopes(field); err != nil {
 			return err

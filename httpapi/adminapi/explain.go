@@ -235,7 +235,9 @@ func (q *explainQuery) checkAPIRules(v *state.View, c *verify.Claims, bound bool
 	case verdict != match.Allowed:
 		return q.explainRefusal(gateway.Reason(verdict)).withDetail("the token's client is %q", c.ClientID)
 	}
-	if needs, verdict := q.api.CheckScopes(c.Scope, q.apiRequest()); verdict != match.Allowed {
+	request := q.apiRequest()
+	request.User = gateway.StandsForUser(c, q.manager.Own)
+	if needs, verdict := q.api.CheckScopes(c.Scope, request); verdict != match.Allowed {
 		refusal := q.explainRefusal(gateway.Reason(verdict), needs...)
 		if verdict == match.BadMCPRequest {
 			_, problem := q.api.MCPScopes(q.apiRequest())

@@ -380,7 +380,7 @@ func previewRule(r *request) error {
 		if err := checkAPI(r, in.API.Name, &in.API.apiBody); err != nil {
 			return err
 		}
-		out.Warnings = apiRow(in.API.toRecord(r.tenant, in.API.Name)).Body.Warnings
+		out.Warnings = apiRow(r.view, in.API.toRecord(r.tenant, in.API.Name)).Body.Warnings
 	case !slices.Contains([]string{state.RefScope, state.RefRole, state.RefGroup, state.RefAPI, state.RefIssuer}, in.Delete.Kind):
 		return invalidField("delete.kind", "one of %s", "scope, role, group, api, trusted_issuer")
 	default:

@@ -1,6 +1,7 @@
 package gatewayapi
 
 import (
+	"encoding/json"
 	"errors"
 	"time"
 
@@ -31,7 +32,12 @@ type introspection struct {
 	Bound     *confirmation `json:"cnf,omitempty"`
 	// DerivedFrom lists the token's other targets of revocations, each as "kind:target".
 	DerivedFrom []string `json:"derived_from,omitempty"`
+	// Claims is the issuer's own response, after the key manager's claim mappings.
+	Claims json.RawMessage `json:"claims,omitempty"`
 }
+
+// maxClaims limits introspection.Claims in bytes, so that a gateway can read the response.
+const maxClaims = wire.MaxRefusal / 2
 
 type confirmation struct {
 	JKT string `json:"jkt,omitempty"`
@@ -42,6 +48,9 @@ func introspectionOf(c *verify.Claims) introspection {
 	out := introspection{
 		Active: true, Subject: c.Subject, ClientID: c.ClientID, Scope: c.Scope, Audience: c.Audience, JTI: c.JTI,
 		IssuedAt: c.IssuedAt, NotBefore: c.NotBefore, Expires: c.Expires, DerivedFrom: c.DerivedFrom,
+	}
+	if len(c.Raw) <= maxClaims {
+		out.Claims = json.RawMessage(c.Raw)
 	}
 	if c.Bound {
 		out.Bound = &confirmation{c.JKT, c.X5T}

@@ -23,7 +23,8 @@ type issuer struct {
 	// DefaultAudience is the tenant's audience for tokens whose client names none; empty: the issuer.
 	DefaultAudience string `json:"default_audience,omitempty"`
 	OutageBound     int64  `json:"outage_bound,omitempty"` // seconds
-	Disabled        bool   `json:"disabled,omitempty"`     // the built-in key manager is, so its tokens are refused
+	WSO2            bool   `json:"wso2_compatibility,omitempty"`
+	Disabled        bool   `json:"disabled,omitempty"` // the built-in key manager is, so its tokens are refused
 }
 
 // handleJWKS handles GET /gateway/v1/jwks. It returns the issuer and public keys of each tenant that the
@@ -76,7 +77,7 @@ func (a *api) tenantIssuer(v *state.View, t *state.Tenant) (*issuer, error) {
 	audience, bound := t.GetSettings().GetDefaultAudience(), t.GetSettings().GetOutageBound()
 	own, _ := v.KeyManager(t.GetId(), state.ResidentKeyManager)
 	name, others := tokens.IssuerOf(cluster, t.GetId()), tokens.OtherIssuers(cluster, t)
-	return &issuer{t.GetId(), name, others, set, audience, bound, own.GetDisabled()}, nil
+	return &issuer{t.GetId(), name, others, set, audience, bound, t.GetSettings().GetWso2Compatibility(), own.GetDisabled()}, nil
 }
 
 // fillKeys adds the tenant's issuer and public keys to a signing key event, so that gateways need not reload

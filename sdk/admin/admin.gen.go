@@ -26,6 +26,12 @@ type API struct {
 	// AudienceAccess Who may get tokens for the audience: every client (`all`, the default), only clients with the audience in their `resources` (`listed`), or roles and applications
 	AudienceAccess AudienceAccess `json:"audience_access,omitzero"`
 
+	// BackendJWT If true, the backend gets a short JWT that the gateway signs
+	BackendJWT *bool `json:"backend_jwt,omitzero"`
+
+	// ClaimHeaders Claims that the backend gets, each as X-Keyraft-Claim-NAME
+	ClaimHeaders []string `json:"claim_headers,omitzero"`
+
 	// Context The base path of the API. {version} is replaced with the API's version
 	Context   string `json:"context,omitzero"`
 	CreatedAt int64  `json:"created_at"`
@@ -36,7 +42,7 @@ type API struct {
 	// Enabled If false, all tokens are rejected for this API
 	Enabled bool `json:"enabled"`
 
-	// KeyManagers Key managers whose tokens the API accepts: "all" (default) or a list of names
+	// KeyManagers Key managers whose tokens the API accepts: "all" (default) or a list of names. A deleted one leaves the list. Only a disabled API can be given an empty list
 	KeyManagers any `json:"key_managers"`
 
 	// Kind mcp for a server of the Model Context Protocol, whose audience is its address. The default is http
@@ -47,11 +53,17 @@ type API struct {
 	Resources []APIResource `json:"resources,omitzero"`
 
 	// Scopes Only for an MCP server. Every request needs all of these scopes
-	Scopes  []string `json:"scopes,omitzero"`
-	Version string   `json:"version,omitzero"`
+	Scopes []string `json:"scopes,omitzero"`
+
+	// TokenHeader A header that holds the access token, with or without its scheme. If a request lacks it, Authorization counts
+	TokenHeader string `json:"token_header,omitzero"`
+	Version     string `json:"version,omitzero"`
 
 	// Warnings Read-only. Settings that are risky or have no effect
 	Warnings []string `json:"warnings,omitzero"`
+
+	// WebsocketToken If true, a WebSocket handshake may have its token in the query parameter `access_token`, or in the subprotocol that follows `bearer`
+	WebsocketToken *bool `json:"websocket_token,omitzero"`
 }
 
 // APIChange defines model for APIChange.
@@ -80,7 +92,7 @@ type APIImport struct {
 	DryRun      *bool    `json:"dry_run,omitzero"`
 	KeyManagers []string `json:"key_managers,omitzero"`
 
-	// Name The API to create or update. By default, it is made from the document's title
+	// Name The API to create or update. By default, it is made from the document's title, and another version of the API is never replaced
 	Name string `json:"name,omitzero"`
 
 	// Overwrite If true, the document also replaces what was changed by hand
@@ -171,6 +183,12 @@ type APIMembers struct {
 	// AudienceAccess Who may get tokens for the audience: every client (`all`, the default), only clients with the audience in their `resources` (`listed`), or roles and applications
 	AudienceAccess AudienceAccess `json:"audience_access,omitzero"`
 
+	// BackendJWT If true, the backend gets a short JWT that the gateway signs
+	BackendJWT *bool `json:"backend_jwt,omitzero"`
+
+	// ClaimHeaders Claims that the backend gets, each as X-Keyraft-Claim-NAME
+	ClaimHeaders []string `json:"claim_headers,omitzero"`
+
 	// Context The base path of the API. {version} is replaced with the API's version
 	Context string `json:"context,omitzero"`
 
@@ -183,7 +201,7 @@ type APIMembers struct {
 	// Enabled If false, all tokens are rejected for this API
 	Enabled *bool `json:"enabled,omitzero"`
 
-	// KeyManagers Key managers whose tokens the API accepts: "all" (default) or a list of names
+	// KeyManagers Key managers whose tokens the API accepts: "all" (default) or a list of names. A deleted one leaves the list. Only a disabled API can be given an empty list
 	KeyManagers any `json:"key_managers,omitzero"`
 
 	// Kind mcp for a server of the Model Context Protocol, whose audience is its address. The default is http
@@ -196,11 +214,17 @@ type APIMembers struct {
 	Resources []APIResource `json:"resources,omitzero"`
 
 	// Scopes Only for an MCP server. Every request needs all of these scopes
-	Scopes  []string `json:"scopes,omitzero"`
-	Version string   `json:"version,omitzero"`
+	Scopes []string `json:"scopes,omitzero"`
+
+	// TokenHeader A header that holds the access token, with or without its scheme. If a request lacks it, Authorization counts
+	TokenHeader string `json:"token_header,omitzero"`
+	Version     string `json:"version,omitzero"`
 
 	// Warnings Read-only. Settings that are risky or have no effect
 	Warnings []string `json:"warnings,omitzero"`
+
+	// WebsocketToken If true, a WebSocket handshake may have its token in the query parameter `access_token`, or in the subprotocol that follows `bearer`
+	WebsocketToken *bool `json:"websocket_token,omitzero"`
 }
 
 // APIResource Either `path` with an optional `method`, or for an MCP server `tool`, or `mcp_method` with an optional `mcp_name`
@@ -231,6 +255,9 @@ type APIResource struct {
 
 	// Tool Short for the `mcp_method` tools/call with this `mcp_name`
 	Tool string `json:"tool,omitzero"`
+
+	// UsersOnly If true, the token must stand for a user. API keys and the tokens of clients and workloads are refused
+	UsersOnly *bool `json:"users_only,omitzero"`
 }
 
 // AdmitRequest defines model for AdmitRequest.

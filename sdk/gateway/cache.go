@@ -33,6 +33,7 @@ type entry struct {
 	gen          atomic.Uint64 // generation of the view that it was last checked against
 	used         atomic.Bool
 	idleSweeps   atomic.Int32            // sweeps in a row that found it unused
+	user         atomic.Int32            // see isUser
 	finalRefusal atomic.Pointer[Refusal] // set once the token is permanently rejected
 }
 
@@ -51,6 +52,9 @@ func newCache(hash hasher, limit int64) *cache {
 // size estimates the entry's memory use in bytes: the token, its claims and a fixed overhead.
 func (e *entry) size() int64 {
 	size := entryOverhead + 2*len(e.token) + cap(e.claims.lifts)*int(unsafe.Sizeof(digest{}))
+	if e.identity.Opaque {
+		size += len(e.identity.payload)
+	}
 	if cap(e.claims.targets) > maxTargets {
 		size += cap(e.claims.targets) * int(unsafe.Sizeof(target{}))
 	}

@@ -3,6 +3,7 @@ package gateway
 import (
 	"cmp"
 	"context"
+	"crypto"
 	"crypto/rand"
 	"crypto/tls"
 	"encoding/hex"
@@ -77,6 +78,9 @@ type Config struct {
 	// APIKeyHeaders names the headers that may hold an API key, unless the API names its own. The default is
 	// Authorization (with the scheme Bearer), ApiKey and X-API-Key. See Gateway.APIKeyHeaders.
 	APIKeyHeaders []string
+	// BackendKeys are the gateway's own keys for the JWTs that backends get: RSA, or ECDSA with P-256. The first signs,
+	// and all are published. By default, the process generates one when it first needs it.
+	BackendKeys []crypto.Signer
 	// Skew is the allowed clock difference. Default 60 s, maximum 10 min.
 	Skew time.Duration
 	// OpaqueTTL is how long the introspection result of an opaque token is cached. Default 5 s, maximum 60 s.

@@ -82,6 +82,8 @@ func ExplainRefused(reason Reason, keyManager, scope string, api *match.API) Exp
 	case reason == WrongAudience && (api == nil || len(api.Audience) == 0):
 		e.Detail = "the token is meant for another audience; to accept it, add its aud value to the audience of the API or of the gateway"
 	case api == nil:
+	case reason == UsersOnly && keyManager != match.Resident:
+		e.Detail = "this resource is for users only, and the token is a client's, or has no claim that shows a login, such as auth_time or sid"
 	case reason == KeyManagerNotAtAPI && slices.Contains(api.KeyManagers, keyManager):
 		e.Detail = fmt.Sprintf("the API accepts an earlier key manager %s, which was deleted; save the API's key_managers again to use the current one", keyManager)
 	case reason == KeyManagerNotAtAPI:
@@ -165,7 +167,7 @@ var checks = map[Reason]string{
 	Inactive:      "introspection", Unreachable: "introspection",
 	Revoked: "revocation",
 	Bound:   "possession", Unbound: "possession", BadProof: "possession", ProofUsed: "possession", ProofsFull: "possession",
-	AmbiguousPath: "resource", UnknownResource: "resource", BadMCPRequest: "resource",
+	AmbiguousPath: "resource", UnknownResource: "resource", BadMCPRequest: "resource", UsersOnly: "resource",
 	InsufficientScope: "scope",
 	Internal:          "internal",
 }

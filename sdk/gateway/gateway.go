@@ -56,6 +56,7 @@ type Gateway struct {
 	flights flights
 
 	keyUsage keyUsage
+	backend  *backendSigner
 }
 
 // view is the gateway's copy of the revocations and signing keys at one position in the cluster's event log.
@@ -124,6 +125,9 @@ func New(cfg Config) (*Gateway, error) {
 	g.cache = newCache(hash, cfg.CacheBytes)
 	g.client, err = newClient(&g.cfg, &g.process)
 	if err != nil {
+		return nil, err
+	}
+	if g.backend, err = newBackendSigner(cfg.BackendKeys); err != nil {
 		return nil, err
 	}
 	g.counts.init()

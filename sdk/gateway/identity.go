@@ -53,6 +53,7 @@ type Identity struct {
 	Principal   string   `json:"principal,omitempty"`
 	ClientID    string   `json:"client_id"`
 	Application string   `json:"application,omitempty"`
+	KeyType     string   `json:"key_type,omitempty"` // PRODUCTION or SANDBOX
 	TokenID     string   `json:"token_id"`
 	Grant       string   `json:"grant,omitempty"`
 	Scope       string   `json:"scope"`
@@ -65,10 +66,11 @@ type Identity struct {
 	// space, and all but printable ASCII, are percent-encoded. It is empty for third-party tokens.
 	Actors string `json:"actors,omitempty"`
 
-	payload string // JSON of a JWT's claims
+	payload string // see Claims
 }
 
-// Claims returns all claims of a JWT as JSON, or "" for an opaque token.
+// Claims returns all claims of the token as JSON, after the key manager's claim mappings. Those of an opaque token are
+// its introspection response. An API key has none, and gives "".
 func (i *Identity) Claims() string { return i.payload }
 
 // String returns "tenant/client/subject". It never includes the token.

@@ -40,6 +40,7 @@ type verifier struct {
 	listed  bool // comes from the key document
 
 	outageBound time.Duration // see wire.Issuer
+	wso2        bool          // see wire.Issuer
 
 	// Only for third-party key managers.
 	reading        *verify.ClaimMapping
@@ -243,10 +244,10 @@ func (k *keyring) verifierForIssuer(s *wire.Issuer, issuers []string) (old, next
 	old = k.findVerifier([2]string{s.Tenant, name})
 	bound := time.Duration(min(s.OutageBound, math.MaxInt32)) * time.Second
 	isSame := old != nil && old.listed && old.isUnchanged(m, s.JWKS)
-	if isSame && old.outageBound == bound {
+	if isSame && old.outageBound == bound && old.wso2 == s.WSO2 {
 		return old, old, nil
 	}
-	next = &verifier{manager: m, jwks: s.JWKS, listed: true, outageBound: bound}
+	next = &verifier{manager: m, jwks: s.JWKS, listed: true, outageBound: bound, wso2: s.WSO2}
 	if !m.Own {
 		next.reading = &verify.ClaimMapping{ClientID: "client_id"}
 	}
@@ -333,7 +334,7 @@ func (k *keyring) keyDocument(cluster string, epoch, head uint64) *wire.Keys {
 		if p.listed {
 			doc.Issuers = append(doc.Issuers, wire.Issuer{
 				Tenant: p.manager.Tenant, KeyManager: p.manager.Name, Issuer: p.manager.Issuers[0], FormerIssuers: p.manager.Issuers[1:], JWKS: p.jwks,
-				DefaultAudience: p.manager.DefaultAudience,
+				DefaultAudience: p.manager.DefaultAudience, WSO2: p.wso2,
 			})
 		}
 	}

@@ -104,6 +104,9 @@ func (g *Gateway) introspectAndCache(ctx context.Context, id digest, u *resolved
 		return nil, newRefusal(Unreachable).withManager(m)
 	}
 	c := answer.toClaims()
+	if c.Raw = string(answer.Claims); m == nil {
+		c.Raw = string(answer.body)
+	}
 	now := u.now.Unix()
 	ttl, told := g.cfg.OpaqueTTL, c
 	if m != nil {
@@ -208,11 +211,13 @@ type introspection struct {
 	IssuedAt    int64           `json:"iat"`
 	Bound       json.RawMessage `json:"cnf"`
 	Act         json.RawMessage `json:"act"`
+	Claims      json.RawMessage `json:"claims"` // of another issuer's token
 	audience    []string
+	body        []byte
 }
 
 func parseIntrospection(body []byte) (*introspection, error) {
-	in := new(introspection)
+	in := &introspection{body: body}
 	if err := json.Unmarshal(body, in); err != nil {
 		return nil, errors.New("the response is not valid RFC 7662 JSON")
 	}

@@ -40,6 +40,7 @@ const (
 	AmbiguousPath      Reason = "ambiguous_path"   // servers could read the path as different resources
 	UnknownResource    Reason = "unknown_resource" // matches none of the API's resources
 	InsufficientScope  Reason = "insufficient_scope"
+	UsersOnly          Reason = "users_only"  // the token does not show that it stands for a user
 	Unreachable        Reason = "unreachable" // an opaque token, and no node answered
 	Internal           Reason = "internal"
 )
@@ -101,7 +102,7 @@ func allReasons() []Reason {
 		NoToken, BadScheme, NotSynced, Stale, Malformed, UnknownAPI, APIDisabled, APIUnsupported, UnknownIssuer, KeyManagerDisabled,
 		KeyManagerNotAtAPI, ExchangeNeeded, AmbiguousPath, UnknownResource, UnknownKey, BadSignature, WrongType,
 		Expired, NotYetValid, LifetimeExceeded, WrongAudience, Inactive, Revoked,
-		Bound, Unbound, BadProof, ProofUsed, ProofsFull, BadMCPRequest, InsufficientScope, Unreachable, Internal}
+		Bound, Unbound, BadProof, ProofUsed, ProofsFull, BadMCPRequest, InsufficientScope, UsersOnly, Unreachable, Internal}
 }
 
 // newRefusal returns a Refusal with the HTTP status, error code and message for a reason. It allocates only
@@ -198,6 +199,9 @@ func newRefusal(reason Reason) *Refusal {
 		r.Status = 403
 		r.Code = codeInsufficientScope
 		r.Message = "the access token lacks a scope that this API needs"
+	case UsersOnly:
+		r.Status = 403
+		r.Message = "this resource is for users only; send an access token for which a user has signed in"
 	case Unreachable:
 		r.Status = 503
 		r.Code = codeUnavailable

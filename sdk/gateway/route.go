@@ -11,24 +11,34 @@ import (
 // is shared and must not be modified.
 type Route = match.Route
 
-// FindRoute returns the route for a request's host and escaped path. upstreams maps the names of APIs of the
-// gateway's tenant to their backends. The name "" stands for the tenant's only MCP server.
+// Upstreams maps the names of APIs of the gateway's tenant to their backends. The name "" stands for the tenant's only
+// MCP server.
+type Upstreams struct {
+	Production map[string]*url.URL
+	Sandbox    map[string]*url.URL // for sandbox keys; an API without one serves them in Production
+}
+
+// FindRoute returns the route for a request's host and escaped path. sandbox is true for a sandbox key.
 //
 // The error is a *Refusal. Its reason is UnknownAPI unless exactly one API fits. It is AmbiguousPath if a server
 // could take the path for that of another API.
-func (g *Gateway) FindRoute(upstreams map[string]*url.URL, host, path string) (Route, error) {
+func (g *Gateway) FindRoute(upstreams Upstreams, host, path string, sandbox bool) (Route, error) {
 	keys := g.view.Load().keys
 	tenant, _ := g.resolveTenant(keys, "")
-	mounts := make([]match.Mount, 0, len(upstreams))
-	for name, upstream := range upstreams {
+	mounts := make([]match.Mount, 0, len(upstreams.Production))
+	for name, upstream := range upstreams.Production {
+		standby := upstreams.Sandbox[name]
+		if sandbox && standby != nil {
+			upstream, standby = standby, upstream
+		}
 		if name != "" {
-			mounts = append(mounts, match.Mount{API: keys.table.API(tenant, name), Upstream: upstream})
+			mounts = append(mounts, match.Mount{API: keys.table.API(tenant, name), Upstream: upstream, Standby: standby})
 			continue
 		}
 		switch servers := keys.table.MCPServers(tenant); len(servers) {
 		case 0:
 		case 1:
-			mounts = append(mounts, match.Mount{API: servers[0], Upstream: upstream})
+			mounts = append(mounts, match.Mount{API: servers[0], Upstream: upstream, Standby: standby})
 		default:
 			refusal := newRefusal(UnknownAPI)
 			refusal.Message = "the tenant has several MCP servers; start the gateway with --upstream NAME=URL"

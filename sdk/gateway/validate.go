@@ -478,7 +478,9 @@ func (g *Gateway) authorizeRequest(e *entry, v *view, u *resolvedRequest) *Refus
 		}
 	}
 	if u.api != nil {
-		if needs, verdict := u.api.CheckScopes(e.identity.Scope, g.apiRequest(u)); verdict != match.Allowed {
+		request := g.apiRequest(u)
+		request.User = u.api.HasUsersOnly() && e.isUser()
+		if needs, verdict := u.api.CheckScopes(e.identity.Scope, request); verdict != match.Allowed {
 			refusal := newRefusal(Reason(verdict))
 			refusal.Scope = strings.Join(needs, " ")
 			return refusal

@@ -39,6 +39,7 @@ const (
 	AmbiguousPath      Verdict = "ambiguous_path"   // servers could read the path as different resources
 	UnknownResource    Verdict = "unknown_resource" // the request matches none of the API's resources
 	InsufficientScope  Verdict = "insufficient_scope"
+	UsersOnly          Verdict = "users_only" // the resource needs a token that stands for a user
 )
 
 // Manager describes a key manager (authorization server), so that tokens can be attributed to it. The Own
@@ -74,6 +75,10 @@ type API struct {
 	Context     string     // path below which it is served
 	Resources   []Resource // empty: every path is allowed
 	Keys        APIKeyRule
+
+	Version string
+	Token   TokenSource
+	Backend Backend
 
 	Subscription *SubscriptionRule // nil if the API admits every client
 

@@ -2,6 +2,7 @@ package match
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +17,7 @@ type Resource struct {
 
 	ScopeSets [][]string // instead of Scopes: a token needs all scopes of any one set
 	Closed    bool       // every request is refused, even if a wider resource would allow it
+	UsersOnly bool       // the token must stand for a user
 }
 
 // closedResource is reported as UnknownResource. Unlike that verdict, it overrules what another reading of the request allows.
@@ -34,6 +36,14 @@ func (r *Resource) Check() error {
 	isTooLong := len(r.Path) > maxPath || strings.Count(r.Path, "/") > maxSegments
 	if _, ok := cleanPath(r.Path); !ok || isTooLong || strings.ContainsAny(r.Path, "?# ") {
 		return errors.New("path must begin with / and have no query, no empty segment and no . or .. segment")
+	}
+	for _, placeholder := range parameter.FindAllString(r.Path, -1) {
+		if !IsPlainName(placeholder[1 : len(placeholder)-1]) {
+			return errors.New("a placeholder is a plain name such as {id}, and matches any one segment; for the rest of a path, end it in /*")
+		}
+	}
+	if i := FindForeignSyntax(r.Path); i >= 0 {
+		return fmt.Errorf("this path would match only literally; write a parameter as {id}, or if you mean %c itself, write %%%02[1]X", r.Path[i])
 	}
 	for rest := r.Path; rest != ""; {
 		var segment string
@@ -79,6 +89,8 @@ type Request struct {
 	// TrustMCPHeaders lets the MCP headers, or their absence, select the rule even if no protocol version makes
 	// the server compare them with the body.
 	TrustMCPHeaders bool
+	// User is true if the token stands for a user. It matters only if API.HasUsersOnly.
+	User bool
 }
 
 // routes holds an API's resources (methods and paths) as a tree of path segments. The tree is built on first
@@ -90,6 +102,7 @@ type routes struct {
 	folded  *node    // the same in lower case
 	upper   bool     // a path has a capital letter
 	public  bool     // a resource is public
+	users   bool     // a resource is for users only
 	methods []string // the methods that resources name
 	partial bool     // a path has a partial segment
 	mcp     mcpRoutes
@@ -119,6 +132,7 @@ func (a *API) routeTree() *routes {
 			t.folded.add(lower, r)
 			t.upper = t.upper || lower != r.Path
 			t.public = t.public || r.Public
+			t.users = t.users || r.UsersOnly
 			if r.Method != "" && r.Method != "*" && !slices.Contains(t.methods, r.Method) {
 				t.methods = append(t.methods, r.Method)
 			}
@@ -127,6 +141,9 @@ func (a *API) routeTree() *routes {
 	})
 	return a.routes
 }
+
+// HasUsersOnly reports whether one of the API's resources is for users only.
+func (a *API) HasUsersOnly() bool { return len(a.Resources) > 0 && a.routeTree().users }
 
 func (n *node) add(path string, r Resource) {
 	segment, rest := cutSegment(path)
@@ -207,6 +224,7 @@ func pickByMethod(all []Resource, method string) *Resource {
 // caller describes who makes a request. The zero value is a token without scopes.
 type caller struct {
 	scope     string // the token's scopes, separated by spaces
+	user      bool   // the token stands for a user
 	anonymous bool   // there is no token
 	preflight bool   // a browser asks whether it may send a request
 }
@@ -220,7 +238,7 @@ func (c caller) mayUse(r *Resource) bool {
 		return true
 	case c.preflight:
 		return r.Method != "OPTIONS" // a rule that names OPTIONS applies to preflights too
-	case c.anonymous, r.Closed:
+	case c.anonymous, r.Closed, r.UsersOnly && !c.user:
 		return false
 	case len(r.ScopeSets) > 0 && !slices.ContainsFunc(r.ScopeSets, c.hasAll):
 		return false
@@ -245,6 +263,8 @@ func (c caller) refuseAt(r *Resource) (needs []string, v Verdict) {
 	switch {
 	case r.Closed:
 		return nil, closedResource
+	case r.UsersOnly && !c.user:
+		return nil, UsersOnly
 	case len(r.ScopeSets) > 0:
 		return slices.MinFunc(r.ScopeSets, func(a, b []string) int { return c.countMissing(a) - c.countMissing(b) }), InsufficientScope
 	}
@@ -274,9 +294,8 @@ func (a *API) checkResources(scope string, r Request) (needs []string, v Verdict
 		}
 		return nil, Allowed
 	}
-	t := a.routeTree()
+	who := caller{scope: scope, user: r.User}
 	if r.URL == "" {
-		who := caller{scope: scope}
 		for i := range a.Resources {
 			if resource := &a.Resources[i]; resource.Closed {
 				return nil, UnknownResource
@@ -286,7 +305,7 @@ func (a *API) checkResources(scope string, r Request) (needs []string, v Verdict
 		}
 		return nil, Allowed
 	}
-	return t.checkURL(caller{scope: scope}, r)
+	return a.routeTree().checkURL(who, r)
 }
 
 // IsPublic reports whether the request r needs no token. Every resource that r may reach must be public, and
@@ -379,7 +398,7 @@ func (t *routes) checkAllMethods(who caller, path string) (needs []string, v Ver
 	}
 	for _, method := range t.methods {
 		switch scopes, verdict := t.checkMethod(who, method, path); {
-		case verdict == InsufficientScope, verdict == closedResource:
+		case verdict == InsufficientScope, verdict == UsersOnly, verdict == closedResource:
 			return scopes, verdict
 		case verdict == Allowed && v == UnknownResource:
 			v = Allowed

@@ -14,6 +14,19 @@ import (
 type Mount struct {
 	API      *API     // nil if the API does not exist
 	Upstream *url.URL // its path, if it has one, replaces the API's context
+	// Standby is the API's upstream for the other type of key, or nil. No path of the request may lead there.
+	Standby *url.URL
+}
+
+// withStandbys returns the mounts, followed by one for each standby.
+func withStandbys(mounts []Mount) []Mount {
+	all := slices.Clip(mounts)
+	for _, m := range mounts {
+		if m.Standby != nil {
+			all = append(all, Mount{API: m.API, Upstream: m.Standby})
+		}
+	}
+	return all
 }
 
 func (m Mount) context() string { return strings.TrimSuffix(m.API.Context, "/") }
@@ -55,8 +68,8 @@ func FindRoute(mounts []Mount, host, path string) (Route, Verdict) {
 		route.UpstreamPath = cmp.Or(route.Upstream.EscapedPath(), context)
 	}
 	var contexts, bases []string
-	for _, other := range mounts {
-		if other.API == route.API {
+	for _, other := range withStandbys(mounts) {
+		if other.API == route.API && other.base() == base {
 			continue
 		}
 		if other.API != nil {

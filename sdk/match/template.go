@@ -12,9 +12,29 @@ const anyValue = "\x03"
 
 var (
 	parameter = regexp.MustCompile(`\{[^{}*/]+\}`)
+	plainName = regexp.MustCompile(`^[\pL\pN_-]+(\.[\pL\pN_-]+)*$`)
+	// foreignSyntax has a group for each character with which other routers mark a parameter or a pattern. The first are
+	// not allowed in a path at all (RFC 3986 §3.3). A colon after a word or a placeholder begins a custom method (AIP-136).
+	foreignSyntax = regexp.MustCompile(`([<>\[\]|^"\x60])|/(\()|[^\pL\pN})](:)|(\$)(?:[{/]|$)|(\.)(?:\+|\.\.)|\}(\+)(?:/|$)`)
 	// encodedDelimiter matches the escapes of ! $ & ' ( ) + , : = and @, which differ from these characters (RFC 3986 §2.2).
 	encodedDelimiter = regexp.MustCompile(`(?i)%(2[146-9bc]|3[ad]|40)`)
 )
+
+// IsPlainName reports whether a placeholder can have this name. Anything else, such as id:[0-9]+ or path..., promises a
+// pattern that is not enforced.
+func IsPlainName(name string) bool { return plainName.MatchString(name) }
+
+// FindForeignSyntax returns the index of the first byte of a path that other routers take for a parameter or a pattern,
+// as in /user-:id, /${id} or /<id>.json. It returns -1 if there is none. All placeholders must be plain names.
+func FindForeignSyntax(path string) int {
+	groups := foreignSyntax.FindStringSubmatchIndex(path)
+	for i := 2; i < len(groups); i += 2 {
+		if groups[i] >= 0 {
+			return groups[i]
+		}
+	}
+	return -1
+}
 
 // shapeOf decodes a segment like a request's path, and drops the names of its parameters.
 func shapeOf(segment string) string {

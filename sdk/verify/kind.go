@@ -36,6 +36,10 @@ var kindsByType = map[string]Kind{
 	"software-statement+jwt": SoftwareStatement, oauth.TypIDJAG: IDJAG,
 }
 
+// BackendUse is the token_use of the JWT that a gateway signs for a backend. Its typ header is JWT, because the
+// libraries of many backends refuse any other.
+const BackendUse = "backend"
+
 // kindsByWord maps vendors' names for token types, in lower case and without "_token", to a Kind. They appear
 // in the claims typ (Keycloak), token_use (Cognito, Hydra), tokenName (ForgeRock) and token_type.
 var kindsByWord = map[string]Kind{
@@ -47,6 +51,7 @@ var kindsByWord = map[string]Kind{
 	// Keycloak's action tokens, which it sends in email links.
 	"reset-credentials": OtherKind, "verify-email": OtherKind, "update-email": OtherKind, "execute-actions": OtherKind,
 	"idp-verify-account-via-email": OtherKind, "orgivt": OtherKind,
+	BackendUse: OtherKind,
 }
 
 // claimSet is a bit set that records which claims a JWT contains. It covers only the claims that help to tell

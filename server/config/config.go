@@ -206,6 +206,11 @@ type Gateway struct {
 	UpstreamCredentialFile   []string `key:"upstream_credential_file" help:"Files with the keys that backends demand, each as NAME=FILE with the name of an upstream. The reverse proxy reads the file for each request, so a new key needs no restart."`
 	UpstreamCredentialHeader []string `key:"upstream_credential_header" help:"Headers in which backends expect their keys, each as NAME=HEADER, such as claude=X-API-Key. The default is Authorization, with the scheme Bearer unless the file begins with another."`
 
+	SandboxUpstream               []string `key:"sandbox_upstream" help:"Backends for the requests of sandbox keys, each as NAME=URL with a name from upstream. If an API takes sandbox keys and has no such backend, they reach its upstream."`
+	SandboxUpstreamCredentialFile []string `key:"sandbox_upstream_credential_file" help:"Like upstream_credential_file, for the backends in sandbox_upstream. They never get the key of the other backend."`
+
+	BackendKeyFile string `key:"backend_key_file" help:"PEM file with the private key (RSA or P-256) that signs the JWTs for backends. Further keys in the file are only published. Without backend_key_file, each process generates its own key."`
+
 	TrustMCPHeaders bool `key:"trust_mcp_headers" help:"Set to true if the MCP servers behind your own proxy check the scopes of each call themselves. Without trust_mcp_headers, a POST of a client older than MCP 2026-07-28 needs the scopes of all rules, because the gateway cannot see which tool it calls."`
 
 	Audience   []string      `key:"audience" help:"Audiences of this gateway. A token's aud must contain one of them, unless the API has its own audience. If empty, only tokens that are meant for no particular recipient are accepted. * accepts every audience."`

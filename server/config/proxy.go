@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
 	"net/url"
@@ -14,9 +15,26 @@ import (
 
 // Upstreams returns the URLs of the setting upstream by API name. The name is "" for an item without a name. The
 // error does not quote the items, because a URL may hold a password.
-func (g Gateway) Upstreams() (map[string]*url.URL, error) {
-	all := make(map[string]*url.URL, len(g.Upstream))
-	for i, item := range g.Upstream {
+func (g Gateway) Upstreams() (map[string]*url.URL, error) { return parseUpstreams(g.Upstream) }
+
+// SandboxUpstreams returns the URLs of the setting sandbox_upstream under the names of Upstreams.
+func (g Gateway) SandboxUpstreams() (map[string]*url.URL, error) {
+	all, err := parseUpstreams(g.SandboxUpstream)
+	production, _ := g.Upstreams() // its error is reported on its own
+	if u := all[""]; u != nil && len(production) == 1 {
+		all = map[string]*url.URL{slices.Collect(maps.Keys(production))[0]: u}
+	}
+	for name := range all {
+		if production[name] == nil {
+			return nil, errors.New("an item lacks the name of an API from upstream")
+		}
+	}
+	return all, err
+}
+
+func parseUpstreams(items []string) (map[string]*url.URL, error) {
+	all := make(map[string]*url.URL, len(items))
+	for i, item := range items {
 		name, address, named := strings.Cut(item, "=")
 		if !named || strings.Contains(name, "://") {
 			name = ""
@@ -26,7 +44,7 @@ func (g Gateway) Upstreams() (map[string]*url.URL, error) {
 		switch {
 		case err != nil || !isUpstreamURL(u) || strings.ContainsAny(address, "?#"):
 			return nil, fmt.Errorf("item %d is not an http or https URL without user and query", i+1)
-		case name == "" && len(g.Upstream) > 1:
+		case name == "" && len(items) > 1:
 			return nil, fmt.Errorf("item %d names no API, and there are other items", i+1)
 		case all[name] != nil:
 			return nil, fmt.Errorf("item %d names the same API as an earlier item", i+1)
@@ -42,36 +60,41 @@ func isUpstreamURL(u *url.URL) bool { return oauth.IsHTTPURL(u) && u.User == nil
 type UpstreamCredential struct{ File, Header string }
 
 // managedHeader matches the headers that the proxy or HTTP itself sets.
-var managedHeader = regexp.MustCompile(`(?i)^(?:(?:x-keyraft|x-forwarded|content|mcp)-.*|host|connection|upgrade|te|trailer|.*-encoding)$`)
+var managedHeader = regexp.MustCompile(`(?i)^(?:(?:x-keyraft|x-forwarded|content|mcp)-.*|x-jwt-assertion|host|connection|upgrade|te|trailer|.*-encoding)$`)
 
-// UpstreamCredentials returns the credentials under the names of Upstreams. The settings must be valid.
-func (g Gateway) UpstreamCredentials() map[string]UpstreamCredential {
+// UpstreamCredentials returns the credentials of Upstreams and SandboxUpstreams under their names. The settings must
+// be valid.
+func (g Gateway) UpstreamCredentials() (production, sandbox map[string]UpstreamCredential) {
 	return g.readUpstreamCredentials(&checker{})
 }
 
-func (g Gateway) readUpstreamCredentials(k *checker) map[string]UpstreamCredential {
+func (g Gateway) readUpstreamCredentials(k *checker) (production, sandbox map[string]UpstreamCredential) {
 	const fileKey, headerKey = "upstream_credential_file", "upstream_credential_header"
-	files := g.assignToUpstreams(k, fileKey, g.UpstreamCredentialFile)
-	headers := g.assignToUpstreams(k, headerKey, g.UpstreamCredentialHeader)
+	files := assignToUpstreams(k, fileKey, g.UpstreamCredentialFile, g.Upstreams)
+	sandboxFiles := assignToUpstreams(k, "sandbox_"+fileKey, g.SandboxUpstreamCredentialFile, g.SandboxUpstreams)
+	headers := assignToUpstreams(k, headerKey, g.UpstreamCredentialHeader, g.Upstreams)
 	for name, header := range headers {
-		if files[name] == "" {
+		if files[name] == "" && sandboxFiles[name] == "" {
 			k.addError(headerKey, "names an upstream without a credential", "set "+fileKey+" for it too")
 		}
 		if !headerName.MatchString(header) || managedHeader.MatchString(header) {
 			k.addError(headerKey, "names no header that can hold a key", "give only the header's name, such as orders=X-API-Key")
 		}
 	}
-	all := map[string]UpstreamCredential{}
-	for name, file := range files {
-		all[name] = UpstreamCredential{File: file, Header: cmp.Or(headers[name], "Authorization")}
+	describe := func(files map[string]string) map[string]UpstreamCredential {
+		all := map[string]UpstreamCredential{}
+		for name, file := range files {
+			all[name] = UpstreamCredential{File: file, Header: cmp.Or(headers[name], "Authorization")}
+		}
+		return all
 	}
-	return all
+	return describe(files), describe(sandboxFiles)
 }
 
 // assignToUpstreams parses items of the form NAME=VALUE. If there is only one upstream, its name is optional.
 // Errors do not quote the items, because somebody may have put the key itself there.
-func (g Gateway) assignToUpstreams(k *checker, key string, items []string) map[string]string {
-	upstreams, err := g.Upstreams()
+func assignToUpstreams(k *checker, key string, items []string, list func() (map[string]*url.URL, error)) map[string]string {
+	upstreams, err := list()
 	if err != nil {
 		return nil // validateProxy reports it
 	}
@@ -98,6 +121,9 @@ func (g Gateway) assignToUpstreams(k *checker, key string, items []string) map[s
 func (g Gateway) validateProxy(k *checker) {
 	const example = "write it as orders=http://127.0.0.1:3000, with the name of the API"
 	g.readUpstreamCredentials(k)
+	if _, err := g.SandboxUpstreams(); err != nil {
+		k.addError("sandbox_upstream", err.Error(), example)
+	}
 	switch _, err := g.Upstreams(); {
 	case err != nil:
 		k.addError("upstream", err.Error(), example)

@@ -59,7 +59,8 @@ func FuzzUpstreamCredentials(f *testing.F) {
 	f.Add("a")
 	f.Fuzz(func(t *testing.T, item string) {
 		settings := Gateway{Upstream: []string{"a=http://a", "b=http://b"}, UpstreamCredentialFile: []string{item}}
-		for name, credential := range settings.UpstreamCredentials() {
+		production, _ := settings.UpstreamCredentials()
+		for name, credential := range production {
 			assert.Equal(t, item, name+"="+credential.File)
 		}
 	})
@@ -76,4 +77,21 @@ func FuzzUpstreams(f *testing.F) {
 			assert.Empty(t, u.RawQuery, "%v", u)
 		}
 	})
+}
+
+func TestSandboxUpstreamsAreValidated(t *testing.T) {
+	for _, tt := range []struct{ sandbox, file, want string }{
+		{"a=http://s", "a=f", ""}, {"http://s", "f", ""}, {"b=http://s", "", "lacks the name"}, {"a=s", "", "item 1 is not"},
+		{"", "a=f", "lacks the name"},
+	} {
+		_, _, err := LoadGateway(Sources{Flags: map[string]string{
+			"nodes": "http://n:1", "credential-file": "c", "proxy-listen": ":8080", "upstream": "a=http://a",
+			"sandbox-upstream": tt.sandbox, "sandbox-upstream-credential-file": tt.file,
+		}})
+		if tt.want == "" {
+			assert.NoError(t, err, "%+v", tt)
+		} else {
+			assert.ErrorContains(t, err, tt.want, "%+v", tt)
+		}
+	}
 }

@@ -16,7 +16,7 @@ const (
 	tasksDocument = `openapi: 3.0.3
 info: {title: Tasks, version: 1, description: Runs tasks.}
 servers: [url: 'https://tasks.example/v1']
-components: {securitySchemes: {o: {type: oauth2, flows: {implicit: {scopes: {run: Start a task}}}}, key: {type: apiKey}}}
+components: {securitySchemes: {o: {type: oauth2, flows: {clientCredentials: {scopes: {run: Start a task}}}}, key: {type: apiKey}}}
 paths:
   /{id}: {post: {security: [o: [run]]}}
   /{id}:cancel: {post: {security: [o: [run, stop], o: [boss]]}}
@@ -142,6 +142,29 @@ func TestAnImportTrustsARecreatedKeyManagerOnlyIfAsked(t *testing.T) {
 	b.Await(200, "POST", apiImports, named)
 	b.Await(204, "DELETE", "/admin/v1/key-managers/acme?force=true", nil)
 	b.create("key-managers", b.partners["acme"].KeyManager(object{"order": 1, "kind": "reference", "value": "acme_"}))
-	assert.Contains(t, b.Await(400, "POST", apiImports, object{"document": tasksDocument}).Field("detail"), "created again")
+	b.Await(200, "POST", apiImports, object{"document": strings.Replace(tasksDocument, "Runs", "Starts", 1)})
+	assert.Equal(t, []any{}, b.Await(200, "GET", "/admin/v1/apis/tasks", nil).JSON["key_managers"])
 	assert.Equal(t, "updated", b.Await(200, "POST", apiImports, named).Field("result"))
+}
+
+func TestAnImportKeepsVersionsApart(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	importShop := func(version string) string {
+		project := "{type: api, data: {name: Shop, context: /shop, version: " + version + ", operations: [{verb: GET, target: /a}]}}"
+		report := s.Await(200, "POST", apiImports, object{"document": project})
+		return report.Field("name") + " " + report.Field("result")
+	}
+	assert.Equal(t, "Shop created", importShop("1.0.0"))
+	assert.Equal(t, "Shop-2.0.0 created", importShop("2.0.0"))
+	assert.Equal(t, "Shop unchanged", importShop("1.0.0"))
+	s.Await(204, "DELETE", "/admin/v1/apis/Shop", nil)
+	assert.Equal(t, "Shop-2.0.0 unchanged", importShop("2.0.0"))
+
+	s.Await(200, "POST", apiImports, object{"document": tasksDocument, "context": "/own"})
+	edited := strings.Replace(tasksDocument, "version: 1", "version: 1.1", 1)
+	assert.Equal(t, "updated", s.Await(200, "POST", apiImports, object{"document": edited}).Field("result"))
+	moved := strings.NewReplacer("version: 1", "version: 2", "/v1", "/v2").Replace(tasksDocument)
+	assert.Contains(t, s.Await(409, "POST", apiImports, object{"document": moved}).Field("detail"), "tasks-2")
+	assert.Equal(t, "updated", s.Await(200, "POST", apiImports, object{"document": moved, "name": "tasks"}).Field("result"))
 }

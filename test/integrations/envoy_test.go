@@ -125,7 +125,11 @@ func TestGuideIstio(t *testing.T) {
 	toPatterns := func(names []string) []byte {
 		var patterns []map[string]any
 		for _, name := range names {
-			patterns = append(patterns, map[string]any{"exact": name, "ignore_case": true})
+			kind := "exact"
+			if strings.HasSuffix(name, "*") {
+				kind = "prefix"
+			}
+			patterns = append(patterns, map[string]any{kind: strings.TrimSuffix(name, "*"), "ignore_case": true})
 		}
 		return toJSON(patterns)
 	}

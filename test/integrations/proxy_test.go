@@ -30,6 +30,11 @@ var identityHeaders = []string{
 	"X-Keyraft-Subject", "X-Keyraft-Client", "X-Keyraft-Scope", "X-Keyraft-Issuer", "X-Keyraft-Principal", "X-Keyraft-Actors",
 }
 
+// furtherHeaders also reach the API, which repeats them in its response.
+var furtherHeaders = []string{
+	"X-Keyraft-Application", "X-Keyraft-Key-Type", "X-Keyraft-Assertion", "X-JWT-Assertion", "X-Keyraft-Claim-Org",
+}
+
 // proxyGuide is a page about a proxy that asks `keyraft gateway`. All such pages protect the same API.
 type proxyGuide struct {
 	*guide
@@ -51,6 +56,9 @@ func startProxyGuide(g *guide) *proxyGuide {
 	p.startGateway()
 	g.serve(apiPort, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Reached-Api", r.Method+" "+r.RequestURI)
+		for _, name := range furtherHeaders {
+			w.Header().Set("Got-"+name, strings.Join(r.Header.Values(name), ","))
+		}
 		for _, name := range identityHeaders {
 			fmt.Fprint(w, strings.Join(r.Header.Values(name), ","), "|")
 		}
@@ -110,6 +118,7 @@ func (p *proxyGuide) checkProxy() {
 	p.awaitProxy()
 	p.checkRules()
 	p.checkForgedHeaders()
+	p.checkBackendHeaders()
 	p.checkDPoP()
 	p.checkOutage()
 	p.checkTokens(tokenChecks{
@@ -184,6 +193,29 @@ func (p *proxyGuide) checkForgedHeaders() {
 			assertRefused(t, send(t, "GET", base+"/orders/5", "", headers...), 401, "Bearer")
 		}
 		assertRefused(t, send(t, "GET", base+"/orders/5?api=open", ""), 401, "Bearer")
+	})
+}
+
+func (p *proxyGuide) checkBackendHeaders() {
+	p.runScript("keyraft api update orders --claim-header org --backend-jwt")
+	withoutClaim := p.issue("read")
+	p.runScript("keyraft client update shop --fixed-claim org=Müller")
+	withClaim := p.issue("read")
+	var forged []string
+	for _, name := range furtherHeaders {
+		forged = append(forged, name, "forged", name, "forged")
+	}
+	p.checkFronts("claims and JWT reach the API", func(t *testing.T, base string) {
+		testwait.Within(t, patience, "the claim arrives", func() bool {
+			return send(t, "GET", base+"/orders/5", withClaim).header.Get("Got-X-Keyraft-Claim-Org") == "M%C3%BCller"
+		})
+		assert.True(t, strings.HasPrefix(send(t, "GET", base+"/orders/5", withClaim).header.Get("Got-X-Keyraft-Assertion"), "eyJ"))
+		for _, token := range []string{withClaim, withoutClaim, ""} {
+			r := send(t, "GET", base+"/orders/health", token, forged...)
+			assert.Equal(t, http.StatusOK, r.status)
+			assert.NotContains(t, fmt.Sprint(r.header), "forged")
+			assert.NotContains(t, fmt.Sprint(r.header), "{http.", "a placeholder of Caddy")
+		}
 	})
 }
 

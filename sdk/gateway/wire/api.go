@@ -26,6 +26,9 @@ type API struct {
 	Keys          match.APIKeyRule        `json:"api_keys,omitzero"`
 	Subscription  *match.SubscriptionRule `json:"subscription,omitempty"` // nil if the API admits every client
 
+	Token   match.TokenSource `json:"token,omitzero"`
+	Backend match.Backend     `json:"backend,omitzero"`
+
 	Resources []Resource `json:"resources,omitempty"`
 	MCP       *MCP       `json:"mcp,omitempty"` // nil unless the API is an MCP server
 }
@@ -52,6 +55,7 @@ type Resource struct {
 
 	ScopeSets [][]string `json:"scope_sets,omitempty"` // instead of Scopes: a token needs all scopes of any one set
 	Closed    bool       `json:"closed,omitempty"`     // every request is refused
+	UsersOnly bool       `json:"users_only,omitempty"` // the token must stand for a user
 }
 
 // KeyManagers lists the key managers that an API accepts. Nil means all, and is encoded as "all" in JSON.

@@ -39,6 +39,8 @@ type Issuer struct {
 	DefaultAudience string
 	// OutageBound is the age in seconds up to which a gateway may use its data for this tenant; 0: only its own limit.
 	OutageBound uint64
+	// WSO2 is the tenant's wso2_compatibility.
+	WSO2 bool
 }
 
 const maxFormer = 256 // other names of one issuer
@@ -74,6 +76,9 @@ func (k *Keys) AppendJSON(dst []byte) []byte {
 		}
 		if s.OutageBound != 0 {
 			dst = strconv.AppendUint(append(dst, `,"outage_bound":`...), s.OutageBound, 10)
+		}
+		if s.WSO2 {
+			dst = append(dst, `,"wso2_compatibility":true`...)
 		}
 		dst = append(dst, `,"jwks":`...)
 		dst = append(dst, s.JWKS...)
@@ -123,13 +128,14 @@ func ParseIssuer(data []byte) (*Issuer, error) {
 
 func issuerDecoder(s *Issuer) decoder {
 	decodeFields := object(fields{
-		"tenant":           text(&s.Tenant, MaxName),
-		"key_manager":      text(&s.KeyManager, MaxName),
-		"issuer":           text(&s.Issuer, MaxText),
-		"default_audience": text(&s.DefaultAudience, MaxData),
-		"outage_bound":     scalar(&s.OutageBound),
-		"former_issuers":   list(&s.FormerIssuers, maxFormer, func(url *string) decoder { return text(url, MaxText) }),
-		"jwks":             raw(&s.JWKS, MaxData),
+		"tenant":             text(&s.Tenant, MaxName),
+		"key_manager":        text(&s.KeyManager, MaxName),
+		"issuer":             text(&s.Issuer, MaxText),
+		"default_audience":   text(&s.DefaultAudience, MaxData),
+		"outage_bound":       scalar(&s.OutageBound),
+		"wso2_compatibility": scalar(&s.WSO2),
+		"former_issuers":     list(&s.FormerIssuers, maxFormer, func(url *string) decoder { return text(url, MaxText) }),
+		"jwks":               raw(&s.JWKS, MaxData),
 	}, "tenant", "issuer", "jwks")
 	return func(dec *jsontext.Decoder) error {
 		err := decodeFields(dec)

@@ -14,10 +14,13 @@ const (
 	FeatureClosedResources = "closed_resources"
 	FeaturePartialSegments = "partial_segments" // a path such as /{id}:cancel
 	FeaturePackedResources = "resources_gzip"
+	FeatureUsersOnly       = "users_only"
+	FeatureClaimHeaders    = "claim_headers" // otherwise callers could forge them
 )
 
 var apiFeatures = []string{
 	FeatureMCP, FeatureSubscription, FeatureScopeSets, FeatureClosedResources, FeaturePartialSegments, FeaturePackedResources,
+	FeatureUsersOnly, FeatureClaimHeaders,
 }
 
 // UsedFeatures returns the value of Requires for an otherwise complete definition.
@@ -32,6 +35,8 @@ func (a *API) UsedFeatures() (features []string) {
 	add(FeatureScopeSets, slices.ContainsFunc(a.Resources, func(r Resource) bool { return len(r.ScopeSets) > 0 }))
 	add(FeatureClosedResources, slices.ContainsFunc(a.Resources, func(r Resource) bool { return r.Closed }))
 	add(FeaturePartialSegments, slices.ContainsFunc(a.Resources, func(r Resource) bool { return match.HasPartialSegment(r.Path) }))
+	add(FeatureUsersOnly, slices.ContainsFunc(a.Resources, func(r Resource) bool { return r.UsersOnly }))
+	add(FeatureClaimHeaders, len(a.Backend.Claims) > 0)
 	return features
 }
 

@@ -52,7 +52,7 @@ func (a *API) BuildRules() *match.API {
 	unsupported := len(a.UnknownFeatures()) > 0
 	acceptsNobody := a.KeyManagers != nil && len(a.KeyManagers) == 0
 	out := &match.API{
-		Tenant: a.Tenant, Name: a.Name, Context: a.Context,
+		Tenant: a.Tenant, Name: a.Name, Context: a.Context, Version: a.Version, Token: a.Token, Backend: a.Backend,
 		Disabled: !a.Enabled || acceptsNobody || unsupported, Unsupported: unsupported,
 		KeyManagers: a.KeyManagers, IDs: a.KeyManagerIDs, Audience: a.Audience, Keys: a.Keys, Subscription: a.Subscription,
 	}
@@ -77,7 +77,7 @@ func (a *API) BuildRules() *match.API {
 // DescribeAPI reverses BuildRules. Whatever BuildRules did not understand is lost.
 func DescribeAPI(a *match.API) API {
 	out := API{
-		Tenant: a.Tenant, Name: a.Name, Context: a.Context, Enabled: !a.Disabled,
+		Tenant: a.Tenant, Name: a.Name, Context: a.Context, Enabled: !a.Disabled, Version: a.Version, Token: a.Token, Backend: a.Backend,
 		KeyManagers: a.KeyManagers, KeyManagerIDs: a.IDs, Audience: a.Audience, Keys: a.Keys, Subscription: a.Subscription,
 	}
 	for _, r := range a.Resources {

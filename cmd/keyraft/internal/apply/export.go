@@ -44,6 +44,8 @@ type Export struct {
 	Skipped map[string]int `json:"skipped,omitempty"`
 	// Dependents names each object that is left out because of a client that it names, with the reason.
 	Dependents []string `json:"dependents,omitempty"`
+	// Restrictions names what limits access in this cluster, but not in one that is set up from the export.
+	Restrictions []string `json:"restrictions,omitempty"`
 
 	cluster *cluster
 }
@@ -148,6 +150,7 @@ func (e *Export) addTenant(ctx context.Context, tenant string, only []string) er
 		}
 		all = append(all, found...)
 	}
+	e.Restrictions = append(e.Restrictions, listLostRestrictions(all)...)
 	return e.addKeepDocuments(ctx, tenant, all)
 }
 
@@ -168,6 +171,9 @@ func (e *Export) addCandidates(ctx context.Context, all []*candidate) error {
 			}
 			if c.kind.name == kindIssuer && members["issuer"] == c.name { // the default
 				delete(members, "issuer")
+			}
+			if c.hasNoKeyManager() { // a cluster creates such an API only if it is disabled
+				members["enabled"] = false
 			}
 			e.addDocument(c.target, members)
 		}

@@ -190,7 +190,7 @@ func splitExport(n *yaml.Node) []*yaml.Node {
 		case key == "items" && pair[1].Kind == yaml.SequenceNode && !hasItems:
 			documents = pair[1].Content
 			hasItems = true
-		case key != "variables" && key != "skipped" && key != "dependents":
+		case !slices.Contains([]string{"variables", "skipped", "dependents", "restrictions"}, key):
 			return []*yaml.Node{n}
 		}
 	}

@@ -65,3 +65,18 @@ func TestKeepNeedsKindAndName(t *testing.T) {
 		assert.ErrorContains(t, err, "KIND/NAME", members)
 	}
 }
+
+func TestExportNamesTheRestrictionsThatItLeavesOut(t *testing.T) {
+	t.Parallel()
+	call := newFakeCluster(t, map[string]string{
+		"/admin/v1/apis":   `{"items":[{"name":"orphan","key_managers":[],"enabled":true}]}`,
+		"/admin/v1/agents": `{"items":[{"client_id":"bot","status":"stopped"}]}`,
+		"/admin/v1/clients": `{"items":[{"client_id":"own","enabled":false},{"client_id":"free","self_registered":true,"enabled":true},
+			{"client_id":"blocked","client_id_metadata_document":true,"enabled":false},
+			{"client_id":"staff","client_id_metadata_document":true,"only_roles":["staff"]}]}`,
+	})
+	export, err := NewExport(t.Context(), call, ExportOptions{Tenant: defaultTenant, Kinds: []string{kindAPI, kindClient, kindAgent}})
+	require.NoError(t, err)
+	assert.Equal(t, []string{`client "blocked" is disabled`, `client "staff" has only_roles`, `agent "bot" is stopped`}, export.Restrictions)
+	assert.Equal(t, false, export.Documents[0].Spec["enabled"])
+}

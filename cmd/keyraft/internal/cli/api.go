@@ -22,6 +22,8 @@ func newAPICommand(c console, dial dialer) *cobra.Command {
 			{"description", "description", "text for the catalogue", false},
 			{"address", "address", "URL at which developers call the API, for the catalogue", false},
 			{"audience", "audience", "accepted token audiences; if empty, the gateway's audience setting decides", true},
+			{"token-header", "token_header", "header that holds the access token, besides Authorization", false},
+			{"claim-header", "claim_headers", "claims that the backend gets, each as X-Keyraft-Claim-NAME", true},
 			{"token-typ", "access_token_typ", "typ header of tokens for the audience: at+jwt, or JWT if the API accepts nothing else; such an API must check aud", false},
 		},
 		columns: []column{
@@ -42,6 +44,9 @@ func addAPIFlags(cmd *cobra.Command) {
 	f.StringArray("resource", nil, `"METHOD PATH=SCOPE,SCOPE": a resource that requires one of the scopes, where "A + B" requires both; PATH is relative to the context; * matches any method; may be repeated (resources)`)
 	f.StringArray("public", nil, `"METHOD PATH": a resource that needs no token; may be repeated (resources)`)
 	f.StringArray("closed", nil, `"METHOD PATH": a resource that refuses every request; may be repeated (resources)`)
+	f.StringArray(usersOnlyFlag, nil, `"METHOD PATH" or "METHOD PATH=SCOPE,SCOPE": a resource that needs the token of a user; may be repeated (resources)`)
+	f.Bool("websocket-token", false, "accept the token in the query or a subprotocol of a WebSocket handshake (websocket_token)")
+	f.Bool("backend-jwt", false, "give the backend a short JWT that the gateway signs (backend_jwt)")
 	f.StringSlice("audience-access", nil, "who may get tokens for the audience: all (the default), listed, or a list of role:NAME and application:NAME (audience_access)")
 	f.StringSlice("api-key-header", nil, "headers that may hold an API key; by default, Authorization, ApiKey and X-API-Key (api_key_header)")
 	f.Bool("api-keys", true, "set to false to refuse API keys for this API (api_keys)")
@@ -52,6 +57,9 @@ func addAPIFlags(cmd *cobra.Command) {
 func setAPIFields(cmd *cobra.Command, members map[string]any) error {
 	f := cmd.Flags()
 	if err := setTypedFields(cmd, members, map[string]string{"enabled": "enabled", "api-keys": "api_keys"}); err != nil {
+		return err
+	}
+	if err := setTypedFields(cmd, members, map[string]string{"websocket-token": "websocket_token", "backend-jwt": "backend_jwt"}); err != nil {
 		return err
 	}
 	if f.Changed("key-manager") {
@@ -79,27 +87,15 @@ func setAPIFields(cmd *cobra.Command, members map[string]any) error {
 			return err
 		}
 	}
-	if !slices.ContainsFunc([]string{"resource", "public", "closed", "tool", "mcp-rule"}, f.Changed) {
+	if !slices.ContainsFunc([]string{"resource", "public", "closed", usersOnlyFlag, "tool", "mcp-rule"}, f.Changed) {
 		return nil
 	}
-	values, err := f.GetStringArray("resource")
+	resources, err := parseResources(cmd)
 	if err != nil {
 		return err
 	}
-	resources := []map[string]any{}
-	for _, text := range values {
-		at, scopes, _ := strings.Cut(text, "=")
-		method, path, ok := strings.Cut(strings.TrimSpace(at), " ")
-		if !ok || !strings.HasPrefix(path, "/") {
-			return usage.Errorf("--resource %q is not \"METHOD PATH=SCOPE,SCOPE\", such as \"GET /{id}=orders:read\"", text)
-		}
-		resources = append(resources, newResource(method, path, scopes))
-	}
 	for _, flag := range []string{"public", "closed"} {
-		if values, err = f.GetStringArray(flag); err != nil {
-			return err
-		}
-		for _, text := range values {
+		for _, text := range valuesOf(cmd.Flag(flag)) {
 			method, path, ok := strings.Cut(strings.TrimSpace(text), " ")
 			if !ok || !strings.HasPrefix(path, "/") || strings.Contains(path, "=") {
 				return usage.Errorf("--%s %q is not \"METHOD PATH\", such as \"GET /health\"", flag, text)

@@ -109,6 +109,9 @@ func summarizeExport(export *apply.Export) string {
 	for _, dependent := range export.Dependents {
 		b.WriteString("Left out: " + dependent + ".\n")
 	}
+	for _, restriction := range export.Restrictions {
+		b.WriteString("Restriction left out: " + restriction + ".\n")
+	}
 	if len(export.Variables) > 0 {
 		b.WriteString("To create these objects in another cluster, set:\n  " + strings.Join(export.Variables, "\n  ") + "\n")
 	}

@@ -204,6 +204,8 @@ func mergeField(stored, given any, edits []listEdit, isPatch bool) (any, error) 
 		return mergeText(stored, given, " ", edits)
 	case field == "api_key_header":
 		return mergeText(stored, given, ",", edits)
+	case field == "resources":
+		return mergeResources(stored, given, edits)
 	case isWord: // such as "all"
 		return given, nil
 	case field == "audience_access":

@@ -14,6 +14,7 @@ import { Danger, Failure, Listing, Loading, Page, Section, State, Submit, useAct
 import { useRights } from '../parts/session'
 import { TypSelect, type Typ } from '../parts/typ'
 import { useText } from '../text/text'
+import { BackendFields, backendOf } from './api-backend'
 import { APIImport } from './api-import'
 import { MCPServer } from './mcp'
 
@@ -78,7 +79,8 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
   const form = useForm({
     audience_access: typeof rule === 'string' ? rule : ('some' as const), roles: admitted.roles ?? [], applications: admitted.applications ?? [], access_token_typ: (now.access_token_typ ?? '') as Typ,
     name: now.name, context: now.context ?? '', version: now.version ?? '', enabled: now.enabled, all: typeof now.key_managers === 'string', key_managers: typeof now.key_managers === 'string' ? [] : now.key_managers,
-    audience: now.audience ?? [], resources: (now.resources ?? []).map((r) => ({ method: r.method || '*', path: r.path ?? '', scopes: alternativesOf(r).join(' '), public: r.public ?? false, closed: r.closed ?? false })),
+    audience: now.audience ?? [], resources: (now.resources ?? []).map((r) => ({ method: r.method || '*', path: r.path ?? '', scopes: alternativesOf(r).join(' '), public: r.public ?? false, closed: r.closed ?? false, users_only: r.users_only ?? false })),
+    ...backendOf(now),
     api_keys: now.api_keys ?? true, api_key_header: now.api_key_header ?? '', description: now.description ?? '', address: now.address ?? '',
   })
   const v = form.values
@@ -93,7 +95,7 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
   const add = () => {
     setAdded(v.resources.length)
     setEdited(v.resources.length)
-    form.set('resources', [...v.resources, { method: 'GET', path: v.resources.length ? '' : '/*', scopes: '', public: false, closed: false }])
+    form.set('resources', [...v.resources, { method: 'GET', path: v.resources.length ? '' : '/*', scopes: '', public: false, closed: false, users_only: false }])
   }
   const save = useAct(
     () => {
@@ -101,7 +103,8 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
         name: v.name, context: v.context || undefined, version: v.version || undefined, enabled: v.enabled, key_managers: v.all ? ('all' as const) : v.key_managers, audience: v.audience,
         audience_access: v.audience_access === 'some' ? { roles: v.roles, applications: v.applications } : v.audience_access, access_token_typ: v.access_token_typ || undefined,
         api_keys: v.api_keys, api_key_header: v.api_key_header || undefined, description: v.description || undefined, address: v.address || undefined,
-        resources: v.resources.map((r) => ({ method: r.method === '*' ? undefined : r.method, path: r.path, ...ruleOf(r) })),
+        resources: v.resources.map((r) => ({ method: r.method === '*' ? undefined : r.method, path: r.path, ...ruleOf(r), users_only: (r.users_only && !r.public && !r.closed) || undefined })),
+        ...backendOf(v),
       }
       return exists ? call('put', '/admin/v1/apis/{id}', { path: { id: idOf(v.name) }, body }) : call('post', '/admin/v1/apis', { body })
     },
@@ -143,6 +146,7 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
                   <TextInput label={t('apis.scopes')} placeholder="orders:read" autoFocus={i === added && i === 0} disabled={r.public || r.closed} value={r.public || r.closed ? '' : r.scopes} onChange={(e) => resource(i, { scopes: e.currentTarget.value })} style={{ flex: 1, minWidth: 160 }} />
                   <Checkbox label={t('apis.public')} checked={r.public} onChange={(e) => resource(i, { public: e.currentTarget.checked, closed: false })} pb={8} />
                   <Checkbox label={t('apis.closed')} checked={r.closed} onChange={(e) => resource(i, { closed: e.currentTarget.checked, public: false })} pb={8} />
+                  <Checkbox label={t('apis.users_only')} disabled={r.public || r.closed} checked={r.users_only && !r.public && !r.closed} onChange={(e) => resource(i, { users_only: e.currentTarget.checked })} pb={8} />
                   <CloseButton size="lg" aria-label={`${t('common.delete')}: ${r.method} ${r.path}`} onClick={() => form.set('resources', v.resources.filter((_, at) => at !== i))} />
                 </Group>
               ))}
@@ -168,6 +172,7 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
               {v.api_keys && <TextInput label={t('api_keys.header')} description={t('api_keys.header_help')} {...form.text('api_key_header')} />}
             </Stack>
           </Section>
+          <BackendFields claims={form.pick('claim_headers')} jwt={form.flag('backend_jwt')} header={form.text('token_header')} websocket={form.flag('websocket_token')} />
           <Submit error={form.rest} busy={save.isPending} />
         </Stack>
       </form>

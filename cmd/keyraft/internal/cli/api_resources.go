@@ -1,0 +1,113 @@
+package cli
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+)
+
+const (
+	usersOnlyFlag   = "users-only"
+	usersOnlyMember = "users_only"
+)
+
+// parseResources returns the resources of --resource and --users-only. Without "=", the second only marks a resource,
+// and has no member for scopes.
+func parseResources(cmd *cobra.Command) ([]map[string]any, error) {
+	resources := []map[string]any{}
+	for _, flag := range []string{"resource", usersOnlyFlag} {
+		for _, text := range valuesOf(cmd.Flag(flag)) {
+			at, scopes, hasScopes := strings.Cut(text, "=")
+			method, path, ok := strings.Cut(strings.TrimSpace(at), " ")
+			if !ok || !strings.HasPrefix(path, "/") {
+				return nil, usage.Errorf("--%s %q is not \"METHOD PATH=SCOPE,SCOPE\", such as \"GET /{id}=orders:read\"", flag, text)
+			}
+			resource := newResource(method, path, scopes)
+			if flag == usersOnlyFlag && !hasScopes {
+				isSame := func(other map[string]any) bool { return identifyEntry(other).key == identifyEntry(resource).key }
+				if i := slices.IndexFunc(resources, isSame); i >= 0 {
+					resources[i][usersOnlyMember] = true
+					continue
+				}
+				delete(resource, "scopes")
+			}
+			if flag == usersOnlyFlag {
+				resource[usersOnlyMember] = true
+			}
+			resources = append(resources, resource)
+		}
+	}
+	return resources, nil
+}
+
+// mergeResources is mergeList for the resources of an API. Only --users-only changes whether one is for users only, and
+// without scopes it changes nothing else.
+func mergeResources(stored, given any, edits []listEdit) ([]any, error) {
+	old, _ := stored.([]any)
+	isForUsers := map[string]bool{}
+	for _, entry := range old {
+		members, _ := entry.(map[string]any)
+		isForUsers[identifyEntry(entry).key] = members[usersOnlyMember] == true
+	}
+	var others []listEdit
+	for _, e := range edits {
+		if e.flag != usersOnlyFlag {
+			others = append(others, e)
+			continue
+		}
+		if e.replaces {
+			clear(isForUsers)
+		}
+		for _, name := range e.removed {
+			key, _, _ := strings.Cut(name, "=")
+			if !isForUsers[key] {
+				return nil, fmt.Errorf("nothing was changed: no resource %q is for users only; 'get' shows the entries", key)
+			}
+			isForUsers[key] = false
+		}
+	}
+	added, _ := given.([]any)
+	var whole, marks []any
+	for _, entry := range added {
+		members, _ := entry.(map[string]any)
+		if members[usersOnlyMember] == true {
+			isForUsers[identifyEntry(entry).key] = true
+		}
+		if members[usersOnlyMember] == true && members["scopes"] == nil {
+			marks = append(marks, entry)
+		} else {
+			whole = append(whole, entry)
+		}
+	}
+	merged, err := mergeList(stored, whole, others)
+	if err != nil {
+		return nil, err
+	}
+	for _, mark := range marks {
+		key := identifyEntry(mark).key
+		switch i := slices.IndexFunc(merged, func(entry any) bool { return identifyEntry(entry).key == key }); {
+		case i < 0:
+			return nil, fmt.Errorf("nothing was changed: the API has no resource %q; to add it, write \"%[1]s=SCOPE\", or \"%[1]s=\" for any user", key)
+		case identifyEntry(merged[i]).flag == "closed":
+			return nil, fmt.Errorf("nothing was changed: %q is closed; to open it for users, write \"%[1]s=SCOPE\"", key)
+		case identifyEntry(merged[i]).flag == "public":
+			merged[i] = mark
+		}
+	}
+	for i, entry := range merged {
+		if id := identifyEntry(entry); id.flag == "resource" {
+			members, _ := entry.(map[string]any)
+			members = maps.Clone(members)
+			if delete(members, usersOnlyMember); isForUsers[id.key] {
+				members[usersOnlyMember] = true
+			}
+			merged[i] = members
+		}
+	}
+	return merged, nil
+}

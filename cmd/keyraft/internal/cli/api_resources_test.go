@@ -1,0 +1,43 @@
+package cli
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/keyraft/keyraft/test/testutil/apitest"
+)
+
+func TestOnlyItsOwnFlagChangesWhetherAResourceIsForUsers(t *testing.T) {
+	t.Parallel()
+	e := startWatchedNode(t).newEnv(t)
+	e.run(0, "api", "create", "shop", "--resource", "GET /me=a", "--users-only", "GET /me", "--create-missing")
+	for _, step := range []struct{ flag, value, want string }{
+		{"--resource", "GET /me=b", `[{"method":"GET","path":"/me","scopes":["b"],"users_only":true}]`},
+		{"--remove-users-only", "GET /me", `[{"method":"GET","path":"/me","scopes":["b"]}]`},
+		{"--users-only", "GET /me", `[{"method":"GET","path":"/me","scopes":["b"],"users_only":true}]`},
+		{"--replace-resource", "GET /me=a", `[{"method":"GET","path":"/me","scopes":["a"],"users_only":true}]`},
+		{"--replace-users-only", "* /b=b", `[{"method":"GET","path":"/me","scopes":["a"]},{"path":"/b","scopes":["b"],"users_only":true}]`},
+	} {
+		e.run(0, "api", "update", "shop", step.flag, step.value, "--create-missing")
+		assert.JSONEq(t, step.want, apitest.ToJSON(e.Expect(200, "GET", "/admin/v1/apis/shop", nil).JSON["resources"]), step.flag)
+	}
+	e.run(1, "api", "update", "shop", "--users-only", "GET /other").says("has no resource")
+}
+
+func TestAnExportTrustsNoNamesakeOfADeletedKeyManager(t *testing.T) {
+	t.Parallel()
+	source := startWatchedNode(t).newEnv(t)
+	const manager = `{"name":"k","type":"oidc","issuer":"https://k.example","certificates":{"kind":"jwks","value":"https://k.example/jwks"}}`
+	source.Expect(201, "POST", "/admin/v1/key-managers", manager)
+	source.run(0, "api", "create", "shop", "--key-manager", "k", "--claim-header", "org", "--backend-jwt", "--token-header", "X-Token")
+	source.Expect(204, "DELETE", "/admin/v1/key-managers/k?force=true", nil)
+	source.Expect(201, "POST", "/admin/v1/key-managers", manager)
+	dir := t.TempDir()
+	source.run(0, "export", "--dir", dir)
+	target := startWatchedNode(t).newEnv(t)
+	target.run(0, "apply", "-f", dir)
+	assert.Subset(t, target.Expect(200, "GET", "/admin/v1/apis/shop", nil).JSON, map[string]any{
+		"key_managers": []any{}, "enabled": false, "claim_headers": []any{"org"}, "backend_jwt": true, "token_header": "X-Token",
+	})
+}

@@ -1,0 +1,67 @@
+package gateway
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/sdk/verify"
+)
+
+// loginClaims are the claims that other servers write only after a login (RFC 9068 §2.2.1), or only for a user: uid is
+// Okta's, and session_state that of older Keycloaks.
+var loginClaims = []string{"auth_time", "amr", "sid", "session_state", "uid"}
+
+// StandsForUser reports whether a valid access token stands for a user. own is true if this cluster has issued it.
+// Another server's token must show that, after its key manager's claim mappings. A subject alone does not, because many
+// servers give their clients one.
+func StandsForUser(c *verify.Claims, own bool) bool {
+	if own {
+		return c.Principal() == verify.PrincipalUser
+	}
+	var all map[string]any
+	if json.Unmarshal([]byte(c.Raw), &all) != nil || c.Subject == "" || showsClient(c, all) {
+		return false
+	}
+	hasClaim := func(name string) bool { return all[name] != nil && all[name] != "" }
+	return all["aut"] == "APPLICATION_USER" || all["idtyp"] == "user" || slices.ContainsFunc(loginClaims, hasClaim)
+}
+
+// showsClient reports whether another server's token has a mark of a client that acts for itself. Some have the claims
+// of a login too.
+func showsClient(c *verify.Claims, all map[string]any) bool {
+	text := func(name string) string {
+		value, _ := all[name].(string)
+		return value
+	}
+	for _, name := range []string{"gty", "grant_type"} { // Auth0 and OpenAM
+		if strings.ReplaceAll(text(name), "-", "_") == "client_credentials" {
+			return true
+		}
+	}
+	return c.Subject == c.ClientID || // RFC 9068 §2.2
+		c.ClientID != "" && text("sub") == c.ClientID ||
+		text("aut") == "APPLICATION" || // WSO2
+		text("idtyp") == "app" || // Entra
+		strings.HasPrefix(text("sub"), "(age!") || // OpenAM
+		strings.HasPrefix(text("preferred_username"), "service-account-") || text("clientHost") != "" // Keycloak
+}
+
+// The values of entry.user.
+const (
+	userUnknown = iota
+	userYes
+	userNo
+)
+
+// isUser is StandsForUser. It reads the claims only once.
+func (e *entry) isUser() bool {
+	known := e.user.Load()
+	if known == userUnknown {
+		if known = userNo; StandsForUser(&e.claims.Claims, e.claims.verifier.manager.Own) {
+			known = userYes
+		}
+		e.user.Store(known)
+	}
+	return known == userYes
+}

@@ -1,0 +1,45 @@
+package match
+
+import (
+	"net/textproto"
+	"strings"
+)
+
+// ClaimHeaderPrefix begins the name of each header that holds a claim.
+const ClaimHeaderPrefix = "X-Keyraft-Claim-"
+
+// TokenSource says where an API takes its access token from, besides Authorization.
+type TokenSource struct {
+	Header    string `json:"header,omitempty"`
+	WebSocket bool   `json:"websocket,omitempty"` // the query or a subprotocol of a WebSocket handshake
+}
+
+// Backend says what the backend of an API learns besides the caller's identity.
+type Backend struct {
+	Claims []string `json:"claims,omitempty"` // as headers, and in the JWT
+	JWT    bool     `json:"jwt,omitempty"`
+}
+
+// ClaimHeader returns the name of the header for a claim, such as X-Keyraft-Claim-Given-Name for given_name. It has
+// only letters, digits and hyphens, because proxies drop other names. It is "" if the claim has no ASCII letter or digit.
+func ClaimHeader(claim string) string {
+	words := strings.FieldsFunc(PlainHeaderName(claim), func(c rune) bool { return c == '-' })
+	if len(words) == 0 {
+		return ""
+	}
+	return textproto.CanonicalMIMEHeaderKey(ClaimHeaderPrefix + strings.Join(words, "-"))
+}
+
+// PlainHeaderName replaces all but ASCII letters and digits with hyphens. Servers in the tradition of CGI (RFC 3875
+// §4.1.18) take names for the same header if these forms differ only in case.
+func PlainHeaderName(name string) string {
+	return strings.Map(func(c rune) rune {
+		if lower := c | 0x20; 'a' <= lower && lower <= 'z' {
+			return c
+		}
+		if '0' <= c && c <= '9' {
+			return c
+		}
+		return '-'
+	}, name)
+}

@@ -1,0 +1,75 @@
+package api
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/keyraft/keyraft/sdk/gateway"
+)
+
+func TestOnlyUsersReachAResourceForUsers(t *testing.T) {
+	t.Parallel()
+	b := newGatewayFixture(t)
+	b.create("apis", object{"name": "me", "resources": []any{object{"path": "/me", "users_only": true}, object{"path": "/*"}}})
+	at := func(token, path string) gateway.Request {
+		return gateway.Request{Token: token, API: "me", Method: "GET", URL: path}
+	}
+	acme := b.partners["acme"]
+	params, _ := b.authorizeAlice("scope", "openid")
+	alice := text(b.redeem(200, params.Get("code")), "access_token")
+	b.awaitReason("", at(alice, "/me"))
+	for name, token := range map[string]string{
+		"our user": alice, "a login": acme.Token("k1", object{"auth_time": 1}),
+		"WSO2's user": acme.Token("k1", object{"aut": "APPLICATION_USER"}),
+	} {
+		b.checkDecision(name, at(token, "/me"), "")
+	}
+	for name, token := range map[string]string{
+		"our client":                b.createMachine("jwt", object{}).askOwnToken(),
+		"our opaque client":         b.createMachine("opaque", object{"access_token_format": "opaque"}).askOwnToken(),
+		"only a subject":            acme.Token("k1", nil),
+		"an opaque subject":         "acme_token",
+		"a client with auth_time":   acme.Token("k1", object{"sub": "shop", "auth_time": 1}),
+		"a service account":         acme.Token("k1", object{"sid": "s", "preferred_username": "service-account-shop"}),
+		"a client by its own grant": acme.Token("k1", object{"auth_time": 1, "grant_type": "client_credentials"}),
+	} {
+		b.checkDecision(name, at(token, "/other"), "")
+		b.checkDecision(name, at(token, "/me"), gateway.UsersOnly)
+	}
+	b.Await(400, "PATCH", "/admin/v1/apis/me", `{"resources":[{"path":"/me","public":true,"users_only":true}]}`)
+}
+
+func TestNoUpdateTrustsTheNamesakeOfADeletedKeyManager(t *testing.T) {
+	t.Parallel()
+	b := newGatewayFixture(t)
+	const path = "/admin/v1/apis/orders"
+	b.create("apis", object{"name": "orders", "key_managers": []string{"acme"}})
+	b.Await(204, "DELETE", "/admin/v1/key-managers/acme?force=true", nil)
+	b.Await(200, "PATCH", path, object{"description": "without it"})
+	b.create("key-managers", b.partners["acme"].KeyManager(object{"order": 1, "kind": "reference", "value": "acme_"}))
+	request := gateway.Request{Token: b.partners["acme"].Token("k1", nil), API: "orders"}
+	b.awaitReason(gateway.KeyManagerNotAtAPI, request)
+
+	stored := b.Await(200, "PATCH", path, object{"description": "hello"})
+	assert.Contains(t, stored.Body, "acme was deleted")
+	b.checkDecision("after a patch", request, gateway.KeyManagerNotAtAPI)
+	b.Await(200, "PUT", path, stored.Body)
+	b.checkDecision("after it was sent back", request, gateway.KeyManagerNotAtAPI)
+	b.Await(200, "PATCH", path, object{"key_managers": []string{"acme"}})
+	b.awaitReason("", request)
+}
+
+func TestAClaimRuleReadsTheApplication(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.Await(200, "PATCH", "/admin/v1/tenants/default", `{"claim_rules":[{"claim":"unit","source":"application:attribute:cost center"},
+		{"claim":"app_name","source":"application:name"},{"claim":"none","source":"application:attribute:other"}]}`)
+	app := s.Await(201, "POST", "/devportal/v1/applications", `{"name":"Shop","attributes":{"cost center":"42"}}`).Field("id")
+	key := s.Await(201, "POST", "/devportal/v1/applications/"+app+"/keys", `{"key_type":"PRODUCTION","grant_types":["client_credentials"]}`)
+	claims := jwtClaims(t, s.AsClient(key.Field("consumer_key"), key.Field("consumer_secret")).askOwnToken())
+	assert.Equal(t, "42", claims["unit"])
+	assert.Equal(t, "Shop", claims["app_name"])
+	assert.NotContains(t, claims, "none")
+	assert.NotContains(t, jwtClaims(t, s.createMachine("alone", object{}).askOwnToken()), "app_name")
+}

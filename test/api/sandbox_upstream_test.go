@@ -1,0 +1,68 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/gateway"
+	sdk "github.com/keyraft/keyraft/sdk/gateway"
+)
+
+func TestSandboxKeysReachOnlyTheSandbox(t *testing.T) {
+	t.Parallel()
+	b := newGatewayFixture(t)
+	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprint(w, r.URL.Path, "|", r.Header.Get("X-Keyraft-Key-Type"), "|", r.Header.Get("Authorization"))
+	}))
+	defer backend.Close()
+	at := func(path string) *url.URL {
+		return &url.URL{Scheme: "http", Host: backend.Listener.Addr().String(), Path: path}
+	}
+	file := filepath.Join(t.TempDir(), "key")
+	require.NoError(t, os.WriteFile(file, []byte("live-key"), 0o600))
+	credential, err := gateway.LoadCredential(file, "Authorization", slog.Default())
+	require.NoError(t, err)
+	server, err := gateway.New(gateway.Config{
+		Status: b.g.Status,
+		Validate: func(ctx context.Context, r sdk.Request) (*sdk.Identity, error) {
+			who, err := b.g.Validate(ctx, r)
+			if err == nil {
+				who = new(*who)
+				who.KeyType = strings.ToUpper(who.Subject)
+			}
+			return who, err
+		},
+		Proxy: &gateway.ProxyConfig{
+			Gateway: b.g, Credentials: map[string]*gateway.Credential{"orders": credential},
+			Upstreams: map[string]*url.URL{"orders": at("/o/live"), "stock": at("/s")}, SandboxUpstreams: map[string]*url.URL{"orders": at("/o")},
+		},
+	})
+	require.NoError(t, err)
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	go func() { _ = server.ServeProxy(listener) }()
+	defer server.Shutdown(t.Context())
+	for _, name := range []string{"orders", "stock"} {
+		b.create("apis", object{"name": name, "context": "/" + name})
+		b.awaitReason("", sdk.Request{Token: b.partners["acme"].Token("k1", nil), API: name})
+	}
+	with := func(keyType string) *Client {
+		return NewClient(t, "http://"+listener.Addr().String(), "").As("Bearer " + b.partners["acme"].Token("k1", object{"sub": keyType}))
+	}
+	assert.Equal(t, "/o/live/5|PRODUCTION|Bearer live-key", with("production").Send("GET", "/orders/5", nil).Body)
+	assert.Equal(t, "/o/5|SANDBOX|", with("sandbox").Send("GET", "/orders/5", nil).Body)
+	assert.Equal(t, "/s/5|SANDBOX|", with("sandbox").Send("GET", "/stock/5", nil).Body)
+	expectChallenge(t, "production below the sandbox", with("sandbox").Send("GET", "/orders/live/5", nil), 403, "ambiguous_path")
+}
