@@ -140,8 +140,12 @@ func buildOK(who *sdk.Identity, in *inputs, request *authv3.AttributeContext_Htt
 		replace(in.source.Header, "")
 	}
 	if in.source.WebSocket {
-		if _, query, _ := strings.Cut(request.GetPath(), "?"); query != "" {
-			allowed.QueryParametersToRemove = []string{sdk.TokenParameter}
+		_, query, _ := strings.Cut(request.GetPath(), "?")
+		for pair := range strings.SplitSeq(query, "&") {
+			if _, tokens := sdk.CutQueryTokens(pair); len(tokens) > 0 {
+				name, _, _ := strings.Cut(pair, "=") // Envoy compares it without decoding
+				allowed.QueryParametersToRemove = append(allowed.QueryParametersToRemove, name)
+			}
 		}
 		if protocols := sdk.SplitProtocols(headerValues(request, sdk.HeaderProtocol)); protocols.Marker != "" {
 			replace(sdk.HeaderProtocol, protocols.Rest)

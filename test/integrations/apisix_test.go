@@ -58,7 +58,7 @@ func TestGuideAPISIX(t *testing.T) {
 			upstream.ServeHTTP(w, r)
 		}
 	})
-	p.dropsPort = true
+	p.dropsPort, p.listsHeaders = true, true
 	p.replayAPISIX()
 	p.checkProxy()
 }

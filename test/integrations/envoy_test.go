@@ -52,6 +52,7 @@ func TestGuideEnvoy(t *testing.T) {
 
 	p.fronts = []int{proxyPort, httpFront}
 	p.dropsRetryAfter = []int{httpFront}
+	p.checkTokenSources(proxyPort, true)
 	p.checkProxy()
 }
 

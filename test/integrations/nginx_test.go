@@ -12,6 +12,7 @@ func TestGuideNginx(t *testing.T) {
 	g.requireDebian("nginx")
 	p := startProxyGuide(g)
 	startNginx(g)
+	p.checkTokenSources(proxyPort, false)
 	p.checkProxy()
 }
 

@@ -45,6 +45,8 @@ type proxyGuide struct {
 	dropsRetryAfter []int
 	// dropsPort is set for a proxy that tells the gateway the host without the port.
 	dropsPort bool
+	// listsHeaders is set for a proxy that neither shows the gateway nor removes a header that is not on its lists.
+	listsHeaders bool
 }
 
 // startProxyGuide starts the node, the gateway and the API of a page. The caller starts the proxy.
@@ -56,6 +58,7 @@ func startProxyGuide(g *guide) *proxyGuide {
 	p.startGateway()
 	g.serve(apiPort, func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Reached-Api", r.Method+" "+r.RequestURI)
+		w.Header().Set("Got-All", fmt.Sprint(r.Header))
 		for _, name := range furtherHeaders {
 			w.Header().Set("Got-"+name, strings.Join(r.Header.Values(name), ","))
 		}
@@ -215,6 +218,34 @@ func (p *proxyGuide) checkBackendHeaders() {
 			assert.Equal(t, http.StatusOK, r.status)
 			assert.NotContains(t, fmt.Sprint(r.header), "forged")
 			assert.NotContains(t, fmt.Sprint(r.header), "{http.", "a placeholder of Caddy")
+		}
+		if p.listsHeaders {
+			return
+		}
+		for _, name := range []string{
+			"X-Keyraft-Claim-Admin", "X_Keyraft_Subject", "X-Keyraft-Key_Type", "X-Keyraft_Claim-Org", "X_JWT_Assertion",
+		} {
+			assert.NotContains(t, send(t, "GET", base+"/orders/5", withoutClaim, name, "forged").header.Get("Got-All"), "forged", name)
+		}
+	})
+}
+
+// checkTokenSources is for proxies that send the gateway all headers. If removes is true, the API must not get the token.
+func (p *proxyGuide) checkTokenSources(port int, removes bool) {
+	p.runScript("keyraft api update orders --token-header X-Token --websocket-token")
+	token, address := p.issue("read"), "http://"+p.addr(port)+"/orders/5?a=b"
+	p.check("token from other places", func(t *testing.T) {
+		testwait.Within(t, patience, "the gateway has the setting", func() bool {
+			return send(t, "GET", address, "", "X-Token", token).status == http.StatusOK
+		})
+		for _, r := range []response{
+			send(t, "GET", address, "", "X-Token", token),
+			send(t, "GET", address+"&access_token="+token, "", "Sec-WebSocket-Version", "13"),
+			send(t, "GET", address+"&access%5Ftoken="+token, "", "Sec-WebSocket-Version", "13"),
+			send(t, "GET", address, "", "Sec-WebSocket-Version", "13", "Sec-WebSocket-Protocol", "chat, bearer, "+token),
+		} {
+			assert.Equal(t, p.identity("read"), r.body)
+			assert.Equal(t, removes, !strings.Contains(fmt.Sprint(r.header), token), r.header.Get("X-Reached-Api"))
 		}
 	})
 }
