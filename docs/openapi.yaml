@@ -4904,14 +4904,21 @@ paths:
     post:
       operationId: checkKeyManager
       tags: [Key managers]
-      summary: Test a key manager and report problems
+      summary: Live one key's life at a key manager, and propose the settings that it needs
       description: |-
-        The test may create a client at the key manager, which it then deletes. Its steps are discovery, issuer,
-        endpoints, keys, clock, certificate, token, registration and product. Steps that cannot be evaluated are omitted.
+        The steps discovery, issuer, endpoints, keys, clock, certificate, product and token test the connection, and are
+        omitted if they cannot be evaluated. The steps registration, access_token, introspection, gateway, claims,
+        extra_scope, revocation, update, rotation and deletion follow a key, and have `works`. The check deletes the
+        client that it creates, or names it. It saves nothing; to accept its proposals, send each `settings` as a PATCH.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
         - $ref: '#/components/parameters/RegistryName'
+      requestBody:
+        required: false
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/KeyManagerCheck'}
       responses:
         '200':
           description: The test results
@@ -11279,6 +11286,24 @@ components:
         ok: {type: boolean}
         detail: {type: string}
         fix: {type: string, description: How to fix the problem}
+        works:
+          type: string
+          enum: ['yes', 'no', untested]
+          description: For a step in a key's life, what was seen. What the server merely does not offer is `no`, but `ok`
+        settings:
+          type: object
+          additionalProperties: true
+          description: A merge patch of the key manager with which the step has succeeded
+    KeyManagerCheck:
+      type: object
+      additionalProperties: false
+      properties:
+        client_id: {type: string, description: A client to use instead of a new one. It is neither changed nor deleted}
+        client_secret: {type: string, format: password}
+        token: {type: string, format: password, description: "An access token to send the gateway's way instead of the client's. It is not revoked"}
+        scopes: {type: array, items: {type: string}, description: The scopes to ask for. Defaults to one that the server seems to have}
+        audience: {type: array, items: {type: string}, description: The audience setting of your gateways}
+        additional_properties: {$ref: '#/components/schemas/FieldValues'}
     KeyManagerDiscovery:
       type: object
       required: [url]
@@ -11917,6 +11942,8 @@ components:
         error: {description: 'Read-only. An update may repeat the value that a GET returns'}
         mapped: {description: 'Read-only. An update may repeat the value that a GET returns'}
         managed: {description: 'Read-only. An update may repeat the value that a GET returns'}
+        new_secret_waiting: {description: 'Read-only. An update may repeat the value that a GET returns'}
+        warnings: {description: 'Read-only. An update may repeat the value that a GET returns'}
         consumer_key: {description: 'Read-only. An update may repeat the value that a GET returns'}
         consumer_secret_expires_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
         created_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
@@ -11944,8 +11971,10 @@ components:
         mapped: {type: boolean, description: The key uses a client that already existed}
         managed: {type: boolean, description: "For a `mapped` key, whether an administrator allows the application's developers to change the client"}
         consumer_key: {type: string, description: The client_id}
-        consumer_secret: {type: string, format: password, description: Included only in the response that creates the secret}
+        consumer_secret: {type: string, format: password, description: 'Included only in the response that creates the secret, which can be that of an update'}
         consumer_secret_expires_at: {type: integer, format: int64}
+        new_secret_waiting: {type: boolean, description: 'The key manager has replaced the secret by itself. `regenerate-secret` shows the new one, once'}
+        warnings: {type: array, items: {type: string}, description: 'What the key manager has done differently than it was asked, and what it cannot do for this key'}
         grant_types: {type: array, items: {type: string}}
         redirect_uris: {type: array, items: {type: string}}
         scopes: {type: array, items: {type: string}}
@@ -11969,6 +11998,7 @@ components:
         consumer_key: {type: string}
         error: {type: string}
         detail: {type: string}
+        warnings: {type: array, items: {type: string}}
     TryKeyMembers:
       type: object
       additionalProperties: false
@@ -11978,6 +12008,14 @@ components:
       type: object
       required: [access_token, token_type]
       properties:
+        gateway:
+          type: object
+          description: For another key manager's token, whether a gateway would take it, apart from an API's scopes and subscriptions
+          required: [accepted, detail]
+          properties:
+            accepted: {type: boolean}
+            reason: {type: string, description: The gateway's reason for a refusal}
+            detail: {type: string}
         access_token: {type: string}
         token_type: {type: string}
         expires_in: {type: integer}

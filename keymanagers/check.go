@@ -1,22 +1,29 @@
 package keymanagers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/net/outbound"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
 const (
-	// checkTime is the timeout for one step of a check.
-	checkTime = 5 * time.Second
+	// CheckTimeout is the longest time that a check takes.
+	CheckTimeout = lifeTime + cleanUpTime + 5*time.Second
+	lifeTime     = 55 * time.Second // for all steps but the deletion
+	cleanUpTime  = 25 * time.Second
 	// maxSkew is the largest clock difference to a key manager that a check accepts, allowing for network
 	// delay.
 	maxSkew = 30 * time.Second
@@ -24,13 +31,55 @@ const (
 	expiryWarning = 14 * 24 * time.Hour
 )
 
-// Finding is the readable result of one step in a key manager's connection test. Fix suggests a remedy.
+// Finding is the readable result of one step in a key manager's check. Fix suggests a remedy.
 // A step with both OK and Fix has not failed, but is untested or needs attention.
 type Finding struct {
 	Step   string `json:"step"`
 	OK     bool   `json:"ok"`
+	Works  string `json:"works,omitempty"` // for a step in a key's life: WorksYes, WorksNo or WorksUntested
 	Detail string `json:"detail"`
 	Fix    string `json:"fix,omitempty"`
+	// Settings is a merge patch of the key manager (RFC 7396) with which the check has seen the step succeed.
+	Settings map[string]any `json:"settings,omitempty"`
+}
+
+// Values of Finding.Works.
+const (
+	WorksYes      = "yes"
+	WorksNo       = "no"
+	WorksUntested = "untested"
+)
+
+// ErrNotTested is the result of a probe that has found no fault, but could not prove that the call works.
+var ErrNotTested = errors.New("this cannot be tested without changing something")
+
+// CheckRequest says how to check a key manager. The first three fields are required.
+type CheckRequest struct {
+	Tenant string // of the caller, which differs from that of a global key manager
+	Now    time.Time
+	Judge  Judge
+
+	// ClientID and ClientSecret name a client to use instead of a new one. It is neither changed nor deleted.
+	ClientID     string
+	ClientSecret seal.Secret
+	Token        seal.Secret // an access token to send the gateway's way instead of the client's; it is not revoked
+	Scopes       []string    // to ask for; by default one that the server seems to have
+	Audience     []string    // of the gateways, which Judge knows too; a URI among them is asked for as the resource
+	Settings     Settings    // the vendor's application fields
+}
+
+func (in *CheckRequest) validate() error {
+	switch {
+	case (in.ClientID == "") != (in.ClientSecret == ""):
+		return validation.Errorf("client_secret", "give both the ID and the secret of a client, or neither")
+	case len(in.ClientID) > maxURL || !isPlainText(in.ClientID):
+		return validation.Errorf("client_id", "at most %d bytes without control characters", maxURL)
+	case len(in.Token) > verify.MaxSize:
+		return validation.Errorf("token", "gateways take at most %d bytes", verify.MaxSize)
+	case slices.ContainsFunc(in.Scopes, func(scope string) bool { return !oauth.ValidScope(scope) }):
+		return validation.Errorf("scopes", "names of printable ASCII without spaces, quotes and backslashes")
+	}
+	return CheckNameList("scopes", in.Scopes, maxIssuer)
 }
 
 // report collects the results of the steps of a key manager's connection test.
@@ -44,10 +93,19 @@ func (r *report) addProblem(step, fix, format string, args ...any) {
 	*r = append(*r, Finding{Step: step, Detail: fmt.Sprintf(format, args...), Fix: fix})
 }
 
-// Check tests the discovery document, signing keys, clock and credentials of the key manager (authorization
-// server) m, and returns the findings. It may create a client on that server, which it then deletes. now is this
-// node's current time.
-func (r *Registry) Check(ctx context.Context, v *state.View, m *state.KeyManager, now time.Time) []Finding {
+// addNote adds a step that has not failed, but that the administrator should look at. Only such steps have
+// both OK and Fix.
+func (r *report) addNote(step, fix, format string, args ...any) {
+	*r = append(*r, Finding{Step: step, OK: true, Detail: fmt.Sprintf(format, args...), Fix: fix})
+}
+
+// Check tests the discovery document, signing keys, clock and credentials of the key manager m, and then lives one
+// key's life there. It deletes the client that it creates, even after ctx has ended, or names it in a finding. It saves
+// nothing, and takes at most CheckTimeout. The error is a *validation.FieldError about the request.
+func (r *Registry) Check(ctx context.Context, v *state.View, m *state.KeyManager, in CheckRequest) ([]Finding, error) {
+	if err := in.validate(); err != nil {
+		return nil, err
+	}
 	out := &report{}
 	if m.GetName() == match.Resident {
 		if m.GetIssuer() == "" {
@@ -55,18 +113,27 @@ func (r *Registry) Check(ctx context.Context, v *state.View, m *state.KeyManager
 		} else {
 			out.addOK("issuer", "it is this server; its tokens name %s", m.GetIssuer())
 		}
-		return *out
+		return *out, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, lifeTime)
+	defer cancel()
+	l, err := r.newLife(v, m, in, out)
+	if err != nil {
+		return nil, err
 	}
 	if m.GetDisabled() {
 		out.addProblem("enabled", "set enabled to true", "none of its tokens is accepted")
 	}
-	seen := r.checkDiscovery(ctx, out, m)
-	seen = r.checkKeySet(ctx, out, m, seen, now)
-	checkServer(out, seen, now)
-	r.checkCredentials(ctx, out, v, m)
+	seen, doc := r.checkDiscovery(ctx, out, m)
+	seen = r.checkKeySet(ctx, out, m, seen, in.Now)
+	checkServer(out, seen, in.Now)
 	r.checkProduct(out, m)
 	checkPatterns(out, m)
-	return *out
+	if doc != nil {
+		l.published = *doc
+	}
+	l.live(ctx)
+	return *out, nil
 }
 
 // checkPatterns adds a note to the report that m's custom token patterns must match the whole token. This
@@ -86,23 +153,24 @@ func (r *Registry) get(ctx context.Context, url string, limit int64) (*outbound.
 }
 
 // checkDiscovery reports in out whether m's settings match the server's current discovery document. It
-// returns the HTTP response for further checks, or nil if there is none.
-func (r *Registry) checkDiscovery(ctx context.Context, out *report, m *state.KeyManager) *outbound.Response {
+// returns the HTTP response and the document for further checks, or nil where there is none.
+func (r *Registry) checkDiscovery(ctx context.Context, out *report, m *state.KeyManager) (*outbound.Response, *metadata) {
 	const step = "discovery"
 	if m.GetWellKnownUrl() == "" {
 		out.addNote(step, "set well_known_url to have the issuer and the endpoints verified", "no well_known_url is set, so nothing is compared")
-		return nil
+		return nil, nil
 	}
 	resp, err := r.get(ctx, m.GetWellKnownUrl(), maxMetadata)
 	if err != nil {
 		out.addProblem(step, "look at well_known_url, and whether this server may reach it", "%v", err)
-		return nil
+		return nil, nil
 	}
 	doc, err := decodeMetadata(resp.Body)
 	if err != nil {
 		out.addProblem(step, "look at well_known_url", "%v", outbound.Explain(m.GetWellKnownUrl(), err))
-		return resp
+		return resp, nil
 	}
+	r.addOtherDocument(ctx, doc, m.GetWellKnownUrl(), false)
 	out.addOK(step, "%s answers", m.GetWellKnownUrl())
 	known := false
 	for _, issuer := range m.AllIssuers() {
@@ -115,18 +183,20 @@ func (r *Registry) checkDiscovery(ctx context.Context, out *report, m *state.Key
 	}
 	e := m.GetEndpoints()
 	var moved []string
-	for _, at := range [...]struct{ name, local, remote string }{
-		{"token", e.GetToken(), doc.Token}, {"introspect", e.GetIntrospect(), doc.Introspect}, {"revoke", e.GetRevoke(), doc.Revoke},
-		{"register", e.GetRegister(), doc.Register}, {"jwks", e.GetJwks(), doc.JWKS},
+	other := cmp.Or(doc.other, doc)
+	for _, at := range [...]struct{ name, local, remote, alternative string }{
+		{"token", e.GetToken(), doc.Token, other.Token}, {"introspect", e.GetIntrospect(), doc.Introspect, other.Introspect},
+		{"revoke", e.GetRevoke(), doc.Revoke, other.Revoke}, {"register", e.GetRegister(), doc.Register, other.Register},
+		{"jwks", e.GetJwks(), doc.JWKS, other.JWKS},
 	} {
-		if at.local != "" && at.remote != "" && at.local != at.remote {
+		if at.remote != "" && !slices.Contains([]string{"", at.remote, at.alternative}, at.local) {
 			moved = append(moved, at.name)
 		}
 	}
 	if len(moved) > 0 {
 		out.addProblem("endpoints", "import them again (discover), unless the difference is intended", "the server names other URLs for %s", strings.Join(moved, ", "))
 	}
-	return resp
+	return resp, doc
 }
 
 // toPrintable truncates text from a remote server and replaces everything except printable ASCII with "?".
@@ -151,7 +221,7 @@ func (r *Registry) checkKeySet(
 		if m.GetCertificatesKind() == CertificatesPEM {
 			checkCertificate(out, m, now)
 		} else {
-			out.addNote(step, "introspection was not tried; send one of its tokens through a gateway", "none are needed: each token is introspected")
+			out.addOK(step, "none are needed: each token is introspected")
 		}
 		return seen
 	}
@@ -218,47 +288,6 @@ func checkServer(out *report, resp *outbound.Response, now time.Time) {
 			out.addOK("certificate", "the server's TLS certificate is valid until %s", ends.Format(time.DateOnly))
 		}
 	}
-}
-
-// checkCredentials tests Keyraft's credentials for the key manager m, if its connector supports that.
-func (r *Registry) checkCredentials(ctx context.Context, out *report, v *state.View, m *state.KeyManager) {
-	const step = "token"
-	if !needsConnector(m) {
-		out.addOK(step, "nothing is done there on behalf of developers, so no credentials are needed")
-		return
-	}
-	c, err := r.ConnectorFor(v, m)
-	if err != nil {
-		out.addProblem(step, "correct the connection", "%v", err)
-		return
-	}
-	if probeCredentials(ctx, out, c) && m.GetRegistration() {
-		checkRegistration(ctx, out, c)
-	}
-}
-
-// probeCredentials tests the credentials of a connection. It returns false if they have failed.
-func probeCredentials(ctx context.Context, out *report, c Connector) bool {
-	const step = "token"
-	err := ErrNotTested
-	if prober, ok := c.(Prober); ok {
-		ctx, cancel := context.WithTimeout(ctx, 2*checkTime)
-		defer cancel()
-		err = prober.ProbeConnection(ctx)
-	}
-	switch {
-	case err == nil:
-		out.addOK(step, "the connection's credentials are valid")
-	case errors.Is(err, ErrNotTested):
-		out.addNote(step, "create a key for an application to test it", "this connector has no way to try its credentials without changing anything")
-	case errors.Is(err, ErrUnreachable) || errors.Is(err, ErrBusy):
-		out.addProblem(step, "try again when the server answers", "%v", err)
-		return false
-	default:
-		out.addProblem(step, "look at the connection's credentials and what they may do there", "%v", err)
-		return false
-	}
-	return true
 }
 
 func (r *Registry) checkProduct(out *report, m *state.KeyManager) {

@@ -28,7 +28,7 @@ const MaxSetting = 16 << 10
 // needsConnector reports whether m enables a feature for which Keyraft must call that key manager's API.
 func needsConnector(m *state.KeyManager) bool {
 	managesClients := m.GetRegistration() || m.GetOutOfBand()
-	return managesClients || m.GetTokenGeneration() || m.GetIntrospect()
+	return managesClients || m.GetTokenGeneration() || findIntrospectionUse(m) != ""
 }
 
 // admitConnection validates m's connection settings against the vendor's field definitions and encrypts the
@@ -61,7 +61,11 @@ func (r *Registry) admitConnection(v *state.View, old, m *state.KeyManager) erro
 	}
 	m.Connection = admitted
 	if needsConnector(m) {
-		if _, err := vendor.New(r.connectorConfig(m, settings)); err != nil {
+		connector, err := vendor.New(r.connectorConfig(m, settings))
+		if err != nil {
+			return err
+		}
+		if err := checkAbilities(m, connector); err != nil {
 			return err
 		}
 	}

@@ -39,6 +39,11 @@ type Vendor struct {
 	PrivilegedField func(connection, client Settings) string
 	// Recognises, if set, reports whether a discovery URL belongs to this vendor.
 	Recognises func(url string) bool
+	// Remedies, if set, returns connection settings that the check tries after a step has failed. The step is
+	// StepCredentials, StepRegistration or StepIntrospection. scopes are those that the server publishes.
+	Remedies func(step string, scopes []string) []Settings
+	// Lag is how long a change of a client may take to reach the token endpoint.
+	Lag time.Duration
 	// Prototype is never called. Its type shows which optional interfaces the connector implements.
 	Prototype Connector
 	// New creates a connector. An invalid setting gives a *validation.FieldError.
@@ -97,6 +102,10 @@ func (s Settings) Get(name string) string {
 	return s[name][0]
 }
 
+// UnusedRedirectURI is for a server that wants a redirect URI from a client that needs none. Nobody can own its host
+// (RFC 6761 §6.4).
+const UnusedRedirectURI = "https://keyraft.invalid/unused"
+
 // Client is an OAuth client at a key manager.
 type Client struct {
 	ID     string
@@ -108,6 +117,7 @@ type Client struct {
 	Title       string // display name: the application's name
 	Application string // id of the application, for servers that keep it
 
+	// In an answer, a nil list means that the server has not told it.
 	GrantTypes   []string
 	RedirectURIs []string
 	Scopes       []string
@@ -117,6 +127,7 @@ type Client struct {
 	// the client existed before its key.
 	VettedBy string
 	Mapped   bool
+	Resource string // the API that a test token is for (RFC 8707), or ""
 	Tester   string // ID of the user who asks for a test token, or ""
 
 	// Management holds the data needed to change the client later, such as an RFC 7592 token and URI or an
@@ -124,11 +135,13 @@ type Client struct {
 	// Create and Update may do so even together with an error.
 	Management map[string]string
 	ExpiresAt  time.Time // of the secret; zero: never
+	Unmanaged  bool      // from Create: the server has offered no way to change or delete the client
 }
 
 // Connector manages clients at one key manager. All methods are safe for concurrent use and can be retried:
-// Create finds a partly created client by name, and Delete accepts a missing client. Errors wrap
-// ErrUnreachable, ErrRefused or another of this package's errors.
+// Create finds a partly created client by name, and Delete answers a missing client with nil or ErrNoClient.
+// Errors wrap ErrUnreachable, ErrRefused or another of this package's errors. To delete a client, call
+// DeleteClient, which looks for evidence.
 type Connector interface {
 	Create(ctx context.Context, c Client) (Client, error)
 	Read(ctx context.Context, c Client) (Client, error) // by ID and Management
@@ -173,17 +186,20 @@ type (
 		AddSecret(ctx context.Context, c Client) (Client, error) // the secret expires at c.ExpiresAt
 		DropSecret(ctx context.Context, c Client, id string) error
 	}
-	// Adopter assigns an existing client to an application and changes nothing else.
+	// Adopter assigns an existing client to an application and changes nothing else. FindClient reads such a
+	// client without asking for its secret, and Verify checks the secret.
 	Adopter interface {
+		FindClient(ctx context.Context, c Client) (Client, error)
+		Verify(ctx context.Context, c Client) error
 		AdoptClient(ctx context.Context, c Client) error
 	}
 	// Previewer validates a client before Create or Update. Its error joins one *validation.FieldError per problem.
 	Previewer interface {
 		PreviewClient(ctx context.Context, c Client) error
 	}
-	// Verifier checks the secret of an existing client.
-	Verifier interface {
-		Verify(ctx context.Context, c Client) error
+	// Challenger returns harmless calls that authenticate as the client, for TrySecret.
+	Challenger interface {
+		Challenges(c Client) []Challenge
 	}
 	// Lister lists the clients that this connector created at the server, for reconciliation.
 	Lister interface {
@@ -225,4 +241,15 @@ var (
 	ErrCredentials = errors.New("the key manager refuses our credentials")
 	ErrNoClient    = errors.New("the key manager has no such client, or nothing at this address")
 	ErrBadResponse = errors.New("the key manager's response can't be understood")
+	// ErrUnmanaged is an ErrNoClient from a server that answers alike for a client that is gone and for one that
+	// the caller may not manage (RFC 7592 §2.1).
+	ErrUnmanaged error = unmanagedError{}
 )
+
+type unmanagedError struct{}
+
+func (unmanagedError) Error() string {
+	return "the key manager does not let Keyraft manage this client, or no longer has it"
+}
+
+func (unmanagedError) Unwrap() error { return ErrNoClient }

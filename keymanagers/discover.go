@@ -18,6 +18,9 @@ const (
 	maxMetadata = 256 << 10 // bytes; Keycloak's document has some 7 KB
 	wellKnown   = "/.well-known/"
 	genericType = "oidc"
+
+	openIDDocument = wellKnown + "openid-configuration"
+	oauthDocument  = wellKnown + "oauth-authorization-server"
 )
 
 // metadata holds the fields read from a discovery document (OpenID Connect Discovery §3, RFC 8414 §2).
@@ -31,6 +34,9 @@ type metadata struct {
 	Register   string   `json:"registration_endpoint"`
 	JWKS       string   `json:"jwks_uri"`
 	GrantTypes []string `json:"grant_types_supported"`
+	Scopes     []string `json:"scopes_supported"`
+
+	other *metadata // the document of the other standard, or nil
 }
 
 // Discovered is a draft key manager built from a server's discovery document.
@@ -85,7 +91,7 @@ func (d *Discovered) addWarning(format string, args ...any) {
 // is the URL used for discovery. It also removes from d the endpoints that this node may not call.
 func (d *Discovered) reviewMetadata(r *Registry, place string, m *metadata) {
 	isBelowIssuer := strings.HasPrefix(place, strings.TrimSuffix(m.Issuer, "/")+wellKnown)
-	if place != m.Issuer && !isBelowIssuer && !strings.Contains(place, wellKnown+"oauth-authorization-server") {
+	if place != m.Issuer && !isBelowIssuer && !strings.Contains(place, oauthDocument) {
 		d.addWarning("the server's issuer is %q, which does not match the document's location (RFC 8414 §3.3); make sure that its tokens have this iss", m.Issuer)
 	}
 	e := d.KeyManager.Endpoints
@@ -126,25 +132,22 @@ func (r *Registry) vendorHint(kind string) string {
 	return fmt.Sprintf("this is the URL of %s; its connector (type %s) can do more there", v.DisplayName, v.Type)
 }
 
-// fetchMetadata fetches a discovery document and returns its URL and content. `place` is either the
-// document's URL or an issuer URL. For an issuer URL, it tries the OpenID Connect and RFC 8414 well-known
-// paths.
+// fetchMetadata fetches a server's discovery documents, and returns the URL of the first and the content of all.
+// `place` is either a document's URL or an issuer. Many servers name some endpoints in only one document.
 func (r *Registry) fetchMetadata(ctx context.Context, place string) (at string, m *metadata, err error) {
 	tries := []string{place}
-	if u, parseErr := url.Parse(place); parseErr == nil && !strings.Contains(u.Path, wellKnown) {
-		base := strings.TrimSuffix(place, "/")
-		rfc := *u
-		rfc.Path = wellKnown + "oauth-authorization-server" + strings.TrimSuffix(u.Path, "/")
-		tries = []string{base + wellKnown + "openid-configuration", rfc.String()}
+	if !strings.Contains(place, wellKnown) {
+		tries = documentsOf(place)
 	}
 	var all error
-	for _, at = range tries {
+	for i, at := range tries {
 		if m, err = r.read(ctx, at); err == nil {
+			r.addOtherDocument(ctx, m, at, len(tries) > 1)
 			return at, m, nil
 		}
 		if all == nil {
 			all = outbound.Explain(at, err)
-		} else {
+		} else if i == 1 {
 			all = fmt.Errorf("%w. %v", all, outbound.Explain(at, err))
 		}
 		if !errors.Is(err, outbound.ErrResponse) {
@@ -152,6 +155,60 @@ func (r *Registry) fetchMetadata(ctx context.Context, place string) (at string, 
 		}
 	}
 	return "", nil, newTargetError("url", all)
+}
+
+// documentsOf returns the places of an issuer's discovery documents: that of OpenID Connect, that of RFC 8414, and
+// the latter's name after the issuer's path, where many servers have it.
+func documentsOf(issuer string) []string {
+	base := strings.TrimSuffix(issuer, "/")
+	places := []string{base + openIDDocument}
+	if u, err := url.Parse(base); err == nil && u.Path != "" {
+		u.Path, u.RawPath = oauthDocument+u.Path, ""
+		places = append(places, u.String())
+	}
+	return append(places, base+oauthDocument)
+}
+
+// addOtherDocument completes m, which was read at the URL at, from the same issuer's document of the other standard.
+// With preferOAuth, the registration endpoint of RFC 8414 wins, because that of OpenID Connect is only for clients
+// that sign users in.
+func (r *Registry) addOtherDocument(ctx context.Context, m *metadata, at string, preferOAuth bool) {
+	places := documentsOf(m.Issuer)
+	if !slices.Contains(places, at) {
+		return
+	}
+	if at == places[0] {
+		places = places[1:]
+	} else {
+		places, preferOAuth = places[:1], false
+	}
+	for _, place := range places {
+		other, err := r.read(ctx, place)
+		if err != nil || strings.TrimSuffix(other.Issuer, "/") != strings.TrimSuffix(m.Issuer, "/") {
+			continue
+		}
+		m.other = other
+		if preferOAuth {
+			m.Register, other.Register = cmp.Or(other.Register, m.Register), m.Register
+		}
+		m.Token, m.Authorize = cmp.Or(m.Token, other.Token), cmp.Or(m.Authorize, other.Authorize)
+		m.Introspect, m.Revoke = cmp.Or(m.Introspect, other.Introspect), cmp.Or(m.Revoke, other.Revoke)
+		m.Userinfo, m.Register = cmp.Or(m.Userinfo, other.Userinfo), cmp.Or(m.Register, other.Register)
+		m.JWKS = cmp.Or(m.JWKS, other.JWKS)
+		m.GrantTypes, m.Scopes = union(m.GrantTypes, other.GrantTypes), union(m.Scopes, other.Scopes)
+		return
+	}
+}
+
+// union returns the values of all lists in their order, each once.
+func union(lists ...[]string) (all []string) {
+	seen := map[string]bool{}
+	for _, value := range slices.Concat(lists...) {
+		if !seen[value] {
+			all, seen[value] = append(all, value), true
+		}
+	}
+	return all
 }
 
 func (r *Registry) read(ctx context.Context, at string) (*metadata, error) {

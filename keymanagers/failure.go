@@ -26,6 +26,7 @@ type Error struct {
 	KeyManager string
 	Call       string // method and URL, without its query
 	Status     int    // 0: no response
+	Code       string // the server's error code, such as invalid_client; it may be any text, so never show it
 	Detail     string // the server's message, or a local description
 	Kind       error  // ErrRefused or another of this package's errors
 	RetryAfter time.Duration
@@ -120,7 +121,7 @@ func (h *HTTP) statusError(c *Call, r *outbound.Request, resp *outbound.Response
 		kind, detail = ErrBadResponse, "it redirects, which is not followed; set the URL that it leads to"
 	}
 	e := h.error(c, resp.Status, kind, SanitizeMessage(detail, requestSecrets(r)))
-	e.RetryAfter = retryAfter(resp)
+	e.Code, e.RetryAfter = code, retryAfter(resp)
 	return e
 }
 

@@ -148,6 +148,8 @@ type Call struct {
 	AuthHeader string
 	// Repeatable marks a POST or PATCH as safe to retry. Other methods always are (RFC 9110 §9.2.2).
 	Repeatable bool
+	// Once forbids a retry after a failure of the server, whatever the method.
+	Once bool
 }
 
 // Do sends a request and decodes the JSON response into out, unless out is nil. A failed call returns an
@@ -258,6 +260,7 @@ func (h *HTTP) buildRequest(c *Call) (*outbound.Request, error) {
 	header := http.Header{"Accept": {"application/json"}}
 	r := &outbound.Request{Method: c.Method, URL: c.URL, Header: header, Limit: max(c.Limit, responseLimit)}
 	r.Repeatable = c.Repeatable || c.Method != http.MethodPost && c.Method != http.MethodPatch
+	r.Repeatable = r.Repeatable && !c.Once
 	for name, value := range c.Header {
 		r.Header.Set(name, value)
 	}

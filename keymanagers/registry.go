@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"sync"
 
@@ -18,6 +19,9 @@ import (
 
 // maxConnectors is the size of the connector cache. An evicted connector is rebuilt on demand.
 const maxConnectors = 4096
+
+// draftGeneration marks a record with connection settings that are only being tried. Its connector is not cached.
+const draftGeneration = math.MaxUint64
 
 // RegistryConfig configures key manager validation and the connector cache. Only Vendors is optional.
 type RegistryConfig struct {
@@ -146,6 +150,9 @@ func residentEndpoints(issuer string) *state.KeyManagerEndpoints {
 // ConnectorFor returns a key manager's connector, which is cached until the key manager changes. An invalid
 // setting gives a *validation.FieldError.
 func (r *Registry) ConnectorFor(v *state.View, m *state.KeyManager) (Connector, error) {
+	if m.GetGeneration() == draftGeneration {
+		return r.newConnector(v, m)
+	}
 	key := connectorKey{m.GetTenant(), m.GetName()}
 	r.mu.Lock()
 	old := r.connectors[key]

@@ -56,7 +56,9 @@ func (s *Server) buildHTTP() error {
 	pageRoutes, err2 := pages.Routes(svc.pageDeps())
 	adminDeps := svc.AdminDeps(s.clusterOperations(), s.nodeOrigins)
 	adminRoutes, err3 := adminapi.Routes(adminDeps)
-	devRoutes, err4 := devapi.Routes(svc.developerDeps())
+	devDeps := svc.developerDeps()
+	devDeps.Judge = adminapi.NewJudge(adminDeps)
+	devRoutes, err4 := devapi.Routes(devDeps)
 	gatewayDeps := svc.gatewayDeps()
 	gatewayDeps.StateAge = s.node.StateAge
 	gatewayRoutes, err5 := gatewayapi.Routes(gatewayDeps)

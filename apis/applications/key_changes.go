@@ -118,15 +118,10 @@ func (s *Service) UpdateKey(ctx context.Context, v *state.View, dev *Developer, 
 }
 
 func (s *Service) update(ctx context.Context, v *state.View, r readyKey, next *state.ApplicationKey) (*Key, error) {
-	secrets, err := s.open(v, next)
-	if err != nil {
-		return nil, err
-	}
-	client, failure := r.connector.Update(ctx, clientOf(r.app.GetName(), next, secrets))
-	next = s.storeManagement(ctx, v, next, secrets, client.Management)
-	secret := secretFromUpdate(r.connector, next, secrets, &client)
+	next, client, failure := s.updateClient(ctx, v, r.connector, r.app.GetName(), next)
 	end, pending := proto.CloneOf(next), false
 	end.Until = 0
+	var warnings []string
 	switch {
 	case isOutcomeUnknown(ctx, failure):
 		end.Error = truncateError(failure.Error())
@@ -134,13 +129,10 @@ func (s *Service) update(ctx context.Context, v *state.View, r readyKey, next *s
 		failure = nil
 	case failure != nil:
 		end, pending = proto.CloneOf(r.key), r.key.GetState() == state.KeyPending // the previous change was pending too
-		end.Sealed = next.GetSealed()
+		end.Sealed, end.SecretExpiresAt = next.GetSealed(), next.GetSecretExpiresAt()
 	default:
 		end.State, end.Step = state.KeyCreated, ""
-		secrets.copyFromUpdate(r.connector, next, &client)
-		if err := s.sealSecrets(v, end, secrets); err != nil {
-			return nil, err
-		}
+		warnings = takeAnswer(end, client)
 	}
 	stored, err := s.storeKey(ctx, end, next.GetGeneration(), pending)
 	if err != nil {
@@ -149,7 +141,20 @@ func (s *Service) update(ctx context.Context, v *state.View, r readyKey, next *s
 	if failure != nil {
 		return nil, &KeyError{r.manager.GetName(), stored, failure}
 	}
-	return &Key{stored, secret}, nil
+	if secrets, err := s.open(v, stored); err == nil && secrets.isWaiting() {
+		client.Secret, warnings = seal.Secret(secrets.New), append(warnings, newSecretWarning)
+	}
+	return &Key{stored, client.Secret, warnings}, nil
+}
+
+// updateClient sends k's settings to its key manager. It returns what callClient does.
+func (s *Service) updateClient(
+	ctx context.Context, v *state.View, connector keymanagers.Connector, title string, k *state.ApplicationKey,
+) (*state.ApplicationKey, keymanagers.Client, error) {
+	return s.callClient(ctx, v, connector, title, k, func(ctx context.Context, want keymanagers.Client) (keymanagers.Client, error) {
+		answer, err := connector.Update(ctx, want)
+		return answer, explainUnmanaged(ctx, connector, want, err)
+	})
 }
 
 // isOutcomeUnknown reports whether err leaves open whether the key manager applied the request, as opposed to
@@ -175,17 +180,20 @@ func (s *Service) requeueUpdate(ctx context.Context, k *state.ApplicationKey, er
 }
 
 // RegenerateSecret replaces the secret of one of an application's OAuth clients. id is the ID of the
-// application's record of that client (state.ApplicationKey). The result contains the new secret.
+// application's record of that client (state.ApplicationKey). The result contains the new secret. If the key
+// manager has made one that nobody has seen yet, it is that one.
 func (s *Service) RegenerateSecret(ctx context.Context, v *state.View, dev *Developer, application, id string) (*Key, error) {
 	r, err := s.loadKeyToChange(v, dev, application, id)
 	if err != nil {
 		return nil, err
 	}
-	rotator, ok := r.connector.(keymanagers.SecretRotator)
-	if !ok {
+	key, err := s.issueSecret(ctx, v, dev, r, func(ctx context.Context, c keymanagers.Client) (keymanagers.Client, error) {
+		return keymanagers.RenewSecret(ctx, r.connector, c)
+	})
+	if errors.Is(err, keymanagers.ErrNoRotation) {
 		return nil, s.unsupportedError(r.manager, "give a client a new secret")
 	}
-	return s.issueSecret(ctx, v, dev, r, rotator.RotateSecret)
+	return key, err
 }
 
 // maxSecretLifetime is the maximum lifetime of a secret that expires.
@@ -233,21 +241,24 @@ func (s *Service) issueSecret(
 			return nil, err
 		}
 		if by != "" && secrets.By == by && secrets.New != "" { // a retry: the secret already exists
-			return &Key{r.key, seal.Secret(secrets.New)}, nil
-		}
-		client, err := generate(ctx, clientOf(r.app.GetName(), r.key, secrets))
-		if err != nil {
-			return nil, &KeyError{r.manager.GetName(), r.key, err}
+			return &Key{ApplicationKey: r.key, Secret: seal.Secret(secrets.New)}, nil
 		}
 		next := proto.CloneOf(r.key)
-		next.SecretExpiresAt = 0
-		if !client.ExpiresAt.IsZero() {
-			next.SecretExpiresAt = client.ExpiresAt.Unix()
+		client := keymanagers.Client{Secret: seal.Secret(secrets.New)}
+		if !secrets.isWaiting() {
+			if client, err = generate(ctx, clientOf(r.app.GetName(), r.key, secrets)); err != nil {
+				k := s.storeCredentials(ctx, v, r.key, secrets, keymanagers.Client{Management: client.Management})
+				return nil, &KeyError{r.manager.GetName(), k, err}
+			}
+			next.SecretExpiresAt = expiryOf(client)
 		}
-		secrets.copyFrom(r.connector, &client)
+		keeps := secrets.mayKeepSecret(r.key)
+		if secrets.copyFrom(r.connector, &client); !keeps {
+			secrets.Secret = ""
+		}
 		if r.key.GetKeyManagerId() != 0 {
 			secrets.New = client.Secret.Reveal()
-			secrets.Shown = false
+			secrets.Shown, secrets.Unasked = false, false
 			secrets.By = by
 		}
 		if err := s.sealSecrets(v, next, secrets); err != nil {
@@ -257,7 +268,7 @@ func (s *Service) issueSecret(
 		if err != nil {
 			return nil, err
 		}
-		return &Key{stored, client.Secret}, nil
+		return &Key{ApplicationKey: stored, Secret: client.Secret}, nil
 	})
 }
 
@@ -347,7 +358,8 @@ func (s *Service) Token(
 	if err != nil {
 		return keymanagers.Token{}, err
 	}
-	if r.key.GetKeyManagerId() != 0 && secrets.Secret == "" {
+	needsSecret := r.key.GetKeyManagerId() != 0 || r.key.GetMapped()
+	if needsSecret && secrets.Secret == "" {
 		return keymanagers.Token{}, &Refused{CodeNotSupported, fmt.Sprintf("the secret of this client is not known here, so no test token is available; use the token endpoint %s", r.manager.GetEndpoints().GetToken())}
 	}
 	client := clientOf(r.app.GetName(), r.key, secrets)
@@ -450,36 +462,30 @@ func adoptClient(ctx context.Context, connector keymanagers.Connector, c keymana
 	return nil
 }
 
-// confirmClient checks that a client exists and that its secret is correct, if necessary by requesting a
-// token. With allowUnverified, it also accepts a client whose secret the server cannot check.
-func confirmClient(
-	ctx context.Context, connector keymanagers.Connector, c keymanagers.Client, allowUnverified bool,
-) (keymanagers.Client, error) {
-	if verifier, ok := connector.(keymanagers.Verifier); ok {
-		if err := verifier.Verify(ctx, c); err != nil {
-			return keymanagers.Client{}, asSecretFieldError(err)
+// confirmClient checks that a client exists and that its secret is correct, and returns what the server tells about
+// it. An administrator needs no proof, so only what is seen to be wrong is refused.
+func confirmClient(ctx context.Context, connector keymanagers.Connector, c keymanagers.Client, isAdmin bool) (keymanagers.Client, error) {
+	if adopter, ok := connector.(keymanagers.Adopter); ok {
+		found, err := adopter.FindClient(ctx, c)
+		if err == nil && c.Secret != "" {
+			err = adopter.Verify(ctx, c)
 		}
-		return connector.Read(ctx, c)
+		return found, asSecretFieldError(err)
 	}
-	issuer, asks := connector.(keymanagers.TokenIssuer)
-	if c.Secret != "" && asks {
-		_, err := issuer.Token(ctx, c, nil)
-		if err == nil {
-			if found, err := connector.Read(ctx, c); err == nil {
-				return found, nil
-			}
-			return c, nil
-		}
-		if !errors.Is(err, keymanagers.ErrRefused) || !allowUnverified {
-			return keymanagers.Client{}, asSecretFieldError(err)
-		}
-	}
-	if !allowUnverified {
+	secret, err := keymanagers.TrySecret(ctx, connector, c)
+	switch {
+	case err != nil:
+		return keymanagers.Client{}, err
+	case secret == keymanagers.SecretRefused:
+		return keymanagers.Client{}, asSecretFieldError(keymanagers.ErrCredentials)
+	case secret == keymanagers.SecretUnknown && !isAdmin:
 		return keymanagers.Client{}, fmt.Errorf("%w: the client's secret can't be verified; ask an administrator to map the client", keymanagers.ErrRefused)
 	}
 	found, err := connector.Read(ctx, c)
-	if missing, ok := errors.AsType[*validation.FieldError](err); ok && missing.Field == "endpoints.register" && c.Secret == "" {
-		return c, nil // the server shows no clients, and a public one could otherwise never subscribe to an API
+	_, lacksEndpoint := errors.AsType[*validation.FieldError](err)
+	showsNoClients := lacksEndpoint || errors.Is(err, keymanagers.ErrUnmanaged)
+	if err != nil && (showsNoClients || secret == keymanagers.SecretWorks) {
+		return c, nil
 	}
 	return found, err
 }

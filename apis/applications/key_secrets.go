@@ -4,11 +4,11 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/tenants/authz"
 	"github.com/keyraft/keyraft/tokens/destination"
@@ -28,58 +28,55 @@ func (s *Service) keyManagerOf(v *state.View, k *state.ApplicationKey) *state.Ke
 	return m
 }
 
-// copyFromUpdate saves in k the credentials of c, the OAuth client that a key manager returned from an
-// update. It skips the secret if the developer imported the client from an external key manager, because the
-// developer may have no right to see it.
-func (k *keySecrets) copyFromUpdate(connector keymanagers.Connector, key *state.ApplicationKey, c *keymanagers.Client) {
-	known := *c
-	if key.GetMapped() && key.GetKeyManagerId() != 0 {
-		known.Secret = ""
-	}
-	k.copyFrom(connector, &known)
-}
-
-// storeManagement saves the credentials that a key manager returned for managing k's OAuth client, if they
-// differ from those sent. An example is a new registration access token (RFC 7592 §2). Losing it would lock
-// Keyraft out, so the write ignores the caller's deadline and permissions. storeManagement returns the
+// storeCredentials saves the new registration access token or the new secret that a key manager has returned for
+// k's OAuth client (RFC 7592 §2). Losing them would lock Keyraft or the application out, so the write ignores
+// the caller's deadline and permissions. storeCredentials returns the
 // updated record for the caller's next write. After a concurrent update or a failure, which it logs, it
 // returns k.
-func (s *Service) storeManagement(
-	ctx context.Context, v *state.View, k *state.ApplicationKey, sent *keySecrets, returned map[string]string,
+func (s *Service) storeCredentials(
+	ctx context.Context, v *state.View, k *state.ApplicationKey, sent *keySecrets, returned keymanagers.Client,
 ) *state.ApplicationKey {
-	if sent.moved || len(returned) == 0 || maps.Equal(sent.Management, returned) {
+	isSame := len(returned.Management) == 0 || maps.Equal(sent.Management, returned.Management)
+	if sent.moved || isSame && returned.Secret == "" {
 		return k
 	}
 	ctx, cancel := context.WithTimeout(authz.AsServer(context.WithoutCancel(ctx)), workTimeout)
 	defer cancel()
-	stored, err := s.replaceManagement(ctx, v, k, sent.Management, returned)
+	stored, err := s.replaceCredentials(ctx, v, k, sent, returned)
 	if err == nil {
 		return stored
 	}
 	for refusal := new(Refused); errors.As(err, &refusal) && refusal.Code == CodeInProgress && ctx.Err() == nil; {
 		var latest *state.ApplicationKey
 		if latest, err = s.reloadKey(ctx, k); err == nil && latest.GetConsumerKey() == k.GetConsumerKey() {
-			_, err = s.replaceManagement(ctx, v, latest, sent.Management, returned)
+			_, err = s.replaceCredentials(ctx, v, latest, sent, returned)
 		}
 	}
 	if err != nil {
-		s.cfg.Log.Warn("the new registration access token of a key could not be stored", "key", k.FullID(), "error", err)
+		s.cfg.Log.Warn("the new credentials of a key could not be stored", "key", k.FullID(), "error", err)
 	}
 	return k
 }
 
-// replaceManagement replaces the credentials that Keyraft uses to manage k's OAuth client at its key manager,
-// such as an RFC 7592 token. It stores `rotated` only if the current credentials still equal `old`. It
-// returns the updated record, or k if nothing changed.
-func (s *Service) replaceManagement(
-	ctx context.Context, v *state.View, k *state.ApplicationKey, old, rotated map[string]string,
+// replaceCredentials stores each credential of answer that is new, unless another request has replaced the one that
+// was sent. A new secret is kept for one showing. It returns the updated record.
+func (s *Service) replaceCredentials(
+	ctx context.Context, v *state.View, k *state.ApplicationKey, sent *keySecrets, answer keymanagers.Client,
 ) (*state.ApplicationKey, error) {
 	secrets, err := s.open(v, k)
-	if err != nil || secrets.moved || !maps.Equal(secrets.Management, old) {
+	if err != nil || secrets.moved {
 		return k, err
 	}
-	secrets.Management = rotated
 	next := proto.CloneOf(k)
+	if len(answer.Management) > 0 && maps.Equal(secrets.Management, sent.Management) {
+		secrets.Management = answer.Management
+	}
+	if answer.Secret != "" && secrets.Secret == sent.Secret && secrets.mayKeepSecret(k) {
+		secrets.Secret, next.SecretExpiresAt = answer.Secret.Reveal(), expiryOf(answer)
+		if k.GetKeyManagerId() != 0 {
+			secrets.New, secrets.Shown, secrets.Unasked, secrets.By = secrets.Secret, false, true, ""
+		}
+	}
 	if err := s.sealSecrets(v, next, secrets); err != nil {
 		return nil, err
 	}
@@ -104,6 +101,9 @@ func (s *Service) fillUnsent(
 	if k.GetMapped() {
 		in.existing = k.GetRedirectUris()
 	}
+	if k.GetKeyManagerId() != 0 { // its server may have added some
+		in.existing = slices.Concat(k.GetRedirectUris(), k.GetGrantTypes())
+	}
 	if in.GrantTypes == nil {
 		in.GrantTypes = k.GetGrantTypes()
 	}
@@ -116,34 +116,50 @@ func (s *Service) fillUnsent(
 	if in.Settings != nil || !k.GetMapped() {
 		return k, nil
 	}
-	secrets, err := s.open(v, k)
-	if err != nil {
-		return k, err
-	}
-	current := clientOf("", k, secrets)
+	current := clientOf("", k, &keySecrets{})
+	var err error
 	if len(current.Settings) == 0 {
-		if current, err = connector.Read(ctx, current); err != nil {
-			return k, err
-		}
-		k = s.storeManagement(ctx, v, k, secrets, current.Management)
+		k, current, err = s.callClient(ctx, v, connector, "", k, connector.Read)
 	}
 	in.Settings = current.Settings
-	return k, nil
+	return k, err
 }
 
-// secretFromUpdate returns the client secret from client, a key manager's response to a client update. It
-// returns "" unless the secret is known to be new. Key managers also return existing secrets,
-// which a developer who only imported the client must not see.
-func secretFromUpdate(
-	connector keymanagers.Connector, k *state.ApplicationKey, before *keySecrets, client *keymanagers.Client,
-) seal.Secret {
-	if k.GetKeyManagerId() == 0 { // the built-in key manager returns only new secrets
-		return client.Secret
+// isWaiting reports whether the key manager has replaced the secret by itself, and nobody has seen the new one.
+func (k *keySecrets) isWaiting() bool { return k.Unasked && k.New != "" && !k.Shown }
+
+// mayKeepSecret reports whether a new secret of k's client may be stored for test tokens. A client that was linked
+// without its secret gives them only if its developers may manage it.
+func (k *keySecrets) mayKeepSecret(key *state.ApplicationKey) bool {
+	return !key.GetMapped() || key.GetManaged() || k.Secret != ""
+}
+
+// callClient makes a call that reads or updates k's client, and stores the credentials that come back, even with an
+// error. It returns the updated record, and the answer, which has a secret only if that is new.
+func (s *Service) callClient(
+	ctx context.Context, v *state.View, connector keymanagers.Connector, title string, k *state.ApplicationKey,
+	call func(context.Context, keymanagers.Client) (keymanagers.Client, error),
+) (*state.ApplicationKey, keymanagers.Client, error) {
+	secrets, err := s.open(v, k)
+	if err != nil {
+		return k, keymanagers.Client{}, err
 	}
-	_, keeps := connector.(keymanagers.TokenIssuer) // see copyFrom
-	knowsOldSecret := keeps && !k.GetMapped() && !before.moved
-	if !knowsOldSecret || before.Secret == client.Secret.Reveal() {
-		return ""
+	sent := clientOf(title, k, secrets)
+	// Servers also return the secret that a client has had all along. Whoever has linked a client may see another
+	// secret only in place of one that has worked until this call.
+	_, knowsSecret := connector.(keymanagers.TokenIssuer) // see copyFrom
+	knowsSecret = knowsSecret && !secrets.moved
+	if knowsSecret && k.GetMapped() && k.GetKeyManagerId() != 0 {
+		found, _ := keymanagers.TrySecret(ctx, connector, sent)
+		knowsSecret = found == keymanagers.SecretWorks
 	}
-	return client.Secret
+	answer, err := call(ctx, sent)
+	switch {
+	case k.GetKeyManagerId() == 0: // the built-in key manager returns only new secrets
+	case knowsSecret:
+		answer.Secret = keymanagers.FindNewSecret(ctx, connector, sent, answer)
+	default:
+		answer.Secret = ""
+	}
+	return s.storeCredentials(ctx, v, k, secrets, answer), answer, err
 }

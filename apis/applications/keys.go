@@ -59,7 +59,7 @@ type KeyInput struct {
 	Settings     keymanagers.Settings // fields of the connector
 	Managed      bool                 // for MapKey: developers may change the client
 
-	existing []string // a mapped client's current redirect URIs, which stay allowed
+	existing []string // the client's current redirect URIs and grant types, which stay allowed
 }
 
 // Key is an application key (an application's OAuth client at one key manager) with its new client secret, if
@@ -67,6 +67,8 @@ type KeyInput struct {
 type Key struct {
 	*state.ApplicationKey
 	Secret seal.Secret // "" for none
+	// Warnings say what the key manager has done differently than it was asked in this request.
+	Warnings []string
 }
 
 // KeyError reports a failed operation on an application's OAuth client at a key manager (an authorization
@@ -263,13 +265,13 @@ func (s *Service) resolveExistingKey(
 		case err != nil:
 			return nil, err
 		case same:
-			return &Key{k, secret}, nil
+			return &Key{ApplicationKey: k, Secret: secret}, nil
 		}
 		repeats = false
 	}
 	switch {
-	case repeats, secrets.New != "" && !secrets.Shown:
-		return s.markSecretShown(ctx, v, &Key{k, seal.Secret(cmp.Or(secrets.New, secrets.Secret))})
+	case repeats, secrets.New != "" && !secrets.Shown && !k.GetMapped():
+		return s.markSecretShown(ctx, v, &Key{ApplicationKey: k, Secret: seal.Secret(cmp.Or(secrets.New, secrets.Secret))})
 	}
 	return nil, &Refused{CodeExists, fmt.Sprintf("the application already has a %s key at the key manager %q; regenerate its secret, or delete it first", k.GetKeyType(), k.GetKeyManager())}
 }
@@ -295,7 +297,7 @@ func (s *Service) markSecretShown(ctx context.Context, v *state.View, k *Key) (*
 	if err != nil {
 		return nil, err
 	}
-	return &Key{stored, k.Secret}, nil
+	return &Key{stored, k.Secret, k.Warnings}, nil
 }
 
 // storePendingKey stores an application key (an application's OAuth client at key manager m) in the pending
@@ -330,6 +332,10 @@ func (in *KeyInput) applyTo(k *state.ApplicationKey, settings keymanagers.Settin
 	k.GrantTypes = in.GrantTypes
 	k.RedirectUris = in.RedirectURIs
 	k.Scopes = in.Scopes
+	setSettings(k, settings)
+}
+
+func setSettings(k *state.ApplicationKey, settings keymanagers.Settings) {
 	k.Settings = nil
 	for name, values := range settings {
 		k.Settings = append(k.Settings, &state.ConnectorSetting{Name: name, Values: values})
@@ -375,13 +381,16 @@ func (s *Service) register(
 	}
 	want := clientOf(app.GetName(), k, secrets)
 	if want.ID == "" && k.GetAttempts() > 1 {
-		if want.ID, err = findClientID(ctx, connector, k.GetClientName()); err != nil {
+		if want.ID, err = keymanagers.FindClientID(ctx, connector, k.GetClientName()); err != nil {
 			return nil, s.recordFailure(ctx, m, k, err)
 		}
 	}
 	client, err := connector.Create(ctx, want)
 	if err != nil {
-		k = s.storeManagement(ctx, v, k, secrets, client.Management)
+		k = s.storeCredentials(ctx, v, k, secrets, keymanagers.Client{Management: client.Management})
+		if _, lists := connector.(keymanagers.Lister); !lists && mayHaveArrived(ctx, err) {
+			err = fmt.Errorf("%w. If the server got the request, it may now have an unused client named %s", err, want.Name)
+		}
 		return nil, s.recordFailure(ctx, m, k, err)
 	}
 	next := proto.CloneOf(k)
@@ -389,48 +398,25 @@ func (s *Service) register(
 	next.Step = ""
 	next.Until = 0
 	next.ConsumerKey = client.ID
-	next.SecretExpiresAt = 0
-	if !client.ExpiresAt.IsZero() {
-		next.SecretExpiresAt = client.ExpiresAt.Unix()
-	}
+	next.SecretExpiresAt = expiryOf(client)
+	warnings := takeAnswer(next, client)
 	secrets.copyFrom(connector, &client)
 	if k.GetKeyManagerId() != 0 {
-		secrets.New, secrets.Shown = client.Secret.Reveal(), false
+		secrets.New, secrets.Shown, secrets.Unmanaged = client.Secret.Reveal(), false, client.Unmanaged
 	}
 	if err := s.sealSecrets(v, next, secrets); err != nil {
 		return nil, err
 	}
 	stored, err := s.storeKey(ctx, next, k.GetGeneration(), false)
 	if errors.Is(err, command.NotFound) { // the application was deleted meanwhile, so delete the client too
-		if err := connector.Delete(ctx, client); err != nil && !errors.Is(err, keymanagers.ErrNoClient) {
+		if err := deleteClient(ctx, connector, k.GetKeyManagerId(), client); err != nil {
 			return nil, &KeyError{m.GetName(), k, fmt.Errorf("the application was deleted meanwhile, and its client %q could not be deleted: %w", client.ID, err)}
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
-	return &Key{stored, client.Secret}, nil
-}
-
-// findClientID looks up, by name, a client that an earlier attempt may have created. It returns "" if there
-// is none or the connector cannot list clients.
-func findClientID(ctx context.Context, connector keymanagers.Connector, name string) (id string, err error) {
-	lister, ok := connector.(keymanagers.Lister)
-	if !ok {
-		return "", nil
-	}
-	errFound := errors.New("found")
-	err = lister.List(ctx, func(c keymanagers.Client) error {
-		if c.Name != name {
-			return nil
-		}
-		id = c.ID
-		return errFound
-	})
-	if errors.Is(err, errFound) {
-		err = nil
-	}
-	return id, err
+	return &Key{stored, client.Secret, warnings}, nil
 }
 
 // recordFailure marks the application key k as failed, stores the cause and returns a *KeyError.
@@ -509,10 +495,12 @@ func (s *Service) persist(ctx context.Context, c command.Command) (command.Resul
 // and the credentials for managing the client's registration.
 type keySecrets struct {
 	Management map[string]string `json:"management,omitempty"`
-	Secret     string            `json:"secret,omitempty"` // stored only if the connector issues test tokens
-	New        string            `json:"new,omitempty"`    // a new secret, stored for the response or its retry
-	Shown      bool              `json:"shown,omitempty"`  // a response has contained New
-	By         string            `json:"by,omitempty"`     // hex Idempotency-Key of the request that regenerated the secret
+	Secret     string            `json:"secret,omitempty"`    // stored only if the connector issues test tokens
+	New        string            `json:"new,omitempty"`       // a new secret, stored for the response or its retry
+	Shown      bool              `json:"shown,omitempty"`     // a response has contained New
+	By         string            `json:"by,omitempty"`        // hex Idempotency-Key of the request that regenerated the secret
+	Unasked    bool              `json:"unasked,omitempty"`   // the key manager has made New by itself
+	Unmanaged  bool              `json:"unmanaged,omitempty"` // see keymanagers.Client
 
 	moved bool // the secrets were discarded because the key manager's address changed
 }
@@ -552,7 +540,7 @@ func (s *Service) open(v *state.View, k *state.ApplicationKey) (*keySecrets, err
 
 func (s *Service) sealSecrets(v *state.View, k *state.ApplicationKey, what *keySecrets) error {
 	k.Sealed = ""
-	if what.Management == nil && what.Secret == "" && what.New == "" {
+	if what.Management == nil && what.Secret+what.New == "" && !what.Unmanaged {
 		return nil
 	}
 	plain, err := json.Marshal(what)

@@ -131,14 +131,11 @@ func (s *Service) do(ctx context.Context, v *state.View, e *state.PendingChange)
 	}
 	c := clientOf("", k, secrets)
 	if c.ID == "" {
-		if c.ID, err = findClientID(ctx, connector, c.Name); err != nil || c.ID == "" {
+		if c.ID, err = keymanagers.FindClientID(ctx, connector, c.Name); err != nil || c.ID == "" {
 			return err
 		}
 	}
-	if err := connector.Delete(ctx, c); err != nil && !errors.Is(err, keymanagers.ErrNoClient) {
-		return err
-	}
-	return nil
+	return deleteClient(ctx, connector, k.GetKeyManagerId(), c)
 }
 
 // sendUpdate runs the queued update e. It sends the current settings of an application's OAuth client to the
@@ -159,12 +156,10 @@ func (s *Service) sendUpdate(ctx context.Context, v *state.View, e *state.Pendin
 	if err != nil {
 		return err
 	}
-	secrets, err := s.open(v, k)
-	if err != nil {
+	if _, err := s.open(v, k); err != nil { // this node's fault, so the change stays pending
 		return err
 	}
-	client, err := connector.Update(ctx, clientOf(app.GetName(), k, secrets))
-	k = s.storeManagement(ctx, v, k, secrets, client.Management)
+	k, client, err := s.updateClient(ctx, v, connector, app.GetName(), k)
 	if isOutcomeUnknown(ctx, err) {
 		return err
 	}
@@ -178,10 +173,7 @@ func (s *Service) sendUpdate(ctx context.Context, v *state.View, e *state.Pendin
 		next.State = state.KeyCreated
 		next.Step = ""
 		next.Error = ""
-		secrets.copyFromUpdate(connector, k, &client)
-		if err := s.sealSecrets(v, next, secrets); err != nil {
-			return err
-		}
+		takeAnswer(next, client)
 	}
 	if _, err = s.storeKey(ctx, next, k.GetGeneration(), false); err != nil {
 		return s.requeueUpdate(ctx, k, err)

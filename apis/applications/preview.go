@@ -29,7 +29,7 @@ func (s *Service) check(
 		errs = append(errs, validation.Errorf("key_type", "%s or %s", Production, Sandbox))
 	}
 	for _, g := range in.GrantTypes {
-		if allowed := m.GetGrantTypes(); len(allowed) > 0 && !slices.Contains(allowed, g) {
+		if allowed := m.GetGrantTypes(); len(allowed) > 0 && !slices.Contains(allowed, g) && !slices.Contains(in.existing, g) {
 			errs = append(errs, validation.Errorf("grant_types", "%.64q is not offered by the key manager %q; it has %s", g, m.GetName(), strings.Join(allowed, ", ")))
 			break // one error is enough
 		}

@@ -90,7 +90,7 @@ func (s *Service) ReconcileKeys(
 	for _, c := range strays {
 		d := Difference{Only: OnlyThere, ConsumerKey: c.ID, ClientName: c.Name}
 		if repair {
-			d.recordRepair(connector.Delete(ctx, c))
+			d.recordRepair(deleteClient(ctx, connector, managerID(m), c))
 		}
 		found = append(found, d)
 	}
@@ -98,7 +98,7 @@ func (s *Service) ReconcileKeys(
 }
 
 func (d *Difference) recordRepair(err error) {
-	d.Repaired = err == nil || errors.Is(err, keymanagers.ErrNoClient)
+	d.Repaired = err == nil
 	if !d.Repaired {
 		d.Detail = truncateError(err.Error())
 	}
@@ -125,16 +125,16 @@ func (s *Service) keysAt(v *state.View, tenant string, manager uint64) (map[stri
 // clientExists asks the key manager whether the OAuth client of k exists. It reads the client directly,
 // because the key manager's client list may be out of date.
 func (s *Service) clientExists(ctx context.Context, v *state.View, connector keymanagers.Connector, k *state.ApplicationKey) (bool, error) {
-	secrets, err := s.open(v, k)
-	if err != nil {
-		return false, err
-	}
-	found, err := connector.Read(ctx, clientOf("", k, secrets))
-	s.storeManagement(ctx, v, k, secrets, found.Management)
-	if errors.Is(err, keymanagers.ErrNoClient) {
-		return false, nil
-	}
-	return err == nil, err
+	isLost := false
+	_, _, err := s.callClient(ctx, v, connector, "", k, func(ctx context.Context, c keymanagers.Client) (keymanagers.Client, error) {
+		found, err := connector.Read(ctx, c)
+		if k.GetKeyManagerId() == 0 {
+			c.Secret = "" // its answer needs no evidence
+		}
+		isLost, err = keymanagers.IsLost(ctx, connector, c, err)
+		return found, err
+	})
+	return !isLost, err
 }
 
 // listClients returns the IDs of all OAuth clients at a key manager. complete is false if the connector

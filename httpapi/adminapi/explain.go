@@ -48,6 +48,18 @@ type explainQuery struct {
 	rules   *match.Table
 	api     *match.API     // nil: no API is named
 	manager *match.Manager // the key manager that issued the token; nil if unknown
+
+	draft  *state.KeyManager // if set, it stands in for the stored key manager of its name
+	claims *verify.Claims    // of a token that is valid, whatever its audience
+}
+
+// record returns the tenant's key manager with this name.
+func (q *explainQuery) record(v *state.View, name string) *state.KeyManager {
+	if q.draft.GetName() == name {
+		return q.draft
+	}
+	m, _ := v.KeyManager(q.tenant, name)
+	return m
 }
 
 // apiRequest returns the parts of the query that select a resource of the API.
@@ -136,7 +148,7 @@ func (a *api) rulesFor(r *request, q *explainQuery) error {
 	c.Managers = append(c.Managers, resident)
 	for _, m := range r.view.KeyManagers(r.tenant) {
 		if m.GetName() != match.Resident {
-			form := keymanagers.PublishedManager(m, nil, a.KeyManagers.ClaimsOf)
+			form := keymanagers.PublishedManager(q.record(r.view, m.GetName()), nil, a.KeyManagers.ClaimsOf)
 			rules := form.BuildRules().Match
 			rules.Disabled = rules.Disabled || t.GetDisabled()
 			c.Managers = append(c.Managers, rules)
@@ -179,7 +191,7 @@ func (a *api) explainToken(r *request, q *explainQuery) (explanation, error) {
 		q.manager = q.rules.ByClaims(r.tenant, t.Claims.Raw)
 	}
 	if q.manager != nil && !q.manager.Own {
-		if row, _ := r.view.KeyManager(r.tenant, q.manager.Name); row.GetIntrospect() {
+		if q.record(r.view, q.manager.Name).GetIntrospect() {
 			return a.explainByIntrospection(r, q), nil
 		}
 	}
@@ -313,7 +325,7 @@ func (a *api) explainJWT(r *request, q *explainQuery, t *verify.Token) (explanat
 // checkClaims explains whether a gateway would accept a verified token with claims c. It checks that the
 // token is not revoked and has the audience and scopes that the API requires.
 func (q *explainQuery) checkClaims(r *request, c *verify.Claims) explanation {
-	c.KeyManager = q.manager.Name
+	c.KeyManager, q.claims = q.manager.Name, c
 	if detail, seq := findRevocation(r.view, r.tenant, q.manager, c); detail != "" {
 		e := q.explainRefusal(gateway.Revoked).withDetail("%s", detail)
 		e.Seq = seq
@@ -328,7 +340,7 @@ func (a *api) explainByIntrospection(r *request, q *explainQuery) explanation {
 	if verdict := q.rules.CheckAccess(q.manager, q.api); verdict != match.Allowed {
 		return q.explainRefusal(gateway.Reason(verdict))
 	}
-	row, _ := r.view.KeyManager(r.tenant, q.manager.Name)
+	row := q.record(r.view, q.manager.Name)
 	claims, active, err := a.KeyManagers.IntrospectToken(r.ctx, r.view, row, q.Token)
 	switch {
 	case err != nil: // safe to show: it has only the operation and the server's message
@@ -345,7 +357,7 @@ func (a *api) explainByIntrospection(r *request, q *explainQuery) explanation {
 // verifyJWT validates a JWT as a gateway would, and returns the reason if the token is rejected. An error
 // with an empty reason means that this node could not run the check.
 func (a *api) verifyJWT(r *request, q *explainQuery, t *verify.Token) (gateway.Reason, error) {
-	form, err := a.publishedManager(r, q.manager)
+	form, err := a.publishedManager(r, q)
 	if err != nil {
 		return "", err
 	}
@@ -353,12 +365,13 @@ func (a *api) verifyJWT(r *request, q *explainQuery, t *verify.Token) (gateway.R
 }
 
 // publishedManager returns the description of a key manager that gateways receive, including its public keys.
-func (a *api) publishedManager(r *request, m *match.Manager) (*wire.Manager, error) {
+func (a *api) publishedManager(r *request, q *explainQuery) (*wire.Manager, error) {
+	m := q.manager
 	if m.Own {
 		set, err := a.Signing.JWKS(r.view, r.tenant)
 		return &wire.Manager{Tenant: m.Tenant, Name: m.Name, Issuers: m.Issuers, JWKS: set}, err
 	}
-	row, _ := r.view.KeyManager(r.tenant, m.Name)
+	row := q.record(r.view, m.Name)
 	previous, _ := r.view.KeyManagerKeys(m.Tenant, m.Name)
 	return new(keymanagers.PublishedManager(row, previous, a.KeyManagers.ClaimsOf)), nil
 }

@@ -136,17 +136,3 @@ func (r *request) requireConfirmation(field, consequence string) error {
 	}
 	return conflictError("locks_you_out", field, "%s; repeat the request with ?%s=true to confirm", consequence, confirmLockout)
 }
-
-// checkKeyManagerServer handles POST …/key-managers/{id}/check, which tests the connection to the key
-// manager.
-func (a *api) checkKeyManagerServer(r *request) error {
-	name, err := r.pathName()
-	if err != nil {
-		return err
-	}
-	m, ok := a.KeyManagers.Get(r.view, r.tenant, name)
-	if !ok {
-		return notFound("there is no such key manager")
-	}
-	return r.writeJSON(fasthttp.StatusOK, a.KeyManagers.Check(r.ctx, r.view, m, a.Now()))
-}

@@ -104,6 +104,9 @@ func (b *keyManagerBody) keyManager(tenant, name string) (*state.KeyManager, err
 	if len(b.MaxTokenLifetime) > 0 && (lifetime < time.Second || m.GetMaxTokenLifetime() > maxSeconds) {
 		return nil, invalidField("max_token_lifetime", "from one second to a hundred years; leave it out for 30 days")
 	}
+	if b.Registration == nil && !keymanagers.MayRegister(b.Type, e.Register) {
+		m.Registration = false
+	}
 	if b.Certificates != nil {
 		m.CertificatesKind, m.Certificates = b.Certificates.Kind, b.Certificates.Value
 	}

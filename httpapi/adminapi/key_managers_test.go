@@ -1,6 +1,7 @@
 package adminapi_test
 
 import (
+	"context"
 	"strings"
 	"testing"
 
@@ -11,7 +12,7 @@ import (
 	"github.com/keyraft/keyraft/keymanagers"
 )
 
-// vendor declares fields of every kind. Its connector is never called.
+// vendor declares fields of every kind.
 var vendor = keymanagers.Vendor{
 	Type: "acme", DisplayName: "Acme Identity",
 	Connection: []keymanagers.Field{
@@ -30,8 +31,18 @@ var vendor = keymanagers.Vendor{
 		if c.Endpoints.Token == "" {
 			return nil, validation.Errorf("endpoints.token", "it is needed to get tokens")
 		}
-		return nil, nil
+		return refusingConnector{}, nil
 	},
+}
+
+// refusingConnector can introspect, and creates no clients.
+type refusingConnector struct {
+	keymanagers.Connector
+	keymanagers.Introspector
+}
+
+func (refusingConnector) Create(context.Context, keymanagers.Client) (keymanagers.Client, error) {
+	return keymanagers.Client{}, keymanagers.ErrRefused
 }
 
 const acme = `{"name":"acme","type":"acme","issuer":"https://idp.acme.example","endpoints":{"token":"https://idp.acme.example/token","jwks":"https://idp.acme.example/jwks"},

@@ -43,6 +43,8 @@ type Deps struct {
 	Cursors      access.Cursors
 	APIKeys      *applications.APIKeys
 	Traffic      *traffic.Tracker
+	// Judge tells whether a gateway would take a test token. By default, the response does not say.
+	Judge keymanagers.Judge
 	// Receipt waits until the tenant's gateways have confirmed an event, as in the admin API.
 	Receipt func(ctx context.Context, r wire.Revocation, timeout time.Duration, progress func([]wire.Confirmation)) ([]wire.Confirmation, bool)
 	// WriteTimeout limits requests that call no key manager. The default is 5 s.

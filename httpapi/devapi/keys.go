@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/keymanagers"
 )
 
 func (a *api) keyEndpoints() []endpoint {
@@ -64,15 +65,18 @@ type keyLine struct {
 	ConsumerKey     string         `json:"consumer_key,omitempty"`
 	ConsumerSecret  string         `json:"consumer_secret,omitempty"`
 	SecretExpiresAt int64          `json:"consumer_secret_expires_at,omitempty"` // Unix seconds; omitted if the secret never expires
+	SecretWaiting   bool           `json:"new_secret_waiting,omitempty"`         // the key manager has made a secret that nobody has seen
 	GrantTypes      []string       `json:"grant_types"`
 	RedirectURIs    []string       `json:"redirect_uris"`
 	Scopes          []string       `json:"scopes"`
 	Properties      map[string]any `json:"additional_properties"`
 	CreatedAt       int64          `json:"created_at"`
 	UpdatedAt       int64          `json:"updated_at"`
+	Warnings        []string       `json:"warnings,omitempty"`
 }
 
-func (r *request) lineOf(k *state.ApplicationKey) keyLine {
+func (a *api) lineOf(r *request, key *applications.Key) keyLine {
+	k, notices := key.ApplicationKey, a.Applications.NoticesOf(r.view, key)
 	expiry := k.GetSecretExpiresAt()
 	// An administrator can change the secret at the client itself.
 	client, _ := r.view.Client(k.GetTenant(), k.GetConsumerKey())
@@ -85,14 +89,15 @@ func (r *request) lineOf(k *state.ApplicationKey) keyLine {
 		GrantTypes: access.NonNil(k.GetGrantTypes()), RedirectURIs: access.NonNil(k.GetRedirectUris()),
 		Scopes: access.NonNil(k.GetScopes()), Properties: access.PropertiesOf(k), ConsumerKey: access.ConsumerKeyOf(k),
 		CreatedAt: k.GetCreatedAt() / 1000, UpdatedAt: k.GetUpdatedAt() / 1000,
+		SecretWaiting: notices.SecretWaiting, Warnings: notices.Warnings,
 	}
 }
 
 // writeKey responds with an application key (an OAuth client), including its secret if this request created
 // one. It uses status 202 instead if the authorization server has not finished creating or changing the
 // client.
-func (r *request) writeKey(status int, k *applications.Key) error {
-	l := r.lineOf(k.ApplicationKey)
+func (a *api) writeKey(r *request, status int, k *applications.Key) error {
+	l := a.lineOf(r, k)
 	l.ConsumerSecret = k.Secret.Reveal()
 	if l.ConsumerSecret != "" { // the request's view still has the secret before it
 		l.SecretExpiresAt = k.GetSecretExpiresAt()
@@ -111,7 +116,7 @@ func (a *api) listKeys(r *request) error {
 	}
 	p := access.Page[keyLine]{Items: []keyLine{}}
 	for _, k := range found {
-		p.Items = append(p.Items, r.lineOf(k))
+		p.Items = append(p.Items, a.lineOf(r, &applications.Key{ApplicationKey: k}))
 	}
 	return r.writeJSON(fasthttp.StatusOK, p)
 }
@@ -134,7 +139,7 @@ func (a *api) generateKey(r *request) error {
 		return err
 	}
 	r.Response.Header.Set(fasthttp.HeaderLocation, r.tenantURLPath(Path+"/"+r.applicationID()+"/keys/"+key.GetId()))
-	return r.writeKey(fasthttp.StatusCreated, key)
+	return a.writeKey(r, fasthttp.StatusCreated, key)
 }
 
 // previewKey validates a request to create an application key (an OAuth client for an application). It
@@ -169,7 +174,7 @@ func (a *api) mapKeys(r *request) error {
 		return err
 	}
 	r.Response.Header.Set(fasthttp.HeaderLocation, r.tenantURLPath(Path+"/"+r.applicationID()+"/keys/"+mapped.GetId()))
-	return r.writeKey(fasthttp.StatusCreated, mapped)
+	return a.writeKey(r, fasthttp.StatusCreated, mapped)
 }
 
 func (r *request) keyID() string { return httpapi.PathParam(r.RequestCtx, "key") }
@@ -179,7 +184,7 @@ func (a *api) getKey(r *request) error {
 	if err != nil {
 		return err
 	}
-	return r.writeJSON(fasthttp.StatusOK, r.lineOf(k))
+	return r.writeJSON(fasthttp.StatusOK, a.lineOf(r, &applications.Key{ApplicationKey: k}))
 }
 
 func (a *api) putKey(r *request) error {
@@ -187,7 +192,7 @@ func (a *api) putKey(r *request) error {
 	if err != nil {
 		return err
 	}
-	if err := access.DropReadOnly(r.RequestCtx, r.lineOf(current), keyBody{}); err != nil {
+	if err := access.DropReadOnly(r.RequestCtx, a.lineOf(r, &applications.Key{ApplicationKey: current}), keyBody{}); err != nil {
 		return err
 	}
 	in, err := r.decodeKeyInput()
@@ -203,7 +208,7 @@ func (a *api) putKey(r *request) error {
 	if err != nil {
 		return err
 	}
-	return r.writeKey(fasthttp.StatusOK, changed)
+	return a.writeKey(r, fasthttp.StatusOK, changed)
 }
 
 // writeRemoved responds to the deletion of an application's OAuth client. It sends 204, or 202 with the pending
@@ -214,10 +219,15 @@ func (a *api) writeRemoved(r *request, pending *state.PendingChange) error {
 		return nil
 	}
 	manager := a.Applications.ManagerName(r.view, pending)
+	detail := fmt.Sprintf("the key is deleted and its tokens are rejected; its client may still exist at the key manager %q, so Keyraft keeps trying to delete it", manager)
+	warnings := []string{detail}
+	if pending.GetError() != "" {
+		warnings = append(warnings, pending.GetError())
+	}
 	return r.writeJSON(fasthttp.StatusAccepted, map[string]any{
 		"id": pending.GetKeyId(), "state": "pending", "step": pending.GetAction(), "key_manager": manager,
 		"client_name": pending.GetKey().GetClientName(), "consumer_key": pending.GetKey().GetConsumerKey(), "error": pending.GetError(),
-		"detail": fmt.Sprintf("the key is deleted and its tokens are rejected; its client will be deleted at the key manager %q when it is reachable again", manager),
+		"detail": detail, "warnings": warnings,
 	})
 }
 
@@ -242,7 +252,7 @@ func (a *api) regenerateSecret(r *request) error {
 	if err != nil {
 		return err
 	}
-	return r.writeKey(fasthttp.StatusOK, key)
+	return a.writeKey(r, fasthttp.StatusOK, key)
 }
 
 func (a *api) issueToken(r *request) error {
@@ -258,12 +268,29 @@ func (a *api) issueToken(r *request) error {
 	if err != nil {
 		return err
 	}
+	verdict := a.judgeToken(r, token)
 	return r.writeJSON(fasthttp.StatusOK, struct {
-		AccessToken string `json:"access_token"`
-		Type        string `json:"token_type"`
-		ExpiresIn   int64  `json:"expires_in,omitempty"`
-		Scope       string `json:"scope,omitempty"`
-	}{token.AccessToken.Reveal(), token.Type, int64(token.ExpiresIn.Seconds()), token.Scope})
+		AccessToken string               `json:"access_token"`
+		Type        string               `json:"token_type"`
+		ExpiresIn   int64                `json:"expires_in,omitempty"`
+		Scope       string               `json:"scope,omitempty"`
+		Gateway     *keymanagers.Verdict `json:"gateway,omitempty"`
+	}{token.AccessToken.Reveal(), token.Type, int64(token.ExpiresIn.Seconds()), token.Scope, verdict})
+}
+
+// judgeToken returns whether a gateway would take a test token of another key manager. It returns nil for Keyraft's
+// own tokens, and if this node cannot tell.
+func (a *api) judgeToken(r *request, token keymanagers.Token) *keymanagers.Verdict {
+	k, err := a.Applications.Key(r.view, r.developer, r.applicationID(), r.keyID())
+	if err != nil || k.GetKeyManagerId() == 0 || a.Judge == nil {
+		return nil
+	}
+	m, _ := a.Registry.Get(r.view, k.GetTenant(), k.GetKeyManager())
+	verdict, err := a.Judge(r.ctx, r.view, k.GetTenant(), m, token.AccessToken.Reveal())
+	if err != nil {
+		return nil
+	}
+	return &verdict
 }
 
 type secretLine struct {
@@ -301,7 +328,7 @@ func (a *api) addSecret(r *request) error {
 	if err != nil {
 		return err
 	}
-	return r.writeKey(fasthttp.StatusCreated, key)
+	return a.writeKey(r, fasthttp.StatusCreated, key)
 }
 
 func (a *api) dropSecret(r *request) error {

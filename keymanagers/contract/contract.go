@@ -118,7 +118,7 @@ func (x *suite) createClient(t *testing.T, c keymanagers.Connector) keymanagers.
 	}
 	got.Settings = mergeSettings(want.Settings, got.Settings)
 	t.Cleanup(func() {
-		if err := c.Delete(cleanupContext(t), got); err != nil {
+		if err := c.Delete(cleanupContext(t), got); err != nil && !errors.Is(err, keymanagers.ErrNoClient) {
 			t.Errorf("delete after the test: %v", err)
 		}
 	})
@@ -181,7 +181,7 @@ func (x *suite) testLifecycle(t *testing.T) {
 		t.Error("an update changed what connectors don't manage")
 	}
 	for _, time := range []string{"once", "twice"} {
-		if err := c.Delete(t.Context(), client); err != nil {
+		if err := keymanagers.DeleteClient(t.Context(), c, client); err != nil {
 			t.Fatalf("deleted %s: %v", time, err)
 		}
 	}

@@ -2176,14 +2176,23 @@ type FieldRemark struct {
 	Field string `json:"field"`
 }
 
+// FieldValues Values for the fields declared in the key manager's `application`. Each value is a string, number or boolean, or a list of these
+type FieldValues map[string]any
+
 // Finding defines model for Finding.
 type Finding struct {
 	Detail string `json:"detail"`
 
 	// Fix How to fix the problem
-	Fix  string `json:"fix,omitzero"`
-	OK   bool   `json:"ok"`
-	Step string `json:"step"`
+	Fix string `json:"fix,omitzero"`
+	OK  bool   `json:"ok"`
+
+	// Settings A merge patch of the key manager with which the step has succeeded
+	Settings map[string]any `json:"settings,omitzero"`
+	Step     string         `json:"step"`
+
+	// Works For a step in a key's life, what was seen. What the server merely does not offer is `no`, but `ok`
+	Works string `json:"works,omitzero"`
 }
 
 // Found The objects that were active for the target when it was revoked. Omitted for a token, signing key, delegation
@@ -2714,6 +2723,25 @@ type KeyManager struct {
 
 	// WellKnownURL URL of the discovery document
 	WellKnownURL string `json:"well_known_url,omitzero"`
+}
+
+// KeyManagerCheck defines model for KeyManagerCheck.
+type KeyManagerCheck struct {
+	// AdditionalProperties Values for the fields declared in the key manager's `application`. Each value is a string, number or boolean, or a list of these
+	AdditionalProperties FieldValues `json:"additional_properties,omitzero"`
+
+	// Audience The audience setting of your gateways
+	Audience []string `json:"audience,omitzero"`
+
+	// ClientID A client to use instead of a new one. It is neither changed nor deleted
+	ClientID     string `json:"client_id,omitzero"`
+	ClientSecret string `json:"client_secret,omitzero"`
+
+	// Scopes The scopes to ask for. Defaults to one that the server seems to have
+	Scopes []string `json:"scopes,omitzero"`
+
+	// Token An access token to send the gateway's way instead of the client's. It is not revoked
+	Token string `json:"token,omitzero"`
 }
 
 // KeyManagerDiscovery defines model for KeyManagerDiscovery.
@@ -6544,10 +6572,10 @@ func ReplaceKeyManager(id string, params *ReplaceKeyManagerParams, body KeyManag
 	return Call[KeyManager]{req}
 }
 
-// CheckKeyManager is POST /admin/v1/key-managers/{id}/check: Test a key manager and report problems.
-func CheckKeyManager(id string) Call[[]Finding] {
+// CheckKeyManager is POST /admin/v1/key-managers/{id}/check: Live one key's life at a key manager, and propose the settings that it needs.
+func CheckKeyManager(id string, body KeyManagerCheck) Call[[]Finding] {
 	segment0 := EscapeName(id)
-	req := Request{Method: "POST", Path: "/admin/v1/key-managers/" + segment0 + "/check"}
+	req := Request{Method: "POST", Path: "/admin/v1/key-managers/" + segment0 + "/check", Body: body}
 	return Call[[]Finding]{req}
 }
 

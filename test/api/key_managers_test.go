@@ -34,7 +34,7 @@ func TestProductIsDetectedFromItsURL(t *testing.T) {
 	found["name"] = "corp"
 	root.expectJSON(201, "POST", "/admin/v1/key-managers", found)
 	got := root.runCLI("key-manager", "check", "corp")
-	for _, part := range []string{advice, "create a key for an application to test it"} {
+	for _, part := range []string{advice, "untested"} {
 		assert.Contains(t, got.out, part, "the check doesn't say %q", part)
 	}
 }

@@ -31,6 +31,10 @@ func TestKeycloak(t *testing.T) {
 	t.Run("the connector holds its contract", func(t *testing.T) { contract.Run(t, server.subject(t)) })
 	t.Run("so does the generic one, by the standards alone", func(t *testing.T) { contract.Run(t, server.genericSubject(t)) })
 	t.Run("from its URL to the last client", func(t *testing.T) { newScenario(t).testLifecycle(server.thirdParty()) })
+	t.Run("the check tells the truth", func(t *testing.T) {
+		p := server.thirdParty()
+		newScenario(t).prove(candidate{name: "Keycloak 26.7.3", kind: p.kind, issuer: p.issuer, connection: p.connection, web: server.prepareProof(t)})
+	})
 	t.Run("its users sign in here, and ours there", func(t *testing.T) {
 		requirePrograms(t, "node", chromium())
 		requireNodeModules(t, "browser")
@@ -181,4 +185,19 @@ func (r *keycloakRealm) changeExternally(t *testing.T, id string) (still func() 
 	c.BaseURL = "https://app.example/home"
 	r.call(t, http.MethodPut, "/clients/"+c.ID, c, nil)
 	return func() bool { return read().BaseURL == "https://app.example/home" }
+}
+
+// prepareProof makes the scopes of a candidate, and returns a client that only signs users in.
+func (r *keycloakRealm) prepareProof(t *testing.T) appKey {
+	t.Helper()
+	var all []struct{ Name string }
+	r.call(t, http.MethodGet, "/client-scopes", nil, &all)
+	for _, name := range []string{"read", "write"} {
+		if !slices.Contains(all, struct{ Name string }{name}) {
+			r.call(t, http.MethodPost, "/client-scopes", map[string]any{"name": name, "protocol": "openid-connect"}, nil)
+		}
+	}
+	web := appKey{Client: "only-for-users", Secret: seal.NewSecret().Reveal()}
+	r.call(t, http.MethodPost, "/clients", map[string]any{"clientId": web.Client, "secret": web.Secret, "publicClient": false}, nil)
+	return web
 }

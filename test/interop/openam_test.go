@@ -32,6 +32,10 @@ func TestOpenAM(t *testing.T) {
 	am.setUp(t)
 	t.Run("the connector holds its contract", func(t *testing.T) { contract.Run(t, am.subject()) })
 	t.Run("from its URL to the last client", func(t *testing.T) { newScenario(t).testLifecycle(am.thirdParty()) })
+	t.Run("the check tells the truth", func(t *testing.T) {
+		p := am.thirdParty()
+		newScenario(t).prove(candidate{name: "OpenAM 16.0.5", kind: p.kind, issuer: p.issuer, connection: p.connection})
+	})
 }
 
 type openAM struct {

@@ -56,7 +56,6 @@ var (
 	_ keymanagers.SecretRotator = (*Connector)(nil)
 	_ keymanagers.SecretKeeper  = (*Connector)(nil)
 	_ keymanagers.TokenIssuer   = (*Connector)(nil)
-	_ keymanagers.Verifier      = (*Connector)(nil)
 	_ keymanagers.Lister        = (*Connector)(nil)
 )
 
@@ -302,7 +301,7 @@ func (c *Connector) Token(ctx context.Context, client keymanagers.Client, scopes
 	if err != nil {
 		return keymanagers.Token{}, err
 	}
-	if client.Mapped && client.Secret != "" { // a mapped key works only while its secret is valid
+	if client.Mapped { // a mapped key works only while its secret is valid
 		if ok, err := c.cfg.Clients.VerifySecret(current.view, current.Client, client.Secret.Reveal()); err != nil || !ok {
 			return keymanagers.Token{}, cmp.Or(err, fmt.Errorf("%w: the client has another secret by now; delete the key and map the client again with it", keymanagers.ErrRefused))
 		}
@@ -310,15 +309,24 @@ func (c *Connector) Token(ctx context.Context, client keymanagers.Client, scopes
 	return c.cfg.Token(ctx, current.view, current.Client, client.Tester, strings.Join(scopes, " "))
 }
 
-// Verify checks that client.Secret is a valid secret of the registered client. It returns ErrRefused if the
-// client belongs to another tenant and is only shared with this one.
+// FindClient returns a client that the application may adopt. It returns ErrRefused if the client belongs to another
+// application, or to another tenant that shares it with this one.
+func (c *Connector) FindClient(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
+	current, err := c.findClient(ctx, client)
+	if err != nil {
+		return keymanagers.Client{}, err
+	}
+	if current.GetSharedBy() != "" {
+		return keymanagers.Client{}, fmt.Errorf("%w: the client belongs to another tenant, which shares it", keymanagers.ErrRefused)
+	}
+	return toClient(clients.FromClient(current.Client)), nil
+}
+
+// Verify checks that client.Secret is a valid secret of the registered client.
 func (c *Connector) Verify(ctx context.Context, client keymanagers.Client) error {
 	current, err := c.findClient(ctx, client)
 	if err != nil {
 		return err
-	}
-	if current.GetSharedBy() != "" {
-		return fmt.Errorf("%w: the client belongs to another tenant, which shares it", keymanagers.ErrRefused)
 	}
 	ok, err := c.cfg.Clients.VerifySecret(current.view, current.Client, client.Secret.Reveal())
 	if err == nil && !ok {

@@ -49,6 +49,7 @@ func Vendor() keymanagers.Vendor {
 			Client: []string{"azp", "appid"}, Subject: []string{"oid"}, Scope: []string{"roles"}, NeedsClient: true,
 		},
 		Recognises: regexp.MustCompile(`^https://(login\.microsoftonline\.(com|us)|login\.partner\.microsoftonline\.cn|sts\.windows\.net)/`).MatchString,
+		Lag:        20 * time.Second,
 		Prototype:  (*Connector)(nil),
 		New:        New,
 	}

@@ -75,6 +75,9 @@ func (m Metadata) ToClient(fields []keymanagers.Field) keymanagers.Client {
 		GrantTypes: m.List("grant_types"), RedirectURIs: m.List("redirect_uris"), Scopes: strings.Fields(m.GetString("scope")),
 		Settings: keymanagers.Settings{},
 	}
+	if len(c.Scopes) == 0 {
+		c.Scopes = nil
+	}
 	for _, f := range fields {
 		if values := m.List(f.Name); len(values) > 0 {
 			c.Settings[f.Name] = values

@@ -4,8 +4,10 @@
 package oidc
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
@@ -13,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 )
 
@@ -26,16 +29,60 @@ func Vendor() keymanagers.Vendor {
 			{Name: "client_secret", Label: "Client secret", Kind: "text", Secret: true},
 			{Name: "initial_access_token", Label: "Initial access token", Kind: "text", Secret: true, Help: "Allows registering clients (RFC 7591); leave it empty where the server asks for none"},
 			{Name: "registration_scope", Label: "Scope for registration", Kind: "text", Help: "The scope needed to register clients, if the server requires one"},
+			{Name: "open_registration", Label: "Open registration", Kind: "flag", Help: "Registers clients without credentials, for a server that refuses them there"},
+			{Name: "introspection_scope", Label: "Scope for introspection", Kind: "text", Help: "Keyraft's client gets a token with this scope and introspects with it, for a server that shows a client only its own tokens"},
+			{Name: "introspection_token", Label: "Token for introspection", Kind: "text", Secret: true, Help: "A bearer token to introspect with, in place of Keyraft's client"},
+			{Name: "token_endpoint_auth_method", Label: "Client authentication", Kind: "select", Values: []string{"client_secret_basic", "client_secret_post"}, Help: "Where Keyraft's client sends its secret; by default in the header"},
 		},
 		Application: ApplicationFields(),
 		IsPrivilegedScope: func(connection keymanagers.Settings, scope string) bool {
-			return slices.Contains(strings.Fields(connection.Get("registration_scope")), scope)
+			return slices.Contains(strings.Fields(connection.Get("registration_scope")+" "+connection.Get("introspection_scope")), scope)
 		},
+		Remedies:  remedies,
 		Prototype: (*Connector)(nil),
 		New: func(c keymanagers.Config) (keymanagers.Connector, error) {
+			if err := checkSettings(c.Settings); err != nil {
+				return nil, err
+			}
 			return New(c, strings.Fields(c.Settings.Get("registration_scope")), ApplicationFields()), nil
 		},
 	}
+}
+
+// checkSettings refuses the connection settings that would have no effect.
+func checkSettings(s keymanagers.Settings) error {
+	for _, name := range []string{"client_secret", "registration_scope", "introspection_scope"} {
+		if s.Get(name) != "" && s.Get("client_id") == "" {
+			return validation.Errorf("connection.client_id", "%s is for Keyraft's own client at the server, so give its ID too", name)
+		}
+	}
+	switch {
+	case s.Get("open_registration") == "true" && s.Get("initial_access_token")+s.Get("registration_scope") != "":
+		return validation.Errorf("connection.open_registration", "it sends no credentials; remove initial_access_token and registration_scope, or turn it off")
+	case s.Get("introspection_token") != "" && s.Get("introspection_scope") != "":
+		return validation.Errorf("connection.introspection_token", "give either this token or introspection_scope")
+	}
+	return nil
+}
+
+// remedies implements keymanagers.Vendor.Remedies. A scope is tried only if its name says what it is for.
+func remedies(step string, scopes []string) (all []keymanagers.Settings) {
+	tryScopes := func(field, word string) {
+		if i := slices.IndexFunc(scopes, func(scope string) bool { return strings.Contains(scope, word) }); i >= 0 {
+			all = append(all, keymanagers.Settings{field: {scopes[i]}})
+		}
+	}
+	switch step {
+	case keymanagers.StepCredentials:
+		all = append(all, keymanagers.Settings{"token_endpoint_auth_method": {"client_secret_post"}})
+	case keymanagers.StepRegistration:
+		tryScopes("registration_scope", "regist")
+		all = append(all, keymanagers.Settings{"open_registration": {"true"}})
+		all = append(all, keymanagers.Settings{"registration_scope": {"client.create"}}) // Spring Authorization Server
+	case keymanagers.StepIntrospection:
+		tryScopes("introspection_scope", "introspect")
+	}
+	return all
 }
 
 // ApplicationFields returns the client settings that a developer may set at any standard server.
@@ -55,8 +102,9 @@ func ApplicationFields() []keymanagers.Field {
 // of an existing client, it updates that client. Connector is safe for concurrent use.
 type Connector struct {
 	Standard
-	register keymanagers.Auth // nil: registration is open
-	fields   []keymanagers.Field
+	register   keymanagers.Auth // nil: registration is open
+	introspect keymanagers.Auth // nil: with Login
+	fields     []keymanagers.Field
 }
 
 var _ keymanagers.Prober = (*Connector)(nil) // in addition to the interfaces of Standard
@@ -69,7 +117,14 @@ func New(cfg keymanagers.Config, scopes []string, fields []keymanagers.Field) *C
 		Server: Server{HTTP: cfg.HTTP, Endpoints: cfg.Endpoints},
 		Login:  Login{ID: cfg.Settings.Get("client_id"), Secret: seal.Secret(cfg.Settings.Get("client_secret"))},
 	}}
+	c.Login.Method = cfg.Settings.Get("token_endpoint_auth_method")
+	if token := cfg.Settings.Get("introspection_token"); token != "" {
+		c.introspect = keymanagers.BearerAuth(token)
+	} else if scope := cfg.Settings.Get("introspection_scope"); scope != "" {
+		c.introspect = c.Server.TokenAuth(c.Login, strings.Fields(scope), nil)
+	}
 	switch token := cfg.Settings.Get("initial_access_token"); {
+	case cfg.Settings.Get("open_registration") == "true":
 	case token != "":
 		c.register = keymanagers.BearerAuth(token)
 	case c.Login.ID != "":
@@ -97,8 +152,47 @@ func (c *Connector) Create(ctx context.Context, want keymanagers.Client) (keyman
 	}
 	ask := Metadata{}
 	ask.Describe(want, c.fields)
-	call := keymanagers.Call{Method: http.MethodPost, URL: c.Server.Endpoints.Register, Auth: c.register, JSON: ask}
-	return c.call(ctx, call, keymanagers.Client{})
+	call := keymanagers.Call{Method: http.MethodPost, URL: c.Server.Endpoints.Register, Auth: c.register}
+	client, err := c.write(ctx, call, ask, keymanagers.Client{})
+	client.Unmanaged = err == nil && client.Management[clientURIField] == ""
+	return client, err
+}
+
+// write sends a client's metadata. Servers disagree about a client without redirect URIs: some need empty lists,
+// because a missing response_types means "code" (RFC 7591 §2), some refuse them, and some always want a URI. So after
+// a refusal it tries the next form.
+func (c *Connector) write(ctx context.Context, call keymanagers.Call, ask Metadata, client keymanagers.Client) (keymanagers.Client, error) {
+	short := maps.Clone(ask)
+	maps.DeleteFunc(short, func(_ string, value any) bool {
+		list, ok := value.([]string)
+		return ok && len(list) == 0
+	})
+	forms := []Metadata{ask}
+	if len(short) < len(ask) {
+		forms = append(forms, short)
+	}
+	if short["redirect_uris"] == nil {
+		withURI := maps.Clone(short)
+		withURI["redirect_uris"] = []string{keymanagers.UnusedRedirectURI}
+		forms = append(forms, withURI)
+	}
+	var refusal *keymanagers.Error
+	for _, call.JSON = range forms {
+		answer, err := c.call(ctx, call, client)
+		next, ok := errors.AsType[*keymanagers.Error](err)
+		switch {
+		case !ok || !errors.Is(err, keymanagers.ErrRefused):
+			if refusal != nil && errors.Is(err, keymanagers.ErrCredentials) { // the first attempt has used up the token
+				return answer, refusal
+			}
+			return answer, err
+		case refusal == nil:
+			refusal = next
+		case !strings.Contains(refusal.Detail, next.Detail):
+			refusal.Detail += "; in another form: " + next.Detail
+		}
+	}
+	return keymanagers.Client{}, refusal
 }
 
 // Read returns the client from the server (RFC 7592 §2.1). Some servers rotate the registration access token
@@ -108,7 +202,12 @@ func (c *Connector) Read(ctx context.Context, client keymanagers.Client) (keyman
 	if err != nil {
 		return keymanagers.Client{}, err
 	}
-	return c.call(ctx, call, client)
+	found, err := c.call(ctx, call, client)
+	isGuess := client.Management[clientURIField] == ""
+	if isGuess && (errors.Is(err, keymanagers.ErrRefused) || errors.Is(err, keymanagers.ErrBadResponse)) {
+		err = fmt.Errorf("%w: %w", keymanagers.ErrUnmanaged, err) // the address may belong to something else
+	}
+	return found, err
 }
 
 // Update changes the client fields that Keyraft manages and resends the rest (RFC 7592 §2.2). Even if the
@@ -123,6 +222,7 @@ func (c *Connector) Update(ctx context.Context, want keymanagers.Client) (keyman
 		return keymanagers.Client{}, err
 	}
 	want.Management = c.mergeManagement(current, want.Management)
+	before := current.ToClient(nil) // the read may have brought a new secret
 	for _, server := range []string{accessTokenField, clientURIField, "client_secret_expires_at", "client_id_issued_at"} {
 		delete(current, server) // the request must not have them
 	}
@@ -130,12 +230,15 @@ func (c *Connector) Update(ctx context.Context, want keymanagers.Client) (keyman
 	if call, err = c.managementCall(http.MethodPut, want); err != nil {
 		return keymanagers.Client{}, err
 	}
-	call.JSON = current
-	client, err := c.call(ctx, call, want)
+	call.Once = true // if it replaces the token, the repetition of a lost write would look like a refusal
+	client, err := c.write(ctx, call, current, want)
 	if err != nil {
-		return keymanagers.Client{ID: want.ID, Management: want.Management}, err
+		client = keymanagers.Client{ID: want.ID, Management: want.Management}
 	}
-	return client, nil
+	if client.Secret == "" {
+		client.Secret, client.ExpiresAt = before.Secret, before.ExpiresAt
+	}
+	return client, err
 }
 
 // Delete removes the client (RFC 7592 §2.3).
@@ -144,10 +247,7 @@ func (c *Connector) Delete(ctx context.Context, client keymanagers.Client) error
 	if err != nil {
 		return err
 	}
-	if err := asNoClient(client, c.Server.HTTP.Do(ctx, call, nil)); !errors.Is(err, keymanagers.ErrNoClient) {
-		return err
-	}
-	return nil
+	return asUnmanaged(c.Server.HTTP.Do(ctx, call, nil))
 }
 
 // managementCall builds an RFC 7592 request for one client. Without a registration access token it uses the
@@ -158,7 +258,7 @@ func (c *Connector) managementCall(method string, client keymanagers.Client) (ke
 	}
 	call := keymanagers.Call{Method: method, URL: client.Management[clientURIField], Auth: c.register}
 	if call.URL == "" {
-		call.URL = c.Server.Endpoints.Register + "/" + url.PathEscape(client.ID)
+		call.URL = strings.TrimSuffix(c.Server.Endpoints.Register, "/") + "/" + url.PathEscape(client.ID)
 	}
 	if token := client.Management[accessTokenField]; token != "" {
 		call.Auth = keymanagers.BearerAuth(token)
@@ -170,7 +270,10 @@ func (c *Connector) managementCall(method string, client keymanagers.Client) (ke
 func (c *Connector) read(ctx context.Context, call keymanagers.Call, client keymanagers.Client) (Metadata, error) {
 	answer := Metadata{}
 	if err := c.Server.HTTP.Do(ctx, call, &answer); err != nil {
-		return nil, asNoClient(client, err)
+		if client.ID != "" {
+			err = asUnmanaged(err)
+		}
+		return nil, err
 	}
 	if id := answer.GetString("client_id"); id == "" || client.ID != "" && id != client.ID {
 		return nil, c.Server.HTTP.BadResponse("it answered with another client than the one that was asked for")
@@ -178,16 +281,17 @@ func (c *Connector) read(ctx context.Context, call keymanagers.Call, client keym
 	return answer, nil
 }
 
-// asNoClient converts err to ErrNoClient if it is a 401 response to the client's registration access token.
-// RFC 7592 §2 reports deleted clients this way. Other errors are returned unchanged.
-func asNoClient(client keymanagers.Client, err error) error {
-	refusal := new(keymanagers.Error)
-	if client.Management[accessTokenField] == "" || !errors.As(err, &refusal) || refusal.Status != http.StatusUnauthorized {
+// asUnmanaged converts a refused call about one client to ErrUnmanaged. A server answers 401 for a deleted client and
+// for an outdated token alike (RFC 7592 §2), and anything for a call that it does not offer.
+func asUnmanaged(err error) error {
+	refusal, ok := errors.AsType[*keymanagers.Error](err)
+	if !ok || !keymanagers.HasStatus(err, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound,
+		http.StatusMethodNotAllowed, http.StatusGone, http.StatusNotImplemented) {
 		return err
 	}
-	missing := *refusal
-	missing.Kind = keymanagers.ErrNoClient
-	return &missing
+	unmanaged := *refusal
+	unmanaged.Kind = keymanagers.ErrUnmanaged
+	return &unmanaged
 }
 
 func (c *Connector) call(ctx context.Context, call keymanagers.Call, client keymanagers.Client) (keymanagers.Client, error) {
@@ -196,6 +300,9 @@ func (c *Connector) call(ctx context.Context, call keymanagers.Call, client keym
 		return keymanagers.Client{}, err
 	}
 	newClient := answer.ToClient(c.fields)
+	if newClient.GrantTypes != nil { // the answer lists all that was registered (RFC 7591 §3.2.1)
+		newClient.RedirectURIs, newClient.Scopes = list(newClient.RedirectURIs), list(newClient.Scopes)
+	}
 	newClient.Management = c.mergeManagement(answer, client.Management)
 	return newClient, nil
 }
@@ -216,10 +323,29 @@ func (c *Connector) mergeManagement(answer Metadata, old map[string]string) map[
 	return out
 }
 
+// IntrospectToken introspects a token with the connection's bearer token, or else with its client.
+func (c *Connector) IntrospectToken(ctx context.Context, token string) (keymanagers.Introspection, error) {
+	if c.introspect != nil {
+		return c.Server.introspectWith(ctx, c.introspect, token)
+	}
+	return c.Standard.IntrospectToken(ctx, token)
+}
+
 // ProbeConnection checks the connection's client credentials, if there are any.
 func (c *Connector) ProbeConnection(ctx context.Context) error {
 	if c.Login.ID == "" {
 		return keymanagers.ErrNotTested // credentials cannot be tested without registering a client
 	}
-	return c.Server.ProbeLogin(ctx, c.Login)
+	refusal := c.Server.ProbeLogin(ctx, c.Login)
+	if refusal == nil || errors.Is(refusal, keymanagers.ErrUnreachable) {
+		return refusal
+	}
+	own := keymanagers.Client{ // some servers refuse the question about an unknown token
+		ID: c.Login.ID, Secret: c.Login.Secret,
+		Settings: keymanagers.Settings{"token_endpoint_auth_method": {cmp.Or(c.Login.Method, "client_secret_basic")}},
+	}
+	if found, _ := keymanagers.TrySecret(ctx, c, own); found == keymanagers.SecretWorks {
+		return nil
+	}
+	return refusal
 }

@@ -29,6 +29,9 @@ type Login struct {
 	Method string // token_endpoint_auth_method; "" is client_secret_basic
 }
 
+// madeUp stands for a token or a code in a call that only tries credentials.
+const madeUp = "keyraft-asks-whether-it-may-ask"
+
 // User is the value of Login.Method for authenticating to the external server with a user name and password
 // instead of client credentials. It uses HTTP Basic (RFC 7617).
 const User = "user"
@@ -85,15 +88,29 @@ func (s *Server) Token(ctx context.Context, l Login, scopes []string, extra url.
 
 // IntrospectToken sends a token to the introspection endpoint (RFC 7662).
 func (s *Server) IntrospectToken(ctx context.Context, l Login, token string) (keymanagers.Introspection, error) {
-	if s.Endpoints.Introspect == "" {
+	if l.ID == "" { // some servers protect the endpoint by their network alone
+		return s.introspectWith(ctx, nil, token)
+	}
+	return s.introspect(ctx, l.call(s.Endpoints.Introspect, tokenForm(token)))
+}
+
+func tokenForm(token string) url.Values {
+	return url.Values{"token": {token}, "token_type_hint": {"access_token"}}
+}
+
+// introspectWith introspects a token with other credentials than a client's, such as a bearer token (RFC 7662 §2.1).
+func (s *Server) introspectWith(ctx context.Context, auth keymanagers.Auth, token string) (keymanagers.Introspection, error) {
+	return s.introspect(ctx, keymanagers.Call{
+		Method: http.MethodPost, URL: s.Endpoints.Introspect, Form: tokenForm(token), Auth: auth, Repeatable: true,
+	})
+}
+
+func (s *Server) introspect(ctx context.Context, call keymanagers.Call) (keymanagers.Introspection, error) {
+	if call.URL == "" {
 		return keymanagers.Introspection{}, missingEndpoint("introspect")
 	}
-	if l.ID == "" {
-		return keymanagers.Introspection{}, validation.Errorf("connection.client_id", "a client of the server is needed to introspect tokens")
-	}
 	var claims map[string]any
-	form := url.Values{"token": {token}, "token_type_hint": {"access_token"}}
-	if err := s.HTTP.Do(ctx, l.call(s.Endpoints.Introspect, form), &claims); err != nil {
+	if err := s.HTTP.Do(ctx, call, &claims); err != nil {
 		return keymanagers.Introspection{}, err
 	}
 	active, ok := claims["active"].(bool)
@@ -111,14 +128,14 @@ func (s *Server) RevokeToken(ctx context.Context, l Login, token string) error {
 	if s.Endpoints.Revoke == "" {
 		return missingEndpoint("revoke")
 	}
-	return s.HTTP.Do(ctx, l.call(s.Endpoints.Revoke, url.Values{"token": {token}, "token_type_hint": {"access_token"}}), nil)
+	return s.HTTP.Do(ctx, l.call(s.Endpoints.Revoke, tokenForm(token)), nil)
 }
 
 // ProbeLogin checks a client's credentials by introspecting a dummy token. Without an introspection endpoint,
 // it requests a token instead.
 func (s *Server) ProbeLogin(ctx context.Context, l Login) error {
 	if s.Endpoints.Introspect != "" {
-		_, err := s.IntrospectToken(ctx, l, "keyraft-asks-whether-it-may-ask")
+		_, err := s.IntrospectToken(ctx, l, madeUp)
 		return err
 	}
 	_, err := s.Token(ctx, l, nil, nil)

@@ -2,7 +2,10 @@ package oidc
 
 import (
 	"context"
+	"maps"
+	"net/url"
 
+	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/keymanagers"
 )
 
@@ -15,7 +18,11 @@ type Standard struct {
 
 // Token obtains a test token for a client.
 func (s *Standard) Token(ctx context.Context, client keymanagers.Client, scopes []string) (keymanagers.Token, error) {
-	return s.Server.Token(ctx, LoginOf(client), scopes, nil)
+	var extra url.Values
+	if client.Resource != "" {
+		extra = url.Values{"resource": {client.Resource}}
+	}
+	return s.Server.Token(ctx, LoginOf(client), scopes, extra)
 }
 
 // IntrospectToken introspects a token with the connection's credentials.
@@ -28,12 +35,45 @@ func (s *Standard) RevokeToken(ctx context.Context, client keymanagers.Client, t
 	return s.Server.RevokeToken(ctx, LoginOf(client), token)
 }
 
+// IntrospectionURL returns where IntrospectToken asks, or "" if that is not known.
+func (s *Standard) IntrospectionURL() string { return s.Server.Endpoints.Introspect }
+
+// Challenges returns calls that any confidential client can make, with a made-up token or code. If the client's way
+// to authenticate is not known, they try both places for the secret.
+func (s *Standard) Challenges(client keymanagers.Client) (all []keymanagers.Challenge) {
+	at := s.Server.Endpoints
+	methods := []string{LoginOf(client).Method}
+	if methods[0] == "" {
+		methods = append(methods, "client_secret_post")
+	}
+	for _, method := range methods {
+		add := func(endpoint string, form url.Values) {
+			if endpoint == "" {
+				return
+			}
+			all = append(all, func(ctx context.Context, secret seal.Secret) error {
+				call := Login{ID: client.ID, Secret: secret, Method: method}.call(endpoint, maps.Clone(form))
+				call.Once = true
+				return s.Server.HTTP.Do(ctx, call, nil)
+			})
+		}
+		if method != methods[0] {
+			add(at.Token, url.Values{"grant_type": {"client_credentials"}})
+		}
+		add(at.Introspect, tokenForm(madeUp))
+		add(at.Token, url.Values{"grant_type": {"refresh_token"}, "refresh_token": {madeUp}})
+		add(at.Token, url.Values{"grant_type": {"authorization_code"}, "code": {madeUp}, "redirect_uri": {keymanagers.UnusedRedirectURI}})
+	}
+	return all
+}
+
 // LoginOf returns the credentials and authentication method of a managed client.
 func LoginOf(c keymanagers.Client) Login {
 	return Login{ID: c.ID, Secret: c.Secret, Method: c.Settings.Get("token_endpoint_auth_method")}
 }
 
 var (
+	_ keymanagers.Challenger   = (*Standard)(nil)
 	_ keymanagers.TokenIssuer  = (*Standard)(nil)
 	_ keymanagers.Introspector = (*Standard)(nil)
 	_ keymanagers.TokenRevoker = (*Standard)(nil)

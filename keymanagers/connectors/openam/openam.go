@@ -254,7 +254,7 @@ func (c *Connector) Delete(ctx context.Context, client keymanagers.Client) error
 // endpoint, where a client can see only its own tokens.
 func (c *Connector) IntrospectToken(ctx context.Context, token string) (keymanagers.Introspection, error) {
 	claims := map[string]any{}
-	call := keymanagers.Call{Method: http.MethodGet, URL: c.provider + "/tokeninfo", Auth: keymanagers.BearerAuth(token)}
+	call := keymanagers.Call{Method: http.MethodGet, URL: c.IntrospectionURL(), Auth: keymanagers.BearerAuth(token)}
 	err := c.Server.HTTP.Do(ctx, call, &claims)
 	if keymanagers.HasStatus(err, http.StatusUnauthorized) {
 		return keymanagers.Introspection{}, nil
@@ -268,6 +268,9 @@ func (c *Connector) IntrospectToken(ctx context.Context, token string) (keymanag
 	}
 	return keymanagers.Introspection{Active: true, Claims: claims}, nil
 }
+
+// IntrospectionURL returns where IntrospectToken asks.
+func (c *Connector) IntrospectionURL() string { return c.provider + "/tokeninfo" }
 
 // RotateSecret sets a new secret. The old secret becomes invalid immediately.
 func (c *Connector) RotateSecret(ctx context.Context, target keymanagers.Client) (keymanagers.Client, error) {

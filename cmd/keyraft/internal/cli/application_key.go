@@ -17,8 +17,8 @@ func newApplicationKeyCommand(c console, dial dialer) *cobra.Command {
 			return applicationRequest(method, nil, append([]string{args[0], "keys", args[1]}, rest...)...), nil
 		}
 	}
-	remove := newCallCommand(dial, "delete APPLICATION KEY", "Delete a key and its client",
-		"key delete Shop production", asResult("deleted, here and at the key manager"), onKey("DELETE"))
+	remove := newCallCommand(dial, "delete APPLICATION KEY", "Delete a key, and its client unless that was mapped",
+		"key delete Shop production", asResult("deleted"), onKey("DELETE"))
 	return newParentCommand("key", "Get and manage the keys of an application", "  keyraft application key list Shop",
 		newApplicationKeyListCommand(dial), newKeyCreateCommand(dial), newKeyMapCommand(dial),
 		newCallCommand(dial, "get APPLICATION KEY", "Show one key", "key get Shop production", asResult(""), onKey("GET")),
@@ -26,7 +26,7 @@ func newApplicationKeyCommand(c console, dial dialer) *cobra.Command {
 		withConfirmation(c, remove,
 			"Deleting the key immediately invalidates its client and its tokens."),
 		newCallCommand(dial, "clean-up APPLICATION KEY", "Remove the leftovers of a key whose creation did not finish",
-			"key clean-up Shop production", asResult("nothing is left"), onKey("POST", "clean-up")))
+			"key clean-up Shop production", asResult("cleaned up"), onKey("POST", "clean-up")))
 }
 
 func newApplicationKeyListCommand(dial dialer) *cobra.Command {

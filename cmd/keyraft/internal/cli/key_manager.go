@@ -66,7 +66,7 @@ const connectionHelp = "connector setting as FIELD=VALUE (connection)"
 // newKeyManagerCommand builds "keyraft key-manager", which manages the token issuers that a tenant uses.
 func newKeyManagerCommand(c console, dial dialer) *cobra.Command {
 	cmd := keyManagers().buildCommand(c, dial)
-	cmd.AddCommand(newKeyManagerAddCommand(dial), newKeyManagerCheckCommand(dial), newKeyManagerScopesCommand(dial),
+	cmd.AddCommand(newKeyManagerAddCommand(c, dial), newKeyManagerCheckCommand(c, dial), newKeyManagerScopesCommand(dial),
 		newKeyManagerTypesCommand(dial), newKeyManagerPermitCommand(c, dial), newKeyManagerSwitchCommand(c, dial, "enable"),
 		newKeyManagerSwitchCommand(c, dial, "disable"), newNotifyCredentialCommand(dial), newSignalsCommand(dial, keyManagers()))
 	cmd.Long = `Manage the key managers of a tenant. A key manager is an authorization server whose tokens
@@ -78,9 +78,10 @@ Then test it with 'keyraft key-manager check NAME'. See docs/guides/apis/add-a-k
 	return cmd
 }
 
-func newKeyManagerAddCommand(dial dialer) *cobra.Command {
+func newKeyManagerAddCommand(c console, dial dialer) *cobra.Command {
 	var kind string
 	var connection, more []string
+	var check bool
 	cmd := &cobra.Command{
 		Use: "add NAME URL", Short: "Add a key manager from its discovery document",
 		Long: `Add a key manager. URL is its issuer or the URL of its discovery document. The settings are
@@ -126,40 +127,21 @@ filled in from that document, and any warnings are printed.`,
 			for _, w := range warnings {
 				cmd.PrintErrln("note: " + oneLine(w))
 			}
-			return api.printResult(answer, "added "+args[0]+"; test it with 'keyraft key-manager check "+args[0]+"'")
+			if err := api.printResult(answer, "added "+args[0]); err != nil {
+				return err
+			}
+			return offerCheck(c, cmd, api, args[0], check)
 		}),
 	}
 	cmd.Flags().StringVar(&kind, "type", "", "kind of server (type); detected automatically by default")
 	cmd.Flags().StringArrayVar(&connection, "connection", nil, connectionHelp)
 	cmd.Flags().StringArrayVar(&more, "set", nil, "any other field, as FIELD=JSON")
+	cmd.Flags().BoolVar(&check, "check", false, "then run 'keyraft key-manager check'; a terminal asks by default")
 	return cmd
-}
-
-func newKeyManagerCheckCommand(dial dialer) *cobra.Command {
-	return &cobra.Command{
-		Use: "check NAME", Short: "Test the endpoints of a key manager that its tokens and clients need",
-		Example: "  keyraft key-manager check partner", Args: requireArgs("NAME"),
-		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			answer, err := api.send(cmd.Context(), admin.CheckKeyManager(args[0]))
-			if err != nil {
-				return err
-			}
-			steps := []json.RawMessage{}
-			if err := json.Unmarshal(answer, &steps); err != nil {
-				return err
-			}
-			columns := []column{{"STEP", "step", nil}, {"OK", "ok", nil}, {"FOUND", "detail", nil}, {"WHAT TO DO", "fix", nil}}
-			if err := api.out.printTable(steps, columns, "nothing to check"); err != nil {
-				return err
-			}
-			return failedLines(steps, "steps went wrong", func(line reportStatus) bool { return line.OK != nil && !*line.OK })
-		}),
-	}
 }
 
 // reportStatus holds the JSON fields that show whether one item of a key manager report has failed.
 type reportStatus struct {
-	OK    *bool  `json:"ok"`
 	Error string `json:"error"`
 }
 

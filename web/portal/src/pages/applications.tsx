@@ -386,6 +386,7 @@ const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
   return (
     <Page title={t('apps.keys_of', { name: application?.name ?? '…' })} intro={`${manager?.display_name || k.key_manager} · ${t(`apps.type.${k.key_type}`)}`} actions={back}>
       <Failure error={asking ? undefined : renewing.error} />
+      {k.new_secret_waiting && <Group><Button loading={renewing.running} onClick={() => void renewing.begin(() => call('post', '/devportal/v1/applications/{id}/keys/{key}/regenerate-secret', { path }))}>{t('apps.show_secret')}</Button></Group>}
       {k.state === 'created' && <ConnectGatewayNext />}
       {k.state !== 'created' && (
         <Alert color={k.state === 'failed' ? 'red' : 'yellow'} variant="light" title={t(`apps.state.${k.state}`)}>
@@ -409,11 +410,11 @@ const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
       {k.consumer_key && manager?.token_generation && (manager.type !== 'resident' || k.grant_types.includes('client_credentials')) && (
         <Section title={t('apps.token')} actions={<Button variant="light" loading={trial.isPending} onClick={() => trial.mutate()}>{t('apps.test')}</Button>}>
           <Failure error={trial.error} />
-          {trial.data && <Stack><Copyable label={t('apps.token')} value={trial.data.access_token} /><Group><WouldPass token={trial.data.access_token} /></Group></Stack>}
+          {trial.data && <Stack><Copyable label={t('apps.token')} value={trial.data.access_token} />{trial.data.gateway && <Text size="sm" role="status">{t(trial.data.gateway.accepted ? 'apps.token_passes' : 'apps.token_refused', { detail: trial.data.gateway.detail })}</Text>}<Group><WouldPass token={trial.data.access_token} /></Group></Stack>}
         </Section>
       )}
       {k.consumer_key && server && <><Addresses server={server} client={forExamples(k, manager)} /><Examples server={server} client={forExamples(k, manager)} /></>}
-      {k.state === 'created' && manager && <ChangeKey id={id} now={k} manager={manager} key={k.updated_at} />}
+      {k.state === 'created' && manager && <ChangeKey id={id} now={k} manager={manager} key={k.updated_at} show={(made) => void renewing.begin(async () => made)} />}
       <Group><Danger label={t('common.delete')} title={k.consumer_key ?? keyId} text={t('apps.delete_key_help')} act={() => call('delete', '/devportal/v1/applications/{id}/keys/{key}', { path })} changes={lists} done={() => go(at(id))} /></Group>
       {asking && (
         <NewSecret path={path} several={keepsSecrets(manager)} renewing={renewing} onClose={() => {
@@ -469,10 +470,14 @@ const NewSecret = ({ path, several, renewing, onClose }: { path: KeyPath; severa
   )
 }
 
-const ChangeKey = ({ id, now, manager }: { id: string; now: ApplicationKey; manager: Manager }) => {
+/** ChangeKey updates a key. Some key managers answer with a new secret, which goes to `show`. */
+const ChangeKey = ({ id, now, manager, show }: { id: string; now: ApplicationKey; manager: Manager; show: (made: Made) => void }) => {
   const t = useText()
   const form = useKeyForm(id, { key_manager: now.key_manager, key_type: now.key_type, grant_types: now.grant_types, redirect_uris: now.redirect_uris, scopes: now.scopes, additional_properties: now.additional_properties })
-  const save = useAct(() => call('put', '/devportal/v1/applications/{id}/keys/{key}', { path: { id, key: now.id }, body: keyOf(form.values) }), lists)
+  const save = useAct(async () => {
+    const changed = await call('put', '/devportal/v1/applications/{id}/keys/{key}', { path: { id, key: now.id }, body: keyOf(form.values) })
+    if (changed.consumer_secret) show(changed)
+  }, lists)
   return (
     <Section title={t('apps.change_key')}>
       <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>

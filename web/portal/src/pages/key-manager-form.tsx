@@ -80,7 +80,7 @@ export const ManagerForm = ({ now, connector, exists, readOnly }: Props) => {
     return exists
       ? call('patch', '/admin/v1/key-managers/{id}', { path, query, body })
       : call('post', '/admin/v1/key-managers', { body: { ...body, name: v.name, type: now.type } as never })
-  }, ['managers'], () => go(`/key-managers/${path.id}`))
+  }, ['managers'], () => go(`/key-managers/${path.id}`, { state: { isNew: !exists } }))
   // A key manager that only validates tokens needs no credentials.
   const connection = connector?.connection.map((f) => ({ ...f, required: f.required && offers.some((offer) => v[offer]) })) ?? []
   const again = sure(save.error)

@@ -13,6 +13,7 @@ import { SessionContext } from '../parts/session'
 import { Uses } from '../parts/uses'
 import { useWork } from '../parts/work'
 import { moment, useText } from '../text/text'
+import { ManagerCheck } from './key-manager-check'
 import { ManagerForm } from './key-manager-form'
 
 const lists = ['managers'] as const
@@ -135,6 +136,7 @@ const One = ({ id }: { id: string }) => {
   const { cluster, tenant } = useContext(SessionContext)
   const path = { id }
   const connectors = useConnectors()
+  const isNew = Boolean((history.state as { isNew?: boolean } | null)?.isNew)
   const manager = useQuery({ queryKey: ['managers', id], queryFn: ({ signal }) => call('get', '/admin/v1/key-managers/{id}', { path, signal }) })
   if (manager.isPending || connectors.isPending) return <Loading />
   if (manager.isError) return <Page title={id} actions={<Back />}><Failure error={manager.error} /></Page>
@@ -148,7 +150,7 @@ const One = ({ id }: { id: string }) => {
       <Failure error={connectors.error} />
       {!mayChange && <Shared name={m.name} />}
       {uses}
-      <Check intro={t('managers.check_help')} act={() => call('post', '/admin/v1/key-managers/{id}/check', { path })} />
+      {external ? <ManagerCheck id={id} isNew={isNew} mayChange={mayChange} /> : <Check intro={t('managers.check_own')} act={() => call('post', '/admin/v1/key-managers/{id}/check', { path, body: {} })} />}
       <ManagerForm key={JSON.stringify(m)} now={m} connector={connector} exists readOnly={!mayChange} />
       {external && mayChange && m.issuer && <Signals of="managers" id={id} now={m} />}
       {mayChange && <NotifyCredential id={id} />}

@@ -8,6 +8,21 @@ type Step = { step: string; ok: boolean; detail?: string; fix?: string }
 /** mark gives a tick only to a step that is proven. A step that is ok but has advice is untested or needs attention. */
 const mark = (s: Step) => (!s.ok ? '✗' : s.fix ? '!' : '✓')
 
+/** Steps lists the results of a check. */
+export const Steps = ({ of }: { of: Step[] }) => {
+  const t = useText()
+  return (
+    <div>
+      <List role="status" listStyleType="none">
+        {of.map((s, n) => (
+          <List.Item key={n}><Text span size="sm" fw={600}>{mark(s)} {s.step}</Text> <Text span size="sm">{s.detail}</Text>{s.fix && <Text size="sm" c="dimmed">{s.fix}</Text>}</List.Item>
+        ))}
+      </List>
+      {of.every((s) => s.ok) && of.some((s) => s.fix) && <Text size="sm" mt="xs">{t('check.notes')}</Text>}
+    </div>
+  )
+}
+
 /** Check asks the server to test an external service, and shows each step's result with advice. */
 export const Check = ({ intro, act, children }: { intro: string; act: () => Promise<Step[]>; children?: ReactNode }) => {
   const t = useText()
@@ -16,14 +31,7 @@ export const Check = ({ intro, act, children }: { intro: string; act: () => Prom
     <Section title={t('managers.check')} intro={intro} actions={<Button variant="light" loading={check.isPending} onClick={() => check.mutate()}>{t('managers.check_do')}</Button>}>
       {children}
       <Failure error={check.error} />
-      {check.data && (
-        <List role="status" listStyleType="none">
-          {check.data.map((s, n) => (
-            <List.Item key={n}><Text span size="sm" fw={600}>{mark(s)} {s.step}</Text> <Text span size="sm">{s.detail}</Text>{s.fix && <Text size="sm" c="dimmed">{s.fix}</Text>}</List.Item>
-          ))}
-        </List>
-      )}
-      {check.data?.every((s) => s.ok) && check.data.some((s) => s.fix) && <Text size="sm" mt="xs">{t('check.notes')}</Text>}
+      {check.data && <Steps of={check.data} />}
     </Section>
   )
 }

@@ -1,0 +1,238 @@
+package keymanagers
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/keyraft/keyraft/internal/crypto/seal"
+)
+
+// Evidence is what a server's answers show about a client's secret.
+type Evidence int
+
+// The results of TrySecret.
+const (
+	SecretUnknown Evidence = iota // the answers prove nothing
+	SecretWorks
+	SecretRefused
+)
+
+// Challenge is a call that authenticates as a client with the given secret, and changes nothing.
+type Challenge func(ctx context.Context, secret seal.Secret) error
+
+// grantErrors are the error codes that say nothing against the client's credentials (RFC 6749 §5.2, RFC 8707 §2).
+var grantErrors = []string{
+	"unauthorized_client", "invalid_grant", "invalid_scope", "invalid_target", "invalid_resource", "unsupported_grant_type",
+}
+
+// TrySecret finds out whether the server accepts c.Secret, also for a client without the client credentials grant.
+// Servers differ in what they look at first, so any answer but a token counts only if the same call with a made-up
+// secret gets another one. The error is set if the server could not be asked.
+func TrySecret(ctx context.Context, connector Connector, c Client) (Evidence, error) {
+	method := c.Settings.Get("token_endpoint_auth_method")
+	if c.Secret == "" || !slices.Contains([]string{"", "client_secret_basic", "client_secret_post"}, method) {
+		return SecretUnknown, nil
+	}
+	var challenges []Challenge
+	if issuer, ok := connector.(TokenIssuer); ok {
+		challenges = append(challenges, func(ctx context.Context, secret seal.Secret) error {
+			with := c
+			with.Secret = secret
+			_, err := issuer.Token(ctx, with, nil)
+			return err
+		})
+	}
+	tokenCalls := len(challenges)
+	if challenger, ok := connector.(Challenger); ok {
+		challenges = append(challenges, challenger.Challenges(c)...)
+	}
+	found := SecretUnknown
+	for i, try := range challenges {
+		answer := try(ctx, c.Secret)
+		switch {
+		case answer == nil && i < tokenCalls:
+			return SecretWorks, nil
+		case isOutage(ctx, answer) && (found == SecretUnknown || !HasStatus(answer, http.StatusInternalServerError)):
+			return SecretUnknown, answer
+		case isOutage(ctx, answer): // some servers stumble over a made-up grant
+			return found, nil
+		case answer == nil || slices.Contains(grantErrors, codeOf(answer)):
+			control := try(ctx, seal.NewSecret())
+			if isOutage(ctx, control) {
+				return SecretUnknown, control
+			}
+			if refusesClient(control) && (answer == nil || codeOf(answer) != codeOf(control)) {
+				return SecretWorks, nil
+			}
+		}
+		if refusesClient(answer) {
+			found = SecretRefused
+		}
+	}
+	return found, nil
+}
+
+func codeOf(err error) string {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e.Code
+	}
+	return ""
+}
+
+// refusesClient reports whether err can be the answer to wrong credentials. Keycloak, Entra ID and Gitea also use
+// unauthorized_client for that.
+func refusesClient(err error) bool {
+	return errors.Is(err, ErrCredentials) || codeOf(err) == "unauthorized_client"
+}
+
+// isOutage reports whether a call has failed without a decision of the server.
+func isOutage(ctx context.Context, err error) bool {
+	return err != nil && (ctx.Err() != nil || errors.Is(err, ErrUnreachable) || errors.Is(err, ErrBusy))
+}
+
+// Errors of DeleteClient.
+var (
+	ErrStillThere  = errors.New("the client still exists at the key manager")
+	ErrUnconfirmed = errors.New("the client may still exist at the key manager")
+)
+
+// DeleteClient deletes a client, and returns nil only with evidence that it is gone. A 401 or 404 is none, because a
+// wrong address or an outdated token gets the same answer. The error wraps ErrStillThere, ErrUnconfirmed or a
+// connector's error. The call can be repeated.
+func DeleteClient(ctx context.Context, connector Connector, c Client) error {
+	answer := connector.Delete(ctx, c)
+	if isOutage(ctx, answer) {
+		return answer
+	}
+	secret, err := TrySecret(ctx, connector, c)
+	switch {
+	case err != nil:
+		return err
+	case secret == SecretWorks:
+		return withAnswer(fmt.Errorf("%w, and its secret still works; delete it there", ErrStillThere), answer)
+	case answer != nil && !errors.Is(answer, ErrNoClient):
+		return answer
+	case answer == nil && secret == SecretRefused:
+		return nil
+	}
+	switch _, err := connector.Read(ctx, c); {
+	case err == nil:
+		return withAnswer(fmt.Errorf("%w; delete it there", ErrStillThere), answer)
+	case !errors.Is(err, ErrNoClient):
+		return err
+	case secret == SecretRefused:
+		return nil
+	case errors.Is(answer, ErrUnmanaged):
+		return withAnswer(fmt.Errorf("%w, and it has no secret to try; look for it there", ErrUnconfirmed), answer)
+	}
+	if prober, ok := connector.(Prober); ok && is[Lister](connector) { // its "not found" counts if the admin API is really there
+		if err := prober.ProbeConnection(ctx); !errors.Is(err, ErrNotTested) {
+			return err
+		}
+	}
+	return nil
+}
+
+func withAnswer(err, answer error) error {
+	if answer == nil {
+		return err
+	}
+	return fmt.Errorf("%w. The answer to the deletion was: %v", err, answer)
+}
+
+// IsLost reports whether a client is gone, after a read of it has failed with readErr.
+func IsLost(ctx context.Context, connector Connector, c Client, readErr error) (bool, error) {
+	if !errors.Is(readErr, ErrNoClient) {
+		return false, readErr
+	}
+	secret, err := TrySecret(ctx, connector, c)
+	if secret == SecretUnknown {
+		return err == nil && !errors.Is(readErr, ErrUnmanaged), err
+	}
+	return secret == SecretRefused, nil
+}
+
+// FindNewSecret returns the secret in a server's answer about the client sent, if it replaces sent.Secret (RFC 7592
+// §2.1, §2.2), and otherwise "". Some servers answer with a hash or a mask, which must not displace a secret that works.
+func FindNewSecret(ctx context.Context, connector Connector, sent, answer Client) seal.Secret {
+	if answer.Secret == "" || answer.Secret == sent.Secret {
+		return ""
+	}
+	if old, _ := TrySecret(ctx, connector, sent); old == SecretWorks {
+		sent.Secret = answer.Secret
+		if next, _ := TrySecret(ctx, connector, sent); next == SecretRefused {
+			return ""
+		}
+	}
+	return answer.Secret
+}
+
+// ErrNoRotation means that the server has given a client no new secret.
+var ErrNoRotation = errors.New("the key manager gives a client no new secret")
+
+// RenewSecret gives a client a new secret. Without a call for that, it sends an update that changes nothing, since a
+// server may answer one with a new secret (RFC 7592 §2.2). The caller must store the result's Management even after
+// an error.
+func RenewSecret(ctx context.Context, connector Connector, c Client) (Client, error) {
+	if rotator, ok := connector.(SecretRotator); ok {
+		return rotator.RotateSecret(ctx, c)
+	}
+	if c.Mapped { // its settings are not known here
+		return Client{}, ErrNoRotation
+	}
+	answer, err := connector.Update(ctx, c)
+	switch answer.Secret = FindNewSecret(ctx, connector, c, answer); {
+	case answer.Secret != "":
+		return answer, nil
+	case isOutage(ctx, err):
+		return answer, err
+	}
+	return answer, ErrNoRotation
+}
+
+// WithAnswer returns c with what a server has said about it. Only the settings that c has are taken over.
+func (c Client) WithAnswer(answer Client) Client {
+	const limit = 256 // values of a list
+	take := func(own *[]string, told []string) {
+		if told != nil {
+			*own = told[:min(len(told), limit)]
+		}
+	}
+	take(&c.GrantTypes, answer.GrantTypes)
+	take(&c.RedirectURIs, answer.RedirectURIs)
+	take(&c.Scopes, answer.Scopes)
+	settings := Settings{}
+	for name, values := range c.Settings {
+		take(&values, answer.Settings[name])
+		settings[name] = values
+	}
+	c.Settings = settings
+	if answer.Management != nil {
+		c.Management = answer.Management
+	}
+	return c
+}
+
+// FindClientID looks up, by name, a client that an earlier attempt may have created. It returns "" if there
+// is none or the connector cannot list clients.
+func FindClientID(ctx context.Context, connector Connector, name string) (id string, err error) {
+	lister, ok := connector.(Lister)
+	if !ok {
+		return "", nil
+	}
+	errFound := errors.New("found")
+	err = lister.List(ctx, func(c Client) error {
+		if c.Name != name {
+			return nil
+		}
+		id = c.ID
+		return errFound
+	})
+	if errors.Is(err, errFound) {
+		err = nil
+	}
+	return id, err
+}

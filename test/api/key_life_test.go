@@ -1,0 +1,261 @@
+package api
+
+import (
+	"encoding/json"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
+)
+
+// habitFixture is a tenant whose key manager corp is a habitServer, with an application.
+type habitFixture struct {
+	*Client
+	server *habitServer
+	app    string
+}
+
+const corpManager = "/admin/v1/key-managers/corp"
+
+func newHabitFixture(t *testing.T, h habits) *habitFixture {
+	t.Helper()
+	f := &habitFixture{Client: adminOf(t, apitest.StartDev(t)), server: startHabitServer(t, h)}
+	m := f.expectJSON(200, "POST", "/admin/v1/key-managers/discover", map[string]any{"url": f.server.URL})
+	delete(m, "recognised")
+	delete(m, "warnings")
+	m["name"], m["connection"] = "corp", map[string]any{"client_id": "keyraft", "client_secret": "keyraft-secret"}
+	m["self_validate_jwt"] = false
+	f.Expect(201, "POST", "/admin/v1/key-managers", m)
+	f.app = f.createApp("Shop")
+	return f
+}
+
+func (f *habitFixture) check(body any) map[string]keymanagers.Finding {
+	f.t.Helper()
+	var all []keymanagers.Finding
+	require.NoError(f.t, json.Unmarshal([]byte(f.Expect(200, "POST", corpManager+"/check", body).Body), &all))
+	steps := map[string]keymanagers.Finding{}
+	for _, found := range all {
+		steps[found.Step] = found
+	}
+	return steps
+}
+
+func habitKey(scopes ...string) map[string]any {
+	return map[string]any{"key_manager": "corp", "key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}, "scopes": scopes}
+}
+
+func (f *habitFixture) createKey() (path string, key Response) {
+	f.t.Helper()
+	key = f.Expect(201, "POST", f.app+"/keys", habitKey("read"))
+	return f.app + "/keys/" + key.Field("id"), key
+}
+
+func TestCheckLivesAKeysLifeWithTheSettingsThatItProposes(t *testing.T) {
+	t.Parallel()
+	f := newHabitFixture(t, habits{refusesBearer: true, ownTokensOnly: true, needsRedirectURI: true, renewsSecret: true})
+	before := f.Expect(200, "GET", corpManager, nil).Body
+	got := f.runCLI("key-manager", "check", "corp")
+	assert.Equal(t, 1, got.code, got.out)
+	for _, part := range []string{`"open_registration":true`, `"introspection_scope":"introspect"`, `"token_handling"`, "--save"} {
+		assert.Contains(t, got.err, part)
+	}
+	assert.Equal(t, before, f.Expect(200, "GET", corpManager, nil).Body, "nothing is saved unasked")
+	f.expectCLI(0, "key-manager", "check", "corp", "--save")
+	steps := f.check(nil)
+	for _, step := range []string{
+		"registration", "access_token", "introspection", "gateway", "claims", "extra_scope", "revocation", "update", "rotation", "deletion",
+	} {
+		assert.Equal(t, "yes", steps[step].Works, "%+v", steps[step])
+	}
+	assert.Empty(t, f.server.created())
+	key, _ := f.createKey()
+	assert.Contains(t, f.Expect(200, "POST", key+"/token", nil).Body, `"gateway":{"accepted":true`)
+}
+
+func TestCheckSaysWhatAServerCannotDoAndNamesWhatItLeaves(t *testing.T) {
+	t.Parallel()
+	f := newHabitFixture(t, habits{noManagement: true, ignoresScope: true})
+	steps := f.check(nil)
+	for _, step := range []string{"extra_scope", "update", "rotation", "deletion"} {
+		assert.Equal(t, "no", steps[step].Works, "%+v", steps[step])
+	}
+	require.Len(t, f.server.created(), 1)
+	assert.False(t, steps["deletion"].OK)
+	assert.Contains(t, steps["deletion"].Detail, f.server.created()[0])
+}
+
+func TestCheckLeavesAGivenClientAsItIs(t *testing.T) {
+	t.Parallel()
+	f := newHabitFixture(t, habits{renewsSecret: true})
+	_, key := f.createKey()
+	id, secret := key.Field("consumer_key"), key.Field("consumer_secret")
+	steps := f.check(map[string]any{"client_id": id, "client_secret": secret})
+	assert.Equal(t, "yes", steps["access_token"].Works)
+	assert.Equal(t, "untested", steps["deletion"].Works)
+	assert.NotContains(t, apitest.ToJSON(steps), secret)
+	assert.True(t, f.server.accepts(t, id, secret))
+	assert.Equal(t, []string{id}, f.server.created())
+	assert.False(t, f.check(map[string]any{"client_id": id, "client_secret": "wrong"})["access_token"].OK)
+	f.Expect(400, "POST", corpManager+"/check", map[string]any{"client_id": id})
+}
+
+func TestDeletionThereNeedsEvidence(t *testing.T) {
+	t.Parallel()
+	for name, h := range map[string]habits{"404": {noManagement: true}, "204 without effect": {keepsDeleted: true}, "outdated token": {}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newHabitFixture(t, h)
+			path, key := f.createKey()
+			id := key.Field("consumer_key")
+			assert.Equal(t, h.noManagement, key.JSON["warnings"] != nil, key.Body)
+			if !h.keepsDeleted {
+				f.server.change(func() { f.server.clients[id]["registration_access_token"] = "another" })
+			}
+			assert.Contains(t, f.Expect(200, "GET", corpManager+"/reconcile", nil).Body, `"items":[]`, "the client is not lost")
+			f.Expect(202, "DELETE", path, nil)
+			retry := "/admin/v1/pending-changes" + f.app[len(apps):] + "/" + key.Field("id") + "/retry"
+			assert.Contains(t, f.Expect(202, "POST", retry, nil).Field("error"), "still exists")
+			f.server.change(func() { delete(f.server.clients, id) })
+			assert.Contains(t, []int{204, 404}, f.Send("POST", retry, nil).Status, "the leader may have been first")
+		})
+	}
+}
+
+func TestDeletionOfAClientWithoutSecretNeedsTheServersWord(t *testing.T) {
+	t.Parallel()
+	for status, h := range map[int]habits{204: {}, 202: {noManagement: true}} {
+		f := newHabitFixture(t, h)
+		body := habitKey()
+		body["additional_properties"] = map[string]any{"token_endpoint_auth_method": "none"}
+		f.Expect(status, "DELETE", f.app+"/keys/"+f.Expect(201, "POST", f.app+"/keys", body).Field("id"), nil)
+	}
+}
+
+// settle delivers the pending update of a key, unless the leader has done so.
+func (f *habitFixture) settle(key Response) {
+	for f.Expect(200, "GET", f.app+"/keys/"+key.Field("id"), nil).Field("state") == "pending" {
+		f.Send("POST", "/admin/v1/pending-changes"+f.app[len(apps):]+"/"+key.Field("id")+"/retry", nil)
+	}
+}
+
+func TestKeySaysWhenALostUpdateHasLockedKeyraftOut(t *testing.T) {
+	t.Parallel()
+	f := newHabitFixture(t, habits{})
+	path, key := f.createKey()
+	f.server.change(func() { f.server.losesReply = true })
+	f.Expect(202, "PUT", path, habitKey("write"))
+	f.settle(key)
+	now := f.Expect(200, "GET", path, nil)
+	assert.Equal(t, "failed", now.Field("state"))
+	assert.Contains(t, now.Field("error"), "still works, but cannot be changed")
+}
+
+func TestSecretThatAServerChangesReachesItsDeveloper(t *testing.T) {
+	t.Parallel()
+	f := newHabitFixture(t, habits{renewsSecret: true, secretExpires: true})
+	path, key := f.createKey()
+	id := key.Field("consumer_key")
+	assert.Contains(t, key.Body, "the secret expires on 2100-01-01")
+	direct := f.Expect(200, "PUT", path, habitKey("write"))
+	assert.True(t, f.server.accepts(t, id, direct.Field("consumer_secret")))
+	assert.Contains(t, direct.Body, "has given the client a new secret")
+	assert.NotContains(t, f.Expect(200, "GET", path, nil).Body, "new_secret_waiting")
+
+	f.server.change(func() { f.server.isDown = true })
+	f.Expect(202, "PUT", path, habitKey("read"))
+	f.server.change(func() { f.server.isDown = false })
+	f.settle(key)
+	assert.Equal(t, true, f.Expect(200, "GET", path, nil).JSON["new_secret_waiting"])
+	f.server.change(func() { f.server.isDown = true }) // so it can only be the secret that has waited
+	shown := f.Expect(200, "POST", path+"/regenerate-secret", nil).Field("consumer_secret")
+	assert.True(t, f.server.accepts(t, id, shown))
+	assert.NotContains(t, f.Expect(200, "GET", path, nil).Body, "new_secret_waiting")
+
+	f.server.change(func() { f.server.isDown = false })
+	renewed := f.Expect(200, "POST", path+"/regenerate-secret", nil).Field("consumer_secret")
+	assert.NotEqual(t, shown, renewed)
+	assert.True(t, f.server.accepts(t, id, renewed))
+}
+
+func TestMaskedSecretDoesNotDisplaceTheRealOne(t *testing.T) {
+	t.Parallel()
+	f := newHabitFixture(t, habits{masksSecret: true})
+	path, _ := f.createKey()
+	assert.Empty(t, f.Expect(200, "PUT", path, habitKey("write")).Field("consumer_secret"))
+	f.Expect(409, "POST", path+"/regenerate-secret", nil)
+	f.Expect(200, "POST", path+"/token", nil)
+	f.Expect(204, "DELETE", path, nil)
+}
+
+func TestKeyShowsWhatTheServerHasRegistered(t *testing.T) {
+	t.Parallel()
+	f := newHabitFixture(t, habits{ignoresScope: true, refusesEmptyLists: true})
+	path, key := f.createKey()
+	assert.Contains(t, key.Body, "scopes: the key manager has registered [] instead of [read]")
+	stored := f.Expect(200, "GET", path, nil).JSON
+	assert.Empty(t, stored["scopes"])
+	assert.Empty(t, stored["redirect_uris"])
+}
+
+func TestClientWithoutMachineGrantCanBeLinked(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		habits
+		right, wrong int
+	}{
+		"unauthorized_client":    {habits{}, 201, 400},
+		"unsupported_grant_type": {habits{grantFirst: true}, 201, 400},
+		"no proof":               {habits{checksNobody: true}, 422, 422},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newHabitFixture(t, tt.habits)
+			dev := f.createDeveloper()
+			link := func(c *Client, app, secret string) Response {
+				body := map[string]any{"key_manager": "corp", "key_type": "PRODUCTION", "consumer_key": "web", "consumer_secret": secret}
+				return c.Send("POST", app+"/map-keys", body)
+			}
+			app := dev.createApp("Web")
+			assert.Equal(t, tt.wrong, link(dev, app, "wrong").Status)
+			linked := link(dev, app, "web-secret")
+			assert.Equal(t, tt.right, linked.Status, linked.Body)
+			dev.Send("DELETE", app+"/keys/"+linked.Field("id"), nil)
+			assert.Equal(t, 201, link(f.Client, f.app, "").Status, "an administrator needs no proof")
+		})
+	}
+}
+
+func TestClientLinkedWithoutItsSecretGivesNoTestTokens(t *testing.T) {
+	t.Parallel()
+	f := newHabitFixture(t, habits{})
+	dev := f.createDeveloper()
+	app := dev.createApp("Payroll")
+	f.Expect(201, "POST", "/admin/v1/clients", map[string]any{"client_id": "payroll", "grant_types": []string{"client_credentials"}})
+	body := map[string]any{"key_type": "PRODUCTION", "consumer_key": "payroll"}
+	dev.Expect(400, "POST", app+"/map-keys", body)
+	key := app + "/keys/" + f.Expect(201, "POST", app+"/map-keys", body).Field("id")
+	dev.Expect(409, "POST", key+"/token", nil)
+	dev.Expect(403, "POST", key+"/regenerate-secret", nil)
+	f.Expect(200, "POST", key+"/regenerate-secret", nil)
+	dev.Expect(409, "POST", key+"/token", nil)
+}
+
+func TestKeyManagerSettingsThatCannotWorkAreRefused(t *testing.T) {
+	t.Parallel()
+	f := newHabitFixture(t, habits{})
+	const keys = `"self_validate_jwt":true,"certificates":{"kind":"jwks","value":"https://corp.example/jwks"}`
+	for patch, field := range map[string]string{
+		`{"endpoints":{"introspect":null}}`: "self_validate_jwt",
+		`{"endpoints":{"introspect":null},"token_handling":[{"kind":"reference","value":"corp_"}],` + keys + `}`: "token_handling",
+		`{"endpoints":{"register":null}}`:                                           "registration",
+		`{"connection":{"client_id":null}}`:                                         "connection.client_id",
+		`{"connection":{"open_registration":true,"initial_access_token":"x"}}`:      "connection.open_registration",
+		`{"connection":{"introspection_scope":"a","introspection_token":"secret"}}`: "connection.introspection_token",
+	} {
+		assert.Equal(t, field, f.Expect(400, "PATCH", corpManager, patch).Field("field"), patch)
+	}
+}
