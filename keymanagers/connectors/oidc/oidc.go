@@ -182,8 +182,8 @@ func (c *Connector) write(ctx context.Context, call keymanagers.Call, ask Metada
 		next, ok := errors.AsType[*keymanagers.Error](err)
 		switch {
 		case !ok || !errors.Is(err, keymanagers.ErrRefused):
-			if refusal != nil && errors.Is(err, keymanagers.ErrCredentials) { // the first attempt has used up the token
-				return answer, refusal
+			if ok && refusal != nil { // the refusal may have used up the initial access token
+				next.Detail += " (after it had refused another form: " + refusal.Detail + ")"
 			}
 			return answer, err
 		case refusal == nil:
