@@ -68,7 +68,8 @@ func TrySecret(ctx context.Context, connector Connector, c Client) (Evidence, er
 				return SecretWorks, nil
 			}
 		}
-		if refusesClient(answer) {
+		lacksGrant := i < tokenCalls && len(c.GrantTypes) > 0 && !slices.Contains(c.GrantTypes, machineGrant)
+		if errors.Is(answer, ErrCredentials) && !lacksGrant {
 			found = SecretRefused
 		}
 	}
@@ -147,6 +148,9 @@ func withAnswer(err, answer error) error {
 func IsLost(ctx context.Context, connector Connector, c Client, readErr error) (bool, error) {
 	if !errors.Is(readErr, ErrNoClient) {
 		return false, readErr
+	}
+	if is[Lister](connector) { // an admin API knows
+		return true, nil
 	}
 	secret, err := TrySecret(ctx, connector, c)
 	if secret == SecretUnknown {

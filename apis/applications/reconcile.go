@@ -128,9 +128,6 @@ func (s *Service) clientExists(ctx context.Context, v *state.View, connector key
 	isLost := false
 	_, _, err := s.callClient(ctx, v, connector, "", k, func(ctx context.Context, c keymanagers.Client) (keymanagers.Client, error) {
 		found, err := connector.Read(ctx, c)
-		if k.GetKeyManagerId() == 0 {
-			c.Secret = "" // its answer needs no evidence
-		}
 		isLost, err = keymanagers.IsLost(ctx, connector, c, err)
 		return found, err
 	})

@@ -203,45 +203,4 @@ func TestAuditNamesPeopleAndMessagesAreAccurate(t *testing.T) {
 		got := node.forTest(t).Expect(409, "DELETE", "/admin/v1/roles/admin?force=true", nil)
 		assert.Equal(t, "built_in", got.Field("code"), "%v", got.Body)
 	})
-
-	t.Run("the check of a key manager", func(t *testing.T) {
-		s := node.forTest(t)
-		var status, deleted atomic.Int32
-		other := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			w.Header().Set("Content-Type", "application/json")
-			switch r.Method + " " + r.URL.Path {
-			case "POST /register":
-				w.WriteHeader(int(status.Load()))
-				fmt.Fprint(w, `{"client_id":"made"}`)
-			case "DELETE /register/made":
-				if deleted.Add(1) > 1 {
-					w.WriteHeader(http.StatusForbidden)
-					return
-				}
-				w.WriteHeader(http.StatusNoContent)
-			default:
-				fmt.Fprintf(w, `{"issuer":"%[1]s","token_endpoint":"%[1]s/token","registration_endpoint":"%[1]s/register","jwks_uri":"%[1]s/jwks"}`, "http://"+r.Host)
-			}
-		}))
-		defer other.Close()
-		found := s.expectJSON(200, "POST", "/admin/v1/key-managers/discover", map[string]any{"url": other.URL, "type": "oidc"})
-		delete(found, "recognised")
-		delete(found, "warnings")
-		found["name"] = "corp"
-		s.create("key-managers", found)
-		for answer, want := range map[int32]string{
-			401: `"ok":false,"detail":"developers would get no keys`, 403: `"ok":false`, 404: `"ok":false`,
-			400: `"ok":true,"detail":"not tested: whether the server lets this connection create clients","fix":`,
-			201: `"ok":true,"detail":"the server lets this connection create clients"}`,
-		} {
-			status.Store(answer)
-			report := s.Expect(200, "POST", "/admin/v1/key-managers/corp/check", nil).Body
-			assert.Contains(t, report, `{"step":"registration",`+want, "%d", answer)
-			assert.NotContains(t, report, "credentials are valid", "%d", answer)
-		}
-		assert.EqualValues(t, 1, deleted.Load())
-		status.Store(201)
-		report := s.Expect(200, "POST", "/admin/v1/key-managers/corp/check", nil).Body
-		assert.Contains(t, report, `"ok":false,"detail":"the check has created the client \"made\", but could not delete it`, "the server refuses the deletion, and the check says %s", report)
-	})
 }

@@ -88,6 +88,16 @@ func TestCheckSaysWhatAServerCannotDoAndNamesWhatItLeaves(t *testing.T) {
 	assert.Contains(t, steps["deletion"].Detail, f.server.created()[0])
 }
 
+func TestCheckFailsIfDevelopersWouldGetNoKeys(t *testing.T) {
+	t.Parallel()
+	f := newHabitFixture(t, habits{refusesBearer: true})
+	f.Expect(200, "PATCH", corpManager, `{"connection":{"initial_access_token":"spent"}}`)
+	steps := f.check(nil)
+	assert.False(t, steps["registration"].OK)
+	assert.Nil(t, steps["registration"].Settings, "no proposal that could not be saved")
+	assert.Equal(t, "untested", steps["gateway"].Works)
+}
+
 func TestCheckLeavesAGivenClientAsItIs(t *testing.T) {
 	t.Parallel()
 	f := newHabitFixture(t, habits{renewsSecret: true})

@@ -94,10 +94,11 @@ func (h *openAPISuite) checkWSO2Admin() {
 				"name": "client_registration_endpoint", "value": "https://wso2-corp.example/realms/shop/clients-registrations/openid-connect",
 			},
 		},
-		"certificates":         map[string]string{"type": "JWKS", "value": "https://wso2-corp.example/jwks"},
-		"tokenValidation":      []map[string]any{{"id": 1, "enable": true, "type": "REFERENCE", "value": "wso2corp_[0-9a-f]{32}"}},
-		"additionalProperties": map[string]any{"client_id": "us", "client_secret": "a secret of theirs"},
-		"permissions":          map[string]any{"permissionType": "DENY", "roles": []string{"guest"}},
+		"certificates":          map[string]string{"type": "JWKS", "value": "https://wso2-corp.example/jwks"},
+		"introspectionEndpoint": "https://wso2-corp.example/introspect",
+		"tokenValidation":       []map[string]any{{"id": 1, "enable": true, "type": "REFERENCE", "value": "wso2corp_[0-9a-f]{32}"}},
+		"additionalProperties":  map[string]any{"client_id": "us", "client_secret": "a secret of theirs"},
+		"permissions":           map[string]any{"permissionType": "DENY", "roles": []string{"guest"}},
 	}
 	view := call("POST", managers, corp, 201)
 	assert.Equal(h.t, "KeyCloak", view.Field("type"), "the key manager")
