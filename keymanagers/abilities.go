@@ -33,6 +33,9 @@ func canIntrospect(c Connector) bool {
 // checkAbilities refuses the settings that ask for something which the connector cannot do. A disabled key manager
 // may be incomplete.
 func checkAbilities(m *state.KeyManager, c Connector) error {
+	if standIn, ok := c.(StandIn); ok {
+		c = standIn.StandsFor()
+	}
 	use := findIntrospectionUse(m)
 	switch {
 	case m.GetDisabled():

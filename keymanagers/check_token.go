@@ -78,7 +78,9 @@ func (l *life) sendToken(ctx context.Context) {
 	}
 	first := l.judge(ctx, l.draft, token)
 	verdict, patch := l.findWay(ctx, token, first)
-	claims := Finding{Step: stepClaims, OK: true, Works: WorksUntested, Detail: "not tested: no gateway reads the token", Fix: "mend the step gateway first"}
+	claims := Finding{
+		Step: stepClaims, OK: true, Works: WorksUntested, Detail: "not tested: no gateway reads the token", Fix: "mend the step gateway first",
+	}
 	if verdict.Claims != nil {
 		verdict, claims = l.findClaims(ctx, token, verdict)
 	}

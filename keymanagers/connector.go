@@ -205,6 +205,10 @@ type (
 	Lister interface {
 		List(ctx context.Context, fn func(Client) error) error
 	}
+	// StandIn takes a connector's place in a dry run, and calls nobody.
+	StandIn interface {
+		StandsFor() Connector
+	}
 	// Prober tries the connection's credentials without changing anything.
 	Prober interface {
 		ProbeConnection(ctx context.Context) error

@@ -91,7 +91,8 @@ func refusesClient(err error) bool {
 
 // isOutage reports whether a call has failed without a decision of the server.
 func isOutage(ctx context.Context, err error) bool {
-	return err != nil && (ctx.Err() != nil || errors.Is(err, ErrUnreachable) || errors.Is(err, ErrBusy))
+	isCutOff := err != nil && ctx.Err() != nil
+	return isCutOff || errors.Is(err, ErrUnreachable) || errors.Is(err, ErrBusy)
 }
 
 // Errors of DeleteClient.
@@ -105,7 +106,7 @@ var (
 // connector's error. The call can be repeated.
 func DeleteClient(ctx context.Context, connector Connector, c Client) error {
 	answer := connector.Delete(ctx, c)
-	if isOutage(ctx, answer) {
+	if isOutage(ctx, answer) || is[StandIn](connector) {
 		return answer
 	}
 	secret, err := TrySecret(ctx, connector, c)

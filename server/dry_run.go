@@ -124,15 +124,17 @@ func withoutCalls(vendors []keymanagers.Vendor) []keymanagers.Vendor {
 	offline := slices.Clone(vendors)
 	for i, vendor := range vendors {
 		offline[i].New = func(c keymanagers.Config) (keymanagers.Connector, error) {
-			_, err := vendor.New(c)
-			return offlineConnector{}, err
+			connector, err := vendor.New(c)
+			return offlineConnector{connector}, err
 		}
 	}
 	return offline
 }
 
 // offlineConnector stands for a key manager that accepts everything.
-type offlineConnector struct{}
+type offlineConnector struct{ original keymanagers.Connector }
+
+func (c offlineConnector) StandsFor() keymanagers.Connector { return c.original }
 
 func (offlineConnector) Create(_ context.Context, c keymanagers.Client) (keymanagers.Client, error) {
 	c.ID = cmp.Or(c.ID, rand.Text())

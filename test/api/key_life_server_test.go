@@ -96,7 +96,8 @@ func (s *habitServer) describe(w http.ResponseWriter, r *http.Request) {
 func (s *habitServer) readMetadata(w http.ResponseWriter, r *http.Request) (client map[string]any, ok bool) {
 	_ = json.NewDecoder(r.Body).Decode(&client)
 	uris, hasList := client["redirect_uris"].([]any)
-	if len(uris) == 0 && (s.needsRedirectURI || s.refusesEmptyLists && hasList) {
+	refusesList := s.refusesEmptyLists && hasList
+	if len(uris) == 0 && (s.needsRedirectURI || refusesList) {
 		contract.WriteError(w, http.StatusBadRequest, "invalid_redirect_uri", "")
 		return nil, false
 	}

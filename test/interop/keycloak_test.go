@@ -32,8 +32,8 @@ func TestKeycloak(t *testing.T) {
 	t.Run("so does the generic one, by the standards alone", func(t *testing.T) { contract.Run(t, server.genericSubject(t)) })
 	t.Run("from its URL to the last client", func(t *testing.T) { newScenario(t).testLifecycle(server.thirdParty()) })
 	t.Run("the check tells the truth", func(t *testing.T) {
-		p := server.thirdParty()
-		newScenario(t).prove(candidate{name: "Keycloak 26.7.3", kind: p.kind, issuer: p.issuer, connection: p.connection, web: server.prepareProof(t)})
+		p, web := server.thirdParty(), server.prepareProof(t)
+		newScenario(t).prove(candidate{name: "Keycloak 26.7.3", kind: p.kind, issuer: p.issuer, connection: p.connection, web: web})
 	})
 	t.Run("its users sign in here, and ours there", func(t *testing.T) {
 		requirePrograms(t, "node", chromium())

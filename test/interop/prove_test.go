@@ -201,6 +201,8 @@ func (s *scenario) link(web appKey) {
 	}
 }
 
+var marks = map[string]string{keymanagers.WorksYes: "✓", keymanagers.WorksNo: "✗", keymanagers.WorksUntested: "?"}
+
 var tableFile sync.Mutex
 
 // writeRow puts a server's row into connectors.md. If that changes the file, the test fails, so that the change is committed.
@@ -208,7 +210,7 @@ func (s *scenario) writeRow(c candidate, report checkReport, needs map[string]bo
 	const path, begin, end = "../../docs/guides/apis/connectors.md", "|---|---|:-:|:-:|:-:|:-:|:-:|:-:|:-:|:-:|:-:|---|\n", "\n<!-- end"
 	row := fmt.Sprintf("| %s | `%s` |", c.name, c.kind)
 	for _, step := range strings.Fields("registration access_token gateway introspection extra_scope revocation update rotation deletion") {
-		row += " " + map[string]string{keymanagers.WorksYes: "✓", keymanagers.WorksNo: "✗", keymanagers.WorksUntested: "?"}[report[step].Works] + " |"
+		row += " " + marks[report[step].Works] + " |"
 	}
 	row += " " + cmp.Or(strings.Join(slices.Sorted(maps.Keys(needs)), ", "), "none") + " |\n"
 

@@ -32,7 +32,10 @@ func Vendor() keymanagers.Vendor {
 			{Name: "open_registration", Label: "Open registration", Kind: "flag", Help: "Registers clients without credentials, for a server that refuses them there"},
 			{Name: "introspection_scope", Label: "Scope for introspection", Kind: "text", Help: "Keyraft's client gets a token with this scope and introspects with it, for a server that shows a client only its own tokens"},
 			{Name: "introspection_token", Label: "Token for introspection", Kind: "text", Secret: true, Help: "A bearer token to introspect with, in place of Keyraft's client"},
-			{Name: "token_endpoint_auth_method", Label: "Client authentication", Kind: "select", Values: []string{"client_secret_basic", "client_secret_post"}, Help: "Where Keyraft's client sends its secret; by default in the header"},
+			{
+				Name: "token_endpoint_auth_method", Label: "Client authentication", Kind: "select",
+				Values: []string{"client_secret_basic", "client_secret_post"}, Help: "Where Keyraft's client sends its secret; by default in the header",
+			},
 		},
 		Application: ApplicationFields(),
 		IsPrivilegedScope: func(connection keymanagers.Settings, scope string) bool {

@@ -475,12 +475,12 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 			target: "/admin/v1/key-managers/~a2M/notify-credential", answer: `{"credential":"krn1_x.y"}`, shows: []string{"krn1_x.y"},
 		},
 		{
-			name: "key manager check", args: "key-manager check kc", method: "POST",
+			name: "key manager check", args: "key-manager check kc", method: "POST", sends: `{}`,
 			target: "/admin/v1/key-managers/~a2M/check", answer: `[{"step":"keys","ok":true,"detail":"2 for signatures"}]`, shows: []string{"2 for signatures"},
 		},
 		// Scripts notice what failed.
 		{
-			name: "key manager check that finds a fault", args: "key-manager check kc", method: "POST",
+			name: "key manager check that finds a fault", args: "key-manager check kc", method: "POST", sends: `{}`,
 			target: "/admin/v1/key-managers/~a2M/check",
 			answer: `[{"step":"keys","ok":false,"detail":"none","fix":"give some"},{"step":"token","ok":true}]`, shows: []string{"keys", "give some", "1 of 2 steps went wrong"}, code: 1,
 		},

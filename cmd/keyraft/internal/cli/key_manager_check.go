@@ -55,7 +55,7 @@ With --client-id it uses that client instead, and neither changes nor deletes it
 	fl := cmd.Flags()
 	fl.StringVar(&client, "client-id", "", "a client that exists at the key manager, to use instead of a new one (client_id)")
 	fl.StringVar(&secretFile, "secret-file", "", "file with that client's secret (client_secret)")
-	fl.StringVar(&tokenFile, "token-file", "", "file with an access token, for a server without the client credentials grant (token)")
+	fl.StringVar(&tokenFile, "access-token-file", "", "file with an access token, for a server without the client credentials grant (token)")
 	fl.StringSliceVar(&scopes, "scope", nil, "scopes to ask for; by default one that the server seems to have")
 	fl.StringSliceVar(&audience, "audience", nil, "the audience setting of your gateways")
 	fl.StringArrayVar(&properties, "set", nil, "a field of the client, as name=value (additional_properties)")
@@ -95,7 +95,9 @@ func runCheck(c console, cmd *cobra.Command, api *api, name string, body map[str
 	if json.Unmarshal(answer, &lines) != nil || json.Unmarshal(answer, &steps) != nil {
 		return errors.New("the response is not a report")
 	}
-	columns := []column{{"STEP", "step", nil}, {"OK", "ok", nil}, {"WORKS", "works", nil}, {"FOUND", "detail", nil}, {"WHAT TO DO", "fix", nil}}
+	columns := []column{
+		{"STEP", "step", nil}, {"OK", "ok", nil}, {"WORKS", "works", nil}, {"FOUND", "detail", nil}, {"WHAT TO DO", "fix", nil},
+	}
 	if err := api.out.printTable(lines, columns, "nothing to check"); err != nil {
 		return err
 	}
