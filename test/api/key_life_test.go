@@ -9,6 +9,7 @@ import (
 
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
+	"github.com/keyraft/keyraft/test/testutil/testokta"
 )
 
 // habitFixture is a tenant whose key manager corp is a habitServer, with an application.
@@ -86,6 +87,16 @@ func TestCheckSaysWhatAServerCannotDoAndNamesWhatItLeaves(t *testing.T) {
 	require.Len(t, f.server.created(), 1)
 	assert.False(t, steps["deletion"].OK)
 	assert.Contains(t, steps["deletion"].Detail, f.server.created()[0])
+}
+
+func TestCheckLivesAKeysLifeAtAVendor(t *testing.T) {
+	t.Parallel()
+	f, okta := &habitFixture{Client: adminOf(t, apitest.StartDev(t))}, testokta.Start(t)
+	f.addOkta("corp", okta.URL)
+	steps := f.check(nil)
+	for _, step := range []string{"registration", "access_token", "introspection", "revocation", "update", "rotation", "deletion"} {
+		assert.Equal(t, "yes", steps[step].Works, "%+v", steps[step])
+	}
 }
 
 func TestCheckFailsIfDevelopersWouldGetNoKeys(t *testing.T) {

@@ -54,7 +54,16 @@ func startPeers(t *testing.T) *peers {
 	})
 	serve("POST /{issuer}/register", 201, func(*http.Request) any { return describeClient(rand.Text()) })
 	serve("/{issuer}/register/{id}", 200, func(r *http.Request) any { return describeClient(r.PathValue("id")) })
-	p.Server = httptest.NewUnstartedServer(mux)
+	var deleted sync.Map // client IDs
+	mux.HandleFunc("DELETE /{issuer}/register/{id}", func(_ http.ResponseWriter, r *http.Request) { deleted.Store(r.PathValue("id"), true) })
+	p.Server = httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		id, _, _ := r.BasicAuth()
+		if _, isGone := deleted.Load(id); isGone {
+			w.WriteHeader(http.StatusUnauthorized)
+			return
+		}
+		mux.ServeHTTP(w, r)
+	}))
 	p.Config.SetKeepAlivesEnabled(false) // an idle connection would stop the fake clock
 	p.Start()
 	t.Cleanup(p.Close)

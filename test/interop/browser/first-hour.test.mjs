@@ -47,7 +47,7 @@ test('an operator comes in at the root, and each page says what is true', async 
   await admin('POST', '/key-managers', { ...found, name })
   await window.goto(`${address}/portal/key-managers/${name}`)
   await window.getByRole('button', { name: 'Run check' }).click()
-  await window.getByText('! registration').waitFor()
+  await window.getByRole('row', { name: /^access_token Not tested/i }).waitFor()
   await admin('DELETE', `/key-managers/${name}`)
 
   await open(window, '/catalogue', 'API catalogue')

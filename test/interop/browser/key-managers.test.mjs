@@ -1,7 +1,7 @@
 // Every setting of a key manager in the portal, and a global key manager as its operator and another tenant see it.
 
 import assert from 'node:assert/strict'
-import { generateKeyPairSync } from 'node:crypto'
+import { generateKeyPairSync, randomUUID } from 'node:crypto'
 import { createServer } from 'node:http'
 import { text } from 'node:stream/consumers'
 import { after, before, test } from 'node:test'
@@ -126,4 +126,72 @@ test('key managers', async (t) => {
     assert.equal((await admin('GET', '/key-managers/corp', undefined, 'guest')).issuer, 'https://guest.example')
     assert.equal((await admin('GET', '/key-managers/corp')).issuer, 'https://corp.example')
   })
+})
+
+// renewingServer registers clients, gives them opaque tokens, and replaces a secret on each update. While `down` is set, it takes no update.
+const renewingServer = async (t) => {
+  const state = { clients: new Map(), tokens: new Map(), down: false }
+  const server = createServer(async (request, response) => {
+    const body = await text(request)
+    const send = (status, answer) => response.writeHead(status, { 'content-type': 'application/json' }).end(JSON.stringify(answer))
+    const [, path, id = randomUUID()] = request.url.split('/')
+    const [caller, secret] = atob(request.headers.authorization?.match(/^Basic (.*)/)?.[1] ?? '').split(':')
+    const form = new URLSearchParams(body)
+    if (path === '.well-known') return send(200, { issuer, jwks_uri: `${issuer}/.well-known/jwks`, token_endpoint: `${issuer}/token`, introspection_endpoint: `${issuer}/introspect`, registration_endpoint: `${issuer}/register` })
+    if (path === 'register') {
+      if (state.down) return send(429, {})
+      if (request.method === 'DELETE') return send(200, state.clients.delete(id))
+      if (request.method !== 'GET') state.clients.set(id, { ...JSON.parse(body), client_id: id, client_secret: randomUUID(), registration_client_uri: `${issuer}/register/${id}` })
+      return send(state.clients.has(id) ? 200 : 401, state.clients.get(id) ?? {})
+    }
+    if (caller && state.clients.get(caller)?.client_secret !== secret) return send(401, { error: 'invalid_client' })
+    if (path === 'introspect') return send(200, state.tokens.get(form.get('token')) ?? { active: false })
+    const access_token = randomUUID()
+    state.tokens.set(access_token, { active: true, client_id: caller, token_type: 'Bearer' })
+    send(200, { access_token, token_type: 'Bearer' })
+  })
+  await new Promise((done) => server.listen(0, '127.0.0.1', done))
+  t.after(() => server.close().closeAllConnections())
+  const issuer = `http://127.0.0.1:${server.address().port}`
+  return Object.assign(state, { issuer })
+}
+
+test('the check is offered for a new key manager, and a secret that its server changes is shown', async (t) => {
+  const other = await renewingServer(t)
+  const window = await visit(t, { allowed: /status of 40[04]/ })
+  const button = (name) => window.getByRole('button', { name, exact: true })
+  await window.goto(`${address}/portal/key-managers/new?name=renewing`)
+  await window.getByLabel('Admin token').fill(process.env.KEYRAFT_TOKEN)
+  await button('Use an admin token').click()
+  await window.locator('input[type=url]').fill(other.issuer)
+  await button('Load settings').click()
+  await button('Save').click()
+  await window.getByText('Run the check to see').waitFor()
+  await button('Run check').click()
+  await window.getByRole('row', { name: /^gateway No/i }).waitFor()
+  await button('Use these settings').click()
+  await window.getByText('Saved.').waitFor()
+  await button('Run check').click()
+  await window.getByRole('row', { name: /^gateway Yes/i }).waitFor()
+  assert.equal(other.clients.size, 0)
+
+  const post = async (path, body) => (await fetch(`${address}/devportal/v1/applications${path}`, { method: 'POST', headers: { authorization: `Bearer ${process.env.KEYRAFT_TOKEN}`, 'content-type': 'application/json' }, body: JSON.stringify(body) })).json()
+  const app = await post('', { name: 'Renewed' })
+  const key = await post(`/${app.id}/keys`, { key_manager: 'renewing', key_type: 'PRODUCTION', grant_types: ['client_credentials'] })
+  const showsSecret = async () => {
+    await window.getByRole('dialog').waitFor()
+    await window.getByRole('dialog').getByText(other.clients.get(key.consumer_key).client_secret, { exact: true }).waitFor()
+    await window.getByRole('dialog').getByRole('button', { name: 'Close' }).last().click()
+  }
+  await window.goto(`${address}/portal/applications/${app.id}/${key.id}`)
+  await button('Save').click()
+  await showsSecret()
+  other.down = true
+  await button('Save').click()
+  await button('Try again').waitFor()
+  other.down = false
+  await admin('POST', `/pending-changes/${app.id}/${key.id}/retry`).catch(() => {}) // the leader may have been first
+  await window.reload()
+  await button('Show the new secret').click()
+  await showsSecret()
 })

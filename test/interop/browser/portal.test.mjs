@@ -266,6 +266,8 @@ const slowServer = async (t) => {
     line.asked()
     await line.held
     if (line.broken) return response.writeHead(500).end()
+    if (line.deleted && request.headers.authorization === `Basic ${btoa('theirs:their+secret')}`) return response.writeHead(401).end()
+    if (request.url.startsWith('/register')) line.deleted = request.method === 'DELETE'
     const answer = { access_token: 'x', token_type: 'Bearer', expires_in: 600, client_id: 'theirs', client_secret: 'their secret', registration_client_uri: `${issuer}/register/theirs`, registration_access_token: 'x' }
     response.writeHead(request.method === 'DELETE' ? 204 : 200, { 'content-type': 'application/json' }).end(request.method === 'DELETE' ? undefined : JSON.stringify(answer))
   })
