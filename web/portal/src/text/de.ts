@@ -261,7 +261,7 @@ export const de: Record<string, string> = {
   'managers.notify_make': 'Zugangsdaten erzeugen',
   'managers.notify_credential': 'Zugangsdaten für Widerrufsmeldungen',
   'managers.check_help': 'Legt dort einen Client an, versucht sein Token, ändert ihn und löscht ihn wieder.',
-  'managers.check_offer': 'Der Key-Manager ist gespeichert. Die Prüfung zeigt, was dieser Server kann und welche Einstellungen er braucht.',
+  'managers.check_offer': 'Die Prüfung zeigt, was dieser Server kann und welche Einstellungen er braucht.',
   'managers.check_own': 'Prüft, ob der Mandant einen Issuer hat.',
   'managers.check_more': 'Eigenen Client, eigenes Token oder eigene Scopes verwenden',
   'managers.check_client': 'ID eines vorhandenen Clients',

@@ -260,7 +260,7 @@ export const en = {
   'managers.notify_make': 'Create credential',
   'managers.notify_credential': 'Credential for revocation notices',
   'managers.check_help': 'Creates a client there, tries its token, changes it and deletes it again.',
-  'managers.check_offer': 'The key manager is saved. Run the check to see what this server can do, and which settings it needs.',
+  'managers.check_offer': 'Run the check to see what this server can do, and which settings it needs.',
   'managers.check_own': 'Checks that the tenant has an issuer.',
   'managers.check_more': 'Use your own client, token or scopes',
   'managers.check_client': 'ID of an existing client',
