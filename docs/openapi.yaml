@@ -2723,9 +2723,7 @@ paths:
         no effect.
       security: [{notifyCredential: []}, {userAndNotifier: []}]
       parameters:
-        - $ref: '#/components/parameters/WSO2Tenant'
-        - $ref: '#/components/parameters/WSO2Domain'
-        - {name: X-WSO2-KEY-MANAGER, in: header, description: Type or name of the reporting key manager. It must match the credential, schema: {type: string}}
+        - {name: X-WSO2-KEY-MANAGER, in: header, description: 'Ignored, like the tenantDomain in the body. The credential says who reports', schema: {type: string}}
       requestBody:
         required: true
         content:
@@ -9672,6 +9670,8 @@ components:
               outage_bound: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if outage mode is off}
               wso2_compatibility: {type: boolean, description: The tenant's setting}
               default_audience: {type: string, description: "The tenant's audience for tokens whose client names none. If omitted, such tokens have the issuer as their audience"}
+              former_keys: {type: object, description: 'The JWK set of the server that had the issuer before. Ask a node about a token that such a key has signed'}
+              former_keys_until: {type: integer, format: int64, description: 'When `former_keys` stop counting, in seconds since 1970'}
               jwks: {$ref: '#/components/schemas/JWKSet'}
     GatewayMembers:
       type: object
@@ -11311,6 +11311,9 @@ components:
       properties:
         url: {type: string}
         type: {type: string, description: The connector type. Detected automatically if omitted}
+        ca_certificates: {type: string, maxLength: 65536, description: "CA certificates in PEM format. They replace the system's CAs in all calls to its server"}
+        client_certificate: {type: string, maxLength: 65536, description: 'A certificate for mutual TLS in PEM format, followed by its chain'}
+        client_key: {format: password, description: 'The key of `client_certificate`. The response leaves it out'}
     DiscoveredKeyManager:
       type: object
       required: [type, recognised, warnings]
@@ -11325,6 +11328,9 @@ components:
         signals: {$ref: '#/components/schemas/Signals'}
         alias: {type: string, maxLength: 512, description: The aud value that the key manager's tokens need for token exchange}
         well_known_url: {type: string, description: URL of the discovery document}
+        ca_certificates: {type: string, maxLength: 65536, description: "CA certificates in PEM format. They replace the system's CAs in all calls to its server. With other CAs, send its secrets again"}
+        client_certificate: {type: string, maxLength: 65536, description: 'A certificate for mutual TLS in PEM format, followed by its chain'}
+        client_key: {format: password, description: 'The key of `client_certificate`. Responses show `{"set": true}`. If omitted, the stored key is kept. Send it again with another address or CA'}
         endpoints: {$ref: '#/components/schemas/KeyManagerEndpoints'}
         certificates:
           type: object
@@ -11382,6 +11388,9 @@ components:
         signals: {$ref: '#/components/schemas/Signals'}
         alias: {type: string, maxLength: 512, description: The aud value that the key manager's tokens need for token exchange}
         well_known_url: {type: string, description: URL of the discovery document}
+        ca_certificates: {type: string, maxLength: 65536, description: "CA certificates in PEM format. They replace the system's CAs in all calls to its server. With other CAs, send its secrets again"}
+        client_certificate: {type: string, maxLength: 65536, description: 'A certificate for mutual TLS in PEM format, followed by its chain'}
+        client_key: {format: password, description: 'The key of `client_certificate`. Responses show `{"set": true}`. If omitted, the stored key is kept. Send it again with another address or CA'}
         endpoints: {$ref: '#/components/schemas/KeyManagerEndpoints'}
         certificates:
           type: object
@@ -11439,6 +11448,9 @@ components:
         signals: {$ref: '#/components/schemas/Signals'}
         alias: {type: string, maxLength: 512, description: The aud value that the key manager's tokens need for token exchange}
         well_known_url: {type: string, description: URL of the discovery document}
+        ca_certificates: {type: string, maxLength: 65536, description: "CA certificates in PEM format. They replace the system's CAs in all calls to its server. With other CAs, send its secrets again"}
+        client_certificate: {type: string, maxLength: 65536, description: 'A certificate for mutual TLS in PEM format, followed by its chain'}
+        client_key: {format: password, description: 'The key of `client_certificate`. Responses show `{"set": true}`. If omitted, the stored key is kept. Send it again with another address or CA'}
         endpoints: {$ref: '#/components/schemas/KeyManagerEndpoints'}
         certificates:
           type: object
@@ -12031,6 +12043,7 @@ components:
       description: How a key manager or an OpenID Connect provider ends access here
       properties:
         delivery: {type: string, description: '`poll` (RFC 8936) or `push` (RFC 8935). Without it, there is no Shared Signals stream'}
+        issuer: {type: string, maxLength: 512, description: 'The issuer of its events, if that is not the issuer of its tokens. Its metadata names the keys and endpoints'}
         client_id: {type: string, maxLength: 512, description: A client there that may manage and read streams}
         client_secret: {format: password, description: 'Its secret. Responses show `{"set": true}`. If omitted, the stored secret is kept'}
         scope: {type: string, maxLength: 512, description: Defaults to `ssf.read ssf.manage`}
@@ -12069,6 +12082,11 @@ components:
         client_id: {type: string, maxLength: 512, description: Keyraft's client ID at the provider}
         client_secret: {type: string, format: password, writeOnly: true, description: 'Never returned. If omitted, the stored secret is kept. Send it again when the issuer changes'}
         confidential: {type: boolean, description: Read-only. True if a client secret is stored. An update ignores it}
+        private_key: {format: password, description: 'A key in PEM format or as a JWK, which signs client assertions in place of `client_secret`. For Microsoft, add its certificate. It is shown and kept like `client_key`, and "" removes it'}
+        private_key_id: {type: string, maxLength: 512, description: The `kid` of that key at the provider}
+        ca_certificates: {type: string, maxLength: 65536, description: "CA certificates in PEM format. They replace the system's CAs in all calls to its server. With other CAs, send its secrets again"}
+        client_certificate: {type: string, maxLength: 65536, description: 'A certificate for mutual TLS in PEM format, followed by its chain'}
+        client_key: {format: password, description: 'The key of `client_certificate`. Responses show `{"set": true}`. If omitted, the stored key is kept. Send it again with another address or CA'}
         scope: {type: string, description: Defaults to `openid profile email`}
         metadata: {type: string, description: The SAML metadata document or its HTTPS URL}
         clients: {type: array, maxItems: 100, items: {type: string}, description: Clients whose login page offers this provider. Defaults to all clients}
@@ -12098,6 +12116,11 @@ components:
         issuer: {type: string, maxLength: 512, description: "The exact issuer of the provider's ID tokens, or its entity ID for SAML"}
         client_id: {type: string, maxLength: 512, description: Keyraft's client ID at the provider}
         confidential: {type: boolean, description: True if a client secret is stored}
+        private_key: {format: password, description: 'A key in PEM format or as a JWK, which signs client assertions in place of `client_secret`. For Microsoft, add its certificate. It is shown and kept like `client_key`, and "" removes it'}
+        private_key_id: {type: string, maxLength: 512, description: The `kid` of that key at the provider}
+        ca_certificates: {type: string, maxLength: 65536, description: "CA certificates in PEM format. They replace the system's CAs in all calls to its server. With other CAs, send its secrets again"}
+        client_certificate: {type: string, maxLength: 65536, description: 'A certificate for mutual TLS in PEM format, followed by its chain'}
+        client_key: {format: password, description: 'The key of `client_certificate`. Responses show `{"set": true}`. If omitted, the stored key is kept. Send it again with another address or CA'}
         scope: {type: string, description: Defaults to `openid profile email`}
         metadata: {type: string, description: The SAML metadata document or its HTTPS URL}
         clients: {type: array, maxItems: 100, items: {type: string}, description: Clients whose login page offers this provider. Defaults to all clients}
@@ -12329,7 +12352,9 @@ components:
       properties:
         name: {type: string, minLength: 1, maxLength: 512, description: 'Identifies the record, and defaults to `issuer`. JWT issuers with the same `issuer` need names of up to 64 letters, digits, dots, hyphens and underscores'}
         issuer: {type: string, minLength: 1, maxLength: 512, description: "The exact iss value of the issuer's tokens. Defaults to `name`, and cannot change"}
-        ca_certificates: {type: string, maxLength: 65536, description: "CA certificates in PEM format. They replace the system's CAs when the issuer's documents are fetched"}
+        ca_certificates: {type: string, maxLength: 65536, description: "CA certificates in PEM format. They replace the system's CAs in all calls to its server. With other CAs, send its secrets again"}
+        client_certificate: {type: string, maxLength: 65536, description: 'A certificate for mutual TLS in PEM format, followed by its chain'}
+        client_key: {format: password, description: 'The key of `client_certificate`. Responses show `{"set": true}`. If omitted, the stored key is kept. Send it again with another address or CA'}
         bearer_token_file: {type: string, description: 'A file on the nodes with a token for fetching the keys. The node setting `issuer_token_files` must allow it for this tenant and URL, and names the CAs'}
         bearer_token: {type: string, format: password, writeOnly: true, description: 'A token for fetching the keys. Stored sealed and never returned. If omitted, the stored token is kept, and an empty one removes it. Send it again with another URL or CA'}
         has_bearer_token: {type: boolean, description: Read-only. True if a bearer token is stored. An update ignores it}
@@ -12365,7 +12390,9 @@ components:
       required: [name, issuer, enabled, created_at]
       properties:
         name: {type: string, minLength: 1, maxLength: 512}
-        ca_certificates: {type: string, maxLength: 65536, description: "CA certificates in PEM format. They replace the system's CAs when the issuer's documents are fetched"}
+        ca_certificates: {type: string, maxLength: 65536, description: "CA certificates in PEM format. They replace the system's CAs in all calls to its server. With other CAs, send its secrets again"}
+        client_certificate: {type: string, maxLength: 65536, description: 'A certificate for mutual TLS in PEM format, followed by its chain'}
+        client_key: {format: password, description: 'The key of `client_certificate`. Responses show `{"set": true}`. If omitted, the stored key is kept. Send it again with another address or CA'}
         bearer_token_file: {type: string, description: 'A file on the nodes with a token for fetching the keys. The node setting `issuer_token_files` must allow it for this tenant and URL, and names the CAs'}
         has_bearer_token: {type: boolean, description: True if a bearer token is stored}
         issuer: {type: string, minLength: 1, maxLength: 512}
@@ -12466,6 +12493,8 @@ components:
         refresh_token_lifetime: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default. -1 means no expiry and requires `allow_never_expires`'}
         refresh_idle_lifetime: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default'}
         outage_bound: {nullable: true, description: 'How long nodes and gateways that are cut off keep serving the tenant, in seconds or as a duration of at most `24h`. null turns outage mode off'}
+        former_keys: {nullable: true, description: 'The public keys of the server that had this issuer before, as a JWK set or as PEM text. Its access tokens count until `former_keys_until`. null ends that at once'}
+        former_keys_until: {nullable: true, description: 'A time within two years, in seconds since 1970, as in RFC 3339, or as a date'}
         id_token_lifetime: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default'}
         refresh_grace: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default'}
         narrow_scopes: {type: boolean, nullable: true, description: 'Drops scopes that the client or user cannot have, instead of rejecting the request'}
@@ -12514,6 +12543,8 @@ components:
         refresh_token_lifetime: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default. -1 means no expiry and requires `allow_never_expires`'}
         refresh_idle_lifetime: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default'}
         outage_bound: {nullable: true, description: 'How long nodes and gateways that are cut off keep serving the tenant, in seconds or as a duration of at most `24h`. null turns outage mode off'}
+        former_keys: {nullable: true, description: 'The public keys of the server that had this issuer before, as a JWK set or as PEM text. Its access tokens count until `former_keys_until`. null ends that at once'}
+        former_keys_until: {nullable: true, description: 'A time within two years, in seconds since 1970, as in RFC 3339, or as a date'}
         id_token_lifetime: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default'}
         refresh_grace: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default'}
         narrow_scopes: {type: boolean, nullable: true, description: 'Drops scopes that the client or user cannot have, instead of rejecting the request'}
@@ -12569,6 +12600,8 @@ components:
         refresh_token_lifetime: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default. -1 means no expiry and requires `allow_never_expires`'}
         refresh_idle_lifetime: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default'}
         outage_bound: {nullable: true, description: 'How long nodes and gateways that are cut off keep serving the tenant, in seconds or as a duration of at most `24h`. null turns outage mode off'}
+        former_keys: {nullable: true, description: 'The public keys of the server that had this issuer before, as a JWK set or as PEM text. Its access tokens count until `former_keys_until`. null ends that at once'}
+        former_keys_until: {nullable: true, description: 'A time within two years, in seconds since 1970, as in RFC 3339, or as a date'}
         id_token_lifetime: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default'}
         refresh_grace: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default'}
         narrow_scopes: {type: boolean, nullable: true, description: 'Drops scopes that the client or user cannot have, instead of rejecting the request'}
@@ -12609,6 +12642,8 @@ components:
         refresh_token_lifetime: {type: integer, format: int64, minimum: -1, description: In seconds. Omitted if the default applies. -1 means no expiry}
         refresh_idle_lifetime: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if the default applies}
         outage_bound: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if outage mode is off}
+        former_keys: {type: object, description: The JWK set of the server that had this issuer before}
+        former_keys_until: {type: integer, format: int64, description: 'When `former_keys` stop counting, in seconds since 1970'}
         id_token_lifetime: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if the default applies}
         refresh_grace: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if the default applies}
         narrow_scopes: {type: boolean}
@@ -12685,6 +12720,8 @@ components:
         refresh_token_lifetime: {type: integer, format: int64, minimum: -1, description: In seconds. Omitted if the default applies. -1 means no expiry}
         refresh_idle_lifetime: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if the default applies}
         outage_bound: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if outage mode is off}
+        former_keys: {type: object, description: The JWK set of the server that had this issuer before}
+        former_keys_until: {type: integer, format: int64, description: 'When `former_keys` stop counting, in seconds since 1970'}
         id_token_lifetime: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if the default applies}
         refresh_grace: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if the default applies}
         narrow_scopes: {type: boolean}

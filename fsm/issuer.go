@@ -3,6 +3,8 @@ package fsm
 import (
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -139,8 +141,8 @@ func validClientMapping(i *state.TrustedIssuer) bool {
 
 // keysFit reports whether a trusted issuer's keys, certificates and mappings are within the size limits.
 func keysFit(i *state.TrustedIssuer) bool {
-	size := len(i.GetJwks()) + len(i.GetBearerToken())
-	for _, c := range slices.Concat(i.GetCertificates(), i.GetCaCertificates()) {
+	size := len(i.GetJwks()) + len(i.GetBearerToken()) + proto.Size(i.GetTls())
+	for _, c := range i.GetCertificates() {
 		size += len(c)
 	}
 	longestList := max(len(i.GetCertificates()), len(i.GetClaimMapping()), len(i.GetRoleMapping()))

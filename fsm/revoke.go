@@ -74,6 +74,7 @@ func (s step) recordRevocation(e *state.Event) (seq uint64) {
 		s.outlastOutage(e) // nor does a token of outage mode
 		s.revokeAtReceivers(e.GetTenant(), e.GetKind(), e.GetTarget())
 	}
+	s.outlastSwitchOver(e)
 	return s.mergeRevocation(e)
 }
 

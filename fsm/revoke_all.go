@@ -63,6 +63,7 @@ func (s step) revokeUser(e *state.Event) error {
 		other.Target = subject
 		s.recordRevocation(other)
 	}
+	s.endFormerTokensOf(user, e.GetIssuedBefore())
 	next := cloneOf(user)
 	next.SessionsAfter = s.sessionsEnd(user.GetSessionsAfter(), e.GetIssuedBefore())
 	next.SessionsHead = s.sessionsHead(user.GetSessionsHead(), e.GetIssuedBefore())

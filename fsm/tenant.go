@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"slices"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -29,7 +30,8 @@ func (s step) putTenant(c *command.PutTenant) (command.Result, error) {
 		set.GetRefreshTokenLifetime(), set.GetRefreshIdleLifetime(), set.GetIdTokenLifetime(), set.GetRefreshGrace())
 	isWellFormed := validIDs(t.GetId()) && validTimes && len(t.GetHosts()) <= maxHosts
 	validBound := set.GetOutageBound() >= 0 && set.GetOutageBound() <= state.MaxOutageBound
-	if !isWellFormed || !validBound || t.GetDeletion() != nil {
+	validFormer := validTime(set.GetFormerKeysUntil()) && len(set.GetFormerKeys()) <= maxFormerKeys
+	if isWellFormed = isWellFormed && validFormer; !isWellFormed || !validBound || t.GetDeletion() != nil {
 		return reject(command.Invalid)
 	}
 	old, ok := s.Tenant(t.GetId())
@@ -58,6 +60,9 @@ func (s step) putTenant(c *command.PutTenant) (command.Result, error) {
 	// An ID token can be exchanged, so revocations must outlast it too.
 	t.LongestLifetime = max(t.GetLongestLifetime(), set.GetIdTokenLifetime(), old.GetSettings().GetIdTokenLifetime())
 	s.trackOutageBound(old, t)
+	if err := s.trackSwitchOver(old, t); err != nil {
+		return command.Result{}, err
+	}
 	s.PutTenant(t)
 	if t.GetDisabled() && !old.GetDisabled() {
 		s.revokeAtReceivers(t.GetId(), "keymanager", state.ResidentKeyManager)
@@ -70,9 +75,10 @@ func (s step) putTenant(c *command.PutTenant) (command.Result, error) {
 	was := old.GetSettings()
 	concernsGateways := set.GetDefaultAudience() != was.GetDefaultAudience() || set.GetOutageBound() != was.GetOutageBound() ||
 		set.GetWso2Compatibility() != was.GetWso2Compatibility()
+	sameFormerKeys := bytes.Equal(set.GetFormerKeys(), was.GetFormerKeys()) && set.GetFormerKeysUntil() == was.GetFormerKeysUntil()
 	if moved || t.GetDisabled() != old.GetDisabled() {
 		r.Seq = s.tenantChanged(t.GetId())
-	} else if ok && concernsGateways {
+	} else if ok && (concernsGateways || !sameFormerKeys) {
 		r.Seq = s.keysChanged(t.GetId()) // gateways receive these settings together with the keys
 	}
 	revoked, err := s.revokeDisallowedDocuments(old, t)

@@ -73,6 +73,7 @@ func (s step) putUser(c *command.PutUser) (command.Result, error) {
 	if endsLogins := c.GetEndLogins() || disables || changesHands; old != nil && endsLogins {
 		next.SessionsAfter = s.sessionsEnd(old.GetSessionsAfter(), 0)
 		next.SessionsHead = s.sessionsHead(old.GetSessionsHead(), 0)
+		s.endFormerTokensOf(old, 0)
 		r.Seq = s.revokeSubjects(next.GetTenant(), subjects, until)
 	}
 	if next.GetDisabled() {
@@ -115,6 +116,7 @@ func (s step) deleteUser(c *command.DeleteUser) (command.Result, error) {
 	if err := s.DeleteCredentialsAndConsents(c.GetTenant(), c.GetId()); err != nil {
 		return command.Result{}, err
 	}
+	s.endFormerTokensOf(old, 0)
 	return command.Result{Seq: s.revokeSubjects(c.GetTenant(), subjects, c.GetRevokeUntil())}, nil
 }
 

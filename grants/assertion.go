@@ -265,22 +265,22 @@ func (a *assertions) resolveSubject(in *Input, out *assertion, code oauth.Code) 
 	in.assertions = append(in.assertions, out)
 	claims := out.fields
 	claim := cmp.Or(out.issuer.GetSubjectClaim(), "sub")
-	if json.Unmarshal(claims[claim], &out.subject) != nil || !isValidSubject(out.subject) {
+	if json.Unmarshal(oauth.FindClaim(claims, claim), &out.subject) != nil || !isValidSubject(out.subject) {
 		return code.Withf("its %.100s is missing, longer than %d bytes, or contains control characters", claim, maxSubject)
 	}
 	if isUnverifiedEmail(out.issuer, claims, claim) {
 		return code.With("its subject is the e-mail address in the claim email, which the issuer has not verified (email_verified)")
 	}
 	for _, m := range out.issuer.GetClaimMapping() {
-		value, ok := claims[m.GetRemote()]
-		hasValue := ok && string(value) != "null"
+		value := oauth.FindClaim(claims, m.GetRemote())
+		hasValue := value != nil && string(value) != "null"
 		if hasValue && !oauth.ReservedClaim(strings.ToLower(m.GetLocal())) && !isUnverifiedEmail(out.issuer, claims, m.GetRemote()) {
 			out.mappedClaims = append(out.mappedClaims, &state.Attribute{Name: m.GetLocal(), Json: value})
 		}
 	}
 	tenant := in.Tenant.GetId()
 	if claim := out.issuer.GetRolesClaim(); claim != "" && !isUnverifiedEmail(out.issuer, claims, claim) {
-		out.roles = identity.MapExternalRoles(claims[claim], out.issuer.GetRoleMapping())
+		out.roles = identity.MapExternalRoles(oauth.FindClaim(claims, claim), out.issuer.GetRoleMapping())
 	}
 	if out.subject == in.Client.GetId() && out.mayNameClient(in.View, out.subject) {
 		out.client, out.sub, out.ownsSub = out.subject, out.subject, true

@@ -272,7 +272,7 @@ func findExchangeIssuer(v *state.View, tenant, issuer string) []*state.TrustedIs
 	out := &state.TrustedIssuer{
 		Tenant: tenant, Issuer: issuer, Kind: issuers.KindJWT, Disabled: m.GetDisabled(), TokenExchange: true,
 		MaxLife:      state.MaxAssertionLifetime,
-		ClaimMapping: m.GetClaimMappings(), Generation: m.GetGeneration(), JwksUri: m.GetEndpoints().GetJwks(),
+		ClaimMapping: m.GetClaimMappings(), Generation: m.GetGeneration(), JwksUri: m.GetEndpoints().GetJwks(), Tls: m.GetTls(),
 	}
 	if m.GetSubjectClaim() != outside.NoClaim {
 		out.SubjectClaim = m.GetSubjectClaim()

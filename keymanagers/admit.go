@@ -115,6 +115,10 @@ func findExternalSetting(m *state.KeyManager) string {
 		return "token_type"
 	case len(m.GetConnection()) > 0:
 		return "connection"
+	case len(m.GetTls().GetCaCertificates()) > 0:
+		return "ca_certificates"
+	case m.GetTls() != nil:
+		return "client_certificate"
 	case m.GetIntrospect():
 		return "self_validate_jwt"
 	case len(m.GetFurtherIssuers()) > 0:
@@ -209,6 +213,8 @@ func (r *Registry) checkIssuers(v *state.View, _, m *state.KeyManager) error {
 		switch {
 		case issuer == "" || len(issuer) > maxIssuer || strings.ContainsFunc(issuer, func(c rune) bool { return c <= ' ' || c >= 0x7f }):
 			return validation.Errorf(field, "1 to %d bytes of printable ASCII without spaces", maxIssuer)
+		case oauth.IsIssuerTemplate(issuer):
+			return validation.Errorf(field, oauth.TemplateAdvice)
 		case strings.HasPrefix(issuer, outside.Reserved):
 			return validation.Errorf(field, "issuers that begin with %s are reserved", outside.Reserved)
 		case slices.Contains(m.AllIssuers()[:i], issuer):

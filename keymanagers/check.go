@@ -124,8 +124,13 @@ func (r *Registry) Check(ctx context.Context, v *state.View, m *state.KeyManager
 	if m.GetDisabled() {
 		out.addProblem("enabled", "set enabled to true", "none of its tokens is accepted")
 	}
-	seen, doc := r.checkDiscovery(ctx, out, m)
-	seen = r.checkKeySet(ctx, out, m, seen, in.Now)
+	client, err := r.ClientFor(v, m)
+	if err != nil {
+		out.addProblem("certificate", "send client_key again", "%v", err)
+		return *out, nil
+	}
+	seen, doc := checkDiscovery(ctx, out, client, m)
+	seen = checkKeySet(ctx, out, client, m, seen, in.Now)
 	checkServer(out, seen, in.Now)
 	r.checkProduct(out, m)
 	checkPatterns(out, m)
@@ -146,21 +151,21 @@ func checkPatterns(out *report, m *state.KeyManager) {
 	}
 }
 
-// get fetches a document by the same rules as discovery and the refresh of keys.
-func (r *Registry) get(ctx context.Context, url string, limit int64) (*outbound.Response, error) {
-	resp, err := r.cfg.Outbound.GetDocument(ctx, outbound.JSON, url, limit, outbound.Access{})
+// getDocument fetches a document by the same rules as discovery and the refresh of keys.
+func getDocument(ctx context.Context, client *outbound.Client, url string, limit int64) (*outbound.Response, error) {
+	resp, err := client.GetDocument(ctx, outbound.JSON, url, limit, outbound.Access{})
 	return resp, outbound.Explain(url, err)
 }
 
 // checkDiscovery reports in out whether m's settings match the server's current discovery document. It
 // returns the HTTP response and the document for further checks, or nil where there is none.
-func (r *Registry) checkDiscovery(ctx context.Context, out *report, m *state.KeyManager) (*outbound.Response, *metadata) {
+func checkDiscovery(ctx context.Context, out *report, client *outbound.Client, m *state.KeyManager) (*outbound.Response, *metadata) {
 	const step = "discovery"
 	if m.GetWellKnownUrl() == "" {
 		out.addNote(step, "set well_known_url to have the issuer and the endpoints verified", "no well_known_url is set, so nothing is compared")
 		return nil, nil
 	}
-	resp, err := r.get(ctx, m.GetWellKnownUrl(), maxMetadata)
+	resp, err := getDocument(ctx, client, m.GetWellKnownUrl(), maxMetadata)
 	if err != nil {
 		out.addProblem(step, "look at well_known_url, and whether this server may reach it", "%v", err)
 		return nil, nil
@@ -170,7 +175,7 @@ func (r *Registry) checkDiscovery(ctx context.Context, out *report, m *state.Key
 		out.addProblem(step, "look at well_known_url", "%v", outbound.Explain(m.GetWellKnownUrl(), err))
 		return resp, nil
 	}
-	r.addOtherDocument(ctx, doc, m.GetWellKnownUrl(), false)
+	addOtherDocument(ctx, client, doc, m.GetWellKnownUrl(), false)
 	out.addOK(step, "%s answers", m.GetWellKnownUrl())
 	known := false
 	for _, issuer := range m.AllIssuers() {
@@ -181,6 +186,10 @@ func (r *Registry) checkDiscovery(ctx context.Context, out *report, m *state.Key
 	} else {
 		out.addProblem("issuer", "set issuer to exactly the published value", "its issuer is %q, but %q is configured: its tokens would be refused", toPrintable(doc.Issuer), m.GetIssuer())
 	}
+	if other := doc.AccessTokenIssuer; other != "" && !slices.Contains(m.AllIssuers(), other) {
+		out.addProblem("issuer", "add it to further_issuers", "its access tokens have the issuer %q, so they would be refused", toPrintable(other))
+	}
+	doc.useMutualTLS(m.GetTls())
 	e := m.GetEndpoints()
 	var moved []string
 	other := cmp.Or(doc.other, doc)
@@ -212,8 +221,8 @@ func toPrintable(s string) string {
 // checkKeySet adds to the report `out` whether there are usable keys to verify the tokens of key manager m.
 // It returns the latest HTTP response from m's server, for later checks to inspect. That is the JWKS response
 // if there is one, or else the earlier response `seen`.
-func (r *Registry) checkKeySet(
-	ctx context.Context, out *report, m *state.KeyManager, seen *outbound.Response, now time.Time,
+func checkKeySet(
+	ctx context.Context, out *report, client *outbound.Client, m *state.KeyManager, seen *outbound.Response, now time.Time,
 ) *outbound.Response {
 	const step = "keys"
 	url := KeysURL(m)
@@ -225,7 +234,7 @@ func (r *Registry) checkKeySet(
 		}
 		return seen
 	}
-	resp, err := r.get(ctx, url, maxKeySet)
+	resp, err := getDocument(ctx, client, url, maxKeySet)
 	if err != nil {
 		out.addProblem(step, "look at certificates or endpoints.jwks, and whether this server may reach it", "%v", err)
 		return seen
@@ -245,6 +254,9 @@ func (r *Registry) checkKeySet(
 	out.addOK(step, "%d for signatures: %s", len(set.Keys), strings.Join(algs, ", "))
 	for _, key := range set.Skipped {
 		out.addNote(step, "if the server signs tokens with this key, ask its administrator for another key", "%s", key.Message())
+	}
+	for _, warning := range set.Warnings {
+		out.addNote(step, "tell the server's administrator; other software may refuse this key", "%s", warning)
 	}
 	return resp
 }

@@ -60,8 +60,14 @@ func (r *Registry) admitConnection(v *state.View, old, m *state.KeyManager) erro
 		admitted = append(admitted, s)
 	}
 	m.Connection = admitted
+	if _, err := settings.PrivateKey(); err != nil && !vendor.Foreign {
+		return err
+	}
+	if vendor.Foreign && len(m.GetTls().GetClientCertificate()) > 0 {
+		return validation.Errorf("client_certificate", "a plug-in makes its own calls; give it the certificate in one of its connection fields")
+	}
 	if needsConnector(m) {
-		connector, err := vendor.New(r.connectorConfig(m, settings))
+		connector, err := r.buildConnector(v, vendor, m, settings)
 		if err != nil {
 			return err
 		}

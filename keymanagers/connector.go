@@ -77,6 +77,8 @@ type Config struct {
 	Endpoints Endpoints
 	Settings  Settings
 	HTTP      *HTTP
+	// HasCertificate means that HTTP presents a client certificate, which may take the place of a secret.
+	HasCertificate bool
 }
 
 // Endpoints holds a key manager's endpoint URLs. An unsupported endpoint is "".

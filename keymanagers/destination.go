@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity/servertls"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/tokens/destination"
@@ -61,6 +62,11 @@ func (r *Registry) destinationOf(m *state.KeyManager) destination.Set {
 	return to
 }
 
+// secretDestination adds to destinationOf the CAs that vouch for those URLs.
+func (r *Registry) secretDestination(m *state.KeyManager) destination.Set {
+	return append(r.destinationOf(m), servertls.Authorities(m.GetTls())...)
+}
+
 // sealLabel returns the encryption label that ties a secret setting to its tenant, key manager and field.
 func sealLabel(m *state.KeyManager, field string) string {
 	return "key manager\x00" + m.GetTenant() + "\x00" + m.GetName() + "\x00" + field
@@ -69,15 +75,15 @@ func sealLabel(m *state.KeyManager, field string) string {
 // open decrypts s, a secret connection setting of key manager m. It fails if m now has URLs that the secret
 // was not stored for, so that the secret cannot be sent to another server.
 func (r *Registry) open(v *state.View, m *state.KeyManager, s *state.ConnectorSetting) ([]string, error) {
-	plain, err := r.boundSecrets().Open(v, sealLabel(m, s.GetName()), r.destinationOf(m), string(s.GetSealed()))
+	plain, err := r.boundSecrets().Open(v, sealLabel(m, s.GetName()), r.secretDestination(m), string(s.GetSealed()))
 	return settingValues(s.GetName(), plain, err)
 }
 
 // carryOverSecret decrypts a stored secret setting for reuse when a key manager is updated from old to m. It
 // fails if the update adds a URL, so that the secret cannot be sent to a new server.
 func (r *Registry) carryOverSecret(v *state.View, old, m *state.KeyManager, s *state.ConnectorSetting) ([]string, error) {
-	to := r.destinationOf(m)
-	if !to.IsSubsetOf(r.destinationOf(old)) {
+	to := r.secretDestination(m)
+	if !to.IsSubsetOf(r.secretDestination(old)) {
 		return settingValues(s.GetName(), nil, destination.ErrMoved)
 	}
 	plain, err := r.boundSecrets().Open(v, sealLabel(m, s.GetName()), to, string(s.GetSealed()))
@@ -90,7 +96,7 @@ func settingValues(name string, plain []byte, err error) (values []string, _ err
 	}
 	switch {
 	case errors.Is(err, destination.ErrMoved):
-		return nil, validation.Errorf("connection."+name, "the key manager has another address now: send this secret again, because the stored one is only for the old address")
+		return nil, validation.Errorf("connection."+name, "the key manager has another address or CA now: send this secret again, because the stored one is only for the old address")
 	case err != nil:
 		return nil, validation.Errorf("connection."+name, "it can't be opened with the keys of this cluster; give it again")
 	}
@@ -102,6 +108,6 @@ func (r *Registry) seal(v *state.View, m *state.KeyManager, field string, values
 	if err != nil {
 		return nil, err
 	}
-	sealed, err := r.boundSecrets().Seal(v, sealLabel(m, field), r.destinationOf(m), plain)
+	sealed, err := r.boundSecrets().Seal(v, sealLabel(m, field), r.secretDestination(m), plain)
 	return []byte(sealed), err
 }

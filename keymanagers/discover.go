@@ -10,7 +10,9 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity/servertls"
 	"github.com/keyraft/keyraft/internal/net/outbound"
+	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
 )
 
@@ -35,8 +37,21 @@ type metadata struct {
 	JWKS       string   `json:"jwks_uri"`
 	GrantTypes []string `json:"grant_types_supported"`
 	Scopes     []string `json:"scopes_supported"`
+	// AccessTokenIssuer is the iss of the access tokens of AD FS, whose Issuer is only that of its ID tokens.
+	AccessTokenIssuer string `json:"access_token_issuer"`
+	// MutualTLS holds the endpoints for a client with a certificate (RFC 8705 §5).
+	MutualTLS *metadata `json:"mtls_endpoint_aliases"`
 
 	other *metadata // the document of the other standard, or nil
+}
+
+// useMutualTLS replaces the endpoints that have an alias, if the settings t have a client certificate.
+func (m *metadata) useMutualTLS(t *state.ServerTLS) {
+	if alias := m.MutualTLS; alias != nil && len(t.GetClientCertificate()) > 0 {
+		m.Token, m.Introspect = cmp.Or(alias.Token, m.Token), cmp.Or(alias.Introspect, m.Introspect)
+		m.Revoke, m.Register = cmp.Or(alias.Revoke, m.Revoke), cmp.Or(alias.Register, m.Register)
+		m.Userinfo = cmp.Or(alias.Userinfo, m.Userinfo)
+	}
 }
 
 // Discovered is a draft key manager built from a server's discovery document.
@@ -47,9 +62,9 @@ type Discovered struct {
 }
 
 // Discover builds a draft key manager from a discovery document. location is the document's URL or the
-// issuer. kind is the vendor type, or "" to detect it. Errors are *validation.FieldError, or *TargetError if the fetch
-// fails.
-func (r *Registry) Discover(ctx context.Context, location, kind string) (*Discovered, error) {
+// issuer. kind is the vendor type, or "" to detect it. The draft holds no TLS settings. Errors are *validation.FieldError,
+// or *TargetError if the fetch fails.
+func (r *Registry) Discover(ctx context.Context, v *state.View, location, kind string, tls servertls.Settings) (*Discovered, error) {
 	if location == "" {
 		return nil, validation.Errorf("url", "the issuer, or the URL of the discovery document, is needed")
 	}
@@ -61,9 +76,21 @@ func (r *Registry) Discover(ctx context.Context, location, kind string) (*Discov
 	if !ok {
 		return nil, validation.Errorf("type", "%s", r.typeHint(kind))
 	}
-	at, m, err := r.fetchMetadata(ctx, location)
+	draft := &state.KeyManager{}
+	if err := r.SetTLS(v, nil, draft, tls); err != nil {
+		return nil, err
+	}
+	client, err := r.ClientFor(v, draft)
 	if err != nil {
 		return nil, err
+	}
+	at, m, err := fetchMetadata(ctx, client, location)
+	if err != nil {
+		return nil, err
+	}
+	m.useMutualTLS(draft.GetTls())
+	if oauth.IsIssuerTemplate(m.Issuer) {
+		d.addWarning("issuer: %s", oauth.TemplateAdvice)
 	}
 	if d.Recognised != "" && d.Recognised != vendor.Type {
 		d.addWarning("%s", r.vendorHint(d.Recognised))
@@ -78,6 +105,10 @@ func (r *Registry) Discover(ctx context.Context, location, kind string) (*Discov
 	}
 	if m.JWKS != "" {
 		d.KeyManager.CertificatesKind, d.KeyManager.Certificates = CertificatesJWKS, m.JWKS
+	}
+	if m.AccessTokenIssuer != "" && m.AccessTokenIssuer != m.Issuer {
+		d.KeyManager.FurtherIssuers = []string{m.AccessTokenIssuer}
+		d.KeyManager.ConsumerKeyClaim, d.KeyManager.ScopesClaim = "appid", "scp"
 	}
 	d.reviewMetadata(r, location, m)
 	return d, nil
@@ -134,15 +165,15 @@ func (r *Registry) vendorHint(kind string) string {
 
 // fetchMetadata fetches a server's discovery documents, and returns the URL of the first and the content of all.
 // `place` is either a document's URL or an issuer. Many servers name some endpoints in only one document.
-func (r *Registry) fetchMetadata(ctx context.Context, place string) (at string, m *metadata, err error) {
+func fetchMetadata(ctx context.Context, client *outbound.Client, place string) (at string, m *metadata, err error) {
 	tries := []string{place}
 	if !strings.Contains(place, wellKnown) {
 		tries = documentsOf(place)
 	}
 	var all error
 	for i, at := range tries {
-		if m, err = r.read(ctx, at); err == nil {
-			r.addOtherDocument(ctx, m, at, len(tries) > 1)
+		if m, err = readMetadata(ctx, client, at); err == nil {
+			addOtherDocument(ctx, client, m, at, len(tries) > 1)
 			return at, m, nil
 		}
 		if all == nil {
@@ -172,7 +203,7 @@ func documentsOf(issuer string) []string {
 // addOtherDocument completes m, which was read at the URL at, from the same issuer's document of the other standard.
 // With preferOAuth, the registration endpoint of RFC 8414 wins, because that of OpenID Connect is only for clients
 // that sign users in.
-func (r *Registry) addOtherDocument(ctx context.Context, m *metadata, at string, preferOAuth bool) {
+func addOtherDocument(ctx context.Context, client *outbound.Client, m *metadata, at string, preferOAuth bool) {
 	places := documentsOf(m.Issuer)
 	if !slices.Contains(places, at) {
 		return
@@ -183,7 +214,7 @@ func (r *Registry) addOtherDocument(ctx context.Context, m *metadata, at string,
 		places, preferOAuth = places[:1], false
 	}
 	for _, place := range places {
-		other, err := r.read(ctx, place)
+		other, err := readMetadata(ctx, client, place)
 		if err != nil || strings.TrimSuffix(other.Issuer, "/") != strings.TrimSuffix(m.Issuer, "/") {
 			continue
 		}
@@ -194,7 +225,7 @@ func (r *Registry) addOtherDocument(ctx context.Context, m *metadata, at string,
 		m.Token, m.Authorize = cmp.Or(m.Token, other.Token), cmp.Or(m.Authorize, other.Authorize)
 		m.Introspect, m.Revoke = cmp.Or(m.Introspect, other.Introspect), cmp.Or(m.Revoke, other.Revoke)
 		m.Userinfo, m.Register = cmp.Or(m.Userinfo, other.Userinfo), cmp.Or(m.Register, other.Register)
-		m.JWKS = cmp.Or(m.JWKS, other.JWKS)
+		m.JWKS, m.MutualTLS = cmp.Or(m.JWKS, other.JWKS), cmp.Or(m.MutualTLS, other.MutualTLS)
 		m.GrantTypes, m.Scopes = union(m.GrantTypes, other.GrantTypes), union(m.Scopes, other.Scopes)
 		return
 	}
@@ -211,8 +242,8 @@ func union(lists ...[]string) (all []string) {
 	return all
 }
 
-func (r *Registry) read(ctx context.Context, at string) (*metadata, error) {
-	body, err := r.cfg.Outbound.Get(ctx, at, maxMetadata)
+func readMetadata(ctx context.Context, client *outbound.Client, at string) (*metadata, error) {
+	body, err := client.Get(ctx, at, maxMetadata)
 	if err != nil {
 		return nil, err
 	}

@@ -66,6 +66,24 @@ func HasStatus(err error, statuses ...int) bool {
 	return ok && slices.Contains(statuses, e.Status)
 }
 
+// WithKind returns a copy of the *Error err with another Kind, for a status that means something else at one vendor.
+// It returns any other error as it is.
+func WithKind(err, kind error) error {
+	e, ok := errors.AsType[*Error](err)
+	if !ok {
+		return err
+	}
+	other := *e
+	other.Kind = kind
+	return &other
+}
+
+// HasDetail reports whether err is an *Error in whose message from the server the text occurs.
+func HasDetail(err error, text string) bool {
+	e, ok := errors.AsType[*Error](err)
+	return ok && strings.Contains(e.Detail, text)
+}
+
 // BadResponse returns the error for a response that parses but is invalid.
 func (h *HTTP) BadResponse(detail string) error {
 	return &Error{KeyManager: h.name, Kind: ErrBadResponse, Detail: detail}

@@ -55,7 +55,7 @@ func TestFaultyServerGivesADescriptiveError(t *testing.T) {
 			<-r.Context().Done()
 		}, short, keymanagers.ErrUnreachable, "no answer within 100ms", 3},
 		{"breaks the connection", func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, 0,
-			keymanagers.ErrUnreachable, "could not be reached", 3},
+			keymanagers.ErrUnreachable, "closed the connection", 3},
 		{"500", status(http.StatusInternalServerError), 0, keymanagers.ErrUnreachable, "status 500", 3},
 		{"429", status(http.StatusTooManyRequests), 0, keymanagers.ErrBusy, "status 429", 3},
 		{"wrong JSON", respondJSON(`{"a": [`), 0, keymanagers.ErrBadResponse, "not the expected JSON", 1},
@@ -121,7 +121,7 @@ func TestExpiredCertificateIsReported(t *testing.T) {
 	}{
 		{"good", time.Hour, "127.0.0.1", nil, ""},
 		{"expired", -time.Hour, "127.0.0.1", keymanagers.ErrUnreachable, "has expired"},
-		{"another host's", time.Hour, "192.0.2.1", keymanagers.ErrUnreachable, "could not be reached"},
+		{"another host's", time.Hour, "192.0.2.1", keymanagers.ErrUnreachable, "not for the host name"},
 	} {
 		key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 		require.NoError(t, err)

@@ -150,6 +150,8 @@ type Call struct {
 	Repeatable bool
 	// Once forbids a retry after a failure of the server, whatever the method.
 	Once bool
+	// Sign, if set, adds to Form what counts for only one attempt, such as a client assertion.
+	Sign func(form url.Values) error
 }
 
 // Do sends a request and decodes the JSON response into out, unless out is nil. A failed call returns an
@@ -239,7 +241,7 @@ func (h *HTTP) do(ctx context.Context, c *Call) (*outbound.Response, error) {
 			}
 			r.Header.Set(cmp.Or(c.AuthHeader, "Authorization"), header)
 		}
-		answer, err := h.send(ctx, r)
+		answer, err := h.send(ctx, c, r)
 		switch {
 		case err != nil:
 			return nil, h.transportError(c, err)
@@ -279,7 +281,7 @@ func (h *HTTP) buildRequest(c *Call) (*outbound.Request, error) {
 	return r, nil
 }
 
-func (h *HTTP) send(ctx context.Context, r *outbound.Request) (*outbound.Response, error) {
+func (h *HTTP) send(ctx context.Context, c *Call, r *outbound.Request) (*outbound.Response, error) {
 	leave, err := h.acquireSlot(ctx)
 	if err != nil {
 		return nil, err
@@ -290,6 +292,12 @@ func (h *HTTP) send(ctx context.Context, r *outbound.Request) (*outbound.Respons
 		by = h.again
 	}
 	return by.WithContext(ctx).Get(func() (*outbound.Response, error) {
+		if c.Sign != nil {
+			if err := c.Sign(c.Form); err != nil {
+				return nil, err
+			}
+			r.Body = []byte(c.Form.Encode())
+		}
 		try, cancel := context.WithTimeout(ctx, h.attempt)
 		defer cancel()
 		answer, err := h.out.Call(try, *r)

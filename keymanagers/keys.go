@@ -17,6 +17,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity/servertls"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/net/fetchcache"
 	"github.com/keyraft/keyraft/internal/net/outbound"
@@ -47,8 +48,9 @@ const TopicKeys = "keymanagers.keys"
 type KeysConfig struct {
 	View    state.ViewFunc
 	Propose command.Propose
-	Fetch   func(ctx context.Context, url string, limit int64) ([]byte, error)
-	Now     func() time.Time
+	// Fetch downloads the key set of m, up to limit bytes.
+	Fetch func(ctx context.Context, v *state.View, m *state.KeyManager, limit int64) ([]byte, error)
+	Now   func() time.Time
 	// Leader returns the leader's node ID, or "" if unknown. Ask sends a request to a node.
 	Leader func() string
 	Ask    func(ctx context.Context, node, topic string, body []byte) ([]byte, error)
@@ -64,7 +66,7 @@ type Keys struct {
 	sets  fetchcache.Cache[keySet] // shared by all tenants
 
 	mu    sync.Mutex
-	dueAt map[string]time.Time // the next scheduled fetch, by URL
+	dueAt map[string]time.Time // the next scheduled fetch, by sourceOf
 }
 
 // keySet is the fetch state of one JWKS URL.
@@ -74,6 +76,7 @@ type keySet struct {
 	failures int       // in a row
 	latest   []byte    // last result, reused until the cool-down ends
 	skips    *verify.SkipReporter
+	warnings []string // that were last logged
 }
 
 // NewKeys returns the job that refreshes third-party key sets.
@@ -89,6 +92,15 @@ func KeysURL(m *state.KeyManager) string {
 	return cmp.Or(m.GetCertificates(), m.GetEndpoints().GetJwks())
 }
 
+// sourceOf names a key set by its URL and the TLS settings, so that one tenant's CA cannot vouch for another tenant's
+// keys. It returns "" if there is nothing to fetch.
+func sourceOf(m *state.KeyManager) string {
+	if KeysURL(m) == "" {
+		return ""
+	}
+	return KeysURL(m) + " " + servertls.Variant(m.GetTls())
+}
+
 // Run fetches all key sets that are due. It runs on the leader.
 func (k *Keys) Run(ctx context.Context) error {
 	v, err := k.cfg.View(ctx, state.Stale)
@@ -99,15 +111,15 @@ func (k *Keys) Run(ctx context.Context) error {
 	used := map[string]bool{}
 	k.mu.Lock()
 	v.EachKeyManager(func(m *state.KeyManager) bool {
-		url := KeysURL(m)
-		used[url] = true
+		source := sourceOf(m)
+		used[source] = true
 		stored, _ := v.KeyManagerKeys(m.GetTenant(), m.GetName())
-		if m.GetName() != match.Resident && (stored.GetId() != m.GetId() || k.isDue(url, now)) {
-			due[url] = append(due[url], m)
+		if m.GetName() != match.Resident && (stored.GetId() != m.GetId() || k.isDue(source, now)) {
+			due[source] = append(due[source], m)
 		}
 		return true
 	})
-	maps.DeleteFunc(k.dueAt, func(url string, _ time.Time) bool { return !used[url] })
+	maps.DeleteFunc(k.dueAt, func(source string, _ time.Time) bool { return !used[source] })
 	k.mu.Unlock()
 	k.sets.Sweep(func(key fetchcache.Key, s *keySet) bool {
 		if now.Sub(s.triedAt) >= coolDown {
@@ -118,16 +130,16 @@ func (k *Keys) Run(ctx context.Context) error {
 	run, cancel := context.WithTimeout(ctx, runLimit)
 	defer cancel()
 	var all sync.WaitGroup
-	for url, managers := range due {
+	for _, managers := range due {
 		all.Go(func() {
 			leave, err := k.queue.AcquireSlot(run, quotaTenant(managers), 1)
 			if err != nil {
 				return // the next run retries
 			}
 			defer leave()
-			if err := k.syncKeySet(ctx, v, url, managers, false); err != nil && ctx.Err() == nil {
+			if err := k.syncKeySet(ctx, v, managers, false); err != nil && ctx.Err() == nil {
 				k.cfg.Log.Warn("can't fetch the keys of a key manager; the last known keys stay in use",
-					"key_manager", managers[0].GetName(), "tenant", managers[0].GetTenant(), "url", url, "err", err)
+					"key_manager", managers[0].GetName(), "tenant", managers[0].GetTenant(), "url", KeysURL(managers[0]), "err", err)
 			}
 		})
 	}
@@ -148,27 +160,27 @@ func quotaTenant(managers []*state.KeyManager) string {
 	return first
 }
 
-// isDue reports whether the key set at url should be fetched now. The first fetch of each URL gets a random
+// isDue reports whether the key set of a source should be fetched now. The first fetch of each one gets a random
 // delay, so that a new leader does not fetch all sets at once. The caller must hold mu.
-func (k *Keys) isDue(url string, now time.Time) bool {
-	if url == "" {
+func (k *Keys) isDue(source string, now time.Time) bool {
+	if source == "" {
 		return false
 	}
-	dueAt, ok := k.dueAt[url]
+	dueAt, ok := k.dueAt[source]
 	if !ok {
-		k.dueAt[url] = now.Add(rand.N(refreshKeys))
+		k.dueAt[source] = now.Add(rand.N(refreshKeys))
 	}
 	return ok && !now.Before(dueAt)
 }
 
-// syncKeySet fetches the JWKS at url, unless it was just fetched, and stores it for each key manager whose
-// keys changed. If url is "", it uses each key manager's configured certificate. asked means that a token
+// syncKeySet fetches the JWKS that the managers share, unless it was just fetched, and stores it for each one whose
+// keys changed. If they have no URL, it uses each key manager's configured certificate. asked means that a token
 // with an unknown kid triggered the fetch, which then has its own rate limit.
-func (k *Keys) syncKeySet(ctx context.Context, v *state.View, url string, managers []*state.KeyManager, asked bool) error {
-	document := []byte(nil)
+func (k *Keys) syncKeySet(ctx context.Context, v *state.View, managers []*state.KeyManager, asked bool) error {
+	url, document := KeysURL(managers[0]), []byte(nil)
 	var err error
 	if url != "" {
-		document, err = k.fetchKeySet(ctx, url, asked)
+		document, err = k.fetchKeySet(ctx, v, managers[0], asked)
 		if err != nil || document == nil {
 			return err
 		}
@@ -196,14 +208,14 @@ func (k *Keys) syncKeySet(ctx context.Context, v *state.View, url string, manage
 	return nil
 }
 
-// fetchKeySet fetches and normalizes the JWKS at url. If the last attempt was recent, it instead returns the
+// fetchKeySet fetches and normalizes m's JWKS. If the last attempt was recent, it instead returns the
 // cached set, or nil. asked is true if a token with an unknown kid triggered the fetch. Such fetches have
 // their own rate limit.
-func (k *Keys) fetchKeySet(ctx context.Context, url string, asked bool) ([]byte, error) {
+func (k *Keys) fetchKeySet(ctx context.Context, v *state.View, m *state.KeyManager, asked bool) ([]byte, error) {
 	var fetchErr error
 	// Even during a cool-down, wait for a running fetch. Otherwise the caller might store older keys after newer ones.
 	never := func(keySet) bool { return false }
-	s, err := k.sets.Get(ctx, fetchcache.Key{URL: url}, never, func(s keySet) (keySet, error) {
+	s, err := k.sets.Get(ctx, fetchcache.Key{URL: sourceOf(m)}, never, func(s keySet) (keySet, error) {
 		now, last := k.cfg.Now(), s.triedAt
 		if asked {
 			last = s.askedAt
@@ -215,15 +227,16 @@ func (k *Keys) fetchKeySet(ctx context.Context, url string, asked bool) ([]byte,
 			s.askedAt = now
 		}
 		s.triedAt = now
-		fetchErr = k.download(ctx, url, &s)
+		fetchErr = k.download(ctx, v, m, &s)
 		return s, nil // a failure starts the cool-down too
 	})
 	return s.latest, cmp.Or(err, fetchErr)
 }
 
-// download fetches the JWKS at url into s, and schedules the next fetch.
-func (k *Keys) download(ctx context.Context, url string, s *keySet) error {
-	body, err := k.cfg.Fetch(ctx, url, maxKeySet)
+// download fetches m's JWKS into s, and schedules the next fetch.
+func (k *Keys) download(ctx context.Context, v *state.View, m *state.KeyManager, s *keySet) error {
+	url := KeysURL(m)
+	body, err := k.cfg.Fetch(ctx, v, m, maxKeySet)
 	if err == nil {
 		body, err = k.reduceKeySet(url, s, body)
 	}
@@ -236,7 +249,7 @@ func (k *Keys) download(ctx context.Context, url string, s *keySet) error {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.dueAt[url] = s.triedAt.Add(wait - wait/10 + rand.N(wait/5))
+	k.dueAt[sourceOf(m)] = s.triedAt.Add(wait - wait/10 + rand.N(wait/5))
 	return outbound.Explain(url, err)
 }
 
@@ -251,6 +264,10 @@ func (k *Keys) reduceKeySet(url string, s *keySet, document []byte) ([]byte, err
 	for _, key := range s.skips.FindNew(set.Skipped) {
 		k.cfg.Log.Warn("a key of a key manager is skipped; tokens signed with that key are refused", "url", url, "kid", key.ID, "position", key.Position, "reason", key.Reason)
 	}
+	if !slices.Equal(s.warnings, set.Warnings) && set.Warnings != nil {
+		k.cfg.Log.Warn("the key set of a key manager breaks RFC 7517 or 7518, but can be read", "url", url, "warnings", set.Warnings)
+	}
+	s.warnings = set.Warnings
 	slices.SortFunc(set.Keys, func(a, b verify.Key) int { return cmp.Or(strings.Compare(a.ID, b.ID), strings.Compare(a.Alg, b.Alg)) })
 	return verify.AppendJWKS(nil, set.Keys), nil
 }
@@ -302,5 +319,5 @@ func (k *Keys) HandleRefresh(ctx context.Context, _ string, body []byte) ([]byte
 		return nil, err
 	}
 	defer leave()
-	return nil, k.syncKeySet(ctx, v, KeysURL(m), []*state.KeyManager{m}, true)
+	return nil, k.syncKeySet(ctx, v, []*state.KeyManager{m}, true)
 }

@@ -47,7 +47,10 @@ func TestLastKeysStayWhileTheServerFails(t *testing.T) {
 		},
 	})
 	keys := keymanagers.NewKeys(keymanagers.KeysConfig{
-		View: n.View, Propose: n.Propose, Fetch: out.Get, Now: n.Now, Log: slog.New(slog.DiscardHandler),
+		View: n.View, Propose: n.Propose, Now: n.Now, Log: slog.New(slog.DiscardHandler),
+		Fetch: func(ctx context.Context, _ *state.View, m *state.KeyManager, limit int64) ([]byte, error) {
+			return out.Get(ctx, keymanagers.KeysURL(m), limit)
+		},
 	})
 	question, err := json.Marshal([2]string{"default", "corp"})
 	require.NoError(t, err)

@@ -17,6 +17,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity/servertls"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/match"
@@ -102,7 +103,7 @@ func FuzzDiscovery(f *testing.F) {
 	r := &Registry{cfg: RegistryConfig{Outbound: calls, Vendors: []Vendor{{Type: genericType}}}}
 	f.Fuzz(func(t *testing.T, answer []byte) {
 		body = answer
-		found, err := r.Discover(context.Background(), s.URL+"/.well-known/openid-configuration", "")
+		found, err := r.Discover(context.Background(), nil, s.URL+"/.well-known/openid-configuration", "", servertls.Settings{})
 		var target *TargetError
 		if err != nil {
 			require.ErrorAs(t, err, &target)

@@ -215,16 +215,24 @@ func (r *Registry) newConnector(v *state.View, m *state.KeyManager) (Connector, 
 		}
 		settings[s.GetName()] = values
 	}
-	return vendor.New(r.connectorConfig(m, settings))
+	return r.buildConnector(v, vendor, m, settings)
+}
+
+func (r *Registry) buildConnector(v *state.View, vendor Vendor, m *state.KeyManager, settings Settings) (Connector, error) {
+	client, err := r.ClientFor(v, m)
+	if err != nil {
+		return nil, err
+	}
+	return vendor.New(connectorConfig(m, settings, client))
 }
 
 // connectorConfig returns a connector's configuration. It uses the real endpoints, not the display URLs shown
 // to developers.
-func (r *Registry) connectorConfig(m *state.KeyManager, settings Settings) Config {
+func connectorConfig(m *state.KeyManager, settings Settings, client *outbound.Client) Config {
 	e := m.GetEndpoints()
 	return Config{
 		Tenant: m.GetTenant(), Name: m.GetName(), Issuer: m.GetIssuer(), Settings: settings,
-		HTTP: NewHTTP(HTTPConfig{Name: m.GetName(), Outbound: r.cfg.Outbound}),
+		HTTP: NewHTTP(HTTPConfig{Name: m.GetName(), Outbound: client}), HasCertificate: len(m.GetTls().GetClientCertificate()) > 0,
 		Endpoints: Endpoints{
 			Token: e.GetToken(), Authorize: e.GetAuthorize(), Introspect: e.GetIntrospect(), Revoke: e.GetRevoke(),
 			Userinfo: e.GetUserinfo(), Register: e.GetRegister(), Scopes: e.GetScopes(), JWKS: e.GetJwks(),

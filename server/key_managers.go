@@ -17,7 +17,7 @@ import (
 // buildKeyManagers creates the services for key managers and for developers' applications.
 func (s *Services) buildKeyManagers() (err error) {
 	s.managerKeys = keymanagers.NewKeys(keymanagers.KeysConfig{
-		View: s.View, Propose: s.Propose, Fetch: s.chooseFetch(s.outbound.Get), Now: s.cfg.Now, Ask: s.node.Ask, Log: s.log,
+		View: s.View, Propose: s.Propose, Fetch: s.fetchManagerKeys, Now: s.cfg.Now, Ask: s.node.Ask, Log: s.log,
 		Leader: func() string { return s.node.Status().LeaderID },
 	})
 	issueToken := func(ctx context.Context, v *state.View, c *state.Client, maker, scope string) (keymanagers.Token, error) {
@@ -44,4 +44,12 @@ func (s *Services) buildKeyManagers() (err error) {
 		return s.ClusterKeys.ForEachVersion(v, tokens.KeyHash, func(_ uint32, key *seal.Key) bool { return fn(key) })
 	}}
 	return err
+}
+
+func (s *Services) fetchManagerKeys(ctx context.Context, v *state.View, m *state.KeyManager, limit int64) ([]byte, error) {
+	client, err := s.managers.ClientFor(v, m)
+	if err != nil {
+		return nil, err
+	}
+	return s.chooseFetch(client.Get)(ctx, keymanagers.KeysURL(m), limit)
 }

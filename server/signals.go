@@ -24,7 +24,7 @@ func (s *Services) buildSignals() {
 	s.signals = &signals.Receiver{
 		View: s.View, Propose: s.Propose, Now: s.cfg.Now, Issuer: s.SigningKeys.Issuer, Logins: s.providerLogins, Log: s.log,
 		Outbound: s.outbound, Secrets: destination.Secrets{Sealer: s.storageSealer.Seal, Opener: s.storageSealer.Open},
-		Keys: &verify.RemoteSets{Fetch: s.chooseFetch(s.outbound.Get), Now: s.cfg.Now, Failed: func(url string, err error) {
+		Keys: &verify.RemoteSets{Fetch: s.cfg.Fetch, Now: s.cfg.Now, Failed: func(url string, err error) {
 			s.log.Warn("cannot fetch the keys for a logout token or a security event; its sender must try again", "url", url, "err", err)
 		}},
 	}

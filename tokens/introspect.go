@@ -148,13 +148,16 @@ func NewIntrospector(cfg IntrospectorConfig) (*Introspector, error) {
 // unknown or hidden from the caller is inactive. An error means that the check itself failed. v should
 // include all committed writes, so that a revoked token is never active (I2).
 func (i *Introspector) Introspect(v *state.View, caller *Caller, token string) (Introspection, error) {
-	h, isOwn, err := i.recognizeToken(v, token)
+	h, isOwn, err := i.recognizeAny(v, token)
 	isFound := err == nil && h != nil
 	if !isFound || !caller.canSee(h) || !i.isActive(v, h) {
 		return Introspection{Foreign: !isOwn}, err
 	}
 	c := &h.claims
 	a := h.describe(v)
+	if h.former != nil {
+		a.Expires = min(a.Expires, h.former.until)
+	}
 	if a.Username, err = i.lookupUsername(v, h); err != nil {
 		return Introspection{}, err
 	}
@@ -256,12 +259,16 @@ func (i *Introspector) SubjectOfBearer(v *state.View, token string, notes *refus
 	if notes.Token = explainInactive(v, h, isOwn); notes.Token != "" {
 		return nil, nil
 	}
+	return h.toSubject(), nil
+}
+
+func (h *ownToken) toSubject() *Subject {
 	c := &h.claims
 	return &Subject{
 		Tenant: h.tenant, ClientID: c.ClientID, Subject: c.Subject, Scope: c.Scope, Audience: c.Audience,
 		JKT: c.JKT, X5T: c.X5T, Bound: c.Bound, Userinfo: h.login.userinfo, AuthTime: h.login.AuthTime,
 		Principal: c.Principal(), Claims: c,
-	}, nil
+	}
 }
 
 // ownToken is a verified, unexpired token that this cluster issued. It is immutable.
@@ -269,6 +276,7 @@ type ownToken struct {
 	tenant string
 	claims verify.Claims
 	login  Login
+	former *formerToken // nil unless the tenant's former server has signed it
 }
 
 // findToken verifies an unexpired token of this cluster and returns it, or nil. It ignores revocations.
@@ -314,17 +322,22 @@ func (i *Introspector) recognizeToken(v *state.View, token string) (h *ownToken,
 	return &g.token, true, nil
 }
 
-// findToRevoke is findToken for a token that is about to be revoked. It does not cache a JWT, and it leaves out
-// the JWT's login claims.
+// findToRevoke is findToken for a token that is about to be revoked, which may be a former server's. It does not
+// cache a JWT, and it leaves out the JWT's login claims.
 func (i *Introspector) findToRevoke(v *state.View, token string) (*ownToken, error) {
 	if _, isCached := i.seen.Load(i.seen.digestOf(token)); isCached || IsOpaque(token) {
 		return i.findToken(v, token)
 	}
 	g := &cacheEntry{}
-	if _, ok, err := i.findJWT(v, token, nowUnix(i.cfg.Now, v), g); err != nil || !ok {
+	_, ok, err := i.findJWT(v, token, nowUnix(i.cfg.Now, v), g)
+	switch {
+	case err != nil:
 		return nil, err
+	case ok:
+		return &g.token, nil
 	}
-	return &g.token, nil
+	h, _, err := i.findFormer(v, token)
+	return h, err
 }
 
 // isEntryCurrent reports whether a cached token verification is still valid. For a JWT, the tenant's signing
@@ -383,14 +396,14 @@ func (i *Introspector) findOpaque(v *state.View, token string, now int64, g *cac
 		return true, false, nil
 	}
 	g.size = proto.Size(row)
-	g.token = ownToken{row.GetTenant(), verify.Claims{
+	g.token = ownToken{tenant: row.GetTenant(), claims: verify.Claims{
 		Issuer: row.GetIssuer(), Subject: row.GetSubject(), ClientID: row.GetClientId(), JTI: row.GetId(),
 		Audience: row.GetAudience(), Scope: row.GetScope(), IssuedAt: row.GetIssuedAt(), Expires: row.GetExpiresAt(),
 		Own: true, Epoch: row.GetEpoch(), Head: row.GetHead(),
 		Grant: row.GetGrant(), Root: row.GetRoot(), RootClient: row.GetRootClient(), Application: row.GetApplication(),
 		JKT: row.GetJkt(), X5T: row.GetX5T(),
 		Bound: row.GetJkt() != "" || row.GetX5T() != "", DerivedFrom: row.GetDerivedFrom(),
-	}, Login{
+	}, login: Login{
 		AuthTime: row.GetAuthTime(), ACR: row.GetAcr(), AMR: row.GetAmr(), Act: row.GetAct(), Details: row.GetDetails(),
 		userinfo: row.GetUserinfoClaims(), custom: row.GetClaims(),
 	}}
@@ -418,6 +431,9 @@ func explainInactive(v *state.View, h *ownToken, isOwn bool) string {
 	}
 	if IsRevoked(v, h.tenant, &h.claims) {
 		return "the token was revoked"
+	}
+	if h.former != nil {
+		return explainFormer(v, h)
 	}
 	return ""
 }

@@ -149,7 +149,7 @@ func (r *Revoker) RevokeTarget(ctx context.Context, v *state.View, tenant string
 		}
 		return r.endFamily(ctx, f)
 	}
-	h, err := r.tokens.findToken(v, target)
+	h, err := r.tokens.findToRevoke(v, target)
 	if err != nil {
 		return Revoked{}, err
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -51,11 +52,13 @@ type keySet struct {
 	cluster           *state.Cluster
 	currentAt         atomic.Uint64 // applied index of the last view that had these keys
 
-	issuer  string
-	public  *verify.KeySet // next, active and retired
-	jwks    []byte
-	active  [algCount]*state.SigningKey
-	signers [algCount]atomic.Pointer[signer]
+	issuer     string
+	public     *verify.KeySet // next, active and retired
+	jwks       []byte
+	former     verify.FormerKeys
+	withFormer []byte // jwks and the former keys
+	active     [algCount]*state.SigningKey
+	signers    [algCount]atomic.Pointer[signer]
 }
 
 // keySetOf returns the tenant's signing keys as they are in v, even if newer keys are cached. A request thus
@@ -114,6 +117,15 @@ func newKeySet(v *state.View, tenant string, cluster *state.Cluster, generation 
 		return nil, fmt.Errorf("signing keys of tenant %q: %w", tenant, err)
 	}
 	set.jwks = verify.AppendJWKS(nil, keys)
+	if t, _ := v.Tenant(tenant); len(t.GetSettings().GetFormerKeys()) > 0 {
+		set.former.Until = t.GetSettings().GetFormerKeysUntil()
+		set.former.Keys, _ = verify.ParseJWKS(t.GetSettings().GetFormerKeys()) // they were checked when they were saved
+		// Some libraries refuse a whole set in which a key has no kid.
+		set.withFormer = verify.AppendJWKS(nil, append(keys, slices.DeleteFunc(slices.Clone(set.former.Keys), func(k verify.Key) bool {
+			_, isTaken := set.public.Lookup(k.ID)
+			return k.ID == "" || isTaken
+		})...))
+	}
 	return set, nil
 }
 
@@ -180,6 +192,18 @@ func (s *SigningKeys) JWKS(v *state.View, tenant string) ([]byte, error) {
 	set, err := s.keySetOf(v, tenant)
 	if err != nil {
 		return nil, err
+	}
+	return set.jwks, nil
+}
+
+// PublishedJWKS is JWKS with the keys of the tenant's former server, while they count. now is in Unix seconds.
+func (s *SigningKeys) PublishedJWKS(v *state.View, tenant string, now int64) ([]byte, error) {
+	set, err := s.keySetOf(v, tenant)
+	if err != nil {
+		return nil, err
+	}
+	if now < set.former.Until {
+		return set.withFormer, nil
 	}
 	return set.jwks, nil
 }

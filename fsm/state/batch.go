@@ -298,6 +298,16 @@ func indexRowOf(seq uint64, e *Event) Revocation {
 		DecidedAfter: e.GetDecidedAfter(), IssuedAfter: e.GetIssuedAfter()}
 }
 
+// ProlongRevocation keeps the stored revocation e until expiresAt (Unix seconds), under its number.
+func (b *Batch) ProlongRevocation(e *Event, expiresAt int64) {
+	e.ExpiresAt = expiresAt
+	key := revocationKey(e.GetTenant(), e.GetIssuer(), e.GetKind(), e.GetTarget(), e.GetIssuedBefore())
+	b.set(eventKey(e.GetSeq()), encode(e), nil)
+	b.queueExpiry(expiresAt, eventKey(e.GetSeq()))
+	b.set(key, indexRowOf(e.GetSeq(), e).encode(), nil)
+	b.queueExpiry(expiresAt, key)
+}
+
 // putRevocationAt appends the event e, indexes it under key and returns its sequence number.
 func (b *Batch) putRevocationAt(key []byte, e *Event) uint64 {
 	seq := b.PutEvent(e)

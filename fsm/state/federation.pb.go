@@ -33,10 +33,13 @@ type IdentityProvider struct {
 	Kind            string                 `protobuf:"bytes,4,opt,name=kind,proto3" json:"kind,omitempty"` // oidc, saml
 	DisplayName     string                 `protobuf:"bytes,5,opt,name=display_name,json=displayName,proto3" json:"display_name,omitempty"`
 	Disabled        bool                   `protobuf:"varint,6,opt,name=disabled,proto3" json:"disabled,omitempty"`
-	Order           int32                  `protobuf:"varint,7,opt,name=order,proto3" json:"order,omitempty"`                                   // position on the login page
-	Issuer          string                 `protobuf:"bytes,8,opt,name=issuer,proto3" json:"issuer,omitempty"`                                  // iss of its ID tokens, or its SAML entity id
-	ClientId        string                 `protobuf:"bytes,9,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`              // Keyraft's client id at the provider
-	ClientSecret    string                 `protobuf:"bytes,10,opt,name=client_secret,json=clientSecret,proto3" json:"client_secret,omitempty"` // sealed
+	Order           int32                  `protobuf:"varint,7,opt,name=order,proto3" json:"order,omitempty"`                                     // position on the login page
+	Issuer          string                 `protobuf:"bytes,8,opt,name=issuer,proto3" json:"issuer,omitempty"`                                    // iss of its ID tokens, or its SAML entity id
+	ClientId        string                 `protobuf:"bytes,9,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`                // Keyraft's client id at the provider
+	ClientSecret    string                 `protobuf:"bytes,10,opt,name=client_secret,json=clientSecret,proto3" json:"client_secret,omitempty"`   // sealed
+	PrivateKey      []byte                 `protobuf:"bytes,30,opt,name=private_key,json=privateKey,proto3" json:"private_key,omitempty"`         // sealed; signs client assertions, and then client_secret is not used
+	PrivateKeyId    string                 `protobuf:"bytes,31,opt,name=private_key_id,json=privateKeyId,proto3" json:"private_key_id,omitempty"` // its kid at the provider
+	Tls             *ServerTLS             `protobuf:"bytes,32,opt,name=tls,proto3" json:"tls,omitempty"`
 	Scope           string                 `protobuf:"bytes,11,opt,name=scope,proto3" json:"scope,omitempty"`
 	MetadataUri     string                 `protobuf:"bytes,12,opt,name=metadata_uri,json=metadataUri,proto3" json:"metadata_uri,omitempty"`       // SAML: URL of its metadata
 	Metadata        []byte                 `protobuf:"bytes,13,opt,name=metadata,proto3" json:"metadata,omitempty"`                                // SAML: the metadata itself, instead of metadata_uri
@@ -158,6 +161,27 @@ func (x *IdentityProvider) GetClientSecret() string {
 		return x.ClientSecret
 	}
 	return ""
+}
+
+func (x *IdentityProvider) GetPrivateKey() []byte {
+	if x != nil {
+		return x.PrivateKey
+	}
+	return nil
+}
+
+func (x *IdentityProvider) GetPrivateKeyId() string {
+	if x != nil {
+		return x.PrivateKeyId
+	}
+	return ""
+}
+
+func (x *IdentityProvider) GetTls() *ServerTLS {
+	if x != nil {
+		return x.Tls
+	}
+	return nil
 }
 
 func (x *IdentityProvider) GetScope() string {
@@ -438,7 +462,7 @@ var File_fsm_state_federation_proto protoreflect.FileDescriptor
 
 const file_fsm_state_federation_proto_rawDesc = "" +
 	"\n" +
-	"\x1afsm/state/federation.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/signals.proto\"\xde\a\n" +
+	"\x1afsm/state/federation.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/signals.proto\"\xd4\b\n" +
 	"\x10IdentityProvider\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
@@ -450,7 +474,11 @@ const file_fsm_state_federation_proto_rawDesc = "" +
 	"\x06issuer\x18\b \x01(\tR\x06issuer\x12\x1b\n" +
 	"\tclient_id\x18\t \x01(\tR\bclientId\x12#\n" +
 	"\rclient_secret\x18\n" +
-	" \x01(\tR\fclientSecret\x12\x14\n" +
+	" \x01(\tR\fclientSecret\x12\x1f\n" +
+	"\vprivate_key\x18\x1e \x01(\fR\n" +
+	"privateKey\x12$\n" +
+	"\x0eprivate_key_id\x18\x1f \x01(\tR\fprivateKeyId\x12-\n" +
+	"\x03tls\x18  \x01(\v2\x1b.keyraft.state.v1.ServerTLSR\x03tls\x12\x14\n" +
 	"\x05scope\x18\v \x01(\tR\x05scope\x12!\n" +
 	"\fmetadata_uri\x18\f \x01(\tR\vmetadataUri\x12\x1a\n" +
 	"\bmetadata\x18\r \x01(\fR\bmetadata\x12\x18\n" +
@@ -514,19 +542,21 @@ var file_fsm_state_federation_proto_msgTypes = make([]protoimpl.MessageInfo, 2)
 var file_fsm_state_federation_proto_goTypes = []any{
 	(*IdentityProvider)(nil), // 0: keyraft.state.v1.IdentityProvider
 	(*ServiceProvider)(nil),  // 1: keyraft.state.v1.ServiceProvider
-	(*ClaimMapping)(nil),     // 2: keyraft.state.v1.ClaimMapping
-	(*Signals)(nil),          // 3: keyraft.state.v1.Signals
+	(*ServerTLS)(nil),        // 2: keyraft.state.v1.ServerTLS
+	(*ClaimMapping)(nil),     // 3: keyraft.state.v1.ClaimMapping
+	(*Signals)(nil),          // 4: keyraft.state.v1.Signals
 }
 var file_fsm_state_federation_proto_depIdxs = []int32{
-	2, // 0: keyraft.state.v1.IdentityProvider.role_mapping:type_name -> keyraft.state.v1.ClaimMapping
-	2, // 1: keyraft.state.v1.IdentityProvider.claim_mapping:type_name -> keyraft.state.v1.ClaimMapping
-	3, // 2: keyraft.state.v1.IdentityProvider.signals:type_name -> keyraft.state.v1.Signals
-	2, // 3: keyraft.state.v1.ServiceProvider.claim_mapping:type_name -> keyraft.state.v1.ClaimMapping
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	2, // 0: keyraft.state.v1.IdentityProvider.tls:type_name -> keyraft.state.v1.ServerTLS
+	3, // 1: keyraft.state.v1.IdentityProvider.role_mapping:type_name -> keyraft.state.v1.ClaimMapping
+	3, // 2: keyraft.state.v1.IdentityProvider.claim_mapping:type_name -> keyraft.state.v1.ClaimMapping
+	4, // 3: keyraft.state.v1.IdentityProvider.signals:type_name -> keyraft.state.v1.Signals
+	3, // 4: keyraft.state.v1.ServiceProvider.claim_mapping:type_name -> keyraft.state.v1.ClaimMapping
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_federation_proto_init() }
@@ -535,6 +565,7 @@ func file_fsm_state_federation_proto_init() {
 		return
 	}
 	file_fsm_state_grants_proto_init()
+	file_fsm_state_server_tls_proto_init()
 	file_fsm_state_signals_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

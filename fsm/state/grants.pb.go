@@ -950,13 +950,13 @@ type TrustedIssuer struct {
 	Kind     string                 `protobuf:"bytes,4,opt,name=kind,proto3" json:"kind,omitempty"` // jwt, saml
 	Disabled bool                   `protobuf:"varint,5,opt,name=disabled,proto3" json:"disabled,omitempty"`
 	// Its keys.
-	JwksUri         string   `protobuf:"bytes,6,opt,name=jwks_uri,json=jwksUri,proto3" json:"jwks_uri,omitempty"`
-	Jwks            []byte   `protobuf:"bytes,7,opt,name=jwks,proto3" json:"jwks,omitempty"`
-	Certificates    [][]byte `protobuf:"bytes,8,rep,name=certificates,proto3" json:"certificates,omitempty"`                                 // DER
-	MetadataUri     string   `protobuf:"bytes,9,opt,name=metadata_uri,json=metadataUri,proto3" json:"metadata_uri,omitempty"`                // SAML: URL of the metadata with its certificates
-	CaCertificates  [][]byte `protobuf:"bytes,10,rep,name=ca_certificates,json=caCertificates,proto3" json:"ca_certificates,omitempty"`      // DER; they replace the system's CAs for its URLs
-	BearerToken     string   `protobuf:"bytes,11,opt,name=bearer_token,json=bearerToken,proto3" json:"bearer_token,omitempty"`               // sealed; for fetching its keys
-	BearerTokenFile string   `protobuf:"bytes,12,opt,name=bearer_token_file,json=bearerTokenFile,proto3" json:"bearer_token_file,omitempty"` // instead of bearer_token; a node must allow it
+	JwksUri         string     `protobuf:"bytes,6,opt,name=jwks_uri,json=jwksUri,proto3" json:"jwks_uri,omitempty"`
+	Jwks            []byte     `protobuf:"bytes,7,opt,name=jwks,proto3" json:"jwks,omitempty"`
+	Certificates    [][]byte   `protobuf:"bytes,8,rep,name=certificates,proto3" json:"certificates,omitempty"`                  // DER
+	MetadataUri     string     `protobuf:"bytes,9,opt,name=metadata_uri,json=metadataUri,proto3" json:"metadata_uri,omitempty"` // SAML: URL of the metadata with its certificates
+	Tls             *ServerTLS `protobuf:"bytes,10,opt,name=tls,proto3" json:"tls,omitempty"`
+	BearerToken     string     `protobuf:"bytes,11,opt,name=bearer_token,json=bearerToken,proto3" json:"bearer_token,omitempty"`               // sealed; for fetching its keys
+	BearerTokenFile string     `protobuf:"bytes,12,opt,name=bearer_token_file,json=bearerTokenFile,proto3" json:"bearer_token_file,omitempty"` // instead of bearer_token; a node must allow it
 	// Which assertions count.
 	Audiences     []string      `protobuf:"bytes,13,rep,name=audiences,proto3" json:"audiences,omitempty"`                               // accepted besides issuer and token endpoint
 	BoundClaims   []*BoundClaim `protobuf:"bytes,14,rep,name=bound_claims,json=boundClaims,proto3" json:"bound_claims,omitempty"`        // conditions on its tokens; all must be met
@@ -1074,9 +1074,9 @@ func (x *TrustedIssuer) GetMetadataUri() string {
 	return ""
 }
 
-func (x *TrustedIssuer) GetCaCertificates() [][]byte {
+func (x *TrustedIssuer) GetTls() *ServerTLS {
 	if x != nil {
-		return x.CaCertificates
+		return x.Tls
 	}
 	return nil
 }
@@ -1858,7 +1858,7 @@ var File_fsm_state_grants_proto protoreflect.FileDescriptor
 
 const file_fsm_state_grants_proto_rawDesc = "" +
 	"\n" +
-	"\x16fsm/state/grants.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/clients.proto\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/tenants.proto\"\xaf\x05\n" +
+	"\x16fsm/state/grants.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/clients.proto\x1a\x18fsm/state/identity.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/tenants.proto\"\xaf\x05\n" +
 	"\rAuthorization\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1b\n" +
 	"\tclient_id\x18\x02 \x01(\tR\bclientId\x12\x12\n" +
@@ -1980,7 +1980,7 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"parameters\x18\x03 \x01(\fR\n" +
 	"parameters\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\x04 \x01(\x03R\texpiresAt\"\xbf\b\n" +
+	"expires_at\x18\x04 \x01(\x03R\texpiresAt\"\xc5\b\n" +
 	"\rTrustedIssuer\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -1990,9 +1990,9 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"\bjwks_uri\x18\x06 \x01(\tR\ajwksUri\x12\x12\n" +
 	"\x04jwks\x18\a \x01(\fR\x04jwks\x12\"\n" +
 	"\fcertificates\x18\b \x03(\fR\fcertificates\x12!\n" +
-	"\fmetadata_uri\x18\t \x01(\tR\vmetadataUri\x12'\n" +
-	"\x0fca_certificates\x18\n" +
-	" \x03(\fR\x0ecaCertificates\x12!\n" +
+	"\fmetadata_uri\x18\t \x01(\tR\vmetadataUri\x12-\n" +
+	"\x03tls\x18\n" +
+	" \x01(\v2\x1b.keyraft.state.v1.ServerTLSR\x03tls\x12!\n" +
 	"\fbearer_token\x18\v \x01(\tR\vbearerToken\x12*\n" +
 	"\x11bearer_token_file\x18\f \x01(\tR\x0fbearerTokenFile\x12\x1c\n" +
 	"\taudiences\x18\r \x03(\tR\taudiences\x12?\n" +
@@ -2119,7 +2119,8 @@ var file_fsm_state_grants_proto_goTypes = []any{
 	(*AuthorizationCode)(nil),    // 9: keyraft.state.v1.AuthorizationCode
 	(*Attribute)(nil),            // 10: keyraft.state.v1.Attribute
 	(*Client)(nil),               // 11: keyraft.state.v1.Client
-	(*BoundClaim)(nil),           // 12: keyraft.state.v1.BoundClaim
+	(*ServerTLS)(nil),            // 12: keyraft.state.v1.ServerTLS
+	(*BoundClaim)(nil),           // 13: keyraft.state.v1.BoundClaim
 }
 var file_fsm_state_grants_proto_depIdxs = []int32{
 	10, // 0: keyraft.state.v1.Authorization.attributes:type_name -> keyraft.state.v1.Attribute
@@ -2127,18 +2128,19 @@ var file_fsm_state_grants_proto_depIdxs = []int32{
 	11, // 2: keyraft.state.v1.DeviceRequest.unstored_client:type_name -> keyraft.state.v1.Client
 	0,  // 3: keyraft.state.v1.DeviceRequest.authorization:type_name -> keyraft.state.v1.Authorization
 	0,  // 4: keyraft.state.v1.BackchannelRequest.authorization:type_name -> keyraft.state.v1.Authorization
-	12, // 5: keyraft.state.v1.TrustedIssuer.bound_claims:type_name -> keyraft.state.v1.BoundClaim
-	7,  // 6: keyraft.state.v1.TrustedIssuer.claim_mapping:type_name -> keyraft.state.v1.ClaimMapping
-	7,  // 7: keyraft.state.v1.TrustedIssuer.role_mapping:type_name -> keyraft.state.v1.ClaimMapping
-	6,  // 8: keyraft.state.v1.TrustedIssuer.client_mapping:type_name -> keyraft.state.v1.ClientRule
-	12, // 9: keyraft.state.v1.ClientRule.bound_claims:type_name -> keyraft.state.v1.BoundClaim
-	11, // 10: keyraft.state.v1.AuthorizationRequest.unstored_client:type_name -> keyraft.state.v1.Client
-	0,  // 11: keyraft.state.v1.AuthorizationCode.authorization:type_name -> keyraft.state.v1.Authorization
-	12, // [12:12] is the sub-list for method output_type
-	12, // [12:12] is the sub-list for method input_type
-	12, // [12:12] is the sub-list for extension type_name
-	12, // [12:12] is the sub-list for extension extendee
-	0,  // [0:12] is the sub-list for field type_name
+	12, // 5: keyraft.state.v1.TrustedIssuer.tls:type_name -> keyraft.state.v1.ServerTLS
+	13, // 6: keyraft.state.v1.TrustedIssuer.bound_claims:type_name -> keyraft.state.v1.BoundClaim
+	7,  // 7: keyraft.state.v1.TrustedIssuer.claim_mapping:type_name -> keyraft.state.v1.ClaimMapping
+	7,  // 8: keyraft.state.v1.TrustedIssuer.role_mapping:type_name -> keyraft.state.v1.ClaimMapping
+	6,  // 9: keyraft.state.v1.TrustedIssuer.client_mapping:type_name -> keyraft.state.v1.ClientRule
+	13, // 10: keyraft.state.v1.ClientRule.bound_claims:type_name -> keyraft.state.v1.BoundClaim
+	11, // 11: keyraft.state.v1.AuthorizationRequest.unstored_client:type_name -> keyraft.state.v1.Client
+	0,  // 12: keyraft.state.v1.AuthorizationCode.authorization:type_name -> keyraft.state.v1.Authorization
+	13, // [13:13] is the sub-list for method output_type
+	13, // [13:13] is the sub-list for method input_type
+	13, // [13:13] is the sub-list for extension type_name
+	13, // [13:13] is the sub-list for extension extendee
+	0,  // [0:13] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_grants_proto_init() }
@@ -2148,6 +2150,7 @@ func file_fsm_state_grants_proto_init() {
 	}
 	file_fsm_state_clients_proto_init()
 	file_fsm_state_identity_proto_init()
+	file_fsm_state_server_tls_proto_init()
 	file_fsm_state_tenants_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

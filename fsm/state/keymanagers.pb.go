@@ -43,6 +43,7 @@ type KeyManager struct {
 	CertificatesKind string               `protobuf:"bytes,13,opt,name=certificates_kind,json=certificatesKind,proto3" json:"certificates_kind,omitempty"` // pem, jwks
 	Certificates     string               `protobuf:"bytes,14,opt,name=certificates,proto3" json:"certificates,omitempty"`                                 // PEM text, or the URL of the key set
 	Connection       []*ConnectorSetting  `protobuf:"bytes,15,rep,name=connection,proto3" json:"connection,omitempty"`
+	Tls              *ServerTLS           `protobuf:"bytes,47,opt,name=tls,proto3" json:"tls,omitempty"`
 	// Its tokens.
 	TokenType        string           `protobuf:"bytes,16,opt,name=token_type,json=tokenType,proto3" json:"token_type,omitempty"` // "" or direct, exchanged, both
 	Alias            string           `protobuf:"bytes,17,opt,name=alias,proto3" json:"alias,omitempty"`                          // audience that tokens for exchange must name
@@ -203,6 +204,13 @@ func (x *KeyManager) GetCertificates() string {
 func (x *KeyManager) GetConnection() []*ConnectorSetting {
 	if x != nil {
 		return x.Connection
+	}
+	return nil
+}
+
+func (x *KeyManager) GetTls() *ServerTLS {
+	if x != nil {
+		return x.Tls
 	}
 	return nil
 }
@@ -742,7 +750,7 @@ var File_fsm_state_keymanagers_proto protoreflect.FileDescriptor
 
 const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\n" +
-	"\x1bfsm/state/keymanagers.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x17fsm/state/signals.proto\"\x8c\v\n" +
+	"\x1bfsm/state/keymanagers.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/signals.proto\"\xbb\v\n" +
 	"\n" +
 	"KeyManager\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
@@ -762,7 +770,8 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\fcertificates\x18\x0e \x01(\tR\fcertificates\x12B\n" +
 	"\n" +
 	"connection\x18\x0f \x03(\v2\".keyraft.state.v1.ConnectorSettingR\n" +
-	"connection\x12\x1d\n" +
+	"connection\x12-\n" +
+	"\x03tls\x18/ \x01(\v2\x1b.keyraft.state.v1.ServerTLSR\x03tls\x12\x1d\n" +
 	"\n" +
 	"token_type\x18\x10 \x01(\tR\ttokenType\x12\x14\n" +
 	"\x05alias\x18\x11 \x01(\tR\x05alias\x12F\n" +
@@ -849,21 +858,23 @@ var file_fsm_state_keymanagers_proto_goTypes = []any{
 	(*ConnectorSetting)(nil),    // 3: keyraft.state.v1.ConnectorSetting
 	(*FieldConstraint)(nil),     // 4: keyraft.state.v1.FieldConstraint
 	(*KeyManagerKeys)(nil),      // 5: keyraft.state.v1.KeyManagerKeys
-	(*ClaimMapping)(nil),        // 6: keyraft.state.v1.ClaimMapping
-	(*Signals)(nil),             // 7: keyraft.state.v1.Signals
+	(*ServerTLS)(nil),           // 6: keyraft.state.v1.ServerTLS
+	(*ClaimMapping)(nil),        // 7: keyraft.state.v1.ClaimMapping
+	(*Signals)(nil),             // 8: keyraft.state.v1.Signals
 }
 var file_fsm_state_keymanagers_proto_depIdxs = []int32{
 	1, // 0: keyraft.state.v1.KeyManager.endpoints:type_name -> keyraft.state.v1.KeyManagerEndpoints
 	3, // 1: keyraft.state.v1.KeyManager.connection:type_name -> keyraft.state.v1.ConnectorSetting
-	2, // 2: keyraft.state.v1.KeyManager.token_handling:type_name -> keyraft.state.v1.TokenHandling
-	6, // 3: keyraft.state.v1.KeyManager.claim_mappings:type_name -> keyraft.state.v1.ClaimMapping
-	4, // 4: keyraft.state.v1.KeyManager.constraints:type_name -> keyraft.state.v1.FieldConstraint
-	7, // 5: keyraft.state.v1.KeyManager.signals:type_name -> keyraft.state.v1.Signals
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	6, // 2: keyraft.state.v1.KeyManager.tls:type_name -> keyraft.state.v1.ServerTLS
+	2, // 3: keyraft.state.v1.KeyManager.token_handling:type_name -> keyraft.state.v1.TokenHandling
+	7, // 4: keyraft.state.v1.KeyManager.claim_mappings:type_name -> keyraft.state.v1.ClaimMapping
+	4, // 5: keyraft.state.v1.KeyManager.constraints:type_name -> keyraft.state.v1.FieldConstraint
+	8, // 6: keyraft.state.v1.KeyManager.signals:type_name -> keyraft.state.v1.Signals
+	7, // [7:7] is the sub-list for method output_type
+	7, // [7:7] is the sub-list for method input_type
+	7, // [7:7] is the sub-list for extension type_name
+	7, // [7:7] is the sub-list for extension extendee
+	0, // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_keymanagers_proto_init() }
@@ -872,6 +883,7 @@ func file_fsm_state_keymanagers_proto_init() {
 		return
 	}
 	file_fsm_state_grants_proto_init()
+	file_fsm_state_server_tls_proto_init()
 	file_fsm_state_signals_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{

@@ -102,6 +102,10 @@ func ProviderLink(id string) string { return SourceLink("", "provider", id) }
 // link tells a pairwise client nothing new.
 func ConsentLink(subject, client string) string { return SourceLink("", "consent of "+subject, client) }
 
+// FormerNameLink returns the link to a former server's tokens for a folded user name. "" stands for the users who
+// are not known here.
+func FormerNameLink(name string) string { return SourceLink("", "former user", name) }
+
 // SourceLink returns the link for a revocation target of another issuer. kind is "token", "client",
 // "subject" or "session". The link is a hash, so it reveals none of the issuer's names.
 func SourceLink(issuer, kind, target string) string {

@@ -34,6 +34,7 @@ type Signals struct {
 	Audience        string                 `protobuf:"bytes,6,opt,name=audience,proto3" json:"audience,omitempty"`                                      // of a stream that was set up by hand
 	PollUrl         string                 `protobuf:"bytes,7,opt,name=poll_url,json=pollUrl,proto3" json:"poll_url,omitempty"`                         // of such a stream
 	LogoutAudiences []string               `protobuf:"bytes,8,rep,name=logout_audiences,json=logoutAudiences,proto3" json:"logout_audiences,omitempty"` // clients of a key manager whose logout tokens count; *: all
+	Issuer          string                 `protobuf:"bytes,9,opt,name=issuer,proto3" json:"issuer,omitempty"`                                          // of the transmitter; "": the source's own
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -124,26 +125,34 @@ func (x *Signals) GetLogoutAudiences() []string {
 	return nil
 }
 
+func (x *Signals) GetIssuer() string {
+	if x != nil {
+		return x.Issuer
+	}
+	return ""
+}
+
 // SignalStream is a Shared Signals stream as the leader has last seen it.
 type SignalStream struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Tenant string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Source string                 `protobuf:"bytes,2,opt,name=source,proto3" json:"source,omitempty"` // key-managers/NAME or identity-providers/NAME
-	// The next four are copies, with which the stream can be deleted after its source.
-	Issuer        string   `protobuf:"bytes,3,opt,name=issuer,proto3" json:"issuer,omitempty"`
-	TokenEndpoint string   `protobuf:"bytes,4,opt,name=token_endpoint,json=tokenEndpoint,proto3" json:"token_endpoint,omitempty"` // "": by discovery
-	PushUrl       string   `protobuf:"bytes,5,opt,name=push_url,json=pushUrl,proto3" json:"push_url,omitempty"`
-	Settings      *Signals `protobuf:"bytes,6,opt,name=settings,proto3" json:"settings,omitempty"`
-	Id            string   `protobuf:"bytes,7,opt,name=id,proto3" json:"id,omitempty"` // stream_id; "": not created, or set up by hand
-	Audiences     []string `protobuf:"bytes,8,rep,name=audiences,proto3" json:"audiences,omitempty"`
-	JwksUri       string   `protobuf:"bytes,9,opt,name=jwks_uri,json=jwksUri,proto3" json:"jwks_uri,omitempty"` // "": the source's own keys
-	PollUrl       string   `protobuf:"bytes,10,opt,name=poll_url,json=pollUrl,proto3" json:"poll_url,omitempty"`
-	Events        []string `protobuf:"bytes,11,rep,name=events,proto3" json:"events,omitempty"`                              // events_delivered
-	Status        string   `protobuf:"bytes,12,opt,name=status,proto3" json:"status,omitempty"`                              // at the transmitter: enabled, paused, disabled
-	Error         string   `protobuf:"bytes,13,opt,name=error,proto3" json:"error,omitempty"`                                // why the last attempt failed
-	LastRefusal   string   `protobuf:"bytes,14,opt,name=last_refusal,json=lastRefusal,proto3" json:"last_refusal,omitempty"` // why a polled event was last refused
-	VerifiedAt    int64    `protobuf:"varint,15,opt,name=verified_at,json=verifiedAt,proto3" json:"verified_at,omitempty"`   // seconds, like last_event_at; both are set by the state machine
-	LastEventAt   int64    `protobuf:"varint,16,opt,name=last_event_at,json=lastEventAt,proto3" json:"last_event_at,omitempty"`
+	// The next five are copies, with which the stream can be deleted after its source.
+	Issuer        string     `protobuf:"bytes,3,opt,name=issuer,proto3" json:"issuer,omitempty"`
+	TokenEndpoint string     `protobuf:"bytes,4,opt,name=token_endpoint,json=tokenEndpoint,proto3" json:"token_endpoint,omitempty"` // "": by discovery
+	PushUrl       string     `protobuf:"bytes,5,opt,name=push_url,json=pushUrl,proto3" json:"push_url,omitempty"`
+	Settings      *Signals   `protobuf:"bytes,6,opt,name=settings,proto3" json:"settings,omitempty"`
+	Tls           *ServerTLS `protobuf:"bytes,17,opt,name=tls,proto3" json:"tls,omitempty"`
+	Id            string     `protobuf:"bytes,7,opt,name=id,proto3" json:"id,omitempty"` // stream_id; "": not created, or set up by hand
+	Audiences     []string   `protobuf:"bytes,8,rep,name=audiences,proto3" json:"audiences,omitempty"`
+	JwksUri       string     `protobuf:"bytes,9,opt,name=jwks_uri,json=jwksUri,proto3" json:"jwks_uri,omitempty"` // "": the source's own keys
+	PollUrl       string     `protobuf:"bytes,10,opt,name=poll_url,json=pollUrl,proto3" json:"poll_url,omitempty"`
+	Events        []string   `protobuf:"bytes,11,rep,name=events,proto3" json:"events,omitempty"`                              // events_delivered
+	Status        string     `protobuf:"bytes,12,opt,name=status,proto3" json:"status,omitempty"`                              // at the transmitter: enabled, paused, disabled
+	Error         string     `protobuf:"bytes,13,opt,name=error,proto3" json:"error,omitempty"`                                // why the last attempt failed
+	LastRefusal   string     `protobuf:"bytes,14,opt,name=last_refusal,json=lastRefusal,proto3" json:"last_refusal,omitempty"` // why a polled event was last refused
+	VerifiedAt    int64      `protobuf:"varint,15,opt,name=verified_at,json=verifiedAt,proto3" json:"verified_at,omitempty"`   // seconds, like last_event_at; both are set by the state machine
+	LastEventAt   int64      `protobuf:"varint,16,opt,name=last_event_at,json=lastEventAt,proto3" json:"last_event_at,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -216,6 +225,13 @@ func (x *SignalStream) GetPushUrl() string {
 func (x *SignalStream) GetSettings() *Signals {
 	if x != nil {
 		return x.Settings
+	}
+	return nil
+}
+
+func (x *SignalStream) GetTls() *ServerTLS {
+	if x != nil {
+		return x.Tls
 	}
 	return nil
 }
@@ -562,7 +578,7 @@ var File_fsm_state_signals_proto protoreflect.FileDescriptor
 
 const file_fsm_state_signals_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/signals.proto\x12\x10keyraft.state.v1\"\x82\x02\n" +
+	"\x17fsm/state/signals.proto\x12\x10keyraft.state.v1\x1a\x1afsm/state/server_tls.proto\"\x9a\x02\n" +
 	"\aSignals\x12\x1a\n" +
 	"\bdelivery\x18\x01 \x01(\tR\bdelivery\x12\x1b\n" +
 	"\tclient_id\x18\x02 \x01(\tR\bclientId\x12#\n" +
@@ -571,14 +587,16 @@ const file_fsm_state_signals_proto_rawDesc = "" +
 	"\fbearer_token\x18\x05 \x01(\tR\vbearerToken\x12\x1a\n" +
 	"\baudience\x18\x06 \x01(\tR\baudience\x12\x19\n" +
 	"\bpoll_url\x18\a \x01(\tR\apollUrl\x12)\n" +
-	"\x10logout_audiences\x18\b \x03(\tR\x0flogoutAudiences\"\xe1\x03\n" +
+	"\x10logout_audiences\x18\b \x03(\tR\x0flogoutAudiences\x12\x16\n" +
+	"\x06issuer\x18\t \x01(\tR\x06issuer\"\x90\x04\n" +
 	"\fSignalStream\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06source\x18\x02 \x01(\tR\x06source\x12\x16\n" +
 	"\x06issuer\x18\x03 \x01(\tR\x06issuer\x12%\n" +
 	"\x0etoken_endpoint\x18\x04 \x01(\tR\rtokenEndpoint\x12\x19\n" +
 	"\bpush_url\x18\x05 \x01(\tR\apushUrl\x125\n" +
-	"\bsettings\x18\x06 \x01(\v2\x19.keyraft.state.v1.SignalsR\bsettings\x12\x0e\n" +
+	"\bsettings\x18\x06 \x01(\v2\x19.keyraft.state.v1.SignalsR\bsettings\x12-\n" +
+	"\x03tls\x18\x11 \x01(\v2\x1b.keyraft.state.v1.ServerTLSR\x03tls\x12\x0e\n" +
 	"\x02id\x18\a \x01(\tR\x02id\x12\x1c\n" +
 	"\taudiences\x18\b \x03(\tR\taudiences\x12\x19\n" +
 	"\bjwks_uri\x18\t \x01(\tR\ajwksUri\x12\x19\n" +
@@ -642,14 +660,16 @@ var file_fsm_state_signals_proto_goTypes = []any{
 	(*SignalStream)(nil),    // 1: keyraft.state.v1.SignalStream
 	(*ProviderLogin)(nil),   // 2: keyraft.state.v1.ProviderLogin
 	(*ProviderAccount)(nil), // 3: keyraft.state.v1.ProviderAccount
+	(*ServerTLS)(nil),       // 4: keyraft.state.v1.ServerTLS
 }
 var file_fsm_state_signals_proto_depIdxs = []int32{
 	0, // 0: keyraft.state.v1.SignalStream.settings:type_name -> keyraft.state.v1.Signals
-	1, // [1:1] is the sub-list for method output_type
-	1, // [1:1] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	4, // 1: keyraft.state.v1.SignalStream.tls:type_name -> keyraft.state.v1.ServerTLS
+	2, // [2:2] is the sub-list for method output_type
+	2, // [2:2] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_signals_proto_init() }
@@ -657,6 +677,7 @@ func file_fsm_state_signals_proto_init() {
 	if File_fsm_state_signals_proto != nil {
 		return
 	}
+	file_fsm_state_server_tls_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{

@@ -37,6 +37,7 @@ type Tenant struct {
 	SessionsAfter   int64           `protobuf:"varint,8,opt,name=sessions_after,json=sessionsAfter,proto3" json:"sessions_after,omitempty"`       // milliseconds: sessions created up to this time are invalid
 	SessionsHead    uint64          `protobuf:"varint,9,opt,name=sessions_head,json=sessionsHead,proto3" json:"sessions_head,omitempty"`          // sessions and approvals with a lower head are invalid
 	FormerOutage    *FormerOutage   `protobuf:"bytes,10,opt,name=former_outage,json=formerOutage,proto3" json:"former_outage,omitempty"`
+	SwitchOver      *SwitchOver     `protobuf:"bytes,14,opt,name=switch_over,json=switchOver,proto3" json:"switch_over,omitempty"`
 	Deletion        *TenantDeletion `protobuf:"bytes,11,opt,name=deletion,proto3" json:"deletion,omitempty"` // set while the tenant is being deleted; it is then disabled
 	CreatedAt       int64           `protobuf:"varint,12,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	Generation      uint64          `protobuf:"varint,13,opt,name=generation,proto3" json:"generation,omitempty"`
@@ -144,6 +145,13 @@ func (x *Tenant) GetFormerOutage() *FormerOutage {
 	return nil
 }
 
+func (x *Tenant) GetSwitchOver() *SwitchOver {
+	if x != nil {
+		return x.SwitchOver
+	}
+	return nil
+}
+
 func (x *Tenant) GetDeletion() *TenantDeletion {
 	if x != nil {
 		return x.Deletion
@@ -204,11 +212,14 @@ type TenantSettings struct {
 	PasswordHelpText      string          `protobuf:"bytes,28,opt,name=password_help_text,json=passwordHelpText,proto3" json:"password_help_text,omitempty"`                 // text that helps with a forgotten password
 	DisableForgotPassword bool            `protobuf:"varint,29,opt,name=disable_forgot_password,json=disableForgotPassword,proto3" json:"disable_forgot_password,omitempty"` // users cannot ask for a password reset mail themselves
 	SessionManagement     bool            `protobuf:"varint,30,opt,name=session_management,json=sessionManagement,proto3" json:"session_management,omitempty"`               // OpenID Connect Session Management
-	Wso2Compatibility     bool            `protobuf:"varint,31,opt,name=wso2_compatibility,json=wso2Compatibility,proto3" json:"wso2_compatibility,omitempty"`               // enable behavior that only clients written for WSO2 servers need
-	OperatesCluster       bool            `protobuf:"varint,32,opt,name=operates_cluster,json=operatesCluster,proto3" json:"operates_cluster,omitempty"`                     // default tenant only: its administrators are cluster operators
-	OutageBound           int64           `protobuf:"varint,33,opt,name=outage_bound,json=outageBound,proto3" json:"outage_bound,omitempty"`                                 // seconds for which cut-off nodes and gateways go on; 0: off
-	unknownFields         protoimpl.UnknownFields
-	sizeCache             protoimpl.SizeCache
+	// The server that had the tenant's issuer before.
+	FormerKeys        []byte `protobuf:"bytes,34,opt,name=former_keys,json=formerKeys,proto3" json:"former_keys,omitempty"`                       // its public keys, as a JWK set
+	FormerKeysUntil   int64  `protobuf:"varint,35,opt,name=former_keys_until,json=formerKeysUntil,proto3" json:"former_keys_until,omitempty"`     // seconds: when they stop counting
+	Wso2Compatibility bool   `protobuf:"varint,31,opt,name=wso2_compatibility,json=wso2Compatibility,proto3" json:"wso2_compatibility,omitempty"` // enable behavior that only clients written for WSO2 servers need
+	OperatesCluster   bool   `protobuf:"varint,32,opt,name=operates_cluster,json=operatesCluster,proto3" json:"operates_cluster,omitempty"`       // default tenant only: its administrators are cluster operators
+	OutageBound       int64  `protobuf:"varint,33,opt,name=outage_bound,json=outageBound,proto3" json:"outage_bound,omitempty"`                   // seconds for which cut-off nodes and gateways go on; 0: off
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *TenantSettings) Reset() {
@@ -449,6 +460,20 @@ func (x *TenantSettings) GetSessionManagement() bool {
 		return x.SessionManagement
 	}
 	return false
+}
+
+func (x *TenantSettings) GetFormerKeys() []byte {
+	if x != nil {
+		return x.FormerKeys
+	}
+	return nil
+}
+
+func (x *TenantSettings) GetFormerKeysUntil() int64 {
+	if x != nil {
+		return x.FormerKeysUntil
+	}
+	return 0
 }
 
 func (x *TenantSettings) GetWso2Compatibility() bool {
@@ -934,6 +959,67 @@ func (x *FormerOutage) GetUntil() int64 {
 	return 0
 }
 
+// SwitchOver says which tokens of a former server the tenant's revocations still cover. Times are in seconds.
+type SwitchOver struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Head          uint64                 `protobuf:"varint,1,opt,name=head,proto3" json:"head,omitempty"`                                  // the last event before it began
+	Until         int64                  `protobuf:"varint,2,opt,name=until,proto3" json:"until,omitempty"`                                // the latest former_keys_until so far; revocations are kept until then
+	TokensAfter   int64                  `protobuf:"varint,3,opt,name=tokens_after,json=tokensAfter,proto3" json:"tokens_after,omitempty"` // older tokens are refused, as their revocations may be forgotten
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SwitchOver) Reset() {
+	*x = SwitchOver{}
+	mi := &file_fsm_state_tenants_proto_msgTypes[8]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SwitchOver) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SwitchOver) ProtoMessage() {}
+
+func (x *SwitchOver) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_tenants_proto_msgTypes[8]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SwitchOver.ProtoReflect.Descriptor instead.
+func (*SwitchOver) Descriptor() ([]byte, []int) {
+	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{8}
+}
+
+func (x *SwitchOver) GetHead() uint64 {
+	if x != nil {
+		return x.Head
+	}
+	return 0
+}
+
+func (x *SwitchOver) GetUntil() int64 {
+	if x != nil {
+		return x.Until
+	}
+	return 0
+}
+
+func (x *SwitchOver) GetTokensAfter() int64 {
+	if x != nil {
+		return x.TokensAfter
+	}
+	return 0
+}
+
 // TenantDeletion is the progress of a tenant's deletion.
 type TenantDeletion struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -948,7 +1034,7 @@ type TenantDeletion struct {
 
 func (x *TenantDeletion) Reset() {
 	*x = TenantDeletion{}
-	mi := &file_fsm_state_tenants_proto_msgTypes[8]
+	mi := &file_fsm_state_tenants_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -960,7 +1046,7 @@ func (x *TenantDeletion) String() string {
 func (*TenantDeletion) ProtoMessage() {}
 
 func (x *TenantDeletion) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_tenants_proto_msgTypes[8]
+	mi := &file_fsm_state_tenants_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -973,7 +1059,7 @@ func (x *TenantDeletion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantDeletion.ProtoReflect.Descriptor instead.
 func (*TenantDeletion) Descriptor() ([]byte, []int) {
-	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{8}
+	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *TenantDeletion) GetBeganAt() int64 {
@@ -1015,7 +1101,7 @@ var File_fsm_state_tenants_proto protoreflect.FileDescriptor
 
 const file_fsm_state_tenants_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/tenants.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\"\x9c\x04\n" +
+	"\x17fsm/state/tenants.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\"\xdb\x04\n" +
 	"\x06Tenant\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12\x1a\n" +
@@ -1027,13 +1113,15 @@ const file_fsm_state_tenants_proto_rawDesc = "" +
 	"\x0esessions_after\x18\b \x01(\x03R\rsessionsAfter\x12#\n" +
 	"\rsessions_head\x18\t \x01(\x04R\fsessionsHead\x12C\n" +
 	"\rformer_outage\x18\n" +
-	" \x01(\v2\x1e.keyraft.state.v1.FormerOutageR\fformerOutage\x12<\n" +
+	" \x01(\v2\x1e.keyraft.state.v1.FormerOutageR\fformerOutage\x12=\n" +
+	"\vswitch_over\x18\x0e \x01(\v2\x1c.keyraft.state.v1.SwitchOverR\n" +
+	"switchOver\x12<\n" +
 	"\bdeletion\x18\v \x01(\v2 .keyraft.state.v1.TenantDeletionR\bdeletion\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\f \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\r \x01(\x04R\n" +
-	"generation\"\xa8\f\n" +
+	"generation\"\xf5\f\n" +
 	"\x0eTenantSettings\x12\x1f\n" +
 	"\vsigning_alg\x18\x01 \x01(\tR\n" +
 	"signingAlg\x12)\n" +
@@ -1070,7 +1158,10 @@ const file_fsm_state_tenants_proto_rawDesc = "" +
 	"\x11password_help_url\x18\x1b \x01(\tR\x0fpasswordHelpUrl\x12,\n" +
 	"\x12password_help_text\x18\x1c \x01(\tR\x10passwordHelpText\x126\n" +
 	"\x17disable_forgot_password\x18\x1d \x01(\bR\x15disableForgotPassword\x12-\n" +
-	"\x12session_management\x18\x1e \x01(\bR\x11sessionManagement\x12-\n" +
+	"\x12session_management\x18\x1e \x01(\bR\x11sessionManagement\x12\x1f\n" +
+	"\vformer_keys\x18\" \x01(\fR\n" +
+	"formerKeys\x12*\n" +
+	"\x11former_keys_until\x18# \x01(\x03R\x0fformerKeysUntil\x12-\n" +
 	"\x12wso2_compatibility\x18\x1f \x01(\bR\x11wso2Compatibility\x12)\n" +
 	"\x10operates_cluster\x18  \x01(\bR\x0foperatesCluster\x12!\n" +
 	"\foutage_bound\x18! \x01(\x03R\voutageBoundB\x13\n" +
@@ -1119,7 +1210,12 @@ const file_fsm_state_tenants_proto_rawDesc = "" +
 	"background\":\n" +
 	"\fFormerOutage\x12\x14\n" +
 	"\x05bound\x18\x01 \x01(\x03R\x05bound\x12\x14\n" +
-	"\x05until\x18\x02 \x01(\x03R\x05until\"\x9e\x01\n" +
+	"\x05until\x18\x02 \x01(\x03R\x05until\"Y\n" +
+	"\n" +
+	"SwitchOver\x12\x12\n" +
+	"\x04head\x18\x01 \x01(\x04R\x04head\x12\x14\n" +
+	"\x05until\x18\x02 \x01(\x03R\x05until\x12!\n" +
+	"\ftokens_after\x18\x03 \x01(\x03R\vtokensAfter\"\x9e\x01\n" +
 	"\x0eTenantDeletion\x12\x19\n" +
 	"\bbegan_at\x18\x01 \x01(\x03R\abeganAt\x12\x18\n" +
 	"\aremoved\x18\x02 \x01(\x04R\aremoved\x12\x1d\n" +
@@ -1140,7 +1236,7 @@ func file_fsm_state_tenants_proto_rawDescGZIP() []byte {
 	return file_fsm_state_tenants_proto_rawDescData
 }
 
-var file_fsm_state_tenants_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_fsm_state_tenants_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_fsm_state_tenants_proto_goTypes = []any{
 	(*Tenant)(nil),             // 0: keyraft.state.v1.Tenant
 	(*TenantSettings)(nil),     // 1: keyraft.state.v1.TenantSettings
@@ -1150,24 +1246,26 @@ var file_fsm_state_tenants_proto_goTypes = []any{
 	(*PasswordPolicy)(nil),     // 5: keyraft.state.v1.PasswordPolicy
 	(*Branding)(nil),           // 6: keyraft.state.v1.Branding
 	(*FormerOutage)(nil),       // 7: keyraft.state.v1.FormerOutage
-	(*TenantDeletion)(nil),     // 8: keyraft.state.v1.TenantDeletion
-	(*ClaimRule)(nil),          // 9: keyraft.state.v1.ClaimRule
+	(*SwitchOver)(nil),         // 8: keyraft.state.v1.SwitchOver
+	(*TenantDeletion)(nil),     // 9: keyraft.state.v1.TenantDeletion
+	(*ClaimRule)(nil),          // 10: keyraft.state.v1.ClaimRule
 }
 var file_fsm_state_tenants_proto_depIdxs = []int32{
-	6, // 0: keyraft.state.v1.Tenant.branding:type_name -> keyraft.state.v1.Branding
-	1, // 1: keyraft.state.v1.Tenant.settings:type_name -> keyraft.state.v1.TenantSettings
-	7, // 2: keyraft.state.v1.Tenant.former_outage:type_name -> keyraft.state.v1.FormerOutage
-	8, // 3: keyraft.state.v1.Tenant.deletion:type_name -> keyraft.state.v1.TenantDeletion
-	9, // 4: keyraft.state.v1.TenantSettings.claim_rules:type_name -> keyraft.state.v1.ClaimRule
-	2, // 5: keyraft.state.v1.TenantSettings.registration:type_name -> keyraft.state.v1.RegistrationPolicy
-	5, // 6: keyraft.state.v1.TenantSettings.passwords:type_name -> keyraft.state.v1.PasswordPolicy
-	3, // 7: keyraft.state.v1.RegistrationPolicy.statement_issuers:type_name -> keyraft.state.v1.StatementIssuer
-	4, // 8: keyraft.state.v1.StatementIssuer.bound_claims:type_name -> keyraft.state.v1.BoundClaim
-	9, // [9:9] is the sub-list for method output_type
-	9, // [9:9] is the sub-list for method input_type
-	9, // [9:9] is the sub-list for extension type_name
-	9, // [9:9] is the sub-list for extension extendee
-	0, // [0:9] is the sub-list for field type_name
+	6,  // 0: keyraft.state.v1.Tenant.branding:type_name -> keyraft.state.v1.Branding
+	1,  // 1: keyraft.state.v1.Tenant.settings:type_name -> keyraft.state.v1.TenantSettings
+	7,  // 2: keyraft.state.v1.Tenant.former_outage:type_name -> keyraft.state.v1.FormerOutage
+	8,  // 3: keyraft.state.v1.Tenant.switch_over:type_name -> keyraft.state.v1.SwitchOver
+	9,  // 4: keyraft.state.v1.Tenant.deletion:type_name -> keyraft.state.v1.TenantDeletion
+	10, // 5: keyraft.state.v1.TenantSettings.claim_rules:type_name -> keyraft.state.v1.ClaimRule
+	2,  // 6: keyraft.state.v1.TenantSettings.registration:type_name -> keyraft.state.v1.RegistrationPolicy
+	5,  // 7: keyraft.state.v1.TenantSettings.passwords:type_name -> keyraft.state.v1.PasswordPolicy
+	3,  // 8: keyraft.state.v1.RegistrationPolicy.statement_issuers:type_name -> keyraft.state.v1.StatementIssuer
+	4,  // 9: keyraft.state.v1.StatementIssuer.bound_claims:type_name -> keyraft.state.v1.BoundClaim
+	10, // [10:10] is the sub-list for method output_type
+	10, // [10:10] is the sub-list for method input_type
+	10, // [10:10] is the sub-list for extension type_name
+	10, // [10:10] is the sub-list for extension extendee
+	0,  // [0:10] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_tenants_proto_init() }
@@ -1183,7 +1281,7 @@ func file_fsm_state_tenants_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_tenants_proto_rawDesc), len(file_fsm_state_tenants_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -250,10 +250,14 @@ func (s *expirySearch) addKeys(tenant string) {
 	}
 }
 
+func withTLS(certificates [][]byte, t *state.ServerTLS) [][]byte {
+	return slices.Concat(certificates, t.GetCaCertificates(), t.GetClientCertificate())
+}
+
 // addPartners adds the stored certificates of other servers.
 func (s *expirySearch) addPartners(tenant string) {
 	for _, p := range onlyEnabled(s.view.TrustedIssuers(tenant)) {
-		s.add(tenant, DescribeCertificates("trusted_issuer", p.RecordName(), slices.Concat(p.GetCertificates(), p.GetCaCertificates())...)...)
+		s.add(tenant, DescribeCertificates("trusted_issuer", p.RecordName(), withTLS(p.GetCertificates(), p.GetTls())...)...)
 	}
 	for _, p := range onlyEnabled(s.view.UserStores(tenant)) {
 		s.add(tenant, DescribeCertificates("user_store", p.GetName(), p.GetAuthorities()...)...)
@@ -263,10 +267,11 @@ func (s *expirySearch) addPartners(tenant string) {
 			continue
 		}
 		certificates, _ := verify.ParsePEM(p.GetCertificates()) // it may be the URL of a key set
-		s.add(tenant, DescribeCertificates("key_manager", p.GetName(), certificates...)...)
+		s.add(tenant, DescribeCertificates("key_manager", p.GetName(), withTLS(certificates, p.GetTls())...)...)
 	}
 	for _, p := range onlyEnabled(s.view.IdentityProviders(tenant)) {
 		s.add(tenant, describeMetadata("identity_provider", p.GetName(), p.GetIssuer(), p.GetMetadata())...)
+		s.add(tenant, DescribeCertificates("identity_provider", p.GetName(), withTLS(nil, p.GetTls())...)...)
 	}
 	for _, p := range onlyEnabled(s.view.ServiceProviders(tenant)) {
 		s.add(tenant, describeMetadata("service_provider", p.GetEntityId(), p.GetEntityId(), p.GetMetadata())...)

@@ -294,6 +294,14 @@ func (a *api) explainJWT(r *request, q *explainQuery, t *verify.Token) (explanat
 	case verdict != match.Allowed:
 		return q.explainRefusal(gateway.Reason(verdict)), nil
 	}
+	switch former, refusal, err := a.Introspector.FormerToken(r.view, q.Token); {
+	case err != nil:
+		return explanation{}, err
+	case refusal != "":
+		return q.explainRefusal(gateway.Inactive).withDetail("a key in former_keys has signed it, but %s", refusal), nil
+	case former != nil:
+		return q.checkAPIRules(r.view, former.Claims, former.Bound), nil
+	}
 	reason, err := a.verifyJWT(r, q, t)
 	canRefresh := reason == gateway.UnknownKey && !q.manager.Own && a.RefreshKeys != nil
 	if canRefresh && a.RefreshKeys(r.ctx, q.manager.Tenant, q.manager.Name) == nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/identity/saml"
+	"github.com/keyraft/keyraft/identity/servertls"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/storetag"
 	"github.com/keyraft/keyraft/keymanagers/signals"
@@ -42,6 +43,10 @@ type providerBody struct {
 	ClaimMapping  []claimMapping `json:"claim_mapping,omitempty" store:"ClaimMapping"`
 	TrustAuthTime bool           `json:"trust_auth_time,omitempty" store:"TrustAuthTime"`
 	KeepAccounts  bool           `json:"keep_accounts,omitempty" store:"-"` // write-only
+
+	servertls.Settings `store:"-"`
+	PrivateKey         json.RawMessage `json:"private_key,omitempty" store:"-"`
+	PrivateKeyID       string          `json:"private_key_id,omitempty" store:"PrivateKeyId"`
 
 	Signals         *signals.Settings `json:"signals,omitempty" store:"-"`
 	RecheckAfter    json.RawMessage   `json:"recheck_after,omitempty" store:"-"`
@@ -135,6 +140,15 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 	if err := a.Federation.CheckProvider(p, own); err != nil {
 		return err
 	}
+	if err := a.Federation.SetTLS(r.view, old, p, in.Settings); err != nil {
+		return err
+	}
+	if err := a.Federation.SetPrivateKey(r.view, old, p, in.PrivateKey); err != nil {
+		return err
+	}
+	if in.ClientSecret != "" && len(p.GetPrivateKey()) > 0 {
+		return invalidField("client_secret", "a provider has either a client_secret or a private_key; an empty private_key removes the stored one")
+	}
 	p.Signals, err = a.Signals.Prepare(r.view, signals.OfProvider(p), in.Signals, old.GetSignals())
 	if err != nil || p.Kind != federation.KindOIDC {
 		return err
@@ -146,6 +160,7 @@ func providerBodyOf(p *state.IdentityProvider) providerBody {
 	b := providerFields.ToBody(p)
 	b.Metadata = p.GetMetadataUri()
 	b.Confidential = p.GetClientSecret() != ""
+	b.Settings, b.PrivateKey = servertls.SettingsOf(p.GetTls()), servertls.HideSecret(p.GetPrivateKey())
 	b.Signals = signals.SettingsOf(p.GetSignals())
 	if p.GetRecheckAfter() != 0 {
 		b.RecheckAfter = strconv.AppendInt(nil, p.GetRecheckAfter(), 10)

@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/identity/issuers"
 	"github.com/keyraft/keyraft/identity/saml"
+	"github.com/keyraft/keyraft/identity/servertls"
 	"github.com/keyraft/keyraft/internal/storetag"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/tokens"
@@ -49,7 +50,8 @@ type issuerBody struct {
 	ClientID      string       `json:"client_id,omitempty" store:"ClientId"`
 	ClientMapping []clientRule `json:"client_mapping,omitempty" store:"-"`
 
-	CACertificates  string  `json:"ca_certificates,omitempty" store:"-"`
+	servertls.Settings `store:"-"`
+
 	BearerToken     *string `json:"bearer_token,omitempty" store:"-"`     // write-only; nil keeps the stored one
 	HasBearerToken  bool    `json:"has_bearer_token,omitempty" store:"-"` // read-only
 	BearerTokenFile string  `json:"bearer_token_file,omitempty" store:"BearerTokenFile"`
@@ -164,7 +166,7 @@ func (a *api) checkIssuer(r *request, name string, in *issuerBody) error {
 		i.Name = name
 	}
 	if err == nil {
-		err = a.checkIssuerRecord(r, i, own, in.BearerToken)
+		err = a.checkIssuerRecord(r, i, own, in)
 		in.record = i
 	}
 	if invalid, ok := errors.AsType[*validation.FieldError](err); ok { // some rules are shared with clients, but their error code is not
@@ -175,7 +177,7 @@ func (a *api) checkIssuer(r *request, name string, in *issuerBody) error {
 
 // checkIssuerRecord validates a record and seals its token. own is the tenant's own issuer. If a JWT issuer has no
 // keys, it sets the jwks_uri from the issuer's discovery document. The error is a *validation.FieldError.
-func (a *api) checkIssuerRecord(r *request, i *state.TrustedIssuer, own string, token *string) error {
+func (a *api) checkIssuerRecord(r *request, i *state.TrustedIssuer, own string, in *issuerBody) error {
 	hasKeys := i.GetJwksUri() != "" || len(i.GetJwks()) > 0 || len(i.GetCertificates()) > 0
 	canDiscover := i.GetKind() == issuers.KindJWT && strings.HasPrefix(i.GetIssuer(), "http")
 	discover := !hasKeys && canDiscover
@@ -195,7 +197,7 @@ func (a *api) checkIssuerRecord(r *request, i *state.TrustedIssuer, own string, 
 	if err := cmp.Or(issuers.CheckName(r.view, i), issuers.CheckClients(r.view, i)); err != nil {
 		return err
 	}
-	if err := a.IssuerAccess.Prepare(r.ctx, r.view, i, token, discover); err != nil {
+	if err := a.IssuerAccess.Prepare(r.ctx, r.view, i, in.Settings, in.BearerToken, discover); err != nil {
 		return err
 	}
 	return cmp.Or(issuers.Check(i, own, a.OutboundURL), issuers.CheckNamesakes(r.view, i, a.Now().Unix()))
@@ -227,11 +229,6 @@ func (b *issuerBody) toRecord(tenant, issuer string, now int64) (*state.TrustedI
 		text = strings.Join(b.Certificates, "\n")
 	}
 	var err error
-	if b.CACertificates != "" {
-		if i.CaCertificates, err = issuers.ParseCAs(b.CACertificates); err != nil {
-			return i, err
-		}
-	}
 	if text != "" {
 		if i.Certificates, err = issuers.ParsePEM(text); err != nil {
 			return i, err
@@ -268,7 +265,7 @@ func mappingsOf(all []*state.ClaimMapping) (out []claimMapping) {
 func issuerBodyOf(i *state.TrustedIssuer) issuerBody {
 	b := issuerFields.ToBody(i)
 	b.Issuer, b.Metadata, b.JWKS = i.GetIssuer(), i.GetMetadataUri(), i.GetJwks()
-	b.CACertificates = issuers.FormatPEM(i.GetCaCertificates())
+	b.Settings = servertls.SettingsOf(i.GetTls())
 	b.HasBearerToken = i.GetBearerToken() != ""
 	if i.GetKind() != issuers.KindSAML {
 		b.OneTime = new(i.GetOneTime())

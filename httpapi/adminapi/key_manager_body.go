@@ -12,6 +12,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/identity/servertls"
 	"github.com/keyraft/keyraft/internal/storetag"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/signals"
@@ -46,6 +47,8 @@ type keyManagerBody struct {
 	Constraints      map[string]constraint      `json:"constraints,omitempty" store:"-"`
 	Global           bool                       `json:"global" store:"Global"`
 	Signals          *signals.Settings          `json:"signals,omitempty" store:"-"`
+
+	servertls.Settings `store:"-"`
 
 	record *state.KeyManager // built during validation
 }
@@ -205,7 +208,7 @@ func (a *api) keyManagerBodyOf(m *state.KeyManager) keyManagerBody {
 	if m.GetName() != state.ResidentKeyManager {
 		b.MaxTokenLifetime = strconv.AppendInt(nil, m.TokenLifetime(), 10)
 	}
-	b.Signals = signals.SettingsOf(m.GetSignals())
+	b.Signals, b.Settings = signals.SettingsOf(m.GetSignals()), servertls.SettingsOf(m.GetTls())
 	if m.GetCertificatesKind() != "" {
 		b.Certificates = &keySource{m.GetCertificatesKind(), m.GetCertificates()}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/httpapi/wso2"
+	"github.com/keyraft/keyraft/identity/servertls"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/signals"
 	"github.com/keyraft/keyraft/sdk/match"
@@ -98,6 +99,9 @@ func (a *api) checkKeyManager(r *request, name string, in *keyManagerBody) error
 	if err != nil {
 		return err
 	}
+	if err := a.KeyManagers.SetTLS(r.view, old, m, in.Settings); err != nil {
+		return err
+	}
 	if err := a.KeyManagers.PrepareRecord(r.view, old, m); err != nil {
 		return err
 	}
@@ -172,7 +176,10 @@ func (a *api) discoverKeyManager(r *request) error {
 		return err
 	}
 	kind, _ := access.DecodeString(typed["type"])
-	found, err := a.KeyManagers.Discover(r.ctx, url, kind)
+	tls := servertls.Settings{ClientKey: typed["client_key"]}
+	tls.CACertificates, _ = access.DecodeString(typed["ca_certificates"])
+	tls.ClientCertificate, _ = access.DecodeString(typed["client_certificate"])
+	found, err := a.KeyManagers.Discover(r.ctx, r.view, url, kind, tls)
 	if err != nil {
 		return err
 	}
@@ -181,6 +188,13 @@ func (a *api) discoverKeyManager(r *request) error {
 		return err
 	}
 	if body, err = mergePatch(body, typed); err != nil {
+		return err
+	}
+	keys := map[string]json.RawMessage{"client_key": json.RawMessage("null")}
+	if typed["connection"] != nil {
+		keys["connection"] = json.RawMessage(`{"private_key":null}`)
+	}
+	if body, err = mergePatch(body, keys); err != nil { // no response shows a private key
 		return err
 	}
 	out := map[string]json.RawMessage{}

@@ -2,6 +2,7 @@ package adminapi
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -216,6 +217,7 @@ func (r *request) applySettings(tenant string, s *state.TenantSettings, patch ma
 		s.DocumentHosts, err = clients.ParseDocumentPolicy(raw)
 		return err
 	}
+	known["former_keys"], known["former_keys_until"] = setFormerKeys, r.setFormerKeysUntil
 	known["refuse_unknown_scopes"] = valueSetter(func(s *state.TenantSettings, on *bool) error {
 		s.RefuseUnknownScopes = on == nil || *on
 		return nil
@@ -248,7 +250,7 @@ func (r *request) applySettings(tenant string, s *state.TenantSettings, patch ma
 	if err := checkPasswords(s); err != nil {
 		return err
 	}
-	return checkFiniteLifetimes(s)
+	return cmp.Or(checkFormerKeys(s, patch), checkFiniteLifetimes(s))
 }
 
 // settingsLine is the JSON form of a tenant's settings. Omitted fields have their defaults.
@@ -282,6 +284,8 @@ type settingsLine struct {
 	DefaultAudience string              `json:"default_audience,omitempty" store:"DefaultAudience"`
 	SigningAlg      string              `json:"access_token_signed_response_alg,omitempty" store:"SigningAlg"`
 	ClaimRules      []clients.ClaimRule `json:"claim_rules,omitempty" store:"ClaimRules"`
+	FormerKeys      json.RawMessage     `json:"former_keys,omitempty" store:"FormerKeys"`
+	FormerKeysUntil int64               `json:"former_keys_until,omitempty" store:"FormerKeysUntil"`
 	passwordLine
 	passwordHelpLine
 }

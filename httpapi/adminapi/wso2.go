@@ -1,6 +1,7 @@
 package adminapi
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"maps"
@@ -15,6 +16,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/httpapi/wso2"
+	"github.com/keyraft/keyraft/identity/servertls"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/signals"
 )
@@ -119,8 +121,14 @@ func (a *api) wso2KeyManagerEndpoints() []endpoint {
 	g := a.keyManagers(wso2KeyManagersPath)
 	g.form = func(line row[keyManagerBody]) any { return wso2KeyManagerOf(&line) }
 	g.check = func(r *request, name string, in *keyManagerBody) error {
-		if old, _ := r.view.KeyManager(r.tenant, name); in.Signals == nil && old.GetTenant() == r.tenant { // WSO2's format lacks them
-			in.Signals = signals.SettingsOf(old.GetSignals())
+		if old, _ := r.view.KeyManager(r.tenant, name); old.GetTenant() == r.tenant { // WSO2's format lacks these
+			kept := servertls.SettingsOf(old.GetTls())
+			in.Signals = cmp.Or(in.Signals, signals.SettingsOf(old.GetSignals()))
+			in.CACertificates = cmp.Or(in.CACertificates, kept.CACertificates)
+			in.ClientCertificate = cmp.Or(in.ClientCertificate, kept.ClientCertificate)
+			if in.FurtherIssuers == nil {
+				in.FurtherIssuers = slices.DeleteFunc(slices.Clone(old.GetFurtherIssuers()), func(other string) bool { return other == in.Issuer })
+			}
 		}
 		return a.checkKeyManager(r, name, in)
 	}
@@ -152,7 +160,8 @@ func wso2KeyManagerOf(line *row[keyManagerBody]) wso2.KeyManager {
 		_ = json.Unmarshal(text, &urls)
 	}
 	out := wso2.KeyManager{
-		ID: line.Name, Name: line.Name, DisplayName: b.DisplayName, Description: b.Description, Type: wso2.TypeNameOr(b.Type, b.Type),
+		ID: line.Name, Name: wso2.KeyManagerName(line.Name), DisplayName: b.DisplayName, Description: b.Description,
+		Type:      wso2.TypeNameOr(b.Type, b.Type),
 		WellKnown: b.WellKnownURL, Issuer: b.Issuer, Alias: b.Alias, Endpoints: wso2.EndpointsOf(urls),
 		GrantTypes: access.NonNil(b.GrantTypes), TokenType: strings.ToUpper(b.TokenType), Enabled: isTrue(b.Enabled, true), Global: b.Global,
 		TokenGeneration: isTrue(b.TokenGeneration, false), OutOfBand: isTrue(b.OutOfBand, false), Registration: isTrue(b.Registration, false),
@@ -195,7 +204,7 @@ func (a *api) wso2Discover(r *request) error {
 	if err != nil {
 		return err
 	}
-	found, err := a.KeyManagers.Discover(r.ctx, url, kind)
+	found, err := a.KeyManagers.Discover(r.ctx, r.view, url, kind, servertls.Settings{})
 	if err != nil {
 		return err
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
-	"github.com/keyraft/keyraft/httpapi/wso2"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
@@ -27,31 +26,20 @@ import (
 )
 
 const (
-	headerKeyManager = "X-WSO2-KEY-MANAGER"
 	// maxTarget is the maximum length of a revocation target in bytes. The target is part of a storage key.
 	maxTarget = 1024
 	// noticeSlack is how long a revocation is kept after the token expires, to allow for clock skew.
 	noticeSlack = 2 * time.Minute
 )
 
-// domainOf returns the WSO2 tenant domain from the tenantDomain parameter or, if that is empty, the
-// xWSO2Tenant header.
-func domainOf(c *fasthttp.RequestCtx) (string, error) {
-	query, err := httpapi.ParseQuery(c)
-	return cmp.Or(query.Get("tenantDomain"), string(c.Request.Header.Peek("xWSO2Tenant"))), err
-}
-
 // handleNotify handles POST /internal/data/v1/notify, where a key manager reports a revocation. It revokes
-// only tokens of the key manager that the credential belongs to. It responds after the commit, and repeating
-// the request changes nothing.
+// only tokens of the key manager that the credential belongs to. The header X-WSO2-KEY-MANAGER and the tenantDomain
+// are the sender's own names, and are ignored. It responds after the commit, and repeating the request changes nothing.
 func (a *api) handleNotify(c *fasthttp.RequestCtx, v *state.View, manager *state.KeyManager) error {
 	n := new(notice)
 	d := json.NewDecoder(bytes.NewReader(c.PostBody()))
 	if err := d.Decode(n); err != nil || d.More() {
 		return badRequest("", "the body must be one JSON object, as WSO2's notifiers send it")
-	}
-	if err := checkNotifierScope(c, v, manager, n.TenantDomain); err != nil {
-		return err
 	}
 	r, err := n.toRevocation(a.Now())
 	if r == nil || err != nil { // an expired token needs no revocation
@@ -127,28 +115,6 @@ func (a *api) findNotifier(v *state.View, credential string) (*state.KeyManager,
 	return m, err
 }
 
-// checkNotifierScope rejects a revocation notice from key manager m if it names another tenant or key
-// manager. The notice may omit both, and may identify m by name or by type. domain is the WSO2 tenant domain
-// in the notice's body, or "".
-func checkNotifierScope(c *fasthttp.RequestCtx, v *state.View, m *state.KeyManager, domain string) error {
-	queryDomain, err := domainOf(c)
-	if err != nil {
-		return err
-	}
-	if domain = cmp.Or(domain, queryDomain); domain != "" {
-		tenant := oauth.FromWSO2Domain(domain)
-		if _, ok := v.Tenant(tenant); !ok || tenant != m.GetTenant() && !m.GetGlobal() {
-			return httpapi.NewProblem(fasthttp.StatusNotFound, "not_found", "tenantDomain", "there is no such tenant")
-		}
-	}
-	name := string(c.Request.Header.Peek(headerKeyManager))
-	namesType := name == m.GetType() || strings.EqualFold(name, wso2.TypeName(m.GetType()))
-	if name == "" || name == m.GetName() || namesType {
-		return nil
-	}
-	return httpapi.NewProblem(fasthttp.StatusForbidden, "forbidden", headerKeyManager, "the credential belongs to another key manager")
-}
-
 // writeNotifyResult returns err if it is not nil, and otherwise sends the success response that WSO2's
 // notifiers expect.
 func (a *api) writeNotifyResult(c *fasthttp.RequestCtx, err error) error {
@@ -205,12 +171,11 @@ func parseTimestamp(n json.Number) (int64, bool) {
 
 // notice is a revocation event sent by a WSO2 notifier. Other fields of the event are ignored.
 type notice struct {
-	Type         string      `json:"type"`
-	TenantDomain string      `json:"tenantDomain"`
-	AccessToken  string      `json:"accessToken"` // jti of a JWT, or the opaque token
-	TokenType    string      `json:"tokenType"`
-	ExpiryTime   json.Number `json:"expiryTime"` // Unix milliseconds, like Revoked
-	ConsumerKey  string      `json:"consumerKey"`
-	EntityID     string      `json:"entityId"`
-	Revoked      json.Number `json:"revocationTime"`
+	Type        string      `json:"type"`
+	AccessToken string      `json:"accessToken"` // jti of a JWT, or the opaque token
+	TokenType   string      `json:"tokenType"`
+	ExpiryTime  json.Number `json:"expiryTime"` // Unix milliseconds, like Revoked
+	ConsumerKey string      `json:"consumerKey"`
+	EntityID    string      `json:"entityId"`
+	Revoked     json.Number `json:"revocationTime"`
 }

@@ -25,6 +25,9 @@ type issuer struct {
 	OutageBound     int64  `json:"outage_bound,omitempty"` // seconds
 	WSO2            bool   `json:"wso2_compatibility,omitempty"`
 	Disabled        bool   `json:"disabled,omitempty"` // the built-in key manager is, so its tokens are refused
+	// See wire.Issuer.
+	FormerKeys      json.RawMessage `json:"former_keys,omitempty"`
+	FormerKeysUntil int64           `json:"former_keys_until,omitempty"`
 }
 
 // handleJWKS handles GET /gateway/v1/jwks. It returns the issuer and public keys of each tenant that the
@@ -77,7 +80,9 @@ func (a *api) tenantIssuer(v *state.View, t *state.Tenant) (*issuer, error) {
 	audience, bound := t.GetSettings().GetDefaultAudience(), t.GetSettings().GetOutageBound()
 	own, _ := v.KeyManager(t.GetId(), state.ResidentKeyManager)
 	name, others := tokens.IssuerOf(cluster, t.GetId()), tokens.OtherIssuers(cluster, t)
-	return &issuer{t.GetId(), name, others, set, audience, bound, t.GetSettings().GetWso2Compatibility(), own.GetDisabled()}, nil
+	former, until := t.GetSettings().GetFormerKeys(), t.GetSettings().GetFormerKeysUntil()
+	isWSO2 := t.GetSettings().GetWso2Compatibility()
+	return &issuer{t.GetId(), name, others, set, audience, bound, isWSO2, own.GetDisabled(), former, until}, nil
 }
 
 // fillKeys adds the tenant's issuer and public keys to a signing key event, so that gateways need not reload

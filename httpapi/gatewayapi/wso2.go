@@ -2,6 +2,7 @@ package gatewayapi
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"io"
 	"strings"
@@ -85,4 +86,11 @@ func (a *api) wso2RevokedJWT(c *fasthttp.RequestCtx, v *state.View, tenants []st
 	now := a.Now().UnixMilli()
 	a.streamSnapshot(c, owner, func(to io.Writer) error { return wso2.WriteRevoked(to, v, selected, now) })
 	return nil
+}
+
+// domainOf returns the WSO2 tenant domain from the tenantDomain parameter or, if that is empty, the
+// xWSO2Tenant header.
+func domainOf(c *fasthttp.RequestCtx) (string, error) {
+	query, err := httpapi.ParseQuery(c)
+	return cmp.Or(query.Get("tenantDomain"), string(c.Request.Header.Peek("xWSO2Tenant"))), err
 }

@@ -22,6 +22,7 @@ import (
 type discovery struct {
 	keys      *tokens.SigningKeys
 	view      state.ViewFunc
+	now       func() time.Time
 	grants    []oauth.GrantType
 	cache     string
 	registers bool // clients may register themselves
@@ -40,7 +41,7 @@ func newDiscovery(d *Deps) *discovery {
 	seconds := strconv.FormatInt(int64(d.JWKSCache/time.Second), 10)
 	return &discovery{
 		keys: d.Keys, view: d.View, grants: d.Grants, cache: "public, max-age=" + seconds, certs: d.ClientCerts,
-		registers: d.Registry != nil, pages: d.Pages,
+		registers: d.Registry != nil, pages: d.Pages, now: d.Now,
 	}
 }
 
@@ -75,7 +76,7 @@ func (p *discovery) handleJWKS(c *fasthttp.RequestCtx, v *state.View) error {
 	if err != nil {
 		return err
 	}
-	set, err := p.keys.JWKS(v, tenant)
+	set, err := p.keys.PublishedJWKS(v, tenant, max(p.now().Unix(), v.Clock()/1000))
 	if err != nil {
 		return err
 	}

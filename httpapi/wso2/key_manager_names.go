@@ -12,6 +12,7 @@ import (
 
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/sdk/match"
 )
 
 // keyManagerNames maps alternative key manager field names to ours, so that documents from WSO2 API Manager's
@@ -93,6 +94,9 @@ func isBlank(raw json.RawMessage) bool {
 func renameMembers(m jsonObject) error {
 	for _, name := range ignoredFields {
 		delete(m, name)
+	}
+	if name, _ := access.DecodeString(m["name"]); name == residentName {
+		m["name"] = access.QuoteJSON(match.Resident)
 	}
 	if raw, ok := m["allowedOrganizations"]; ok { // tenants have no organizations
 		if !isBlank(raw) && string(bytes.Join(bytes.Fields(raw), nil)) != `["ALL"]` {

@@ -14,10 +14,19 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/sdk/match"
 )
 
 // residentName is WSO2's name for the built-in key manager.
 const residentName = "Resident Key Manager"
+
+// KeyManagerName returns the name that WSO2's scripts expect for a key manager.
+func KeyManagerName(name string) string {
+	if name == match.Resident {
+		return residentName
+	}
+	return name
+}
 
 // KeyManager is a key manager in the format of API Manager's admin API.
 type KeyManager struct {

@@ -231,13 +231,13 @@ func (l *Broker) mapUser(a *ExternalLogin) *identity.ExternalUser {
 			continue
 		}
 		out.Claims[m.GetLocal()] = json.RawMessage("null")
-		if value, ok := a.claims[m.GetRemote()]; ok && a.mayIdentify(m.GetRemote()) {
+		if value := oauth.FindClaim(a.claims, m.GetRemote()); value != nil && a.mayIdentify(m.GetRemote()) {
 			out.Claims[m.GetLocal()] = value
 		}
 	}
 	first := func(all []string) (text, claim string) {
 		for _, name := range all {
-			if text := textOf(a.claims[name]); text != "" {
+			if text := textOf(oauth.FindClaim(a.claims, name)); text != "" {
 				return text, name
 			}
 		}
@@ -251,7 +251,7 @@ func (l *Broker) mapUser(a *ExternalLogin) *identity.ExternalUser {
 	out.EmailVerified = out.Email != "" && isVouchedFor
 	username, source := first(names["preferred_username"])
 	if claim := p.GetUsernameClaim(); claim != "" {
-		username, source = textOf(a.claims[claim]), claim
+		username, source = textOf(oauth.FindClaim(a.claims, claim)), claim
 	}
 	if !a.mayIdentify(source) {
 		username = ""
@@ -272,8 +272,9 @@ func (l *Broker) mapUser(a *ExternalLogin) *identity.ExternalUser {
 		}
 	}
 	if claim := p.GetRolesClaim(); claim != "" && a.mayIdentify(claim) {
-		out.Rules = identity.MatchingRules(a.claims[claim], p.GetRoleMapping())
-		out.Roles, out.Mapped = identity.MapExternalRoles(a.claims[claim], p.GetRoleMapping()), len(p.GetRoleMapping()) > 0
+		roles := oauth.FindClaim(a.claims, claim)
+		out.Rules = identity.MatchingRules(roles, p.GetRoleMapping())
+		out.Roles, out.Mapped = identity.MapExternalRoles(roles, p.GetRoleMapping()), len(p.GetRoleMapping()) > 0
 	}
 	return out
 }

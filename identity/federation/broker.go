@@ -98,7 +98,7 @@ func New(cfg Config) (*Broker, error) {
 	l := &Broker{cfg: cfg, rechecks: fairshare.New(maxRechecks, 16*maxRechecks)}
 	l.documents.now = cfg.Now
 	l.documents.byURL.Max = maxDocuments
-	l.keySets = verify.RemoteSets{Fetch: cfg.Outbound.Get, Now: cfg.Now, Failed: cfg.Failed, Skipped: cfg.KeySkipped}
+	l.keySets = verify.RemoteSets{Now: cfg.Now, Failed: cfg.Failed, Skipped: cfg.KeySkipped}
 	return l, nil
 }
 
@@ -250,7 +250,7 @@ func (l *Broker) newExternalLogin(p *state.IdentityProvider, k *loginState, clai
 		a.verified = string(claims["email_verified"]) == "true" || textOf(claims["email_verified"]) == "true"
 	}
 	if claim := p.GetSubjectClaim(); claim != "" {
-		a.externalID = textOf(claims[claim])
+		a.externalID = textOf(oauth.FindClaim(claims, claim))
 		// A SAML attribute is trusted because the administrator chose it.
 		if p.GetKind() == KindOIDC && !a.mayIdentify(claim) {
 			return nil, l.rejectResponse(p, errors.New("its users are identified by e-mail address (subject_claim), but this address is not marked as verified (email_verified); see trust_email"))

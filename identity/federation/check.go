@@ -87,8 +87,8 @@ func (l *Broker) checkOIDC(ctx context.Context, v *state.View, p *state.Identity
 			out = append(out, Finding{"endpoints", false, fmt.Sprintf("%.200q: %v", at, err), "ask its operator"})
 		}
 	}
-	_, set, err := verify.Source{URL: d.JWKS, Fetch: l.keySets.Fetch}.Download(ctx)
-	return slices.Concat(out, l.checkSecret(v, p, d.Token), DescribeKeySet(set, outbound.Explain(d.JWKS, err)))
+	_, set, err := l.keySource(p, d).Download(ctx)
+	return slices.Concat(out, l.checkSecret(v, p, d.Token), DescribeKeySet(set, err))
 }
 
 // DescribeKeySet reports the result of loading a JWK set. It returns one finding for the set, and then one for
@@ -101,12 +101,21 @@ func DescribeKeySet(set verify.JWKS, err error) []Finding {
 	for _, key := range set.Skipped {
 		out = append(out, Finding{"keys", true, key.Message(), "if the server signs tokens with this key, ask its administrator for another key"})
 	}
+	for _, warning := range set.Warnings {
+		out = append(out, Finding{"keys", true, warning, "tell the server's administrator; other software may refuse this key"})
+	}
 	return out
 }
 
 // checkSecret checks that the provider's client secret was configured for this token endpoint. It returns one
 // finding, or none if there is no secret.
 func (l *Broker) checkSecret(v *state.View, p *state.IdentityProvider, tokenEndpoint string) []Finding {
+	if len(p.GetPrivateKey()) > 0 {
+		if _, err := l.openPrivateKey(v, p); err != nil {
+			return []Finding{{"private key", false, err.Error(), "send private_key again"}}
+		}
+		return []Finding{{"private key", true, "it can sign client assertions", "only a login shows whether the provider accepts it"}}
+	}
 	if p.GetClientSecret() == "" {
 		return nil
 	}
@@ -142,7 +151,7 @@ func (l *Broker) read(at string, fetch func() (*outbound.Response, error)) ([]by
 func (l *Broker) checkSAMLProvider(ctx context.Context, p *state.IdentityProvider) (out []Finding) {
 	metadata := p.GetMetadata()
 	if at := p.GetMetadataUri(); at != "" {
-		if metadata, out = l.read(at, func() (*outbound.Response, error) { return l.fetchMetadata(ctx, at) }); metadata == nil {
+		if metadata, out = l.read(at, func() (*outbound.Response, error) { return l.fetchMetadata(ctx, p) }); metadata == nil {
 			return out
 		}
 	}

@@ -29,12 +29,12 @@ type document struct {
 	err                error // of the last try
 }
 
-// get returns the cached document for url, and calls fetch if it is missing or older than maxAge. Concurrent
+// get returns the cached document for a cacheKey, and calls fetch if it is missing or older than maxAge. Concurrent
 // callers share one fetch.
-func (c *documentCache) get(ctx context.Context, url string, maxAge time.Duration, fetch func() ([]byte, error)) ([]byte, error) {
+func (c *documentCache) get(ctx context.Context, key string, maxAge time.Duration, fetch func() ([]byte, error)) ([]byte, error) {
 	isYounger := func(d document, age time.Duration) bool { return d.data != nil && c.now().Sub(d.fetchedAt) < age }
 	isCurrent := func(d document) bool { return isYounger(d, maxAge) || c.now().Sub(d.triedAt) < retryDocument }
-	d, err := c.byURL.Get(ctx, fetchcache.Key{URL: url}, isCurrent, func(d document) (document, error) {
+	d, err := c.byURL.Get(ctx, fetchcache.Key{URL: key}, isCurrent, func(d document) (document, error) {
 		var data []byte
 		d.triedAt = c.now()
 		if data, d.err = fetch(); d.err == nil {

@@ -42,13 +42,18 @@ type discovery struct {
 	EndSession    string   `json:"end_session_endpoint"`
 	AuthMethods   []string `json:"token_endpoint_auth_methods_supported"`
 	SendsIss      bool     `json:"authorization_response_iss_parameter_supported"` // RFC 9207
+	// MutualTLS holds the endpoints for a client with a certificate (RFC 8705 §5).
+	MutualTLS struct {
+		Token    string `json:"token_endpoint"`
+		Userinfo string `json:"userinfo_endpoint"`
+	} `json:"mtls_endpoint_aliases"`
 }
 
 // loadDiscovery returns a provider's discovery document, using the cache. Its issuer must exactly match the
 // registered issuer, to prevent impersonation (OpenID Connect Discovery §4.3).
 func (l *Broker) loadDiscovery(ctx context.Context, p *state.IdentityProvider) (*discovery, error) {
-	at := configurationOf(p)
-	data, err := l.documents.get(ctx, at, freshDocument, func() ([]byte, error) { return outbound.BodyOf(l.fetchDiscovery(ctx, p)) })
+	fetch := func() ([]byte, error) { return outbound.BodyOf(l.fetchDiscovery(ctx, p)) }
+	data, err := l.documents.get(ctx, cacheKey(p, configurationOf(p)), freshDocument, fetch)
 	if err != nil {
 		return nil, err
 	}
@@ -56,8 +61,7 @@ func (l *Broker) loadDiscovery(ctx context.Context, p *state.IdentityProvider) (
 }
 
 func (l *Broker) fetchDiscovery(ctx context.Context, p *state.IdentityProvider) (*outbound.Response, error) {
-	resp, err := l.cfg.Outbound.GetDocument(ctx, outbound.JSON, configurationOf(p), maxResponse, outbound.Access{})
-	return resp, outbound.Explain(configurationOf(p), err)
+	return l.fetch(ctx, p, outbound.JSON, configurationOf(p), maxResponse)
 }
 
 func configurationOf(p *state.IdentityProvider) string {
@@ -74,6 +78,9 @@ func readDiscovery(p *state.IdentityProvider, data []byte) (*discovery, error) {
 		return nil, fmt.Errorf("%s has the issuer %.200q, not %.200q; register the provider under the issuer that it publishes", at, d.Issuer, p.GetIssuer())
 	case d.Authorization == "" || d.Token == "" || d.JWKS == "":
 		return nil, fmt.Errorf("%s lacks authorization_endpoint, token_endpoint or jwks_uri", at)
+	}
+	if len(p.GetTls().GetClientCertificate()) > 0 {
+		d.Token, d.Userinfo = cmp.Or(d.MutualTLS.Token, d.Token), cmp.Or(d.MutualTLS.Userinfo, d.Userinfo)
 	}
 	return d, nil
 }
@@ -177,7 +184,7 @@ func (l *Broker) FinishOIDCLogin(ctx context.Context, v *state.View, tenant, val
 	if err != nil {
 		return nil, l.rejectResponse(p, err)
 	}
-	if err := l.mergeUserinfo(ctx, d, issued.Access, claims); err != nil {
+	if err := l.mergeUserinfo(ctx, p, d, issued.Access, claims); err != nil {
 		return nil, l.rejectResponse(p, err)
 	}
 	out, err := l.newExternalLogin(p, k, claims)
@@ -230,7 +237,15 @@ func (l *Broker) requestTokens(
 ) (*tokenResponse, error) {
 	header := http.Header{"Content-Type": {"application/x-www-form-urlencoded"}, "Accept": {"application/json"}}
 	switch sealed := p.GetClientSecret(); {
-	case sealed == "":
+	case len(p.GetPrivateKey()) > 0:
+		key, err := l.openPrivateKey(v, p)
+		if err == nil {
+			err = key.SignAssertion(form, p.GetClientId(), d.Token, l.cfg.Now())
+		}
+		if err != nil {
+			return nil, err
+		}
+	case sealed == "": // a public client, or one that its certificate proves (RFC 8705 §2)
 		form.Set("client_id", p.GetClientId())
 	default:
 		plain, err := l.openSecret(v, p, d.Token)
@@ -246,7 +261,7 @@ func (l *Broker) requestTokens(
 		header.Set("Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte(pair)))
 	}
 	req := outbound.Request{Method: http.MethodPost, URL: d.Token, Header: header, Body: []byte(form.Encode()), Limit: maxResponse}
-	resp, err := l.cfg.Outbound.Call(ctx, req)
+	resp, err := l.call(ctx, p, req)
 	if err != nil {
 		return nil, fmt.Errorf("call its token endpoint: %w", err)
 	}
@@ -271,7 +286,7 @@ func (l *Broker) verifyToken(ctx context.Context, p *state.IdentityProvider, d *
 	if t.Claims.IsIDJAG() {
 		return nil, errors.New("its token is an ID-JAG, which is only for the token endpoint")
 	}
-	set, err := l.keySets.GetKeySet(ctx, p.GetTenant(), d.JWKS, t.Header.KeyID)
+	set, err := l.keySets.GetKeySetFrom(ctx, l.keySource(p, d), t.Header.KeyID)
 	if err != nil {
 		return nil, fmt.Errorf("its keys are unavailable: %w", err)
 	}
@@ -312,11 +327,13 @@ func (l *Broker) checkIDToken(
 
 // mergeUserinfo adds the provider's userinfo claims to claims; ID token claims take precedence. The sub must
 // match (OpenID Connect Core §5.3.2).
-func (l *Broker) mergeUserinfo(ctx context.Context, d *discovery, access string, claims map[string]json.RawMessage) error {
+func (l *Broker) mergeUserinfo(
+	ctx context.Context, p *state.IdentityProvider, d *discovery, access string, claims map[string]json.RawMessage,
+) error {
 	if d.Userinfo == "" || access == "" {
 		return nil
 	}
-	resp, err := l.cfg.Outbound.Call(ctx, outbound.Request{
+	resp, err := l.call(ctx, p, outbound.Request{
 		Method: http.MethodGet, URL: d.Userinfo, Header: http.Header{"Authorization": {"Bearer " + access}, "Accept": {"application/json"}},
 		Limit: maxResponse, Repeatable: true,
 	})

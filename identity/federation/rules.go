@@ -32,12 +32,16 @@ func (l *Broker) CheckProvider(p *state.IdentityProvider, ownIssuer string) erro
 		return validation.Errorf("kind", "%s or %s", KindOIDC, KindSAML)
 	case p.GetIssuer() == "" || len(p.GetIssuer()) > maxName || strings.ContainsAny(p.GetIssuer(), " \t\r\n"):
 		return validation.Errorf("issuer", "must be the issuer of its ID tokens, or its SAML entity id")
+	case oauth.IsIssuerTemplate(p.GetIssuer()):
+		return validation.Errorf("issuer", oauth.TemplateAdvice)
 	case p.GetIssuer() == ownIssuer:
 		return validation.Errorf("issuer", "it is this server")
 	case p.GetRecheckAfter() != 0 && p.GetKind() != KindOIDC:
 		return validation.Errorf("recheck_after", "only an OpenID Connect provider can be asked again")
 	case len(p.GetDisplayName()) > maxName:
 		return validation.Errorf("display_name", "at most %d bytes", maxName)
+	case len(p.GetPrivateKeyId()) > maxName:
+		return validation.Errorf("private_key_id", "at most %d bytes", maxName)
 	}
 	if p.GetKind() == KindSAML {
 		switch {
@@ -160,14 +164,8 @@ func isLoopback(host string) bool {
 	return host == "localhost" || err == nil && address.IsLoopback()
 }
 
-// FetchMetadata downloads SAML metadata from a URL, without the cache.
-func (l *Broker) FetchMetadata(ctx context.Context, at string) ([]byte, error) {
-	return outbound.BodyOf(l.fetchMetadata(ctx, at))
-}
-
-func (l *Broker) fetchMetadata(ctx context.Context, at string) (*outbound.Response, error) {
-	resp, err := l.cfg.Outbound.GetDocument(ctx, outbound.XML, at, saml.MaxMetadata, outbound.Access{})
-	return resp, outbound.Explain(at, err)
+func (l *Broker) fetchMetadata(ctx context.Context, p *state.IdentityProvider) (*outbound.Response, error) {
+	return l.fetch(ctx, p, outbound.XML, p.GetMetadataUri(), saml.MaxMetadata)
 }
 
 // FetchEntity downloads the SAML metadata of an entity from its own or its federation's URL, without the cache.

@@ -9,6 +9,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/saml"
+	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -18,8 +19,8 @@ func (l *Broker) loadMetadata(ctx context.Context, p *state.IdentityProvider, fr
 	data := p.GetMetadata()
 	if at := p.GetMetadataUri(); at != "" {
 		var err error
-		fetch := func() ([]byte, error) { return l.FetchMetadata(ctx, at) }
-		if data, err = l.documents.get(ctx, at, fresh, fetch); err != nil {
+		fetch := func() ([]byte, error) { return outbound.BodyOf(l.fetchMetadata(ctx, p)) }
+		if data, err = l.documents.get(ctx, cacheKey(p, at), fresh, fetch); err != nil {
 			return nil, err
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity/servertls"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/tokens/destination"
@@ -23,20 +24,23 @@ func (l *Broker) boundSecrets() destination.Secrets {
 // secretDestination returns where a provider's client secret may be sent: the issuer and the origin of its
 // token endpoint. The endpoint's path may change.
 func secretDestination(p *state.IdentityProvider, tokenEndpoint string) destination.Set {
-	return destination.Set{"issuer " + p.GetIssuer(), "token endpoint at " + destination.OriginOf(tokenEndpoint)}
+	return append(servertls.Authorities(p.GetTls()), "issuer "+p.GetIssuer(), "token endpoint at "+destination.OriginOf(tokenEndpoint))
 }
 
 // SetClientSecret encrypts the client secret and stores it in the identity provider p. The secret can then be
 // sent only to this provider's server. old is the previous record, or nil. An empty secret keeps
-// the secret of old, but gives a *validation.FieldError if the issuer has changed.
+// the secret of old, but gives a *validation.FieldError if the issuer or its CAs have changed.
 func (l *Broker) SetClientSecret(ctx context.Context, v *state.View, old, p *state.IdentityProvider, secret string) error {
 	kept := old.GetClientSecret()
 	if secret == "" {
-		if kept == "" {
+		if kept == "" || len(p.GetPrivateKey()) > 0 { // the key takes its place
 			return nil
 		}
 		if old.GetIssuer() != p.GetIssuer() {
 			return validation.Errorf("client_secret", "the provider's issuer has changed: send client_secret again, because the stored one is only for the old issuer")
+		}
+		if !servertls.Authorities(p.GetTls()).IsSubsetOf(servertls.Authorities(old.GetTls())) {
+			return validation.Errorf("client_secret", "send client_secret again, because the stored one is only for the CAs that it was saved with")
 		}
 		p.ClientSecret = kept
 		return nil

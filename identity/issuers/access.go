@@ -3,15 +3,13 @@ package issuers
 import (
 	"cmp"
 	"context"
-	"crypto/x509"
-	"encoding/pem"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/saml"
+	"github.com/keyraft/keyraft/identity/servertls"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/internal/validation"
@@ -38,17 +36,13 @@ func tokenLabel(i *state.TrustedIssuer) string {
 	return "trusted issuer/" + i.GetTenant() + "/" + i.RecordName()
 }
 
-// tokenDestination returns where the issuer's token goes. The path counts, because the token may open more on that
-// server. So do the CAs, because another one could vouch for another server.
+// tokenDestination returns where the issuer's token goes. The path counts, because the token may open more on that server.
 func tokenDestination(i *state.TrustedIssuer) destination.Set {
-	set := destination.Set{"GET " + destination.NormalizeURL(keysURL(i))}
-	for _, der := range i.GetCaCertificates() {
-		set = append(set, "CA "+seal.Fingerprint(string(der)))
-	}
-	if len(i.GetCaCertificates()) == 0 {
-		set = append(set, "system CAs")
-	}
-	return set
+	return append(servertls.Authorities(i.GetTls()), "GET "+destination.NormalizeURL(keysURL(i)))
+}
+
+func (a *Access) dialer() servertls.Dialer {
+	return servertls.Dialer{Outbound: a.Outbound, Secrets: a.Secrets}
 }
 
 // accessVariant changes with the issuer's CAs and credential, so that keys which came another way are not used.
@@ -56,36 +50,11 @@ func accessVariant(i *state.TrustedIssuer) string {
 	if !hasPrivateAccess(i) {
 		return ""
 	}
-	return seal.Fingerprint(i.GetBearerToken(), i.GetBearerTokenFile(), string(slices.Concat(i.GetCaCertificates()...)))
+	return seal.Fingerprint(i.GetBearerToken(), i.GetBearerTokenFile(), servertls.Variant(i.GetTls()))
 }
 
 func hasPrivateAccess(i *state.TrustedIssuer) bool {
-	return len(i.GetCaCertificates()) > 0 || i.GetBearerToken() != "" || i.GetBearerTokenFile() != ""
-}
-
-// rootCAs returns the issuer's own CAs, or nil if it has none.
-func rootCAs(i *state.TrustedIssuer) *x509.CertPool {
-	if len(i.GetCaCertificates()) == 0 {
-		return nil
-	}
-	pool := x509.NewCertPool()
-	pool.AppendCertsFromPEM([]byte(FormatPEM(i.GetCaCertificates())))
-	return pool
-}
-
-// ParseCAs reads the PEM certificates of ca_certificates. The error is a *validation.FieldError.
-func ParseCAs(text string) (all [][]byte, err error) {
-	invalid := validation.Errorf("ca_certificates", "give 1 to %d certificates in PEM format, and no keys", maxIssuerPEM)
-	for block, rest := pem.Decode([]byte(text)); block != nil; block, rest = pem.Decode(rest) {
-		if _, err := x509.ParseCertificate(block.Bytes); err != nil {
-			return nil, invalid
-		}
-		all = append(all, block.Bytes)
-	}
-	if len(all) == 0 || len(all) > maxIssuerPEM || len(all) != strings.Count(text, "-----BEGIN") {
-		return nil, invalid
-	}
-	return all, nil
+	return i.GetTls() != nil || i.GetBearerToken() != "" || i.GetBearerTokenFile() != ""
 }
 
 func (a *Access) findTokenFile(i *state.TrustedIssuer) (outbound.TokenFile, bool) {
@@ -97,41 +66,43 @@ func (a *Access) findTokenFile(i *state.TrustedIssuer) (outbound.TokenFile, bool
 	return outbound.TokenFile{}, false
 }
 
-// open returns the CAs and the token for the URL of the issuer's keys.
-func (a *Access) open(v *state.View, i *state.TrustedIssuer) (outbound.Access, error) {
-	access := outbound.Access{RootCAs: rootCAs(i)}
+// open returns the client and the token for the URL of the issuer's keys.
+func (a *Access) open(v *state.View, i *state.TrustedIssuer) (client *outbound.Client, access outbound.Access, err error) {
+	if client, err = a.dialer().Open(v, i.GetTls()); err != nil {
+		return nil, access, err
+	}
 	switch {
 	case i.GetBearerTokenFile() != "":
 		file, ok := a.findTokenFile(i)
 		if !ok {
-			return access, errTokenFile
+			return nil, access, errTokenFile
 		}
-		return file.Read()
+		access, err = file.Read()
 	case i.GetBearerToken() != "":
 		token, err := a.Secrets.Open(v, tokenLabel(i), tokenDestination(i), i.GetBearerToken())
 		if err != nil {
-			return access, fmt.Errorf("send bearer_token again: %v", err)
+			return nil, access, fmt.Errorf("send bearer_token again: %v", err)
 		}
 		access.BearerToken = string(token)
 	}
-	return access, nil
+	return client, access, err
 }
 
 // get fetches a document. Its error is only for administrators and the log.
 func (a *Access) get(
-	ctx context.Context, format outbound.Format, url string, limit int64, access outbound.Access,
+	ctx context.Context, client *outbound.Client, format outbound.Format, url string, limit int64, access outbound.Access,
 ) (*outbound.Response, error) {
 	if a.Replacement != nil {
 		body, err := a.Replacement(ctx, url, limit)
 		return &outbound.Response{Body: body}, err
 	}
-	resp, err := a.Outbound.GetDocument(ctx, format, url, limit, access)
+	resp, err := client.GetDocument(ctx, format, url, limit, access)
 	return resp, outbound.Explain(url, err)
 }
 
-func (a *Access) fetchWith(access outbound.Access) Fetch {
+func (a *Access) fetchWith(client *outbound.Client, access outbound.Access) Fetch {
 	return func(ctx context.Context, url string, limit int64) ([]byte, error) {
-		return outbound.BodyOf(a.get(ctx, outbound.JSON, url, limit, access))
+		return outbound.BodyOf(a.get(ctx, client, outbound.JSON, url, limit, access))
 	}
 }
 
@@ -140,11 +111,11 @@ func (a *Access) keySource(v *state.View, i *state.TrustedIssuer) verify.Source 
 	source := verify.Source{Tenant: i.GetTenant(), URL: i.GetJwksUri(), Variant: accessVariant(i)}
 	if a != nil {
 		source.Fetch = func(ctx context.Context, url string, limit int64) ([]byte, error) {
-			access, err := a.open(v, i)
+			client, access, err := a.open(v, i)
 			if err != nil {
 				return nil, err
 			}
-			return a.fetchWith(access)(ctx, url, limit)
+			return a.fetchWith(client, access)(ctx, url, limit)
 		}
 	}
 	return source
@@ -152,11 +123,11 @@ func (a *Access) keySource(v *state.View, i *state.TrustedIssuer) verify.Source 
 
 // FetchMetadata downloads the metadata of a SAML issuer, without the cache.
 func (a *Access) FetchMetadata(ctx context.Context, v *state.View, i *state.TrustedIssuer) (*outbound.Response, error) {
-	access, err := a.open(v, i)
+	client, access, err := a.open(v, i)
 	if err != nil {
 		return nil, err
 	}
-	return a.get(ctx, outbound.XML, i.GetMetadataUri(), saml.MaxMetadata, access)
+	return a.get(ctx, client, outbound.XML, i.GetMetadataUri(), saml.MaxMetadata, access)
 }
 
 // LoadKeys returns the keys that verify a JWT issuer's tokens at now (Unix seconds), without the cache.
@@ -180,7 +151,7 @@ func storedKeys(i *state.TrustedIssuer, now int64) (set verify.JWKS, err error) 
 
 // LoadPublishedKeys returns the keys that an issuer shows to everybody through its discovery document.
 func (a *Access) LoadPublishedKeys(ctx context.Context, issuer string) ([]verify.Key, error) {
-	fetch := a.fetchWith(outbound.Access{})
+	fetch := a.fetchWith(a.Outbound, outbound.Access{})
 	url, err := discoverKeys(ctx, fetch, issuer)
 	if err != nil {
 		return nil, err
@@ -189,10 +160,17 @@ func (a *Access) LoadPublishedKeys(ctx context.Context, issuer string) ([]verify
 	return set.Keys, err
 }
 
-// Prepare completes a record that is about to be saved: it seals the bearer token, and discovers jwks_uri if
-// discover is true. A nil token keeps the stored one, and "" removes it. Bad input gives a *validation.FieldError.
-func (a *Access) Prepare(ctx context.Context, v *state.View, i *state.TrustedIssuer, token *string, discover bool) (err error) {
+// Prepare completes a record that is about to be saved: it sets its TLS settings, seals the bearer token, and discovers
+// jwks_uri if discover is true. A nil token keeps the stored one, and "" removes it.
+// Bad input gives a *validation.FieldError.
+func (a *Access) Prepare(
+	ctx context.Context, v *state.View, i *state.TrustedIssuer, tls servertls.Settings, token *string, discover bool,
+) (err error) {
 	old, _ := v.TrustedIssuer(i.GetTenant(), i.RecordName())
+	hasMoved := destination.OriginOf(keysURL(i)) != destination.OriginOf(keysURL(old))
+	if i.Tls, err = a.dialer().Prepare(v, tls, old.GetTls(), hasMoved); err != nil {
+		return err
+	}
 	var newToken string
 	if token == nil {
 		i.BearerToken = old.GetBearerToken()
@@ -200,7 +178,7 @@ func (a *Access) Prepare(ctx context.Context, v *state.View, i *state.TrustedIss
 		return validation.Errorf("bearer_token", "give the token alone, as at most %d bytes of printable ASCII without spaces", outbound.MaxBearerToken)
 	}
 	if discover {
-		if err := a.discover(ctx, i, newToken); err != nil {
+		if err := a.discover(ctx, v, i, newToken); err != nil {
 			return err
 		}
 	}
@@ -216,11 +194,15 @@ func (a *Access) Prepare(ctx context.Context, v *state.View, i *state.TrustedIss
 }
 
 // discover sets the jwks_uri of i from its discovery document. token is a newly entered bearer token, or "".
-func (a *Access) discover(ctx context.Context, i *state.TrustedIssuer, token string) (err error) {
+func (a *Access) discover(ctx context.Context, v *state.View, i *state.TrustedIssuer, token string) (err error) {
 	if i.GetBearerToken() != "" || i.GetBearerTokenFile() != "" {
 		return validation.Errorf("jwks_uri", "a stored token or a token file is not sent for discovery; give jwks_uri")
 	}
-	i.JwksUri, err = discoverKeys(ctx, a.fetchWith(outbound.Access{RootCAs: rootCAs(i), BearerToken: token}), i.GetIssuer())
+	client, err := a.dialer().Open(v, i.GetTls())
+	if err != nil {
+		return validation.Errorf("client_key", "%v", err)
+	}
+	i.JwksUri, err = discoverKeys(ctx, a.fetchWith(client, outbound.Access{BearerToken: token}), i.GetIssuer())
 	if err == nil && token != "" && destination.OriginOf(i.GetJwksUri()) != destination.OriginOf(i.GetIssuer()) {
 		return validation.Errorf("jwks_uri", "the issuer has its keys on another server, at %.200q; give that as jwks_uri if the token may go there", i.GetJwksUri())
 	}
@@ -234,9 +216,9 @@ func (a *Access) checkAccess(old, i *state.TrustedIssuer) error {
 	isUnchanged := old.GetBearerTokenFile() == i.GetBearerTokenFile() && keysURL(old) == keysURL(i)
 	switch {
 	case keysURL(i) == "" && hasPrivateAccess(i):
-		return validation.Errorf("jwks_uri", "ca_certificates, bearer_token and bearer_token_file serve to fetch keys; give a URL, or remove them")
+		return validation.Errorf("jwks_uri", "ca_certificates, client_certificate, bearer_token and bearer_token_file serve to fetch keys; give a URL, or remove them")
 	case i.GetBearerTokenFile() == "":
-	case i.GetBearerToken() != "" || len(i.GetCaCertificates()) > 0:
+	case i.GetBearerToken() != "" || len(i.GetTls().GetCaCertificates()) > 0:
 		return validation.Errorf("bearer_token_file", "remove bearer_token and ca_certificates; the operator names the CAs for a token file in issuer_token_files")
 	case !isAllowed && !isUnchanged:
 		return validation.Errorf("bearer_token_file", "%v", errTokenFile)

@@ -42,6 +42,8 @@ func Check(i *state.TrustedIssuer, ownIssuer string, url func(string) error) err
 		return validation.Errorf("kind", "%s or %s", KindJWT, KindSAML)
 	case i.GetMaxLife() < 0 || i.GetMaxLife() > state.MaxAssertionLifetime:
 		return validation.Errorf("max_lifetime", "0 to %d seconds; 0 is %d", state.MaxAssertionLifetime, state.DefaultAssertionLifetime)
+	case oauth.IsIssuerTemplate(i.GetIssuer()):
+		return validation.Errorf("issuer", oauth.TemplateAdvice)
 	case i.GetSubjectClaim() != "" && !isValidClaimName(i, i.GetSubjectClaim()):
 		return validation.Errorf("subject_claim", "the name of a claim or attribute, of at most 100 bytes")
 	case i.GetSharesSubjectsWith() != "" && (!isValidIssuer(i.GetSharesSubjectsWith()) || i.GetSharesSubjectsWith() == ownIssuer):

@@ -31,12 +31,36 @@ func ClaimMatches(claims map[string]json.RawMessage, name string, patterns []str
 	})
 }
 
-// claimAt finds a claim by name or JSON pointer. It returns the object that contains the claim and the
+// FindClaim returns the claim that a setting names, or nil. The name is that of a claim, a path with dots such as
+// realm_access.roles, or a JSON pointer (RFC 6901).
+func FindClaim(claims map[string]json.RawMessage, name string) json.RawMessage {
+	if value, ok := claims[name]; ok {
+		return value
+	}
+	siblings, last := claimAt(claims, name)
+	return siblings[last]
+}
+
+// followDots is claimAt for a path with dots. The names on the path may have dots too, and the longest wins.
+func followDots(claims map[string]json.RawMessage, path string) (siblings map[string]json.RawMessage, last string) {
+	if _, ok := claims[path]; ok {
+		return claims, path
+	}
+	for end := strings.LastIndexByte(path, '.'); end > 0; end = strings.LastIndexByte(path[:end], '.') {
+		var inner map[string]json.RawMessage
+		if value, ok := claims[path[:end]]; ok && json.Unmarshal(value, &inner) == nil {
+			return followDots(inner, path[end+1:])
+		}
+	}
+	return claims, path
+}
+
+// claimAt finds a claim as FindClaim does. It returns the object that contains the claim and the
 // claim's key in that object. If the claim is missing, the object does not have that key.
 func claimAt(claims map[string]json.RawMessage, name string) (siblings map[string]json.RawMessage, last string) {
 	path, nested := strings.CutPrefix(name, "/")
 	if !nested {
-		return claims, name
+		return followDots(claims, name)
 	}
 	for {
 		part, rest, more := strings.Cut(path, "/")

@@ -19,7 +19,7 @@ import (
 )
 
 // fakeAuth0 imitates Auth0's Management API v2. Tokens have one audience, applications need a client grant,
-// and pages are numbered.
+// and pages are numbered. It follows the recorded exchanges of auth0/go-auth0 at commit d5be7536.
 type fakeAuth0 struct {
 	contract.OAuth
 	t       *testing.T
@@ -98,11 +98,11 @@ func (a *fakeAuth0) requireAdmin(h http.HandlerFunc) http.HandlerFunc {
 }
 
 var auth0ClientFields = []string{
-	"name!", "app_type!", "callbacks!", "grant_types!", "token_endpoint_auth_method", "description", "logo_uri",
+	"name!", "app_type", "callbacks!", "grant_types!", "token_endpoint_auth_method", "description", "logo_uri",
 }
 
 func (a *fakeAuth0) create(w http.ResponseWriter, r *http.Request) {
-	body := contract.ReadBody(a.t, r, auth0ClientFields...)
+	body := contract.ReadBody(a.t, r, append([]string{"app_type!", "oidc_conformant!", "jwt_configuration!"}, auth0ClientFields...)...)
 	id, secret := seal.NewSecret().Reveal()[:32], seal.NewSecret().Reveal()
 	body["client_id"], body["client_secret"], body["global"] = id, secret, false
 	a.clients.Set(id, body)

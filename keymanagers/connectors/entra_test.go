@@ -18,7 +18,8 @@ import (
 )
 
 // fakeGraph imitates Microsoft Graph v1.0, including eventual consistency. A change becomes visible on the
-// third read after it.
+// third read after it. The answers of a lagging server are those that hashicorp/terraform-provider-azuread retries
+// at commit f0169e0e.
 type fakeGraph struct {
 	contract.OAuth
 	t  *testing.T
@@ -27,6 +28,7 @@ type fakeGraph struct {
 	apps, seen map[string]map[string]any
 	behind     map[string]int // reads until seen catches up
 	principals map[string]bool
+	refusals   map[string]int // of a service principal, by appId
 }
 
 const entraClient, entraSecret = "11111111-2222-3333-4444-555555555555", "the~secret.of-keyraft"
@@ -34,6 +36,7 @@ const entraClient, entraSecret = "11111111-2222-3333-4444-555555555555", "the~se
 func startEntra(t *testing.T) (*fakeGraph, string) {
 	e := &fakeGraph{
 		t: t, apps: map[string]map[string]any{}, seen: map[string]map[string]any{}, behind: map[string]int{}, principals: map[string]bool{},
+		refusals: map[string]int{},
 	}
 	e.Put(entraClient, entraSecret)
 	h := httptest.NewServer(http.HandlerFunc(e.serve))
@@ -94,12 +97,26 @@ func (e *fakeGraph) serve(w http.ResponseWriter, r *http.Request) {
 			writeEntraNotFound(w, at[3])
 			return
 		}
-		e.principals[at[3]] = true
-		w.WriteHeader(http.StatusNoContent)
+		e.addPrincipal(w, at[3])
 	case "POST applications appId addPassword", "POST applications appId removePassword":
 		e.changeSecret(w, r, at[3], at[4] == "addPassword")
 	default:
 		contract.FailUnexpected(e.t)(w, r)
+	}
+}
+
+// addPrincipal first refuses in both ways of a server that has not yet heard of the application.
+func (e *fakeGraph) addPrincipal(w http.ResponseWriter, id string) {
+	switch e.refusals[id]++; e.refusals[id] {
+	case 1:
+		writeEntraError(w, http.StatusBadRequest, "Request_BadRequest",
+			"The appId '"+id+"' of the service principal does not reference a valid application object.")
+	case 2:
+		writeEntraError(w, http.StatusForbidden, "Authorization_RequestDenied",
+			"When using this permission, the backing application of the service principal being created must in the local tenant")
+	default:
+		e.principals[id] = true
+		w.WriteHeader(http.StatusNoContent)
 	}
 }
 
@@ -226,15 +243,18 @@ func (e *fakeGraph) token(w http.ResponseWriter, r *http.Request) {
 
 func TestEntraContract(t *testing.T) {
 	t.Parallel()
-	e, url := startEntra(t)
-	contract.Run(t, contract.Subject{
+	contract.Run(t, entraSubject(startEntra(t)))
+}
+
+func entraSubject(e *fakeGraph, url string) contract.Subject {
+	return contract.Subject{
 		Vendor: entra.Vendor(), Server: url, Wrong: keymanagers.Settings{"azure_ad_client_secret": {"wrong-secret"}}, OldSecret: true,
 		Config: func(base string) keymanagers.Config {
 			return keymanagers.Config{
 				Issuer: base + "/corp/v2.0", Endpoints: keymanagers.Endpoints{Token: base + "/corp/oauth2/v2.0/token"},
 				Settings: keymanagers.Settings{
 					"azure_ad_client_id": {entraClient}, "azure_ad_client_secret": {entraSecret}, "microsoft_graph_api_endpoint": {base},
-					"polling_initial_delay_ms": {"1"}, "polling_max_wait_time_ms": {"5000"},
+					"polling_initial_delay_ms": {"1"}, "polling_max_wait_time_ms": {"500"},
 				},
 			}
 		},
@@ -250,5 +270,5 @@ func TestEntraContract(t *testing.T) {
 				return e.apps[id]["notes"] == "of the administrator"
 			}
 		},
-	})
+	}
 }

@@ -13,7 +13,8 @@ import (
 )
 
 // fakePingAM imitates a PingAM realm. Registration needs a token with the scope dynamic_client_registration.
-// Clients are managed at the same path, with their ID in the query and their registration token.
+// Clients are managed at the same path, with their ID in the query and their registration token. The registration request
+// is that of WSO2's connector, wso2-extensions/apim-km-forgerock at commit 0b32fc1.
 type fakePingAM struct {
 	contract.OAuth
 	contract.Table

@@ -42,7 +42,7 @@ func TestConnectorFieldsAreDocumented(t *testing.T) {
 				assert.Contains(t, kinds, f.Kind, v.Type)
 				names[f.Name] = true
 				hidden := strings.HasSuffix(strings.ToLower(f.Name), "secret") || strings.HasSuffix(strings.ToLower(f.Name), "password") ||
-					strings.HasSuffix(f.Name, "_token") || f.Name == "apiKey"
+					strings.HasSuffix(f.Name, "_token") || slices.Contains([]string{"apiKey", "private_key"}, f.Name)
 				assert.Equal(t, hidden, f.Secret, "%s: %q", v.Type, f.Name)
 				if (f.Kind == "select") != (len(f.Values) > 0) && f.Kind != "multiple" && v.Type != "plugin" {
 					t.Errorf("%s: field %q: kind %s with values %v", v.Type, f.Name, f.Kind, f.Values)

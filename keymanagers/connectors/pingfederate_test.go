@@ -14,17 +14,19 @@ import (
 )
 
 // fakePingFederate imitates Ping Identity's OAuth Client Management Service. Clients are wrapped in a list, PUT
-// replaces them, and secrets are write-only.
+// replaces them, and secrets are write-only. The requests are those of WSO2's connector,
+// wso2-extensions/apim-km-pingfederate at commit 698a380.
 type fakePingFederate struct {
 	contract.OAuth
 	t       *testing.T
 	clients contract.Table
+	unknown int // the status for an unknown client
 }
 
 const pingFederatePassword = "2FederateM0re"
 
-func startPingFederate(t *testing.T) (*fakePingFederate, string) {
-	s := &fakePingFederate{t: t}
+func startPingFederate(t *testing.T, unknown int) (*fakePingFederate, string) {
+	s := &fakePingFederate{t: t, unknown: unknown}
 	s.Put("keyraft", "the-secret-of-keyraft")
 	mux := http.NewServeMux()
 	mux.HandleFunc("/as/token.oauth2", s.HandleToken)
@@ -40,12 +42,12 @@ func startPingFederate(t *testing.T) (*fakePingFederate, string) {
 			contract.WriteJSON(w, http.StatusOK, map[string]any{"client": []any{c}})
 			return
 		}
-		w.WriteHeader(http.StatusNotFound)
+		w.WriteHeader(s.unknown)
 	}))
 	mux.HandleFunc("DELETE /pf-ws/rest/oauth/clients/{id}", s.requireAdmin(func(w http.ResponseWriter, r *http.Request) {
 		s.DropClient(r.PathValue("id"))
 		if !s.clients.Delete(r.PathValue("id")) {
-			w.WriteHeader(http.StatusNotFound)
+			w.WriteHeader(s.unknown)
 		}
 	}))
 	mux.Handle("/", contract.FailUnexpected(t))
@@ -81,7 +83,7 @@ func (s *fakePingFederate) put(w http.ResponseWriter, r *http.Request) {
 	case exists && r.Method == http.MethodPost:
 		contract.WriteJSON(w, http.StatusBadRequest, map[string]any{"message": "Client with ID " + id + " already exists"})
 	case !exists && r.Method == http.MethodPut:
-		w.WriteHeader(http.StatusNotFound)
+		w.WriteHeader(s.unknown)
 	case !exists && (secret == "" || c["clientAuthnType"] != "SECRET"), exists && (secret != "") != (c["forceSecretChange"] == true):
 		contract.WriteJSON(w, http.StatusBadRequest, map[string]any{"message": "secret is required, and changes with forceSecretChange alone"})
 	default:
@@ -95,10 +97,19 @@ func (s *fakePingFederate) put(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
+// The server's source is not public, so both statuses that an unknown client could have are tried.
 func TestPingFederateContract(t *testing.T) {
 	t.Parallel()
-	s, url := startPingFederate(t)
-	contract.Run(t, contract.Subject{
+	for _, unknown := range []int{http.StatusBadRequest, http.StatusNotFound} {
+		t.Run(http.StatusText(unknown), func(t *testing.T) {
+			t.Parallel()
+			contract.Run(t, pingFederateSubject(startPingFederate(t, unknown)))
+		})
+	}
+}
+
+func pingFederateSubject(s *fakePingFederate, url string) contract.Subject {
+	return contract.Subject{
 		Vendor: pingfederate.Vendor(), Server: url, Wrong: keymanagers.Settings{"password": {"wrong-password"}}, Scopes: []string{"orders"},
 		Config: func(base string) keymanagers.Config {
 			return keymanagers.Config{
@@ -119,14 +130,14 @@ func TestPingFederateContract(t *testing.T) {
 		Foreign: func(_ *testing.T, id string) func() bool {
 			return s.clients.WatchField(id, "logoUrl", "https://app.example/logo")
 		},
-	})
+	}
 }
 
 // TestPingFederateNoScopesMeansNone checks that a new client without scopes is restricted. PingFederate gives an
 // unrestricted client every common scope, including those that need a role in Keyraft.
 func TestPingFederateNoScopesMeansNone(t *testing.T) {
 	t.Parallel()
-	s, url := startPingFederate(t)
+	s, url := startPingFederate(t, http.StatusNotFound)
 	c, err := pingfederate.New(keymanagers.Config{
 		HTTP: contract.NewHTTP(t), Issuer: url, Endpoints: keymanagers.Endpoints{Register: url + "/as/clients.oauth2"},
 		Settings: keymanagers.Settings{"username": {"admin"}, "password": {pingFederatePassword}},

@@ -18,7 +18,9 @@ import (
 )
 
 // fakeWSO2IS7 imitates WSO2 Identity Server 7: dynamic registration 1.1, the application and API resource
-// APIs, and SCIM roles. Updates replace all of a role's permissions.
+// APIs, and SCIM roles. Updates replace all of a role's permissions. Registration follows
+// wso2-extensions/identity-inbound-auth-oauth at commit c4c32bb3, and the rest the calls of WSO2's own connector in
+// wso2-extensions/apim-km-wso2is at commit d133710d.
 type fakeWSO2IS7 struct {
 	contract.OAuth
 	t                                *testing.T
@@ -92,12 +94,16 @@ func (s *fakeWSO2IS7) requireAdmin(h http.HandlerFunc) http.HandlerFunc {
 var wso2is7ClientFields = []string{
 	"client_name!", "redirect_uris!", "grant_types!", "ext_application_token_lifetime", "ext_user_token_lifetime", "ext_refresh_token_lifetime",
 	"ext_id_token_lifetime", "ext_pkce_mandatory", "ext_pkce_support_plain", "ext_public_client", "backchannel_logout_uri",
+	"token_type_extension",
 }
 
 func (s *fakeWSO2IS7) register(w http.ResponseWriter, r *http.Request) {
-	body := contract.ReadBody(s.t, r, append(wso2is7ClientFields, "ext_param_client_id!")...)
+	body := contract.ReadBody(s.t, r, append(wso2is7ClientFields, "ext_param_client_id!", "ext_allowed_audience!")...)
+	assert.Equal(s.t, "JWT", body["token_type_extension"], "the server's default is opaque")
+	body["ext_token_type"] = body["token_type_extension"] // ApplicationDTO
+	delete(body, "token_type_extension")
 	id := body["ext_param_client_id"].(string)
-	if _, ok := s.clients.Get(id); ok {
+	if _, ok := s.clients.Get(id); ok { // DCRMUtils maps every conflict to 400
 		contract.WriteError(w, http.StatusBadRequest, "invalid_client_metadata", "Application with the client id already exist in the system")
 		return
 	}
@@ -114,7 +120,7 @@ func (s *fakeWSO2IS7) getClient(w http.ResponseWriter, r *http.Request) {
 		contract.WriteJSON(w, http.StatusOK, c)
 		return
 	}
-	contract.WriteError(w, http.StatusNotFound, "not_found", "Application not available for given client key")
+	w.WriteHeader(http.StatusUnauthorized) // DCRMUtils maps every code that starts with NOT_FOUND_ to this, without a body
 }
 
 func (s *fakeWSO2IS7) update(w http.ResponseWriter, r *http.Request) {
@@ -193,8 +199,11 @@ func (s *fakeWSO2IS7) patchRole(w http.ResponseWriter, r *http.Request) {
 
 func TestWSO2IS7Contract(t *testing.T) {
 	t.Parallel()
-	s, url := startWSO2IS7(t)
-	contract.Run(t, contract.Subject{
+	contract.Run(t, wso2is7Subject(startWSO2IS7(t)))
+}
+
+func wso2is7Subject(s *fakeWSO2IS7, url string) contract.Subject {
+	return contract.Subject{
 		Vendor: wso2is.Vendor7(), Server: url, Wrong: keymanagers.Settings{"Password": {"wrong-password"}},
 		Scopes: []string{"orders"}, Roles: []string{"Internal/buyer"}, NoRole: "clerk",
 		Config: func(base string) keymanagers.Config {
@@ -215,5 +224,5 @@ func TestWSO2IS7Contract(t *testing.T) {
 		Foreign: func(_ *testing.T, id string) func() bool {
 			return s.clients.WatchField(id, "backchannel_logout_uri", "https://app.example/out")
 		},
-	})
+	}
 }

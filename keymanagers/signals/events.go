@@ -165,7 +165,7 @@ func readIdentifier(identifier members, issuers []string) (id, email string) {
 	for _, alias := range aliases {
 		switch formatOf(alias) {
 		case "iss_sub", "iss-sub":
-			if sub := get[string](alias, "sub"); sub != "" && slices.Contains(issuers, get[string](alias, "iss")) {
+			if sub := get[string](alias, "sub"); sub != "" && hasIssuer(issuers, get[string](alias, "iss")) {
 				return sub, "" // it is exact, while somebody else may have had the address
 			}
 		case "opaque":

@@ -11,7 +11,9 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/federation"
+	"github.com/keyraft/keyraft/identity/servertls"
 	"github.com/keyraft/keyraft/internal/net/fetchcache"
+	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/keymanagers"
@@ -62,7 +64,7 @@ func (r *Receiver) ReceiveLogout(ctx context.Context, v *state.View, s *Source, 
 	if !s.isHeard() || s.manager != nil && len(s.settings.GetLogoutAudiences()) == 0 {
 		return refuse(oauth.InvalidRequest.With("no logout tokens are expected here; compare the name, and for a key manager set signals.logout_audiences"))
 	}
-	want := expectation{source: s, audiences: s.settings.GetLogoutAudiences(), arrivedAt: r.Now()}
+	want := expectation{source: s, issuers: s.issuers, audiences: s.settings.GetLogoutAudiences(), arrivedAt: r.Now()}
 	if s.provider != nil {
 		want.audiences = []string{s.provider.GetClientId()}
 	}
@@ -96,6 +98,7 @@ func (r *Receiver) verifyEvents(ctx context.Context, v *state.View, s *Source, t
 		return nil, err
 	}
 	want := expectation{source: s, audiences: stream.GetAudiences(), keysURL: stream.GetJwksUri(), arrivedAt: arrivedAt}
+	want.issuers = append(slices.Clip(s.issuers), s.transmitter(s.settings))
 	if given := s.settings.GetAudience(); given != "" {
 		want.audiences = []string{given}
 	}
@@ -104,7 +107,7 @@ func (r *Receiver) verifyEvents(ctx context.Context, v *state.View, s *Source, t
 	}
 	claims, err := r.verifyToken(ctx, v, want, token)
 	if errors.Is(err, errSignature) { // the transmitter may have keys elsewhere than the leader last saw
-		at, fetchErr := r.refetchKeysURL(ctx, s, arrivedAt)
+		at, fetchErr := r.refetchKeysURL(ctx, v, s, arrivedAt)
 		if fetchErr != nil {
 			return nil, errNoKeys
 		}
@@ -116,7 +119,7 @@ func (r *Receiver) verifyEvents(ctx context.Context, v *state.View, s *Source, t
 	if err != nil {
 		return nil, err
 	}
-	m, err := readEvents(claims, s.issuers)
+	m, err := readEvents(claims, want.issuers)
 	if err != nil {
 		return nil, refuse(err)
 	}
@@ -132,10 +135,16 @@ type keysLocation struct {
 }
 
 // refetchKeysURL returns the jwks_uri in a transmitter's metadata, or "". It fetches at most once a second.
-func (r *Receiver) refetchKeysURL(ctx context.Context, s *Source, since time.Time) (string, error) {
+func (r *Receiver) refetchKeysURL(ctx context.Context, v *state.View, s *Source, since time.Time) (string, error) {
 	isCurrent := func(l keysLocation) bool { return since.Sub(l.triedAt) < time.Second }
-	l, err := r.locations.Get(ctx, fetchcache.Key{Tenant: s.tenant, URL: s.issuers[0]}, isCurrent, func(keysLocation) (keysLocation, error) {
-		found, err := r.fetchMetadata(ctx, s.issuers[0])
+	issuer := s.transmitter(s.settings)
+	key := fetchcache.Key{Tenant: s.tenant, URL: issuer + " " + servertls.Variant(s.tls)}
+	l, err := r.locations.Get(ctx, key, isCurrent, func(old keysLocation) (keysLocation, error) {
+		client, err := r.clientFor(v, s.tls)
+		if err != nil {
+			return old, err
+		}
+		found, err := caller{client}.fetchMetadata(ctx, issuer)
 		return keysLocation{found.JWKS, err, r.Now()}, nil
 	})
 	return l.url, cmp.Or(err, l.err)
@@ -144,6 +153,7 @@ func (r *Receiver) refetchKeysURL(ctx context.Context, s *Source, since time.Tim
 // expectation says from whom and for whom a token must be.
 type expectation struct {
 	source    *Source
+	issuers   []string
 	audiences []string
 	takesAny  bool   // audience
 	keysURL   string // "": the keys of the source's other tokens
@@ -156,8 +166,8 @@ func (r *Receiver) verifyToken(ctx context.Context, v *state.View, want expectat
 		return nil, refuse(oauth.InvalidRequest.Withf("the token is not accepted: %s", err))
 	}
 	claims := t.Claims
-	if !slices.Contains(want.source.issuers, claims.Issuer) {
-		return nil, &RefusedError{"invalid_issuer", oauth.InvalidRequest.With("the token's iss is not the issuer that is registered under this name")}
+	if !hasIssuer(want.issuers, claims.Issuer) {
+		return nil, &RefusedError{"invalid_issuer", oauth.InvalidRequest.With("the token's iss is not the issuer that is registered under this name; for events from another issuer, set signals.issuer")}
 	}
 	if !slices.ContainsFunc(claims.Audience, func(aud string) bool { return want.takesAny || slices.Contains(want.audiences, aud) }) {
 		return nil, &RefusedError{"invalid_audience", oauth.InvalidRequest.With("the token's aud names no client or stream that is registered under this name")}
@@ -179,7 +189,7 @@ func (r *Receiver) verifyToken(ctx context.Context, v *state.View, want expectat
 // verifySignature returns errSignature only for pinned keys, or for keys that were fetched after the token arrived.
 func (r *Receiver) verifySignature(ctx context.Context, v *state.View, want expectation, t *verify.Token) (err error) {
 	s := want.source
-	from := verify.Source{Tenant: s.tenant, URL: want.keysURL, Fetch: r.Keys.Fetch}
+	from := r.keySource(v, s, want.keysURL)
 	if s.manager != nil {
 		stored, _ := v.KeyManagerKeys(s.tenant, s.manager.GetName())
 		published := keymanagers.PublishedManager(s.manager, stored, nil)
@@ -187,7 +197,8 @@ func (r *Receiver) verifySignature(ctx context.Context, v *state.View, want expe
 		if slices.ContainsFunc(set.Keys, func(k verify.Key) bool { return (published.Pinned || k.ID == t.Header.KeyID) && t.Verify(k) == nil }) {
 			return nil
 		}
-		if from.URL = cmp.Or(from.URL, keymanagers.KeysURL(s.manager)); from.URL == "" || published.Pinned {
+		isPinned := published.Pinned && s.settings.GetIssuer() == "" // a separate transmitter has its own keys
+		if from.URL = cmp.Or(from.URL, keymanagers.KeysURL(s.manager)); from.URL == "" || isPinned {
 			return errSignature
 		}
 	} else if from.URL == "" {
@@ -208,6 +219,22 @@ func (r *Receiver) verifySignature(ctx context.Context, v *state.View, want expe
 		return errSignature
 	}
 	return nil
+}
+
+func (r *Receiver) keySource(v *state.View, s *Source, url string) verify.Source {
+	from := verify.Source{Tenant: s.tenant, URL: url, Variant: servertls.Variant(s.tls), Fetch: r.Keys.Fetch}
+	if from.Fetch != nil {
+		return from
+	}
+	from.Fetch = func(ctx context.Context, url string, limit int64) ([]byte, error) {
+		client, err := r.clientFor(v, s.tls)
+		if err != nil {
+			return nil, err
+		}
+		body, err := client.Get(ctx, url, limit)
+		return body, outbound.Explain(url, err)
+	}
+	return from
 }
 
 // apply commits the effects of a message, and only then records it as received. So a failure loses nothing.

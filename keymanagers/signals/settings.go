@@ -1,12 +1,14 @@
 package signals
 
 import (
+	"cmp"
 	"encoding/json"
 	"strings"
 	"unicode"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/federation"
+	"github.com/keyraft/keyraft/identity/servertls"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/tokens/destination"
@@ -23,6 +25,7 @@ const (
 // read as {"set":true}.
 type Settings struct {
 	Delivery        string          `json:"delivery,omitempty"`
+	Issuer          string          `json:"issuer,omitempty"`
 	ClientID        string          `json:"client_id,omitempty"`
 	ClientSecret    json.RawMessage `json:"client_secret,omitempty"`
 	Scope           string          `json:"scope,omitempty"`
@@ -44,7 +47,7 @@ func SettingsOf(s *state.Signals) *Settings {
 		return json.RawMessage(`{"set":true}`)
 	}
 	return &Settings{
-		Delivery: s.GetDelivery(), ClientID: s.GetClientId(), ClientSecret: hide(s.GetClientSecret()), Scope: s.GetScope(),
+		Delivery: s.GetDelivery(), Issuer: s.GetIssuer(), ClientID: s.GetClientId(), ClientSecret: hide(s.GetClientSecret()), Scope: s.GetScope(),
 		BearerToken: hide(s.GetBearerToken()), Audience: s.GetAudience(), PollURL: s.GetPollUrl(), LogoutAudiences: s.GetLogoutAudiences(),
 	}
 }
@@ -60,7 +63,7 @@ func (r *Receiver) Prepare(v *state.View, s *Source, in *Settings, old *state.Si
 	}
 	out = &state.Signals{
 		Delivery: in.Delivery, ClientId: in.ClientID, Scope: in.Scope, Audience: in.Audience, PollUrl: in.PollURL,
-		LogoutAudiences: in.LogoutAudiences,
+		LogoutAudiences: in.LogoutAudiences, Issuer: in.Issuer,
 	}
 	stream := s.newStream(out)
 	needsCredential := in.Delivery == Poll || in.Delivery == Push && in.Audience == ""
@@ -87,8 +90,8 @@ func (r *Receiver) checkSettings(s *Source, in *Settings) error {
 		return validation.Errorf("signals", "only OpenID Connect providers, and external key managers with an issuer, send signals")
 	case in.Delivery != "" && in.Delivery != Poll && in.Delivery != Push:
 		return validation.Errorf("signals.delivery", "%s or %s", Poll, Push)
-	case max(len(in.ClientID), len(in.Scope), len(in.Audience)) > maxName || len(in.PollURL) > maxURL:
-		return validation.Errorf("signals", "client_id, scope and audience may have %d bytes, and poll_url %d", maxName, maxURL)
+	case max(len(in.ClientID), len(in.Scope), len(in.Audience), len(in.Issuer)) > maxName || len(in.PollURL) > maxURL:
+		return validation.Errorf("signals", "issuer, client_id, scope and audience may have %d bytes, and poll_url %d", maxName, maxURL)
 	case in.Delivery != "" && pollsByHand != (in.PollURL != ""):
 		return validation.Errorf("signals.poll_url", "it goes together with audience and the delivery poll; without both, this server creates the stream")
 	case s.provider != nil && len(in.LogoutAudiences) > 0:
@@ -97,7 +100,10 @@ func (r *Receiver) checkSettings(s *Source, in *Settings) error {
 	if err := r.Outbound.Check(in.PollURL); err != nil && in.PollURL != "" {
 		return validation.Errorf("signals.poll_url", "%v", err)
 	}
-	if err := r.Outbound.Check(s.issuers[0]); err != nil && in.Delivery != "" {
+	if err := r.Outbound.Check(in.Issuer); err != nil && in.Issuer != "" {
+		return validation.Errorf("signals.issuer", "%v", err)
+	}
+	if err := r.Outbound.Check(cmp.Or(in.Issuer, s.issuers[0])); err != nil && in.Delivery != "" {
 		return validation.Errorf("issuer", "%v", err)
 	}
 	return keymanagers.CheckNameList("signals.logout_audiences", in.LogoutAudiences, maxName)
@@ -114,13 +120,17 @@ func (r *Receiver) sealSecret(v *state.View, stream *state.SignalStream, name st
 		return r.Secrets.Seal(v, secretLabel(stream, name), destinationOf(stream), []byte(secret))
 	}
 	if _, err := r.Secrets.Open(v, secretLabel(stream, name), destinationOf(stream), kept); err != nil {
-		return "", validation.Errorf("signals."+name, "send this secret again, because the stored one is only for the addresses that it was given with")
+		return "", validation.Errorf("signals."+name, "send this secret again, because the stored one is only for the addresses and CAs that it was given with")
 	}
 	return kept, nil
 }
 
 func (s *Source) newStream(settings *state.Signals) *state.SignalStream {
-	return &state.SignalStream{Tenant: s.tenant, Source: s.id, Issuer: s.issuers[0], TokenEndpoint: s.tokenEndpoint, Settings: settings}
+	stream := &state.SignalStream{Tenant: s.tenant, Source: s.id, Issuer: s.transmitter(settings), Settings: settings, Tls: s.tls}
+	if stream.GetIssuer() == s.issuers[0] { // another transmitter has its own
+		stream.TokenEndpoint = s.tokenEndpoint
+	}
+	return stream
 }
 
 func secretLabel(stream *state.SignalStream, name string) string {
@@ -129,5 +139,6 @@ func secretLabel(stream *state.SignalStream, name string) string {
 
 // destinationOf lists the settings that decide who gets a stream's secret, or a token that was issued for it.
 func destinationOf(stream *state.SignalStream) destination.Set {
-	return destination.Set{"issuer " + stream.GetIssuer(), "token " + stream.GetTokenEndpoint(), "poll " + stream.GetSettings().GetPollUrl()}
+	return append(servertls.Authorities(stream.GetTls()),
+		"issuer "+stream.GetIssuer(), "token "+stream.GetTokenEndpoint(), "poll "+stream.GetSettings().GetPollUrl())
 }

@@ -4,14 +4,17 @@
 package signals
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/federation"
+	"github.com/keyraft/keyraft/identity/servertls"
 	"github.com/keyraft/keyraft/internal/net/fetchcache"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -40,7 +43,7 @@ type Receiver struct {
 	Issuer   func(v *state.View, tenant string) (string, error)
 	Logins   *federation.Logins
 	Outbound *outbound.Client
-	Keys     *verify.RemoteSets
+	Keys     *verify.RemoteSets // if it has a Fetch, that stands in for the network
 	Secrets  destination.Secrets
 	Log      *slog.Logger
 
@@ -53,6 +56,7 @@ type Source struct {
 	issuers       []string
 	tokenEndpoint string // "": by discovery
 	settings      *state.Signals
+	tls           *state.ServerTLS
 
 	manager  *state.KeyManager // one of these two is set
 	provider *state.IdentityProvider
@@ -62,14 +66,15 @@ type Source struct {
 func OfKeyManager(m *state.KeyManager) *Source {
 	return &Source{
 		tenant: m.GetTenant(), id: KeyManagers + m.GetName(), issuers: append([]string{m.GetIssuer()}, m.GetFurtherIssuers()...),
-		tokenEndpoint: m.GetEndpoints().GetToken(), settings: m.GetSignals(), manager: m,
+		tokenEndpoint: m.GetEndpoints().GetToken(), settings: m.GetSignals(), tls: m.GetTls(), manager: m,
 	}
 }
 
 // OfProvider returns p, which may be nil, as a Source.
 func OfProvider(p *state.IdentityProvider) *Source {
 	return &Source{
-		tenant: p.GetTenant(), id: IdentityProviders + p.GetName(), issuers: []string{p.GetIssuer()}, settings: p.GetSignals(), provider: p,
+		tenant: p.GetTenant(), id: IdentityProviders + p.GetName(), issuers: []string{p.GetIssuer()},
+		settings: p.GetSignals(), tls: p.GetTls(), provider: p,
 	}
 }
 
@@ -83,6 +88,23 @@ func Find(v *state.View, tenant, id string) *Source {
 		return OfProvider(p)
 	}
 	return nil
+}
+
+// transmitter returns the issuer of the source's security events under these settings. At Okta that is the
+// organization, and not the authorization server.
+func (s *Source) transmitter(settings *state.Signals) string {
+	return cmp.Or(settings.GetIssuer(), s.issuers[0])
+}
+
+// isSameIssuer ignores a final slash, which Google's events have and its tokens lack.
+func isSameIssuer(a, b string) bool { return strings.TrimSuffix(a, "/") == strings.TrimSuffix(b, "/") }
+
+func hasIssuer(issuers []string, issuer string) bool {
+	return slices.ContainsFunc(issuers, func(known string) bool { return isSameIssuer(known, issuer) })
+}
+
+func (r *Receiver) clientFor(v *state.View, t *state.ServerTLS) (*outbound.Client, error) {
+	return servertls.Dialer{Outbound: r.Outbound, Secrets: r.Secrets}.Open(v, t)
 }
 
 // isHeard reports whether the source exists and may end access. A disabled provider may not, because it could still
@@ -143,7 +165,7 @@ func (s *Source) wants(stream *state.SignalStream) bool {
 	identify := func(x *state.Signals) [4]string {
 		return [4]string{x.GetDelivery(), x.GetClientId(), x.GetAudience(), x.GetPollUrl()}
 	}
-	return s != nil && stream.GetIssuer() == s.issuers[0] && identify(stream.GetSettings()) == identify(s.settings)
+	return s != nil && stream.GetIssuer() == s.transmitter(s.settings) && identify(stream.GetSettings()) == identify(s.settings)
 }
 
 // rest waits, and reports false if ctx ends first.

@@ -60,7 +60,7 @@ func (w *worker) checkStream(ctx context.Context) error {
 		return err
 	}
 	if !isByHand && meta.Configuration == "" {
-		return errors.New("the issuer has no configuration_endpoint at /.well-known/ssf-configuration; turn Shared Signals on there, or create the stream by hand and set signals.audience")
+		return errors.New("the issuer has no configuration_endpoint at /.well-known/ssf-configuration; turn Shared Signals on there, name the transmitter in signals.issuer, or create the stream by hand and set signals.audience")
 	}
 	if stream.JwksUri = meta.JWKS; isByHand {
 		return nil
@@ -137,8 +137,8 @@ func (w *worker) ensureStream(ctx context.Context, endpoint string) (config stre
 func (w *worker) adopt(c streamConfig) error {
 	stream, isPolled := w.stream, w.stream.GetSettings().GetDelivery() == Poll
 	switch {
-	case c.Issuer != stream.GetIssuer():
-		return errors.New("the stream has another iss than the registered issuer")
+	case !isSameIssuer(c.Issuer, stream.GetIssuer()):
+		return errors.New("the stream has another iss than the registered issuer; set signals.issuer")
 	case c.ID == "", len(c.Audience) == 0, isPolled && c.Delivery.URL == "":
 		return errors.New("the stream lacks stream_id, aud or endpoint_url")
 	case max(len(c.ID), len(strings.Join(c.Audience, " ")), len(c.Delivery.URL)) > maxURL:

@@ -32,11 +32,14 @@ func (e statusError) Error() string {
 
 const errMissing = statusError(http.StatusNotFound)
 
+// caller makes the requests to one transmitter.
+type caller struct{ client *outbound.Client }
+
 // send makes a request and decodes its JSON response into out, unless that is nil.
-func (r *Receiver) send(ctx context.Context, req outbound.Request, out any) error {
+func (c caller) send(ctx context.Context, req outbound.Request, out any) error {
 	req.Limit = maxResponse
 	req.Header.Set("Accept", "application/json")
-	resp, err := r.Outbound.Call(ctx, req)
+	resp, err := c.client.Call(ctx, req)
 	switch {
 	case err != nil:
 	case resp.Status/100 != 2:
@@ -50,8 +53,8 @@ func (r *Receiver) send(ctx context.Context, req outbound.Request, out any) erro
 	return nil
 }
 
-func (r *Receiver) fetch(ctx context.Context, at string, out any) error {
-	return r.send(ctx, outbound.Request{Method: http.MethodGet, URL: at, Header: http.Header{}, Repeatable: true}, out)
+func (c caller) fetch(ctx context.Context, at string, out any) error {
+	return c.send(ctx, outbound.Request{Method: http.MethodGet, URL: at, Header: http.Header{}, Repeatable: true}, out)
 }
 
 // metadata is a transmitter's configuration (Shared Signals §7.1).
@@ -64,21 +67,23 @@ type metadata struct {
 }
 
 // fetchMetadata returns the zero value if the issuer publishes none.
-func (r *Receiver) fetchMetadata(ctx context.Context, issuer string) (metadata, error) {
+func (c caller) fetchMetadata(ctx context.Context, issuer string) (metadata, error) {
 	const name = "/.well-known/ssf-configuration"
+	const formerName = "/.well-known/risc-configuration" // Shared Signals §7.2.2
 	u, err := url.Parse(strings.TrimSuffix(issuer, "/"))
 	if err != nil {
 		return metadata{}, outbound.ErrURL
 	}
 	var failure error
 	// A proxy may pass on only the paths below the issuer.
-	for _, at := range slices.Compact([]string{u.Scheme + "://" + u.Host + name + u.EscapedPath(), u.String() + name}) {
+	places := slices.Compact([]string{u.Scheme + "://" + u.Host + name + u.EscapedPath(), u.String() + name})
+	for _, at := range append(places, u.String()+formerName) {
 		var found metadata
-		switch err := r.fetch(ctx, at, &found); {
-		case errors.Is(err, errMissing):
+		switch err := c.fetch(ctx, at, &found); {
+		case errors.Is(err, errMissing), err != nil && strings.HasSuffix(at, formerName):
 		case err != nil:
 			failure = err
-		case found.Issuer != issuer || len(found.JWKS) > maxURL:
+		case !isSameIssuer(found.Issuer, issuer) || len(found.JWKS) > maxURL:
 			failure = fmt.Errorf("%s names another issuer, or an overlong jwks_uri", at)
 		default:
 			return found, nil

@@ -98,6 +98,7 @@ func (r *Receiver) listStreams(ctx context.Context) (map[streamKey]uint64, error
 // worker keeps one stream. Only its own goroutine uses it.
 type worker struct {
 	*Receiver
+	caller         // has no client until the stream is loaded
 	key            streamKey
 	stream, stored *state.SignalStream
 
@@ -172,7 +173,10 @@ func (w *worker) load(ctx context.Context) (isWanted bool, err error) {
 	w.stream = proto.CloneOf(w.stored)
 	s := Find(v, w.key.tenant, w.key.source)
 	if w.stored != nil && !s.wants(w.stored) {
-		if err := w.deleteStream(ctx); err != nil && ctx.Err() == nil {
+		if w.client, err = w.clientFor(v, w.stored.GetTls()); err == nil {
+			err = w.deleteStream(ctx)
+		}
+		if err != nil && ctx.Err() == nil {
 			w.Log.Warn("cannot delete a Shared Signals stream that is no longer used; delete it at its transmitter", "tenant", w.key.tenant, "source", w.key.source, "err", err)
 		}
 		w.stream.Settings = nil
@@ -186,8 +190,13 @@ func (w *worker) load(ctx context.Context) (isWanted bool, err error) {
 	if w.stored == nil {
 		*w = worker{Receiver: w.Receiver, key: w.key, stream: s.newStream(s.settings)}
 	}
+	if w.client == nil || !proto.Equal(w.stream.GetTls(), s.tls) {
+		if w.client, err = w.clientFor(v, s.tls); err != nil {
+			return false, err
+		}
+	}
 	issuer, err := w.Issuer(v, s.tenant)
-	w.stream.Settings, w.stream.TokenEndpoint = s.settings, s.tokenEndpoint
+	w.stream.Settings, w.stream.Tls, w.stream.TokenEndpoint = s.settings, s.tls, s.newStream(s.settings).GetTokenEndpoint()
 	w.stream.PushUrl = oauth.EndpointURL(issuer, Path+s.id+"/events")
 	return true, err
 }

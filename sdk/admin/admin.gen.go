@@ -1973,6 +1973,9 @@ type DiscoveredKeyManager struct {
 	// Alias The aud value that the key manager's tokens need for token exchange
 	Alias string `json:"alias,omitzero"`
 
+	// CaCertificates CA certificates in PEM format. They replace the system's CAs in all calls to its server. With other CAs, send its secrets again
+	CaCertificates string `json:"ca_certificates,omitzero"`
+
 	// Certificates Keys for verifying the key manager's tokens. Defaults to `endpoints.jwks`
 	Certificates struct {
 		Kind string `json:"kind"`
@@ -1981,6 +1984,12 @@ type DiscoveredKeyManager struct {
 		Value string `json:"value"`
 	} `json:"certificates,omitzero"`
 	ClaimMappings []ClaimMapping `json:"claim_mappings,omitzero"`
+
+	// ClientCertificate A certificate for mutual TLS in PEM format, followed by its chain
+	ClientCertificate string `json:"client_certificate,omitzero"`
+
+	// ClientKey The key of `client_certificate`. Responses show `{"set": true}`. If omitted, the stored key is kept. Send it again with another address or CA
+	ClientKey any `json:"client_key,omitzero"`
 
 	// Connection The connector's fields. A secret is returned as `{"set": true}`. Omit a secret to keep it, or send "" to remove it
 	Connection map[string]any `json:"connection,omitzero"`
@@ -2313,10 +2322,18 @@ type GroupMembers struct {
 
 // IdentityProvider defines model for IdentityProvider.
 type IdentityProvider struct {
-	ClaimMapping []ClaimMapping `json:"claim_mapping,omitzero"`
+	// CaCertificates CA certificates in PEM format. They replace the system's CAs in all calls to its server. With other CAs, send its secrets again
+	CaCertificates string         `json:"ca_certificates,omitzero"`
+	ClaimMapping   []ClaimMapping `json:"claim_mapping,omitzero"`
+
+	// ClientCertificate A certificate for mutual TLS in PEM format, followed by its chain
+	ClientCertificate string `json:"client_certificate,omitzero"`
 
 	// ClientID Keyraft's client ID at the provider
 	ClientID string `json:"client_id,omitzero"`
+
+	// ClientKey The key of `client_certificate`. Responses show `{"set": true}`. If omitted, the stored key is kept. Send it again with another address or CA
+	ClientKey any `json:"client_key,omitzero"`
 
 	// Clients Clients whose login page offers this provider. Defaults to all clients
 	Clients []string `json:"clients,omitzero"`
@@ -2346,6 +2363,12 @@ type IdentityProvider struct {
 
 	// Order Position on the login page
 	Order *int `json:"order,omitzero"`
+
+	// PrivateKey A key in PEM format or as a JWK, which signs client assertions in place of `client_secret`. For Microsoft, add its certificate. It is shown and kept like `client_key`, and "" removes it
+	PrivateKey any `json:"private_key,omitzero"`
+
+	// PrivateKeyID The `kid` of that key at the provider
+	PrivateKeyID string `json:"private_key_id,omitzero"`
 
 	// Provision Creates an account for each new user at the first login
 	Provision *bool `json:"provision,omitzero"`
@@ -2385,10 +2408,18 @@ type IdentityProviderList struct {
 
 // IdentityProviderMembers defines model for IdentityProviderMembers.
 type IdentityProviderMembers struct {
-	ClaimMapping []ClaimMapping `json:"claim_mapping,omitzero"`
+	// CaCertificates CA certificates in PEM format. They replace the system's CAs in all calls to its server. With other CAs, send its secrets again
+	CaCertificates string         `json:"ca_certificates,omitzero"`
+	ClaimMapping   []ClaimMapping `json:"claim_mapping,omitzero"`
+
+	// ClientCertificate A certificate for mutual TLS in PEM format, followed by its chain
+	ClientCertificate string `json:"client_certificate,omitzero"`
 
 	// ClientID Keyraft's client ID at the provider
 	ClientID string `json:"client_id,omitzero"`
+
+	// ClientKey The key of `client_certificate`. Responses show `{"set": true}`. If omitted, the stored key is kept. Send it again with another address or CA
+	ClientKey any `json:"client_key,omitzero"`
 
 	// ClientSecret Never returned. If omitted, the stored secret is kept. Send it again when the issuer changes
 	ClientSecret string `json:"client_secret,omitzero"`
@@ -2426,6 +2457,12 @@ type IdentityProviderMembers struct {
 
 	// Order Position on the login page
 	Order *int `json:"order,omitzero"`
+
+	// PrivateKey A key in PEM format or as a JWK, which signs client assertions in place of `client_secret`. For Microsoft, add its certificate. It is shown and kept like `client_key`, and "" removes it
+	PrivateKey any `json:"private_key,omitzero"`
+
+	// PrivateKeyID The `kid` of that key at the provider
+	PrivateKeyID string `json:"private_key_id,omitzero"`
 
 	// Provision Creates an account for each new user at the first login
 	Provision *bool `json:"provision,omitzero"`
@@ -2635,6 +2672,9 @@ type KeyManager struct {
 	// Alias The aud value that the key manager's tokens need for token exchange
 	Alias string `json:"alias,omitzero"`
 
+	// CaCertificates CA certificates in PEM format. They replace the system's CAs in all calls to its server. With other CAs, send its secrets again
+	CaCertificates string `json:"ca_certificates,omitzero"`
+
 	// Certificates Keys for verifying the key manager's tokens. Defaults to `endpoints.jwks`
 	Certificates struct {
 		Kind string `json:"kind"`
@@ -2643,6 +2683,12 @@ type KeyManager struct {
 		Value string `json:"value"`
 	} `json:"certificates,omitzero"`
 	ClaimMappings []ClaimMapping `json:"claim_mappings,omitzero"`
+
+	// ClientCertificate A certificate for mutual TLS in PEM format, followed by its chain
+	ClientCertificate string `json:"client_certificate,omitzero"`
+
+	// ClientKey The key of `client_certificate`. Responses show `{"set": true}`. If omitted, the stored key is kept. Send it again with another address or CA
+	ClientKey any `json:"client_key,omitzero"`
 
 	// Connection The connector's fields. A secret is returned as `{"set": true}`. Omit a secret to keep it, or send "" to remove it
 	Connection map[string]any `json:"connection,omitzero"`
@@ -2776,6 +2822,9 @@ type KeyManagerMembers struct {
 	// Alias The aud value that the key manager's tokens need for token exchange
 	Alias string `json:"alias,omitzero"`
 
+	// CaCertificates CA certificates in PEM format. They replace the system's CAs in all calls to its server. With other CAs, send its secrets again
+	CaCertificates string `json:"ca_certificates,omitzero"`
+
 	// Certificates Keys for verifying the key manager's tokens. Defaults to `endpoints.jwks`
 	Certificates struct {
 		Kind string `json:"kind"`
@@ -2784,6 +2833,12 @@ type KeyManagerMembers struct {
 		Value string `json:"value"`
 	} `json:"certificates,omitzero"`
 	ClaimMappings []ClaimMapping `json:"claim_mappings,omitzero"`
+
+	// ClientCertificate A certificate for mutual TLS in PEM format, followed by its chain
+	ClientCertificate string `json:"client_certificate,omitzero"`
+
+	// ClientKey The key of `client_certificate`. Responses show `{"set": true}`. If omitted, the stored key is kept. Send it again with another address or CA
+	ClientKey any `json:"client_key,omitzero"`
 
 	// Connection The connector's fields. A secret is returned as `{"set": true}`. Omit a secret to keep it, or send "" to remove it
 	Connection map[string]any `json:"connection,omitzero"`
@@ -3670,6 +3725,9 @@ type Signals struct {
 	// Delivery `poll` (RFC 8936) or `push` (RFC 8935). Without it, there is no Shared Signals stream
 	Delivery string `json:"delivery,omitzero"`
 
+	// Issuer The issuer of its events, if that is not the issuer of its tokens. Its metadata names the keys and endpoints
+	Issuer string `json:"issuer,omitzero"`
+
 	// LogoutAudiences Key managers only. The clients whose logout tokens count, or `*` for all
 	LogoutAudiences []string `json:"logout_audiences,omitzero"`
 
@@ -3847,6 +3905,12 @@ type Tenant struct {
 	DpopBoundAccessTokens *bool  `json:"dpop_bound_access_tokens,omitzero"`
 	Enabled               bool   `json:"enabled"`
 
+	// FormerKeys The JWK set of the server that had this issuer before
+	FormerKeys map[string]any `json:"former_keys,omitzero"`
+
+	// FormerKeysUntil When `former_keys` stop counting, in seconds since 1970
+	FormerKeysUntil *int64 `json:"former_keys_until,omitzero"`
+
 	// Generation The version number in the ETag
 	Generation *int64   `json:"generation,omitzero"`
 	GrantTypes []string `json:"grant_types,omitzero"`
@@ -3958,6 +4022,12 @@ type TenantChange struct {
 
 	// Enabled If false, the tenant is suspended
 	Enabled *bool `json:"enabled,omitzero"`
+
+	// FormerKeys The public keys of the server that had this issuer before, as a JWK set or as PEM text. Its access tokens count until `former_keys_until`. null ends that at once
+	FormerKeys any `json:"former_keys,omitzero"`
+
+	// FormerKeysUntil A time within two years, in seconds since 1970, as in RFC 3339, or as a date
+	FormerKeysUntil any `json:"former_keys_until,omitzero"`
 
 	// Generation Read-only. An update may repeat the value that a GET returns
 	Generation any `json:"generation,omitzero"`
@@ -4096,6 +4166,12 @@ type TenantCreation struct {
 	// Enabled If false, the tenant is suspended
 	Enabled *bool `json:"enabled,omitzero"`
 
+	// FormerKeys The public keys of the server that had this issuer before, as a JWK set or as PEM text. Its access tokens count until `former_keys_until`. null ends that at once
+	FormerKeys any `json:"former_keys,omitzero"`
+
+	// FormerKeysUntil A time within two years, in seconds since 1970, as in RFC 3339, or as a date
+	FormerKeysUntil any `json:"former_keys_until,omitzero"`
+
 	// GrantTypes Allowed grant types. If omitted, the default grant types are allowed
 	GrantTypes []string `json:"grant_types,omitzero"`
 
@@ -4221,6 +4297,12 @@ type TenantSettings struct {
 	// DpopBoundAccessTokens Requires DPoP from all clients, except clients that bind their tokens to a certificate
 	DpopBoundAccessTokens *bool `json:"dpop_bound_access_tokens,omitzero"`
 
+	// FormerKeys The public keys of the server that had this issuer before, as a JWK set or as PEM text. Its access tokens count until `former_keys_until`. null ends that at once
+	FormerKeys any `json:"former_keys,omitzero"`
+
+	// FormerKeysUntil A time within two years, in seconds since 1970, as in RFC 3339, or as a date
+	FormerKeysUntil any `json:"former_keys_until,omitzero"`
+
 	// GrantTypes Allowed grant types. If omitted, the default grant types are allowed
 	GrantTypes []string `json:"grant_types,omitzero"`
 
@@ -4324,9 +4406,15 @@ type TenantSettingsNow struct {
 	DefaultAudience string `json:"default_audience,omitzero"`
 
 	// DisableForgotPassword Stops users from asking for a password reset mail themselves
-	DisableForgotPassword *bool    `json:"disable_forgot_password,omitzero"`
-	DpopBoundAccessTokens *bool    `json:"dpop_bound_access_tokens,omitzero"`
-	GrantTypes            []string `json:"grant_types,omitzero"`
+	DisableForgotPassword *bool `json:"disable_forgot_password,omitzero"`
+	DpopBoundAccessTokens *bool `json:"dpop_bound_access_tokens,omitzero"`
+
+	// FormerKeys The JWK set of the server that had this issuer before
+	FormerKeys map[string]any `json:"former_keys,omitzero"`
+
+	// FormerKeysUntil When `former_keys` stop counting, in seconds since 1970
+	FormerKeysUntil *int64   `json:"former_keys_until,omitzero"`
+	GrantTypes      []string `json:"grant_types,omitzero"`
 
 	// IDTokenLifetime In seconds. Omitted if the default applies
 	IDTokenLifetime *int64 `json:"id_token_lifetime,omitzero"`
@@ -4493,15 +4581,21 @@ type TrustedIssuer struct {
 	// Required if many customers share the issuer, as with GitHub Actions.
 	BoundClaims BoundClaims `json:"bound_claims,omitzero"`
 
-	// CaCertificates CA certificates in PEM format. They replace the system's CAs when the issuer's documents are fetched
+	// CaCertificates CA certificates in PEM format. They replace the system's CAs in all calls to its server. With other CAs, send its secrets again
 	CaCertificates string `json:"ca_certificates,omitzero"`
 
 	// Certificates Signing certificates of a SAML issuer in PEM format. Alternative to metadata. Several certificates can be valid at the same time
 	Certificates any            `json:"certificates,omitzero"`
 	ClaimMapping []ClaimMapping `json:"claim_mapping,omitzero"`
 
+	// ClientCertificate A certificate for mutual TLS in PEM format, followed by its chain
+	ClientCertificate string `json:"client_certificate,omitzero"`
+
 	// ClientID The vetted client that the issuer's tokens belong to. Such a token needs no client credentials, and a JWT can authenticate this client
 	ClientID string `json:"client_id,omitzero"`
+
+	// ClientKey The key of `client_certificate`. Responses show `{"set": true}`. If omitted, the stored key is kept. Send it again with another address or CA
+	ClientKey any `json:"client_key,omitzero"`
 
 	// ClientMapping Other clients than client_id for the tokens that meet conditions. The first matching rule counts, unless the request names a client
 	ClientMapping []ClientRule `json:"client_mapping,omitzero"`
@@ -4584,15 +4678,21 @@ type TrustedIssuerMembers struct {
 	// Required if many customers share the issuer, as with GitHub Actions.
 	BoundClaims BoundClaims `json:"bound_claims,omitzero"`
 
-	// CaCertificates CA certificates in PEM format. They replace the system's CAs when the issuer's documents are fetched
+	// CaCertificates CA certificates in PEM format. They replace the system's CAs in all calls to its server. With other CAs, send its secrets again
 	CaCertificates string `json:"ca_certificates,omitzero"`
 
 	// Certificates Signing certificates of a SAML issuer in PEM format. Alternative to metadata. Several certificates can be valid at the same time
 	Certificates any            `json:"certificates,omitzero"`
 	ClaimMapping []ClaimMapping `json:"claim_mapping,omitzero"`
 
+	// ClientCertificate A certificate for mutual TLS in PEM format, followed by its chain
+	ClientCertificate string `json:"client_certificate,omitzero"`
+
 	// ClientID The vetted client that the issuer's tokens belong to. Such a token needs no client credentials, and a JWT can authenticate this client
 	ClientID string `json:"client_id,omitzero"`
+
+	// ClientKey The key of `client_certificate`. Responses show `{"set": true}`. If omitted, the stored key is kept. Send it again with another address or CA
+	ClientKey any `json:"client_key,omitzero"`
 
 	// ClientMapping Other clients than client_id for the tokens that meet conditions. The first matching rule counts, unless the request names a client
 	ClientMapping []ClientRule `json:"client_mapping,omitzero"`

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
@@ -41,6 +42,8 @@ type verifier struct {
 
 	outageBound time.Duration // see wire.Issuer
 	wso2        bool          // see wire.Issuer
+	former      verify.FormerKeys
+	formerJWKS  []byte
 
 	// Only for third-party key managers.
 	reading        *verify.ClaimMapping
@@ -244,10 +247,15 @@ func (k *keyring) verifierForIssuer(s *wire.Issuer, issuers []string) (old, next
 	old = k.findVerifier([2]string{s.Tenant, name})
 	bound := time.Duration(min(s.OutageBound, math.MaxInt32)) * time.Second
 	isSame := old != nil && old.listed && old.isUnchanged(m, s.JWKS)
+	until := int64(min(s.FormerKeysUntil, math.MaxInt64))
+	isSame = isSame && old.former.Until == until && bytes.Equal(old.formerJWKS, s.FormerKeys)
 	if isSame && old.outageBound == bound && old.wso2 == s.WSO2 {
 		return old, old, nil
 	}
-	next = &verifier{manager: m, jwks: s.JWKS, listed: true, outageBound: bound, wso2: s.WSO2}
+	next = &verifier{manager: m, jwks: s.JWKS, listed: true, outageBound: bound, wso2: s.WSO2, formerJWKS: s.FormerKeys}
+	if next.former.Until = until; len(s.FormerKeys) > 0 {
+		next.former.Keys, _ = verify.ParseJWKS(s.FormerKeys) // without them, only their tokens are refused
+	}
 	if !m.Own {
 		next.reading = &verify.ClaimMapping{ClientID: "client_id"}
 	}
@@ -334,7 +342,7 @@ func (k *keyring) keyDocument(cluster string, epoch, head uint64) *wire.Keys {
 		if p.listed {
 			doc.Issuers = append(doc.Issuers, wire.Issuer{
 				Tenant: p.manager.Tenant, KeyManager: p.manager.Name, Issuer: p.manager.Issuers[0], FormerIssuers: p.manager.Issuers[1:], JWKS: p.jwks,
-				DefaultAudience: p.manager.DefaultAudience, WSO2: p.wso2,
+				DefaultAudience: p.manager.DefaultAudience, WSO2: p.wso2, FormerKeys: p.formerJWKS, FormerKeysUntil: uint64(p.former.Until),
 			})
 		}
 	}
@@ -369,8 +377,8 @@ func (k *keyring) stillTrusts(e *entry) bool {
 	if now == nil || now.manager.Disabled {
 		return false
 	}
-	if e.identity.Opaque {
-		return true
+	if e.identity.Opaque { // or else it is a former server's JWT
+		return strings.HasPrefix(e.token, opaquePrefix)
 	}
 	key, ok := now.findKey(e.claims.KeyID)
 	sameKey := ok && key.Alg == e.claims.key.Alg && equalKey(key.Public, e.claims.key.Public)

@@ -47,9 +47,6 @@ func (f *flights) init() {
 // the token is Keyraft's own and the result is cached for OpaqueTTL. Otherwise the node queries the
 // third-party key manager m, and the result is cached for ForeignTTL.
 func (g *Gateway) resolveOpaque(ctx context.Context, id digest, u *resolvedRequest, m *match.Manager) (*entry, *view, *Refusal) {
-	if m == nil && (len(u.Token) > maxOpaque || strings.Trim(u.Token, base64URL) != "") {
-		return nil, nil, newRefusal(Malformed)
-	}
 	f := &g.flights
 	f.mu.Lock()
 	call, shared := f.byID[id]
@@ -132,12 +129,19 @@ func (g *Gateway) introspectAndCache(ctx context.Context, id digest, u *resolved
 	if from.lifetime.Check(&told, now) != nil {
 		return nil, newRefusal(LifetimeExceeded).withManager(m)
 	}
+	until := u.now.Add(ttl).Unix()
+	if u.former != nil {
+		if !from.former.HaveSigned(u.former, now) { // the key was removed meanwhile
+			return nil, newRefusal(UnknownKey)
+		}
+		c.Raw, until = u.former.Claims.Raw, min(until, from.former.Until)
+	}
 	e := g.newEntry(id, u, c, from)
 	e.identity.Opaque = true
 	if from.manager.Own {
 		e.identity.Actors = formatActors(answer.Act)
 	}
-	e.until = u.now.Add(ttl).Unix()
+	e.until = until
 	if refusal := v.checkEnded(e); refusal != nil {
 		return nil, newRefusal(refusal.Reason).withManager(m)
 	}
@@ -171,6 +175,9 @@ func (g *Gateway) queryNodes(ctx context.Context, u *resolvedRequest, m *match.M
 // the requested API does not accept that key manager.
 func (k *keyring) activeVerifier(u *resolvedRequest, m *match.Manager, c *verify.Claims) (*verifier, *Refusal) {
 	from := k.residentVerifier(u.tenant)
+	if u.former != nil { // like any JWT, it may be another tenant's
+		from = k.verifiers[k.table.ByIssuer(u.tenant, c.Issuer)]
+	}
 	if m != nil {
 		if from = k.verifiers[k.table.Manager(u.tenant, m.Name)]; from != nil && from.manager.ID != m.ID {
 			from = nil

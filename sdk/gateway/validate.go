@@ -60,6 +60,7 @@ type resolvedRequest struct {
 	open   bool // accept tokens of other tenants if no API is named
 	api    *match.API
 	now    time.Time
+	former *verify.Token // the parsed Token, if a former server has signed it
 }
 
 // resolveTenant returns the tenant named by the request, the configuration or the gateway's credential, in
@@ -168,6 +169,9 @@ func (g *Gateway) resolveToken(ctx context.Context, u *resolvedRequest, v *view)
 	g.counts.misses.Add(1)
 	miss := *u // on the heap, so that a hit allocates nothing
 	if strings.HasPrefix(u.Token, opaquePrefix) {
+		if len(u.Token) > maxOpaque || strings.Trim(u.Token, base64URL) != "" {
+			return nil, nil, newRefusal(Malformed)
+		}
 		return g.resolveOpaque(ctx, id, &miss, nil)
 	}
 	if match.LooksLikeAPIKey(u.Token) { // it must not be introspected at a third party
@@ -330,6 +334,9 @@ func (g *Gateway) verify(ctx context.Context, id digest, u *resolvedRequest, v *
 		return g.resolveOpaque(ctx, id, u, m)
 	}
 	key, reason := from.verifySignature(t)
+	if reason != "" && from.former.HaveSigned(t, u.now.Unix()) {
+		return g.resolveFormer(ctx, id, u, t, m)
+	}
 	if reason == UnknownKey && c.KeyID != "" && g.refreshFor(ctx, from, c.KeyID) {
 		v = g.view.Load()
 		if now := v.keys.table.ByIssuer(u.tenant, c.Issuer); now != nil && now.ID == m.ID && now.Own == m.Own {
@@ -352,6 +359,18 @@ func (g *Gateway) verify(ctx context.Context, id digest, u *resolvedRequest, v *
 	refusal := v.checkEnded(e)
 	g.cache.put(e) // even if it is revoked, so that rejecting it again is cheap
 	return e, v, refusal
+}
+
+// resolveFormer decides on a JWT that the former server of m's issuer has signed. A node finds out its user and its
+// application, so that their revocations reach it.
+func (g *Gateway) resolveFormer(
+	ctx context.Context, id digest, u *resolvedRequest, t *verify.Token, m *match.Manager,
+) (*entry, *view, *Refusal) {
+	if err := t.Check(verify.Expect{Now: u.now.Unix(), Skew: g.skew}); err != nil {
+		return nil, nil, newRefusal(reasonOfCheck(err)).withManager(m)
+	}
+	u.former = t
+	return g.resolveOpaque(ctx, id, u, nil)
 }
 
 // check validates the type and claims of a token whose signature is verified. It applies the key manager's

@@ -39,8 +39,12 @@ func (t *Table) AcceptsAudience(c AudienceCheck) bool {
 	case c.Manager.OwnClientID != "" && slices.Contains(c.Audience, c.Manager.OwnClientID):
 		return true
 	}
-	namesRecipient := func(audience string) bool { return !namesClient(audience, c.ClientID) && !isVendorDefault(audience) }
-	return !slices.ContainsFunc(c.Audience, namesRecipient) || t.namesTenant(c.Tenant, c.Audience)
+	return !NamesRecipient(c.Audience, c.ClientID) || t.namesTenant(c.Tenant, c.Audience)
+}
+
+// NamesRecipient reports whether the audience of another server's token has more than its client and vendors' defaults.
+func NamesRecipient(audiences []string, clientID string) bool {
+	return slices.ContainsFunc(audiences, func(audience string) bool { return !namesClient(audience, clientID) && !isVendorDefault(audience) })
 }
 
 // namesTenant reports whether audience contains the tenant's issuer or the tenant's default audience.

@@ -20,6 +20,8 @@ const (
 type JWKS struct {
 	Keys    []Key        // the keys that verify signatures
 	Skipped []SkippedKey // the keys that cannot be used; sound keys for other uses are in neither list
+	// Warnings has one line for each key in Keys that breaks RFC 7517 or 7518, but can be read in only one way.
+	Warnings []string
 }
 
 // SkippedKey describes a key of a JWK set that cannot be used.
@@ -37,7 +39,8 @@ func (k SkippedKey) Message() string {
 // setEntry is one element of a JWK set. If err is set, the element is no well-formed JWK.
 type setEntry struct {
 	jwk
-	err error
+	err   error
+	flaws []string // that repair has mended
 }
 
 // ReadJWKS parses a JWK set and skips each key that it cannot use (RFC 7517 §5): malformed, weak, unsupported,
@@ -61,6 +64,9 @@ func ReadJWKS(data []byte) (JWKS, error) {
 			set.Skipped = append(set.Skipped, SkippedKey{Position: i + 1, ID: entries[i].kid, Reason: err})
 		case ok:
 			set.Keys = append(set.Keys, key)
+			if flaws := entries[i].flaws; flaws != nil {
+				set.Warnings = append(set.Warnings, fmt.Sprintf("key %d of the set (kid %.64q) is used, although %s", i+1, key.ID, strings.Join(flaws, " and ")))
+			}
 		}
 	}
 	switch {
@@ -164,7 +170,7 @@ func parseEntry(text string) setEntry {
 		e.err = fmt.Errorf("%w: %s", ErrKey, s.why)
 		e.secret = hasSecretMember(text) // the secret may follow the member at which reading stopped
 	}
-	e.n = trimSignByte(e.n)
+	e.repair()
 	return e
 }
 
@@ -176,15 +182,6 @@ func hasSecretMember(text string) (found bool) {
 		return s.skipValue()
 	})
 	return found
-}
-
-// trimSignByte removes the zero byte that some Java libraries put before an RSA modulus (RFC 7518 §6.3.1.1).
-func trimSignByte(modulus string) string {
-	raw, err := bytesOf(modulus)
-	if err != nil || len(raw) == 0 || raw[0] != 0 {
-		return modulus
-	}
-	return encoding.EncodeToString(raw[1:])
 }
 
 // SkipReporter remembers which unusable keys of one JWK set were already reported, so that repeated fetches

@@ -7,6 +7,7 @@ import (
 	"crypto/elliptic"
 	"crypto/rsa"
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"math/big"
 )
@@ -14,6 +15,8 @@ import (
 // jwk holds the JWK fields that this package uses (RFC 7517 §4, RFC 7518 §6, RFC 8037 §2).
 type jwk struct {
 	kty, use, alg, kid, crv, x, y, n, e string
+
+	certificate string // the first of x5c
 
 	cannotVerify  bool // key_ops is present and lacks "verify"
 	cannotEncrypt bool // key_ops is present and allows no encryption
@@ -47,6 +50,13 @@ func (s *scanner) readJWK(j *jwk) bool {
 			return s.readPlain(&j.n)
 		case "e":
 			return s.readPlain(&j.e)
+		case "x5c":
+			start, chain := s.at, []string(nil)
+			ok := s.skipValue()
+			if ok && json.Unmarshal([]byte(s.text[start:s.at]), &chain) == nil && len(chain) > 0 {
+				j.certificate = chain[0]
+			}
+			return ok
 		case "key_ops":
 			return s.keyOps(j)
 		default:

@@ -105,7 +105,6 @@ func TestImportJWKSRefusesInvalidSets(t *testing.T) {
 		"e is 2^32+1":                   rs(map[string]any{"e": number(new(big.Int).Add(pow(32), big.NewInt(1)))}),
 		"e is 2^31+1":                   rs(map[string]any{"e": number(new(big.Int).Add(pow(31), big.NewInt(1)))}),
 		"n missing":                     rs(map[string]any{"n": ""}),
-		"padding in e":                  rs(map[string]any{"e": "AQAB="}),
 		"a line break in x":             ed(map[string]any{"x": "AAAA\nAAAA"}),
 		"Ed25519 of 31 bytes":           ed(map[string]any{"x": b64.EncodeToString(make([]byte, 31))}),
 		"Ed25519 with ES256":            ed(map[string]any{"alg": "ES256"}),

@@ -11,11 +11,13 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/outside"
 )
 
 // ClaimMapping describes where an external issuer's tokens hold the client, the subject and the scopes, and which
 // claims to rename. The zero value reads azp, client_id or a single aud, then sub or username, and scope.
+// A name may be a path into nested claims, such as realm_access.roles.
 type ClaimMapping struct {
 	ClientID string   // claim with the client id; falls back to client_id
 	Subject  string   // claim with the subject; falls back to sub
@@ -72,7 +74,7 @@ func (r *ClaimMapping) Apply(c *Claims) (subject string, err error) {
 		return "", err
 	}
 	if r.Scope != "" && r.Scope != "scope" {
-		if c.Scope, err = scopesOf(all[r.Scope]); err != nil {
+		if c.Scope, err = scopesOf(oauth.FindClaim(all, r.Scope)); err != nil {
 			return "", err
 		}
 	}
@@ -88,7 +90,7 @@ func (r *ClaimMapping) Apply(c *Claims) (subject string, err error) {
 	}
 	subject = cmp.Or(c.Subject, textOf(all["username"])) // RFC 7662 §2.2
 	if r.Subject != "" && (r.Subject != "email" || verifiedAddress(all)) {
-		subject = cmp.Or(textOf(all[r.Subject]), subject)
+		subject = cmp.Or(textOf(oauth.FindClaim(all, r.Subject)), subject)
 	}
 	return r.renameClaims(c, all, subject)
 }
@@ -134,7 +136,7 @@ func (r *ClaimMapping) readClientID(all map[string]json.RawMessage) (id string, 
 	for _, name := range r.clientClaims() {
 		if name == "aud" { // a list of one is as good as a string
 			id = textOf(all[name])
-		} else if raw, ok := all[name]; ok && json.Unmarshal(raw, &id) != nil {
+		} else if raw := oauth.FindClaim(all, name); raw != nil && json.Unmarshal(raw, &id) != nil {
 			return "", fmt.Errorf("%w: the claim that names the client is not a string", ErrMalformed)
 		}
 		if id != "" {
@@ -148,7 +150,7 @@ func (r *ClaimMapping) readClientID(all map[string]json.RawMessage) (id string, 
 func (r *ClaimMapping) addNames(c *Claims, all map[string]json.RawMessage) {
 	add := func(kind string, claims ...string) {
 		for _, name := range claims {
-			c.AddName(kind, textOf(all[name]))
+			c.AddName(kind, textOf(oauth.FindClaim(all, name)))
 		}
 	}
 	add(KindSubject, r.Further.Subject...)
@@ -256,7 +258,7 @@ func (r *ClaimMapping) renameClaims(c *Claims, all map[string]json.RawMessage, s
 	values := make(map[string]json.RawMessage, len(r.Renamed))
 	for _, m := range r.Renamed {
 		renamesEmail := m.Remote == "email" && m.Local != "email"
-		if raw, ok := all[m.Remote]; ok && (!renamesEmail || verifiedAddress(all)) {
+		if raw := oauth.FindClaim(all, m.Remote); raw != nil && (!renamesEmail || verifiedAddress(all)) {
 			values[m.Local] = raw
 		}
 	}

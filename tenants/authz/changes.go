@@ -439,6 +439,8 @@ func tenantEffects(old, next *state.Tenant, expect uint64) Effect {
 		switch {
 		case name == "operates_cluster" || name == "allow_never_expires":
 			effects |= Tenants
+		case name == "former_keys" || name == "former_keys_until":
+			effects |= Trust
 		case !descriptiveFields[name]:
 			effects |= Settings
 		}

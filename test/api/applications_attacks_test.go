@@ -137,9 +137,6 @@ func TestNotifyCredentialRevokesOnlyItsOwnTokens(t *testing.T) {
 	as(edge).expectJSON(403, "POST", notify, notice)
 	as("nonsense").expectJSON(401, "POST", notify, notice)
 	as(corp+"x").expectJSON(401, "POST", notify, notice)
-	as(resident).expectJSON(403, "POST", notify, notice, "X-WSO2-KEY-MANAGER", "corp")
-	as(resident).expectJSON(404, "POST", notify, recordFor("carbon.super"))
-	as(corp).expectJSON(404, "POST", notify, recordFor("nobodys"))
 	as(corp).expectJSON(400, "POST", notify, map[string]any{
 		"type": "token_revocation", "accessToken": strings.Repeat("a", 3000), "tokenType": "JWT", "expiryTime": 99_999_999_999_999,
 	})
@@ -148,8 +145,9 @@ func TestNotifyCredentialRevokesOnlyItsOwnTokens(t *testing.T) {
 	}
 	before := fmt.Sprint(root.expectJSON(200, "GET", "/gateway/v1/revocations?since=0", nil)["items"])
 	assert.NotContains(t, before, "alice", "somebody has revoked tokens")
-	as(corp).expectJSON(200, "POST", notify, recordFor("acme"))
-	as(resident).expectJSON(200, "POST", notify, recordFor("acme"))
+	// The credential alone says whose tokens end. WSO2's guide has the sender use its own names.
+	as(corp).expectJSON(200, "POST", notify, recordFor("nobodys"), "X-WSO2-KEY-MANAGER", "WSO2-IS")
+	as(resident).expectJSON(200, "POST", notify, recordFor("carbon.super"), "X-WSO2-KEY-MANAGER", "corp")
 	revoked := map[string]bool{}
 	for _, item := range root.expectJSON(200, "GET", "/gateway/v1/revocations?since=0", nil)["items"].([]any) {
 		if one := item.(map[string]any); one["target"] == "alice" {

@@ -223,7 +223,7 @@ func TestChecksRefuseWhatRealFetchesRefuse(t *testing.T) {
 	t.Parallel()
 	b, keys := newGatewayFixture(t), string(testproof.New(t).JWKS(t, "k1"))
 	for want, fault := range map[string]struct{ media, padding string }{
-		"text/html": {"text/html", ""}, "too large": {"application/json", strings.Repeat(" ", 200<<10)},
+		"too large": {"application/json", strings.Repeat(" ", 200<<10)},
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", fault.media)

@@ -40,8 +40,9 @@ var allowedImports = map[string][]string{
 	"sdk/verify":         {"internal/net/fetchcache", "internal/oauth", "internal/limit/fairshare", "internal/outside"},
 
 	// A connector knows neither the state nor another vendor. The built-in one calls package clients instead of a server.
-	"keymanagers/connectors":     {"keymanagers/...", "internal/..."},
-	"keymanagers/connectors/...": {"keymanagers", "keymanagers/connectors/oidc", "sdk/plugin", "internal/crypto/seal"},
+	"keymanagers/connectors": {"keymanagers/...", "internal/..."},
+	"keymanagers/connectors/...": {"keymanagers", "keymanagers/connectors/oidc", "sdk/plugin", "internal/crypto/seal",
+		"internal/crypto/privatekey"},
 	"keymanagers/connectors/builtin": {"keymanagers", "sdk/match", "clients", "fsm/state", "fsm/command",
 		"internal/oauth", "internal/crypto/seal"},
 	"examples/hydra": {"sdk/plugin"},

@@ -2,11 +2,10 @@ package outbound
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
-	"fmt"
 	"net/http"
 	"time"
 
@@ -37,7 +36,7 @@ type Response struct {
 }
 
 // Call sends a request to an allowed address and returns the whole response. It returns one of this package's
-// errors or the context's error.
+// errors or the context's error. The error says why a connection failed, so only administrators may choose the URL.
 func (c *Client) Call(ctx context.Context, r Request) (*Response, error) {
 	if err := c.Check(r.URL); err != nil {
 		return nil, err
@@ -58,7 +57,7 @@ func (c *Client) Call(ctx context.Context, r Request) (*Response, error) {
 	}
 	resp, err := tracing.Send(req, client.RoundTrip) // bypass http.Client: no redirects, no cookies
 	if err != nil {
-		return nil, classifyError(ctx, err)
+		return nil, withCause(classifyError(ctx, err))
 	}
 	defer func() { _ = resp.Body.Close() }()
 	if resp.Header.Get("Content-Encoding") != "" {
@@ -97,20 +96,22 @@ func classifyFailure(err error) error {
 	if proxyErr, ok := errors.AsType[*explained](err); ok {
 		return proxyErr
 	}
-	if certErr := (x509.CertificateInvalidError{}); errors.As(err, &certErr) && certErr.Reason == x509.Expired {
-		return fmt.Errorf("%w: its certificate has expired, or is not valid yet", ErrUnreachable)
-	}
-	return ErrUnreachable
+	return &connectionError{describeFailure(err)}
 }
 
 // newTransport returns a transport that connects only to allowed addresses. If keep is true, it reuses
 // connections. It closes idle connections after 30 seconds, so that DNS changes take effect.
 func (c *Client) newTransport(keep bool) *http.Transport {
 	t := &http.Transport{
-		DialContext: c.dialHTTP, TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: c.cfg.RootCAs},
+		DialContext: c.dialHTTP, TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: cmp.Or(c.tls.RootCAs, c.cfg.RootCAs)},
 		TLSHandshakeTimeout: timeout, DisableCompression: true, MaxResponseHeaderBytes: maxHeaders,
 		TLSNextProto:      map[string]func(string, *tls.Conn) http.RoundTripper{}, // HTTP/1.1 only, for a smaller attack surface
 		DisableKeepAlives: !keep,
+	}
+	if certificate := c.tls.Certificate; certificate != nil {
+		// Go would withhold a certificate whose CA the server does not list, and the refusal would then mislead.
+		t.TLSClientConfig.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return certificate, nil }
+		t.TLSClientConfig.Renegotiation = tls.RenegotiateOnceAsClient // IIS asks only when it has seen the path
 	}
 	if keep {
 		t.MaxIdleConns = 256

@@ -58,7 +58,7 @@ func Explain(url string, err error) error {
 	if err == nil {
 		return nil
 	}
-	message := err.Error()
+	message := withCause(err).Error()
 	if respErr := new(responseError); errors.As(err, &respErr) {
 		message = respErr.describe()
 	}

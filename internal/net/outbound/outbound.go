@@ -13,7 +13,9 @@ package outbound
 import (
 	"bytes"
 	"context"
+	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -32,7 +34,7 @@ import (
 var (
 	ErrURL         = errors.New("the URL must be https, with a host, without user, fragment or spaces, of at most 2048 bytes")
 	ErrAddress     = errors.New("the URL leads to an address that this server may not call; an operator can allow its network by outbound_allow")
-	ErrUnreachable = errors.New("the server could not be reached, or not over TLS with a certificate of a known authority")
+	ErrUnreachable = errors.New("the server could not be reached over TLS")
 	ErrResponse    = errors.New("the server's response is not 200 with a document of the expected type; redirects are not followed")
 	ErrNotAccepted = errors.New("the server's response is neither 200 nor 204; redirects are not followed")
 	ErrTooLarge    = errors.New("the document is too large")
@@ -58,6 +60,7 @@ type Config struct {
 // Client sends requests to external servers, but only to allowed addresses.
 type Client struct {
 	cfg           Config
+	tls           TLS
 	http          http.Client
 	fresh, pooled *http.Transport
 	lookup        func(ctx context.Context, network, host string) ([]netip.Addr, error) // for connections through the proxy
@@ -78,7 +81,18 @@ func ParseNetworks(list []string) ([]netip.Prefix, error) {
 
 // New returns a Client with the given configuration.
 func New(cfg Config) *Client {
-	c := &Client{cfg: cfg, lookup: net.DefaultResolver.LookupNetIP}
+	return (&Client{cfg: cfg, lookup: net.DefaultResolver.LookupNetIP}).WithTLS(TLS{})
+}
+
+// TLS holds what a private server needs. Both fields are optional.
+type TLS struct {
+	RootCAs     *x509.CertPool   // replaces Config.RootCAs for the server, but not for the proxy
+	Certificate *tls.Certificate // for a server that asks for a client certificate
+}
+
+// WithTLS returns a client with the same address rules and other TLS settings. It shares no connection with c.
+func (c *Client) WithTLS(settings TLS) *Client {
+	c = &Client{cfg: c.cfg, tls: settings, lookup: c.lookup}
 	c.fresh, c.pooled = c.newTransport(false), c.newTransport(true)
 	c.http = http.Client{
 		Timeout:       timeout,
@@ -134,9 +148,9 @@ var (
 	XML  = Format{"application/samlmetadata+xml, application/xml, text/xml", isXML}
 )
 
-// Access holds what a private server needs. Both fields are optional.
+// Access holds what one fetch needs beyond the settings of its client. Both fields are optional.
 type Access struct {
-	RootCAs     *x509.CertPool // replaces Config.RootCAs for the server, but not for the proxy
+	RootCAs     *x509.CertPool // replaces TLS.RootCAs
 	BearerToken string
 }
 
@@ -165,10 +179,14 @@ func (c *Client) GetDocument(ctx context.Context, format Format, raw string, lim
 		return nil, err
 	}
 	defer func() { _ = resp.Body.Close() }()
-	if resp.StatusCode != http.StatusOK || resp.Header.Get("Content-Encoding") != "" || !format.takes(resp.Header.Get("Content-Type")) {
+	if resp.StatusCode != http.StatusOK || resp.Header.Get("Content-Encoding") != "" {
 		return nil, newResponseError(resp)
 	}
 	body, err := readBody(ctx, resp, limit)
+	isObject := format.accept == JSON.accept && bytes.HasPrefix(bytes.TrimSpace(body), []byte("{")) && json.Valid(body)
+	if !format.takes(resp.Header.Get("Content-Type")) && !isObject { // a JSON object has one reading, whatever its label
+		return nil, newResponseError(resp)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -230,13 +248,10 @@ func (c *Client) do(ctx context.Context, method, raw string, form url.Values, ac
 	if access.BearerToken != "" {
 		req.Header.Set("Authorization", "Bearer "+access.BearerToken)
 	}
-	client := c.http
 	if access.RootCAs != nil {
-		transport := c.newTransport(false)
-		transport.TLSClientConfig.RootCAs = access.RootCAs
-		client.Transport = transport
+		c = c.WithTLS(TLS{RootCAs: access.RootCAs, Certificate: c.tls.Certificate})
 	}
-	resp, err := tracing.Send(req, client.Do)
+	resp, err := tracing.Send(req, c.http.Do)
 	if err != nil {
 		return nil, classifyFailure(err)
 	}

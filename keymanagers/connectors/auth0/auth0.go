@@ -102,6 +102,9 @@ type client struct {
 	GrantTypes  []string    `json:"grant_types"`
 	AuthMethod  string      `json:"token_endpoint_auth_method,omitempty"`
 	Description string      `json:"description,omitempty"`
+	// Only for a new application, which would otherwise follow Auth0's legacy rules and sign ID tokens with its secret.
+	Conformant bool           `json:"oidc_conformant,omitempty"`
+	JWT        map[string]any `json:"jwt_configuration,omitempty"`
 }
 
 func (c *Connector) do(ctx context.Context, method, path string, body, out any) error {
@@ -138,7 +141,7 @@ var errFound = errors.New("found")
 // put also lets the application request tokens for that API.
 func (c *Connector) put(ctx context.Context, method, path string, want keymanagers.Client) (keymanagers.Client, error) {
 	kind := want.Settings.Get("app_type")
-	if kind == "" {
+	if kind == "" && want.Name != "" { // a mapped client keeps its type
 		kind = "regular_web"
 		if slices.Equal(want.GrantTypes, []string{"client_credentials"}) {
 			kind = "non_interactive"
@@ -147,6 +150,9 @@ func (c *Connector) put(ctx context.Context, method, path string, want keymanage
 	ask := client{
 		Name: want.Name, Type: kind, Callbacks: append([]string{}, want.RedirectURIs...), GrantTypes: append([]string{}, want.GrantTypes...),
 		AuthMethod: want.Settings.Get("token_endpoint_auth_method"),
+	}
+	if method == http.MethodPost {
+		ask.Conformant, ask.JWT = true, map[string]any{"alg": "RS256"}
 	}
 	if want.Name != "" {
 		ask.Description = "Made by Keyraft"

@@ -8,6 +8,7 @@ package entra
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"encoding/json"
 	"errors"
 	"net/http"
@@ -31,7 +32,8 @@ func Vendor() keymanagers.Vendor {
 		DisplayName: "Microsoft Entra ID (Azure AD)",
 		Connection: []keymanagers.Field{
 			{Name: "azure_ad_client_id", Label: "Application (client) ID", Kind: "text", Required: true, Help: "An application registration with the Graph permission Application.ReadWrite.OwnedBy (of the type application) and an administrator's consent"},
-			{Name: "azure_ad_client_secret", Label: "Client secret", Kind: "text", Required: true, Secret: true},
+			{Name: "azure_ad_client_secret", Label: "Client secret", Kind: "text", Secret: true},
+			{Name: "private_key", Label: "Private key", Kind: "text", Secret: true, Help: "As PEM, together with its certificate, in place of the secret. Upload that certificate under Certificates & secrets"},
 			{
 				Name: "azure_ad_requested_access_token_version", Label: "Access token version", Kind: "select",
 				Values: []string{"v1.0", "v2.0"}, Fixed: true, Help: "Left empty it follows from the issuer. v1.0 tokens have the issuer https://sts.windows.net/TENANT/ and the client in appid; v2.0 tokens https://login.microsoftonline.com/TENANT/v2.0 and azp",
@@ -80,6 +82,9 @@ func New(cfg keymanagers.Config) (keymanagers.Connector, error) {
 	if cfg.Endpoints.Token == "" {
 		return nil, validation.Errorf("endpoints.token", "it is missing; import https://login.microsoftonline.com/TENANT/v2.0/.well-known/openid-configuration")
 	}
+	if tenant, isFirst := strings.CutSuffix(cfg.Endpoints.Token, "/oauth2/token"); isFirst { // that version ignores scope
+		cfg.Endpoints.Token = tenant + "/oauth2/v2.0/token"
+	}
 	at := strings.TrimSuffix(cmp.Or(s.Get("microsoft_graph_api_endpoint"), "https://graph.microsoft.com"), "/")
 	c := &Connector{
 		server: oidc.Server{HTTP: cfg.HTTP, Endpoints: cfg.Endpoints}, graph: at + "/v1.0", version: 2,
@@ -89,9 +94,15 @@ func New(cfg keymanagers.Config) (keymanagers.Connector, error) {
 	if version == "v1.0" || version == "" && strings.HasPrefix(cfg.Issuer, "https://sts.windows.net/") {
 		c.version = 1
 	}
-	login := oidc.Login{ID: s.Get("azure_ad_client_id"), Secret: seal.Secret(s.Get("azure_ad_client_secret")), Method: "client_secret_post"}
+	login := oidc.OwnLogin(cfg, "azure_ad_client_id", "azure_ad_client_secret")
+	if login.Method = "client_secret_post"; login.Key != nil {
+		if login.Key.Certificate == nil || login.Key.Certificate.PublicKeyAlgorithm != x509.RSA {
+			return nil, validation.Errorf("connection.private_key", "Entra needs an RSA key, and finds it by its certificate; put both into one PEM text")
+		}
+		login.Key.Alg = "PS256" // as its reference for certificate credentials says
+	}
 	c.access = c.server.TokenAuth(login, []string{at + "/.default"}, nil)
-	return c, nil
+	return c, login.RequireProof("azure_ad_client_secret")
 }
 
 // parseMilliseconds parses text as a number of milliseconds. It uses `otherwise` if text is not a positive
@@ -139,6 +150,11 @@ func (c *Connector) do(ctx context.Context, method, path string, body, out any) 
 	return c.server.HTTP.Do(ctx, keymanagers.Call{Method: method, URL: c.graph + path, Auth: c.access, JSON: body}, out)
 }
 
+// write is do for a call that a lagging server may refuse. Such a refusal changes nothing.
+func (c *Connector) write(ctx context.Context, method, path string, body, out any) error {
+	return c.retry(ctx, func() error { return c.do(ctx, method, path, body, out) })
+}
+
 // upsert creates or updates the object at path. It is idempotent.
 func (c *Connector) upsert(ctx context.Context, path string, body any) error {
 	return c.server.HTTP.Do(ctx, keymanagers.Call{
@@ -147,16 +163,38 @@ func (c *Connector) upsert(ctx context.Context, path string, body any) error {
 	}, nil)
 }
 
-// pollUntilDone repeats step with backoff until it reports done, fails, or the maximum wait has passed. It
-// retries a 404, because Microsoft Graph shows new objects only after a delay.
+// isLag reports whether err may only mean that Graph has not yet copied a change to all its servers. The rules are
+// those of HashiCorp's provider.
+func isLag(err error) bool {
+	switch {
+	case keymanagers.HasStatus(err, http.StatusBadRequest):
+		return keymanagers.HasDetail(err, "does not reference a valid application object")
+	case keymanagers.HasStatus(err, http.StatusForbidden):
+		return keymanagers.HasDetail(err, "backing application of the service principal being created must")
+	}
+	return keymanagers.HasStatus(err, http.StatusNotFound, http.StatusConflict)
+}
+
+// retry repeats a call while Graph lags.
+func (c *Connector) retry(ctx context.Context, call func() error) error {
+	return c.pollUntilDone(ctx, func() (bool, error) {
+		err := call()
+		return err == nil, err
+	})
+}
+
+// pollUntilDone repeats step with backoff until it reports done, fails for another reason than isLag, or the maximum
+// wait has passed. A lag that lasts so long gives ErrBusy, but a 404 stays ErrNoClient.
 func (c *Connector) pollUntilDone(ctx context.Context, step func() (done bool, err error)) error {
 	for wait, waited := c.first, time.Duration(0); ; wait *= 2 {
 		done, err := step()
 		switch {
-		case done, err != nil && !errors.Is(err, keymanagers.ErrNoClient):
+		case done, err != nil && !isLag(err):
+			return err
+		case waited >= c.limit && errors.Is(err, keymanagers.ErrNoClient):
 			return err
 		case waited >= c.limit:
-			return err
+			return keymanagers.WithKind(err, keymanagers.ErrBusy)
 		}
 		wait = min(wait, c.limit-waited)
 		select {
@@ -181,6 +219,14 @@ func (c *Connector) applicationPath(clientID string) (string, error) {
 // Create registers an application under a unique name derived from the client's name. It also adds an
 // identifier URI, a service principal and a secret.
 func (c *Connector) Create(ctx context.Context, want keymanagers.Client) (keymanagers.Client, error) {
+	client, err := c.create(ctx, want)
+	if want.ID == "" && errors.Is(err, keymanagers.ErrNoClient) { // Graph does not show yet what it has just made
+		err = keymanagers.WithKind(err, keymanagers.ErrBusy)
+	}
+	return client, err
+}
+
+func (c *Connector) create(ctx context.Context, want keymanagers.Client) (keymanagers.Client, error) {
 	place := "/applications(uniqueName='" + oidc.StableID(want.Name) + "')"
 	ask := application{Name: want.Name, Tags: []string{mark}, Web: &web{append([]string{}, want.RedirectURIs...)}, API: &api{c.version}}
 	if want.ID != "" {
@@ -189,7 +235,7 @@ func (c *Connector) Create(ctx context.Context, want keymanagers.Client) (keyman
 			return keymanagers.Client{}, err
 		}
 	}
-	if err := c.upsert(ctx, place, ask); err != nil {
+	if err := c.retry(ctx, func() error { return c.upsert(ctx, place, ask) }); err != nil {
 		return keymanagers.Client{}, err
 	}
 	var app application
@@ -211,7 +257,7 @@ func (c *Connector) Create(ctx context.Context, want keymanagers.Client) (keyman
 			return c.upsert(ctx, "/servicePrincipals(appId='"+app.AppID+"')", map[string]string{"displayName": want.Name})
 		},
 	} {
-		if err := c.pollUntilDone(ctx, func() (bool, error) { err := step(); return err == nil, err }); err != nil {
+		if err := c.retry(ctx, step); err != nil {
 			return keymanagers.Client{}, err
 		}
 	}
@@ -253,7 +299,7 @@ func (c *Connector) Update(ctx context.Context, want keymanagers.Client) (keyman
 		return keymanagers.Client{}, err
 	}
 	uris := append([]string{}, want.RedirectURIs...)
-	if err := c.do(ctx, http.MethodPatch, at, application{Name: want.Name, Web: &web{uris}}, nil); err != nil {
+	if err := c.write(ctx, http.MethodPatch, at, application{Name: want.Name, Web: &web{uris}}, nil); err != nil {
 		return keymanagers.Client{}, err
 	}
 	err = c.pollUntilDone(ctx, func() (bool, error) {
@@ -269,7 +315,7 @@ func (c *Connector) Delete(ctx context.Context, client keymanagers.Client) error
 	if err != nil {
 		return nil //nolint:nilerr // no application has such an id, so it is gone
 	}
-	if err := c.do(ctx, http.MethodDelete, at, nil, nil); err != nil {
+	if err := c.write(ctx, http.MethodDelete, at, nil, nil); err != nil {
 		if errors.Is(err, keymanagers.ErrNoClient) {
 			return nil
 		}
@@ -288,7 +334,7 @@ func (c *Connector) Delete(ctx context.Context, client keymanagers.Client) error
 // by Keyraft are removed, because Entra limits their number.
 func (c *Connector) RotateSecret(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
 	var app application
-	if err := c.pollUntilDone(ctx, func() (_ bool, err error) { app, err = c.read(ctx, client.ID); return err == nil, err }); err != nil {
+	if err := c.retry(ctx, func() (err error) { app, err = c.read(ctx, client.ID); return err }); err != nil {
 		return keymanagers.Client{}, err
 	}
 	at, err := c.applicationPath(client.ID)
@@ -299,13 +345,15 @@ func (c *Connector) RotateSecret(ctx context.Context, client keymanagers.Client)
 	slices.SortFunc(ownPasswords, func(a, b password) int { return b.Start.Compare(a.Start) })
 	for _, old := range ownPasswords[min(1, len(ownPasswords)):] {
 		body := map[string]string{"keyId": old.KeyID}
-		if err := c.do(ctx, http.MethodPost, at+"/removePassword", body, nil); err != nil && !errors.Is(err, keymanagers.ErrNoClient) {
+		err := c.write(ctx, http.MethodPost, at+"/removePassword", body, nil)
+		isGone := errors.Is(err, keymanagers.ErrNoClient) || keymanagers.HasDetail(err, "No password credential found") // the read was stale
+		if err != nil && !isGone {
 			return keymanagers.Client{}, err
 		}
 	}
 	var next password
 	name := mark + " " + time.Now().UTC().Format(time.DateTime)
-	if err := c.do(ctx, http.MethodPost, at+"/addPassword", map[string]password{"passwordCredential": {Name: name}}, &next); err != nil {
+	if err := c.write(ctx, http.MethodPost, at+"/addPassword", map[string]password{"passwordCredential": {Name: name}}, &next); err != nil {
 		return keymanagers.Client{}, err
 	}
 	if next.Text == "" {

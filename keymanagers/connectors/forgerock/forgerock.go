@@ -15,16 +15,17 @@ func Vendor() keymanagers.Vendor {
 	return keymanagers.Vendor{
 		Type:        "forgerock",
 		DisplayName: "PingAM, ForgeRock AM",
-		Connection: []keymanagers.Field{
+		Connection: append([]keymanagers.Field{
 			{Name: "client_id", Label: "Client ID", Kind: "text", Required: true, Help: "A confidential client of the realm with the grant type client credentials and the scopes dynamic_client_registration and am-introspect-all-tokens"},
-			{Name: "client_secret", Label: "Client secret", Kind: "text", Required: true, Secret: true},
-		},
+			{Name: "client_secret", Label: "Client secret", Kind: "text", Secret: true},
+		}, keymanagers.PrivateKeyFields()...),
 		Application:       applicationFields(),
 		IsPrivilegedScope: isPrivilegedScope,
 		ConsumerKeyClaim:  "aud",
 		Prototype:         (*oidc.Connector)(nil),
 		New: func(c keymanagers.Config) (keymanagers.Connector, error) {
-			return oidc.New(c, []string{"dynamic_client_registration"}, applicationFields()), nil
+			connector := oidc.New(c, []string{"dynamic_client_registration"}, applicationFields())
+			return connector, connector.Login.RequireProof("client_secret")
 		},
 	}
 }

@@ -23,11 +23,11 @@ func Vendor() keymanagers.Vendor {
 	return keymanagers.Vendor{
 		Type:        "keycloak",
 		DisplayName: "Keycloak",
-		Connection: []keymanagers.Field{
+		Connection: append([]keymanagers.Field{
 			{Name: "client_id", Label: "Client ID", Kind: "text", Required: true, Help: "A confidential client of the realm with service accounts enabled; its service account needs the roles manage-clients and view-clients of realm-management"},
-			{Name: "client_secret", Label: "Client secret", Kind: "text", Required: true, Secret: true},
+			{Name: "client_secret", Label: "Client secret", Kind: "text", Secret: true},
 			{Name: "admin_url", Label: "Admin URL", Kind: "url", Help: "Only if the admin REST API has its own host: https://admin.example.com/admin/realms/REALM"},
-		},
+		}, keymanagers.PrivateKeyFields()...),
 		Application: applicationFields(),
 		Recognises:  func(url string) bool { return realm.MatchString(url) },
 		Prototype:   (*Connector)(nil),
@@ -83,12 +83,12 @@ func New(cfg keymanagers.Config) (keymanagers.Connector, error) {
 	c := &Connector{
 		Standard: oidc.Standard{
 			Server: oidc.Server{HTTP: cfg.HTTP, Endpoints: e},
-			Login:  oidc.Login{ID: cfg.Settings.Get("client_id"), Secret: seal.Secret(cfg.Settings.Get("client_secret"))},
+			Login:  oidc.OwnLogin(cfg, "client_id", "client_secret"),
 		},
 		admin: strings.TrimSuffix(cmp.Or(cfg.Settings.Get("admin_url"), at[1]+"/admin/realms/"+at[2]), "/"),
 	}
 	c.access = c.Server.TokenAuth(c.Login, nil, nil)
-	return c, nil
+	return c, c.Login.RequireProof("client_secret")
 }
 
 func (c *Connector) do(ctx context.Context, method, path string, body, out any) error {

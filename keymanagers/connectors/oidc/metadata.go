@@ -107,7 +107,9 @@ func (m Metadata) List(name string) []string {
 	case []any:
 		out := make([]string, 0, len(v))
 		for _, item := range v {
-			out = append(out, toString(item))
+			if item != nil { // WSO2 lists a missing redirect URI
+				out = append(out, toString(item))
+			}
 		}
 		return out
 	default:

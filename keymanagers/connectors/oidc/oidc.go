@@ -14,7 +14,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 )
@@ -24,7 +23,7 @@ func Vendor() keymanagers.Vendor {
 	return keymanagers.Vendor{
 		Type:        "oidc",
 		DisplayName: "OpenID Connect (any server)",
-		Connection: []keymanagers.Field{
+		Connection: append([]keymanagers.Field{
 			{Name: "client_id", Label: "Client ID", Kind: "text", Help: "Keyraft's own client at the server: it introspects tokens, and registers clients if no initial access token is set"},
 			{Name: "client_secret", Label: "Client secret", Kind: "text", Secret: true},
 			{Name: "initial_access_token", Label: "Initial access token", Kind: "text", Secret: true, Help: "Allows registering clients (RFC 7591); leave it empty where the server asks for none"},
@@ -36,7 +35,7 @@ func Vendor() keymanagers.Vendor {
 				Name: "token_endpoint_auth_method", Label: "Client authentication", Kind: "select",
 				Values: []string{"client_secret_basic", "client_secret_post"}, Help: "Where Keyraft's client sends its secret; by default in the header",
 			},
-		},
+		}, keymanagers.PrivateKeyFields()...),
 		Application: ApplicationFields(),
 		IsPrivilegedScope: func(connection keymanagers.Settings, scope string) bool {
 			return slices.Contains(strings.Fields(connection.Get("registration_scope")+" "+connection.Get("introspection_scope")), scope)
@@ -54,7 +53,7 @@ func Vendor() keymanagers.Vendor {
 
 // checkSettings refuses the connection settings that would have no effect.
 func checkSettings(s keymanagers.Settings) error {
-	for _, name := range []string{"client_secret", "registration_scope", "introspection_scope"} {
+	for _, name := range []string{"client_secret", "private_key", "registration_scope", "introspection_scope"} {
 		if s.Get(name) != "" && s.Get("client_id") == "" {
 			return validation.Errorf("connection.client_id", "%s is for Keyraft's own client at the server, so give its ID too", name)
 		}
@@ -118,9 +117,8 @@ var _ keymanagers.Prober = (*Connector)(nil) // in addition to the interfaces of
 func New(cfg keymanagers.Config, scopes []string, fields []keymanagers.Field) *Connector {
 	c := &Connector{fields: fields, Standard: Standard{
 		Server: Server{HTTP: cfg.HTTP, Endpoints: cfg.Endpoints},
-		Login:  Login{ID: cfg.Settings.Get("client_id"), Secret: seal.Secret(cfg.Settings.Get("client_secret"))},
+		Login:  OwnLogin(cfg, "client_id", "client_secret"),
 	}}
-	c.Login.Method = cfg.Settings.Get("token_endpoint_auth_method")
 	if token := cfg.Settings.Get("introspection_token"); token != "" {
 		c.introspect = keymanagers.BearerAuth(token)
 	} else if scope := cfg.Settings.Get("introspection_scope"); scope != "" {

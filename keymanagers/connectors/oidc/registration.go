@@ -14,14 +14,19 @@ import (
 // Registration manages OAuth clients through a vendor's dynamic client registration API (RFC 7591). It uses
 // one credential for all clients, instead of a registration access token for each.
 type Registration struct {
-	HTTP      *keymanagers.HTTP
-	URL       string                 // the endpoint that creates clients
-	ClientURL func(id string) string // returns a client's management URL
-	Auth      keymanagers.Auth
-	Fields    []keymanagers.Field // the vendor's application settings
+	HTTP *keymanagers.HTTP
+	URL  string // the endpoint that creates clients
+	// ClientURLs returns where a client may be managed, the likeliest place first.
+	ClientURLs func(id string) []string
+	Auth       keymanagers.Auth
+	AuthHeader string              // see keymanagers.Call
+	Fields     []keymanagers.Field // the vendor's application settings
 	// Out converts outgoing metadata to the vendor's format, and In converts responses to RFC 7591. Either
 	// may be nil.
 	Out, In func(Metadata)
+	// CheckCredentials is for a server that answers 401 for an unknown client too. It makes a call that fails only
+	// for wrong credentials.
+	CheckCredentials func(ctx context.Context) error
 }
 
 // EnsureClient creates the client, or updates it if want.ID is set. A new client's ID is derived from its
@@ -52,13 +57,14 @@ func (r *Registration) CreateClient(ctx context.Context, want keymanagers.Client
 
 // Read returns a client from the server.
 func (r *Registration) Read(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
-	return r.toClient(r.get(ctx, client.ID))
+	_, current, err := r.Find(ctx, client.ID)
+	return r.toClient(current, err)
 }
 
 // Update changes the client fields that Keyraft manages. It resends the other fields, because many servers
 // remove fields that a PUT omits.
 func (r *Registration) Update(ctx context.Context, want keymanagers.Client) (keymanagers.Client, error) {
-	current, err := r.get(ctx, want.ID)
+	at, current, err := r.Find(ctx, want.ID)
 	if err != nil {
 		return keymanagers.Client{}, err
 	}
@@ -66,12 +72,15 @@ func (r *Registration) Update(ctx context.Context, want keymanagers.Client) (key
 	for _, server := range []string{accessTokenField, clientURIField, "client_secret_expires_at", "client_id_issued_at"} {
 		delete(current, server) // RFC 7592 §2.2: the request must not have them
 	}
-	return r.toClient(r.send(ctx, http.MethodPut, r.ClientURL(want.ID), want.ID, current))
+	return r.toClient(r.send(ctx, http.MethodPut, at, want.ID, current))
 }
 
 // Delete removes a client. It succeeds if the client does not exist.
 func (r *Registration) Delete(ctx context.Context, client keymanagers.Client) error {
-	err := r.HTTP.Do(ctx, keymanagers.Call{Method: http.MethodDelete, URL: r.ClientURL(client.ID), Auth: r.Auth}, nil)
+	at, _, err := r.Find(ctx, client.ID)
+	if err == nil {
+		err = r.explainRefusal(ctx, r.HTTP.Do(ctx, r.NewCall(http.MethodDelete, at, nil), nil))
+	}
 	if errors.Is(err, keymanagers.ErrNoClient) {
 		return nil
 	}
@@ -81,9 +90,12 @@ func (r *Registration) Delete(ctx context.Context, client keymanagers.Client) er
 // RegenerateSecret requests a new secret by a POST to the client's URL plus the vendor-specific path. It
 // returns the client with that secret.
 func (r *Registration) RegenerateSecret(ctx context.Context, client keymanagers.Client, path string) (keymanagers.Client, error) {
+	at, _, err := r.Find(ctx, client.ID)
+	if err != nil {
+		return keymanagers.Client{}, err
+	}
 	response := Metadata{}
-	call := keymanagers.Call{Method: http.MethodPost, URL: r.ClientURL(client.ID) + path, Auth: r.Auth}
-	if err := r.HTTP.Do(ctx, call, &response); err != nil {
+	if err := r.HTTP.Do(ctx, r.NewCall(http.MethodPost, at+path, nil), &response); err != nil {
 		return keymanagers.Client{}, err
 	}
 	if r.In != nil {
@@ -96,15 +108,38 @@ func (r *Registration) RegenerateSecret(ctx context.Context, client keymanagers.
 	return next, nil
 }
 
-func (r *Registration) get(ctx context.Context, id string) (Metadata, error) {
-	return r.doCall(ctx, keymanagers.Call{Method: http.MethodGet, URL: r.ClientURL(id), Auth: r.Auth}, id)
+// NewCall returns a call with the server's credentials. body may be nil.
+func (r *Registration) NewCall(method, at string, body any) keymanagers.Call {
+	return keymanagers.Call{Method: method, URL: at, Auth: r.Auth, AuthHeader: r.AuthHeader, JSON: body}
+}
+
+// Find reads a client, and returns the URL at which it is managed. The error wraps ErrNoClient if the server lacks it.
+func (r *Registration) Find(ctx context.Context, id string) (at string, current Metadata, err error) {
+	for _, at = range r.ClientURLs(id) {
+		current, err = r.doCall(ctx, r.NewCall(http.MethodGet, at, nil), id)
+		if !keymanagers.HasStatus(err, http.StatusUnauthorized, http.StatusNotFound) {
+			break
+		}
+	}
+	return at, current, r.explainRefusal(ctx, err)
+}
+
+// explainRefusal turns a 401 for one client into ErrNoClient, if the credentials work for another call.
+func (r *Registration) explainRefusal(ctx context.Context, err error) error {
+	if r.CheckCredentials == nil || !keymanagers.HasStatus(err, http.StatusUnauthorized) {
+		return err
+	}
+	if other := r.CheckCredentials(ctx); other != nil {
+		return other
+	}
+	return keymanagers.WithKind(err, keymanagers.ErrNoClient)
 }
 
 func (r *Registration) send(ctx context.Context, method, at, id string, body Metadata) (Metadata, error) {
 	if r.Out != nil {
 		r.Out(body)
 	}
-	return r.doCall(ctx, keymanagers.Call{Method: method, URL: at, Auth: r.Auth, JSON: body}, id)
+	return r.doCall(ctx, r.NewCall(method, at, body), id)
 }
 
 // doCall sends a dynamic client registration request and returns the client metadata from the response. The

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/keyraft/keyraft/internal/crypto/privatekey"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
@@ -27,6 +28,8 @@ type Login struct {
 	ID     string
 	Secret seal.Secret
 	Method string // token_endpoint_auth_method; "" is client_secret_basic
+	// Key, if set, signs a client assertion in place of Secret and Method.
+	Key *privatekey.Key
 }
 
 // madeUp stands for a token or a code in a call that only tries credentials.
@@ -39,13 +42,19 @@ const User = "user"
 // call builds a form POST to the URL `at`, authenticated with l's credentials (RFC 6749 §2.3.1).
 func (l Login) call(at string, form url.Values) keymanagers.Call {
 	c := keymanagers.Call{Method: http.MethodPost, URL: at, Form: form, Repeatable: true}
+	if l.Key != nil {
+		c.Sign = func(form url.Values) error { return l.Key.SignAssertion(form, l.ID, at, time.Now()) }
+		return c
+	}
 	switch l.Method {
 	case "client_secret_post":
 		form.Set("client_id", l.ID)
 		form.Set("client_secret", l.Secret.Reveal())
 	case User:
 		c.Auth = keymanagers.BasicAuth(l.ID, l.Secret.Reveal())
-	case "none":
+	case CertifiedUser:
+		c.Auth, c.AuthHeader = keymanagers.StaticAuth(l.ID), UserHeader
+	case "none", mutualTLS:
 		form.Set("client_id", l.ID)
 	default:
 		c.Auth = keymanagers.BasicAuth(url.QueryEscape(l.ID), url.QueryEscape(l.Secret.Reveal()))

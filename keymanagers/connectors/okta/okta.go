@@ -12,7 +12,6 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/oidc"
@@ -23,11 +22,11 @@ func Vendor() keymanagers.Vendor {
 	return keymanagers.Vendor{
 		Type:        "okta",
 		DisplayName: "Okta",
-		Connection: []keymanagers.Field{
-			{Name: "apiKey", Label: "API token", Kind: "text", Required: true, Secret: true, Help: "Okta console: Security, API, Tokens; its user needs the role of an application administrator"},
-			{Name: "client_id", Label: "Client ID", Kind: "text", Help: "An application of the type API Services, for token introspection"},
+		Connection: append([]keymanagers.Field{
+			{Name: "apiKey", Label: "API token", Kind: "text", Secret: true, Help: "Okta console: Security, API, Tokens; its user needs the role of an application administrator. Leave it empty if the client has a private key"},
+			{Name: "client_id", Label: "Client ID", Kind: "text", Help: "An application of the type API Services. It introspects tokens, and with a private key also takes the place of the API token"},
 			{Name: "client_secret", Label: "Client secret", Kind: "text", Secret: true},
-		},
+		}, keymanagers.PrivateKeyFields()...),
 		Application:      applicationFields(),
 		ConsumerKeyClaim: "cid",
 		ScopesClaim:      "scp",
@@ -42,7 +41,7 @@ func applicationFields() []keymanagers.Field {
 	return []keymanagers.Field{
 		{
 			Name: "application_type", Label: "Application type", Kind: "select",
-			Values: []string{"web", "native", "service", "browser"}, Fixed: true, Help: "Default: service if client credentials is the only grant, otherwise web",
+			Values: []string{"web", "native", "service", "browser"}, Fixed: true, Help: "Default: derived from the grant types",
 		},
 		{
 			Name: "response_types", Label: "Response types", Kind: "multiple", Multiple: true,
@@ -66,7 +65,8 @@ var (
 type Connector struct {
 	oidc.Standard
 	oidc.Registration
-	scopes string // the API of the authorization server's scopes; "" where it has none
+	scopesAuth keymanagers.Auth
+	scopes     string // the API of the authorization server's scopes; "" where it has none
 }
 
 // The optional interfaces that Connector implements in addition to oidc.Standard.
@@ -85,16 +85,27 @@ func New(cfg keymanagers.Config) (keymanagers.Connector, error) {
 	}
 	c := &Connector{Standard: oidc.Standard{
 		Server: oidc.Server{HTTP: cfg.HTTP, Endpoints: cfg.Endpoints},
-		Login:  oidc.Login{ID: cfg.Settings.Get("client_id"), Secret: seal.Secret(cfg.Settings.Get("client_secret"))},
+		Login:  oidc.OwnLogin(cfg, "client_id", "client_secret"),
 	}}
 	if at[2] != "" && at[2] != "v1" {
 		c.scopes = at[1] + "/api/v1/authorizationServers/" + at[2] + "/scopes"
 	}
 	api := cmp.Or(cfg.Endpoints.Register, at[1]+"/oauth2/v1/clients")
 	c.Registration = oidc.Registration{
-		HTTP: cfg.HTTP, URL: api, ClientURL: func(id string) string { return api + "/" + url.PathEscape(id) },
+		HTTP: cfg.HTTP, URL: api, ClientURLs: func(id string) []string { return []string{api + "/" + url.PathEscape(id)} },
 		Auth: keymanagers.StaticAuth("SSWS " + cfg.Settings.Get("apiKey")), Fields: applicationFields(), Out: adaptRequest,
+		CheckCredentials: c.ProbeConnection, // its older reference has 401 invalid_client for an unknown client
 	}
+	if c.scopesAuth = c.Auth; cfg.Settings.Get("apiKey") != "" {
+		return c, nil
+	}
+	if c.Login.ID == "" || c.Login.Key == nil { // Okta gives its own scopes only for private_key_jwt
+		return nil, validation.Errorf("connection.apiKey", "an API token is needed, or the client_id and private_key of an application of the type API Services")
+	}
+	// Only the organisation's own authorization server issues them. Two tokens let the clients work without the second grant.
+	organisation := &oidc.Server{HTTP: cfg.HTTP, Endpoints: keymanagers.Endpoints{Token: at[1] + "/oauth2/v1/token"}}
+	c.Auth = organisation.TokenAuth(c.Login, []string{"okta.clients.read", "okta.clients.register", "okta.clients.manage"}, nil)
+	c.scopesAuth = organisation.TokenAuth(c.Login, []string{"okta.authorizationServers.manage"}, nil)
 	return c, nil
 }
 
@@ -104,11 +115,21 @@ func adaptRequest(m oidc.Metadata) {
 	delete(m, "scope")
 	delete(m, "_links")
 	if m.GetString("application_type") == "" {
-		m["application_type"] = "web"
-		if slices.Equal(m.List("grant_types"), []string{"client_credentials"}) {
-			m["application_type"] = "service"
-		}
+		m["application_type"] = typeFor(m.List("grant_types"))
 	}
+}
+
+// typeFor returns the type of application that may have these grant types.
+func typeFor(grants []string) string {
+	switch {
+	case slices.Contains(grants, "password"):
+		return "native"
+	case slices.Contains(grants, "authorization_code"):
+		return "web"
+	case slices.Contains(grants, "implicit"):
+		return "browser"
+	}
+	return "service"
 }
 
 // Create creates a client, or updates the client with the same name. Okta itself allows duplicate names.

@@ -16,10 +16,15 @@ type scope struct {
 	Name        string `json:"name"`
 	Description string `json:"description"`
 	Consent     string `json:"consent,omitempty"`
+	// A PUT resets what it leaves out.
+	DisplayName string `json:"displayName,omitempty"`
+	Default     bool   `json:"default,omitempty"`
+	Optional    bool   `json:"optional,omitempty"`
+	Publish     string `json:"metadataPublish,omitempty"`
 }
 
 func (c *Connector) call(method, path string, body any) keymanagers.Call {
-	return keymanagers.Call{Method: method, URL: c.scopes + path, Auth: c.Auth, JSON: body}
+	return keymanagers.Call{Method: method, URL: c.scopes + path, Auth: c.scopesAuth, JSON: body}
 }
 
 func (c *Connector) fetchScopes(ctx context.Context) (all []scope, err error) {

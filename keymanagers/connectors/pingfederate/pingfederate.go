@@ -23,12 +23,12 @@ func Vendor() keymanagers.Vendor {
 	return keymanagers.Vendor{
 		Type:        "pingfederate",
 		DisplayName: "PingFederate",
-		Connection: []keymanagers.Field{
+		Connection: append([]keymanagers.Field{
 			{Name: "username", Label: "User", Kind: "text", Required: true, Help: "Known to the password credential validator that the OAuth client management service uses"},
 			{Name: "password", Label: "Password", Kind: "text", Required: true, Secret: true},
 			{Name: "client_id", Label: "Client ID", Kind: "text", Help: "A client with the grant type access token validation, for token introspection"},
 			{Name: "client_secret", Label: "Client secret", Kind: "text", Secret: true},
-		},
+		}, keymanagers.PrivateKeyFields()...),
 		Application: []keymanagers.Field{
 			{Name: "bypassApprovalPage", Label: "Don't ask users for consent", Kind: "flag", Default: []string{"false"}},
 		},
@@ -71,7 +71,7 @@ func New(cfg keymanagers.Config) (keymanagers.Connector, error) {
 	return &Connector{
 		Standard: oidc.Standard{
 			Server: oidc.Server{HTTP: cfg.HTTP, Endpoints: cfg.Endpoints},
-			Login:  oidc.Login{ID: cfg.Settings.Get("client_id"), Secret: seal.Secret(cfg.Settings.Get("client_secret"))},
+			Login:  oidc.OwnLogin(cfg, "client_id", "client_secret"),
 		},
 		api:  strings.TrimSuffix(at.String(), "/"),
 		auth: keymanagers.BasicAuth(cfg.Settings.Get("username"), cfg.Settings.Get("password")),
@@ -142,7 +142,7 @@ func toClient(m oidc.Metadata) keymanagers.Client {
 func (c *Connector) read(ctx context.Context, id string) (oidc.Metadata, error) {
 	var body json.RawMessage
 	if err := c.do(ctx, http.MethodGet, "/"+url.PathEscape(id), nil, &body); err != nil {
-		return nil, err
+		return nil, c.explainFailure(ctx, id, err)
 	}
 	var found list
 	item := oidc.Metadata{} // some releases answer with the client itself
@@ -155,6 +155,20 @@ func (c *Connector) read(ctx context.Context, id string) (oidc.Metadata, error) 
 		return nil, c.Server.HTTP.BadResponse("it answered with another client than the one that was asked for")
 	}
 	return item, nil
+}
+
+// explainFailure turns a 400 for one client into ErrNoClient if the list lacks it. The service has that status for
+// failures of every kind.
+func (c *Connector) explainFailure(ctx context.Context, id string, err error) error {
+	if !keymanagers.HasStatus(err, http.StatusBadRequest) {
+		return err
+	}
+	exists := false
+	listErr := c.List(ctx, func(other keymanagers.Client) error { exists = exists || other.ID == id; return nil })
+	if listErr != nil || exists {
+		return err
+	}
+	return keymanagers.WithKind(err, keymanagers.ErrNoClient)
 }
 
 // Read returns the client from the server, without its secret.
@@ -178,7 +192,8 @@ func (c *Connector) Update(ctx context.Context, want keymanagers.Client) (keyman
 
 // Delete removes the client.
 func (c *Connector) Delete(ctx context.Context, client keymanagers.Client) error {
-	if err := c.do(ctx, http.MethodDelete, "/"+url.PathEscape(client.ID), nil, nil); !errors.Is(err, keymanagers.ErrNoClient) {
+	err := c.do(ctx, http.MethodDelete, "/"+url.PathEscape(client.ID), nil, nil)
+	if err = c.explainFailure(ctx, client.ID, err); !errors.Is(err, keymanagers.ErrNoClient) {
 		return err
 	}
 	return nil
@@ -217,7 +232,7 @@ func (c *Connector) List(ctx context.Context, fn func(keymanagers.Client) error)
 
 // ProbeConnection checks that the connection's user can read clients.
 func (c *Connector) ProbeConnection(ctx context.Context) error {
-	err := c.do(ctx, http.MethodGet, "/keyraft-asks-whether-it-may-ask", nil, nil)
+	_, err := c.read(ctx, "keyraft-asks-whether-it-may-ask")
 	if errors.Is(err, keymanagers.ErrNoClient) {
 		return nil
 	}

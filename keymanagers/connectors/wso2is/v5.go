@@ -3,9 +3,11 @@ package wso2is
 import (
 	"cmp"
 	"context"
+	"net/http"
 	"regexp"
 	"strings"
 
+	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/keymanagers/connectors/oidc"
@@ -18,10 +20,10 @@ func Vendor5() keymanagers.Vendor {
 		DisplayName: "WSO2 Identity Server 5 and 6",
 		Connection: []keymanagers.Field{
 			{Name: "Username", Label: "User", Kind: "text", Required: true, Help: "An administrator of the tenant, as admin or admin@example.com"},
-			{Name: "Password", Label: "Password", Kind: "text", Required: true, Secret: true},
+			passwordField(),
 			{
 				Name: "km_admin_as_app_owner", Label: "This user owns the clients", Kind: "flag", Default: []string{"true"},
-				Help: "Otherwise the server decides; it refuses owners that it doesn't know",
+				Help: "Otherwise the server decides. The extension keymanager-operations cannot, so there this user always does",
 			},
 			{
 				Name: "enable_application_scopes", Label: "Send the scopes of each application", Kind: "flag",
@@ -36,7 +38,7 @@ func Vendor5() keymanagers.Vendor {
 
 // connector5 manages clients and scopes of WSO2 Identity Server 5 or 6. It is safe for concurrent use.
 type connector5 struct {
-	connector
+	*connector
 	scopes string // .../api/identity/oauth2/v1.0/scopes
 }
 
@@ -56,20 +58,21 @@ func newConnector5(cfg keymanagers.Config) (keymanagers.Connector, error) {
 	if base == nil {
 		return nil, validation.Errorf("endpoints.register", "it must be https://HOST:9443/keymanager-operations/dcr/register, with /t/TENANT after the host for another tenant than carbon.super")
 	}
+	_, tenant, _ := strings.Cut(base[1], "/t/")
+	owner := strings.TrimSuffix(cfg.Settings.Get("Username"), "@"+cmp.Or(tenant, "carbon.super")) // the server adds the tenant
 	adapt := func(m oidc.Metadata) {
 		adaptRequest(m)
-		if cfg.Settings.Get("km_admin_as_app_owner") != "false" {
-			m["ext_application_owner"] = cfg.Settings.Get("Username")
+		if isNew(m) && (isExtension(cfg.Endpoints.Register) || cfg.Settings.Get("km_admin_as_app_owner") != "false") {
+			m["ext_application_owner"] = owner
 		}
 		if scope := m.GetString("scope"); scope != "" && cfg.Settings.Get("enable_application_scopes") == "true" {
 			m["application_scopes"] = strings.Fields(scope)
 		}
 		delete(m, "scope")
 	}
-	return &connector5{
-		connector: newConnector(cfg, Vendor5().Application, adapt),
-		scopes:    cmp.Or(cfg.Endpoints.Scopes, base[1]+"/api/identity/oauth2/v1.0/scopes"),
-	}, nil
+	scopes := cmp.Or(cfg.Endpoints.Scopes, base[1]+"/api/identity/oauth2/v1.0/scopes")
+	shared, err := newConnector(cfg, Vendor5().Application, scopes+"?startIndex=1&count=1", adapt)
+	return &connector5{connector: shared, scopes: scopes}, err
 }
 
 // Create registers the client with an ID derived from its name.
@@ -79,5 +82,39 @@ func (c *connector5) Create(ctx context.Context, want keymanagers.Client) (keyma
 
 // RotateSecret has the server generate a new secret. The old secret becomes invalid immediately.
 func (c *connector5) RotateSecret(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
-	return c.RegenerateSecret(ctx, client, "/regenerate-consumer-secret")
+	next, err := c.RegenerateSecret(ctx, client, "/regenerate-consumer-secret")
+	if keymanagers.HasStatus(err, http.StatusBadRequest) && keymanagers.HasDetail(err, severalSecrets) {
+		return c.replaceSecrets(ctx, client)
+	}
+	return next, err
+}
+
+// severalSecrets is the code with which a server that has OAuth.MultipleClientSecrets refuses to regenerate one.
+const severalSecrets = "60101"
+
+// replaceSecrets adds a secret, and then deletes the client's other ones.
+func (c *connector5) replaceSecrets(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
+	type secret struct {
+		ID   string      `json:"id"`
+		Text seal.Secret `json:"client_secret"`
+	}
+	at := c.ClientURLs(client.ID)[0] // every version with this feature encodes the ID
+	var old struct{ List []secret }
+	if err := c.do(ctx, http.MethodGet, at+"/secrets", nil, &old); err != nil {
+		return keymanagers.Client{}, err
+	}
+	var next secret
+	if err := c.do(ctx, http.MethodPost, at+"/generate-secret", struct{}{}, &next); err != nil {
+		return keymanagers.Client{}, err
+	}
+	if next.Text == "" {
+		return keymanagers.Client{}, c.Server.HTTP.BadResponse("it created a secret but did not return it")
+	}
+	for _, s := range old.List {
+		if err := c.do(ctx, http.MethodDelete, at+"/secrets/"+encodeID(s.ID), nil, nil); err != nil {
+			return keymanagers.Client{}, err
+		}
+	}
+	client.Secret = next.Text
+	return client, nil
 }

@@ -22,7 +22,7 @@ func Vendor7() keymanagers.Vendor {
 		DisplayName: "WSO2 Identity Server 7",
 		Connection: []keymanagers.Field{
 			{Name: "Username", Label: "User", Kind: "text", Required: true, Help: "An administrator of the organisation"},
-			{Name: "Password", Label: "Password", Kind: "text", Required: true, Secret: true},
+			passwordField(),
 			{Name: "api_resource_management_endpoint", Label: "API resources", Kind: "url", Help: "Left empty: /api/server/v1/api-resources of the same server"},
 			{Name: "is7_roles_endpoint", Label: "Roles", Kind: "url", Help: "Left empty: /scim2/v2/Roles of the same server"},
 			{Name: "enable_roles_creation", Label: "Create missing roles", Kind: "flag", Default: []string{"false"}},
@@ -35,7 +35,7 @@ func Vendor7() keymanagers.Vendor {
 
 // connector7 manages clients and scopes of WSO2 Identity Server 7. It is safe for concurrent use.
 type connector7 struct {
-	connector
+	*connector
 	apps      string // .../api/server/v1/applications
 	resources string // .../api/server/v1/api-resources
 	roles     string // .../scim2/v2/Roles
@@ -63,14 +63,21 @@ func newConnector7(cfg keymanagers.Config) (keymanagers.Connector, error) {
 	adapt := func(m oidc.Metadata) {
 		adaptRequest(m)
 		delete(m, "scope") // an application has the scopes of its API resources there
+		// Only then do the organisation's roles give it scopes. In an update, the member would drop the client's own roles.
+		if m["ext_allowed_audience"] = "organization"; !isNew(m) {
+			delete(m, "ext_allowed_audience")
+			delete(m, "ext_application_owner")
+		}
 	}
+	apps := base + "/api/server/v1/applications"
+	shared, err := newConnector(cfg, Vendor7().Application, apps+"?attributes=clientId&limit=1", adapt)
 	return &connector7{
-		connector: newConnector(cfg, Vendor7().Application, adapt),
-		apps:      base + "/api/server/v1/applications",
+		connector: shared,
+		apps:      apps,
 		resources: cmp.Or(cfg.Settings.Get("api_resource_management_endpoint"), base+"/api/server/v1/api-resources"),
 		roles:     cmp.Or(cfg.Settings.Get("is7_roles_endpoint"), base+"/scim2/v2/Roles"),
 		makeRoles: cfg.Settings.Get("enable_roles_creation") == "true",
-	}, nil
+	}, err
 }
 
 // Create registers the client with an ID derived from its name.

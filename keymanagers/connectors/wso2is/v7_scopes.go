@@ -131,6 +131,9 @@ type role struct {
 	ID          string       `json:"id,omitempty"`
 	DisplayName string       `json:"displayName"`
 	Permissions []permission `json:"permissions"`
+	Audience    struct {
+		Type string `json:"type"` // organization or application
+	} `json:"audience"`
 }
 
 type permission struct {
@@ -152,6 +155,9 @@ func (c *connector7) planRoles(ctx context.Context, scope string, want []string)
 	}
 	var gain, lose []role
 	for _, r := range all {
+		if strings.EqualFold(r.Audience.Type, "application") { // it may share its name with one of the organisation
+			continue
+		}
 		if err := c.do(ctx, http.MethodGet, c.roles+"/"+url.PathEscape(r.ID), nil, &r); err != nil { // the list has no permissions
 			return nil, err
 		}
@@ -181,7 +187,9 @@ func (c *connector7) applyRoles(ctx context.Context, plan []role) error {
 	for _, next := range plan {
 		var err error
 		if next.ID == "" {
-			err = c.do(ctx, http.MethodPost, c.roles, next, nil)
+			err = c.do(ctx, http.MethodPost, c.roles, map[string]any{
+				"schemas": []string{"urn:ietf:params:scim:schemas:extension:2.0:Role"}, "displayName": next.DisplayName, "permissions": next.Permissions,
+			}, nil)
 		} else {
 			err = c.do(ctx, http.MethodPatch, c.roles+"/"+url.PathEscape(next.ID), map[string]any{
 				"schemas":    []string{"urn:ietf:params:scim:api:messages:2.0:PatchOp"},

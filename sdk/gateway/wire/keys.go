@@ -41,6 +41,10 @@ type Issuer struct {
 	OutageBound uint64
 	// WSO2 is the tenant's wso2_compatibility.
 	WSO2 bool
+	// FormerKeys is the JWK Set of the server that had the issuer before, or nil. Its keys count until the Unix time
+	// FormerKeysUntil, but only a node can tell whom their tokens stand for.
+	FormerKeys      []byte
+	FormerKeysUntil uint64
 }
 
 const maxFormer = 256 // other names of one issuer
@@ -79,6 +83,10 @@ func (k *Keys) AppendJSON(dst []byte) []byte {
 		}
 		if s.WSO2 {
 			dst = append(dst, `,"wso2_compatibility":true`...)
+		}
+		if len(s.FormerKeys) > 0 {
+			dst = append(append(dst, `,"former_keys":`...), s.FormerKeys...)
+			dst = strconv.AppendUint(append(dst, `,"former_keys_until":`...), s.FormerKeysUntil, 10)
 		}
 		dst = append(dst, `,"jwks":`...)
 		dst = append(dst, s.JWKS...)
@@ -133,9 +141,11 @@ func issuerDecoder(s *Issuer) decoder {
 		"issuer":             text(&s.Issuer, MaxText),
 		"default_audience":   text(&s.DefaultAudience, MaxData),
 		"outage_bound":       scalar(&s.OutageBound),
-		"wso2_compatibility": scalar(&s.WSO2),
 		"former_issuers":     list(&s.FormerIssuers, maxFormer, func(url *string) decoder { return text(url, MaxText) }),
+		"former_keys":        raw(&s.FormerKeys, MaxData),
+		"former_keys_until":  scalar(&s.FormerKeysUntil),
 		"jwks":               raw(&s.JWKS, MaxData),
+		"wso2_compatibility": scalar(&s.WSO2),
 	}, "tenant", "issuer", "jwks")
 	return func(dec *jsontext.Decoder) error {
 		err := decodeFields(dec)

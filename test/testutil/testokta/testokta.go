@@ -1,5 +1,5 @@
 // Package testokta provides a fake Okta organisation for tests that need a third-party key manager. It
-// enforces the rules in Okta's API documentation.
+// enforces the rules of okta/okta-management-openapi-spec at commit fdda229.
 package testokta
 
 import (

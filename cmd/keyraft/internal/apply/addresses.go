@@ -11,7 +11,7 @@ import (
 // keyManagerAddresses lists the members of a key manager that may receive its secrets, besides those of its
 // connection. The server has the same list in keymanagers/destination.go.
 var keyManagerAddresses = []string{
-	"issuer", "well_known_url", "signals.poll_url",
+	"issuer", "well_known_url", "signals.poll_url", "signals.issuer", "ca_certificates",
 	"endpoints.token", "endpoints.introspect", "endpoints.revoke", "endpoints.userinfo", "endpoints.register", "endpoints.scopes",
 }
 

@@ -148,7 +148,7 @@ var kinds = []*kind{
 		name: "IdentityProvider", noun: "identity provider", path: "/admin/v1/identity-providers", schema: "IdentityProviderMembers", key: "name",
 		references:   []reference{mappedRoles},
 		storedSecret: func(response object) string { return secretIf(response["confidential"] == true, "client_secret") },
-		addresses:    []string{"issuer", "signals.poll_url"},
+		addresses:    []string{"issuer", "signals.poll_url", "signals.issuer", "ca_certificates"},
 	},
 	{
 		name: "ServiceProvider", noun: "service provider", path: "/admin/v1/service-providers",

@@ -232,7 +232,7 @@ func (p *Plan) chooseSecrets(s *Step) {
 	for _, secret := range s.doc.secrets {
 		isWanted := p.options.UpdateSecrets || p.owns(s) && !s.hasMark(secret.mark())
 		isMissing := s.kind.storedSecret != nil && s.live.secret == ""
-		if secret.path[0] == "connection" || secret.path[0] == "signals" { // these show a placeholder
+		if slices.Contains([]string{"connection", "signals", "client_key", "private_key"}, secret.path[0]) { // these show a placeholder
 			isMissing = valueAt(s.live.members, secret.member()) == nil
 		}
 		switch {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"os"
 	"strings"
 
@@ -47,13 +48,15 @@ func newIdentityProviderCommand(c console, dial dialer) *cobra.Command {
 			f.StringArray("role", nil, "REMOTE=ROLE (role_mapping)")
 			f.Bool("recheck-disables", false, "disable a user whom the provider refuses without a known cause (recheck_disables)")
 			addSignalFlags(cmd)
+			addTLSFlags(cmd)
+			addPrivateKeyFlags(cmd, "")
 		},
 		more: func(cmd *cobra.Command, members map[string]any) error {
 			entity, _ := members["issuer"].(string)
 			if err := setMetadataField(cmd, entity, members); err != nil {
 				return err
 			}
-			if err := setSignalFields(cmd, members); err != nil {
+			if err := cmp.Or(setSignalFields(cmd, members), setTLSFields(cmd, members), setPrivateKeyFields(cmd, members)); err != nil {
 				return err
 			}
 			return setTypedFields(cmd, members, map[string]string{

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 
@@ -31,6 +32,8 @@ func keyManagers() resourceKind {
 			cmd.Flags().Bool("enabled", true, "set to false to reject the key manager's tokens (enabled)")
 			cmd.Flags().StringSlice("logout-audience", nil, "clients whose logout tokens count, or * for all (signals)")
 			addSignalFlags(cmd)
+			addTLSFlags(cmd)
+			addPrivateKeyFlags(cmd, "connection.")
 			cmd.Flags().StringArray("connection", nil, connectionHelp)
 			cmd.Flags().StringArray("set", nil, "any other field, as FIELD=JSON; see docs/guides/apis/add-a-key-manager.md")
 		},
@@ -40,7 +43,7 @@ func keyManagers() resourceKind {
 
 // setKeyManagerFields copies --enabled, --set, --connection and the flags for signals into the request body.
 func setKeyManagerFields(cmd *cobra.Command, members map[string]any) error {
-	if err := setSignalFields(cmd, members); err != nil {
+	if err := cmp.Or(setSignalFields(cmd, members), setTLSFields(cmd, members)); err != nil {
 		return err
 	}
 	if err := setTypedFields(cmd, members, map[string]string{"enabled": "enabled"}); err != nil {
@@ -53,12 +56,15 @@ func setKeyManagerFields(cmd *cobra.Command, members map[string]any) error {
 	if err := setFields(members, pairs, `registration=false`); err != nil {
 		return err
 	}
-	if pairs, err = cmd.Flags().GetStringArray("connection"); err != nil || !cmd.Flags().Changed("connection") {
+	if pairs, err = cmd.Flags().GetStringArray("connection"); err != nil {
 		return err
 	}
 	fields := map[string]any{}
-	members["connection"] = fields
-	return setFields(fields, pairs, "client_id=keyraft")
+	err = cmp.Or(setFields(fields, pairs, "client_id=keyraft"), setPrivateKeyFields(cmd, fields))
+	if len(fields) > 0 || cmd.Flags().Changed("connection") {
+		members["connection"] = fields
+	}
+	return err
 }
 
 const connectionHelp = "connector setting as FIELD=VALUE (connection)"
@@ -93,11 +99,15 @@ filled in from that document, and any warnings are printed.`,
 			if kind != "" {
 				discovery["type"] = kind
 			}
-			if err := setFields(discovery, more, "registration=false"); err != nil {
+			if err := cmp.Or(setFields(discovery, more, "registration=false"), setTLSFields(cmd, discovery)); err != nil {
 				return err
 			}
 			fields := map[string]any{}
-			if err := setFields(fields, connection, "client_id=keyraft"); err != nil {
+			_ = convertJSON(discovery["connection"], &fields) // from --set; the answer leaves out its private key
+			if fields == nil {
+				fields = map[string]any{}
+			}
+			if err := cmp.Or(setFields(fields, connection, "client_id=keyraft"), setPrivateKeyFields(cmd, fields)); err != nil {
 				return err
 			}
 			answer, err := api.send(cmd.Context(), admin.DiscoverKeyManager(discovery))
@@ -121,6 +131,9 @@ filled in from that document, and any warnings are printed.`,
 			if len(fields) > 0 {
 				body["connection"] = fields
 			}
+			if key, ok := discovery["client_key"]; ok { // the answer leaves it out
+				body["client_key"] = key
+			}
 			if answer, err = api.send(cmd.Context(), admin.CreateKeyManager(admin.KeyManagerMembers{}).WithBody(body)); err != nil {
 				return err
 			}
@@ -137,6 +150,8 @@ filled in from that document, and any warnings are printed.`,
 	cmd.Flags().StringArrayVar(&connection, "connection", nil, connectionHelp)
 	cmd.Flags().StringArrayVar(&more, "set", nil, "any other field, as FIELD=JSON")
 	cmd.Flags().BoolVar(&check, "check", false, "then run 'keyraft key-manager check'; a terminal asks by default")
+	addTLSFlags(cmd)
+	addPrivateKeyFlags(cmd, "connection.")
 	return cmd
 }
 

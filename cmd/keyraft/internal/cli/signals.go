@@ -9,6 +9,7 @@ import (
 // signalFlags set the texts in the member "signals" of a key manager or an identity provider.
 var signalFlags = []resourceFlag{
 	{"signals", "delivery", "how its Shared Signals events arrive: poll, push or off", false},
+	{"signals-issuer", "issuer", "issuer of its events, if that is not the issuer of its tokens", false},
 	{"signals-client-id", "client_id", "client there that manages the stream", false},
 	{"signals-scope", "scope", `scope of that client's tokens; defaults to "ssf.read ssf.manage"`, true},
 	{"signals-audience", "audience", "aud of a stream that you have created there yourself", false},

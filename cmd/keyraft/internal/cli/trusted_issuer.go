@@ -60,7 +60,7 @@ func addIssuerFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.String("jwks-file", "", "file with its JWK set (jwks)")
 	f.String("pem-file", "", "file with its certificates or public keys (pem)")
-	f.String("ca-file", "", "file with the CAs of the server that has its keys; an empty file removes them (ca_certificates)")
+	addTLSFlags(cmd)
 	f.String("bearer-token-file", "", "file with a token for fetching its keys, which is stored sealed; an empty file removes it (bearer_token)")
 	f.StringSlice("claim", nil, "REMOTE=LOCAL: copy a claim from the issuer's tokens into Keyraft's tokens (claim_mapping)")
 	f.String("metadata", "", "SAML metadata of the issuer: its https address, or a file (metadata)")
@@ -91,9 +91,12 @@ func setIssuerFields(cmd *cobra.Command, members map[string]any) error {
 	}
 	typed := map[string]string{
 		"map-to-user": "map_to_user", "token-exchange": "token_exchange", "one-time": "one_time", "enabled": "enabled",
-		"ca-file": "ca_certificates", "bearer-token-file": "bearer_token",
+		"bearer-token-file": "bearer_token",
 	}
 	if err := setTypedFields(cmd, members, typed); err != nil {
+		return err
+	}
+	if err := setTLSFields(cmd, members); err != nil {
 		return err
 	}
 	if err := boundClaims(cmd, members); err != nil {

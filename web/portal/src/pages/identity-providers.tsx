@@ -8,6 +8,7 @@ import { useForm } from '../parts/form'
 import { idOf, pairsOf, pairsToText } from '../parts/mapping'
 import { extractEntity } from '../parts/metadata'
 import { Copyable, Danger, Failure, fewRows, Listing, Loading, Page, Section, State, Submit, useAct } from '../parts/parts'
+import { PemInput, TLSFields, tlsOf, tlsValues } from '../parts/server-tls'
 import { Signals } from '../parts/signals'
 import { useText } from '../text/text'
 
@@ -67,15 +68,18 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
   const [, go] = useLocation()
   const form = useForm({
     name: now.name ?? '', kind: now.kind ?? 'oidc', display_name: now.display_name ?? '', enabled: now.enabled ?? true, issuer: now.issuer ?? '', client_id: now.client_id ?? '', client_secret: '', metadata: now.metadata ?? '',
+    ...tlsValues(now), private_key: '', private_key_id: now.private_key_id ?? '',
     provision: now.provision ?? false, link_email: now.link_email ?? false, trust_auth_time: now.trust_auth_time ?? false, keep_accounts: false, roles_claim: now.roles_claim ?? '', role_mapping: pairsToText(now.role_mapping), claim_mapping: pairsToText(now.claim_mapping),
   })
   const v = form.values
   const saml = v.kind === 'saml'
   const path = { id: idOf(v.name) }
+  // A new secret takes the place of a stored key.
+  const credential = v.client_secret ? { client_secret: v.client_secret, private_key: v.private_key } : { private_key: v.private_key || undefined, private_key_id: v.private_key_id }
   const body = () => ({
     kind: v.kind, display_name: v.display_name, enabled: v.enabled, provision: v.provision, link_email: v.link_email, trust_auth_time: v.trust_auth_time, role_mapping: pairsOf(v.role_mapping), claim_mapping: pairsOf(v.claim_mapping),
     ...(v.keep_accounts && { keep_accounts: true }), ...(v.roles_claim && { roles_claim: v.roles_claim }), ...(v.issuer && { issuer: v.issuer }),
-    ...(saml ? { metadata: extractEntity(v.metadata, v.issuer) } : { client_id: v.client_id, ...(v.client_secret && { client_secret: v.client_secret }) }),
+    ...tlsOf(v), ...(saml ? { metadata: extractEntity(v.metadata, v.issuer) } : { client_id: v.client_id, ...credential }),
   })
   const save = useAct(() => (exists ? call('patch', '/admin/v1/identity-providers/{id}', { path, body: body() }) : call('post', '/admin/v1/identity-providers', { body: { ...body(), name: v.name } })), lists, () => go(`${at}/provider/${idOf(v.name)}`))
   return (
@@ -93,10 +97,13 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
                 {!saml && <TextInput label={t('clients.id')} required {...form.text('client_id')} />}
                 {!saml && <PasswordInput label={t('clients.secret')} autoComplete="off" placeholder={exists ? t('managers.secret_kept') : ''} {...form.text('client_secret')} />}
               </SimpleGrid>
+              {!saml && <PemInput label={t('providers.private_key')} description={t('providers.private_key_help')} placeholder={now.private_key ? t('managers.secret_kept') : ''} {...form.text('private_key')} />}
+              {Boolean(v.private_key || now.private_key) && <TextInput label={t('providers.private_key_id')} {...form.text('private_key_id')} />}
               {saml && <Textarea label={t('providers.metadata')} description={t('providers.metadata_help')} required autosize minRows={2} maxRows={8} {...form.text('metadata')} />}
               <Switch label={t('common.enabled')} {...form.flag('enabled')} />
             </Stack>
           </Section>
+          <Section title={t('issuers.private')}><Stack><TLSFields text={form.text} now={now} /></Stack></Section>
           <Section title={t('providers.accounts')}>
             <Stack>
               <Checkbox label={t('providers.provision')} {...form.flag('provision')} />

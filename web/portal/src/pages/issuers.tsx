@@ -10,6 +10,7 @@ import { boundOf, boundToText, clientRulesOf, clientRulesToText, idOf, pairsOf, 
 import { extractEntity } from '../parts/metadata'
 import { NamesInput } from '../parts/names'
 import { Danger, Failure, Listing, Loading, Page, Section, State, Submit, useAct } from '../parts/parts'
+import { TLSFields, tlsOf, tlsValues } from '../parts/server-tls'
 import { useText } from '../text/text'
 
 const lists = ['issuers'] as const
@@ -52,7 +53,7 @@ const Edit = ({ now, exists }: { now: Partial<Issuer>; exists?: boolean }) => {
     issuer: now.issuer ?? '', kind: now.kind ?? 'jwt', enabled: now.enabled ?? true, jwks_uri: now.jwks_uri ?? '', pem: now.pem ?? '', metadata: now.metadata ?? '', certificates: [now.certificates ?? []].flat().join('\n'),
     token_exchange: now.token_exchange ?? false, map_to_user: now.map_to_user ?? false, subject_claim: now.subject_claim ?? '', audiences: now.audiences ?? [], clients: now.clients ?? [], scopes: now.scopes ?? [],
     max_lifetime: now.max_lifetime ? String(now.max_lifetime) : '', roles_claim: now.roles_claim ?? '', role_mapping: pairsToText(now.role_mapping), claim_mapping: pairsToText(now.claim_mapping), bound_claims: boundToText(now.bound_claims),
-    name: now.name ?? '', ca_certificates: now.ca_certificates ?? '', bearer_token: '', remove_token: false, bearer_token_file: now.bearer_token_file ?? '',
+    name: now.name ?? '', ...tlsValues(now), bearer_token: '', remove_token: false, bearer_token_file: now.bearer_token_file ?? '',
     one_time: now.one_time ?? false, shares_subjects_with: now.shares_subjects_with ?? '', client_id: now.client_id ?? '', client_mapping: clientRulesToText(now.client_mapping),
   })
   const v = form.values
@@ -62,11 +63,11 @@ const Edit = ({ now, exists }: { now: Partial<Issuer>; exists?: boolean }) => {
   const body = () => {
     const filled = {
       ...(saml ? { metadata: extractEntity(v.metadata, v.issuer), certificates: v.certificates } : { jwks_uri: v.jwks_uri, pem: v.pem, subject_claim: v.subject_claim, one_time: v.one_time }),
-      ca_certificates: v.ca_certificates, bearer_token_file: v.bearer_token_file,
+      bearer_token_file: v.bearer_token_file,
       client_id: v.client_id, shares_subjects_with: v.shares_subjects_with, roles_claim: v.roles_claim, max_lifetime: Number(v.max_lifetime) || v.max_lifetime,
     }
     return {
-      kind: v.kind, enabled: v.enabled, token_exchange: v.token_exchange, map_to_user: v.map_to_user, audiences: v.audiences, clients: v.clients, scopes: v.scopes, role_mapping: pairsOf(v.role_mapping), claim_mapping: pairsOf(v.claim_mapping),
+      ...tlsOf(v), kind: v.kind, enabled: v.enabled, token_exchange: v.token_exchange, map_to_user: v.map_to_user, audiences: v.audiences, clients: v.clients, scopes: v.scopes, role_mapping: pairsOf(v.role_mapping), claim_mapping: pairsOf(v.claim_mapping),
       bound_claims: boundOf(v.bound_claims, now.bound_claims) as Issuer['bound_claims'], client_mapping: clientRulesOf(v.client_mapping) as Issuer['client_mapping'],
       ...(v.bearer_token || v.remove_token ? { bearer_token: v.remove_token ? '' : v.bearer_token } : {}),
       // An omitted field gets its default. Sending null resets a field to its default.
@@ -102,7 +103,7 @@ const Edit = ({ now, exists }: { now: Partial<Issuer>; exists?: boolean }) => {
           </Section>
           <Section title={t('issuers.private')} intro={t('issuers.private_help')}>
             <Stack>
-              <Textarea label={t('issuers.cas')} autosize minRows={2} maxRows={8} {...form.text('ca_certificates')} />
+              <TLSFields text={form.text} now={now} />
               <PasswordInput label={t('issuers.token')} description={now.has_bearer_token ? t('issuers.token_kept') : undefined} autoComplete="new-password" disabled={v.remove_token} {...form.text('bearer_token')} />
               {now.has_bearer_token && <Checkbox label={t('issuers.token_remove')} {...form.flag('remove_token')} />}
               <TextInput label={t('issuers.token_file')} description={t('issuers.token_file_help')} {...form.text('bearer_token_file')} />

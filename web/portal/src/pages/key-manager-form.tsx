@@ -9,6 +9,7 @@ import { sure, useForm } from '../parts/form'
 import { idOf, pairsOf, pairsToText } from '../parts/mapping'
 import { NamesInput } from '../parts/names'
 import { Failure, Section, Submit, useAct } from '../parts/parts'
+import { TLSFields, tlsOf, tlsValues } from '../parts/server-tls'
 import { SessionContext } from '../parts/session'
 import { useText } from '../text/text'
 import { HandlingInput, handlingOf, handlingToRows, LimitsInput, limitsOf, limitsToRows } from './key-manager-rules'
@@ -34,7 +35,7 @@ const valuesOf = (m: Manager) => ({
   subject_claim: m.subject_claim ?? '', max_token_lifetime: String(m.max_token_lifetime ?? ''),
   registration: m.registration ?? true, token_generation: m.token_generation ?? true, out_of_band: m.out_of_band ?? true,
   grant_types: m.grant_types ?? [], permissions: { kind: m.permissions?.kind ?? 'public', roles: m.permissions?.roles ?? [] },
-  token_handling: handlingToRows(m.token_handling), constraints: limitsToRows(m.constraints),
+  token_handling: handlingToRows(m.token_handling), constraints: limitsToRows(m.constraints), ...tlsValues(m),
 })
 type Form = ReturnType<typeof useForm<ReturnType<typeof valuesOf>>>
 
@@ -56,7 +57,7 @@ const bodyOf = (v: Form['values'], now: Manager, connector?: Connector) => {
   const keys = v.certificates || (now.certificates && v.endpoints.jwks)
   const isStoredSecret = (value: unknown) => typeof value === 'object' && !Array.isArray(value)
   return {
-    ...v, ...common, ...claimRulesOf(v, connector), name: undefined, token_handling: handlingOf(v.token_handling),
+    ...v, ...common, ...tlsOf(v), ...claimRulesOf(v, connector), name: undefined, token_handling: handlingOf(v.token_handling),
     max_token_lifetime: v.max_token_lifetime.trim() || (now.max_token_lifetime ? null : undefined),
     certificates: keys ? { kind: /^https?:/.test(keys) ? 'jwks' : 'pem', value: keys } : now.certificates && null,
     connection: Object.fromEntries(Object.entries(v.connection).filter(([, value]) => !isStoredSecret(value))),
@@ -109,6 +110,7 @@ export const ManagerForm = ({ now, connector, exists, readOnly }: Props) => {
               </SimpleGrid>
             </Section>
           )}
+          {external && <Section title={t('issuers.private')}><Stack><TLSFields text={form.text} now={now} /></Stack></Section>}
           {external && <><Endpoints form={form} type={now.type} /><Tokens form={form} /><Claims form={form} connector={connector} /></>}
           <Developers form={form} exists={exists} />
           {connector && connector.application.length > 0 && (
@@ -127,7 +129,8 @@ export const ManagerForm = ({ now, connector, exists, readOnly }: Props) => {
 const Endpoints = ({ form, type }: { form: Form; type?: string }) => {
   const t = useText()
   const v = form.values
-  const reload = useAct(() => call('post', '/admin/v1/key-managers/discover', { body: { url: v.well_known_url, type } }), [],
+  const tls = v.client_key ? tlsOf(v) : { ca_certificates: v.ca_certificates } // discovery cannot use a stored key
+  const reload = useAct(() => call('post', '/admin/v1/key-managers/discover', { body: { url: v.well_known_url, type, ...tls } }), [],
     (found) => form.set('endpoints', { ...v.endpoints, ...found.endpoints }), 'managers.reloaded')
   return (
     <Section title={t('managers.endpoints')}>

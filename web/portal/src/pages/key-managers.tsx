@@ -9,6 +9,7 @@ import { useForm } from '../parts/form'
 import { idOf } from '../parts/mapping'
 import { Danger, Failure, Listing, Loading, Once, Page, Rows, Section, State, useAct } from '../parts/parts'
 import { Signals } from '../parts/signals'
+import { TLSFields, tlsOf, tlsValues } from '../parts/server-tls'
 import { SessionContext } from '../parts/session'
 import { Uses } from '../parts/uses'
 import { useWork } from '../parts/work'
@@ -92,8 +93,8 @@ const New = () => {
   const name = new URLSearchParams(useSearch()).get('name') ?? ''
   const [found, setFound] = useState<Partial<Manager> & { recognised?: string }>()
   const connectors = useConnectors()
-  const form = useForm({ url: '', type: 'oidc' })
-  const discover = useAct((type: string) => call('post', '/admin/v1/key-managers/discover', { body: { url: form.values.url, type } }), [], setFound)
+  const form = useForm({ url: '', type: 'oidc', ...tlsValues({}) })
+  const discover = useAct((type: string) => call('post', '/admin/v1/key-managers/discover', { body: { url: form.values.url, type, ...tlsOf(form.values) } }), [], setFound)
   if (found) {
     const [connector, better] = [found.type, found.recognised].map((type) => connectors.data?.find((c) => c.type === type))
     return (
@@ -107,7 +108,7 @@ const New = () => {
           </Alert>
         )}
         <Failure error={discover.error} />
-        <ManagerForm key={found.type} now={{ ...found, name, display_name: '' }} connector={connector} />
+        <ManagerForm key={found.type} now={{ ...found, ...tlsOf(form.values), name, display_name: '' }} connector={connector} />
       </Page>
     )
   }
@@ -118,6 +119,7 @@ const New = () => {
           <Stack>
             <TextInput label={t('managers.url')} description={t('managers.url_help')} type="url" required autoFocus data-autofocus {...form.text('url')} />
             <NativeSelect label={t('managers.type')} data={(connectors.data ?? []).filter((c) => c.type !== 'resident').map((c) => ({ value: c.type, label: t.connector(c.display_name) ?? c.type }))} value={form.values.type} onChange={(e) => form.set('type', e.currentTarget.value)} />
+            <TLSFields text={form.text} />
             <Failure error={form.rest} />
             <Group justify="flex-end">
               <Button variant="default" onClick={() => { discover.reset(); setFound({ type: form.values.type }) }}>{t('managers.by_hand')}</Button>

@@ -3,6 +3,7 @@ import { useEffect, useState } from 'react'
 import type { components } from '../api/schema'
 import { useText } from '../text/text'
 import { DurationInput } from './duration'
+import { PemInput } from './server-tls'
 
 export type Field = components['schemas']['ConnectorField']
 /** Values holds a connector's field values. A secret that the server has stored appears as { set: true }. */
@@ -45,9 +46,10 @@ export const Fields = ({ fields, values, onChange, errorOf, exists }: { fields: 
     const value = kept ? '' : list(values[f.name] ?? f.default)[0] ?? ''
     const text = { ...common, value, onChange: (e: { currentTarget: { value: string } }) => set(f.name, e.currentTarget.value) }
     if (f.secret) {
+      const Input = f.name === 'private_key' ? PemInput : PasswordInput
       return (
         <div key={f.name}>
-          <PasswordInput {...text} key={f.name} autoComplete="off" placeholder={kept ? t('managers.secret_kept') : ''} />
+          <Input {...text} key={f.name} autoComplete="off" placeholder={kept ? t('managers.secret_kept') : ''} />
           {kept && !f.required && <Button variant="subtle" size="compact-sm" onClick={() => set(f.name, '')}>{t('managers.secret_remove')}</Button>}
         </div>
       )

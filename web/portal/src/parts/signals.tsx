@@ -28,7 +28,7 @@ export const Signals = ({ id, of, now }: Props) => {
   })
   const form = useForm({
     delivery: s.delivery ?? '', client_id: s.client_id ?? '', client_secret: '', scope: s.scope ?? '', bearer_token: '',
-    audience: s.audience ?? '', poll_url: s.poll_url ?? '', logout_audiences: s.logout_audiences ?? [],
+    issuer: s.issuer ?? '', audience: s.audience ?? '', poll_url: s.poll_url ?? '', logout_audiences: s.logout_audiences ?? [],
     recheck_after: String(now.recheck_after ?? ''), recheck_disables: now.recheck_disables ?? false,
   })
   const { recheck_after, recheck_disables, ...v } = form.values
@@ -60,6 +60,7 @@ export const Signals = ({ id, of, now }: Props) => {
               <TextInput label={t('signals.client_id')} {...form.text('client_id')} />
               {secret(v.client_id ? 'client_secret' : 'bearer_token')}
               {v.client_id && <TextInput label={t('signals.scope')} placeholder="ssf.read ssf.manage" {...form.text('scope')} />}
+              <TextInput label={t('signals.issuer')} type="url" {...form.text('issuer')} />
               <TextInput label={t('signals.audience')} {...form.text('audience')} />
               {pollsByHand && <TextInput label={t('signals.poll_url')} required {...form.text('poll_url')} />}
             </SimpleGrid>

@@ -17,6 +17,7 @@ export const signals = {
   'signals.client_secret': 'Sein Secret',
   'signals.bearer_token': 'Oder ein Bearer-Token',
   'signals.scope': 'Sein Scope',
+  'signals.issuer': 'Issuer der Ereignisse, falls es ein anderer ist',
   'signals.audience': 'Audience, falls Sie den Stream selbst angelegt haben',
   'signals.poll_url': 'Poll-URL',
   'signals.push_url': 'Push-URL',

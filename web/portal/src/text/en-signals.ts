@@ -17,6 +17,7 @@ export const signals = {
   'signals.client_secret': 'Its secret',
   'signals.bearer_token': 'Or a bearer token',
   'signals.scope': 'Its scope',
+  'signals.issuer': 'Issuer of the events, if it is another',
   'signals.audience': 'Audience, if you created the stream yourself',
   'signals.poll_url': 'Poll URL',
   'signals.push_url': 'Push URL',

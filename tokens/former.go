@@ -1,0 +1,196 @@
+package tokens
+
+import (
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+
+	"golang.org/x/text/secure/precis"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/sdk/verify"
+)
+
+// This file reads the JWTs of the server that had a tenant's issuer before (ADR 33). They open APIs, and can
+// be revoked. They do not open Keyraft's own APIs, and give no new tokens.
+
+// formerToken is what an ownToken has in addition if a former server has signed it.
+type formerToken struct {
+	until   int64  // Unix seconds: when its key stops counting
+	refusal string // why it is not active, apart from revocations
+}
+
+// recognizeAny is recognizeToken that also knows the JWTs of a former server.
+func (i *Introspector) recognizeAny(v *state.View, token string) (h *ownToken, isOwn bool, err error) {
+	if h, isOwn, err = i.recognizeToken(v, token); isOwn || err != nil {
+		return h, isOwn, err
+	}
+	return i.findFormer(v, token)
+}
+
+// findFormer is recognizeToken for a former server's JWT. The result is not cached, since it depends on the users.
+func (i *Introspector) findFormer(v *state.View, token string) (h *ownToken, isOwn bool, err error) {
+	t, err := verify.Parse(token)
+	if err != nil {
+		return nil, false, nil
+	}
+	id, ok := TenantOf(v, t.Claims.Issuer)
+	tenant, _ := v.Tenant(id)
+	if !ok || tenant.GetSwitchOver() == nil {
+		return nil, false, nil
+	}
+	set, err := i.cfg.Signing.keySetOf(v, id)
+	now := nowUnix(i.cfg.Now, v)
+	if err != nil || !set.former.HaveSigned(t, now) {
+		return nil, false, err
+	}
+	if t.Check(verify.Expect{Now: now}) != nil || now >= t.Claims.Expires || !readFormerClaims(&t.Claims) {
+		return nil, true, nil
+	}
+	c := &t.Claims
+	// Only these claims are taken over, because the former server may use the names of our private ones.
+	h = &ownToken{tenant: id, former: &formerToken{until: set.former.Until}, claims: verify.Claims{
+		Issuer: c.Issuer, Subject: c.Subject, ClientID: c.ClientID, JTI: c.JTI, Audience: c.Audience, Scope: withoutOwnScopes(c.Scope),
+		IssuedAt: c.IssuedAt, Expires: c.Expires, Bound: c.Bound, JKT: c.JKT, X5T: c.X5T,
+		Own: true, Epoch: v.Epoch(), Head: tenant.GetSwitchOver().GetHead(),
+	}}
+	if err := h.placeFormer(v, c); err != nil {
+		return nil, true, err
+	}
+	if after := tenant.GetSwitchOver().GetTokensAfter(); after != 0 && c.IssuedAt <= after {
+		h.former.refusal = "the token is from before the end of an earlier switch-over, whose revocations may be forgotten"
+	}
+	return h, true, nil
+}
+
+// readFormerClaims finds the client and the scopes in c, and reports whether it is an access token that can be honored.
+func readFormerClaims(c *verify.Claims) bool {
+	kind, stated := c.Kind(), c.StatedKind()
+	c.DerivedFrom = nil
+	reading := verify.ClaimMapping{Further: verify.FurtherClaims{Client: []string{"cid", "appid"}, Scope: []string{"scp"}}}
+	if _, err := reading.Apply(c); err != nil {
+		return false
+	}
+	isOther := kind != verify.Unknown && kind != verify.AccessToken
+	if isOther && (stated == kind || !c.GrantsAccess()) {
+		return false
+	}
+	return !c.Bound || c.JKT+c.X5T != ""
+}
+
+func withoutOwnScopes(scope string) string {
+	return strings.Join(slices.DeleteFunc(strings.Fields(scope), func(s string) bool { return strings.HasPrefix(s, oauth.OwnScopes) }), " ")
+}
+
+// placeFormer ties the token to its client and its user here, and gives it the targets that their own tokens have.
+// original holds the claims as the former server wrote them.
+func (h *ownToken) placeFormer(v *state.View, original *verify.Claims) error {
+	c := &h.claims
+	client, _ := v.Client(h.tenant, c.ClientID)
+	c.Application = client.GetApplication()
+	addLink := func(link string) { c.AddTarget(state.LinkKind, link) }
+	if !match.NamesRecipient(c.Audience, c.ClientID) {
+		c.Audience = append(slices.Clip(c.Audience), c.Issuer)
+	}
+	var told struct {
+		Kind     string `json:"aut"` // WSO2 names the application's owner in sub
+		Username string `json:"username"`
+	}
+	_ = json.Unmarshal([]byte(original.Raw), &told) // a claim of another form names nobody
+	subject, isClient := c.Subject, c.Subject == "" || c.Subject == c.ClientID || told.Kind == "APPLICATION"
+	if isClient {
+		c.Subject, c.Grant = c.ClientID, c.JTI
+		c.AddName(verify.KindSubject, subject)
+		addLink(state.AnyNeed.LinkOf(c.ClientID))
+		return nil
+	}
+	c.Grant = "former." + c.JTI
+	user, err := h.findFormerUser(v, subject, told.Username)
+	if err != nil {
+		return err
+	}
+	for scope := range strings.FieldsSeq(c.Scope) {
+		addLink(state.ScopeLink(scope))
+	}
+	h.dropAudiencesWithoutRole(v, client, user)
+	if user == nil {
+		addLink(state.FormerNameLink(""))
+		return nil
+	}
+	if master := v.MasterOf(user); user.GetDisabled() || v.HasEnded(h.tenant, &state.Origin{Store: master}, v.Head()) {
+		h.former.refusal = "the token's user is disabled"
+	} else if master != "" {
+		addLink(state.ProviderLink(master))
+	}
+	c.AddName(verify.KindSubject, user.GetId()) // sub stays as APIs know it
+	addLink(state.ConsentLink(user.GetId(), c.ClientID))
+	addLink(state.AnyNeed.LinkOf(user.GetId()))
+	return nil
+}
+
+// findFormerUser returns the user with the ID subject, or else with one of the two names, or nil. WSO2 may put the user
+// store before a name, and the tenant behind it. The token gets a link to each name that was tried.
+func (h *ownToken) findFormerUser(v *state.View, subject, username string) (*state.User, error) {
+	user, err := v.UserBySubject(h.tenant, subject)
+	for _, name := range []string{subject, username} {
+		bare := strings.TrimSuffix(strings.TrimPrefix(name, "PRIMARY/"), "@"+oauth.WSO2Domain(h.tenant))
+		for _, form := range slices.Compact([]string{name, bare}) {
+			key, foldErr := precis.UsernameCaseMapped.String(form)
+			if foldErr == nil && key != "" && errors.Is(err, state.ErrNotFound) {
+				h.claims.AddTarget(state.LinkKind, state.FormerNameLink(key))
+				user, err = v.UserByName(h.tenant, key)
+			}
+		}
+	}
+	if errors.Is(err, state.ErrNotFound) {
+		return nil, nil
+	}
+	return user, err
+}
+
+// dropAudiencesWithoutRole removes the APIs that admit only users with a role that user, who may be nil, lacks.
+// Gateways rely on the token endpoint for that.
+func (h *ownToken) dropAudiencesWithoutRole(v *state.View, client *state.Client, user *state.User) {
+	hasRole := func(role string) bool { return user != nil && v.HasRole(h.tenant, user, role) }
+	for i, audience := range h.claims.Audience {
+		v.EachAudienceRule(h.tenant, oauth.NormalizeAudience(audience), func(rule *state.AudienceRule) bool {
+			access := rule.GetAccess()
+			needsRole := len(access.GetRoles()) > 0 && !access.AdmitsApplication(client.GetSharedBy(), client.GetApplication())
+			if needsRole && !slices.ContainsFunc(access.GetRoles(), hasRole) {
+				h.claims.Audience[i] = h.claims.ClientID // an empty list would fit every API that has no audience
+			}
+			return true
+		})
+	}
+}
+
+// explainFormer says why a former server's token is not active, beyond the reasons that any token can have.
+func explainFormer(v *state.View, h *ownToken) string {
+	// A revocation from before the switch-over counts too, as the token may be older still. Not so the links, because
+	// a mere definition of a scope revokes one.
+	earlier := h.claims
+	earlier.Head = 0
+	earlier.DerivedFrom = slices.DeleteFunc(slices.Clone(earlier.DerivedFrom), func(target string) bool {
+		return strings.HasPrefix(target, state.LinkKind+":")
+	})
+	if h.former.refusal == "" && IsRevoked(v, h.tenant, &earlier) {
+		return "the token was revoked"
+	}
+	return h.former.refusal
+}
+
+// FormerToken judges a token that the former server of a tenant has signed. Both results are empty for any other
+// token. Otherwise either the subject is set, or the reason why the token is not active.
+func (i *Introspector) FormerToken(v *state.View, token string) (s *Subject, refusal string, err error) {
+	h, isOwn, err := i.findFormer(v, token)
+	if err != nil || !isOwn {
+		return nil, "", err
+	}
+	if refusal = explainInactive(v, h, true); refusal != "" {
+		return nil, refusal, nil
+	}
+	return h.toSubject(), "", nil
+}
