@@ -58,6 +58,8 @@ type CheckRequest struct {
 	Tenant string // of the caller, which differs from that of a global key manager
 	Now    time.Time
 	Judge  Judge
+	// IsGuest means that the caller does not administer the key manager, and gets no more there than a developer.
+	IsGuest bool
 
 	// ClientID and ClientSecret name a client to use instead of a new one. It is neither changed nor deleted.
 	ClientID     string

@@ -58,16 +58,20 @@ type life struct {
 	token  Token // the client's
 }
 
-func (r *Registry) newLife(v *state.View, m *state.KeyManager, in CheckRequest, out *report) (*life, error) {
-	l := &life{r: r, v: v, in: in, out: out, draft: proto.CloneOf(m), vendor: r.ClaimsOf(m.GetType())}
+func (r *Registry) newLife(v *state.View, m *state.KeyManager, in CheckRequest, out *report) (l *life, err error) {
+	l = &life{r: r, v: v, in: in, out: out, draft: proto.CloneOf(m), vendor: r.ClaimsOf(m.GetType())}
 	l.draft.Disabled = false // so that it can be proven before it is enabled
-	l.client = Client{ID: in.ClientID, Secret: in.ClientSecret, Scopes: in.Scopes, Settings: in.Settings}
+	l.client = Client{ID: in.ClientID, Secret: in.ClientSecret, Scopes: in.Scopes}
 	if len(in.Settings) > 0 {
-		if _, err := r.ResolveSettings(v, m, in.Settings); err != nil {
+		if l.client.Settings, err = r.ResolveSettings(v, m, in.Settings); err != nil {
 			return nil, err
 		}
 	}
-	return l, nil
+	if !in.IsGuest {
+		return l, nil
+	}
+	l.draft.Registration = m.GetRegistration() && !m.GetDisabled()
+	return l, l.vendor.CheckUnprivileged(m, in.Scopes, l.client.Settings)
 }
 
 // add reports a step. It returns the finding, which is valid until the next one is added.
@@ -205,12 +209,8 @@ func (l *life) likelyScopes() []string {
 			shared = append(shared, scope.GetName())
 		}
 	}
-	connection := Settings{}
-	for _, s := range l.draft.GetConnection() {
-		connection[s.GetName()] = s.GetValues()
-	}
 	all := slices.DeleteFunc(union(shared, l.published.Scopes, own), func(scope string) bool {
-		isPrivileged := l.vendor.IsPrivilegedScope != nil && l.vendor.IsPrivilegedScope(connection, scope)
+		isPrivileged := l.vendor.CheckUnprivileged(l.draft, []string{scope}, nil) != nil
 		isOdd := strings.HasPrefix(scope, oauth.OwnScopes) || !oauth.ValidScope(scope) || len(scope) > maxName
 		return isPrivileged || isOdd || slices.Contains(userScopes, scope)
 	})

@@ -2,7 +2,10 @@ package keymanagers
 
 import (
 	"cmp"
+	"slices"
 
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
@@ -35,4 +38,30 @@ func (v Vendor) Abilities() []string {
 func is[T any](c Connector) bool {
 	_, ok := c.(T)
 	return ok
+}
+
+// CheckUnprivileged returns a *validation.FieldError if a client at the key manager m would have a scope or a setting
+// that only m's administrators may choose.
+func (v Vendor) CheckUnprivileged(m *state.KeyManager, scopes []string, settings Settings) error {
+	connection := Settings{}
+	for _, s := range m.GetConnection() {
+		connection[s.GetName()] = s.GetValues()
+	}
+	for _, f := range v.Application {
+		if f.Scopes {
+			scopes = slices.Concat(scopes, settings[f.Name])
+		}
+	}
+	for _, scope := range scopes {
+		if v.IsPrivilegedScope != nil && v.IsPrivilegedScope(connection, scope) {
+			return validation.Errorf("scopes", "%s is for clients that an administrator registers", scope)
+		}
+	}
+	if v.PrivilegedField == nil {
+		return nil
+	}
+	if name := v.PrivilegedField(connection, settings); name != "" {
+		return validation.Errorf("additional_properties."+name, "only an administrator of the key manager may choose this value")
+	}
+	return nil
 }

@@ -152,20 +152,5 @@ func checkPrivileges(
 	if isAdminOf(dev, m) {
 		return nil
 	}
-	connection := keymanagers.Settings{}
-	for _, s := range m.GetConnection() {
-		connection[s.GetName()] = s.GetValues()
-	}
-	for _, scope := range scopes {
-		if vendor.IsPrivilegedScope != nil && vendor.IsPrivilegedScope(connection, scope) {
-			return validation.Errorf("scopes", "%s is for clients that an administrator registers", scope)
-		}
-	}
-	if vendor.PrivilegedField == nil {
-		return nil
-	}
-	if name := vendor.PrivilegedField(connection, settings); name != "" {
-		return validation.Errorf("additional_properties."+name, "only an administrator of the key manager may choose this value")
-	}
-	return nil
+	return vendor.CheckUnprivileged(m, scopes, settings)
 }

@@ -50,6 +50,7 @@ func (a *api) checkKeyManagerServer(r *request) error {
 	}
 	found, err := a.KeyManagers.Check(r.ctx, r.view, m, keymanagers.CheckRequest{
 		Tenant: r.tenant, Now: a.Now(), Judge: a.newJudge(in.Audience), Scopes: in.Scopes, Settings: settings, Audience: in.Audience,
+		IsGuest:  m.GetGlobal() && r.caller.Tenant != "",
 		ClientID: in.ClientID, ClientSecret: seal.Secret(in.ClientSecret), Token: seal.Secret(in.Token),
 	})
 	if err != nil {

@@ -99,6 +99,16 @@ func TestCheckLivesAKeysLifeAtAVendor(t *testing.T) {
 	}
 }
 
+func TestCheckGivesATenantNoPrivilegeAtAGlobalKeyManager(t *testing.T) {
+	t.Parallel()
+	f := newHabitFixture(t, habits{})
+	f.Expect(200, "PATCH", corpManager, `{"global":true,"connection":{"introspection_scope":"introspect"}}`)
+	f.Expect(201, "POST", "/admin/v1/tenants", `{"id":"guest"}`)
+	guest := f.forTenant("guest").As("Bearer " + f.Expect(201, "POST", "/admin/v1/tenants/guest/admin-tokens", `{}`).Field("token"))
+	guest.Expect(400, "POST", corpManager+"/check", `{"scopes":["introspect"]}`)
+	guest.Expect(200, "POST", corpManager+"/check", `{"scopes":["read"]}`)
+}
+
 func TestCheckFailsIfDevelopersWouldGetNoKeys(t *testing.T) {
 	t.Parallel()
 	f := newHabitFixture(t, habits{refusesBearer: true})
