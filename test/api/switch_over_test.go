@@ -113,7 +113,9 @@ func TestAFormerKeyOpensNothingElse(t *testing.T) {
 	}
 	s.As("Bearer "+s.formerToken(object{"scope": "keyraft:admin", "aud": s.issuer})).Expect(401, "GET", "/admin/v1/clients", nil)
 	assert.Contains(t, s.Expect(200, "GET", "/oauth2/jwks", nil).Body, `"kid":"k1"`)
-	for _, bad := range []string{`{"former_keys":"junk"}`, `{"former_keys_until":1}`, `{"former_keys_until":null}`, `{"former_keys_until":"2999-01-01"}`} {
+	for _, bad := range []string{
+		`{"former_keys":"junk"}`, `{"former_keys_until":1}`, `{"former_keys_until":null}`, `{"former_keys_until":"2999-01-01"}`,
+	} {
 		s.Expect(400, "PATCH", defaultTenant, bad)
 	}
 }
