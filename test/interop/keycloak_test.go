@@ -2,6 +2,9 @@ package interop
 
 import (
 	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
 	"net/http"
 	"net/url"
 	"os"
@@ -10,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/go-jose/go-jose/v4"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/crypto/seal"
@@ -30,6 +34,7 @@ func TestKeycloak(t *testing.T) {
 	server := &keycloakRealm{URL: r.URL, secret: r.ClientSecret()}
 	t.Run("the connector holds its contract", func(t *testing.T) { contract.Run(t, server.subject(t)) })
 	t.Run("so does the generic one, by the standards alone", func(t *testing.T) { contract.Run(t, server.genericSubject(t)) })
+	t.Run("a private key takes the place of the secret", server.testPrivateKey)
 	t.Run("from its URL to the last client", func(t *testing.T) { newScenario(t).testLifecycle(server.thirdParty()) })
 	t.Run("the check tells the truth", func(t *testing.T) {
 		p, web := server.thirdParty(), server.prepareProof(t)
@@ -123,6 +128,35 @@ func (r *keycloakRealm) genericSubject(t *testing.T) contract.Subject {
 	x.Client.Settings = keymanagers.Settings{"token_endpoint_auth_method": {"client_secret_post"}}
 	x.Changed = func(c *keymanagers.Client) { c.RedirectURIs = []string{"https://app.example/cb2"} }
 	return x
+}
+
+// testPrivateKey introspects as a client with the authenticator "Signed JWT".
+func (r *keycloakRealm) testPrivateKey(t *testing.T) {
+	var keys [2]jose.JSONWebKey
+	for i := range keys {
+		key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+		require.NoError(t, err)
+		keys[i] = jose.JSONWebKey{Key: key, KeyID: "k1", Use: "sig", Algorithm: "ES256"}
+	}
+	public, err := keys[0].Public().MarshalJSON()
+	require.NoError(t, err)
+	r.call(t, http.MethodPost, "/clients", map[string]any{
+		"clientId": "signer", "clientAuthenticatorType": "client-jwt", "serviceAccountsEnabled": true,
+		"attributes": map[string]string{"use.jwks.string": "true", "jwks.string": `{"keys":[` + string(public) + `]}`},
+	}, nil)
+	for i, key := range keys {
+		private, err := key.MarshalJSON()
+		require.NoError(t, err)
+		cfg := r.config(r.URL)
+		cfg.HTTP, cfg.Settings = contract.NewHTTP(t), keymanagers.Settings{"client_id": {"signer"}, "private_key": {string(private)}}
+		c, err := keycloak.Vendor().New(cfg)
+		require.NoError(t, err)
+		_, err = c.(keymanagers.Introspector).IntrospectToken(t.Context(), "unknown")
+		require.Equal(t, i == 0, err == nil, "introspection with key %d: %v", i, err)
+		server := oidc.Server{HTTP: cfg.HTTP, Endpoints: cfg.Endpoints}
+		_, err = server.Token(t.Context(), oidc.OwnLogin(cfg, "client_id", "client_secret"), nil, nil)
+		require.Equal(t, i == 0, err == nil, "a token with key %d: %v", i, err)
+	}
 }
 
 // call uses the admin API as an administrator would.
