@@ -74,6 +74,9 @@ func PublicKeySet(document []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	for i := range set.Keys { // only the key itself is used, and these could hold anything
+		set.Keys[i].Chain, set.Keys[i].Thumbs = nil, ""
+	}
 	return json.Marshal(set)
 }
 

@@ -44,7 +44,7 @@ func (r *Registry) PreviewRegistration(
 		func() error { return draft.SecretChange.check(old, effective.AuthMethod, r.nowUnix(v)) },
 		func() error {
 			holder := &state.Client{Tenant: tenant, Id: draft.ClientID, Secrets: old.GetSecrets()}
-			return r.cfg.Keys.checkNotRetired(v, holder, draft.SecretChange.Chosen)
+			return r.checkNotRetired(v, holder, draft.SecretChange.Chosen)
 		},
 		func() error {
 			_, err := r.buildClient(v, tenant, old, &draft) // repeats the first problem, or finds a remaining one

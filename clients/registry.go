@@ -18,7 +18,7 @@ import (
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-// RegistryConfig configures OAuth client management. Only OutboundURL, Fetch, Remote and Stored are optional.
+// RegistryConfig configures OAuth client management. Only OutboundURL, Fetch, Remote, VerifySlowHash and Stored are optional.
 type RegistryConfig struct {
 	Propose command.Propose
 	View    state.ViewFunc
@@ -34,6 +34,8 @@ type RegistryConfig struct {
 	Remote *verify.RemoteSets
 	// Issuer returns the tenant's issuer identifier, the expected audience of software statements.
 	Issuer func(v *state.View, tenant string) (string, error)
+	// VerifySlowHash is that of AuthenticatorConfig. If nil, a replaced secret that was never used can be set again.
+	VerifySlowHash func(ctx context.Context, tenant, stored, secret string) (bool, error)
 	// Stored is called with each client that was created or changed, just before the call returns.
 	Stored func(ctx context.Context, c *state.Client)
 }

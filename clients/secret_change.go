@@ -2,6 +2,7 @@ package clients
 
 import (
 	"cmp"
+	"context"
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -66,7 +67,7 @@ func (r *Registry) changeSecrets(v *state.View, m generator, c *state.Client, ch
 		c.Secrets = nil
 		return "", nil
 	}
-	if err := r.cfg.Keys.checkNotRetired(v, c, change.Chosen); err != nil {
+	if err := r.checkNotRetired(v, c, change.Chosen); err != nil {
 		return "", err
 	}
 	before := currentSecret(c)
@@ -119,15 +120,38 @@ func (r *Registry) rotateIfNeeded(v *state.View, m generator, c *state.Client, c
 var errRetired = fieldErrorf("client_secret", "this secret has been replaced, and never becomes valid again; send the current one or a new one")
 
 // checkNotRetired returns errRetired if a client with the tenant and ID of c has replaced the secret.
-func (k Keys) checkNotRetired(v *state.View, c *state.Client, secret Secret) error {
-	if isCurrent, err := k.isStoredAs(v, secret, currentSecret(c)); isCurrent || err != nil || secret == (Secret{}) {
+func (r *Registry) checkNotRetired(v *state.View, c *state.Client, secret Secret) error {
+	if isCurrent, err := r.cfg.Keys.isStoredAs(v, secret, currentSecret(c)); isCurrent || err != nil || secret == (Secret{}) {
 		return err
 	}
-	isRetired, err := k.isRetired(v, c, secret, "")
+	isRetired, err := r.cfg.Keys.isRetired(v, c, secret, "")
+	if !isRetired && err == nil {
+		isRetired, err = r.matchesRetiredSlowHash(v, c, secret.Text)
+	}
 	if isRetired {
 		return errRetired
 	}
 	return err
+}
+
+// matchesRetiredSlowHash covers an imported secret that was replaced before its first use, of which no keyed hash is known.
+func (r *Registry) matchesRetiredSlowHash(v *state.View, c *state.Client, text string) (bool, error) {
+	if text == "" || r.cfg.VerifySlowHash == nil {
+		return false, nil
+	}
+	const limit = 5 * time.Second
+	ctx, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	retired, err := v.RetiredSecrets(c.GetTenant(), c.GetId())
+	for _, row := range retired {
+		if row.GetPhc() == "" {
+			continue
+		}
+		if isSame, err := r.cfg.VerifySlowHash(ctx, c.GetTenant(), row.GetPhc(), text); isSame || err != nil {
+			return isSame, err
+		}
+	}
+	return false, err
 }
 
 // isRetired reports whether the secret is among the replaced ones of c, except for the one with the given ID.

@@ -52,6 +52,8 @@ tags:
   - name: Tokens
   - name: Gateways
   - name: Keys
+  - name: Subscriptions
+    description: Who may call an API.
   - name: Scopes
     description: Registered scopes, and the roles and groups that grant them to users.
   - name: APIs
@@ -3294,7 +3296,7 @@ paths:
       summary: Validate an API or a deletion without applying it
       description: |-
         Send either `api` or `delete`. An invalid API gets the same 400 as when it is saved, but its scopes and roles
-        need not exist yet.
+        need not exist yet. For an API that exists, the answer says whom the change would lock out.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       requestBody:
@@ -3316,6 +3318,7 @@ paths:
                 type: object
                 properties:
                   warnings: {type: array, items: {type: string}, description: Settings of the API that are probably not meant}
+                  loses_access: {$ref: '#/components/schemas/LostAccess'}
                   refusal: {type: string, description: Why the deletion would be refused}
                   used_by: {type: array, description: The first objects that prevent the deletion, items: {type: object, required: [kind, name], properties: {kind: {type: string}, name: {type: string}}}}
         <<: *body-problems
@@ -5165,6 +5168,126 @@ paths:
       responses:
         '204': {$ref: '#/components/responses/Deleted'}
         <<: *delete-problems
+  /admin/v1/subscriptions:
+    get:
+      operationId: listSubscriptions
+      tags: [Subscriptions]
+      summary: List subscriptions
+      description: |-
+        An API developer sees those to her own APIs.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/Limit'
+        - $ref: '#/components/parameters/Cursor'
+        - $ref: '#/components/parameters/Search'
+        - {name: api, in: query, schema: {type: string}}
+        - {name: application, in: query, schema: {type: string}}
+        - {name: client_id, in: query, schema: {type: string}}
+        - {name: key_manager, in: query, schema: {type: string}}
+        - {name: state, in: query, description: '`requested` includes those with `production_requested`', schema: {type: string, enum: [requested, active, blocked]}}
+      responses:
+        '200':
+          description: The list
+          headers: *no-store
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/SubscriptionList'}
+        <<: *read-problems
+    post:
+      operationId: createSubscription
+      tags: [Subscriptions]
+      summary: Subscribe an application or a client, or block it
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/WaitGateways'
+        - $ref: '#/components/parameters/Timeout'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/SubscriptionMembers'}
+      responses:
+        '201':
+          description: Created
+          headers: *location
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Subscription'}
+        <<: *create-problems
+
+  /admin/v1/subscriptions/{id}:
+    get:
+      operationId: getSubscription
+      tags: [Subscriptions]
+      summary: Get a subscription
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/Id'
+      responses:
+        '200':
+          description: The subscription
+          headers: *etag
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Subscription'}
+        <<: *read-problems
+    patch:
+      operationId: decideSubscription
+      tags: [Subscriptions]
+      summary: Approve or block a subscription
+      description: |-
+        The tokens for the API's audience that it no longer covers are revoked.
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/Id'
+        - $ref: '#/components/parameters/IfMatch'
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/WaitGateways'
+        - $ref: '#/components/parameters/Timeout'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/SubscriptionDecision'}
+      responses:
+        '200':
+          description: Updated
+          headers: *etag
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Subscription'}
+        <<: *update-problems
+        '429': {$ref: '#/components/responses/P429'}
+    delete:
+      operationId: deleteSubscription
+      tags: [Subscriptions]
+      summary: Delete a subscription, or decline a request
+      x-keyraft-tenanted: true
+      security: [{adminToken: []}]
+      parameters:
+        - $ref: '#/components/parameters/Id'
+        - $ref: '#/components/parameters/IfMatch'
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/WaitGateways'
+        - $ref: '#/components/parameters/Timeout'
+      responses:
+        '200':
+          description: The receipt, if one was requested
+          headers: *no-store
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Revocation'}
+        '204':
+          description: Deleted
+          headers: *request-id
+        <<: *delete-problems
+        '429': {$ref: '#/components/responses/P429'}
+
   /admin/v1/identity-providers:
     post:
       operationId: createIdentityProvider
@@ -6451,7 +6574,7 @@ paths:
       summary: Add an ownership record
       description: |-
         `keyraft apply` writes one record for each object that a folder of files manages. The server never acts on
-        the record. The scope `keyraft:apis` is sufficient for the records of APIs.
+        the record. The scope `keyraft:apis` is sufficient for the records of one's own APIs, scopes and subscriptions.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
@@ -8014,6 +8137,16 @@ paths:
         - $ref: '#/components/parameters/Id'
         - $ref: '#/components/parameters/KeyId'
         - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/WaitGateways'
+        - $ref: '#/components/parameters/Timeout'
+      requestBody:
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              properties:
+                leaked: {type: boolean, description: 'Also revokes the tokens that the key has got so far, and reports that in `revocation`'}
       responses:
         '200':
           description: The new secret, shown only once
@@ -8023,6 +8156,28 @@ paths:
               schema: {$ref: '#/components/schemas/ApplicationKey'}
         <<: *action-problems
         '502': {$ref: '#/components/responses/P502'}
+  /devportal/v1/applications/{id}/keys/{key}/revoke:
+    post:
+      operationId: revokeApplicationKeyTokens
+      tags: [Applications]
+      summary: Revoke the tokens that a key has got so far
+      x-keyraft-tenanted: true
+      security: [{developer: []}]
+      parameters:
+        - $ref: '#/components/parameters/Id'
+        - $ref: '#/components/parameters/KeyId'
+        - $ref: '#/components/parameters/WaitGateways'
+        - $ref: '#/components/parameters/Timeout'
+      responses:
+        '200':
+          description: Revoked
+          headers: *no-store
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/KeyRevocation'}
+        <<: *create-problems
+        '429': {$ref: '#/components/responses/P429'}
+
   /devportal/v1/applications/{id}/keys/{key}/clean-up:
     post:
       operationId: cleanUpApplicationKey
@@ -8257,6 +8412,101 @@ paths:
           headers: *request-id
         <<: *create-problems
         '429': {$ref: '#/components/responses/P429'}
+  /devportal/v1/subscriptions:
+    get:
+      operationId: listApplicationSubscriptions
+      tags: [Applications]
+      summary: List an application's subscriptions
+      x-keyraft-tenanted: true
+      security: [{developer: []}]
+      parameters:
+        - {name: application, in: query, required: true, schema: {type: string}}
+      responses:
+        '200':
+          description: The list
+          headers: *no-store
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/SubscriptionList'}
+        <<: *read-problems
+    post:
+      operationId: subscribe
+      tags: [Applications]
+      summary: Ask for a subscription
+      description: |-
+        It is active at once if the API allows self-service. Asking again for all keys widens one for the sandbox.
+      x-keyraft-tenanted: true
+      security: [{developer: []}]
+      parameters:
+        - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema:
+              type: object
+              additionalProperties: false
+              required: [application, api]
+              properties:
+                application: {type: string, description: Its ID}
+                api: {type: string}
+                keys: {type: string, enum: [all, sandbox], description: The default is all}
+      responses:
+        '200':
+          description: The application had one already
+          headers: *no-store
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Subscription'}
+        '201':
+          description: Created
+          headers: *location
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Subscription'}
+        <<: *create-problems
+
+  /devportal/v1/subscriptions/{id}:
+    get:
+      operationId: getApplicationSubscription
+      tags: [Applications]
+      summary: Get a subscription of an application
+      x-keyraft-tenanted: true
+      security: [{developer: []}]
+      parameters:
+        - $ref: '#/components/parameters/Id'
+      responses:
+        '200':
+          description: The subscription
+          headers: *no-store
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Subscription'}
+        <<: *read-problems
+    delete:
+      operationId: unsubscribe
+      tags: [Applications]
+      summary: Give up a subscription, unless it is blocked
+      x-keyraft-tenanted: true
+      security: [{developer: []}]
+      parameters:
+        - $ref: '#/components/parameters/Id'
+        - $ref: '#/components/parameters/IdempotencyKey'
+        - $ref: '#/components/parameters/WaitGateways'
+        - $ref: '#/components/parameters/Timeout'
+      responses:
+        '200':
+          description: The receipt, if one was requested
+          headers: *no-store
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Revocation'}
+        '204':
+          description: Deleted
+          headers: *request-id
+        <<: *create-problems
+        '429': {$ref: '#/components/responses/P429'}
+
   /devportal/v1/applications/{id}/api-keys/{key}/regenerate:
     post:
       operationId: regenerateAPIKey
@@ -8368,6 +8618,97 @@ paths:
       responses:
         '204': {$ref: '#/components/responses/Done'}
         default: {$ref: '#/components/responses/WSO2Refused'}
+  /api/am/devportal/v3/apis:
+    get:
+      operationId: listWSO2APIs
+      tags: [Applications]
+      summary: List the catalogue (WSO2 API Manager format)
+      x-keyraft-tenanted: true
+      security: [{developer: []}]
+      parameters:
+        - {name: limit, in: query, schema: {type: integer, minimum: 0}}
+        - {name: offset, in: query, schema: {type: integer, minimum: 0, maximum: 10000}}
+        - {name: query, in: query, description: A part of the name, schema: {type: string}}
+      responses:
+        '200':
+          description: Success
+          headers: *no-store
+          content:
+            application/json:
+              schema: {type: object, required: [count, list], properties: {count: {type: integer}, pagination: {type: object}, list: {type: array, items: {$ref: '#/components/schemas/WSO2API'}}}}
+        default: {$ref: '#/components/responses/WSO2Refused'}
+
+  /api/am/devportal/v3/subscriptions:
+    get:
+      operationId: listWSO2Subscriptions
+      tags: [Applications]
+      summary: List an application's subscriptions (WSO2 API Manager format)
+      x-keyraft-tenanted: true
+      security: [{developer: []}]
+      parameters:
+        - {name: applicationId, in: query, required: true, schema: {type: string}}
+        - {name: apiId, in: query, schema: {type: string}}
+        - {name: limit, in: query, schema: {type: integer, minimum: 0}}
+        - {name: offset, in: query, schema: {type: integer, minimum: 0, maximum: 10000}}
+      responses:
+        '200':
+          description: Success
+          headers: *no-store
+          content:
+            application/json:
+              schema: {type: object, required: [count, list], properties: {count: {type: integer}, pagination: {type: object}, list: {type: array, items: {$ref: '#/components/schemas/WSO2Subscription'}}}}
+        default: {$ref: '#/components/responses/WSO2Refused'}
+    post:
+      operationId: createWSO2Subscription
+      tags: [Applications]
+      summary: Ask for a subscription for all keys
+      x-keyraft-tenanted: true
+      security: [{developer: []}]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/WSO2Subscription'}
+      responses:
+        '201':
+          description: Success
+          headers: *location
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/WSO2Subscription'}
+        default: {$ref: '#/components/responses/WSO2Refused'}
+
+  /api/am/devportal/v3/subscriptions/{id}:
+    get:
+      operationId: getWSO2Subscription
+      tags: [Applications]
+      summary: Get a subscription
+      x-keyraft-tenanted: true
+      security: [{developer: []}]
+      parameters:
+        - $ref: '#/components/parameters/Id'
+      responses:
+        '200':
+          description: Success
+          headers: *no-store
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/WSO2Subscription'}
+        default: {$ref: '#/components/responses/WSO2Refused'}
+    delete:
+      operationId: deleteWSO2Subscription
+      tags: [Applications]
+      summary: Give up a subscription, unless it is blocked
+      x-keyraft-tenanted: true
+      security: [{developer: []}]
+      parameters:
+        - $ref: '#/components/parameters/Id'
+      responses:
+        '200':
+          description: Deleted
+          headers: *request-id
+        default: {$ref: '#/components/responses/WSO2Refused'}
+
   /api/am/devportal/v3/applications/{id}/generate-keys:
     post:
       operationId: generateWSO2Key
@@ -9151,7 +9492,7 @@ components:
     SCIMCount: {name: count, in: query, schema: {type: integer, default: 100}, description: A page has at most 1000 resources}
     SCIMAttributes: {name: attributes, in: query, schema: {type: string}}
     SCIMExcludedAttributes: {name: excludedAttributes, in: query, schema: {type: string}}
-    SCIMWait: {name: wait, in: query, schema: {type: string, enum: [gateways]}, description: 'Adds a receipt as the member `urn:keyraft:scim:Receipt`'}
+    SCIMWait: {name: wait, in: query, schema: {type: string, enum: [gateways]}, description: 'Adds a receipt as the member `urn:keyraft:scim:Receipt`, with `not_ended` as in a revocation'}
     SCIMTimeout: {name: timeout, in: query, schema: {type: string, default: 5s}, description: 'How long to wait for the receipt, up to 60s'}
     WSO2Tenant: {name: xWSO2Tenant, in: header, description: 'A tenant ID, or ALL. An empty value or carbon.super selects the default tenant', schema: {type: string}}
     WSO2Domain: {name: tenantDomain, in: query, description: 'Same as xWSO2Tenant, and takes precedence over it', schema: {type: string}}
@@ -9167,7 +9508,7 @@ components:
     Wait: {name: wait, in: query, description: 'How long to wait for new events, in seconds or as a duration such as `30s`. The maximum is one minute', schema: {type: string}}
     Instance: {name: instance, in: query, description: Name of this gateway process in receipts, schema: {type: string, pattern: '^[A-Za-z0-9_.-]{0,64}$'}}
     Kinds: {name: kinds, in: query, description: Comma-separated event kinds to return. A poll confirms no revocation of another kind, schema: {type: string}}
-    Also: {name: also, in: query, description: 'Additional event kinds to return: `manager,api` for key managers and APIs, `apikey_hash` for API keys, and `subscriber` for subscriptions. The response header `X-Keyraft-Also` lists the included kinds', schema: {type: string}}
+    Also: {name: also, in: query, description: 'Additional event kinds to return: `manager,api` for key managers and APIs, `apikey_hash` for API keys, and `subscriber,subscription` for who may call them. The response header `X-Keyraft-Also` lists the included kinds', schema: {type: string}}
     PositionHash: {name: hash, in: query, description: 'The hash that came with the position `since`. If the cluster has another history, the response is 409 `diverged`', schema: {type: string}}
     Process: {name: X-Keyraft-Process, in: header, description: 'A random ID that tells this process from others with its name. After it has signed off, its polls get 409 `signed_off`', schema: {type: string, maxLength: 64}}
     Start: {name: X-Keyraft-Start, in: header, description: 'Counts the starts of a process that keeps its ID across restarts. That ID must then be a secret of at least 20 characters', schema: {type: integer, minimum: 1}}
@@ -9601,7 +9942,7 @@ components:
         seq: {type: integer, format: int64, minimum: 1}
         tenant: {type: string}
         issuer: {type: string, description: 'An external key manager''s issuer, or the tenant''s own with its former_issuers. Snapshots leave the tenant''s own empty'}
-        kind: {type: string, enum: [token, grant, root, client, subject, session, application, apikey, keymanager, key, keys, tenant, manager, api, apikey_hash, subscriber]}
+        kind: {type: string, enum: [token, grant, root, client, subject, session, application, apikey, keymanager, key, keys, tenant, manager, api, apikey_hash, subscriber, subscription]}
         target: {type: string}
         issued_before: {type: integer, format: int64, description: '0 means not set'}
         expires_at: {type: integer, format: int64, description: '0 means that the event applies until it is replaced'}
@@ -10719,6 +11060,7 @@ components:
         name: {type: string, description: Where the key is used}
         scopes: {type: array, maxItems: 100, items: {type: string}, description: Defaults to all scopes of the API that the application may have}
         networks: {type: array, maxItems: 32, items: {type: string}, description: IP addresses or CIDR networks from which the key may be used. Defaults to all}
+        key_type: {type: string, enum: [PRODUCTION, SANDBOX], description: The default is PRODUCTION}
         expires_in:
           description: Seconds, or a duration such as `720h`. If omitted or 0, the key never expires
           oneOf:
@@ -10727,12 +11069,13 @@ components:
       additionalProperties: false
     APIKey:
       type: object
-      required: [id, application, api, state, scopes, networks, created_at]
+      required: [id, application, api, key_type, state, scopes, networks, created_at]
       properties:
         id: {type: string, description: The first 24 hexadecimal digits of the key's SHA-256}
         name: {type: string}
         application: {type: string}
         api: {type: string}
+        key_type: {type: string, enum: [PRODUCTION, SANDBOX]}
         state: {type: string, enum: [active, suspended, expired], description: A key is suspended while its API refuses it}
         scopes: {type: array, items: {type: string}}
         withheld_scopes: {type: array, items: {type: string}, description: Scopes of the key that the application may not have at present}
@@ -10813,12 +11156,13 @@ components:
               last_used_at: {type: integer, format: int64}
     NewAPIKey:
       type: object
-      required: [id, application, api, state, scopes, networks, created_at, key, header]
+      required: [id, application, api, key_type, state, scopes, networks, created_at, key, header]
       properties:
         id: {type: string, description: The first 24 hexadecimal digits of the key's SHA-256}
         name: {type: string}
         application: {type: string}
         api: {type: string}
+        key_type: {type: string, enum: [PRODUCTION, SANDBOX]}
         state: {type: string, enum: [active, suspended, expired], description: A key is suspended while its API refuses it}
         scopes: {type: array, items: {type: string}}
         withheld_scopes: {type: array, items: {type: string}, description: Scopes of the key that the application may not have at present}
@@ -10845,7 +11189,7 @@ components:
         next_cursor: {type: string}
     CatalogueEntry:
       type: object
-      required: [name, key_managers, self_service, scopes, operations]
+      required: [name, key_managers, self_service, subscription, sandbox, scopes, operations]
       properties:
         name: {type: string}
         kind: {type: string, enum: [mcp]}
@@ -10855,7 +11199,9 @@ components:
         address: {type: string, maxLength: 2000, description: The URL at which developers call the API}
         audience: {type: array, items: {type: string}, description: A token must have one of these audiences}
         key_managers: {type: array, items: {type: string}, description: Key managers that the API accepts and the caller may use}
-        self_service: {type: boolean, description: True if the API admits a new application of the caller}
+        self_service: {type: boolean, description: True if a new application of the caller needs nobody's approval}
+        subscription: {type: string, enum: [approval, self_service, open]}
+        sandbox: {type: boolean, description: Whether the API takes sandbox keys}
         scopes:
           type: array
           items:
@@ -10993,7 +11339,14 @@ components:
         warnings: {type: array, items: {type: string}}
         suspends:
           description: For a user, the applications that disabling or deleting her would suspend. Omitted if there are none. A revocation suspends nothing
-          allOf: [{$ref: '#/components/schemas/Party'}]
+          type: object
+          required: [count, names]
+          properties:
+            count: {type: integer}
+            names: {type: array, maxItems: 20, items: {type: string}}
+            ended: {type: array, items: {$ref: '#/components/schemas/Ending'}, description: What that ends at other key managers}
+            not_ended: {type: array, items: {$ref: '#/components/schemas/Ending'}}
+            warnings: {type: array, items: {type: string}}
         complete: {type: boolean, description: 'If false, the actual numbers may be higher'}
     Party:
       type: object
@@ -11216,7 +11569,8 @@ components:
         claims: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: Claims that this scope gives access to}
         assigned_only: {type: boolean, description: Only clients that an administrator has registered or approved get the scope}
         claim_rules: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}, description: Rules for tokens that have the scope}
-        audiences: {type: array, maxItems: 16, items: {type: string}, description: "Added to `aud` if a request names none, unless an API's `audience_access` refuses"}
+        audiences: {type: array, maxItems: 16, items: {type: string}, description: "Added to `aud` if a request names none, unless an API with that audience refuses the client"}
+        owner: {type: string, description: 'The API developer who may change it, as for an API'}
         created_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
     Scope:
       type: object
@@ -11230,7 +11584,8 @@ components:
         claims: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: Claims that this scope gives access to}
         assigned_only: {type: boolean, description: Only clients that an administrator has registered or approved get the scope}
         claim_rules: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClaimRule'}, description: Rules for tokens that have the scope}
-        audiences: {type: array, maxItems: 16, items: {type: string}, description: "Added to `aud` if a request names none, unless an API's `audience_access` refuses"}
+        audiences: {type: array, maxItems: 16, items: {type: string}, description: "Added to `aud` if a request names none, unless an API with that audience refuses the client"}
+        owner: {type: string, description: 'The API developer who may change it, as for an API'}
         created_at: {type: integer, format: int64}
     ScopeList:
       type: object
@@ -11574,6 +11929,10 @@ components:
           type: object
           description: 'The scope that a token needs in place of a security scheme, or "" for any token. Later imports remember it, until it is set to null'
           additionalProperties: {type: string, nullable: true}
+        subscription: {type: string, enum: [approval, self_service, open], description: 'As for an API. If it is left out, it stays as it is, like the next three'}
+        subscription_role: {type: string, maxLength: 255}
+        sandbox: {type: boolean}
+        owner: {type: string}
         self_service: {type: boolean, description: 'If true, new scopes are not `assigned_only`'}
         overwrite: {type: boolean, description: 'If true, the document also replaces what was changed by hand'}
         dry_run: {type: boolean, description: 'If true, nothing is stored'}
@@ -11595,6 +11954,7 @@ components:
         dry_run: {type: boolean}
         operations: {type: integer, description: How many the API has afterwards}
         changes: {type: array, items: {$ref: '#/components/schemas/APIChange'}}
+        loses_access: {$ref: '#/components/schemas/LostAccess'}
         notes:
           type: array
           description: What was not converted exactly
@@ -11606,15 +11966,6 @@ components:
               place: {type: string}
               detail: {type: string}
               further: {type: integer, description: How many more places have the same detail}
-    AudienceAccess:
-      description: 'Who may get tokens for the audience: every client (`all`, the default), only clients with the audience in their `resources` (`listed`), or roles and applications'
-      oneOf:
-        - {type: string, enum: [all, listed]}
-        - type: object
-          additionalProperties: false
-          properties:
-            roles: {type: array, maxItems: 100, items: {type: string}, description: "The user needs one of these roles. A client that acts for itself has the roles of its application's owner"}
-            applications: {type: array, maxItems: 100, items: {type: string}, description: 'IDs of applications. Write TENANT/ID for an application that another tenant shares'}
     APIMembers:
       type: object
       additionalProperties: false
@@ -11638,7 +11989,10 @@ components:
             - {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}}
         resources: {type: array, maxItems: 5000, items: {$ref: '#/components/schemas/APIResource'}, description: 'If the list is not empty, requests that match no resource are rejected'}
         enabled: {type: boolean, description: 'If false, all tokens are rejected for this API'}
-        audience_access: {$ref: '#/components/schemas/AudienceAccess'}
+        subscription: {type: string, enum: [approval, self_service, open], description: 'How a caller gets a subscription: by approval (the default), by asking, or not at all, because the API is open to every client'}
+        subscription_role: {type: string, maxLength: 255, description: "With `self_service`: the role that an application's owner needs. Others need an approval"}
+        sandbox: {type: boolean, description: Whether the API takes sandbox keys}
+        owner: {type: string, description: 'The API developer who may change it: the ID or name of a user, or `client ` and the ID of a client. Only administrators can set it'}
         api_keys: {type: boolean, description: Whether the API accepts API keys. Defaults to true}
         api_key_header: {type: string, description: 'The only headers that may hold an API key, up to eight with commas between them. By default, gateways read Authorization (as Bearer), ApiKey and X-API-Key'}
         token_header: {type: string, description: 'A header that holds the access token, with or without its scheme. If a request lacks it, Authorization counts'}
@@ -11667,7 +12021,10 @@ components:
         audience: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 255}, description: 'A token needs one of these audiences. If omitted, the audience setting of the gateway decides'}
         resources: {type: array, maxItems: 5000, items: {$ref: '#/components/schemas/APIResource'}, description: 'If the list is not empty, requests that match no resource are rejected'}
         enabled: {type: boolean, description: 'If false, all tokens are rejected for this API'}
-        audience_access: {$ref: '#/components/schemas/AudienceAccess'}
+        subscription: {type: string, enum: [approval, self_service, open], description: 'How a caller gets a subscription: by approval (the default), by asking, or not at all, because the API is open to every client'}
+        subscription_role: {type: string, maxLength: 255, description: "With `self_service`: the role that an application's owner needs. Others need an approval"}
+        sandbox: {type: boolean, description: Whether the API takes sandbox keys}
+        owner: {type: string, description: 'The API developer who may change it: the ID or name of a user, or `client ` and the ID of a client. Only administrators can set it'}
         api_keys: {type: boolean, description: Whether the API accepts API keys. Defaults to true}
         api_key_header: {type: string, description: 'The only headers that may hold an API key, up to eight with commas between them. By default, gateways read Authorization (as Bearer), ApiKey and X-API-Key'}
         token_header: {type: string, description: 'A header that holds the access token, with or without its scheme. If a request lacks it, Authorization counts'}
@@ -11993,6 +12350,110 @@ components:
         additional_properties: {$ref: '#/components/schemas/FieldValues'}
         created_at: {type: integer, format: int64}
         updated_at: {type: integer, format: int64}
+        revocation: {$ref: '#/components/schemas/KeyRevocation'}
+    KeyRevocation:
+      type: object
+      description: What revoking the tokens of a key has done. It has a receipt if one was requested
+      properties:
+        ended: {type: array, items: {$ref: '#/components/schemas/Ending'}, description: What ends at another key manager}
+        not_ended: {type: array, items: {$ref: '#/components/schemas/Ending'}, description: What cannot be ended there}
+        warnings: {type: array, items: {type: string}}
+        error: {type: string, description: 'After a leak: why tokens may still be valid, although the secret is new'}
+        seq: {type: integer, format: int64}
+        head: {type: integer, format: int64}
+        receipt: {type: array, items: {$ref: '#/components/schemas/Confirmation'}}
+        complete: {type: boolean}
+
+    Subscription:
+      type: object
+      description: Lets an application, or a client that has none, call an API. After a change with `wait=gateways`, it has the members of a receipt too
+      required: [id, api, state, keys, created_at, updated_at]
+      properties:
+        id: {type: string}
+        api: {type: string}
+        application: {type: string, description: Its ID}
+        application_name: {type: string}
+        shared_by: {type: string, description: 'The tenant that owns the application, if it is another'}
+        client_id: {type: string}
+        key_manager: {type: string, description: Of the client. Absent if it has been deleted}
+        state: {type: string, enum: [requested, active, blocked]}
+        keys: {type: string, enum: [all, sandbox]}
+        production_requested: {type: boolean, description: 'It covers the sandbox, and its developer has asked for all keys'}
+        role: {type: string, description: "Nobody has approved it. It is active while the application's owner has this role"}
+        created_at: {type: integer, format: int64}
+        updated_at: {type: integer, format: int64}
+        seq: {type: integer, format: int64}
+        head: {type: integer, format: int64}
+        receipt: {type: array, items: {$ref: '#/components/schemas/Confirmation'}}
+        complete: {type: boolean}
+
+    SubscriptionList:
+      type: object
+      required: [items]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/Subscription'}}
+        next_cursor: {type: string}
+
+    SubscriptionMembers:
+      type: object
+      additionalProperties: false
+      properties:
+        api: {type: string, description: Required}
+        application: {type: string, description: 'The ID of an application of the tenant, or of one that is shared with it'}
+        client_id: {type: string, description: Instead of an application}
+        key_manager: {type: string, description: Of the client. The default is resident}
+        state: {type: string, enum: [requested, active, blocked], description: The default is active}
+        keys: {type: string, enum: [all, sandbox], description: The default is all}
+
+    SubscriptionDecision:
+      type: object
+      additionalProperties: false
+      properties:
+        state: {type: string, enum: [requested, active, blocked]}
+        keys: {type: string, enum: [all, sandbox], description: 'With `sandbox`, a request for all keys stays open as `production_requested`'}
+        production_requested: {type: boolean, description: False declines that request}
+
+    LostAccess:
+      type: object
+      description: Who could call the API so far, and could not go on as it is. Absent if there is nobody
+      required: [count, callers]
+      properties:
+        count: {type: integer}
+        callers:
+          type: array
+          description: The first twenty
+          items:
+            type: object
+            required: [key_manager, reason]
+            properties:
+              application: {type: string, description: Its name}
+              client_id: {type: string}
+              api_key: {type: string, description: Its ID}
+              key_manager: {type: string}
+              reason: {type: string}
+        others: {type: string, description: Why clients of other key managers that Keyraft does not know lose an open API}
+
+    WSO2API:
+      type: object
+      properties:
+        id: {type: string, description: The name}
+        name: {type: string}
+        description: {type: string}
+        context: {type: string}
+        version: {type: string}
+        lifeCycleStatus: {type: string}
+
+    WSO2Subscription:
+      type: object
+      required: [applicationId, apiId]
+      properties:
+        subscriptionId: {type: string}
+        applicationId: {type: string}
+        apiId: {type: string}
+        apiInfo: {$ref: '#/components/schemas/WSO2API'}
+        throttlingPolicy: {type: string, description: Has no effect}
+        status: {type: string, enum: [UNBLOCKED, ON_HOLD, PROD_ONLY_BLOCKED, BLOCKED]}
+
     ApplicationKeyList:
       type: object
       required: [items]

@@ -8,6 +8,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/subscription"
 )
 
 // maxAPIKey is the maximum encoded size of a new API key in bytes.
@@ -43,12 +44,14 @@ func (s step) putAPIKey(c *command.PutAPIKey) (command.Result, error) {
 	}
 	owner, active, errOwner := s.findOwner(app)
 	hasMaker, errMaker := s.hasActiveMaker(k)
-	if err := errors.Join(errOwner, errMaker); err != nil {
+	subscribed, errSubscribed := s.Subscription(k.GetTenant(), api.GetName(), app.HolderIn(k.GetTenant()))
+	if err := errors.Join(errOwner, errMaker, errSubscribed); err != nil {
 		return command.Result{}, err
 	}
-	s.applyRules(k, app, owner, api)
+	s.applyRules(k, app, owner)
 	acceptsKeys := active && api.AcceptsOwnTokens() && !api.GetKeysOff()
-	isAdmitted := !k.GetSuspended() && len(k.GetWithheld()) == 0
+	isSubscribed := api.Rule().Decide(subscribed.Access(), k.GetSandbox()) == subscription.Admitted
+	isAdmitted := isSubscribed && !k.GetSuspended() && len(k.GetWithheld()) == 0
 	if !acceptsKeys || !hasMaker || !isAdmitted {
 		return reject(command.Disabled)
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
@@ -23,12 +24,20 @@ func (s step) runAndReview(c command.Command) (command.Result, error) {
 	if verdict, err := s.checkReferences(c); err != nil || verdict != command.Accepted {
 		return command.Result{Reject: verdict}, err
 	}
-	r, err := s.runAndCompare(c)
+	before := &s.View
+	if changesRules(c) {
+		before = new(s.View)
+	}
+	r, err := s.runAndCompare(c, before)
 	if err != nil || r.Reject != command.Accepted {
 		return r, errors.Join(err, s.publishChanges())
 	}
-	if err := s.updateSubscribers(c); err != nil {
+	head := s.Head()
+	if err := s.updateSubscribers(c, before); err != nil {
 		return r, err
+	}
+	if r.Seq != 0 && s.Head() > head { // its receipt must cover these events too
+		r.Seq = s.Head()
 	}
 	switch c := c.(type) {
 	case *command.PutApplication:
@@ -162,7 +171,7 @@ func (s step) reviewKey(k *state.APIKey, api *state.API) error {
 		return s.revokeAPIKey(k)
 	}
 	next := cloneOf(k)
-	s.applyRules(next, app, owner, api)
+	s.applyRules(next, app, owner)
 	if next.GetOwner() == k.GetOwner() && next.GetSuspended() == k.GetSuspended() && slices.Equal(next.GetWithheld(), k.GetWithheld()) {
 		return nil
 	}
@@ -186,13 +195,14 @@ func (s step) isRevokedWith(k *state.APIKey, kind, target string) bool {
 }
 
 // applyRules sets the fields of k that follow from the current rules.
-func (s step) applyRules(k *state.APIKey, app *state.Application, owner *state.User, api *state.API) {
+func (s step) applyRules(k *state.APIKey, app *state.Application, owner *state.User) {
 	tenant, _ := s.Tenant(k.GetTenant())
 	k.Owner = app.GetOwner()
-	k.Suspended = !tenant.AllowsAPIKeys() || !s.IsSubscribed(api, app.GetId(), owner)
+	k.Suspended = !tenant.AllowsAPIKeys()
 	k.Withheld = nil
+	holder := policy.ForKey(&s.View, tenant, policy.Key{Application: app, Owner: owner, IsApproved: app.GetOwner() == ""})
 	for _, scope := range k.GetScopes() {
-		if !s.MayHaveScope(app, owner, scope) {
+		if holder.CheckScope(scope) != nil {
 			k.Withheld = append(k.Withheld, scope)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 func openAPI() *state.API {
 	return &state.API{
 		Tenant: "default", Name: "open", EveryKeyManager: true, NormalAudience: []string{"open"},
-		AudienceAccess: &state.AudienceAccess{All: true},
+		Subscription: state.Open,
 	}
 }
 
@@ -112,10 +112,9 @@ func TestManyAPIKeysAreReviewedInBatches(t *testing.T) {
 	}
 	n.mustReject(putAPIKeyCommand("one too many"), command.NotReady)
 
-	api, _ := n.View().API("default", "open")
-	api = cloneOf(api)
-	api.AudienceAccess = &state.AudienceAccess{Applications: []string{"a9"}}
-	n.must(&command.PutAPI{Api: api, Expect: api.GetGeneration()})
+	tenant := cloneOf(recordOnly(n.View().Tenant("default")))
+	tenant.Settings = &state.TenantSettings{DpopBound: true}
+	n.must(&command.PutTenant{Tenant: tenant, Expect: tenant.GetGeneration()})
 	last := strconv.Itoa(1000 + total - 1)
 	assert.True(t, n.apiKey("1000").GetSuspended(), "after the first batch")
 	assert.False(t, n.apiKey(last).GetSuspended(), "after the first batch")

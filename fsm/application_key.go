@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"errors"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -148,6 +150,28 @@ func (s step) deleteApplicationKey(c *command.DeleteApplicationKey) (command.Res
 	}
 	seq, err := s.dropKey(old)
 	return command.Result{Seq: max(seq, ended)}, err
+}
+
+// revokeApplicationKey revokes the tokens of a key's client, also in the tenants that the application is shared with.
+func (s step) revokeApplicationKey(c *command.RevokeApplicationKey) (r command.Result, err error) {
+	if !fitsKey(c.GetTenant(), c.GetApplication(), c.GetKeyId()) {
+		return reject(command.Invalid)
+	}
+	app, errApp := s.Application(c.GetTenant(), c.GetApplication())
+	k, errKey := s.ApplicationKey(c.GetTenant(), c.GetApplication(), c.GetKeyId())
+	if err := errors.Join(errApp, errKey); err != nil || app == nil || k == nil {
+		return command.Result{Reject: command.NotFound}, err
+	}
+	if c.GetByDeveloper() && k.GetMapped() && !k.GetManaged() { // anybody who knows a client's secret can link it
+		return reject(command.Disabled)
+	}
+	p := app.AsPrincipal(c.GetTenant(), []*state.ApplicationKey{k})
+	p.ByAdmin = !c.GetByDeveloper()
+	head := s.Head()
+	if err = s.revokeKeys(p, 0); s.Head() > head {
+		r.Seq = s.Head()
+	}
+	return r, err
 }
 
 // dropKey removes k, the record that links an application to an OAuth client. It also deletes the client

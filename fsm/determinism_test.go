@@ -231,6 +231,7 @@ func (d commandGen) keyManager(tenant string) command.Command {
 		return &command.PutAPI{
 			Expect: d.generation() % 3, Api: &state.API{
 				Tenant: tenant, Name: d.pick("api", "a1", "a2"), KeyManagers: []*state.KeyManagerRef{{Name: name, Id: id}},
+				Subscription: d.pick("policy", "", state.SelfService, state.Open),
 			},
 		}
 	case 4:
@@ -270,7 +271,13 @@ func (d commandGen) application(tenant, manager string, managerID uint64) comman
 	if d.flag("resident") {
 		manager, managerID = state.ResidentKeyManager, 0
 	}
-	switch rapid.IntRange(0, 10).Draw(d.T, "application command") {
+	switch rapid.IntRange(0, 15).Draw(d.T, "application command") {
+	case 11, 12, 13:
+		return d.subscription(tenant, id)
+	case 14:
+		return &command.RevokeApplicationKey{Tenant: tenant, Application: id, KeyId: key, ByDeveloper: d.flag("by its developer")}
+	case 15:
+		return testTokenCommand(d.pick("tester", "u", "u1"))
 	case 9:
 		return &command.PutAPIKey{
 			Key: &state.APIKey{
@@ -300,6 +307,19 @@ func (d commandGen) application(tenant, manager string, managerID uint64) comman
 		a.Tenant = tenant
 		return &command.PutApplication{Application: a, Expect: d.generation() % 3, Limit: uint32(d.smallNumber() % 3)}
 	}
+}
+
+func (d commandGen) subscription(tenant, application string) command.Command {
+	api, holder := d.pick("api", "a1", "a2"), d.pick("holder", "app/"+application, "0/a", "3/a", "")
+	switch d.pick("subscription command", "request", "decide", "delete") {
+	case "request":
+		return &command.RequestSubscription{Tenant: tenant, Api: api, Application: application, SandboxOnly: d.flag("sandbox only")}
+	case "decide":
+		c := decision(d.pick("state", state.SubscriptionActive, state.SubscriptionBlocked, ""), d.flag("sandbox only"), d.generation())
+		c.Subscription.Tenant, c.Subscription.Api, c.Subscription.Holder = tenant, api, holder
+		return c
+	}
+	return &command.DeleteSubscription{Tenant: tenant, Api: api, Holder: holder, BySubscriber: d.flag("by its subscriber")}
 }
 
 // provider draws a command that changes identity providers, service providers, cross-app access or ownership.

@@ -173,8 +173,6 @@ type step struct {
 	index uint64
 	now   int64 // cluster time, milliseconds
 	key   command.Key
-	// byDeveloper keeps the end of an application from reaching tokens that may be another's; see state.Principal.
-	byDeveloper bool
 }
 
 func apply(v *state.View, index, term uint64, entry []byte) (*state.View, []command.Result, error) {
@@ -444,6 +442,12 @@ func (s step) run(c command.Command) (command.Result, error) {
 		return s.putAPI(c)
 	case *command.DeleteAPI:
 		return s.deleteAPI(c)
+	case *command.RequestSubscription:
+		return s.requestSubscription(c)
+	case *command.PutSubscription:
+		return s.putSubscription(c)
+	case *command.DeleteSubscription:
+		return s.deleteSubscription(c)
 	case *command.PutAPIKey:
 		return s.putAPIKey(c)
 	case *command.ReviewAPIKeys:
@@ -464,6 +468,10 @@ func (s step) run(c command.Command) (command.Result, error) {
 		return s.putApplicationKey(c)
 	case *command.DeleteApplicationKey:
 		return s.deleteApplicationKey(c)
+	case *command.RevokeApplicationKey:
+		return s.revokeApplicationKey(c)
+	case *command.RecordTestToken:
+		return s.recordTestToken(c)
 	case *command.DecideShare:
 		return s.decideShare(c)
 	case *command.PutPendingChange:

@@ -352,6 +352,22 @@ func goldenCases() []goldenCase {
 		{name: "put_open_api", after: "bootstrap", make: &command.PutAPI{Api: openAPI()}},
 		{name: "put_api_key", after: "bootstrap put_user put_application put_open_api", make: putAPIKeyCommand("key1", "read"), rem: true},
 		{name: "review_api_keys", after: "bootstrap put_user put_application put_open_api put_api_key", make: &command.ReviewAPIKeys{Tenant: "default", Limit: 1}},
+		{name: "put_closed_api", after: "bootstrap", make: &command.PutAPI{Api: closedAPI()}},
+		{name: "request_subscription", after: "bootstrap put_user put_application put_closed_api", make: requestCommand(true), rem: true},
+		{name: "put_subscription", after: "bootstrap put_application put_closed_api", make: decision(state.SubscriptionActive, false, 0)},
+		{
+			name: "block_subscription", after: "bootstrap put_application put_closed_api put_subscription",
+			make: decision(state.SubscriptionBlocked, false, 4),
+		},
+		{
+			name: "delete_subscription", after: "bootstrap put_application put_closed_api put_subscription",
+			make: &command.DeleteSubscription{Tenant: "default", Api: "closed", Holder: "app/a1"},
+		},
+		{
+			name: "revoke_application_key", after: "bootstrap put_key_manager put_application put_application_key",
+			make: &command.RevokeApplicationKey{Tenant: "default", Application: "a1", KeyId: "k1", ByDeveloper: true},
+		},
+		{name: "record_test_token", after: "bootstrap put_user", make: testTokenCommand("u1")},
 		{name: "put_limited_application", after: "bootstrap", make: &command.PutApplication{Application: testApplication("a1"), Limit: 1}},
 		{
 			name: "delete_application", after: "bootstrap put_key_manager put_application put_application_key",

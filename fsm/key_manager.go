@@ -229,10 +229,6 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 	next.CreatedAt = s.creationTime(old, old != nil)
 	next.UpdatedAt = s.now
 	next.KeyBinding = old.GetKeyBinding()
-	if err := s.publishSubscribersFor(next); err != nil { // first, so that no gateway has the rule without them
-		return command.Result{}, err
-	}
-	s.stampAccess(old, next, s.Head()+1)
 	s.PutAPI(old, next)
 	return command.Result{Generation: s.index, Seq: s.emitChanged(next.GetTenant(), eventAPI, next.GetName())}, nil
 }
@@ -255,7 +251,7 @@ func (s step) createScopes(tenant string, scopes []*state.Scope, roles []string)
 	}
 	isMissing := func(role string) bool { return !slices.Contains(roles, role) && !s.rolesExist(tenant, []string{role}) }
 	for _, scope := range scopes {
-		verdict := s.checkCommonFields(tenant, scope.GetName(), scope.GetDisplayName(), scope.GetDescription())
+		verdict := s.checkCommonFields(tenant, scope.GetName(), scope.GetDisplayName(), scope.GetDescription(), scope.GetOwner())
 		if verdict != command.Accepted || !validLists(scope.GetRoles()) {
 			return command.Invalid
 		}
@@ -269,7 +265,7 @@ func (s step) createScopes(tenant string, scopes []*state.Scope, roles []string)
 	for _, scope := range scopes {
 		s.PutScope(&state.Scope{ // only the fields that were checked
 			Tenant: tenant, Name: scope.GetName(), DisplayName: scope.GetDisplayName(), Description: scope.GetDescription(),
-			Roles: scope.GetRoles(), AssignedOnly: scope.GetAssignedOnly(), Generation: s.index, CreatedAt: s.now,
+			Roles: scope.GetRoles(), AssignedOnly: scope.GetAssignedOnly(), Owner: scope.GetOwner(), Generation: s.index, CreatedAt: s.now,
 		})
 	}
 	return command.Accepted
@@ -288,5 +284,6 @@ func (s step) deleteAPI(c *command.DeleteAPI) (command.Result, error) {
 		return reject(r)
 	}
 	s.DeleteAPI(old)
-	return command.Result{Seq: s.emitDeleted(c.GetTenant(), eventAPI, c.GetName())}, nil
+	seq := s.emitDeleted(c.GetTenant(), eventAPI, c.GetName()) // first, or an open API would admit whom it has blocked
+	return command.Result{Seq: seq}, s.dropSubscriptionsTo(old)
 }

@@ -48,7 +48,7 @@ func keyManager(name string) *state.KeyManager {
 func api(name, manager string, id uint64) *state.API {
 	return &state.API{Tenant: "default", Name: name, Version: "v1", Context: "/" + name,
 		KeyManagers: []*state.KeyManagerRef{{Name: manager, Id: id}, {Name: "resident"}},
-		Audience:    []string{"https://orders.example"}, AudienceAccess: &state.AudienceAccess{All: true},
+		Audience:    []string{"https://orders.example"}, Subscription: state.Open,
 		Resources: []*state.APIResource{{Method: "GET", Path: "/{id}", Scopes: []string{"read"}}}}
 }
 

@@ -73,6 +73,8 @@ func (s step) endAllMadeBy(u *state.User) error {
 			return err
 		}
 	}
+	// Whoever had the account knows her applications' secrets, so an administrator must hand them over.
+	err = errors.Join(err, s.revokeTestTokens(tenant, u.GetId(), anybody), s.eachApplication(tenant, state.HeldByOwner(u.GetId()), s.disown))
 	return errors.Join(err, s.stopAgentsOf(tenant, u.GetId()), s.DeleteCredentials(tenant, u.GetId()),
 		s.DeleteProviderRecords(tenant, u.GetId()))
 }

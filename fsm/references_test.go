@@ -33,10 +33,9 @@ func TestReferencesHoldWithinOneEntry(t *testing.T) {
 func TestADisabledAPIStaysClosedAfterARestore(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
-	n.addRole("boss")
 	n.must(&command.PutAPI{Api: &state.API{
 		Tenant: "default", Name: "bank", Disabled: true, EveryKeyManager: true, Scopes: []string{"pay"},
-		NormalAudience: []string{"bank"}, AudienceAccess: &state.AudienceAccess{Roles: []string{"boss"}},
+		NormalAudience: []string{"bank"},
 	}})
 	backup := n.snapshot()
 	n.refuseUnknownScopes()
@@ -78,9 +77,15 @@ func TestOnlyTheLastAPIThatGuardsAnAudienceMustStay(t *testing.T) {
 	for _, name := range []string{"v1", "v2"} {
 		n.must(&command.PutAPI{Api: &state.API{
 			Tenant: "default", Name: name, EveryKeyManager: true, Audience: holder.Resources, NormalAudience: holder.Resources,
-			AudienceAccess: &state.AudienceAccess{Applications: []string{"a1"}},
 		}})
 	}
+	subscribe := func(api string) {
+		s := &state.Subscription{Tenant: "default", Api: api, Holder: "0/shop", State: state.SubscriptionActive}
+		n.must(&command.PutSubscription{Subscription: s})
+	}
+	subscribe("v2")
+	n.mustReject(&command.DeleteAPI{Tenant: "default", Name: "v1"}, command.Conflict)
+	subscribe("v1")
 	n.must(&command.DeleteAPI{Tenant: "default", Name: "v1"})
 	n.mustReject(&command.DeleteAPI{Tenant: "default", Name: "v2"}, command.Conflict)
 }

@@ -69,7 +69,7 @@ func (s step) revokeUser(e *state.Event) error {
 	next.SessionsHead = s.sessionsHead(user.GetSessionsHead(), e.GetIssuedBefore())
 	next.Generation = s.index // forces refreshes and redemptions in progress to validate again
 	s.PutUser(user, next)
-	return nil
+	return s.revokeTestTokens(user.GetTenant(), user.GetId(), anybody)
 }
 
 // sessionsEnd returns a revocation's cutoff in Unix milliseconds: sessions created up to then are invalid.
@@ -120,21 +120,19 @@ func (s step) revokeApplicationClients(e *state.Event) error {
 	if err != nil {
 		return err
 	}
-	for _, k := range keys {
-		if k.GetConsumerKey() == "" || k.GetKeyManagerId() != 0 {
-			continue
+	return s.revokeKeys(application.AsPrincipal(e.GetTenant(), keys), e.GetIssuedBefore())
+}
+
+// revokeKeys revokes the tokens of p's keys at every key manager, up to issuedBefore (Unix seconds) unless that is 0.
+func (s step) revokeKeys(p *state.Principal, issuedBefore int64) error {
+	tenant, _ := s.Tenant(p.Tenant)
+	for _, k := range p.Keys {
+		if client, ok := s.Client(p.Tenant, k.GetConsumerKey()); ok && k.GetKeyManagerId() == 0 {
+			s.revokeClientBefore(tenant, client, issuedBefore)
+			s.revokeCopies(client, issuedBefore)
 		}
-		client, ok := s.Client(e.GetTenant(), k.GetConsumerKey())
-		if !ok {
-			continue
-		}
-		tenant, _ := s.Tenant(e.GetTenant())
-		s.revokeClientBefore(tenant, client, e.GetIssuedBefore())
-		s.revokeCopies(client, e.GetIssuedBefore())
 	}
-	p := application.AsPrincipal(e.GetTenant(), keys)
-	p.ByAdmin = !s.byDeveloper
-	_, err = s.endElsewhere(p, e.GetIssuedBefore(), 0)
+	_, err := s.endElsewhere(p, issuedBefore, 0)
 	return err
 }
 

@@ -256,7 +256,10 @@ func (r *rewrite) finishTenant(tenant string) error {
 			r.warn("the tenant %q has lost its revocations, so all tokens of its key managers end; lift that for those whose tokens have no iat", tenant)
 		}
 	}
-	if err := errors.Join(r.stopUnfitAgents(tenant), r.dropRevokedAPIKeys(tenant), r.publishAllSubscribers(tenant)); err != nil {
+	if err := errors.Join(r.stopUnfitAgents(tenant), r.dropRevokedAPIKeys(tenant)); err != nil {
+		return err
+	}
+	if err := errors.Join(r.publishChanges(), r.reviewSubscribers(tenant)); err != nil {
 		return err
 	}
 	r.restoreRevocation(window)

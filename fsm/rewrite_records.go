@@ -39,6 +39,10 @@ func (r *rewrite) mergers() []merger {
 			r.PutAPI(nil, a)
 			r.emitChanged(a.GetTenant(), eventAPI, a.GetName())
 		}),
+		newMerger(r, mergeSubscription, r.DeleteSubscription, func(s *state.Subscription) {
+			r.PutSubscription(nil, s)
+			r.emitChanged(s.GetTenant(), state.KindSubscription, s.Name())
+		}),
 		newMerger(r, r.mergeIssuer, nil, r.PutTrustedIssuer),
 		newMerger(r, mergeProvider, nil, r.PutIdentityProvider),
 		newMerger(r, mergeProvider, nil, r.PutUserStore),
@@ -131,7 +135,7 @@ func (r *rewrite) noteNames(tenant string, record protoreflect.Message) {
 				continue
 			}
 			switch f.Name() {
-			case "role", "roles", "only_roles":
+			case "role", "roles", "only_roles", "subscription_role":
 				r.named.add(reference{tenant, "roles", item.String()})
 			case "groups":
 				r.named.add(reference{tenant, "groups", item.String()})
@@ -293,6 +297,14 @@ func (r *rewrite) keepEndingsOf(tenant string) error {
 func mergeAPI(backup, running *state.API) *state.API {
 	if backup == nil {
 		return running
+	}
+	return mergeRecord(backup, running)
+}
+
+// mergeSubscription keeps a newer block, and a block whose API may come back. It gives no newer access.
+func mergeSubscription(backup, running *state.Subscription) *state.Subscription {
+	if last := cmp.Or(running, backup); last.GetState() == state.SubscriptionBlocked {
+		return last
 	}
 	return mergeRecord(backup, running)
 }

@@ -125,6 +125,8 @@ func (r *rewrite) list(kind, tenant string, record proto.Message, outcome string
 	switch m := record.(type) {
 	case *state.ClusterKey:
 		change.ID = fmt.Sprintf("%s/%d", m.GetName(), m.GetVersion())
+	case *state.Subscription:
+		change.ID, change.Name = m.GetHolder(), m.GetApi()
 	case *state.Client:
 		if m.GetAgent() != nil {
 			change.Kind = "agent"

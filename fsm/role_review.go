@@ -8,6 +8,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
 )
 
 // Losing a role ends the access tokens that rest on it (ADR 24). No command does that by itself. Instead, what users and
@@ -45,11 +46,12 @@ type applicationLoss struct {
 }
 
 // runAndCompare applies a command, and ends what it has taken away from users and applications.
-func (s step) runAndCompare(c command.Command) (r command.Result, err error) {
-	before, ruled := &s.View, ""
+// before must be a copy of the view if changesRules is true for c.
+func (s step) runAndCompare(c command.Command, before *state.View) (r command.Result, err error) {
 	var app *state.Application
+	var ruled string
 	if changesRules(c) {
-		before, ruled = new(s.View), tenantOf(c)
+		ruled = tenantOf(c)
 	}
 	if put, ok := c.(*command.PutApplication); ok && fitsKey(ruled, put.GetApplication().GetId()) {
 		if app, err = s.Application(ruled, put.GetApplication().GetId()); err != nil {
@@ -133,6 +135,9 @@ func (r *roleReview) compareRules(c command.Command, app *state.Application) err
 	default:
 		changesMaster = true
 		r.compareMappings()
+		if err := r.revokeTestTokens(r.tenant, "", onlyLeavers); err != nil {
+			return err
+		}
 	}
 	if len(r.roles)+len(r.narrowed) == 0 && !changesMaster {
 		return nil
@@ -243,8 +248,12 @@ func (r *roleReview) compareOwner(change state.OwnerChange) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(r.compareUser(change.Before, next),
+	if r.before.IsActive(change.Before) && !r.IsActive(next) {
+		err = r.revokeTestTokens(r.tenant, change.Owner, anybody)
+	}
+	return errors.Join(err, r.compareUser(change.Before, next),
 		r.eachApplication(r.tenant, state.HeldByOwner(change.Owner), func(app *state.Application) error {
+			r.NoteApplication(app)
 			return r.compareApplication(app, app, change.Before)
 		}))
 }
@@ -295,9 +304,10 @@ func isGranted(v *state.View, u *state.User, role string) bool {
 // restrictedScopes returns the scopes that needed a role before the command.
 func (r *roleReview) restrictedScopes() []string {
 	if r.scopes == nil {
-		r.scopes = state.ScopesOfAdministrators()
+		builtIn := append(state.ScopesOfAdministrators(), oauth.ScopeAPIs)
+		r.scopes = builtIn
 		for _, scope := range r.before.Scopes(r.tenant) {
-			if len(scope.GetRoles()) > 0 && !slices.Contains(r.scopes[:3], scope.GetName()) {
+			if len(scope.GetRoles()) > 0 && !slices.Contains(builtIn, scope.GetName()) {
 				r.scopes = append(r.scopes, scope.GetName())
 			}
 		}

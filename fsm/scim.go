@@ -145,7 +145,7 @@ func (s step) setMembership(tenant, source, group string, ids []string, isMember
 		}
 		next.Generation, next.UpdatedAt = s.index, s.now
 		s.PutUser(old, next)
-		if err := errors.Join(s.publishOwners(tenant, id), s.reviewKeysOf(tenant, state.HeldByOwner(id))); err != nil {
+		if err := s.reviewKeysOf(tenant, state.HeldByOwner(id)); err != nil {
 			return err
 		}
 	}

@@ -19,7 +19,7 @@ func (s step) putRole(c *command.PutRole) (command.Result, error) {
 	if !ok && len(s.Roles(next.GetTenant())) >= maxRegistered {
 		return reject(command.NotReady)
 	}
-	next.Generation, next.CreatedAt = s.index, s.creationTime(old, ok)
+	next.Generation, next.CreatedAt = s.index, s.creationTime(old, old.GetGeneration() != 0)
 	s.PutRole(next)
 	return command.Result{Generation: s.index}, nil
 }
@@ -82,7 +82,7 @@ func (s step) putGroup(c *command.PutGroup) (command.Result, error) {
 func (s step) putScope(c *command.PutScope) (command.Result, error) {
 	next := c.GetScope()
 	tenant, name := next.GetTenant(), next.GetName()
-	if r := s.checkCommonFields(tenant, name, next.GetDisplayName(), next.GetDescription()); r != command.Accepted {
+	if r := s.checkCommonFields(tenant, name, next.GetDisplayName(), next.GetDescription(), next.GetOwner()); r != command.Accepted {
 		return reject(r)
 	}
 	if !validLists(next.GetRoles(), next.GetIncludes(), next.GetClaims()) || !s.rolesExist(tenant, next.GetRoles()) {

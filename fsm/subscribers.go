@@ -1,264 +1,232 @@
 package fsm
 
 import (
+	"cmp"
 	"errors"
-	"math"
 	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/subscription"
 )
 
-// Gateways follow a token's client to its application and to the roles of that application's owner (ADR 25).
-// This file derives the rows that tell them so. A tenant has none until one of its APIs needs a subscription, except
-// for the clients that suspended applications have at other key managers.
+// A token names only its client. This file derives the rows by which nodes and gateways follow a client to its application,
+// its key type and the scopes of its key (ADR 25).
 
-// stampAccess records in next when its rule last withdrew access. seq is the number of the API's new event.
-func (s step) stampAccess(old, next *state.API, seq uint64) {
-	next.RolesHead = 0
-	next.ApplicationsHead = 0
-	if !next.NeedsSubscription() {
-		return
-	}
-	before, after := old.GetAudienceAccess(), next.GetAudienceAccess()
-	next.RolesHead = old.GetRolesHead()
-	next.ApplicationsHead = old.GetApplicationsHead()
-	if !old.NeedsSubscription() || !containsAll(after.GetRoles(), before.GetRoles()) ||
-		!containsAll(old.GetNormalAudience(), next.GetNormalAudience()) {
-		next.RolesHead = seq
-	}
-	if !containsAll(after.GetApplications(), before.GetApplications()) {
-		next.ApplicationsHead = seq
-	}
-}
+// maxWithheld limits the scopes that a Subscriber lists as withheld. A key with more counts for no scope until it names some.
+const maxWithheld = 256
 
-func containsAll(list, items []string) bool {
-	return !slices.ContainsFunc(items, func(item string) bool { return !slices.Contains(list, item) })
-}
-
-// publishSubscribersFor publishes what gateways do not know yet and need for the rule of api.
-func (s step) publishSubscribersFor(api *state.API) error {
-	if !api.NeedsSubscription() {
-		return nil
-	}
-	old, err := s.SubscriberFilter(api.GetTenant())
-	if err != nil {
-		return err
-	}
-	var hosts []string
-	for _, audience := range api.GetNormalAudience() {
-		hosts = append(hosts, hostOfAudience(audience))
-	}
-	union := func(a, b []string) []string { return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b)))) }
-	filter := &state.SubscriberFilter{
-		Tenant:    api.GetTenant(),
-		Roles:     union(old.GetRoles(), api.GetAudienceAccess().GetRoles()),
-		Audiences: union(old.GetAudiences(), hosts),
-	}
-	if proto.Equal(filter, old) {
-		return nil
-	}
-	s.PutSubscriberFilter(filter)
-	if old == nil {
-		err = s.publishExternalClients(filter.GetTenant())
-	}
-	if old == nil || len(filter.GetAudiences()) > len(old.GetAudiences()) {
-		err = errors.Join(err, s.publishOwnClients(filter))
-	}
-	if len(filter.GetRoles()) > len(old.GetRoles()) {
-		err = errors.Join(err, s.publishOwners(filter.GetTenant(), ""))
-	}
-	return err
-}
-
-// hostOfAudience returns what the spellings of an audience have in common. Gateways make the exact comparison,
-// so that its rules can change without a new feature level.
-func hostOfAudience(audience string) string {
-	_, host, isURL := strings.Cut(audience, "://")
-	if !isURL {
-		return audience
-	}
-	return strings.ToLower(host[:strings.IndexAny(host+"/", ":/?#")])
-}
-
-// publishAllSubscribers brings a tenant's subscribers up to date after a restore.
-func (s step) publishAllSubscribers(tenant string) error {
-	if t, _ := s.Tenant(tenant); t.GetDeletion() != nil {
-		return nil
-	}
-	names, err := s.APINames(tenant, math.MaxInt)
-	if err != nil {
-		return err
-	}
-	for _, name := range names {
-		api, err := s.API(tenant, name)
-		if err := errors.Join(err, s.publishSubscribersFor(api)); err != nil {
-			return err
-		}
-	}
-	return errors.Join(s.publishChanges(), s.publishOwners(tenant, ""))
-}
-
-// updateSubscribers publishes what the accepted command c has changed.
-func (s step) updateSubscribers(c command.Command) error {
+// updateSubscribers publishes what the accepted command c has changed. before has the roles, groups and scopes from before c.
+func (s step) updateSubscribers(c command.Command, before *state.View) error {
 	if err := s.publishChanges(); err != nil {
 		return err
 	}
-	switch c := c.(type) {
-	case *command.PutUser:
-		return s.publishOwners(c.GetUser().GetTenant(), c.GetUser().GetId())
-	case *command.DeleteUser:
-		return s.publishOwners(c.GetTenant(), c.GetId())
-	case *command.PutRole, *command.DeleteRole, *command.PutGroup, *command.DeleteGroup,
-		*command.PutIdentityProvider, *command.DeleteIdentityProvider, *command.PutUserStore, *command.DeleteUserStore,
-		*command.PutKerberosRealm, *command.DeleteKerberosRealm:
-		return s.publishOwners(tenantOf(c), "")
-	case *command.PutAPI:
-		if len(c.GetNewRoles()) > 0 {
-			return s.publishOwners(c.GetApi().GetTenant(), "")
-		}
-	case *command.DeleteTenant: // its events are erased with it, so only a snapshot is sure to reach every gateway
-		filter, err := s.SubscriberFilter(c.GetId())
-		if filter != nil || s.HasSubscribers(c.GetId()) {
-			s.RequireSnapshot()
-		}
-		return err
+	if c, ok := c.(*command.DeleteTenant); ok && s.HasSubscribers(c.GetId()) {
+		s.RequireSnapshot() // its events are erased with it, so only a snapshot is sure to reach every gateway
+	}
+	if s.movesRoles(c, before) {
+		return s.reviewSubscribers(tenantOf(c))
 	}
 	return nil
 }
 
-// findFilter returns nil if the tenant publishes no subscribers. A failed read fails the batch.
-func (s step) findFilter(tenant string) *state.SubscriberFilter {
-	if t, ok := s.Tenant(tenant); !ok || t.GetDeletion() != nil {
-		return nil
+// movesRoles reports whether c may change who has a role, or which scopes need one, without writing a user.
+func (s step) movesRoles(c command.Command, before *state.View) bool {
+	isRestricted := func(scope *state.Scope) bool { return len(scope.GetRoles()) > 0 || scope.GetAssignedOnly() }
+	concernsScope := func(tenant, name string) bool {
+		old, _ := before.Scope(tenant, name)
+		next, _ := s.Scope(tenant, name)
+		return isRestricted(old) || isRestricted(next) || !slices.Equal(old.GetIncludes(), next.GetIncludes())
 	}
-	filter, err := s.SubscriberFilter(tenant)
-	if err != nil {
-		s.Fail(err)
+	concernsGroup := func(tenant, name string) bool {
+		old, _ := before.Group(tenant, name)
+		next, _ := s.Group(tenant, name)
+		return !slices.Equal(before.RolesGivenBy(old), s.RolesGivenBy(next))
 	}
-	return filter
+	switch c := c.(type) {
+	case *command.PutScope:
+		return concernsScope(c.GetScope().GetTenant(), c.GetScope().GetName())
+	case *command.DeleteScope:
+		return concernsScope(c.GetTenant(), c.GetName())
+	case *command.PutGroup:
+		return concernsGroup(c.GetGroup().GetTenant(), c.GetGroup().GetName())
+	case *command.PutScimGroup:
+		return concernsGroup(c.GetTenant(), c.GetName())
+	case *command.DeleteGroup:
+		return concernsGroup(c.GetTenant(), c.GetName())
+	case *command.PutAPI:
+		return len(c.GetNewRoles()) > 0 || slices.ContainsFunc(c.GetNewScopes(), isRestricted)
+	case *command.PutRole:
+		return c.GetExpect() == 0
+	case *command.PutApplication:
+		return false
+	}
+	return changesRules(c)
 }
 
-// publishChanges publishes the clients and applications that were written or deleted. It must run after each
+// reviewSubscribers brings everything up to date that depends on the roles of applications' owners.
+func (s step) reviewSubscribers(tenant string) error {
+	if !s.isLive(tenant) {
+		return nil
+	}
+	byRole, err := s.SubscriptionsByRole(tenant)
+	err = errors.Join(err, s.reviewRoles(byRole))
+	for _, m := range s.KeyManagers(tenant) {
+		if m.GetName() == state.ResidentKeyManager {
+			continue
+		}
+		clients, errClients := s.ClientsAt(tenant, m.GetId())
+		err = errors.Join(err, errClients)
+		for _, client := range clients {
+			err = errors.Join(err, s.publishClient(client))
+		}
+	}
+	return err
+}
+
+func (s step) isLive(tenant string) bool {
+	t, ok := s.Tenant(tenant)
+	return ok && t.GetDeletion() == nil
+}
+
+// publishChanges publishes the clients, keys and applications that were written or deleted. It must run after each
 // command, because nodes group commands into batches differently.
 func (s step) publishChanges() (err error) {
 	changes := s.TakeSubscriberChanges()
 	for _, client := range slices.Compact(changes.Clients) {
-		t, ok := s.Tenant(client.Tenant)
-		mayBeSuspended := client.KeyManager != 0 && ok && t.GetDeletion() == nil
-		if filter := s.findFilter(client.Tenant); filter != nil || mayBeSuspended {
-			err = errors.Join(err, s.publishClient(filter, client))
+		if s.isLive(client.Tenant) {
+			err = errors.Join(err, s.publishClient(client), s.reviewSubscriptionsOf(client.Tenant, client.Holder()))
 		}
 	}
 	for _, app := range changes.Applications {
-		if filter := s.findFilter(app.GetTenant()); filter != nil {
-			err = errors.Join(err, s.publishApplication(filter, app.GetId()))
+		keys, errKeys := s.ApplicationKeys(app.GetTenant(), app.GetId())
+		err = errors.Join(err, errKeys)
+		for _, k := range changes.Keys { // those of a deleted application are gone
+			if k.GetTenant() == app.GetTenant() && k.GetApplication() == app.GetId() && len(app.GetShares()) > 0 {
+				keys = append(keys, k)
+			}
 		}
+		err = errors.Join(err, s.publishKeys(app.GetTenant(), app.ActiveShares(), keys...))
+		for _, tenant := range append(app.ActiveShares(), app.GetTenant()) {
+			if s.isLive(tenant) {
+				err = errors.Join(err, s.reviewSubscriptionsOf(tenant, app.HolderIn(tenant)))
+			}
+		}
+	}
+	for _, k := range changes.Keys {
+		app, errApp := s.Application(k.GetTenant(), k.GetApplication())
+		err = errors.Join(err, errApp, s.publishKeys(k.GetTenant(), app.ActiveShares(), k))
 	}
 	return err
 }
 
-func (s step) publishOwnClients(filter *state.SubscriberFilter) (err error) {
-	const page = 1000
-	for after := ""; ; {
-		clients := s.ListClients(filter.GetTenant(), after, page)
-		for _, c := range clients {
-			if after = c.GetId(); c.MaySubscribe() {
-				err = errors.Join(err, s.publishClient(filter, state.ClientRef{Tenant: c.GetTenant(), ID: c.GetId()}))
-			}
-		}
-		if len(clients) < page {
-			return err
-		}
-	}
-}
-
-func (s step) publishExternalClients(tenant string) error {
-	ids, err := s.ApplicationIDs(tenant, math.MaxInt)
-	for _, id := range ids {
-		keys, err := s.ApplicationKeys(tenant, id)
-		if err != nil {
-			return err
-		}
+// publishKeys publishes the clients of an application's keys, in its own tenant and in those that it is shared with.
+func (s step) publishKeys(owner string, shares []string, keys ...*state.ApplicationKey) (err error) {
+	for _, tenant := range append(shares, owner) {
 		for _, k := range keys {
-			s.NoteApplicationKey(k)
+			if k.GetConsumerKey() != "" && s.isLive(tenant) {
+				err = errors.Join(err, s.publishClient(state.ClientRef{Tenant: tenant, KeyManager: k.GetKeyManagerId(), ID: k.GetConsumerKey()}))
+			}
 		}
-	}
-	return errors.Join(err, s.publishChanges())
-}
-
-// publishOwners publishes the applications of a user, or of all users if owner is "".
-func (s step) publishOwners(tenant, owner string) (err error) {
-	filter := s.findFilter(tenant)
-	var ids []string
-	switch {
-	case len(filter.GetRoles()) == 0:
-	case owner == "":
-		ids, err = s.ApplicationIDs(tenant, math.MaxInt)
-	default:
-		ids, err = s.ApplicationsHeldBy(tenant, state.HeldByOwner(owner), math.MaxInt)
-	}
-	for _, id := range ids {
-		err = errors.Join(err, s.publishApplication(filter, id))
 	}
 	return err
 }
 
-func (s step) publishApplication(filter *state.SubscriberFilter, id string) error {
-	tenant := filter.GetTenant()
-	app, errApp := s.Application(tenant, id)
-	owner, active, errOwner := s.findOwner(app)
-	next := &state.Subscriber{Tenant: tenant, Name: state.ApplicationSubscriber + id}
-	for _, role := range filter.GetRoles() {
-		if owner != nil && active && s.HasRole(tenant, owner, role) {
-			next.Roles = append(next.Roles, role)
-		}
-	}
-	return errors.Join(errApp, errOwner, s.storeSubscriber(next))
-}
-
-func (s step) publishClient(filter *state.SubscriberFilter, ref state.ClientRef) error {
-	next := &state.Subscriber{Tenant: ref.Tenant, Name: ref.SubscriberName()}
-	if ref.KeyManager != 0 {
-		holder, err := s.ConsumerKeyOf(&state.ApplicationKey{Tenant: ref.Tenant, KeyManagerId: ref.KeyManager, ConsumerKey: ref.ID})
-		if key, isOwn := strings.CutPrefix(holder, ref.Tenant+"/"); isOwn { // tenants share a global key manager
-			id, _, _ := strings.Cut(key, "/")
-			app, errApp := s.Application(ref.Tenant, id)
-			next.Suspended, err = app.GetSuspended(), errors.Join(err, errApp)
-			if filter != nil {
-				next.Application = id
-			}
-		}
-		return errors.Join(err, s.storeSubscriber(next))
-	}
-	client, _ := s.Client(ref.Tenant, ref.ID)
-	next.Application = client.GetApplication()
-	if client.GetSharedBy() != "" {
-		next.Application = state.SharedApplication{Owner: client.GetSharedBy(), ID: client.GetApplication()}.String()
-	}
-	for _, audience := range append([]string{client.GetDefaultAudience()}, client.AssignedResources()...) {
-		if _, isNamed := slices.BinarySearch(filter.GetAudiences(), hostOfAudience(audience)); isNamed && audience != "" {
-			next.Audiences = append(next.Audiences, audience)
-		}
-	}
-	return s.storeSubscriber(next)
-}
-
-// storeSubscriber writes a changed subscriber and tells gateways. It deletes one that no API could admit.
-func (s step) storeSubscriber(next *state.Subscriber) error {
-	old, err := s.Subscriber(next.GetTenant(), next.GetName())
-	isEmpty := next.GetApplication() == "" && len(next.GetRoles())+len(next.GetAudiences()) == 0 && !next.GetSuspended()
-	switch {
+// publishClient writes or deletes a client's Subscriber if that has changed, and tells gateways.
+func (s step) publishClient(ref state.ClientRef) error {
+	old, errOld := s.Subscriber(ref.Tenant, ref.Holder())
+	next, errNext := s.describeClient(ref)
+	switch err := errors.Join(errOld, errNext); {
 	case err != nil, proto.Equal(old, next):
-	case !isEmpty:
+		return err
+	case next != nil:
 		s.PutSubscriber(next)
-		s.emitChanged(next.GetTenant(), state.KindSubscriber, next.GetName())
-	case old != nil:
+		s.emitChanged(ref.Tenant, state.KindSubscriber, next.GetName())
+	default:
 		s.DeleteSubscriber(old)
-		s.emitDeleted(next.GetTenant(), state.KindSubscriber, next.GetName())
+		s.emitDeleted(ref.Tenant, state.KindSubscriber, old.GetName())
+	}
+	return nil
+}
+
+// describeClient returns nil for a client that stands for itself alone.
+func (s step) describeClient(ref state.ClientRef) (*state.Subscriber, error) {
+	row := &state.Subscriber{Tenant: ref.Tenant, Name: ref.Holder()}
+	var client *state.Client
+	if ref.KeyManager == 0 {
+		if client, _ = s.Client(ref.Tenant, ref.ID); !client.MayHaveSubscriber() {
+			return nil, nil
+		}
+	}
+	if ancestors := client.GetAgent().GetAncestors(); len(ancestors) > 0 {
+		row.Holder = subscription.OfClient(0, ancestors[0])
+		return row, nil
+	}
+	app, key, err := s.findKeyOf(ref, client)
+	isAssigned := client.BelongsToApplication() && client.GetSharedBy() == ""
+	if isAssigned && key == nil && err == nil { // by an administrator, without a key
+		row.Holder = subscription.OfApplication("", client.GetApplication())
+		return row, nil
+	}
+	if key == nil || app.GetSuspended() && !key.EndsWithSuspension() {
+		return nil, err
+	}
+	row.Holder, row.Sandbox = app.HolderIn(ref.Tenant), key.GetKeyType() == subscription.Sandbox
+	if ref.KeyManager == 0 {
+		return row, nil
+	}
+	row.Suspended = app.GetSuspended()
+	return row, s.limitScopes(row, app, key)
+}
+
+// findKeyOf returns the key that a client is, if its application belongs to the client's tenant or is shared with it. own is
+// the record of a client of Keyraft.
+func (s step) findKeyOf(ref state.ClientRef, own *state.Client) (*state.Application, *state.ApplicationKey, error) {
+	probe := &state.ApplicationKey{Tenant: cmp.Or(own.GetSharedBy(), ref.Tenant), KeyManagerId: ref.KeyManager, ConsumerKey: ref.ID}
+	fullID, err := s.ConsumerKeyOf(probe)
+	parts := strings.SplitN(fullID, "/", 3)
+	if len(parts) < 3 || own != nil && own.GetApplication() != parts[1] {
+		return nil, nil, err
+	}
+	app, errApp := s.Application(parts[0], parts[1])
+	key, errKey := s.ApplicationKey(parts[0], parts[1], parts[2])
+	if err := errors.Join(errApp, errKey); err != nil || app.GetTenant() != ref.Tenant && !slices.Contains(app.ActiveShares(), ref.Tenant) {
+		return nil, nil, err
+	}
+	return app, key, nil
+}
+
+// limitScopes notes in row for which scopes the tokens of another key manager count: those of the key that it may still have.
+// A key that names none may have whatever its developer could name. Its server decides about a scope that is unknown here.
+func (s step) limitScopes(row *state.Subscriber, app *state.Application, key *state.ApplicationKey) error {
+	tenant, _ := s.Tenant(row.GetTenant())
+	owner, _, err := s.findOwner(app)
+	grants := key.GetGrantTypes()
+	holder := policy.ForKey(&s.View, tenant, policy.Key{
+		Application: app, Owner: owner, Scopes: key.GetCheckedScopes(),
+		IsApproved: app.GetTenant() == row.GetTenant() && (key.GetVettedBy() != "" || app.GetOwner() == ""),
+		ForUsers:   len(grants) > 0 && !slices.Contains(grants, string(oauth.GrantClientCredentials)),
+	})
+	isDenied := func(scope string) bool {
+		err := holder.CheckScope(scope)
+		return errors.Is(err, policy.ErrNeedsRole) || errors.Is(err, policy.ErrNeedsApproval)
+	}
+	if row.Limited = len(key.GetCheckedScopes()) > 0; row.GetLimited() {
+		row.Scopes = slices.DeleteFunc(s.WithIncluded(row.GetTenant(), key.GetCheckedScopes()), isDenied)
+		return err
+	}
+	for _, scope := range s.Scopes(row.GetTenant()) {
+		if isDenied(scope.GetName()) {
+			row.Withheld = append(row.Withheld, scope.GetName())
+		}
+	}
+	if len(row.GetWithheld()) > maxWithheld {
+		row.Limited, row.Withheld = true, nil
 	}
 	return err
 }

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"errors"
 	"math"
 	"slices"
 	"strings"
@@ -26,18 +27,17 @@ func (s step) updateSuspension(app *state.Application, tokensEnd func() int64) (
 	next := cloneOf(app)
 	next.Suspended, next.Generation = isSuspended, s.index
 	s.PutApplication(app, next)
+	if !isSuspended {
+		return false, nil
+	}
 	keys, err := s.ApplicationKeys(app.GetTenant(), app.GetId())
-	for _, k := range keys { // another key manager goes on issuing tokens, so gateways must know
-		s.NoteApplicationKey(k)
-	}
-	if isSuspended && err == nil {
-		// A developer can delete a client that owns an application, and can take its last group away.
-		s.byDeveloper = strings.HasPrefix(app.GetOwner(), state.ClientOwner) || app.GetGeneration() == s.index
-		_, err = s.revokeAll(&state.Event{
-			Tenant: app.GetTenant(), Kind: "application", Target: app.GetId(), ExpiresAt: tokensEnd() + state.RevocationGrace,
-		})
-	}
-	return isSuspended, err
+	p := app.AsSuspended(keys)
+	// A developer can delete a client that owns an application, and can take its last group away.
+	p.ByAdmin = !strings.HasPrefix(app.GetOwner(), state.ClientOwner) && app.GetGeneration() != s.index
+	e := &state.Event{Tenant: app.GetTenant(), Kind: "application", Target: app.GetId(), ExpiresAt: tokensEnd() + state.RevocationGrace}
+	err = errors.Join(err, s.revokeKeys(p, 0), s.outlastUndo(e))
+	s.recordRevocation(e)
+	return true, errors.Join(err, s.endAPIKeys(e))
 }
 
 // eachApplication calls fn for the applications of a holder, or for all of the tenant if holder is "".
@@ -80,4 +80,19 @@ func (s step) unshareWithGroup(tenant, group string) error {
 		_, err := s.updateSuspension(next, r.cachedTokensEnd)
 		return err
 	})
+}
+
+// disown treats an application as if its owner had been deleted.
+func (s step) disown(old *state.Application) error {
+	owner, err := s.User(old.GetTenant(), old.GetOwner())
+	next := cloneOf(old)
+	next.Owner, next.UpdatedAt = "former "+old.GetOwner(), s.now
+	if len(next.GetGroups()) > 0 { // otherwise its suspension counts as the change
+		next.Generation = s.index
+	}
+	s.PutApplication(old, next)
+	r := &roleReview{step: s, tenant: old.GetTenant(), before: &s.View}
+	err = errors.Join(err, r.compareApplication(old, next, owner))
+	r.revokeLinks()
+	return err
 }

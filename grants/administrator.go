@@ -32,8 +32,7 @@ func (p *Pipeline) AuthenticateAdmin(ctx context.Context, v *state.View, tenant,
 	if err := checkPasswordChange(user, d); err != nil {
 		return nil, err
 	}
-	rule := policy{v: v, tenant: t, user: user}
-	if !rule.userMayHave(oauth.ScopeAdmin) {
+	if !v.HasRoleForScope(tenant, user, oauth.ScopeAdmin) {
 		return user, oauth.InsufficientScope.With("the user may not administer this tenant; ask for the role admin, or send an initial access token as the password")
 	}
 	return user, nil

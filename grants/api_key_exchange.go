@@ -9,6 +9,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tokens"
@@ -41,6 +42,8 @@ func exchangeAPIKey(in *Input, now int64, out *Decision) error {
 	switch {
 	case len(parent.Audience) == 0:
 		return oauth.InvalidTarget.With("a token for this key's API would be good at other APIs too; give the API an audience of its own")
+	case key.GetSandbox():
+		return oauth.InvalidRequest.With("this is a sandbox key, which only a gateway can keep apart from production")
 	case len(key.GetNetworks()) > 0:
 		return oauth.InvalidRequest.With("this API key is limited to networks, which only a gateway can check")
 	case slices.ContainsFunc(in.Audience, func(a string) bool { return !oauth.HasAudience(parent.Audience, a) }):
@@ -53,19 +56,16 @@ func exchangeAPIKey(in *Input, now int64, out *Decision) error {
 	out.Authorization = &state.Authorization{Subject: out.Subject}
 	out.Until = min(now+apiKeyTokenLife, cmp.Or(key.GetExpiresAt(), now+apiKeyTokenLife))
 	out.parents = []*verify.Claims{&parent.Claims}
-	out.skipsConsent, out.fromAPIKey = true, true
+	out.skipsConsent, out.apiKey = true, key
 	if out.Audience, err = exchangedAudience(in, s); err != nil {
 		return err
 	}
 	if out.Details, err = narrowDetails(in, nil); err != nil {
 		return err
 	}
-	if out.Scope, err = narrowWithoutUser(in); err != nil {
-		return err
-	}
-	granted := key.GrantedScopes() // as at a gateway, without the scopes that these include
-	drop := in.Scope == "" || in.Tenant.GetSettings().GetNarrowScopes()
-	out.Scope, err = limitScope(out.Scope, drop, func(item string) bool { return !isUserOnlyScope(item) && slices.Contains(granted, item) })
+	r, granted := scopesForClient(in), key.GrantedScopes() // as at a gateway, without the scopes that these include
+	r.Limit = func(scope string) bool { return slices.Contains(granted, scope) }
+	out.Scope, err = r.decide(in.Scope)
 	return err
 }
 
@@ -105,10 +105,17 @@ func findActiveAPIKey(in *Input, now int64) (*state.APIKey, *state.API, error) {
 		_, revoked := in.View.IsRevoked(tenant, "", kind, target, key.GetHead(), key.GetCreatedAt()/1000)
 		return revoked
 	}
+	isOrphan := api.GetKeyBinding() != key.GetBinding()
 	hasExpired := key.GetExpiresAt() != 0 && key.GetExpiresAt() <= now
-	isRevoked := isRevokedWith(verify.KindApplication, key.GetApplication()) || isRevokedWith(verify.KindKeyManager, match.Resident)
+	isRevoked := isOrphan || isRevokedWith(verify.KindApplication, key.GetApplication()) ||
+		isRevokedWith(verify.KindKeyManager, match.Resident)
+	subscribed, err := in.View.Subscription(tenant, api.GetName(), subscription.OfApplication("", key.GetApplication()))
+	if err != nil {
+		return nil, nil, err
+	}
+	isSubscribed := api.Rule().Decide(subscribed.Access(), key.GetSandbox()) == subscription.Admitted
 	takesKeys := !api.GetDisabled() && !api.GetKeysOff() && api.AcceptsOwnTokens()
-	isAdmitted := takesKeys && api.GetKeyBinding() == key.GetBinding() && !key.GetSuspended()
+	isAdmitted := isSubscribed && takesKeys && !key.GetSuspended()
 	if hasExpired || isRevoked || !isAdmitted {
 		return nil, nil, inactive
 	}

@@ -357,34 +357,22 @@ func isValidSubject(s string) bool {
 		!strings.ContainsFunc(s, func(c rune) bool { return c < ' ' || c == 0x7f })
 }
 
-// grantedScope narrows the requested scope to what the client, the user and the assertion's issuer allow. If
-// the assertion's subject is not a local user, its roles are those that the issuer asserted.
-func (x *assertion) grantedScope(in *Input) (string, error) {
-	scope, err := x.subjectScope(in)
-	if err != nil {
-		return "", err
-	}
-	issuerScopes := x.issuer.GetScopes()
-	drop := in.Scope == "" || in.Tenant.GetSettings().GetNarrowScopes()
-	return limitScope(scope, drop, func(item string) bool {
-		return item != "offline_access" && (len(issuerScopes) == 0 || slices.Contains(issuerScopes, item))
-	})
-}
-
-// subjectScope narrows the requested scope to what the client may have for the assertion's subject.
-func (x *assertion) subjectScope(in *Input) (string, error) {
-	narrows := in.Tenant.GetSettings().GetNarrowScopes()
+// scopeRequest returns the request for what the client, the subject and the assertion's issuer allow. If the subject is not
+// a local user, its roles are those that the issuer asserted.
+func (x *assertion) scopeRequest(in *Input) *scopeRequest {
+	r := scopesForClient(in)
 	if x.client == "" {
 		in.assertedUser = x.holder(in)
-		rules := policy{v: in.View, tenant: in.Tenant, client: in.Client, user: in.assertedUser, drop: narrows, offer: x.offer}
-		return rules.narrowScope(in.Scope)
+		r = scopesForUser(in.View, in.Tenant, in.Client, in.assertedUser)
+		r.Offer = x.offer.scopes()
+	} else if !mayActForItself(in.Tenant, in.Client) { // it was given Keyraft's own scopes for the administrators who use it
+		r.limitTo(func(scope string) bool { return !hasOwnScope(scope) })
 	}
-	scope, err := narrowWithoutUser(in)
-	if err != nil || mayActForItself(in.Tenant, in.Client) {
-		return scope, err
-	}
-	// Such a client was given Keyraft's own scopes for the administrators who use it.
-	return limitScope(scope, narrows || in.Scope == "", func(item string) bool { return !hasOwnScope(item) })
+	allowed := x.issuer.GetScopes()
+	r.limitTo(func(scope string) bool {
+		return scope != "offline_access" && (len(allowed) == 0 || slices.Contains(allowed, scope))
+	})
+	return &r
 }
 
 // holder returns the assertion's local user. If there is none, it returns a user with the asserted roles.
@@ -397,19 +385,4 @@ func (x *assertion) holder(in *Input) *state.User {
 		user.MappedRoles = x.roles
 	}
 	return user
-}
-
-// limitScope returns the space-separated scopes that the callback allows. Any other scope causes
-// invalid_scope, or is omitted if drop is true.
-func limitScope(scope string, drop bool, isAllowed func(string) bool) (string, error) {
-	var kept []string
-	for _, item := range strings.Fields(scope) {
-		switch {
-		case isAllowed(item):
-			kept = append(kept, item)
-		case !drop:
-			return "", oauth.InvalidScope.Withf("the scope %.100s exceeds this grant; request fewer scopes", item)
-		}
-	}
-	return strings.Join(kept, " "), nil
 }

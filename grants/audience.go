@@ -42,19 +42,6 @@ func (p *Pipeline) parseStartTargets(v *state.View, client *state.Client, form F
 	return ParseTargets(v, tenant, client, issuer, form)
 }
 
-// CheckUserTargets returns invalid_target if an API's access rule denies this client and user one of the
-// requested audiences (targets), for example because the user lacks a required role. The targets must already
-// be validated by ParseTargets. It does not read from disk.
-func CheckUserTargets(v *state.View, tenant *state.Tenant, client *state.Client, user *state.User, targets []string) error {
-	policy := audiencePolicy{v: v, tenant: tenant, client: client}
-	for _, target := range targets {
-		if verdict, _ := policy.askAPIs(target, holder{user: user}, policy.isAssigned(target)); verdict == refused {
-			return errAPIRule(target)
-		}
-	}
-	return nil
-}
-
 // readTargets returns a request's resource (RFC 8707 §2) and audience (RFC 8693 §2.1) parameters in order,
 // without duplicates, or nil if there are none. The values keep the client's spelling.
 func readTargets(form Form) ([]string, error) {
@@ -90,10 +77,6 @@ func errUnknownTarget(target string) error {
 	return oauth.InvalidTarget.Withf("%.200s is not registered as a resource of the client, nor as the audience of an API that clients may ask for", target)
 }
 
-func errAPIRule(target string) error {
-	return oauth.InvalidTarget.Withf("the API %.200s does not admit this application or user; ask the tenant's administrator to change the API's audience_access", target)
-}
-
 // narrowAudience returns the requested subset of a grant's allowed resources, or all of them if none is
 // requested (RFC 8707 §2.2). If allowed is empty, any resource of the client may be requested.
 func narrowAudience(in *Input, allowed []string) ([]string, error) {
@@ -116,36 +99,27 @@ func narrowAudience(in *Input, allowed []string) ([]string, error) {
 // applies the default audience, and checks each audience against the current rules of the APIs.
 func (x *tokenRequest) decideAudience() error {
 	d := &x.out
-	if d.fromAPIKey { // its API has admitted the key's application, whichever client exchanges it
+	if d.apiKey != nil { // its API has admitted the key's application, whichever client exchanges it
 		return nil
 	}
 	policy := x.in.audiencePolicy()
-	tokenHolder := holder{user: d.user}
-	if tokenHolder.user == nil {
-		tokenHolder.user = x.in.assertedUser
+	if d.RootClient != "" {
+		policy.root, _ = policy.v.Client(policy.tenant.GetId(), d.RootClient)
 	}
-	tokenHolder.isClient = tokenHolder.user == nil
 	if len(d.Audience) == 0 {
-		return x.applyDefaultAudience(&policy, tokenHolder)
+		return x.applyDefaultAudience(&policy)
 	}
 	// The rules of token exchange have already decided which audiences the client may pass on. A renewal passes
 	// nothing on.
 	exchanged := d.IssuedTokenType != "" && d.Authorization != nil
-	if exchanged {
-		policy.root, _ = policy.v.Client(policy.tenant.GetId(), d.RootClient)
-	}
-	passesOnWorkload := exchanged && tokenHolder.isClient && d.SubjectClient == ""
 	var defaults []string
 	if d.IssuedTokenType != "" && !exchanged {
-		defaults = x.listDefaultAudiences(&policy, tokenHolder)
+		defaults = x.listDefaultAudiences(&policy)
 	}
 	var kept []string
 	var refusal error
 	for i, target := range d.Audience {
-		if passesOnWorkload {
-			tokenHolder = d.workloadFor(target)
-		}
-		err := policy.checkTarget(target, tokenHolder, exchanged || oauth.HasAudience(defaults, target))
+		err := policy.checkTarget(target, exchanged || oauth.HasAudience(defaults, target))
 		if err == nil && !exchanged {
 			err = x.checkConsented(&policy, target)
 		}
@@ -169,45 +143,34 @@ func (x *tokenRequest) decideAudience() error {
 
 // listDefaultAudiences returns the audiences that the token would get if the grant had named none. A renewed token
 // keeps these even if its client cannot ask for them.
-func (x *tokenRequest) listDefaultAudiences(policy *audiencePolicy, tokenHolder holder) (defaults []string) {
+func (x *tokenRequest) listDefaultAudiences(policy *audiencePolicy) (defaults []string) {
 	named := x.out.Audience
-	if x.applyDefaultAudience(policy, tokenHolder) == nil {
+	if x.applyDefaultAudience(policy) == nil {
 		defaults = x.out.Audience
 	}
 	x.out.Audience = named
 	return defaults
 }
 
-// workloadFor returns the holder of a workload's token that an agent exchanges. Its roles are no longer known. They
-// were checked for the subject token's audiences, and for any other it has none.
-func (d *Decision) workloadFor(target string) holder {
-	hasOwnSubjectToken := d.AssertedBy == nil && len(d.parents) > 0
-	if hasOwnSubjectToken && oauth.HasAudience(d.parents[0].Audience, target) {
-		return holder{}
-	}
-	return holder{user: &state.User{}}
-}
-
 // applyDefaultAudience sets the access token's audience when neither the request nor the grant names one. It
-// uses the default of the client, its application or the tenant, and checks that the token's subject (tokenHolder)
-// may have that audience.
-func (x *tokenRequest) applyDefaultAudience(policy *audiencePolicy, tokenHolder holder) error {
+// uses the default of the client, its application or the tenant, and checks that the client may have it.
+func (x *tokenRequest) applyDefaultAudience(policy *audiencePolicy) error {
 	audience, from := policy.defaultAudience(x.out.Scope)
 	var err error
 	switch from {
 	case fromServer:
 		if audience != policy.issuer { // the recipient of encrypted tokens
-			err = policy.checkTarget(audience, tokenHolder, true)
+			err = policy.checkTarget(audience, true)
 		}
 	case fromClient:
-		err = policy.checkTarget(audience, tokenHolder, false)
+		err = policy.checkTarget(audience, false)
 	case fromApplication:
-		if err = policy.checkTarget(audience, tokenHolder, false); err == nil {
+		if err = policy.checkTarget(audience, false); err == nil {
 			err = x.checkConsented(policy, audience)
 		}
 	case fromTenant:
 		// A tenant's default must not keep people from signing in to applications that do not call the API.
-		if err = policy.checkTarget(audience, tokenHolder, false); isRefusal(err) {
+		if err = policy.checkTarget(audience, false); isRefusal(err) {
 			audience = policy.issuer
 			err = nil
 		}
@@ -217,13 +180,13 @@ func (x *tokenRequest) applyDefaultAudience(policy *audiencePolicy, tokenHolder 
 	if err != nil {
 		return err
 	}
-	return x.addAudiences(policy, tokenHolder, from != fromClient && audience == policy.issuer)
+	return x.addAudiences(policy, from != fromClient && audience == policy.issuer)
 }
 
 // addAudiences adds the client's extra_audiences and those of scopes and roles to the default audience, or
 // replaces it if it is only a fallback. It leaves out what an API's rule refuses. A token for Keyraft's own APIs gets
 // none, because their servers could use it here.
-func (x *tokenRequest) addAudiences(policy *audiencePolicy, tokenHolder holder, isFallback bool) error {
+func (x *tokenRequest) addAudiences(policy *audiencePolicy, isFallback bool) error {
 	d, client := &x.out, policy.client
 	var offered []string
 	for _, target := range client.GetExtraAudiences() {
@@ -243,9 +206,10 @@ func (x *tokenRequest) addAudiences(policy *audiencePolicy, tokenHolder holder, 
 	if len(offered) == 0 || hasOwnScope(d.Scope) {
 		return nil
 	}
+	holder := policy.holder()
 	for _, target := range offered {
-		switch err := policy.checkTarget(target, tokenHolder, true); {
-		case isRefusal(err), !canDecrypt(policy.v, client, target), policy.isKeptByAncestor(target):
+		switch err := policy.checkTarget(target, true); {
+		case isRefusal(err), !canDecrypt(policy.v, client, target), holder.ExceedsAgent(target):
 		case err != nil:
 			return err
 		case isFallback:

@@ -135,9 +135,10 @@ type Decision struct {
 
 	skipsConsent     bool // an administrator decided in place of the user, or an agent continues a delegation
 	passesOn         bool // an exchange to which token_exchange_audiences applies
-	fromAPIKey       bool // the subject token is an API key
 	fromIDJAG        bool // the grant is an ID-JAG
 	reportsResources bool // the response lists the audience as resource
+
+	apiKey *state.APIKey // the subject token of an exchange, if it is one
 
 	consentedClaims    []string    // names of the claims that the user consented to; set by checkConsent
 	consentedResources []string    // set by checkConsent

@@ -18,6 +18,7 @@ import (
 
 func TestNarrow(t *testing.T) {
 	t.Parallel()
+	v := testnode.New(t, testnode.Options{}).FSM.View()
 	tests := []struct {
 		name, asked, allowed, want string
 		drop                       bool
@@ -38,14 +39,16 @@ func TestNarrow(t *testing.T) {
 		{name: "a space in front is refused", asked: " read", allowed: "read", err: oauth.InvalidScope},
 		{name: "a quote is refused", asked: `a"b`, allowed: `a"b`, err: oauth.InvalidScope},
 		{name: "a control character is refused even where others are dropped", asked: "read\tx", allowed: "read", drop: true, err: oauth.InvalidScope},
-		{name: "openid is a user's", asked: "openid read", allowed: "openid read", err: oauth.InvalidScope},
+		{name: "openid is a user's", asked: "openid read", allowed: "openid read", want: "read"},
 		{name: "openid is left out of the default", allowed: "openid read offline_access", want: "read"},
 		{name: "300 scopes are too many", asked: strings.Repeat("read ", 299) + "read", allowed: "read", err: oauth.InvalidScope},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			got, err := narrowToAllowed(tt.asked, strings.Fields(tt.allowed), tt.drop, isUserOnlyScope, nil)
+			tenant := &state.Tenant{Id: "default", Settings: &state.TenantSettings{NarrowScopes: tt.drop}}
+			request := scopesForClient(&Input{View: v, Tenant: tenant, Client: &state.Client{Scopes: strings.Fields(tt.allowed)}})
+			got, err := request.decide(tt.asked)
 			require.ErrorIs(t, err, tt.err)
 			assert.Equal(t, tt.want, got)
 		})

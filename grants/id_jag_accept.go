@@ -168,14 +168,14 @@ func parseResourceClaim(claim []byte) ([]string, bool) {
 // others, because MCP clients repeat their first request even if the provider granted less. It returns
 // invalid_scope if nothing remains. An ID-JAG without a scope claim grants no scope.
 func narrowIDJAGScope(in *Input, x *assertion) (string, error) {
-	in.assertedUser = x.holder(in) // the rules of APIs need it even if there is no scope
+	r := x.scopeRequest(in)
+	r.drop = true
+	r.limitTo(func(scope string) bool { return !isUserOnlyScope(scope) && coversScope(x.claims.Scope, scope, in) })
 	asked := cmp.Or(in.Scope, strings.Join(scopeItems(x.claims.Scope), " "))
-	input := *in
-	return narrowToAllowed(asked, nil, true, isUserOnlyScope, func(item string) bool {
-		input.Scope = item
-		granted, err := x.grantedScope(&input)
-		return err == nil && granted == item && coversScope(x.claims.Scope, item, in)
-	})
+	if asked == "" {
+		return "", nil
+	}
+	return r.decide(asked)
 }
 
 // buildIDJAGActClaim returns the act claim for the new token, or nil. It keeps the actors of the ID-JAG. An actor

@@ -56,7 +56,7 @@ func decideCrossAppAccess(in *Input, user *state.User) (*crossAppAccess, error) 
 	if len(scopes) == 0 && hasScopes { // the other server might read a missing scope claim as "no limit"
 		return nil, oauth.InvalidScope.With("no scope is allowed for all of these resources; ask for one resource at a time")
 	}
-	if access.scope, err = narrowToAllowed(in.Scope, scopes, true, excludeNone, nil); err != nil {
+	if access.scope, err = narrowToList(in.Scope, scopes, true); err != nil {
 		return nil, err
 	}
 	// The types belong to the other server, so the rules take the place of the tenant's and the client's lists.

@@ -62,7 +62,7 @@ func (x *assertion) authorize(in *Input, out *Decision, subject SubjectFunc) (er
 	if _, err := narrowDetails(in, nil); err != nil { // no user has approved any details
 		return err
 	}
-	if out.Scope, err = x.grantedScope(in); err != nil {
+	if out.Scope, err = x.scopeRequest(in).decide(in.Scope); err != nil {
 		return err
 	}
 	if out.Authorization, err = x.newAuthorization(in, subject); err != nil {

@@ -2,9 +2,11 @@ package grants
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 	"strings"
 
+	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
@@ -16,23 +18,25 @@ type mcpOffer struct {
 	all        []string
 }
 
-// NarrowScopeFor is NarrowScope for a request that a user approves, and whose tokens are for the audiences in
-// targets. If these are MCP servers, a client that registered itself may also have their scopes and
-// offline_access. An empty request then yields the server-wide scopes. For any client, scopes that the user may
-// not have are left out of a token for MCP servers.
+// NarrowScopeFor returns the part of the asked scope that package policy allows, for a request that a user approves. user
+// is nil until she has signed in. Any other scope causes invalid_scope, or is left out if the tenant sets narrow_scopes.
+//
+// The tokens are for the audiences in targets. If these are MCP servers, a client that registered itself may also have
+// their scopes and offline_access, and an empty request yields the server-wide scopes. For any client, scopes that the user
+// may not have are left out of a token for MCP servers. NarrowScopeFor reads only memory.
 func NarrowScopeFor(
 	v *state.View, tenant *state.Tenant, client *state.Client, user *state.User, asked string, targets []string,
 ) (string, error) {
-	drop := tenant.GetSettings().GetNarrowScopes()
-	p := policy{v: v, tenant: tenant, client: client, user: user, drop: drop, offer: findOffer(v, client, targets)}
+	p, offer := scopesForUser(v, tenant, client, user), findOffer(v, client, targets)
+	p.Offer = offer.scopes()
 	// An MCP client ends its whole session on invalid_scope. With a narrower token, only the guarded call fails.
 	isOtherAPI := func(target string) bool { return findMCPScopes(v, tenant.GetId(), target) == nil }
 	p.dropForUser = len(targets) > 0 && !slices.ContainsFunc(targets, isOtherAPI)
-	scope, err := p.narrowScope(p.dropOfflineAccess(asked, targets))
+	scope, err := p.decide(p.dropOfflineAccess(asked, targets))
 	if err == nil && user != nil { // a scope that is added before the login would count as requested after it
-		scope = addDefaultScopes(client, scope, func(item string) bool { return p.clientMayHave(item) && p.userMayHave(item) })
+		scope = p.withDefaults(scope)
 	}
-	if err != nil || p.offer == nil {
+	if err != nil || offer == nil {
 		return scope, err
 	}
 	granted := scopeItems(scope)
@@ -42,12 +46,12 @@ func NarrowScopeFor(
 	// Gateways do not know which scope includes which, so the token must name the included scopes.
 	held := strings.Join(granted, " ")
 	in := &Input{View: v, Tenant: tenant}
-	for _, item := range p.offer.all {
-		wanted := asked == "" && slices.Contains(p.offer.serverWide, item) || coversScope(held, item, in)
+	for _, item := range offer.all {
+		wanted := asked == "" && slices.Contains(offer.serverWide, item) || coversScope(held, item, in)
 		if !wanted || slices.Contains(granted, item) || len(granted) >= maxScopes {
 			continue
 		}
-		if p.userMayHave(item) {
+		if p.CheckScope(item) == nil {
 			granted = append(granted, item)
 		}
 	}
@@ -56,9 +60,9 @@ func NarrowScopeFor(
 
 // dropOfflineAccess removes offline_access from a request for an MCP server if the client may not have it. MCP
 // clients add this scope by themselves when discovery lists it, so it must not make the sign-in fail.
-func (p *policy) dropOfflineAccess(asked string, targets []string) string {
-	asksInVain := len(targets) == 1 && hasScope(asked, "offline_access") && !p.clientMayHave("offline_access")
-	if !asksInVain || findMCPScopes(p.v, p.tenant.GetId(), targets[0]) == nil {
+func (r *scopeRequest) dropOfflineAccess(asked string, targets []string) string {
+	asksInVain := len(targets) == 1 && hasScope(asked, "offline_access") && errors.Is(r.CheckScope("offline_access"), policy.ErrNotRegistered)
+	if !asksInVain || findMCPScopes(r.v, r.tenant.GetId(), targets[0]) == nil {
 		return asked
 	}
 	rest := slices.DeleteFunc(strings.Split(asked, " "), func(item string) bool { return item == "offline_access" })
@@ -119,9 +123,12 @@ func findMCPScopes(v *state.View, tenant, address string) (scopes *state.MCPScop
 	return scopes
 }
 
-// includes reports whether the offer has the scope. o may be nil.
-func (o *mcpOffer) includes(item string) bool {
-	return o != nil && (item == "offline_access" || slices.Contains(o.all, item))
+// scopes returns the offer for a policy.Holder. o may be nil.
+func (o *mcpOffer) scopes() []string {
+	if o == nil {
+		return nil
+	}
+	return append(slices.Clip(o.all), "offline_access")
 }
 
 // respellTargets returns the requested audiences. If one names an MCP server of the grant with another ending,

@@ -217,6 +217,7 @@ func (p *Pipeline) authorize(
 		return err
 	}
 	policy := audiencePolicy{v: v, tenant: tenant, client: client, issuer: issuer}
+	policy.mayHaveRoot = grant.Type() == oauth.GrantTokenExchange
 	var audience []string
 	if asksForIDJAG(grant, req.Form) { // its targets belong to another server
 		grant = idJAGExchange{&p.cfg}

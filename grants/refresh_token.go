@@ -74,7 +74,7 @@ func (g refreshToken) Authorize(_ context.Context, in *Input, out *Decision) err
 	if err != nil {
 		return err
 	}
-	if out.Scope, err = narrowToAllowed(in.Scope, scopeItems(auth.GetScope()), false, excludeNone, nil); err != nil {
+	if out.Scope, err = narrowToList(in.Scope, scopeItems(auth.GetScope()), false); err != nil {
 		return err
 	}
 	if out.Audience, err = narrowAudience(in, auth.GetResources()); err != nil {

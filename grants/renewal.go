@@ -55,23 +55,19 @@ func mayActForItself(tenant *state.Tenant, client *state.Client) bool {
 }
 
 // Authorize grants what both the client credentials grant and the old token allow.
-func (g renewal) Authorize(ctx context.Context, in *Input, out *Decision) (err error) {
+func (g renewal) Authorize(_ context.Context, in *Input, out *Decision) (err error) {
 	if out.IssuedTokenType, err = requestedType(in); err != nil {
 		return err
 	}
 	if err := checkPossession(g.old.Bound, g.old.JKT, g.old.X5T, in, oauth.InvalidRequest); err != nil {
 		return err
 	}
-	if err := g.clientCredentials.Authorize(ctx, in, out); err != nil {
+	if err := authorizeClient(in, func(scope string) bool { return coversScope(g.old.Scope, scope, in) }, out); err != nil {
 		return err
 	}
 	if out.Audience == nil {
 		out.Audience = g.old.Audience
 	}
-	if out.Details, err = narrowDetails(in, g.old.Details); err != nil {
-		return err
-	}
-	drop := in.Scope == "" || in.Tenant.GetSettings().GetNarrowScopes()
-	out.Scope, err = limitScope(out.Scope, drop, func(item string) bool { return coversScope(g.old.Scope, item, in) })
+	out.Details, err = narrowDetails(in, g.old.Details)
 	return err
 }

@@ -4,9 +4,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/limit/bounded"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
@@ -25,8 +27,8 @@ const (
 
 type clientScope struct{ client, scope string }
 
-// linkRoles sets d.accessOrigin to the access token's origin with all that the token has by a role, so that it ends when
-// the role is lost (ADR 24). Scope and audience must be final.
+// linkRoles sets d.accessOrigin to the access token's origin with all that the token has by a role, or a subscription, so that
+// it ends with them (ADR 24). Scope and audience must be final.
 func (p *Pipeline) linkRoles(x *tokenRequest) error {
 	in, d := &x.in, &x.out
 	var entries []string
@@ -36,9 +38,20 @@ func (p *Pipeline) linkRoles(x *tokenRequest) error {
 	case in.assertedUser != nil:
 		entries = x.linkUser(in.assertedUser, state.Workloads)
 	case d.Scope != "" && in.Client.NeedsRolesForItself():
-		entries = p.linkClient(in.Client.GetId(), d.Scope)
+		scope, err := x.withGivingScopes()
+		if err != nil {
+			return err
+		}
+		entries = p.linkClient(in.Client.GetId(), scope)
 	}
-	if d.fromAPIKey {
+	subscribed, err := x.linkSubscriptions()
+	if err != nil {
+		return err
+	}
+	if subscribed != nil {
+		entries = slices.Concat(entries, subscribed)
+	}
+	if d.apiKey != nil {
 		entries = slices.Concat(entries, p.linkClient(d.Subject, d.Scope))
 	}
 	if len(d.DerivedFrom) == 0 {
@@ -55,6 +68,54 @@ func (p *Pipeline) linkRoles(x *tokenRequest) error {
 		return errLongChain
 	}
 	return nil
+}
+
+// linkSubscriptions returns the entries for each API in the token's audience.
+func (x *tokenRequest) linkSubscriptions() (entries []string, err error) {
+	in, d := &x.in, &x.out
+	tenant := in.Tenant.GetId()
+	if !slices.ContainsFunc(d.Audience, func(audience string) bool { return audience != in.Issuer && in.View.HasAPIWith(tenant, audience) }) {
+		return nil, nil
+	}
+	holder := policy.ForClient(in.View, in.Tenant, in.Client)
+	holder.Root, _ = in.View.Client(tenant, d.RootClient)
+	caller, err := holder.Caller()
+	if err != nil {
+		return nil, err
+	}
+	if d.apiKey != nil {
+		caller = &policy.Caller{Holders: []string{subscription.OfApplication("", d.apiKey.GetApplication())}}
+	}
+	for _, audience := range d.Audience {
+		in.View.EachAudienceRule(tenant, oauth.NormalizeAudience(audience), func(api *state.AudienceRule) bool {
+			for _, holder := range caller.Holders {
+				entries = append(entries, linkEntry(state.SubscriptionLink(api.GetApi(), holder, caller.IsSandbox)))
+			}
+			return true
+		})
+	}
+	if len(entries) > verify.MaxDerivedFrom/2 {
+		return nil, oauth.InvalidTarget.With("the token would be for too many APIs; ask for fewer resources")
+	}
+	return entries, nil
+}
+
+// withGivingScopes returns the scope of a client's own token, and those by whose roles it has included ones.
+func (x *tokenRequest) withGivingScopes() (string, error) {
+	all, holder := x.out.Scope, policy.ForClient(x.in.View, x.in.Tenant, x.in.Client)
+	for name := range strings.SplitSeq(x.out.Scope, " ") {
+		if scope, _ := x.in.View.Scope(x.in.Tenant.GetId(), name); len(scope.GetRoles()) == 0 {
+			continue
+		}
+		giver, err := holder.GivingScope(name)
+		if err != nil {
+			return "", err
+		}
+		if !hasScope(all, giver) {
+			all += " " + giver
+		}
+	}
+	return all, nil
 }
 
 // linkClient returns the entries of a token without a user. It names every scope, since each may come to need a role. The
@@ -128,7 +189,7 @@ func (x *tokenRequest) findGivingScope(user *state.User, item string) string {
 }
 
 // findAdmittingRoles returns a role of the user for each rule that admits her by one: those of the client, of the agents
-// above it, of the token's APIs and of an ID-JAG.
+// above it and of an ID-JAG.
 func (x *tokenRequest) findAdmittingRoles(user *state.User) (roles []string) {
 	v, tenant, client := x.in.View, x.in.Tenant.GetId(), x.in.Client
 	addFirst := func(required []string) {
@@ -143,14 +204,6 @@ func (x *tokenRequest) findAdmittingRoles(user *state.User) (roles []string) {
 	}
 	if rule := x.out.crossAppRule; !rule.GetAllUsers() {
 		addFirst(rule.GetRoles())
-	}
-	for _, audience := range x.out.Audience {
-		v.EachAudienceRule(tenant, oauth.NormalizeAudience(audience), func(rule *state.AudienceRule) bool {
-			if access := rule.GetAccess(); !access.AdmitsApplication(client.GetSharedBy(), client.GetApplication()) {
-				addFirst(access.GetRoles())
-			}
-			return true
-		})
 	}
 	return roles
 }

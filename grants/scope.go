@@ -1,60 +1,217 @@
 package grants
 
 import (
+	"errors"
 	"slices"
 	"strings"
 
+	"github.com/keyraft/keyraft/fsm/policy"
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/tokens"
 )
 
 // maxScopes limits the number of scopes in a request.
 const maxScopes = 256
 
-// narrowToAllowed returns the requested scopes that are allowed, in order and without duplicates. An empty
-// request yields all allowed scopes (RFC 6749 §3.3). A disallowed scope causes invalid_scope. With drop set,
-// it is omitted instead, but at least one scope must remain. The optional callback "free" allows extra
-// scopes. The callback "never" forbids scopes and takes priority.
-func narrowToAllowed(asked string, allowed []string, drop bool, never, free func(string) bool) (string, error) {
-	if asked == "" {
-		return joinScopes(allowed, never), nil
-	}
+// errLeftOut makes narrow go on without a scope.
+var errLeftOut = errors.New("the scope is left out")
+
+// narrow returns the asked scopes that check accepts, in order and without duplicates (RFC 6749 §3.3). check returns nil,
+// errLeftOut, or the error for the whole request. At least one scope must remain. narrow allocates only if one goes.
+func narrow(asked string, check func(name string) error) (string, error) {
 	if strings.Count(asked, " ") >= maxScopes {
 		return "", oauth.InvalidScope.Withf("scope has more than %d items; ask for fewer", maxScopes)
 	}
-	isUnchanged := true
-	for rest, hasMore := asked, true; hasMore; {
-		var item string
-		start := len(asked) - len(rest)
-		item, rest, hasMore = strings.Cut(rest, " ")
-		if !oauth.ValidScope(item) {
+	var space [16]string
+	kept := space[:0]
+	for name := range strings.SplitSeq(asked, " ") {
+		if !oauth.ValidScope(name) {
 			return "", oauth.InvalidScope.With("scope must be a list of names separated by single spaces, of printable ASCII without quotes and backslashes")
 		}
-		if !isScopeAllowed(item, allowed, free) || never(item) {
-			if !drop {
-				return "", oauth.InvalidScope.Withf("the client may not have the scope %.100s; ask for less or register it", item)
-			}
-			isUnchanged = false
-		} else if hasScope(asked[:max(start-1, 0)], item) {
-			isUnchanged = false
+		if slices.Contains(kept, name) {
+			continue
+		}
+		if err := check(name); err == nil {
+			kept = append(kept, name)
+		} else if !errors.Is(err, errLeftOut) {
+			return "", err
 		}
 	}
-	if isUnchanged {
+	switch len(kept) {
+	case 0:
+		return "", oauth.InvalidScope.With("none of the scopes that were asked for is allowed")
+	case strings.Count(asked, " ") + 1:
 		return asked, nil
-	}
-	var kept []string
-	for item := range strings.SplitSeq(asked, " ") {
-		if isScopeAllowed(item, allowed, free) && !never(item) && !slices.Contains(kept, item) {
-			kept = append(kept, item)
-		}
-	}
-	if len(kept) == 0 {
-		return "", oauth.InvalidScope.With("the client may have none of the scopes that it asked for")
 	}
 	return strings.Join(kept, " "), nil
 }
 
-func isScopeAllowed(item string, allowed []string, free func(string) bool) bool {
-	return slices.Contains(allowed, item) || free != nil && free(item)
+// narrowToList returns the asked scopes that are in allowed, or all of those if it asks for none. Any other causes
+// invalid_scope, unless drop is set.
+func narrowToList(asked string, allowed []string, drop bool) (string, error) {
+	if asked == "" {
+		return strings.Join(allowed, " "), nil
+	}
+	return narrow(asked, func(name string) error {
+		switch {
+		case slices.Contains(allowed, name):
+			return nil
+		case drop:
+			return errLeftOut
+		}
+		return errExceedsGrant(name)
+	})
+}
+
+func errExceedsGrant(name string) error {
+	return oauth.InvalidScope.Withf("the scope %.100s exceeds this grant; request fewer scopes", name)
+}
+
+// scopeRequest turns the decisions of package policy into the scope of one token, or into an OAuth error.
+type scopeRequest struct {
+	policy.Holder
+
+	v      *state.View
+	tenant *state.Tenant
+	client *state.Client
+
+	forUser     bool
+	drop        bool // leave out what is denied, instead of failing
+	dropForUser bool // the same, but only for what the user lacks a role for
+}
+
+// scopesForUser returns the request for a user's token. user is nil if she is not known yet.
+func scopesForUser(v *state.View, tenant *state.Tenant, client *state.Client, user *state.User) scopeRequest {
+	holder, drop := policy.ForUser(v, tenant, client, user), tenant.GetSettings().GetNarrowScopes()
+	return scopeRequest{Holder: holder, v: v, tenant: tenant, client: client, forUser: true, drop: drop}
+}
+
+// scopesForClient returns the request for a token without a user.
+func scopesForClient(in *Input) scopeRequest {
+	holder, drop := policy.ForClient(in.View, in.Tenant, in.Client), in.Tenant.GetSettings().GetNarrowScopes()
+	return scopeRequest{Holder: holder, v: in.View, tenant: in.Tenant, client: in.Client, drop: drop}
+}
+
+// limitTo adds a limit to those that the request has.
+func (r *scopeRequest) limitTo(allows func(scope string) bool) {
+	if earlier := r.Limit; earlier != nil {
+		r.Limit = func(scope string) bool { return earlier(scope) && allows(scope) }
+	} else {
+		r.Limit = allows
+	}
+}
+
+// decide returns the part of the asked scope that the holder may have. An empty request gets the client's scopes as far as
+// they are allowed, but not openid and offline_access (OpenID Connect Core §3.1.2.1, §11).
+func (r *scopeRequest) decide(asked string) (string, error) {
+	if asked == "" {
+		return r.keepAllowed(r.client.GetScopes(), func(name string) bool { return isUserOnlyScope(name) || needsRequest(r.client, name) })
+	}
+	// Programs often ask for openid in every grant, so a client's scopes that need a user are passed over.
+	isPassedOver := false
+	scope, err := narrow(asked, func(name string) error {
+		err := r.CheckScope(name)
+		denial, isDenied := errors.AsType[policy.Denial](err)
+		switch {
+		case !isDenied:
+			return err
+		case denial == policy.ErrNeedsUser && isUserOnlyScope(name):
+			isPassedOver = true
+			return nil
+		case r.drop, r.dropForUser && denial == policy.ErrNeedsRole:
+			return errLeftOut
+		}
+		return r.explain(name, denial)
+	})
+	if isPassedOver {
+		scope = strings.Join(slices.DeleteFunc(strings.Fields(scope), isUserOnlyScope), " ")
+	}
+	return scope, err
+}
+
+// keepAllowed joins the scopes that the holder may have, except those that skip names.
+func (r *scopeRequest) keepAllowed(scopes []string, skip func(string) bool) (string, error) {
+	var space [16]string
+	kept := space[:0]
+	for _, name := range scopes {
+		if skip(name) || slices.Contains(kept, name) {
+			continue
+		}
+		err := r.CheckScope(name)
+		if _, isDenied := errors.AsType[policy.Denial](err); err != nil && !isDenied {
+			return "", err
+		}
+		if err == nil {
+			kept = append(kept, name)
+		}
+	}
+	return strings.Join(kept, " "), nil
+}
+
+// withDefaults adds the client's default scopes to the scope of a new grant, as far as they are allowed. A refresh or an
+// exchange must not call it, because these can only narrow what was granted.
+func (r *scopeRequest) withDefaults(scope string) string {
+	for _, name := range r.client.GetDefaultScopes() {
+		isWanted := slices.Contains(r.client.GetScopes(), name) && !isUserOnlyScope(name) && !hasScope(scope, name)
+		if isWanted && strings.Count(scope, " ") < maxScopes-1 && r.CheckScope(name) == nil {
+			scope = strings.TrimPrefix(scope+" "+name, " ")
+		}
+	}
+	return scope
+}
+
+// needsRequest reports whether the client has default scopes, and name is not among them.
+func needsRequest(client *state.Client, name string) bool {
+	return len(client.GetDefaultScopes()) > 0 && !slices.Contains(client.GetDefaultScopes(), name)
+}
+
+// explain returns the error for a denied scope. It does not tell a client which scopes others have.
+func (r *scopeRequest) explain(name string, denial policy.Denial) error {
+	_, isRegistered := r.v.Scope(r.tenant.GetId(), name)
+	isListed := slices.Contains(r.client.GetScopes(), name)
+	seemsStandard := name == "groups" || name == "roles" // to many applications
+	switch {
+	case denial == policy.ErrExceedsGrant:
+		return errExceedsGrant(name)
+	case denial == policy.ErrNeedsRole && r.forUser:
+		return oauth.InvalidScope.Withf("the user may not have the scope %.100s; ask for less, or ask the tenant's administrator for a role that it needs", name)
+	case denial == policy.ErrNeedsRole:
+		return oauth.InvalidScope.Withf("the client may not have the scope %.100s, which needs a role of its application's owner; ask for less, or ask the tenant's administrator", name)
+	case r.forUser && !isRegistered && seemsStandard:
+		return oauth.InvalidScope.Withf("%s is not a standard scope; define it with 'keyraft scope create %s --claim %s', and add it to the client's scope", name, name, name)
+	case denial == policy.ErrUnknown && isListed:
+		return oauth.InvalidScope.Withf("the tenant has no scope %.100s; an administrator can register it with 'keyraft scope create'", name)
+	case isListed:
+		return oauth.InvalidScope.Withf("the client may not have the scope %.100s: %s", name, denial)
+	}
+	return oauth.InvalidScope.Withf("the client may not have the scope %.100s; ask for less or register it", name)
+}
+
+// remainingScope returns the part of a previously granted scope that the client and the user may still have.
+// audience is that of the new token. It returns invalid_scope if nothing remains.
+func remainingScope(
+	v *state.View, tenant *state.Tenant, client *state.Client, user *state.User, granted string, audience []string,
+) (string, error) {
+	if granted == "" {
+		return "", nil
+	}
+	r := scopesForUser(v, tenant, client, user)
+	r.drop, r.Offer = true, findOffer(v, client, audience).scopes()
+	return r.decide(granted)
+}
+
+// IsOperator reports whether a user may currently get the cluster administration scope through the given
+// client. subject is the user's sub claim. The user and the client must belong to the default tenant.
+func IsOperator(v *state.View, client, subject string) bool {
+	t, _ := v.Tenant(tokens.DefaultTenant)
+	c, _ := v.Client(tokens.DefaultTenant, client)
+	user, err := v.UserBySubject(tokens.DefaultTenant, subject)
+	if err != nil || user.GetDisabled() || c.GetDisabled() { // err also covers a deleted user
+		return false
+	}
+	holder := policy.ForUser(v, t, c, user)
+	return holder.CheckScope(oauth.ScopeCluster) == nil
 }
 
 // hasScope reports whether the space-separated list contains item.
@@ -69,16 +226,9 @@ func hasScope(list, item string) bool {
 	return false
 }
 
-// joinScopes joins the allowed scopes with spaces, omitting each scope s for which never(s) is true.
-func joinScopes(allowed []string, never func(string) bool) string {
-	if slices.ContainsFunc(allowed, never) {
-		allowed = slices.DeleteFunc(slices.Clone(allowed), never)
-	}
-	return strings.Join(allowed, " ")
-}
-
 // scopeItems splits a space-separated scope into its items.
 func scopeItems(scope string) []string { return strings.Fields(scope) }
 
-// excludeNone is a scope predicate that always returns false.
-func excludeNone(string) bool { return false }
+// isUserOnlyScope reports whether scope is openid or offline_access, which require a grant with a user (RFC
+// 6749 §4.4.3).
+func isUserOnlyScope(scope string) bool { return scope == "openid" || scope == "offline_access" }

@@ -383,25 +383,22 @@ func (g tokenExchange) setAuthorization(in *Input, s *presentedToken, out *Decis
 
 // exchangedScope returns the requested scopes that the client, the user and the subject token all allow,
 // without openid and offline_access. An external token without a scope claim adds no restriction.
-func exchangedScope(in *Input, s *presentedToken, user *state.User) (scope string, err error) {
-	drop := in.Scope == "" || in.Tenant.GetSettings().GetNarrowScopes()
-	if s.external != nil {
-		if scope, err = s.external.grantedScope(in); err != nil {
-			return "", err
-		}
-		return limitScope(scope, drop, func(item string) bool {
-			return !isUserOnlyScope(item) && (s.external.claims.Scope == "" || coversScope(s.external.claims.Scope, item, in))
-		})
+func exchangedScope(in *Input, s *presentedToken, user *state.User) (string, error) {
+	var r *scopeRequest
+	var parent string
+	switch {
+	case s.external != nil:
+		r, parent = s.external.scopeRequest(in), s.external.claims.Scope
+	case user == nil:
+		r, parent = new(scopesForClient(in)), s.local.Scope
+	default:
+		r, parent = new(scopesForUser(in.View, in.Tenant, in.Client, user)), s.local.Scope
 	}
-	if user == nil {
-		scope, err = narrowWithoutUser(in)
-	} else {
-		scope, err = NarrowScope(in.View, in.Tenant, in.Client, user, in.Scope)
-	}
-	if err != nil {
-		return "", err
-	}
-	return limitScope(scope, drop, func(item string) bool { return !isUserOnlyScope(item) && coversScope(s.local.Scope, item, in) })
+	isUnlimited := s.external != nil && parent == ""
+	r.limitTo(func(scope string) bool {
+		return !isUserOnlyScope(scope) && (isUnlimited || coversScope(parent, scope, in))
+	})
+	return r.decide(in.Scope)
 }
 
 // coversScope reports whether scope contains item or a scope that includes item.

@@ -29,7 +29,7 @@ func UserWarnings(v *state.View, u *state.User) (warnings []string) {
 	}
 	roles := joinUnregistered(u.GetRoles(), func(name string) bool {
 		_, ok := v.Role(u.GetTenant(), name)
-		return ok || name == "admin" // the role admin works without registration
+		return ok
 	})
 	if roles != "" {
 		warnings = append(warnings, fmt.Sprintf("roles: tokens omit roles that are not registered (%s); register each with 'keyraft role create'", roles))

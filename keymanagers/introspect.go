@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
@@ -13,6 +15,13 @@ import (
 
 // ErrNoIntrospection means that Keyraft does not support token introspection for this type of key manager.
 var ErrNoIntrospection = errors.New("the connector can't introspect tokens; choose another type, or let its JWTs be validated here")
+
+// accessTokenTypes lists, in lower case, what servers write in the token_type of an access token.
+var accessTokenTypes = []string{
+	"bearer", "dpop", "pop", // RFC 6750, RFC 9449, RFC 9200
+	"access_token", "accesstoken", "access", "urn:ietf:params:oauth:token-type:access_token", "at+jwt", "jwt",
+	"urn:pingidentity.com:oauth2:validated_token",
+}
 
 // IntrospectToken asks the key manager m about a token and applies m's claim rules to the response. active is
 // true only for an active access token. claims.JTI is the token's wire.TokenTarget. The claims have the
@@ -65,7 +74,10 @@ func (r *Registry) IntrospectToken(
 	claims.AddName(verify.KindToken, wire.OpaqueTarget(token))
 	// Spring calls its refresh tokens active, and says no more of them than their client and their times.
 	tokenType, _ := info.Claims["token_type"].(string)
-	showsAccess := kind == verify.AccessToken || tokenType+claims.Scope+claims.Subject != "" || len(claims.Audience) > 0
+	if tokenType != "" && !slices.Contains(accessTokenTypes, strings.ToLower(tokenType)) {
+		return nil, false, nil
+	}
+	showsAccess := kind == verify.AccessToken || strings.TrimSpace(tokenType+claims.Scope+claims.Subject) != "" || len(claims.Audience) > 0
 	if jwt, err := verify.Parse(token); err == nil {
 		showsAccess = showsAccess || jwt.Claims.Kind() == verify.AccessToken
 		if isWrongKind(&jwt.Claims, claims) {

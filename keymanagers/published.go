@@ -82,12 +82,7 @@ func pemToJWKS(text string) []byte {
 // PublishedAPI converts an API record to the form sent to gateways.
 func PublishedAPI(a *state.API) wire.API {
 	out := publishedOperations(a)
-	if access := a.GetAudienceAccess(); a.GetRolesHead() != 0 {
-		out.Subscription = &match.SubscriptionRule{
-			Applications: access.GetApplications(), Roles: access.GetRoles(), Audiences: a.GetNormalAudience(),
-			RolesHead: a.GetRolesHead(), ApplicationsHead: a.GetApplicationsHead(),
-		}
-	}
+	out.Subscription = a.Rule()
 	out.Requires = out.UsedFeatures()
 	return out
 }
@@ -95,9 +90,14 @@ func PublishedAPI(a *state.API) wire.API {
 // PublishedSubscriber converts a subscriber to the form sent to gateways.
 func PublishedSubscriber(s *state.Subscriber) *match.Subscriber {
 	return &match.Subscriber{
-		Tenant: s.GetTenant(), Name: s.GetName(), Application: s.GetApplication(), Audiences: s.GetAudiences(), Roles: s.GetRoles(),
-		Suspended: s.GetSuspended(),
+		Tenant: s.GetTenant(), Name: s.GetName(), Holder: s.GetHolder(), Sandbox: s.GetSandbox(),
+		Suspended: s.GetSuspended(), Limited: s.GetLimited(), Scopes: s.GetScopes(), Withheld: s.GetWithheld(),
 	}
+}
+
+// PublishedSubscription converts a subscription to the form sent to gateways.
+func PublishedSubscription(s *state.Subscription) *match.Subscription {
+	return &match.Subscription{Tenant: s.GetTenant(), Name: s.Name(), Access: s.Access()}
 }
 
 func publishedOperations(a *state.API) wire.API {

@@ -287,6 +287,9 @@ func (s *Services) buildClients() (err error) {
 			s.log.Warn("cannot fetch the keys of a client or software statement issuer; its signatures are rejected once the cached keys are an hour old", "url", url, "err", err)
 		},
 	}
+	verifySlowHash := func(ctx context.Context, tenant, stored, secret string) (bool, error) {
+		return s.Passwords.VerifySecret(ctx, tenant, stored, secret) // a later step builds the pool
+	}
 	s.authenticator, err = clients.NewAuthenticator(clients.AuthenticatorConfig{
 		Propose: s.Propose, View: s.View, Keys: keys, Now: s.cfg.Now, Issuer: s.SigningKeys.Issuer,
 		TokenPath: oauthapi.TokenPath, BackchannelPath: oauthapi.BackchannelPath, ClientCAs: s.clientCAs.get, Remote: remote,
@@ -294,9 +297,7 @@ func (s *Services) buildClients() (err error) {
 			httpapi.NoteCaller(ctx, client.GetTenant(), client.GetId(), bySecret)
 		},
 		Used: s.Traffic.NoteClient, Refused: s.newRefusalReporter(),
-		VerifySlowHash: func(ctx context.Context, tenant, stored, secret string) (bool, error) {
-			return s.Passwords.VerifySecret(ctx, tenant, stored, secret) // a later step builds the pool
-		},
+		VerifySlowHash: verifySlowHash,
 		OnEndpointAudience: func(ctx context.Context, client *state.Client) {
 			s.Events.CountDaily(audit.Event{
 				Tenant: client.GetTenant(), Actor: "client " + client.GetId(), Action: "accept",
@@ -310,6 +311,7 @@ func (s *Services) buildClients() (err error) {
 	s.Clients, err = clients.NewRegistry(clients.RegistryConfig{
 		Propose: s.Propose, View: s.View, Keys: keys, Now: s.cfg.Now, Grants: grants.SupportedTypes(),
 		OutboundURL: s.outbound.Check, Fetch: remote.Fetch, Remote: remote, Issuer: s.SigningKeys.Issuer, Stored: s.publishClientKeys,
+		VerifySlowHash: verifySlowHash,
 	})
 	if err != nil {
 		return err

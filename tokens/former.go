@@ -8,6 +8,7 @@ import (
 
 	"golang.org/x/text/secure/precis"
 
+	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/match"
@@ -95,6 +96,7 @@ func (h *ownToken) placeFormer(v *state.View, original *verify.Claims) error {
 	if !match.NamesRecipient(c.Audience, c.ClientID) {
 		c.Audience = append(slices.Clip(c.Audience), c.Issuer)
 	}
+	h.dropRefusedAudiences(v, client)
 	var told struct {
 		Kind     string `json:"aut"` // WSO2 names the application's owner in sub
 		Username string `json:"username"`
@@ -115,7 +117,6 @@ func (h *ownToken) placeFormer(v *state.View, original *verify.Claims) error {
 	for scope := range strings.FieldsSeq(c.Scope) {
 		addLink(state.ScopeLink(scope))
 	}
-	h.dropAudiencesWithoutRole(v, client, user)
 	if user == nil {
 		addLink(state.FormerNameLink(""))
 		return nil
@@ -151,19 +152,14 @@ func (h *ownToken) findFormerUser(v *state.View, subject, username string) (*sta
 	return user, err
 }
 
-// dropAudiencesWithoutRole removes the APIs that admit only users with a role that user, who may be nil, lacks.
-// Gateways rely on the token endpoint for that.
-func (h *ownToken) dropAudiencesWithoutRole(v *state.View, client *state.Client, user *state.User) {
-	hasRole := func(role string) bool { return user != nil && v.HasRole(h.tenant, user, role) }
+// dropRefusedAudiences removes the audiences that the token endpoint would refuse the client, which may be nil.
+func (h *ownToken) dropRefusedAudiences(v *state.View, client *state.Client) {
+	tenant, _ := v.Tenant(h.tenant)
+	holder := policy.ForClient(v, tenant, client)
 	for i, audience := range h.claims.Audience {
-		v.EachAudienceRule(h.tenant, oauth.NormalizeAudience(audience), func(rule *state.AudienceRule) bool {
-			access := rule.GetAccess()
-			needsRole := len(access.GetRoles()) > 0 && !access.AdmitsApplication(client.GetSharedBy(), client.GetApplication())
-			if needsRole && !slices.ContainsFunc(access.GetRoles(), hasRole) {
-				h.claims.Audience[i] = h.claims.ClientID // an empty list would fit every API that has no audience
-			}
-			return true
-		})
+		if _, err := holder.CheckAudience(audience); err != nil {
+			h.claims.Audience[i] = h.claims.ClientID // an empty list would fit every API that has no audience
+		}
 	}
 }
 

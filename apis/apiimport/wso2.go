@@ -49,7 +49,7 @@ func (c *converter) convertProject(data value) {
 	if len(c.operations) == 0 {
 		data.get("operations").fail("the file lists no operations; import the project's Definitions/swagger.yaml")
 	}
-	data.note("WSO2 admits only subscribed applications, which the file does not list; limit them with audience and audience_access")
+	data.note("the file does not list the applications that are subscribed at WSO2; subscribe them here too")
 	noteProjectMembers(data)
 }
 

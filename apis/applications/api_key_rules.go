@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
@@ -24,6 +25,7 @@ const (
 type APIKeyInput struct {
 	Name     string
 	API      string
+	KeyType  string   // "" means Production
 	Scopes   []string // nil: every scope that the API names and that the application may have
 	Networks []string // addresses or CIDR networks; empty: every address
 	Lifetime int64    // seconds; 0: the key never expires
@@ -33,10 +35,9 @@ type APIKeyInput struct {
 
 // KeyApplicant is an application for which a developer may create API keys.
 type KeyApplicant struct {
-	v     *state.View
-	dev   *Developer
-	app   *state.Application
-	owner *state.User // nil unless a user owns the application
+	v   *state.View
+	dev *Developer
+	app *state.Application
 }
 
 // FindApplicant returns the application if the developer may create API keys for it. An API key stands for a
@@ -55,29 +56,27 @@ func (s *APIKeys) FindApplicant(v *state.View, dev *Developer, application strin
 	case !dev.Admin && (!m.GetRegistration() || !allowsGrant):
 		return nil, &Refused{CodeForbidden, "developers may not create clients for client_credentials at the built-in key manager; ask an administrator for an API key"}
 	}
-	owner, err := v.User(dev.Tenant, app.GetOwner())
-	if err != nil && !errors.Is(err, state.ErrNotFound) {
-		return nil, err
-	}
-	return &KeyApplicant{v: v, dev: dev, app: app, owner: owner}, nil
+	return &KeyApplicant{v: v, dev: dev, app: app}, nil
 }
 
-// CheckAPI returns a *Refused unless the application may have keys for the API.
-func (p *KeyApplicant) CheckAPI(api *state.API) error {
+// CheckAPI returns a *Refused unless the application may have keys of this type for the API.
+func (p *KeyApplicant) CheckAPI(api *state.API, isSandbox bool) error {
 	switch {
 	case api.GetDisabled():
 		return &Refused{CodeConflict, fmt.Sprintf("the API %q is disabled", api.GetName())}
 	case api.GetKeysOff() || !api.AcceptsOwnTokens():
 		return &Refused{CodeForbidden, fmt.Sprintf("the API %q accepts no API keys; use an access token, or ask an administrator", api.GetName())}
-	case !p.v.IsSubscribed(api, p.app.GetId(), p.owner):
-		return &Refused{CodeForbidden, fmt.Sprintf("the API %q does not admit this application; ask an administrator to add the application to its audience_access", api.GetName())}
 	}
-	return nil
+	err := policy.CallerOf(p.v, p.dev.Tenant, p.app, isSandbox).CheckAPI(api.GetName(), api.Rule())
+	if refusal, ok := errors.AsType[*policy.APIRefusal](err); ok {
+		return &Refused{CodeForbidden, refusal.Error()}
+	}
+	return err
 }
 
 // checkScope returns a *validation.FieldError unless a client credentials token of the application could have the scope.
 func (p *KeyApplicant) checkScope(scope string) error {
-	if strings.HasPrefix(scope, oauth.OwnScopes) || scope == "openid" || scope == "offline_access" {
+	if strings.HasPrefix(scope, oauth.OwnScopes) || policy.NeedsUser(scope) {
 		return validation.Errorf("scopes", "an API key cannot have the scope %s", scope)
 	}
 	if tenant, _ := p.v.Tenant(p.dev.Tenant); !p.v.KnowsScope(tenant, scope) {
@@ -123,7 +122,7 @@ func (p *KeyApplicant) chooseScopes(api *state.API, in *APIKeyInput) (scopes []s
 			return nil, err
 		}
 	}
-	return scopes, checkOffered(p.v, p.dev, p.app, subtract(scopes, api.AllScopes()))
+	return scopes, checkOffered(p.v, p.dev, p.app, in.KeyType == Sandbox, subtract(scopes, api.AllScopes()))
 }
 
 // buildRecord validates the settings of a new API key and returns its record, without the key.
@@ -137,6 +136,8 @@ func (s *APIKeys) buildRecord(v *state.View, dev *Developer, application string,
 		return nil, validation.Errorf("api", "name the API that the key is for")
 	case len([]rune(in.Name)) > maxApplicationName || !isDisplaySafe(in.Name):
 		return nil, validation.Errorf("name", "at most %d characters without control characters", maxApplicationName)
+	case in.KeyType != "" && in.KeyType != Production && in.KeyType != Sandbox:
+		return nil, validation.Errorf("key_type", "%s or %s", Production, Sandbox)
 	case in.Lifetime < 0 || in.Lifetime > state.Never:
 		return nil, validation.Errorf("expires_in", "give up to a hundred years in seconds, or leave it out for a key that never expires")
 	}
@@ -149,7 +150,7 @@ func (s *APIKeys) buildRecord(v *state.View, dev *Developer, application string,
 		return nil, validation.Errorf("api", "there is no such API; GET …/apis lists those that you may use")
 	}
 	if err == nil {
-		err = applicant.CheckAPI(api)
+		err = applicant.CheckAPI(api, in.KeyType == Sandbox)
 	}
 	if err != nil {
 		return nil, err
@@ -157,6 +158,7 @@ func (s *APIKeys) buildRecord(v *state.View, dev *Developer, application string,
 	scopes, err := applicant.chooseScopes(api, in)
 	key := &state.APIKey{
 		Tenant: dev.Tenant, Application: application, Api: in.API, Name: in.Name, Scopes: scopes, Networks: networks, Lifetime: in.Lifetime,
+		Sandbox: in.KeyType == Sandbox,
 	}
 	if !dev.Admin && dev.Owner != applicant.app.GetOwner() {
 		key.Maker = dev.userID()

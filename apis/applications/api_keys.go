@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
@@ -60,7 +61,7 @@ func (s *APIKeys) Regenerate(ctx context.Context, v *state.View, dev *Developer,
 	}
 	k, err := s.buildRecord(v, dev, application, &APIKeyInput{
 		Name: old.GetName(), API: old.GetApi(), Scopes: append([]string{}, old.GetScopes()...),
-		Networks: old.GetNetworks(), Lifetime: old.GetLifetime(), withheld: old.GetWithheld(),
+		Networks: old.GetNetworks(), Lifetime: old.GetLifetime(), withheld: old.GetWithheld(), KeyType: subscription.KeyType(old.GetSandbox()),
 	})
 	if err != nil {
 		return nil, err
@@ -233,7 +234,7 @@ func hashOf(k *state.APIKey) match.APIKeyHash {
 func PublishedAPIKey(k *state.APIKey) *match.APIKey {
 	out := &match.APIKey{
 		Hash: hashOf(k), Tenant: k.GetTenant(), Application: k.GetApplication(), API: k.GetApi(), Binding: k.GetBinding(),
-		Scope: strings.Join(k.GrantedScopes(), " "), Suspended: k.GetSuspended(),
+		Scope: strings.Join(k.GrantedScopes(), " "), Suspended: k.GetSuspended(), Sandbox: k.GetSandbox(),
 		CreatedAt: k.GetCreatedAt() / 1000, ExpiresAt: k.GetExpiresAt(), Head: k.GetHead(),
 	}
 	for _, text := range k.GetNetworks() {
@@ -250,6 +251,7 @@ type APIKeyInfo struct {
 	Name        string   `json:"name,omitempty"`
 	Application string   `json:"application"`
 	API         string   `json:"api"`
+	KeyType     string   `json:"key_type"`
 	State       string   `json:"state"` // active, suspended or expired
 	Scopes      []string `json:"scopes"`
 	Withheld    []string `json:"withheld_scopes,omitempty"`
@@ -263,14 +265,17 @@ type APIKeyInfo struct {
 func DescribeAPIKey(v *state.View, k *state.APIKey, now time.Time) APIKeyInfo {
 	info := APIKeyInfo{
 		ID: k.GetId(), Name: k.GetName(), Application: k.GetApplication(), API: k.GetApi(), State: "active",
-		Scopes: append([]string{}, k.GrantedScopes()...), Withheld: k.GetWithheld(), Networks: append([]string{}, k.GetNetworks()...),
+		KeyType: subscription.KeyType(k.GetSandbox()),
+		Scopes:  append([]string{}, k.GrantedScopes()...), Withheld: k.GetWithheld(), Networks: append([]string{}, k.GetNetworks()...),
 		CreatedAt: k.GetCreatedAt() / 1000, ExpiresAt: k.GetExpiresAt(),
 	}
 	api, _ := v.API(k.GetTenant(), k.GetApi())
+	subscribed, _ := v.Subscription(k.GetTenant(), k.GetApi(), subscription.OfApplication("", k.GetApplication()))
+	isAdmitted := api.Rule().Decide(subscribed.Access(), k.GetSandbox()) == subscription.Admitted && !k.GetSuspended()
 	switch {
 	case k.GetExpiresAt() != 0 && now.Unix() >= k.GetExpiresAt():
 		info.State = "expired"
-	case k.GetSuspended() || !api.AcceptsOwnTokens() || api.GetKeysOff():
+	case !isAdmitted || !api.AcceptsOwnTokens() || api.GetKeysOff():
 		info.State = "suspended"
 	}
 	return info

@@ -1,8 +1,10 @@
 package applications
 
 import (
+	"errors"
 	"slices"
 
+	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
@@ -33,27 +35,26 @@ func checkResources(v *state.View, dev *Developer, app *state.Application, m *st
 		previous = c.GetResources()
 	}
 	for _, audience := range resources {
-		if ruled, refused := askAPIs(v, dev, app, audience); !oauth.HasAudience(previous, audience) && (!ruled || refused) {
-			return errNotAdmitted("additional_properties."+fieldResources, audience)
+		if oauth.HasAudience(previous, audience) {
+			continue
+		}
+		if err := checkAdmitted(v, app, "additional_properties."+fieldResources, audience); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// askAPIs checks the access rules (audience_access) of the APIs that have the given audience. ruled is true
-// if any of them has such a rule. refused is true if a rule allows neither the application nor any of the
-// developer's roles. The token endpoint applies the rules again for each token.
-func askAPIs(v *state.View, dev *Developer, app *state.Application, audience string) (ruled, refused bool) {
-	v.EachAudienceRule(app.GetTenant(), oauth.NormalizeAudience(audience), func(rule *state.AudienceRule) bool {
-		ruled = ruled || !rule.GetDormant()
-		refused = !admitsDeveloper(rule.GetAccess(), dev, app)
-		return !refused
-	})
-	return ruled, refused
-}
-
-func errNotAdmitted(field, audience string) error {
-	return validation.Errorf(field, "%.200q is not the audience of an API that admits you or this application; ask an administrator", audience)
+// checkAdmitted returns a *validation.FieldError unless the audience is an API's, and some key of the application can get it.
+// The token endpoint decides again for each token.
+func checkAdmitted(v *state.View, app *state.Application, field, audience string) error {
+	for _, isSandbox := range [...]bool{false, true} {
+		isOffered, err := policy.CallerOf(v, app.GetTenant(), app, isSandbox).CheckAudience(audience)
+		if _, isRefused := errors.AsType[*policy.APIRefusal](err); !isRefused && (isOffered || err != nil) {
+			return err
+		}
+	}
+	return validation.Errorf(field, "%.200q is not the audience of an API that admits this application; subscribe to the API first", audience)
 }
 
 // checkMappedClients returns an error if a developer may not change app's default audience to audience. The
@@ -82,8 +83,8 @@ func checkDefaultAudience(v *state.View, dev *Developer, app *state.Application,
 	case !oauth.ValidAudience(audience):
 		return validation.Errorf(fieldDefaultAudience, "one name or URI without fragment is needed, in printable ASCII without spaces or quotes")
 	}
-	if ruled, refused := askAPIs(v, dev, app, audience); !dev.Admin && (!ruled || refused) {
-		return errNotAdmitted(fieldDefaultAudience, audience)
+	if dev.Admin {
+		return nil
 	}
-	return nil
+	return checkAdmitted(v, app, fieldDefaultAudience, audience)
 }

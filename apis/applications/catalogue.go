@@ -6,72 +6,34 @@ import (
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
-// maxCatalogueApplications limits how many of a developer's applications are read to decide what they may see.
-const maxCatalogueApplications = 1000
-
 // Catalogue is the set of APIs that one developer may see (ADR 25). It serves one request, and is not safe for
 // concurrent use.
 type Catalogue struct {
-	v            *state.View
-	dev          *Developer
-	managers     []*state.KeyManager // where the developer may get keys
-	applications []string            // IDs of the developer's applications
-	audiences    []string            // the resources of these applications' clients
+	v        *state.View
+	dev      *Developer
+	managers []*state.KeyManager // where the developer may get keys
 }
 
-// OpenCatalogue returns the developer's catalogue. It fails only if the store cannot be read.
-func (s *Service) OpenCatalogue(v *state.View, dev *Developer) (*Catalogue, error) {
-	c := &Catalogue{v: v, dev: dev, managers: s.OfferedManagers(v, dev)}
-	if dev.Admin {
-		return c, nil
-	}
-	apps, _, err := s.listAccessible(v, dev, "", maxCatalogueApplications)
-	if err != nil {
-		return nil, err
-	}
-	for _, app := range apps {
-		c.applications = append(c.applications, app.GetId())
-		keys, err := v.ApplicationKeys(dev.Tenant, app.GetId())
-		if err != nil {
-			return nil, err
-		}
-		for _, k := range keys {
-			if k.GetKeyManager() != match.Resident {
-				continue
-			}
-			if client, ok := v.Client(dev.Tenant, k.GetConsumerKey()); ok {
-				c.audiences = append(c.audiences, client.GetResources()...)
-			}
-		}
-	}
-	return c, nil
+// OpenCatalogue returns the developer's catalogue.
+func (s *Service) OpenCatalogue(v *state.View, dev *Developer) *Catalogue {
+	return &Catalogue{v: v, dev: dev, managers: s.OfferedManagers(v, dev)}
 }
 
-// Shows reports whether the developer may see the API. Administrators see every enabled API. Other developers
-// must be able to get a key that the API accepts, and the API must admit them or one of their applications.
+// Shows reports whether the developer may see the API and subscribe to it. It must be enabled, and accept a key manager at
+// which she can get a key.
 func (c *Catalogue) Shows(api *state.API) bool {
-	switch {
-	case api.GetDisabled():
-		return false
-	case c.dev.Admin:
-		return true
-	case len(c.acceptedManagers(api)) == 0:
-		return false
-	}
-	return c.admitsNewApplication(api) ||
-		slices.ContainsFunc(c.applications, func(id string) bool { return api.GetAudienceAccess().AdmitsApplication("", id) }) ||
-		slices.ContainsFunc(api.GetAudience(), func(audience string) bool { return oauth.HasAudience(c.audiences, audience) })
+	return !api.GetDisabled() && (c.dev.Admin || len(c.acceptedManagers(api)) > 0)
 }
 
-// admitsNewApplication reports whether the API admits every application of the developer.
-func (c *Catalogue) admitsNewApplication(api *state.API) bool {
-	return admitsDeveloper(api.GetAudienceAccess(), c.dev, nil)
+func (c *Catalogue) needsNoApproval(api *state.API) bool {
+	role := api.GetSubscriptionRole()
+	hasRole := role == "" || c.dev.Owner == "" || slices.Contains(c.dev.Roles, role)
+	return api.IsOpen() || api.GetSubscription() == state.SelfService && hasRole
 }
 
 // acceptedManagers returns the names of the key managers that the API accepts and the developer may use.
@@ -90,17 +52,19 @@ func (c *Catalogue) acceptedManagers(api *state.API) []string {
 
 // CatalogueEntry is the JSON form of an API for developers. It names no roles and no applications.
 type CatalogueEntry struct {
-	Name        string               `json:"name"`
-	Kind        string               `json:"kind,omitempty"`
-	Version     string               `json:"version,omitempty"`
-	Context     string               `json:"context,omitempty"`
-	Description string               `json:"description,omitempty"`
-	Address     string               `json:"address,omitempty"`
-	Audience    []string             `json:"audience,omitempty"`
-	KeyManagers []string             `json:"key_managers"`
-	SelfService bool                 `json:"self_service"` // the API admits a new application of the developer
-	Scopes      []CatalogueScope     `json:"scopes"`
-	Operations  []CatalogueOperation `json:"operations"`
+	Name         string               `json:"name"`
+	Kind         string               `json:"kind,omitempty"`
+	Version      string               `json:"version,omitempty"`
+	Context      string               `json:"context,omitempty"`
+	Description  string               `json:"description,omitempty"`
+	Address      string               `json:"address,omitempty"`
+	Audience     []string             `json:"audience,omitempty"`
+	KeyManagers  []string             `json:"key_managers"`
+	SelfService  bool                 `json:"self_service"` // a new application of the developer needs nobody's approval
+	Subscription string               `json:"subscription"`
+	Sandbox      bool                 `json:"sandbox"`
+	Scopes       []CatalogueScope     `json:"scopes"`
+	Operations   []CatalogueOperation `json:"operations"`
 }
 
 // CatalogueScope describes a scope that an API requires.
@@ -126,7 +90,8 @@ func (c *Catalogue) Describe(api *state.API) (CatalogueEntry, error) {
 	published := keymanagers.PublishedAPI(api)
 	e := CatalogueEntry{
 		Name: api.GetName(), Kind: api.GetKind(), Version: api.GetVersion(), Context: published.Context, Audience: api.GetAudience(),
-		KeyManagers: c.acceptedManagers(api), SelfService: c.admitsNewApplication(api),
+		KeyManagers: c.acceptedManagers(api), SelfService: c.needsNoApproval(api),
+		Subscription: cmp.Or(api.GetSubscription(), state.ByApproval), Sandbox: api.GetSandbox(),
 		Description: api.GetDescription(), Address: api.GetAddress(),
 		Scopes: []CatalogueScope{}, Operations: []CatalogueOperation{},
 	}

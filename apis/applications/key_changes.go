@@ -14,6 +14,7 @@ import (
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/tenants/authz"
 )
 
@@ -350,6 +351,9 @@ func (s *Service) Token(
 			CodeNotSupported, fmt.Sprintf("an administrator has disabled test tokens for the key manager %q; use its token endpoint %s", r.manager.GetName(), r.manager.GetEndpoints().GetToken()),
 		}
 	}
+	if err := checkTestScopes(v, r.key, scopes); err != nil {
+		return keymanagers.Token{}, err
+	}
 	issuer, ok := r.connector.(keymanagers.TokenIssuer)
 	if !ok {
 		return keymanagers.Token{}, s.unsupportedError(r.manager, "issue tokens to anyone but the client itself")
@@ -367,6 +371,16 @@ func (s *Service) Token(
 	token, err := issuer.Token(ctx, client, scopes)
 	if err != nil {
 		return keymanagers.Token{}, &KeyError{r.manager.GetName(), nil, err}
+	}
+	if r.key.GetKeyManagerId() == 0 || client.Tester == "" {
+		return token, nil
+	}
+	_, err = s.proposeWithNewKey(ctx, &command.RecordTestToken{Token: &state.TestToken{
+		Tenant: dev.Tenant, User: client.Tester, Target: wire.TokenTarget(token.AccessToken.Reveal()), Issuer: r.manager.RevocationIssuers()[0],
+		ExpiresAt: state.RevocationExpiry(s.cfg.Now().Unix(), max(int64(token.ExpiresIn.Seconds()), r.manager.TokenLifetime())),
+	}})
+	if err != nil {
+		return keymanagers.Token{}, err
 	}
 	return token, nil
 }
@@ -411,6 +425,7 @@ func (s *Service) MapKey(
 	}
 	k := &state.ApplicationKey{Tenant: app.GetTenant(), Application: app.GetId(), Id: name, KeyManager: m.GetName(),
 		KeyManagerId: managerID(m), KeyType: in.KeyType, State: state.KeyCreated, Mapped: true, ConsumerKey: consumerKey}
+	k.VettedBy = vettedBy(ctx, dev)
 	if in.Managed {
 		if !isAdminOf(dev, m) {
 			return nil, &Refused{CodeForbidden, "only an administrator can let developers change a mapped client; leave managed out"}

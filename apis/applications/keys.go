@@ -17,6 +17,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/sdk/match"
@@ -26,8 +27,8 @@ import (
 
 // The environments for which a developer's application can have an OAuth client (an application key).
 const (
-	Production = "PRODUCTION"
-	Sandbox    = "SANDBOX"
+	Production = subscription.Production
+	Sandbox    = subscription.Sandbox
 )
 
 // Steps in setting up an application's OAuth client at a key manager (an authorization server). The stored
@@ -59,6 +60,7 @@ type KeyInput struct {
 	Settings     keymanagers.Settings // fields of the connector
 	Managed      bool                 // for MapKey: developers may change the client
 
+	checked  []string // Scopes and those in Settings, once they are allowed
 	existing []string // the client's current redirect URIs and grant types, which stay allowed
 }
 
@@ -331,7 +333,7 @@ func (s *Service) storePendingKey(
 func (in *KeyInput) applyTo(k *state.ApplicationKey, settings keymanagers.Settings) {
 	k.GrantTypes = in.GrantTypes
 	k.RedirectUris = in.RedirectURIs
-	k.Scopes = in.Scopes
+	k.Scopes, k.CheckedScopes = in.Scopes, in.checked
 	setSettings(k, settings)
 }
 

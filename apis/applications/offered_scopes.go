@@ -1,16 +1,19 @@
 package applications
 
 import (
+	"errors"
 	"slices"
 
+	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
+	"github.com/keyraft/keyraft/keymanagers"
 )
 
 // checkOffered returns a *validation.FieldError unless some record offers each registered scope to the developer (ADR 25).
 // Scopes with roles are left to checkScopes and the token endpoint. Administrators may give any scope.
-func checkOffered(v *state.View, dev *Developer, app *state.Application, scopes []string) error {
+func checkOffered(v *state.View, dev *Developer, app *state.Application, isSandbox bool, scopes []string) error {
 	if dev.Admin {
 		return nil
 	}
@@ -32,11 +35,20 @@ func checkOffered(v *state.View, dev *Developer, app *state.Application, scopes 
 			return err
 		}
 		if len(apis) == 0 {
-			return validation.Errorf("scopes", "no API that admits this application uses the scope %s; ask an administrator", missing[0])
+			return validation.Errorf("scopes", "no API that admits this application uses the scope %s; subscribe to one first", missing[0])
 		}
 		for _, api := range apis {
-			if after = api.GetName(); !api.GetDisabled() && admitsDeveloper(api.GetAudienceAccess(), dev, app) {
-				named := api.AllScopes()
+			after = api.GetName()
+			named := api.AllScopes()
+			if api.GetDisabled() || len(subtract(missing, named)) == len(missing) {
+				continue
+			}
+			// A sandbox key may have what the application may have in production.
+			err := policy.CallerOf(v, dev.Tenant, app, isSandbox && api.GetSandbox()).CheckAPI(api.GetName(), api.Rule())
+			if _, isRefused := errors.AsType[*policy.APIRefusal](err); !isRefused {
+				if err != nil {
+					return err
+				}
 				missing = slices.DeleteFunc(missing, func(name string) bool { return slices.Contains(named, name) })
 			}
 		}
@@ -54,12 +66,6 @@ func isAboutUser(scope *state.Scope) bool {
 	return oauth.IsStandardScope(scope.GetName()) || len(scope.GetClaims()) > 0 && !givesMore
 }
 
-// admitsDeveloper reports whether the rule names the application or one of the developer's roles, or admits all.
-func admitsDeveloper(access *state.AudienceAccess, dev *Developer, app *state.Application) bool {
-	hasRole := func(role string) bool { return slices.Contains(dev.Roles, role) }
-	return access.AdmitsApplication("", app.GetId()) || slices.ContainsFunc(access.GetRoles(), hasRole)
-}
-
 // checkAddedScopes is checkOffered for the scopes that a request adds to a key. What an administrator gave the key
 // stays, unless the developer adds a grant type by which to get it.
 func checkAddedScopes(v *state.View, dev *Developer, app *state.Application, m *state.KeyManager, in *KeyInput) error {
@@ -69,7 +75,10 @@ func checkAddedScopes(v *state.View, dev *Developer, app *state.Application, m *
 	}
 	added := in.Scopes
 	if i := keyOf(keys, m, in.KeyType); i >= 0 {
-		grants, scopes := keys[i].GetGrantTypes(), keys[i].GetScopes()
+		grants, scopes := keys[i].GetGrantTypes(), keys[i].GetCheckedScopes()
+		if keys[i].GetMapped() && len(scopes) == 0 {
+			scopes = keys[i].GetScopes()
+		}
 		if managerID(m) == 0 { // an administrator may have changed the client since
 			client, _ := v.Client(app.GetTenant(), keys[i].GetConsumerKey())
 			grants, scopes = client.GetGrantTypes(), client.GetScopes()
@@ -81,12 +90,22 @@ func checkAddedScopes(v *state.View, dev *Developer, app *state.Application, m *
 	tenant, _ := v.Tenant(dev.Tenant)
 	for _, name := range added {
 		if !dev.Admin && managerID(m) == 0 && !v.KnowsScope(tenant, name) { // the key would get it once it is registered
-			return validation.Errorf("scopes", "no API that admits this application uses the scope %s; ask an administrator", name)
+			return validation.Errorf("scopes", "no API that admits this application uses the scope %s; subscribe to one first", name)
 		}
 	}
-	return checkOffered(v, dev, app, added)
+	return checkOffered(v, dev, app, in.KeyType == Sandbox, added)
 }
 
 func subtract(list, others []string) []string {
 	return slices.DeleteFunc(slices.Clone(list), func(item string) bool { return slices.Contains(others, item) })
+}
+
+// checkTestScopes refuses to ask another key manager for a scope that gateways would not count.
+func checkTestScopes(v *state.View, k *state.ApplicationKey, scopes []string) error {
+	row, err := v.Subscriber(state.ClientRef{Tenant: k.GetTenant(), KeyManager: k.GetKeyManagerId(), ID: k.GetConsumerKey()})
+	limits := keymanagers.PublishedSubscriber(row)
+	if i := slices.IndexFunc(scopes, func(scope string) bool { return !limits.Allows(scope) }); i >= 0 {
+		return validation.Errorf("scopes", "the key may not have the scope %.100s; add it to the key, or ask for a role that it needs", scopes[i])
+	}
+	return err
 }

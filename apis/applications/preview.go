@@ -61,6 +61,7 @@ func (s *Service) check(
 		errs = append(errs, err)
 	} else {
 		input := &KeyInput{KeyType: in.KeyType, GrantTypes: in.GrantTypes, Scopes: scopes}
+		in.checked = scopes
 		scopeErr := cmp.Or(checkScopes(v, dev, app, input), checkAddedScopes(v, dev, app, m, input))
 		errs = append(errs, scopeErr, checkPrivileges(dev, m, &vendor, scopes, settings))
 	}

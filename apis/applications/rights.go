@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
@@ -97,36 +98,30 @@ func checkTokens(field string, items []string) error {
 // maxScopeItems is the maximum number of scopes per client, as in a scope parameter.
 const maxScopeItems = 256
 
-// checkScopes stops a developer from gaining privileges through a client's scopes. Some scopes require a
-// role. A client that uses client_credentials has no user whose roles could be checked, so both the developer
-// and the application's owner must have the role.
+// checkScopes stops a developer from gaining privileges through a key's scopes. A key that acts for itself has the roles of the
+// application's owner, and whoever makes it learns its secret, so she needs them too. app is nil for a new one of hers.
 func checkScopes(v *state.View, dev *Developer, app *state.Application, in *KeyInput) error {
-	actsAsItself := slices.Contains(in.GrantTypes, string(oauth.GrantClientCredentials)) || len(in.GrantTypes) == 0
-	seen := []string{}
-	for next := slices.Clone(in.Scopes); len(next) > 0; {
-		name := next[len(next)-1]
-		next = next[:len(next)-1]
-		if slices.Contains(seen, name) {
-			continue
+	tenant, _ := v.Tenant(dev.Tenant)
+	forUsers := len(in.GrantTypes) > 0 && !slices.Contains(in.GrantTypes, string(oauth.GrantClientCredentials))
+	owners := []string{app.GetOwner()}
+	if !dev.Admin && dev.Owner != app.GetOwner() {
+		owners = append(owners, dev.Owner)
+	}
+	for _, id := range owners {
+		owner, err := v.User(dev.Tenant, id)
+		if err != nil && !errors.Is(err, state.ErrNotFound) {
+			return err
 		}
-		seen = append(seen, name)
-		if strings.HasPrefix(name, "keyraft:") && !dev.Admin {
-			return validation.Errorf("scopes", "%s is for clients that an administrator registers", name)
-		}
-		s, ok := v.Scope(dev.Tenant, name)
-		if !ok {
-			continue
-		}
-		if actsAsItself && len(s.GetRoles()) > 0 {
-			hasRole, err := v.OwnerHasRole(dev.Tenant, app.GetId(), s.GetRoles())
-			if err != nil {
-				return err
+		key := policy.Key{Application: &state.Application{Tenant: dev.Tenant, Owner: id}, Owner: owner, IsApproved: true, ForUsers: forUsers}
+		holder := policy.ForKey(v, tenant, key)
+		for _, name := range v.WithIncluded(dev.Tenant, in.Scopes) {
+			if strings.HasPrefix(name, oauth.OwnScopes) && !dev.Admin {
+				return errAssignedOnly(name)
 			}
-			if !hasRole || !dev.Admin && !slices.ContainsFunc(s.GetRoles(), func(role string) bool { return slices.Contains(dev.Roles, role) }) {
+			if errors.Is(holder.CheckScope(name), policy.ErrNeedsRole) {
 				return validation.Errorf("scopes", "%s requires that you and the application's owner have one of its roles, because the client would get it by client_credentials without a user; remove the scope or that grant, or ask an administrator for the role", name)
 			}
 		}
-		next = append(next, s.GetIncludes()...)
 	}
 	return nil
 }

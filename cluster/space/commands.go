@@ -41,6 +41,8 @@ func worstLevelFor(c command.Command) Level {
 		return lowIf(c.GetExpect() != 0)
 	case *command.ReviewAPIKeys: // it finishes revocations
 		return Low
+	case *command.PutSubscription:
+		return lowIf(c.GetSubscription().GetState() == state.SubscriptionBlocked)
 	case *command.PutTenant:
 		return lowIf(c.GetTenant().GetDisabled())
 	}
@@ -87,6 +89,7 @@ func isEssential(k command.Kind) bool {
 		command.KindDeleteAPI, command.KindDeleteTenant, command.KindDeleteTenantToken, command.KindDeleteApplication,
 		command.KindDeleteApplicationKey, command.KindDeleteUserStore, command.KindDeleteKerberosRealm,
 		command.KindDeleteIdentityProvider, command.KindDeleteServiceProvider, command.KindDeleteScimSource,
+		command.KindDeleteSubscription, command.KindRevokeApplicationKey,
 		command.KindPutPendingChange, command.KindDeletePendingChange: // the deletion of a client at another server is queued
 		return true // revocation
 	case command.KindBootstrap, command.KindPutJoinToken, command.KindJoin, command.KindPutNode, command.KindRemoveNode:

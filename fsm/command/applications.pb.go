@@ -305,6 +305,120 @@ func (x *DeleteApplicationKey) GetByDeveloper() bool {
 	return false
 }
 
+// RevokeApplicationKey revokes the tokens that the client of an application key has got so far, at any key manager.
+type RevokeApplicationKey struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Application   string                 `protobuf:"bytes,2,opt,name=application,proto3" json:"application,omitempty"`
+	KeyId         string                 `protobuf:"bytes,3,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"`
+	ByDeveloper   bool                   `protobuf:"varint,4,opt,name=by_developer,json=byDeveloper,proto3" json:"by_developer,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RevokeApplicationKey) Reset() {
+	*x = RevokeApplicationKey{}
+	mi := &file_fsm_command_applications_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RevokeApplicationKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RevokeApplicationKey) ProtoMessage() {}
+
+func (x *RevokeApplicationKey) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_command_applications_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RevokeApplicationKey.ProtoReflect.Descriptor instead.
+func (*RevokeApplicationKey) Descriptor() ([]byte, []int) {
+	return file_fsm_command_applications_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *RevokeApplicationKey) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *RevokeApplicationKey) GetApplication() string {
+	if x != nil {
+		return x.Application
+	}
+	return ""
+}
+
+func (x *RevokeApplicationKey) GetKeyId() string {
+	if x != nil {
+		return x.KeyId
+	}
+	return ""
+}
+
+func (x *RevokeApplicationKey) GetByDeveloper() bool {
+	if x != nil {
+		return x.ByDeveloper
+	}
+	return false
+}
+
+// RecordTestToken stores a test token before its user gets it. It is rejected unless she is enabled.
+type RecordTestToken struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Token         *state.TestToken       `protobuf:"bytes,1,opt,name=token,proto3" json:"token,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *RecordTestToken) Reset() {
+	*x = RecordTestToken{}
+	mi := &file_fsm_command_applications_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *RecordTestToken) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*RecordTestToken) ProtoMessage() {}
+
+func (x *RecordTestToken) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_command_applications_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use RecordTestToken.ProtoReflect.Descriptor instead.
+func (*RecordTestToken) Descriptor() ([]byte, []int) {
+	return file_fsm_command_applications_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *RecordTestToken) GetToken() *state.TestToken {
+	if x != nil {
+		return x.Token
+	}
+	return nil
+}
+
 // DecideShare stores a tenant's decision on an application that is shared with it: "active" or "ended".
 type DecideShare struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -319,7 +433,7 @@ type DecideShare struct {
 
 func (x *DecideShare) Reset() {
 	*x = DecideShare{}
-	mi := &file_fsm_command_applications_proto_msgTypes[4]
+	mi := &file_fsm_command_applications_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -331,7 +445,7 @@ func (x *DecideShare) String() string {
 func (*DecideShare) ProtoMessage() {}
 
 func (x *DecideShare) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_applications_proto_msgTypes[4]
+	mi := &file_fsm_command_applications_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -344,7 +458,7 @@ func (x *DecideShare) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DecideShare.ProtoReflect.Descriptor instead.
 func (*DecideShare) Descriptor() ([]byte, []int) {
-	return file_fsm_command_applications_proto_rawDescGZIP(), []int{4}
+	return file_fsm_command_applications_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *DecideShare) GetOwner() string {
@@ -394,7 +508,7 @@ type PutPendingChange struct {
 
 func (x *PutPendingChange) Reset() {
 	*x = PutPendingChange{}
-	mi := &file_fsm_command_applications_proto_msgTypes[5]
+	mi := &file_fsm_command_applications_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -406,7 +520,7 @@ func (x *PutPendingChange) String() string {
 func (*PutPendingChange) ProtoMessage() {}
 
 func (x *PutPendingChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_applications_proto_msgTypes[5]
+	mi := &file_fsm_command_applications_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -419,7 +533,7 @@ func (x *PutPendingChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutPendingChange.ProtoReflect.Descriptor instead.
 func (*PutPendingChange) Descriptor() ([]byte, []int) {
-	return file_fsm_command_applications_proto_rawDescGZIP(), []int{5}
+	return file_fsm_command_applications_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PutPendingChange) GetChange() *state.PendingChange {
@@ -449,7 +563,7 @@ type DeletePendingChange struct {
 
 func (x *DeletePendingChange) Reset() {
 	*x = DeletePendingChange{}
-	mi := &file_fsm_command_applications_proto_msgTypes[6]
+	mi := &file_fsm_command_applications_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -461,7 +575,7 @@ func (x *DeletePendingChange) String() string {
 func (*DeletePendingChange) ProtoMessage() {}
 
 func (x *DeletePendingChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_applications_proto_msgTypes[6]
+	mi := &file_fsm_command_applications_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -474,7 +588,7 @@ func (x *DeletePendingChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeletePendingChange.ProtoReflect.Descriptor instead.
 func (*DeletePendingChange) Descriptor() ([]byte, []int) {
-	return file_fsm_command_applications_proto_rawDescGZIP(), []int{6}
+	return file_fsm_command_applications_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DeletePendingChange) GetTenant() string {
@@ -529,7 +643,14 @@ const file_fsm_command_applications_proto_rawDesc = "" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\tR\x02id\x12\x16\n" +
 	"\x06expect\x18\x04 \x01(\x04R\x06expect\x12!\n" +
-	"\fby_developer\x18\x05 \x01(\bR\vbyDeveloper:\x04\x88\xb5\x18d\"\x91\x01\n" +
+	"\fby_developer\x18\x05 \x01(\bR\vbyDeveloper:\x04\x88\xb5\x18d\"\x90\x01\n" +
+	"\x14RevokeApplicationKey\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12 \n" +
+	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x15\n" +
+	"\x06key_id\x18\x03 \x01(\tR\x05keyId\x12!\n" +
+	"\fby_developer\x18\x04 \x01(\bR\vbyDeveloper:\x04\x88\xb5\x18{\"J\n" +
+	"\x0fRecordTestToken\x121\n" +
+	"\x05token\x18\x01 \x01(\v2\x1b.keyraft.state.v1.TestTokenR\x05token:\x04\x88\xb5\x18|\"\x91\x01\n" +
 	"\vDecideShare\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x16\n" +
@@ -557,28 +678,32 @@ func file_fsm_command_applications_proto_rawDescGZIP() []byte {
 	return file_fsm_command_applications_proto_rawDescData
 }
 
-var file_fsm_command_applications_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_fsm_command_applications_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_fsm_command_applications_proto_goTypes = []any{
 	(*PutApplication)(nil),       // 0: keyraft.command.v1.PutApplication
 	(*DeleteApplication)(nil),    // 1: keyraft.command.v1.DeleteApplication
 	(*PutApplicationKey)(nil),    // 2: keyraft.command.v1.PutApplicationKey
 	(*DeleteApplicationKey)(nil), // 3: keyraft.command.v1.DeleteApplicationKey
-	(*DecideShare)(nil),          // 4: keyraft.command.v1.DecideShare
-	(*PutPendingChange)(nil),     // 5: keyraft.command.v1.PutPendingChange
-	(*DeletePendingChange)(nil),  // 6: keyraft.command.v1.DeletePendingChange
-	(*state.Application)(nil),    // 7: keyraft.state.v1.Application
-	(*state.ApplicationKey)(nil), // 8: keyraft.state.v1.ApplicationKey
-	(*state.PendingChange)(nil),  // 9: keyraft.state.v1.PendingChange
+	(*RevokeApplicationKey)(nil), // 4: keyraft.command.v1.RevokeApplicationKey
+	(*RecordTestToken)(nil),      // 5: keyraft.command.v1.RecordTestToken
+	(*DecideShare)(nil),          // 6: keyraft.command.v1.DecideShare
+	(*PutPendingChange)(nil),     // 7: keyraft.command.v1.PutPendingChange
+	(*DeletePendingChange)(nil),  // 8: keyraft.command.v1.DeletePendingChange
+	(*state.Application)(nil),    // 9: keyraft.state.v1.Application
+	(*state.ApplicationKey)(nil), // 10: keyraft.state.v1.ApplicationKey
+	(*state.TestToken)(nil),      // 11: keyraft.state.v1.TestToken
+	(*state.PendingChange)(nil),  // 12: keyraft.state.v1.PendingChange
 }
 var file_fsm_command_applications_proto_depIdxs = []int32{
-	7, // 0: keyraft.command.v1.PutApplication.application:type_name -> keyraft.state.v1.Application
-	8, // 1: keyraft.command.v1.PutApplicationKey.key:type_name -> keyraft.state.v1.ApplicationKey
-	9, // 2: keyraft.command.v1.PutPendingChange.change:type_name -> keyraft.state.v1.PendingChange
-	3, // [3:3] is the sub-list for method output_type
-	3, // [3:3] is the sub-list for method input_type
-	3, // [3:3] is the sub-list for extension type_name
-	3, // [3:3] is the sub-list for extension extendee
-	0, // [0:3] is the sub-list for field type_name
+	9,  // 0: keyraft.command.v1.PutApplication.application:type_name -> keyraft.state.v1.Application
+	10, // 1: keyraft.command.v1.PutApplicationKey.key:type_name -> keyraft.state.v1.ApplicationKey
+	11, // 2: keyraft.command.v1.RecordTestToken.token:type_name -> keyraft.state.v1.TestToken
+	12, // 3: keyraft.command.v1.PutPendingChange.change:type_name -> keyraft.state.v1.PendingChange
+	4,  // [4:4] is the sub-list for method output_type
+	4,  // [4:4] is the sub-list for method input_type
+	4,  // [4:4] is the sub-list for extension type_name
+	4,  // [4:4] is the sub-list for extension extendee
+	0,  // [0:4] is the sub-list for field type_name
 }
 
 func init() { file_fsm_command_applications_proto_init() }
@@ -593,7 +718,7 @@ func file_fsm_command_applications_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_command_applications_proto_rawDesc), len(file_fsm_command_applications_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -119,6 +119,11 @@ const (
 	KindPutOwnership             Kind = 113
 	KindDeleteOwnership          Kind = 114
 	KindLiftBlock                Kind = 115
+	KindRequestSubscription      Kind = 120
+	KindPutSubscription          Kind = 121
+	KindDeleteSubscription       Kind = 122
+	KindRevokeApplicationKey     Kind = 123
+	KindRecordTestToken          Kind = 124
 )
 
 func (*Bootstrap) Kind() Kind                { return KindBootstrap }
@@ -236,6 +241,11 @@ func (*IndexAudit) Kind() Kind               { return KindIndexAudit }
 func (*PutOwnership) Kind() Kind             { return KindPutOwnership }
 func (*DeleteOwnership) Kind() Kind          { return KindDeleteOwnership }
 func (*LiftBlock) Kind() Kind                { return KindLiftBlock }
+func (*RequestSubscription) Kind() Kind      { return KindRequestSubscription }
+func (*PutSubscription) Kind() Kind          { return KindPutSubscription }
+func (*DeleteSubscription) Kind() Kind       { return KindDeleteSubscription }
+func (*RevokeApplicationKey) Kind() Kind     { return KindRevokeApplicationKey }
+func (*RecordTestToken) Kind() Kind          { return KindRecordTestToken }
 
 // newPayload returns an empty command of kind k, or nil if k is unknown.
 func newPayload(k Kind) Command {
@@ -470,6 +480,16 @@ func newPayload(k Kind) Command {
 		return &DeleteOwnership{}
 	case KindLiftBlock:
 		return &LiftBlock{}
+	case KindRequestSubscription:
+		return &RequestSubscription{}
+	case KindPutSubscription:
+		return &PutSubscription{}
+	case KindDeleteSubscription:
+		return &DeleteSubscription{}
+	case KindRevokeApplicationKey:
+		return &RevokeApplicationKey{}
+	case KindRecordTestToken:
+		return &RecordTestToken{}
 	}
 	return nil
 }

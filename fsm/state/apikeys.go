@@ -74,43 +74,6 @@ func (t *Tenant) AllowsAPIKeys() bool {
 	return !t.GetSettings().GetDpopBound() && (len(grants) == 0 || slices.Contains(grants, "client_credentials"))
 }
 
-// IsSubscribed reports whether the API's audience_access admits the application, by its ID or by a role of its
-// owner. owner is nil unless a user owns the application. If other APIs have the same audience, their rules
-// must admit the application too, as they must for a token.
-//
-// The state machine calls IsSubscribed and MayHaveScope. Changing their results requires a new feature level.
-func (v *View) IsSubscribed(api *API, application string, owner *User) bool {
-	admits := func(access *AudienceAccess) bool {
-		return access.AdmitsApplication("", application) || owner != nil && v.HasRole(api.GetTenant(), owner, access.GetRoles()...)
-	}
-	if !admits(api.GetAudienceAccess()) {
-		return false
-	}
-	return len(api.GetNormalAudience()) == 0 || slices.ContainsFunc(api.GetNormalAudience(), func(audience string) bool {
-		admitted := true
-		v.EachAudienceRule(api.GetTenant(), audience, func(rule *AudienceRule) bool {
-			admitted = admits(rule.GetAccess())
-			return admitted
-		})
-		return admitted
-	})
-}
-
-// MayHaveScope reports whether a scope is known and the application meets its requirements. owner is nil
-// unless a user owns the application. An application without an owner belongs to the administrators, and meets every
-// requirement.
-func (v *View) MayHaveScope(app *Application, owner *User, name string) bool {
-	if tenant, _ := v.Tenant(app.GetTenant()); !v.KnowsScope(tenant, name) {
-		return false
-	}
-	scope, _ := v.Scope(app.GetTenant(), name)
-	if scope.GetAssignedOnly() {
-		return app.GetOwner() == ""
-	}
-	needsRole := len(scope.GetRoles()) > 0 && app.GetOwner() != ""
-	return !needsRole || owner != nil && v.HasRole(app.GetTenant(), owner, scope.GetRoles()...)
-}
-
 // GrantedScopes returns the scopes that the key has at present.
 func (k *APIKey) GrantedScopes() []string {
 	return slices.DeleteFunc(slices.Clone(k.GetScopes()), func(scope string) bool { return slices.Contains(k.GetWithheld(), scope) })

@@ -38,11 +38,12 @@ type APIKey struct {
 	Lifetime    int64                  `protobuf:"varint,10,opt,name=lifetime,proto3" json:"lifetime,omitempty"` // seconds; 0: the key never expires
 	Replaces    string                 `protobuf:"bytes,11,opt,name=replaces,proto3" json:"replaces,omitempty"`  // id of the key that was revoked when this key was created
 	Maker       string                 `protobuf:"bytes,12,opt,name=maker,proto3" json:"maker,omitempty"`        // id of the user who made it as a member of a group; it ends with her too
+	Sandbox     bool                   `protobuf:"varint,21,opt,name=sandbox,proto3" json:"sandbox,omitempty"`
 	// The state machine sets the fields below.
 	Owner         string   `protobuf:"bytes,13,opt,name=owner,proto3" json:"owner,omitempty"`          // of the application
 	Binding       uint64   `protobuf:"varint,14,opt,name=binding,proto3" json:"binding,omitempty"`     // the API's key_binding
 	Withheld      []string `protobuf:"bytes,15,rep,name=withheld,proto3" json:"withheld,omitempty"`    // scopes that the application may not have at present
-	Suspended     bool     `protobuf:"varint,16,opt,name=suspended,proto3" json:"suspended,omitempty"` // the API does not admit the application at present
+	Suspended     bool     `protobuf:"varint,16,opt,name=suspended,proto3" json:"suspended,omitempty"` // the tenant allows no API keys at present
 	CreatedAt     int64    `protobuf:"varint,17,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	ExpiresAt     int64    `protobuf:"varint,18,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds; 0: never
 	Head          uint64   `protobuf:"varint,19,opt,name=head,proto3" json:"head,omitempty"`                            // head of the event log at the creation
@@ -163,6 +164,13 @@ func (x *APIKey) GetMaker() string {
 		return x.Maker
 	}
 	return ""
+}
+
+func (x *APIKey) GetSandbox() bool {
+	if x != nil {
+		return x.Sandbox
+	}
+	return false
 }
 
 func (x *APIKey) GetOwner() string {
@@ -331,7 +339,7 @@ var File_fsm_state_apikeys_proto protoreflect.FileDescriptor
 
 const file_fsm_state_apikeys_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/apikeys.proto\x12\x10keyraft.state.v1\"\xf0\x03\n" +
+	"\x17fsm/state/apikeys.proto\x12\x10keyraft.state.v1\"\x8a\x04\n" +
 	"\x06APIKey\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x12\n" +
@@ -345,7 +353,8 @@ const file_fsm_state_apikeys_proto_rawDesc = "" +
 	"\blifetime\x18\n" +
 	" \x01(\x03R\blifetime\x12\x1a\n" +
 	"\breplaces\x18\v \x01(\tR\breplaces\x12\x14\n" +
-	"\x05maker\x18\f \x01(\tR\x05maker\x12\x14\n" +
+	"\x05maker\x18\f \x01(\tR\x05maker\x12\x18\n" +
+	"\asandbox\x18\x15 \x01(\bR\asandbox\x12\x14\n" +
 	"\x05owner\x18\r \x01(\tR\x05owner\x12\x18\n" +
 	"\abinding\x18\x0e \x01(\x04R\abinding\x12\x1a\n" +
 	"\bwithheld\x18\x0f \x03(\tR\bwithheld\x12\x1c\n" +

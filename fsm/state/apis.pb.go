@@ -34,13 +34,17 @@ type API struct {
 	Description string                 `protobuf:"bytes,6,opt,name=description,proto3" json:"description,omitempty"` // for the catalogue
 	Address     string                 `protobuf:"bytes,7,opt,name=address,proto3" json:"address,omitempty"`         // URL at which developers call the API
 	Disabled    bool                   `protobuf:"varint,8,opt,name=disabled,proto3" json:"disabled,omitempty"`
+	Owner       string                 `protobuf:"bytes,23,opt,name=owner,proto3" json:"owner,omitempty"` // the API developer, in the form of Application.owner; "": the tenant's administrators
 	// Which tokens it takes.
 	EveryKeyManager bool             `protobuf:"varint,9,opt,name=every_key_manager,json=everyKeyManager,proto3" json:"every_key_manager,omitempty"`
 	KeyManagers     []*KeyManagerRef `protobuf:"bytes,10,rep,name=key_managers,json=keyManagers,proto3" json:"key_managers,omitempty"`            // accepted key managers unless every_key_manager is set; empty: none
 	Audience        []string         `protobuf:"bytes,11,rep,name=audience,proto3" json:"audience,omitempty"`                                     // a token must have one of these audiences; empty: the gateway decides
 	NormalAudience  []string         `protobuf:"bytes,12,rep,name=normal_audience,json=normalAudience,proto3" json:"normal_audience,omitempty"`   // the audience in the form of oauth.NormalizeAudience
-	AudienceAccess  *AudienceAccess  `protobuf:"bytes,13,opt,name=audience_access,json=audienceAccess,proto3" json:"audience_access,omitempty"`   // who gets tokens for the audience
 	AccessTokenTyp  string           `protobuf:"bytes,14,opt,name=access_token_typ,json=accessTokenTyp,proto3" json:"access_token_typ,omitempty"` // typ header of tokens for the audience; "": the client's
+	// Who may call it.
+	Subscription     string `protobuf:"bytes,13,opt,name=subscription,proto3" json:"subscription,omitempty"`                                 // how one gets a subscription: self_service, open, or else by approval
+	SubscriptionRole string `protobuf:"bytes,21,opt,name=subscription_role,json=subscriptionRole,proto3" json:"subscription_role,omitempty"` // with self_service: the role without which one needs an approval
+	Sandbox          bool   `protobuf:"varint,22,opt,name=sandbox,proto3" json:"sandbox,omitempty"`                                          // it takes sandbox keys
 	// What they need.
 	Resources []*APIResource `protobuf:"bytes,15,rep,name=resources,proto3" json:"resources,omitempty"`
 	Scopes    []string       `protobuf:"bytes,16,rep,name=scopes,proto3" json:"scopes,omitempty"` // required if no resource matches; an MCP server always requires all of them
@@ -52,16 +56,14 @@ type API struct {
 	TokenHeader    string `protobuf:"bytes,30,opt,name=token_header,json=tokenHeader,proto3" json:"token_header,omitempty"`           // header that holds the access token; "": only Authorization
 	WebsocketToken bool   `protobuf:"varint,31,opt,name=websocket_token,json=websocketToken,proto3" json:"websocket_token,omitempty"` // the query or a subprotocol of a WebSocket handshake may hold it
 	// What the backend learns.
-	ClaimHeaders     []string   `protobuf:"bytes,32,rep,name=claim_headers,json=claimHeaders,proto3" json:"claim_headers,omitempty"` // names of the claims that it gets as headers
-	BackendJwt       bool       `protobuf:"varint,33,opt,name=backend_jwt,json=backendJwt,proto3" json:"backend_jwt,omitempty"`      // it gets a JWT that the gateway signs
-	LastImport       *APIImport `protobuf:"bytes,20,opt,name=last_import,json=lastImport,proto3" json:"last_import,omitempty"`
-	RolesHead        uint64     `protobuf:"varint,21,opt,name=roles_head,json=rolesHead,proto3" json:"roles_head,omitempty"`                      // event from which tokens were checked against the present roles; 0: gateways get no rule
-	ApplicationsHead uint64     `protobuf:"varint,22,opt,name=applications_head,json=applicationsHead,proto3" json:"applications_head,omitempty"` // event that last withdrew an application
-	CreatedAt        int64      `protobuf:"varint,23,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	UpdatedAt        int64      `protobuf:"varint,24,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
-	Generation       uint64     `protobuf:"varint,25,opt,name=generation,proto3" json:"generation,omitempty"`
-	unknownFields    protoimpl.UnknownFields
-	sizeCache        protoimpl.SizeCache
+	ClaimHeaders  []string   `protobuf:"bytes,32,rep,name=claim_headers,json=claimHeaders,proto3" json:"claim_headers,omitempty"` // names of the claims that it gets as headers
+	BackendJwt    bool       `protobuf:"varint,33,opt,name=backend_jwt,json=backendJwt,proto3" json:"backend_jwt,omitempty"`      // it gets a JWT that the gateway signs
+	LastImport    *APIImport `protobuf:"bytes,20,opt,name=last_import,json=lastImport,proto3" json:"last_import,omitempty"`
+	CreatedAt     int64      `protobuf:"varint,24,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	UpdatedAt     int64      `protobuf:"varint,25,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
+	Generation    uint64     `protobuf:"varint,26,opt,name=generation,proto3" json:"generation,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
 }
 
 func (x *API) Reset() {
@@ -150,6 +152,13 @@ func (x *API) GetDisabled() bool {
 	return false
 }
 
+func (x *API) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
 func (x *API) GetEveryKeyManager() bool {
 	if x != nil {
 		return x.EveryKeyManager
@@ -178,18 +187,32 @@ func (x *API) GetNormalAudience() []string {
 	return nil
 }
 
-func (x *API) GetAudienceAccess() *AudienceAccess {
-	if x != nil {
-		return x.AudienceAccess
-	}
-	return nil
-}
-
 func (x *API) GetAccessTokenTyp() string {
 	if x != nil {
 		return x.AccessTokenTyp
 	}
 	return ""
+}
+
+func (x *API) GetSubscription() string {
+	if x != nil {
+		return x.Subscription
+	}
+	return ""
+}
+
+func (x *API) GetSubscriptionRole() string {
+	if x != nil {
+		return x.SubscriptionRole
+	}
+	return ""
+}
+
+func (x *API) GetSandbox() bool {
+	if x != nil {
+		return x.Sandbox
+	}
+	return false
 }
 
 func (x *API) GetResources() []*APIResource {
@@ -260,20 +283,6 @@ func (x *API) GetLastImport() *APIImport {
 		return x.LastImport
 	}
 	return nil
-}
-
-func (x *API) GetRolesHead() uint64 {
-	if x != nil {
-		return x.RolesHead
-	}
-	return 0
-}
-
-func (x *API) GetApplicationsHead() uint64 {
-	if x != nil {
-		return x.ApplicationsHead
-	}
-	return 0
 }
 
 func (x *API) GetCreatedAt() int64 {
@@ -566,83 +575,26 @@ func (x *APIImport) GetSchemes() []*ClaimMapping {
 	return nil
 }
 
-// AudienceAccess says who may get tokens for the audience of an API.
-type AudienceAccess struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	All           bool                   `protobuf:"varint,1,opt,name=all,proto3" json:"all,omitempty"`
-	Roles         []string               `protobuf:"bytes,2,rep,name=roles,proto3" json:"roles,omitempty"`
-	Applications  []string               `protobuf:"bytes,3,rep,name=applications,proto3" json:"applications,omitempty"` // ids; "tenant/id" for an application that another tenant shares
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *AudienceAccess) Reset() {
-	*x = AudienceAccess{}
-	mi := &file_fsm_state_apis_proto_msgTypes[5]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *AudienceAccess) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*AudienceAccess) ProtoMessage() {}
-
-func (x *AudienceAccess) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[5]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use AudienceAccess.ProtoReflect.Descriptor instead.
-func (*AudienceAccess) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{5}
-}
-
-func (x *AudienceAccess) GetAll() bool {
-	if x != nil {
-		return x.All
-	}
-	return false
-}
-
-func (x *AudienceAccess) GetRoles() []string {
-	if x != nil {
-		return x.Roles
-	}
-	return nil
-}
-
-func (x *AudienceAccess) GetApplications() []string {
-	if x != nil {
-		return x.Applications
-	}
-	return nil
-}
-
 // AudienceRule holds what the token endpoint needs of an API or an application, whose own rows are not in memory.
 type AudienceRule struct {
-	state           protoimpl.MessageState `protogen:"open.v1"`
-	Access          *AudienceAccess        `protobuf:"bytes,1,opt,name=access,proto3" json:"access,omitempty"`                                          // of an API
-	AccessTokenTyp  string                 `protobuf:"bytes,2,opt,name=access_token_typ,json=accessTokenTyp,proto3" json:"access_token_typ,omitempty"`  // of an API
-	DefaultAudience string                 `protobuf:"bytes,3,opt,name=default_audience,json=defaultAudience,proto3" json:"default_audience,omitempty"` // of an application
-	Mcp             *MCPScopes             `protobuf:"bytes,4,opt,name=mcp,proto3" json:"mcp,omitempty"`                                                // of an API that is an MCP server
-	Dormant         bool                   `protobuf:"varint,5,opt,name=dormant,proto3" json:"dormant,omitempty"`                                       // the API takes none of our tokens now: its rule refuses, but gives nothing
-	Suspended       bool                   `protobuf:"varint,6,opt,name=suspended,proto3" json:"suspended,omitempty"`                                   // of an application
+	state protoimpl.MessageState `protogen:"open.v1"`
+	// Of an API.
+	Api            string     `protobuf:"bytes,1,opt,name=api,proto3" json:"api,omitempty"`
+	Open           bool       `protobuf:"varint,2,opt,name=open,proto3" json:"open,omitempty"`
+	Sandbox        bool       `protobuf:"varint,3,opt,name=sandbox,proto3" json:"sandbox,omitempty"`
+	AccessTokenTyp string     `protobuf:"bytes,4,opt,name=access_token_typ,json=accessTokenTyp,proto3" json:"access_token_typ,omitempty"`
+	Mcp            *MCPScopes `protobuf:"bytes,5,opt,name=mcp,proto3" json:"mcp,omitempty"`
+	Dormant        bool       `protobuf:"varint,6,opt,name=dormant,proto3" json:"dormant,omitempty"` // the API takes none of our tokens now: its rule refuses, but gives nothing
+	// Of an application.
+	DefaultAudience string `protobuf:"bytes,7,opt,name=default_audience,json=defaultAudience,proto3" json:"default_audience,omitempty"`
+	Suspended       bool   `protobuf:"varint,8,opt,name=suspended,proto3" json:"suspended,omitempty"`
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
 
 func (x *AudienceRule) Reset() {
 	*x = AudienceRule{}
-	mi := &file_fsm_state_apis_proto_msgTypes[6]
+	mi := &file_fsm_state_apis_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -654,7 +606,7 @@ func (x *AudienceRule) String() string {
 func (*AudienceRule) ProtoMessage() {}
 
 func (x *AudienceRule) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[6]
+	mi := &file_fsm_state_apis_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -667,26 +619,33 @@ func (x *AudienceRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AudienceRule.ProtoReflect.Descriptor instead.
 func (*AudienceRule) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{6}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{5}
 }
 
-func (x *AudienceRule) GetAccess() *AudienceAccess {
+func (x *AudienceRule) GetApi() string {
 	if x != nil {
-		return x.Access
+		return x.Api
 	}
-	return nil
+	return ""
+}
+
+func (x *AudienceRule) GetOpen() bool {
+	if x != nil {
+		return x.Open
+	}
+	return false
+}
+
+func (x *AudienceRule) GetSandbox() bool {
+	if x != nil {
+		return x.Sandbox
+	}
+	return false
 }
 
 func (x *AudienceRule) GetAccessTokenTyp() string {
 	if x != nil {
 		return x.AccessTokenTyp
-	}
-	return ""
-}
-
-func (x *AudienceRule) GetDefaultAudience() string {
-	if x != nil {
-		return x.DefaultAudience
 	}
 	return ""
 }
@@ -703,6 +662,13 @@ func (x *AudienceRule) GetDormant() bool {
 		return x.Dormant
 	}
 	return false
+}
+
+func (x *AudienceRule) GetDefaultAudience() string {
+	if x != nil {
+		return x.DefaultAudience
+	}
+	return ""
 }
 
 func (x *AudienceRule) GetSuspended() bool {
@@ -723,7 +689,7 @@ type MCPScopes struct {
 
 func (x *MCPScopes) Reset() {
 	*x = MCPScopes{}
-	mi := &file_fsm_state_apis_proto_msgTypes[7]
+	mi := &file_fsm_state_apis_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -735,7 +701,7 @@ func (x *MCPScopes) String() string {
 func (*MCPScopes) ProtoMessage() {}
 
 func (x *MCPScopes) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[7]
+	mi := &file_fsm_state_apis_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -748,7 +714,7 @@ func (x *MCPScopes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MCPScopes.ProtoReflect.Descriptor instead.
 func (*MCPScopes) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{7}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *MCPScopes) GetServerWide() []string {
@@ -765,15 +731,136 @@ func (x *MCPScopes) GetAll() []string {
 	return nil
 }
 
-// Subscriber holds what gateways need of a client or an application to enforce an AudienceAccess.
+// Subscription lets an application, or a client that has none, call an API.
+type Subscription struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Tenant          string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Api             string                 `protobuf:"bytes,2,opt,name=api,proto3" json:"api,omitempty"`
+	Holder          string                 `protobuf:"bytes,3,opt,name=holder,proto3" json:"holder,omitempty"` // see package subscription
+	State           string                 `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`   // requested, active, blocked
+	SandboxOnly     bool                   `protobuf:"varint,5,opt,name=sandbox_only,json=sandboxOnly,proto3" json:"sandbox_only,omitempty"`
+	WantsProduction bool                   `protobuf:"varint,6,opt,name=wants_production,json=wantsProduction,proto3" json:"wants_production,omitempty"` // with sandbox_only: its developer has asked for all keys
+	Role            string                 `protobuf:"bytes,7,opt,name=role,proto3" json:"role,omitempty"`                                               // nobody has approved it: it is active while the application's owner has this role
+	CreatedAt       int64                  `protobuf:"varint,8,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	UpdatedAt       int64                  `protobuf:"varint,9,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
+	Generation      uint64                 `protobuf:"varint,10,opt,name=generation,proto3" json:"generation,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *Subscription) Reset() {
+	*x = Subscription{}
+	mi := &file_fsm_state_apis_proto_msgTypes[7]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Subscription) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Subscription) ProtoMessage() {}
+
+func (x *Subscription) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_apis_proto_msgTypes[7]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Subscription.ProtoReflect.Descriptor instead.
+func (*Subscription) Descriptor() ([]byte, []int) {
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{7}
+}
+
+func (x *Subscription) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *Subscription) GetApi() string {
+	if x != nil {
+		return x.Api
+	}
+	return ""
+}
+
+func (x *Subscription) GetHolder() string {
+	if x != nil {
+		return x.Holder
+	}
+	return ""
+}
+
+func (x *Subscription) GetState() string {
+	if x != nil {
+		return x.State
+	}
+	return ""
+}
+
+func (x *Subscription) GetSandboxOnly() bool {
+	if x != nil {
+		return x.SandboxOnly
+	}
+	return false
+}
+
+func (x *Subscription) GetWantsProduction() bool {
+	if x != nil {
+		return x.WantsProduction
+	}
+	return false
+}
+
+func (x *Subscription) GetRole() string {
+	if x != nil {
+		return x.Role
+	}
+	return ""
+}
+
+func (x *Subscription) GetCreatedAt() int64 {
+	if x != nil {
+		return x.CreatedAt
+	}
+	return 0
+}
+
+func (x *Subscription) GetUpdatedAt() int64 {
+	if x != nil {
+		return x.UpdatedAt
+	}
+	return 0
+}
+
+func (x *Subscription) GetGeneration() uint64 {
+	if x != nil {
+		return x.Generation
+	}
+	return 0
+}
+
+// Subscriber describes a client that is a key of an application, or an agent that another has started. The state
+// machine derives it from their records.
 type Subscriber struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`               // "KEY MANAGER ID/CLIENT ID" or "app/APPLICATION ID"
-	Application   string                 `protobuf:"bytes,3,opt,name=application,proto3" json:"application,omitempty"` // of a client, as in AudienceAccess
-	Audiences     []string               `protobuf:"bytes,4,rep,name=audiences,proto3" json:"audiences,omitempty"`     // that an administrator has assigned to a client
-	Roles         []string               `protobuf:"bytes,5,rep,name=roles,proto3" json:"roles,omitempty"`             // of an application's owner
-	Suspended     bool                   `protobuf:"varint,6,opt,name=suspended,proto3" json:"suspended,omitempty"`    // the client is another key manager's, and its application is suspended
+	state   protoimpl.MessageState `protogen:"open.v1"`
+	Tenant  string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Name    string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`     // the client, in the form of Subscription.holder
+	Holder  string                 `protobuf:"bytes,3,opt,name=holder,proto3" json:"holder,omitempty"` // its application, or the agent at the top of its tree
+	Sandbox bool                   `protobuf:"varint,4,opt,name=sandbox,proto3" json:"sandbox,omitempty"`
+	// Only for another key manager's client, whose server knows nothing of our rules.
+	Suspended     bool     `protobuf:"varint,5,opt,name=suspended,proto3" json:"suspended,omitempty"` // its application is
+	Limited       bool     `protobuf:"varint,6,opt,name=limited,proto3" json:"limited,omitempty"`     // its tokens count only for scopes
+	Scopes        []string `protobuf:"bytes,7,rep,name=scopes,proto3" json:"scopes,omitempty"`
+	Withheld      []string `protobuf:"bytes,8,rep,name=withheld,proto3" json:"withheld,omitempty"` // unless limited: its tokens count for all scopes but these
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -822,25 +909,18 @@ func (x *Subscriber) GetName() string {
 	return ""
 }
 
-func (x *Subscriber) GetApplication() string {
+func (x *Subscriber) GetHolder() string {
 	if x != nil {
-		return x.Application
+		return x.Holder
 	}
 	return ""
 }
 
-func (x *Subscriber) GetAudiences() []string {
+func (x *Subscriber) GetSandbox() bool {
 	if x != nil {
-		return x.Audiences
+		return x.Sandbox
 	}
-	return nil
-}
-
-func (x *Subscriber) GetRoles() []string {
-	if x != nil {
-		return x.Roles
-	}
-	return nil
+	return false
 }
 
 func (x *Subscriber) GetSuspended() bool {
@@ -850,64 +930,23 @@ func (x *Subscriber) GetSuspended() bool {
 	return false
 }
 
-// SubscriberFilter lists the roles and audiences that a tenant's restricted APIs have ever named. A Subscriber has
-// no others.
-type SubscriberFilter struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Roles         []string               `protobuf:"bytes,2,rep,name=roles,proto3" json:"roles,omitempty"`         // sorted
-	Audiences     []string               `protobuf:"bytes,3,rep,name=audiences,proto3" json:"audiences,omitempty"` // sorted; of a URL only the host
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *SubscriberFilter) Reset() {
-	*x = SubscriberFilter{}
-	mi := &file_fsm_state_apis_proto_msgTypes[9]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *SubscriberFilter) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*SubscriberFilter) ProtoMessage() {}
-
-func (x *SubscriberFilter) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[9]
+func (x *Subscriber) GetLimited() bool {
 	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
+		return x.Limited
 	}
-	return mi.MessageOf(x)
+	return false
 }
 
-// Deprecated: Use SubscriberFilter.ProtoReflect.Descriptor instead.
-func (*SubscriberFilter) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{9}
-}
-
-func (x *SubscriberFilter) GetTenant() string {
+func (x *Subscriber) GetScopes() []string {
 	if x != nil {
-		return x.Tenant
-	}
-	return ""
-}
-
-func (x *SubscriberFilter) GetRoles() []string {
-	if x != nil {
-		return x.Roles
+		return x.Scopes
 	}
 	return nil
 }
 
-func (x *SubscriberFilter) GetAudiences() []string {
+func (x *Subscriber) GetWithheld() []string {
 	if x != nil {
-		return x.Audiences
+		return x.Withheld
 	}
 	return nil
 }
@@ -916,7 +955,7 @@ var File_fsm_state_apis_proto protoreflect.FileDescriptor
 
 const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
-	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\"\xa5\b\n" +
+	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\"\x8f\b\n" +
 	"\x03API\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -925,14 +964,17 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\acontext\x18\x05 \x01(\tR\acontext\x12 \n" +
 	"\vdescription\x18\x06 \x01(\tR\vdescription\x12\x18\n" +
 	"\aaddress\x18\a \x01(\tR\aaddress\x12\x1a\n" +
-	"\bdisabled\x18\b \x01(\bR\bdisabled\x12*\n" +
+	"\bdisabled\x18\b \x01(\bR\bdisabled\x12\x14\n" +
+	"\x05owner\x18\x17 \x01(\tR\x05owner\x12*\n" +
 	"\x11every_key_manager\x18\t \x01(\bR\x0feveryKeyManager\x12B\n" +
 	"\fkey_managers\x18\n" +
 	" \x03(\v2\x1f.keyraft.state.v1.KeyManagerRefR\vkeyManagers\x12\x1a\n" +
 	"\baudience\x18\v \x03(\tR\baudience\x12'\n" +
-	"\x0fnormal_audience\x18\f \x03(\tR\x0enormalAudience\x12I\n" +
-	"\x0faudience_access\x18\r \x01(\v2 .keyraft.state.v1.AudienceAccessR\x0eaudienceAccess\x12(\n" +
-	"\x10access_token_typ\x18\x0e \x01(\tR\x0eaccessTokenTyp\x12;\n" +
+	"\x0fnormal_audience\x18\f \x03(\tR\x0enormalAudience\x12(\n" +
+	"\x10access_token_typ\x18\x0e \x01(\tR\x0eaccessTokenTyp\x12\"\n" +
+	"\fsubscription\x18\r \x01(\tR\fsubscription\x12+\n" +
+	"\x11subscription_role\x18\x15 \x01(\tR\x10subscriptionRole\x12\x18\n" +
+	"\asandbox\x18\x16 \x01(\bR\asandbox\x12;\n" +
 	"\tresources\x18\x0f \x03(\v2\x1d.keyraft.state.v1.APIResourceR\tresources\x12\x16\n" +
 	"\x06scopes\x18\x10 \x03(\tR\x06scopes\x12\x19\n" +
 	"\bkeys_off\x18\x11 \x01(\bR\akeysOff\x12\x1d\n" +
@@ -948,14 +990,11 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\vlast_import\x18\x14 \x01(\v2\x1b.keyraft.state.v1.APIImportR\n" +
 	"lastImport\x12\x1d\n" +
 	"\n" +
-	"roles_head\x18\x15 \x01(\x04R\trolesHead\x12+\n" +
-	"\x11applications_head\x18\x16 \x01(\x04R\x10applicationsHead\x12\x1d\n" +
+	"created_at\x18\x18 \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
-	"created_at\x18\x17 \x01(\x03R\tcreatedAt\x12\x1d\n" +
+	"updated_at\x18\x19 \x01(\x03R\tupdatedAt\x12\x1e\n" +
 	"\n" +
-	"updated_at\x18\x18 \x01(\x03R\tupdatedAt\x12\x1e\n" +
-	"\n" +
-	"generation\x18\x19 \x01(\x04R\n" +
+	"generation\x18\x1a \x01(\x04R\n" +
 	"generation\"3\n" +
 	"\rKeyManagerRef\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
@@ -979,34 +1018,46 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\x06scopes\x18\x01 \x03(\tR\x06scopes\"a\n" +
 	"\tAPIImport\x12\x1a\n" +
 	"\bbaseline\x18\x01 \x01(\fR\bbaseline\x128\n" +
-	"\aschemes\x18\x02 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\aschemes\"\\\n" +
-	"\x0eAudienceAccess\x12\x10\n" +
-	"\x03all\x18\x01 \x01(\bR\x03all\x12\x14\n" +
-	"\x05roles\x18\x02 \x03(\tR\x05roles\x12\"\n" +
-	"\fapplications\x18\x03 \x03(\tR\fapplications\"\x84\x02\n" +
-	"\fAudienceRule\x128\n" +
-	"\x06access\x18\x01 \x01(\v2 .keyraft.state.v1.AudienceAccessR\x06access\x12(\n" +
-	"\x10access_token_typ\x18\x02 \x01(\tR\x0eaccessTokenTyp\x12)\n" +
-	"\x10default_audience\x18\x03 \x01(\tR\x0fdefaultAudience\x12-\n" +
-	"\x03mcp\x18\x04 \x01(\v2\x1b.keyraft.state.v1.MCPScopesR\x03mcp\x12\x18\n" +
-	"\adormant\x18\x05 \x01(\bR\adormant\x12\x1c\n" +
-	"\tsuspended\x18\x06 \x01(\bR\tsuspended\">\n" +
+	"\aschemes\x18\x02 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\aschemes\"\x8a\x02\n" +
+	"\fAudienceRule\x12\x10\n" +
+	"\x03api\x18\x01 \x01(\tR\x03api\x12\x12\n" +
+	"\x04open\x18\x02 \x01(\bR\x04open\x12\x18\n" +
+	"\asandbox\x18\x03 \x01(\bR\asandbox\x12(\n" +
+	"\x10access_token_typ\x18\x04 \x01(\tR\x0eaccessTokenTyp\x12-\n" +
+	"\x03mcp\x18\x05 \x01(\v2\x1b.keyraft.state.v1.MCPScopesR\x03mcp\x12\x18\n" +
+	"\adormant\x18\x06 \x01(\bR\adormant\x12)\n" +
+	"\x10default_audience\x18\a \x01(\tR\x0fdefaultAudience\x12\x1c\n" +
+	"\tsuspended\x18\b \x01(\bR\tsuspended\">\n" +
 	"\tMCPScopes\x12\x1f\n" +
 	"\vserver_wide\x18\x01 \x03(\tR\n" +
 	"serverWide\x12\x10\n" +
-	"\x03all\x18\x02 \x03(\tR\x03all\"\xac\x01\n" +
+	"\x03all\x18\x02 \x03(\tR\x03all\"\xa6\x02\n" +
+	"\fSubscription\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
+	"\x03api\x18\x02 \x01(\tR\x03api\x12\x16\n" +
+	"\x06holder\x18\x03 \x01(\tR\x06holder\x12\x14\n" +
+	"\x05state\x18\x04 \x01(\tR\x05state\x12!\n" +
+	"\fsandbox_only\x18\x05 \x01(\bR\vsandboxOnly\x12)\n" +
+	"\x10wants_production\x18\x06 \x01(\bR\x0fwantsProduction\x12\x12\n" +
+	"\x04role\x18\a \x01(\tR\x04role\x12\x1d\n" +
+	"\n" +
+	"created_at\x18\b \x01(\x03R\tcreatedAt\x12\x1d\n" +
+	"\n" +
+	"updated_at\x18\t \x01(\x03R\tupdatedAt\x12\x1e\n" +
+	"\n" +
+	"generation\x18\n" +
+	" \x01(\x04R\n" +
+	"generation\"\xd6\x01\n" +
 	"\n" +
 	"Subscriber\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
-	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +
-	"\vapplication\x18\x03 \x01(\tR\vapplication\x12\x1c\n" +
-	"\taudiences\x18\x04 \x03(\tR\taudiences\x12\x14\n" +
-	"\x05roles\x18\x05 \x03(\tR\x05roles\x12\x1c\n" +
-	"\tsuspended\x18\x06 \x01(\bR\tsuspended\"^\n" +
-	"\x10SubscriberFilter\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x14\n" +
-	"\x05roles\x18\x02 \x03(\tR\x05roles\x12\x1c\n" +
-	"\taudiences\x18\x03 \x03(\tR\taudiencesB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
+	"\x06holder\x18\x03 \x01(\tR\x06holder\x12\x18\n" +
+	"\asandbox\x18\x04 \x01(\bR\asandbox\x12\x1c\n" +
+	"\tsuspended\x18\x05 \x01(\bR\tsuspended\x12\x18\n" +
+	"\alimited\x18\x06 \x01(\bR\alimited\x12\x16\n" +
+	"\x06scopes\x18\a \x03(\tR\x06scopes\x12\x1a\n" +
+	"\bwithheld\x18\b \x03(\tR\bwithheldB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_apis_proto_rawDescOnce sync.Once
@@ -1020,34 +1071,31 @@ func file_fsm_state_apis_proto_rawDescGZIP() []byte {
 	return file_fsm_state_apis_proto_rawDescData
 }
 
-var file_fsm_state_apis_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_fsm_state_apis_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_fsm_state_apis_proto_goTypes = []any{
-	(*API)(nil),              // 0: keyraft.state.v1.API
-	(*KeyManagerRef)(nil),    // 1: keyraft.state.v1.KeyManagerRef
-	(*APIResource)(nil),      // 2: keyraft.state.v1.APIResource
-	(*ScopeSet)(nil),         // 3: keyraft.state.v1.ScopeSet
-	(*APIImport)(nil),        // 4: keyraft.state.v1.APIImport
-	(*AudienceAccess)(nil),   // 5: keyraft.state.v1.AudienceAccess
-	(*AudienceRule)(nil),     // 6: keyraft.state.v1.AudienceRule
-	(*MCPScopes)(nil),        // 7: keyraft.state.v1.MCPScopes
-	(*Subscriber)(nil),       // 8: keyraft.state.v1.Subscriber
-	(*SubscriberFilter)(nil), // 9: keyraft.state.v1.SubscriberFilter
-	(*ClaimMapping)(nil),     // 10: keyraft.state.v1.ClaimMapping
+	(*API)(nil),           // 0: keyraft.state.v1.API
+	(*KeyManagerRef)(nil), // 1: keyraft.state.v1.KeyManagerRef
+	(*APIResource)(nil),   // 2: keyraft.state.v1.APIResource
+	(*ScopeSet)(nil),      // 3: keyraft.state.v1.ScopeSet
+	(*APIImport)(nil),     // 4: keyraft.state.v1.APIImport
+	(*AudienceRule)(nil),  // 5: keyraft.state.v1.AudienceRule
+	(*MCPScopes)(nil),     // 6: keyraft.state.v1.MCPScopes
+	(*Subscription)(nil),  // 7: keyraft.state.v1.Subscription
+	(*Subscriber)(nil),    // 8: keyraft.state.v1.Subscriber
+	(*ClaimMapping)(nil),  // 9: keyraft.state.v1.ClaimMapping
 }
 var file_fsm_state_apis_proto_depIdxs = []int32{
-	1,  // 0: keyraft.state.v1.API.key_managers:type_name -> keyraft.state.v1.KeyManagerRef
-	5,  // 1: keyraft.state.v1.API.audience_access:type_name -> keyraft.state.v1.AudienceAccess
-	2,  // 2: keyraft.state.v1.API.resources:type_name -> keyraft.state.v1.APIResource
-	4,  // 3: keyraft.state.v1.API.last_import:type_name -> keyraft.state.v1.APIImport
-	3,  // 4: keyraft.state.v1.APIResource.scope_sets:type_name -> keyraft.state.v1.ScopeSet
-	10, // 5: keyraft.state.v1.APIImport.schemes:type_name -> keyraft.state.v1.ClaimMapping
-	5,  // 6: keyraft.state.v1.AudienceRule.access:type_name -> keyraft.state.v1.AudienceAccess
-	7,  // 7: keyraft.state.v1.AudienceRule.mcp:type_name -> keyraft.state.v1.MCPScopes
-	8,  // [8:8] is the sub-list for method output_type
-	8,  // [8:8] is the sub-list for method input_type
-	8,  // [8:8] is the sub-list for extension type_name
-	8,  // [8:8] is the sub-list for extension extendee
-	0,  // [0:8] is the sub-list for field type_name
+	1, // 0: keyraft.state.v1.API.key_managers:type_name -> keyraft.state.v1.KeyManagerRef
+	2, // 1: keyraft.state.v1.API.resources:type_name -> keyraft.state.v1.APIResource
+	4, // 2: keyraft.state.v1.API.last_import:type_name -> keyraft.state.v1.APIImport
+	3, // 3: keyraft.state.v1.APIResource.scope_sets:type_name -> keyraft.state.v1.ScopeSet
+	9, // 4: keyraft.state.v1.APIImport.schemes:type_name -> keyraft.state.v1.ClaimMapping
+	6, // 5: keyraft.state.v1.AudienceRule.mcp:type_name -> keyraft.state.v1.MCPScopes
+	6, // [6:6] is the sub-list for method output_type
+	6, // [6:6] is the sub-list for method input_type
+	6, // [6:6] is the sub-list for extension type_name
+	6, // [6:6] is the sub-list for extension extendee
+	0, // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_apis_proto_init() }
@@ -1062,7 +1110,7 @@ func file_fsm_state_apis_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_apis_proto_rawDesc), len(file_fsm_state_apis_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

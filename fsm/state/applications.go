@@ -1,12 +1,12 @@
 package state
 
 import (
-	"errors"
 	"strconv"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/storage"
 )
 
@@ -68,31 +68,20 @@ func (v *View) Application(tenant, id string) (*Application, error) {
 	return rowAt(v, &Application{}, tableApplications, tenant, id)
 }
 
-// OwnerHasRole reports whether the user who owns an application has one of the roles. It also returns true if
-// the application is unknown or has no owner, because administrators manage such an application's clients.
-func (v *View) OwnerHasRole(tenant, application string, roles []string) (bool, error) {
-	return v.ownerHas(tenant, application, func(owner *User) bool { return v.HasRole(tenant, owner, roles...) })
+// ApplicationAndOwner returns an application and the user who owns it. Each is nil if there is none.
+func (v *View) ApplicationAndOwner(tenant, id string) (app *Application, owner *User, err error) {
+	if app, err = nilIfNotFound(v.Application(tenant, id)); app.GetOwner() != "" {
+		owner, err = nilIfNotFound(v.User(tenant, app.GetOwner()))
+	}
+	return app, owner, err
 }
 
-// OwnerHasGrantedRole reports whether an application's owner has one of the roles. Only roles assigned by an
-// administrator count. It also returns true if the application is unknown or has no owner.
-func (v *View) OwnerHasGrantedRole(tenant, application string, roles []string) (bool, error) {
-	return v.ownerHas(tenant, application, func(owner *User) bool { return v.HasGrantedRole(tenant, owner, roles...) })
-}
-
-func (v *View) ownerHas(tenant, application string, has func(owner *User) bool) (bool, error) {
-	a, err := v.Application(tenant, application)
-	if errors.Is(err, storage.ErrNotFound) || err == nil && a.GetOwner() == "" {
-		return true, nil
+// HolderIn returns the application's name in the subscriptions of its own tenant, or of one that it is shared with.
+func (a *Application) HolderIn(tenant string) string {
+	if a.GetTenant() == tenant {
+		return subscription.OfApplication("", a.GetId())
 	}
-	if err != nil {
-		return false, err
-	}
-	owner, err := v.User(tenant, a.GetOwner())
-	if errors.Is(err, storage.ErrNotFound) {
-		return false, nil
-	}
-	return err == nil && v.IsActive(owner) && has(owner), err
+	return subscription.OfApplication(a.GetTenant(), a.GetId())
 }
 
 // NeedsRolesForItself reports whether the roles of scopes limit the client's own tokens. An approved client without an
@@ -108,12 +97,16 @@ func (c *Client) HasRolesOfOwner() bool {
 }
 
 // IsSuspended reports whether the client belongs to a suspended application, in this tenant or in the one that shares it.
-// It reads only memory.
+// It reads from disk only for such an application, and takes a failed read for a yes.
 func (v *View) IsSuspended(c *Client) bool {
 	if c.GetSharedBy() != "" {
 		c, _ = v.Client(c.GetSharedBy(), c.GetId())
 	}
-	return v.applicationRuleOf(c).GetSuspended()
+	if !v.applicationRuleOf(c).GetSuspended() {
+		return false
+	}
+	row, err := v.Subscriber(ClientRef{Tenant: c.GetTenant(), ID: c.GetId()})
+	return err != nil || row != nil
 }
 
 // ListApplications returns up to limit applications of a tenant, starting after the given ID.
@@ -186,6 +179,12 @@ func (k *ApplicationKey) FullID() string {
 	return k.GetTenant() + "/" + k.GetApplication() + "/" + k.GetId()
 }
 
+// EndsWithSuspension reports whether the key's client stops while its application is suspended. One that a developer has
+// only linked may be anybody's, so it goes on by itself.
+func (k *ApplicationKey) EndsWithSuspension() bool {
+	return !k.GetMapped() || k.GetManaged() || k.GetVettedBy() != ""
+}
+
 // PendingChanges returns a tenant's client changes not yet sent to external key managers ("" = all tenants).
 func (v *View) PendingChanges(tenant string) []*PendingChange {
 	if tenant == "" {
@@ -215,7 +214,8 @@ func (b *Batch) ApplicationsHeldBy(tenant, holder string, limit int) ([]string, 
 func (b *Batch) PutApplication(old, a *Application) {
 	b.unindexHolders(old)
 	b.indexApplicationRule(old, a)
-	b.noteApplication(a)
+	b.NoteApplication(old)
+	b.NoteApplication(a)
 	b.set(storage.Key(tableApplications, a.GetTenant(), a.GetId()), encode(a), nil)
 	for _, holder := range a.HolderKeys() {
 		b.set(storage.Key(tableApplicationsByHolder, a.GetTenant(), holder, a.GetId()), nil, nil)
@@ -242,7 +242,7 @@ func (b *Batch) unindexHolders(a *Application) {
 func (b *Batch) DeleteApplication(a *Application) {
 	b.unindexHolders(a)
 	b.indexApplicationRule(a, nil)
-	b.noteApplication(a)
+	b.NoteApplication(a)
 	b.delete(storage.Key(tableApplications, a.GetTenant(), a.GetId()))
 }
 
@@ -250,6 +250,12 @@ func (b *Batch) DeleteApplication(a *Application) {
 // batch.
 func (b *Batch) ApplicationKeys(tenant, application string) ([]*ApplicationKey, error) {
 	return applicationKeys(b.w.Scan, tenant, application)
+}
+
+// ApplicationKey returns one key of an application, or nil. It sees the batch's own writes.
+func (b *Batch) ApplicationKey(tenant, application, id string) (*ApplicationKey, error) {
+	k := &ApplicationKey{}
+	return nilIfNotFound(k, b.read(storage.Key(tableApplicationKeys, tenant, application, id), k))
 }
 
 // ConsumerKeyOf looks up which application already uses k's OAuth client ID (consumer key) at k's key

@@ -306,6 +306,7 @@ type ApplicationKey struct {
 	Settings        []*ConnectorSetting `protobuf:"bytes,21,rep,name=settings,proto3" json:"settings,omitempty"`                                         // the connector's application fields
 	Sealed          string              `protobuf:"bytes,22,opt,name=sealed,proto3" json:"sealed,omitempty"`                                             // sealed data that the connector needs for later calls
 	SecretExpiresAt int64               `protobuf:"varint,23,opt,name=secret_expires_at,json=secretExpiresAt,proto3" json:"secret_expires_at,omitempty"` // seconds; 0: never
+	CheckedScopes   []string            `protobuf:"bytes,40,rep,name=checked_scopes,json=checkedScopes,proto3" json:"checked_scopes,omitempty"`          // that were asked for here and allowed, whatever the server has made of them
 	CreatedAt       int64               `protobuf:"varint,24,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	UpdatedAt       int64               `protobuf:"varint,25,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
 	Generation      uint64              `protobuf:"varint,26,opt,name=generation,proto3" json:"generation,omitempty"`
@@ -504,6 +505,13 @@ func (x *ApplicationKey) GetSecretExpiresAt() int64 {
 	return 0
 }
 
+func (x *ApplicationKey) GetCheckedScopes() []string {
+	if x != nil {
+		return x.CheckedScopes
+	}
+	return nil
+}
+
 func (x *ApplicationKey) GetCreatedAt() int64 {
 	if x != nil {
 		return x.CreatedAt
@@ -521,6 +529,83 @@ func (x *ApplicationKey) GetUpdatedAt() int64 {
 func (x *ApplicationKey) GetGeneration() uint64 {
 	if x != nil {
 		return x.Generation
+	}
+	return 0
+}
+
+// TestToken is a token that a user has got from another key manager to try a key. It ends with her.
+type TestToken struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	User          string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
+	Target        string                 `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`                         // by which it is revoked
+	Issuer        string                 `protobuf:"bytes,4,opt,name=issuer,proto3" json:"issuer,omitempty"`                         // under which its key manager's revocations are stored
+	ExpiresAt     int64                  `protobuf:"varint,5,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TestToken) Reset() {
+	*x = TestToken{}
+	mi := &file_fsm_state_applications_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TestToken) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TestToken) ProtoMessage() {}
+
+func (x *TestToken) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_applications_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TestToken.ProtoReflect.Descriptor instead.
+func (*TestToken) Descriptor() ([]byte, []int) {
+	return file_fsm_state_applications_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *TestToken) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *TestToken) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *TestToken) GetTarget() string {
+	if x != nil {
+		return x.Target
+	}
+	return ""
+}
+
+func (x *TestToken) GetIssuer() string {
+	if x != nil {
+		return x.Issuer
+	}
+	return ""
+}
+
+func (x *TestToken) GetExpiresAt() int64 {
+	if x != nil {
+		return x.ExpiresAt
 	}
 	return 0
 }
@@ -545,7 +630,7 @@ type PendingChange struct {
 
 func (x *PendingChange) Reset() {
 	*x = PendingChange{}
-	mi := &file_fsm_state_applications_proto_msgTypes[4]
+	mi := &file_fsm_state_applications_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -557,7 +642,7 @@ func (x *PendingChange) String() string {
 func (*PendingChange) ProtoMessage() {}
 
 func (x *PendingChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_applications_proto_msgTypes[4]
+	mi := &file_fsm_state_applications_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -570,7 +655,7 @@ func (x *PendingChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingChange.ProtoReflect.Descriptor instead.
 func (*PendingChange) Descriptor() ([]byte, []int) {
-	return file_fsm_state_applications_proto_rawDescGZIP(), []int{4}
+	return file_fsm_state_applications_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *PendingChange) GetTenant() string {
@@ -682,7 +767,7 @@ const file_fsm_state_applications_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value\"@\n" +
 	"\x10ApplicationShare\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x14\n" +
-	"\x05state\x18\x02 \x01(\tR\x05state\"\x9b\x06\n" +
+	"\x05state\x18\x02 \x01(\tR\x05state\"\xc2\x06\n" +
 	"\x0eApplicationKey\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x0e\n" +
@@ -710,14 +795,22 @@ const file_fsm_state_applications_proto_rawDesc = "" +
 	"\x06scopes\x18\x14 \x03(\tR\x06scopes\x12>\n" +
 	"\bsettings\x18\x15 \x03(\v2\".keyraft.state.v1.ConnectorSettingR\bsettings\x12\x16\n" +
 	"\x06sealed\x18\x16 \x01(\tR\x06sealed\x12*\n" +
-	"\x11secret_expires_at\x18\x17 \x01(\x03R\x0fsecretExpiresAt\x12\x1d\n" +
+	"\x11secret_expires_at\x18\x17 \x01(\x03R\x0fsecretExpiresAt\x12%\n" +
+	"\x0echecked_scopes\x18( \x03(\tR\rcheckedScopes\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\x18 \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
 	"updated_at\x18\x19 \x01(\x03R\tupdatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x1a \x01(\x04R\n" +
-	"generation\"\xd1\x02\n" +
+	"generation\"\x86\x01\n" +
+	"\tTestToken\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
+	"\x04user\x18\x02 \x01(\tR\x04user\x12\x16\n" +
+	"\x06target\x18\x03 \x01(\tR\x06target\x12\x16\n" +
+	"\x06issuer\x18\x04 \x01(\tR\x06issuer\x12\x1d\n" +
+	"\n" +
+	"expires_at\x18\x05 \x01(\x03R\texpiresAt\"\xd1\x02\n" +
 	"\rPendingChange\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x15\n" +
@@ -747,19 +840,20 @@ func file_fsm_state_applications_proto_rawDescGZIP() []byte {
 	return file_fsm_state_applications_proto_rawDescData
 }
 
-var file_fsm_state_applications_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_fsm_state_applications_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
 var file_fsm_state_applications_proto_goTypes = []any{
 	(*Application)(nil),          // 0: keyraft.state.v1.Application
 	(*ApplicationAttribute)(nil), // 1: keyraft.state.v1.ApplicationAttribute
 	(*ApplicationShare)(nil),     // 2: keyraft.state.v1.ApplicationShare
 	(*ApplicationKey)(nil),       // 3: keyraft.state.v1.ApplicationKey
-	(*PendingChange)(nil),        // 4: keyraft.state.v1.PendingChange
-	(*ConnectorSetting)(nil),     // 5: keyraft.state.v1.ConnectorSetting
+	(*TestToken)(nil),            // 4: keyraft.state.v1.TestToken
+	(*PendingChange)(nil),        // 5: keyraft.state.v1.PendingChange
+	(*ConnectorSetting)(nil),     // 6: keyraft.state.v1.ConnectorSetting
 }
 var file_fsm_state_applications_proto_depIdxs = []int32{
 	1, // 0: keyraft.state.v1.Application.attributes:type_name -> keyraft.state.v1.ApplicationAttribute
 	2, // 1: keyraft.state.v1.Application.shares:type_name -> keyraft.state.v1.ApplicationShare
-	5, // 2: keyraft.state.v1.ApplicationKey.settings:type_name -> keyraft.state.v1.ConnectorSetting
+	6, // 2: keyraft.state.v1.ApplicationKey.settings:type_name -> keyraft.state.v1.ConnectorSetting
 	3, // 3: keyraft.state.v1.PendingChange.key:type_name -> keyraft.state.v1.ApplicationKey
 	4, // [4:4] is the sub-list for method output_type
 	4, // [4:4] is the sub-list for method input_type
@@ -780,7 +874,7 @@ func file_fsm_state_applications_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_applications_proto_rawDesc), len(file_fsm_state_applications_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

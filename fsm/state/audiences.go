@@ -3,6 +3,7 @@ package state
 import (
 	"slices"
 
+	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/storage"
 )
 
@@ -25,6 +26,15 @@ func (v *View) EachAudienceRule(tenant, audience string, fn func(*AudienceRule) 
 	var buf [256]byte
 	prefix := storage.AppendString(appendKey(buf[:0], tableAudienceRules, tenant, ruleOfAPI), audience)
 	treeOf(v).Root().WalkPrefix(prefix, func(_ []byte, rule any) bool { return !fn(rule.(*AudienceRule)) })
+}
+
+// HasAPIWith reports whether any API has the audience, in any spelling. It reads only memory.
+func (v *View) HasAPIWith(tenant, audience string) (found bool) {
+	v.EachAudienceRule(tenant, oauth.NormalizeAudience(audience), func(*AudienceRule) bool {
+		found = true
+		return false
+	})
+	return found
 }
 
 // ApplicationAudience returns the default audience of the client's application, or "". The default does not
@@ -51,30 +61,6 @@ func (a *API) NamesBuiltIn() bool {
 	return a.GetEveryKeyManager() || slices.ContainsFunc(a.GetKeyManagers(), builtIn)
 }
 
-// AdmitsApplication reports whether this access rule lets the application with this id get tokens for an API.
-// The rule must allow everybody or list the application. owner is the other tenant that owns and shares the
-// application, or "" if the application belongs to the API's tenant.
-func (a *AudienceAccess) AdmitsApplication(owner, id string) bool {
-	if a.GetAll() {
-		return true
-	}
-	if owner != "" { // the other tenant chooses the id, and could copy the id of a local application
-		id = SharedApplication{owner, id}.String()
-	}
-	return slices.Contains(a.GetApplications(), id)
-}
-
-// IsOwnedByRole reports whether the application's owner is an enabled user who has one of the roles. It
-// returns false if the application is unknown or has no owner.
-func (v *View) IsOwnedByRole(tenant, application string, roles []string) (bool, error) {
-	found := false
-	_, err := v.ownerHas(tenant, application, func(owner *User) bool {
-		found = v.HasRole(tenant, owner, roles...)
-		return found
-	})
-	return found, err
-}
-
 func appendApplicationRuleKey(dst []byte, tenant, id string) []byte {
 	dst = appendKey(dst, tableAudienceRules, tenant, ruleOfApplication)
 	return storage.AppendString(storage.AppendString(dst, ""), id)
@@ -85,9 +71,10 @@ func (b *Batch) indexAudiences(old, next *API) {
 	for _, audience := range old.GetNormalAudience() {
 		b.delete(storage.Key(tableAudienceRules, old.GetTenant(), ruleOfAPI, audience, old.GetName()))
 	}
-	rule := &AudienceRule{Access: next.GetAudienceAccess(), AccessTokenTyp: next.GetAccessTokenTyp(), Mcp: next.mcpScopes()}
-	if !next.AcceptsOwnTokens() { // the rule stays, because a token from the meantime would be good once the API is back
-		rule = &AudienceRule{Access: next.GetAudienceAccess(), Dormant: true}
+	// A dormant rule stays, because a token from the meantime would be good once the API is back.
+	rule := &AudienceRule{Api: next.GetName(), Open: next.IsOpen(), Sandbox: next.GetSandbox(), Dormant: !next.AcceptsOwnTokens()}
+	if !rule.GetDormant() {
+		rule.AccessTokenTyp, rule.Mcp = next.GetAccessTokenTyp(), next.mcpScopes()
 	}
 	for _, audience := range next.GetNormalAudience() {
 		b.put(storage.Key(tableAudienceRules, next.GetTenant(), ruleOfAPI, audience, next.GetName()), rule)

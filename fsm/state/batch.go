@@ -171,7 +171,7 @@ func (b *Batch) DeleteClient(tenant, id string) {
 	old, _ := b.Client(tenant, id)
 	b.indexDocument(tenant, id, old, nil)
 	b.indexAgent(old, nil)
-	b.noteClient(old)
+	b.subscriberChanges.Clients = append(b.subscriberChanges.Clients, ClientRef{tenant, 0, id}) // its subscriptions go too
 	b.noteOwner(tenant, ClientOwner+id, nil)
 	b.delete(storage.Key(tableClients, tenant, id))
 	b.deleteLastUse(tenant, UseOfClient, id)

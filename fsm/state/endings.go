@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/storage"
@@ -67,6 +68,40 @@ func (a *Application) AsPrincipal(tenant string, keys []*ApplicationKey) *Princi
 	return p
 }
 
+// AsSuspended returns what ends when the application with these keys is suspended.
+func (a *Application) AsSuspended(keys []*ApplicationKey) *Principal {
+	keys = slices.DeleteFunc(slices.Clone(keys), func(k *ApplicationKey) bool { return !k.EndsWithSuspension() })
+	return a.AsPrincipal(a.GetTenant(), keys)
+}
+
+// SuspensionEndings returns the result of Endings for the suspension of one application.
+func (v *View) SuspensionEndings(app *Application) ([]Ending, error) {
+	keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
+	return v.Endings(app.AsSuspended(keys)), err
+}
+
+// OpenEndings returns the clients of the tenant's suspended applications whose tokens still pass, because these name no
+// client. No receipt for the whole tenant is complete while there are any.
+func (v *View) OpenEndings(tenant string) (open []Ending, err error) {
+	namesNoClient := func(m *KeyManager) bool { return m.GetConsumerKeyClaim() == outside.NoClaim }
+	if !slices.ContainsFunc(v.KeyManagers(tenant), namesNoClient) {
+		return nil, nil
+	}
+	treeOf(v).Root().WalkPrefix(storage.Key(tableAudienceRules, tenant, ruleOfApplication), func(key []byte, rule any) bool {
+		if !rule.(*AudienceRule).GetSuspended() {
+			return false
+		}
+		var app *Application
+		var all []Ending
+		if app, err = nilIfNotFound(v.Application(tenant, keyPart(key, 3))); app != nil {
+			all, err = v.SuspensionEndings(app)
+		}
+		open = append(open, slices.DeleteFunc(all, func(e Ending) bool { return e.Gap != GapNoClient })...)
+		return err != nil
+	})
+	return open, err
+}
+
 // Ending is one thing that ends at one key manager, or that cannot be ended there.
 type Ending struct {
 	KeyManager   string
@@ -117,6 +152,9 @@ func (v *View) Endings(p *Principal) (all []Ending) {
 			e.Tenants = nil
 		}
 		p.addWithUnnamed(e, e.Tenants, add)
+		if e.Target = strings.ToLower(p.Target); p.Kind == "subject" && strings.Contains(p.Target, "@") { // as tokens' addresses are
+			p.addWithUnnamed(e, e.Tenants, add)
+		}
 	case p.Kind == "keymanager":
 		for _, m := range v.otherKeyManagers(p.Tenant) {
 			all = append(all, p.endingAt(m, p.Kind, outside.AllTokens))

@@ -1240,8 +1240,9 @@ type Scope struct {
 	AssignedOnly  bool                   `protobuf:"varint,8,opt,name=assigned_only,json=assignedOnly,proto3" json:"assigned_only,omitempty"` // only for clients to which an administrator has given it
 	ClaimRules    []*ClaimRule           `protobuf:"bytes,9,rep,name=claim_rules,json=claimRules,proto3" json:"claim_rules,omitempty"`
 	Audiences     []string               `protobuf:"bytes,10,rep,name=audiences,proto3" json:"audiences,omitempty"` // added to aud if a request names none
-	CreatedAt     int64                  `protobuf:"varint,11,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	Generation    uint64                 `protobuf:"varint,12,opt,name=generation,proto3" json:"generation,omitempty"`
+	Owner         string                 `protobuf:"bytes,11,opt,name=owner,proto3" json:"owner,omitempty"`         // as API.owner
+	CreatedAt     int64                  `protobuf:"varint,12,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	Generation    uint64                 `protobuf:"varint,13,opt,name=generation,proto3" json:"generation,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1344,6 +1345,13 @@ func (x *Scope) GetAudiences() []string {
 		return x.Audiences
 	}
 	return nil
+}
+
+func (x *Scope) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
 }
 
 func (x *Scope) GetCreatedAt() int64 {
@@ -1653,7 +1661,7 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"created_at\x18\x06 \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\a \x01(\x04R\n" +
-	"generation\"\x82\x03\n" +
+	"generation\"\x98\x03\n" +
 	"\x05Scope\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12!\n" +
@@ -1666,11 +1674,12 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\vclaim_rules\x18\t \x03(\v2\x1b.keyraft.state.v1.ClaimRuleR\n" +
 	"claimRules\x12\x1c\n" +
 	"\taudiences\x18\n" +
-	" \x03(\tR\taudiences\x12\x1d\n" +
+	" \x03(\tR\taudiences\x12\x14\n" +
+	"\x05owner\x18\v \x01(\tR\x05owner\x12\x1d\n" +
 	"\n" +
-	"created_at\x18\v \x01(\x03R\tcreatedAt\x12\x1e\n" +
+	"created_at\x18\f \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
-	"generation\x18\f \x01(\x04R\n" +
+	"generation\x18\r \x01(\x04R\n" +
 	"generation\"\xd7\x02\n" +
 	"\tClaimRule\x12\x14\n" +
 	"\x05claim\x18\x01 \x01(\tR\x05claim\x12\x16\n" +

@@ -46,7 +46,7 @@ func describeRule(record proto.Message) (Ref, []reference) {
 	case *Client:
 		return Ref{"client", r.GetId()}, []reference{{"only_roles", RefRole, r.GetOnlyRoles()}}
 	case *KeyManager:
-		return Ref{"key_manager", r.GetName()}, []reference{{"permissions.roles", RefRole, withoutAdmin(r.GetRoles())}}
+		return Ref{"key_manager", r.GetName()}, []reference{{"permissions.roles", RefRole, r.GetRoles()}}
 	case *ServiceProvider:
 		return Ref{"service_provider", r.GetEntityId()}, []reference{{"roles", RefRole, r.GetRoles()}}
 	case *CrossAppRule:
@@ -69,7 +69,10 @@ func describeRule(record proto.Message) (Ref, []reference) {
 }
 
 func (a *API) references() []reference {
-	all := []reference{{"audience_access.roles", RefRole, a.GetAudienceAccess().GetRoles()}}
+	var all []reference
+	if role := a.GetSubscriptionRole(); role != "" {
+		all = append(all, reference{"subscription_role", RefRole, []string{role}})
+	}
 	if !a.NamesBuiltIn() { // its scopes are those of other key managers
 		return all
 	}
@@ -85,12 +88,7 @@ func mappedRoles(mapping []*ClaimMapping) reference {
 	for i, m := range mapping {
 		roles[i] = m.GetLocal()
 	}
-	return reference{"role_mapping", RefRole, withoutAdmin(roles)}
-}
-
-// withoutAdmin is for the fields in which the built-in role works without a record.
-func withoutAdmin(roles []string) []string {
-	return slices.DeleteFunc(slices.Clone(roles), func(role string) bool { return role == "admin" })
+	return reference{"role_mapping", RefRole, roles}
 }
 
 func refersTo(references []reference, to Ref) bool {
@@ -267,7 +265,7 @@ func (r Rules) CheckDeletion(target Ref) (err error) {
 
 // wouldOpen reports whether target is a restricted scope that is also available without its record.
 func (r Rules) wouldOpen(target Ref) bool {
-	if target.Kind != RefScope || target.Name == oauth.ScopeAPIs { // no user gets that one without a record
+	if target.Kind != RefScope {
 		return false
 	}
 	scope, _ := r.v.Scope(r.tenant, target.Name)
@@ -308,30 +306,40 @@ func (r Rules) heldBackBy(name string) (users []Ref, err error) {
 	if err != nil || api == nil {
 		return nil, err
 	}
-	restricts := api.NeedsSubscription()
+	hasBlock, err := r.v.hasBlockedSubscription(api)
+	if err != nil {
+		return nil, err
+	}
+	restricts := !api.IsOpen() || hasBlock
 	isGuarded := func(audience string) bool {
 		return restricts && slices.Contains(api.GetNormalAudience(), oauth.NormalizeAudience(audience))
 	}
 	for _, other := range others {
 		encloses := other.GetContext() != "" && strings.HasPrefix(api.BasePath(), other.BasePath()+"/")
-		if encloses || slices.ContainsFunc(other.GetAudience(), isGuarded) && !proto.Equal(other.GetAudienceAccess(), api.GetAudienceAccess()) {
+		isWider := false
+		if slices.ContainsFunc(other.GetAudience(), isGuarded) {
+			if isWider, err = r.v.admitsMore(other, api); err != nil {
+				return nil, err
+			}
+		}
+		if encloses || isWider {
 			users = append(users, Ref{RefAPI, other.GetName()})
 		}
 	}
 	if !restricts {
 		return users, nil
 	}
-	holders, err := r.holdersOf(func(audience string) bool {
+	holders, err := r.HoldersOf(func(audience string) bool {
 		takesOver := func(other *API) bool {
 			return slices.Contains(other.GetNormalAudience(), oauth.NormalizeAudience(audience))
 		}
-		return isGuarded(audience) && !slices.ContainsFunc(others, takesOver) // one with another rule is listed above
+		return isGuarded(audience) && !slices.ContainsFunc(others, takesOver) // one that admits more is listed above
 	})
 	return append(users, holders...), err
 }
 
-// holdersOf returns the records that would get tokens for a matching audience if no API had a rule for it.
-func (r Rules) holdersOf(matches func(audience string) bool) (users []Ref, err error) {
+// HoldersOf returns the records that would get tokens for a matching audience if no API had a rule for it.
+func (r Rules) HoldersOf(matches func(audience string) bool) (users []Ref, err error) {
 	if tenant, _ := r.v.Tenant(r.tenant); matches(tenant.GetSettings().GetDefaultAudience()) {
 		users = append(users, Ref{"tenant", r.tenant})
 	}

@@ -52,7 +52,8 @@ func (b *Batch) retireSecrets(old, next *Client) {
 	}
 	for _, s := range slices.Concat(old.GetSecrets(), next.GetSecrets()) {
 		if len(next.GetSecrets()) == 0 || !s.IsSameAs(next.GetSecrets()[0]) {
-			b.putRetired(next.GetTenant(), next.GetId(), &SecretHash{Id: s.GetId(), Hash: s.GetHash(), KeyVersion: s.GetKeyVersion()})
+			hash := &SecretHash{Id: s.GetId(), Hash: s.GetHash(), KeyVersion: s.GetKeyVersion(), Phc: s.GetPhc()}
+			b.putRetired(next.GetTenant(), next.GetId(), hash)
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -48,9 +47,6 @@ func ScopeLink(scope string) string {
 	return "s." + scope
 }
 
-// roleAdmin exists in every tenant, even if it is not registered.
-const roleAdmin = "admin"
-
 // RolesForScope returns the roles of which a user needs one to get a scope, unless another scope includes it. The caller
 // must not modify the result.
 func (v *View) RolesForScope(tenant, name string) []string {
@@ -61,7 +57,9 @@ func (v *View) RolesForScope(tenant, name string) []string {
 	case len(scope.GetRoles()) > 0:
 		return scope.GetRoles()
 	case name == oauth.ScopeAdmin:
-		return []string{roleAdmin}
+		return []string{oauth.RoleAdmin}
+	case name == oauth.ScopeAPIs:
+		return []string{oauth.RoleAPIDeveloper}
 	case name == oauth.ScopeApplications:
 		return append([]string{oauth.RoleDeveloper}, v.RolesForScope(tenant, oauth.ScopeAdmin)...)
 	}
@@ -89,7 +87,7 @@ func (v *View) HasRoleForScope(tenant string, user *User, name string) bool {
 	case !strings.HasPrefix(name, oauth.OwnScopes):
 		return v.HasRole(tenant, user, roles...)
 	}
-	return v.HasGrantedRole(tenant, user, roles...) || slices.Contains(roles, roleAdmin) && v.IsRoleGranted(user, roleAdmin)
+	return v.HasGrantedRole(tenant, user, roles...)
 }
 
 // OwnerChange names a user or a client that was written or deleted, in the form of Application.Owner.

@@ -139,9 +139,8 @@ func (b *Batch) UnmarkScimLeaver(u *User) {
 
 // IsAdminRole reports whether a role lets its holders administer the tenant or its APIs.
 func (v *View) IsAdminRole(tenant, role string) bool {
-	admin, _ := v.Scope(tenant, oauth.ScopeAdmin)
-	apis, _ := v.Scope(tenant, oauth.ScopeAPIs)
-	return role == roleAdmin || slices.Contains(admin.GetRoles(), role) || slices.Contains(apis.GetRoles(), role)
+	gives := func(scope string) bool { return slices.Contains(v.RolesForScope(tenant, scope), role) }
+	return role == oauth.RoleAdmin || gives(oauth.ScopeAdmin) || gives(oauth.ScopeAPIs)
 }
 
 // IsAdministrator reports whether a user, who may be nil or disabled, has a role for which IsAdminRole is true.

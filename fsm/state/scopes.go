@@ -19,15 +19,35 @@ func (v *View) Scopes(tenant string) []*Scope {
 	return allRecords[*Scope](v, storage.Key(tableScopes, tenant))
 }
 
+// builtInRoles exist in every tenant. One gets a row, and a generation, only when somebody describes it.
+var builtInRoles = []*Role{{Name: oauth.RoleAdmin}, {Name: oauth.RoleDeveloper}, {Name: oauth.RoleAPIDeveloper}}
+
 // Role returns one role of a tenant.
 func (v *View) Role(tenant, name string) (*Role, bool) {
 	var buf [192]byte
-	return getRecord[*Role](v, appendKey(buf[:0], tableRoles, tenant, name))
+	if role, ok := getRecord[*Role](v, appendKey(buf[:0], tableRoles, tenant, name)); ok {
+		return role, true
+	}
+	if i := slices.IndexFunc(builtInRoles, func(r *Role) bool { return r.GetName() == name }); i >= 0 {
+		return builtInRoles[i], true
+	}
+	return nil, false
 }
 
-// Roles returns a tenant's roles, shortest name first.
+// Roles returns a tenant's stored roles, shortest name first.
 func (v *View) Roles(tenant string) []*Role {
 	return allRecords[*Role](v, storage.Key(tableRoles, tenant))
+}
+
+// AllRoles returns Roles, and then the built-in roles that have no row.
+func (v *View) AllRoles(tenant string) []*Role {
+	all := v.Roles(tenant)
+	for _, builtIn := range builtInRoles {
+		if role, _ := v.Role(tenant, builtIn.GetName()); role == builtIn {
+			all = append(all, role)
+		}
+	}
+	return all
 }
 
 // Group returns one group of a tenant.
@@ -51,7 +71,7 @@ func (v *View) HasGrantedRole(tenant string, user *User, roles ...string) bool {
 }
 
 // IsRoleGranted reports whether an administrator gave the user the role, directly or by a role mapping. A
-// role that only an external provider asserts does not count. The role need not be registered.
+// role that only an external provider asserts does not count.
 func (v *View) IsRoleGranted(user *User, role string) bool {
 	if !v.HoldsRole(user, role) || v.isRoleWithheld(user, role) {
 		return false
@@ -137,6 +157,20 @@ func (v *View) ScopeImplies(tenant, wide, narrow string) bool {
 		}
 	}
 	return false
+}
+
+// WithIncluded returns a new list of the scopes, followed by those that they include, even indirectly.
+func (v *View) WithIncluded(tenant string, scopes []string) []string {
+	all := slices.Clone(scopes)
+	for i := 0; i < len(all); i++ {
+		scope, _ := v.Scope(tenant, all[i])
+		for _, name := range scope.GetIncludes() {
+			if !slices.Contains(all, name) {
+				all = append(all, name)
+			}
+		}
+	}
+	return all
 }
 
 // KnowsScope reports whether a token or an API key of the tenant may have the scope at all. The state machine

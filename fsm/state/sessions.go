@@ -13,7 +13,10 @@ import (
 // CachedTables returns the tables on disk whose rows sign-ins and token requests read again and again. The store
 // keeps the recently used rows of these tables in memory (ADR 39).
 func CachedTables() []byte {
-	return []byte{tableUsers, tableSessions, tableConsents, tableFamilies, tableCredentials, tableOutsideSubjects, tablePairwise}
+	return []byte{
+		tableUsers, tableSessions, tableConsents, tableFamilies, tableCredentials, tableOutsideSubjects, tablePairwise,
+		tableSubscriptions, tableSubscribers,
+	}
 }
 
 // Credential returns one credential of a user, such as a passkey or TOTP secret.

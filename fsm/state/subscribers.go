@@ -1,8 +1,13 @@
 package state
 
 import (
+	"errors"
+	"math"
+	"slices"
 	"strconv"
+	"strings"
 
+	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/storage"
 )
 
@@ -16,34 +21,22 @@ type ClientRef struct {
 	ID         string
 }
 
-// SubscriberName returns the name of the client's Subscriber.
-func (c ClientRef) SubscriberName() string { return strconv.FormatUint(c.KeyManager, 10) + "/" + c.ID }
+// Holder returns the client's name in subscriptions, which is also that of its Subscriber.
+func (c ClientRef) Holder() string { return subscription.OfClient(c.KeyManager, c.ID) }
 
-// ApplicationSubscriber is the prefix that turns an application's ID into the name of its Subscriber.
-const ApplicationSubscriber = "app/"
-
-// NeedsSubscription reports whether the API admits only some applications or roles.
-func (a *API) NeedsSubscription() bool {
-	return a != nil && !a.GetAudienceAccess().GetAll()
+// MayHaveSubscriber reports whether others' subscriptions can count for the client.
+func (c *Client) MayHaveSubscriber() bool {
+	return c.GetApplication() != "" || c.GetAgent().Parent() != ""
 }
 
-// AssignedResources returns the client's resources if an administrator has chosen them. Developers can edit the
-// list for their applications' clients, so it counts there only after an approval.
-func (c *Client) AssignedResources() []string {
-	if c.IsVetted() || c.GetApplication() == "" || c.GetSharedBy() != "" {
-		return c.GetResources()
-	}
-	return nil
+// Subscriber returns a client's Subscriber, or nil.
+func (v *View) Subscriber(c ClientRef) (*Subscriber, error) {
+	return nilIfNotFound(rowAt(v, &Subscriber{}, tableSubscribers, c.Tenant, c.Holder()))
 }
 
-// MaySubscribe reports whether the client has a setting by which an API could admit it.
-func (c *Client) MaySubscribe() bool {
-	return c.GetApplication() != "" || c.GetDefaultAudience() != "" || len(c.GetResources()) > 0
-}
-
-// Subscriber returns one subscriber. The error is storage.ErrNotFound when there is none.
-func (v *View) Subscriber(tenant, name string) (*Subscriber, error) {
-	return rowAt(v, &Subscriber{}, tableSubscribers, tenant, name)
+// FindSubscribers returns up to limit of a tenant's subscribers, starting after the given name.
+func (v *View) FindSubscribers(tenant, after string, limit int) ([]*Subscriber, error) {
+	return rowsAfter[Subscriber](v, tableSubscribers, tenant, after, limit)
 }
 
 // IsSuspendedAt reports whether a client at another key manager belongs to a suspended application of the tenant. It reads
@@ -52,7 +45,7 @@ func (v *View) IsSuspendedAt(tenant string, manager uint64, client string) bool 
 	if manager == 0 {
 		return false
 	}
-	s, err := nilIfNotFound(v.Subscriber(tenant, ClientRef{KeyManager: manager, ID: client}.SubscriberName()))
+	s, err := v.Subscriber(ClientRef{tenant, manager, client})
 	return err != nil || s.GetSuspended()
 }
 
@@ -82,21 +75,11 @@ func (b *Batch) DeleteSubscriber(s *Subscriber) {
 	b.delete(storage.Key(tableSubscribers, s.GetTenant(), s.GetName()))
 }
 
-// SubscriberFilter returns a tenant's filter, or nil if none of its APIs has ever needed a subscription.
-func (b *Batch) SubscriberFilter(tenant string) (*SubscriberFilter, error) {
-	f := &SubscriberFilter{}
-	return nilIfNotFound(f, b.read(storage.Key(tableSubscriberFilters, tenant), f))
-}
-
-// PutSubscriberFilter writes a tenant's filter.
-func (b *Batch) PutSubscriberFilter(f *SubscriberFilter) {
-	b.set(storage.Key(tableSubscriberFilters, f.GetTenant()), encode(f), nil)
-}
-
 // SubscriberChanges lists the clients and applications whose Subscriber may be out of date.
 type SubscriberChanges struct {
 	Clients      []ClientRef
-	Applications []*Application
+	Keys         []*ApplicationKey
+	Applications []*Application // before and after a change
 }
 
 // TakeSubscriberChanges returns what the batch has written or deleted since the last call.
@@ -107,25 +90,46 @@ func (b *Batch) TakeSubscriberChanges() SubscriberChanges {
 }
 
 func (b *Batch) noteClient(c *Client) {
-	if c.MaySubscribe() {
+	if c.MayHaveSubscriber() {
 		b.subscriberChanges.Clients = append(b.subscriberChanges.Clients, ClientRef{c.GetTenant(), 0, c.GetId()})
 	}
 }
 
-// NoteApplicationKey adds the client of k, which may be nil, to the SubscriberChanges if another server hosts it.
+// NoteApplicationKey adds k, which may be nil, to the SubscriberChanges.
 func (b *Batch) NoteApplicationKey(k *ApplicationKey) {
-	if k.GetKeyManagerId() != 0 && k.GetConsumerKey() != "" {
-		b.subscriberChanges.Clients = append(b.subscriberChanges.Clients, ClientRef{k.GetTenant(), k.GetKeyManagerId(), k.GetConsumerKey()})
+	if k.GetConsumerKey() != "" {
+		b.subscriberChanges.Keys = append(b.subscriberChanges.Keys, k)
 	}
 }
 
-func (b *Batch) noteApplication(a *Application) {
-	b.subscriberChanges.Applications = append(b.subscriberChanges.Applications, a)
+// NoteApplication adds a, which may be nil, to the SubscriberChanges.
+func (b *Batch) NoteApplication(a *Application) {
+	if a != nil {
+		b.subscriberChanges.Applications = append(b.subscriberChanges.Applications, a)
+	}
 }
 
-// APINames returns the names of up to limit APIs of a tenant.
-func (b *Batch) APINames(tenant string, limit int) ([]string, error) {
-	return lastParts(b.w.Scan, tableAPIs, "", limit, tenant)
+// ClientsAt returns the clients that the tenant's applications, and those shared with it, have at another key manager.
+func (b *Batch) ClientsAt(tenant string, manager uint64) (clients []ClientRef, err error) {
+	owners := []string{tenant}
+	shared, err := lastParts(b.w.Scan, tableApplicationsByHolder, "", math.MaxInt, tenant, heldByShare)
+	for _, share := range sharedApplications(shared) {
+		if !slices.Contains(owners, share.Owner) {
+			owners = append(owners, share.Owner)
+		}
+	}
+	for _, owner := range owners {
+		uses, errUses := lastParts(b.w.Scan, tableKeyManagerUses, "", math.MaxInt, strconv.FormatUint(manager, 10), UseKey, owner)
+		err = errors.Join(err, errUses)
+		for _, use := range uses {
+			application, id, _ := strings.Cut(use, "/")
+			k, errKey := b.ApplicationKey(owner, application, id)
+			if err = errors.Join(err, errKey); k.GetConsumerKey() != "" {
+				clients = append(clients, ClientRef{tenant, manager, k.GetConsumerKey()})
+			}
+		}
+	}
+	return clients, err
 }
 
 // ApplicationIDs returns the IDs of up to limit applications of a tenant.
@@ -133,9 +137,11 @@ func (b *Batch) ApplicationIDs(tenant string, limit int) ([]string, error) {
 	return lastParts(b.w.Scan, tableApplications, "", limit, tenant)
 }
 
-// HasSubscribers reports whether the tenant has any subscriber. A failed read fails the batch.
+// HasSubscribers reports whether the tenant has any subscriber or subscription. A failed read fails the batch.
 func (b *Batch) HasSubscribers(tenant string) bool {
-	names, err := lastParts(b.w.Scan, tableSubscribers, "", 1, tenant)
-	b.Fail(err)
-	return len(names) > 0
+	return slices.ContainsFunc([]byte{tableSubscribers, tableSubscriptions}, func(table byte) bool {
+		names, err := lastParts(b.w.Scan, table, "", 1, tenant)
+		b.Fail(err)
+		return len(names) > 0
+	})
 }

@@ -10,98 +10,100 @@ import (
 // The table numbers. A number is the first byte of a row's key and is never reused. Tables
 // 0x01 to 0x0b and 0x40 to 0x4f are also held in memory.
 const (
-	tableMeta                 byte = 0x00 // value: fixed binary
-	tableCluster              byte = 0x01
-	tableTenants              byte = 0x02
-	tableClients              byte = 0x03
-	tableSigningKeys          byte = 0x04
-	tableClusterKeys          byte = 0x05
-	tableNodes                byte = 0x06
-	tableJoinTokens           byte = 0x07
-	tableGateways             byte = 0x08
-	tableGatewaysByCred       byte = 0x09 // value: gateway id
-	tableAdminTokens          byte = 0x0a
-	tableRevocations          byte = 0x0b // value: Revocation, fixed binary
-	tableEvents               byte = 0x0c
-	tableOpaque               byte = 0x0d
-	tableConsumed             byte = 0x0e
-	tableAnswered             byte = 0x0f
-	tableExpiry               byte = 0x10
-	tableUsers                byte = 0x11
-	tableUsersByName          byte = 0x12 // value: user id
-	tableSessions             byte = 0x13
-	tableSessionsByUser       byte = 0x14
-	tableSessionClients       byte = 0x15
-	tableConsents             byte = 0x16
-	tableFamilies             byte = 0x17
-	tableFamiliesByUser       byte = 0x18
-	tableFamiliesBySession    byte = 0x19
-	tableSectors              byte = 0x1a // value: pairwise subject
-	tableAttempts             byte = 0x1b
-	tableCredentials          byte = 0x1c
-	tableCredentialsByPasskey byte = 0x1d // value: user id
-	tablePairwise             byte = 0x1e // value: user id
-	tableOutsideSubjects      byte = 0x1f // value: issuer
-	tableDevices              byte = 0x20
-	tableDevicesByUserCode    byte = 0x21 // value: hash of the device code; pending requests only
-	tableBackchannel          byte = 0x22
-	tableBackchannelsByUser   byte = 0x23 // value: hash of auth_req_id; pending requests only
-	tableAPIs                 byte = 0x24
-	tableKeyManagerUses       byte = 0x25
-	tableTenantTokens         byte = 0x26 // value: hash
-	tableApplications         byte = 0x27
-	tableApplicationsByHolder byte = 0x28
-	tableApplicationKeys      byte = 0x29
-	tableConsumerKeys         byte = 0x2a // value: tenant/application/id
-	tableAudit                byte = 0x2b
-	tableAuditHeads           byte = 0x2c
-	tableReach                byte = 0x2d
-	tableAgents               byte = 0x2e
-	tableAgentsByOwner        byte = 0x2f
-	tableAgentsByAncestor     byte = 0x30
-	tableGatewayInstances     byte = 0x31
-	tableAPIKeys              byte = 0x32
-	tableAPIKeysByHolder      byte = 0x33
-	tableAPIKeyCounts         byte = 0x34
-	tableAPIKeyReviews        byte = 0x35
-	tableDocumentClients      byte = 0x36
-	tableEventSpans           byte = 0x37
-	tableCrossAppRules        byte = 0x38
-	tableCrossAppByClient     byte = 0x39
-	tableSubscribers          byte = 0x3a
-	tableUsersByAddress       byte = 0x3b
-	tableSubscriberFilters    byte = 0x3c
-	tableAuditIndex           byte = 0x3d
-	tableOwnerships           byte = 0x3e
-	tableAuditFeed            byte = 0x3f
-	tableScopes               byte = 0x40
-	tableRoles                byte = 0x41
-	tableGroups               byte = 0x42
-	tableTrustedIssuers       byte = 0x43
-	tableInitialAccessTokens  byte = 0x44
-	tableRegistrations        byte = 0x45
-	tableKeyManagers          byte = 0x46
-	tableKeyManagerKeys       byte = 0x47
-	tableKeyManagersByIssuer  byte = 0x48 // value: name
-	tableHosts                byte = 0x49 // value: tenant
-	tablePendingChanges       byte = 0x4a
-	tableUserStores           byte = 0x4b
-	tableKerberosRealms       byte = 0x4c
-	tableIdentityProviders    byte = 0x4d
-	tableServiceProviders     byte = 0x4e
-	tableAudienceRules        byte = 0x4f
-	tableLastUses             byte = 0x50
-	tableScimSources          byte = 0x51
-	tableScimUsers            byte = 0x52
-	tableScimLeavers          byte = 0x53
-	tableProviderLogins       byte = 0x54
-	tableProviderAccounts     byte = 0x55
-	tableUsersAtProvider      byte = 0x56
-	tableRetiredSecrets       byte = 0x57
-	tableSignalStreams        byte = 0x58
+	tableMeta                  byte = 0x00 // value: fixed binary
+	tableCluster               byte = 0x01
+	tableTenants               byte = 0x02
+	tableClients               byte = 0x03
+	tableSigningKeys           byte = 0x04
+	tableClusterKeys           byte = 0x05
+	tableNodes                 byte = 0x06
+	tableJoinTokens            byte = 0x07
+	tableGateways              byte = 0x08
+	tableGatewaysByCred        byte = 0x09 // value: gateway id
+	tableAdminTokens           byte = 0x0a
+	tableRevocations           byte = 0x0b // value: Revocation, fixed binary
+	tableEvents                byte = 0x0c
+	tableOpaque                byte = 0x0d
+	tableConsumed              byte = 0x0e
+	tableAnswered              byte = 0x0f
+	tableExpiry                byte = 0x10
+	tableUsers                 byte = 0x11
+	tableUsersByName           byte = 0x12 // value: user id
+	tableSessions              byte = 0x13
+	tableSessionsByUser        byte = 0x14
+	tableSessionClients        byte = 0x15
+	tableConsents              byte = 0x16
+	tableFamilies              byte = 0x17
+	tableFamiliesByUser        byte = 0x18
+	tableFamiliesBySession     byte = 0x19
+	tableSectors               byte = 0x1a // value: pairwise subject
+	tableAttempts              byte = 0x1b
+	tableCredentials           byte = 0x1c
+	tableCredentialsByPasskey  byte = 0x1d // value: user id
+	tablePairwise              byte = 0x1e // value: user id
+	tableOutsideSubjects       byte = 0x1f // value: issuer
+	tableDevices               byte = 0x20
+	tableDevicesByUserCode     byte = 0x21 // value: hash of the device code; pending requests only
+	tableBackchannel           byte = 0x22
+	tableBackchannelsByUser    byte = 0x23 // value: hash of auth_req_id; pending requests only
+	tableAPIs                  byte = 0x24
+	tableKeyManagerUses        byte = 0x25
+	tableTenantTokens          byte = 0x26 // value: hash
+	tableApplications          byte = 0x27
+	tableApplicationsByHolder  byte = 0x28
+	tableApplicationKeys       byte = 0x29
+	tableConsumerKeys          byte = 0x2a // value: tenant/application/id
+	tableAudit                 byte = 0x2b
+	tableAuditHeads            byte = 0x2c
+	tableReach                 byte = 0x2d
+	tableAgents                byte = 0x2e
+	tableAgentsByOwner         byte = 0x2f
+	tableAgentsByAncestor      byte = 0x30
+	tableGatewayInstances      byte = 0x31
+	tableAPIKeys               byte = 0x32
+	tableAPIKeysByHolder       byte = 0x33
+	tableAPIKeyCounts          byte = 0x34
+	tableAPIKeyReviews         byte = 0x35
+	tableDocumentClients       byte = 0x36
+	tableEventSpans            byte = 0x37
+	tableCrossAppRules         byte = 0x38
+	tableCrossAppByClient      byte = 0x39
+	tableSubscribers           byte = 0x3a
+	tableUsersByAddress        byte = 0x3b
+	tableSubscriptions         byte = 0x3c
+	tableAuditIndex            byte = 0x3d
+	tableOwnerships            byte = 0x3e
+	tableAuditFeed             byte = 0x3f
+	tableScopes                byte = 0x40
+	tableRoles                 byte = 0x41
+	tableGroups                byte = 0x42
+	tableTrustedIssuers        byte = 0x43
+	tableInitialAccessTokens   byte = 0x44
+	tableRegistrations         byte = 0x45
+	tableKeyManagers           byte = 0x46
+	tableKeyManagerKeys        byte = 0x47
+	tableKeyManagersByIssuer   byte = 0x48 // value: name
+	tableHosts                 byte = 0x49 // value: tenant
+	tablePendingChanges        byte = 0x4a
+	tableUserStores            byte = 0x4b
+	tableKerberosRealms        byte = 0x4c
+	tableIdentityProviders     byte = 0x4d
+	tableServiceProviders      byte = 0x4e
+	tableAudienceRules         byte = 0x4f
+	tableLastUses              byte = 0x50
+	tableScimSources           byte = 0x51
+	tableScimUsers             byte = 0x52
+	tableScimLeavers           byte = 0x53
+	tableProviderLogins        byte = 0x54
+	tableProviderAccounts      byte = 0x55
+	tableUsersAtProvider       byte = 0x56
+	tableRetiredSecrets        byte = 0x57
+	tableSignalStreams         byte = 0x58
+	tableSubscriptionsByHolder byte = 0x59
+	tableTestTokens            byte = 0x5a
 
 	// lastTable is the highest table number.
-	lastTable = tableSignalStreams
+	lastTable = tableTestTokens
 )
 
 // Bounds of the two ranges of table numbers whose rows are held in memory as well as on disk.
@@ -214,8 +216,10 @@ var tables = []Table{
 		Restore: RestoreMerged, content: holdsConfig, owner: perTenant, resource: "apis"},
 	{Number: tableSubscribers, Name: "subscriber", Key: "tenant|name", Record: &Subscriber{},
 		Restore: RestoreDerived, content: holdsIndex, owner: perTenant},
-	{Number: tableSubscriberFilters, Name: "filter of subscribers", Key: "tenant", Record: &SubscriberFilter{},
-		Restore: RestoreDerived, content: holdsHistory, owner: perTenant},
+	{Number: tableSubscriptions, Name: "subscription", Key: "tenant|api|holder", Record: &Subscription{},
+		Restore: RestoreMerged, content: holdsConfig, owner: perTenant},
+	{Number: tableSubscriptionsByHolder, Name: "subscription by holder", Key: "tenant|holder|api and holder",
+		Restore: RestoreDerived, content: holdsIndex, owner: perTenant},
 	{Number: tableAPIKeys, Name: "api key", Key: "tenant|id", Record: &APIKey{},
 		Restore: RestoreCustom, content: holdsIdentity, owner: perTenant, expiry: apiKeyExpiry},
 	{Number: tableAPIKeysByHolder, Name: "api key by holder", Key: "tenant|holder|id",
@@ -234,6 +238,8 @@ var tables = []Table{
 		Restore: RestoreMerged, content: holdsConfig, owner: perTenantLate},
 	{Number: tablePendingChanges, Name: "pending change", Key: "tenant|application|key", Record: &PendingChange{},
 		Restore: RestoreMerged, content: holdsHistory, owner: perTenantLate},
+	{Number: tableTestTokens, Name: "test token", Key: "tenant|user id|target", Record: &TestToken{},
+		Restore: RestoreBoth, content: holdsHistory, owner: perTenant, expiry: expiryInSeconds},
 	{Number: tableDocumentClients, Name: "client by document", Key: "tenant|client id",
 		Restore: RestoreDerived, content: holdsIndex, owner: perTenant},
 	{Number: tableUserStores, Name: "user store", Key: "tenant|lower-case name", Record: &UserStore{},

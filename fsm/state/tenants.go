@@ -356,3 +356,9 @@ func slugLabel(s []byte) bool {
 	}
 	return len(s) < 4 || string(s[:4]) != "xn--"
 }
+
+// OperatesCluster reports whether the tenant's administrators also have the privileges of cluster operators. Only the
+// default tenant can enable this. It applies to all of them, because they can take over each other's accounts (ADR 23).
+func (t *Tenant) OperatesCluster() bool {
+	return t.GetId() == GlobalTenant && !t.GetDisabled() && t.GetSettings().GetOperatesCluster()
+}

@@ -306,14 +306,11 @@ func (e *Engine) parseResources(
 }
 
 // narrowScope sets the request's scope to the requested scopes that the client and, if known, the user may
-// have. It also refuses resources that the user may not have.
+// have.
 func narrowScope(
 	v *state.View, tenant *state.Tenant, client *state.Client, user *state.User, r *state.AuthorizationRequest, asked string,
 ) error {
 	scope, err := grants.NarrowScopeFor(v, tenant, client, user, asked, r.GetResources())
-	if err == nil && user != nil {
-		err = grants.CheckUserTargets(v, tenant, client, user, r.GetResources())
-	}
 	if refusal := asOAuthError(err); refusal != nil {
 		return &Failure{Err: refusal, Request: r}
 	}

@@ -85,7 +85,7 @@ func (t *Token) findValuesOfOthers(rule *state.ClaimRule) map[string]bool {
 				}
 			}
 		case readsRoles(source):
-			for _, role := range t.View.Roles(t.Tenant.GetId()) {
+			for _, role := range t.View.AllRoles(t.Tenant.GetId()) {
 				_, inKeycloak := t.splitRole(role.GetName())
 				add(role.GetName())
 				add(inKeycloak)
@@ -111,6 +111,9 @@ func (t *Token) namesAnotherSubject(rule *state.ClaimRule, value string) bool {
 		return false
 	}
 	short := strings.TrimPrefix(value, rule.GetPrefix())
+	if strings.HasPrefix(strings.ToLower(short), identity.ServiceAccountPrefix) { // as no source may name a user outright
+		return true
+	}
 	names := []string{short, rule.GetStripPrefix() + short}
 	if rule.GetLastSegment() {
 		for _, domain := range identity.DomainsOf(t.View, tenant) {

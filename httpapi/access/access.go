@@ -15,6 +15,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/clients"
+	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi"
@@ -47,13 +48,26 @@ func (c *Caller) HasScope(scope string) bool {
 	return c.Token != nil && slices.Contains(strings.Fields(c.Token.Scope), scope)
 }
 
+// AsOwner returns the caller's name as the owner of an API, a scope or an application, or "" if it can own nothing.
+func (c *Caller) AsOwner() string {
+	if c.Kind == verify.PrincipalClient && c.Token.Subject == c.Token.ClientID {
+		return state.ClientOwner + c.Token.ClientID
+	}
+	return c.User.GetId()
+}
+
+// IsAdmin reports whether the caller administers its tenant, or the cluster.
+func (c *Caller) IsAdmin() bool {
+	return c.Operator || c.HasScope(oauth.ScopeAdmin) || c.HasScope(oauth.ScopeCluster)
+}
+
 // toPrincipal converts the caller to the principal that package authz checks.
 func (c *Caller) toPrincipal(now time.Time) authz.Principal {
 	if c.backupOnly {
 		return authz.Principal{Power: authz.Backup}
 	}
 	p := authz.Principal{Power: authz.Read, Tenant: c.Tenant}
-	if c.Operator || c.HasScope(oauth.ScopeAdmin) || c.HasScope(oauth.ScopeCluster) {
+	if c.IsAdmin() {
 		p.Power |= authz.Applications | authz.Tenant
 	}
 	if c.Tenant == "" {
@@ -64,6 +78,7 @@ func (c *Caller) toPrincipal(now time.Time) authz.Principal {
 	}
 	if c.HasScope(oauth.ScopeAPIs) {
 		p.Power |= authz.APIs
+		p.Owner = c.AsOwner()
 	}
 	if c.HasScope(oauth.ScopeApplications) {
 		p.Power |= authz.Applications
@@ -208,10 +223,10 @@ func (f *Authenticator) resolveCaller(
 	}
 	tokenScopes = slices.DeleteFunc(tokenScopes, func(scope string) bool {
 		if ofUser {
-			_, refusal := grants.NarrowScope(v, tenant, client, user, scope)
-			return refusal != nil || !grants.AdmitsUser(v, client, user)
+			holder := policy.ForUser(v, tenant, client, user)
+			return holder.CheckScope(scope) != nil || !grants.AdmitsUser(v, client, user)
 		}
-		if s.Principal == verify.PrincipalClient && !grants.MayHaveWithoutUser(v, tenant, client, scope) {
+		if holder := policy.ForClient(v, tenant, client); s.Principal == verify.PrincipalClient && holder.CheckScope(scope) != nil {
 			return true
 		}
 		return !slices.Contains(client.GetScopes(), scope) || scope == oauth.ScopeCluster // this scope requires a user

@@ -111,3 +111,12 @@ func ConsumerKeyOf(k *state.ApplicationKey) string {
 	}
 	return ""
 }
+
+// ApplicationID returns id, or a 400 error for the field if it cannot be the ID of an application.
+func ApplicationID(field, id string) (string, error) {
+	const maxLength = 64
+	if id == "" || len(id) > maxLength {
+		return "", InvalidField(field, "the ID of an application is needed")
+	}
+	return id, nil
+}

@@ -232,7 +232,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		a.clusterEndpoints(), a.clusterKeyEndpoints(), a.snapshotEndpoints(),
 		a.agentEndpoints(), a.trafficEndpoints(),
 		a.userStoreEndpoints(), a.wso2Endpoints(), a.wso2KeyManagerEndpoints(),
-		a.apiKeyEndpoints(),
+		a.apiKeyEndpoints(), a.subscriptionEndpoints(),
 	} {
 		for _, e := range group {
 			routes = append(routes, a.buildRoute(e))

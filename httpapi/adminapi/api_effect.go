@@ -28,13 +28,8 @@ func checkEffect(old, next *state.API) error {
 	if old != nil && next.GetDisabled() { // an API can always be closed
 		return nil
 	}
-	if len(next.GetAudience()) == 0 {
-		if next.NeedsSubscription() {
-			return invalidField("audience_access", "this limits who gets tokens for the API's audience, and the API has none; set audience")
-		}
-		if next.GetAccessTokenTyp() != "" {
-			return invalidField("access_token_typ", "this applies to tokens for the API's audience, and the API has none; set audience")
-		}
+	if len(next.GetAudience()) == 0 && next.GetAccessTokenTyp() != "" {
+		return invalidField("access_token_typ", "this applies to tokens for the API's audience, and the API has none; set audience")
 	}
 	if next.GetVersion() == "" && strings.Contains(next.GetContext(), "{version}") {
 		return invalidField("version", "the context contains {version}; set a version")

@@ -33,6 +33,12 @@ type apiImportBody struct {
 	SelfService bool               `json:"self_service"`
 	Overwrite   bool               `json:"overwrite"`
 	DryRun      bool               `json:"dry_run"`
+
+	// A document does not say who may call the API. nil leaves a member as it is.
+	Subscription     *string `json:"subscription"`
+	SubscriptionRole *string `json:"subscription_role"`
+	Sandbox          *bool   `json:"sandbox"`
+	Owner            *string `json:"owner"`
 }
 
 type apiImportReport struct {
@@ -42,6 +48,8 @@ type apiImportReport struct {
 	Operations int                `json:"operations"`
 	Changes    []apiimport.Change `json:"changes"`
 	Notes      []apiimport.Note   `json:"notes"`
+
+	LosesAccess *lostAccess `json:"loses_access,omitempty"`
 }
 
 // apiImport is one attempt to import a document.
@@ -70,7 +78,7 @@ func (a *api) importAPI(r *request) error {
 	}
 	for attempt := 1; ; attempt++ {
 		x := &apiImport{request: r, in: &in}
-		for _, step := range []func() error{x.convert, x.planAPI, x.planScopes} {
+		for _, step := range []func() error{x.convert, x.planAPI, x.planScopes, x.findLosses} {
 			if err := step(); err != nil {
 				return err
 			}
@@ -200,6 +208,10 @@ func (x *apiImport) planAPI() error {
 		},
 	})
 	body.setDefinition(merged.Definition)
+	merged.Changes = slices.Concat(merged.Changes,
+		setChosen("subscription", &body.Subscription, x.in.Subscription),
+		setChosen("subscription_role", &body.SubscriptionRole, x.in.SubscriptionRole),
+		setChosen("sandbox", &body.Sandbox, x.in.Sandbox), setChosen("owner", &body.Owner, x.in.Owner))
 	body.lastImport = &state.APIImport{Baseline: merged.Baseline}
 	for _, scheme := range slices.Sorted(maps.Keys(x.standIns)) {
 		body.lastImport.Schemes = append(body.lastImport.Schemes, &state.ClaimMapping{Remote: scheme, Local: x.standIns[scheme]})
@@ -222,6 +234,25 @@ func (x *apiImport) planAPI() error {
 		x.note(warning)
 	}
 	return nil
+}
+
+// setChosen sets a member to the value that the request has chosen, unless that is nil, and returns the change.
+func setChosen[T comparable](name string, member, chosen *T) []apiimport.Change {
+	if chosen == nil || *chosen == *member {
+		return nil
+	}
+	change := apiimport.Change{Action: "change", Kind: "setting", Name: name, Before: fmt.Sprint(*member), After: fmt.Sprint(*chosen)}
+	if *member = *chosen; change.Before == "" {
+		change.Action = "add"
+	}
+	return []apiimport.Change{change}
+}
+
+func (x *apiImport) findLosses() (err error) {
+	if x.report.Result == "updated" && x.mayDecideFor(x.report.Name) {
+		x.report.LosesAccess, err = findLostAccess(x.view, x.old, x.put.GetApi())
+	}
+	return err
 }
 
 func (x *apiImport) note(detail string) {
@@ -279,6 +310,7 @@ func (x *apiImport) planScope(name string, wanted apiimport.Scope) error {
 	}
 	scope := &state.Scope{
 		Name: name, DisplayName: wanted.DisplayName, Description: wanted.Description, Roles: wanted.Roles,
+		Tenant: x.tenant, Owner: x.put.GetApi().GetOwner(),
 		AssignedOnly: len(wanted.Roles) == 0 && !x.in.SelfService,
 	}
 	change := apiimport.Change{Action: "add", Kind: "scope", Name: name, After: "self_service"}
@@ -304,7 +336,7 @@ func (x *apiImport) planRole(name string) error {
 	if err != nil {
 		return err
 	}
-	if len(rules) > 0 || name == oauth.RoleDeveloper {
+	if len(rules) > 0 {
 		return &state.MissingError{Field: "document", Missing: []state.Ref{role}}
 	}
 	x.put.NewRoles = append(x.put.NewRoles, name)

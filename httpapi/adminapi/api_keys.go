@@ -159,6 +159,9 @@ func (a *api) explainAPIKey(r *request, q *explainQuery) (explanation, error) {
 	if !k.Matches(r.tenant, hash) {
 		return explain(gateway.UnknownAPIKey), nil
 	}
+	if err := q.loadSubscriptions(r.view, new(k.Caller())); err != nil {
+		return explanation{}, err
+	}
 	use := match.APIKeyUse{API: q.api, Request: q.apiRequest(), Address: address, Audience: q.Audience, Now: a.Now().Unix()}
 	needs, verdict := q.rules.CheckAPIKey(k, use)
 	e := explain(gateway.Reason(verdict), needs...)

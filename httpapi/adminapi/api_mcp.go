@@ -11,6 +11,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/tokens"
 )
 
 const (
@@ -158,4 +159,12 @@ func (in *apiBody) checkPublishedMCP(tenant, name string) error {
 		return invalidField("resources", "a public resource covers the MCP server's address, so no rule would apply; make only other paths public")
 	}
 	return nil
+}
+
+// isIssuer reports whether audience is a spelling of the issuer of any tenant.
+func (r *request) isIssuer(audience string) bool {
+	return slices.ContainsFunc(oauth.WithBothEndings([]string{oauth.NormalizeAudience(audience)}), func(form string) bool {
+		_, found := tokens.TenantOf(r.view, form)
+		return found
+	})
 }

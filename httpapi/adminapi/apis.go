@@ -36,11 +36,11 @@ type apiBody struct {
 	Address     string           `json:"address,omitempty"`
 	KeyManagers wire.KeyManagers `json:"key_managers"`
 	Audience    stringList       `json:"audience,omitempty"`
-	Access      *audienceAccess  `json:"audience_access,omitempty"`
 	Typ         string           `json:"access_token_typ,omitempty"`
 	Resources   []apiResource    `json:"resources,omitempty"`
 	Enabled     *bool            `json:"enabled,omitempty"`
 	Warnings    []string         `json:"warnings,omitempty"` // read-only
+	apiAccess
 	apiKeySettings
 	backendSettings
 
@@ -115,7 +115,7 @@ func apiRow(v *state.View, s *state.API) row[apiBody] {
 		Kind: s.GetKind(), Scopes: s.GetScopes(), Version: s.GetVersion(), Context: s.GetContext(), Audience: s.GetAudience(), Enabled: &enabled,
 		Description: s.GetDescription(), Address: s.GetAddress(),
 	}
-	b.showAudienceRule(s)
+	b.showAccess(s)
 	b.Warnings = append(b.Warnings, warnOfAPI(s)...)
 	b.apiKeySettings = apiKeySettingsOf(s)
 	b.backendSettings = backendSettingsOf(s)
@@ -156,7 +156,7 @@ func (b *apiBody) toRecord(tenant, name string) *state.API {
 		Disabled: b.Enabled != nil && !*b.Enabled, EveryKeyManager: b.KeyManagers == nil, KeyManagers: b.refs, Audience: b.Audience,
 		Description: b.Description, Address: b.Address, LastImport: b.lastImport,
 	}
-	b.storeAudienceRule(s)
+	b.storeAccess(s)
 	s.KeysOff = b.keysOff()
 	s.KeyHeader = b.KeyHeader
 	b.storeBackendSettings(s)
@@ -196,7 +196,8 @@ func checkAPI(r *request, name string, in *apiBody) error {
 	if err := checkList("audience", in.Audience); err != nil {
 		return err
 	}
-	if err := r.checkAudienceRule(in); err != nil {
+	old, _ := r.view.API(r.tenant, name)
+	if err := r.checkAccess(in, old); err != nil {
 		return err
 	}
 	if err := in.checkKeySettings(); err != nil {
@@ -205,7 +206,6 @@ func checkAPI(r *request, name string, in *apiBody) error {
 	if err := in.checkBackendSettings(); err != nil {
 		return err
 	}
-	old, _ := r.view.API(r.tenant, name)
 	if err := r.checkKeyManagers(old, in); err != nil {
 		return err
 	}
@@ -318,8 +318,7 @@ func (x *apiResource) checkScopes(field string) error {
 // checkAPISize refuses an API that would not fit the log, or an event for gateways.
 func checkAPISize(c *command.PutAPI) error {
 	record := proto.CloneOf(c.GetApi())
-	// The state machine fills these in.
-	record.RolesHead, record.ApplicationsHead, record.KeyBinding = math.MaxUint64, math.MaxUint64, math.MaxUint64
+	record.KeyBinding = math.MaxUint64 // the state machine fills it in
 	if _, fits := wire.EncodeAPI(keymanagers.PublishedAPI(record)); !fits || proto.Size(c) > command.MaxAPI {
 		return invalidField("resources", "the API definition is too large; split the API, or combine paths by ending them in *")
 	}

@@ -3,8 +3,6 @@ package adminapi
 import (
 	"context"
 	"errors"
-	"fmt"
-	"slices"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -12,6 +10,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/match"
@@ -19,58 +18,6 @@ import (
 	"github.com/keyraft/keyraft/tenants/authz"
 	"github.com/keyraft/keyraft/tokens"
 )
-
-// endings says what a revocation does at other key managers.
-type endings struct {
-	Ended    []ending `json:"ended,omitempty"`
-	NotEnded []ending `json:"not_ended,omitempty"` // a receipt with any is not complete
-	Warnings []string `json:"warnings,omitempty"`
-}
-
-type ending struct {
-	KeyManager string    `json:"key_manager"`
-	Kind       string    `json:"kind"`
-	Target     string    `json:"target,omitempty"`
-	AllTenants bool      `json:"all_tenants,omitempty"`
-	Reason     state.Gap `json:"reason,omitempty"`
-	Detail     string    `json:"detail,omitempty"`
-}
-
-var (
-	classNames = map[string]string{outside.AllTokens: "all", outside.NoClient: "no_client", outside.Nobody: "nobody"}
-	gapDetails = map[state.Gap]string{
-		state.GapManagerGone: "the key manager of this key is gone; if you trust its server under another record, revoke the client there; then delete the key",
-		state.GapNoClient:    "its tokens name no client; revoke all tokens of the key manager, or set its consumer_key_claim",
-		state.GapNoSubject:   "its tokens name no user; revoke their client or all tokens of the key manager, or set its subject_claim",
-	}
-)
-
-func describeEndings(all []state.Ending) (out endings) {
-	warn := func(format, manager string) {
-		if text := fmt.Sprintf(format, manager); !slices.Contains(out.Warnings, text) {
-			out.Warnings = append(out.Warnings, text)
-		}
-	}
-	for _, e := range all {
-		line := ending{KeyManager: e.KeyManager, Kind: e.Kind, Target: e.Target, AllTenants: e.Tenants == nil && e.Manager.GetGlobal()}
-		if e.Kind == verify.KindKeyManager {
-			line.Kind, line.Target = classNames[e.Target], ""
-		}
-		if e.Gap != "" {
-			line.Reason, line.Detail = e.Gap, gapDetails[e.Gap]
-			out.NotEnded = append(out.NotEnded, line)
-			continue
-		}
-		out.Ended = append(out.Ended, line)
-		if e.Kind != verify.KindToken {
-			warn("if tokens of %s have no iat, later ones are blocked too, until an administrator lifts that (keyraft token lift)", e.KeyManager)
-		}
-		if e.Kind == verify.KindSubject {
-			warn("a token of %s that names a client but no user counts as the client's own, and stays valid", e.KeyManager)
-		}
-	}
-	return out
-}
 
 func namesOtherManager(t *tokens.Target) bool {
 	return t.KeyManager != "" && t.KeyManager != match.Resident
@@ -109,7 +56,7 @@ func (a *api) revokeAtManager(ctx context.Context, r *request, t *tokens.Target)
 			return done, err
 		}
 	}
-	done.endings = describeEndings(r.view.Endings(p))
+	done.Endings = access.DescribeEndings(r.view.Endings(p))
 	done.Revoked, err = a.commitStop(ctx, &command.Revoke{
 		Tenant: p.Tenant, Issuer: p.Manager.RevocationIssuers()[0], TargetKind: p.Kind, Target: p.Target,
 		IssuedBefore: t.IssuedBefore, ExpiresAt: tokenExpiry(t.Token, a.Now()), ByAdmin: true, OnlyHere: p.OnlyHere,

@@ -12,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/outside"
+	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
@@ -198,28 +199,37 @@ func (a *api) explainToken(r *request, q *explainQuery) (explanation, error) {
 	return a.explainJWT(r, q, t)
 }
 
-// checkSubscription loads the subscribers that a gateway would look up for the token, and decides as it does.
-func (q *explainQuery) checkSubscription(v *state.View, c *verify.Claims) (match.Verdict, error) {
-	if q.api.Subscription == nil {
-		return match.Allowed, nil
-	}
+// findCaller loads the subscribers that a gateway would look up for the token, and follows them as it does.
+func (q *explainQuery) findCaller(v *state.View, c *verify.Claims) (match.Caller, error) {
 	var change match.Change
 	for _, id := range []string{c.ClientID, c.RootClient} {
-		for name := (state.ClientRef{KeyManager: q.manager.ID, ID: id}).SubscriberName(); name != state.ApplicationSubscriber; {
-			row, err := v.Subscriber(q.tenant, name)
-			if err == nil {
-				change.Subscribers = append(change.Subscribers, keymanagers.PublishedSubscriber(row))
-			} else if !errors.Is(err, state.ErrNotFound) {
-				return "", err
-			}
-			name = state.ApplicationSubscriber + row.GetApplication()
+		row, err := v.Subscriber(state.ClientRef{Tenant: q.tenant, KeyManager: q.manager.ID, ID: id})
+		if err != nil {
+			return match.Caller{}, err
 		}
+		change.Subscribers = append(change.Subscribers, keymanagers.PublishedSubscriber(row))
 	}
 	rules, err := q.rules.WithChange(change)
 	if err != nil {
-		return "", err
+		return match.Caller{}, err
 	}
-	return rules.CheckSubscription(q.api, q.manager, gateway.CallerOf(c)), nil
+	caller := rules.FindCaller(q.tenant, q.manager, gateway.TokenOf(c))
+	return caller, q.loadSubscriptions(v, &caller)
+}
+
+// loadSubscriptions adds to q.rules those that count for the caller at q.api, which may be nil.
+func (q *explainQuery) loadSubscriptions(v *state.View, caller *match.Caller) (err error) {
+	var change match.Change
+	for _, name := range caller.SubscriptionNames(q.API) {
+		api, holder := subscription.SplitName(name)
+		row, err := v.Subscription(q.tenant, api, holder)
+		if err != nil {
+			return err
+		}
+		change.Subscriptions = append(change.Subscriptions, keymanagers.PublishedSubscription(row))
+	}
+	q.rules, err = q.rules.WithChange(change)
+	return err
 }
 
 // checkAPIRules checks a valid token's audience, subscription and scopes against the API's requirements. bound is
@@ -229,7 +239,11 @@ func (q *explainQuery) checkAPIRules(v *state.View, c *verify.Claims, bound bool
 	if bound {
 		e = e.withDetail("it is bound to a key or a certificate, and is accepted only with proof of possession")
 	}
-	if v.IsSuspendedAt(q.tenant, q.manager.ID, c.ClientID) {
+	caller, err := q.findCaller(v, c)
+	if err != nil {
+		return q.explainRefusal(gateway.Unreachable).withDetail("%s", err)
+	}
+	if caller.IsSuspended {
 		return q.explainRefusal(gateway.Revoked).withDetail("its client's application is suspended; give that an owner or a group")
 	}
 	check := match.AudienceCheck{
@@ -241,19 +255,19 @@ func (q *explainQuery) checkAPIRules(v *state.View, c *verify.Claims, bound bool
 	if q.api == nil {
 		return e
 	}
-	switch verdict, err := q.checkSubscription(v, c); {
-	case err != nil:
-		return q.explainRefusal(gateway.Unreachable).withDetail("%s", err)
-	case verdict != match.Allowed:
-		return q.explainRefusal(gateway.Reason(verdict)).withDetail("the token's client is %q", c.ClientID)
+	if verdict := q.rules.CheckSubscription(q.api, &caller); verdict != match.Allowed {
+		return q.explainRefusal(gateway.Reason(verdict)).withDetail("the token's client is %q, a %s key", c.ClientID, caller.KeyType())
 	}
 	request := q.apiRequest()
 	request.User = gateway.StandsForUser(c, q.manager.Own)
-	if needs, verdict := q.api.CheckScopes(c.Scope, request); verdict != match.Allowed {
+	if needs, verdict := q.api.CheckScopes(caller.Scope, request); verdict != match.Allowed {
 		refusal := q.explainRefusal(gateway.Reason(verdict), needs...)
 		if verdict == match.BadMCPRequest {
 			_, problem := q.api.MCPScopes(q.apiRequest())
 			return refusal.withDetail("%s", problem)
+		}
+		if verdict == match.InsufficientScope && caller.Scope != c.Scope {
+			return refusal.withDetail("of the token's scopes, its key may have only %q", caller.Scope)
 		}
 		if verdict == match.UnknownResource && q.repeatsContext() {
 			return refusal.withDetail("paths of resources begin after the API's context; leave the context out of them")

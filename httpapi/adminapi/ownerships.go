@@ -48,11 +48,16 @@ func (a *api) ownershipEndpoints() []endpoint {
 	return slices.DeleteFunc(all, func(e endpoint) bool { return e.method == "PUT" })
 }
 
-// maySeeOwnership reports whether the caller may read the ownership record of this name. A caller who only
-// manages APIs must not learn the names of other objects.
-func (r *request) maySeeOwnership(name string) bool {
-	p, _ := authz.PrincipalFrom(r.ctx)
-	return p.Power&(authz.Tenant|authz.Cluster) != 0 || state.IsOwnershipOfAPI(name)
+// maySeeOwnership reports whether the caller may read the ownership record of this name. An API developer must not
+// learn the names of other objects, or who subscribes to another's API.
+func (r *request) maySeeOwnership(record string) bool {
+	kind, name, _ := strings.Cut(record, "/")
+	if kind != "Subscription" || r.caller.IsAdmin() {
+		return r.caller.IsAdmin() || kind == "API" || kind == "Scope"
+	}
+	api := authz.SubscribedAPI(name)
+	_, err := r.view.API(r.tenant, api)
+	return errors.Is(err, state.ErrNotFound) || r.mayDecideFor(api) // a record outlives its API
 }
 
 // ownershipCollection returns the collection of the ownership records that are visible. It stores the error of a

@@ -21,7 +21,7 @@ func (a *api) previewEndpoints() []endpoint {
 	return []endpoint{
 		{method: "POST", path: "/admin/v1/revocations/preview", tenanted: true, serve: a.previewRevocation},
 		{method: "POST", path: "/admin/v1/claims/preview", tenanted: true, serve: a.previewClaims},
-		{method: "POST", path: "/admin/v1/rules/preview", tenanted: true, maxBody: maxAPIBody, serve: previewRule},
+		{method: "POST", path: "/admin/v1/rules/preview", tenanted: true, maxBody: maxAPIBody, apiScope: true, serve: previewRule},
 		{method: "POST", path: "/admin/v1/registrations/preview", tenanted: true, serve: a.previewClient},
 		{method: "POST", path: clientsPath + "/{id}/preview", tenanted: true, serve: a.previewChange},
 		{method: "POST", path: clientsPath + "/{id}/token-preview", tenanted: true, serve: a.previewTokens},
@@ -44,12 +44,18 @@ type revocationImpact struct {
 	Sessions      int       `json:"sessions"`
 	RefreshTokens int       `json:"refresh_tokens"`
 	Complete      bool      `json:"complete"` // false: there may be more
-	endings
+	access.Endings
 	// Suspends lists the applications that disabling or deleting the user would suspend. A revocation does not.
-	Suspends *nameCount `json:"suspends,omitempty"`
+	Suspends *suspensions `json:"suspends,omitempty"`
 
 	r     *request
 	limit int // maximum number of sessions and refresh tokens to scan
+}
+
+// suspensions counts applications, and says what suspending them does at other key managers.
+type suspensions struct {
+	nameCount
+	access.Endings
 }
 
 // revocationCounts summarizes what a revocation affected, as counts without names.
@@ -113,7 +119,7 @@ func (x *revocationImpact) addClient(id string) {
 
 // addEndings notes what happens at other key managers, and counts the clients that end there.
 func (x *revocationImpact) addEndings(all []state.Ending) {
-	x.endings = describeEndings(all)
+	x.Endings = access.DescribeEndings(all)
 	for _, e := range x.Ended {
 		if e.Kind == verify.KindClient {
 			x.Clients.add(e.KeyManager+"\x00"+e.Target, func() string { return e.Target })
@@ -178,6 +184,7 @@ func (x *revocationImpact) addSuspended(u *state.User) error {
 	if u == nil {
 		return nil
 	}
+	var elsewhere []state.Ending
 	ids, err := x.r.view.ApplicationsHeldBy(x.r.tenant, state.HeldByOwner(u.GetId()), "", x.limit)
 	for _, id := range ids {
 		app, err := x.r.view.Application(x.r.tenant, id)
@@ -185,9 +192,17 @@ func (x *revocationImpact) addSuspended(u *state.User) error {
 			return err
 		}
 		if err == nil && len(app.GetGroups()) == 0 && !app.GetSuspended() {
-			x.Suspends = cmp.Or(x.Suspends, &nameCount{seen: map[string]bool{}})
+			x.Suspends = cmp.Or(x.Suspends, &suspensions{nameCount: nameCount{seen: map[string]bool{}}})
 			x.Suspends.add(id, app.GetName)
+			endings, err := x.r.view.SuspensionEndings(app)
+			if err != nil {
+				return err
+			}
+			elsewhere = append(elsewhere, endings...)
 		}
+	}
+	if x.Suspends != nil {
+		x.Suspends.Endings = access.DescribeEndings(elsewhere)
 	}
 	return err
 }
@@ -354,9 +369,10 @@ func (a *api) previewClaims(r *request) error {
 
 // rulePreview is the verdict on an API or a deletion.
 type rulePreview struct {
-	Warnings []string    `json:"warnings,omitempty"`
-	Refusal  string      `json:"refusal,omitempty"`
-	UsedBy   []state.Ref `json:"used_by,omitempty"`
+	Warnings    []string    `json:"warnings,omitempty"`
+	Refusal     string      `json:"refusal,omitempty"`
+	UsedBy      []state.Ref `json:"used_by,omitempty"`
+	LosesAccess *lostAccess `json:"loses_access,omitempty"`
 }
 
 // previewRule handles POST /admin/v1/rules/preview. It does not look for the scopes and roles of an API, because
@@ -373,6 +389,7 @@ func previewRule(r *request) error {
 		return err
 	}
 	var out rulePreview
+	var old, next *state.API
 	switch {
 	case (in.API == nil) == (in.Delete == nil):
 		return invalidField("api", "send either api or delete")
@@ -380,15 +397,28 @@ func previewRule(r *request) error {
 		if err := checkAPI(r, in.API.Name, &in.API.apiBody); err != nil {
 			return err
 		}
-		out.Warnings = apiRow(r.view, in.API.toRecord(r.tenant, in.API.Name)).Body.Warnings
+		next = in.API.toRecord(r.tenant, in.API.Name)
+		old, _ = r.view.API(r.tenant, in.API.Name)
+		out.Warnings = apiRow(r.view, next).Body.Warnings
 	case !slices.Contains([]string{state.RefScope, state.RefRole, state.RefGroup, state.RefAPI, state.RefIssuer}, in.Delete.Kind):
 		return invalidField("delete.kind", "one of %s", "scope, role, group, api, trusted_issuer")
+	case !r.caller.IsAdmin() && in.Delete.Kind != state.RefAPI && in.Delete.Kind != state.RefScope:
+		return invalidField("delete.kind", "an API developer can delete only an api or a scope")
 	default:
+		if in.Delete.Kind == state.RefAPI && len(in.Delete.Name) <= maxNameLength {
+			old, _ = r.view.API(r.tenant, in.Delete.Name)
+		}
 		err := r.view.Rules(r.tenant).CheckDeletion(*in.Delete)
 		if used, ok := errors.AsType[*state.InUseError](err); ok {
 			out.Refusal = access.ExplainUse(used)
 			out.UsedBy = used.UsedBy
 		} else if err != nil {
+			return err
+		}
+	}
+	if old != nil && r.mayDecideFor(old.GetName()) {
+		var err error
+		if out.LosesAccess, err = findLostAccess(r.view, old, next); err != nil {
 			return err
 		}
 	}

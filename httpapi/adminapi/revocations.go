@@ -5,13 +5,16 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -43,7 +46,7 @@ type revokeResponse struct {
 	*rotatedKey // only after an emergency rotation
 
 	tokens.Revoked
-	endings
+	access.Endings
 	Found    *revocationCounts `json:"found,omitempty"` // omitted for external tokens, whose holders are unknown
 	Receipt  *[]Confirmation   `json:"receipt,omitempty"`
 	Complete *bool             `json:"complete,omitempty"`
@@ -92,8 +95,13 @@ func (a *api) handleReceipt(r *request) error {
 		return err
 	}
 	position := tokens.Revoked{Epoch: r.view.Epoch(), Seq: r.view.Head(), Head: r.view.Head()}
+	open, err := r.view.OpenEndings(r.tenant)
+	if err != nil {
+		return err
+	}
 	lines, complete := a.Gateways.Receipt(r.ctx, Revocation{Tenant: r.tenant, Epoch: position.Epoch}, timeout, nil)
-	return r.writeJSON(fasthttp.StatusOK, withReceipt(revokeResponse{Revoked: position}, lines, complete))
+	done := revokeResponse{Revoked: position, Endings: access.DescribeEndings(open)}
+	return r.writeJSON(fasthttp.StatusOK, withReceipt(done, lines, complete))
 }
 
 // writeReceipt sends the response to a revocation that was requested at the time start. It first waits up to
@@ -166,7 +174,26 @@ func (a *api) revokeOwn(ctx context.Context, r *request, t *tokens.Target, force
 	if err == nil && n.user != nil {
 		err = a.Users.NotifyEndedSessions(ctx, n.user)
 	}
-	return revokeResponse{Revoked: done, Found: met, endings: describeEndings(n.elsewhere)}, err
+	out := revokeResponse{Revoked: done, Found: met, Endings: access.DescribeEndings(n.elsewhere)}
+	if t.Subject != "" && t.KeyManager == "" {
+		out.Warnings = r.warnOfNamesakes()
+	}
+	return out, err
+}
+
+// warnOfNamesakes says that a subject of Keyraft is nobody at the tenant's other key managers, if it has any.
+func (r *request) warnOfNamesakes() []string {
+	var names []string
+	for _, m := range r.view.KeyManagers(r.tenant) {
+		if m.GetName() != match.Resident && len(names) < affectedNames {
+			names = append(names, m.GetName())
+		}
+	}
+	if names == nil {
+		return nil
+	}
+	return []string{"only Keyraft's own tokens have ended; if she has an account at another key manager, revoke her there with its name: " +
+		strings.Join(names, ", ")}
 }
 
 // revokeSession ends a session. That can take several writes, so the position is read afterwards.

@@ -3,6 +3,7 @@ package adminapi
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/keyraft/keyraft/clients"
@@ -29,6 +30,7 @@ type scopeBody struct {
 	AssignedOnly bool                `json:"assigned_only,omitempty" store:"AssignedOnly"`
 	ClaimRules   []clients.ClaimRule `json:"claim_rules,omitempty" store:"ClaimRules"`
 	Audiences    []string            `json:"audiences,omitempty" store:"Audiences"`
+	Owner        string              `json:"owner,omitempty" store:"Owner"`
 }
 
 var scopeFields = storetag.MustMap[scopeBody, state.Scope](clients.ConvertClaimRules)
@@ -45,7 +47,11 @@ type groupBody struct {
 
 // registryEndpoints returns the endpoints that manage a tenant's scopes, roles and groups.
 func (a *api) registryEndpoints() []endpoint {
-	return slices.Concat(scopeCollection().buildEndpoints(a), roleCollection().buildEndpoints(a), a.groupCollection().buildEndpoints(a))
+	scopes := scopeCollection().buildEndpoints(a)
+	for i, e := range scopes {
+		scopes[i].apiScope = !strings.HasSuffix(e.path, "/usage") // package authz keeps an API developer to her own
+	}
+	return slices.Concat(scopes, roleCollection().buildEndpoints(a), a.groupCollection().buildEndpoints(a))
 }
 
 func scopeCollection() *collection[scopeBody] {
@@ -53,7 +59,7 @@ func scopeCollection() *collection[scopeBody] {
 		return row[scopeBody]{s.GetName(), scopeFields.ToBody(s), toSeconds(s.GetCreatedAt()), s.GetGeneration(), ""}
 	}
 	return &collection[scopeBody]{
-		path: "/admin/v1/scopes", list: "scopes", noun: "scope", apiScope: true,
+		path: "/admin/v1/scopes", list: "scopes", noun: "scope",
 		uses: usesOfScope,
 		rows: func(v *state.View, tenant string) access.Reader[row[scopeBody]] {
 			return rowsOf(v.Scopes(tenant), line, (*state.Scope).GetName, (*state.Scope).GetDisplayName)
@@ -77,9 +83,9 @@ func roleCollection() *collection[roleBody] {
 		return row[roleBody]{s.GetName(), roleBody{s.GetDescription(), s.GetKeycloakName()}, toSeconds(s.GetCreatedAt()), s.GetGeneration(), ""}
 	}
 	return &collection[roleBody]{
-		path: "/admin/v1/roles", list: "roles", noun: "role", deleteQuery: []string{"force"},
+		path: "/admin/v1/roles", list: "roles", noun: "role", apiScope: true, deleteQuery: []string{"force"},
 		rows: func(v *state.View, tenant string) access.Reader[row[roleBody]] {
-			return rowsOf(v.Roles(tenant), line, (*state.Role).GetName)
+			return rowsOf(v.AllRoles(tenant), line, (*state.Role).GetName)
 		},
 		row: func(v *state.View, tenant, name string) (row[roleBody], bool) {
 			s, ok := v.Role(tenant, name)
@@ -96,8 +102,8 @@ func roleCollection() *collection[roleBody] {
 			return &command.PutRole{Expect: expect, Role: role}
 		},
 		remove: func(r *request, name string, expect uint64) (command.Command, error) {
-			if name == adminRole { // its users would stay administrators, because the role needs no registration
-				return nil, conflictError("built_in", "", "the role admin is built in and cannot be deleted; take it away from users and groups instead")
+			if oauth.IsBuiltInRole(name) {
+				return nil, conflictError("built_in", "", "the role %s is built in and cannot be deleted; take it away from users and groups instead", name)
 			}
 			force, err := r.boolParam("force")
 			return &command.DeleteRole{Tenant: r.tenant, Name: name, Expect: expect, Force: force}, err
@@ -138,11 +144,15 @@ func (a *api) groupCollection() *collection[groupBody] {
 	}
 }
 
-func checkScope(r *request, name string, in *scopeBody) error {
+func checkScope(r *request, name string, in *scopeBody) (err error) {
 	if !oauth.ValidScope(name) {
 		return invalidField("name", "a scope must be printable ASCII without spaces, quotes and backslashes")
 	}
 	if err := checkTexts(name, in.DisplayName, in.Description); err != nil {
+		return err
+	}
+	old, _ := r.view.Scope(r.tenant, name)
+	if in.Owner, err = r.resolveOwner(in.Owner, old.GetOwner()); err != nil {
 		return err
 	}
 	if err := checkList("roles", in.Roles); err != nil {

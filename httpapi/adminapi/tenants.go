@@ -15,7 +15,6 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -274,7 +273,7 @@ func (a *api) changeTenant(r *request, change func(t *state.Tenant) error) error
 			return err
 		}
 		isOperatingUser := r.caller.Token != nil && r.caller.Tenant == "" // not an admin token
-		if isOperatingUser && grants.OperatesCluster(t) && !grants.OperatesCluster(next) {
+		if isOperatingUser && t.OperatesCluster() && !next.OperatesCluster() {
 			if err := r.requireConfirmation("operates_cluster", "you would no longer be able to operate the cluster"); err != nil {
 				return err
 			}

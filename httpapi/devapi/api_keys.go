@@ -55,7 +55,9 @@ func (a *api) listAPIs(r *request) error {
 		Read:   func(q state.Query) ([]*state.API, string, error) { return r.view.FindAPIs(r.developer.Tenant, q) },
 		Cursor: (*state.API).GetName,
 		Names:  func(row *state.API) []string { return []string{row.GetName()} },
-		Filter: func(row *state.API) bool { return applicant.CheckAPI(row) == nil },
+		Filter: func(row *state.API) bool {
+			return applicant.CheckAPI(row, false) == nil || applicant.CheckAPI(row, true) == nil
+		},
 	}
 	found, err := list.QueryPage(r.view, a.Cursors, "apis/"+r.developer.Tenant+"/"+r.applicationID(), r.query)
 	if err != nil {
@@ -100,6 +102,7 @@ func (a *api) createAPIKey(r *request) error {
 	var body struct {
 		API       string          `json:"api"`
 		Name      string          `json:"name"`
+		KeyType   string          `json:"key_type"`
 		Scopes    []string        `json:"scopes"`
 		Networks  []string        `json:"networks"`
 		ExpiresIn json.RawMessage `json:"expires_in"`
@@ -107,7 +110,7 @@ func (a *api) createAPIKey(r *request) error {
 	if err := httpapi.DecodeJSON(r.RequestCtx, &body); err != nil {
 		return err
 	}
-	in := &applications.APIKeyInput{API: body.API, Name: body.Name, Scopes: body.Scopes, Networks: body.Networks}
+	in := &applications.APIKeyInput{API: body.API, Name: body.Name, KeyType: body.KeyType, Scopes: body.Scopes, Networks: body.Networks}
 	if text := string(body.ExpiresIn); text != "" && text != "null" {
 		_ = json.Unmarshal(body.ExpiresIn, &text) // a number stays as it is
 		lifetime, err := access.ParseDuration("expires_in", text)

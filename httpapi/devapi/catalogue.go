@@ -20,10 +20,7 @@ func (a *api) catalogueEndpoints() []endpoint {
 // listCatalogue lists the APIs that the developer may see, sorted by name. An API whose name is exactly the
 // search text comes first.
 func (a *api) listCatalogue(r *request) error {
-	catalogue, err := a.Applications.OpenCatalogue(r.view, r.developer)
-	if err != nil {
-		return err
-	}
+	catalogue := a.Applications.OpenCatalogue(r.view, r.developer)
 	tenant := r.developer.Tenant
 	list := access.Listing[*state.API]{
 		Read:   func(q state.Query) ([]*state.API, string, error) { return r.view.FindAPIsInNameOrder(tenant, q) },

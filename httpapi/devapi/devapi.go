@@ -90,7 +90,8 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 	d.WriteTimeout = cmp.Or(d.WriteTimeout, 5*time.Second)
 	a := &api{Deps: d, newKeys: window.Window{Duration: time.Hour}}
 	var routes []httpapi.Route
-	endpoints := slices.Concat(a.applicationEndpoints(), a.keyEndpoints(), a.apiKeyEndpoints(), a.catalogueEndpoints(), a.wso2Endpoints())
+	endpoints := slices.Concat(a.applicationEndpoints(), a.keyEndpoints(), a.apiKeyEndpoints(), a.catalogueEndpoints(),
+		a.subscriptionEndpoints(), a.wso2Endpoints())
 	for _, e := range endpoints {
 		timeout := a.WriteTimeout
 		if e.callsKeyManager {
@@ -101,7 +102,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		}
 		routes = append(routes, httpapi.Route{
 			Method: e.method, Path: e.path, Tenanted: true, Class: httpapi.Admin, Timeout: timeout, NoView: true,
-			Revokes: e.waitsForGateways && e.method == "DELETE",
+			Revokes: e.waitsForGateways && (e.method == "DELETE" || strings.HasSuffix(e.path, "/revoke")),
 			Serve:   func(c *fasthttp.RequestCtx, _ *state.View) error { return access.MapError(a.serve(&e, c)) },
 		})
 	}
@@ -115,6 +116,8 @@ type request struct {
 	view      *state.View
 	developer *applications.Developer
 	query     httpapi.Values
+
+	revocation *keyRevocation // for writeKey
 }
 
 var errToken = oauth.InvalidToken.Withf("the token is unknown or expired; use an access token with the scope %s", oauth.ScopeApplications)
@@ -163,8 +166,7 @@ func (a *api) serve(e *endpoint, c *fasthttp.RequestCtx) error {
 
 // developerOf converts an authenticated caller to a Developer, with owner ID, groups and roles.
 func (a *api) developerOf(v *state.View, tenant string, c *access.Caller) (*applications.Developer, error) {
-	isAdmin := c.Operator || c.HasScope(oauth.ScopeAdmin) || c.HasScope(oauth.ScopeCluster)
-	d := &applications.Developer{Tenant: tenant, Cluster: c.Tenant == "", Admin: isAdmin}
+	d := &applications.Developer{Tenant: tenant, Cluster: c.Tenant == "", Admin: c.IsAdmin()}
 	if c.Token == nil || c.Token.Tenant != tenant { // an operator of the cluster owns nothing in another tenant
 		return d, nil
 	}

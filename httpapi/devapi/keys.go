@@ -1,6 +1,7 @@
 package devapi
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"time"
@@ -17,6 +18,7 @@ import (
 )
 
 func (a *api) keyEndpoints() []endpoint {
+	wait := []string{"wait", "timeout"}
 	return []endpoint{
 		{method: "GET", path: keysPath, serve: a.listKeys},
 		{method: "POST", path: keysPath, callsKeyManager: true, serve: a.generateKey},
@@ -25,7 +27,11 @@ func (a *api) keyEndpoints() []endpoint {
 		{method: "GET", path: keyPath, serve: a.getKey},
 		{method: "PUT", path: keyPath, callsKeyManager: true, serve: a.putKey},
 		{method: "DELETE", path: keyPath, callsKeyManager: true, serve: a.deleteKey},
-		{method: "POST", path: keyPath + "/regenerate-secret", callsKeyManager: true, serve: a.regenerateSecret},
+		{
+			method: "POST", path: keyPath + "/regenerate-secret", query: wait, callsKeyManager: true, waitsForGateways: true,
+			serve: a.regenerateSecret,
+		},
+		{method: "POST", path: keyPath + "/revoke", query: wait, waitsForGateways: true, serve: a.revokeTokens},
 		{method: "POST", path: keyPath + "/clean-up", callsKeyManager: true, serve: a.cleanUp},
 		{method: "POST", path: keyPath + "/token", callsKeyManager: true, serve: a.issueToken},
 		{method: "GET", path: keyPath + "/secrets", callsKeyManager: true, serve: a.listSecrets},
@@ -73,6 +79,8 @@ type keyLine struct {
 	CreatedAt       int64          `json:"created_at"`
 	UpdatedAt       int64          `json:"updated_at"`
 	Warnings        []string       `json:"warnings,omitempty"`
+
+	Revocation *keyRevocation `json:"revocation,omitempty"` // after a leak
 }
 
 func (a *api) lineOf(r *request, key *applications.Key) keyLine {
@@ -98,6 +106,7 @@ func (a *api) lineOf(r *request, key *applications.Key) keyLine {
 // client.
 func (a *api) writeKey(r *request, status int, k *applications.Key) error {
 	l := a.lineOf(r, k)
+	l.Revocation = r.revocation
 	l.ConsumerSecret = k.Secret.Reveal()
 	if l.ConsumerSecret != "" { // the request's view still has the secret before it
 		l.SecretExpiresAt = k.GetSecretExpiresAt()
@@ -247,12 +256,71 @@ func (a *api) cleanUp(r *request) error {
 	return a.writeRemoved(r, pending)
 }
 
+// regenerateSecret also revokes the key's tokens if the old secret has leaked. It does so afterwards, so that the thief
+// gets no new one in between.
 func (a *api) regenerateSecret(r *request) error {
+	var in struct {
+		Leaked bool `json:"leaked"`
+	}
+	if body := bytes.TrimSpace(r.PostBody()); len(body) > 0 && string(body) != "null" {
+		if err := httpapi.DecodeJSON(r.RequestCtx, &in); err != nil {
+			return err
+		}
+	}
+	timeout, err := access.ReceiptTimeout(r.query)
+	if err != nil {
+		return err
+	}
 	key, err := a.Applications.RegenerateSecret(r.ctx, r.view, r.developer, r.applicationID(), r.keyID())
 	if err != nil {
 		return err
 	}
+	if !in.Leaked {
+		return a.writeKey(r, fasthttp.StatusOK, key)
+	}
+	if r.revocation, err = a.revokeKey(r, timeout); err != nil { // the new secret must not get lost
+		r.revocation = &keyRevocation{Error: "the secret is new, but the tokens are not revoked; revoke them now"}
+	} else if key.Secret == "" {
+		r.revocation.Error = "the key manager has not answered yet, so the old secret may still get tokens; revoke them again afterwards"
+	}
+	if r.revocation.Error != "" && r.revocation.receipt != nil {
+		r.revocation.Complete = false
+	}
 	return a.writeKey(r, fasthttp.StatusOK, key)
+}
+
+// keyRevocation says what revoking a key's tokens has done.
+type keyRevocation struct {
+	access.Endings
+	*receipt
+	Error string `json:"error,omitempty"`
+}
+
+func (a *api) revokeTokens(r *request) error {
+	timeout, err := access.ReceiptTimeout(r.query)
+	if err != nil {
+		return err
+	}
+	done, err := a.revokeKey(r, timeout)
+	if err != nil {
+		return err
+	}
+	return r.writeJSON(fasthttp.StatusOK, done)
+}
+
+// revokeKey revokes the tokens of the key in the path, and waits up to timeout for a receipt. 0 leaves that out.
+func (a *api) revokeKey(r *request, timeout time.Duration) (*keyRevocation, error) {
+	start := time.Now()
+	result, endings, err := a.Applications.RevokeTokens(r.ctx, r.view, r.developer, r.applicationID(), r.keyID())
+	if err != nil {
+		return nil, err
+	}
+	done := &keyRevocation{Endings: access.DescribeEndings(endings)}
+	if timeout != 0 {
+		done.receipt = a.awaitReceipt(r, result, start, timeout)
+		done.Complete = done.Complete && len(done.NotEnded) == 0
+	}
+	return done, nil
 }
 
 func (a *api) issueToken(r *request) error {

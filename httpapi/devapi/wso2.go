@@ -10,6 +10,7 @@ import (
 func (a *api) wso2Endpoints() []endpoint {
 	const application = wso2.ApplicationsPath + "/{id}"
 	const key = application + "/oauth-keys/{key}"
+	subscriptionQuery := []string{"applicationId", "apiId", "limit", "offset"}
 	all := []endpoint{
 		{method: "GET", path: wso2.ApplicationsPath, query: []string{"limit", "offset"}, serve: a.mountWSO2(wso2.ListApplications)},
 		{method: "POST", path: wso2.ApplicationsPath, serve: a.mountWSO2(wso2.CreateApplication)},
@@ -28,6 +29,11 @@ func (a *api) wso2Endpoints() []endpoint {
 		{method: "GET", path: key + "/secrets", callsKeyManager: true, serve: a.mountWSO2(wso2.ListSecrets)},
 		{method: "POST", path: key + "/generate-secret", callsKeyManager: true, serve: a.mountWSO2(wso2.AddSecret)},
 		{method: "POST", path: key + "/revoke-secret", callsKeyManager: true, serve: a.mountWSO2(wso2.DropSecret)},
+		{method: "GET", path: wso2.APIsPath, query: []string{"limit", "offset", "query"}, serve: a.mountWSO2(wso2.ListAPIs)},
+		{method: "GET", path: wso2.SubscriptionsPath, query: subscriptionQuery, serve: a.mountWSO2(wso2.ListSubscriptions)},
+		{method: "POST", path: wso2.SubscriptionsPath, serve: a.mountWSO2(wso2.Subscribe)},
+		{method: "GET", path: wso2.SubscriptionsPath + "/{id}", serve: a.mountWSO2(wso2.GetSubscription)},
+		{method: "DELETE", path: wso2.SubscriptionsPath + "/{id}", serve: a.mountWSO2(wso2.Unsubscribe)},
 	}
 	for i, e := range all {
 		all[i].serve = func(r *request) error {

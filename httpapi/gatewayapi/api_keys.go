@@ -16,7 +16,7 @@ import (
 )
 
 // allRegistryKinds lists every event kind that a gateway can ask for.
-const allRegistryKinds = registryKinds + "," + wire.KindAPIKeyHash + "," + wire.KindSubscriber
+const allRegistryKinds = registryKinds + "," + wire.KindAPIKeyHash + "," + wire.SubscriptionKinds
 
 // selectRegistryKinds returns the additional event kinds that a gateway gets, or "". list holds the
 // comma-separated kinds that the gateway asks for. Only a gateway that asks for the hashes of API keys gets them.
@@ -28,7 +28,7 @@ func selectRegistryKinds(list string) string {
 		return ""
 	}
 	kinds := registryKinds
-	for _, kind := range []string{wire.KindAPIKeyHash, wire.KindSubscriber} {
+	for _, kind := range []string{wire.KindAPIKeyHash, wire.KindSubscriber, wire.KindSubscription} {
 		if slices.Contains(strings.Split(list, ","), kind) {
 			kinds += "," + kind
 		}

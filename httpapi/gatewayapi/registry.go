@@ -20,10 +20,10 @@ import (
 const registryKinds = wire.KindManager + "," + wire.KindAPI
 
 // isRegistryKind reports whether events of this kind describe a change to a key manager (a token issuer) or
-// to an API, API key or subscriber.
+// to an API, API key, subscriber or subscription.
 func isRegistryKind(kind string) bool {
 	switch kind {
-	case wire.KindManager, wire.KindAPI, wire.KindAPIKeyHash, wire.KindSubscriber:
+	case wire.KindManager, wire.KindAPI, wire.KindAPIKeyHash, wire.KindSubscriber, wire.KindSubscription:
 		return true
 	}
 	return false
@@ -38,6 +38,13 @@ func (a *api) fillRegistryEvent(l *state.Log, e *state.Event, item *wire.Event) 
 	}
 	if e.GetKind() == wire.KindSubscriber {
 		return fillSubscriber(l, item)
+	}
+	if e.GetKind() == wire.KindSubscription {
+		row, err := l.Subscription(item.Tenant, item.Target)
+		if row != nil {
+			item.Data, _ = wire.EncodeData(keymanagers.PublishedSubscription(row))
+		}
+		return err
 	}
 	if e.GetKind() == wire.KindAPI {
 		row, err := l.API(e.GetTenant(), e.GetTarget())
@@ -70,8 +77,11 @@ func fillSubscriber(l *state.Log, item *wire.Event) error {
 	if row == nil || err != nil {
 		return err
 	}
-	if data, ok := wire.EncodeData(keymanagers.PublishedSubscriber(row)); ok {
-		item.Data = data
+	s := keymanagers.PublishedSubscriber(row)
+	var fits bool
+	if item.Data, fits = wire.EncodeData(s); !fits { // its tokens then count for no scope
+		s.Limited, s.Scopes, s.Withheld = true, nil, nil
+		item.Data, _ = wire.EncodeData(s)
 	}
 	return nil
 }

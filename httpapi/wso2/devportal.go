@@ -119,19 +119,26 @@ func writeApplication(r *DeveloperRequest, status int, id string) error {
 // maxOffset limits the offset of a WSO2 list request. Longer lists need the cursors of our own API.
 const maxOffset = 10_000
 
-// ListApplications responds with the page of the developer's applications that limit and offset select.
-func ListApplications(r *DeveloperRequest) error {
-	limit, offset := 25, 0
+func (r *DeveloperRequest) pageBounds() (limit, offset int, err error) {
+	limit = 25
 	for name, at := range map[string]*int{"limit": &limit, "offset": &offset} {
 		if text := r.Query.Get(name); text != "" {
 			n, err := strconv.Atoi(text)
 			if err != nil || n < 0 || n > maxOffset {
-				return access.InvalidField(name, "a number up to 10000; for longer lists use %s", r.NativePath)
+				return 0, 0, access.InvalidField(name, "a number up to 10000; for longer lists use %s", r.NativePath)
 			}
 			*at = n
 		}
 	}
-	limit = min(max(limit, 1), 1000)
+	return min(max(limit, 1), 1000), offset, nil
+}
+
+// ListApplications responds with the page of the developer's applications that limit and offset select.
+func ListApplications(r *DeveloperRequest) error {
+	limit, offset, err := r.pageBounds()
+	if err != nil {
+		return err
+	}
 	lines := []application{}
 	after := ""
 	skip := offset

@@ -18,11 +18,19 @@ const ScopeAdmin = "keyraft:admin"
 // keys in the developer portal's API.
 const ScopeApplications = "keyraft:applications"
 
-// RoleDeveloper gives users ScopeApplications, unless the tenant has configured other roles for that scope.
-const RoleDeveloper = "developer"
+// The roles that every tenant has. Each gives its scope, unless the tenant has registered that with other roles.
+const (
+	RoleAdmin        = "admin"         // ScopeAdmin
+	RoleAPIDeveloper = "api-developer" // ScopeAPIs
+	RoleDeveloper    = "developer"     // ScopeApplications
+)
 
-// ScopeAPIs allows managing API definitions, and nothing else in the admin API. A user needs one of the roles
-// that the tenant has registered for this scope.
+// IsBuiltInRole reports whether every tenant has the role.
+func IsBuiltInRole(role string) bool {
+	return role == RoleAdmin || role == RoleAPIDeveloper || role == RoleDeveloper
+}
+
+// ScopeAPIs allows managing one's own APIs, with their scopes and subscriptions, and nothing else in the admin API.
 const ScopeAPIs = "keyraft:apis"
 
 // ScopeCluster allows operating the whole cluster, like a cluster admin token. Administrators of the default

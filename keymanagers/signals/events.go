@@ -116,6 +116,9 @@ func readEvents(c *verify.Claims, issuers []string) (*message, error) {
 		if err := m.add(s); err != nil {
 			return nil, err
 		}
+		for _, address := range furtherAddresses(subject, s.Email) {
+			m.signals = append(m.signals, federation.Signal{Effect: s.Effect, Email: address, Session: s.Session, At: s.At})
+		}
 		if s.Session != "" && formatOf(subject) == "opaque" { // nothing tells whether the ID is a session's or a user's
 			m.signals = append(m.signals, federation.Signal{Effect: effects[name], Subject: s.Session, At: s.At})
 		}
@@ -150,6 +153,25 @@ func readSubject(subject members, isAboutSession bool, issuers []string) (s fede
 		s.Session = id
 	}
 	return s
+}
+
+// furtherAddresses returns the addresses among a subject's aliases beside first, which is "" if an exact name has won.
+func furtherAddresses(subject members, first string) (addresses []string) {
+	const limit = 16
+	if user := get[members](subject, "user"); user != nil {
+		subject = user
+	}
+	if first == "" || formatOf(subject) != "aliases" {
+		return nil
+	}
+	for _, alias := range get[[]members](subject, "identifiers") {
+		address := get[string](alias, "email")
+		isFurther := formatOf(alias) == "email" && address != "" && address != first
+		if isFurther && len(address) <= maxName && len(addresses) < limit {
+			addresses = append(addresses, address)
+		}
+	}
+	return addresses
 }
 
 func formatOf(identifier members) string {

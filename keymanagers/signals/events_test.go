@@ -29,6 +29,9 @@ func TestEventsAreReadInEveryKnownForm(t *testing.T) {
 		claimsOf(risc+"account-purged", in("s"), `{}`):            {{Effect: federation.DisableAccount, Subject: "ada", At: 2e9}},
 		claimsOf(sessionRevoked, ada, `{"event_timestamp":1e12}`): {{Effect: federation.EndLogins, Subject: "ada", At: 1e9}},
 
+		claimsOf(sessionRevoked, `{"format":"aliases","identifiers":[{"format":"email","email":"a@x"},{"format":"email","email":"b@x"}]}`, `{}`): {
+			{Effect: federation.EndLogins, Email: "a@x", At: 2e9}, {Effect: federation.EndLogins, Email: "b@x", At: 2e9},
+		},
 		claimsOf(sessionRevoked, `{"format":"opaque","id":"ada"}`, `{}`): {{Effect: federation.EndSessions, Session: "ada", At: 2e9}, all[0]},
 
 		claimsOf(sessionRevoked, in("ALL"), `{}`):                                      all,

@@ -57,11 +57,12 @@ func (s *testbed) proxyGateway(ctx context.Context, node *runningServer) (*runni
 	for _, op := range []admin.Operation{
 		admin.CreateScope(admin.ScopeMembers{Name: "notes"}),
 		admin.CreateAPI(admin.APIMembers{
-			Name: "orders", Context: "/orders", Audience: proxiedOrigin + "/orders",
+			Name: "orders", Context: "/orders", Subscription: "open", Audience: proxiedOrigin + "/orders",
 			Resources: []admin.APIResource{{Path: "/", Scopes: []string{"notes"}}},
 		}),
 		admin.CreateAPI(admin.APIMembers{
-			Name: "tools", Kind: "mcp", Audience: proxiedOrigin + "/mcp", Resources: []admin.APIResource{{Tool: "save", Scopes: []string{"notes"}}},
+			Name: "tools", Kind: "mcp", Subscription: "open", Audience: proxiedOrigin + "/mcp",
+			Resources: []admin.APIResource{{Tool: "save", Scopes: []string{"notes"}}},
 		}),
 	} {
 		if err := node.api.WriteAdmin(ctx, op, nil); err != nil {

@@ -23,9 +23,6 @@ type API struct {
 	// Audience A token needs one of these audiences. If omitted, the audience setting of the gateway decides
 	Audience []string `json:"audience,omitzero"`
 
-	// AudienceAccess Who may get tokens for the audience: every client (`all`, the default), only clients with the audience in their `resources` (`listed`), or roles and applications
-	AudienceAccess AudienceAccess `json:"audience_access,omitzero"`
-
 	// BackendJWT If true, the backend gets a short JWT that the gateway signs
 	BackendJWT *bool `json:"backend_jwt,omitzero"`
 
@@ -49,11 +46,23 @@ type API struct {
 	Kind string `json:"kind,omitzero"`
 	Name string `json:"name"`
 
+	// Owner The API developer who may change it: the ID or name of a user, or `client ` and the ID of a client. Only administrators can set it
+	Owner string `json:"owner,omitzero"`
+
 	// Resources If the list is not empty, requests that match no resource are rejected
 	Resources []APIResource `json:"resources,omitzero"`
 
+	// Sandbox Whether the API takes sandbox keys
+	Sandbox *bool `json:"sandbox,omitzero"`
+
 	// Scopes Only for an MCP server. Every request needs all of these scopes
 	Scopes []string `json:"scopes,omitzero"`
+
+	// Subscription How a caller gets a subscription: by approval (the default), by asking, or not at all, because the API is open to every client
+	Subscription string `json:"subscription,omitzero"`
+
+	// SubscriptionRole With `self_service`: the role that an application's owner needs. Others need an approval
+	SubscriptionRole string `json:"subscription_role,omitzero"`
 
 	// TokenHeader A header that holds the access token, with or without its scheme. If a request lacks it, Authorization counts
 	TokenHeader string `json:"token_header,omitzero"`
@@ -96,20 +105,29 @@ type APIImport struct {
 	Name string `json:"name,omitzero"`
 
 	// Overwrite If true, the document also replaces what was changed by hand
-	Overwrite *bool `json:"overwrite,omitzero"`
+	Overwrite *bool  `json:"overwrite,omitzero"`
+	Owner     string `json:"owner,omitzero"`
+	Sandbox   *bool  `json:"sandbox,omitzero"`
 
 	// Schemes The scope that a token needs in place of a security scheme, or "" for any token. Later imports remember it, until it is set to null
 	Schemes map[string]*string `json:"schemes,omitzero"`
 
 	// SelfService If true, new scopes are not `assigned_only`
 	SelfService *bool `json:"self_service,omitzero"`
+
+	// Subscription As for an API. If it is left out, it stays as it is, like the next three
+	Subscription     string `json:"subscription,omitzero"`
+	SubscriptionRole string `json:"subscription_role,omitzero"`
 }
 
 // APIImportReport defines model for APIImportReport.
 type APIImportReport struct {
 	Changes []APIChange `json:"changes"`
 	DryRun  bool        `json:"dry_run"`
-	Name    string      `json:"name"`
+
+	// LosesAccess Who could call the API so far, and could not go on as it is. Absent if there is nobody
+	LosesAccess LostAccess `json:"loses_access,omitzero"`
+	Name        string     `json:"name"`
 
 	// Notes What was not converted exactly
 	Notes []struct {
@@ -136,7 +154,8 @@ type APIKey struct {
 	ExpiresAt *int64 `json:"expires_at,omitzero"`
 
 	// ID The first 24 hexadecimal digits of the key's SHA-256
-	ID string `json:"id"`
+	ID      string `json:"id"`
+	KeyType string `json:"key_type"`
 
 	// LastUsedAt When a gateway last accepted the key. Absent if none has reported that
 	LastUsedAt *int64   `json:"last_used_at,omitzero"`
@@ -180,9 +199,6 @@ type APIMembers struct {
 	// Audience A token needs one of these audiences. If omitted, the audience setting of the gateway decides
 	Audience any `json:"audience,omitzero"`
 
-	// AudienceAccess Who may get tokens for the audience: every client (`all`, the default), only clients with the audience in their `resources` (`listed`), or roles and applications
-	AudienceAccess AudienceAccess `json:"audience_access,omitzero"`
-
 	// BackendJWT If true, the backend gets a short JWT that the gateway signs
 	BackendJWT *bool `json:"backend_jwt,omitzero"`
 
@@ -210,11 +226,23 @@ type APIMembers struct {
 	// Name Required on creation
 	Name string `json:"name,omitzero"`
 
+	// Owner The API developer who may change it: the ID or name of a user, or `client ` and the ID of a client. Only administrators can set it
+	Owner string `json:"owner,omitzero"`
+
 	// Resources If the list is not empty, requests that match no resource are rejected
 	Resources []APIResource `json:"resources,omitzero"`
 
+	// Sandbox Whether the API takes sandbox keys
+	Sandbox *bool `json:"sandbox,omitzero"`
+
 	// Scopes Only for an MCP server. Every request needs all of these scopes
 	Scopes []string `json:"scopes,omitzero"`
+
+	// Subscription How a caller gets a subscription: by approval (the default), by asking, or not at all, because the API is open to every client
+	Subscription string `json:"subscription,omitzero"`
+
+	// SubscriptionRole With `self_service`: the role that an application's owner needs. Others need an approval
+	SubscriptionRole string `json:"subscription_role,omitzero"`
 
 	// TokenHeader A header that holds the access token, with or without its scheme. If a request lacks it, Authorization counts
 	TokenHeader string `json:"token_header,omitzero"`
@@ -796,9 +824,6 @@ type AgentTree struct {
 	// Tokens Newest first
 	Tokens []AgentToken `json:"tokens"`
 }
-
-// AudienceAccess Who may get tokens for the audience: every client (`all`, the default), only clients with the audience in their `resources` (`listed`), or roles and applications
-type AudienceAccess = any
 
 // AuditEntry defines model for AuditEntry.
 type AuditEntry struct {
@@ -2952,6 +2977,25 @@ type LogLevels struct {
 	} `json:"nodes"`
 }
 
+// LostAccess Who could call the API so far, and could not go on as it is. Absent if there is nobody
+type LostAccess struct {
+	// Callers The first twenty
+	Callers []struct {
+		// APIKey Its ID
+		APIKey string `json:"api_key,omitzero"`
+
+		// Application Its name
+		Application string `json:"application,omitzero"`
+		ClientID    string `json:"client_id,omitzero"`
+		KeyManager  string `json:"key_manager"`
+		Reason      string `json:"reason"`
+	} `json:"callers"`
+	Count int `json:"count"`
+
+	// Others Why clients of other key managers that Keyraft does not know lose an open API
+	Others string `json:"others,omitzero"`
+}
+
 // MailStatus defines model for MailStatus.
 type MailStatus struct {
 	Enabled bool `json:"enabled"`
@@ -3318,7 +3362,15 @@ type RevocationPreview struct {
 	Sessions int `json:"sessions"`
 
 	// Suspends For a user, the applications that disabling or deleting her would suspend. Omitted if there are none. A revocation suspends nothing
-	Suspends Party    `json:"suspends,omitzero"`
+	Suspends struct {
+		Count int `json:"count"`
+
+		// Ended What that ends at other key managers
+		Ended    []Ending `json:"ended,omitzero"`
+		Names    []string `json:"names"`
+		NotEnded []Ending `json:"not_ended,omitzero"`
+		Warnings []string `json:"warnings,omitzero"`
+	} `json:"suspends,omitzero"`
 	Users    Party    `json:"users"`
 	Warnings []string `json:"warnings,omitzero"`
 }
@@ -3521,7 +3573,7 @@ type Scope struct {
 	// AssignedOnly Only clients that an administrator has registered or approved get the scope
 	AssignedOnly *bool `json:"assigned_only,omitzero"`
 
-	// Audiences Added to `aud` if a request names none, unless an API's `audience_access` refuses
+	// Audiences Added to `aud` if a request names none, unless an API with that audience refuses the client
 	Audiences []string `json:"audiences,omitzero"`
 
 	// ClaimRules Rules for tokens that have the scope
@@ -3536,6 +3588,9 @@ type Scope struct {
 	// Includes Other scopes that this scope implies
 	Includes []string `json:"includes,omitzero"`
 	Name     string   `json:"name"`
+
+	// Owner The API developer who may change it, as for an API
+	Owner string `json:"owner,omitzero"`
 
 	// Roles A user needs one of these roles to get the scope. If omitted, no role is required
 	Roles []string `json:"roles,omitzero"`
@@ -3552,7 +3607,7 @@ type ScopeMembers struct {
 	// AssignedOnly Only clients that an administrator has registered or approved get the scope
 	AssignedOnly *bool `json:"assigned_only,omitzero"`
 
-	// Audiences Added to `aud` if a request names none, unless an API's `audience_access` refuses
+	// Audiences Added to `aud` if a request names none, unless an API with that audience refuses the client
 	Audiences []string `json:"audiences,omitzero"`
 
 	// ClaimRules Rules for tokens that have the scope
@@ -3569,6 +3624,9 @@ type ScopeMembers struct {
 	// Includes Other scopes that this scope implies
 	Includes []string `json:"includes,omitzero"`
 	Name     string   `json:"name,omitzero"`
+
+	// Owner The API developer who may change it, as for an API
+	Owner string `json:"owner,omitzero"`
 
 	// Roles A user needs one of these roles to get the scope. If omitted, no role is required
 	Roles []string `json:"roles,omitzero"`
@@ -3847,6 +3905,74 @@ type StoredBackup struct {
 	// NodeID The leader that stored it by schedule
 	NodeID  string `json:"node_id,omitzero"`
 	TakenAt int64  `json:"taken_at"`
+}
+
+// Subscription Lets an application, or a client that has none, call an API. After a change with `wait=gateways`, it has the members of a receipt too
+type Subscription struct {
+	API string `json:"api"`
+
+	// Application Its ID
+	Application     string `json:"application,omitzero"`
+	ApplicationName string `json:"application_name,omitzero"`
+	ClientID        string `json:"client_id,omitzero"`
+	Complete        *bool  `json:"complete,omitzero"`
+	CreatedAt       int64  `json:"created_at"`
+	Head            *int64 `json:"head,omitzero"`
+	ID              string `json:"id"`
+
+	// KeyManager Of the client. Absent if it has been deleted
+	KeyManager string `json:"key_manager,omitzero"`
+	Keys       string `json:"keys"`
+
+	// ProductionRequested It covers the sandbox, and its developer has asked for all keys
+	ProductionRequested *bool          `json:"production_requested,omitzero"`
+	Receipt             []Confirmation `json:"receipt,omitzero"`
+
+	// Role Nobody has approved it. It is active while the application's owner has this role
+	Role string `json:"role,omitzero"`
+	Seq  *int64 `json:"seq,omitzero"`
+
+	// SharedBy The tenant that owns the application, if it is another
+	SharedBy  string `json:"shared_by,omitzero"`
+	State     string `json:"state"`
+	UpdatedAt int64  `json:"updated_at"`
+}
+
+// SubscriptionDecision defines model for SubscriptionDecision.
+type SubscriptionDecision struct {
+	// Keys With `sandbox`, a request for all keys stays open as `production_requested`
+	Keys string `json:"keys,omitzero"`
+
+	// ProductionRequested False declines that request
+	ProductionRequested *bool  `json:"production_requested,omitzero"`
+	State               string `json:"state,omitzero"`
+}
+
+// SubscriptionList defines model for SubscriptionList.
+type SubscriptionList struct {
+	Items      []Subscription `json:"items"`
+	NextCursor string         `json:"next_cursor,omitzero"`
+}
+
+// SubscriptionMembers defines model for SubscriptionMembers.
+type SubscriptionMembers struct {
+	// API Required
+	API string `json:"api,omitzero"`
+
+	// Application The ID of an application of the tenant, or of one that is shared with it
+	Application string `json:"application,omitzero"`
+
+	// ClientID Instead of an application
+	ClientID string `json:"client_id,omitzero"`
+
+	// KeyManager Of the client. The default is resident
+	KeyManager string `json:"key_manager,omitzero"`
+
+	// Keys The default is all
+	Keys string `json:"keys,omitzero"`
+
+	// State The default is active
+	State string `json:"state,omitzero"`
 }
 
 // Tenant defines model for Tenant.
@@ -5687,6 +5813,52 @@ type CreateStopParams struct {
 	Timeout Timeout `form:"timeout,omitempty" json:"timeout,omitzero"`
 }
 
+// ListSubscriptionsParams defines parameters for ListSubscriptions.
+type ListSubscriptionsParams struct {
+	// Limit Number of items per page. Defaults to 100. Values are clamped to the range 1 to 1000
+	Limit Limit `form:"limit,omitempty" json:"limit,omitzero"`
+
+	// Cursor `next_cursor` from the previous page. It is valid for one hour
+	Cursor Cursor `form:"cursor,omitempty" json:"cursor,omitzero"`
+
+	// Search Return only items whose ID or name contains this text, ignoring case. One request scans a few thousand rows, so a page may be short or empty. Continue with `next_cursor`
+	Search      Search `form:"search,omitempty" json:"search,omitzero"`
+	API         string `form:"api,omitempty" json:"api,omitzero"`
+	Application string `form:"application,omitempty" json:"application,omitzero"`
+	ClientID    string `form:"client_id,omitempty" json:"client_id,omitzero"`
+	KeyManager  string `form:"key_manager,omitempty" json:"key_manager,omitzero"`
+
+	// State `requested` includes those with `production_requested`
+	State string `form:"state,omitempty" json:"state,omitzero"`
+}
+
+// CreateSubscriptionParams defines parameters for CreateSubscription.
+type CreateSubscriptionParams struct {
+	// Wait With `gateways`, the server waits for gateway acknowledgements and returns a receipt
+	Wait WaitGateways `form:"wait,omitempty" json:"wait,omitzero"`
+
+	// Timeout How long to wait for the receipt. Defaults to 5 s. The maximum is 60 s
+	Timeout Timeout `form:"timeout,omitempty" json:"timeout,omitzero"`
+}
+
+// DeleteSubscriptionParams defines parameters for DeleteSubscription.
+type DeleteSubscriptionParams struct {
+	// Wait With `gateways`, the server waits for gateway acknowledgements and returns a receipt
+	Wait WaitGateways `form:"wait,omitempty" json:"wait,omitzero"`
+
+	// Timeout How long to wait for the receipt. Defaults to 5 s. The maximum is 60 s
+	Timeout Timeout `form:"timeout,omitempty" json:"timeout,omitzero"`
+}
+
+// DecideSubscriptionParams defines parameters for DecideSubscription.
+type DecideSubscriptionParams struct {
+	// Wait With `gateways`, the server waits for gateway acknowledgements and returns a receipt
+	Wait WaitGateways `form:"wait,omitempty" json:"wait,omitzero"`
+
+	// Timeout How long to wait for the receipt. Defaults to 5 s. The maximum is 60 s
+	Timeout Timeout `form:"timeout,omitempty" json:"timeout,omitzero"`
+}
+
 // ListTenantsParams defines parameters for ListTenants.
 type ListTenantsParams struct {
 	// Limit Number of items per page. Defaults to 100. Values are clamped to the range 1 to 1000
@@ -6948,6 +7120,9 @@ func ReplaceRole(id string, body RoleMembers) Call[Role] {
 
 // PreviewRule is POST /admin/v1/rules/preview: Validate an API or a deletion without applying it.
 func PreviewRule(body PreviewRuleJSONBody) Call[struct {
+	// LosesAccess Who could call the API so far, and could not go on as it is. Absent if there is nobody
+	LosesAccess LostAccess `json:"loses_access,omitzero"`
+
 	// Refusal Why the deletion would be refused
 	Refusal string `json:"refusal,omitzero"`
 
@@ -6962,6 +7137,9 @@ func PreviewRule(body PreviewRuleJSONBody) Call[struct {
 }] {
 	req := Request{Method: "POST", Path: "/admin/v1/rules/preview", Body: body}
 	return Call[struct {
+		// LosesAccess Who could call the API so far, and could not go on as it is. Absent if there is nobody
+		LosesAccess LostAccess `json:"loses_access,omitzero"`
+
 		// Refusal Why the deletion would be refused
 		Refusal string `json:"refusal,omitzero"`
 
@@ -7166,6 +7344,61 @@ func CreateStop(params *CreateStopParams, body StopRequest) Call[Revocation] {
 		setQuery(&req, "timeout", params.Timeout)
 	}
 	return Call[Revocation]{req}
+}
+
+// ListSubscriptions is GET /admin/v1/subscriptions: List subscriptions.
+func ListSubscriptions(params *ListSubscriptionsParams) Call[SubscriptionList] {
+	req := Request{Method: "GET", Path: "/admin/v1/subscriptions"}
+	if params != nil {
+		setQuery(&req, "limit", params.Limit)
+		setQuery(&req, "cursor", params.Cursor)
+		setQuery(&req, "search", params.Search)
+		setQuery(&req, "api", params.API)
+		setQuery(&req, "application", params.Application)
+		setQuery(&req, "client_id", params.ClientID)
+		setQuery(&req, "key_manager", params.KeyManager)
+		setQuery(&req, "state", params.State)
+	}
+	return Call[SubscriptionList]{req}
+}
+
+// CreateSubscription is POST /admin/v1/subscriptions: Subscribe an application or a client, or block it.
+func CreateSubscription(params *CreateSubscriptionParams, body SubscriptionMembers) Call[Subscription] {
+	req := Request{Method: "POST", Path: "/admin/v1/subscriptions", Body: body}
+	if params != nil {
+		setQuery(&req, "wait", params.Wait)
+		setQuery(&req, "timeout", params.Timeout)
+	}
+	return Call[Subscription]{req}
+}
+
+// DeleteSubscription is DELETE /admin/v1/subscriptions/{id}: Delete a subscription, or decline a request.
+func DeleteSubscription(id string, params *DeleteSubscriptionParams) Call[Revocation] {
+	segment0 := url.PathEscape(id)
+	req := Request{Method: "DELETE", Path: "/admin/v1/subscriptions/" + segment0}
+	if params != nil {
+		setQuery(&req, "wait", params.Wait)
+		setQuery(&req, "timeout", params.Timeout)
+	}
+	return Call[Revocation]{req}
+}
+
+// GetSubscription is GET /admin/v1/subscriptions/{id}: Get a subscription.
+func GetSubscription(id string) Call[Subscription] {
+	segment0 := url.PathEscape(id)
+	req := Request{Method: "GET", Path: "/admin/v1/subscriptions/" + segment0}
+	return Call[Subscription]{req}
+}
+
+// DecideSubscription is PATCH /admin/v1/subscriptions/{id}: Approve or block a subscription.
+func DecideSubscription(id string, params *DecideSubscriptionParams, body SubscriptionDecision) Call[Subscription] {
+	segment0 := url.PathEscape(id)
+	req := Request{Method: "PATCH", Path: "/admin/v1/subscriptions/" + segment0, Body: body}
+	if params != nil {
+		setQuery(&req, "wait", params.Wait)
+		setQuery(&req, "timeout", params.Timeout)
+	}
+	return Call[Subscription]{req}
 }
 
 // ListTenants is GET /admin/v1/tenants: List tenants.

@@ -17,10 +17,9 @@ const PrincipalAPIKey = "apikey"
 // Rejection reasons that only API keys have.
 const (
 	UnknownAPIKey = Reason(match.UnknownAPIKey)
-	WrongAPI      = Reason(match.WrongAPI)      // the key belongs to another API, or the request names no API
-	APIKeysOff    = Reason(match.APIKeysOff)    // the API accepts no keys
-	NotSubscribed = Reason(match.NotSubscribed) // the API does not admit the application of the key or token at present
-	WrongNetwork  = Reason(match.WrongNetwork)  // the client's address is unknown or outside the key's networks
+	WrongAPI      = Reason(match.WrongAPI)     // the key belongs to another API, or the request names no API
+	APIKeysOff    = Reason(match.APIKeysOff)   // the API accepts no keys
+	WrongNetwork  = Reason(match.WrongNetwork) // the client's address is unknown or outside the key's networks
 )
 
 // APIKeyHeaders returns the names of the request headers that may hold an API key for the named API. They are
@@ -103,6 +102,7 @@ func (g *Gateway) checkAPIKey(u *resolvedRequest, v *view) (*entry, *Refusal) {
 		Subject: k.Application, Application: k.Application, ClientID: k.Hash.ID(), TokenID: k.Hash.ID(),
 		Scope: k.Scope, Audience: u.api.Audience, IssuedAt: k.CreatedAt, Expires: k.ExpiresAt, Opaque: true,
 	}
+	e.setCaller(k.Caller())
 	return e, nil
 }
 
@@ -142,7 +142,7 @@ func newAPIKeyRefusal(reason Reason) *Refusal {
 		r.Message = "the API accepts no API keys; send an access token"
 	case NotSubscribed:
 		r.Status = http.StatusForbidden
-		r.Message = "the API does not admit the key's application; ask an administrator"
+		r.Message = "the key's application has no active subscription to this API; ask for one"
 	case WrongNetwork:
 		r.Status = http.StatusForbidden
 		r.Message = "the API key may not be used from this address, or the proxy does not report the address"
@@ -160,7 +160,7 @@ func newAPIKeyRefusal(reason Reason) *Refusal {
 func ExplainAPIKey(reason Reason, scope string) Explanation {
 	e := Explanation{Accepted: reason == "", Rule: checks[reason], KeyManager: match.Resident, Reason: reason, Scope: scope}
 	switch reason {
-	case "", UnknownAPIKey, WrongAPI, APIKeysOff, NotSubscribed, WrongNetwork, Expired:
+	case "", UnknownAPIKey, WrongAPI, APIKeysOff, WrongNetwork, Expired:
 		e.Rule = "api_key"
 	}
 	switch {

@@ -4,6 +4,8 @@ import (
 	"math/bits"
 	"sync/atomic"
 	"unsafe"
+
+	"github.com/keyraft/keyraft/sdk/match"
 )
 
 // cache holds verified tokens, up to a byte limit. Lookups use a hash and then compare the whole token. It is
@@ -29,6 +31,7 @@ type entry struct {
 	tenant       string // the tenant that the token was validated for
 	identity     Identity
 	claims       claims
+	caller       match.Caller
 	until        int64         // expiry of a cached introspection result; 0: only exp applies
 	gen          atomic.Uint64 // generation of the view that it was last checked against
 	used         atomic.Bool
@@ -40,7 +43,7 @@ type entry struct {
 // Memory estimates for the token cache, in bytes. typicalEntry is the size of the entry for a 450-byte token.
 // It determines the cache's number of buckets.
 const (
-	entryOverhead = 1408 // the entry itself, measured, and its slot
+	entryOverhead = 1536 // the entry itself, measured, and its slot
 	typicalEntry  = entryOverhead + 2*450
 )
 

@@ -90,7 +90,7 @@ type nodeResponse struct {
 }
 
 // registryKinds lists the event kinds that polls and snapshots request in addition to revocations and keys.
-const registryKinds = wire.KindManager + "," + wire.KindAPI + "," + wire.KindAPIKeyHash + "," + wire.KindSubscriber
+const registryKinds = wire.KindManager + "," + wire.KindAPI + "," + wire.KindAPIKeyHash + "," + wire.SubscriptionKinds
 
 // do sends an authenticated request. If the node rejects the credential, it reloads the credential and
 // retries once if it has changed.

@@ -153,7 +153,7 @@ func (g *Gateway) decideSafely(ctx context.Context, r *Request) (e *entry, refus
 
 // checks maps each rejection reason to the name of the check that produces it.
 var checks = map[Reason]string{
-	NotSubscribed: "subscription", RoleUnchecked: "subscription",
+	NotSubscribed: "subscription", SubscriptionBlocked: "subscription", NoSandbox: "subscription",
 	NoToken: "request", BadScheme: "request",
 	NotSynced: "freshness", Stale: "freshness",
 	Malformed:  "form",

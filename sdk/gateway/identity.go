@@ -100,6 +100,8 @@ type claims struct {
 	key          verify.Key // verification key; zero for an opaque token
 	statedClient string     // see verify.Claims.StatedClient
 	lifts        []digest   // of each target, for another issuer's token without iat
+	seenAt       int64      // when another issuer's token was verified, in Unix seconds
+	seenHead     uint64     // and the latest event then
 	targets      []target
 	space        [maxTargets]target // backing array of targets
 }

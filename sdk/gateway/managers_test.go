@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -17,7 +18,7 @@ import (
 )
 
 // newLargeGateway returns a gateway with the given numbers of third-party key managers and APIs. The middle
-// key manager has the issuer that mintToken uses.
+// key manager has the issuer that mintToken uses, and that token's application is subscribed to each API.
 func newLargeGateway(t testing.TB, managers, apis int) (*Gateway, *ecdsa.PrivateKey, Request) {
 	t.Helper()
 	g, key := newSyncedGateway(t, nil)
@@ -45,8 +46,12 @@ func newLargeGateway(t testing.TB, managers, apis int) (*Gateway, *ecdsa.Private
 			Tenant: "acme", Name: name, Enabled: true, KeyManagers: wire.KeyManagers{fmt.Sprint("m", managers/2)},
 			KeyManagerIDs: []uint64{uint64(managers/2 + 1)},
 			Resources:     []wire.Resource{{Method: "GET", Path: "/orders/{id}", Scopes: []string{"read"}}},
+			Subscription:  match.SubscriptionRule{Required: true},
 		})
+		holder := subscription.OfApplication("", "shop")
+		tell(wire.KindSubscription, subscription.Name(name, holder), match.Subscription{Access: subscription.AllKeys})
 	}
+	tell(wire.KindSubscriber, subscription.OfClient(uint64(managers/2+1), "orders"), match.Subscriber{Holder: "app/shop"})
 	next := *g.view.Load()
 	var err error
 	next.keys, err = next.keys.withRegistry(events, slog.New(slog.DiscardHandler))
@@ -86,6 +91,6 @@ func benchmarkManagers(b *testing.B, managers, apis int) {
 }
 
 // BenchmarkValidateOneKeyManager measures an API request, including resource scopes, with one key manager and
-// one API. The next benchmark uses 100 key managers and 100,000 APIs.
+// one API. The next benchmark uses 100 key managers, and 100,000 APIs and subscriptions.
 func BenchmarkValidateOneKeyManager(b *testing.B)      { benchmarkManagers(b, 1, 1) }
 func BenchmarkValidateHundredKeyManagers(b *testing.B) { benchmarkManagers(b, 100, 100_000) }

@@ -138,6 +138,7 @@ func (g *Gateway) introspectAndCache(ctx context.Context, id digest, u *resolved
 	}
 	e := g.newEntry(id, u, c, from)
 	e.identity.Opaque = true
+	e.setCaller(v.keys.findCaller(e))
 	if from.manager.Own {
 		e.identity.Actors = formatActors(answer.Act)
 	}

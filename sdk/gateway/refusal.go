@@ -98,7 +98,7 @@ const (
 
 // allReasons returns every Reason value.
 func allReasons() []Reason {
-	return []Reason{UnknownAPIKey, WrongAPI, APIKeysOff, NotSubscribed, RoleUnchecked, WrongNetwork,
+	return []Reason{UnknownAPIKey, WrongAPI, APIKeysOff, NotSubscribed, SubscriptionBlocked, NoSandbox, WrongNetwork,
 		NoToken, BadScheme, NotSynced, Stale, Malformed, UnknownAPI, APIDisabled, APIUnsupported, UnknownIssuer, KeyManagerDisabled,
 		KeyManagerNotAtAPI, ExchangeNeeded, AmbiguousPath, UnknownResource, UnknownKey, BadSignature, WrongType,
 		Expired, NotYetValid, LifetimeExceeded, WrongAudience, Inactive, Revoked,
@@ -157,10 +157,11 @@ func newRefusal(reason Reason) *Refusal {
 	case KeyManagerNotAtAPI:
 		r.Status, r.Message = 403, "the token's key manager may not be used at this API"
 	case NotSubscribed:
-		r.Status = 403
-		r.Message = "the API does not admit the token's client; ask an administrator to add its application to the API's audience_access"
-	case RoleUnchecked:
-		r.Message = "the API's audience_access has changed since the token was issued; get a new token"
+		r.Status, r.Message = 403, "this API needs an active subscription that covers the token's key; ask for one, or wait for its approval"
+	case SubscriptionBlocked:
+		r.Status, r.Message = 403, "the subscription to this API is blocked; ask its developer"
+	case NoSandbox:
+		r.Status, r.Message = 403, "this API has no sandbox; use a production key"
 	case UnknownKey:
 		r.Message = "the token's signing key is not published"
 	case BadSignature:

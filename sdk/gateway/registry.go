@@ -12,10 +12,10 @@ import (
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-// isRegistryKind reports whether events of this kind describe a key manager, an API, an API key or a subscriber.
+// isRegistryKind reports whether events of this kind describe a key manager, an API, an API key or who may call an API.
 func isRegistryKind(kind string) bool {
 	switch kind {
-	case wire.KindManager, wire.KindAPI, wire.KindAPIKeyHash, wire.KindSubscriber:
+	case wire.KindManager, wire.KindAPI, wire.KindAPIKeyHash, wire.KindSubscriber, wire.KindSubscription:
 		return true
 	}
 	return false
@@ -41,6 +41,8 @@ func (k *keyring) withRegistry(events []*wire.Event, log *slog.Logger) (*keyring
 		case last[[3]string{e.Kind, e.Tenant, e.Target}] != i:
 		case e.Kind == wire.KindSubscriber:
 			c.applySubscriber(e, log)
+		case e.Kind == wire.KindSubscription:
+			c.applySubscription(e, log)
 		case e.Kind == wire.KindAPI:
 			c.applyAPI(e, log)
 		case e.Target == match.Resident && e.Tenant != "":
@@ -184,7 +186,7 @@ func (k *keyring) registryEvents(yield func(*wire.Event) bool) {
 		e.Seq = seq
 		return yield(&e)
 	}
-	if !k.apiKeys.putEvents(put) || !k.putSubscribers(put) {
+	if !k.apiKeys.putEvents(put) || !k.putSubscriptions(put) {
 		return
 	}
 	for tenant := range k.off {

@@ -3,37 +3,86 @@ package gateway
 import (
 	"encoding/json"
 	"log/slog"
+	"slices"
+	"strings"
 
+	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-// RoleUnchecked refuses a user's token that was issued before the API's audience_access was narrowed.
-const RoleUnchecked = Reason(match.RoleUnchecked)
+// The reasons for which an API refuses a valid token or API key by its subscriptions.
+const (
+	NotSubscribed       = Reason(match.NotSubscribed) // there is no active subscription that covers the key's type
+	SubscriptionBlocked = Reason(match.SubscriptionBlocked)
+	NoSandbox           = Reason(match.NoSandbox) // a sandbox key, at an API that has no sandbox
+)
 
-// CallerOf returns those claims of a valid token that decide about its subscription.
-func CallerOf(c *verify.Claims) match.Caller {
-	return match.Caller{
-		ClientID: c.ClientID, RootClient: c.RootClient, Application: c.Application,
-		IsClient: c.Principal() == verify.PrincipalClient, Head: c.Head,
+// TokenOf returns those claims of a valid token that decide who calls with it.
+func TokenOf(c *verify.Claims) match.Token {
+	token := match.Token{ClientID: c.ClientID, Scope: c.Scope, RootClient: c.RootClient}
+	const prefix = verify.KindAPIKey + ":"
+	// A shared client's ID could look like such a subject, but its tokens derive from no key.
+	if application, ok := strings.CutPrefix(c.Subject, prefix); ok {
+		if slices.ContainsFunc(c.DerivedFrom, func(source string) bool { return strings.HasPrefix(source, prefix) }) {
+			token.APIKeyOf = application
+		}
+	}
+	return token
+}
+
+// findCaller returns who calls with the token of e at present.
+func (k *keyring) findCaller(e *entry) match.Caller {
+	m, tenant := e.claims.verifier.manager, e.tenant
+	if m.Own { // it may be another tenant's, if the request names none
+		tenant = m.Tenant
+	}
+	return k.table.FindCaller(tenant, m, TokenOf(&e.claims.Claims))
+}
+
+// setCaller completes a new entry.
+func (e *entry) setCaller(c match.Caller) {
+	e.caller = c
+	e.identity.Scope, e.identity.KeyType = c.Scope, c.KeyType()
+	if c.Application != "" || !e.claims.verifier.manager.Own { // another server's claims name no application of ours
+		e.identity.Application = c.Application
 	}
 }
 
 // applySubscriber adds, updates or removes a subscriber according to an event.
 func (c *change) applySubscriber(e *wire.Event, log *slog.Logger) {
-	subscriber := &match.Subscriber{Tenant: e.Tenant, Name: e.Target}
-	if err := json.Unmarshal(e.Data, subscriber); err != nil {
-		log.Error("a node sent an invalid subscriber; it loses its subscriptions", "tenant", e.Tenant, "name", e.Target)
-		subscriber = &match.Subscriber{Tenant: e.Tenant, Name: e.Target}
+	s := &match.Subscriber{Tenant: e.Tenant, Name: e.Target}
+	if err := json.Unmarshal(e.Data, s); err != nil {
+		log.Error("a node sent an invalid subscriber; its tokens are refused", "tenant", e.Tenant, "name", e.Target)
+		s = &match.Subscriber{Tenant: e.Tenant, Name: e.Target, Suspended: true}
 	}
-	c.Subscribers = append(c.Subscribers, subscriber)
+	c.Subscribers = append(c.Subscribers, s)
 }
 
-// putSubscribers passes each subscriber to put as an event for the cache file. It returns false if put does.
-func (k *keyring) putSubscribers(put func(wire.Event) bool) bool {
+// applySubscription adds, updates or removes a subscription according to an event.
+func (c *change) applySubscription(e *wire.Event, log *slog.Logger) {
+	s := &match.Subscription{Tenant: e.Tenant, Name: e.Target}
+	if err := json.Unmarshal(e.Data, s); err != nil {
+		log.Error("a node sent an invalid subscription; it counts as blocked", "tenant", e.Tenant, "name", e.Target)
+		s.Access = subscription.Blocked
+	}
+	c.Subscriptions = append(c.Subscriptions, s)
+}
+
+// putSubscriptions passes each subscriber and subscription to put as an event for the cache file. It returns false if put does.
+func (k *keyring) putSubscriptions(put func(wire.Event) bool) bool {
+	putOne := func(tenant, kind, name string, value any) bool {
+		data, ok := wire.EncodeData(value)
+		return !ok || put(wire.Event{Tenant: tenant, Kind: kind, Target: name, Data: data})
+	}
 	for s := range k.table.EachSubscriber {
-		if data, ok := wire.EncodeData(s); ok && !put(wire.Event{Tenant: s.Tenant, Kind: wire.KindSubscriber, Target: s.Name, Data: data}) {
+		if !putOne(s.Tenant, wire.KindSubscriber, s.Name, s) {
+			return false
+		}
+	}
+	for s := range k.table.EachSubscription {
+		if !putOne(s.Tenant, wire.KindSubscription, s.Name, s) {
 			return false
 		}
 	}

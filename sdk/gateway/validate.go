@@ -48,7 +48,10 @@ func (g *Gateway) addCaller(refusal *Refusal, e *entry, r *Request) *Refusal {
 		out.Tenant, out.ClientID = e.identity.Tenant, e.identity.ClientID
 	}
 	if out.Tenant == "" {
-		out.Tenant, _ = g.resolveTenant(g.view.Load().keys, r.Tenant)
+		keys := g.view.Load().keys
+		if out.Tenant, _ = g.resolveTenant(keys, r.Tenant); r.Tenant != "" && keys.residentVerifier(r.Tenant) == nil {
+			out.Tenant = "" // a caller may have put anything there
+		}
 	}
 	return &out
 }
@@ -241,6 +244,10 @@ func (g *Gateway) recheckEntry(e *entry, v *view, u *resolvedRequest) (refusal *
 		g.cache.removeEntry(e)
 		return nil, false
 	}
+	if v.keys.findCaller(e) != e.caller { // its identity is out of date
+		g.cache.removeEntry(e)
+		return nil, false
+	}
 	return v.checkEnded(e), true
 }
 
@@ -271,10 +278,10 @@ func (s *revset) isRevoked(e *entry) bool {
 		if e.claims.lifts != nil {
 			lifted = s.latestCutoff(e.claims.lifts[i])
 		}
-		if named && s.coversTarget(t.named, t, &e.claims.Claims, lifted) {
+		if named && s.coversTarget(t.named, t, &e.claims, lifted) {
 			return true
 		}
-		if bare && s.coversTarget(t.bare, t, &e.claims.Claims, lifted) {
+		if bare && s.coversTarget(t.bare, t, &e.claims, lifted) {
 			return true
 		}
 	}
@@ -291,7 +298,7 @@ func (s *revset) latestCutoff(id digest) (latest uint32) {
 }
 
 // coversTarget ignores the revocations with an issued_before up to lifted.
-func (s *revset) coversTarget(id digest, t *target, c *verify.Claims, lifted uint32) bool {
+func (s *revset) coversTarget(id digest, t *target, c *claims, lifted uint32) bool {
 	for search := s.newSearch(id); ; {
 		r, ok := search.next()
 		if !ok {
@@ -301,7 +308,10 @@ func (s *revset) coversTarget(id digest, t *target, c *verify.Claims, lifted uin
 			continue
 		}
 		found := verify.Revocation{Seq: r.seq, Issuer: c.Issuer, Kind: t.kind, Target: t.value, IssuedBefore: int64(r.issuedBefore)}
-		if verify.CoversToken(found, c) {
+		if c.seenAt != 0 && c.seenAt <= found.IssuedBefore && c.seenHead < r.seq { // it was here first, whatever its iat says
+			found.IssuedBefore = 0
+		}
+		if verify.CoversToken(found, &c.Claims) {
 			return true
 		}
 	}
@@ -356,6 +366,7 @@ func (g *Gateway) verify(ctx context.Context, id digest, u *resolvedRequest, v *
 	}
 	e := g.newEntry(id, u, *c, from)
 	e.identity.Subject, e.claims.key = subject, key
+	e.setCaller(v.keys.findCaller(e))
 	refusal := v.checkEnded(e)
 	g.cache.put(e) // even if it is revoked, so that rejecting it again is cheap
 	return e, v, refusal
@@ -432,6 +443,7 @@ func (g *Gateway) newEntry(id digest, u *resolvedRequest, c verify.Claims, from 
 			return true
 		})
 	} else {
+		e.claims.seenAt, e.claims.seenHead = u.now.Unix(), g.view.Load().head
 		g.addForeignTargets(e)
 	}
 	e.identity = Identity{
@@ -483,7 +495,7 @@ func (g *Gateway) authorizeRequest(e *entry, v *view, u *resolvedRequest) *Refus
 	if m.Own && m.Tenant != u.tenant && !u.open {
 		return newRefusal(UnknownIssuer) // the subject belongs to another tenant
 	}
-	if v.keys.table.IsSuspended(u.tenant, m, e.identity.ClientID) {
+	if e.caller.IsSuspended {
 		return newRefusal(Revoked)
 	}
 	if !v.keys.table.AcceptsAudience(match.AudienceCheck{
@@ -491,12 +503,10 @@ func (g *Gateway) authorizeRequest(e *entry, v *view, u *resolvedRequest) *Refus
 	}) {
 		return newRefusal(WrongAudience)
 	}
-	if u.api != nil && u.api.Subscription != nil {
-		if verdict := v.keys.table.CheckSubscription(u.api, m, CallerOf(&e.claims.Claims)); verdict != match.Allowed {
+	if u.api != nil {
+		if verdict := v.keys.table.CheckSubscription(u.api, &e.caller); verdict != match.Allowed {
 			return newRefusal(Reason(verdict))
 		}
-	}
-	if u.api != nil {
 		request := g.apiRequest(u)
 		request.User = u.api.HasUsersOnly() && e.isUser()
 		if needs, verdict := u.api.CheckScopes(e.identity.Scope, request); verdict != match.Allowed {

@@ -124,7 +124,8 @@ type APIKey struct {
 	Binding     uint64         `json:"binding"`
 	Scope       string         `json:"scope,omitempty"`     // separated by spaces
 	Networks    []netip.Prefix `json:"networks,omitempty"`  // empty: every address
-	Suspended   bool           `json:"suspended,omitempty"` // the API does not admit the application at present
+	Suspended   bool           `json:"suspended,omitempty"` // the tenant allows no API keys at present
+	Sandbox     bool           `json:"sandbox,omitempty"`
 	CreatedAt   int64          `json:"created_at"`
 	ExpiresAt   int64          `json:"expires_at,omitempty"` // 0: never
 	Head        uint64         `json:"head"`                 // only later revocations cover the key
@@ -134,6 +135,9 @@ type APIKey struct {
 func (k *APIKey) Matches(tenant string, hash APIKeyHash) bool {
 	return k != nil && k.Tenant == tenant && subtle.ConstantTimeCompare([]byte(k.Hash), []byte(hash)) == 1
 }
+
+// Caller returns who calls with the key.
+func (k *APIKey) Caller() Caller { return callerOfKey(k.Application, k.Scope, k.Sandbox) }
 
 // APIKeyUse describes a request that presents an API key.
 type APIKeyUse struct {
@@ -159,12 +163,12 @@ func (t *Table) CheckAPIKey(k *APIKey, u APIKeyUse) (needs []string, v Verdict) 
 	if verdict := t.CheckAccess(own, u.API); verdict != Allowed {
 		return nil, verdict
 	}
-	address := u.Address.Unmap().WithZone("")
+	address, subscribed := u.Address.Unmap().WithZone(""), t.CheckSubscription(u.API, new(k.Caller()))
 	switch {
-	case u.API.Keys.Off:
+	case u.API.Keys.Off, k.Suspended:
 		return nil, APIKeysOff
-	case k.Suspended:
-		return nil, NotSubscribed
+	case subscribed != Allowed:
+		return nil, subscribed
 	case len(k.Networks) > 0 && !slices.ContainsFunc(k.Networks, func(n netip.Prefix) bool { return n.Contains(address) }):
 		return nil, WrongNetwork
 	case len(u.API.Audience) == 0 &&

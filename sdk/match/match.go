@@ -80,7 +80,7 @@ type API struct {
 	Token   TokenSource
 	Backend Backend
 
-	Subscription *SubscriptionRule // nil if the API admits every client
+	Subscription SubscriptionRule
 
 	MCP *MCPServer // nil unless the API is an MCP server
 
@@ -108,7 +108,8 @@ const everyone = "*"
 
 // Table looks up key managers by issuer or token format, and APIs by name.
 type Table struct {
-	subscribers index[*Subscriber] // by tenant and name
+	subscribers   index[*Subscriber]   // by tenant and name
+	subscriptions index[*Subscription] // by tenant and name
 
 	managers index[*Manager]  // by tenant (or global) and name
 	issuers  index[*Manager]  // external key managers, by tenant (or global) and issuer
@@ -181,8 +182,9 @@ type Change struct {
 	APIs     []*API
 	// Entries to remove, as tenant and name. A global key manager has the tenant "".
 	GoneManagers, GoneAPIs [][2]string
-	// A subscriber that has only a tenant and a name is removed.
-	Subscribers []*Subscriber
+	// A subscriber or subscription that has only a tenant and a name is removed.
+	Subscribers   []*Subscriber
+	Subscriptions []*Subscription
 }
 
 // WithChange returns a new table with c applied. It fails if a token handling rule is invalid.
@@ -247,6 +249,7 @@ func (t *Table) WithChange(c Change) (*Table, error) {
 		apis.put(key{a.Tenant, a.Name}, a)
 	}
 	next.subscribers = withSubscribers(t.subscribers, c.Subscribers)
+	next.subscriptions = withSubscriptions(t.subscriptions, c.Subscriptions)
 	next.managers = managers.done()
 	next.issuers = issuers.done()
 	next.own = own.done()

@@ -65,7 +65,7 @@ func (m *MCPRequest) RequestIDs() []json.RawMessage {
 
 // IsSubscription reports whether the body asks for a stream of notifications, which has no end. m may be nil.
 func (m *MCPRequest) IsSubscription() bool {
-	return len(m.RequestIDs()) == 1 && !m.body.batch && m.body.calls[0].method == subscription
+	return len(m.RequestIDs()) == 1 && !m.body.batch && m.body.calls[0].method == listenMethod
 }
 
 // isPlainJSON reports whether a server will read the body's bytes as they are. Some servers decode other
@@ -147,7 +147,7 @@ func (b *mcpBody) readMessage(s mcpScanner) (problem string) {
 	}
 	b.calls = append(b.calls, call)
 	switch method := strings.ToLower(call.method); {
-	case method == subscription:
+	case method == listenMethod:
 		return b.readSubscriptions(params)
 	case method == completion:
 		return cmp.Or(b.readTarget(promptsGet, params, "ref", "name"), b.readTarget(resourcesRead, params, "ref", "uri"))

@@ -25,7 +25,7 @@ const (
 	resourcesRead      = "resources/read"
 	promptsGet         = "prompts/get"
 	completion         = "completion/complete"
-	subscription       = "subscriptions/listen"
+	listenMethod       = "subscriptions/listen"
 	encodedPrefix      = "=?base64?"
 	encodedSuffix      = "?="
 	maxMCPMethod       = 255
@@ -179,7 +179,7 @@ func (m *MCPRequest) listCalls(s *MCPServer, httpMethod string, space []mcpCall)
 	switch method := strings.ToLower(stated.method); {
 	case method == completion:
 		return append(space, stated, anyResource, mcpCall{method: promptsGet, partial: true}), ""
-	case method != subscription && !actsOnResource(method):
+	case method != listenMethod && !actsOnResource(method):
 		return append(space, stated), ""
 	case m.complete && m.name != "":
 		uri, _ := decodeName(m.name)

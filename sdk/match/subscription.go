@@ -2,116 +2,153 @@ package match
 
 import (
 	"slices"
-	"strconv"
+	"strings"
 	"unsafe"
 
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/subscription"
 )
 
-// The verdicts of a SubscriptionRule.
+// The verdicts of CheckSubscription.
 const (
-	NotSubscribed Verdict = "not_subscribed"
-	RoleUnchecked Verdict = "role_unchecked" // a user's token is older than the rule; a new one may pass
+	NotSubscribed       = Verdict(subscription.NotSubscribed)
+	SubscriptionBlocked = Verdict(subscription.IsBlocked)
+	NoSandbox           = Verdict(subscription.NoSandbox) // a sandbox key, at an API that has no sandbox
 )
 
-// SubscriptionRule says who may call an API. One match in any of its lists is enough.
-type SubscriptionRule struct {
-	Applications []string `json:"applications,omitempty"`
-	Roles        []string `json:"roles,omitempty"`
-	Audiences    []string `json:"audiences,omitempty"` // the API's own, normalized
-	// RolesHead and ApplicationsHead are the events with which the rule last shut out a role and an application.
-	RolesHead        uint64 `json:"roles_head"`
-	ApplicationsHead uint64 `json:"applications_head,omitempty"`
+// SubscriptionRule says whether an API needs a subscription, and whether it takes sandbox keys.
+type SubscriptionRule = subscription.Rule
+
+// Access is what a subscription gives: 0 for nothing, 1 for sandbox keys, 2 for all keys, and 3 if it is blocked.
+type Access = subscription.Access
+
+// Subscription says what an application or a client may do at an API.
+type Subscription struct {
+	Tenant string `json:"-"`
+	Name   string `json:"-"` // of the API and the holder
+	Access Access `json:"access"`
 }
 
-// Subscriber describes a client or an application. The name of a client is its key manager's ID, a slash and its
-// own ID. That of an application is "app/" and its ID.
+// Subscriber describes a client that is a key of an application, or an agent that another has started.
 type Subscriber struct {
-	Tenant      string   `json:"-"`
-	Name        string   `json:"-"`
-	Application string   `json:"application,omitempty"` // of a client
-	Audiences   []string `json:"audiences,omitempty"`   // that an administrator has assigned to a client
-	Roles       []string `json:"roles,omitempty"`       // of an application's owner
-	Suspended   bool     `json:"suspended,omitempty"`   // the client is another key manager's, and its application is suspended
+	Tenant  string `json:"-"`
+	Name    string `json:"-"`      // its key manager's ID, a slash and its own ID
+	Holder  string `json:"holder"` // its application, or the agent at the top of its tree
+	Sandbox bool   `json:"sandbox,omitempty"`
+
+	// These are set only for another key manager's client, whose server knows nothing of our rules.
+	Suspended bool     `json:"suspended,omitempty"` // its application is
+	Limited   bool     `json:"limited,omitempty"`   // its tokens count only for Scopes
+	Scopes    []string `json:"scopes,omitempty"`
+	Withheld  []string `json:"withheld,omitempty"` // its tokens do not count for these
 }
 
-func (s *Subscriber) isEmpty() bool {
-	return s.Application == "" && len(s.Audiences)+len(s.Roles) == 0 && !s.Suspended
+// Allows reports whether the client's tokens count for a scope. Those of OpenID Connect come without being asked for.
+func (s *Subscriber) Allows(scope string) bool {
+	isNamed := !s.Limited || slices.Contains(s.Scopes, scope) || oauth.IsStandardScope(scope)
+	return isNamed && !slices.Contains(s.Withheld, scope)
 }
 
-// Caller holds the claims of a valid token that decide about its subscription.
+// Token holds the claims of a valid token that decide about its Caller.
+type Token struct {
+	ClientID, Scope string
+
+	// These count only for the built-in key manager.
+	RootClient string // the client whose token was exchanged for this one
+	APIKeyOf   string // the application whose API key was exchanged for it
+}
+
+// Caller says who calls with a token or an API key. Equal values mean the same.
 type Caller struct {
-	ClientID string
+	Application string // its ID, or ""
+	IsSandbox   bool
+	IsSuspended bool   // another key manager has issued the token to a suspended application
+	Scope       string // the token's scopes that count
 
-	// The other fields count only for tokens of the built-in key manager.
-	RootClient  string // the client whose token was exchanged for this one
-	Application string // of the client when the token was issued
-	IsClient    bool   // the subject is a client, and no user or workload
-	Head        uint64 // the last event before the token was issued
+	holders [4]string // whose subscriptions count; the rest is empty
 }
 
-// CheckSubscription decides whether the API admits a token of the key manager m. a.Subscription must be set.
-func (t *Table) CheckSubscription(a *API, m *Manager, c Caller) Verdict {
-	rule := a.Subscription
-	// A gateway does not know users' roles. The token endpoint has checked them, by the rule of that time.
-	needsUserRole := m.Own && !c.IsClient && len(rule.Roles) > 0
-	client := t.findClient(a, m, c.ClientID)
-	switch {
-	case slices.Contains(rule.Applications, client.Application):
-		return Allowed
-	case !needsUserRole:
-		if t.admitsClient(a, client) || m.Own && t.admitsClient(a, t.findClient(a, m, c.RootClient)) {
-			return Allowed
+// KeyType returns PRODUCTION or SANDBOX.
+func (c *Caller) KeyType() string { return subscription.KeyType(c.IsSandbox) }
+
+// FindCaller follows a token of the key manager m to its application, as the tenant knows it.
+func (t *Table) FindCaller(tenant string, m *Manager, token Token) Caller {
+	if m.Own && token.APIKeyOf != "" {
+		return callerOfKey(token.APIKeyOf, token.Scope, false)
+	}
+	c := Caller{Scope: token.Scope}
+	if token.ClientID == "" {
+		return c
+	}
+	c.holders[0] = subscription.OfClient(m.ID, token.ClientID)
+	if s, ok := t.subscribers.get(key{tenant, c.holders[0]}); ok {
+		c.holders[1], c.IsSandbox, c.IsSuspended = s.Holder, s.Sandbox, s.Suspended
+		_, c.Application = subscription.ApplicationIn(s.Holder)
+		if s.Limited || len(s.Withheld) > 0 {
+			c.Scope = strings.Join(slices.DeleteFunc(strings.Fields(c.Scope), func(scope string) bool { return !s.Allows(scope) }), " ")
 		}
-		return NotSubscribed
-	case len(rule.Audiences) == 0, slices.Contains(rule.Applications, c.Application): // the client has left it
-		return NotSubscribed
-	case oauth.ShareAudience(rule.Audiences, m.Issuers): // tokens for the issuer need no role
-		return NotSubscribed
-	case c.Head < rule.RolesHead, c.Application != "" && c.Head < rule.ApplicationsHead:
-		return RoleUnchecked
 	}
-	return Allowed
-}
-
-// IsSuspended reports whether a client of the key manager m belongs to a suspended application of the tenant. Another key
-// manager goes on issuing tokens to such a client, which no revocation covers.
-func (t *Table) IsSuspended(tenant string, m *Manager, client string) bool {
-	var digits [20]byte
-	return !m.Own && t.findSubscriber(tenant, strconv.AppendUint(digits[:0], m.ID, 10), client).Suspended
-}
-
-func (t *Table) admitsClient(a *API, client *Subscriber) bool {
-	rule := a.Subscription
-	return slices.Contains(rule.Applications, client.Application) || oauth.ShareAudience(rule.Audiences, client.Audiences) ||
-		sharesItem(rule.Roles, t.findSubscriber(a.Tenant, []byte("app"), client.Application).Roles)
-}
-
-func sharesItem(a, b []string) bool {
-	return slices.ContainsFunc(a, func(item string) bool { return slices.Contains(b, item) })
-}
-
-func (t *Table) findClient(a *API, m *Manager, id string) *Subscriber {
-	var digits [20]byte
-	return t.findSubscriber(a.Tenant, strconv.AppendUint(digits[:0], m.ID, 10), id)
-}
-
-var noSubscriber Subscriber
-
-// findSubscriber returns an empty subscriber if there is none. It does not allocate for a name of usual length.
-func (t *Table) findSubscriber(tenant string, prefix []byte, id string) *Subscriber {
-	var buf [160]byte
-	name := append(append(append(buf[:0], prefix...), '/'), id...)
-	if s, ok := t.subscribers.get(key{tenant, unsafe.String(unsafe.SliceData(name), len(name))}); ok {
-		return s
+	if !m.Own || token.RootClient == "" {
+		return c
 	}
-	return &noSubscriber
+	c.holders[2] = subscription.OfClient(0, token.RootClient)
+	if s, ok := t.subscribers.get(key{tenant, c.holders[2]}); ok {
+		c.holders[3], c.IsSandbox = s.Holder, c.IsSandbox || s.Sandbox
+	}
+	return c
+}
+
+func callerOfKey(application, scope string, isSandbox bool) Caller {
+	holder := subscription.OfApplication("", application)
+	return Caller{Application: application, Scope: scope, IsSandbox: isSandbox, holders: [4]string{holder}}
+}
+
+// SubscriptionNames returns the names of the subscriptions to an API that CheckSubscription would look for.
+func (c *Caller) SubscriptionNames(api string) (names []string) {
+	for _, holder := range c.holders {
+		if holder != "" {
+			names = append(names, subscription.Name(api, holder))
+		}
+	}
+	return names
+}
+
+// CheckSubscription decides whether the API admits the caller. An API of the gateway's own admits everybody. It does not
+// allocate for names of usual length.
+func (t *Table) CheckSubscription(a *API, c *Caller) Verdict {
+	if a.Tenant == "" {
+		return Allowed
+	}
+	var buf [192]byte
+	access := subscription.None
+	for _, holder := range c.holders {
+		if holder == "" {
+			continue
+		}
+		name := subscription.AppendName(buf[:0], a.Name, holder)
+		if s, ok := t.subscriptions.get(key{a.Tenant, unsafe.String(unsafe.SliceData(name), len(name))}); ok {
+			access = max(access, min(s.Access, subscription.Blocked))
+		}
+	}
+	return Verdict(a.Subscription.Decide(access, c.IsSandbox))
 }
 
 func withSubscribers(old index[*Subscriber], changed []*Subscriber) index[*Subscriber] {
 	next := old.newEditor()
 	for _, s := range changed {
-		if s.isEmpty() {
+		if s.Holder == "" && !s.Suspended {
+			next.delete(key{s.Tenant, s.Name})
+		} else {
+			next.put(key{s.Tenant, s.Name}, s)
+		}
+	}
+	return next.done()
+}
+
+func withSubscriptions(old index[*Subscription], changed []*Subscription) index[*Subscription] {
+	next := old.newEditor()
+	for _, s := range changed {
+		if s.Access == subscription.None {
 			next.delete(key{s.Tenant, s.Name})
 		} else {
 			next.put(key{s.Tenant, s.Name}, s)
@@ -122,3 +159,6 @@ func withSubscribers(old index[*Subscriber], changed []*Subscriber) index[*Subsc
 
 // EachSubscriber calls fn for each subscriber in unspecified order, until fn returns false.
 func (t *Table) EachSubscriber(fn func(*Subscriber) bool) { t.subscribers.each(fn) }
+
+// EachSubscription calls fn for each active or blocked subscription in unspecified order, until fn returns false.
+func (t *Table) EachSubscription(fn func(*Subscription) bool) { t.subscriptions.each(fn) }

@@ -5,41 +5,73 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/internal/subscription"
 )
 
-func TestSubscriptionsAreCheckedWithoutAllocating(t *testing.T) {
-	const listed = "5b0c1f0e-7d0a-4c59-9d53-0f6a1c3e8b21"
-	api := &API{Tenant: "t", Subscription: &SubscriptionRule{
-		Applications: []string{"a1"}, Roles: []string{"boss"}, Audiences: []string{"ledger"}, RolesHead: 5, ApplicationsHead: 9,
-	}}
-	table, err := new(Table).WithChange(Change{Subscribers: []*Subscriber{
-		{Tenant: "t", Name: "0/" + listed, Application: "a1"},
-		{Tenant: "t", Name: "0/shared", Application: "other/a1"},
-		{Tenant: "other", Name: "0/foreign", Application: "a1"},
-	}})
+func newSubscriptionTable(t *testing.T) *Table {
+	table, err := new(Table).WithChange(Change{
+		Subscribers: []*Subscriber{
+			{Tenant: "t", Name: "0/live", Holder: "app/shop"},
+			{Tenant: "t", Name: "0/test", Holder: "app/shop", Sandbox: true},
+			{Tenant: "t", Name: "0/early", Holder: "app/trial"},
+			{Tenant: "t", Name: "0/shared", Holder: "app/other/shop"},
+			{Tenant: "other", Name: "0/foreign", Holder: "app/shop"},
+			{Tenant: "t", Name: "7/limited", Holder: "app/shop", Limited: true, Scopes: []string{"read"}},
+			{Tenant: "t", Name: "7/free", Holder: "app/shop", Withheld: []string{"pay"}},
+		},
+		Subscriptions: []*Subscription{
+			{Tenant: "t", Name: "ledger\tapp/shop", Access: subscription.AllKeys},
+			{Tenant: "t", Name: "ledger\tapp/trial", Access: subscription.SandboxKeys},
+			{Tenant: "t", Name: "ledger\t0/alone", Access: subscription.AllKeys},
+			{Tenant: "t", Name: "ledger\t0/banned", Access: subscription.Blocked},
+		},
+	})
 	require.NoError(t, err)
-	own := &Manager{Own: true}
-	for caller, want := range map[Caller]Verdict{
-		{ClientID: listed}: Allowed,
-		{ClientID: "next", RootClient: listed, IsClient: true}:  Allowed,
-		{ClientID: "shared", Application: "a1", IsClient: true}: NotSubscribed,
-		{ClientID: "foreign", IsClient: true}:                   NotSubscribed,
-		{ClientID: "left", Application: "a1", Head: 9}:          NotSubscribed,
-		{ClientID: "withdrawn", Application: "a2", Head: 8}:     RoleUnchecked,
-		{ClientID: "withdrawn", Application: "a2", Head: 9}:     Allowed,
-		{ClientID: "web", Head: 5}:                              Allowed,
+	return table
+}
+
+func TestSubscriptionsAreCheckedWithoutAllocating(t *testing.T) {
+	table, own, other := newSubscriptionTable(t), &Manager{Own: true}, &Manager{ID: 7}
+	closed := &API{Tenant: "t", Name: "ledger", Subscription: SubscriptionRule{Required: true}}
+	withSandbox := &API{Tenant: "t", Name: "ledger", Subscription: SubscriptionRule{Required: true, HasSandbox: true}}
+	open := &API{Tenant: "t", Name: "ledger"}
+	for _, c := range []struct {
+		api     *API
+		manager *Manager
+		token   Token
+		want    Verdict
+	}{
+		{closed, own, Token{ClientID: "live"}, Allowed},
+		{closed, own, Token{ClientID: "alone"}, Allowed},
+		{closed, own, Token{ClientID: "next", RootClient: "live"}, Allowed},
+		{closed, own, Token{ClientID: "proxy", APIKeyOf: "shop"}, Allowed},
+		{closed, own, Token{ClientID: "early"}, NotSubscribed},
+		{closed, own, Token{ClientID: "shared"}, NotSubscribed},
+		{closed, own, Token{ClientID: "foreign"}, NotSubscribed},
+		{closed, own, Token{ClientID: "test"}, NoSandbox},
+		{closed, own, Token{ClientID: "alone", RootClient: "test"}, NoSandbox},
+		{closed, own, Token{ClientID: "live", RootClient: "banned"}, SubscriptionBlocked},
+		{closed, other, Token{ClientID: "limited"}, Allowed},
+		{closed, other, Token{ClientID: "alone"}, NotSubscribed},
+		{closed, other, Token{ClientID: "next", RootClient: "live", APIKeyOf: "shop"}, NotSubscribed},
+		{closed, other, Token{}, NotSubscribed},
+		{withSandbox, own, Token{ClientID: "test"}, Allowed},
+		{open, own, Token{ClientID: "anybody"}, Allowed},
+		{open, own, Token{ClientID: "banned"}, SubscriptionBlocked},
 	} {
 		var got Verdict
-		allocations := testing.AllocsPerRun(10, func() { got = table.CheckSubscription(api, own, caller) })
-		assert.Equal(t, want, got, "%+v", caller)
-		assert.LessOrEqual(t, allocations, float64(0), "%+v", caller)
+		caller := table.FindCaller("t", c.manager, c.token)
+		allocations := testing.AllocsPerRun(10, func() { got = table.CheckSubscription(c.api, &caller) })
+		assert.Equal(t, c.want, got, "%+v", c.token)
+		assert.Zero(t, allocations, "%+v", c.token)
 	}
 }
 
-func TestATokenForTheIssuerProvesNoRole(t *testing.T) {
+func TestAnotherServersTokenCountsForTheScopesOfItsKey(t *testing.T) {
 	t.Parallel()
-	issuers := []string{"https://id.example"}
-	api := &API{Subscription: &SubscriptionRule{Roles: []string{"boss"}, Audiences: issuers}}
-	got := new(Table).CheckSubscription(api, &Manager{Own: true, Issuers: issuers}, Caller{ClientID: "web"})
-	assert.Equal(t, NotSubscribed, got)
+	table := newSubscriptionTable(t)
+	for client, want := range map[string]string{"limited": "openid read", "free": "openid read write", "unknown": "openid read write pay"} {
+		assert.Equal(t, want, table.FindCaller("t", &Manager{ID: 7}, Token{ClientID: client, Scope: "openid read write pay"}).Scope, client)
+	}
 }

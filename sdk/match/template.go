@@ -129,3 +129,8 @@ func (n *node) findPartial(who caller, method, segment, rest string) (found *Res
 	}
 	return found
 }
+
+// SamplePath returns a request path that a resource's path matches.
+func SamplePath(path string) string {
+	return strings.ReplaceAll(parameter.ReplaceAllLiteralString(path, "0"), "*", "0")
+}

@@ -163,6 +163,9 @@ func (r *ClaimMapping) addNames(c *Claims, all map[string]json.RawMessage) {
 	}
 	add(KindSession, "sid")
 	add(KindClient, append(r.clientClaims(), "azp")...)
+	if c.ClientID != "" && c.StatedClient() == "" { // the audience may be an API, and then a client's own token names it in sub
+		add(KindClient, "sub")
+	}
 	if c.ClientID == "" && len(c.Audience) > 0 && c.Kind() == IDToken { // OpenID Connect Core §2
 		for _, client := range c.Audience {
 			c.AddName(KindClient, client)
@@ -188,7 +191,7 @@ func (c *Claims) addClasses() {
 	if !namesClient {
 		c.AddName(KindKeyManager, outside.NoClient)
 	}
-	if !namesClient && len(subjects) == 0 {
+	if len(subjects) == 0 && (!namesClient || c.ClientID != c.StatedClient()) { // otherwise it is the client's own
 		c.AddName(KindKeyManager, outside.Nobody)
 	}
 	if !namesSession {

@@ -30,7 +30,7 @@ func describeCommand(v *state.View, c command.Command) row {
 		record = m
 	}
 	r.Tenant = stringField(record, "tenant")
-	r.Target = firstStringField(record, "id", "name", "issuer", "entity_id", "username", "target", "client_id", "key_id", "user")
+	r.Target = firstStringField(record, "id", "name", "issuer", "entity_id", "username", "target", "client_id", "key_id", "user", "api")
 	if strings.HasPrefix(kind, "tenant") { // a tenant has no log before its creation or after its deletion
 		r.Tenant = ""
 	}
@@ -180,6 +180,9 @@ func storedRecord(v *state.View, kind, tenant, id string, c protoreflect.Message
 		return messageIfNoError(v.User(tenant, id))
 	case "api":
 		return messageIfNoError(v.API(tenant, id))
+	case "subscription":
+		found, _ := v.Subscription(tenant, stringField(c, "api"), stringField(c, "holder"))
+		return messageIfFound(found, found != nil)
 	case "application":
 		return messageIfNoError(v.Application(tenant, id))
 	case "application key":

@@ -36,7 +36,7 @@ const (
 	Protocol
 	// Applications lets developers manage their applications. applications.Service checks ownership.
 	Applications
-	// APIs allows managing the APIs that gateways protect, and nothing else.
+	// APIs lets API developers manage their own APIs, with their scopes and subscriptions.
 	APIs
 	// Tenant is the power of one tenant's administrators.
 	Tenant
@@ -60,6 +60,8 @@ type Principal struct {
 	// Issuer identifies the key manager whose tokens a principal with the Notify power may revoke. "" means
 	// the tenant's built-in key manager.
 	Issuer string
+	// Owner is the name under which a principal with the APIs power owns APIs and scopes; see state.API.
+	Owner string
 	// ScimSource names the SCIM source whose users and groups the principal may change, whatever its Power.
 	ScimSource string
 	// Person means that a user is behind the request, and not a program with credentials of its
@@ -117,6 +119,11 @@ func Check(ctx context.Context, view func() *state.View, c command.Command) erro
 	change := changeOf(view, c)
 	if p.ScimSource != "" && change.tenant == p.Tenant && mayProvision(view(), p.ScimSource, c) {
 		return nil
+	}
+	if p.Power&APIs != 0 && p.Power&administrators == 0 && change.tenant == p.Tenant {
+		if isCovered, err := checkAPIDeveloper(view(), p.Owner, c); isCovered {
+			return err
+		}
 	}
 	if change.effects&Withdraw != 0 && p.Power == Notify {
 		r, isRevocation := c.(*command.Revoke)

@@ -81,12 +81,12 @@ func TestRuleDependsOnChangedFields(t *testing.T) {
 	old := authz.Principal{Power: authz.Applications | authz.Tenant, Tenant: "default", Person: true}
 	recent := old
 	recent.Recent = true
-	// An API manager can change nothing else.
-	apis := authz.WithPrincipal(t.Context(), authz.Principal{Power: authz.APIs, Tenant: "default"})
-	err := authz.Check(apis, n.FSM.View, &command.PutAPI{Api: &state.API{Tenant: "default", Name: "orders"}})
+	// An API developer can change only what is hers.
+	apis := authz.WithPrincipal(t.Context(), authz.Principal{Power: authz.APIs, Tenant: "default", Owner: "pat"})
+	err := authz.Check(apis, n.FSM.View, &command.PutAPI{Api: &state.API{Tenant: "default", Name: "orders", Owner: "pat"}})
 	assert.NoError(t, err, "an API")
 	assert.Error(t, authz.Check(apis, n.FSM.View, &command.PutScope{Scope: changedScope, Expect: scope.GetGeneration()}),
-		"who manages APIs changes a scope")
+		"a scope of the administrators")
 
 	for name, tt := range map[string]struct {
 		command command.Command

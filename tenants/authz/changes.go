@@ -26,7 +26,7 @@ func changeOf(view func() *state.View, c command.Command) change {
 	case *command.IssueOpaque, *command.Consume, *command.ClaimSubject, *command.Redeem, *command.RotateRefresh, *command.RecordAttempt,
 		*command.PutSession, *command.JoinSession, *command.PutConsent, *command.UseCredential, *command.ConfirmRefresh,
 		*command.StartDevice, *command.DecideDevice, *command.PollDevice,
-		*command.PutProviderLogin, *command.RecheckProviderLogin,
+		*command.PutProviderLogin, *command.RecheckProviderLogin, *command.RecordTestToken,
 		*command.StartBackchannel, *command.DecideBackchannel, *command.PollBackchannel:
 		return change{"", Step}
 	case *command.UseClient, *command.RecordUses, *command.PutSignalStream, *command.RecordSignal,
@@ -197,6 +197,10 @@ func clientChange(view func() *state.View, c command.Command) change {
 		return change{next.GetTenant(), effects}
 	case *command.PutAPIKey:
 		return change{c.GetKey().GetTenant(), OwnApplications | Secrets}
+	case *command.RequestSubscription:
+		return change{c.GetTenant(), OwnApplications}
+	case *command.RevokeApplicationKey:
+		return change{c.GetTenant(), OwnApplications}
 	case *command.ReviewAPIKeys:
 		return change{"", Upkeep}
 	case *command.DeleteApplicationKey:
@@ -352,6 +356,13 @@ func trustChange(view func() *state.View, c command.Command) change {
 		}
 		return change{c.GetApi().GetTenant(), GuardedAPIs}
 	case *command.DeleteAPI:
+		return change{c.GetTenant(), GuardedAPIs}
+	case *command.PutSubscription:
+		return change{c.GetSubscription().GetTenant(), GuardedAPIs}
+	case *command.DeleteSubscription:
+		if c.GetBySubscriber() {
+			return change{c.GetTenant(), OwnApplications}
+		}
 		return change{c.GetTenant(), GuardedAPIs}
 	case *command.PutOwnership:
 		next := c.GetOwnership()

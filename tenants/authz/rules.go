@@ -15,7 +15,7 @@ const (
 	// Describe changes data that grants no rights: names, texts, lifetimes, or an account without password
 	// and roles.
 	Describe
-	// GuardedAPIs changes the APIs that gateways guard.
+	// GuardedAPIs changes the APIs that gateways guard, or decides who may call them.
 	GuardedAPIs
 	// OwnApplications changes an application of a developer, or gives it a new key.
 	OwnApplications
@@ -77,7 +77,7 @@ var rules = map[Effect]rule{
 	Step:            {power: Protocol | developers},
 	Withdraw:        {power: Protocol | Notify | developers},
 	Describe:        {power: Protocol | administrators},
-	GuardedAPIs:     {power: APIs | administrators},
+	GuardedAPIs:     {power: administrators}, // and their owners; see checkAPIDeveloper
 	OwnApplications: {power: developers},
 	Register:        {power: Protocol | developers, login: true},
 	Secrets:         {power: Protocol | developers, login: true},

@@ -184,7 +184,7 @@ func TestCreationsAreLimited(t *testing.T) {
 	acme.Await(201, "POST", "/admin/v1/users", jsonObject{"username": "alice"})
 	acme.newAgent("busy", "alice", nil).startChild()
 
-	s.create("apis", jsonObject{"name": "orders", "context": "/orders"})
+	s.create("apis", jsonObject{"name": "orders", "subscription": "open", "context": "/orders"})
 	developer, body := s.createDeveloper(), jsonObject{"api": "orders"}
 	keys := developer.createApp("Shop") + "/api-keys"
 	id := developer.Expect(201, "POST", keys, body).Field("id")

@@ -41,6 +41,8 @@ func TestGatewaysEnforceAnImportedDocument(t *testing.T) {
 	t.Parallel()
 	b := newImportFixture(t)
 	b.Await(200, "POST", apiImports, object{"document": tasksDocument})
+	b.expectAtTasks(gateway.NotSubscribed, "/5", "run")
+	b.Await(200, "PATCH", "/admin/v1/apis/tasks", object{"subscription": "open"})
 	for range 2 { // the second time from the cache file
 		b.expectAtTasks("", "/5", "run")
 		b.expectAtTasks("", "/5:cancel", "stop run")
@@ -66,8 +68,11 @@ func TestARefusedImportAndADryRunStoreNothing(t *testing.T) {
 	refusal := b.Await(400, "POST", apiImports, object{"document": tasksDocument + "  /last: {get: {security: 5}}"})
 	assert.Contains(t, refusal.Field("detail"), "line 9, paths./last.get.security")
 	b.Await(400, "POST", apiImports, object{"document": tasksDocument, "key_managers": []string{"nobody"}})
-	withRole := strings.Replace(tasksDocument, "{scopes:", "{x-scopes-bindings: {run: 'clerk,developer'}, scopes:", 1)
-	assert.Contains(t, b.Await(400, "POST", apiImports, object{"document": withRole}).Field("detail"), "developer")
+	b.register("roles", "former")
+	b.create("scopes", object{"name": "locked", "roles": []string{"former"}})
+	b.Await(204, "DELETE", "/admin/v1/roles/former?force=true", nil)
+	withRole := strings.Replace(tasksDocument, "{scopes:", "{x-scopes-bindings: {run: 'clerk,former'}, scopes:", 1)
+	assert.Contains(t, b.Await(400, "POST", apiImports, object{"document": withRole}).Field("detail"), "former")
 	for _, path := range []string{"apis/tasks", "scopes/boss", "roles/clerk"} {
 		b.Await(404, "GET", "/admin/v1/"+path, nil)
 	}
@@ -110,7 +115,7 @@ func newLargeDocument() string {
 func TestAnAPICanHaveThousandsOfOperations(t *testing.T) {
 	t.Parallel()
 	b := newImportFixture(t)
-	b.Await(200, "POST", apiImports, object{"document": newLargeDocument()})
+	b.Await(200, "POST", apiImports, object{"document": newLargeDocument(), "subscription": "open"})
 	const last = "/projects/p/locations/l/collection1999/5:cancel"
 	for range 2 { // the second time from the cache file
 		b.expectAtTasks("", last, longScope+"run "+longScope+"area1999")

@@ -37,8 +37,8 @@ type apiKeyFixture struct {
 
 func newAPIKeyFixture(t *testing.T) *apiKeyFixture {
 	b := &apiKeyFixture{gatewayFixture: &gatewayFixture{fixture: newFixture(t)}}
-	b.create("apis", object{"name": "orders", "context": "/orders"})
-	b.create("apis", object{"name": "other", "context": "/other"})
+	b.create("apis", object{"name": "orders", "subscription": "open", "context": "/orders"})
+	b.create("apis", object{"name": "other", "subscription": "open", "context": "/other"})
 	b.app = b.createApp("Shop")
 	b.credential = text(b.create("gateways", object{"name": "edge"}), "credential")
 	b.file = filepath.Join(t.TempDir(), "gateway.cache")
@@ -243,12 +243,12 @@ func TestAPIKeyGivesNoMoreThanAToken(t *testing.T) {
 	app := dev.createApp("Theirs")
 	b.create("roles", object{"name": "clerk"})
 	b.create("scopes", object{"name": "write", "roles": []string{"clerk"}})
+	b.create("apis", object{"name": "closed", "audience": []string{"closed"}})
+	subscription := b.subscribe("closed", object{"application": path.Base(b.app)})
+	b.create("apis", object{"name": "off", "subscription": "open", "api_keys": false})
 	b.create("apis", object{
-		"name": "closed", "audience": []string{"closed"}, "audience_access": object{"applications": []string{path.Base(b.app)}},
-	})
-	b.create("apis", object{"name": "off", "api_keys": false})
-	b.create("apis", object{
-		"name": "stock", "context": "/stock", "resources": []object{{"method": "GET", "path": "/{id}", "scopes": []string{"write"}}},
+		"name": "stock", "context": "/stock", "subscription": "open",
+		"resources": []object{{"method": "GET", "path": "/{id}", "scopes": []string{"write"}}},
 	})
 	for _, body := range []object{
 		{"api": "closed"}, {"api": "off"}, {"api": "stock", "scopes": []string{"write"}}, {"api": "orders", "scopes": []string{"keyraft:admin"}},
@@ -267,12 +267,13 @@ func TestAPIKeyGivesNoMoreThanAToken(t *testing.T) {
 	b.checkKey("a scope that needs a role", r, "insufficient_scope")
 
 	_, r = b.newKey(&b.Client, b.app, object{"api": "closed"})
+	b.Await(200, "DELETE", subscription+awaitGateways, nil)
+	b.awaitReason(sdk.NotSubscribed, r)
 	for _, c := range []struct {
 		change object
 		want   sdk.Reason
 	}{
-		{object{"audience_access": object{"applications": []string{path.Base(app)}}}, sdk.NotSubscribed},
-		{object{"audience_access": "all"}, ""},
+		{object{"subscription": "open"}, ""},
 		{object{"api_keys": false}, sdk.APIKeysOff},
 		{object{"api_keys": true}, ""},
 		{object{"enabled": false}, "api_disabled"},
@@ -294,7 +295,7 @@ func TestWhatEndsAnAPIKey(t *testing.T) {
 	}
 	_, r := b.newKey(&b.Client, b.app, object{"api": "other"})
 	ends("deleting the API", r, func() { b.Await(204, "DELETE", "/admin/v1/apis/other", nil) })
-	b.create("apis", object{"name": "other", "context": "/other"})
+	b.create("apis", object{"name": "other", "subscription": "open", "context": "/other"})
 	_, fresh := b.newKey(&b.Client, b.app, object{"api": "other"})
 	b.checkKey("an API with the same name", r, sdk.Revoked)
 	ends("revoking the application", fresh, func() { b.Send("POST", "/admin/v1/revocations", object{"application": path.Base(b.app)}) })
@@ -303,7 +304,7 @@ func TestWhatEndsAnAPIKey(t *testing.T) {
 
 	b.create("tenants", object{"id": "acme"})
 	acme := b.forTenant("acme")
-	acme.Await(201, "POST", "/admin/v1/apis", object{"name": "orders"})
+	acme.Await(201, "POST", "/admin/v1/apis", object{"name": "orders", "subscription": "open"})
 	_, r = b.newKey(acme, acme.createApp("Shop"), object{"api": "orders"})
 	b.checkKey("another tenant's key", r, sdk.UnknownAPIKey)
 	r.Tenant = "acme"
@@ -313,7 +314,7 @@ func TestWhatEndsAnAPIKey(t *testing.T) {
 	eventually(t, func() bool { return b.Send("GET", "/admin/v1/tenants/acme", nil).Status == 404 },
 		func() string { return "the tenant is not deleted" })
 	b.create("tenants", object{"id": "acme"})
-	acme.Await(201, "POST", "/admin/v1/apis", object{"name": "orders"})
+	acme.Await(201, "POST", "/admin/v1/apis", object{"name": "orders", "subscription": "open"})
 	_, fresh = b.newKey(acme, acme.createApp("Shop"), object{"api": "orders"})
 	fresh.Tenant = "acme"
 	b.awaitReason("", fresh)
@@ -325,7 +326,7 @@ func TestWhoGetsTheHashesOfAPIKeys(t *testing.T) {
 	t.Parallel()
 	root := adminOf(t, apitest.StartDev(t))
 	root.createTenant("acme")
-	root.Await(201, "POST", "/admin/v1/apis", object{"name": "orders"})
+	root.Await(201, "POST", "/admin/v1/apis", object{"name": "orders", "subscription": "open"})
 	id := root.Await(201, "POST", root.createApp("Shop")+"/api-keys", object{"api": "orders"}).Field("id")
 	gatewayOf := func(tenant string) *Client {
 		edge := root.Await(201, "POST", "/admin/v1/gateways", object{"name": tenant, "tenants": []string{tenant}})

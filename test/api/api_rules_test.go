@@ -11,7 +11,9 @@ import (
 func TestOnlyUsersReachAResourceForUsers(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
-	b.create("apis", object{"name": "me", "resources": []any{object{"path": "/me", "users_only": true}, object{"path": "/*"}}})
+	b.create("apis", object{
+		"name": "me", "subscription": "open", "resources": []any{object{"path": "/me", "users_only": true}, object{"path": "/*"}},
+	})
 	at := func(token, path string) gateway.Request {
 		return gateway.Request{Token: token, API: "me", Method: "GET", URL: path}
 	}
@@ -44,7 +46,7 @@ func TestNoUpdateTrustsTheNamesakeOfADeletedKeyManager(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	const path = "/admin/v1/apis/orders"
-	b.create("apis", object{"name": "orders", "key_managers": []string{"acme"}})
+	b.create("apis", object{"name": "orders", "subscription": "open", "key_managers": []string{"acme"}})
 	b.Await(204, "DELETE", "/admin/v1/key-managers/acme?force=true", nil)
 	b.Await(200, "PATCH", path, object{"description": "without it"})
 	b.create("key-managers", b.partners["acme"].KeyManager(object{"order": 1, "kind": "reference", "value": "acme_"}))

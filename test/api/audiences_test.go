@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"maps"
 	"net/url"
+	"path"
 	"strings"
 	"testing"
 
@@ -101,8 +102,7 @@ func TestTheAudienceOfAnAPIIsAResource(t *testing.T) {
 	assert.Nil(t, c["id_token_claims"], "a client has set for itself what only administrators may set")
 	p := s.Open(t, authorizePath("client_id", id, "resource", mcp))
 	assert.Contains(t, p.Text, "invalid_target", "before the API is registered")
-	api := s.create("apis", map[string]any{"name": "mcp", "audience": mcp})
-	assert.Equal(t, "all", api["audience_access"], "the default rule")
+	s.create("apis", map[string]any{"name": "mcp", "subscription": "open", "audience": mcp})
 
 	params, _ := s.authorizeAlice("client_id", id)
 	refusal := s.redeemAs(400, id, params, "resource", mcp)
@@ -114,12 +114,12 @@ func TestTheAudienceOfAnAPIIsAResource(t *testing.T) {
 
 	refresh := newForm("grant_type", "refresh_token", "client_id", id, "refresh_token", text(got, "refresh_token"))
 	for _, closed := range []string{
-		`{"enabled":false}`, `{"audience_access":"listed"}`, `{"audience_access":{"applications":["other"]}}`, `{"audience":"https://moved.example"}`,
+		`{"enabled":false}`, `{"subscription":"approval"}`, `{"subscription":"self_service"}`, `{"audience":"https://moved.example"}`,
 	} {
 		s.expectJSON(200, "PATCH", "/admin/v1/apis/mcp", closed)
 		refusal := s.As("").Await(400, "POST", "/oauth2/token", refresh)
 		assert.Equal(t, "invalid_target", refusal.Field("error"), "a refresh after %s: %s", closed, refusal.Body)
-		s.expectJSON(200, "PUT", "/admin/v1/apis/mcp", map[string]any{"audience": mcp})
+		s.expectJSON(200, "PUT", "/admin/v1/apis/mcp", map[string]any{"audience": mcp, "subscription": "open"})
 	}
 	again := s.As("").Await(200, "POST", "/oauth2/token", refresh).JSON
 	assert.Equal(t, mcp, audienceOf(t, again), "a refresh: %v", again)
@@ -129,95 +129,71 @@ func TestTheAudienceOfAnAPIIsAResource(t *testing.T) {
 	machine.expectAudience("invalid_target", "resource", mcp)
 
 	s.create("tenants", map[string]any{"id": "acme"})
-	s.forTenant("acme").expectJSON(201, "POST", "/admin/v1/apis", map[string]any{"name": "mcp", "audience": mcp})
+	s.forTenant("acme").expectJSON(201, "POST", "/admin/v1/apis", map[string]any{"name": "mcp", "subscription": "open", "audience": mcp})
 	machine.expectAudience("invalid_target", "resource", mcp)
 }
 
-func TestAudienceAccessByRoles(t *testing.T) {
+func TestEveryAPIWithAnAudienceMustAdmitTheClient(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
-	rule := map[string]any{"name": "mcp", "audience": mcp, "audience_access": map[string]any{"roles": []string{"staff"}}}
-	refusal := s.expectJSON(400, "POST", "/admin/v1/apis", rule)
-	assert.Equal(t, "audience_access.roles", refusal["field"], "an unknown role")
-	s.create("roles", map[string]any{"name": "staff"})
-	s.create("apis", rule)
-	// must not open the first API
-	s.create("apis", map[string]any{"name": "open", "audience": []string{"https://open.example", "HTTPS://mcp.example.com/mcp"}})
-	s.expectJSON(200, "PATCH", "/admin/v1/clients/web", map[string]any{"resources": []string{mcp}})
+	s.create("apis", object{"name": "mcp", "audience": mcp})
+	s.create("apis", object{
+		"name": "open", "subscription": "open", "audience": []string{"https://open.example", "HTTPS://mcp.example.com/mcp"},
+	})
+	s.expectJSON(200, "PATCH", "/admin/v1/clients/web", object{"resources": []string{mcp}})
 
 	params, _ := s.authorizeAlice("resource", mcp)
-	assert.Equal(t, "invalid_target", params.Get("error"), "a user without the role")
+	assert.Equal(t, "invalid_target", params.Get("error"), "its resources do not replace a subscription")
 	params, _ = s.authorizeAlice()
 	s.webToken(400, "grant_type", "authorization_code", "code", params.Get("code"), "redirect_uri", callback,
 		"code_verifier", verifier, "resource", mcp)
 
-	s.patchUser("alice", map[string]any{"roles": []string{"staff"}})
+	subscription := s.subscribe("mcp", object{"client_id": "web"})
 	b := s.newBrowser()
 	p := b.SubmitForm(t, b.Open(t, authorizePath("resource", mcp)+"&resource=https://open.example"), "username", "alice", "password", phrase)
 	got := s.redeem(200, callbackParams(t, b.SubmitForm(t, p, "decision", "allow")).Get("code"))
-	aud := audienceOf(t, got)
-	assert.Equal(t, apitest.ToJSON([]string{mcp, "https://open.example"}), aud, "a user with the role")
+	assert.Equal(t, apitest.ToJSON([]string{mcp, "https://open.example"}), audienceOf(t, got))
 
-	// A client that acts for itself has the roles of its application's owner.
-	key := func(members map[string]any) *Client {
-		return s.As(keyAuth(s.expectJSON(201, "POST", s.createApp("App", members)+"/keys", keyRequest("resident", "PRODUCTION"))))
-	}
-	owned := key(map[string]any{"owner": s.getUser("alice")["id"]})
-	owned.expectAudience(mcp, "resource", mcp)
-	key(nil).expectAudience("invalid_target", "resource", mcp)
-	s.createMachine("plain", nil).expectAudience("invalid_target", "resource", mcp)
-	s.createMachine("assigned", map[string]any{"resources": []string{mcp}}).expectAudience(mcp, "resource", mcp)
-
-	s.patchUser("alice", map[string]any{"roles": []string{}})
-	owned.expectAudience("invalid_target", "resource", mcp)
+	s.Await(204, "DELETE", subscription, nil)
 	s.webToken(400, "grant_type", "refresh_token", "refresh_token", text(got, "refresh_token"), "resource", mcp)
-	aud = audienceOf(t, s.webToken(200, "grant_type", "refresh_token", "refresh_token", text(got, "refresh_token")))
-	assert.Equal(t, "https://open.example", aud, "a refresh after the role was taken")
+	aud := audienceOf(t, s.webToken(200, "grant_type", "refresh_token", "refresh_token", text(got, "refresh_token")))
+	assert.Equal(t, "https://open.example", aud, "a refresh without the subscription")
 }
 
-func TestAudienceAccessByApplications(t *testing.T) {
+func TestADeveloperCannotListHerWayIntoAnAPI(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
-	s.create("apis", map[string]any{"name": "mcp", "audience": mcp})
+	s.create("apis", object{"name": "mcp", "subscription": "open", "audience": mcp})
 	dev := s.createDeveloper()
 	listing := keyRequest("resident", "PRODUCTION")
-	listing["additional_properties"] = map[string]any{"resources": []string{mcp}}
-	first, second := dev.createApp("First"), dev.createApp("Second")
-	admitted := s.As(keyAuth(dev.expectJSON(201, "POST", first+"/keys", keyRequest("resident", "PRODUCTION"))))
-	other := s.As(keyAuth(dev.expectJSON(201, "POST", second+"/keys", listing)))
-	id := strings.TrimPrefix(first, apps+"/")
-	s.expectJSON(200, "PATCH", "/admin/v1/apis/mcp", map[string]any{"audience_access": map[string]any{"applications": []string{id}}})
-
-	admitted.expectAudience(mcp, "resource", mcp)
-	other.expectAudience("invalid_target", "resource", mcp) // its developer listed the audience while the API was open
+	listing["additional_properties"] = object{"resources": []string{mcp}}
+	app := dev.createApp("Shop")
+	client := s.As(keyAuth(dev.expectJSON(201, "POST", app+"/keys", listing)))
+	s.expectJSON(200, "PATCH", "/admin/v1/apis/mcp", object{"subscription": "approval"})
+	client.expectAudience("invalid_target", "resource", mcp)
 	listing["key_type"] = "SANDBOX"
-	dev.expectJSON(400, "POST", second+"/keys", listing)
-	dev.expectJSON(400, "PATCH", second, map[string]any{"default_audience": mcp})
-	for _, value := range []string{`"everybody"`, `{"role":["a"]}`, `["a"]`, `{"applications":[""]}`, `true`} {
-		refusal := s.expectJSON(400, "PATCH", "/admin/v1/apis/mcp", `{"audience_access":`+value+`}`)
-		assert.True(t, strings.HasPrefix(text(refusal, "field"), "audience_access"), "%s: %v", value, refusal)
-	}
+	dev.expectJSON(400, "POST", app+"/keys", listing)
+	dev.expectJSON(400, "PATCH", app, object{"default_audience": mcp})
 
 	// Another tenant chooses the settings of the application that it shares.
-	s.create("tenants", map[string]any{"id": "acme"})
+	s.create("tenants", object{"id": "acme"})
 	acme := s.forTenant("acme")
-	shared := acme.createApp("Shared", map[string]any{"tenants": []string{"default"}, "default_audience": mcp})
+	shared := acme.createApp("Shared", object{"tenants": []string{"default"}, "default_audience": mcp})
 	key := acme.expectJSON(201, "POST", shared+"/keys", keyRequest("resident", "PRODUCTION"))
-	acme.expectJSON(200, "PATCH", "/admin/v1/clients/"+text(key, "consumer_key"), map[string]any{"default_audience": mcp})
+	acme.expectJSON(200, "PATCH", "/admin/v1/clients/"+text(key, "consumer_key"), object{"default_audience": mcp})
 	s.expectJSON(200, "POST", shared+"/accept", nil)
-	sharedID, guest := strings.TrimPrefix(shared, apps+"/"), s.As(keyAuth(key))
+	guest := s.As(keyAuth(key))
 	guest.expectAudience(s.issuer)
-	for name, want := range map[string]string{sharedID: "invalid_target", "acme/" + sharedID: mcp} {
-		s.expectJSON(200, "PATCH", "/admin/v1/apis/mcp", map[string]any{"audience_access": map[string]any{"applications": []string{name}}})
-		guest.expectAudience(want, "resource", mcp)
-	}
+	guest.expectAudience("invalid_target", "resource", mcp)
+	s.subscribe("mcp", object{"application": path.Base(shared)})
+	guest.expectAudience(mcp, "resource", mcp)
 }
 
 func TestURLsCompareByRFC3986(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	const api = "https://api.example"
-	b.create("apis", map[string]any{"name": "orders", "audience": api, "audience_access": "listed"})
+	b.create("apis", map[string]any{"name": "orders", "audience": api, "subscription": "open"})
 	const exchange = "urn:ietf:params:oauth:grant-type:token-exchange"
 	client := b.createMachine("app", map[string]any{"resources": []string{api, "rabbitmq"}})
 	server := b.createMachine("server", map[string]any{
@@ -266,7 +242,7 @@ func TestDefaultAudience(t *testing.T) {
 	s.createDeveloper().createApp("Still possible") // a token with a keyraft: scope stays a token for this server
 
 	dev.expectJSON(400, "PATCH", app, map[string]any{"default_audience": "of-application"})
-	s.create("apis", map[string]any{"name": "orders", "audience": "of-application"})
+	s.create("apis", map[string]any{"name": "orders", "subscription": "open", "audience": "of-application"})
 	dev.expectJSON(200, "PATCH", app, map[string]any{"default_audience": "of-application"})
 	client.expectAudience("of-application")
 
@@ -278,7 +254,7 @@ func TestDefaultAudience(t *testing.T) {
 
 	s.expectJSON(200, "PATCH", at, map[string]any{"default_audience": nil})
 	s.expectJSON(200, "PATCH", "/admin/v1/apis/orders",
-		map[string]any{"audience": []string{"of-application", "of-tenant"}, "audience_access": map[string]any{}})
+		map[string]any{"audience": []string{"of-application", "of-tenant"}, "subscription": "approval"})
 	client.expectAudience("invalid_target")
 	dev.expectJSON(200, "PATCH", app, map[string]any{"default_audience": nil})
 	client.expectAudience(s.issuer) // the tenant's default does not bypass the API's rule
@@ -293,7 +269,7 @@ func TestDefaultAudience(t *testing.T) {
 func TestTheConsentPageShowsTheDefaultAudienceOfAnUnvettedApplication(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
-	s.create("apis", map[string]any{"name": "mcp", "audience": mcp})
+	s.create("apis", map[string]any{"name": "mcp", "subscription": "open", "audience": mcp})
 	dev := s.createDeveloper()
 	at, key := createDeveloperKey(dev, map[string]any{
 		"redirect_uris": []string{callback}, "additional_properties": map[string]any{"bypassClientCredentials": true},
@@ -335,7 +311,7 @@ func TestAccessTokenTyp(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	for name, typ := range map[string]string{"spring": "JWT", "strict": "at+jwt", "any": ""} {
-		api := s.create("apis", map[string]any{"name": name, "audience": name, "access_token_typ": typ})
+		api := s.create("apis", map[string]any{"name": name, "subscription": "open", "audience": name, "access_token_typ": typ})
 		assert.Equal(t, typ == "JWT", strings.Contains(apitest.ToJSON(api["warnings"]), "ID tokens"), "the warnings of %v", api)
 	}
 	usual, plain := s.createMachine("usual", nil), s.createMachine("plain", map[string]any{"access_token_typ": "JWT"})
@@ -363,7 +339,7 @@ func TestAPlainAccessTokenAndAnIDTokenStayApart(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	const exchange = "urn:ietf:params:oauth:grant-type:token-exchange"
-	b.create("apis", map[string]any{"name": "web", "audience": "web"})
+	b.create("apis", map[string]any{"name": "web", "subscription": "open", "audience": "web"})
 	b.expectJSON(200, "PATCH", "/admin/v1/clients/web", map[string]any{
 		"access_token_typ": "JWT", "default_audience": "web", "userinfo_signed_response_alg": "RS256",
 		"grant_types": []string{"authorization_code", exchange},
@@ -408,7 +384,7 @@ func TestANewAPIIsKnownAtEveryNode(t *testing.T) {
 	nodes := startCluster(t)
 	secret := nodes[0].Await(201, "POST", "/admin/v1/clients", map[string]any{"client_id": "app"}).Field("client_secret")
 	for _, name := range []string{"a", "b", "c", "d", "e"} {
-		nodes[0].Await(201, "POST", "/admin/v1/apis", map[string]any{"name": name, "audience": name})
+		nodes[0].Await(201, "POST", "/admin/v1/apis", map[string]any{"name": name, "subscription": "open", "audience": name})
 		for _, node := range nodes[1:] {
 			node.AsClient("app", secret).expectAudience(name, "audience", name)
 		}

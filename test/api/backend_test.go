@@ -244,7 +244,7 @@ func TestClaimsOfOtherServersReachTheBackendMapped(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	b.Await(200, "PATCH", "/admin/v1/key-managers/acme", `{"claim_mappings":[{"remote":"sub","local":"person"}]}`)
-	b.create("apis", object{"name": "orders", "claim_headers": []string{"person"}})
+	b.create("apis", object{"name": "orders", "subscription": "open", "claim_headers": []string{"person"}})
 	for _, token := range []string{b.partners["acme"].Token("k1", nil), "acme_token"} {
 		header := b.setBackendHeaders(gateway.Request{Token: token, API: "orders"}, "X-Keyraft-Claim-Person")
 		assert.Equal(t, "bob", header.Get("X-Keyraft-Claim-Person"))
@@ -259,7 +259,7 @@ func TestClaimsOfOtherServersReachTheBackendMapped(t *testing.T) {
 func TestNobodyTakesTheBackendsJWTForAToken(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
-	b.create("apis", object{"name": "orders", "backend_jwt": true, "claim_headers": []string{"typ", "token_use"}})
+	b.create("apis", object{"name": "orders", "subscription": "open", "backend_jwt": true, "claim_headers": []string{"typ", "token_use"}})
 	token := b.partners["acme"].Token("k1", object{"claim typ": "Bearer", "token_use": "access"})
 	jwt := b.setBackendHeaders(gateway.Request{Token: token, API: "orders"}, gateway.HeaderAssertion).Get(gateway.HeaderAssertion)
 	jwks, err := b.g.BackendKeys()

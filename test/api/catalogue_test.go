@@ -48,16 +48,11 @@ func TestCatalogueShowsOnlyUsableAPIs(t *testing.T) {
 		return NewClient(t, admin.BaseURL, "Bearer "+text(s.redeem(200, callbackParams(t, p).Get("code")), "access_token"))
 	}
 	alice, bob := developer("alice"), developer("bob")
-	app := alice.createApp("Shop")
 	for _, api := range []object{
-		{"name": "orders", "version": "v2", "context": "/orders/{version}", "resources": []object{
+		{"name": "orders", "version": "v2", "subscription": "open", "context": "/orders/{version}", "resources": []object{
 			{"method": "GET", "path": "/*", "scopes": []string{"read"}}, {"method": "POST", "path": "/pay", "scopes": []string{"pay"}}}},
-		{"name": "by-role", "audience": []string{"https://role.example"}, "audience_access": object{"roles": []string{"treasurer"}}},
-		{
-			"name": "by-application", "audience": []string{"https://app.example"},
-			"audience_access": object{"applications": []string{strings.TrimPrefix(app, apps+"/")}},
-		},
-		{"name": "listed", "audience": []string{"https://listed.example"}, "audience_access": "listed"},
+		{"name": "by-role", "audience": []string{"https://role.example"}, "subscription": "self_service", "subscription_role": "treasurer"},
+		{"name": "by-approval"},
 		{"name": "at-corp", "key_managers": []string{"corp"}},
 		{"name": "off", "enabled": false},
 		{
@@ -71,27 +66,23 @@ func TestCatalogueShowsOnlyUsableAPIs(t *testing.T) {
 		t.Helper()
 		assert.Equal(t, want, strings.Join(c.listAll(catalogue+query, "name"), " "), "%s %q", who, query)
 	}
-	expect("the administrator", admin, "", "at-corp by-application by-role listed orders tools")
-	expect("alice", alice, "", "by-application orders tools")
-	expect("bob", bob, "", "at-corp by-role orders tools")
-	expect("alice", alice, "&search=by-role", "")
-	expect("bob", bob, "&search=BY", "by-role")
-
-	key := keyRequest("resident", "PRODUCTION")
-	key["additional_properties"] = object{"resources": []string{"https://listed.example"}}
-	alice.expectJSON(400, "POST", app+"/keys", key)
-	admin.expectJSON(201, "POST", app+"/keys", key)
-	expect("alice, whose client lists an audience,", alice, "", "by-application listed orders tools")
-	expect("bob", bob, "&search=listed", "")
+	expect("the administrator", admin, "", "at-corp by-approval by-role orders tools")
+	expect("alice", alice, "", "by-approval by-role orders tools")
+	expect("bob", bob, "", "at-corp by-approval by-role orders tools")
+	expect("alice", alice, "&search=corp", "")
+	expect("bob", bob, "&search=BY", "by-approval by-role")
 
 	for _, tt := range []struct {
 		who       *Client
 		api, want string
 	}{
-		{alice, "orders", `"context":"/orders/v2","key_managers":["resident"],"self_service":true,"scopes":[{"name":"pay","display_name":"Pay bills","restricted":true},{"name":"read"}]`},
+		{alice, "orders", `"context":"/orders/v2","key_managers":["resident"],"self_service":true`},
+		{alice, "orders", `"scopes":[{"name":"pay","display_name":"Pay bills","restricted":true},{"name":"read"}]`},
 		{alice, "orders", `{"method":"POST","target":"/pay","scopes":["pay"]}`},
 		{bob, "orders", `"scopes":[{"name":"pay","display_name":"Pay bills"},{"name":"read"}]`},
-		{alice, "by-application", `"self_service":false`},
+		{alice, "by-approval", `"self_service":false`},
+		{alice, "by-role", `"self_service":false`},
+		{bob, "by-role", `"self_service":true`},
 		{alice, "tools", `"operations":[{"method":"*","target":"*","scopes":["use"]},{"method":"tools/call","target":"wipe","scopes":["wipe"]}]`},
 	} {
 		body := tt.who.Expect(200, "GET", catalogue+"&search="+tt.api, nil).Body

@@ -118,7 +118,7 @@ func TestClientRolesOnlyFeedClaims(t *testing.T) {
 	s := newFixture(t)
 	s.Send("POST", "/admin/v1/roles", `{"name":"admin"}`)
 	s.Expect(400, "POST", "/admin/v1/clients", `{"roles":["missing"]}`)
-	s.Expect(201, "POST", "/admin/v1/apis", `{"name":"vault","audience":"vault","audience_access":{"roles":["admin"]}}`)
+	s.Expect(201, "POST", "/admin/v1/apis", `{"name":"vault","audience":"vault"}`)
 	s.Expect(200, "PATCH", "/admin/v1/tenants/default", `{"claim_rules":[{"claim":"roles","source":"roles"}]}`)
 	job := s.createMachine("job", map[string]any{"roles": []string{"admin"}})
 	token := job.askOwnToken()
@@ -144,7 +144,7 @@ func TestClientRolesOnlyFeedClaims(t *testing.T) {
 func TestScopeBringsOnlyAudiencesThatAdmitTheClient(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
-	s.Expect(201, "POST", "/admin/v1/apis", `{"name":"vault","audience":"vault","audience_access":"listed"}`)
+	s.Expect(201, "POST", "/admin/v1/apis", `{"name":"vault","audience":"vault"}`)
 	s.Expect(201, "POST", "/admin/v1/scopes", `{"name":"lake","audiences":["lakekeeper","vault"]}`)
 	job := s.createMachine("job", map[string]any{"scope": "lake read keyraft:admin"})
 	job.expectAudience("lakekeeper", "scope", "lake")
@@ -154,6 +154,8 @@ func TestScopeBringsOnlyAudiencesThatAdmitTheClient(t *testing.T) {
 
 	s.Expect(400, "PATCH", "/admin/v1/clients/job", `{"extra_audiences":["extra"]}`)
 	s.Expect(200, "PATCH", "/admin/v1/clients/job", `{"resources":["vault","extra"],"extra_audiences":["extra"],"default_audience":"home"}`)
+	job.expectAudience(`["home","extra","lakekeeper"]`, "scope", "lake")
+	s.create("subscriptions", object{"api": "vault", "client_id": "job"})
 	job.expectAudience(`["home","extra","lakekeeper","vault"]`, "scope", "lake")
 	job.expectAudience("vault", "scope", "lake", "audience", "vault")
 }

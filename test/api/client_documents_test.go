@@ -29,7 +29,7 @@ func TestClientsByDocument(t *testing.T) {
 	for _, name := range []string{"orders", "billing"} {
 		w.create("apis", map[string]any{
 			"name": name, "context": "/" + name, "key_managers": []string{"resident"},
-			"audience": []string{"https://" + name + ".example/mcp"}, "audience_access": "all",
+			"audience": []string{"https://" + name + ".example/mcp"}, "subscription": "open",
 		})
 	}
 	w.run(t, "a native client", checkNativeDocument)
@@ -127,7 +127,9 @@ func checkLyingDocuments(t *testing.T, w *documentWorld) {
 	good := w.publish("/good", `{}`)
 	const noDocument = "redirects are not followed"
 	api := w.publish("/api", `{}`)
-	w.create("apis", map[string]any{"name": "same", "context": "/same", "key_managers": []string{"resident"}, "audience": []string{api}})
+	w.create("apis", map[string]any{
+		"name": "same", "subscription": "open", "context": "/same", "key_managers": []string{"resident"}, "audience": []string{api},
+	})
 	for id, text := range map[string]string{
 		w.publish("/other", `{"client_id":"`+good+`"}`):                                                    "URL exactly",
 		w.publish("/slash", `{"client_id":"`+w.site.URL+`/slash/"}`):                                       "URL exactly",

@@ -211,6 +211,16 @@ func TestAReplacedSecretNeverReturns(t *testing.T) {
 	s.Expect(400, "POST", "/admin/v1/clients", old)
 }
 
+func TestAnImportedSecretThatWasNeverUsedNeverReturns(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	hash, err := bcrypt.GenerateFromPassword([]byte(storeSecret), bcrypt.MinCost)
+	require.NoError(t, err)
+	s.create("clients", object{"client_id": "app", "client_secret_hash": string(hash)})
+	s.Expect(200, "POST", "/admin/v1/clients/app/secret", object{"keep": 0})
+	s.Expect(400, "POST", "/admin/v1/clients/app/secret", object{"client_secret": storeSecret})
+}
+
 func TestOnlyThePublicPartOfAKeySetIsStored(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)

@@ -13,7 +13,7 @@ func TestExchangeNeedsConsentToTheDefaultAudience(t *testing.T) {
 	t.Parallel()
 	const exchange = "urn:ietf:params:oauth:grant-type:token-exchange"
 	s := newFixture(t)
-	s.create("apis", map[string]any{"name": "mcp", "audience": mcp})
+	s.create("apis", map[string]any{"name": "mcp", "subscription": "open", "audience": mcp})
 	dev := s.createDeveloper()
 	at, key := createDeveloperKey(dev, map[string]any{"redirect_uris": []string{callback}})
 	app, _, _ := strings.Cut(at, "/keys/")
@@ -36,7 +36,7 @@ func TestExchangeNeedsConsentToTheDefaultAudience(t *testing.T) {
 func TestDefaultAudienceLeavesMappedClientsAlone(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
-	s.create("apis", map[string]any{"name": "mcp", "audience": mcp})
+	s.create("apis", map[string]any{"name": "mcp", "subscription": "open", "audience": mcp})
 	client := s.create("clients", map[string]any{"client_id": "payroll"})
 	payroll := s.AsClient("payroll", text(client, "client_secret"))
 	mapping := map[string]any{"key_type": "PRODUCTION", "consumer_key": "payroll", "consumer_secret": client["client_secret"]}

@@ -91,7 +91,7 @@ func TestTokenForAnAPIKeyIsLimitedByItAndEndsWithIt(t *testing.T) {
 	const stock = "https://stock.example"
 	b := newAPIKeyFixture(t)
 	resources := []object{{"method": "GET", "path": "/*", "scopes": []string{"read"}}}
-	b.create("apis", object{"name": "stock", "audience": stock, "audience_access": "all", "resources": resources})
+	b.create("apis", object{"name": "stock", "audience": stock, "subscription": "open", "resources": resources})
 	newClient := func(subjects ...string) testAgent {
 		return b.asAgent(b.create("clients", object{
 			"grant_types": []string{agentExchange}, "scope": "read write", "token_exchange_subjects": subjects, "resources": []string{"urn:other"},
@@ -132,10 +132,10 @@ func TestTokenForAnAPIKeyOpensNoMoreThanTheKey(t *testing.T) {
 	b.create("scopes", object{"name": "audit"})
 	b.create("scopes", object{"name": "count", "includes": []string{"audit"}})
 	b.create("apis", object{
-		"name": "stock", "audience": []string{"urn:stock", "urn:payroll"}, "audience_access": "all",
+		"name": "stock", "audience": []string{"urn:stock", "urn:payroll"}, "subscription": "open",
 		"resources": []object{{"method": "GET", "path": "/*", "scopes": []string{"count"}}},
 	})
-	b.create("apis", object{"name": "payroll", "audience": "urn:payroll", "audience_access": "listed"})
+	b.create("apis", object{"name": "payroll", "audience": "urn:payroll"})
 	service := b.asAgent(b.create("clients", object{
 		"grant_types": []string{agentExchange}, "scope": "count audit", "token_exchange_subjects": []string{"urn:stock"},
 	}))

@@ -178,6 +178,7 @@ func TestTokensAreReadAsTheirServersWriteThem(t *testing.T) {
 	now := time.Now().Unix()
 	f.expect(gateway.Inactive, f.opaque("refresh", object{"client_id": "shop", "iat": now, "exp": now + 600}), "Spring's refresh token")
 	f.expect("", f.opaque("typed", object{"client_id": "shop", "token_type": "Bearer"}), "a token with a type")
+	f.expect(gateway.Inactive, f.opaque("code", object{"scope": "read", "token_type": "authorization_code"}), "another type")
 
 	django := f.opaque("django", object{"client_id": "web", "username": "alice", "scope": "read", "exp": now + 600})
 	who, err := f.g.Validate(t.Context(), gateway.Request{Token: django})
@@ -206,6 +207,34 @@ func TestTokensAreReadAsTheirServersWriteThem(t *testing.T) {
 	f.expect("", numbered, "a list in aud")
 	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "7"})
 	f.expect(gateway.Revoked, numbered, "the subject claim")
+}
+
+func TestRevocationsReachTokensThatNameTheirTargetOddly(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	for what, c := range map[string]struct{ claims, target object }{
+		"an API in aud, and the client in sub": {object{"azp": nil, "aud": "orders", "sub": "till"}, object{"client_id": "till"}},
+		"an address with capitals":             {object{"email": "Bob@X.com", "email_verified": true}, object{"subject": "Bob@X.com"}},
+		"a clock that is ahead":                {object{"azp": "early", "iat": time.Now().Unix() + 20}, object{"client_id": "early"}},
+	} {
+		token := f.jwt(c.claims)
+		require.Empty(t, f.reason(gateway.Request{Token: token}), what)
+		c.target["key_manager"] = "world"
+		revokeAndWait(&f.Client, c.target)
+		assert.Equal(t, gateway.Revoked, f.reason(gateway.Request{Token: token}), what)
+	}
+}
+
+func TestNoReceiptIsCompleteWhileASuspensionMissesTokens(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"consumer_key_claim": "none"})
+	app := apps + "/" + f.addKey(&f.Client, "default", "shop", false)
+	f.Expect(200, "PATCH", app, object{"owner": f.userID("alice")})
+	assert.Contains(t, f.Expect(200, "POST", "/admin/v1/revocations/preview", object{"subject": "alice"}).Body, "no_client_claim")
+	f.patchUser("alice", object{"enabled": false})
+	receipt := f.Expect(200, "GET", "/admin/v1/receipt", nil)
+	assert.Equal(t, false, receipt.JSON["complete"])
+	assert.Contains(t, receipt.Body, "no_client_claim")
 }
 
 func TestReceiptNamesWhatCannotBeEnded(t *testing.T) {

@@ -56,7 +56,7 @@ func TestGatewayAcceptsOnlyAccessTokensOfAKeyManager(t *testing.T) {
 func TestGatewayAndNodeReadPathsAlike(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
-	b.create("apis", map[string]any{"name": "users", "context": "/users", "resources": []any{
+	b.create("apis", map[string]any{"name": "users", "subscription": "open", "context": "/users", "resources": []any{
 		map[string]any{"path": "/admin", "scopes": []string{}},
 		map[string]any{"path": "/users/admin", "scopes": []string{"admin"}}, map[string]any{"path": "/*", "scopes": []string{}},
 	}})

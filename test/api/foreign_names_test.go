@@ -32,7 +32,9 @@ func TestBothVersionsOfEntraTokens(t *testing.T) {
 		"certificates": object{"kind": "jwks", "value": entra.URL + "/jwks"}, "endpoints": object{"token": entra.URL + "/token"},
 		"connection": object{"azure_ad_client_id": "keyraft", "azure_ad_client_secret": "s3cret"},
 	})
-	b.create("apis", object{"name": "orders", "resources": []object{{"path": "/*", "scopes": []string{"Orders.Read"}}}})
+	b.create("apis", object{
+		"name": "orders", "subscription": "open", "resources": []object{{"path": "/*", "scopes": []string{"Orders.Read"}}},
+	})
 	// The defaults come back in the answer. Saving them must change nothing.
 	b.Await(200, "PATCH", "/admin/v1/key-managers/entra", `{"consumer_key_claim":"azp","scopes_claim":"scp"}`)
 	service := func(client string) string {

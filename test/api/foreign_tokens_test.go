@@ -108,7 +108,7 @@ func TestOwnTokensAreExplainedAlike(t *testing.T) {
 		"others":  {"audience": []string{"https://others.example"}},
 		"writers": {"resources": []any{map[string]any{"path": "/*", "scopes": []string{"write", "admin"}}}},
 	} {
-		members["name"] = name
+		members["name"], members["subscription"] = name, "open"
 		b.create("apis", members)
 	}
 	at := func(token, api string) gateway.Request {
@@ -144,7 +144,7 @@ func TestGatewayAcceptsForeignTokensWhereAllowed(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	acme, globex := b.partners["acme"], b.partners["globex"]
-	b.create("apis", map[string]any{"name": "orders", "key_managers": []string{"acme", "resident"}, "resources": []any{
+	b.create("apis", map[string]any{"name": "orders", "subscription": "open", "key_managers": []string{"acme", "resident"}, "resources": []any{
 		map[string]any{"method": "GET", "path": "/orders/{id}", "scopes": []string{"read"}}, map[string]any{
 			"method": "DELETE", "path": "/orders/{id}", "scopes": []string{"admin"},
 		},
@@ -240,7 +240,7 @@ func TestForeignTokensAreRevokedHere(t *testing.T) {
 func TestChangesReachGateways(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
-	b.create("apis", map[string]any{"name": "orders"})
+	b.create("apis", map[string]any{"name": "orders", "subscription": "open"})
 	bob := gateway.Request{Token: b.partners["acme"].Token("k1", nil), API: "orders", Method: "GET", URL: "/1"}
 	b.awaitReason("", bob)
 	change := func(path, body string) {
@@ -269,7 +269,7 @@ func TestChangesReachGateways(t *testing.T) {
 
 	b.close()
 	change(changes[0].path, changes[0].on)
-	b.create("apis", map[string]any{"name": "late", "key_managers": []string{"globex"}})
+	b.create("apis", map[string]any{"name": "late", "subscription": "open", "key_managers": []string{"globex"}})
 	b.Await(204, "DELETE", "/admin/v1/apis/orders", nil)
 	b.startGateway()
 	other := gateway.Request{Token: b.partners["globex"].Token("k1", nil), API: "late"}
@@ -286,7 +286,7 @@ func TestDisablingAKeyManagerTakesEffectUnderLoad(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	for i := range 1000 {
-		b.create("apis", map[string]any{"name": fmt.Sprint("api-", i)})
+		b.create("apis", map[string]any{"name": fmt.Sprint("api-", i), "subscription": "open"})
 	}
 	at := func(token string, i int) gateway.Request {
 		return gateway.Request{Token: token, API: fmt.Sprint("api-", i%1000)}
@@ -345,7 +345,7 @@ func TestGatewayLearnsItsTenantFromItsCredential(t *testing.T) {
 	}
 	partner := testpeer.NewIssuer(t, "partner", "partner_.+")
 	post("/t/shop/admin/v1/key-managers", partner.KeyManager(map[string]any{"order": 1, "kind": "reference", "value": "partner_"}))
-	post("/t/shop/admin/v1/apis", map[string]any{"name": "orders"})
+	post("/t/shop/admin/v1/apis", map[string]any{"name": "orders", "subscription": "open"})
 	ours, shopToken := issue("/t/shop", "jwt"), issue("", "jwt")
 
 	b.awaitReason("", gateway.Request{Token: ours}) // a gateway for all tenants, without further configuration

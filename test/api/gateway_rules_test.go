@@ -17,8 +17,8 @@ func TestTokensForOthersAreRefused(t *testing.T) {
 	t.Parallel()
 	const other, orders = "https://other.example", "https://orders.example"
 	b := newGatewayFixture(t)
-	b.create("apis", map[string]any{"name": "open"})
-	b.create("apis", map[string]any{"name": "orders", "audience": []string{"https://ORDERS.example:443/"}})
+	b.create("apis", map[string]any{"name": "open", "subscription": "open"})
+	b.create("apis", map[string]any{"name": "orders", "subscription": "open", "audience": []string{"https://ORDERS.example:443/"}})
 	acme := b.partners["acme"]
 	for _, format := range []string{"jwt", "opaque"} {
 		secret := b.create("clients",
@@ -83,7 +83,7 @@ func TestPublicResourcesNeedNoToken(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	b.Await(400, "POST", "/admin/v1/apis", `{"name":"shop","resources":[{"path":"/a","scopes":["read"],"public":true}]}`)
-	b.Await(201, "POST", "/admin/v1/apis", `{"name":"shop","resources":[{"method":"GET","path":"/catalog/*","scopes":[],"public":true},{"path":"/cart","scopes":[]}]}`)
+	b.Await(201, "POST", "/admin/v1/apis", `{"subscription":"open","name":"shop","resources":[{"method":"GET","path":"/catalog/*","scopes":[],"public":true},{"path":"/cart","scopes":[]}]}`)
 	token := b.partners["acme"].Token("k1", nil)
 	catalog := gateway.Request{API: "shop", Method: "GET", URL: "/catalog/5"}
 	for range 2 {

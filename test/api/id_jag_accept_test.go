@@ -215,7 +215,7 @@ func checkRevokedIDJAGs(s idJAGReceiver) {
 // trusted issuer lists the client.
 func checkDocumentIDJAGs(t *testing.T, w *documentWorld) {
 	s, id := idJAGReceiver{fixture: w.fixture, key: testproof.New(t)}, w.publish("/enterprise", `{}`)
-	w.create("apis", jsonObject{"name": "chat", "kind": "mcp", "audience": chatAPI, "scopes": []string{"chat.read"}, "audience_access": "all"})
+	w.create("apis", jsonObject{"name": "chat", "kind": "mcp", "audience": chatAPI, "scopes": []string{"chat.read"}, "subscription": "open"})
 	w.create("trusted-issuers", jsonObject{"issuer": corpIssuer, "jwks": json.RawMessage(s.key.JWKS(t, "k1"))})
 	claims := jsonObject{"client_id": id, "scope": "chat.read chat.unknown"}
 	present := func(status int, assertion string, want jsonObject) Response {

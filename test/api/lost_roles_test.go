@@ -121,13 +121,10 @@ func TestTokenRestsOnTheRolesThatAdmitItOrThatItNames(t *testing.T) {
 	w := newRoleWorld(t)
 	ann := w.addPerson("ann", `"roles":["payer","other"]`)
 	w.admin.Expect(201, "POST", "/admin/v1/scopes", `{"name":"everything","roles":["other"],"includes":["pay"]}`)
-	w.admin.Expect(201, "POST", "/admin/v1/apis",
-		`{"name":"bank","context":"/bank","audience":["https://bank.example"],"audience_access":{"roles":["other"]}}`)
 	w.admin.Expect(200, "PATCH", "/admin/v1/users/"+ann, `{"roles":["other"]}`)
 	tokens := map[string]string{}
 	for name, members := range map[string]string{
 		"only_roles": `"scope":"read","only_roles":["other"]`,
-		"audience":   `"scope":"read","default_audience":"https://bank.example"`,
 		"claim":      `"scope":"read","claim_rules":[{"claim":"r","source":"roles"}]`,
 	} {
 		tokens[name] = passwordGrant(w.addClient(name, members), "ann", "read").Field("access_token")
@@ -185,15 +182,37 @@ func TestTestTokenEndsWithTheDeveloperWhoAskedForIt(t *testing.T) {
 
 func TestGatewayRefusesNewTokensOfASuspendedApplicationFromAnotherKeyManager(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newEndingFixture(t, object{"global": true})
+	f.addTenant("acme")
 	ann := f.Expect(201, "POST", "/admin/v1/users", `{"username":"ann"}`).Field("id")
 	app := apps + "/" + f.addKey(&f.Client, "default", "shop", false)
-	f.Expect(200, "PATCH", app, `{"owner":"`+ann+`"}`)
+	f.Expect(200, "PATCH", app, object{"owner": ann, "tenants": []string{"acme"}})
+	backup := f.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
 	earlier := f.jwt(object{"client_id": "shop"})
 	f.Expect(200, "PATCH", "/admin/v1/users/"+ann, `{"enabled":false}`)
+	f.expect(gateway.Revoked, earlier, "at once")
 	later := f.jwt(object{"client_id": "shop", "iat": time.Now().Unix() + 20})
 	f.expect(gateway.Revoked, later, "while it is suspended")
+	f.expectIn("acme", gateway.Revoked, later, "where it is shared")
+	f.restoreBackup(backup, "")
+	f.close()
+	f.startGateway()
+	f.awaitReason(gateway.Revoked, gateway.Request{Token: later})
+	assert.Equal(t, true, f.Expect(200, "GET", app, nil).JSON["suspended"], "after a restore")
 	f.Expect(200, "PATCH", app, `{"groups":["team"]}`)
 	f.expect("", later, "after a group has taken it over")
 	f.expect(gateway.Revoked, earlier, "what has ended stays so")
+}
+
+func TestALeaverDoesNotSuspendAClientThatSheHasOnlyLinked(t *testing.T) {
+	t.Parallel()
+	w := newRoleWorld(t)
+	ann := w.addPerson("ann", `"roles":["developer"]`)
+	portal := w.addClient("portal", `"scope":"keyraft:applications"`)
+	developer := w.admin.As("Bearer " + passwordGrant(portal, "ann", "keyraft:applications").Field("access_token"))
+	secret := w.admin.Expect(201, "POST", "/admin/v1/clients", `{"client_id":"payroll","scope":"read"}`).Field("client_secret")
+	link := object{"key_type": "PRODUCTION", "consumer_key": "payroll", "consumer_secret": secret}
+	developer.Expect(201, "POST", developer.createApp("Mine")+"/map-keys", link)
+	w.admin.Expect(204, "DELETE", "/admin/v1/users/"+ann, nil)
+	assert.False(t, w.admin.isRevoked(ownToken(w.admin.AsClient("payroll", secret), "read")))
 }

@@ -50,8 +50,11 @@ func TestAccountThatASourcePointsElsewhereKeepsNothingOfItsLastHolder(t *testing
 	thief := p.signIn("thief")
 	s.change(200, "/Users/"+ann, `{"op":"replace","path":"userName","value":"ann.lee"}`)
 	thief.Expect(200, "GET", "/oauth2/userinfo", nil)
+	app := s.admin.createApp("Shop", object{"owner": ann})
+	key := s.admin.As(keyAuth(s.admin.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))))
 
 	s.change(200, "/Users/"+ann, `{"op":"replace","path":"externalId","value":"1"}`)
+	key.Expect(401, "POST", "/oauth2/token", ownTokenForm)
 	thief.Expect(401, "GET", "/oauth2/userinfo", nil)
 	assert.NotEqual(t, ann, p.login(map[string]any{"sub": "thief"})["sub"])
 	assert.Equal(t, ann, p.login(map[string]any{"sub": "1"})["sub"])

@@ -61,8 +61,9 @@ func newMCPFixture(t *testing.T, more ...string) *mcpFixture {
 	f := &mcpFixture{acme: s.forTenant("acme"), events: make(chan string)}
 	f.acme.register("scopes", "orders:read", "orders:write", "orders:admin", "other:use", "staff", "teams")
 	for _, api := range []string{
-		shopAPI, otherAPI, `{"name":"second","kind":"mcp","audience":"https://other.example.com/second/"}`,
-		`{"name":"plain","context":"/plain","api_key_header":"X-Plain-Key","audience":"` + mcp + `/plain"}`, `{"name":"inner","context":"/plain/inner"}`,
+		shopAPI, otherAPI, `{"name":"second","subscription":"open","kind":"mcp","audience":"https://other.example.com/second/"}`,
+		`{"name":"plain","subscription":"open","context":"/plain","api_key_header":"X-Plain-Key","audience":"` + mcp + `/plain"}`,
+		`{"name":"inner","subscription":"open","context":"/plain/inner"}`,
 	} {
 		f.acme.Await(201, "POST", "/admin/v1/apis", api)
 	}

@@ -16,10 +16,10 @@ import (
 
 const (
 	otherMCP = "https://other.example.com/mcp"
-	shopAPI  = `{"name":"shop","kind":"mcp","audience":"` + mcp + `","scopes":["orders:read"],"resources":[
+	shopAPI  = `{"name":"shop","subscription":"open","kind":"mcp","audience":"` + mcp + `","scopes":["orders:read"],"resources":[
 		{"tool":"delete_order","scopes":["orders:admin"]},{"tool":"add_order","scopes":["orders:write"]},
 		{"mcp_method":"resources/read","mcp_name":"file:///staff/*","scopes":["staff","teams"]},{"method":"GET","path":"/health","public":true}]}`
-	otherAPI = `{"name":"other","kind":"mcp","audience":"` + otherMCP + `","scopes":["other:use"]}`
+	otherAPI = `{"name":"other","subscription":"open","kind":"mcp","audience":"` + otherMCP + `","scopes":["other:use"]}`
 )
 
 func TestMCPServersAreValidated(t *testing.T) {
@@ -97,7 +97,7 @@ func TestMCPScopesOfSelfRegisteredClients(t *testing.T) {
 	s.create("scopes", map[string]any{"name": "orders:admin", "includes": []string{"orders:write"}})
 	s.Await(201, "POST", "/admin/v1/apis", shopAPI)
 	s.Await(201, "POST", "/admin/v1/apis", otherAPI)
-	s.create("apis", map[string]any{"name": "plain", "audience": "https://plain.example"})
+	s.create("apis", map[string]any{"name": "plain", "subscription": "open", "audience": "https://plain.example"})
 	grants := []string{"authorization_code", "refresh_token", "client_credentials", "urn:ietf:params:oauth:grant-type:device_code"}
 	s.expectJSON(200, "PUT", "/admin/v1/registration-policy", map[string]any{"open": true, "grant_types": grants})
 	register := func(status int, scope any) Response {

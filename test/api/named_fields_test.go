@@ -15,7 +15,7 @@ func TestRefusalsNameTheirField(t *testing.T) {
 		{"POST", "apis", `{"name":"a","key_managers":7}`, "key_managers"},
 		{"POST", "apis", `{"name":"a","key_managers":"some"}`, "key_managers"},
 		{"POST", "apis", `{"name":"a","audience":7}`, "audience"},
-		{"POST", "apis", `{"name":"a","audience_access":7}`, "audience_access"},
+		{"POST", "apis", `{"name":"a","subscription":"all"}`, "subscription"},
 		{"POST", "trusted-issuers", `{"issuer":"a","bound_claims":{"sub":{}}}`, "bound_claims"},
 		{"POST", "key-managers", `{"name":"resident","type":"oidc"}`, "name"},
 		{"PATCH", "key-managers/resident", `{"alias":"a"}`, "alias"},

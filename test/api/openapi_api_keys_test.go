@@ -7,7 +7,9 @@ func (h *openAPISuite) checkAPIKeys() {
 			method: method, path: "/devportal/v1/applications" + path, body: body, auth: "Bearer " + h.node.AdminToken(), status: status,
 		})
 	}
-	h.checkAdmin("POST", "apis", map[string]any{"name": "keyed", "context": "/keyed", "api_keys": true, "api_key_header": "X-Shop-Key"}, 201)
+	h.checkAdmin("POST", "apis", map[string]any{
+		"name": "keyed", "subscription": "open", "context": "/keyed", "api_keys": true, "api_key_header": "X-Shop-Key",
+	}, 201)
 	h.checkAdmin("POST", "api-imports", map[string]any{"document": tasksDocument, "name": "keyed-tasks"}, 200)
 	h.checkAdmin("POST", "api-imports", map[string]any{"document": "{"}, 400)
 	at := "/" + dev("POST", "", map[string]any{"name": "Keyed"}, 201).Field("id")

@@ -18,7 +18,7 @@ func (h *openAPISuite) checkAPIs() {
 	a := h.checkAdmin("POST", path, map[string]any{"name": "x", "key_managers": []string{"okta"}}, 400)
 	assert.Equal(h.t, "key_managers", a.Field("field"), "an unknown key manager: %s", a.Body)
 	h.checkAdmin("POST", path, map[string]any{
-		"name": "inner", "resources": []map[string]any{{"path": "/*", "scopes": []string{"admin"}}},
+		"name": "inner", "subscription": "open", "resources": []map[string]any{{"path": "/*", "scopes": []string{"admin"}}},
 	}, 201)
 	token := h.check(apiCall{
 		method: "POST", path: "/oauth2/token", body: "grant_type=client_credentials&scope=read",

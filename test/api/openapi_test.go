@@ -77,6 +77,7 @@ func TestOpenAPI(t *testing.T) {
 	h.checkAudit()
 	h.checkApplications()
 	h.checkAPIKeys()
+	h.checkSubscriptions()
 	h.checkWSO2Applications()
 	h.checkWSO2Admin()
 	h.checkOperations()

@@ -68,7 +68,7 @@ func TestOneListShowsWhatExpires(t *testing.T) {
 	create("/admin/v1/admin-tokens", `{"ttl":"1h"}`)
 	acme := operator.As("Bearer " + create("/admin/v1/tenants/acme/admin-tokens", `{"ttl":"2h"}`).Field("token"))
 	create("/admin/v1/initial-access-tokens", `{"ttl":"3h"}`)
-	create("/admin/v1/apis", `{"name":"orders","context":"/orders","api_keys":true}`)
+	create("/admin/v1/apis", `{"subscription":"open","name":"orders","context":"/orders","api_keys":true}`)
 	application := create("/devportal/v1/applications", `{"name":"Shop"}`).Field("id")
 	create("/devportal/v1/applications/"+application+"/api-keys", `{"api":"orders","expires_in":86400}`)
 	for _, end := range []time.Duration{2 * day, 40 * day} {

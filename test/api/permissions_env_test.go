@@ -178,7 +178,7 @@ func (w *permissionEnv) populateTenant(id string) *permissionTenant {
 
 	w.mustSend("POST", admin+"roles", `{"name":"publisher"}`)
 	w.mustSend("POST", admin+"roles", `{"name":"admin"}`)
-	w.mustSend("POST", admin+"apis", `{"name":"keyed"}`)
+	w.mustSend("POST", admin+"apis", `{"name":"keyed","subscription":"open"}`)
 	w.mustSend("POST", admin+"scopes", `{"name":"read"}`)
 	w.mustSend("POST", admin+"scopes", `{"name":"keyraft:apis","roles":["publisher"]}`)
 	w.mustSend("POST", admin+"clients", `{"client_id":"console","scope":"openid keyraft:admin keyraft:apis keyraft:applications"}`)
@@ -359,7 +359,7 @@ func (w *permissionEnv) createObject(at *permissionTenant, pattern, collection s
 	if !w.isTenanted("POST", pattern) {
 		below = ""
 	}
-	a := w.send("POST", below+collection, w.fillPlaceholders(w.rows[i].body, &permissionRequest{at: at, who: maker}),
+	a := w.send("POST", below+collection, w.fillPlaceholders(w.rows[i].body, &permissionRequest{at: at, who: maker, own: true}),
 		"Authorization", "Bearer "+maker.bearer)
 	registration := map[string]any{}
 	require.Less(w.t, a.status, 300, "POST %s%s as %s: %s", below, collection, maker.name, a.body)
@@ -368,7 +368,7 @@ func (w *permissionEnv) createObject(at *permissionTenant, pattern, collection s
 		secrets := w.mustSend("GET", below+collection, "")["items"].([]any)
 		return pathObject{id: secrets[len(secrets)-1].(map[string]any)["id"].(string)}
 	}
-	for _, name := range []string{"applicationId", "keyMappingId", "id", "name", "client_id", "issuer", "entity_id"} {
+	for _, name := range []string{"subscriptionId", "applicationId", "keyMappingId", "id", "name", "client_id", "issuer", "entity_id"} {
 		if id, ok := registration[name].(string); ok && id != "" {
 			return pathObject{id: id}
 		}

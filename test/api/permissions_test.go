@@ -100,7 +100,7 @@ func (w *permissionEnv) checkRow(r *permissionRequest, name string, elsewhere *p
 		if r.row.cells[name] == mayOwnLogin {
 			w.expectDenied(asOf(func(r *permissionRequest) { r.own, r.staleLogin = true, true }), "with a login of an hour ago")
 		}
-		if named || strings.Contains(r.row.body, "{token}") {
+		if named || ownedPlaceholder.MatchString(r.row.query+r.row.body) {
 			w.expectDenied(r, "for what is somebody else's")
 		}
 	case mayNot:
@@ -155,6 +155,9 @@ func (w *permissionEnv) reportMismatch(r *permissionRequest, asked, should strin
 	}
 	w.t.Errorf("%s:%d: %s as %s %s:%s", permissionsFile, r.row.line, asked, r.who.name, should, came.String())
 }
+
+// ownedPlaceholder matches the placeholders for something that has an owner.
+var ownedPlaceholder = regexp.MustCompile(`\{(token|api|application)}`)
 
 var loginForm = regexp.MustCompile(`action="[^"]*/(login|passkey|factor)"`)
 
@@ -267,6 +270,12 @@ func (w *permissionEnv) fillPlaceholders(text string, r *permissionRequest) stri
 		text = strings.ReplaceAll(text, "{spare_secret}", client["client_secret"].(string))
 		return name
 	})
+	maker := r.at.principals["operator"]
+	if r.own {
+		maker = r.who
+	}
+	set("api", func() string { return w.createObject(r.at, "/admin/v1/apis", "/admin/v1/apis", maker).id })
+	set("application", func() string { return w.createObject(r.at, apps, apps, maker).id })
 	set("token", func() string {
 		client := "console"
 		if r.own || r.row.cells[r.who.name] == mayAlways {

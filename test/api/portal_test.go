@@ -298,8 +298,6 @@ func TestAPIsScopeManagesOnlyAPIs(t *testing.T) {
 		status, _ := sendAsPortal(t, b, "GET", "/admin/v1/"+path, "")
 		assert.Equal(t, 403, status, path)
 	}
-	status, _ = sendAsPortal(t, b, "POST", "/admin/v1/scopes", `{"name":"mine"}`)
-	assert.Equal(t, 403, status, "a developer of APIs registers a scope")
 }
 
 // TestOnlyDefaultTenantAdministratorsBecomeOperators checks that operates_cluster makes only the default tenant's

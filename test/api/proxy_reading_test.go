@@ -26,7 +26,7 @@ func TestProxyPassesOnWhatItHasChecked(t *testing.T) {
 	reader := proxy.As(token)
 
 	t.Run("a public API on the same backend", func(t *testing.T) {
-		f.acme.Await(201, "POST", "/admin/v1/apis", `{"name":"site","context":"/","resources":[{"path":"/*","public":true}]}`)
+		f.acme.Await(201, "POST", "/admin/v1/apis", `{"subscription":"open","name":"site","context":"/","resources":[{"path":"/*","public":true}]}`)
 		defer f.acme.Send("DELETE", "/admin/v1/apis/site", nil)
 		testwait.Until(t, "the public API", func() bool { return proxy.Send("GET", "/a", nil).Status == 200 })
 		for _, path := range []string{"//x/mcp", "///x/plain", "/%5Cx/plain", "/%2570lain", "/a/%252e%252e/plain", "/shop", "/SHOP/"} {
@@ -39,7 +39,7 @@ func TestProxyPassesOnWhatItHasChecked(t *testing.T) {
 		assert.Equal(t, want, got)
 	})
 	t.Run("the host of an MCP server at another API's path", func(t *testing.T) {
-		f.acme.Await(201, "POST", "/admin/v1/apis", `{"name":"site","kind":"mcp","audience":"https://root.example"}`)
+		f.acme.Await(201, "POST", "/admin/v1/apis", `{"subscription":"open","name":"site","kind":"mcp","audience":"https://root.example"}`)
 		weak := proxy.As("Bearer " + f.issue("other:use", "https://root.example"))
 		testwait.Until(t, "the server", func() bool { return proxy.Send("GET", "/", nil, "Host", "root.example").Status == 401 })
 		expectChallenge(t, "its own path", weak.Send("GET", "/", nil, "Host", "root.example"), 200)

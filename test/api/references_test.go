@@ -43,7 +43,7 @@ func TestUnknownScopesNeedAPattern(t *testing.T) {
 	bot := shop.AsClient("bot", agent.Field("client_secret"))
 	shop.expectSaying(400, "PATCH", "/admin/v1/agents/bot", `{"scope":""}`, "keep one scope")
 	shop.expectSaying(200, "GET", "/admin/v1/clients/app", "", `"unknown_scopes":["pya"]`)
-	shop.Expect(201, "POST", "/admin/v1/apis", `{"name":"orders"}`)
+	shop.Expect(201, "POST", "/admin/v1/apis", `{"name":"orders","subscription":"open"}`)
 	keys := "/devportal/v1/applications/" + shop.Expect(201, "POST", "/devportal/v1/applications", `{"name":"Shop"}`).Field("id") + "/api-keys"
 	ask := func(tokenStatus, keyStatus int, want string) {
 		t.Helper()
@@ -73,9 +73,8 @@ func TestRulesThatCannotWorkAreRefused(t *testing.T) {
 		mcp + `,"resources":[{"tool":"delete_order","scopes":["pya"]}]`: `"missing":[{"kind":"scope","name":"pya"}]`,
 		mcp + `,"scopes":["pya"]`: `"missing"`,
 		mcp + `,"resources":[{"mcp_method":"tool/call","scopes":["pay"]}]`: "tools/call",
-		`"audience":"a","audience_access":{"roles":["bos"]}`:               `"missing"`,
-		`"audience_access":{"roles":["boss"]}`:                             "set audience",
-		`"audience_access":"listed"`:                                       "set audience",
+		`"subscription":"self_service","subscription_role":"bos"`:          `"missing"`,
+		`"subscription":"open","subscription_role":"boss"`:                 "self_service",
 		`"access_token_typ":"JWT"`:                                         "set audience",
 		`"context":"/a/{version}"`:                                         "set a version",
 		`"resources":[{"path":"/:id"}]`:                                    "{id}",
@@ -96,7 +95,7 @@ func TestDeletingAndDisablingGiveNoAccess(t *testing.T) {
 	t.Parallel()
 	shop := newShop(t)
 	app, asBob := shop.addShopper(`"resources":["bank"]`)
-	shop.Expect(201, "POST", "/admin/v1/apis", `{"name":"bank","context":"/bank","audience":"bank","audience_access":{"roles":["boss"]},"resources":[{"path":"/*","scopes":["pay"]}]}`)
+	shop.Expect(201, "POST", "/admin/v1/apis", `{"name":"bank","context":"/bank","audience":"bank","subscription":"self_service","subscription_role":"boss","resources":[{"path":"/*","scopes":["pay"]}]}`)
 	shop.Expect(201, "POST", "/admin/v1/apis", `{"name":"vault","context":"/bank/vault"}`)
 	shop.Expect(201, "POST", "/admin/v1/groups", `{"name":"bosses","roles":["boss"]}`)
 	shop.Expect(200, "PATCH", "/admin/v1/key-managers/resident", `{"permissions":{"kind":"deny","roles":["boss"]}}`)

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"fmt"
 	"log/slog"
 	"net"
@@ -10,7 +9,6 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -35,15 +33,8 @@ func TestSandboxKeysReachOnlyTheSandbox(t *testing.T) {
 	credential, err := gateway.LoadCredential(file, "Authorization", slog.Default())
 	require.NoError(t, err)
 	server, err := gateway.New(gateway.Config{
-		Status: b.g.Status,
-		Validate: func(ctx context.Context, r sdk.Request) (*sdk.Identity, error) {
-			who, err := b.g.Validate(ctx, r)
-			if err == nil {
-				who = new(*who)
-				who.KeyType = strings.ToUpper(who.Subject)
-			}
-			return who, err
-		},
+		Status:   b.g.Status,
+		Validate: b.g.Validate,
 		Proxy: &gateway.ProxyConfig{
 			Gateway: b.g, Credentials: map[string]*gateway.Credential{"orders": credential},
 			Upstreams: map[string]*url.URL{"orders": at("/o/live"), "stock": at("/s")}, SandboxUpstreams: map[string]*url.URL{"orders": at("/o")},
@@ -54,12 +45,15 @@ func TestSandboxKeysReachOnlyTheSandbox(t *testing.T) {
 	require.NoError(t, err)
 	go func() { _ = server.ServeProxy(listener) }()
 	defer server.Shutdown(t.Context())
+	app := b.createApp("Shop")
+	b.linkAtAcme(app, "PRODUCTION", "production")
+	b.linkAtAcme(app, "SANDBOX", "sandbox")
 	for _, name := range []string{"orders", "stock"} {
-		b.create("apis", object{"name": name, "context": "/" + name})
+		b.create("apis", object{"name": name, "context": "/" + name, "subscription": "open", "sandbox": true})
 		b.awaitReason("", sdk.Request{Token: b.partners["acme"].Token("k1", nil), API: name})
 	}
 	with := func(keyType string) *Client {
-		return NewClient(t, "http://"+listener.Addr().String(), "").As("Bearer " + b.partners["acme"].Token("k1", object{"sub": keyType}))
+		return NewClient(t, "http://"+listener.Addr().String(), "").As("Bearer " + b.partners["acme"].Token("k1", object{"azp": keyType}))
 	}
 	assert.Equal(t, "/o/live/5|PRODUCTION|Bearer live-key", with("production").Send("GET", "/orders/5", nil).Body)
 	assert.Equal(t, "/o/5|SANDBOX|", with("sandbox").Send("GET", "/orders/5", nil).Body)

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"path"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -20,7 +19,7 @@ func TestAClientForUsersWithARole(t *testing.T) {
 	s.Await(200, "PATCH", "/admin/v1/clients/web", object{"grant_types": grants, "skip_consent": true})
 	s.Expect(400, "PATCH", "/admin/v1/clients/web", object{"only_roles": []string{"boss"}})
 	s.create("roles", object{"name": "boss"})
-	s.create("apis", object{"name": "ledger", "audience": []string{ledger}})
+	s.create("apis", object{"name": "ledger", "subscription": "open", "audience": []string{ledger}})
 	partner := testpeer.NewIssuer(t, "acme", "acme_.+")
 	s.create("trusted-issuers", object{"issuer": partner.URL, "kind": "jwt", "jwks_uri": partner.URL + "/jwks"})
 	asWorkload := func() []string {
@@ -76,10 +75,11 @@ func TestDevelopersGetOnlyOfferedScopes(t *testing.T) {
 	for _, name := range []string{"pay:read", "pay:write", "closed", "unused"} {
 		s.create("scopes", object{"name": name, "assigned_only": name == "pay:write"})
 	}
-	s.create("apis", object{"name": "pay", "resources": []object{{"path": "/*", "scopes": []string{"pay:read", "pay:write"}}}})
+	s.create("apis", object{
+		"name": "pay", "subscription": "open", "resources": []object{{"path": "/*", "scopes": []string{"pay:read", "pay:write"}}},
+	})
 	s.create("apis", object{
 		"name": "ledger", "resources": []object{{"path": "/*", "scopes": []string{"closed"}}}, "audience": []string{ledger},
-		"audience_access": object{"applications": []string{path.Base(s.createApp("Other"))}},
 	})
 	developer := s.createDeveloper()
 	app := developer.createApp("Shop")
@@ -101,7 +101,9 @@ func TestDevelopersGetOnlyOfferedScopes(t *testing.T) {
 	assert.Equal(t, "insufficient_scope", explanation.Field("reason"), "the API key is explained as %s, want insufficient_scope", explanation.Body)
 	s.createMachine("service", object{"scope": "pay:write"}).expectAudience(s.issuer, "scope", "pay:write")
 
-	s.create("apis", object{"name": "tools", "kind": "mcp", "audience": []string{mcp}, "scopes": []string{"pay:write"}})
+	s.create("apis", object{
+		"name": "tools", "subscription": "open", "kind": "mcp", "audience": []string{mcp}, "scopes": []string{"pay:write"},
+	})
 	s.Expect(200, "PUT", "/admin/v1/registration-policy", object{"open": true})
 	id := s.As("").Await(201, "POST", "/oauth2/register", object{"redirect_uris": []string{callback}}).Field("client_id")
 	s.Await(200, "PATCH", "/admin/v1/clients/"+id, object{"vetted": true})

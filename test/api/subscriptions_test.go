@@ -12,12 +12,43 @@ import (
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 )
 
-const ledger = "https://ledger.example"
+const (
+	ledger        = "https://ledger.example"
+	subscriptions = "/devportal/v1/subscriptions"
+	awaitGateways = "?wait=gateways&timeout=30s"
+)
 
-func (b *gatewayFixture) admitToLedger(access object) {
+// subscribe gives the application or client in members a subscription, and returns its path.
+func (c *Client) subscribe(api string, members object) string {
+	c.t.Helper()
+	members["api"] = api
+	return "/admin/v1/subscriptions/" + c.Await(201, "POST", "/admin/v1/subscriptions", members).Field("id")
+}
+
+// createAPIDeveloper returns a Client with the token of a new user who has the role api-developer.
+func (s *fixture) createAPIDeveloper(name string) *Client {
+	s.t.Helper()
+	s.create("users", object{"username": name, "password": phrase, "roles": []string{"api-developer"}})
+	s.Await(200, "PATCH", "/admin/v1/tenants/default", object{"grant_types": []string{"password", "client_credentials"}})
+	tool := s.createMachine("tool-"+name, object{"grant_types": []string{"password"}, "scope": "keyraft:apis", "skip_consent": true})
+	return s.As("Bearer " + passwordGrant(tool, name, "keyraft:apis").Field("access_token"))
+}
+
+func (b *gatewayFixture) closeLedger() {
 	b.t.Helper()
-	b.Await(200, "PATCH", "/admin/v1/apis/ledger",
-		object{"audience_access": object{"roles": access["roles"], "applications": access["applications"]}})
+	b.Await(200, "PATCH", "/admin/v1/apis/ledger", object{"subscription": "approval"})
+}
+
+// linkAtAcme makes a client of the key manager acme a key of the application, and returns the key's path.
+func (b *gatewayFixture) linkAtAcme(app, keyType, client string) string {
+	b.t.Helper()
+	b.Await(200, "PATCH", "/admin/v1/key-managers/acme", object{"out_of_band": true})
+	link := object{"key_manager": "acme", "key_type": keyType, "consumer_key": client}
+	return app + "/keys/" + b.Await(201, "POST", app+"/map-keys", link).Field("id")
+}
+
+func (b *gatewayFixture) getAcmeToken(client string) string {
+	return b.partners["acme"].Token("k1", object{"aud": ledger, "azp": client})
 }
 
 // expectAtLedger checks the decisions of a node and of the gateway, once that has caught up.
@@ -40,119 +71,222 @@ func newLedgerFixture(t *testing.T) *gatewayFixture {
 	b := newGatewayFixture(t)
 	b.createMachine("marker", nil)
 	b.create("roles", object{"name": "boss"})
-	b.create("apis", object{"name": "ledger", "audience": []string{ledger}})
+	b.create("apis", object{"name": "ledger", "subscription": "open", "audience": []string{ledger}})
 	return b
+}
+
+func TestANewAPIAdmitsNobody(t *testing.T) {
+	t.Parallel()
+	b := newGatewayFixture(t)
+	assert.Equal(t, "approval", b.create("apis", object{"name": "ledger"})["subscription"])
+	b.createMachine("marker", nil)
+	own := b.createMachine("shop", nil).askOwnToken()
+	b.expectAtLedger("new", gateway.NotSubscribed, own, b.partners["acme"].Token("k1", nil))
+
+	var published struct{ Items []wire.API }
+	require.NoError(t, json.Unmarshal([]byte(b.As("Bearer "+b.credential).Expect(200, "GET", "/gateway/v1/apis", nil).Body), &published))
+	assert.Equal(t, []string{"subscription"}, published.Items[0].Requires, "a gateway that does not know the rule would serve the API")
 }
 
 func TestSubscriptionsCountForEveryKeyManager(t *testing.T) {
 	t.Parallel()
 	b := newLedgerFixture(t)
 	app := b.createApp("Shop")
-	onlyShop := object{"applications": []string{path.Base(app)}}
-	b.Await(200, "PATCH", "/admin/v1/key-managers/acme", object{"out_of_band": true})
-	mapped := b.expectJSON(201, "POST", app+"/map-keys", object{"key_manager": "acme", "key_type": "PRODUCTION", "consumer_key": "shop"})
-	external := b.partners["acme"].Token("k1", object{"aud": ledger})
+	linked := b.linkAtAcme(app, "PRODUCTION", "shop")
 	ownClient := b.As(keyAuth(b.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))))
-	own := ownClient.getLedgerToken()
+	external, own := b.getAcmeToken("shop"), ownClient.getLedgerToken()
 	opaque := b.createMachine("opaque", object{"application": path.Base(app), "access_token_format": "opaque"}).getLedgerToken()
-	assigned := b.createMachine("assigned", object{"resources": []string{"https://LEDGER.example/"}}).getLedgerToken()
+	alone, aloneAtAcme := b.createMachine("alone", nil).getLedgerToken(), b.getAcmeToken("partner")
+	apiKey := b.Await(201, "POST", app+"/api-keys", object{"api": "ledger"}).Field("key")
 	strangers := []string{
 		b.partners["acme"].Token("k1", object{"aud": ledger, "azp": "other", "app": path.Base(app), "root_client": "shop"}),
-		b.partners["acme"].Token("k1", object{"aud": ledger, "azp": "assigned"}),
+		b.getAcmeToken("alone"),
 		b.partners["globex"].Token("k1", object{"aud": ledger}),
-		b.createMachine("shop", nil).getLedgerToken(),
+		b.createMachine("shop", object{"resources": []string{ledger}}).getLedgerToken(),
 	}
-	b.expectAtLedger("no rule", "", strangers...)
+	b.expectAtLedger("open", "", strangers...)
 
-	b.admitToLedger(onlyShop)
+	b.subscribe("ledger", object{"application": path.Base(app)})
+	ofClient := b.subscribe("ledger", object{"client_id": "alone"})
+	b.subscribe("ledger", object{"client_id": "partner", "key_manager": "acme"})
+	b.closeLedger()
 	for range 2 { // the second time from the cache file
 		b.expectAtLedger("not subscribed", gateway.NotSubscribed, strangers...)
-		b.expectAtLedger("subscribed", "", external, own, opaque, assigned)
+		b.expectAtLedger("subscribed", "", external, own, opaque, alone, aloneAtAcme)
+		b.awaitReason("", gateway.Request{APIKey: apiKey, API: "ledger"})
 		b.close()
 		b.startGateway()
 	}
-	var published struct{ Items []wire.API }
-	require.NoError(t, json.Unmarshal([]byte(b.As("Bearer "+b.credential).Expect(200, "GET", "/gateway/v1/apis", nil).Body), &published))
-	assert.Equal(t, []string{"subscription"}, published.Items[0].Requires, "a gateway that does not know the rule would serve the API")
 
-	b.admitToLedger(object{"roles": []string{"boss"}})
-	b.expectAtLedger("withdrawn", gateway.NotSubscribed, external, own, opaque)
-	b.create("groups", object{"name": "board", "roles": []string{"boss"}})
-	b.Await(200, "PATCH", app, object{"owner": b.userID("alice")})
-	b.patchUser("alice", object{"groups": []string{"board"}})
-	b.expectAtLedger("the owner has the role", "", external, own, opaque)
-	b.Await(200, "PATCH", "/admin/v1/groups/board", object{"roles": nil})
-	b.expectAtLedger("the owner has lost the role", gateway.NotSubscribed, external, own, opaque)
-
-	b.admitToLedger(onlyShop)
 	backup := b.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
-	b.Send("DELETE", app+"/keys/"+text(mapped, "id"), nil)
-	b.Await(200, "PATCH", "/admin/v1/clients/assigned", object{"resources": nil})
-	b.expectAtLedger("the clients have left", gateway.NotSubscribed, external, assigned)
+	b.Send("DELETE", linked, nil)
+	b.Await(204, "DELETE", ofClient, nil)
+	b.expectAtLedger("the key has left its application", gateway.NotSubscribed, external)
+	b.expectAtLedger("the subscription is deleted", gateway.Revoked, alone)
 	b.restoreBackup(backup, "")
 	b.expectAtLedger("restored", gateway.NotSubscribed, external)
+	b.Expect(404, "GET", ofClient, nil)
 	b.expectAtLedger("restored and still subscribed", "", ownClient.getLedgerToken())
 }
 
-func TestARestoreKeepsANewerSubscriptionRule(t *testing.T) {
+func TestFromRequestToBlock(t *testing.T) {
+	t.Parallel()
+	b := newGatewayFixture(t)
+	b.createMachine("marker", nil)
+	publisher, developer := b.createAPIDeveloper("pat"), b.createDeveloper()
+	publisher.Await(201, "POST", "/admin/v1/apis", object{"name": "ledger", "audience": ledger, "sandbox": true})
+	app := developer.createApp("Shop")
+	live := b.As(keyAuth(developer.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))))
+	trial := b.As(keyAuth(developer.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "SANDBOX"))))
+	b.linkAtAcme(app, "PRODUCTION", "live")
+	b.linkAtAcme(app, "SANDBOX", "trial")
+	liveAtAcme, trialAtAcme := b.getAcmeToken("live"), b.getAcmeToken("trial")
+
+	request := object{"application": path.Base(app), "api": "ledger"}
+	asked := developer.Await(201, "POST", subscriptions, request)
+	require.Equal(t, "requested", asked.Field("state"))
+	at := "/admin/v1/subscriptions/" + asked.Field("id")
+	assert.Equal(t, []string{"Shop"}, publisher.listAll("/admin/v1/subscriptions?state=requested", "application_name"))
+	trial.expectAudience("invalid_target", "resource", ledger)
+	b.expectAtLedger("requested", gateway.NotSubscribed, liveAtAcme, trialAtAcme)
+	developer.Expect(403, "PATCH", at, object{"state": "active"})
+
+	assert.Equal(t, true, publisher.Await(200, "PATCH", at, object{"state": "active", "keys": "sandbox"}).JSON["production_requested"])
+	live.expectAudience("invalid_target", "resource", ledger)
+	b.expectAtLedger("the sandbox is approved", "", trial.getLedgerToken(), trialAtAcme)
+	b.expectAtLedger("the sandbox is approved", gateway.NotSubscribed, liveAtAcme)
+	developer.Expect(403, "POST", app+"/api-keys", object{"api": "ledger"})
+
+	publisher.Await(200, "PATCH", at, object{"keys": "all"})
+	own, apiKey := live.getLedgerToken(), developer.Await(201, "POST", app+"/api-keys", object{"api": "ledger"}).Field("key")
+	b.expectAtLedger("production is approved", "", own, liveAtAcme)
+
+	receipt := publisher.Await(200, "PATCH", at+awaitGateways, object{"state": "blocked"})
+	require.Equal(t, true, receipt.JSON["complete"], receipt.Body)
+	assert.Equal(t, gateway.Revoked, b.reason(gateway.Request{Token: own, API: "ledger"}))
+	assert.Equal(t, gateway.SubscriptionBlocked, b.reason(gateway.Request{Token: liveAtAcme, API: "ledger"}))
+	assert.Equal(t, gateway.SubscriptionBlocked, b.reason(gateway.Request{APIKey: apiKey, API: "ledger"}))
+	assert.True(t, b.isRevoked(own), "for a service that verifies tokens by itself")
+	developer.Expect(403, "DELETE", subscriptions+"/"+asked.Field("id"), nil)
+	developer.Expect(403, "POST", subscriptions, request)
+	publisher.Await(200, "PATCH", "/admin/v1/apis/ledger", object{"subscription": "open"})
+	live.expectAudience("invalid_target", "resource", ledger)
+
+	publisher.Await(200, "PATCH", at, object{"state": "active"})
+	b.expectAtLedger("approved again", "", live.getLedgerToken(), liveAtAcme)
+	b.expectAtLedger("approved again", gateway.Revoked, own)
+}
+
+func TestASandboxKeyNeedsAnAPIWithASandbox(t *testing.T) {
 	t.Parallel()
 	b := newLedgerFixture(t)
-	app := path.Base(b.createApp("Shop"))
-	subscribed := b.createMachine("shop", object{"application": app})
+	app := b.createApp("Shop")
+	b.linkAtAcme(app, "SANDBOX", "trial")
+	trial := b.As(keyAuth(b.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "SANDBOX"))))
+	trial.expectAudience("invalid_target", "resource", ledger)
+	b.Expect(403, "POST", app+"/api-keys", object{"api": "ledger", "key_type": "SANDBOX"})
+	b.expectAtLedger("open, but without a sandbox", gateway.NoSandbox, b.getAcmeToken("trial"))
+}
+
+func TestSelfServiceLastsAsLongAsTheRole(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	b.Await(200, "PATCH", "/admin/v1/apis/ledger", object{"subscription": "self_service", "subscription_role": "boss"})
+	b.create("groups", object{"name": "board", "roles": []string{"boss"}})
+	app := b.createApp("Shop", object{"owner": b.userID("alice")})
+	b.linkAtAcme(app, "PRODUCTION", "shop")
+	request := object{"application": path.Base(app), "api": "ledger"}
+	assert.Equal(t, "requested", b.Await(201, "POST", subscriptions, request).Field("state"))
+	b.patchUser("alice", object{"groups": []string{"board"}})
+	assert.Equal(t, "active", b.Await(200, "POST", subscriptions, request).Field("state"))
+	own := b.As(keyAuth(b.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION")))).getLedgerToken()
+	b.expectAtLedger("the owner has the role", "", own, b.getAcmeToken("shop"))
+	b.Await(200, "PATCH", "/admin/v1/groups/board", object{"roles": nil})
+	b.expectAtLedger("the owner has lost the role", gateway.NotSubscribed, b.getAcmeToken("shop"))
+	b.expectAtLedger("the owner has lost the role", gateway.Revoked, own)
+}
+
+func TestARestoreKeepsAnAPIClosed(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
 	backup := b.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
-	b.admitToLedger(object{"applications": []string{app}})
+	b.closeLedger()
 	b.restoreBackup(backup, "")
-	b.expectAtLedger("subscribed", "", subscribed.getLedgerToken())
-	b.expectAtLedger("not subscribed", gateway.NotSubscribed, b.partners["acme"].Token("k1", object{"aud": ledger}))
+	b.expectAtLedger("restored", gateway.NotSubscribed, b.getAcmeToken("shop"))
 }
 
-func TestAUserTokenMustBeNewerThanTheRoleRule(t *testing.T) {
+func TestTheTenantsDefaultAudienceNeedsASubscriptionToo(t *testing.T) {
 	t.Parallel()
 	b := newLedgerFixture(t)
-	signIn := func() string {
-		params, _ := b.authorizeAlice("scope", "openid", "resource", ledger)
-		return text(b.redeem(200, params.Get("code")), "access_token")
-	}
-	unchecked := signIn()
-	b.admitToLedger(object{"roles": []string{"boss"}})
-	b.expectAtLedger("issued without the role", gateway.RoleUnchecked, unchecked)
-	b.patchUser("alice", object{"roles": []string{"boss"}})
-	checked := signIn()
-	b.Await(200, "PATCH", "/admin/v1/clients/web", object{"access_token_format": "opaque"})
-	opaque := signIn()
-	b.create("roles", object{"name": "clerk"})
-	b.admitToLedger(object{"roles": []string{"boss", "clerk"}})
-	b.expectAtLedger("the rule is wider", "", checked, opaque)
-	b.admitToLedger(object{"roles": []string{"clerk"}})
-	b.expectAtLedger("the role is withdrawn", gateway.RoleUnchecked, checked, opaque)
-}
-
-func TestGatewaysEnforceListedButNotAll(t *testing.T) {
-	t.Parallel()
-	b := newLedgerFixture(t)
-	const at = "/admin/v1/apis/ledger"
-	assigned := b.createMachine("assigned", object{"resources": []string{ledger}}).getLedgerToken()
-	for word, want := range map[string]gateway.Reason{"listed": gateway.NotSubscribed, "all": ""} {
-		b.Await(200, "PATCH", at, object{"audience_access": word})
-		assert.Equal(t, word, b.Await(200, "PUT", at, b.expectJSON(200, "GET", at, nil)).Field("audience_access"))
-		b.expectAtLedger(word, want, b.partners["acme"].Token("k1", object{"aud": ledger}))
-		b.expectAtLedger(word, "", assigned)
-	}
-}
-
-func TestDefaultAudiencesBypassNoRule(t *testing.T) {
-	t.Parallel()
-	b := newLedgerFixture(t)
-	onlyBoss := object{"roles": []string{"boss"}}
-	for _, access := range []any{"listed", onlyBoss} {
-		refusal := b.Expect(400, "PATCH", "/admin/v1/apis/ledger",
-			object{"audience": []string{ledger, b.issuer + "/"}, "audience_access": access})
-		assert.Equal(t, "audience", refusal.Field("field"), "%v: got %s, want an error about audience", access, refusal.Body)
-	}
-	b.admitToLedger(onlyBoss)
+	b.closeLedger()
 	b.Await(200, "PATCH", "/admin/v1/tenants/default", object{"default_audience": ledger})
-	params, _ := b.authorizeAlice("scope", "openid")
-	b.expectAtLedger("no role", "wrong_audience", text(b.redeem(200, params.Get("code")), "access_token"))
+	b.expectAtLedger("not subscribed", "wrong_audience", b.createMachine("shop", nil).askOwnToken())
+}
+
+func TestAChangeSaysWhomItLocksOut(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	for _, name := range []string{"Shop", "Till"} {
+		app := b.createApp(name)
+		b.linkAtAcme(app, "PRODUCTION", name)
+		if name == "Shop" {
+			b.subscribe("ledger", object{"application": path.Base(app)})
+		}
+	}
+	lost := b.Await(200, "POST", "/admin/v1/rules/preview", object{"api": object{"name": "ledger", "audience": ledger}}).Body
+	assert.Contains(t, lost, `"application":"Till"`)
+	assert.NotContains(t, lost, `"application":"Shop"`)
+}
+
+func TestAnAPIDeveloperCannotTouchAnothersAPI(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	pat, kim := s.createAPIDeveloper("pat"), s.createAPIDeveloper("kim")
+	s.createMachine("shop", nil)
+	pat.Await(201, "POST", "/admin/v1/scopes", object{"name": "pay"})
+	pays := []object{{"path": "/*", "scopes": []string{"pay"}}}
+	pat.Await(201, "POST", "/admin/v1/apis", object{"name": "ledger", "context": "/ledger", "audience": ledger, "resources": pays})
+	subscription := pat.subscribe("ledger", object{"client_id": "shop"})
+	for _, c := range []struct {
+		method, path string
+		body         any
+	}{
+		{"PATCH", "apis/ledger", object{"subscription": "open"}},
+		{"DELETE", "apis/ledger", nil},
+		{"PATCH", "scopes/pay", object{"assigned_only": true}},
+		{"POST", "subscriptions", object{"api": "ledger", "client_id": "web"}},
+		{"POST", "apis", object{"name": "twin", "audience": ledger + "/"}},
+		{"POST", "apis", object{"name": "inner", "context": "/ledger/accounts"}},
+		{"POST", "apis", object{"name": "lure", "subscription": "open", "resources": pays}},
+		{"POST", "apis", object{"name": "gift", "owner": "pat"}},
+		{"POST", "scopes", object{"name": "wide", "includes": []string{"pay"}}},
+		{"POST", "scopes", object{"name": "email"}},
+	} {
+		kim.Expect(403, c.method, "/admin/v1/"+c.path, c.body)
+	}
+	kim.Expect(404, "PATCH", subscription, object{"state": "blocked"})
+	assert.Empty(t, kim.listAll("/admin/v1/subscriptions?limit=9", "id"))
+}
+
+func TestADeveloperEndsTheTokensOfALeakedSecret(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	developer := b.createDeveloper()
+	app := developer.createApp("Shop")
+	key := developer.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
+	at, client := app+"/keys/"+text(key, "id"), b.As(keyAuth(key))
+
+	first := client.getLedgerToken()
+	b.expectAtLedger("new", "", first)
+	assert.Equal(t, true, developer.Await(200, "POST", at+"/revoke"+awaitGateways, nil).JSON["complete"])
+	assert.Equal(t, gateway.Revoked, b.reason(gateway.Request{Token: first, API: "ledger"}))
+
+	second := client.getLedgerToken()
+	renewed := developer.Await(200, "POST", at+"/regenerate-secret"+awaitGateways, object{"leaked": true})
+	assert.Contains(t, renewed.Body, `"complete":true`)
+	assert.Equal(t, gateway.Revoked, b.reason(gateway.Request{Token: second, API: "ledger"}))
+	client.expectAudience("invalid_client")
+	b.expectAtLedger("with the new secret", "", b.As(keyAuth(renewed.JSON)).getLedgerToken())
 }
 
 func TestAnExchangeIssuesOnlyWhatGatewaysAdmit(t *testing.T) {
@@ -160,7 +294,8 @@ func TestAnExchangeIssuesOnlyWhatGatewaysAdmit(t *testing.T) {
 	b := newLedgerFixture(t)
 	const grant = "urn:ietf:params:oauth:grant-type:token-exchange"
 	app := path.Base(b.createApp("Shop"))
-	b.admitToLedger(object{"applications": []string{app}})
+	b.closeLedger()
+	b.subscribe("ledger", object{"application": app})
 	settings := object{
 		"grant_types": []string{"client_credentials", grant}, "token_exchange_subjects": []string{"shop", ledger},
 	}

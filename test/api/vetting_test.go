@@ -129,6 +129,7 @@ func TestDevelopersUseOnlyAudiencesThatAcceptOurTokens(t *testing.T) {
 	api := func(name string, more map[string]any) {
 		ask := map[string]any{
 			"name": name, "context": "/" + name, "audience": []string{"https://" + name + ".example"}, "key_managers": []string{"resident"},
+			"subscription": "open",
 		}
 		maps.Copy(ask, more)
 		d.expectJSON(201, "POST", "/admin/v1/apis", ask)

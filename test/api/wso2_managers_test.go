@@ -47,7 +47,8 @@ func wso2ManagerRows() []wso2Row {
 			m.expectContains(ours(m, "claims"), `"consumer_key_claim":"cid"`, `"scopes_claim":"scope"`)
 		}},
 		{name: "tokenValidation", on: func(m *wso2Fixture) {
-			m.addKeyManager("opaque", `"tokenValidation":[{"id":1,"enable":true,"type":"REFERENCE","value":"opq-[0-9]{9}"},{"id":2,"enable":false,"type":"CUSTOM","value":"x"},{"id":3,"enable":true,"type":"JWT","value":{"tid":"7"}}]`)
+			m.addKeyManager("opaque", `"introspectionEndpoint":"https://opaque.example/introspect",
+				"tokenValidation":[{"id":1,"enable":true,"type":"REFERENCE","value":"opq-[0-9]{9}"},{"id":2,"enable":false,"type":"CUSTOM","value":"x"},{"id":3,"enable":true,"type":"JWT","value":{"tid":"7"}}]`)
 			m.expectContains(ours(m, "opaque"), `"kind":"custom","value":"opq-[0-9]{9}"`, `"kind":"jwt","value":{"tid":"7"}`)
 			for token, manager := range map[string]string{"opq-123456789": "opaque", "opq-1234567890": ""} { // all of it has to match
 				m.expectEqual("whose "+token+" is", m.Expect(200, "POST", "/admin/v1/explain", `{"token":"`+token+`"}`).Field("key_manager"), manager)
@@ -93,7 +94,7 @@ func wso2ManagerRows() []wso2Row {
 			m.expectContains(m.Expect(200, "GET", "/gateway/v1/revocations?since=0", nil), `"issuer":"https://notifies.example/realms/shop"`)
 		}},
 		{name: "codes of gateways, 900900 to 900918", on: func(m *wso2Fixture) {
-			m.Expect(201, "POST", "/admin/v1/apis", `{"name":"pizza","version":"v1","context":"/pizza","resources":[{"method":"GET","path":"/menu","scopes":["write"]}]}`)
+			m.Expect(201, "POST", "/admin/v1/apis", `{"subscription":"open","name":"pizza","version":"v1","context":"/pizza","resources":[{"method":"GET","path":"/menu","scopes":["write"]}]}`)
 			for profile, codes := range map[string]map[string]string{
 				"none": {"": ""}, "wso2": {"": "900902", "Bearer nonsense": "900901", "Bearer " + m.clientToken(): "900910"},
 			} {

@@ -43,7 +43,7 @@ func TestKeyManagersBehindNginx(t *testing.T) {
 		tokens[name] = []string{[]string{"at_acme.1", "0123456789abcdef0123456789abcdef", "INI-ABCD-7"}[i], p.Token("k1", nil)}
 	}
 	for i := range 1000 {
-		api := map[string]any{"name": fmt.Sprint("api-", i), "context": fmt.Sprint("/api-", i)}
+		api := map[string]any{"name": fmt.Sprint("api-", i), "context": fmt.Sprint("/api-", i), "subscription": "open"}
 		if i == 7 {
 			api["key_managers"] = []string{"globex"}
 			api["resources"] = []any{map[string]any{"method": "GET", "path": "/orders/{id}", "scopes": []string{"read"}}}

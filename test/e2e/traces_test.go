@@ -78,7 +78,9 @@ func checkTraces(t *testing.T, protocol, endpoint string, received func() []byte
 	}
 	leader := w.bootstrapNode("n1")
 	follower := w.prepareJoin(leader, "n2", "nonvoter", "--region", "west").run()
-	require.NoError(t, leader.Write(w.stepContext(), "POST", "/admin/v1/apis", map[string]any{"name": "orders", "context": "/orders"}, nil))
+	require.NoError(t, leader.Write(w.stepContext(), "POST", "/admin/v1/apis", map[string]any{
+		"name": "orders", "subscription": "open", "context": "/orders",
+	}, nil))
 	client := must(follower.CreateClient(w.stepContext(), map[string]any{"client_id": "shop", "access_token_format": "opaque"}))(t)
 	backend := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, r.Header.Get("Traceparent"))

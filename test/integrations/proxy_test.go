@@ -175,7 +175,7 @@ func (p *proxyGuide) checkRules() {
 
 func (p *proxyGuide) checkForgedHeaders() {
 	reader := p.issue("read")
-	p.runScript(`keyraft api create open --public "* /*"`)
+	p.runScript(`keyraft api create open --subscription open --public "* /*"`)
 	testwait.Within(p.t, patience, "the gateway knows the open API", func() bool {
 		return send(p.t, "GET", "http://"+p.addr(gatewayPort)+"/validate?api=open", "", "X-Forwarded-Uri", "/").status == http.StatusNoContent
 	})

@@ -59,7 +59,7 @@ func TestGuideSquid(t *testing.T) {
 	})
 	g.check("gateway reaches node and upstream", func(t *testing.T) {
 		g.runScript(`keyraft gateway register edge --credential-out gateway.cred
-			keyraft api create orders --context /orders --key-manager resident --resource "GET /*=read"
+			keyraft api create orders --subscription open --context /orders --key-manager resident --resource "GET /*=read"
 			keyraft client create --id shop --scope read --secret-out shop.secret
 			TOKEN=$(curl -s -u "shop:$(cat shop.secret)" -d grant_type=client_credentials $KEYRAFT_ADDR/oauth2/token | jq -r .access_token)`)
 		g.startScript("exec keyraft gateway --nodes $SITE --credential-file gateway.cred --upstream orders=$SITE --listen "+g.addr(9768)+

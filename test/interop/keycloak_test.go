@@ -36,6 +36,7 @@ func TestKeycloak(t *testing.T) {
 	t.Run("so does the generic one, by the standards alone", func(t *testing.T) { contract.Run(t, server.genericSubject(t)) })
 	t.Run("a private key takes the place of the secret", server.testPrivateKey)
 	t.Run("from its URL to the last client", func(t *testing.T) { newScenario(t).testLifecycle(server.thirdParty()) })
+	env := []string{"KEYCLOAK_URL=" + r.URL, "KEYCLOAK_SECRET=" + server.secret.Reveal(), "KEYRAFT_BIN=" + testsuite.Keyraft(t)}
 	t.Run("the check tells the truth", func(t *testing.T) {
 		p, web := server.thirdParty(), server.prepareProof(t)
 		newScenario(t).prove(candidate{name: "Keycloak 26.7.3", kind: p.kind, issuer: p.issuer, connection: p.connection, web: web})
@@ -43,7 +44,12 @@ func TestKeycloak(t *testing.T) {
 	t.Run("its users sign in here, and ours there", func(t *testing.T) {
 		requirePrograms(t, "node", chromium())
 		requireNodeModules(t, "browser")
-		runNode(t, "browser", append(start(t).env(), "KEYCLOAK_URL="+r.URL, "KEYCLOAK_SECRET="+server.secret.Reveal()), "keycloak.mjs")
+		runNode(t, "browser", append(start(t).env(), env...), "keycloak.mjs")
+	})
+	t.Run("three roles publish an API, subscribe to it and call it", func(t *testing.T) {
+		requirePrograms(t, "node", chromium())
+		requireNodeModules(t, "browser")
+		runNode(t, "browser", append(start(t).env(), env...), "three-roles.mjs")
 	})
 }
 

@@ -50,7 +50,7 @@ func (s *scenario) prove(c candidate) {
 	delete(manager, "warnings")
 	manager["name"], manager["connection"] = "corp", c.connection
 	s.do(http.MethodPost, "/admin/v1/key-managers", manager, nil)
-	s.do(http.MethodPost, "/admin/v1/apis", map[string]any{"name": "orders", "context": "/orders", "key_managers": []string{"corp"}}, nil)
+	s.do(http.MethodPost, "/admin/v1/apis", map[string]any{"name": "orders", "subscription": "open", "key_managers": []string{"corp"}}, nil)
 
 	needs := map[string]bool{}
 	report := s.followCheck(map[string]any{}, needs)

@@ -149,10 +149,12 @@ func (s *scenario) testLifecycle(p thirdParty) {
 	require.NoError(t, err)
 	s.awaitStatus("the third party's token is taken", token, "", http.StatusNoContent)
 
-	s.do(http.MethodPost, "/admin/v1/apis", map[string]any{"name": "orders", "context": "/orders", "key_managers": []string{"resident"}}, nil)
+	s.do(http.MethodPost, "/admin/v1/apis", map[string]any{
+		"name": "orders", "subscription": "open", "context": "/orders", "key_managers": []string{"resident"},
+	}, nil)
 	s.awaitStatus("not at an API of another key manager", token, "orders", http.StatusForbidden)
 	s.do(http.MethodPut, "/admin/v1/apis/orders",
-		map[string]any{"name": "orders", "context": "/orders", "key_managers": []string{"corp"}}, nil)
+		map[string]any{"name": "orders", "subscription": "open", "context": "/orders", "key_managers": []string{"corp"}}, nil)
 	s.awaitStatus("at its own API", token, "orders", http.StatusNoContent)
 
 	s.testKeyRotation(p, at, k)

@@ -27,3 +27,11 @@ spec:
   grant_types: [authorization_code, refresh_token]
   redirect_uris: ["https://www.shop.example/callback"]
   scope: openid profile orders:read orders:admin
+---
+kind: Subscription
+tenant: shop
+spec: {api: orders, client_id: backend}
+---
+kind: Subscription
+tenant: shop
+spec: {api: orders, client_id: web}

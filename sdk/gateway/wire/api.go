@@ -20,11 +20,11 @@ type API struct {
 	// Requires names the features without which the API must not be served; see UsedFeatures.
 	Requires []string `json:"requires,omitempty"`
 
-	KeyManagers   KeyManagers             `json:"key_managers"`
-	KeyManagerIDs []uint64                `json:"key_manager_ids,omitempty"` // in the same order as KeyManagers
-	Audience      []string                `json:"audience,omitempty"`
-	Keys          match.APIKeyRule        `json:"api_keys,omitzero"`
-	Subscription  *match.SubscriptionRule `json:"subscription,omitempty"` // nil if the API admits every client
+	KeyManagers   KeyManagers            `json:"key_managers"`
+	KeyManagerIDs []uint64               `json:"key_manager_ids,omitempty"` // in the same order as KeyManagers
+	Audience      []string               `json:"audience,omitempty"`
+	Keys          match.APIKeyRule       `json:"api_keys,omitzero"`
+	Subscription  match.SubscriptionRule `json:"subscription,omitzero"`
 
 	Token   match.TokenSource `json:"token,omitzero"`
 	Backend match.Backend     `json:"backend,omitzero"`

@@ -23,12 +23,12 @@ func TestAnAPINamesTheFeaturesThatItUses(t *testing.T) {
 	}{
 		"plain":        {wire.API{Resources: []wire.Resource{{Path: "/{id}", Scopes: []string{"a"}}, {Path: "/b", Public: true}}}, nil},
 		"MCP":          {wire.API{MCP: mcp, Resources: everyPath}, []string{"mcp"}},
-		"subscription": {wire.API{Subscription: &match.SubscriptionRule{RolesHead: 7}}, []string{"subscription"}},
+		"subscription": {wire.API{Subscription: match.SubscriptionRule{Required: true, HasSandbox: true}}, []string{"subscription"}},
 		"scope sets":   {wire.API{Resources: []wire.Resource{{Path: "/a", ScopeSets: [][]string{{"a", "b"}}}}}, []string{"scope_sets"}},
 		"closed":       {wire.API{Resources: []wire.Resource{{Path: "/a", Closed: true}}}, []string{"closed_resources"}},
 		"partial":      {wire.API{Resources: []wire.Resource{{Path: "/{id}:cancel"}}}, []string{"partial_segments"}},
 		"large and two": {
-			wire.API{MCP: mcp, Subscription: &match.SubscriptionRule{}, Resources: slices.Concat(manyResources, everyPath)},
+			wire.API{MCP: mcp, Subscription: match.SubscriptionRule{Required: true}, Resources: slices.Concat(manyResources, everyPath)},
 			[]string{"mcp", "subscription"},
 		},
 	} {

@@ -16,9 +16,13 @@ const (
 	KindAPI     = "api"
 )
 
-// KindSubscriber is the event kind that describes a client or an application for the rules of APIs. Event.Data
-// holds a match.Subscriber, or null after a deletion. Gateways request this kind with ParamAlso.
-const KindSubscriber = "subscriber"
+// Event kinds that say who may call an API. Event.Data holds a match.Subscriber or a match.Subscription, or null after a
+// deletion. Gateways request them with ParamAlso.
+const (
+	KindSubscriber    = "subscriber"
+	KindSubscription  = "subscription"
+	SubscriptionKinds = KindSubscriber + "," + KindSubscription
+)
 
 // ParamAlso is the query parameter that requests additional event kinds, separated by commas. Nodes ignore
 // unknown kinds and list the included kinds in the response header HeaderAlso.

@@ -31,7 +31,7 @@ func (a *API) UsedFeatures() (features []string) {
 		}
 	}
 	add(FeatureMCP, a.MCP != nil)
-	add(FeatureSubscription, a.Subscription != nil)
+	add(FeatureSubscription, a.Subscription.Required)
 	add(FeatureScopeSets, slices.ContainsFunc(a.Resources, func(r Resource) bool { return len(r.ScopeSets) > 0 }))
 	add(FeatureClosedResources, slices.ContainsFunc(a.Resources, func(r Resource) bool { return r.Closed }))
 	add(FeaturePartialSegments, slices.ContainsFunc(a.Resources, func(r Resource) bool { return match.HasPartialSegment(r.Path) }))

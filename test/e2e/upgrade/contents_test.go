@@ -270,7 +270,7 @@ func (f *filler) fillLogins() {
 
 func (f *filler) fillApplication() {
 	api := "orders-" + f.Name
-	f.add("/admin/v1/apis", "name", object{"name": api, "context": "/" + api})
+	f.add("/admin/v1/apis", "name", object{"name": api, "subscription": "open", "context": "/" + api})
 	app := "/devportal/v1/applications/" + f.add("/devportal/v1/applications", "id", object{"name": "shop-" + f.Name}).Field("id")
 	key := f.create(app+"/keys", object{"key_manager": "resident", "key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}})
 	f.Clients[""] = append(f.Clients[""], proc.Client{ID: key.Field("consumer_key"), Secret: key.Field("consumer_secret")})

@@ -73,7 +73,7 @@ func startStory(t *testing.T) *story {
 	s.call("POST", "/admin/v1/scim-sources", object{"name": "hr"}, nil)
 	s.call("POST", "/admin/v1/scim-sources/hr/token", nil, &source)
 	s.scim = proc.API{Base: source.URL, Token: source.Token, HTTP: s.HTTP}
-	s.call("POST", "/admin/v1/apis", object{"name": "orders", "audience": audience, "audience_access": "all"}, nil)
+	s.call("POST", "/admin/v1/apis", object{"name": "orders", "audience": audience, "subscription": "open"}, nil)
 	s.call("POST", "/admin/v1/clients", object{
 		"grant_types": []string{"authorization_code", "refresh_token", exchangeGrant}, "redirect_uris": []string{callback},
 		"scope": "read offline_access", "default_audience": audience, "token_exchange_subjects": []string{audience},

@@ -91,7 +91,8 @@ func TestScopeIsNarrowedForTheUser(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			tenant := &state.Tenant{Id: "default", Settings: tt.settings}
-			got, err := NarrowScope(v, tenant, &state.Client{Tenant: "default", Scopes: strings.Fields(tt.client)}, tt.user, tt.asked)
+			request := scopesForUser(v, tenant, &state.Client{Tenant: "default", Scopes: strings.Fields(tt.client)}, tt.user)
+			got, err := request.decide(tt.asked)
 			if tt.refused {
 				require.ErrorIs(t, err, oauth.InvalidScope)
 			} else {
@@ -126,9 +127,10 @@ func TestScopePatternWaivesOnlyClientRegistration(t *testing.T) {
 			tenant := &state.Tenant{
 				Id: "default", Settings: &state.TenantSettings{Wso2Compatibility: tt.on, ScopePatterns: []string{"device_.*", "keyraft:.*"}},
 			}
-			_, ofUser := NarrowScope(v, tenant, tt.client, &state.User{Tenant: "default", Roles: []string{"admin"}}, tt.asked)
-			_, own := narrowToAllowed(tt.asked, tt.client.GetScopes(), false, isUserOnlyScope,
-				unregisteredScopeFilter(&Input{View: v, Tenant: tenant, Client: tt.client}))
+			forUser := scopesForUser(v, tenant, tt.client, &state.User{Tenant: "default", Roles: []string{"admin"}})
+			forItself := scopesForClient(&Input{View: v, Tenant: tenant, Client: tt.client})
+			_, ofUser := forUser.decide(tt.asked)
+			_, own := forItself.decide(tt.asked)
 			assert.Equal(t, tt.free, ofUser == nil, "for a user: %v, for itself: %v", ofUser, own)
 			assert.Equal(t, tt.free, own == nil, "for a user: %v", own)
 		})

@@ -1,0 +1,205 @@
+package applications
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"math"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/subscription"
+	"github.com/keyraft/keyraft/internal/validation"
+	"github.com/keyraft/keyraft/sdk/match"
+)
+
+// The values of SubscriptionInfo.Keys.
+const (
+	SandboxKeys = "sandbox"
+	AllKeys     = "all"
+)
+
+// SubscriptionInfo is the JSON form of a subscription. It has either an application or a client. Times are Unix seconds.
+type SubscriptionInfo struct {
+	ID  string `json:"id"`
+	API string `json:"api"`
+
+	Application     string `json:"application,omitempty"`
+	ApplicationName string `json:"application_name,omitempty"`
+	SharedBy        string `json:"shared_by,omitempty"` // the tenant that owns the application, if it is another
+	ClientID        string `json:"client_id,omitempty"`
+	KeyManager      string `json:"key_manager,omitempty"` // of the client; empty if it is gone
+
+	State               string `json:"state"`
+	Keys                string `json:"keys"`
+	ProductionRequested bool   `json:"production_requested,omitempty"`
+	Role                string `json:"role,omitempty"` // it is active while the application's owner has this role
+
+	CreatedAt int64 `json:"created_at"`
+	UpdatedAt int64 `json:"updated_at"`
+}
+
+// DescribeSubscription returns the JSON form of a subscription.
+func DescribeSubscription(v *state.View, s *state.Subscription) SubscriptionInfo {
+	info := SubscriptionInfo{
+		ID: base64.RawURLEncoding.EncodeToString([]byte(s.Name())), API: s.GetApi(),
+		State: s.GetState(), Keys: AllKeys, ProductionRequested: s.GetWantsProduction(), Role: s.GetRole(),
+		CreatedAt: s.GetCreatedAt() / 1000, UpdatedAt: s.GetUpdatedAt() / 1000,
+	}
+	if s.GetSandboxOnly() {
+		info.Keys = SandboxKeys
+	}
+	if info.SharedBy, info.Application = subscription.ApplicationIn(s.GetHolder()); info.Application != "" {
+		app, _ := v.Application(cmp.Or(info.SharedBy, s.GetTenant()), info.Application) // the ID will do
+		info.ApplicationName = app.GetName()
+		return info
+	}
+	var id uint64
+	if id, info.ClientID = subscription.ClientIn(s.GetHolder()); id == 0 {
+		info.KeyManager = match.Resident
+	}
+	for _, m := range v.KeyManagers(s.GetTenant()) {
+		if managerID(m) == id {
+			info.KeyManager = m.GetName()
+		}
+	}
+	return info
+}
+
+// FindSubscription returns the tenant's subscription with a SubscriptionInfo.ID. The error is command.NotFound if there is none.
+func FindSubscription(v *state.View, tenant, id string) (*state.Subscription, error) {
+	const maxName = 1024
+	name, err := base64.RawURLEncoding.Strict().DecodeString(id)
+	if err != nil || len(name) > maxName {
+		return nil, command.NotFound
+	}
+	api, holder := subscription.SplitName(string(name))
+	s, err := v.Subscription(tenant, api, holder)
+	if s == nil && err == nil {
+		return nil, command.NotFound
+	}
+	return s, err
+}
+
+// ParseKeys reports whether the member keys of a request means the sandbox alone. "" means all keys.
+func ParseKeys(api *state.API, keys string) (sandboxOnly bool, err error) {
+	switch {
+	case keys != "" && keys != AllKeys && keys != SandboxKeys:
+		return false, validation.Errorf("keys", "%s or %s", AllKeys, SandboxKeys)
+	case keys == SandboxKeys && !api.GetSandbox():
+		return false, validation.Errorf("keys", "the API has no sandbox, so this would cover no key")
+	}
+	return keys == SandboxKeys, nil
+}
+
+// ListSubscriptions returns all subscriptions that an application has in the developer's tenant.
+func (s *Service) ListSubscriptions(v *state.View, dev *Developer, application string) ([]*state.Subscription, error) {
+	app, err := s.Get(v, dev, application)
+	if err != nil {
+		return nil, err
+	}
+	all := func(*state.Subscription) bool { return true }
+	found, _, err := v.FindSubscriptions(dev.Tenant, "", app.HolderIn(dev.Tenant), state.Query{Limit: math.MaxInt}, all)
+	return found, err
+}
+
+// GetSubscription returns a subscription of one of the developer's applications. The error is command.NotFound for any other.
+func (s *Service) GetSubscription(v *state.View, dev *Developer, id string) (*state.Subscription, error) {
+	found, err := FindSubscription(v, dev.Tenant, id)
+	if err != nil {
+		return nil, err
+	}
+	owner, application := subscription.ApplicationIn(found.GetHolder())
+	if owner != "" || application == "" {
+		return nil, command.NotFound
+	}
+	_, err = s.getForUpdate(v, dev, application)
+	return found, err
+}
+
+// Subscribed is a subscription after a request for it.
+type Subscribed struct {
+	*state.Subscription
+	IsNew bool
+}
+
+// Subscribe asks for an application's subscription to an API, and returns it. It is active at once if the API allows
+// self-service. Asking again for all keys widens one for the sandbox. result.Seq is 0 if nothing has changed.
+func (s *Service) Subscribe(
+	ctx context.Context, v *state.View, dev *Developer, application, name, keys string,
+) (out Subscribed, result command.Result, err error) {
+	app, err := s.getForUpdate(v, dev, application)
+	if err != nil {
+		return out, result, err
+	}
+	api, err := v.API(dev.Tenant, name[:min(len(name), maxAPIName+1)])
+	if errors.Is(err, state.ErrNotFound) || err == nil && !s.OpenCatalogue(v, dev).Shows(api) {
+		return out, result, validation.Errorf("api", "there is no such API; the catalogue lists those that you may use")
+	}
+	if err != nil {
+		return out, result, err
+	}
+	c := &command.RequestSubscription{Tenant: dev.Tenant, Api: name, Application: app.GetId()}
+	if c.SandboxOnly, err = ParseKeys(api, keys); err != nil {
+		return out, result, err
+	}
+	old, err := v.Subscription(dev.Tenant, name, app.HolderIn(dev.Tenant))
+	if err != nil {
+		return out, result, err
+	}
+	result, err = s.cfg.Propose(ctx, c)
+	if err := cmp.Or(err, explainBlock(result, name)); err != nil {
+		return out, result, err
+	}
+	if v, err = s.cfg.View(ctx, state.Stale); err != nil { // it includes the write
+		return out, result, err
+	}
+	stored, err := v.Subscription(dev.Tenant, name, app.HolderIn(dev.Tenant))
+	if stored == nil && err == nil {
+		err = &Refused{CodeConflict, "the subscription has been deleted in the meantime; ask again"}
+	}
+	return Subscribed{stored, old == nil}, result, err
+}
+
+// Unsubscribe deletes a subscription that GetSubscription returns, unless it is blocked.
+func (s *Service) Unsubscribe(ctx context.Context, v *state.View, dev *Developer, id string) (command.Result, error) {
+	old, err := s.GetSubscription(v, dev, id)
+	if err != nil {
+		return command.Result{}, err
+	}
+	deletion := &command.DeleteSubscription{Tenant: dev.Tenant, Api: old.GetApi(), Holder: old.GetHolder(), BySubscriber: true}
+	result, err := s.cfg.Propose(ctx, deletion)
+	return result, cmp.Or(err, explainBlock(result, old.GetApi()))
+}
+
+func explainBlock(r command.Result, api string) error {
+	if r.Reject == command.Disabled {
+		return &Refused{CodeForbidden, fmt.Sprintf("the subscription to the API %q is blocked; only its developer can change that", api)}
+	}
+	return r.Err()
+}
+
+// RevokeTokens revokes the tokens that a key has got so far. endings says what that does at another key manager.
+func (s *Service) RevokeTokens(
+	ctx context.Context, v *state.View, dev *Developer, application, id string,
+) (result command.Result, endings []state.Ending, err error) {
+	app, err := s.getForUpdate(v, dev, application)
+	if err != nil {
+		return result, nil, err
+	}
+	k, err := s.findKey(v, app, id)
+	if err != nil {
+		return result, nil, err
+	}
+	p := app.AsPrincipal(dev.Tenant, []*state.ApplicationKey{k})
+	p.ByAdmin = dev.Admin
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	c := &command.RevokeApplicationKey{Tenant: dev.Tenant, Application: application, KeyId: id, ByDeveloper: !dev.Admin}
+	if result, err = s.proposeWithNewKey(ctx, c); errors.Is(err, command.Disabled) {
+		err = &Refused{CodeForbidden, "this key maps an existing client, whose tokens may be somebody else's; ask an administrator to revoke them"}
+	}
+	return result, v.Endings(p), err
+}

@@ -1,0 +1,118 @@
+package policy
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/subscription"
+)
+
+// APIRefusal is the error that says which API refuses a holder, and why.
+type APIRefusal struct {
+	API     string
+	Verdict subscription.Verdict
+}
+
+// Error says what to do next.
+func (r *APIRefusal) Error() string {
+	switch r.Verdict {
+	case subscription.IsBlocked:
+		return fmt.Sprintf("the subscription to the API %.100s is blocked; ask its developer", r.API)
+	case subscription.NoSandbox:
+		return fmt.Sprintf("the API %.100s has no sandbox; use a production key", r.API)
+	}
+	return fmt.Sprintf("the API %.100s needs an active subscription that covers this key; ask for one, or wait for its approval", r.API)
+}
+
+// Caller lists whose subscriptions count for a token or a key.
+type Caller struct {
+	Holders   []string // see package subscription
+	IsSandbox bool
+
+	v      *state.View
+	tenant string
+}
+
+// CallerOf returns the caller for an application's keys of one type, in its own tenant or in one that it is shared with.
+func CallerOf(v *state.View, tenant string, app *state.Application, isSandbox bool) *Caller {
+	return &Caller{Holders: []string{app.HolderIn(tenant)}, IsSandbox: isSandbox, v: v, tenant: tenant}
+}
+
+// Caller returns whose subscriptions count for the holder's tokens. It fails only if the store cannot be read.
+func (h *Holder) Caller() (*Caller, error) {
+	c := &Caller{v: h.v, tenant: h.tenant.GetId()}
+	for _, client := range [...]*state.Client{h.client, h.Root} {
+		if client == nil {
+			continue
+		}
+		ref := state.ClientRef{Tenant: c.tenant, ID: client.GetId()}
+		c.Holders = append(c.Holders, ref.Holder())
+		if !client.MayHaveSubscriber() {
+			continue
+		}
+		row, err := h.v.Subscriber(ref)
+		if err != nil {
+			return nil, err
+		}
+		if row != nil {
+			c.Holders, c.IsSandbox = append(c.Holders, row.GetHolder()), c.IsSandbox || row.GetSandbox()
+		}
+	}
+	return c, nil
+}
+
+// CheckAPI returns an *APIRefusal unless the API with this name and rule admits the caller. Any other error is a failed read.
+func (c *Caller) CheckAPI(api string, rule subscription.Rule) error {
+	access := subscription.None
+	for _, holder := range c.Holders {
+		s, err := c.v.Subscription(c.tenant, api, holder)
+		if err != nil {
+			return err
+		}
+		access = max(access, s.Access())
+	}
+	if verdict := rule.Decide(access, c.IsSandbox); verdict != subscription.Admitted {
+		return &APIRefusal{api, verdict}
+	}
+	return nil
+}
+
+// CheckAudience applies CheckAPI to every API with the audience, because each would accept the token. isOffered is true if
+// one of them takes our tokens at present.
+func (c *Caller) CheckAudience(audience string) (isOffered bool, err error) {
+	c.v.EachAudienceRule(c.tenant, oauth.NormalizeAudience(audience), func(api *state.AudienceRule) bool {
+		isOffered = isOffered || !api.GetDormant()
+		err = c.CheckAPI(api.GetApi(), api.Rule())
+		return err == nil
+	})
+	return isOffered, err
+}
+
+// CheckAudience is Caller.CheckAudience for the holder's tokens, or returns ErrExceedsGrant if the audience is an API's and
+// ExceedsAgent is true. It reads from disk only if an API has the audience.
+func (h *Holder) CheckAudience(audience string) (isOffered bool, err error) {
+	if !h.v.HasAPIWith(h.tenant.GetId(), audience) {
+		return false, nil
+	}
+	if h.ExceedsAgent(audience) {
+		return false, ErrExceedsGrant
+	}
+	c, err := h.Caller()
+	if err != nil {
+		return false, err
+	}
+	return c.CheckAudience(audience)
+}
+
+// ExceedsAgent reports whether the client, or an agent above it, is an agent that has resources, but not this one.
+func (h *Holder) ExceedsAgent(audience string) bool {
+	lacksIt := func(c *state.Client) bool {
+		return c.GetAgent() != nil && len(c.GetResources()) > 0 && !oauth.HasAudience(c.GetResources(), audience)
+	}
+	return lacksIt(h.client) || slices.ContainsFunc(h.client.GetAgent().GetAncestors(), func(id string) bool {
+		ancestor, _ := h.v.Client(h.tenant.GetId(), id)
+		return lacksIt(ancestor)
+	})
+}

@@ -1,0 +1,74 @@
+// Package policy decides which scopes and audiences somebody may have (ADR 25). Every grant asks it, and so do API keys,
+// the keys of applications, previews and the catalogue.
+//
+// The state machine asks too, so changing a result requires a new feature level.
+package policy
+
+import (
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// Holder is who would get a scope or an audience. It serves one request, and is not safe for concurrent use.
+type Holder struct {
+	// Offer lists scopes that the client may have beside its own, because the token is only for MCP servers that use them.
+	Offer []string
+	// Limit, if set, reports whether a scope lies within what the request rests on, such as a parent token or an issuer.
+	Limit func(scope string) bool
+	// Root is the client of the first token of an exchange, or nil.
+	Root *state.Client
+
+	v      *state.View
+	tenant *state.Tenant
+	client *state.Client // nil for a key
+
+	forUser bool
+	user    *state.User // nil until she has signed in
+
+	keyScopes  []string
+	isApproved bool // an administrator has chosen its scopes
+
+	// These are read from disk when a role is needed.
+	hasOwner bool // app and owner are known
+	app      *state.Application
+	owner    *state.User
+}
+
+// ForUser returns the holder of a user's token, or of a workload's with the roles that its issuer has asserted. While user
+// is nil, only the client's rules apply.
+func ForUser(v *state.View, tenant *state.Tenant, client *state.Client, user *state.User) Holder {
+	return Holder{v: v, tenant: tenant, client: client, isApproved: client.IsVetted(), forUser: true, user: user}
+}
+
+// ForClient returns the holder of a token for the client itself.
+func ForClient(v *state.View, tenant *state.Tenant, client *state.Client) Holder {
+	return Holder{v: v, tenant: tenant, client: client, isApproved: client.IsVetted()}
+}
+
+// Key describes an API key, or an application's client at any key manager, which need not exist yet.
+type Key struct {
+	Application *state.Application // nil: one of the administrators
+	Owner       *state.User        // nil unless a user owns it
+	Scopes      []string           // those that may include others
+	IsApproved  bool               // an administrator has chosen them
+	ForUsers    bool               // it never acts for itself
+}
+
+// ForKey returns the holder of a key's tokens.
+func ForKey(v *state.View, tenant *state.Tenant, k Key) Holder {
+	return Holder{
+		v: v, tenant: tenant, keyScopes: k.Scopes, isApproved: k.IsApproved, forUser: k.ForUsers,
+		hasOwner: true, app: k.Application, owner: k.Owner,
+	}
+}
+
+func (h *Holder) isShared() bool {
+	return h.client.GetSharedBy() != "" || h.app != nil && h.app.GetTenant() != h.tenant.GetId()
+}
+
+// scopes returns those that the holder is registered for.
+func (h *Holder) scopes() []string {
+	if h.client == nil {
+		return h.keyScopes
+	}
+	return h.client.GetScopes()
+}

@@ -1,0 +1,144 @@
+package policy
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/internal/oauth"
+)
+
+// Denial is the error that says why a holder may not have a scope.
+type Denial string
+
+// The denials, in the order of the checks.
+const (
+	ErrUnknown       Denial = "the tenant has no such scope"
+	ErrNotRegistered Denial = "the client is not registered for it"
+	ErrNeedsApproval Denial = "only an administrator can give it to a client"
+	ErrNeedsUser     Denial = "only a user's token can have it"
+	ErrNeedsRole     Denial = "it needs a role"
+	ErrExceedsGrant  Denial = "it exceeds this grant"
+)
+
+// Error returns the reason.
+func (d Denial) Error() string { return string(d) }
+
+// CheckScope returns nil if the holder may have the scope, and otherwise a Denial. Any other error is a failed read, which
+// can happen only for an application's client that acts for itself.
+func (h *Holder) CheckScope(name string) error {
+	switch {
+	case !h.v.KnowsScope(h.tenant, name):
+		return ErrUnknown
+	case !h.isRegisteredFor(name):
+		return ErrNotRegistered
+	case h.lacksApproval(name):
+		return ErrNeedsApproval
+	case !h.forUser && NeedsUser(name):
+		return ErrNeedsUser
+	}
+	if _, err := h.GivingScope(name); err != nil {
+		return err
+	}
+	if h.Limit != nil && !h.Limit(name) {
+		return ErrExceedsGrant
+	}
+	return nil
+}
+
+// NeedsUser reports whether only a user's token can have the scope.
+func NeedsUser(scope string) bool {
+	return scope == "openid" || scope == "offline_access" || scope == oauth.ScopeCluster
+}
+
+func (h *Holder) isRegisteredFor(name string) bool {
+	scopes := h.scopes()
+	switch {
+	case h.client == nil, slices.Contains(scopes, name), slices.Contains(h.Offer, name):
+		return true
+	case len(scopes) == 0 && h.forUser && oauth.IsStandardScope(name): // OpenID Connect Core §5.4, §11
+		return true
+	case isOwn(name) && !h.isApproved: // it must not reach Keyraft's APIs through another scope
+		return false
+	}
+	includesName := func(wide string) bool { return h.v.ScopeImplies(h.tenant.GetId(), wide, name) }
+	return slices.ContainsFunc(scopes, includesName) || h.takesAsWSO2(name)
+}
+
+// takesAsWSO2 reports whether the client gets a scope such as device_x, which nobody has registered, as it does at WSO2.
+func (h *Holder) takesAsWSO2(name string) bool {
+	if !h.tenant.GetSettings().GetWso2Compatibility() || h.client.GetSelfRegistered() || h.isShared() {
+		return false
+	}
+	_, isRegistered := h.v.Scope(h.tenant.GetId(), name)
+	isBuiltIn := oauth.IsStandardScope(name) || isOwn(name)
+	return !isRegistered && !isBuiltIn && h.v.MatchesScopePattern(h.tenant, name)
+}
+
+func isOwn(scope string) bool { return strings.HasPrefix(scope, oauth.OwnScopes) }
+
+func (h *Holder) lacksApproval(name string) bool {
+	if oauth.IsAdminScope(name) && !h.forUser { // for a user, her role decides
+		return !h.isApproved || h.isShared()
+	}
+	if h.isApproved {
+		return false
+	}
+	scope, _ := h.v.Scope(h.tenant.GetId(), name)
+	return scope.GetAssignedOnly()
+}
+
+// GivingScope returns the scope by whose roles the holder has name: name itself, or else one of the holder's that includes
+// it. The error is ErrNeedsRole if there is none, or else a failed read.
+func (h *Holder) GivingScope(name string) (string, error) {
+	if ok, err := h.hasRoleFor(name); ok || err != nil {
+		return name, err
+	}
+	if isOwn(name) { // no other scope's role may stand for an administrator's
+		return "", ErrNeedsRole
+	}
+	for _, wide := range slices.Concat(h.scopes(), h.Offer) {
+		if wide == name || !h.v.ScopeImplies(h.tenant.GetId(), wide, name) || h.lacksApproval(wide) {
+			continue
+		}
+		if ok, err := h.hasRoleFor(wide); ok || err != nil {
+			return wide, err
+		}
+	}
+	return "", ErrNeedsRole
+}
+
+func (h *Holder) hasRoleFor(name string) (bool, error) {
+	if h.forUser {
+		return h.user == nil || h.hasUserRoleFor(name), nil
+	}
+	if h.client != nil && !h.client.NeedsRolesForItself() {
+		return true, nil
+	}
+	if scope, _ := h.v.Scope(h.tenant.GetId(), name); len(scope.GetRoles()) == 0 {
+		return true, nil
+	}
+	if h.isShared() || h.client != nil && !h.client.HasRolesOfOwner() {
+		return false, nil
+	}
+	if !h.hasOwner {
+		var err error
+		if h.app, h.owner, err = h.v.ApplicationAndOwner(h.tenant.GetId(), h.client.GetApplication()); err != nil {
+			return false, err
+		}
+		h.hasOwner = true
+	}
+	isAdministrators := h.app.GetOwner() == ""
+	return isAdministrators || h.v.IsActive(h.owner) && h.v.HasRoleForScope(h.tenant.GetId(), h.owner, name), nil
+}
+
+func (h *Holder) hasUserRoleFor(name string) bool {
+	scope, _ := h.v.Scope(h.tenant.GetId(), name)
+	isGivenToClient := h.isApproved && h.client.GetId() != oauth.PortalClient
+	switch {
+	case name == oauth.ScopeCluster && !h.tenant.OperatesCluster():
+		return false
+	case name == oauth.ScopeApplications && len(scope.GetRoles()) == 0 && isGivenToClient: // its only_roles says for whom
+		return true
+	}
+	return h.v.HasRoleForScope(h.tenant.GetId(), h.user, name)
+}

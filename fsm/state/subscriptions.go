@@ -1,0 +1,211 @@
+package state
+
+import (
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/keyraft/keyraft/internal/subscription"
+	"github.com/keyraft/keyraft/storage"
+)
+
+// KindSubscription is the kind of the event that announces a Subscription to gateways.
+const KindSubscription = "subscription"
+
+// The values of API.Subscription.
+const (
+	ByApproval  = "approval"
+	SelfService = "self_service"
+	Open        = "open"
+)
+
+// The values of Subscription.State.
+const (
+	SubscriptionRequested = "requested"
+	SubscriptionActive    = "active"
+	SubscriptionBlocked   = "blocked"
+)
+
+// heldByRole is the holder under which the index lists the subscriptions that rest on a role.
+const heldByRole = "role"
+
+// IsOpen reports whether the API needs no subscription.
+func (a *API) IsOpen() bool { return a.GetSubscription() == Open }
+
+// Rule returns what the API asks of its callers.
+func (a *API) Rule() subscription.Rule {
+	return subscription.Rule{Required: !a.IsOpen(), HasSandbox: a.GetSandbox()}
+}
+
+// Rule returns what the API of an audience asks of its callers.
+func (r *AudienceRule) Rule() subscription.Rule {
+	return subscription.Rule{Required: !r.GetOpen(), HasSandbox: r.GetSandbox()}
+}
+
+// Name identifies the subscription within its tenant.
+func (s *Subscription) Name() string { return subscription.Name(s.GetApi(), s.GetHolder()) }
+
+// Access returns what the subscription, which may be nil, gives.
+func (s *Subscription) Access() subscription.Access {
+	switch {
+	case s.GetState() == SubscriptionBlocked:
+		return subscription.Blocked
+	case s.GetState() != SubscriptionActive:
+		return subscription.None
+	case s.GetSandboxOnly():
+		return subscription.SandboxKeys
+	}
+	return subscription.AllKeys
+}
+
+// IsWaiting reports whether the subscription waits for a decision of the API's developer.
+func (s *Subscription) IsWaiting() bool {
+	return s.GetState() == SubscriptionRequested || s.GetState() == SubscriptionActive && s.GetWantsProduction()
+}
+
+// SubscriptionLink returns the link of the tokens that a holder's keys of one type have for an API's audience. It lets the
+// end of a subscription reach the services that verify tokens by themselves.
+func SubscriptionLink(api, holder string, isSandbox bool) string {
+	return SourceLink("", subscription.KeyType(isSandbox), subscription.Name(api, holder))
+}
+
+// Subscription returns a holder's subscription to an API, or nil.
+func (v *View) Subscription(tenant, api, holder string) (*Subscription, error) {
+	return nilIfNotFound(rowAt(v, &Subscription{}, tableSubscriptions, tenant, api, holder))
+}
+
+func (v *View) hasBlockedSubscription(api *API) (bool, error) {
+	isBlocked := func(s *Subscription) bool { return s.GetState() == SubscriptionBlocked }
+	found, _, err := v.FindSubscriptions(api.GetTenant(), api.GetName(), "", Query{Limit: 1}, isBlocked)
+	return len(found) > 0, err
+}
+
+// admitsMore reports whether the API a may admit somebody whom b refuses.
+func (v *View) admitsMore(a, b *API) (bool, error) {
+	if a.IsOpen() {
+		return true, nil
+	}
+	var errRead error
+	isRefusedByB := func(s *Subscription) bool {
+		atB, err := v.Subscription(b.GetTenant(), b.GetName(), s.GetHolder())
+		errRead = errors.Join(errRead, err)
+		return slices.ContainsFunc([]bool{false, true}, func(isSandbox bool) bool {
+			isAdmitted := a.Rule().Decide(s.Access(), isSandbox) == subscription.Admitted
+			return isAdmitted && b.Rule().Decide(atB.Access(), isSandbox) != subscription.Admitted
+		})
+	}
+	found, _, err := v.FindSubscriptions(a.GetTenant(), a.GetName(), "", Query{Limit: 1}, isRefusedByB)
+	return len(found) > 0, errors.Join(err, errRead)
+}
+
+// FindSubscriptions returns up to q.Limit subscriptions that keep accepts, ordered by API and holder. api and holder
+// narrow the search unless they are "". q.After and next are results of Subscription.Name.
+func (v *View) FindSubscriptions(
+	tenant, api, holder string, q Query, keep func(*Subscription) bool,
+) (found []*Subscription, next string, err error) {
+	add := func(s *Subscription) error {
+		if len(found) == q.Limit {
+			next = found[len(found)-1].Name()
+			return storage.ErrStop
+		}
+		isAtAPI := s != nil && (api == "" || s.GetApi() == api)
+		if isAtAPI && s.Name() != q.After && keep(s) {
+			found = append(found, s)
+		}
+		return nil
+	}
+	if holder != "" {
+		prefix := storage.Key(tableSubscriptionsByHolder, tenant, holder)
+		err = v.db.Scan(storage.AppendString(slices.Clone(prefix), q.After), storage.PrefixEnd(prefix), func(key, _ []byte) error {
+			api, _ := subscription.SplitName(keyPart(key, 2))
+			s, err := v.Subscription(tenant, api, holder)
+			if err != nil {
+				return err
+			}
+			return add(s)
+		})
+		return found, next, err
+	}
+	prefix := storage.Key(tableSubscriptions, tenant)
+	if api != "" {
+		prefix = storage.AppendString(prefix, api)
+	}
+	from := prefix
+	if lastAPI, lastHolder := subscription.SplitName(q.After); q.After != "" && (api == "" || api == lastAPI) {
+		from = storage.Key(tableSubscriptions, tenant, lastAPI, lastHolder)
+	}
+	err = v.db.Scan(from, storage.PrefixEnd(prefix), func(_, value []byte) error {
+		s, err := decodeRow[Subscription](tableSubscriptions, value)
+		if err != nil {
+			return err
+		}
+		return add(s)
+	})
+	return found, next, err
+}
+
+// Subscription returns a subscription from the database snapshot that l reads. It returns nil if there is none, or if
+// the tenant is being deleted.
+func (l *Log) Subscription(tenant, name string) (*Subscription, error) {
+	t, err := rowIn(l, &Tenant{}, tableTenants, tenant)
+	if t == nil || t.GetDeletion() != nil {
+		return nil, err
+	}
+	api, holder := subscription.SplitName(name)
+	return rowIn(l, &Subscription{}, tableSubscriptions, tenant, api, holder)
+}
+
+// Subscription returns a subscription, or nil. It sees the batch's own writes.
+func (b *Batch) Subscription(tenant, api, holder string) (*Subscription, error) {
+	s := &Subscription{}
+	return nilIfNotFound(s, b.read(storage.Key(tableSubscriptions, tenant, api, holder), s))
+}
+
+// SubscriptionsOf returns all subscriptions of a holder.
+func (b *Batch) SubscriptionsOf(tenant, holder string) (all []*Subscription, err error) {
+	names, err := lastParts(b.w.Scan, tableSubscriptionsByHolder, "", math.MaxInt, tenant, holder)
+	for _, name := range names {
+		api, holder := subscription.SplitName(name)
+		s, err := b.Subscription(tenant, api, holder)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, s)
+	}
+	return all, err
+}
+
+// SubscriptionsByRole returns the tenant's subscriptions that rest on a role.
+func (b *Batch) SubscriptionsByRole(tenant string) ([]*Subscription, error) {
+	return b.SubscriptionsOf(tenant, heldByRole)
+}
+
+// HoldersOf returns the holders of all subscriptions to an API.
+func (b *Batch) HoldersOf(tenant, api string) ([]string, error) {
+	return lastParts(b.w.Scan, tableSubscriptions, "", math.MaxInt, tenant, api)
+}
+
+// PutSubscription writes a subscription. old is the previous record, or nil. The caller must tell gateways.
+func (b *Batch) PutSubscription(old, s *Subscription) {
+	if old.GetRole() != "" {
+		b.delete(s.indexKey(heldByRole))
+	}
+	b.set(storage.Key(tableSubscriptions, s.GetTenant(), s.GetApi(), s.GetHolder()), encode(s), nil)
+	b.set(s.indexKey(s.GetHolder()), nil, nil)
+	if s.GetRole() != "" {
+		b.set(s.indexKey(heldByRole), nil, nil)
+	}
+}
+
+// DeleteSubscription removes a subscription. The caller must tell gateways.
+func (b *Batch) DeleteSubscription(s *Subscription) {
+	b.delete(storage.Key(tableSubscriptions, s.GetTenant(), s.GetApi(), s.GetHolder()))
+	b.delete(s.indexKey(s.GetHolder()))
+	if s.GetRole() != "" {
+		b.delete(s.indexKey(heldByRole))
+	}
+}
+
+func (s *Subscription) indexKey(holder string) []byte {
+	return storage.Key(tableSubscriptionsByHolder, s.GetTenant(), holder, s.Name())
+}

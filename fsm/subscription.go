@@ -1,0 +1,202 @@
+package fsm
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/subscription"
+)
+
+// requestSubscription applies an API's policy to the request of an application.
+func (s step) requestSubscription(c *command.RequestSubscription) (command.Result, error) {
+	tenant, holder := c.GetTenant(), subscription.OfApplication("", c.GetApplication())
+	if !validIDs(tenant, c.GetApi(), subscription.Name(c.GetApi(), holder)) {
+		return reject(command.Invalid)
+	}
+	api, errAPI := s.API(tenant, c.GetApi())
+	app, errApp := s.Application(tenant, c.GetApplication())
+	old, errOld := s.Subscription(tenant, c.GetApi(), holder)
+	hasRole, errRole := s.ownerHasRole(app, api.GetSubscriptionRole())
+	switch err := errors.Join(errAPI, errApp, errOld, errRole); {
+	case err != nil:
+		return command.Result{}, err
+	case api == nil, app == nil:
+		return reject(command.NotFound)
+	case old.GetState() == state.SubscriptionBlocked:
+		return reject(command.Disabled)
+	case old.Access().Covers(c.GetSandboxOnly()):
+		return command.Result{Generation: old.GetGeneration()}, nil
+	}
+	next := &state.Subscription{
+		Tenant: tenant, Api: c.GetApi(), Holder: holder, State: state.SubscriptionRequested, SandboxOnly: c.GetSandboxOnly(),
+	}
+	// An open API grants nothing, or whoever had asked would stay in when it is closed.
+	switch {
+	case api.GetSubscription() == state.SelfService && hasRole:
+		next.State, next.Role = state.SubscriptionActive, api.GetSubscriptionRole()
+	case old.GetState() == state.SubscriptionActive:
+		next = cloneOf(old)
+		next.WantsProduction = true
+	}
+	return command.Result{Generation: s.index, Seq: s.storeSubscription(old, next)}, nil
+}
+
+// ownerHasRole reports whether an application, which may be nil, has a role by its owner. Everybody has the role "", and
+// an application of the administrators has all.
+func (s step) ownerHasRole(app *state.Application, role string) (bool, error) {
+	if role == "" || app.GetOwner() == "" {
+		return true, nil
+	}
+	owner, isActive, err := s.findOwner(app)
+	return owner != nil && isActive && s.HasRole(app.GetTenant(), owner, role), err
+}
+
+// putSubscription creates or replaces a subscription. Its API must exist, and so must the holder of a new one.
+func (s step) putSubscription(c *command.PutSubscription) (command.Result, error) {
+	next := c.GetSubscription()
+	states := []string{state.SubscriptionRequested, state.SubscriptionActive, state.SubscriptionBlocked}
+	if !validIDs(next.GetTenant(), next.GetApi(), next.GetHolder(), next.Name()) || !slices.Contains(states, next.GetState()) {
+		return reject(command.Invalid)
+	}
+	api, errAPI := s.API(next.GetTenant(), next.GetApi())
+	old, errOld := s.Subscription(next.GetTenant(), next.GetApi(), next.GetHolder())
+	hasHolder, errHolder := s.hasHolder(next.GetTenant(), next.GetHolder())
+	if err := errors.Join(errAPI, errOld, errHolder); err != nil {
+		return command.Result{}, err
+	}
+	if api == nil || old == nil && !hasHolder {
+		return reject(command.NotFound)
+	}
+	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
+		return reject(r)
+	}
+	next.Role = "" // somebody has decided, so it rests on that
+	next.WantsProduction = next.GetWantsProduction() && next.GetSandboxOnly()
+	return command.Result{Generation: s.index, Seq: s.storeSubscription(old, next)}, nil
+}
+
+// hasHolder reports whether an application or client can have subscriptions in the tenant. Nothing tells whether another
+// key manager has a client, and one that is known by its document comes and goes under the same ID.
+func (s step) hasHolder(tenant, holder string) (bool, error) {
+	if owner, id := subscription.ApplicationIn(holder); id != "" {
+		if owner == "" {
+			app, err := s.Application(tenant, id)
+			return app != nil, err
+		}
+		app, err := s.Application(owner, id)
+		return slices.Contains(app.ActiveShares(), tenant), err
+	}
+	manager, id := subscription.ClientIn(holder)
+	_, exists := s.Client(tenant, id)
+	mayExist := manager != 0 || strings.HasPrefix(id, "https://")
+	return id != "" && (exists || mayExist), nil
+}
+
+func (s step) deleteSubscription(c *command.DeleteSubscription) (command.Result, error) {
+	if !fitsKey(c.GetTenant(), c.GetApi(), c.GetHolder()) {
+		return reject(command.Invalid)
+	}
+	old, err := s.Subscription(c.GetTenant(), c.GetApi(), c.GetHolder())
+	if err != nil {
+		return command.Result{}, err
+	}
+	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
+		return reject(r)
+	}
+	if c.GetBySubscriber() && old.GetState() == state.SubscriptionBlocked {
+		return reject(command.Disabled)
+	}
+	s.revokeUncovered(old, nil)
+	return command.Result{Seq: s.dropSubscription(old)}, nil
+}
+
+// storeSubscription writes next, and ends the tokens that it no longer covers. old may be nil. It returns the number of the
+// event that tells gateways.
+func (s step) storeSubscription(old, next *state.Subscription) uint64 {
+	next.Generation, next.CreatedAt, next.UpdatedAt = s.index, s.creationTime(old, old != nil), s.now
+	s.PutSubscription(old, next)
+	s.revokeUncovered(old, next)
+	return s.emitChanged(next.GetTenant(), state.KindSubscription, next.Name())
+}
+
+func (s step) dropSubscription(old *state.Subscription) uint64 {
+	s.DeleteSubscription(old)
+	return s.emitDeleted(old.GetTenant(), state.KindSubscription, old.Name())
+}
+
+// revokeUncovered revokes the tokens for an API's audience that it admits with the subscription old, but not with next. One
+// of them may be nil. Gateways need none of this, but other services know only revocations.
+func (s step) revokeUncovered(old, next *state.Subscription) {
+	record := cmp.Or(next, old)
+	api, err := s.API(record.GetTenant(), record.GetApi())
+	s.Fail(err)
+	var end int64
+	// The tokens may be from before the API's last change, so its present rule tells only who keeps them.
+	for _, isSandbox := range [...]bool{false, true} {
+		mayHaveTokens := old.Access().Covers(isSandbox) || next.Access() == subscription.Blocked && old.Access() != subscription.Blocked
+		if !mayHaveTokens || api.Rule().Decide(next.Access(), isSandbox) == subscription.Admitted || next.Access().Covers(isSandbox) {
+			continue
+		}
+		if end == 0 {
+			end = state.RevocationExpiry(s.now/1000, s.LongestOfClients(record.GetTenant(), state.LongestAccessLifetime))
+		}
+		link := state.SubscriptionLink(record.GetApi(), record.GetHolder(), isSandbox)
+		s.recordRevocation(&state.Event{Tenant: record.GetTenant(), Kind: state.LinkKind, Target: link, ExpiresAt: end})
+	}
+}
+
+// dropSubscriptionsTo deletes the subscriptions of a deleted API, so that a later one of its name has none.
+func (s step) dropSubscriptionsTo(api *state.API) error {
+	holders, err := s.HoldersOf(api.GetTenant(), api.GetName())
+	for _, holder := range holders {
+		old, err := s.Subscription(api.GetTenant(), api.GetName(), holder)
+		if err != nil {
+			return err
+		}
+		s.dropSubscription(old)
+	}
+	return err
+}
+
+// reviewSubscriptionsOf deletes the subscriptions of a holder that is gone, and reviews the others.
+func (s step) reviewSubscriptionsOf(tenant, holder string) error {
+	all, err := s.SubscriptionsOf(tenant, holder)
+	if len(all) == 0 {
+		return err
+	}
+	if exists, err := s.hasHolder(tenant, holder); exists || err != nil {
+		return errors.Join(err, s.reviewRoles(all))
+	}
+	for _, old := range all {
+		if _, application := subscription.ApplicationIn(holder); application != "" { // its linked clients live on
+			s.revokeUncovered(old, nil)
+		}
+		s.dropSubscription(old)
+	}
+	return nil
+}
+
+// reviewRoles turns the subscriptions that rest on a lost role into requests.
+func (s step) reviewRoles(all []*state.Subscription) error {
+	for _, old := range all {
+		if old.GetRole() == "" {
+			continue
+		}
+		_, id := subscription.ApplicationIn(old.GetHolder())
+		app, errApp := s.Application(old.GetTenant(), id)
+		hasRole, errRole := s.ownerHasRole(app, old.GetRole())
+		if err := errors.Join(errApp, errRole); err != nil {
+			return err
+		}
+		if !hasRole {
+			next := cloneOf(old)
+			next.State, next.Role = state.SubscriptionRequested, ""
+			s.storeSubscription(old, next)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,50 @@
+package fsm
+
+import (
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// Keyraft's own test tokens name their user in their origin. Another key manager's cannot, so they are stored.
+
+func (s step) recordTestToken(c *command.RecordTestToken) (command.Result, error) {
+	t := c.GetToken()
+	if !validIDs(t.GetTenant(), t.GetUser(), t.GetTarget(), t.GetIssuer()) || t.GetExpiresAt() > state.KeptForGood {
+		return reject(command.Invalid)
+	}
+	if s.hasExpired(t.GetExpiresAt()) {
+		return reject(command.AlreadyExpired)
+	}
+	user, err := s.User(t.GetTenant(), t.GetUser())
+	if err != nil || !s.IsActive(user) {
+		return command.Result{Reject: command.Disabled}, err
+	}
+	s.PutTestToken(t)
+	return command.Result{}, nil
+}
+
+// Whose test tokens revokeTestTokens revokes.
+const (
+	anybody     = false
+	onlyLeavers = true
+)
+
+// revokeTestTokens revokes the test tokens of a user, or of all in the tenant if user is "".
+func (s step) revokeTestTokens(tenant, user string, sparesActive bool) error {
+	all, err := s.TestTokens(tenant, user)
+	for _, t := range all {
+		u, err := s.User(tenant, t.GetUser())
+		if err != nil {
+			return err
+		}
+		if sparesActive && s.IsActive(u) {
+			continue
+		}
+		s.DeleteTestToken(t)
+		p := s.principalOf(&command.Revoke{Tenant: tenant, Issuer: t.GetIssuer(), TargetKind: "token", Target: t.GetTarget(), OnlyHere: true})
+		if _, err := s.endElsewhere(p, 0, t.GetExpiresAt()); err != nil {
+			return err
+		}
+	}
+	return err
+}

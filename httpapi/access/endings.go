@@ -1,0 +1,68 @@
+package access
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/outside"
+	"github.com/keyraft/keyraft/sdk/verify"
+)
+
+// Endings says what a revocation does at other key managers.
+type Endings struct {
+	Ended    []Ending `json:"ended,omitempty"`
+	NotEnded []Ending `json:"not_ended,omitempty"` // a receipt with any is not complete
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// Ending is the JSON form of a state.Ending.
+type Ending struct {
+	KeyManager string    `json:"key_manager"`
+	Kind       string    `json:"kind"`
+	Target     string    `json:"target,omitempty"`
+	AllTenants bool      `json:"all_tenants,omitempty"`
+	Reason     state.Gap `json:"reason,omitempty"`
+	Detail     string    `json:"detail,omitempty"`
+}
+
+var (
+	classNames = map[string]string{outside.AllTokens: "all", outside.NoClient: "no_client", outside.Nobody: "nobody"}
+	gapDetails = map[state.Gap]string{
+		state.GapManagerGone: "the key manager of this key is gone; if you trust its server under another record, revoke the client there; then delete the key",
+		state.GapNoClient:    "its tokens name no client; revoke all tokens of the key manager, or set its consumer_key_claim",
+		state.GapNoSubject:   "its tokens name no user; revoke their client or all tokens of the key manager, or set its subject_claim",
+	}
+)
+
+// DescribeEndings returns the JSON form of the result of state.View.Endings.
+func DescribeEndings(all []state.Ending) (out Endings) {
+	warn := func(format, manager string) {
+		if text := fmt.Sprintf(format, manager); !slices.Contains(out.Warnings, text) {
+			out.Warnings = append(out.Warnings, text)
+		}
+	}
+	for _, e := range all {
+		line := Ending{KeyManager: e.KeyManager, Kind: e.Kind, Target: e.Target, AllTenants: e.Tenants == nil && e.Manager.GetGlobal()}
+		if e.Kind == verify.KindKeyManager {
+			line.Kind, line.Target = classNames[e.Target], ""
+		}
+		if e.Gap != "" {
+			line.Reason, line.Detail = e.Gap, gapDetails[e.Gap]
+			out.NotEnded = append(out.NotEnded, line)
+			continue
+		}
+		out.Ended = append(out.Ended, line)
+		if e.Kind != verify.KindToken {
+			warn("if tokens of %s have no iat, later ones are blocked too, until an administrator lifts that (keyraft token lift)", e.KeyManager)
+		}
+		endsUnnamed := func(other state.Ending) bool { return other.KeyManager == e.KeyManager && other.Target == outside.NoClient }
+		if e.Kind == verify.KindClient && !slices.ContainsFunc(all, endsUnnamed) {
+			warn("a token of %s that names no client stays valid, because it could be anybody's", e.KeyManager)
+		}
+		if e.Kind == verify.KindSubject {
+			warn("a token of %s that names a client but no user counts as the client's own, and stays valid", e.KeyManager)
+		}
+	}
+	return out
+}

@@ -1,0 +1,306 @@
+package adminapi
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+	"unicode"
+
+	"github.com/valyala/fasthttp"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keyraft/keyraft/apis/applications"
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/internal/subscription"
+	"github.com/keyraft/keyraft/sdk/match"
+)
+
+const subscriptionsPath = "/admin/v1/subscriptions"
+
+// maxSubscriberID limits the ID of an application or client in a request, in bytes, so that it fits a key beside an API's name.
+const maxSubscriberID = 700
+
+// subscriptionEndpoints returns the endpoints by which an API's developer decides who may call it. An API developer sees
+// only the subscriptions to her own APIs.
+func (a *api) subscriptionEndpoints() []endpoint {
+	const one = subscriptionsPath + "/{id}"
+	filters := []string{"limit", "cursor", "search", "api", "application", "client_id", "key_manager", "state"}
+	all := []endpoint{
+		{method: "GET", path: subscriptionsPath, query: filters, serve: a.listSubscriptions},
+		{method: "POST", path: subscriptionsPath, serve: a.createSubscription},
+		{method: "GET", path: one, serve: a.getSubscription},
+		{method: "PATCH", path: one, revokes: true, serve: a.patchSubscription},
+		{method: "DELETE", path: one, revokes: true, serve: a.deleteSubscription},
+	}
+	for i := range all {
+		e := &all[i]
+		if e.tenanted, e.apiScope = true, true; e.method != "GET" {
+			e.idempotent, e.query, e.timeout = true, []string{"wait", "timeout"}, a.WriteTimeout+maxReceiptTimeout+2*time.Second
+		}
+	}
+	return all
+}
+
+// mayDecideFor reports whether the caller may see and decide the subscriptions to an API.
+func (r *request) mayDecideFor(name string) bool {
+	if r.caller.IsAdmin() {
+		return true
+	}
+	api, _ := r.view.API(r.tenant, name)
+	return api.GetOwner() != "" && api.GetOwner() == r.caller.AsOwner()
+}
+
+func (a *api) listSubscriptions(r *request) error {
+	api, wanted := r.query.Get("api"), r.query.Get("state")
+	if err := checkSubscriptionState(wanted); err != nil {
+		return err
+	}
+	var holder string
+	if who := (subscriber{r.query.Get("application"), r.query.Get("client_id"), r.query.Get("key_manager")}); who != (subscriber{}) {
+		var err error
+		if holder, err = a.findHolder(r, who); err != nil {
+			return err
+		}
+	}
+	isMine := map[string]bool{}
+	keep := func(s *state.Subscription) bool {
+		if _, isKnown := isMine[s.GetApi()]; !isKnown {
+			isMine[s.GetApi()] = r.mayDecideFor(s.GetApi())
+		}
+		countsAsRequest := wanted == state.SubscriptionRequested && s.IsWaiting()
+		hasState := wanted == "" || s.GetState() == wanted || countsAsRequest
+		return isMine[s.GetApi()] && hasState
+	}
+	return writeListPage(a, r, "subscriptions", access.Listing[*state.Subscription]{
+		Read: func(q state.Query) ([]*state.Subscription, string, error) {
+			return r.view.FindSubscriptions(r.tenant, api[:min(len(api), maxNameLength+1)], holder, q, keep)
+		},
+		Cursor: (*state.Subscription).Name,
+		Names: func(s *state.Subscription) []string {
+			info := applications.DescribeSubscription(r.view, s)
+			return []string{info.API, info.Application, info.ApplicationName, info.ClientID}
+		},
+	}, func(s *state.Subscription) applications.SubscriptionInfo {
+		return applications.DescribeSubscription(r.view, s)
+	})
+}
+
+func checkSubscriptionState(name string) error {
+	if !slices.Contains([]string{"", state.SubscriptionRequested, state.SubscriptionActive, state.SubscriptionBlocked}, name) {
+		return invalidField("state", "requested, active or blocked")
+	}
+	return nil
+}
+
+// subscriber names an application by its ID, or a client at a key manager.
+type subscriber struct {
+	Application string `json:"application"`
+	ClientID    string `json:"client_id"`
+	KeyManager  string `json:"key_manager"`
+}
+
+// findHolder returns the holder of who's subscriptions. It need not exist.
+func (a *api) findHolder(r *request, who subscriber) (string, error) {
+	id := who.Application + who.ClientID
+	switch {
+	case (who.Application == "") == (who.ClientID == "") || who.Application != "" && who.KeyManager != "":
+		return "", invalidField("application", "name either an application, or a client_id with its key_manager")
+	case len(id) > maxSubscriberID || strings.ContainsFunc(id, unicode.IsControl):
+		return "", invalidField("client_id", "at most %d bytes without control characters", maxSubscriberID)
+	case who.Application != "":
+		_, err := r.view.Application(r.tenant, id)
+		if !errors.Is(err, state.ErrNotFound) {
+			return subscription.OfApplication("", id), err
+		}
+		owner, err := a.sharingTenant(r, id)
+		return subscription.OfApplication(owner, id), err
+	case cmp.Or(who.KeyManager, match.Resident) == match.Resident:
+		return subscription.OfClient(0, id), nil
+	}
+	m, ok := r.view.KeyManager(r.tenant, who.KeyManager[:min(len(who.KeyManager), maxNameLength)])
+	if !ok {
+		return "", invalidField("key_manager", "there is no such key manager; there are: %s", r.keyManagerNames())
+	}
+	return subscription.OfClient(m.GetId(), id), nil
+}
+
+// decision holds the members of a subscription that the API's developer sets. Each may be left out.
+type decision struct {
+	State               string `json:"state"`
+	Keys                string `json:"keys"`
+	ProductionRequested *bool  `json:"production_requested"`
+}
+
+func (d *decision) applyTo(api *state.API, s *state.Subscription) (err error) {
+	if err := checkSubscriptionState(d.State); err != nil {
+		return err
+	}
+	if d.Keys != "" && (d.Keys != applications.SandboxKeys || !s.GetSandboxOnly()) {
+		askedForAll := s.GetState() == state.SubscriptionRequested && !s.GetSandboxOnly()
+		if s.SandboxOnly, err = applications.ParseKeys(api, d.Keys); err != nil {
+			return err
+		}
+		s.WantsProduction = s.GetWantsProduction() || askedForAll // the rest of the request stays open
+	}
+	if d.ProductionRequested != nil {
+		s.WantsProduction = s.GetWantsProduction() && *d.ProductionRequested
+	}
+	s.State = cmp.Or(d.State, s.GetState())
+	return nil
+}
+
+func (a *api) createSubscription(r *request) error {
+	var in struct {
+		API string `json:"api"`
+		subscriber
+		decision
+	}
+	if err := httpapi.DecodeJSON(r.RequestCtx, &in); err != nil {
+		return err
+	}
+	api, err := r.view.API(r.tenant, in.API[:min(len(in.API), maxNameLength+1)])
+	if errors.Is(err, state.ErrNotFound) {
+		return invalidField("api", "there is no such API")
+	}
+	if err != nil {
+		return err
+	}
+	s := &state.Subscription{Tenant: r.tenant, Api: in.API, State: state.SubscriptionActive}
+	if s.Holder, err = a.findHolder(r, in.subscriber); err != nil {
+		return err
+	}
+	if err := cmp.Or(r.checkStandsAlone(s.GetHolder()), in.applyTo(api, s)); err != nil {
+		return err
+	}
+	err = a.commitSubscription(r, fasthttp.StatusCreated, &command.PutSubscription{Subscription: s}, s)
+	switch {
+	case errors.Is(err, command.Exists):
+		return conflictError("exists", "api", "it has a subscription to this API already; change that with PATCH")
+	case errors.Is(err, command.NotFound) && in.Application != "":
+		return invalidField("application", "the tenant has no application with this ID, and none is shared with it")
+	case errors.Is(err, command.NotFound):
+		return invalidField("client_id", "the tenant has no such client; for one of another server, name its key_manager")
+	}
+	return err
+}
+
+// checkStandsAlone refuses a client for which an application or another agent subscribes.
+func (r *request) checkStandsAlone(holder string) error {
+	manager, id := subscription.ClientIn(holder)
+	row, err := r.view.Subscriber(state.ClientRef{Tenant: r.tenant, KeyManager: manager, ID: id})
+	if row == nil {
+		return err
+	}
+	if _, application := subscription.ApplicationIn(row.GetHolder()); application != "" {
+		return invalidField("client_id", "this client is a key of the application %s; subscribe that", application)
+	}
+	_, top := subscription.ClientIn(row.GetHolder())
+	return invalidField("client_id", "this agent has the subscriptions of the agent %s; subscribe that", top)
+}
+
+func (r *request) pathSubscription() (*state.Subscription, error) {
+	s, err := applications.FindSubscription(r.view, r.tenant, httpapi.PathParam(r.RequestCtx, "id"))
+	if errors.Is(err, command.NotFound) || err == nil && !r.mayDecideFor(s.GetApi()) {
+		return nil, notFound("there is no such subscription to an API of yours")
+	}
+	return s, err
+}
+
+func (a *api) getSubscription(r *request) error {
+	s, err := r.pathSubscription()
+	if err != nil {
+		return err
+	}
+	r.Response.Header.Set(fasthttp.HeaderETag, entityTag(s.GetGeneration()))
+	return r.writeJSON(fasthttp.StatusOK, applications.DescribeSubscription(r.view, s))
+}
+
+func (a *api) patchSubscription(r *request) error {
+	var in decision
+	if err := httpapi.DecodeJSON(r.RequestCtx, &in); err != nil {
+		return err
+	}
+	for attempt := 1; ; attempt++ {
+		old, err := r.pathSubscription()
+		if err != nil {
+			return err
+		}
+		cond, err := r.ifMatch(old.GetGeneration())
+		if err != nil {
+			return err
+		}
+		api, _ := r.view.API(r.tenant, old.GetApi()) // without it, the command fails
+		next := proto.CloneOf(old)
+		if err := in.applyTo(api, next); err != nil {
+			return err
+		}
+		err = a.commitSubscription(r, fasthttp.StatusOK, &command.PutSubscription{Subscription: next, Expect: cond.Expect}, next)
+		if !errors.Is(err, command.Stale) {
+			return err
+		}
+		if err := a.prepareRetry(r, cond, attempt, err); err != nil {
+			return err
+		}
+	}
+}
+
+func (a *api) deleteSubscription(r *request) error {
+	old, err := r.pathSubscription()
+	if err != nil {
+		return err
+	}
+	cond, err := r.ifMatch(old.GetGeneration())
+	if err != nil {
+		return err
+	}
+	c := &command.DeleteSubscription{Tenant: r.tenant, Api: old.GetApi(), Holder: old.GetHolder(), Expect: cond.NamedGeneration()}
+	if err = a.commitSubscription(r, fasthttp.StatusOK, c, nil); errors.Is(err, command.Stale) {
+		return errChanged
+	}
+	return err
+}
+
+// commitSubscription proposes c, and answers with the subscription s unless that is nil, and with a receipt if the request
+// asks for one.
+func (a *api) commitSubscription(r *request, status int, c command.Command, s *state.Subscription) error {
+	timeout, err := r.receiptTimeout()
+	if err != nil {
+		return err
+	}
+	start := time.Now()
+	ctx, cancel := context.WithDeadline(r.ctx, r.Time().Add(a.WriteTimeout)) // leave the remaining time for the receipt
+	defer cancel()
+	done, err := a.commitStop(ctx, c)
+	if err != nil || s == nil && timeout == 0 {
+		return httpapi.NoContentOr(r.RequestCtx, err)
+	}
+	var out struct {
+		*applications.SubscriptionInfo
+		*revokeResponse
+	}
+	if s != nil {
+		if err := a.refreshView(r); err != nil {
+			return err
+		}
+		stored, err := r.view.Subscription(r.tenant, s.GetApi(), s.GetHolder())
+		if stored == nil {
+			return cmp.Or(err, conflictError("gone", "", "the subscription has been deleted in the meantime"))
+		}
+		out.SubscriptionInfo = new(applications.DescribeSubscription(r.view, stored))
+		r.Response.Header.Set(fasthttp.HeaderETag, entityTag(stored.GetGeneration()))
+	}
+	if status == fasthttp.StatusCreated {
+		r.Response.Header.Set(fasthttp.HeaderLocation, r.tenantURLPath(subscriptionsPath+"/"+out.ID))
+	}
+	if timeout != 0 {
+		lines, complete := a.Gateways.Receipt(r.ctx, Revocation{Tenant: r.tenant, Epoch: done.Epoch, Seq: done.Seq, At: start}, timeout, nil)
+		out.revokeResponse = new(withReceipt(revokeResponse{Revoked: done}, lines, complete))
+	}
+	return r.writeJSON(status, out)
+}

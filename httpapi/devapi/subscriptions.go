@@ -1,0 +1,96 @@
+package devapi
+
+import (
+	"context"
+	"time"
+
+	"github.com/valyala/fasthttp"
+
+	"github.com/keyraft/keyraft/apis/applications"
+	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/httpapi/access"
+)
+
+const subscriptionsPath = "/devportal/v1/subscriptions"
+
+func (a *api) subscriptionEndpoints() []endpoint {
+	wait := []string{"wait", "timeout"}
+	return []endpoint{
+		{method: "GET", path: subscriptionsPath, query: []string{"application"}, serve: a.listSubscriptions},
+		{method: "POST", path: subscriptionsPath, waitsForGateways: true, serve: a.subscribe},
+		{method: "GET", path: subscriptionsPath + "/{id}", serve: a.getSubscription},
+		{method: "DELETE", path: subscriptionsPath + "/{id}", query: wait, waitsForGateways: true, serve: a.unsubscribe},
+	}
+}
+
+func (r *request) subscriptionID() string { return httpapi.PathParam(r.RequestCtx, "id") }
+
+func (a *api) listSubscriptions(r *request) error {
+	application, err := access.ApplicationID("application", r.query.Get("application"))
+	if err != nil {
+		return err
+	}
+	found, err := a.Applications.ListSubscriptions(r.view, r.developer, application)
+	if err != nil {
+		return err
+	}
+	p := access.Page[applications.SubscriptionInfo]{Items: []applications.SubscriptionInfo{}}
+	for _, s := range found {
+		p.Items = append(p.Items, applications.DescribeSubscription(r.view, s))
+	}
+	return r.writeJSON(fasthttp.StatusOK, p)
+}
+
+func (a *api) getSubscription(r *request) error {
+	s, err := a.Applications.GetSubscription(r.view, r.developer, r.subscriptionID())
+	if err != nil {
+		return err
+	}
+	return r.writeJSON(fasthttp.StatusOK, applications.DescribeSubscription(r.view, s))
+}
+
+// subscribe answers 201 for a new subscription, and 200 if the application had one.
+func (a *api) subscribe(r *request) error {
+	var in struct {
+		Application string `json:"application"`
+		API         string `json:"api"`
+		Keys        string `json:"keys"`
+	}
+	if err := httpapi.DecodeJSON(r.RequestCtx, &in); err != nil {
+		return err
+	}
+	if _, err := access.ApplicationID("application", in.Application); err != nil {
+		return err
+	}
+	start := time.Now()
+	ctx, cancel := context.WithDeadline(r.ctx, r.Time().Add(a.WriteTimeout)) // leave the remaining time for the gateways
+	defer cancel()
+	s, result, err := a.Applications.Subscribe(ctx, r.view, r.developer, in.Application, in.API, in.Keys)
+	if err != nil {
+		return err
+	}
+	if !s.IsWaiting() && result.Seq != 0 {
+		a.awaitReceipt(r, result, start, deliveryTimeout)
+	}
+	info, status := applications.DescribeSubscription(r.view, s.Subscription), fasthttp.StatusOK
+	if s.IsNew {
+		status = fasthttp.StatusCreated
+		r.Response.Header.Set(fasthttp.HeaderLocation, r.tenantURLPath(subscriptionsPath+"/"+info.ID))
+	}
+	return r.writeJSON(status, info)
+}
+
+func (a *api) unsubscribe(r *request) error {
+	timeout, err := access.ReceiptTimeout(r.query)
+	if err != nil {
+		return err
+	}
+	start := time.Now()
+	ctx, cancel := context.WithDeadline(r.ctx, r.Time().Add(a.WriteTimeout))
+	defer cancel()
+	result, err := a.Applications.Unsubscribe(ctx, r.view, r.developer, r.subscriptionID())
+	if err != nil || timeout == 0 {
+		return httpapi.NoContentOr(r.RequestCtx, err)
+	}
+	return r.writeJSON(fasthttp.StatusOK, a.awaitReceipt(r, result, start, timeout))
+}

@@ -1,0 +1,123 @@
+// Package subscription holds the one rule for who may call an API (ADR 25). The token endpoint, the state machine and
+// gateways all decide by it.
+//
+// A subscription joins a holder to an API. A holder is an application, or a client that has none. Several holders can
+// speak for one token, such as its client and the client of the token from which it was exchanged.
+package subscription
+
+import (
+	"strconv"
+	"strings"
+)
+
+// The types of an application's keys. A client without an application counts as Production.
+const (
+	Production = "PRODUCTION"
+	Sandbox    = "SANDBOX"
+)
+
+// KeyType returns Sandbox or Production.
+func KeyType(isSandbox bool) string {
+	if isSandbox {
+		return Sandbox
+	}
+	return Production
+}
+
+// Access is what a subscription gives. Of several, the highest counts, so a block always wins.
+type Access uint8
+
+// The values of Access. Gateways receive these numbers.
+const (
+	None Access = iota // there is no subscription, or it is only requested
+	SandboxKeys
+	AllKeys
+	Blocked
+)
+
+// Covers reports whether a is an active subscription for keys of this type.
+func (a Access) Covers(isSandbox bool) bool { return a == AllKeys || a == SandboxKeys && isSandbox }
+
+// Rule holds what an API asks of its callers. The zero value admits all production keys that are not blocked.
+type Rule struct {
+	Required   bool `json:"required,omitempty"`
+	HasSandbox bool `json:"sandbox,omitempty"`
+}
+
+// Verdict says why an API refuses a caller. Gateways report these words.
+type Verdict string
+
+// The verdicts of a Rule.
+const (
+	Admitted      Verdict = ""
+	NotSubscribed Verdict = "not_subscribed"
+	IsBlocked     Verdict = "subscription_blocked"
+	NoSandbox     Verdict = "no_sandbox"
+)
+
+// Decide returns the verdict on a caller, given the highest Access of its holders.
+func (r Rule) Decide(access Access, isSandbox bool) Verdict {
+	switch {
+	case access == Blocked:
+		return IsBlocked
+	case isSandbox && !r.HasSandbox:
+		return NoSandbox
+	case r.Required && !access.Covers(isSandbox):
+		return NotSubscribed
+	}
+	return Admitted
+}
+
+const applicationPrefix = "app/"
+
+// OfApplication returns the holder for an application. owner is the other tenant that shares it, or "".
+func OfApplication(owner, id string) string {
+	if owner != "" { // that tenant chooses the ID, and could copy that of an application here
+		return applicationPrefix + owner + "/" + id
+	}
+	return applicationPrefix + id
+}
+
+// OfClient returns the holder for a client. The built-in key manager has the ID 0.
+func OfClient(keyManager uint64, id string) string {
+	return strconv.FormatUint(keyManager, 10) + "/" + id
+}
+
+// ApplicationIn reverses OfApplication. id is "" if the holder is a client.
+func ApplicationIn(holder string) (owner, id string) {
+	rest, ok := strings.CutPrefix(holder, applicationPrefix)
+	if !ok {
+		return "", ""
+	}
+	if owner, id, isShared := strings.Cut(rest, "/"); isShared {
+		return owner, id
+	}
+	return "", rest
+}
+
+// ClientIn reverses OfClient. id is "" if the holder is an application.
+func ClientIn(holder string) (keyManager uint64, id string) {
+	number, id, _ := strings.Cut(holder, "/")
+	keyManager, err := strconv.ParseUint(number, 10, 64)
+	if err != nil {
+		return 0, ""
+	}
+	return keyManager, id
+}
+
+// separator cannot be part of an API's name.
+const separator = "\t"
+
+// Name identifies a subscription within its tenant.
+func Name(api, holder string) string { return api + separator + holder }
+
+// AppendName appends Name(api, holder) to dst.
+func AppendName(dst []byte, api, holder string) []byte {
+	return append(append(append(dst, api...), separator...), holder...)
+}
+
+// SplitName reverses Name.
+func SplitName(name string) (api, holder string) {
+	api, holder, _ = strings.Cut(name, separator)
+	return api, holder
+}

@@ -1,0 +1,221 @@
+package authz
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
+)
+
+// An API developer owns APIs and scopes. She can change those, and decide who calls her APIs. Nothing that she writes may
+// change who can call another API (ADR 25).
+
+func forbid(format string, args ...any) error {
+	return oauth.Code("forbidden").Withf(format+"; ask an administrator", args...).WithStatus(http.StatusForbidden)
+}
+
+// checkAPIDeveloper returns an error unless the API developer owner may run c. isCovered is false for the commands that
+// concern no API or scope, to which the general rules apply.
+func checkAPIDeveloper(v *state.View, owner string, c command.Command) (isCovered bool, err error) {
+	d := apiDeveloper{v, owner}
+	switch c := c.(type) {
+	case *command.PutAPI:
+		return true, d.checkAPI(c)
+	case *command.DeleteAPI:
+		return true, d.checkOwnsAPI(c.GetTenant(), c.GetName())
+	case *command.PutSubscription:
+		return true, d.checkOwnsAPI(c.GetSubscription().GetTenant(), c.GetSubscription().GetApi())
+	case *command.DeleteSubscription:
+		return !c.GetBySubscriber(), d.checkOwnsAPI(c.GetTenant(), c.GetApi())
+	case *command.PutScope:
+		return true, d.checkScope(c.GetScope())
+	case *command.DeleteScope:
+		return true, d.checkOwnsScope(c.GetTenant(), c.GetName())
+	case *command.PutOwnership:
+		return d.checkOwnership(c.GetOwnership().GetTenant(), c.GetOwnership().GetName())
+	case *command.DeleteOwnership:
+		return d.checkOwnership(c.GetTenant(), c.GetName())
+	}
+	return false, nil
+}
+
+type apiDeveloper struct {
+	v     *state.View
+	owner string
+}
+
+func (d apiDeveloper) owns(record interface{ GetOwner() string }) bool {
+	return d.owner != "" && record.GetOwner() == d.owner
+}
+
+// findAPI returns nil if there is none.
+func (d apiDeveloper) findAPI(tenant, name string) (*state.API, error) {
+	api, err := d.v.API(tenant, name)
+	if errors.Is(err, state.ErrNotFound) {
+		return nil, nil
+	}
+	return api, err
+}
+
+// checkOwnsAPI leaves it to the command to refuse an API that does not exist.
+func (d apiDeveloper) checkOwnsAPI(tenant, name string) error {
+	api, err := d.findAPI(tenant, name)
+	if api != nil && !d.owns(api) {
+		return forbid("the API %.100s is not yours", name)
+	}
+	return err
+}
+
+func (d apiDeveloper) checkOwnsScope(tenant, name string) error {
+	if scope, exists := d.v.Scope(tenant, name); exists && !d.owns(scope) {
+		return forbid("the scope %.100s is not yours", name)
+	}
+	return nil
+}
+
+// checkOwnership covers the records by which "keyraft apply --prune" deletes an object.
+func (d apiDeveloper) checkOwnership(tenant, record string) (isCovered bool, err error) {
+	switch kind, name, _ := strings.Cut(record, "/"); kind {
+	case "API":
+		return true, d.checkOwnsAPI(tenant, name)
+	case "Scope":
+		return true, d.checkOwnsScope(tenant, name)
+	case "Subscription":
+		return true, d.checkOwnsAPI(tenant, SubscribedAPI(name))
+	}
+	return false, nil
+}
+
+// SubscribedAPI returns the API in the name that "keyraft apply" gives a subscription. It is the first segment, escaped as
+// in a URL's path.
+func SubscribedAPI(name string) string {
+	segment, _, _ := strings.Cut(name, "/")
+	api, _ := url.PathUnescape(segment)
+	return api
+}
+
+// checkScope allows a scope that only guards operations: it brings no claim, audience or other scope.
+func (d apiDeveloper) checkScope(next *state.Scope) error {
+	tenant, name := next.GetTenant(), next.GetName()
+	if err := d.checkOwnsScope(tenant, name); err != nil {
+		return err
+	}
+	old, exists := d.v.Scope(tenant, name)
+	for _, field := range changedFields(old, next) {
+		isRestriction := field == "roles" || field == "assigned_only"
+		isFirstOwner := !exists && field == "owner"
+		isAllowed := descriptiveFields[field] || isRestriction || isFirstOwner
+		if !isAllowed {
+			return forbid("an API developer cannot set %s of a scope", field)
+		}
+	}
+	if exists {
+		return nil
+	}
+	t, _ := d.v.Tenant(tenant)
+	isEverybodys := oauth.IsBuiltInScope(name) || d.v.MatchesScopePattern(t, name)
+	if !d.owns(next) || isEverybodys || strings.HasPrefix(name, oauth.OwnScopes) {
+		return forbid("the scope %.100s cannot be yours", name)
+	}
+	return d.eachOtherAPI(tenant, func(other *state.API) error { // it may name the scope of another key manager
+		if slices.Contains(other.AllScopes(), name) {
+			return forbid("the API %.100s, which is not yours, uses a scope %.100s", other.GetName(), name)
+		}
+		return nil
+	})
+}
+
+func (d apiDeveloper) checkAPI(c *command.PutAPI) error {
+	next := c.GetApi()
+	tenant := next.GetTenant()
+	old, err := d.findAPI(tenant, next.GetName())
+	switch {
+	case err != nil:
+		return err
+	case old != nil && !d.owns(old):
+		return forbid("the API %.100s is not yours", next.GetName())
+	case !d.owns(next):
+		return forbid("you cannot give an API to somebody else")
+	case len(c.GetNewRoles()) > 0:
+		return forbid("the role %.100s does not exist, and you cannot create it", c.GetNewRoles()[0])
+	}
+	for _, scope := range c.GetNewScopes() {
+		if err := d.checkScope(scope); err != nil {
+			return err
+		}
+	}
+	return cmp.Or(d.checkUsedScopes(old, next), d.checkAudiences(old, next), d.checkNeighbours(old, next))
+}
+
+// checkUsedScopes keeps an API from offering another's scope to its subscribers. Roles protect a scope anyway, and the
+// registration policy gives its own to everybody.
+func (d apiDeveloper) checkUsedScopes(old, next *state.API) error {
+	tenant, _ := d.v.Tenant(next.GetTenant())
+	used := old.AllScopes()
+	for _, name := range next.AllScopes() {
+		scope, isRegistered := d.v.Scope(next.GetTenant(), name)
+		isShared := len(scope.GetRoles()) > 0 || slices.Contains(tenant.GetSettings().GetRegistration().GetScopes(), name)
+		isHers := d.owns(scope) || slices.Contains(used, name)
+		if isRegistered && !isShared && !isHers {
+			return forbid("the scope %.100s is not yours, so you cannot add it to your API", name)
+		}
+	}
+	return nil
+}
+
+// checkAudiences refuses a new audience that stands for something else, which the API would open or close.
+func (d apiDeveloper) checkAudiences(old, next *state.API) error {
+	for _, audience := range next.GetNormalAudience() {
+		if slices.Contains(old.GetNormalAudience(), audience) || d.v.HasAPIWith(next.GetTenant(), audience) { // see checkNeighbours
+			continue
+		}
+		users, err := d.v.Rules(next.GetTenant()).HoldersOf(func(other string) bool { return oauth.SameAudience(other, audience) })
+		if _, isClient := d.v.Client(next.GetTenant(), audience); isClient || len(users) > 0 {
+			return forbid("the audience %.200s is already in use", audience)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkNeighbours refuses an audience or a context by which the API would get another's tokens or requests.
+func (d apiDeveloper) checkNeighbours(old, next *state.API) error {
+	isMoved := next.GetContext() != "" && (old.GetContext() == "" || old.BasePath() != next.BasePath())
+	path := strings.ToLower(next.BasePath()) + "/"
+	return d.eachOtherAPI(next.GetTenant(), func(other *state.API) error {
+		for _, audience := range other.GetNormalAudience() {
+			if slices.Contains(next.GetNormalAudience(), audience) && !slices.Contains(old.GetNormalAudience(), audience) {
+				return forbid("the audience %.200s belongs to the API %.100s, which is not yours", audience, other.GetName())
+			}
+		}
+		otherPath := strings.ToLower(other.BasePath()) + "/"
+		overlaps := strings.HasPrefix(path, otherPath) || strings.HasPrefix(otherPath, path)
+		if isMoved && other.GetContext() != "" && overlaps {
+			return forbid("the context overlaps with that of the API %.100s, which is not yours", other.GetName())
+		}
+		return nil
+	})
+}
+
+func (d apiDeveloper) eachOtherAPI(tenant string, check func(*state.API) error) error {
+	const pageSize = 500
+	for after := ""; ; {
+		page, err := d.v.ListAPIs(tenant, after, pageSize)
+		for _, api := range page {
+			if after = api.GetName(); !d.owns(api) {
+				err = cmp.Or(err, check(api))
+			}
+		}
+		if err != nil || len(page) < pageSize {
+			return err
+		}
+	}
+}
