@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 )
 
 // Request is one call of the admin API.
@@ -59,6 +60,7 @@ type cluster struct {
 	schemas      schemas
 	applications map[string][]object // by tenant; cleared when an application changes
 	connectors   []connector
+	admins       map[string]bool // by tenant: whether the caller administers it
 }
 
 // connector is a type of key manager, with the members of its "connection".
@@ -78,7 +80,7 @@ func (f connectorField) isText() bool { return f.Kind != "flag" && f.Kind != "nu
 
 // connect reads the server's OpenAPI document. It describes the members that this very server accepts.
 func connect(ctx context.Context, call Caller) (*cluster, error) {
-	c := &cluster{call: call, applications: map[string][]object{}}
+	c := &cluster{call: call, applications: map[string][]object{}, admins: map[string]bool{}}
 	var doc struct{ Components struct{ Schemas schemas } }
 	if err := c.get(ctx, "/openapi.json", &doc); err != nil {
 		return nil, fmt.Errorf("read the description of the API: %w", err)
@@ -98,6 +100,18 @@ func (c *cluster) get(ctx context.Context, path string, into any) error {
 		return err
 	}
 	return decodeJSON(answer.Body, into)
+}
+
+// isAdmin reports whether the caller is an administrator, and not only a developer of APIs or applications.
+func (c *cluster) isAdmin(ctx context.Context, tenant string) (bool, error) {
+	if _, isKnown := c.admins[tenant]; !isKnown {
+		err := c.get(ctx, findKind(kindGroup).collectionPath(tenant)+"?limit=1", new(object))
+		if err := ignoreStatus(err, http.StatusForbidden, http.StatusNotFound); err != nil {
+			return false, err
+		}
+		c.admins[tenant] = !hasStatus(err, http.StatusForbidden)
+	}
+	return c.admins[tenant], nil
 }
 
 // listAll reads every page of a list.
@@ -130,8 +144,9 @@ type stored struct {
 	secret    string // the member of a secret that is stored, but not shown; "" for none
 	newSecret bool   // the response carried a client secret
 
-	hasEndlessOverlap bool  // a client's previous secret is valid, and has no end
-	admitted          []any // for an API: the applications of its audience_access, as the server stores them
+	hasEndlessOverlap bool // a client's previous secret is valid, and has no end
+	isRequest         bool // a subscription that the caller can ask for, but not decide about
+	wantsProduction   bool // a subscription for the sandbox whose developer has asked for all keys
 }
 
 // read returns an object, or nil if it does not exist.
@@ -144,6 +159,11 @@ func (c *cluster) read(ctx context.Context, t target) (*stored, error) {
 			return nil, err
 		}
 		path += "/" + encodeName(id)
+	case t.kind.name == kindSubscription:
+		var err error
+		if path, err = c.findSubscription(ctx, t); path == "" {
+			return nil, err
+		}
 	case t.kind.key != "":
 		path += "/" + encodeName(t.name)
 	}
@@ -157,6 +177,9 @@ func (c *cluster) read(ctx context.Context, t target) (*stored, error) {
 	found, err := c.decodeStored(ctx, t, answer)
 	if found != nil {
 		found.path = path
+	}
+	if err == nil && strings.HasPrefix(path, tenantPrefix(t.tenant)+requestsPath) {
+		found.showAsRequest()
 	}
 	return found, err
 }
@@ -174,7 +197,7 @@ func (c *cluster) decodeStored(ctx context.Context, t target, answer Response) (
 	found := &stored{name: t.name, etag: answer.ETag, secret: t.kind.findSecret(raw), newSecret: raw["client_secret"] != nil}
 	found.hasEndlessOverlap = raw["previous_secret_valid"] == true && raw["previous_secret_expires_at"] == nil
 	found.warnings = collectTexts(raw["warnings"], nil)
-	found.admitted = slices.Clone(admittedApplications(t, raw))
+	found.wantsProduction = raw["production_requested"] == true
 	if name, ok := raw[t.kind.key].(string); ok {
 		found.name = name
 	}
@@ -200,7 +223,17 @@ func (c *cluster) toFileForm(ctx context.Context, t target, raw object) (object,
 	if t.kind.name == kindAgent && raw["owner_name"] != nil {
 		members["owner"] = raw["owner_name"]
 	}
-	return members, c.translateApplications(ctx, t, members, "id", "name")
+	if t.kind.name == kindSubscription {
+		maps.Copy(members, splitSubscriptionName(t.name))
+	}
+	if !t.kind.hasAPIDeveloper() {
+		return members, nil
+	}
+	name, err := c.nameOwner(ctx, t.tenant, textOf(raw, "owner"))
+	if name != "" {
+		members["owner"] = name
+	}
+	return members, err
 }
 
 // schemaOf returns the schema for a document. The members of a key manager's connection depend on its type.

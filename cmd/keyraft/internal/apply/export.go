@@ -116,6 +116,13 @@ func (e *Export) readAll(ctx context.Context, k *kind, tenant string) ([]object,
 	if k.name == kindGateway {
 		return e.readGateways(ctx, tenant)
 	}
+	if k.name == kindSubscription {
+		return e.readSubscriptions(ctx, tenant)
+	}
+	if k.name == kindApplication {
+		all, err := e.cluster.listApplications(ctx, tenant)
+		return slices.SortedFunc(slices.Values(all), k.compareNames), err
+	}
 	at := tenantPrefix(tenant) + k.path
 	if k.name == kindTenant {
 		at += "/" + tenant
@@ -143,6 +150,9 @@ func (e *Export) addTenant(ctx context.Context, tenant string, only []string) er
 		}
 		found, err := from.selectKind(ctx, k)
 		if err == nil {
+			err = from.dropUnknownOwners(ctx, found)
+		}
+		if err == nil {
 			err = e.addCandidates(ctx, found)
 		}
 		if err != nil {
@@ -151,6 +161,9 @@ func (e *Export) addTenant(ctx context.Context, tenant string, only []string) er
 		all = append(all, found...)
 	}
 	e.Restrictions = append(e.Restrictions, listLostRestrictions(all)...)
+	if err := from.nameLostBlocks(ctx, only); err != nil {
+		return fmt.Errorf("read the subscriptions of tenant %s: %w", formatValue(tenant), err)
+	}
 	return e.addKeepDocuments(ctx, tenant, all)
 }
 
@@ -220,6 +233,9 @@ func (e *Export) addDocument(t target, members object) {
 		Kind: t.kind.name, Name: HideURLPasswords(t.name), Tenant: t.tenant, file: path.Join(t.tenant, path.Base(t.kind.path)+".yaml"),
 	}
 	doc.Spec, _ = e.convertValue(members, []string{"secret", t.tenant, t.kind.noun, t.name}).(object)
+	if t.kind.name == kindSubscription {
+		doc.Name = ""
+	}
 	if t.kind.name == kindTenant {
 		doc.Tenant = ""
 		doc.file = path.Join(t.tenant, "tenant.yaml")

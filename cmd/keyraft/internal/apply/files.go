@@ -264,6 +264,8 @@ func (f *Folder) addDocument(d *document, kindName, name, tenant string) {
 	case d.kind == nil:
 		f.problems.add(at, "kind: %s", suggest(kindName, append(Kinds(), kindOwner, kindKeep), "there is no such kind"))
 		return
+	case d.kind.name == kindSubscription:
+		f.addSubscriptionName(d)
 	case d.kind.key == "" && name != "":
 		f.problems.add(at, "name: a tenant has only one %s, so it has no name", d.kind.noun)
 	case d.kind.key == "":
@@ -282,7 +284,6 @@ func (f *Folder) addDocument(d *document, kindName, name, tenant string) {
 	if !tenantID.MatchString(d.tenant) {
 		f.problems.add(at, "%v", errTenantID)
 	}
-	nameEmptyAccess(d.spec)
 	f.documents = append(f.documents, d)
 }
 

@@ -13,12 +13,13 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/keyraft/keyraft/internal/oauth"
 )
 
 const (
 	defaultTenant   = "default"
 	residentManager = "resident"
-	adminRole       = "admin"
 	portalClient    = "keyraft-portal"
 	ownershipsPath  = "/admin/v1/ownerships"
 )
@@ -26,22 +27,23 @@ const (
 // The names of the kinds that need special handling. Owner and Keep documents describe no object: the first names a
 // folder, and the second protects an object from --prune.
 const (
-	kindOwner       = "Owner"
-	kindKeep        = "Keep"
-	kindTenant      = "Tenant"
-	kindPolicy      = "RegistrationPolicy"
-	kindRole        = "Role"
-	kindGroup       = "Group"
-	kindScope       = "Scope"
-	kindKeyManager  = "KeyManager"
-	kindApplication = "Application"
-	kindAPI         = "API"
-	kindClient      = "Client"
-	kindAgent       = "Agent"
-	kindRealm       = "KerberosRealm"
-	kindIssuer      = "TrustedIssuer"
-	kindGateway     = "Gateway"
-	kindUser        = "User" // only the target of a reference
+	kindOwner        = "Owner"
+	kindKeep         = "Keep"
+	kindTenant       = "Tenant"
+	kindPolicy       = "RegistrationPolicy"
+	kindRole         = "Role"
+	kindGroup        = "Group"
+	kindScope        = "Scope"
+	kindKeyManager   = "KeyManager"
+	kindApplication  = "Application"
+	kindAPI          = "API"
+	kindClient       = "Client"
+	kindAgent        = "Agent"
+	kindRealm        = "KerberosRealm"
+	kindIssuer       = "TrustedIssuer"
+	kindGateway      = "Gateway"
+	kindSubscription = "Subscription"
+	kindUser         = "User" // only the target of a reference
 )
 
 // kind describes one kind of object in the admin API.
@@ -71,11 +73,7 @@ type reference struct {
 	kind string
 }
 
-// The references in which the role admin needs no object.
-var (
-	mappedRoles    = reference{"role_mapping.local", kindRole}
-	permittedRoles = reference{"permissions.roles", kindRole}
-)
+var mappedRoles = reference{"role_mapping.local", kindRole}
 
 // kinds lists every kind. A kind refers only to itself and to kinds before it, so this is the order of creation.
 var kinds = []*kind{
@@ -91,7 +89,7 @@ var kinds = []*kind{
 	},
 	{
 		name: kindScope, noun: "scope", path: "/admin/v1/scopes", schema: "ScopeMembers", key: "name",
-		references: []reference{{"roles", kindRole}, {"includes", kindScope}},
+		references: []reference{{"roles", kindRole}, {"includes", kindScope}, {"owner", kindUser}},
 	},
 	{
 		name: kindPolicy, noun: "registration policy", path: "/admin/v1/registration-policy", schema: "RegistrationPolicyRequest",
@@ -100,7 +98,7 @@ var kinds = []*kind{
 	},
 	{
 		name: kindKeyManager, noun: "key manager", path: "/admin/v1/key-managers", schema: "KeyManagerMembers", key: "name",
-		references: []reference{permittedRoles},
+		references: []reference{{"permissions.roles", kindRole}},
 		textMember: "constraints",
 		addresses:  keyManagerAddresses,
 	},
@@ -113,8 +111,8 @@ var kinds = []*kind{
 		name: kindAPI, noun: "API", path: "/admin/v1/apis", schema: "APIMembers", key: "name",
 		zeroCounts: []string{"api_keys"},
 		references: []reference{
-			{"audience_access.roles", kindRole}, {"key_managers", kindKeyManager}, {"scopes", kindScope}, {"resources.scopes", kindScope},
-			{"resources.scope_sets", kindScope},
+			{"subscription_role", kindRole}, {"key_managers", kindKeyManager}, {"scopes", kindScope}, {"resources.scopes", kindScope},
+			{"resources.scope_sets", kindScope}, {"owner", kindUser},
 		},
 	},
 	{
@@ -132,6 +130,10 @@ var kinds = []*kind{
 		references: []reference{
 			{"owner", kindUser}, {"access_token_encrypted_for", kindClient}, {"only_roles", kindRole}, {"roles", kindRole}, {"groups", kindGroup},
 		},
+	},
+	{
+		name: kindSubscription, noun: "subscription", path: "/admin/v1/subscriptions", schema: "SubscriptionMembers", key: "name",
+		references: []reference{{"api", kindAPI}, {"application", kindApplication}, {"key_manager", kindKeyManager}, {"client_id", kindClient}},
 	},
 	{
 		name: "UserStore", noun: "user store", path: "/admin/v1/user-stores", schema: "UserStoreMembers", key: "name",
@@ -228,10 +230,10 @@ func (t target) isBuiltIn() bool {
 }
 
 // isPermanent reports whether --prune must leave the object. Deleting a tenant would delete its users too, and
-// the server refuses to delete the role admin.
+// the server refuses to delete a built-in role.
 func (t target) isPermanent() bool {
-	isAdminRole := t.kind.name == kindRole && t.name == adminRole
-	return t.isBuiltIn() || t.kind.name == kindTenant || isAdminRole
+	isBuiltInRole := t.kind.name == kindRole && oauth.IsBuiltInRole(t.name)
+	return t.isBuiltIn() || t.kind.name == kindTenant || isBuiltInRole
 }
 
 // String names the object in a message.
@@ -241,6 +243,10 @@ func (t target) String() string {
 		return "tenant " + formatValue(t.name)
 	case t.kind.key == "":
 		return "the " + t.kind.noun + " of tenant " + formatValue(t.tenant)
+	case t.kind.name == kindSubscription && t.tenant == defaultTenant:
+		return describeSubscription(t.name)
+	case t.kind.name == kindSubscription:
+		return describeSubscription(t.name) + " of tenant " + formatValue(t.tenant)
 	case t.tenant == defaultTenant:
 		return t.kind.noun + " " + formatValue(t.name)
 	}

@@ -100,7 +100,9 @@ func NewPlan(ctx context.Context, call Caller, f *Folder, o Options) (*Plan, err
 		Owner: f.owner, Steps: []*Step{}, cluster: c, options: o,
 		records: map[identity]*ownership{}, newTenants: map[string]bool{}, described: map[identity]*Step{},
 	}
-	stages := []func(context.Context, *Folder) error{p.checkDocuments, p.readTenants, p.planDocuments, p.planLeftovers, p.checkSteps}
+	stages := []func(context.Context, *Folder) error{
+		p.checkDocuments, p.readTenants, p.planDocuments, p.planLeftovers, p.checkSubscriptions, p.checkSteps, p.noteLostAccess,
+	}
 	for _, stage := range stages {
 		if err := cmp.Or(stage(ctx, f), p.problems.orNil()); err != nil {
 			return nil, err
@@ -141,6 +143,12 @@ func (p *Plan) readTenants(ctx context.Context, f *Folder) error {
 		records, err := listAll[*ownership](ctx, p.cluster, tenantPrefix(tenant)+ownershipsPath)
 		if d := first[tenant]; d != nil && hasStatus(err, http.StatusNotFound) {
 			err = p.addNewTenant(ctx, d)
+		}
+		if hasStatus(err, http.StatusForbidden) { // an application's developer
+			if f.owner != "" {
+				p.problems.add(f.ownerAt, "only administrators and API developers can own objects; remove the Owner")
+			}
+			continue
 		}
 		if err != nil {
 			return fmt.Errorf("read tenant %s: %w", formatValue(tenant), err)
@@ -251,7 +259,7 @@ func (p *Plan) chooseSecrets(s *Step) {
 // checkOwner refuses to touch an object of another folder.
 func (p *Plan) checkOwner(s *Step) {
 	switch {
-	case p.owns(s):
+	case p.owns(s), s.live != nil && s.live.isRequest:
 	case s.record == nil:
 		if s.live != nil && p.Owner != "" {
 			s.addNote("%s becomes its owner", formatValue(p.Owner))

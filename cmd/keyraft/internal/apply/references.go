@@ -18,6 +18,13 @@ func (r reference) namesIn(members object) []string {
 	if managers, isList := members["key_managers"].([]any); isList && r.kind == kindScope && !slices.Contains(managers, any(residentManager)) {
 		return nil // the scopes of such an API are those of other key managers
 	}
+	isSubscription := members["api"] != nil
+	if isSubscription && r.kind == kindClient && !needsOwnClient(members) {
+		return nil
+	}
+	if r.kind == kindUser && strings.HasPrefix(textOf(members, r.path), clientOwner) {
+		return nil
+	}
 	return collectTexts(members, strings.Split(r.path, "."))
 }
 
@@ -68,6 +75,9 @@ func (p *Plan) sortSteps(steps []*Step) []*Step {
 			return
 		}
 		isSorted[s] = false
+		if s.awaitsOwner(byIdentity) {
+			later = append(later, s.postpone("owner"))
+		}
 		for _, r := range s.kind.references {
 			for _, name := range r.namesIn(s.finalMembers()) {
 				other := byIdentity[r.identify(s.tenant, name)]
@@ -132,7 +142,7 @@ func (p *Plan) checkSteps(ctx context.Context, _ *Folder) error {
 			continue
 		}
 		p.checkUnnamedMembers(s)
-		err := cmp.Or(p.checkApplications(ctx, s, deleted), p.checkReferences(ctx, s, deleted))
+		err := p.checkReferences(ctx, s, deleted)
 		if err == nil && s.IsChange() {
 			err = p.checkChange(ctx, s)
 		}
@@ -157,6 +167,10 @@ func (p *Plan) checkReferences(ctx context.Context, s *Step, deleted map[identit
 	for _, r := range s.kind.references {
 		for _, name := range r.namesIn(members) {
 			id := r.identify(s.tenant, name)
+			if r.kind == kindApplication && p.described[id] == nil { // another tenant may share it
+				at, _, _ := p.cluster.locateApplication(ctx, s.tenant, name) // exists reports the error
+				id = at.identify()
+			}
 			if deleted[id] {
 				p.problems.add(s.doc.locate(r.path), "%s: --prune would delete %s, which this %s still uses; remove it here too", r.path, formatValue(name), s.kind.noun)
 				continue
@@ -176,6 +190,8 @@ func (p *Plan) checkReferences(ctx context.Context, s *Step, deleted map[identit
 				p.problems.add(s.doc.locate(r.path), "%s: there is no user %s; files do not describe users, so run 'keyraft tenant create %s' and create or import the user first", r.path, formatValue(name), s.tenant)
 			case !isThere && r.kind == kindUser:
 				p.problems.add(s.doc.locate(r.path), "%s: there is no user %s; files do not describe users, so create or import the user first", r.path, formatValue(name))
+			case !isThere && r.kind == kindApplication:
+				p.problems.add(s.doc.locate(r.path), "%s: there is no application %s that files can name; for one of a developer, or of a tenant that you cannot read, write its ID", r.path, formatValue(name))
 			case !isThere:
 				p.problems.add(s.doc.locate(r.path), "%s: there is no %s %s in the files or in the cluster", r.path, findKind(r.kind).noun, formatValue(name))
 			}
@@ -193,6 +209,10 @@ func (p *Plan) exists(ctx context.Context, tenant, kindName, name string) (bool,
 			return isThere, err
 		}
 		return p.isFound(ctx, users+"/"+encodeName(name), new(object))
+	}
+	if kindName == kindApplication {
+		_, isKnown, err := p.cluster.resolveApplication(ctx, tenant, name)
+		return isKnown, err
 	}
 	if kindName == kindTenant { // only operators can tell a missing tenant from one that they may not see
 		if err := p.cluster.get(ctx, findKind(kindTenant).path+"?limit=1", new(object)); err != nil {
@@ -230,7 +250,11 @@ func (p *Plan) checkChange(ctx context.Context, s *Step) error {
 	}
 	switch {
 	case s.kind.name == kindApplication && s.live == nil && p.options.HasAccessToken:
-		p.problems.add(s.doc.locate(""), "an application that an access token creates gets an owner, so the next run would not find it; use an admin token")
+		isAdmin, err := p.cluster.isAdmin(ctx, s.tenant)
+		if isAdmin {
+			p.problems.add(s.doc.locate(""), "an application that an access token creates gets an owner, so the next run would not find it; use an admin token")
+		}
+		return err
 	case s.kind.name == kindAgent && s.live == nil:
 		isClient, err := p.exists(ctx, s.tenant, kindClient, s.name)
 		if isClient {

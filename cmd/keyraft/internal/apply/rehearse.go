@@ -33,7 +33,8 @@ func (p *Plan) WillWrite() bool {
 // The error is of type Problems if the server refuses what the files describe.
 func (p *Plan) Rehearse(ctx context.Context, call Caller, lookupEnv func(name string) (string, bool)) error {
 	trial := *p
-	trial.cluster = &cluster{call: call, schemas: p.cluster.schemas, connectors: p.cluster.connectors, applications: map[string][]object{}}
+	trial.cluster = new(*p.cluster)
+	trial.cluster.call, trial.cluster.applications = call, map[string][]object{}
 	copies := map[*Step]*Step{}
 	failed := map[identity]bool{}
 	var problems Problems

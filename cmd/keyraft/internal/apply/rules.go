@@ -9,8 +9,8 @@ import (
 
 // needsNoRecord reports whether a name is that of a role or a scope that works without an object.
 func (p *Plan) needsNoRecord(ctx context.Context, tenant string, r reference, name string) (bool, error) {
-	if r == mappedRoles || r == permittedRoles {
-		return name == adminRole, nil
+	if r.kind == kindRole {
+		return oauth.IsBuiltInRole(name), nil
 	}
 	if r.kind != kindScope || r.path == "includes" {
 		return false, nil

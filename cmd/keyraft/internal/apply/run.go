@@ -103,8 +103,9 @@ func (p *Plan) writeObject(ctx context.Context, s *Step) (*stored, object, error
 	if r.Body == nil {
 		r.Body = sent
 	}
-	if err := p.cluster.translateApplications(ctx, s.target, sent, "name", "id"); err != nil {
-		return nil, nil, err
+	if s.kind.name == kindSubscription {
+		result, err := p.cluster.writeSubscription(ctx, s, r)
+		return result, sent, err
 	}
 	answer, err := p.cluster.call(ctx, r)
 	if err != nil {
@@ -166,7 +167,7 @@ func (p *Plan) saveRecord(ctx context.Context, s *Step, current *stored, sent ob
 	}
 	r := Request{Method: http.MethodPost, Path: tenantPrefix(s.tenant) + ownershipsPath, Body: next}
 	switch {
-	case p.Owner == "", p.owns(s) && s.record.CreatedAt == next.CreatedAt && slices.Equal(s.record.Marks, next.Marks):
+	case p.Owner == "", current.isRequest, p.owns(s) && s.record.CreatedAt == next.CreatedAt && slices.Equal(s.record.Marks, next.Marks):
 		return nil
 	case s.record != nil:
 		r = Request{Method: http.MethodPatch, Path: ownershipPath(s.identify()), Body: next, IfMatch: s.record.etag()}

@@ -2,7 +2,10 @@ package apply
 
 import (
 	"context"
+	"net/http"
 	"slices"
+
+	"github.com/keyraft/keyraft/internal/oauth"
 )
 
 // candidate is an object of the cluster that an export may have.
@@ -38,7 +41,7 @@ func (s *selection) selectKind(ctx context.Context, k *kind) ([]*candidate, erro
 			continue
 		}
 		if err := s.selectClients(ctx); err != nil {
-			return nil, err
+			return all, ignoreStatus(err, http.StatusForbidden) // an API developer names clients that she cannot read
 		}
 		c.markMissing(s.clients)
 	}
@@ -115,6 +118,9 @@ func (s *selection) readKind(ctx context.Context, k *kind) ([]*candidate, error)
 	var found []*candidate
 	for _, raw := range all {
 		name, _ := raw[k.key].(string)
+		if k.name == kindRole && oauth.IsBuiltInRole(name) && isEmpty(raw["created_at"]) { // every tenant has it
+			continue
+		}
 		if t := (target{k, s.tenant, name}); !isInherited(t, raw) { // the default tenant's files have an inherited one
 			found = append(found, &candidate{target: t, raw: raw, reason: reasonToSkip(t, raw, all)})
 		}
@@ -159,6 +165,8 @@ func (s *selection) sortOutDerivedClients(ctx context.Context, clients []*candid
 // reasonToSkip says why an object is not configuration, or returns "". all holds the objects of its kind.
 func reasonToSkip(t target, raw object, all []object) string {
 	switch {
+	case t.kind.name == kindSubscription:
+		return reasonToSkipSubscription(raw)
 	case t.kind.name == kindApplication && !isManageable(raw):
 		return "applications of developers or of other tenants"
 	case t.kind.name == kindApplication && len(selectApplications(all, t.name)) > 1:

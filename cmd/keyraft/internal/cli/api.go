@@ -28,10 +28,10 @@ func newAPICommand(c console, dial dialer) *cobra.Command {
 		},
 		columns: []column{
 			{"NAME", "name", nil}, {"KIND", "kind", nil}, {"VERSION", "version", nil}, {"CONTEXT", "context", nil},
-			{"KEY MANAGERS", "key_managers", nil}, {"ENABLED", "enabled", nil},
+			{"KEY MANAGERS", "key_managers", nil}, {"SUBSCRIPTION", "subscription", nil}, {"ENABLED", "enabled", nil},
 		},
 		warning: "Gateways will refuse every token for this API.",
-		flags:   addAPIFlags, more: setAPIFields,
+		flags:   addAPIFlags, more: setAPIFields, explain: explainAPIChange,
 	}.buildCommand(c, dial)
 	cmd.AddCommand(newAPIImportCommand(c, dial))
 	return cmd
@@ -39,6 +39,7 @@ func newAPICommand(c console, dial dialer) *cobra.Command {
 
 func addAPIFlags(cmd *cobra.Command) {
 	addMCPFlags(cmd)
+	addAccessFlags(cmd)
 	f := cmd.Flags()
 	f.StringSlice("key-manager", nil, "key managers whose tokens the API accepts; the default is all (key_managers)")
 	f.StringArray("resource", nil, `"METHOD PATH=SCOPE,SCOPE": a resource that requires one of the scopes, where "A + B" requires both; PATH is relative to the context; * matches any method; may be repeated (resources)`)
@@ -47,7 +48,6 @@ func addAPIFlags(cmd *cobra.Command) {
 	f.StringArray(usersOnlyFlag, nil, `"METHOD PATH" or "METHOD PATH=SCOPE,SCOPE": a resource that needs the token of a user; may be repeated (resources)`)
 	f.Bool("websocket-token", false, "accept the token in the query or a subprotocol of a WebSocket handshake (websocket_token)")
 	f.Bool("backend-jwt", false, "give the backend a short JWT that the gateway signs (backend_jwt)")
-	f.StringSlice("audience-access", nil, "who may get tokens for the audience: all (the default), listed, or a list of role:NAME and application:NAME (audience_access)")
 	f.StringSlice("api-key-header", nil, "headers that may hold an API key; by default, Authorization, ApiKey and X-API-Key (api_key_header)")
 	f.Bool("api-keys", true, "set to false to refuse API keys for this API (api_keys)")
 	f.Bool("enabled", true, "set to false to refuse every token for this API (enabled)")
@@ -55,6 +55,9 @@ func addAPIFlags(cmd *cobra.Command) {
 
 // setAPIFields copies the flags of addAPIFlags into the request body, if they were given.
 func setAPIFields(cmd *cobra.Command, members map[string]any) error {
+	if err := setAccessFields(cmd, members); err != nil {
+		return err
+	}
 	f := cmd.Flags()
 	if err := setTypedFields(cmd, members, map[string]string{"enabled": "enabled", "api-keys": "api_keys"}); err != nil {
 		return err
@@ -77,15 +80,6 @@ func setAPIFields(cmd *cobra.Command, members map[string]any) error {
 			return err
 		}
 		members["api_key_header"] = strings.Join(names, ",")
-	}
-	if f.Changed("audience-access") {
-		values, err := f.GetStringSlice("audience-access")
-		if err != nil {
-			return err
-		}
-		if members["audience_access"], err = parseAudienceAccess(values); err != nil {
-			return err
-		}
 	}
 	if !slices.ContainsFunc([]string{"resource", "public", "closed", usersOnlyFlag, "tool", "mcp-rule"}, f.Changed) {
 		return nil
@@ -120,22 +114,4 @@ func newResource(method, path, scopes string) map[string]any {
 		resource["scopes"] = strings.Split(scopes, ",")
 	}
 	return resource
-}
-
-// parseAudienceAccess converts the values of --audience-access to the JSON field audience_access. The result
-// is "all", "listed", or an object with the lists "roles" and "applications". The object includes empty
-// lists, because a merge patch would leave an omitted list unchanged.
-func parseAudienceAccess(values []string) (any, error) {
-	if len(values) == 1 && (values[0] == "all" || values[0] == "listed") {
-		return values[0], nil
-	}
-	lists := map[string][]string{"roles": {}, "applications": {}}
-	for _, item := range values {
-		kind, name, _ := strings.Cut(item, ":")
-		if lists[kind+"s"] == nil || name == "" {
-			return nil, usage.Errorf("--audience-access %q is not all, listed, role:NAME or application:NAME", item)
-		}
-		lists[kind+"s"] = append(lists[kind+"s"], name)
-	}
-	return lists, nil
 }

@@ -3,8 +3,10 @@ package cli
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -43,13 +45,18 @@ difference and what it could not convert. Whatever you have changed by hand stay
 					body.Schemes[scheme] = &scope
 				}
 			}
-			answer, err := api.send(cmd.Context(), admin.ImportAPI(body))
+			members := map[string]any{}
+			if err := cmp.Or(convertJSON(body, &members), setAccessFields(cmd, members)); err != nil {
+				return err
+			}
+			answer, err := api.importAPI(cmd.Context(), members)
 			if err != nil {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
 			return printAPIImport(out, answer)
 		}),
 	}
+	addAccessFlags(cmd)
 	f := cmd.Flags()
 	f.StringVar(&body.Name, "name", "", "name of the API; by default, it is made from the document's title")
 	f.StringVar(&body.Context, "context", "", "base path of the API, instead of the document's")
@@ -61,6 +68,24 @@ difference and what it could not convert. Whatever you have changed by hand stay
 	body.Overwrite = f.Bool("overwrite", false, "also replace the operations and settings that were changed by hand")
 	body.DryRun = f.Bool("dry-run", false, "show the differences and change nothing")
 	return cmd
+}
+
+// importAPI sends an import, and says whom it locks out. In a terminal, it finds that out in a dry run and asks first.
+func (a *api) importAPI(ctx context.Context, members map[string]any) (json.RawMessage, error) {
+	call, asks := admin.ImportAPI(admin.APIImport{}), a.io.Interactive && members["dry_run"] != true
+	if asks {
+		trial := maps.Clone(members)
+		trial["dry_run"] = true
+		answer, err := a.send(ctx, call.WithBody(trial))
+		if err := cmp.Or(err, a.io.warnOrAsk(describeLockedOut(answer))); err != nil {
+			return nil, err
+		}
+	}
+	answer, err := a.send(ctx, call.WithBody(members))
+	if !asks {
+		a.io.warn(describeLockedOut(answer))
+	}
+	return answer, err
 }
 
 // readAPIDocument reads a file, or the api.yaml in a project's folder.

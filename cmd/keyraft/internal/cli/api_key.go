@@ -1,9 +1,8 @@
 package cli
 
 import (
-	"encoding/json"
 	"errors"
-	"net/url"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -34,7 +33,7 @@ func printNewAPIKey(cmd *cobra.Command, dial dialer, build requestBuilder) {
 }
 
 func newAPIKeyCreateCommand(dial dialer) *cobra.Command {
-	var api, name string
+	var api, name, keyType string
 	var scopes, networks []string
 	var lifetime time.Duration
 	cmd := &cobra.Command{
@@ -51,11 +50,13 @@ func newAPIKeyCreateCommand(dial dialer) *cobra.Command {
 		body := map[string]any{"api": api}
 		setChangedFields(cmd, body, []flagField{
 			{"name", "name", name}, {"scope", "scopes", scopes}, {"network", "networks", networks}, {"ttl", "expires_in", lifetime.String()},
+			{"type", "key_type", strings.ToUpper(keyType)},
 		})
 		return applicationRequest("POST", body, args[0], "api-keys"), nil
 	})
 	f := cmd.Flags()
 	f.StringVar(&api, "api", "", "name of the API that the key is for (api)")
+	f.StringVar(&keyType, "type", "PRODUCTION", "PRODUCTION or SANDBOX (key_type)")
 	f.StringVar(&name, "name", "", "where the key is used, for your own records (name)")
 	f.StringSliceVar(&scopes, "scope", nil, "scopes of the key; by default, all scopes of the API that the application may have (scopes)")
 	f.StringSliceVar(&networks, "network", nil, "addresses or CIDR networks from which the key may be used; by default, all (networks)")
@@ -79,8 +80,9 @@ func newAPIKeyListCommand(dial dialer) *cobra.Command {
 			}
 			return admin.ListAPIKeys(&admin.ListAPIKeysParams{API: api, Application: args[0]})
 		}, []column{
-			{"ID", "id", nil}, {"NAME", "name", nil}, {"APPLICATION", "application", nil}, {"API", "api", nil}, {"STATE", "state", nil},
-			{"NETWORKS", "networks", nil}, {"EXPIRES", "expires_at", formatUnixTime}, {"LAST USED", "last_used_at", formatUnixTime},
+			{"ID", "id", nil}, {"NAME", "name", nil}, {"APPLICATION", "application", nil}, {"API", "api", nil}, {"TYPE", "key_type", nil},
+			{"STATE", "state", nil}, {"NETWORKS", "networks", nil}, {"EXPIRES", "expires_at", formatUnixTime},
+			{"LAST USED", "last_used_at", formatUnixTime},
 		}, "no API keys; create one with 'keyraft api-key create'"),
 	}
 	cmd.Flags().StringVar(&api, "api", "", "show only the keys of this API; administrators only")
@@ -108,7 +110,7 @@ func newAPIKeyRegenerateCommand(c console, dial dialer) *cobra.Command {
 
 func newAPIKeyRevokeCommand(c console, dial dialer) *cobra.Command {
 	var prompt confirmation
-	var wait, timeout string
+	var wait waitFlags
 	cmd := &cobra.Command{
 		Use:     "revoke APPLICATION API-KEY",
 		Short:   "Revoke an API key",
@@ -119,24 +121,14 @@ func newAPIKeyRevokeCommand(c console, dial dialer) *cobra.Command {
 			if err != nil {
 				return nil, err
 			}
-			timeout, err := parseWaitFlags(wait, timeout)
-			if err == nil {
+			req := applicationRequest("DELETE", nil, args[0], "api-keys", id)
+			if req.Query, err = wait.buildQuery(); err == nil {
 				err = prompt.confirm(c, "The key stops working at once. This cannot be undone.")
 			}
-			req := applicationRequest("DELETE", nil, args[0], "api-keys", id)
-			if wait != "" {
-				req.Query = url.Values{"wait": {wait}, "timeout": {timeout}}
-			}
 			return req, err
-		}, func(api *api, answer json.RawMessage) error {
-			if wait == "" {
-				return api.printResult(answer, "revoked")
-			}
-			return printReceipt(api.out, answer, true, "")
-		}),
+		}, wait.asReceiptOr("revoked")),
 	}
-	cmd.Flags().StringVar(&wait, "wait", "", "set to gateways to wait for their confirmation and show the receipt")
-	cmd.Flags().StringVar(&timeout, "timeout", "5s", "how long to wait for the gateways")
+	wait.add(cmd)
 	prompt.add(cmd)
 	return cmd
 }

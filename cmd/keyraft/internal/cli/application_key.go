@@ -1,6 +1,9 @@
 package cli
 
 import (
+	"encoding/json"
+	"errors"
+	"io"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,7 +25,7 @@ func newApplicationKeyCommand(c console, dial dialer) *cobra.Command {
 	return newParentCommand("key", "Get and manage the keys of an application", "  keyraft application key list Shop",
 		newApplicationKeyListCommand(dial), newKeyCreateCommand(dial), newKeyMapCommand(dial),
 		newCallCommand(dial, "get APPLICATION KEY", "Show one key", "key get Shop production", asResult(""), onKey("GET")),
-		newKeyUpdateCommand(dial), newKeySecretCommand(dial), newKeyTokenCommand(dial),
+		newKeyUpdateCommand(dial), newKeySecretCommand(dial), newKeyTokenCommand(dial), newKeyRevokeCommand(dial),
 		withConfirmation(c, remove,
 			"Deleting the key immediately invalidates its client and its tokens."),
 		newCallCommand(dial, "clean-up APPLICATION KEY", "Remove the leftovers of a key whose creation did not finish",
@@ -147,12 +150,27 @@ func newKeyMapCommand(dial dialer) *cobra.Command {
 }
 
 func newKeySecretCommand(dial dialer) *cobra.Command {
-	var keep bool
+	var keep, leaked bool
 	var life time.Duration
-	cmd := newSecretCallCommand(dial, "new-secret APPLICATION KEY", "Give a key a new secret", "key new-secret Shop production --keep",
-		func(_ *cobra.Command, args []string) (admin.Operation, error) {
+	var wait waitFlags
+	var out secretFile
+	show := func(a *api, answer json.RawMessage) error {
+		if leaked {
+			return printLeak(a, answer, &out, wait.isSet())
+		}
+		return out.hiding("consumer_secret")(a, answer)
+	}
+	cmd := newCallCommand(dial, "new-secret APPLICATION KEY", "Give a key a new secret", "key new-secret Shop production --keep", show,
+		func(_ *cobra.Command, args []string) (_ admin.Operation, err error) {
 			r := applicationRequest("POST", nil, args[0], "keys", args[1], "regenerate-secret")
 			switch {
+			case leaked && (keep || life != 0):
+				return r, usage.Errorf("a leaked secret must not stay valid; leave --keep and --ttl out")
+			case leaked:
+				r.Body = map[string]any{"leaked": true}
+				r.Query, err = wait.buildQuery()
+			case wait.isSet():
+				return r, usage.Errorf("--wait has nothing to wait for, because the key's tokens stay valid; --leaked revokes them")
 			case keep:
 				r = applicationRequest("POST", nil, args[0], "keys", args[1], "secrets")
 				if life != 0 {
@@ -161,10 +179,49 @@ func newKeySecretCommand(dial dialer) *cobra.Command {
 			case life != 0:
 				return r, usage.Errorf("--ttl applies only to an additional secret; add --keep")
 			}
-			return r, nil
+			return r, err
 		})
+	cmd.Example += "\n  keyraft application key new-secret Shop production --leaked --wait gateways"
+	out.add(cmd, "secret-out", "client secret")
+	wait.add(cmd)
+	cmd.Flags().BoolVar(&leaked, "leaked", false, "the old secret has leaked: also revoke the tokens that the key has got so far (leaked)")
 	cmd.Flags().BoolVar(&keep, "keep", false, "keep the previous secret valid until the next rotation, if the key manager supports two secrets")
 	cmd.Flags().DurationVar(&life, "ttl", 0, "with --keep: lifetime of the new secret; by default it never expires (expires_in)")
+	return cmd
+}
+
+// printLeak prints a key with its new secret, and then what became of its tokens. It fails if some may still be valid.
+func printLeak(a *api, answer json.RawMessage, secret *secretFile, waited bool) error {
+	var key struct{ Revocation json.RawMessage }
+	var outcome struct{ Error string }
+	if json.Unmarshal(answer, &key) != nil || json.Unmarshal(key.Revocation, &outcome) != nil || string(key.Revocation) == "null" {
+		outcome.Error = "the response does not say that the tokens are revoked; run 'keyraft application key revoke'"
+	}
+	receiptOut := printer{w: io.Discard} // JSON has the receipt within the key
+	if !a.out.json {
+		receiptOut = a.out
+		answer, _ = (&secretFile{isKnown: true}).extractSecret(answer, "revocation") // printing reports what is no object
+	}
+	err := secret.hiding("consumer_secret")(a, answer)
+	if outcome.Error != "" {
+		return errors.Join(errors.New(outcome.Error), err)
+	}
+	return errors.Join(printReceipt(receiptOut, key.Revocation, waited, ""), err)
+}
+
+func newKeyRevokeCommand(dial dialer) *cobra.Command {
+	var wait waitFlags
+	show := func(a *api, answer json.RawMessage) error { return printReceipt(a.out, answer, wait.isSet(), "") }
+	cmd := newCallCommand(dial, "revoke APPLICATION KEY", "Revoke the tokens that a key has got so far", "key revoke Shop production --wait gateways",
+		show, func(_ *cobra.Command, args []string) (_ admin.Operation, err error) {
+			r := applicationRequest("POST", nil, args[0], "keys", args[1], "revoke")
+			r.Query, err = wait.buildQuery()
+			return r, err
+		})
+	cmd.Long = `Revoke the tokens that a key has got so far. Its secret still gets new ones; if that has
+leaked, use 'keyraft application key new-secret --leaked'. The exit code is 1 if some tokens
+could not be ended, or if a gateway does not confirm in time.`
+	wait.add(cmd)
 	return cmd
 }
 

@@ -22,7 +22,8 @@ func TestApply(t *testing.T) {
 		"example": checkApplyExample, "members": checkApplyMembers, "mistakes": checkApplyMistakes, "owners": checkApplyOwners,
 		"rotation": checkApplyRotation, "method": checkApplyAuthMethod, "needs": checkApplyClientWithItsNeeds,
 		"prune": checkApplyPrune, "secrets": checkApplySecrets, "conflicts": checkApplyConflicts, "halfway": checkApplyHalfway,
-		"permissions": checkApplyPermissions, "agents": checkApplyAgents, "applications": checkApplyLateApplication,
+		"permissions": checkApplyPermissions, "agents": checkApplyAgents, "subscriptions": checkApplySubscriptions,
+		"roles":     checkApplyBuiltInRoles,
 		"addresses": checkApplyAddresses, "circles": checkApplyCircles, "numbers": checkApplyNumbers, "signals": checkApplySignals,
 	} {
 		t.Run(name, func(t *testing.T) { check(node.inTenant(t, "for-"+name)) })
@@ -40,11 +41,11 @@ func recordPath(name string) string {
 
 func checkApplyExample(e *applyEnv) {
 	const example = "../../../../examples/apply"
-	e.with("LDAP_PASSWORD", "").run(3, "apply", "-f", example, "--dry-run").says("Plan: 10 to create").wroteNothing()
+	e.with("LDAP_PASSWORD", "").run(3, "apply", "-f", example, "--dry-run").says("Plan: 12 to create").wroteNothing()
 	got := (cliCall{args: []string{"apply", "-f", example}, env: e.env, terminal: true, stdin: "n\n"}).run(e.t)
 	assert.Equal(e.t, 1, got.code, "without a confirmation: %v", got)
 	e.run(3, "apply", "-f", example, "--dry-run").wroteNothing()
-	e.run(0, "apply", "-f", example).says("Applied 10 of 10 changes.")
+	e.run(0, "apply", "-f", example).says("Applied 12 of 12 changes.")
 	e.run(0, "apply", "-f", example, "--dry-run").says("No changes")
 }
 
@@ -184,17 +185,33 @@ func checkApplyPrune(e *applyEnv) {
 	e.Expect(200, "GET", "roles/admin", nil)
 }
 
-// checkApplyLateApplication adds an application after the API that admits it.
-func checkApplyLateApplication(e *applyEnv) {
-	const api = "{kind: API, name: orders, spec: {audience: orders, audience_access: {applications: [Late]}}}"
-	e.apply(0, api).says("admits nobody")
-	files := joinDocuments(api, "{kind: Application, name: Late}")
-	e.apply(0, files).says("Applied 2 of 2")
-	got := e.Expect(200, "GET", "apis/orders", nil).Body
-	assert.NotContains(e.t, got, `"Late"`, "the API has the application's name instead of its ID")
-	e.apply(0, files).wroteNothing()
-	e.apply(0, joinDocuments(ownerA, files))
-	e.apply(2, joinDocuments(ownerA, api), "--prune").says(`--prune would delete "Late"`).wroteNothing()
+func checkApplySubscriptions(e *applyEnv) {
+	const api, app = "{kind: API, name: a/b, spec: {audience: orders, subscription: open}}", "{kind: Application, name: Shop}"
+	const subscription = "{kind: Subscription, spec: {api: a/b, application: Shop}}"
+	e.apply(2, joinDocuments(api, subscription)).says(`no application "Shop"`).wroteNothing()
+	e.apply(2, "{kind: Subscription, spec: {api: a/b}}").says("either an application")
+	files := joinDocuments(ownerA, subscription, api, app, "{kind: Client, name: job}")
+	e.apply(0, files).says(`Create the subscription of application "Shop" to API "a/b"`)
+	e.apply(0, files).says("No changes").wroteNothing()
+	e.apply(2, joinDocuments(ownerA, api, subscription), "--prune").says(`--prune would delete "Shop"`).wroteNothing()
+	e.apply(3, strings.Replace(files, "open", "approval", 1), "--dry-run").says(`client "job" loses access: it has no subscription`)
+
+	id := e.object("subscription block a/b --application Shop")["application"].(string)
+	e.apply(0, files).says("it is blocked, and stays so").wroteNothing()
+	byID := strings.Replace(files, "application: Shop", "state: blocked, application: '"+id+"'", 1)
+	e.apply(0, byID, "--prune").says("it stays, because the files describe it")
+	e.line(0, "subscription list").says("blocked")
+	e.apply(0, strings.Replace(byID, "blocked", "active", 1)).says(`change state from "blocked" to "active"`)
+	e.apply(0, joinDocuments(ownerA, api, app), "--prune").says("done: delete the subscription")
+	e.line(0, "subscription list").says("no such subscriptions")
+}
+
+func checkApplyBuiltInRoles(e *applyEnv) {
+	assert.NotContains(e.t, e.run(0, "export", "--kind", "Role").out, "developer")
+	e.apply(0, joinDocuments(ownerA, "{kind: Role, name: developer, spec: {description: Builds}}",
+		"{kind: Group, name: makers, spec: {roles: [api-developer]}}"))
+	e.run(0, "export", "--kind", "Role").says("description: Builds")
+	e.apply(0, ownerA, "--prune").says(`Release role "developer"`)
 }
 
 func checkApplyRotation(e *applyEnv) {

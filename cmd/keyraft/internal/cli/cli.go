@@ -15,7 +15,7 @@
 //     arguments; list, view and output for results; confirmation, preview and dry_run before a change.
 //   - Running the program: server, config_cmd and bench*.
 //   - Clients and tokens: client*, claims, token*, agent, cross_app_rule and trusted_issuer.
-//   - APIs: api, api_import, api_key, api_mcp, application*, key_manager* and gateway.
+//   - APIs: api*, subscription, application*, key_manager* and gateway.
 //   - Users: user*, identity_provider, kerberos_realm, saml_keys, scim_source, signals and mail.
 //   - Tenants: tenant, registry (scopes, roles, groups, and the builder of such commands), audit*, refusals and
 //     expiring.

@@ -437,9 +437,9 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 			sends: `{"api_key_header":"A,B,C"}`, status: 200, answer: `{"name":"orders"}`, shows: []string{"orders"},
 		},
 		{
-			name: "api with a rule", args: "api update orders --audience-access role:staff,application:a1 --token-typ JWT",
+			name: "api with a rule", args: "api update orders --subscription self-service --subscription-role staff --sandbox --token-typ JWT",
 			method: "PATCH", target: "/admin/v1/apis/~b3JkZXJz",
-			sends: `{"access_token_typ":"JWT","audience_access":{"applications":["a1"],"roles":["staff"]}}`, status: 200, answer: `{"name":"orders","warnings":["make the API check aud"]}`, shows: []string{"make the API check aud"},
+			sends: `{"access_token_typ":"JWT","subscription":"self_service","subscription_role":"staff","sandbox":true}`, status: 200, answer: `{"name":"orders","warnings":["make the API check aud"]}`, shows: []string{"make the API check aud"},
 		},
 		{
 			name: "tenant token list", args: "tenant token list acme", method: "GET",

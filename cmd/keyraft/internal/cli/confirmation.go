@@ -41,3 +41,19 @@ func (prompt *confirmation) confirm(c console, consequence string) error {
 	}
 	return errors.New("not confirmed; nothing was changed")
 }
+
+// warn prints a consequence on standard error, unless it is "".
+func (c console) warn(consequence string) {
+	if consequence != "" {
+		_, _ = fmt.Fprintln(c.Err, consequence) // nowhere left to report a failing standard error
+	}
+}
+
+// warnOrAsk is like confirm for a consequence that may be "", and that a script's log must show too.
+func (c console) warnOrAsk(consequence string) error {
+	if consequence != "" && c.Interactive {
+		return new(confirmation).confirm(c, consequence)
+	}
+	c.warn(consequence)
+	return nil
+}

@@ -34,21 +34,27 @@ func TestExportAndApply(t *testing.T) {
 	admin.Await(201, "POST", "/admin/v1/ownerships", `{"name":"KeyManager/local","owner":"other"}`)
 	admin.Expect(403, "PATCH", "/admin/v1/"+recordPath("KeyManager/okta"), `{"owner":"other"}`)
 
-	// This administrator cannot look up the name of another tenant's application, and must not store that name.
-	source.with("KEYRAFT_TOKEN", token).apply(2, "{kind: API, name: other, spec: {audience: other, audience_access: {applications: [shop/Partner]}}}").says("write shop/ and its ID").wroteNothing()
+	// This administrator cannot look up the name of another tenant's application.
+	source.with("KEYRAFT_TOKEN", token).apply(2, "{kind: Subscription, spec: {api: closed, application: shop/Partner}}").says("write its ID").wroteNothing()
 
 	// A developer's application and its key are no configuration.
 	app := source.Expect(201, "POST", "/devportal/v1/applications", `{"name":"Private","owner":"`+alice+`"}`).Field("id")
 	key := source.Expect(201, "POST", "/devportal/v1/applications/"+app+"/keys", `{"key_type":"PRODUCTION","grant_types":["client_credentials"]}`).Field("consumer_key")
 
+	source.run(0, "subscription", "block", "closed", "--application", "Private")
+	source.run(0, "export", "--kind", "API").says(`the block on the subscription of client "https://app.example/client.json"`)
+
 	exported := t.TempDir()
-	source.run(0, "export", "--dir", exported).says("applications of developers", "keys of applications (1)", "SECRET__8D3CCEF0D160DE36_SHOP_USER_STORE_CORP_BIND_PASSWORD")
+	source.run(0, "export", "--dir", exported).says(`the block on the subscription of application "`+app, `is named "Private"`).
+		says("applications of developers", "keys of applications (1)", "SECRET__8D3CCEF0D160DE36_SHOP_USER_STORE_CORP_BIND_PASSWORD")
 	source.run(2, "export", "--dir", exported).says("is not empty")
 	source.run(0, "apply", "-f", exported, "--dry-run")
 	source.run(0, "apply", "-f", exported).says("No changes").wroteNothing()
 
 	stream := source.run(0, "export").out
-	for _, hidden := range []string{keytab[:40], key, alice, "created_at", source.node.URL, "ZZ_EXAMPLE_KEYTAB", "PUBLIC_CLIENT_SECRET"} {
+	for _, hidden := range []string{
+		keytab[:40], key, alice, "created_at", source.node.URL, "ZZ_EXAMPLE_KEYTAB", "name: admin", app, "PUBLIC_CLIENT_SECRET",
+	} {
 		assert.NotContains(t, stream, hidden)
 	}
 	var export apply.Export
@@ -93,10 +99,10 @@ func compareClusters(a, b *applyEnv) {
 		assert.Equal(a.t, both[1], both[0], "%s differs", path)
 	}
 	partner := b.Expect(200, "GET", "/t/shop/devportal/v1/applications", nil).JSON["items"].([]any)[0].(map[string]any)["id"].(string)
-	api := b.Expect(200, "GET", "/t/shop/admin/v1/apis/stock", nil).Body
-	assert.Contains(a.t, api, `"applications":["`+partner+`"]`, "the API does not admit the second cluster's application %s", partner)
-	api = b.Expect(200, "GET", "/admin/v1/apis/shared", nil).Body
-	assert.Contains(a.t, api, `"applications":["shop/`+partner+`"]`, "the API does not admit the shared application %s", partner)
+	expectFields(a.t, b.Client, "/t/shop/admin/v1/subscriptions", partner, `"keys":"sandbox"`, `"client_id":"a/b","key_manager":"okta"`)
+	expectFields(a.t, b.Client, "/admin/v1/subscriptions", partner, `"shared_by":"shop"`, `"state":"blocked"`)
+	expectFields(a.t, b.Client, "/t/shop/admin/v1/apis/stock", `"owner":"client backend"`)
+	expectFields(a.t, b.Client, "/admin/v1/apis/closed", `"owner"`)
 }
 
 // checkEmptyValues finds members for which apply would miss a change. Apply takes false, 0 and [] for equal to a

@@ -142,7 +142,7 @@ func TestEveryUpdateKeepsWhatItDoesNotName(t *testing.T) {
 	samples := map[string]string{
 		"grant": "password refresh_token", "grant-type": "password refresh_token", "id-token-claim": "email name", "host": "#.test",
 		"redirect-uri": "https://#.example/cb", "resource": "urn:#", "api resource": "GET|/#=#", "public": "PUT|/#", "closed": "POST|/#",
-		"tool": "#=#", "mcp-rule": "prompts/get|#=#", "audience-access": "role:#", "url": "ldaps://#.example", "service": "HTTP/#",
+		"tool": "#=#", "mcp-rule": "prompts/get|#=#", "url": "ldaps://#.example", "service": "HTTP/#",
 		"token-claim": "t#=roles", "fixed-claim": "f#=1", "claim": "#=#", "scope claim": "#", "attribute": "#=1", "bound-claim": "#=1",
 		"client-rule": "#:sub=#", "connection": "client_id=a initial_access_token=b", "kerberos-realm role": "S-1-5-32-1=one S-1-5-32-2=two",
 		"application key set": "pkceMandatory=true pkceSupportPlain=true", "trusted-issuer role": "#=#", "identity-provider role": "#=#",
@@ -234,7 +234,10 @@ func TestNamesStandForIDs(t *testing.T) {
 	client := e.object("client create --name Orders --secret-out " + secret)["client_id"].(string)
 	shop := e.object("application create Shop --owner bob")
 	assert.Equal(t, bob, shop["owner"])
-	e.line(0, "api create orders --audience urn:orders --audience-access application:Shop").says(shop["id"].(string))
+	e.line(0, "api create orders --audience urn:orders --owner bob").says(bob.(string))
+	e.line(0, "scope create pay --owner bob").says(bob.(string))
+	e.line(0, "subscription create orders --application Shop").says(shop["id"].(string))
+	e.line(0, "subscription create orders --client-id Orders").says(client)
 	e.line(0, "trusted-issuer create https://ci.example --jwks-uri https://ci.example/k --client-rule Orders:sub=a").says(client)
 	e.line(1, "api-key create Shpo --api orders").says(`no application with the name or ID "Shpo"`)
 	e.line(0, "audit list --kind client --target Orders").says(client)

@@ -85,10 +85,10 @@ func (n *fakeNode) requests() []recordedRequest {
 	return append([]recordedRequest(nil), n.received...)
 }
 
-// requestsAfterLookups leaves out the reads with which a command finds IDs and stored lists.
+// requestsAfterLookups leaves out the reads with which a command finds IDs, stored lists and consequences.
 func (n *fakeNode) requestsAfterLookups() []recordedRequest {
 	all := n.requests()
-	for len(all) > 1 && all[0].Method == http.MethodGet {
+	for len(all) > 1 && (all[0].Method == http.MethodGet || strings.HasSuffix(all[0].Target, "/preview")) {
 		all = all[1:]
 	}
 	return all

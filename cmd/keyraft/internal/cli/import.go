@@ -60,6 +60,8 @@ is 1 if a row differs or was refused.`,
 			}
 			defer end()
 			if clients != "" {
+				cmd.PrintErrln("note: subscriptions and key types do not come along, so each client counts as a production key " +
+					"and can call only open APIs; use 'keyraft subscription create API --client-id ID' for the others")
 				err = run.ImportFile(cmd.Context(), clients, importer.KindClient, converter.ReadClients, wso2.HarmlessColumns())
 			}
 			if users != "" && err == nil {

@@ -105,7 +105,7 @@ func TestImportedRealmsKeepTheirClaims(t *testing.T) {
 
 	t.Run("roles bring only the audiences that APIs allow", func(t *testing.T) {
 		const at = "/t/mappers/admin/v1/"
-		o.Expect(201, "POST", at+"apis", `{"name":"account","context":"/a","audience":["account"],"audience_access":{"roles":["clerk"]}}`)
+		o.Expect(201, "POST", at+"apis", `{"name":"account","context":"/a","audience":["account"]}`)
 		assert.NotContains(t, o.Expect(200, "POST", at+"clients/job/token-preview", `{}`).Body, `"aud":"account"`)
 		for _, rest := range []string{`"roles"`, `"keycloak:role_clients","prefix":"x"`, `"keycloak:role_clients","targets":["id_token"]`} {
 			o.Expect(400, "PATCH", at+"clients/job", `{"claim_rules":[{"claim":"aud","source":`+rest+`}]}`)

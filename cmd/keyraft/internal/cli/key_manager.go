@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 
@@ -38,7 +39,19 @@ func keyManagers() resourceKind {
 			cmd.Flags().StringArray("set", nil, "any other field, as FIELD=JSON; see docs/guides/apis/add-a-key-manager.md")
 		},
 		more: setKeyManagerFields,
+		explain: func(_ context.Context, _ *api, name string, r request) (string, error) {
+			return explainGlobal(name, r.body), nil
+		},
 	}
+}
+
+// explainGlobal returns a warning if the request body makes a key manager global, or "".
+func explainGlobal(name string, body any) string {
+	var members struct{ Global bool }
+	if convertJSON(body, &members) != nil || !members.Global {
+		return ""
+	}
+	return "A global key manager counts in every tenant: all APIs that take every key manager will accept the tokens of " + oneLine(name) + "."
 }
 
 // setKeyManagerFields copies --enabled, --set, --connection and the flags for signals into the request body.
@@ -133,6 +146,9 @@ filled in from that document, and any warnings are printed.`,
 			}
 			if key, ok := discovery["client_key"]; ok { // the answer leaves it out
 				body["client_key"] = key
+			}
+			if err := api.io.warnOrAsk(explainGlobal(args[0], body)); err != nil {
+				return err
 			}
 			if answer, err = api.send(cmd.Context(), admin.CreateKeyManager(admin.KeyManagerMembers{}).WithBody(body)); err != nil {
 				return err

@@ -208,12 +208,6 @@ func mergeField(stored, given any, edits []listEdit, isPatch bool) (any, error) 
 		return mergeResources(stored, given, edits)
 	case isWord: // such as "all"
 		return given, nil
-	case field == "audience_access":
-		entries, err := mergeList(accessEntries(old), accessEntries(members), edits)
-		if err != nil {
-			return nil, err
-		}
-		return parseAudienceAccess(textsOf(entries))
 	case field == "signals":
 		audiences, err := mergeList(old["logout_audiences"], members["logout_audiences"], edits)
 		members["logout_audiences"] = audiences
@@ -251,15 +245,6 @@ func textsOf(list any) (texts []string) {
 		texts = append(texts, fmt.Sprint(entry))
 	}
 	return texts
-}
-
-func accessEntries(access map[string]any) (entries []any) {
-	for _, kind := range []string{"role", "application"} {
-		for _, name := range textsOf(access[kind+"s"]) {
-			entries = append(entries, kind+":"+name)
-		}
-	}
-	return entries
 }
 
 // mergeMembers is mergeList for the members of an object. A merge patch names only those that change.

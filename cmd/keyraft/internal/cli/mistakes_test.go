@@ -23,7 +23,7 @@ type edit struct{ method, path, body string }
 // liftings are the only edits that may give access: each removes a restriction explicitly.
 var liftings = []edit{
 	{"PATCH", "scopes/buy", `{"roles":[]}`},
-	{"PATCH", "apis/shop", `{"audience_access":"all"}`},
+	{"PATCH", "apis/shop", `{"subscription":"open"}`},
 	{"PATCH", "apis/bank", `{"resources":[]}`},
 }
 
@@ -41,7 +41,7 @@ func listMistakes() []edit {
 		all = append(all, edit{"DELETE", scope, ""}, edit{"PATCH", scope, `{"roles":["bos"]}`})
 	}
 	for _, api := range []string{"apis/shop", "apis/bank"} {
-		all = append(all, edit{"DELETE", api, ""}, edit{"PATCH", api, `{"enabled":false}`}, edit{"PATCH", api, `{"audience_access":{"roles":["bos"]}}`})
+		all = append(all, edit{"DELETE", api, ""}, edit{"PATCH", api, `{"enabled":false}`}, edit{"PATCH", api, `{"subscription":"self_service","subscription_role":"bos"}`})
 		for _, rule := range [][3]string{
 			{"DELETE", "/{id}", "pya"}, {"DELETE", "/:id", "pay"}, {"DELTE", "/{id}", "pay"}, {"DELETE", "/v1/{id}", "pay"},
 		} {
@@ -82,8 +82,8 @@ func (r *randomTenant) configure(pick func(...string) string) {
 		r.Expect(201, "POST", "scopes", `{"name":"`+scope+`","roles":`+pick(`[]`, `["clerk"]`, `["boss"]`)+`}`)
 	}
 	for _, api := range []string{"shop", "bank"} {
-		r.Expect(201, "POST", "apis", fmt.Sprintf(`{"name":%q,"context":"/v1","audience":%q,"audience_access":%s,%s}`, api, pick(api, api, "shop"),
-			pick(`"all"`, `"listed"`, `{}`, `{"roles":["boss"]}`, `{"roles":["clerk"]}`), resourcesWith("DELETE", "/{id}", "pay")))
+		r.Expect(201, "POST", "apis", fmt.Sprintf(`{"name":%q,"context":"/v1","audience":%q,"subscription":%q,%s}`, api, pick(api, api, "shop"),
+			pick("open", "approval", "self_service"), resourcesWith("DELETE", "/{id}", "pay")))
 	}
 	for _, client := range [][2]string{
 		{"clients", `"client_id":"app","grant_types":["password"],"skip_consent":true`},
@@ -92,6 +92,11 @@ func (r *randomTenant) configure(pick func(...string) string) {
 	} {
 		creation := r.Expect(201, "POST", client[0], `{`+client[1]+`,"scope":"see buy pay email pya","resources":`+pick(`[]`, `["shop"]`, `["shop","bank"]`)+`}`)
 		r.secrets[creation.Field("client_id")] = creation.Field("client_secret")
+		for _, api := range []string{"shop", "bank"} {
+			if state := pick("", "requested", "active", "active", "blocked"); state != "" {
+				r.Expect(201, "POST", "subscriptions", map[string]string{"api": api, "client_id": creation.Field("client_id"), "state": state})
+			}
+		}
 	}
 }
 
@@ -195,7 +200,7 @@ func TestCommandsOfferToCreateWhatIsMissing(t *testing.T) {
 	e := startWatchedNode(t).inTenant(t, "shop")
 	create := []string{
 		"api", "create", "orders", "--kind", "mcp", "--audience", "https://mcp.example/mcp", "--tool",
-		"delete_order=order:admin", "--audience-access", "role:clerk",
+		"delete_order=order:admin", "--subscription", "self_service", "--subscription-role", "clerk",
 	}
 	e.run(1, create...).says(`scope "order:admin"`, `role "clerk"`, "--create-missing")
 	for _, tt := range []struct {
@@ -225,7 +230,7 @@ func TestPlansShareTheChecksOfRules(t *testing.T) {
 	for spec, want := range map[string]string{
 		"{resources: [{path: /*, scopes: [pya]}]}":     `no scope "pya"`,
 		"{resources: [{path: '/:id', scopes: [pay]}]}": "{id}",
-		"{audience_access: {roles: [boss]}}":           "set audience",
+		"{subscription_role: boss}":                    "self_service",
 	} {
 		e.apply(2, "{kind: API, name: other, spec: "+spec+"}", "--dry-run").says(want)
 	}

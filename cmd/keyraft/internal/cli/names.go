@@ -38,13 +38,15 @@ const (
 // kindsOfFlags lists the flags that accept a name, by the first word of their command.
 var kindsOfFlags = map[string]map[string]namedKind{
 	"agent":             {"owner": kindUser, "user": kindUser},
-	"api":               {"audience-access": kindApplication},
+	"api":               {"owner": kindUser},
 	"application":       {"owner": kindUser, "share-with": kindTenant},
 	"bench":             {"client-id": kindClient},
 	"cross-app-rule":    {"client-id": kindClient, "sso-client-id": kindClient},
 	"gateway":           {"tenants": kindTenant},
 	"identity-provider": {"only-client": kindClient},
 	"refusals":          {"client": kindClient},
+	"scope":             {"owner": kindUser},
+	"subscription":      {"application": kindApplication, "client-id": kindClient},
 	"token":             {"client-id": kindClient, "application": kindApplication, "api-key": kindAPIKey, "user": kindUser},
 	"trusted-issuer":    {"client-id": kindClient, "only-client": kindClient, "client-rule": kindClient},
 }
@@ -194,29 +196,24 @@ func (r resolver) resolveFlag(f *pflag.Flag) error {
 	}
 	values := valuesOf(f)
 	for i, value := range values {
-		start, end := locateName(baseFlagName(f), value)
-		id, err := r.resolve(kind, "", value[start:end])
+		end := locateName(baseFlagName(f), value)
+		id, err := r.resolve(kind, "", value[:end])
 		if err != nil {
 			return fmt.Errorf("--%s: %w", f.Name, err)
 		}
-		values[i] = value[:start] + id + value[end:]
+		values[i] = id + value[end:]
 	}
 	setValues(f, values)
 	return nil
 }
 
-// locateName returns the part of a flag's value that names a record.
-func locateName(flag, value string) (start, end int) {
+// locateName returns the length of the part at the start of a flag's value that names a record.
+func locateName(flag, value string) int {
 	condition, _, hasCondition := strings.Cut(value, "=")
-	switch {
-	case flag == "client-rule" && hasCondition:
-		return 0, max(strings.LastIndexByte(condition, ':'), 0)
-	case flag != "audience-access":
-		return 0, len(value)
-	case strings.HasPrefix(value, "application:"):
-		return len("application:"), len(value)
+	if flag == "client-rule" && hasCondition {
+		return max(strings.LastIndexByte(condition, ':'), 0)
 	}
-	return 0, 0
+	return len(value)
 }
 
 // resolve returns the ID that text stands for. Text that matches no name comes back as it is, for the server to judge.
@@ -231,6 +228,9 @@ func (r resolver) resolve(kind namedKind, parent, text string) (string, error) {
 	defer a.http.CloseIdleConnections()
 	name, isExplicit := strings.CutPrefix(text, "@")
 	found, isID, err := r.findNamed(a, kind, parent, text)
+	if kind == kindApplication && !isID && looksAtSubscribers(r.cmd) {
+		found, err = a.addSubscribers(r.cmd.Context(), text, found, err)
+	}
 	canDoWithout := !isExplicit && (r.isOptional || isRefusedOrUnreachable(err))
 	switch {
 	case err != nil && canDoWithout:

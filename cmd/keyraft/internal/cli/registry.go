@@ -2,6 +2,7 @@ package cli
 
 import (
 	"cmp"
+	"context"
 	"net/url"
 	"strings"
 
@@ -24,6 +25,16 @@ type resourceKind struct {
 	use, key string                                                 // command name (default: noun) and identifying field (default: "name")
 	flags    func(*cobra.Command)                                   // adds extra flags
 	more     func(cmd *cobra.Command, members map[string]any) error // copies the extra flags into the request body
+
+	// explain returns the consequence of the change r, of which the user must know first, or "". It may be nil.
+	explain func(ctx context.Context, a *api, name string, r request) (string, error)
+}
+
+func (g resourceKind) findConsequence(ctx context.Context, a *api, name string, r admin.Request) (string, error) {
+	if g.explain == nil {
+		return "", nil
+	}
+	return g.explain(ctx, a, name, requestOf(r))
 }
 
 func (g resourceKind) commandName() string { return cmp.Or(g.use, g.noun) }
@@ -53,6 +64,7 @@ func newScopeCommand(c console, dial dialer) *cobra.Command {
 			{"include", "includes", "scopes that it implies", true},
 			{"claim", "claims", "claims that the scope releases", true},
 			{"audience", "audiences", "audiences that it adds to a token if the request names none", true},
+			{"owner", "owner", ownerHelp, false},
 		},
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().Bool("assigned-only", false, "only for clients to which an administrator gives it (assigned_only)")
@@ -154,7 +166,15 @@ func (g resourceKind) newWriteCommand(dial dialer, verb string) *cobra.Command {
 			members[cmp.Or(g.key, "name")] = args[0]
 			r = admin.Request{Method: "POST", Path: g.path, Body: members}
 		}
-		return dial.run(cmd, r, asResult(verb+"d "+args[0]))
+		api, err := dial(cmd)
+		if err != nil {
+			return err
+		}
+		consequence, err := g.findConsequence(cmd.Context(), api, args[0], r)
+		if err := cmp.Or(err, api.io.warnOrAsk(consequence)); err != nil {
+			return err
+		}
+		return api.run(cmd.Context(), r, asResult(verb+"d "+args[0]))
 	}
 	return cmd
 }
@@ -221,10 +241,15 @@ func (g resourceKind) newDeleteCommand(c console, dial dialer) *cobra.Command {
 		Example: "  keyraft " + g.commandName() + " delete " + name + " --yes",
 		Args:    requireArgs("NAME"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
+			req := admin.Request{Method: "DELETE", Path: g.itemPath(args[0])}
+			consequence, err := g.findConsequence(cmd.Context(), api, args[0], req)
+			if err != nil {
+				return err
+			}
+			c.warn(consequence)
 			if err := prompt.confirm(c, "Deleting "+typedArg(cmd, 0)+": "+g.warning); err != nil {
 				return err
 			}
-			req := admin.Request{Method: "DELETE", Path: g.itemPath(args[0])}
 			if force {
 				req.Query = url.Values{"force": {"true"}}
 			}

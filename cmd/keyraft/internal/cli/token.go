@@ -336,6 +336,35 @@ func parseTimestamp(text string) (int64, error) {
 	return t.Unix(), nil
 }
 
+// waitFlags holds the flags that ask for a receipt.
+type waitFlags struct{ target, timeout string }
+
+func (f *waitFlags) add(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.target, "wait", "", "set to gateways to wait for their confirmation and show the receipt")
+	cmd.Flags().StringVar(&f.timeout, "timeout", "5s", "how long to wait for the gateways")
+}
+
+func (f *waitFlags) isSet() bool { return f.target != "" }
+
+// buildQuery returns nil without --wait.
+func (f *waitFlags) buildQuery() (url.Values, error) {
+	timeout, err := parseWaitFlags(f.target, f.timeout)
+	if timeout == "" {
+		return nil, err
+	}
+	return url.Values{"wait": {f.target}, "timeout": {timeout}}, nil
+}
+
+// asReceiptOr returns a view that prints the receipt, or without --wait is asResult.
+func (f *waitFlags) asReceiptOr(sentence string) view {
+	return func(a *api, answer json.RawMessage) error {
+		if !f.isSet() {
+			return a.printResult(answer, sentence)
+		}
+		return printReceipt(a.out, answer, true, "")
+	}
+}
+
 // parseWaitFlags checks --wait and --timeout, and returns the timeout to send. Without --wait, it is empty.
 func parseWaitFlags(wait, timeout string) (string, error) {
 	switch wait {
@@ -371,6 +400,9 @@ func printReceipt(out printer, answer json.RawMessage, waited bool, note string)
 		}
 	} else {
 		position := fmt.Sprintf("revoked: seq %d, head %d\n", revocation.Seq, revocation.Head)
+		if revocation.Head == 0 { // developers get these numbers only with a receipt
+			position = "revoked\n"
+		}
 		if err := out.write(position + formatFound(revocation.Found) + formatEndings(revocation.Revocation) + note); err != nil {
 			return err
 		}

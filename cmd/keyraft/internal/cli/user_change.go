@@ -32,6 +32,10 @@ func newUserUpdateCommand(c console, dial dialer) *cobra.Command {
 			if len(members) == 0 {
 				return usage.Errorf("nothing to change; set a field such as --email, or use --file")
 			}
+			var change struct{ Enabled *bool }
+			if convertJSON(members, &change) == nil && change.Enabled != nil && !*change.Enabled {
+				c.warn(describeSuspensions(cmd, dial, args[0]))
+			}
 			call := admin.PatchUser(args[0], nil, members)
 			return dial.run(cmd, call, asObject)
 		},
@@ -117,9 +121,7 @@ func newUserDeleteCommand(c console, dial dialer) *cobra.Command {
 		Args:    requireArgs("USER"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			consequence := "Deleting " + typedArg(cmd, 0) + " revokes all their sessions and tokens. This cannot be undone."
-			if prompt.isNeeded(c) {
-				consequence += describeSuspensions(cmd, dial, args[0])
-			}
+			c.warn(describeSuspensions(cmd, dial, args[0]))
 			if err := prompt.confirm(c, consequence); err != nil {
 				return err
 			}
@@ -131,20 +133,26 @@ func newUserDeleteCommand(c console, dial dialer) *cobra.Command {
 	return cmd
 }
 
-// describeSuspensions returns a sentence on the applications that the user's departure would suspend. It is "" if there are
-// none, or if the server does not tell.
+// describeSuspensions says which applications the user's departure would suspend, and which of their tokens at other key
+// managers it cannot end. It is "" if there are none, or if the server does not tell.
 func describeSuspensions(cmd *cobra.Command, dial dialer, user string) string {
 	api, err := dial(cmd)
 	if err != nil {
 		return ""
 	}
 	var preview struct {
-		Suspends admin.Party `json:"suspends"`
+		Suspends struct {
+			admin.Party
+			NotEnded []admin.Ending `json:"not_ended"`
+			Warnings []string
+		}
 	}
 	answer, err := api.send(cmd.Context(), admin.PreviewRevocation(admin.RevocationRequest{Subject: user}))
 	if err != nil || json.Unmarshal(answer, &preview) != nil || preview.Suspends.Count == 0 {
 		return ""
 	}
-	return fmt.Sprintf(" It suspends their applications (%d) until somebody takes them over: %s.",
-		preview.Suspends.Count, oneLine(strings.Join(preview.Suspends.Names, ", ")))
+	found := preview.Suspends
+	gaps := formatEndings(admin.Revocation{NotEnded: found.NotEnded, Warnings: found.Warnings})
+	return strings.TrimSpace(fmt.Sprintf("This suspends their applications (%d) until somebody takes them over: %s.\n%s",
+		found.Count, oneLine(strings.Join(found.Names, ", ")), gaps))
 }

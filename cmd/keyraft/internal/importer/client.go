@@ -264,6 +264,12 @@ func (r *Row) NoteRequestURIs(uris []string, fix string) {
 	}
 }
 
+// GapSubscriptions and FixSubscriptions say that a client's audiences do not decide which APIs it may call.
+const (
+	GapSubscriptions = "access by audience: an API that is registered here admits its subscribers, or all clients if it is open"
+	FixSubscriptions = "run 'keyraft subscription create API --client-id ID' for each client that calls such an API"
+)
+
 // FixAudience is the advice for tokens whose aud falls back to the default audience.
 const FixAudience = "set default_audience for each client whose APIs check aud; see docs/guides/apis/audiences.md"
 

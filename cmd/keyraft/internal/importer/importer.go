@@ -261,7 +261,9 @@ func (m *Importer) AdminScopeOfRole(ctx context.Context, role string) (string, e
 		if err := json.Unmarshal(answer, &found); err != nil {
 			return "", fmt.Errorf("read the scopes: %w", err)
 		}
-		m.privilegedRoles = map[string]string{"admin": oauth.ScopeAdmin, oauth.RoleDeveloper: oauth.ScopeApplications}
+		m.privilegedRoles = map[string]string{
+			oauth.RoleAdmin: oauth.ScopeAdmin, oauth.RoleAPIDeveloper: oauth.ScopeAPIs, oauth.RoleDeveloper: oauth.ScopeApplications,
+		}
 		for _, scope := range found.Items {
 			for _, name := range scope.Roles {
 				if strings.HasPrefix(scope.Name, oauth.OwnScopes) {

@@ -46,16 +46,33 @@ spec:
   audience: stock
   key_managers: [okta, resident]
   api_keys: false
-  audience_access: {applications: [Partner], roles: [clerk]}
+  subscription: self_service
+  subscription_role: developer
+  sandbox: true
+  owner: client backend
   resources: [{method: "*", path: /*}]
 ---
 kind: API
 name: closed
-spec: {audience: closed, audience_access: {}}
+spec: {audience: closed, subscription: open, owner: alice}
 ---
 kind: API
 name: shared
-spec: {audience: shared, audience_access: {applications: [shop/Partner]}}
+spec: {audience: shared}
+---
+kind: Subscription
+tenant: shop
+spec: {api: stock, application: Partner, keys: sandbox}
+---
+kind: Subscription
+tenant: shop
+spec: {api: stock, client_id: a/b, key_manager: okta}
+---
+kind: Subscription
+spec: {api: shared, application: shop/Partner}
+---
+kind: Subscription
+spec: {api: closed, client_id: "https://app.example/client.json", state: blocked}
 ---
 kind: Client
 name: editor

@@ -174,6 +174,7 @@ func (h *Export) Migrate(ctx context.Context, m *importer.Migration) error {
 		m.NoteServerGap("Hydra", fmt.Sprintf("clients that are only in the file of secrets: %d, such as %.64q", len(missing), missing[0]), "export the other pages too, unless you have left these clients out on purpose")
 	}
 	m.NoteServerGap("Hydra", "an empty aud: a token without a requested audience gets the tenant's default audience, or else the issuer", importer.FixAudience)
+	m.NoteServerGap("Hydra", importer.GapSubscriptions, importer.FixSubscriptions)
 	m.NoteServerGap("Hydra", "tokens, consents, signing keys and older, rotated secrets", "clients get new tokens with their newest secret; let gateways accept both servers meanwhile")
 	m.NoteServerGap("Hydra", "the global lifespans and token strategy, which are not in the export", "compare them with the tenant's settings")
 	m.NoteServerGap("Hydra", "an empty scope: a request that names none gets all scopes of its client", "let applications name their scopes, or set their default_scopes")

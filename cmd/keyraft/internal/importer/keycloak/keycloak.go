@@ -109,6 +109,7 @@ func (k *converter) checkRealm() {
 		{len(realm.Users) == len(k.accounts), "the export has no users", "if the realm has users, export it with 'kc.sh export'; the admin console leaves them out"},
 		{true, "sessions, refresh tokens, consents and signing keys", "users sign in again; let gateways accept both servers meanwhile"},
 		{true, "an empty aud: without an audience mapper or client roles, a token gets the tenant's default audience, or else the issuer", importer.FixAudience},
+		{true, importer.GapSubscriptions, importer.FixSubscriptions},
 		{true, `the values of "acr" and "updated_at", which this server sets itself`, "let applications accept this server's values"},
 		{true, "the idle limit of the login page's session, which is 2 hours here, and the lifetime of pushed requests, which is 90 seconds", "lower a client's default_max_age if its users must sign in more often"},
 		{!realm.RevokeRefreshToken, "reusable refresh tokens: here each use replaces the token", "let applications store the new token, or turn refresh_token_rotation off"},

@@ -1,0 +1,63 @@
+package apply
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"strings"
+)
+
+// clientOwner starts the owner of an API or a scope if that is a client.
+const clientOwner = "client "
+
+func (k *kind) hasAPIDeveloper() bool { return k.name == kindAPI || k.name == kindScope }
+
+// nameOwner returns the name of the user who owns an API or a scope. It returns "" for a client, and for a user who is
+// deleted or whom the caller cannot read.
+func (c *cluster) nameOwner(ctx context.Context, tenant, owner string) (string, error) {
+	if owner == "" || strings.HasPrefix(owner, clientOwner) {
+		return "", nil
+	}
+	var user struct{ Username string }
+	err := c.get(ctx, tenantPrefix(tenant)+"/admin/v1/users/"+encodeName(owner), &user)
+	if strings.HasPrefix(user.Username, clientOwner) { // the server would take it for a client
+		return "", nil
+	}
+	return user.Username, ignoreStatus(err, http.StatusForbidden, http.StatusNotFound)
+}
+
+// dropUnknownOwners removes and names the owners of APIs and scopes that another cluster could not find. Only administrators
+// can change such an object there.
+func (s *selection) dropUnknownOwners(ctx context.Context, all []*candidate) error {
+	for _, c := range all {
+		owner := textOf(c.raw, "owner")
+		if owner == "" || !c.kind.hasAPIDeveloper() {
+			continue
+		}
+		name, err := s.export.cluster.nameOwner(ctx, s.tenant, owner)
+		id, isClient := strings.CutPrefix(owner, clientOwner)
+		if isClient {
+			err = ignoreStatus(s.selectClients(ctx), http.StatusForbidden)
+		}
+		if err != nil {
+			return err
+		}
+		if name != "" || isClient && s.clients[id] {
+			continue
+		}
+		delete(c.raw, "owner")
+		line := fmt.Sprintf("the owner %s of %s, who is deleted, left out, or hidden from you", formatValue(owner), c.target)
+		s.export.Restrictions = append(s.export.Restrictions, line)
+	}
+	return nil
+}
+
+// awaitsOwner reports whether the step gives an API or a scope to a client that one of the steps has yet to create.
+func (s *Step) awaitsOwner(steps map[identity]*Step) bool {
+	if s.doc == nil || !s.kind.hasAPIDeveloper() {
+		return false
+	}
+	id, isClient := strings.CutPrefix(textOf(s.doc.spec, "owner"), clientOwner)
+	client := steps[identity{s.tenant, kindClient + "/" + id}]
+	return isClient && client != nil && client.live == nil
+}

@@ -1,0 +1,269 @@
+package apply
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+)
+
+// requestsPath is where an application's developer asks for subscriptions that she cannot grant.
+const requestsPath = "/devportal/v1/subscriptions"
+
+func textOf(members object, name string) string {
+	text, _ := members[name].(string)
+	return text
+}
+
+// nameSubscription returns API/application/APPLICATION or API/client/KEY-MANAGER/ID. A subscription has no name of its
+// own, but its ownership record needs one, in which the server finds the API.
+func nameSubscription(members object) string {
+	api := url.PathEscape(textOf(members, "api"))
+	if application := textOf(members, "application"); application != "" {
+		return api + "/application/" + application
+	}
+	manager := cmp.Or(textOf(members, "key_manager"), residentManager)
+	return api + "/client/" + url.PathEscape(manager) + "/" + textOf(members, "client_id")
+}
+
+// splitSubscriptionName reverses nameSubscription.
+func splitSubscriptionName(name string) object {
+	cut := func() string {
+		segment, rest, _ := strings.Cut(name, "/")
+		name = rest
+		segment, _ = url.PathUnescape(segment)
+		return segment
+	}
+	members := object{"api": cut()}
+	if cut() == "application" {
+		members["application"] = name
+		return members
+	}
+	members["key_manager"] = cut()
+	members["client_id"] = name
+	return members
+}
+
+func describeSubscription(name string) string {
+	members := splitSubscriptionName(name)
+	who := "application " + formatValue(members["application"])
+	if members["application"] == nil {
+		who = "client " + formatValue(members["client_id"])
+	}
+	if manager := members["key_manager"]; manager != nil && manager != residentManager {
+		who += " at " + formatValue(manager)
+	}
+	return "the subscription of " + who + " to API " + formatValue(members["api"])
+}
+
+// addSubscriptionName checks the members that identify a subscription, and gives the document its name.
+func (f *Folder) addSubscriptionName(d *document) {
+	has := func(member string) bool { return textOf(d.spec, member) != "" }
+	switch {
+	case d.name != "":
+		f.problems.add(d.locate(""), "name: a subscription has no name, because its api and its subscriber identify it")
+	case !has("api"):
+		f.problems.add(d.locate("api"), "api: the name of the API is needed")
+	case has("application") == has("client_id") || has("application") && has("key_manager"):
+		f.problems.add(d.locate(""), "name either an application, or a client_id with its key_manager; put a number in quotes")
+	}
+	maps.DeleteFunc(d.spec, func(_ string, value any) bool { return value == nil }) // none can be cleared
+	d.name = nameSubscription(d.spec)
+}
+
+// needsOwnClient reports whether the client of a subscription must be registered. Nothing tells whether another key manager
+// has a client, and one whose ID is the URL of its document may come later.
+func needsOwnClient(subscription object) bool {
+	isOwn := cmp.Or(textOf(subscription, "key_manager"), residentManager) == residentManager
+	return isOwn && !strings.HasPrefix(textOf(subscription, "client_id"), "https://")
+}
+
+// resolveSubscriber returns the members that identify a subscription to the server.
+func (c *cluster) resolveSubscriber(ctx context.Context, t target) (members object, err error) {
+	members = splitSubscriptionName(t.name)
+	if name := textOf(members, "application"); name != "" {
+		members["application"], _, err = c.resolveApplication(ctx, t.tenant, name)
+	}
+	return members, err
+}
+
+// findSubscription returns the path of a subscription, or "" if the caller sees none.
+func (c *cluster) findSubscription(ctx context.Context, t target) (string, error) {
+	members, err := c.resolveSubscriber(ctx, t)
+	if err != nil {
+		return "", err
+	}
+	search := func(path string, names ...string) (string, error) {
+		query := url.Values{}
+		for _, name := range names {
+			query.Set(name, textOf(members, name))
+		}
+		var page struct{ Items []struct{ ID, API string } }
+		err := c.get(ctx, path+"?"+query.Encode(), &page)
+		for _, item := range page.Items {
+			if item.API == members["api"] {
+				return path + "/" + item.ID, nil
+			}
+		}
+		// The key manager or the application may not exist yet.
+		return "", ignoreStatus(err, http.StatusBadRequest, http.StatusForbidden, http.StatusNotFound)
+	}
+	path, err := search(t.kind.collectionPath(t.tenant), slices.Collect(maps.Keys(members))...)
+	if path != "" || err != nil || members["application"] == nil {
+		return path, err
+	}
+	if isAdmin, err := c.isAdmin(ctx, t.tenant); isAdmin || err != nil {
+		return "", err
+	}
+	return search(tenantPrefix(t.tenant)+requestsPath, "application")
+}
+
+// showAsRequest gives a subscription the keys that its application's developer has asked for, which is all that her files
+// can say.
+func (s *stored) showAsRequest() {
+	s.isRequest = true
+	if s.wantsProduction {
+		s.members["keys"] = "all"
+	}
+	if s.wantsProduction || s.members["state"] == "requested" {
+		s.warnings = append(s.warnings, "it waits for the approval of the API's developer")
+	}
+}
+
+// writeSubscription sends r, which creates or changes a subscription. A caller who cannot decide about it asks for it instead.
+func (c *cluster) writeSubscription(ctx context.Context, s *Step, r Request) (*stored, error) {
+	body, err := c.resolveSubscriber(ctx, s.target)
+	if err != nil {
+		return nil, err
+	}
+	for _, member := range []string{"state", "keys"} {
+		if value := s.doc.spec[member]; value != nil {
+			body[member] = value
+		}
+	}
+	if r.Method == http.MethodPost {
+		r.Body = body
+	}
+	if s.live == nil || !s.live.isRequest {
+		answer, err := c.call(ctx, r)
+		if err == nil {
+			return c.decodeStored(ctx, s.target, answer)
+		}
+		if !hasStatus(err, http.StatusForbidden) || s.live != nil || body["application"] == nil {
+			return nil, err
+		}
+	}
+	if body["state"] != nil {
+		const text = "only the API's developer or an administrator sets the state; leave it out to ask for the subscription"
+		return nil, &Refusal{Status: http.StatusBadRequest, Field: "state", Text: text}
+	}
+	answer, err := c.call(ctx, Request{Method: http.MethodPost, Path: tenantPrefix(s.tenant) + requestsPath, Body: body})
+	if err != nil {
+		return nil, err
+	}
+	result, err := c.decodeStored(ctx, s.target, answer)
+	if err == nil {
+		result.showAsRequest()
+	}
+	return result, err
+}
+
+// checkSubscriptions finds the subscriptions that one step knows by its application's name and another by its ID, and notes
+// what a reader of the files would not expect.
+func (p *Plan) checkSubscriptions(context.Context, *Folder) error {
+	described := map[string]*Step{} // by path; these steps come before the deletions
+	for _, s := range p.Steps {
+		if s.kind.name != kindSubscription || s.live == nil {
+			continue
+		}
+		state, other := s.live.members["state"], described[s.live.path]
+		switch {
+		case other != nil && s.doc != nil:
+			p.problems.add(s.doc.locate(""), "%s is also described at %s; keep one of the two", s.target, other.doc.locate(""))
+		case other != nil && s.Action == Delete:
+			s.Action = Release
+			s.addNote("it stays, because the files describe it as %s", other.target)
+		case s.Action == Delete && state == "blocked":
+			s.addNote("this lifts its block")
+		case s.doc != nil && s.doc.spec["state"] == nil && state != "active":
+			s.addNote("it is %s, and stays so until the API's developer makes it active", state)
+		}
+		if s.doc != nil {
+			described[s.live.path] = s
+		}
+	}
+	return nil
+}
+
+// readSubscriptions returns the subscriptions that the caller decides about, with the names that files give them.
+func (e *Export) readSubscriptions(ctx context.Context, tenant string) ([]object, error) {
+	k := findKind(kindSubscription)
+	all, err := listAll[object](ctx, e.cluster, k.collectionPath(tenant))
+	if err != nil {
+		return nil, err
+	}
+	isAdmin, err := e.cluster.isAdmin(ctx, tenant)
+	if err != nil {
+		return nil, err
+	}
+	for _, raw := range all {
+		if raw["application"] != nil {
+			name, err := e.cluster.nameApplication(ctx, tenant, raw)
+			if err != nil {
+				return nil, err
+			}
+			// An API developer cannot tell which applications files describe, so her export has their IDs. A grant by
+			// ID would outlast the role on which a subscription rests.
+			raw[lacksApplication] = name == "" && (isAdmin || raw["role"] != nil)
+			raw["application"] = cmp.Or(name, textOf(raw, "application"))
+		}
+		raw[k.key] = nameSubscription(raw)
+	}
+	slices.SortFunc(all, k.compareNames)
+	return all, nil
+}
+
+// lacksApplication is the member with which readSubscriptions marks a subscription whose application is left out.
+const lacksApplication = "lacks application"
+
+func reasonToSkipSubscription(raw object) string {
+	switch {
+	case raw["state"] == "requested":
+		return "requests for subscriptions"
+	case raw[lacksApplication] == true:
+		return "subscriptions of applications that are left out"
+	case raw["client_id"] != nil && raw["key_manager"] == nil:
+		return "subscriptions at deleted key managers"
+	}
+	return ""
+}
+
+// nameLostBlocks names the blocked subscriptions that the export lacks, although it has their APIs or other subscriptions.
+func (s *selection) nameLostBlocks(ctx context.Context, only []string) error {
+	has := func(kind string) bool { return len(only) == 0 || slices.Contains(only, kind) }
+	if !has(kindAPI) && !has(kindSubscription) {
+		return nil
+	}
+	all, err := s.readKind(ctx, findKind(kindSubscription))
+	if err != nil {
+		return err
+	}
+	for _, c := range all {
+		if c.raw["state"] == "blocked" && (c.isLeftOut() || !has(kindSubscription)) {
+			line := "the block on " + c.target.String()
+			if name := c.raw["application_name"]; name != nil && name != c.raw["application"] {
+				line += fmt.Sprintf(" (the application is named %s)", formatValue(name))
+			}
+			s.export.Restrictions = append(s.export.Restrictions, line)
+		}
+	}
+	isAdmin, err := s.export.cluster.isAdmin(ctx, s.tenant)
+	if !isAdmin {
+		s.export.Restrictions = append(s.export.Restrictions, "the subscriptions and blocks at APIs that are not yours")
+	}
+	return err
+}

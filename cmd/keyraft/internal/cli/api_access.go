@@ -1,0 +1,89 @@
+package cli
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/apply"
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/sdk/admin"
+)
+
+const ownerHelp = `API developer who may change it: a user, or "client ID"; administrators only`
+
+// addAccessFlags adds the flags that say who may call an API, and who decides that.
+func addAccessFlags(cmd *cobra.Command) {
+	f := cmd.Flags()
+	f.String("subscription", "", "how a caller gets a subscription: approval (the default), self_service, or open if it needs none (subscription)")
+	f.String("subscription-role", "", "with self_service: role that an application's owner needs; others need an approval (subscription_role)")
+	f.Bool("sandbox", false, "accept sandbox keys (sandbox)")
+	f.String("owner", "", ownerHelp+" (owner)")
+}
+
+// setAccessFields copies the flags of addAccessFlags into the request body, if they were given.
+func setAccessFields(cmd *cobra.Command, members map[string]any) error {
+	for flag, member := range map[string]string{"subscription-role": "subscription_role", "owner": "owner"} {
+		if f := cmd.Flag(flag); f.Changed {
+			members[member] = f.Value.String()
+		}
+	}
+	if f := cmd.Flag("subscription"); f.Changed {
+		policy := strings.ReplaceAll(f.Value.String(), "-", "_")
+		if !slices.Contains([]string{"approval", "self_service", "open"}, policy) {
+			return usage.Errorf("--subscription %q is not known; use approval, self_service or open", f.Value)
+		}
+		members["subscription"] = policy
+	}
+	return setTypedFields(cmd, members, map[string]string{"sandbox": "sandbox"})
+}
+
+// explainAPIChange says whom the update or deletion r of an API would lock out.
+func explainAPIChange(ctx context.Context, a *api, name string, r request) (string, error) {
+	if r.method == http.MethodPost {
+		return "", nil
+	}
+	answer, err := a.previewAPIChange(ctx, name, r)
+	if status := admin.StatusOf(err); status == http.StatusBadRequest || status == http.StatusNotFound {
+		return "", nil // the change itself fails too, and says why
+	}
+	return describeLockedOut(answer), err
+}
+
+func (a *api) previewAPIChange(ctx context.Context, name string, r request) (json.RawMessage, error) {
+	preview := request{method: http.MethodPost, path: "/admin/v1/rules/preview"}
+	if r.method == http.MethodDelete {
+		preview.body = map[string]any{"delete": map[string]string{"kind": "api", "name": name}}
+		return a.callPatiently(ctx, preview)
+	}
+	stored, err := a.callPatiently(ctx, request{method: http.MethodGet, path: r.path})
+	if err != nil {
+		return nil, err
+	}
+	if r, err = a.mergeWithStored(ctx, r); err != nil {
+		return nil, err
+	}
+	next, patch := map[string]any{}, map[string]any{}
+	if err := errors.Join(convertJSON(stored, &next), convertJSON(r.body, &patch)); err != nil {
+		return nil, err
+	}
+	maps.Copy(next, patch)
+	delete(next, "created_at")
+	preview.body = map[string]any{"api": next}
+	return a.callPatiently(ctx, preview)
+}
+
+// describeLockedOut returns a line for each caller in the member loses_access of a response, or "".
+func describeLockedOut(answer json.RawMessage) string {
+	var report struct {
+		Lost apply.LostAccess `json:"loses_access"`
+	}
+	_ = json.Unmarshal(answer, &report) // there is no answer after an error
+	return strings.Join(report.Lost.Describe(), "\n")
+}

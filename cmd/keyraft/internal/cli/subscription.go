@@ -1,0 +1,329 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/sdk/admin"
+)
+
+const (
+	// decisionsPath is where administrators and API developers decide about subscriptions.
+	decisionsPath = "/admin/v1/subscriptions"
+	// requestsPath is where the developers of applications ask for them.
+	requestsPath = "/devportal/v1/subscriptions"
+)
+
+var errNoSubscription = errors.New("there is no such subscription, or it is not yours; 'keyraft subscription list' shows those that are")
+
+// newSubscriptionCommand builds "keyraft subscription", which manages who may call an API.
+func newSubscriptionCommand(c console, dial dialer) *cobra.Command {
+	cmd := newParentCommand("subscription", "Decide or ask who may call an API", "  keyraft subscription list --state requested",
+		newSubscriptionCreateCommand(dial), newSubscriptionRequestCommand(dial), newSubscriptionApproveCommand(dial),
+		newSubscriptionBlockCommand(c, dial), newSubscriptionDeleteCommand(c, dial), newSubscriptionListCommand(dial))
+	cmd.Long = `A subscription lets an application, or a client that has none, call an API.
+
+The API's developer or an administrator creates, approves, blocks and deletes it. The
+application's developer requests it, and can delete it unless it is blocked.`
+	addClientFlags(cmd)
+	return cmd
+}
+
+// subscriberFlags holds the flags that name an application or a client.
+type subscriberFlags struct{ application, clientID, manager string }
+
+func (f *subscriberFlags) add(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&f.application, "application", "", "name or ID of the application (application)")
+	cmd.Flags().StringVar(&f.clientID, "client-id", "", "client that belongs to no application (client_id)")
+	cmd.Flags().StringVar(&f.manager, "key-manager", "", "key manager of that client; defaults to the built-in one (key_manager)")
+}
+
+func (f *subscriberFlags) check() error {
+	switch {
+	case (f.application == "") == (f.clientID == ""):
+		return usage.Errorf("give either --application or --client-id")
+	case f.application != "" && f.manager != "":
+		return usage.Errorf("an application's subscription covers its keys at every key manager; leave --key-manager out")
+	}
+	return nil
+}
+
+func (f *subscriberFlags) buildFilter(api string) admin.ListSubscriptionsParams {
+	return admin.ListSubscriptionsParams{API: api, Application: f.application, ClientID: f.clientID, KeyManager: f.manager}
+}
+
+// subscriptionChange is a command about one subscription.
+type subscriptionChange struct {
+	*api
+	filter admin.ListSubscriptionsParams
+	stored *visibleSubscription // nil if there is none
+}
+
+// newSubscriptionChangeCommand builds a command that looks a subscription up, and then calls change.
+func newSubscriptionChangeCommand(dial dialer, verb, short string, change func(context.Context, subscriptionChange) error) *cobra.Command {
+	var who subscriberFlags
+	cmd := &cobra.Command{
+		Use: verb + " API", Short: short, Args: requireArgs("API"),
+		Example: "  keyraft subscription " + verb + " orders --application Shop\n" +
+			"  keyraft subscription " + verb + " orders --client-id batch --key-manager keycloak",
+		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
+			if err := who.check(); err != nil {
+				return err
+			}
+			x := subscriptionChange{api: api, filter: who.buildFilter(args[0])}
+			found, err := api.findSubscriptions(cmd.Context(), x.filter)
+			if err != nil {
+				return err
+			}
+			if len(found) > 0 {
+				x.stored = &found[0]
+			}
+			return change(cmd.Context(), x)
+		}),
+	}
+	who.add(cmd)
+	return cmd
+}
+
+// buildDecision returns the request that creates or changes the subscription. keys may be "".
+func (x subscriptionChange) buildDecision(state, keys string) admin.Request {
+	if x.stored != nil {
+		return admin.DecideSubscription(x.stored.ID, nil, admin.SubscriptionDecision{State: state, Keys: keys}).Request
+	}
+	return admin.CreateSubscription(nil, admin.SubscriptionMembers{
+		API: x.filter.API, Application: x.filter.Application, ClientID: x.filter.ClientID, KeyManager: x.filter.KeyManager,
+		State: state, Keys: keys,
+	}).Request
+}
+
+func chooseKeys(sandboxOnly bool) string {
+	if sandboxOnly {
+		return "sandbox"
+	}
+	return "all"
+}
+
+func newSubscriptionCreateCommand(dial dialer) *cobra.Command {
+	var sandbox bool
+	cmd := newSubscriptionChangeCommand(dial, "create", "Let an application or a client call an API",
+		func(ctx context.Context, x subscriptionChange) error {
+			switch s := x.stored; {
+			case s == nil:
+			case s.State == "blocked":
+				return errors.New("the subscription exists and is blocked; 'keyraft subscription approve' lifts that")
+			case s.State == "active" && s.Keys == "all" && sandbox:
+				return errors.New("the subscription exists and covers all keys; 'keyraft subscription approve --sandbox' narrows it")
+			}
+			return x.run(ctx, x.buildDecision("active", chooseKeys(sandbox)), asObject)
+		})
+	cmd.Flags().BoolVar(&sandbox, "sandbox", false, "cover only sandbox keys")
+	return cmd
+}
+
+func newSubscriptionRequestCommand(dial dialer) *cobra.Command {
+	var application string
+	var sandbox bool
+	cmd := &cobra.Command{
+		Use: "request API", Short: "Ask for a subscription of your application", Args: requireArgs("API"),
+		Long: `Ask for a subscription of your application. It is active at once if the API allows
+self-service, and otherwise waits for an approval. If it covers only the sandbox, ask again
+without --sandbox for production.`,
+		Example: "  keyraft subscription request orders --application Shop --sandbox",
+		RunE: runRequest(dial, func(_ *cobra.Command, args []string) (admin.Operation, error) {
+			if application == "" {
+				return nil, usage.Errorf("--application is missing; name the application that will call the API")
+			}
+			body := map[string]string{"api": args[0], "application": application, "keys": chooseKeys(sandbox)}
+			return admin.Request{Method: http.MethodPost, Path: requestsPath, Body: body}, nil
+		}, asObject),
+	}
+	cmd.Flags().StringVar(&application, "application", "", "name or ID of the application (application)")
+	cmd.Flags().BoolVar(&sandbox, "sandbox", false, "ask only for sandbox keys")
+	return cmd
+}
+
+func newSubscriptionApproveCommand(dial dialer) *cobra.Command {
+	var sandbox bool
+	cmd := newSubscriptionChangeCommand(dial, "approve", "Grant what was asked for, or lift a block",
+		func(ctx context.Context, x subscriptionChange) error {
+			if x.stored == nil {
+				return errNoSubscription
+			}
+			askedForAll := x.stored.Keys == "all" || x.stored.ProductionRequested
+			return x.run(ctx, x.buildDecision("active", chooseKeys(sandbox || !askedForAll)), asObject)
+		})
+	cmd.Flags().BoolVar(&sandbox, "sandbox", false, "grant only sandbox keys; a request for production stays open")
+	return cmd
+}
+
+func newSubscriptionBlockCommand(c console, dial dialer) *cobra.Command {
+	var wait waitFlags
+	var prompt confirmation
+	cmd := newSubscriptionChangeCommand(dial, "block", "Keep an application or a client from an API, even an open one",
+		func(ctx context.Context, x subscriptionChange) (err error) {
+			r := x.buildDecision("blocked", "")
+			if r.Query, err = wait.buildQuery(); err != nil {
+				return err
+			}
+			if err := prompt.confirm(c, "The API refuses it at once, and its tokens for the API's audience are revoked."); err != nil {
+				return err
+			}
+			return x.run(ctx, r, wait.asReceiptOr("blocked"))
+		})
+	wait.add(cmd)
+	prompt.add(cmd)
+	return cmd
+}
+
+func newSubscriptionDeleteCommand(c console, dial dialer) *cobra.Command {
+	var wait waitFlags
+	var prompt confirmation
+	cmd := newSubscriptionChangeCommand(dial, "delete", "End a subscription, or decline or withdraw a request",
+		func(ctx context.Context, x subscriptionChange) error {
+			query, err := wait.buildQuery()
+			if err != nil || x.stored == nil {
+				return cmp.Or(err, errNoSubscription)
+			}
+			consequence := "Unless the API is open, it refuses this caller at once."
+			if x.stored.State == "blocked" {
+				consequence = "This lifts the block: the caller can ask again, and an open API admits it at once."
+			}
+			if err := prompt.confirm(c, consequence); err != nil {
+				return err
+			}
+			r := admin.Request{Method: http.MethodDelete, Path: x.stored.collection + "/" + url.PathEscape(x.stored.ID), Query: query}
+			return x.run(ctx, r, wait.asReceiptOr("deleted"))
+		})
+	wait.add(cmd)
+	prompt.add(cmd)
+	return cmd
+}
+
+func newSubscriptionListCommand(dial dialer) *cobra.Command {
+	var who subscriberFlags
+	var name, state string
+	cmd := &cobra.Command{
+		Use: "list", Short: "List the subscriptions to your APIs and of your applications", Args: requireArgs(),
+		Example: "  keyraft subscription list --state requested\n  keyraft subscription list --application Shop",
+		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, _ []string) error {
+			if err := who.check(); err != nil && who != (subscriberFlags{}) {
+				return err
+			}
+			if !slices.Contains([]string{"", "requested", "active", "blocked"}, state) {
+				return usage.Errorf("--state %q is not known; use requested, active or blocked", state)
+			}
+			filter := who.buildFilter(name)
+			filter.State = state
+			found, err := api.findSubscriptions(cmd.Context(), filter)
+			if err != nil {
+				return err
+			}
+			var items []json.RawMessage
+			for _, s := range found {
+				items = append(items, s.raw)
+			}
+			return api.out.printTable(items, []column{
+				{"API", "api", nil}, {"APPLICATION", "application_name", nil}, {"APPLICATION ID", "application", nil},
+				{"CLIENT ID", "client_id", nil}, {"KEY MANAGER", "key_manager", nil}, {"STATE", "state", nil}, {"KEYS", "keys", nil},
+				{"PRODUCTION REQUESTED", "production_requested", nil},
+			}, "no such subscriptions")
+		}),
+	}
+	who.add(cmd)
+	cmd.Flags().StringVar(&name, "api", "", "show only the subscriptions to this API")
+	cmd.Flags().StringVar(&state, "state", "", "show only those that are requested, active or blocked; requested includes requests for production")
+	return cmd
+}
+
+// visibleSubscription is a subscription that the caller may see.
+type visibleSubscription struct {
+	ID, API, State, Keys string
+	ProductionRequested  bool `json:"production_requested"`
+
+	collection string // decisionsPath or requestsPath
+	raw        json.RawMessage
+}
+
+// findSubscriptions returns the subscriptions about which the caller decides, and then the others of her applications.
+func (a *api) findSubscriptions(ctx context.Context, filter admin.ListSubscriptionsParams) (found []visibleSubscription, err error) {
+	seen := map[string]bool{}
+	collect := func(list admin.Request) error {
+		return a.eachItem(ctx, list, 0, func(item json.RawMessage) bool {
+			s := visibleSubscription{collection: list.Path, raw: item}
+			_ = json.Unmarshal(item, &s) // the table reports what is no object
+			isWaiting := filter.State == "requested" && s.State == "active" && s.ProductionRequested
+			hasState := filter.State == "" || s.State == filter.State || isWaiting
+			if !seen[s.ID] && hasState && cmp.Or(filter.API, s.API) == s.API {
+				found, seen[s.ID] = append(found, s), true
+			}
+			return true
+		})
+	}
+	refusal := collect(admin.ListSubscriptions(&filter).Request)
+	if refusal != nil && !isForbidden(refusal) || filter.ClientID != "" {
+		return found, refusal
+	}
+	if _, err := a.list(ctx, admin.ListGroups(nil), 1); !isForbidden(err) { // an administrator has seen them all
+		return found, cmp.Or(refusal, err)
+	}
+	applications, err := a.list(ctx, applicationRequest("GET", nil), 0)
+	if isForbidden(err) {
+		return found, refusal
+	}
+	for _, item := range applications {
+		var app struct{ ID string }
+		if err = cmp.Or(err, json.Unmarshal(item, &app)); err == nil && cmp.Or(filter.Application, app.ID) == app.ID {
+			err = collect(admin.Request{Method: http.MethodGet, Path: requestsPath, Query: url.Values{"application": {app.ID}}})
+		}
+	}
+	return found, err
+}
+
+func isForbidden(err error) bool { return admin.StatusOf(err) == http.StatusForbidden }
+
+// looksAtSubscribers reports whether the command may mean an application that the caller knows only from a subscription.
+func looksAtSubscribers(cmd *cobra.Command) bool {
+	return cmd.Parent().Name() == "subscription" && cmd.Name() != "request"
+}
+
+// generatedID matches the ID of an application.
+var generatedID = regexp.MustCompile(`^a[a-z2-7]{16}$`)
+
+// addSubscribers adds the subscribers with the name in text to own, which are the caller's applications of that name, unless
+// looking for those has failed with ownErr. An API developer sees the applications of others only there. So she cannot see
+// whether text is the ID of another one, and it counts as an ID if it looks like one.
+func (a *api) addSubscribers(ctx context.Context, text string, own []namedRecord, ownErr error) ([]namedRecord, error) {
+	if ownErr != nil && !isForbidden(ownErr) || generatedID.MatchString(text) {
+		return own, ownErr
+	}
+	name, byID := strings.TrimPrefix(text, "@"), map[string]namedRecord{}
+	err := a.eachItem(ctx, admin.ListSubscriptions(&admin.ListSubscriptionsParams{Search: name}), 0, func(item json.RawMessage) bool {
+		var s admin.Subscription
+		if json.Unmarshal(item, &s) == nil && s.ApplicationName == name {
+			byID[s.Application] = namedRecord{ID: s.Application, OwnerTenant: s.SharedBy}
+		}
+		return true
+	})
+	if isForbidden(err) {
+		return own, ownErr
+	}
+	if err != nil {
+		return nil, fmt.Errorf("look for the application among the subscribers: %w", err)
+	}
+	for _, record := range own {
+		byID[record.ID] = record
+	}
+	return slices.SortedFunc(maps.Values(byID), func(a, b namedRecord) int { return strings.Compare(a.ID, b.ID) }), nil
+}

@@ -1,0 +1,178 @@
+package cli
+
+import (
+	"net/url"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
+
+// asUser creates a user with a role, and returns an environment with her access token.
+func (e *applyEnv) asUser(name, role, scope string) *applyEnv {
+	e.Expect(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["password","client_credentials"]}`)
+	e.Expect(201, "POST", "/admin/v1/users", map[string]any{"username": name, "password": shopperPassword, "roles": strings.Fields(role)})
+	client := map[string]any{"client_id": "of-" + name, "grant_types": []string{"password"}, "skip_consent": true, "scope": scope}
+	secret := e.Expect(201, "POST", "/admin/v1/clients", client).Field("client_secret")
+	form := url.Values{"grant_type": {"password"}, "username": {name}, "password": {shopperPassword}, "scope": {scope}}
+	return e.with("KEYRAFT_TOKEN", e.AsClient("of-"+name, secret).Await(200, "POST", "/oauth2/token", form).Field("access_token"))
+}
+
+// answer runs a command line in a terminal.
+func (e *applyEnv) answer(reply, line string) cliResult {
+	return cliCall{args: strings.Fields(line), env: e.env, terminal: true, stdin: reply + "\n"}.run(e.t)
+}
+
+func TestThreeRolesManageSubscriptions(t *testing.T) {
+	t.Parallel()
+	root := startWatchedNode(t).newEnv(t)
+	ann, dev := root.asUser("ann", "api-developer", "keyraft:apis"), root.asUser("dev", "developer", "keyraft:applications")
+	both := root.asUser("both", "developer api-developer", "keyraft:applications keyraft:apis")
+	has := func(got map[string]any, state, keys string) {
+		t.Helper()
+		assert.Subset(t, got, map[string]any{"state": state, "keys": keys})
+	}
+	ann.line(0, "api create orders --audience urn:orders --sandbox")
+	ann.line(0, "api list").says("approval")
+	shop := dev.object("application create Shop")["id"].(string)
+	has(dev.object("subscription request orders --application Shop"), "requested", "all")
+	dev.line(1, "subscription approve orders --application Shop")
+	has(ann.object("subscription approve orders --application Shop --sandbox"), "active", "sandbox")
+	dev.line(0, "api-key create Shop --api orders --type sandbox").says("SANDBOX")
+	for _, e := range []*applyEnv{root, ann, dev} {
+		e.line(0, "subscription list --state requested --application Shop").says(shop)
+		e.line(0, "subscription list --state blocked").says("no such subscriptions")
+	}
+	both.line(0, "subscription list").says("no such subscriptions")
+	has(ann.object("subscription approve orders --application Shop"), "active", "all")
+	ann.line(1, "subscription create orders --application Shop --sandbox").says("covers all keys")
+
+	ann.line(0, "subscription block orders --application Shop --wait gateways").says("revoked: seq")
+	dev.line(1, "subscription delete orders --application Shop").says("is blocked")
+	ann.line(1, "subscription create orders --application Shop").says("is blocked")
+	has(ann.object("subscription approve orders --application Shop"), "active", "all")
+
+	// Developers choose names, and may take another application's name or ID.
+	namesake := both.object("application create Shop")["id"].(string)
+	both.line(0, "subscription request orders --application Shop --sandbox")
+	ann.line(1, "subscription approve orders --application Shop").says("ambiguous", shop, namesake).wroteNothing()
+	has(ann.object("subscription approve orders --application="+namesake), "active", "sandbox")
+	dev.line(0, "subscription delete orders --application Shop --wait gateways").says("revoked: seq")
+	both.line(0, "application update Shop --name="+shop)
+	assert.Equal(t, shop, ann.object("subscription create orders --application=" + shop)["application"])
+	both.line(0, "subscription delete orders --application="+namesake)
+
+	root.line(0, `key-manager create kc --type oidc --issuer https://kc.example --set registration=false --set endpoints={"jwks":"https://kc.example/k"}`)
+	has(ann.object("subscription block orders --client-id batch --key-manager kc"), "blocked", "all")
+	ann.line(0, "subscription delete orders --client-id batch --key-manager kc").says("deleted")
+	ann.line(1, "subscription delete orders --client-id batch --key-manager kc").says("no such subscription")
+	ann.line(2, "subscription create orders").says("either --application or --client-id")
+}
+
+func TestDevelopersApplyFiles(t *testing.T) {
+	t.Parallel()
+	root := startWatchedNode(t).newEnv(t)
+	root.shortenOpenAPI(t)
+	ann, dev := root.asUser("ann", "api-developer", "keyraft:apis"), root.asUser("dev", "developer", "keyraft:applications")
+	other := root.asUser("other", "api-developer", "keyraft:apis")
+	const grant = "{kind: Subscription, spec: {api: a/b, client_id: of-dev}}"
+	hers := joinDocuments(ownerA, "{kind: Scope, name: pay}", grant,
+		"{kind: API, name: a/b, spec: {sandbox: true, resources: [{path: /*, scopes: [pay]}]}}")
+	ann.apply(0, hers).says("Applied 3 of 3")
+	ann.apply(0, hers).says("No changes").wroteNothing()
+	other.apply(1, grant).wroteNothing()
+	stranger := root.As("Bearer " + other.env["KEYRAFT_TOKEN"])
+	expectFields(t, stranger, "ownerships", "!of-dev")
+	stranger.Expect(403, "POST", "/admin/v1/ownerships", `{"name":"Subscription/a%2Fb/client/resident/of-ann","owner":"x"}`)
+	root.run(0, "export", "--kind", "API,Scope").says("owner: ann")
+
+	asks := func(more string) string {
+		return joinDocuments("{kind: Application, name: Shop}", "{kind: Subscription, spec: {api: a/b, application: Shop, "+more+"}}")
+	}
+	dev.apply(2, asks("state: active")).says("leave it out to ask").wroteNothing()
+	dev.apply(2, joinDocuments(ownerB, asks(""))).says("remove the Owner")
+	dev.apply(0, asks("keys: sandbox")).says("waits for the approval")
+	ann.line(0, "subscription approve a/b --application Shop")
+	dev.apply(0, asks("keys: sandbox")).says("No changes").wroteNothing()
+	dev.apply(0, asks("keys: all")).says("waits for the approval")
+	dev.apply(0, asks("keys: all")).says("No changes").wroteNothing()
+	expectFields(t, root.Client, "subscriptions", `"keys":"sandbox","production_requested":true`)
+
+	exported := ann.run(0, "export", "--kind", "Scope,API,Subscription").says("client_id: of-dev", "APIs that are not yours", "the owner").out
+	ann.apply(0, exported).says("No changes")
+	ann.apply(0, ownerA, "--prune").says("Applied 3 of 3")
+	expectFields(t, root.Client, "ownerships", "!team-a")
+}
+
+func TestDeveloperRevokesTheTokensOfHerKey(t *testing.T) {
+	t.Parallel()
+	root := startWatchedNode(t).newEnv(t)
+	dev := root.asUser("dev", "developer", "keyraft:applications")
+	dev.line(0, "application create Shop")
+	dev.line(0, "application key create Shop --grant client_credentials")
+	for _, line := range []string{"revoke", "revoke --wait gateways", "new-secret --leaked", "new-secret --leaked --wait gateways"} {
+		token := dev.object("application key token Shop production")["access_token"].(string)
+		root.line(0, "token introspect "+token)
+		dev.line(0, "application key "+line+" Shop production").says("revoked")
+		root.line(1, "token introspect "+token)
+	}
+	assert.Contains(t, dev.object("application key new-secret Shop production --leaked"), "revocation")
+	dev.line(2, "application key new-secret Shop production --leaked --keep").wroteNothing()
+	dev.line(2, "application key new-secret Shop production --wait gateways").wroteNothing()
+}
+
+func TestALeakFailsWhileTokensMayBeValid(t *testing.T) {
+	t.Parallel()
+	for _, revocation := range []string{`{"error":"the tokens are not revoked"}`, `{"not_ended":[{"key_manager":"kc","kind":"client"}]}`, `null`} {
+		n := newFakeNode(t, map[string][]fakeResponse{
+			"POST /devportal/v1/applications/a1/keys/k1/regenerate-secret": {{200, `{"consumer_secret":"fresh","revocation":` + revocation + `}`, nil}},
+		})
+		for _, format := range []string{"table", "json"} {
+			got := n.runCLI(t, cliCall{args: strings.Fields("application key new-secret a1 k1 --leaked -o " + format)})
+			assert.Equal(t, 1, got.code, revocation)
+			assert.Contains(t, got.out, "fresh", revocation)
+		}
+	}
+}
+
+func TestAChangeFirstSaysWhomItLocksOut(t *testing.T) {
+	t.Parallel()
+	e := startWatchedNode(t).newEnv(t)
+	const loss = `client "job" loses access`
+	document := filepath.Join(t.TempDir(), "api.yaml")
+	writeTestFile(t, document, `{openapi: 3.0.0, info: {title: orders, version: "1"}, paths: {/a: {get: {security: [{o: []}]}}},
+  components: {securitySchemes: {o: {type: http, scheme: bearer}}}}`)
+	e.line(0, "client create --id job")
+	for _, line := range []string{
+		"api update orders --subscription approval", "api update orders --enabled=false", "api update orders --closed GET|/a",
+		"api import " + document + " --subscription approval", "api delete orders",
+	} {
+		e.line(0, "api import "+document+" --subscription open --overwrite")
+		assert.NotContains(t, e.line(0, "api update orders --description Sells --enabled").text, "loses access")
+		if !strings.Contains(line, "|") {
+			got := e.answer("n", line)
+			assert.Contains(t, got.err, loss, line)
+			assert.Equal(t, 1, got.code, line)
+			expectFields(t, e.Client, "apis/orders", `"subscription":"open"`, `"enabled":true`)
+		}
+		assert.NotContains(t, e.line(0, line).says(loss).out, loss)
+	}
+
+	e.line(0, `key-manager create kc --type oidc --issuer https://kc.example --set registration=false --set endpoints={"jwks":"https://kc.example/k"}`)
+	assert.Contains(t, e.answer("n", "key-manager update kc --set global=true").err, "every tenant")
+	expectFields(t, e.Client, "key-managers/kc", `!"global":true`)
+}
+
+func TestAUsersDepartureSaysWhatItCannotEnd(t *testing.T) {
+	t.Parallel()
+	n := newFakeNode(t, map[string][]fakeResponse{
+		"POST /admin/v1/revocations/preview": {{200, `{"suspends":{"count":1,"names":["Shop"],
+			"not_ended":[{"key_manager":"kc","kind":"client","target":"c1","detail":"its tokens name no client"}]}}`, nil}},
+		"DELETE /admin/v1/users/u1": {{204, "", nil}},
+		"PATCH /admin/v1/users/u1":  {{200, "{}", nil}},
+	})
+	for _, line := range []string{"user delete u1", "user update u1 --enabled=false"} {
+		assert.Contains(t, n.runCLI(t, cliCall{args: strings.Fields(line)}).err, "Shop.\nNOT ended at kc: client c1", line)
+	}
+}
