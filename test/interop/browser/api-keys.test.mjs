@@ -11,9 +11,10 @@ after(quit)
 test('an API key is shown once, regenerated and revoked', async (t) => {
   const api = `keyed-${Date.now()}`
   const token = process.env.KEYRAFT_TOKEN
-  await admin('POST', '/apis', { name: api, context: `/${api}` })
+  await admin('POST', '/apis', { name: api, context: `/${api}`, sandbox: true })
   const headers = { authorization: `Bearer ${token}`, 'content-type': 'application/json' }
   const app = await (await fetch(`${address}/devportal/v1/applications`, { method: 'POST', headers, body: JSON.stringify({ name: api }) })).json()
+  await admin('POST', '/subscriptions', { api, application: app.id, keys: 'sandbox' })
 
   const window = await visit(t)
   await window.goto(`${address}/portal/applications/${app.id}`)
@@ -33,8 +34,10 @@ test('an API key is shown once, regenerated and revoked', async (t) => {
   }
   await window.getByRole('button', { name: 'New API key' }).click()
   await dialog.locator('input[list=offered-apis]').fill(api)
+  await dialog.getByLabel('Environment').selectOption('sandbox')
   await dialog.getByRole('button', { name: 'Create' }).click()
   const first = await shown()
+  await window.getByRole('cell', { name: 'sandbox', exact: true }).waitFor()
 
   await window.getByRole('button', { name: 'Regenerate' }).click()
   await dialog.getByRole('button', { name: 'Regenerate' }).click()

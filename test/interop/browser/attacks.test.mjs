@@ -109,9 +109,11 @@ async function harmless(window, where) {
 test('markup in every name field runs nowhere, breaks no page, and meets no complaint of the policy', async (t) => {
   const at = `${address}/t/${tenant}`
   for (const thing of things) await make(thing)
+  const [[{ name }], [{ id }]] = await Promise.all([`${api}/apis`, '/devportal/v1/applications'].map(async (path) => (await (await send('GET', `/t/${tenant}${path}`)).json()).items))
+  await make({ at: `${api}/subscriptions`, body: { api: name, application: id, state: 'requested' } })
   await admin('PATCH', `/tenants/${tenant}`, { display_name: evil })
   const password = 'correct horse battery staple'
-  for (const [path, body] of [['roles', { name: 'admin' }], ['users', { username: 'boss', name: evil, password, roles: ['admin'] }]]) await send('POST', `/t/${tenant}/admin/v1/${path}`, body)
+  await send('POST', `/t/${tenant}/admin/v1/users`, { username: 'boss', name: evil, password, roles: ['admin'] })
   const boss = await byAccount(t, at, { username: 'boss', password }, { userAgent: evil })
   await boss.getByRole('link', { name: 'Users', exact: true }).click()
   await boss.getByRole('link', { name: 'boss' }).click()
@@ -245,7 +247,6 @@ test('a developer’s session is refused by every call of administrators, and se
 })
 
 test('an administrator’s session is good at no other tenant, and for nothing of the cluster', async (t) => {
-  await admin('POST', '/roles', { name: 'admin' }).catch(() => {}) // another suite's, perhaps
   const boss = await newUser({ roles: ['admin'] })
   const window = await byAccount(t, address, boss, refusals)
   const tenanted = operations.filter((o) => /^\/(admin\/v1\/(?!cluster|gateways|tenants|admin-tokens)|devportal\/)/.test(o.path))

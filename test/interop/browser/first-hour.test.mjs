@@ -31,7 +31,6 @@ test('an operator comes in at the root, and each page says what is true', async 
   await window.getByText(/nothing was revoked/).waitFor()
   assert.equal(await receipt.count(), 0)
 
-  await admin('POST', '/roles', { name: 'admin' }).catch(() => {}) // another suite's, perhaps
   await open(window, '/access', 'Scopes and roles')
   await window.getByRole('row').filter({ has: window.getByRole('button', { name: 'admin', exact: true }) }).getByText('built-in').waitFor()
 

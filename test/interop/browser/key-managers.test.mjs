@@ -46,9 +46,11 @@ test('key managers', async (t) => {
     await field('Value').fill('{"realm": "corp"}')
     await field('Introspection endpoint').fill('ftp://corp.example')
     await button('Save').click()
+    await button('Make it global').click()
     await field('Introspection endpoint').and(window.locator('[aria-invalid=true]')).waitFor()
     await field('Introspection endpoint').fill('https://corp.example/introspect')
-    await save()
+    await button('Save').click()
+    await button('Make it global').click()
     await heading(window, 'corp')
     const { global, certificates, further_issuers, token_type, alias, token_handling } = await admin('GET', '/key-managers/corp')
     assert.deepEqual({ global, certificates, further_issuers, token_type, alias, token_handling }, {

@@ -9,7 +9,7 @@ import { hands } from './keyboard.mjs'
 import { listPages } from './menu.mjs'
 
 const own = (word) => `${word}-${Date.now()}`
-const inStory = ['Users', 'Gateways', 'Key managers', 'Scopes and roles', 'APIs', 'Applications', 'Would this token pass?', 'Revoke tokens']
+const inStory = ['Users', 'Gateways', 'Key managers', 'Scopes and roles', 'APIs', 'Subscriptions', 'Applications', 'Would this token pass?', 'Revoke tokens']
 
 // closeSecret closes the dialog that shows a new secret. The form's dialog fades out first, and has a button Close too.
 async function closeSecret(by, window) {

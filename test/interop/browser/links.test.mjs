@@ -20,7 +20,6 @@ async function watch(t) {
 }
 
 test('an administrator signs in to the portal, opens its pages and the account, and signs out', async (t) => {
-  await admin('POST', '/roles', { name: 'admin' }).catch(() => {}) // another test may have created the role
   const user = await newUser({ roles: ['admin'] })
   const window = await watch(t)
   await window.goto(`${address}/portal`)

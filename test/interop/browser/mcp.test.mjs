@@ -22,6 +22,7 @@ test('one form registers an MCP server and its scopes, and shows what to paste',
   await heading(window, 'Connect an MCP server')
   await window.getByLabel(/^Name/).fill(name)
   await window.getByLabel(/^Address/).fill(url)
+  await window.getByLabel('Subscription', { exact: true }).selectOption('open')
   await window.getByLabel('Accept clients by document').check()
   await window.getByLabel('Scopes for every request').fill(`${name}:read`)
   await window.getByRole('button', { name: 'Add a rule for a tool' }).click()
@@ -34,6 +35,7 @@ test('one form registers an MCP server and its scopes, and shows what to paste',
 
   const api = await admin('GET', `/apis/${name}`)
   assert.deepEqual([api.kind, api.context, api.scopes, api.resources], ['mcp', '/mcp', [`${name}:read`], [{ tool: 'delete_order', scopes: [`${name}:admin`] }]])
+  assert.equal(api.subscription, 'open')
   assert.equal((await admin('GET', '/tenants/default')).client_id_metadata_documents, 'all')
   const { items } = await admin('GET', `/scopes?search=${name}`)
   assert.deepEqual(items.map((s) => [s.name, s.description]).sort(), [[`${name}:admin`, undefined], [`${name}:read`, 'kept']])

@@ -4,7 +4,7 @@ import { heading } from './browser.mjs'
 
 const tabsByEntry = {
   Activity: ['Refusals', 'Audit log'],
-  APIs: ['API catalogue'],
+  APIs: ['Subscriptions', 'API catalogue'],
   'OAuth clients': ['Self-registration', 'Cross-app access'],
   'Key managers': ['Trusted issuers'],
   'Identity sources': ['Identity providers', 'User stores', 'Kerberos', 'SCIM provisioning'],

@@ -104,7 +104,7 @@ test(`an administrator gets from an empty cluster to a revoked token that a gate
   await ada.look('api')
 
   await ada.link('Get credentials for this API')
-  await window.getByRole('dialog', { name: 'New application' }).waitFor()
+  await window.getByRole('dialog', { name: 'Get credentials for this API' }).waitFor()
   await ada.type('Name', 'Shop')
   await ada.button('Create')
   await window.getByRole('dialog', { name: 'Client secret' }).waitFor()
@@ -154,8 +154,8 @@ test('a developer finds an API and gets a key for it; an end user signs in to th
   await admin('POST', '/roles', { name: 'treasurer' })
   await admin('POST', '/scopes', { name: 'bills:read', display_name: 'See your bills' })
   await admin('POST', '/scopes', { name: 'bills:pay', display_name: 'Pay your bills', roles: ['treasurer'] })
-  await admin('POST', '/apis', { name: 'bills', context: '/bills', audience: ['https://bills.example'], resources: [{ method: 'GET', path: '/*', scopes: ['bills:read'] }, { method: 'POST', path: '/{id}/pay', scopes: ['bills:pay'] }] })
-  await admin('POST', '/apis', { name: 'salaries', audience: ['https://salaries.example'], audience_access: { roles: ['treasurer'] } })
+  await admin('POST', '/apis', { name: 'bills', subscription: 'self_service', context: '/bills', audience: ['https://bills.example'], resources: [{ method: 'GET', path: '/*', scopes: ['bills:read'] }, { method: 'POST', path: '/{id}/pay', scopes: ['bills:pay'] }] })
+  await admin('POST', '/apis', { name: 'salaries', audience: ['https://salaries.example'], subscription: 'self_service', subscription_role: 'treasurer' })
   const site = createServer((_, response) => response.end('The developer’s program'))
   await new Promise((done) => site.listen(0, '127.0.0.1', done))
   t.after(() => site.close().closeAllConnections())
@@ -164,7 +164,7 @@ test('a developer finds an API and gets a key for it; an end user signs in to th
   const { window } = bob
   await bob.link('1. Get credentials')
   await window.getByRole('link', { name: 'bills' }).waitFor()
-  assert.equal(await window.getByText('salaries').count(), 0)
+  await window.getByRole('row').filter({ hasText: 'salaries' }).getByText('by approval').waitFor()
   await bob.look('catalogue')
   await bob.link('bills')
   await window.getByRole('row').filter({ hasText: 'Pay your bills' }).getByText('needs a role').waitFor()
@@ -173,7 +173,7 @@ test('a developer finds an API and gets a key for it; an end user signs in to th
   await bob.type('Name', 'Budget')
   await window.getByLabel('Choose the grant types').check()
   await bob.button('Create')
-  await window.getByRole('dialog', { name: 'Get credentials' }).waitFor()
+  await window.getByRole('dialog', { name: 'Get credentials', exact: true }).waitFor()
   await bob.clickAndType('Grant types', 'authorization')
   await window.getByRole('option', { name: 'authorization_code' }).click()
   await window.getByRole('heading', { name: 'Get credentials' }).click() // closes the dropdown
@@ -213,7 +213,6 @@ test('a developer finds an API and gets a key for it; an end user signs in to th
 })
 
 test('an operator who signs in with an account learns why the cluster is closed, and gets there', async (t) => {
-  await admin('POST', '/roles', { name: 'admin' })
   const olga = await signedIn(t, await newUser({ roles: ['admin'] }))
   const { window } = olga
   await olga.menu('Cluster needs an admin token')

@@ -25,7 +25,6 @@ let boss
 before(async () => {
   await launch()
   mkdirSync(folder, { recursive: true })
-  await admin('POST', '/roles', { name: 'admin' }).catch(() => {}) // another suite's, perhaps
   boss = await newUser({ roles: ['admin'], name: evil })
 })
 after(quit)
@@ -242,7 +241,7 @@ test('an uploaded document becomes an API, whose form keeps the rules that it do
 test('a token that was decoded is held against an API, and stands in no address', async (t) => {
   const name = `birds-${Date.now()}`
   await registerScopes('sing', 'fly')
-  await admin('POST', '/apis', { name, key_managers: 'all', resources: [{ path: '/*', scopes: ['sing'] }] })
+  await admin('POST', '/apis', { name, key_managers: 'all', subscription: 'open', resources: [{ path: '/*', scopes: ['sing'] }] })
   const c = await admin('POST', '/clients', { client_id: name, grant_types: ['client_credentials'], scope: 'fly' })
   const answer = await fetch(`${address}/oauth2/token`, { method: 'POST', headers: { authorization: `Basic ${btoa(`${name}:${c.client_secret}`)}` }, body: new URLSearchParams({ grant_type: 'client_credentials' }) })
   const { access_token } = await answer.json()

@@ -4,13 +4,12 @@
 // company's authorization server. This file is no *.test.mjs, since it needs three nodes.
 
 import assert from 'node:assert/strict'
-import { spawn } from 'node:child_process'
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { address, admin } from '../lib/keyraft.mjs'
 import { heading, launch, quit, visit } from './browser.mjs'
+import { becomes, startGateway } from './gateway.mjs'
 import { hands } from './keyboard.mjs'
 
 const partner = process.env.KEYRAFT_PARTNER
@@ -18,25 +17,6 @@ const pictures = new URL('../../../build/browser/', import.meta.url).pathname
 
 before(launch)
 after(quit)
-
-// startGateway runs the program as the page says, and gives what it decides about a token.
-async function startGateway(t, credential) {
-  const folder = mkdtempSync(join(tmpdir(), 'keyraft-story-'))
-  writeFileSync(join(folder, 'credential'), `${credential}\n`, { mode: 0o600 })
-  const gateway = spawn(process.env.KEYRAFT_BIN, ['gateway', '--nodes', address, '--credential-file', 'credential', '--listen', '127.0.0.1:0', '--name', 'edge'], { cwd: folder, stdio: ['ignore', 'pipe', 'inherit'] })
-  t.after(async () => {
-    const ended = new Promise((resolve) => gateway.once('exit', resolve))
-    gateway.kill()
-    await ended
-    rmSync(folder, { recursive: true })
-  })
-  const line = await new Promise((resolve) => gateway.stdout.once('data', resolve))
-  const { listen } = JSON.parse(String(line).split('\n')[0])
-  return async (token, path = '/orders/7') => {
-    const answer = await fetch(`http://${listen}/validate`, { headers: { authorization: `Bearer ${token}`, 'X-Keyraft-Api': 'orders', 'X-Forwarded-Method': 'GET', 'X-Forwarded-Uri': `https://api.example${path}` } })
-    return `${answer.status} ${answer.headers.get('X-Keyraft-Reason') ?? ''}`.trim()
-  }
-}
 
 // invitation lets this cluster register clients at the partner's, who says what they may do.
 async function invitation() {
@@ -48,13 +28,6 @@ async function invitation() {
   await ask('PATCH', 'tenants/default', { scope_patterns: ['orders:.*'] })
   await ask('PUT', 'registration-policy', { grant_types: ['client_credentials'], scopes: ['orders:read'] })
   return (await ask('POST', 'initial-access-tokens', {})).token
-}
-
-// becomes waits for an answer: what changes at a node reaches gateways a moment later.
-async function becomes(ask, want) {
-  let said
-  for (const end = Date.now() + 20_000; Date.now() < end; await new Promise((r) => setTimeout(r, 50))) if ((said = await ask()) === want) return
-  assert.equal(said, want)
 }
 
 let pictured = 0
@@ -191,16 +164,20 @@ test('from an empty cluster to a gateway that lets a token pass, and refuses it 
   await heading(ada, 'orders')
 
   const [bob, dev] = await signIn('bob')
-  await open(bob, 'Applications')
-  await picture(bob, 'no-applications')
-  await dev.button('New application')
+  await dev.link('API catalogue')
+  await dev.link('orders')
+  await dev.button('Ask for access')
+  await bob.getByRole('dialog').waitFor()
   await dev.write({ Name: 'Shop' })
-  await dev.button('Create')
+  await dev.button('Ask for access')
   await heading(bob, 'Shop')
-  await closed(bob)
-  await dev.button('Get credentials')
-  await dev.choose('Key manager', 'partner')
-  await dev.pick('Scopes', 'orders:read')
+  await open(ada, 'Subscriptions')
+  await boss.button('Approve all keys')
+  await ada.getByRole('cell', { name: 'active' }).waitFor()
+  await picture(ada, 'subscriptions')
+  await bob.reload()
+  await dev.button('Get credentials for this API')
+  await field(bob, 'Key manager').waitFor()
   await picture(bob, 'new-key')
   await dev.button('Get credentials')
   const [client] = await shown(bob, dev)

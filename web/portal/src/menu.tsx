@@ -3,6 +3,7 @@ import { lazy, type ComponentType } from 'react'
 import { Link, useLocation } from 'wouter'
 import * as icons from './parts/icons'
 import { linkTo, useRights, type Right } from './parts/session'
+import { useWaitingCount, WaitingBadge } from './parts/waiting'
 import type { Key } from './text/en'
 import { useText } from './text/text'
 
@@ -23,6 +24,7 @@ const entries: Entry[] = [
   ] },
   { Icon: icons.Brackets, startsGroup: true, pages: [
     page('/apis', 'apis.title', 'apis', () => import('./pages/apis')),
+    page('/subscriptions', 'subs.title', 'apis', () => import('./pages/subscriptions')),
     page('/catalogue', 'catalogue.title', 'developer', () => import('./pages/catalogue')),
   ] },
   { Icon: icons.Tiles, pages: [page('/applications', 'apps.title', 'developer', () => import('./pages/applications'))] },
@@ -37,7 +39,7 @@ const entries: Entry[] = [
     page('/issuers', 'issuers.title', 'admin', () => import('./pages/issuers')),
   ] },
   { Icon: icons.Person, startsGroup: true, pages: [page('/users', 'users.title', 'admin', () => import('./pages/users'))] },
-  { Icon: icons.Lock, pages: [page('/access', 'access.title', 'admin', () => import('./pages/access'))] },
+  { Icon: icons.Lock, pages: [page('/access', 'access.title', 'apis', () => import('./pages/access'))] },
   { Icon: icons.Card, label: 'nav.identity', pages: [
     page('/identity-providers', 'providers.title', 'admin', () => import('./pages/identity-providers')),
     page('/user-stores', 'stores.title', 'admin', () => import('./pages/user-stores')),
@@ -69,13 +71,16 @@ export const Menu = ({ mayOperate, onChoose }: { mayOperate: boolean; onChoose: 
   const t = useText()
   const rights = useRights()
   const [at] = useLocation()
+  const waiting = useWaitingCount()
   return entries.map(({ Icon, label, startsGroup, pages }) => {
     const first = pages.find((p) => rights[p.needs] || (mayOperate && p.path === '/cluster'))
     const active = pages.some((p) => isAt(at, p))
+    const n = pages.some((p) => p.path === '/subscriptions') && waiting
     return first && (
       <NavLink
         key={first.path} component={Link} href={linkTo(first.path)} onClick={onChoose} mt={startsGroup && 'sm'}
         leftSection={<Icon />} label={t(label ?? first.label)} description={!rights[first.needs] && t('no_access.menu')}
+        rightSection={n && <WaitingBadge count={n} />} title={n ? t('subs.notice', { n }) : undefined}
         active={active} aria-current={active || undefined}
       />
     )

@@ -5,16 +5,19 @@ import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
 import { alternativesOf, entryPage } from '../parts/catalogue'
+import { Decisions } from '../parts/decisions'
 import { methods, useForm, words } from '../parts/form'
 import { idOf } from '../parts/mapping'
 import { MissingNames, replaceWord } from '../parts/missing'
-import { NamesInput, RolesInput } from '../parts/names'
+import { NamesInput } from '../parts/names'
 import { NextStep } from '../parts/next-step'
-import { Danger, Failure, Listing, Loading, Page, Section, State, Submit, useAct } from '../parts/parts'
-import { useRights } from '../parts/session'
+import { Failure, Listing, Loading, Page, Section, State, Submit, useAct } from '../parts/parts'
+import { useOwns, useRights } from '../parts/session'
 import { TypSelect, type Typ } from '../parts/typ'
+import { WaitingNotice } from '../parts/waiting'
 import { useText } from '../text/text'
 import { BackendFields, backendOf } from './api-backend'
+import { accessBody, AccessFields, accessOf, DeleteAPI, OwnerOnly, Policy, useLossCheck, Yours } from './api-access'
 import { APIImport } from './api-import'
 import { MCPServer } from './mcp'
 
@@ -37,13 +40,15 @@ const All = () => {
   const { admin } = useRights()
   return (
     <Page title={t('apis.title')} intro={t('apis.intro')} actions={<><Button component={Link} href="/apis/new/import" variant="light">{t('import.title')}</Button><Button component={Link} href="/apis/new/mcp" variant="light">{t('mcp.new')}</Button><Button component={Link} href="/apis/new">{t('apis.new')}</Button></>}>
+      <WaitingNotice />
       <Listing of={['apis']} ask={(page, signal) => call('get', '/admin/v1/apis', { query: page, signal })} search={t('common.search_names')} rowKey={(a) => a.name} empty={t('apis.empty')} columns={[
-        { head: t('common.name'), cell: (a) => <Anchor component={Link} href={`/apis/${idOf(a.name)}`}>{a.name}</Anchor> },
+        { head: t('common.name'), cell: (a) => <><Anchor component={Link} href={`/apis/${idOf(a.name)}`}>{a.name}</Anchor><Yours of={a} /></> },
         { head: t('apis.context'), cell: (a) => (a.kind === 'mcp' ? `${t('mcp.server')}: ${a.audience?.[0]}` : (a.context ?? '')) },
         { head: t('managers.title'), cell: (a) => (typeof a.key_managers === 'string' ? t('managers.all_grants') : a.key_managers.map((name) => (name === 'resident' ? t('managers.built_in') : name)).join(', ')) },
+        { head: t('subs.policy'), cell: (a) => <Policy of={a} /> },
         { head: t('common.status'), cell: (a) => <State on={a.enabled} /> },
       ]} />
-      {admin && <Group gap="xs"><Text size="sm" c="dimmed">{t('apis.others')}</Text><Anchor component={Link} href="/access" size="sm">{t('access.title')}</Anchor></Group>}
+      {admin && <Group gap="xs"><Text size="sm" c="dimmed">{t('apis.others')}</Text><Anchor component={Link} href="/users" size="sm">{t('users.title')}</Anchor></Group>}
     </Page>
   )
 }
@@ -74,10 +79,10 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
   const t = useText()
   const [, go] = useLocation()
   const { developer } = useRights()
-  const rule = now.audience_access ?? 'all'
-  const admitted = typeof rule === 'string' ? {} : rule
+  const isOwner = useOwns()(now) || !exists
+  const losses = useLossCheck()
   const form = useForm({
-    audience_access: typeof rule === 'string' ? rule : ('some' as const), roles: admitted.roles ?? [], applications: admitted.applications ?? [], access_token_typ: (now.access_token_typ ?? '') as Typ,
+    ...accessOf(now), access_token_typ: (now.access_token_typ ?? '') as Typ,
     name: now.name, context: now.context ?? '', version: now.version ?? '', enabled: now.enabled, all: typeof now.key_managers === 'string', key_managers: typeof now.key_managers === 'string' ? [] : now.key_managers,
     audience: now.audience ?? [], resources: (now.resources ?? []).map((r) => ({ method: r.method || '*', path: r.path ?? '', scopes: alternativesOf(r).join(' '), public: r.public ?? false, closed: r.closed ?? false, users_only: r.users_only ?? false })),
     ...backendOf(now),
@@ -98,14 +103,15 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
     form.set('resources', [...v.resources, { method: 'GET', path: v.resources.length ? '' : '/*', scopes: '', public: false, closed: false, users_only: false }])
   }
   const save = useAct(
-    () => {
+    async () => {
       const body = {
         name: v.name, context: v.context || undefined, version: v.version || undefined, enabled: v.enabled, key_managers: v.all ? ('all' as const) : v.key_managers, audience: v.audience,
-        audience_access: v.audience_access === 'some' ? { roles: v.roles, applications: v.applications } : v.audience_access, access_token_typ: v.access_token_typ || undefined,
+        ...accessBody(v), access_token_typ: v.access_token_typ || undefined,
         api_keys: v.api_keys, api_key_header: v.api_key_header || undefined, description: v.description || undefined, address: v.address || undefined,
         resources: v.resources.map((r) => ({ method: r.method === '*' ? undefined : r.method, path: r.path, ...ruleOf(r), users_only: (r.users_only && !r.public && !r.closed) || undefined })),
         ...backendOf(v),
       }
+      if (exists) await losses.confirm(body)
       return exists ? call('put', '/admin/v1/apis/{id}', { path: { id: idOf(v.name) }, body }) : call('post', '/admin/v1/apis', { body })
     },
     lists,
@@ -120,10 +126,11 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
     form.set('name', name)
   }
   return (
-    <Page title={exists ? now.name : t('apis.new')} actions={<>{exists && <Button component={Link} href={`/apis/new/import?${new URLSearchParams({ name: now.name })}`} variant="light">{t('import.title')}</Button>}{exists && <Button component={Link} href={`/explain?${new URLSearchParams({ api: now.name })}`} variant="light">{t('apis.try')}</Button>}<Button component={Link} href="/apis" variant="default">{t('common.back')}</Button></>}>
+    <Page title={exists ? now.name : t('apis.new')} actions={<>{exists && isOwner && <Button component={Link} href={`/apis/new/import?${new URLSearchParams({ name: now.name })}`} variant="light">{t('import.title')}</Button>}{exists && <Button component={Link} href={`/explain?${new URLSearchParams({ api: now.name })}`} variant="light">{t('apis.try')}</Button>}<Button component={Link} href="/apis" variant="default">{t('common.back')}</Button></>}>
       {exists && now.enabled && developer && <NextStep text={t('next.key')} label={t('catalogue.get_key')} to={`${entryPage(now.name)}&key`} />}
+      {exists && isOwner && <Decisions api={now.name} />}
       <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
-        <Stack>
+        <OwnerOnly isOwner={isOwner}>
           <Section title={t('managers.about')}>
             <Stack>
               <SimpleGrid cols={{ base: 1, sm: 2 }}>
@@ -155,14 +162,12 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
               <Group><Button variant="default" onClick={add}>{t('apis.add')}</Button></Group>
             </Stack>
           </Section>
+          <AccessFields form={form} />
           <Section title={t('apis.accepts')} intro={t('apis.accepts_help')}>
             <Stack>
               <Checkbox label={t('apis.all')} {...form.flag('all')} />
               {!v.all && <NamesInput of="key-managers" label={t('managers.title')} {...form.pick('key_managers')} />}
               <TagsInput label={t('apis.audience')} description={t('apis.audience_help')} {...form.pick('audience')} />
-              <NativeSelect label={t('apis.access')} description={t('apis.access_help')} data={(['all', 'some', 'listed'] as const).map((value) => ({ value, label: t(`apis.access_${value}`) }))} value={v.audience_access} onChange={(e) => form.set('audience_access', e.currentTarget.value as 'all')} error={form.errorOf('audience_access')} />
-              {v.audience_access === 'some' && <RolesInput label={t('apis.access_roles')} {...form.pick('roles')} />}
-              {v.audience_access === 'some' && <TagsInput label={t('apis.access_applications')} {...form.pick('applications')} />}
               <TypSelect value={v.access_token_typ} onChange={(typ) => form.set('access_token_typ', typ)} error={form.errorOf('access_token_typ')} />
             </Stack>
           </Section>
@@ -173,10 +178,11 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
             </Stack>
           </Section>
           <BackendFields claims={form.pick('claim_headers')} jwt={form.flag('backend_jwt')} header={form.text('token_header')} websocket={form.flag('websocket_token')} />
-          <Submit error={form.rest} busy={save.isPending} />
-        </Stack>
+          {isOwner && <Submit error={form.rest} busy={save.isPending} />}
+        </OwnerOnly>
       </form>
-      {exists && <Group><Danger label={t('common.delete')} title={now.name} text={t('apis.delete_help')} word={now.name} act={() => call('delete', '/admin/v1/apis/{id}', { path: { id: idOf(now.name) } })} changes={lists} done={() => go('/apis')} /></Group>}
+      {exists && isOwner && <DeleteAPI name={now.name} />}
+      {losses.dialog}
     </Page>
   )
 }

@@ -1,21 +1,24 @@
-import { Alert, Anchor, Button, Group, NativeSelect, PasswordInput, Stack, TagsInput, Text, Textarea, TextInput } from '@mantine/core'
+import { Alert, Anchor, Button, Checkbox, Group, NativeSelect, PasswordInput, Stack, TagsInput, Text, Textarea, TextInput } from '@mantine/core'
 import { useDebouncedValue } from '@mantine/hooks'
 import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { useEffect, useState } from 'react'
 import { Link, Route, Switch as Routes, useLocation, useSearch } from 'wouter'
 import { call } from '../api/client'
+import type { components } from '../api/schema'
 import { APIKeys } from '../parts/api-keys'
 import { ApplicationSettings } from '../parts/application-settings'
 import { Callbacks, written } from '../parts/callbacks'
 import { WouldPass } from '../parts/carried'
-import { useCatalogueScopes, useEntry, type Entry } from '../parts/catalogue'
+import { adoptAudience, keyPage, useCatalogueScopes, useEntry, type Entry } from '../parts/catalogue'
 import { Addresses, Examples, firstRequest, useOwnServer } from '../parts/examples'
 import { FewFields, type Values } from '../parts/fields'
 import { useForm } from '../parts/form'
 import { ConnectGatewayNext, useGatewayStep } from '../parts/next-step'
 import { Copyable, Danger, Dialog, Empty, Failure, Listing, Loading, Once, Page, RevokeThese, Rows, Section, Submit, useAct } from '../parts/parts'
+import { Receipt } from '../parts/receipt'
 import { useRights } from '../parts/session'
 import type { Client, Server } from '../parts/snippets'
+import { ApplicationSubscriptions, type Subscription } from '../parts/subscriptions'
 import { Warnings } from '../parts/warnings'
 import { keyWork, useWork } from '../parts/work'
 import { duration, moment, units, useText } from '../text/text'
@@ -129,12 +132,13 @@ const Theirs = ({ a }: { a: Application }) => {
   )
 }
 
-/** Ours shows an application of this tenant. ?api=orders starts getting a key for that API. */
+/** Ours shows an application of this tenant. ?api=orders starts getting a key for that API, and &type=SANDBOX one for its sandbox. */
 const Ours = ({ a }: { a: Application }) => {
   const t = useText()
   const [, go] = useLocation()
   const { id } = a
-  const forAPI = new URLSearchParams(useSearch()).get('api')
+  const asked = new URLSearchParams(useSearch())
+  const forAPI = asked.get('api')
   const api = useEntry(forAPI)
   const [dialog, setDialog] = useState<'key' | 'map' | undefined>(forAPI ? 'key' : undefined)
   useOwnServer() // the dialog with the secret needs it at once
@@ -142,6 +146,10 @@ const Ours = ({ a }: { a: Application }) => {
   const keys = useKeys(id)
   const managers = useManagers(id)
   const made = making.told
+  const getKey = (s: Subscription) => {
+    go(keyPage(id, s.api, s.keys === 'sandbox' ? 'SANDBOX' : 'PRODUCTION'), { replace: true })
+    setDialog('key')
+  }
   const shut = () => {
     setDialog(undefined)
     if (forAPI) go(at(id), { replace: true })
@@ -150,6 +158,7 @@ const Ours = ({ a }: { a: Application }) => {
   return (
     <Page title={a.name} intro={a.description} actions={<Back />}>
       {a.suspended && <Alert color="yellow" variant="light" role="status" title={t('apps.suspended')}>{t('apps.suspended_help')}</Alert>}
+      <ApplicationSubscriptions id={id} getKey={getKey} />
       <Section title={t('apps.keys')} intro={t('apps.keys_help')} actions={(
         <Group>
           {managers.data?.items.some((m) => m.out_of_band) && <Button size="xs" variant="default" onClick={() => setDialog('map')}>{t('apps.map')}</Button>}
@@ -170,7 +179,7 @@ const Ours = ({ a }: { a: Application }) => {
       <ApplicationSettings now={a} key={a.generation} />
       <Sharing a={a} />
       <Group><Danger label={t('common.delete')} title={a.name} text={t('apps.delete_help')} word={a.name} act={() => call('delete', '/devportal/v1/applications/{id}', { path: { id } })} changes={lists} done={() => go('/applications')} /></Group>
-      {dialog === 'key' && managers.data && !api.isLoading && <NewKey id={id} api={api.data ?? undefined} first={managers.data.items} onClose={shut} making={making} />}
+      {dialog === 'key' && managers.data && !api.isLoading && <NewKey id={id} api={api.data ?? undefined} type={types.find((type) => type === asked.get('type'))} first={managers.data.items} onClose={shut} making={making} />}
       {dialog === 'map' && managers.data && <MapKey id={id} first={managers.data.items} onClose={shut} />}
       {made?.consumer_secret && !dialog && !managers.isPending && <Secret made={made} managers={managers.data?.items} onClose={() => { making.forget(); go(at(id, made.id)) }} />}
     </Page>
@@ -245,6 +254,16 @@ const forExamples = (k: ApplicationKey, m?: Manager): Client => {
   return { id: k.consumer_key ?? '', method, eitherWay: m?.type === 'resident', grants: k.grant_types, scopes: k.scopes, redirect: k.redirect_uris[0] }
 }
 
+type KeyRevocation = components['schemas']['KeyRevocation']
+
+/** Revoked shows the receipt for a key's tokens, and why some may still be valid. */
+const Revoked = ({ of }: { of: KeyRevocation }) => (
+  <>
+    {of.error && <Alert color="red" variant="light" role="alert" lang="en">{of.error}</Alert>}
+    {of.seq !== undefined && <Receipt of={of as components['schemas']['Revocation']} waiting={false} />}
+  </>
+)
+
 /** Secret shows a key's credentials, which the server returns only once. */
 const Secret = ({ made, managers, onClose }: { made: Made; managers?: Manager[]; onClose: () => void }) => {
   const t = useText()
@@ -252,7 +271,7 @@ const Secret = ({ made, managers, onClose }: { made: Made; managers?: Manager[];
   const next = useGatewayStep()
   const secret = made.consumer_secret ?? ''
   const request = firstRequest(t, useServer(manager), forExamples(made, manager), secret)
-  return <Once title={t('apps.consumer_secret')} values={[{ label: t('apps.consumer_key'), value: made.consumer_key ?? '' }, { label: t('apps.consumer_secret'), value: secret }, ...request]} next={next} onClose={onClose} />
+  return <Once title={t('apps.consumer_secret')} values={[{ label: t('apps.consumer_key'), value: made.consumer_key ?? '' }, { label: t('apps.consumer_secret'), value: secret }, ...request]} next={next} onClose={onClose}>{made.revocation && <Revoked of={made.revocation} />}</Once>
 }
 
 const types = ['PRODUCTION', 'SANDBOX'] as const
@@ -319,14 +338,18 @@ const registers = (m: Manager) => m.registration
 const maps = (m: Manager) => m.out_of_band
 
 type Making = { running: boolean; run: (k: KeyBody) => Promise<void> }
-const NewKey = ({ id, api, first, onClose, making }: { id: string; api?: Entry; first: Manager[]; onClose: () => void; making: Making }) => {
+type NewKeyProps = { id: string; api?: Entry; type?: KeyMembers['key_type']; first: Manager[]; onClose: () => void; making: Making }
+const NewKey = ({ id, api, type = 'PRODUCTION', first, onClose, making }: NewKeyProps) => {
   const t = useText()
   const fitting = first.filter((m) => registers(m) && (!api || api.key_managers.includes(m.name)))
   const scopes = api?.scopes.filter((s) => !s.restricted).map((s) => s.name) ?? []
   const [manager, setManager] = useState(fitting.find((m) => m.type === 'resident') ?? fitting.at(0) ?? first.find(registers)) // the built-in key manager needs no further input
-  const form = useKeyForm(id, { key_manager: manager?.name ?? '', key_type: 'PRODUCTION', grant_types: ['client_credentials'], redirect_uris: [], scopes, additional_properties: {} })
+  const form = useKeyForm(id, { key_manager: manager?.name ?? '', key_type: type, grant_types: ['client_credentials'], redirect_uris: [], scopes, additional_properties: {} })
   const v = form.values
-  const create = useAct(() => making.run(keyOf(v)), [], onClose)
+  const create = useAct(async () => {
+    if (api && manager?.type === 'resident') await adoptAudience(id, api)
+    await making.run(keyOf(v))
+  }, [], onClose)
   return (
     <Dialog opened title={t('apps.new_key')} onClose={onClose}>
       {!manager ? <Text>{t('apps.no_manager')}</Text> : (
@@ -335,7 +358,7 @@ const NewKey = ({ id, api, first, onClose, making }: { id: string; api?: Entry; 
             <ManagerChoice id={id} good={registers} value={manager} choose={(m) => { setManager(m); form.setValues({ ...v, key_manager: m.name, additional_properties: {} }) }} error={form.errorOf('key_manager')} />
             <NativeSelect label={t('apps.for')} data={types.map((value) => ({ value, label: t(`apps.type.${value}`) }))} value={v.key_type} onChange={(e) => form.set('key_type', e.currentTarget.value as 'SANDBOX')} error={form.errorOf('key_type')} />
             <KeyFields form={form} manager={manager} />
-            <Submit error={form.errorOf('additional_properties') ? create.error : form.rest} busy={making.running} label={t('apps.new_key')} />
+            <Submit error={form.errorOf('additional_properties') ? create.error : form.rest} busy={making.running || create.isPending} label={t('apps.new_key')} />
           </Stack>
         </form>
       )}
@@ -372,6 +395,8 @@ const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
   const path = { id, key: keyId }
   const application = useApplication(id).data
   const [asking, setAsking] = useState(false)
+  const [revoked, setRevoked] = useState<KeyRevocation>()
+  const revoke = async () => setRevoked(await call('post', '/devportal/v1/applications/{id}/keys/{key}/revoke', { path, query: { wait: 'gateways' } }))
   const renewing = useWork(`secret of ${id} ${keyId}`, async (ask: () => Promise<Made>, tell: (made: Made) => void) => tell(await ask()), lists)
   const key = useQuery({ queryKey: ['applications', id, 'keys', keyId], queryFn: ({ signal }) => call('get', '/devportal/v1/applications/{id}/keys/{key}', { path, signal }) })
   const managers = useManagers(id, key.data?.key_manager)
@@ -383,6 +408,10 @@ const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
   const back = <Button component={Link} href={at(id)} variant="default">{t('common.back')}</Button>
   if (key.isError) return <Page title={keyId} actions={back}><Failure error={key.error} /></Page>
   const k = key.data
+  // While the dialog shows a new secret, it shows the receipt too.
+  const receipt = renewing.told?.consumer_secret ? undefined : (revoked ?? renewing.told?.revocation)
+  const revokeButton = rights.admin ? <RevokeThese of={{ client_id: k.consumer_key ?? '', key_manager: k.key_manager }} />
+    : <Danger label={t('revoke.these')} title={k.consumer_key ?? keyId} text={t('apps.revoke_help')} act={revoke} changes={lists} />
   return (
     <Page title={t('apps.keys_of', { name: application?.name ?? '…' })} intro={`${manager?.display_name || k.key_manager} · ${t(`apps.type.${k.key_type}`)}`} actions={back}>
       <Failure error={asking ? undefined : renewing.error} />
@@ -400,13 +429,14 @@ const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
         </Alert>
       )}
       {k.consumer_key && (
-        <Section title={t('apps.keys')} actions={<Group><Button variant="light" loading={renewing.running && !asking} onClick={() => setAsking(true)}>{t('clients.rotate')}</Button>{rights.admin && <RevokeThese of={{ client_id: k.consumer_key, key_manager: k.key_manager }} />}</Group>}>
+        <Section title={t('apps.keys')} actions={<Group><Button variant="light" loading={renewing.running && !asking} onClick={() => { setRevoked(undefined); setAsking(true) }}>{t('clients.rotate')}</Button>{revokeButton}</Group>}>
           <Stack>
             <Copyable label={t('apps.consumer_key')} value={k.consumer_key} />
             {k.state === 'created' && keepsSecrets(manager) && <Secrets path={path} />}
           </Stack>
         </Section>
       )}
+      {receipt && <Revoked of={receipt} />}
       {k.consumer_key && manager?.token_generation && (manager.type !== 'resident' || k.grant_types.includes('client_credentials')) && (
         <Section title={t('apps.token')} actions={<Button variant="light" loading={trial.isPending} onClick={() => trial.mutate()}>{t('apps.test')}</Button>}>
           <Failure error={trial.error} />
@@ -422,7 +452,7 @@ const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
           if (renewing.error) renewing.forget() // the user has already seen the error
         }} />
       )}
-      {renewing.told?.consumer_secret && !asking && <Secret made={renewing.told} managers={managers.data?.items} onClose={renewing.forget} />}
+      {renewing.told?.consumer_secret && !asking && <Secret made={renewing.told} managers={managers.data?.items} onClose={() => { setRevoked(renewing.told?.revocation); renewing.forget() }} />}
     </Page>
   )
 }
@@ -450,18 +480,22 @@ const Secrets = ({ path }: { path: KeyPath }) => {
 const lives = [30, 90, 365]
 
 type Renewing = { running: boolean; run: (ask: () => Promise<Made>) => Promise<void> }
-/** NewSecret asks whether the old secret stays valid for a planned rotation, or is revoked because it leaked. */
+/** NewSecret asks whether the old secret stays valid for a planned rotation, or has leaked, which also revokes the key's tokens. */
 const NewSecret = ({ path, several, renewing, onClose }: { path: KeyPath; several: boolean; renewing: Renewing; onClose: () => void }) => {
   const t = useText()
-  const form = useForm({ before: several ? 'stays' : 'ends', expires_in: '0' })
+  const form = useForm({ before: several ? 'stays' : 'ends', expires_in: '0', leaked: false })
   const v = form.values
-  const ask = () => (v.before === 'stays' ? call('post', '/devportal/v1/applications/{id}/keys/{key}/secrets', { path, body: { expires_in: Number(v.expires_in) * 86_400 } }) : call('post', '/devportal/v1/applications/{id}/keys/{key}/regenerate-secret', { path }))
+  const leaked = several ? v.before === 'ends' : v.leaked
+  const regenerate = () => call('post', '/devportal/v1/applications/{id}/keys/{key}/regenerate-secret', { path, query: { wait: leaked ? 'gateways' : undefined }, body: { leaked } })
+  const ask = () => (v.before === 'stays' ? call('post', '/devportal/v1/applications/{id}/keys/{key}/secrets', { path, body: { expires_in: Number(v.expires_in) * 86_400 } }) : regenerate())
   const make = useAct(() => renewing.run(ask), [], onClose)
   return (
     <Dialog opened title={t('clients.rotate')} onClose={onClose}>
       <form onSubmit={(e) => { e.preventDefault(); make.mutate(undefined, { onError: form.setProblem }) }}>
         <Stack>
           {several ? <NativeSelect label={t('apps.before')} data={(['stays', 'ends'] as const).map((value) => ({ value, label: t(`apps.before.${value}`) }))} value={v.before} onChange={(e) => form.set('before', e.currentTarget.value)} data-autofocus /> : <Text>{t('apps.before_help')}</Text>}
+          {!several && <Checkbox label={t('apps.leaked')} {...form.flag('leaked')} />}
+          {leaked && <Text size="sm">{t('apps.leaked_help')}</Text>}
           {v.before === 'stays' && <NativeSelect label={t('apps.new_lasts')} data={[{ value: '0', label: t('apps.for_ever') }, ...lives.map((n) => ({ value: String(n), label: duration(t, n * units.day) }))]} value={v.expires_in} onChange={(e) => form.set('expires_in', e.currentTarget.value)} error={form.errorOf('expires_in')} />}
           <Submit error={form.rest} busy={renewing.running} label={t('common.create')} />
         </Stack>

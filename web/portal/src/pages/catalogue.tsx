@@ -1,14 +1,12 @@
-import { Alert, Anchor, Button, Checkbox, Group, SimpleGrid, Stack, Text, TextInput } from '@mantine/core'
-import { useQueryClient } from '@tanstack/react-query'
+import { Anchor, Button, SimpleGrid, Text } from '@mantine/core'
 import { useState } from 'react'
-import { Link, useLocation, useSearch } from 'wouter'
+import { Link, useSearch } from 'wouter'
 import { call } from '../api/client'
-import { alternativesOf, entryPage, useEntry, type Entry } from '../parts/catalogue'
-import { useForm } from '../parts/form'
-import { Copyable, Dialog, Empty, Failure, Listing, Loading, Page, Rows, Section, Submit, useAct } from '../parts/parts'
+import { alternativesOf, entryPage, useEntry } from '../parts/catalogue'
+import { Copyable, Empty, Failure, Listing, Loading, Page, Rows, Section } from '../parts/parts'
 import { useRights } from '../parts/session'
-import { handOver, keyWork } from '../parts/work'
 import { useText } from '../text/text'
+import { OwnSubscriptions, Subscribe } from './catalogue-subscribe'
 
 const mostScopes = 8 // in a row of the list
 
@@ -30,6 +28,7 @@ const All = () => {
         { head: t('common.name'), cell: (a) => <div><Anchor component={Link} href={entryPage(a.name)}>{a.name}</Anchor>{a.description && <Text size="sm" c="dimmed" lineClamp={2} maw={480}>{a.description}</Text>}</div> },
         { head: t('cluster.version'), cell: (a) => a.version ?? '' },
         { head: t('apis.address'), cell: (a) => a.address ?? (a.kind === 'mcp' ? `${t('mcp.server')}: ${a.audience?.[0]}` : (a.context ?? '–')) },
+        { head: t('subs.policy'), cell: (a) => t(`subs.short.${a.self_service ? a.subscription : 'approval'}`) },
         { head: t('apis.scopes'), cell: (a) => a.scopes.slice(0, mostScopes).map((s) => s.name).join(', ') + (a.scopes.length > mostScopes ? ' …' : '') },
       ]} />
     </Page>
@@ -38,17 +37,18 @@ const All = () => {
 
 const One = ({ name, wantsKey }: { name: string; wantsKey: boolean }) => {
   const t = useText()
+  const { admin } = useRights()
   const entry = useEntry(name)
   const [asking, setAsking] = useState(wantsKey)
   const back = <Button component={Link} href="/catalogue" variant="default">{t('common.back')}</Button>
   if (entry.isPending) return <Loading />
   const api = entry.data
   if (!api) return <Page title={name} actions={back}>{entry.isError ? <Failure error={entry.error} /> : <Empty>{t('catalogue.unknown')}</Empty>}</Page>
-  const open = api.self_service && api.key_managers.length > 0
+  const start = <Button onClick={() => setAsking(true)}>{t(api.self_service || admin ? 'catalogue.get_key' : 'subs.ask')}</Button>
   return (
-    <Page title={api.name} intro={api.version && `${t('cluster.version')} ${api.version}`} actions={<>{open && <Button onClick={() => setAsking(true)}>{t('catalogue.get_key')}</Button>}{back}</>}>
+    <Page title={api.name} intro={api.version && `${t('cluster.version')} ${api.version}`} actions={<>{start}{back}</>}>
       {api.description && <Text style={{ whiteSpace: 'pre-line', overflowWrap: 'anywhere' }}>{api.description}</Text>}
-      {!open && <Alert variant="light" role="note">{t('catalogue.closed')} <Anchor component={Link} href="/applications" size="sm" c="inherit" underline="always">{t('catalogue.your_applications')}</Anchor></Alert>}
+      {!admin && <OwnSubscriptions api={api.name} />}
       {(api.context || api.audience || api.address) && (
         <Section title={t('managers.about')} intro={api.audience && t('catalogue.audience_help')}>
           <SimpleGrid cols={{ base: 1, md: 2 }}>
@@ -76,45 +76,7 @@ const One = ({ name, wantsKey }: { name: string; wantsKey: boolean }) => {
           ]} />
         </Section>
       )}
-      {asking && open && <NewApplication api={api} onClose={() => setAsking(false)} />}
+      {asking && <Subscribe api={api} onClose={() => setAsking(false)} />}
     </Page>
-  )
-}
-
-/** createUsualKey gets credentials for a program that calls the API in its own name. */
-const createUsualKey = (id: string, api: Entry) => {
-  const scopes = api.scopes.filter((s) => !s.restricted).map((s) => s.name)
-  return call('post', '/devportal/v1/applications/{id}/keys', {
-    path: { id }, body: { key_manager: 'resident', key_type: 'PRODUCTION', grant_types: ['client_credentials'], scopes },
-  })
-}
-
-/** NewApplication creates an application whose tokens are for the API, and continues with its first key. */
-const NewApplication = ({ api, onClose }: { api: Entry; onClose: () => void }) => {
-  const t = useText()
-  const [, go] = useLocation()
-  const queries = useQueryClient()
-  const hasBuiltIn = api.key_managers.includes('resident')
-  const form = useForm({ name: '', custom: !hasBuiltIn })
-  const create = useAct(async () => {
-    const { id } = await call('post', '/devportal/v1/applications', { body: { name: form.values.name, default_audience: api.audience?.[0] } })
-    const page = `/applications/${encodeURIComponent(id)}`
-    // If the usual key is refused, the full form says why, and offers the other choices.
-    const key = !form.values.custom && await createUsualKey(id, api).catch(() => undefined)
-    if (!key) return `${page}?${new URLSearchParams({ api: api.name })}`
-    handOver(queries, keyWork(id), key)
-    return page
-  }, ['applications'], (page) => go(page))
-  return (
-    <Dialog opened title={t('apps.new')} onClose={onClose}>
-      <form onSubmit={(e) => { e.preventDefault(); create.mutate(undefined, { onError: form.setProblem }) }}>
-        <Stack>
-          <TextInput label={t('common.name')} description={t('catalogue.application_help', { api: api.name })} required data-autofocus {...form.text('name')} />
-          {hasBuiltIn && <Checkbox label={t('catalogue.custom')} description={t('catalogue.custom_help')} {...form.flag('custom')} />}
-          <Group gap={6}><Text size="sm" c="dimmed">{t('catalogue.existing')}</Text><Anchor component={Link} href="/applications" size="sm">{t('catalogue.your_applications')}</Anchor></Group>
-          <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
-        </Stack>
-      </form>
-    </Dialog>
   )
 }

@@ -9,6 +9,7 @@ import { sure, useForm } from '../parts/form'
 import { idOf, pairsOf, pairsToText } from '../parts/mapping'
 import { NamesInput } from '../parts/names'
 import { Failure, Section, Submit, useAct } from '../parts/parts'
+import { useQuestion } from '../parts/question'
 import { TLSFields, tlsOf, tlsValues } from '../parts/server-tls'
 import { SessionContext } from '../parts/session'
 import { useText } from '../text/text'
@@ -76,8 +77,12 @@ export const ManagerForm = ({ now, connector, exists, readOnly }: Props) => {
   const external = now.type !== 'resident'
   const mayShare = cluster && tenant === 'default'
   const path = { id: idOf(v.name) }
-  const save = useAct((query: ReturnType<typeof sure>) => {
+  const question = useQuestion()
+  const save = useAct(async (query: ReturnType<typeof sure>) => {
     const body = bodyOf(v, now, connector)
+    if (v.global && !now.global && !query.confirm_lockout) {
+      await question.ask({ title: t('managers.make_global'), body: <Text>{t('managers.global_warning')}</Text>, label: t('managers.global_confirm') })
+    }
     return exists
       ? call('patch', '/admin/v1/key-managers/{id}', { path, query, body })
       : call('post', '/admin/v1/key-managers', { body: { ...body, name: v.name, type: now.type } as never })
@@ -122,6 +127,7 @@ export const ManagerForm = ({ now, connector, exists, readOnly }: Props) => {
           {!readOnly && <Submit error={save.error} busy={save.isPending} label={again.confirm_lockout && t('managers.confirm')} />}
         </Stack>
       </Box>
+      {question.dialog}
     </form>
   )
 }

@@ -1,18 +1,19 @@
-import { Anchor, Autocomplete, Button, Checkbox, CloseButton, Group, NativeSelect, Stack, Switch, TagsInput, Text, Textarea, TextInput } from '@mantine/core'
+import { Anchor, Autocomplete, Button, Checkbox, CloseButton, Group, Stack, Switch, Text, Textarea, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useContext, useState } from 'react'
 import { Link, useLocation } from 'wouter'
 import { base, call, Problem, root } from '../api/client'
 import type { components } from '../api/schema'
+import { Decisions } from '../parts/decisions'
 import { useForm, words } from '../parts/form'
 import { idOf } from '../parts/mapping'
 import { findMissing, MissingNames, replaceWord } from '../parts/missing'
-import { RolesInput } from '../parts/names'
-import { Copyable, Danger, Page, Section, Submit, useAct } from '../parts/parts'
-import { SessionContext, useRights } from '../parts/session'
+import { Copyable, Page, Section, Submit, useAct } from '../parts/parts'
+import { SessionContext, useOwns, useRights } from '../parts/session'
 import { quote } from '../parts/snippets'
 import { Warnings } from '../parts/warnings'
 import { useText } from '../text/text'
+import { accessBody, AccessFields, accessOf, DeleteAPI, OwnerOnly, useLossCheck } from './api-access'
 
 type API = components['schemas']['API']
 type Rule = { method: string; name: string; scopes: string }
@@ -38,13 +39,13 @@ export const MCPServer = ({ now }: { now?: API }) => {
   const t = useText()
   const { admin } = useRights()
   const [, go] = useLocation()
-  const access = now?.audience_access ?? 'all'
-  const admitted = typeof access === 'string' ? {} : access
+  const isOwner = useOwns()(now ?? {}) || !now
+  const losses = useLossCheck()
   const paths = (now?.resources ?? []).filter((r) => r.path)
   const form = useForm({
     name: now?.name ?? '', audience: now?.audience?.[0] ?? '', scopes: (now?.scopes ?? []).join(' '), enabled: now?.enabled ?? true, open: false, documents: false,
     description: now?.description ?? '',
-    audience_access: typeof access === 'string' ? access : ('some' as const), roles: admitted.roles ?? [], applications: admitted.applications ?? [],
+    ...accessOf(now),
     resources: (now?.resources ?? []).filter((r) => !r.path).map((r): Rule => ({ method: r.mcp_method ?? toolsCall, name: r.tool ?? r.mcp_name ?? '', scopes: (r.scopes ?? []).join(' ') })),
   })
   const v = form.values
@@ -60,12 +61,14 @@ export const MCPServer = ({ now }: { now?: API }) => {
       const body = {
         name: v.name, kind: 'mcp' as const, audience: [v.audience.trim(), ...(now?.audience ?? []).slice(1)], scopes: words(v.scopes), enabled: v.enabled, resources: [...rules, ...paths],
         description: v.description || undefined,
-        audience_access: v.audience_access === 'some' ? { roles: v.roles, applications: v.applications } : v.audience_access,
+        ...accessBody(v),
       }
+      const changed = { ...now, ...body, created_at: undefined, warnings: undefined }
+      if (now) await losses.confirm(changed)
       // A likely typing mistake is not created, so the server refuses it.
-      const missing = admin ? await findMissing('scopes', [...body.scopes, ...rules.flatMap((r) => r.scopes)]) : []
+      const missing = await findMissing('scopes', [...body.scopes, ...rules.flatMap((r) => r.scopes)])
       for (const { name } of missing.filter((m) => !m.similar)) await createScope(name)
-      await (stored ? call('put', '/admin/v1/apis/{id}', { path: { id: idOf(v.name) }, body: { ...now, ...body } }) : call('post', '/admin/v1/apis', { body }))
+      await (stored ? call('put', '/admin/v1/apis/{id}', { path: { id: idOf(v.name) }, body: changed }) : call('post', '/admin/v1/apis', { body }))
       setStored(true)
       if (!admin) return
       if (v.documents) await call('patch', '/admin/v1/tenants/{id}', { path, body: { client_id_metadata_documents: 'all' } })
@@ -77,22 +80,21 @@ export const MCPServer = ({ now }: { now?: API }) => {
   return (
     <Page title={now?.name ?? t('mcp.new')} intro={t('mcp.intro')} actions={<>{now && <Button component={Link} href={`/explain?${new URLSearchParams({ api: now.name })}`} variant="light">{t('apis.try')}</Button>}<Button component={Link} href="/apis" variant="default">{t('common.back')}</Button></>}>
       {now && <Setup api={now} isClosed={policy.data?.open === false} />}
+      {now && isOwner && <Decisions api={now.name} />}
       <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
-        <Stack>
+        <OwnerOnly isOwner={isOwner}>
           <Section title={t('mcp.server')}>
             <Stack>
               <TextInput label={t('common.name')} description={t('apis.name_help')} required disabled={stored} {...form.text('name')} />
               <TextInput label={t('mcp.address')} description={t('mcp.address_help')} placeholder="https://mcp.example.com/mcp" type="url" required {...form.text('audience')} />
               <Textarea label={t('common.description')} description={t('apis.for_developers')} autosize maxRows={8} {...form.text('description')} />
-              <NativeSelect label={t('mcp.who')} data={[{ value: 'all', label: t('mcp.who_all') }, { value: 'some', label: t('apis.access_some') }, { value: 'listed', label: t('apis.access_listed') }]} value={v.audience_access} onChange={(e) => form.set('audience_access', e.currentTarget.value as 'all')} error={form.errorOf('audience_access')} />
-              {v.audience_access === 'some' && <RolesInput label={t('apis.access_roles')} {...form.pick('roles')} />}
-              {v.audience_access === 'some' && <TagsInput label={t('apis.access_applications')} {...form.pick('applications')} />}
               {tenant.data?.client_id_metadata_documents === 'off' && <Checkbox label={t('mcp.documents')} description={t('mcp.documents_help')} {...form.flag('documents')} />}
               {admin && policy.data?.open === false && <Checkbox label={t('mcp.open')} description={t('mcp.open_help')} {...form.flag('open')} />}
               {now && <Switch label={t('common.enabled')} description={t('apis.enabled_help')} {...form.flag('enabled')} />}
             </Stack>
           </Section>
-          <Section title={t('apis.scopes')} intro={t(admin ? 'mcp.scopes_created' : 'mcp.scopes_ask')}>
+          <AccessFields form={form} intro={t('mcp.needs_open')} />
+          <Section title={t('apis.scopes')} intro={t('mcp.scopes_created')}>
             <Stack>
               <TextInput label={t('mcp.wide')} description={t('mcp.wide_help')} placeholder="orders:read" {...form.text('scopes')} />
               {v.resources.map((r, i) => (
@@ -103,19 +105,20 @@ export const MCPServer = ({ now }: { now?: API }) => {
                   <CloseButton size="lg" aria-label={`${t('common.delete')}: ${r.method} ${r.name}`} onClick={() => form.set('resources', v.resources.toSpliced(i, 1))} />
                 </Group>
               ))}
-              <MissingNames of="scopes" onlyTypos={admin} names={[v.scopes, ...v.resources.map((r) => r.scopes)].flatMap(words)}
+              <MissingNames of="scopes" onlyTypos names={[v.scopes, ...v.resources.map((r) => r.scopes)].flatMap(words)}
                 replace={(name, by) => form.setValues({ ...v, scopes: replaceWord(v.scopes, name, by), resources: v.resources.map((r) => ({ ...r, scopes: replaceWord(r.scopes, name, by) })) })} />
               {form.errorOf('resources') && <Text c="red" size="sm" role="alert">{form.errorOf('resources')}</Text>}
               <Group>
                 <Button variant="default" onClick={() => form.set('resources', [...v.resources, { method: toolsCall, name: '', scopes: '' }])}>{t('mcp.add')}</Button>
-                {now && admin && <Anchor component={Link} href="/access" size="sm">{t('mcp.roles')}</Anchor>}
+                {now && isOwner && <Anchor component={Link} href="/access" size="sm">{t('mcp.roles')}</Anchor>}
               </Group>
             </Stack>
           </Section>
-          <Submit error={form.rest} busy={save.isPending} label={now ? undefined : t('mcp.connect')} />
-        </Stack>
+          {isOwner && <Submit error={form.rest} busy={save.isPending} label={now ? undefined : t('mcp.connect')} />}
+        </OwnerOnly>
       </form>
-      {now && <Group><Danger label={t('common.delete')} title={now.name} text={t('apis.delete_help')} word={now.name} act={() => call('delete', '/admin/v1/apis/{id}', { path: { id: idOf(now.name) } })} changes={lists} done={() => go('/apis')} /></Group>}
+      {now && isOwner && <DeleteAPI name={now.name} />}
+      {losses.dialog}
     </Page>
   )
 }

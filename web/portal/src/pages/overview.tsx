@@ -6,6 +6,7 @@ import { base, call } from '../api/client'
 import { Loading, Page, State } from '../parts/parts'
 import { QuorumWarning, useStatus } from '../parts/quorum'
 import { useRights, type Right } from '../parts/session'
+import { WaitingNotice } from '../parts/waiting'
 import type { Key } from '../text/en'
 import { useText } from '../text/text'
 import { Dashboard } from './dashboard'
@@ -75,6 +76,7 @@ const Overview = () => {
   return (
     <Page title={t('overview.title')}>
       {quorum}
+      <WaitingNotice />
       {leads && steps}
       {admin && <Dashboard />}
       {!leads && steps}

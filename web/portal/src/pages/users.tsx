@@ -3,14 +3,18 @@ import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call } from '../api/client'
+import type { components } from '../api/schema'
 import { sure, useForm } from '../parts/form'
 import { NamesInput } from '../parts/names'
 import { Danger, Dialog, Failure, Listing, Loading, Once, Page, RevokeThese, Rows, Section, State, Submit, useAct } from '../parts/parts'
+import { useQuestion } from '../parts/question'
+import { Endings } from '../parts/receipt'
 import { UserMail } from '../parts/user-mail'
 import type { Key } from '../text/en'
 import { moment, useText } from '../text/text'
 
 const lists = ['users'] as const
+const builtInRoles = ['admin', 'api-developer', 'developer'] as const
 
 const Users = () => (
   <Routes>
@@ -67,15 +71,14 @@ const Locked = () => {
 const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
   const t = useText()
   const [, go] = useLocation()
-  const form = useForm({ username: '', password: '', email: '', name: '', admin: false, developer: false, must_change_password: true })
+  const form = useForm({ username: '', password: '', email: '', name: '', admin: false, 'api-developer': false, developer: false, must_change_password: true })
   const v = form.values
   const create = useAct(
-    async () => {
-      const roles = (['admin', 'developer'] as const).filter((name) => v[name])
-      for (const name of roles) await role(name)
+    () => {
+      const roles = builtInRoles.filter((name) => v[name])
       return call('post', '/admin/v1/users', { body: { username: v.username, password: v.password || undefined, email: v.email || undefined, name: v.name || undefined, roles, must_change_password: v.must_change_password && Boolean(v.password) } })
     },
-    [...lists, 'roles'],
+    lists,
     (u) => {
       onClose()
       go(`/users/${encodeURIComponent(u.id)}`)
@@ -90,8 +93,7 @@ const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
           <TextInput label={t('users.email')} type="email" autoComplete="off" {...form.text('email')} />
           <PasswordInput label={t('users.password')} description={t('mail.no_password')} autoComplete="new-password" {...form.text('password')} />
           <Checkbox label={t('users.must_change')} {...form.flag('must_change_password')} />
-          <Checkbox label={t('users.admin')} description={t('users.admin_help')} {...form.flag('admin')} />
-          <Checkbox label={t('users.developer')} description={t('users.developer_help')} {...form.flag('developer')} />
+          {builtInRoles.map((role) => <Checkbox key={role} label={t(`users.${role}`)} description={t(`users.${role}_help`)} {...form.flag(role)} />)}
           <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
         </Stack>
       </form>
@@ -99,17 +101,19 @@ const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
   )
 }
 
-/** role creates a role if it does not exist. A new cluster has no roles. */
-const role = async (name: string) => {
-  const { items } = await call('get', '/admin/v1/roles')
-  if (!items.some((r) => r.name === name)) await call('post', '/admin/v1/roles', { body: { name } })
-}
-
 /** browserOf returns the browser's name from a User-Agent. Most agents name several browsers, so the first match wins. */
 const browserOf = (agent: string) => {
   const first = (names: string[]) => names.map((n) => n.split('=')).find(([mark]) => agent.includes(mark))?.at(-1)
   const browser = first(['Edg=Edge', 'OPR/=Opera', 'Firefox', 'FxiOS=Firefox', 'CriOS=Chrome', 'Chrome', 'Safari'])
   return browser ? [browser, first(['Android', 'iPhone', 'iPad', 'Windows', 'CrOS=ChromeOS', 'Mac OS X=macOS', 'Linux'])].filter(Boolean).join(', ') : agent
+}
+
+type Suspension = NonNullable<components['schemas']['RevocationPreview']['suspends']>
+
+/** Suspends says which applications end with a user, and what that cannot end at other key managers. */
+const Suspends = ({ of }: { of: Suspension }) => {
+  const t = useText()
+  return <Stack gap="xs"><Text size="sm">{t('users.suspends', { n: of.count, names: of.names.join(', ') })}</Text><Endings of={of} /></Stack>
 }
 
 const One = ({ id }: { id: string }) => {
@@ -122,14 +126,18 @@ const One = ({ id }: { id: string }) => {
   const consents = useQuery({ queryKey: ['users', id, 'consents'], queryFn: ({ signal }) => call('get', '/admin/v1/users/{id}/consents', { path, signal }) })
   const factors = useQuery({ queryKey: ['users', id, 'credentials'], queryFn: ({ signal }) => call('get', '/admin/v1/users/{id}/credentials', { path, signal }) })
   const leaving = useQuery({ queryKey: ['users', id, 'leaving'], queryFn: ({ signal }) => call('post', '/admin/v1/revocations/preview', { body: { subject: id }, signal }) })
-  const change = useAct(({ enabled, ...query }: { enabled: boolean } & ReturnType<typeof sure>) => call('patch', '/admin/v1/users/{id}', { path, query, body: { enabled } }), lists)
+  const question = useQuestion()
+  const change = useAct(async ({ enabled, ...query }: { enabled: boolean } & ReturnType<typeof sure>) => {
+    const suspends = !enabled && !query.confirm_lockout && (await leaving.refetch()).data?.suspends
+    if (suspends) await question.ask({ title: user.data?.username ?? id, body: <Suspends of={suspends} />, label: t('users.disable') })
+    return call('patch', '/admin/v1/users/{id}', { path, query, body: { enabled } })
+  }, lists)
   const unlock = useAct(() => unlocking(id), lists, undefined, 'users.unlocked')
   const reset = useAct(() => call('post', '/admin/v1/users/{id}/reset-link', { path }), lists, (r) => setLink(r.url))
   if (user.isPending) return <Loading />
   if (user.isError) return <Page title={id}><Failure error={user.error} /></Page>
   const u = user.data
   const owned = leaving.data?.suspends
-  const suspends = owned ? t('users.suspends', { n: owned.count, names: owned.names.join(', ') }) : ''
   return (
     <Page title={u.name || u.username} intro={`${u.username} · ${u.id}`} actions={<Button component={Link} href="/users" variant="default">{t('common.back')}</Button>}>
       <Section title={t('common.status')}>
@@ -142,7 +150,7 @@ const One = ({ id }: { id: string }) => {
               <RevokeThese of={{ subject: id }} />
             </Group>
           </Group>
-          {suspends && <Text size="sm">{suspends}</Text>}
+          {owned && <Suspends of={owned} />}
           {u.scim_source && <Text size="sm">{t('scim.managed', { source: u.scim_source })}</Text>}
           {u.locked_until && <Alert color="yellow" variant="light" role="status">{t('users.is_locked', { time: moment(t, u.locked_until) })}</Alert>}
           <Failure error={change.error ?? unlock.error ?? reset.error} />
@@ -180,7 +188,8 @@ const One = ({ id }: { id: string }) => {
           ]} />
         </Section>
       )}
-      <Group><Danger label={t('common.delete')} title={u.username} text={`${t('users.delete_help')} ${suspends}`.trim()} word={u.username} act={(query) => call('delete', '/admin/v1/users/{id}', { path, query })} changes={lists} done={() => go('/users')} /></Group>
+      <Group><Danger label={t('common.delete')} title={u.username} text={<Stack gap="xs">{t('users.delete_help')}{owned && <Suspends of={owned} />}</Stack>} word={u.username} act={(query) => call('delete', '/admin/v1/users/{id}', { path, query })} changes={lists} done={() => go('/users')} /></Group>
+      {question.dialog}
       {link && <Once title={t('users.reset')} values={[{ label: t('users.reset_link'), value: link }]} onClose={() => setLink(undefined)} />}
     </Page>
   )

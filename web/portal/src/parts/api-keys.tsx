@@ -40,6 +40,7 @@ export const APIKeys = ({ id }: { id: string }) => {
           <Rows rows={keys.data} rowKey={(k) => k.id} columns={[
             { head: t('common.name'), cell: (k) => <>{k.name}<Text size="xs" c="dimmed" ff="monospace">{k.id}</Text></> },
             { head: t('api_keys.api'), cell: (k) => k.api },
+            { head: t('apps.for'), cell: (k) => t(`apps.type.${k.key_type}`) },
             { head: t('apis.scopes'), cell: (k) => k.scopes.join(' ') || '–' },
             { head: t('api_keys.networks'), cell: (k) => k.networks.join(', ') || t('api_keys.anywhere') },
             { head: t('api_keys.expires'), cell: (k) => (k.expires_at ? moment(t, k.expires_at) : t('common.never')) },
@@ -63,13 +64,13 @@ export const APIKeys = ({ id }: { id: string }) => {
 
 const Create = ({ id, onClose, done }: { id: string; onClose: () => void; done: (key: NewKey) => void }) => {
   const t = useText()
-  const form = useForm({ api: '', name: '', expires_in: '90', networks: [] as string[], scopes: undefined as string[] | undefined })
+  const form = useForm({ api: '', name: '', key_type: 'PRODUCTION' as components['schemas']['APIKey']['key_type'], expires_in: '90', networks: [] as string[], scopes: undefined as string[] | undefined })
   const v = form.values
   const [search] = useDebouncedValue(v.api, 200)
   const offered = useAPIs(id, search).data?.items
   const scopes = offered?.find((a) => a.name === v.api)?.scopes ?? []
   const create = useAct(() => call('post', '/devportal/v1/applications/{id}/api-keys', {
-    path: { id }, body: { api: v.api, name: v.name || undefined, expires_in: Number(v.expires_in) * 86400, networks: v.networks, scopes: v.scopes },
+    path: { id }, body: { api: v.api, name: v.name || undefined, key_type: v.key_type, expires_in: Number(v.expires_in) * 86400, networks: v.networks, scopes: v.scopes },
   }), lists, done)
   return (
     <Dialog opened title={t('api_keys.new')} onClose={onClose}>
@@ -79,6 +80,7 @@ const Create = ({ id, onClose, done }: { id: string; onClose: () => void; done: 
             {...form.text('api')} onChange={(e) => { form.set('api', e.currentTarget.value); form.set('scopes', undefined) }} />
           <datalist id="offered-apis">{offered?.map((a) => <option key={a.name} value={a.name} />)}</datalist>
           <TextInput label={t('common.name')} description={t('api_keys.name_help')} {...form.text('name')} />
+          <NativeSelect label={t('apps.for')} data={(['PRODUCTION', 'SANDBOX'] as const).map((value) => ({ value, label: t(`apps.type.${value}`) }))} {...form.text('key_type')} />
           {scopes.length > 0 && (
             <Checkbox.Group label={t('apis.scopes')} value={v.scopes ?? scopes} onChange={(chosen) => form.set('scopes', chosen)} error={form.errorOf('scopes')}>
               <Group mt="xs">{scopes.map((s) => <Checkbox key={s} value={s} label={s} />)}</Group>

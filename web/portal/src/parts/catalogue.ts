@@ -19,5 +19,18 @@ export const useCatalogueScopes = () => useQuery({
 /** entryPage returns the path of an API's page in the catalogue. */
 export const entryPage = (name: string) => `/catalogue?${new URLSearchParams({ api: name })}`
 
+/** keyPage returns the path of an application's page, with the form that gets credentials for an API. */
+export const keyPage = (application: string, api: string, type: 'PRODUCTION' | 'SANDBOX') =>
+  `/applications/${encodeURIComponent(application)}?${new URLSearchParams({ api, type })}`
+
+/** adoptAudience makes an API's audience the default of an application, unless that would change tokens which are in use. */
+export const adoptAudience = async (id: string, api: Entry) => {
+  if (!api.audience?.length) return
+  const path = { id }
+  const [now, keys] = await Promise.all([call('get', '/devportal/v1/applications/{id}', { path }), call('get', '/devportal/v1/applications/{id}/keys', { path })])
+  if (now.default_audience || keys.items.some((k) => k.key_manager === 'resident')) return
+  await call('patch', '/devportal/v1/applications/{id}', { path, match: `"${now.generation}"`, body: { default_audience: api.audience[0] } })
+}
+
 /** alternativesOf returns the ways to satisfy an operation, such as "read + write" and "admin". */
 export const alternativesOf = (operation: { scopes?: string[] | null; scope_sets?: string[][] }) => operation.scope_sets?.map((set) => set.join(' + ')) ?? operation.scopes ?? []

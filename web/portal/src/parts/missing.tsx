@@ -57,7 +57,7 @@ type Props = {
 /** MissingNames points out roles or scopes that do not exist. The user can correct or create them without leaving the form. */
 export const MissingNames = ({ of, names, replace, onlyTypos }: Props) => {
   const t = useText()
-  const { admin } = useRights()
+  const mayCreate = useRights()[of === 'scopes' ? 'apis' : 'admin']
   const [rested] = useDebouncedValue(JSON.stringify(names), 400)
   const found = useQuery({ queryKey: [of, 'missing', rested], placeholderData: keepPreviousData, queryFn: ({ signal }) => findMissing(of, JSON.parse(rested) as string[], signal) })
   const create = useAct((name: string) => call('post', `/admin/v1/${of}`, { body: { name } }), [of], (_, name) => replace(name, name), `missing.${of}.created`)
@@ -77,7 +77,7 @@ export const MissingNames = ({ of, names, replace, onlyTypos }: Props) => {
               <Group key={name} gap="xs">
                 <Text size="sm">{t(`missing.${of}`, { name })}{similar && ` ${t('missing.similar', { name: similar })}`}</Text>
                 {similar && <Button size="compact-sm" variant="default" onClick={() => replace(name, similar)}>{t('missing.use', { name: similar })}</Button>}
-                {admin && <Button size="compact-sm" variant="default" loading={create.isPending && create.variables === name} onClick={() => create.mutate(name)}>{t(`missing.${of}.create`, { name })}</Button>}
+                {mayCreate && <Button size="compact-sm" variant="default" loading={create.isPending && create.variables === name} onClick={() => create.mutate(name)}>{t(`missing.${of}.create`, { name })}</Button>}
               </Group>
             ))}
             <Failure error={create.error} />

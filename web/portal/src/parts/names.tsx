@@ -5,7 +5,6 @@ import { useState } from 'react'
 import { call } from '../api/client'
 import { useText } from '../text/text'
 import { MissingNames } from './missing'
-import { useRights } from './session'
 
 type List = 'roles' | 'groups' | 'scopes' | 'key-managers'
 
@@ -22,9 +21,6 @@ export const NamesInput = ({ of, ...rest }: TagsInputProps & { of: List }) => {
   const names = rest.value ?? []
   return <div>{input}<MissingNames of={of} names={names} replace={(name, by) => rest.onChange?.([...new Set(names.map((n) => (n === name ? by : n)))])} /></div>
 }
-
-/** RolesInput edits a list of roles on a page that is also open to users who may not list roles. */
-export const RolesInput = (props: TagsInputProps) => (useRights().admin ? <NamesInput of="roles" {...props} /> : <TagsInput {...props} />)
 
 type Choice = { value: string; label: string }
 

@@ -283,7 +283,7 @@ export const Danger = ({ label, title, text, word, act, changes, done, subtle, f
       <Modal opened={open} onClose={() => setOpen(false)} title={title} closeButtonProps={{ 'aria-label': t('common.close') }}>
         <form onSubmit={(e) => { e.preventDefault(); run.mutate(again) }}>
           <Stack>
-            <Text>{text}</Text>
+            <Text component="div">{text}</Text>
             {word && <TextInput label={t('common.type_name', { name: word })} value={typed} onChange={(e) => setTyped(e.currentTarget.value)} autoComplete="off" data-autofocus />}
             <Failure error={run.error} />
             <Group justify="flex-end">

@@ -27,5 +27,12 @@ export const useRights = () => {
 }
 export type Right = keyof ReturnType<typeof useRights>
 
+/** useOwns returns a function that reports whether the user may change an API or a scope. */
+export const useOwns = () => {
+  const { sub } = useContext(SessionContext)
+  const { admin } = useRights()
+  return ({ owner }: { owner?: string }) => admin || (Boolean(owner) && owner === sub)
+}
+
 /** linkTo returns the link to a page. That of the root is absolute, because the router would add a slash that is not served. */
 export const linkTo = (path: string) => (path === '/' ? `~${base}/portal` : path)

@@ -7,7 +7,7 @@ export const apiKeys = {
   'api_keys.key': 'API-Schlüssel',
   'api_keys.api': 'API',
   'api_keys.api_help': 'Der Schlüssel gilt nur für diese API.',
-  'api_keys.no_api': 'Keine API lässt diese Anwendung zu. Fragen Sie einen Administrator.',
+  'api_keys.no_api': 'Diese Anwendung darf noch keine API benutzen. Abonnieren Sie eine im Katalog.',
   'api_keys.name_help': 'Wo der Schlüssel verwendet wird, für Ihre Unterlagen.',
   'api_keys.networks': 'Netze',
   'api_keys.networks_help': 'Der Schlüssel gilt nur von diesen Adressen oder Netzen aus. Ohne Eintrag gilt er überall.',

@@ -28,13 +28,11 @@ export const firstSteps = {
   'examples.address.display_revoke': 'Widerrufs-URL für Entwickler',
 
   'catalogue.title': 'API-Katalog',
-  'catalogue.intro': 'Diese APIs dürfen Sie benutzen. Öffnen Sie eine, um ihre Scopes zu sehen und Zugangsdaten zu holen.',
+  'catalogue.intro': 'Öffnen Sie eine API, um ihre Scopes zu sehen, sie zu abonnieren und Zugangsdaten zu holen.',
   'catalogue.empty': 'Noch steht Ihnen keine API offen. Bitten Sie einen Administrator um Zugriff. Benutzer können sich schon jetzt bei Ihrer Anwendung anmelden:',
   'catalogue.empty_admin': 'Noch ist keine API aktiv.',
   'catalogue.unknown': 'Diese API gibt es nicht, sie ist inaktiv, oder sie steht Ihnen nicht offen.',
   'catalogue.get_key': 'Zugangsdaten für diese API holen',
-  'catalogue.closed': 'Nur bestimmte Anwendungen dürfen diese API benutzen. Ein Administrator legt sie fest.',
-  'catalogue.your_applications': 'Ihre Anwendungen',
   'catalogue.audience': 'Empfänger (aud)',
   'catalogue.audience_help': 'Tokens müssen diesen Empfänger haben. Senden Sie ihn als Parameter audience, oder setzen Sie ihn als Standard-Empfänger Ihrer Anwendung.',
   'catalogue.no_scopes': 'Diese API verlangt keine Scopes.',
@@ -44,7 +42,6 @@ export const firstSteps = {
   'catalogue.one_scope': 'Ein Token braucht einen der Scopes einer Operation, wobei „read + write“ beide verlangt.',
   'catalogue.all_scopes': 'Ein Token braucht alle Scopes einer MCP-Methode.',
   'catalogue.application_help': 'Der Name Ihres Programms, das {api} aufruft.',
-  'catalogue.existing': 'Oder fügen Sie die Scopes vorhandenen Zugangsdaten hinzu:',
   'catalogue.custom': 'Grant-Typen und Key-Manager selbst wählen',
   'catalogue.custom_help': 'Nötig, wenn sich Benutzer bei Ihrem Programm anmelden. Sonst holt es Tokens für sich selbst.',
 

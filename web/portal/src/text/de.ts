@@ -11,6 +11,7 @@ import { mail } from './de-mail'
 import { refusals } from './de-refusals'
 import { signals } from './de-signals'
 import { mcp } from './de-mcp'
+import { subscriptions } from './de-subscriptions'
 
 export { default as connectors } from './de-connectors.json'
 
@@ -19,6 +20,7 @@ export const de: Record<string, string> = {
   ...apiKeys,
   ...crossApp,
   ...scim,
+  ...subscriptions,
   ...documents,
   ...operations,
   ...firstSteps,
@@ -295,6 +297,8 @@ export const de: Record<string, string> = {
   'managers.switch': 'Diesen Konnektor benutzen',
   'managers.make_global': 'Global: für alle Mandanten verfügbar',
   'managers.global_help': 'Jeder Mandant akzeptiert seine Tokens. Nur Betreiber des Clusters stellen das ein, im Mandanten default.',
+  'managers.global_warning': 'Jede API jedes Mandanten, die alle Key-Manager annimmt, nimmt dann seine Tokens an, und Entwickler aller Mandanten können bei ihm Zugangsdaten holen.',
+  'managers.global_confirm': 'Global machen',
   'managers.shared': 'Dieser Key-Manager ist global. Nur Betreiber des Clusters können ihn ändern, im Mandanten default.',
   'managers.override': 'Für diesen Mandanten ersetzen',
   'managers.open_global': 'Im Mandanten default öffnen',
@@ -340,7 +344,7 @@ export const de: Record<string, string> = {
   'apis.title': 'APIs',
   'apis.intro': 'Registrieren Sie die APIs, die Gateways schützen, und wählen Sie, welche Tokens sie annehmen.',
   'apis.empty': 'Noch keine API. Gateways lehnen jedes Token an einer API ab, die hier nicht steht.',
-  'apis.others': 'Damit andere das dürfen und sonst nichts, registrieren Sie den Scope keyraft:apis und nennen Sie darin deren Rollen:',
+  'apis.others': 'Damit andere eigene APIs veröffentlichen können, geben Sie ihnen die Rolle api-developer:',
   'apis.new': 'API hinzufügen',
   'apis.name_help': 'So nennen die Gateways sie.',
   'apis.context': 'Basispfad',
@@ -349,13 +353,6 @@ export const de: Record<string, string> = {
   'apis.accepts': 'Akzeptierte Key-Manager',
   'apis.accepts_help': 'Eine Änderung erreicht jedes Gateway einen Augenblick später.',
   'apis.all': 'Alle Key-Manager',
-  'apis.access': 'Wer Tokens anfordern darf',
-  'apis.access_help': 'Clients fordern ein Token für diese API mit dem Parameter resource oder audience an.',
-  'apis.access_all': 'Jeder Client',
-  'apis.access_some': 'Bestimmte Rollen oder Anwendungen',
-  'apis.access_listed': 'Nur Clients, die sie in ihren Ressourcen nennen',
-  'apis.access_roles': 'Erlaubte Rollen',
-  'apis.access_applications': 'Erlaubte Anwendungen (IDs)',
   'typ.label': 'Token-Typ (Header typ)',
   'typ.help': 'Der Standard ist at+jwt. Wählen Sie JWT nur für eine API, die nichts anderes annimmt.',
   'typ.risk': 'Mit JWT nimmt eine API, die aud nicht prüft, auch ID-Tokens an. Lassen Sie die API aud prüfen.',
@@ -442,6 +439,9 @@ export const de: Record<string, string> = {
   'apps.before.stays': 'gilt bis zum nächsten Wechsel',
   'apps.before.ends': 'wird sofort widerrufen, weil es bekannt geworden ist',
   'apps.before_help': 'Das alte Secret gilt sofort nicht mehr.',
+  'apps.leaked': 'Das alte Secret ist bekannt geworden',
+  'apps.leaked_help': 'Alle Tokens, die diese Zugangsdaten bisher erhalten haben, werden ebenfalls widerrufen.',
+  'apps.revoke_help': 'Gateways lehnen alle Tokens ab, die diese Zugangsdaten bisher erhalten haben. Das Secret erhält weiterhin neue. Wenn es bekannt geworden ist, erzeugen Sie stattdessen ein neues Secret.',
   'apps.for_ever': 'bis zum Widerruf',
   'apps.test': 'Test-Token holen',
   'apps.token': 'Test-Token',

@@ -7,7 +7,7 @@ export const apiKeys = {
   'api_keys.key': 'API key',
   'api_keys.api': 'API',
   'api_keys.api_help': 'The key works only for this API.',
-  'api_keys.no_api': 'This application may not use any API yet. Ask an administrator.',
+  'api_keys.no_api': 'This application may not use any API yet. Subscribe to one in the catalogue.',
   'api_keys.name_help': 'Where the key is used, for your own records.',
   'api_keys.networks': 'Networks',
   'api_keys.networks_help': 'The key works only from these addresses or networks. Leave empty to allow all.',

@@ -28,13 +28,11 @@ export const firstSteps = {
   'examples.address.display_revoke': 'Revocation URL shown to developers',
 
   'catalogue.title': 'API catalogue',
-  'catalogue.intro': 'These are the APIs that you may use. Open one to see its scopes and to get credentials.',
+  'catalogue.intro': 'Open an API to see its scopes, to subscribe and to get credentials.',
   'catalogue.empty': 'No API is open to you yet. Ask an administrator for access. You can already let users sign in to your own application:',
   'catalogue.empty_admin': 'No API is enabled yet.',
   'catalogue.unknown': 'This API does not exist, is disabled, or is not open to you.',
   'catalogue.get_key': 'Get credentials for this API',
-  'catalogue.closed': 'Only certain applications may use this API. An administrator decides which ones.',
-  'catalogue.your_applications': 'Your applications',
   'catalogue.audience': 'Audience (aud)',
   'catalogue.audience_help': 'Tokens must have this audience. Send it as the parameter audience, or set it as your application’s default audience.',
   'catalogue.no_scopes': 'This API requires no scopes.',
@@ -44,7 +42,6 @@ export const firstSteps = {
   'catalogue.one_scope': 'A token needs one of the scopes of an operation, where “read + write” means both.',
   'catalogue.all_scopes': 'A token needs all scopes of an MCP method.',
   'catalogue.application_help': 'The name of your program that calls {api}.',
-  'catalogue.existing': 'Or add the scopes to credentials that you already have:',
   'catalogue.custom': 'Choose the grant types and the key manager',
   'catalogue.custom_help': 'Needed if users sign in to your program. Otherwise it gets tokens for itself.',
 

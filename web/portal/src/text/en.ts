@@ -11,6 +11,7 @@ import { mail } from './en-mail'
 import { refusals } from './en-refusals'
 import { signals } from './en-signals'
 import { mcp } from './en-mcp'
+import { subscriptions } from './en-subscriptions'
 
 // Every text of the portal. {name} is filled in. test/arch checks that each language has all of them.
 export const en = {
@@ -18,6 +19,7 @@ export const en = {
   ...apiKeys,
   ...crossApp,
   ...scim,
+  ...subscriptions,
   ...documents,
   ...operations,
   ...firstSteps,
@@ -294,6 +296,8 @@ export const en = {
   'managers.switch': 'Use that connector',
   'managers.make_global': 'Global: available to all tenants',
   'managers.global_help': 'Every tenant accepts its tokens. Only cluster operators can set this, in the default tenant.',
+  'managers.global_warning': 'Every API of every tenant that accepts all key managers will then accept its tokens, and developers of all tenants can get credentials from it.',
+  'managers.global_confirm': 'Make it global',
   'managers.shared': 'This key manager is global. Only cluster operators can change it, in the default tenant.',
   'managers.override': 'Replace it for this tenant',
   'managers.open_global': 'Open it in the default tenant',
@@ -339,7 +343,7 @@ export const en = {
   'apis.title': 'APIs',
   'apis.intro': 'Register the APIs that gateways protect, and choose which tokens they accept.',
   'apis.empty': 'No APIs yet. Gateways reject all tokens for an API that is not registered.',
-  'apis.others': 'To let other users manage only APIs, register the scope keyraft:apis and add their roles to it:',
+  'apis.others': 'To let others publish their own APIs, give them the role api-developer:',
   'apis.new': 'Add an API',
   'apis.name_help': 'Gateways identify the API by this name.',
   'apis.context': 'Base path',
@@ -348,13 +352,6 @@ export const en = {
   'apis.accepts': 'Accepted key managers',
   'apis.accepts_help': 'A change reaches every gateway a moment later.',
   'apis.all': 'All key managers',
-  'apis.access': 'Who may request tokens',
-  'apis.access_help': 'Clients request a token for this API with the parameter resource or audience.',
-  'apis.access_all': 'Every client',
-  'apis.access_some': 'Certain roles or applications',
-  'apis.access_listed': 'Only clients that list it in their resources',
-  'apis.access_roles': 'Allowed roles',
-  'apis.access_applications': 'Allowed applications (IDs)',
   'typ.label': 'Token type (header typ)',
   'typ.help': 'The default is at+jwt. Choose JWT only for an API that accepts nothing else.',
   'typ.risk': 'With JWT, an API that does not check aud also accepts ID tokens. Make the API check aud.',
@@ -441,6 +438,9 @@ export const en = {
   'apps.before.stays': 'stays valid until the next rotation',
   'apps.before.ends': 'is revoked now, because it has leaked',
   'apps.before_help': 'The old secret stops working immediately.',
+  'apps.leaked': 'The old secret has leaked',
+  'apps.leaked_help': 'All tokens that these credentials have got so far are revoked, too.',
+  'apps.revoke_help': 'Gateways refuse all tokens that these credentials have got so far. The secret still gets new ones; if it has leaked, choose “New secret” instead.',
   'apps.for_ever': 'until revoked',
   'apps.test': 'Get a test token',
   'apps.token': 'Test token',

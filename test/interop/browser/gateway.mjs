@@ -1,0 +1,34 @@
+// A real gateway for the API orders. KEYRAFT_BIN is the program.
+
+import assert from 'node:assert/strict'
+import { spawn } from 'node:child_process'
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { address } from '../lib/keyraft.mjs'
+
+// startGateway runs the program as the page says, and gives what it decides about a token.
+export async function startGateway(t, credential) {
+  const folder = mkdtempSync(join(tmpdir(), 'keyraft-story-'))
+  writeFileSync(join(folder, 'credential'), `${credential}\n`, { mode: 0o600 })
+  const gateway = spawn(process.env.KEYRAFT_BIN, ['gateway', '--nodes', address, '--credential-file', 'credential', '--listen', '127.0.0.1:0', '--name', 'edge'], { cwd: folder, stdio: ['ignore', 'pipe', 'inherit'] })
+  t.after(async () => {
+    const ended = new Promise((resolve) => gateway.once('exit', resolve))
+    gateway.kill()
+    await ended
+    rmSync(folder, { recursive: true })
+  })
+  const line = await new Promise((resolve) => gateway.stdout.once('data', resolve))
+  const { listen } = JSON.parse(String(line).split('\n')[0])
+  return async (token, path = '/orders/7') => {
+    const answer = await fetch(`http://${listen}/validate`, { headers: { authorization: `Bearer ${token}`, 'X-Keyraft-Api': 'orders', 'X-Forwarded-Method': 'GET', 'X-Forwarded-Uri': `https://api.example${path}` } })
+    return `${answer.status} ${answer.headers.get('X-Keyraft-Reason') ?? ''}`.trim()
+  }
+}
+
+// becomes waits for an answer: what changes at a node reaches gateways a moment later.
+export async function becomes(ask, want) {
+  let said
+  for (const end = Date.now() + 20_000; Date.now() < end; await new Promise((r) => setTimeout(r, 50))) if ((said = await ask()) === want) return
+  assert.equal(said, want)
+}

@@ -1,0 +1,53 @@
+// People who use the portal with a mouse.
+
+import { mkdirSync } from 'node:fs'
+import { address } from '../lib/keyraft.mjs'
+import { enter, heading, visit } from './browser.mjs'
+
+const pictures = new URL('../../../build/browser/', import.meta.url).pathname
+
+// signedIn returns a person who has signed in as the user, or else with the admin token. options are those of visit.
+export async function signedIn(t, user, options) {
+  const window = await visit(t, { reducedMotion: 'reduce', ...options })
+  const [main, dialog] = [window.getByRole('main'), window.getByRole('dialog')]
+  const person = {
+    window, main, dialog,
+    field: (label) => window.locator('input, select, textarea').and(window.getByLabel(new RegExp(`^${label}( \\*)?$`))).last(),
+    toggle: (name) => main.getByRole('switch', { name }),
+    row: (text) => main.getByRole('row').filter({ hasText: text }),
+    link: (name) => main.getByRole('link', { name, exact: true }).last().click(),
+    button: (name, within = main) => within.getByRole('button', { name, exact: true }).last().click(),
+    async confirm(name) {
+      await person.button(name, dialog)
+      await dialog.waitFor({ state: 'detached' })
+    },
+    async go(path, title) {
+      await window.goto(`${address}/portal${path}`)
+      await heading(window, title)
+    },
+    // keepSecret closes the dialog with new credentials, and returns the client's ID and secret.
+    async keepSecret() {
+      const once = window.getByRole('dialog', { name: 'Client secret' })
+      await once.waitFor()
+      const [client_id, client_secret] = await once.locator('pre').allInnerTexts()
+      await person.confirm('Close')
+      return { client_id, client_secret }
+    },
+    // picture saves a screenshot if KEYRAFT_PICTURES is set.
+    async picture(name) {
+      if (!process.env.KEYRAFT_PICTURES) return
+      mkdirSync(pictures, { recursive: true })
+      await window.screenshot({ path: `${pictures}${name}.png`, fullPage: !(await dialog.count()) })
+    },
+  }
+  if (user) {
+    await window.goto(`${address}/portal/login`)
+    await enter(window, user)
+  } else {
+    await window.goto(`${address}/portal`)
+    await person.field('Admin token').fill(process.env.KEYRAFT_TOKEN)
+    await window.keyboard.press('Enter')
+  }
+  await heading(window, 'Welcome')
+  return person
+}

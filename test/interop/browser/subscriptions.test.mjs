@@ -1,0 +1,113 @@
+// Who may call an API and who may change it, and what the portal says before somebody is locked out.
+
+import assert from 'node:assert/strict'
+import { after, before, test } from 'node:test'
+import { address, admin, newDeveloper, newUser } from '../lib/keyraft.mjs'
+import { launch, quit } from './browser.mjs'
+import { open } from './menu.mjs'
+import { signedIn } from './people.mjs'
+
+before(launch)
+after(quit)
+
+const post = (path, form) => fetch(`${address}/oauth2/${path}`, { method: 'POST', body: new URLSearchParams(form) })
+const tokenOf = async (key) => (await (await post('token', { grant_type: 'client_credentials', ...key })).json()).access_token
+const isActive = async (key, token) => (await (await post('introspect', { token, ...key })).json()).active
+
+test('subscriptions', async (t) => {
+  const [owner, developer] = [await newUser({ roles: ['api-developer'] }), await newDeveloper()]
+  await admin('POST', '/apis', { name: 'weather', subscription: 'open' })
+  await admin('POST', '/apis', { name: 'maps', subscription: 'self_service', audience: 'https://maps.example', resources: [{ path: '/*', scopes: [] }], owner: owner.id })
+  const [ada, pia, bob] = [await signedIn(t), await signedIn(t, owner), await signedIn(t, developer)]
+  let key
+
+  await t.test('self-service leads to credentials whose tokens are for the API', async () => {
+    await bob.go('/catalogue?api=maps&key', 'maps')
+    await bob.field('Name').fill('Atlas')
+    await bob.button('Create', bob.dialog)
+    key = await bob.keepSecret()
+    assert.deepEqual([JSON.parse(Buffer.from((await tokenOf(key)).split('.')[1], 'base64url')).aud].flat(), ['https://maps.example'])
+  })
+
+  await t.test('a developer revokes her tokens, also together with a leaked secret', async () => {
+    const first = await tokenOf(key)
+    await bob.button('Revoke all tokens')
+    await bob.confirm('Revoke all tokens')
+    await bob.main.getByText(/^Revoked \(event/).waitFor()
+    const second = await tokenOf(key)
+    assert.deepEqual([await isActive(key, first), await isActive(key, second)], [false, true])
+    await bob.button('New secret')
+    await bob.field('Old secret').selectOption('ends')
+    await bob.button('Create', bob.dialog)
+    await bob.dialog.getByText(/^Revoked \(event/).waitFor()
+    await bob.picture('leaked')
+    const next = await bob.keepSecret()
+    assert.deepEqual([await tokenOf(key), await isActive(next, second)], [undefined, false])
+  })
+
+  await t.test('an API developer can only read another’s API', async () => {
+    await open(pia.window, 'APIs')
+    await pia.row('maps').getByText('yours').waitFor()
+    await pia.row('weather').getByText('open', { exact: true }).waitFor()
+    await pia.picture('apis')
+    await pia.link('weather')
+    await pia.main.getByText('This API is not yours.').waitFor()
+    assert.deepEqual(await pia.main.locator('button:enabled').allInnerTexts(), [])
+  })
+
+  await t.test('a change that locks callers out says whom, and can be cancelled', async () => {
+    await pia.go('/apis/maps', 'maps')
+    await pia.toggle('enabled').uncheck({ force: true })
+    await pia.button('Save')
+    await pia.dialog.getByText(/Atlas .*the API is disabled/).waitFor()
+    await pia.picture('loses-access')
+    await pia.confirm('Cancel')
+    assert.equal((await admin('GET', '/apis/maps')).enabled, true)
+    await pia.button('Delete')
+    await pia.dialog.getByText(/Atlas .*the API is gone/).waitFor()
+    await pia.confirm('Cancel')
+    await pia.button('Save')
+    await pia.confirm('Save and lock them out')
+    await pia.window.getByText('Saved.').waitFor()
+    assert.equal((await admin('GET', '/apis/maps')).enabled, false)
+  })
+
+  await t.test('an administrator’s change keeps the owner', async () => {
+    await ada.go('/apis/maps', 'maps')
+    await ada.field('Owner').and(ada.window.locator(`[value="${owner.username}"]`)).waitFor()
+    await ada.toggle('enabled').check({ force: true })
+    await ada.button('Save')
+    await ada.window.getByText('Saved.').waitFor()
+    assert.equal((await admin('GET', '/apis/maps')).owner, owner.id)
+    await ada.picture('api')
+  })
+
+  await t.test('a client is subscribed, blocked and unblocked, and a request is declined', async () => {
+    const states = async () => (await admin('GET', '/subscriptions?client_id=demo')).items.map((s) => `${s.api} ${s.state}`)
+    await admin('POST', '/subscriptions', { api: 'weather', client_id: 'demo', state: 'requested' })
+    await open(ada.window, 'Subscriptions')
+    await ada.button('Decline')
+    await ada.confirm('Decline')
+    await ada.button('Add a subscription')
+    await ada.field('API').fill('maps')
+    await ada.field('Subscriber').selectOption('client')
+    await ada.field('Client ID').fill('demo')
+    await ada.confirm('Create')
+    await ada.button('Block', ada.row('demo'))
+    await ada.confirm('Block')
+    await ada.main.getByText(/^Revoked \(event/).waitFor()
+    assert.deepEqual(await states(), ['maps blocked'])
+    await ada.button('Unblock')
+    await ada.confirm('Unblock')
+    await ada.row('demo').getByText('active').waitFor()
+    assert.deepEqual(await states(), ['maps active'])
+  })
+
+  await t.test('disabling a user first names the applications that it suspends', async () => {
+    await ada.go(`/users/${developer.id}`, developer.name)
+    await ada.toggle('enabled').click({ force: true })
+    await ada.dialog.getByText(/suspends their applications.*Atlas/).waitFor()
+    await ada.confirm('Cancel')
+    assert.equal((await admin('GET', `/users/${developer.id}`)).enabled, true)
+  })
+})

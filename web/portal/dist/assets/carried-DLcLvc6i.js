@@ -1,1 +1,0 @@
-import{$t as e,G as t,H as n,W as r,bt as i,kn as a,wn as o}from"./index-bCD0oMtQ.js";var s=a(o(),1),c=e(),l=``,u=()=>{let[e]=s.useState(l);return s.useEffect(()=>{l=``},[]),e},d=({token:e})=>{let a=n();return r().apis&&c.jsx(i,{component:t,href:`/explain`,variant:`light`,onClick:()=>l=e,children:a(`explain.title`)})};export{u as n,d as t};

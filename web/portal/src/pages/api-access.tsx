@@ -1,0 +1,137 @@
+import { Alert, Badge, Box, Group, List, NativeSelect, Stack, Switch, Text } from '@mantine/core'
+import { useQuery } from '@tanstack/react-query'
+import type { ReactNode } from 'react'
+import { useLocation } from 'wouter'
+import { call } from '../api/client'
+import type { components } from '../api/schema'
+import type { useForm } from '../parts/form'
+import { idOf } from '../parts/mapping'
+import { NamesInput, UserSelect } from '../parts/names'
+import { Danger, Failure, Section } from '../parts/parts'
+import { useQuestion } from '../parts/question'
+import { useOwns, useRights } from '../parts/session'
+import { count, useText } from '../text/text'
+
+// These are the parts that the forms for APIs and MCP servers share: who may call an API, and who may change it.
+
+type Schemas = components['schemas']
+type API = Schemas['API']
+
+const policies = ['approval', 'self_service', 'open'] as const
+
+/** accessOf returns the values of AccessFields for an API. */
+export const accessOf = (api: Partial<API> = {}) => ({
+  subscription: api.subscription ?? 'approval', subscription_role: api.subscription_role ?? '', sandbox: api.sandbox ?? false, owner: api.owner ?? '',
+})
+type Access = ReturnType<typeof accessOf>
+
+/** accessBody reverses accessOf. */
+export const accessBody = ({ subscription, subscription_role, sandbox, owner }: Access) => ({
+  subscription, subscription_role: (subscription === 'self_service' && subscription_role) || undefined, sandbox, owner: owner || undefined,
+})
+
+type AccessForm = Pick<ReturnType<typeof useForm<Access>>, 'values' | 'text' | 'flag' | 'pick'>
+
+export const AccessFields = ({ form, intro }: { form: AccessForm; intro?: string }) => {
+  const t = useText()
+  const { admin } = useRights()
+  const v = form.values
+  const [role, owner] = [form.pick('subscription_role'), form.pick('owner')]
+  const ownerName = useQuery({
+    queryKey: ['users', v.owner, 'name'], enabled: admin && v.owner !== '' && !v.owner.startsWith('client '), retry: false,
+    queryFn: async ({ signal }) => (await call('get', '/admin/v1/users/{id}', { path: { id: v.owner }, signal })).username,
+  }).data
+  return (
+    <Section title={t('subs.who')} intro={intro}>
+      <Stack>
+        <NativeSelect label={t('subs.policy')} description={t(`subs.policy_help.${v.subscription}`)} data={policies.map((value) => ({ value, label: t(`subs.policy.${value}`) }))} {...form.text('subscription')} />
+        {v.subscription === 'self_service' && (
+          <NamesInput of="roles" maxTags={1} label={t('subs.role')} description={t('subs.role_help')} {...role}
+            value={v.subscription_role ? [v.subscription_role] : []} onChange={([name]) => role.onChange(name ?? '')} />
+        )}
+        <Switch label={t('subs.sandbox')} description={t('subs.sandbox_help')} {...form.flag('sandbox')} />
+        {admin && (
+          <UserSelect label={t('apps.owner')} description={t('subs.owner_help')} placeholder={t('subs.no_owner')} allowDeselect clearable {...owner}
+            now={v.owner ? { value: v.owner, label: ownerName ?? v.owner } : undefined} value={v.owner || null} onChange={(id) => owner.onChange(id ?? '')} />
+        )}
+      </Stack>
+    </Section>
+  )
+}
+
+/** Policy says how callers get a subscription. That they need none stands out. */
+export const Policy = ({ of }: { of: Pick<API, 'subscription'> }) => {
+  const t = useText()
+  const policy = of.subscription ?? 'approval'
+  return policy === 'open' ? <Badge variant="light" color="yellow" autoContrast>{t('subs.short.open')}</Badge> : t(`subs.short.${policy}`)
+}
+
+/** Yours marks an API developer's own API or scope in a list. */
+export const Yours = ({ of }: { of: { owner?: string } }) => {
+  const t = useText()
+  const { admin } = useRights()
+  return useOwns()(of) && !admin && <Badge variant="light" ml="xs">{t('subs.yours')}</Badge>
+}
+
+/** OwnerOnly stacks the sections of an API's form, and disables them unless `isOwner` is true. */
+export const OwnerOnly = ({ isOwner, children }: { isOwner: boolean; children: ReactNode }) => {
+  const t = useText()
+  return (
+    <Box component="fieldset" disabled={!isOwner} p={0} m={0} bd={0} miw={0}>
+      <Stack>{!isOwner && <Alert color="blue" role="note">{t('subs.not_yours')}</Alert>}{children}</Stack>
+    </Box>
+  )
+}
+
+const Losses = ({ of }: { of: Schemas['LostAccess'] }) => {
+  const t = useText()
+  const nameOf = (c: (typeof of.callers)[number]) => {
+    const key = c.api_key ? `${t('api_keys.key')} ${c.api_key}` : [c.client_id, c.key_manager !== 'resident' && c.key_manager].filter(Boolean).join(', ')
+    return c.application ? `${c.application} (${key})` : key
+  }
+  return (
+    <Stack gap="xs">
+      {of.count > 0 && <Text size="sm" fw={600}>{t('subs.loses', { n: count(t, of.count) })}</Text>}
+      {of.count > 0 && (
+        <List size="sm" style={{ overflowWrap: 'anywhere' }}>
+          {of.callers.map((c, i) => <List.Item key={i}>{nameOf(c)}: <span lang="en">{c.reason}</span></List.Item>)}
+          {of.count > of.callers.length && <List.Item>…</List.Item>}
+        </List>
+      )}
+      {of.others && <Text size="sm">{t('subs.loses_others')} <span lang="en">{of.others}</span></Text>}
+    </Stack>
+  )
+}
+
+/** useLossCheck returns `confirm`, which asks the user if saving an API would lock callers out. See useQuestion. */
+export const useLossCheck = () => {
+  const t = useText()
+  const { ask, dialog } = useQuestion()
+  const confirm = async (api: Schemas['APIMembers']) => {
+    const { loses_access } = await call('post', '/admin/v1/rules/preview', { body: { api } })
+    if (loses_access) await ask({ title: t('managers.preview'), body: <Losses of={loses_access} />, label: t('subs.save_anyway') })
+  }
+  return { confirm, dialog }
+}
+
+const LossesOfDeletion = ({ name }: { name: string }) => {
+  const t = useText()
+  const found = useQuery({
+    queryKey: ['deletion of API', name], gcTime: 0,
+    queryFn: ({ signal }) => call('post', '/admin/v1/rules/preview', { body: { delete: { kind: 'api', name } }, signal }),
+  })
+  if (found.error) return <Failure error={found.error} />
+  const lost = found.data?.loses_access
+  return <Box mt="sm" role="status">{lost ? <Losses of={lost} /> : <Text size="sm">{t(found.data ? 'managers.loses_none' : 'common.looking')}</Text>}</Box>
+}
+
+export const DeleteAPI = ({ name }: { name: string }) => {
+  const t = useText()
+  const [, go] = useLocation()
+  return (
+    <Group>
+      <Danger label={t('common.delete')} title={name} text={<>{t('apis.delete_help')}<LossesOfDeletion name={name} /></>} word={name}
+        act={() => call('delete', '/admin/v1/apis/{id}', { path: { id: idOf(name) } })} changes={['apis', 'subscriptions']} done={() => go('/apis')} />
+    </Group>
+  )
+}

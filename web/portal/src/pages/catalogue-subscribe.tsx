@@ -1,0 +1,91 @@
+import { Anchor, Checkbox, NativeSelect, Stack, Text, TextInput } from '@mantine/core'
+import { useQuery, useQueryClient } from '@tanstack/react-query'
+import { useRef } from 'react'
+import { Link, useLocation } from 'wouter'
+import { call, collect } from '../api/client'
+import { adoptAudience, keyPage, type Entry } from '../parts/catalogue'
+import { useForm } from '../parts/form'
+import { Dialog, Failure, Rows, Section, Submit, useAct } from '../parts/parts'
+import { useRights } from '../parts/session'
+import { listSubscriptions, subscriptionLists, useStateColumns } from '../parts/subscriptions'
+import { handOver, keyWork } from '../parts/work'
+import { useText } from '../text/text'
+
+const pageOf = (application: string) => `/applications/${encodeURIComponent(application)}`
+
+/** listApplications returns the first applications that the user may change. */
+const listApplications = async (signal: AbortSignal) =>
+  (await collect((cursor) => call('get', '/devportal/v1/applications', { query: { cursor }, signal }), 100)).filter((a) => !a.owner_tenant)
+
+/** OwnSubscriptions shows which of a developer's applications have subscribed to an API, or wait for that. */
+export const OwnSubscriptions = ({ api }: { api: string }) => {
+  const t = useText()
+  const states = useStateColumns()
+  const found = useQuery({
+    queryKey: ['subscriptions', 'own', api], staleTime: 0,
+    queryFn: async ({ signal }) => (await Promise.all((await listApplications(signal)).map((a) => listSubscriptions(a.id, signal)))).flat().filter((s) => s.api === api),
+  })
+  if (!found.data?.length) return <Failure error={found.error} />
+  return (
+    <Section title={t('subs.own')}>
+      <Rows rows={found.data} rowKey={(s) => s.id} columns={[
+        { head: t('subs.application'), cell: (s) => <Anchor component={Link} href={pageOf(s.application!)}>{s.application_name}</Anchor> },
+        ...states,
+      ]} />
+    </Section>
+  )
+}
+
+/** createUsualKey gets credentials for a program that calls the API in its own name. */
+const createUsualKey = async (id: string, api: Entry, key_type: 'PRODUCTION' | 'SANDBOX') => {
+  await adoptAudience(id, api)
+  const scopes = api.scopes.filter((s) => !s.restricted).map((s) => s.name)
+  return call('post', '/devportal/v1/applications/{id}/keys', { path: { id }, body: { key_manager: 'resident', key_type, grant_types: ['client_credentials'], scopes } })
+}
+
+/** Subscribe subscribes an application to the API. If that is active at once, a new application continues with its first key. */
+export const Subscribe = ({ api, onClose }: { api: Entry; onClose: () => void }) => {
+  const t = useText()
+  const [, go] = useLocation()
+  const queries = useQueryClient()
+  const { admin } = useRights()
+  const isOpen = api.subscription === 'open'
+  const waits = !api.self_service && !admin
+  const hasBuiltIn = api.key_managers.includes('resident')
+  const existing = useQuery({ queryKey: ['applications', 'choices'], queryFn: ({ signal }) => listApplications(signal) }).data ?? []
+  const form = useForm({ application: '', name: '', keys: 'all' as 'all' | 'sandbox', custom: !hasBuiltIn })
+  const v = form.values
+  const subscribe = async (application: string) => {
+    const s = await call('post', '/devportal/v1/subscriptions', { body: { application, api: api.name, keys: v.keys } })
+    if (!admin || (s.state === 'active' && !s.production_requested)) return s
+    return call('patch', '/admin/v1/subscriptions/{id}', { path: { id: s.id }, body: { state: 'active', keys: v.keys } })
+  }
+  const created = useRef<string>(undefined) // a second attempt must not create it again
+  const create = useAct(async () => {
+    const id = v.application || (created.current ??= (await call('post', '/devportal/v1/applications', { body: { name: v.name } })).id)
+    const isAdmitted = isOpen || (await subscribe(id)).state === 'active'
+    if (!isAdmitted || (v.application && !isOpen)) return pageOf(id)
+    const type = v.keys === 'sandbox' ? 'SANDBOX' : 'PRODUCTION'
+    // If the usual key is refused, the full form says why, and offers the other choices.
+    const key = !v.custom && !v.application && await createUsualKey(id, api, type).catch(() => undefined)
+    if (!key) return keyPage(id, api.name, type)
+    handOver(queries, keyWork(id), key)
+    return pageOf(id)
+  }, subscriptionLists, (page) => go(page))
+  const choices = [{ value: '', label: t('apps.new') }, ...existing.map((a) => ({ value: a.id, label: a.name }))]
+  const label = waits ? 'subs.ask' : !v.application ? 'common.create' : isOpen ? 'apps.new_key' : 'subs.subscribe'
+  return (
+    <Dialog opened title={t(waits ? 'subs.ask' : 'catalogue.get_key')} onClose={onClose}>
+      <form onSubmit={(e) => { e.preventDefault(); create.mutate(undefined, { onError: form.setProblem }) }}>
+        <Stack>
+          {!api.self_service && <Text size="sm">{t(admin ? 'subs.approved_at_once' : 'subs.needs_approval')}</Text>}
+          {!v.application && <TextInput label={t('common.name')} description={t('catalogue.application_help', { api: api.name })} required data-autofocus {...form.text('name')} />}
+          {existing.length > 0 && <NativeSelect label={t('subs.application')} data={choices} {...form.text('application')} />}
+          {api.sandbox && <NativeSelect label={t('subs.keys')} data={(['all', 'sandbox'] as const).map((value) => ({ value, label: t(`subs.keys.${value}`) }))} {...form.text('keys')} />}
+          {hasBuiltIn && !waits && !v.application && <Checkbox label={t('catalogue.custom')} description={t('catalogue.custom_help')} {...form.flag('custom')} />}
+          <Submit error={form.rest} busy={create.isPending} label={t(label)} />
+        </Stack>
+      </form>
+    </Dialog>
+  )
+}

@@ -1,0 +1,166 @@
+import { Anchor, Button, Group, NativeSelect, Stack, Text, TextInput } from '@mantine/core'
+import { useDebouncedValue } from '@mantine/hooks'
+import { keepPreviousData, useQuery } from '@tanstack/react-query'
+import { useState } from 'react'
+import { Link } from 'wouter'
+import { call } from '../api/client'
+import type { components } from '../api/schema'
+import { moment, useText } from '../text/text'
+import { useForm } from './form'
+import { idOf } from './mapping'
+import { NamesInput } from './names'
+import { Danger, Dialog, Failure, fewRows, Listing, Rows, Section, Submit, useAct, type Asked, type Column } from './parts'
+import { useQuestion } from './question'
+import { Receipt } from './receipt'
+import { useOwns, useRights } from './session'
+import { isWaiting, subscriptionLists, useStateColumns, type Subscription } from './subscriptions'
+import { useWaiting } from './waiting'
+
+type Revocation = components['schemas']['Revocation']
+type Decision = components['schemas']['SubscriptionDecision']
+type Report = (receipt?: Revocation) => void
+
+const withReceipt = { wait: 'gateways' } as const
+const nameOf = (s: Subscription) => s.application_name ?? s.application ?? s.client_id ?? ''
+
+/** listDecided returns the next page that has a subscription which waits for nobody. */
+const listDecided = async (api: string | undefined, page: Asked, signal: AbortSignal) => {
+  for (let cursor = page.cursor; ;) {
+    const found = await call('get', '/admin/v1/subscriptions', { query: { ...page, cursor, api, limit: api ? fewRows : undefined }, signal })
+    const items = found.items.filter((s) => !isWaiting(s))
+    if (items.length || !found.next_cursor) return { ...found, items }
+    cursor = found.next_cursor
+  }
+}
+
+/** Decisions lets the user decide who may call one API, or all of hers. Waiting requests come first. */
+export const Decisions = ({ api }: { api?: string }) => {
+  const t = useText()
+  const waiting = useWaiting(api)
+  const [adding, setAdding] = useState(false)
+  const [receipt, setReceipt] = useState<Revocation>()
+  const ofAPI: Column<Subscription> = { head: t('api_keys.api'), cell: (s) => <Anchor component={Link} href={`/apis/${idOf(s.api)}`}>{s.api}</Anchor> }
+  const columns: Column<Subscription>[] = [
+    { head: t('subs.subscriber'), cell: (s) => <Subscriber of={s} /> },
+    ...(api ? [] : [ofAPI]),
+    ...useStateColumns(),
+    { head: t('subs.since'), cell: (s) => moment(t, s.updated_at) },
+    { head: `!${t('common.actions')}`, end: true, cell: (s) => <Actions of={s} report={setReceipt} /> },
+  ]
+  return (
+    <>
+      <Failure error={waiting.error} />
+      {waiting.data && waiting.data.length > 0 && (
+        <Section title={t('subs.waiting')}><Rows rows={waiting.data.toSorted((a, b) => a.updated_at - b.updated_at)} rowKey={(s) => s.id} columns={columns} /></Section>
+      )}
+      <Section title={t('subs.decided')} actions={<Button size="xs" variant="light" onClick={() => setAdding(true)}>{t('subs.new')}</Button>}>
+        <Listing of={['subscriptions', 'decided', api]} ask={(page, signal) => listDecided(api, page, signal)} search={t('common.search_names')} rowKey={(s) => s.id} empty={t('subs.empty')} columns={columns} />
+      </Section>
+      {receipt && <Receipt of={receipt} waiting={false} />}
+      {adding && <New api={api} report={setReceipt} onClose={() => setAdding(false)} />}
+    </>
+  )
+}
+
+/** Subscriber also shows an application's ID, because its developer chooses the name. */
+const Subscriber = ({ of: s }: { of: Subscription }) => {
+  const t = useText()
+  const { admin } = useRights()
+  const manager = s.key_manager === 'resident' ? t('managers.built_in') : s.key_manager
+  const details = s.application ? [s.application, s.shared_by && t('app.tenant', { tenant: s.shared_by })] : [t('subs.client'), manager]
+  return (
+    <>
+      {admin && s.application ? <Anchor component={Link} href={`/applications/${encodeURIComponent(s.application)}`}>{nameOf(s)}</Anchor> : nameOf(s)}
+      <Text size="xs" c="dimmed">{details.filter(Boolean).join(' · ')}</Text>
+    </>
+  )
+}
+
+const Actions = ({ of: s, report }: { of: Subscription; report: Report }) => {
+  const t = useText()
+  const path = { id: s.id }
+  const title = `${nameOf(s)} · ${s.api}`
+  const question = useQuestion()
+  const hasSandbox = useQuery({
+    queryKey: ['apis', 'has sandbox', s.api], enabled: s.state === 'requested',
+    queryFn: async ({ signal }) => Boolean((await call('get', '/admin/v1/apis/{id}', { path: { id: idOf(s.api) }, signal })).sandbox),
+  }).data
+  const patch = (body: Decision, query?: typeof withReceipt) => call('patch', '/admin/v1/subscriptions/{id}', { path, query, body })
+  const decide = useAct(async (body: Decision) => {
+    // It may have been blocked while it was only a request, so the user must know what it will give.
+    if (s.state === 'blocked') await question.ask({ title, body: <Text>{t(`subs.unblock_${s.keys}`)}</Text>, label: t('subs.unblock') })
+    report() // an earlier receipt may no longer be true
+    return patch(body)
+  }, subscriptionLists)
+  const button = (label: string, body: Decision) => <Button size="compact-sm" variant="subtle" disabled={decide.isPending} onClick={() => decide.mutate(body)}>{label}</Button>
+  const block = async () => report((await patch({ state: 'blocked' }, withReceipt)) as Revocation)
+  const remove = async (query?: typeof withReceipt) => report(await call('delete', '/admin/v1/subscriptions/{id}', { path, query }))
+  const danger = (label: string, text: string, act: () => Promise<unknown>) => <Danger subtle label={label} title={title} text={text} act={act} changes={subscriptionLists} />
+  const isRequest = s.state === 'requested'
+  const mayWiden = isRequest ? s.keys === 'all' : s.state === 'active' && s.keys === 'sandbox'
+  return (
+    <>
+      <Group gap={4} display="inline-flex" justify="flex-end">
+        {isRequest && (hasSandbox || s.keys === 'sandbox') && button(t('subs.approve_sandbox'), { state: 'active', keys: 'sandbox' })}
+        {mayWiden && button(t('subs.approve_all'), { state: 'active', keys: 'all' })}
+        {isRequest && danger(t('subs.decline'), t('subs.decline_help'), () => remove())}
+        {!isRequest && isWaiting(s) && danger(t('subs.decline'), t('subs.decline_production'), () => patch({ production_requested: false }))}
+        {s.state === 'blocked' ? button(t('subs.unblock'), { state: 'active' }) : danger(t('subs.block'), t('subs.block_help'), block)}
+        {s.state === 'blocked' && danger(t('common.delete'), t('subs.delete_blocked'), () => remove())}
+        {s.state === 'active' && !isWaiting(s) && danger(t('common.delete'), t('subs.delete_help'), () => remove(withReceipt))}
+      </Group>
+      <Failure error={decide.error} />
+      {question.dialog}
+    </>
+  )
+}
+
+const New = ({ api, report, onClose }: { api?: string; report: Report; onClose: () => void }) => {
+  const t = useText()
+  const owns = useOwns()
+  const { developer } = useRights()
+  const form = useForm({ api: api ?? '', kind: 'application', application: '', client_id: '', key_manager: '', gives: 'all' as 'all' | 'sandbox' | 'blocked' })
+  const v = form.values
+  const [apiText] = useDebouncedValue(v.api, 200)
+  const [applicationText] = useDebouncedValue(v.application, 200)
+  const apis = useQuery({
+    queryKey: ['apis', 'names', apiText], enabled: !api, placeholderData: keepPreviousData,
+    queryFn: ({ signal }) => call('get', '/admin/v1/apis', { query: { search: apiText, limit: 50 }, signal }),
+  }).data?.items.filter(owns)
+  const applications = useQuery({
+    queryKey: ['applications', 'names', applicationText], enabled: developer, placeholderData: keepPreviousData,
+    queryFn: ({ signal }) => call('get', '/devportal/v1/applications', { query: { search: applicationText, limit: 50 }, signal }),
+  }).data?.items
+  const create = useAct(async () => {
+    const who = v.kind === 'application' ? { application: v.application.trim() } : { client_id: v.client_id.trim(), key_manager: v.key_manager || undefined }
+    const body = { api: v.api, ...who, ...(v.gives === 'blocked' ? { state: v.gives } : { keys: v.gives }) }
+    const made = await call('post', '/admin/v1/subscriptions', { body, query: v.gives === 'blocked' ? withReceipt : undefined })
+    report(v.gives === 'blocked' ? (made as Revocation) : undefined)
+  }, subscriptionLists, onClose)
+  const gives = [{ value: 'all', label: t('subs.keys.all') }, { value: 'sandbox', label: t('subs.keys.sandbox') }, { value: 'blocked', label: t('subs.gives_nothing') }]
+  return (
+    <Dialog opened title={t('subs.new')} onClose={onClose}>
+      <form onSubmit={(e) => { e.preventDefault(); create.mutate(undefined, { onError: form.setProblem }) }}>
+        <Stack>
+          <TextInput label={t('api_keys.api')} required readOnly={Boolean(api)} list="own-apis" autoComplete="off" data-autofocus={api ? undefined : true} {...form.text('api')} />
+          <datalist id="own-apis">{apis?.map((a) => <option key={a.name} value={a.name} />)}</datalist>
+          <NativeSelect label={t('subs.subscriber')} data={[{ value: 'application', label: t('subs.application') }, { value: 'client', label: t('subs.lone_client') }]} {...form.text('kind')} />
+          {v.kind === 'application' ? (
+            <>
+              <TextInput label={t('subs.application_id')} description={developer && t('subs.application_help')} required list="applications" autoComplete="off" data-autofocus {...form.text('application')} />
+              <datalist id="applications">{applications?.map((a) => <option key={a.id} value={a.id}>{a.name}</option>)}</datalist>
+            </>
+          ) : (
+            <>
+              <TextInput label={t('clients.id')} required spellCheck={false} {...form.text('client_id')} />
+              <NamesInput of="key-managers" maxTags={1} label={t('explain.key_manager')} placeholder={v.key_manager ? '' : t('managers.built_in')} error={form.errorOf('key_manager')}
+                value={v.key_manager ? [v.key_manager] : []} onChange={([name]) => form.set('key_manager', name ?? '')} />
+            </>
+          )}
+          <NativeSelect label={t('subs.keys')} data={gives} {...form.text('gives')} />
+          <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
+        </Stack>
+      </form>
+    </Dialog>
+  )
+}

@@ -1,0 +1,76 @@
+import { Anchor, Badge, Button, Group, Text } from '@mantine/core'
+import { useQuery } from '@tanstack/react-query'
+import { useState } from 'react'
+import { Link } from 'wouter'
+import { call } from '../api/client'
+import type { components } from '../api/schema'
+import { useText } from '../text/text'
+import { entryPage } from './catalogue'
+import { Danger, Empty, Failure, Rows, Section, useAct, type Column } from './parts'
+import { Receipt } from './receipt'
+
+export type Subscription = components['schemas']['Subscription']
+type Revocation = components['schemas']['Revocation']
+
+/** subscriptionLists names the queries that a change of a subscription makes stale. */
+export const subscriptionLists = ['subscriptions', 'applications'] as const
+
+const colours = { requested: 'yellow', active: 'green', blocked: 'red' }
+
+export const isWaiting = (s: Subscription) => s.state === 'requested' || (s.state === 'active' && Boolean(s.production_requested))
+
+/** useStateColumns returns the columns that say what a subscription gives. */
+export const useStateColumns = (): Column<Subscription>[] => {
+  const t = useText()
+  return [
+    { head: t('subs.keys'), cell: (s) => <>{t(`subs.keys.${s.keys}`)}{s.production_requested && <Text size="xs" c="dimmed">{t('subs.production_requested')}</Text>}</> },
+    { head: t('common.status'), cell: (s) => (
+      <>
+        <Badge variant="light" color={colours[s.state]} autoContrast>{t(`subs.state.${s.state}`)}</Badge>
+        {s.role && <Text size="xs" c="dimmed">{t('subs.by_role', { role: s.role })}</Text>}
+      </>
+    ) },
+  ]
+}
+
+export const listSubscriptions = async (application: string, signal: AbortSignal) =>
+  (await call('get', '/devportal/v1/subscriptions', { query: { application }, signal })).items
+
+/** ApplicationSubscriptions shows a developer which APIs her application may call. `getKey` starts getting credentials for one. */
+export const ApplicationSubscriptions = ({ id, getKey }: { id: string; getKey: (s: Subscription) => void }) => {
+  const t = useText()
+  const states = useStateColumns()
+  const [receipt, setReceipt] = useState<Revocation>()
+  const list = useQuery({
+    queryKey: ['applications', id, 'subscriptions'], queryFn: ({ signal }) => listSubscriptions(id, signal),
+    refetchInterval: (now) => (now.state.data?.some(isWaiting) ? 15_000 : false),
+  })
+  const widen = useAct((api: string) => call('post', '/devportal/v1/subscriptions', { body: { application: id, api, keys: 'all' } }), subscriptionLists)
+  const leave = async (s: Subscription) => setReceipt(await call('delete', '/devportal/v1/subscriptions/{id}', { path: { id: s.id }, query: { wait: s.state === 'active' ? 'gateways' : undefined } }))
+  const actions = (s: Subscription) => s.state !== 'blocked' && (
+    <Group gap={4} display="inline-flex" justify="flex-end">
+      {s.state === 'active' && <Button size="compact-sm" variant="subtle" onClick={() => getKey(s)}>{t('catalogue.get_key')}</Button>}
+      {s.keys === 'sandbox' && !s.production_requested && (
+        <Button size="compact-sm" variant="subtle" loading={widen.isPending && widen.variables === s.api} onClick={() => widen.mutate(s.api)}>{t('subs.ask_production')}</Button>
+      )}
+      <Danger subtle label={t('subs.leave')} title={s.api} text={t('subs.delete_help')} act={() => leave(s)} changes={subscriptionLists} />
+    </Group>
+  )
+  const find = <Button size="xs" variant="light" component={Link} href="/catalogue">{t('subs.find')}</Button>
+  return (
+    <>
+      <Section title={t('subs.title')} intro={t(list.data?.some(isWaiting) ? 'subs.own_waiting' : 'subs.own_help')} actions={find}>
+        <Failure error={list.error ?? widen.error} />
+        {list.data?.length === 0 && <Empty>{t('subs.empty')}</Empty>}
+        {list.data && list.data.length > 0 && (
+          <Rows rows={list.data} rowKey={(s) => s.id} columns={[
+            { head: t('api_keys.api'), cell: (s) => <Anchor component={Link} href={entryPage(s.api)}>{s.api}</Anchor> },
+            ...states,
+            { head: `!${t('common.actions')}`, end: true, cell: actions },
+          ]} />
+        )}
+      </Section>
+      {receipt && <Receipt of={receipt} waiting={false} />}
+    </>
+  )
+}
