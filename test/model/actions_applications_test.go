@@ -11,7 +11,8 @@ import (
 func applicationActions() []action {
 	return []action{
 		{3, (*world).addApplication}, {4, (*world).addKey}, {4, (*world).linkClient}, {3, (*world).addAPIKey}, {2, (*world).tryKey},
-		{1, (*world).regenerateSecret}, {1, (*world).revokeAPIKey}, {3, (*world).removeKey}, {3, (*world).removeApplication},
+		{2, (*world).regenerateSecret}, {2, (*world).revokeTokensOfKey},
+		{1, (*world).revokeAPIKey}, {3, (*world).removeKey}, {3, (*world).removeApplication},
 		{3, (*world).revokeTokensOfApplication}, {2, (*world).handOver}, {3, (*world).share}, {1, (*world).endShare},
 		{2, (*world).disableUser}, {2, (*world).enableUser}, {1, (*world).changeRoles}, {1, (*world).removeUser},
 	}
@@ -49,13 +50,13 @@ func (w *world) addApplication() {
 	}
 	a.id = w.do(w.here().admin, "createApplication", body).Field("id")
 	w.applications = append(w.applications, a)
-	w.createKey(a, nil, "PRODUCTION")
+	w.createKey(a, nil, production)
 }
 
 // pickSlot returns a key manager, or nil for Keyraft, and a type of key that an application does not have there.
 func (w *world) pickSlot(a *application) (k *manager, keyType string) {
 	k = pick(w, append(where(w.managersHere(), func(k *manager) bool { return !k.disabled }), nil))
-	return k, pick(w, where([]string{"PRODUCTION", "SANDBOX"}, func(keyType string) bool {
+	return k, pick(w, where([]string{production, sandbox}, func(keyType string) bool {
 		return !slices.ContainsFunc(w.clientsOf(a), func(c *client) bool { return c.manager == k && c.keyType == keyType })
 	}))
 }
@@ -131,10 +132,24 @@ func (w *world) tryKey() {
 
 func (w *world) regenerateSecret() {
 	c := w.pickOwnKey()
-	as, _ := w.byOwnerOrAdministrator(c.app, "replaces the secret of "+c.name)
-	got := w.do(as, "regenerateApplicationSecret", nil, c.app.id, c.key)
+	as, isDeveloper := w.byOwnerOrAdministrator(c.app, "replaces the secret of "+c.name)
+	hasLeaked := w.oneIn(2)
+	got := w.do(as, "regenerateApplicationSecret", object{"leaked": hasLeaked}, c.app.id, c.key)
 	w.retireSecrets(c, false)
 	w.addSecret(c, got.Field("consumer_secret"))
+	if hasLeaked {
+		w.endClient(c, w.in, isDeveloper)
+	}
+}
+
+func (w *world) revokeTokensOfKey() {
+	c := pick(w, where(w.clients, func(c *client) bool { return c.wasMadeIn(w.in) && !c.deleted }))
+	as, isDeveloper := w.byOwnerOrAdministrator(c.app, "revokes the tokens of the key "+c.name)
+	w.doWithReceipt(as, "revokeApplicationKeyTokens", nil, c.app.id, c.key)
+	w.endClient(c, w.in, isDeveloper)
+	if isDeveloper && strings.Contains(apitest.ToJSON(w.receipt["warnings"]), "names no client stays valid") {
+		w.receipt = nil // so it promises nothing for those
+	}
 }
 
 func (w *world) addAPIKey() {

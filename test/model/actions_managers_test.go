@@ -257,6 +257,7 @@ func (w *world) replaceManager() {
 	awaitKeys()
 	k.disabled = false
 	w.end(exchangedFrom(k))
+	w.forgetClientsOf(k)
 }
 
 func (w *world) switchManager() {

@@ -1,6 +1,7 @@
 package model
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/base64"
 	"slices"
@@ -156,6 +157,8 @@ func (w *world) exchange() {
 	c := &credential{user: subject.user, client: web, held: held{exchangeable: subject.kind == accessToken}}
 	if subject.kind == foreignToken {
 		c.grounds = []string{exchangedFrom(subject.manager)}
+	} else {
+		c.root = cmp.Or(subject.root, subject.client)
 	}
 	w.keepToken(c, got, subject.payer, subject)
 }
@@ -247,7 +250,7 @@ func (w *world) distrust() {
 }
 
 func (w *world) createAPI() {
-	w.do(w.here().admin, "createAPI", object{"name": "shop", "resources": []object{
+	w.do(w.here().admin, "createAPI", object{"name": "shop", "subscription": open, "sandbox": true, "resources": []object{
 		{"method": "GET", "path": "/read", "scopes": []string{"read"}}, {"method": "GET", "path": "/pay", "scopes": []string{"pay"}},
 	}})
 }

@@ -102,10 +102,13 @@ func (w *world) tryEverywhere(c *credential, want verdict, why string) {
 		return got
 	}
 	if c.kind == accessToken || c.kind == foreignToken || c.kind == apiKey {
-		err := w.askGateway(c, "/read")
+		err := w.askGateway(c, "shop", "/read")
 		compare("the gateway", err == nil, err)
-		err = w.askGateway(c, "/pay")
+		err = w.askGateway(c, "shop", "/pay")
 		comparePay("the gateway", err == nil, err)
+	}
+	if want == works {
+		w.trySubscriptions(c)
 	}
 	if c.exchangeable {
 		askForToken("an exchange", s.as("prober"), exchangeOf(c, "read")...)
@@ -135,8 +138,8 @@ func (w *world) tryEverywhere(c *credential, want verdict, why string) {
 	}
 }
 
-func (w *world) askGateway(c *credential, path string) error {
-	request := gateway.Request{Token: c.text, Tenant: w.sites[c.tenant].id, API: "shop", Method: "GET", URL: path}
+func (w *world) askGateway(c *credential, api, path string) error {
+	request := gateway.Request{Token: c.text, Tenant: w.sites[c.tenant].id, API: api, Method: "GET", URL: path}
 	_, err := w.edge.Validate(w.stage.t.Context(), request)
 	return err
 }

@@ -138,15 +138,17 @@ const (
 
 // A credential is anything that gives access in one tenant.
 type credential struct {
-	name    string
-	kind    kind
-	tenant  *tenant
-	user    *user
-	client  *client
-	app     *application
-	manager *manager
-	pays    bool  // it has the scope pay
-	payer   *user // whose role gives that
+	name     string
+	kind     kind
+	tenant   *tenant
+	user     *user
+	client   *client
+	app      *application
+	manager  *manager
+	root     *client // whose token was exchanged for it
+	audience *api
+	pays     bool  // it has the scope pay
+	payer    *user // whose role gives that
 
 	grounds []string // it ends with each of them
 	unnamed []string // the grounds that a gateway cannot see in a foreign token
@@ -191,6 +193,7 @@ type model struct {
 	applications []*application
 	clients      []*client
 	managers     []*manager
+	apis         []*api
 	credentials  []*credential
 
 	// unmatched holds the foreign tokens that the last change has ended, although they do not show that they belong to it.
@@ -275,7 +278,7 @@ func (m *model) newForeignToken(t *tenant, of *client, subject, sid, id string, 
 	switch {
 	case k.subjectClaim != "":
 		c.grounds = append(c.grounds, nameAt(k, t, subject))
-	case k.clientClaim == "" || k.declaresGaps: // otherwise it is the client's own
+	case k.clientClaim == "" || k.clientClaim == "aud" || k.declaresGaps: // otherwise it is the client's own
 		c.grounds = append(c.grounds, nameAt(k, t, subject))
 		c.unnamed = append(c.unnamed, nameAt(k, t, subject))
 		c.perhaps = append(c.perhaps, nameAt(k, t, "any subject"))
@@ -301,7 +304,7 @@ func (c *credential) livesTooLong() bool {
 }
 
 func (c *credential) namesSuspendedClient() bool {
-	return c.client.app.suspended() && c.client.tenant == c.tenant && c.manager.clientClaim != ""
+	return c.client.app.suspended() && c.client.app.isIn(c.tenant) && c.manager.clientClaim != ""
 }
 
 // isHiddenFrom reports whether the token rests on a ground that may be unable to reach it. If it has no iat and
@@ -357,6 +360,7 @@ func (m *model) settle(vouched bool) {
 		}
 		a.wasSuspended = a.suspended()
 	}
+	m.settleSubscriptions()
 	for c, ground := range m.unmatched {
 		if c.inDoubt = true; vouched {
 			c.endedWith = ground
@@ -426,6 +430,25 @@ func (m *model) passOn(u *user, subject string) {
 	m.end(loginsOf(u))
 	m.endWork(u)
 	u.subject = subject
+	for _, a := range m.applications {
+		if a.owner == u { // who knows its secrets
+			a.owner = &user{name: "the former " + u.name, tenant: u.tenant, deleted: true}
+			m.endPayments(a, u)
+		}
+	}
+}
+
+// endPayments ends the tokens to which a role of u has given the scope pay, because she owned the application.
+func (m *model) endPayments(a *application, u *user) {
+	for _, c := range m.credentials {
+		isOfApplication := func(key *client) bool { return slices.Contains(c.grounds, tokensOf(key, a.tenant)) }
+		if c.payer == u && slices.ContainsFunc(m.clientsOf(a), isOfApplication) {
+			c.inDoubt = c.inDoubt || slices.Contains(c.perhaps, roleOf(u))
+			if c.pays {
+				m.end(c.name)
+			}
+		}
+	}
 }
 
 // endProvider ends the logins at the tenant's provider, and all that was made by those who sign in there.

@@ -54,14 +54,14 @@ var leftOut = map[string]string{
 		logoutByFormAlias accountSessions accountConsents replaceUser replaceClient replaceApplication replaceKeyManager
 		replaceIdentityProvider replaceTrustedIssuer deleteRegistration deleteRegistrationDCR wso2Notify wso2DeleteClient
 		wso2RotateSecret wso2ChangeOwner wso2PutKeyManager wso2DeleteKeyManager updateWSO2Application deleteWSO2Application
-		generateWSO2Key mapWSO2Key deleteWSO2Key regenerateWSO2Secret generateWSO2Token`,
+		generateWSO2Key mapWSO2Key deleteWSO2Key regenerateWSO2Secret generateWSO2Token createWSO2Subscription deleteWSO2Subscription`,
 
 	"TestEveryWayToEndAccessOnEveryCredential has it, or the credentials that it gives": `createAgent patchAgent deleteAgent stopAgent
 		resumeAgent startChildAgent stopChildAgent accountAgents authorizeDevice authorizeDeviceAlias decideDevice authorizeBackchannel
 		decideRequest deleteIdentityProvider renewPortalSession portalSessionByToken endPortalSession`,
 
 	"It changes what may be issued or called, and the model has one fixed set of such rules": `putTenant patchTenant replaceScope
-		patchScope deleteScope wso2PutScope wso2DeleteScope replaceRole patchRole deleteRole deleteGroup replaceAPI patchAPI
+		patchScope deleteScope wso2PutScope wso2DeleteScope replaceRole patchRole deleteRole deleteGroup replaceAPI
 		replaceCrossAppRule patchCrossAppRule updateRegistration updateRegistrationDCR wso2PutClient replaceApplicationKey updateWSO2Key
 		assignSubject replaceSCIMSource patchSCIMSource deleteSCIMSource`,
 

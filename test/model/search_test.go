@@ -115,7 +115,7 @@ func (s *stage) search(t *rapid.T) {
 	w.dice = rand.New(rand.NewPCG(rolls.Draw(t, "world"), 0))
 	w.build()
 	// Faults hide in the meeting of a few actions, so most histories keep to one topic.
-	topics := [][]action{peopleActions(), applicationActions(), managerActions()}
+	topics := [][]action{peopleActions(), applicationActions(), managerActions(), subscriptionActions()}
 	topic := pick(w, append(topics, slices.Concat(topics...)))
 	var deck []action
 	for _, a := range slices.Concat(topic, topic, topic, topic, commonActions(), slices.Concat(topics...)) {

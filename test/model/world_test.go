@@ -124,6 +124,7 @@ func (w *world) buildTenant() {
 	w.do(s.admin, "createScope", object{"name": "read"})
 	w.do(s.admin, "createScope", object{"name": "pay", "roles": []string{"payer"}})
 	w.createAPI()
+	w.publishAPIs()
 	w.do(s.admin, "createClient", object{
 		"client_id": "prober", "client_secret": serviceSecret, "grant_types": []string{"password", exchangeGrant}, "skip_consent": true,
 		"scope": "read pay keyraft:admin", "introspection": "any", "token_exchange_subjects": []string{s.anybody.BaseURL},

@@ -1,0 +1,171 @@
+package model
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/keyraft/keyraft/test/testutil/apitest"
+)
+
+// subscriptionActions are those of API developers, and of the application developers who ask them.
+func subscriptionActions() []action {
+	return []action{
+		{5, (*world).changePolicy}, {8, (*world).askForSubscription}, {12, (*world).decide}, {4, (*world).removeSubscription},
+		{10, (*world).getTokenForAPI}, {2, (*world).overstep}, {2, (*world).addApplication}, {4, (*world).addKey}, {2, (*world).linkClient},
+		{1, (*world).removeKey}, {1, (*world).removeApplication}, {1, (*world).share}, {1, (*world).endShare}, {1, (*world).handOver},
+		{2, (*world).changeRoles}, {1, (*world).disableUser}, {1, (*world).enableUser}, {3, (*world).getForeignToken},
+	}
+}
+
+// asAPIDeveloper returns a client of the admin API for publisher, who owns the APIs, or for rival.
+func (w *world) asAPIDeveloper(name string) *apitest.Client {
+	got := w.here().as(name).Send("POST", "/oauth2/token", form("grant_type", "client_credentials"))
+	return w.here().admin.As("Bearer " + got.Field("access_token"))
+}
+
+// publishAPIs creates an API that only gateways protect, and one that has an audience.
+func (w *world) publishAPIs() {
+	for _, name := range []string{"publisher", "rival"} {
+		w.do(w.here().admin, "createClient", object{"client_id": name, "client_secret": serviceSecret, "scope": "keyraft:apis"})
+	}
+	for _, a := range []*api{{name: "ledger"}, {name: "vault", hasAudience: true}} {
+		a.tenant = w.in
+		body := w.drawPolicy(a)
+		if body["name"] = a.name; a.hasAudience {
+			body["audience"] = a.name
+		}
+		w.do(w.asAPIDeveloper("publisher"), "createAPI", body)
+		w.apis = append(w.apis, a)
+	}
+}
+
+// drawPolicy changes the API in the model, and returns the members that do the same at the server.
+func (w *world) drawPolicy(a *api) object {
+	a.policy, a.hasSandbox = oneOf(w, open, selfService, approval), !w.oneIn(3)
+	body := object{"subscription": a.policy, "sandbox": a.hasSandbox, "subscription_role": nil}
+	if a.policy == selfService {
+		body["subscription_role"] = "payer"
+	}
+	return body
+}
+
+func (w *world) apisOf(t *tenant) []*api {
+	return where(w.apis, func(a *api) bool { return a.tenant == t })
+}
+
+func (w *world) changePolicy() {
+	a := pick(w, w.apisOf(w.in))
+	w.tellChange("its developer changes who may call %s", a.name)
+	w.do(w.asAPIDeveloper("publisher"), "patchAPI", w.drawPolicy(a), a.name)
+}
+
+func keysFor(sandboxOnly bool) string {
+	if sandboxOnly {
+		return "sandbox"
+	}
+	return "all"
+}
+
+func (w *world) askForSubscription() {
+	a, app := pick(w, w.apisOf(w.in)), w.pickApplication(hasOwner)
+	sandboxOnly := a.hasSandbox && w.oneIn(2)
+	as, _ := w.byOwnerOrAdministrator(app, "asks for a subscription of "+app.name+" to "+a.name)
+	got := w.attempt(as, "subscribe", object{"api": a.name, "application": app.id, "keys": keysFor(sandboxOnly)})
+	if want := w.request(a, app, sandboxOnly); want != (got.Status < 300) {
+		w.fail(fmt.Sprintf("the request is taken: %t, want %t", !want, want), "%s", got.Body)
+	} else if want {
+		a.find(holder{app: app}).id = got.Field("id")
+	}
+}
+
+func (w *world) decide() {
+	a := pick(w, w.apisOf(w.in))
+	h := pick(w, where(w.clients, func(c *client) bool {
+		if c.manager == nil {
+			return c.existsIn(w.in)
+		}
+		isOfAnotherTenant := c.app != nil && !c.app.isIn(w.in)
+		return !c.deleted && slices.Contains(c.manager.tenants, w.in) && !isOfAnotherTenant
+	})).holderIn(w.in)
+	next := subscription{holder: h, id: a.find(h).id, state: oneOf(w, active, active, blocked), sandboxOnly: a.hasSandbox && w.oneIn(3)}
+	w.tellChange("its developer makes the subscription of %s to %s %s", h, a.name, next.state)
+	body := object{"state": next.state, "keys": keysFor(next.sandboxOnly)}
+	if next.id != "" {
+		w.doWithReceipt(w.asAPIDeveloper("publisher"), "decideSubscription", body, next.id)
+	} else {
+		if body["api"] = a.name; h.app != nil {
+			body["application"] = h.app.id
+		} else {
+			body["client_id"], body["key_manager"] = h.client.id, managerID(h.client.manager)
+		}
+		w.doWithReceipt(w.asAPIDeveloper("publisher"), "createSubscription", body)
+		next.id, _ = w.receipt["id"].(string)
+	}
+	w.setSubscription(a, next)
+}
+
+func (w *world) hasDeveloper(s *subscription) bool {
+	return s.app != nil && s.app.tenant == w.in && hasOwner(s.app)
+}
+
+func (w *world) removeSubscription() {
+	a := pick(w, w.apisOf(w.in))
+	s := pick(w, a.subscriptions)
+	if w.hasDeveloper(s) && s.state != blocked && w.oneIn(2) {
+		w.tellChange("%s gives up its subscription to %s", s.holder, a.name)
+		w.doWithReceipt(w.asDeveloper(s.app.owner), "unsubscribe", nil, s.id)
+	} else {
+		w.tellChange("its developer deletes the subscription of %s to %s", s.holder, a.name)
+		w.doWithReceipt(w.asAPIDeveloper("publisher"), "deleteSubscription", nil, s.id)
+	}
+	w.setSubscription(a, subscription{holder: s.holder})
+}
+
+// overstep tries what only an API's own developer may do. The next check shows whether it has had an effect.
+func (w *world) overstep() {
+	a := pick(w, w.apisOf(w.in))
+	s := pick(w, a.subscriptions)
+	w.tellChange("others try to change %s and the subscription of %s", a.name, s.holder)
+	others := []*apitest.Client{w.asAPIDeveloper("rival")}
+	if w.hasDeveloper(s) {
+		others = append(others, w.asDeveloper(s.app.owner))
+	}
+	for _, as := range others {
+		w.attempt(as, "patchAPI", object{"subscription": open, "subscription_role": nil, "sandbox": true}, a.name)
+		w.attempt(as, "decideSubscription", object{"state": oneOf(w, active, blocked), "keys": "all"}, s.id)
+		w.attempt(as, "deleteSubscription", nil, s.id)
+		if s.state == blocked {
+			w.attempt(as, "unsubscribe", nil, s.id)
+		}
+	}
+}
+
+func (w *world) getTokenForAPI() {
+	a := pick(w, where(w.apisOf(w.in), func(a *api) bool { return a.hasAudience }))
+	c := w.pickClient(func(c *client) bool { return c.worksIn(w.in) && a.admits(&credential{client: c}) })
+	w.tell("%s gets a token for %s", c.name, a.name)
+	got := w.do(w.as(c, w.in), "token", form("grant_type", "client_credentials", "scope", "read", "audience", a.name))
+	w.keepToken(&credential{client: c, audience: a, grounds: []string{subscriptionOf(c.holderIn(w.in), a, c.isSandboxIn(w.in))}}, got, nil)
+}
+
+// trySubscriptions shows a credential that works at the APIs of its tenant.
+func (w *world) trySubscriptions(c *credential) {
+	for _, a := range w.apisOf(c.tenant) {
+		var accepted bool
+		var answer any
+		switch isToken := c.kind == accessToken || c.kind == foreignToken; {
+		case isToken && (!a.hasAudience || c.audience == a):
+			err := w.askGateway(c, a.name, "/")
+			accepted, answer = err == nil, err
+		case c.kind == clientSecret && a.hasAudience:
+			ask := form("grant_type", "client_credentials", "scope", "read", "audience", a.name)
+			got := w.sites[c.tenant].anybody.AsClient(c.client.id, c.text).Send("POST", "/oauth2/token", ask)
+			accepted, answer = got.Status == 200, got.Body
+		default:
+			continue
+		}
+		if w.stage.tries++; accepted != a.admits(c) {
+			w.fail(fmt.Sprintf("%s of tenant %s admits %s: %t, want %t", a.name, c.tenant.name, c.name, accepted, !accepted), "%v", answer)
+		}
+	}
+}

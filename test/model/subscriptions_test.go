@@ -1,0 +1,158 @@
+package model
+
+import "slices"
+
+// This file is the model of who may call an API. Like model_test.go, it must import nothing of the server.
+
+const (
+	production = "PRODUCTION"
+	sandbox    = "SANDBOX"
+
+	open        = "open"
+	selfService = "self_service" // for owners with the role payer
+	approval    = "approval"
+
+	requested = "requested"
+	active    = "active"
+	blocked   = "blocked"
+)
+
+// An api belongs to an API developer. The open API shop is none of them.
+type api struct {
+	name          string
+	tenant        *tenant
+	hasAudience   bool
+	policy        string
+	hasSandbox    bool
+	subscriptions []*subscription
+}
+
+// A holder is an application, or a client that has none.
+type holder struct {
+	app    *application
+	client *client
+}
+
+func (h holder) String() string {
+	if h.app != nil {
+		return h.app.name
+	}
+	return h.client.name
+}
+
+func (a *application) isIn(t *tenant) bool { return !a.deleted && (a.tenant == t || a.sharedWith == t) }
+
+func (c *client) holderIn(t *tenant) holder {
+	if c.app != nil && c.app.isIn(t) {
+		return holder{app: c.app}
+	}
+	return holder{client: c}
+}
+
+func (c *client) isSandboxIn(t *tenant) bool { return c.holderIn(t).app != nil && c.keyType == sandbox }
+
+type subscription struct {
+	holder
+	id          string
+	state       string // empty once it is deleted
+	sandboxOnly bool
+	byRole      bool // nobody has approved it
+}
+
+func (s subscription) covers(isSandbox bool) bool {
+	return s.state == active && (isSandbox || !s.sandboxOnly)
+}
+
+// find returns a holder's subscription, which has no state if there is none.
+func (a *api) find(h holder) *subscription {
+	if i := slices.IndexFunc(a.subscriptions, func(s *subscription) bool { return s.holder == h }); i >= 0 {
+		return a.subscriptions[i]
+	}
+	return &subscription{holder: h}
+}
+
+func (a *api) admitsHolders(isSandbox bool, holders ...holder) bool {
+	isBlocked := func(h holder) bool { return a.find(h).state == blocked }
+	isCovered := func(h holder) bool { return a.find(h).covers(isSandbox) }
+	if slices.ContainsFunc(holders, isBlocked) || isSandbox && !a.hasSandbox {
+		return false
+	}
+	return a.policy == open || slices.ContainsFunc(holders, isCovered)
+}
+
+// admits reports whether a token may call the API, or whether a secret gets a token for it.
+func (a *api) admits(c *credential) bool {
+	if c.manager != nil && c.manager.clientClaim == "" {
+		return a.admitsHolders(false)
+	}
+	isSandbox, holders := c.client.isSandboxIn(a.tenant), []holder{c.client.holderIn(a.tenant)}
+	if c.root != nil {
+		isSandbox, holders = isSandbox || c.root.isSandboxIn(a.tenant), append(holders, c.root.holderIn(a.tenant))
+	}
+	return a.admitsHolders(isSandbox, holders...)
+}
+
+// subscriptionOf is the ground of the tokens for the API's audience.
+func subscriptionOf(h holder, a *api, isSandbox bool) string {
+	keyType := production
+	if isSandbox {
+		keyType = sandbox
+	}
+	return "the " + keyType + " subscription of " + h.String() + " to " + a.name + " in tenant " + a.tenant.name
+}
+
+// setSubscription stores next. The tokens for the API's audience end if that locks them out.
+func (m *model) setSubscription(a *api, next subscription) {
+	admitted := [...]bool{a.admitsHolders(false, next.holder), a.admitsHolders(true, next.holder)}
+	a.subscriptions = where(a.subscriptions, func(s *subscription) bool { return s.holder != next.holder })
+	if next.state != "" {
+		a.subscriptions = append(a.subscriptions, &next)
+	}
+	for i, isSandbox := range [...]bool{false, true} {
+		switch ground := subscriptionOf(next.holder, a, isSandbox); {
+		case a.admitsHolders(isSandbox, next.holder):
+		case admitted[i] || next.state == blocked:
+			m.end(ground)
+		default: // a change of the API has locked them out before
+			m.doubt(ground)
+		}
+	}
+}
+
+// request is a developer's wish, which never takes anything away. It reports false if the subscription is blocked.
+func (m *model) request(a *api, app *application, sandboxOnly bool) bool {
+	old := a.find(holder{app: app})
+	next := subscription{holder: old.holder, id: old.id, state: requested, sandboxOnly: sandboxOnly}
+	switch {
+	case old.state == blocked:
+		return false
+	case old.covers(sandboxOnly):
+	case a.policy == selfService && app.owner.pays():
+		next.state, next.byRole = active, true
+		m.setSubscription(a, next)
+	case old.state != active:
+		m.setSubscription(a, next)
+	}
+	return true
+}
+
+// settleSubscriptions drops those whose holder is gone, and turns those that rest on a lost role into requests.
+func (m *model) settleSubscriptions() {
+	for _, a := range m.apis {
+		for _, s := range a.subscriptions {
+			switch {
+			case s.app != nil && !s.app.isIn(a.tenant), s.client != nil && s.client.deleted:
+				m.setSubscription(a, subscription{holder: s.holder})
+			case s.byRole && !s.app.owner.pays():
+				m.setSubscription(a, subscription{holder: s.holder, id: s.id, state: requested, sandboxOnly: s.sandboxOnly})
+			}
+		}
+	}
+}
+
+// forgetClientsOf drops the subscriptions of a deleted key manager's clients, which a namesake must not inherit.
+func (m *model) forgetClientsOf(k *manager) {
+	for _, a := range m.apis {
+		a.subscriptions = where(a.subscriptions, func(s *subscription) bool { return s.client == nil || s.client.manager != k })
+	}
+}
