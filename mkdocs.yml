@@ -46,6 +46,7 @@ nav:
       - guides/applications/password-grant.md
   - APIs:
       - guides/apis/apis.md
+      - guides/apis/subscriptions.md
       - guides/apis/import.md
       - guides/apis/scopes.md
       - guides/apis/claims.md
