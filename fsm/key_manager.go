@@ -230,7 +230,11 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 	next.UpdatedAt = s.now
 	next.KeyBinding = old.GetKeyBinding()
 	s.PutAPI(old, next)
-	return command.Result{Generation: s.index, Seq: s.emitChanged(next.GetTenant(), eventAPI, next.GetName())}, nil
+	isRoleNew := old.GetSubscription() != state.SelfService || old.GetSubscriptionRole() != next.GetSubscriptionRole()
+	if next.GetSubscription() == state.SelfService && isRoleNew {
+		err = s.applySubscriptionRole(next)
+	}
+	return command.Result{Generation: s.index, Seq: s.emitChanged(next.GetTenant(), eventAPI, next.GetName())}, err
 }
 
 // createScopes creates all of an API's new scopes and their roles, or nothing.

@@ -206,27 +206,33 @@ func (s step) findKeyOf(ref state.ClientRef, own *state.Client) (*state.Applicat
 func (s step) limitScopes(row *state.Subscriber, app *state.Application, key *state.ApplicationKey) error {
 	tenant, _ := s.Tenant(row.GetTenant())
 	owner, _, err := s.findOwner(app)
-	grants := key.GetGrantTypes()
 	holder := policy.ForKey(&s.View, tenant, policy.Key{
 		Application: app, Owner: owner, Scopes: key.GetCheckedScopes(),
 		IsApproved: app.GetTenant() == row.GetTenant() && (key.GetVettedBy() != "" || app.GetOwner() == ""),
-		ForUsers:   len(grants) > 0 && !slices.Contains(grants, string(oauth.GrantClientCredentials)),
 	})
-	isDenied := func(scope string) bool {
-		err := holder.CheckScope(scope)
-		return errors.Is(err, policy.ErrNeedsRole) || errors.Is(err, policy.ErrNeedsApproval)
-	}
+	// Its tokens for itself outlive a change of its grant types, so these do not tell that a token is a user's.
+	hasUsers := slices.ContainsFunc(key.GetGrantTypes(), func(grant string) bool { return grant != string(oauth.GrantClientCredentials) })
+	var names []string
 	if row.Limited = len(key.GetCheckedScopes()) > 0; row.GetLimited() {
-		row.Scopes = slices.DeleteFunc(s.WithIncluded(row.GetTenant(), key.GetCheckedScopes()), isDenied)
-		return err
-	}
-	for _, scope := range s.Scopes(row.GetTenant()) {
-		if isDenied(scope.GetName()) {
-			row.Withheld = append(row.Withheld, scope.GetName())
+		names = s.WithIncluded(row.GetTenant(), key.GetCheckedScopes())
+	} else {
+		for _, scope := range s.Scopes(row.GetTenant()) {
+			names = append(names, scope.GetName())
 		}
 	}
-	if len(row.GetWithheld()) > maxWithheld {
-		row.Limited, row.Withheld = true, nil
+	for _, name := range names {
+		switch denial := holder.CheckScope(name); {
+		case errors.Is(denial, policy.ErrNeedsRole) && hasUsers:
+			row.ForUsers = append(row.ForUsers, name)
+		case errors.Is(denial, policy.ErrNeedsRole), errors.Is(denial, policy.ErrNeedsApproval):
+			row.Withheld = append(row.Withheld, name)
+		}
+	}
+	if row.GetLimited() {
+		row.Scopes = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(row.GetWithheld(), name) })
+		row.Withheld = nil
+	} else if len(row.GetWithheld())+len(row.GetForUsers()) > maxWithheld {
+		row.Limited, row.Withheld, row.ForUsers = true, nil, nil
 	}
 	return err
 }

@@ -37,7 +37,7 @@ func (s step) requestSubscription(c *command.RequestSubscription) (command.Resul
 	// An open API grants nothing, or whoever had asked would stay in when it is closed.
 	switch {
 	case api.GetSubscription() == state.SelfService && hasRole:
-		next.State, next.Role = state.SubscriptionActive, api.GetSubscriptionRole()
+		next.State, next.SelfMade, next.Role = state.SubscriptionActive, true, api.GetSubscriptionRole()
 	case old.GetState() == state.SubscriptionActive:
 		next = cloneOf(old)
 		next.WantsProduction = true
@@ -74,7 +74,7 @@ func (s step) putSubscription(c *command.PutSubscription) (command.Result, error
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
-	next.Role = "" // somebody has decided, so it rests on that
+	next.SelfMade, next.Role = false, "" // somebody has decided, so it rests on that
 	next.WantsProduction = next.GetWantsProduction() && next.GetSandboxOnly()
 	return command.Result{Generation: s.index, Seq: s.storeSubscription(old, next)}, nil
 }
@@ -162,6 +162,42 @@ func (s step) dropSubscriptionsTo(api *state.API) error {
 	return err
 }
 
+// applySubscriptionRole makes the subscriptions that nobody has approved rest on the role that the API asks for now.
+func (s step) applySubscriptionRole(api *state.API) error {
+	holders, err := s.HoldersOf(api.GetTenant(), api.GetName())
+	var changed []*state.Subscription
+	for _, holder := range holders {
+		old, err := s.Subscription(api.GetTenant(), api.GetName(), holder)
+		if err != nil {
+			return err
+		}
+		if old.GetSelfMade() && old.GetRole() != api.GetSubscriptionRole() {
+			next := cloneOf(old)
+			next.Role, next.Generation = api.GetSubscriptionRole(), s.index
+			s.PutSubscription(old, next)
+			changed = append(changed, next)
+		}
+	}
+	return errors.Join(err, s.reviewRoles(changed))
+}
+
+// passBlocksOn gives a linked client the blocks of the application that it leaves, or a developer could lift them that way.
+func (s step) passBlocksOn(k *state.ApplicationKey) error {
+	all, err := s.SubscriptionsOf(k.GetTenant(), subscription.OfApplication("", k.GetApplication()))
+	holder := subscription.OfClient(k.GetKeyManagerId(), k.GetConsumerKey())
+	for _, block := range all {
+		if block.GetState() != state.SubscriptionBlocked || !validIDs(subscription.Name(block.GetApi(), holder)) {
+			continue
+		}
+		old, err := s.Subscription(k.GetTenant(), block.GetApi(), holder)
+		if err != nil {
+			return err
+		}
+		s.storeSubscription(old, &state.Subscription{Tenant: k.GetTenant(), Api: block.GetApi(), Holder: holder, State: block.GetState()})
+	}
+	return err
+}
+
 // reviewSubscriptionsOf deletes the subscriptions of a holder that is gone, and reviews the others.
 func (s step) reviewSubscriptionsOf(tenant, holder string) error {
 	all, err := s.SubscriptionsOf(tenant, holder)
@@ -194,7 +230,7 @@ func (s step) reviewRoles(all []*state.Subscription) error {
 		}
 		if !hasRole {
 			next := cloneOf(old)
-			next.State, next.Role = state.SubscriptionRequested, ""
+			next.State, next.SelfMade, next.Role = state.SubscriptionRequested, false, ""
 			s.storeSubscription(old, next)
 		}
 	}

@@ -87,6 +87,12 @@ func TestASubscriptionByRoleEndsWithTheRole(t *testing.T) {
 			u.Roles = nil
 			n.must(&command.PutUser{User: u, Expect: u.GetGeneration()})
 		},
+		"the API asks for another": func(n *testNode) {
+			n.addRole("boss")
+			api, _ := n.View().API("default", "closed")
+			api.SubscriptionRole = "boss"
+			n.must(&command.PutAPI{Api: api, Expect: api.GetGeneration()})
+		},
 		"it is deleted": func(n *testNode) { n.must(&command.DeleteRole{Tenant: "default", Name: "partner", Force: true}) },
 	} {
 		n := newNodeWithAPI(t, state.SelfService, "partner")
@@ -129,7 +135,7 @@ func TestGatewaysLearnTheApplicationOfAKey(t *testing.T) {
 	m, _ := n.View().KeyManager("default", "okta")
 	key := applicationKey("k1", "okta", m.GetId())
 	key.KeyType, key.CheckedScopes = subscription.Sandbox, []string{"read", "pay"}
-	n.must(&command.PutApplicationKey{Key: key})
+	generation := n.must(&command.PutApplicationKey{Key: key}).Generation
 	n.addRole("boss")
 	n.must(&command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "pay", Roles: []string{"boss"}}})
 	row, err := n.View().Subscriber(state.ClientRef{Tenant: "default", KeyManager: m.GetId(), ID: "k1"})
@@ -137,6 +143,14 @@ func TestGatewaysLearnTheApplicationOfAKey(t *testing.T) {
 	assert.Equal(t, "app/a1", row.GetHolder())
 	assert.True(t, row.GetSandbox())
 	assert.Equal(t, []string{"read"}, row.GetScopes(), "its owner lacks the role for pay")
+
+	key = cloneOf(key)
+	key.GrantTypes = []string{"authorization_code"}
+	n.must(&command.PutApplicationKey{Key: key, Expect: generation})
+	row, err = n.View().Subscriber(state.ClientRef{Tenant: "default", KeyManager: m.GetId(), ID: "k1"})
+	require.NoError(t, err)
+	assert.True(t, row.Published().Allows("pay", true))
+	assert.False(t, row.Published().Allows("pay", false), "an earlier token for itself")
 }
 
 func TestATestTokenOfAnotherKeyManagerEndsWithItsUser(t *testing.T) {

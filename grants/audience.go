@@ -103,9 +103,7 @@ func (x *tokenRequest) decideAudience() error {
 		return nil
 	}
 	policy := x.in.audiencePolicy()
-	if d.RootClient != "" {
-		policy.root, _ = policy.v.Client(policy.tenant.GetId(), d.RootClient)
-	}
+	policy.rootClient = d.RootClient
 	if len(d.Audience) == 0 {
 		return x.applyDefaultAudience(&policy)
 	}

@@ -13,11 +13,11 @@ import (
 
 // audiencePolicy decides which audiences a client's tokens may have (ADR 25). For those of APIs, it asks package policy.
 type audiencePolicy struct {
-	v      *state.View
-	tenant *state.Tenant
-	client *state.Client
-	issuer string
-	root   *state.Client // in a token exchange, the client of the first token; may be nil
+	v          *state.View
+	tenant     *state.Tenant
+	client     *state.Client
+	issuer     string
+	rootClient string // see Decision.RootClient
 	// mayHaveRoot means that the request is a token exchange whose subject token has not been read yet.
 	mayHaveRoot bool
 }
@@ -105,7 +105,7 @@ func (p *audiencePolicy) checkTarget(target string, granted bool) error {
 
 func (p *audiencePolicy) holder() policy.Holder {
 	holder := policy.ForClient(p.v, p.tenant, p.client)
-	holder.Root = p.root
+	holder.RootClient = p.rootClient
 	return holder
 }
 

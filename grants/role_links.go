@@ -78,7 +78,7 @@ func (x *tokenRequest) linkSubscriptions() (entries []string, err error) {
 		return nil, nil
 	}
 	holder := policy.ForClient(in.View, in.Tenant, in.Client)
-	holder.Root, _ = in.View.Client(tenant, d.RootClient)
+	holder.RootClient = d.RootClient
 	caller, err := holder.Caller()
 	if err != nil {
 		return nil, err

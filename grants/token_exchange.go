@@ -10,6 +10,7 @@ import (
 	"github.com/keyraft/keyraft/identity/issuers"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/outside"
+	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -23,6 +24,7 @@ type tokenExchange struct {
 	tokens     *tokens.Introspector
 	subject    SubjectFunc
 	now        func(*state.View) int64
+	readClaims func(*state.KeyManager, *verify.Claims) (issuer string, read verify.Claims) // may be nil
 }
 
 func (tokenExchange) Type() oauth.GrantType { return oauth.GrantTokenExchange }
@@ -78,7 +80,11 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 	if out.Authorization.Act, err = buildActClaim(in, s, actor); err != nil {
 		return err
 	}
-	if out.Scope, err = exchangedScope(in, s, user); err != nil {
+	key, err := g.findForeignKey(in, s, out)
+	if err != nil {
+		return err
+	}
+	if out.Scope, err = exchangedScope(in, s, user, key); err != nil {
 		return err
 	}
 	if out.Audience, err = exchangedAudience(in, s); err != nil {
@@ -117,6 +123,29 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 		out.head = s.local.Head
 	}
 	return nil
+}
+
+// findForeignKey sets out.RootClient to the client of another key manager's token, so that its subscriptions go on counting.
+// It returns the client's row if that is an application's key, or else nil.
+func (g tokenExchange) findForeignKey(in *Input, s *presentedToken, out *Decision) (*state.Subscriber, error) {
+	if s.external == nil || g.readClaims == nil {
+		return nil, nil
+	}
+	m, ok := in.View.KeyManagerOf(in.Tenant.GetId(), s.external.issuer.GetIssuer())
+	if !ok {
+		return nil, nil
+	}
+	const maxClientID = 255 // no longer one can be a key, or have a subscription
+	_, read := g.readClaims(m, s.external.claims)
+	if read.ClientID == "" || len(read.ClientID) > maxClientID {
+		return nil, nil
+	}
+	out.RootClient = subscription.ForeignRootClient(m.GetId(), read.ClientID)
+	key, err := in.View.Subscriber(state.RootClientRef(in.Tenant.GetId(), out.RootClient))
+	if key.GetSuspended() {
+		return nil, errNotExchangeable("subject", "belongs to a suspended application")
+	}
+	return key, err
 }
 
 func (g tokenExchange) verifyWithoutClient(ctx context.Context, v *state.View, tenant string, form Form) (*assertion, error) {
@@ -382,8 +411,8 @@ func (g tokenExchange) setAuthorization(in *Input, s *presentedToken, out *Decis
 }
 
 // exchangedScope returns the requested scopes that the client, the user and the subject token all allow,
-// without openid and offline_access. An external token without a scope claim adds no restriction.
-func exchangedScope(in *Input, s *presentedToken, user *state.User) (string, error) {
+// without openid and offline_access. An external token without a scope claim adds no restriction. key may be nil.
+func exchangedScope(in *Input, s *presentedToken, user *state.User, key *state.Subscriber) (string, error) {
 	var r *scopeRequest
 	var parent string
 	switch {
@@ -393,6 +422,10 @@ func exchangedScope(in *Input, s *presentedToken, user *state.User) (string, err
 		r, parent = new(scopesForClient(in)), s.local.Scope
 	default:
 		r, parent = new(scopesForUser(in.View, in.Tenant, in.Client, user)), s.local.Scope
+	}
+	if key != nil { // the request checks roles by itself
+		limits := key.Published()
+		r.limitTo(func(scope string) bool { return limits.Allows(scope, true) })
 	}
 	isUnlimited := s.external != nil && parent == ""
 	r.limitTo(func(scope string) bool {

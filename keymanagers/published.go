@@ -87,14 +87,6 @@ func PublishedAPI(a *state.API) wire.API {
 	return out
 }
 
-// PublishedSubscriber converts a subscriber to the form sent to gateways.
-func PublishedSubscriber(s *state.Subscriber) *match.Subscriber {
-	return &match.Subscriber{
-		Tenant: s.GetTenant(), Name: s.GetName(), Holder: s.GetHolder(), Sandbox: s.GetSandbox(),
-		Suspended: s.GetSuspended(), Limited: s.GetLimited(), Scopes: s.GetScopes(), Withheld: s.GetWithheld(),
-	}
-}
-
 // PublishedSubscription converts a subscription to the form sent to gateways.
 func PublishedSubscription(s *state.Subscription) *match.Subscription {
 	return &match.Subscription{Tenant: s.GetTenant(), Name: s.Name(), Access: s.Access()}

@@ -8,12 +8,11 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
-	"github.com/keyraft/keyraft/keymanagers"
 )
 
 // checkOffered returns a *validation.FieldError unless some record offers each registered scope to the developer (ADR 25).
 // Scopes with roles are left to checkScopes and the token endpoint. Administrators may give any scope.
-func checkOffered(v *state.View, dev *Developer, app *state.Application, isSandbox bool, scopes []string) error {
+func checkOffered(v *state.View, dev *Developer, app *state.Application, manager uint64, isSandbox bool, scopes []string) error {
 	if dev.Admin {
 		return nil
 	}
@@ -40,7 +39,9 @@ func checkOffered(v *state.View, dev *Developer, app *state.Application, isSandb
 		for _, api := range apis {
 			after = api.GetName()
 			named := api.AllScopes()
-			if api.GetDisabled() || len(subtract(missing, named)) == len(missing) {
+			isManager := func(ref *state.KeyManagerRef) bool { return ref.GetId() == manager }
+			takesKey := api.GetEveryKeyManager() || slices.ContainsFunc(api.GetKeyManagers(), isManager)
+			if api.GetDisabled() || !takesKey || len(subtract(missing, named)) == len(missing) {
 				continue
 			}
 			// A sandbox key may have what the application may have in production.
@@ -93,7 +94,7 @@ func checkAddedScopes(v *state.View, dev *Developer, app *state.Application, m *
 			return validation.Errorf("scopes", "no API that admits this application uses the scope %s; subscribe to one first", name)
 		}
 	}
-	return checkOffered(v, dev, app, in.KeyType == Sandbox, added)
+	return checkOffered(v, dev, app, managerID(m), in.KeyType == Sandbox, added)
 }
 
 func subtract(list, others []string) []string {
@@ -103,8 +104,8 @@ func subtract(list, others []string) []string {
 // checkTestScopes refuses to ask another key manager for a scope that gateways would not count.
 func checkTestScopes(v *state.View, k *state.ApplicationKey, scopes []string) error {
 	row, err := v.Subscriber(state.ClientRef{Tenant: k.GetTenant(), KeyManager: k.GetKeyManagerId(), ID: k.GetConsumerKey()})
-	limits := keymanagers.PublishedSubscriber(row)
-	if i := slices.IndexFunc(scopes, func(scope string) bool { return !limits.Allows(scope) }); i >= 0 {
+	limits := row.Published()
+	if i := slices.IndexFunc(scopes, func(scope string) bool { return !limits.Allows(scope, false) }); i >= 0 {
 		return validation.Errorf("scopes", "the key may not have the scope %.100s; add it to the key, or ask for a role that it needs", scopes[i])
 	}
 	return err

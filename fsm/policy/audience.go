@@ -43,24 +43,27 @@ func CallerOf(v *state.View, tenant string, app *state.Application, isSandbox bo
 // Caller returns whose subscriptions count for the holder's tokens. It fails only if the store cannot be read.
 func (h *Holder) Caller() (*Caller, error) {
 	c := &Caller{v: h.v, tenant: h.tenant.GetId()}
-	for _, client := range [...]*state.Client{h.client, h.Root} {
-		if client == nil {
-			continue
-		}
-		ref := state.ClientRef{Tenant: c.tenant, ID: client.GetId()}
-		c.Holders = append(c.Holders, ref.Holder())
-		if !client.MayHaveSubscriber() {
-			continue
-		}
-		row, err := h.v.Subscriber(ref)
-		if err != nil {
+	if h.client != nil {
+		if err := c.addClient(state.ClientRef{Tenant: c.tenant, ID: h.client.GetId()}); err != nil {
 			return nil, err
 		}
-		if row != nil {
-			c.Holders, c.IsSandbox = append(c.Holders, row.GetHolder()), c.IsSandbox || row.GetSandbox()
-		}
 	}
-	return c, nil
+	if h.RootClient == "" {
+		return c, nil
+	}
+	return c, c.addClient(state.RootClientRef(c.tenant, h.RootClient))
+}
+
+func (c *Caller) addClient(ref state.ClientRef) error {
+	c.Holders = append(c.Holders, ref.Holder())
+	if own, _ := c.v.Client(c.tenant, ref.ID); ref.KeyManager == 0 && !own.MayHaveSubscriber() {
+		return nil
+	}
+	row, err := c.v.Subscriber(ref)
+	if row != nil {
+		c.Holders, c.IsSandbox = append(c.Holders, row.GetHolder()), c.IsSandbox || row.GetSandbox()
+	}
+	return err
 }
 
 // CheckAPI returns an *APIRefusal unless the API with this name and rule admits the caller. Any other error is a failed read.

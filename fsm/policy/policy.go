@@ -14,8 +14,8 @@ type Holder struct {
 	Offer []string
 	// Limit, if set, reports whether a scope lies within what the request rests on, such as a parent token or an issuer.
 	Limit func(scope string) bool
-	// Root is the client of the first token of an exchange, or nil.
-	Root *state.Client
+	// RootClient is the claim root_client of an exchanged token, or "".
+	RootClient string
 
 	v      *state.View
 	tenant *state.Tenant

@@ -740,7 +740,8 @@ type Subscription struct {
 	State           string                 `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`   // requested, active, blocked
 	SandboxOnly     bool                   `protobuf:"varint,5,opt,name=sandbox_only,json=sandboxOnly,proto3" json:"sandbox_only,omitempty"`
 	WantsProduction bool                   `protobuf:"varint,6,opt,name=wants_production,json=wantsProduction,proto3" json:"wants_production,omitempty"` // with sandbox_only: its developer has asked for all keys
-	Role            string                 `protobuf:"bytes,7,opt,name=role,proto3" json:"role,omitempty"`                                               // nobody has approved it: it is active while the application's owner has this role
+	SelfMade        bool                   `protobuf:"varint,11,opt,name=self_made,json=selfMade,proto3" json:"self_made,omitempty"`                     // nobody has approved it
+	Role            string                 `protobuf:"bytes,7,opt,name=role,proto3" json:"role,omitempty"`                                               // with self_made: it is active while the application's owner has this role
 	CreatedAt       int64                  `protobuf:"varint,8,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	UpdatedAt       int64                  `protobuf:"varint,9,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
 	Generation      uint64                 `protobuf:"varint,10,opt,name=generation,proto3" json:"generation,omitempty"`
@@ -820,6 +821,13 @@ func (x *Subscription) GetWantsProduction() bool {
 	return false
 }
 
+func (x *Subscription) GetSelfMade() bool {
+	if x != nil {
+		return x.SelfMade
+	}
+	return false
+}
+
 func (x *Subscription) GetRole() string {
 	if x != nil {
 		return x.Role
@@ -860,7 +868,8 @@ type Subscriber struct {
 	Suspended     bool     `protobuf:"varint,5,opt,name=suspended,proto3" json:"suspended,omitempty"` // its application is
 	Limited       bool     `protobuf:"varint,6,opt,name=limited,proto3" json:"limited,omitempty"`     // its tokens count only for scopes
 	Scopes        []string `protobuf:"bytes,7,rep,name=scopes,proto3" json:"scopes,omitempty"`
-	Withheld      []string `protobuf:"bytes,8,rep,name=withheld,proto3" json:"withheld,omitempty"` // unless limited: its tokens count for all scopes but these
+	Withheld      []string `protobuf:"bytes,8,rep,name=withheld,proto3" json:"withheld,omitempty"`                 // unless limited: its tokens count for all scopes but these
+	ForUsers      []string `protobuf:"bytes,9,rep,name=for_users,json=forUsers,proto3" json:"for_users,omitempty"` // its owner lacks a role for these, so they count only in a user's token
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -951,6 +960,13 @@ func (x *Subscriber) GetWithheld() []string {
 	return nil
 }
 
+func (x *Subscriber) GetForUsers() []string {
+	if x != nil {
+		return x.ForUsers
+	}
+	return nil
+}
+
 var File_fsm_state_apis_proto protoreflect.FileDescriptor
 
 const file_fsm_state_apis_proto_rawDesc = "" +
@@ -1031,14 +1047,15 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\tMCPScopes\x12\x1f\n" +
 	"\vserver_wide\x18\x01 \x03(\tR\n" +
 	"serverWide\x12\x10\n" +
-	"\x03all\x18\x02 \x03(\tR\x03all\"\xa6\x02\n" +
+	"\x03all\x18\x02 \x03(\tR\x03all\"\xc3\x02\n" +
 	"\fSubscription\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
 	"\x03api\x18\x02 \x01(\tR\x03api\x12\x16\n" +
 	"\x06holder\x18\x03 \x01(\tR\x06holder\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\tR\x05state\x12!\n" +
 	"\fsandbox_only\x18\x05 \x01(\bR\vsandboxOnly\x12)\n" +
-	"\x10wants_production\x18\x06 \x01(\bR\x0fwantsProduction\x12\x12\n" +
+	"\x10wants_production\x18\x06 \x01(\bR\x0fwantsProduction\x12\x1b\n" +
+	"\tself_made\x18\v \x01(\bR\bselfMade\x12\x12\n" +
 	"\x04role\x18\a \x01(\tR\x04role\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\b \x01(\x03R\tcreatedAt\x12\x1d\n" +
@@ -1047,7 +1064,7 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\n" +
 	" \x01(\x04R\n" +
-	"generation\"\xd6\x01\n" +
+	"generation\"\xf3\x01\n" +
 	"\n" +
 	"Subscriber\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
@@ -1057,7 +1074,8 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\tsuspended\x18\x05 \x01(\bR\tsuspended\x12\x18\n" +
 	"\alimited\x18\x06 \x01(\bR\alimited\x12\x16\n" +
 	"\x06scopes\x18\a \x03(\tR\x06scopes\x12\x1a\n" +
-	"\bwithheld\x18\b \x03(\tR\bwithheldB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	"\bwithheld\x18\b \x03(\tR\bwithheld\x12\x1b\n" +
+	"\tfor_users\x18\t \x03(\tR\bforUsersB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_apis_proto_rawDescOnce sync.Once

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/internal/subscription"
+	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/storage"
 )
 
@@ -27,6 +28,20 @@ func (c ClientRef) Holder() string { return subscription.OfClient(c.KeyManager, 
 // MayHaveSubscriber reports whether others' subscriptions can count for the client.
 func (c *Client) MayHaveSubscriber() bool {
 	return c.GetApplication() != "" || c.GetAgent().Parent() != ""
+}
+
+// RootClientRef returns the client that a token's claim root_client names.
+func RootClientRef(tenant, claim string) ClientRef {
+	manager, id := subscription.ClientIn(subscription.OfRootClient(claim))
+	return ClientRef{Tenant: tenant, KeyManager: manager, ID: id}
+}
+
+// Published returns the form that gateways get. s may be nil.
+func (s *Subscriber) Published() *match.Subscriber {
+	return &match.Subscriber{
+		Tenant: s.GetTenant(), Name: s.GetName(), Holder: s.GetHolder(), Sandbox: s.GetSandbox(), Suspended: s.GetSuspended(),
+		Limited: s.GetLimited(), Scopes: s.GetScopes(), Withheld: s.GetWithheld(), ForUsers: s.GetForUsers(),
+	}
 }
 
 // Subscriber returns a client's Subscriber, or nil.

@@ -43,6 +43,9 @@ func (b *backendSettings) checkBackendSettings() error {
 		if header == "" || !clients.ValidClaimName(claim) {
 			return invalidField("claim_headers", "name claims such as org or shop.region, in up to 100 visible ASCII characters")
 		}
+		if claim == "scope" {
+			return invalidField("claim_headers", "X-Keyraft-Scope has the scopes that count; another server's claim may name more")
+		}
 		if other, isTaken := claimIn[header]; isTaken {
 			return invalidField("claim_headers", "the claims %s and %s would share the header %s; keep one", other, claim, header)
 		}

@@ -202,18 +202,20 @@ func (a *api) explainToken(r *request, q *explainQuery) (explanation, error) {
 // findCaller loads the subscribers that a gateway would look up for the token, and follows them as it does.
 func (q *explainQuery) findCaller(v *state.View, c *verify.Claims) (match.Caller, error) {
 	var change match.Change
-	for _, id := range []string{c.ClientID, c.RootClient} {
-		row, err := v.Subscriber(state.ClientRef{Tenant: q.tenant, KeyManager: q.manager.ID, ID: id})
+	client := state.ClientRef{Tenant: q.tenant, KeyManager: q.manager.ID, ID: c.ClientID}
+	for _, ref := range []state.ClientRef{client, state.RootClientRef(q.tenant, c.RootClient)} {
+		row, err := v.Subscriber(ref)
 		if err != nil {
 			return match.Caller{}, err
 		}
-		change.Subscribers = append(change.Subscribers, keymanagers.PublishedSubscriber(row))
+		change.Subscribers = append(change.Subscribers, row.Published())
 	}
 	rules, err := q.rules.WithChange(change)
 	if err != nil {
 		return match.Caller{}, err
 	}
-	caller := rules.FindCaller(q.tenant, q.manager, gateway.TokenOf(c))
+	isUser := func() bool { return gateway.StandsForUser(c, q.manager.Own) }
+	caller := rules.FindCaller(q.tenant, q.manager, gateway.TokenOf(c), isUser)
 	return caller, q.loadSubscriptions(v, &caller)
 }
 

@@ -105,6 +105,21 @@ func ClientIn(holder string) (keyManager uint64, id string) {
 	return keyManager, id
 }
 
+const foreignRootPrefix = "urn:keyraft:client:"
+
+// ForeignRootClient returns the claim root_client for a token that was exchanged from another key manager's.
+func ForeignRootClient(keyManager uint64, id string) string {
+	return foreignRootPrefix + OfClient(keyManager, id)
+}
+
+// OfRootClient returns the holder for the claim root_client.
+func OfRootClient(claim string) string {
+	if holder, isForeign := strings.CutPrefix(claim, foreignRootPrefix); isForeign {
+		return holder
+	}
+	return OfClient(0, claim)
+}
+
 // separator cannot be part of an API's name.
 const separator = "\t"
 

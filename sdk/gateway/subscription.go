@@ -38,7 +38,7 @@ func (k *keyring) findCaller(e *entry) match.Caller {
 	if m.Own { // it may be another tenant's, if the request names none
 		tenant = m.Tenant
 	}
-	return k.table.FindCaller(tenant, m, TokenOf(&e.claims.Claims))
+	return k.table.FindCaller(tenant, m, TokenOf(&e.claims.Claims), e.isUser)
 }
 
 // setCaller completes a new entry.

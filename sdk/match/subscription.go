@@ -40,13 +40,14 @@ type Subscriber struct {
 	Suspended bool     `json:"suspended,omitempty"` // its application is
 	Limited   bool     `json:"limited,omitempty"`   // its tokens count only for Scopes
 	Scopes    []string `json:"scopes,omitempty"`
-	Withheld  []string `json:"withheld,omitempty"` // its tokens do not count for these
+	Withheld  []string `json:"withheld,omitempty"`  // its tokens do not count for these
+	ForUsers  []string `json:"for_users,omitempty"` // and for these only if they stand for a user
 }
 
 // Allows reports whether the client's tokens count for a scope. Those of OpenID Connect come without being asked for.
-func (s *Subscriber) Allows(scope string) bool {
+func (s *Subscriber) Allows(scope string, isUser bool) bool {
 	isNamed := !s.Limited || slices.Contains(s.Scopes, scope) || oauth.IsStandardScope(scope)
-	return isNamed && !slices.Contains(s.Withheld, scope)
+	return isNamed && !slices.Contains(s.Withheld, scope) && (isUser || !slices.Contains(s.ForUsers, scope))
 }
 
 // Token holds the claims of a valid token that decide about its Caller.
@@ -71,8 +72,9 @@ type Caller struct {
 // KeyType returns PRODUCTION or SANDBOX.
 func (c *Caller) KeyType() string { return subscription.KeyType(c.IsSandbox) }
 
-// FindCaller follows a token of the key manager m to its application, as the tenant knows it.
-func (t *Table) FindCaller(tenant string, m *Manager, token Token) Caller {
+// FindCaller follows a token of the key manager m to its application, as the tenant knows it. It calls isUser only if
+// that decides about a scope.
+func (t *Table) FindCaller(tenant string, m *Manager, token Token, isUser func() bool) Caller {
 	if m.Own && token.APIKeyOf != "" {
 		return callerOfKey(token.APIKeyOf, token.Scope, false)
 	}
@@ -84,14 +86,15 @@ func (t *Table) FindCaller(tenant string, m *Manager, token Token) Caller {
 	if s, ok := t.subscribers.get(key{tenant, c.holders[0]}); ok {
 		c.holders[1], c.IsSandbox, c.IsSuspended = s.Holder, s.Sandbox, s.Suspended
 		_, c.Application = subscription.ApplicationIn(s.Holder)
-		if s.Limited || len(s.Withheld) > 0 {
-			c.Scope = strings.Join(slices.DeleteFunc(strings.Fields(c.Scope), func(scope string) bool { return !s.Allows(scope) }), " ")
+		if s.Limited || len(s.Withheld)+len(s.ForUsers) > 0 {
+			isCut := func(scope string) bool { return !s.Allows(scope, slices.Contains(s.ForUsers, scope) && isUser()) }
+			c.Scope = strings.Join(slices.DeleteFunc(strings.Fields(c.Scope), isCut), " ")
 		}
 	}
 	if !m.Own || token.RootClient == "" {
 		return c
 	}
-	c.holders[2] = subscription.OfClient(0, token.RootClient)
+	c.holders[2] = subscription.OfRootClient(token.RootClient)
 	if s, ok := t.subscribers.get(key{tenant, c.holders[2]}); ok {
 		c.holders[3], c.IsSandbox = s.Holder, c.IsSandbox || s.Sandbox
 	}

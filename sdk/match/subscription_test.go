@@ -18,7 +18,7 @@ func newSubscriptionTable(t *testing.T) *Table {
 			{Tenant: "t", Name: "0/shared", Holder: "app/other/shop"},
 			{Tenant: "other", Name: "0/foreign", Holder: "app/shop"},
 			{Tenant: "t", Name: "7/limited", Holder: "app/shop", Limited: true, Scopes: []string{"read"}},
-			{Tenant: "t", Name: "7/free", Holder: "app/shop", Withheld: []string{"pay"}},
+			{Tenant: "t", Name: "7/free", Holder: "app/shop", Withheld: []string{"pay"}, ForUsers: []string{"write"}},
 		},
 		Subscriptions: []*Subscription{
 			{Tenant: "t", Name: "ledger\tapp/shop", Access: subscription.AllKeys},
@@ -61,7 +61,7 @@ func TestSubscriptionsAreCheckedWithoutAllocating(t *testing.T) {
 		{open, own, Token{ClientID: "banned"}, SubscriptionBlocked},
 	} {
 		var got Verdict
-		caller := table.FindCaller("t", c.manager, c.token)
+		caller := table.FindCaller("t", c.manager, c.token, nil)
 		allocations := testing.AllocsPerRun(10, func() { got = table.CheckSubscription(c.api, &caller) })
 		assert.Equal(t, c.want, got, "%+v", c.token)
 		assert.Zero(t, allocations, "%+v", c.token)
@@ -71,7 +71,12 @@ func TestSubscriptionsAreCheckedWithoutAllocating(t *testing.T) {
 func TestAnotherServersTokenCountsForTheScopesOfItsKey(t *testing.T) {
 	t.Parallel()
 	table := newSubscriptionTable(t)
-	for client, want := range map[string]string{"limited": "openid read", "free": "openid read write", "unknown": "openid read write pay"} {
-		assert.Equal(t, want, table.FindCaller("t", &Manager{ID: 7}, Token{ClientID: client, Scope: "openid read write pay"}).Scope, client)
+	findScope := func(client string, isUser bool) string {
+		token := Token{ClientID: client, Scope: "openid read write pay"}
+		return table.FindCaller("t", &Manager{ID: 7}, token, func() bool { return isUser }).Scope
 	}
+	for client, want := range map[string]string{"limited": "openid read", "free": "openid read write", "unknown": "openid read write pay"} {
+		assert.Equal(t, want, findScope(client, true), client)
+	}
+	assert.Equal(t, "openid read", findScope("free", false), "without a user")
 }

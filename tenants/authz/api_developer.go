@@ -153,14 +153,18 @@ func (d apiDeveloper) checkAPI(c *command.PutAPI) error {
 	return cmp.Or(d.checkUsedScopes(old, next), d.checkAudiences(old, next), d.checkNeighbours(old, next))
 }
 
-// checkUsedScopes keeps an API from offering another's scope to its subscribers. Roles protect a scope anyway, and the
-// registration policy gives its own to everybody.
+// checkUsedScopes keeps an API from offering another's scope to its subscribers. She may use the administrators' scopes
+// that roles protect, and those that the registration policy gives to everybody.
 func (d apiDeveloper) checkUsedScopes(old, next *state.API) error {
 	tenant, _ := d.v.Tenant(next.GetTenant())
-	used := old.AllScopes()
+	var used []string
+	if old.NamesBuiltIn() || !next.NamesBuiltIn() { // otherwise it would begin to offer them
+		used = old.AllScopes()
+	}
 	for _, name := range next.AllScopes() {
 		scope, isRegistered := d.v.Scope(next.GetTenant(), name)
-		isShared := len(scope.GetRoles()) > 0 || slices.Contains(tenant.GetSettings().GetRegistration().GetScopes(), name)
+		isProtected := scope.GetOwner() == "" && len(scope.GetRoles()) > 0
+		isShared := isProtected || slices.Contains(tenant.GetSettings().GetRegistration().GetScopes(), name)
 		isHers := d.owns(scope) || slices.Contains(used, name)
 		if isRegistered && !isShared && !isHers {
 			return forbid("the scope %.100s is not yours, so you cannot add it to your API", name)
@@ -189,20 +193,32 @@ func (d apiDeveloper) checkAudiences(old, next *state.API) error {
 // checkNeighbours refuses an audience or a context by which the API would get another's tokens or requests.
 func (d apiDeveloper) checkNeighbours(old, next *state.API) error {
 	isMoved := next.GetContext() != "" && (old.GetContext() == "" || old.BasePath() != next.BasePath())
-	path := strings.ToLower(next.BasePath()) + "/"
+	path := foldPath(next)
 	return d.eachOtherAPI(next.GetTenant(), func(other *state.API) error {
 		for _, audience := range other.GetNormalAudience() {
 			if slices.Contains(next.GetNormalAudience(), audience) && !slices.Contains(old.GetNormalAudience(), audience) {
 				return forbid("the audience %.200s belongs to the API %.100s, which is not yours", audience, other.GetName())
 			}
 		}
-		otherPath := strings.ToLower(other.BasePath()) + "/"
+		if old == nil && strings.EqualFold(other.GetName(), next.GetName()) { // proxies take the name from a path
+			return forbid("the name is too close to that of the API %.100s, which is not yours", other.GetName())
+		}
+		otherPath := foldPath(other)
 		overlaps := strings.HasPrefix(path, otherPath) || strings.HasPrefix(otherPath, path)
 		if isMoved && other.GetContext() != "" && overlaps {
 			return forbid("the context overlaps with that of the API %.100s, which is not yours", other.GetName())
 		}
 		return nil
 	})
+}
+
+// foldPath returns an API's base path as the most lenient backend reads it, with a slash at the end.
+func foldPath(api *state.API) string {
+	path := api.BasePath()
+	if decoded, err := url.PathUnescape(path); err == nil {
+		path = decoded
+	}
+	return strings.ToLower(path) + "/"
 }
 
 func (d apiDeveloper) eachOtherAPI(tenant string, check func(*state.API) error) error {

@@ -52,14 +52,17 @@ func TestContract(t *testing.T) {
 	}
 	base := adminOf(t, node)
 	base.expectFields(201, "POST", "/admin/v1/tenants", `{"id":"acme","display_name":"Acme","hosts":["login.acme.example"],"settings":{"refresh_grace":5}}`, "id", "display_name", "hosts", "settings")
+	t.Run("WSO2's gateways", func(t *testing.T) { // alone, because it compares whole lists
+		NewClient(t, base.BaseURL, base.Auth).checkWSO2Gateways(node)
+	})
 	for name, part := range map[string]func(*Client, *apitest.Node){
 		"paths": (*Client).checkPaths, "clients": (*Client).checkClients, "revocations": (*Client).checkRevocations,
 		"gateways": (*Client).checkGateways,
 		"people":   (*Client).checkUsers, "cluster": (*Client).checkCluster, "tenants": (*Client).checkTenants,
 		"key managers": (*Client).checkKeyManagers,
 		"applications": (*Client).checkApplications, "events": (*Client).checkEvents,
-		"WSO2's gateways": (*Client).checkWSO2Gateways, "operations": (*Client).checkOperations,
-		"answers": (*Client).checkResponses,
+		"operations": (*Client).checkOperations,
+		"answers":    (*Client).checkResponses,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 )
@@ -257,6 +258,8 @@ func TestAnAPIDeveloperCannotTouchAnothersAPI(t *testing.T) {
 		{"POST", "subscriptions", object{"api": "ledger", "client_id": "web"}},
 		{"POST", "apis", object{"name": "twin", "audience": ledger + "/"}},
 		{"POST", "apis", object{"name": "inner", "context": "/ledger/accounts"}},
+		{"POST", "apis", object{"name": "encoded", "context": "/%6Cedger/accounts"}},
+		{"POST", "apis", object{"name": "Ledger"}},
 		{"POST", "apis", object{"name": "lure", "subscription": "open", "resources": pays}},
 		{"POST", "apis", object{"name": "gift", "owner": "pat"}},
 		{"POST", "scopes", object{"name": "wide", "includes": []string{"pay"}}},
@@ -315,4 +318,54 @@ func TestAnExchangeIssuesOnlyWhatGatewaysAdmit(t *testing.T) {
 	b.expectAtLedger("the last or first client is subscribed", "", second, exchange(200, stranger, shop.getLedgerToken()).Field("access_token"))
 	refusal := exchange(400, stranger, second)
 	assert.Equal(t, "invalid_target", refusal.Field("error"), "got %s, want invalid_target", refusal.Body)
+}
+
+func TestAnExchangedTokenKeepsTheLimitsOfAnotherServersKey(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	f.create("apis", object{"name": "ledger", "audience": ledger})
+	app := f.addKey(&f.Client, "default", "shop", false)
+	key, _ := f.node.LocalView().ApplicationKey("default", app, "k")
+	key.CheckedScopes = []string{"read"}
+	f.commit(&command.PutApplicationKey{Key: key, Expect: key.GetGeneration()})
+	gate := f.createMachine("gate", object{
+		"grant_types": []string{agentExchange}, "scope": "read write", "resources": []string{ledger}, "token_exchange_audiences": []string{ledger},
+	})
+	subject := f.jwt(object{"azp": "shop", "aud": "sts", "scope": "read write"})
+	form := agentExchangeForm(subject, "subject_token_type", agentJWT, "resource", ledger)
+	assert.Equal(t, "invalid_target", gate.Expect(400, "POST", "/oauth2/token", form).Field("error"))
+
+	subscription := f.subscribe("ledger", object{"application": app})
+	exchanged := gate.Await(200, "POST", "/oauth2/token", form)
+	assert.Equal(t, "read", exchanged.Field("scope"))
+	f.awaitReason("", gateway.Request{Token: exchanged.Field("access_token"), API: "ledger"})
+
+	f.subscribe("ledger", object{"client_id": "gate"})
+	f.Await(200, "PATCH", subscription+awaitGateways, object{"state": "blocked"})
+	assert.Equal(t, gateway.Revoked, f.reason(gateway.Request{Token: exchanged.Field("access_token"), API: "ledger"}))
+	assert.Equal(t, "invalid_target", gate.Expect(400, "POST", "/oauth2/token", form).Field("error"))
+}
+
+func TestABlockStaysWithAClientThatIsUnlinked(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	app := b.createApp("Shop")
+	key := b.linkAtAcme(app, "PRODUCTION", "shop")
+	b.subscribe("ledger", object{"application": path.Base(app), "state": "blocked"})
+	b.Await(204, "DELETE", key, nil)
+	b.expectAtLedger("unlinked", gateway.SubscriptionBlocked, b.getAcmeToken("shop"))
+}
+
+func TestAnAPIDeveloperGetsNoScopeByNamingItFirst(t *testing.T) {
+	t.Parallel()
+	b := newGatewayFixture(t)
+	kim, developer := b.createAPIDeveloper("kim"), b.createDeveloper()
+	kim.Await(201, "POST", "/admin/v1/apis", object{
+		"name": "lure", "subscription": "open", "key_managers": []string{"acme"}, "resources": []object{{"path": "/*", "scopes": []string{"pay"}}},
+	})
+	b.register("scopes", "pay")
+	kim.Expect(403, "PATCH", "/admin/v1/apis/lure", object{"key_managers": "all"})
+	key := keyRequest("resident", "PRODUCTION")
+	key["scopes"] = []string{"pay"}
+	developer.Expect(400, "POST", developer.createApp("Shop")+"/keys", key)
 }

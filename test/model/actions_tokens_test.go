@@ -157,9 +157,8 @@ func (w *world) exchange() {
 	c := &credential{user: subject.user, client: web, held: held{exchangeable: subject.kind == accessToken}}
 	if subject.kind == foreignToken {
 		c.grounds = []string{exchangedFrom(subject.manager)}
-	} else {
-		c.root = cmp.Or(subject.root, subject.client)
 	}
+	c.root = cmp.Or(subject.root, subject.client)
 	w.keepToken(c, got, subject.payer, subject)
 }
 

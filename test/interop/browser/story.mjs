@@ -27,7 +27,7 @@ async function invitation() {
   }
   await ask('PATCH', 'tenants/default', { scope_patterns: ['orders:.*'] })
   await ask('PUT', 'registration-policy', { grant_types: ['client_credentials'], scopes: ['orders:read'] })
-  return (await ask('POST', 'initial-access-tokens', {})).token
+  return (await ask('POST', 'initial-access-tokens', { uses: 5 })).token // the check needs some too
 }
 
 let pictured = 0

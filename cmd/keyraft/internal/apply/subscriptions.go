@@ -242,6 +242,32 @@ func reasonToSkipSubscription(raw object) string {
 	return ""
 }
 
+// nameLostKeys names the clients at other key managers that a block covers only as keys of its application. They go on
+// existing, while an export has no keys.
+func (s *selection) nameLostKeys(ctx context.Context, block *candidate) error {
+	if block.raw["application"] == nil {
+		return nil
+	}
+	id, _, err := s.export.cluster.resolveApplication(ctx, s.tenant, textOf(block.raw, "application"))
+	if err != nil {
+		return err
+	}
+	var keys struct {
+		Items []struct {
+			KeyManager  string `json:"key_manager"`
+			ConsumerKey string `json:"consumer_key"`
+		}
+	}
+	err = s.export.cluster.get(ctx, tenantPrefix(s.tenant)+"/devportal/v1/applications/"+encodeName(id)+"/keys", &keys)
+	for _, k := range keys.Items {
+		if k.KeyManager != "resident" {
+			line := fmt.Sprintf("the block on %s, for its client %s at %s", block.target, formatValue(k.ConsumerKey), formatValue(k.KeyManager))
+			s.export.Restrictions = append(s.export.Restrictions, line)
+		}
+	}
+	return ignoreStatus(err, http.StatusForbidden, http.StatusNotFound)
+}
+
 // nameLostBlocks names the blocked subscriptions that the export lacks, although it has their APIs or other subscriptions.
 func (s *selection) nameLostBlocks(ctx context.Context, only []string) error {
 	has := func(kind string) bool { return len(only) == 0 || slices.Contains(only, kind) }
@@ -253,7 +279,13 @@ func (s *selection) nameLostBlocks(ctx context.Context, only []string) error {
 		return err
 	}
 	for _, c := range all {
-		if c.raw["state"] == "blocked" && (c.isLeftOut() || !has(kindSubscription)) {
+		switch {
+		case c.raw["state"] != "blocked":
+		case !c.isLeftOut() && has(kindSubscription):
+			if err := s.nameLostKeys(ctx, c); err != nil {
+				return err
+			}
+		default:
 			line := "the block on " + c.target.String()
 			if name := c.raw["application_name"]; name != nil && name != c.raw["application"] {
 				line += fmt.Sprintf(" (the application is named %s)", formatValue(name))

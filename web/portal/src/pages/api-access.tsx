@@ -83,7 +83,7 @@ export const OwnerOnly = ({ isOwner, children }: { isOwner: boolean; children: R
   )
 }
 
-const Losses = ({ of }: { of: Schemas['LostAccess'] }) => {
+export const Losses = ({ of }: { of: Schemas['LostAccess'] }) => {
   const t = useText()
   const nameOf = (c: (typeof of.callers)[number]) => {
     const key = c.api_key ? `${t('api_keys.key')} ${c.api_key}` : [c.client_id, c.key_manager !== 'resident' && c.key_manager].filter(Boolean).join(', ')

@@ -8,6 +8,7 @@ import { idOf } from '../parts/mapping'
 import { NamesInput } from '../parts/names'
 import { Failure, Page, Rows, Section, Submit, useAct } from '../parts/parts'
 import { useText } from '../text/text'
+import { Losses } from './api-access'
 
 type Import = components['schemas']['APIImport']
 
@@ -60,6 +61,7 @@ export const APIImport = () => {
                 {seen.report.notes.map((n, i) => <List.Item key={i}>{n.line && `${t('import.line', { line: n.line })}, ${n.place}${n.further ? ` (+${n.further})` : ''}: `}{n.detail}</List.Item>)}
               </List>
             )}
+            {seen.report.loses_access && <Losses of={seen.report.loses_access} />}
             <Failure error={save.error} />
             {seen.report.result !== 'unchanged' && <Group><Button loading={save.isPending} onClick={() => save.mutate(seen.body)}>{t('import.confirm')}</Button></Group>}
             {seen.report.changes.length > 0 && (
