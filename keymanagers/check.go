@@ -191,23 +191,45 @@ func checkDiscovery(ctx context.Context, out *report, client *outbound.Client, m
 	if other := doc.AccessTokenIssuer; other != "" && !slices.Contains(m.AllIssuers(), other) {
 		out.addProblem("issuer", "add it to further_issuers", "its access tokens have the issuer %q, so they would be refused", toPrintable(other))
 	}
+	checkEndpointsAgainst(out, m, doc)
+	return resp, doc
+}
+
+// checkEndpointsAgainst reports the endpoints of m that differ from the published ones. It proposes no patch, because
+// new addresses can be saved only together with the secrets.
+func checkEndpointsAgainst(out *report, m *state.KeyManager, doc *metadata) {
+	plain, other := *doc, *cmp.Or(doc.other, doc)
+	other.MutualTLS = doc.MutualTLS
 	doc.useMutualTLS(m.GetTls())
+	other.useMutualTLS(m.GetTls())
 	e := m.GetEndpoints()
-	var moved []string
-	other := cmp.Or(doc.other, doc)
-	for _, at := range [...]struct{ name, local, remote, alternative string }{
-		{"token", e.GetToken(), doc.Token, other.Token}, {"introspect", e.GetIntrospect(), doc.Introspect, other.Introspect},
-		{"revoke", e.GetRevoke(), doc.Revoke, other.Revoke}, {"register", e.GetRegister(), doc.Register, other.Register},
-		{"jwks", e.GetJwks(), doc.JWKS, other.JWKS},
+	var moved, aliases []string
+	for _, at := range [...]struct{ name, local, remote, alternative, plain string }{
+		{"token", e.GetToken(), doc.Token, other.Token, plain.Token},
+		{"introspect", e.GetIntrospect(), doc.Introspect, other.Introspect, plain.Introspect},
+		{"revoke", e.GetRevoke(), doc.Revoke, other.Revoke, plain.Revoke},
+		{"register", e.GetRegister(), doc.Register, other.Register, plain.Register},
+		{"jwks", e.GetJwks(), doc.JWKS, other.JWKS, plain.JWKS},
 	} {
-		if at.remote != "" && !slices.Contains([]string{"", at.remote, at.alternative}, at.local) {
+		switch {
+		case at.remote == "" || slices.Contains([]string{"", at.remote, at.alternative}, at.local):
+		case at.remote == at.plain:
 			moved = append(moved, at.name)
+		default:
+			aliases = append(aliases, "endpoints."+at.name+"="+toPrintable(at.remote))
+			if at.name == "token" || at.name == "revoke" {
+				aliases = append(aliases, "endpoints.display_"+at.name+"="+toPrintable(at.plain))
+			}
 		}
 	}
 	if len(moved) > 0 {
-		out.addProblem("endpoints", "import them again (discover), unless the difference is intended", "the server names other URLs for %s", strings.Join(moved, ", "))
+		out.addProblem("endpoints", "import them again (discover), unless the difference is intended",
+			"the server names other URLs for %s", strings.Join(moved, ", "))
 	}
-	return resp, doc
+	if len(aliases) > 0 {
+		out.addProblem("endpoints", "set "+strings.Join(aliases, ", ")+", and send client_key and the connection's secrets with that",
+			"the server has other URLs for a client with a certificate (RFC 8705 §5)")
+	}
 }
 
 // toPrintable truncates text from a remote server and replaces everything except printable ASCII with "?".

@@ -70,6 +70,9 @@ func (r *Registry) newLife(v *state.View, m *state.KeyManager, in CheckRequest, 
 	if !in.IsGuest {
 		return l, nil
 	}
+	if err := CheckNotOwnClient(m, "client_id", in.ClientID); err != nil {
+		return nil, err
+	}
 	l.draft.Registration = m.GetRegistration() && !m.GetDisabled()
 	return l, l.vendor.CheckUnprivileged(m, in.Scopes, l.client.Settings)
 }
@@ -273,8 +276,11 @@ func (l *life) create(ctx context.Context) {
 		l.propose(step, patch, "developers would get no keys: %v. With other settings %s", err, detail())
 		return
 	}
-	l.fail(step, "check endpoints.register, and give the connection the right to create clients, or set registration to false",
-		"developers would get no keys: %v%s", err, l.removeRemains(ctx, want, last))
+	fix := "check endpoints.register, and give the connection the right to create clients, or set registration to false"
+	if HasDetail(err, machineGrant) {
+		fix = "let new clients have " + machineGrant + " there, or remove it from grant_types"
+	}
+	l.fail(step, fix, "developers would get no keys: %v%s", err, l.removeRemains(ctx, want))
 }
 
 // offersMachines reports whether developers may choose the client credentials grant.
@@ -287,21 +293,18 @@ func mayHaveCreated(ctx context.Context, err error) bool {
 }
 
 // removeRemains deletes the client that a failed creation may have left. If it cannot, it returns a sentence that
-// names the client.
-func (l *life) removeRemains(ctx context.Context, want Client, failure error) string {
-	isUnsure := mayHaveCreated(ctx, failure)
+// names the client. Even a refusal may come after the server has stored it.
+func (l *life) removeRemains(ctx context.Context, want Client) string {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanUpTime)
 	defer cancel()
 	var err error
 	if want.ID, err = FindClientID(ctx, l.connector, want.Name); want.ID != "" {
-		isUnsure = DeleteClient(ctx, l.connector, want) != nil
-	} else if err == nil && is[Lister](l.connector) {
-		isUnsure = false
+		err = DeleteClient(ctx, l.connector, &want)
 	}
-	if isUnsure {
-		return fmt.Sprintf(". A client named %q may be left there; delete it", want.Name)
+	if err == nil && is[Lister](l.connector) {
+		return ""
 	}
-	return ""
+	return fmt.Sprintf(". If the server has stored clients all the same, they are named %q; delete them", want.Name)
 }
 
 // describeAnswer lists what a server has done differently than it was asked.
@@ -383,7 +386,7 @@ func (l *life) getToken(ctx context.Context) {
 	switch secret, _ := TrySecret(ctx, l.connector, l.client); {
 	case secret == SecretWorks && !l.isOurs:
 		l.add(step, WorksNo, "give the check an access token of a user", "the client's secret is right, but it gets no token for itself: %v", err)
-	case secret == SecretRefused && !l.isOurs:
+	case secret.IsDenied() && !l.isOurs:
 		l.fail(step, "look at the client's ID and secret", "the server does not know this client with this secret: %v", err)
 	case !l.offersMachines():
 		l.add(step, WorksNo, "give the check an access token of a user", "the client gets no token for itself: %v", err)
@@ -540,10 +543,10 @@ func (l *life) rotate(ctx context.Context) {
 	var next Evidence
 	l.settle(ctx, func() bool {
 		next, _ = TrySecret(ctx, l.connector, l.client)
-		return next != SecretRefused
+		return !next.IsDenied()
 	})
 	switch before, _ := TrySecret(ctx, l.connector, old); {
-	case next == SecretRefused:
+	case next.IsDenied():
 		l.client.Secret = old.Secret
 		l.fail(step, "developers need a new key for a new secret", "the server refuses the new secret that it has made")
 	case next == SecretUnknown || before == SecretUnknown:
@@ -561,20 +564,23 @@ func (l *life) delete(ctx context.Context) {
 	defer cancel()
 	var err error
 	l.settle(ctx, func() bool {
-		err = DeleteClient(ctx, l.connector, l.client)
+		err = DeleteClient(ctx, l.connector, &l.client)
 		return !errors.Is(err, ErrStillThere)
 	})
 	if err != nil {
+		verb := "may have"
+		if errors.Is(err, ErrStillThere) {
+			verb = "has"
+		}
 		l.fail(stepDeletion, "delete that client at the server, and the client of each deleted key too",
-			"the check has left the client %q, named %s, behind: %v", toPrintable(l.client.ID), l.client.Name, err)
+			"the check %s left the client %q, named %s, behind: %v", verb, toPrintable(l.client.ID), l.client.Name, err)
 		return
 	}
-	switch secret, _ := TrySecret(ctx, l.connector, l.client); secret {
-	case SecretRefused:
+	if secret, _ := TrySecret(ctx, l.connector, l.client); secret.IsDenied() {
 		l.add(stepDeletion, WorksYes, "", "the client is gone, and its secret is refused")
-	default:
-		l.add(stepDeletion, WorksYes, "", "the server no longer shows the client")
+		return
 	}
+	l.add(stepDeletion, WorksYes, "", "the server no longer shows the client")
 }
 
 // describePatch writes a merge patch as a list of field=value.

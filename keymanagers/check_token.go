@@ -73,6 +73,11 @@ func (l *life) sendToken(ctx context.Context) {
 	saved := l.draft
 	connection := l.askAbout(ctx, token).Settings
 	if l.draft.GetTokenType() == TokensExchanged {
+		if !isJWT(token) {
+			l.fail(stepGateway, "let the server issue JWTs, or set token_type to direct", "the token is opaque, and only a JWT can be exchanged")
+			l.skip("mend the step gateway first", "no gateway reads the token", stepClaims)
+			return
+		}
 		l.skip("exchange one of its tokens", "its tokens are only exchanged, so no gateway takes them", stepGateway, stepClaims)
 		return
 	}

@@ -138,6 +138,8 @@ type Client struct {
 	Management map[string]string
 	ExpiresAt  time.Time // of the secret; zero: never
 	Unmanaged  bool      // from Create: the server has offered no way to change or delete the client
+	// SecretWorked means that DeleteClient has seen the server accept Secret, in this attempt or an earlier one.
+	SecretWorked bool
 }
 
 // Connector manages clients at one key manager. All methods are safe for concurrent use and can be retried:

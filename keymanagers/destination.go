@@ -17,12 +17,18 @@ func (r *Registry) boundSecrets() destination.Secrets {
 	return destination.Secrets{Sealer: r.cfg.Seal, Opener: r.cfg.Open}
 }
 
-// OriginsOf returns the origins of m's URLs. Stored client secrets may be sent only to these origins. Paths
-// are left out, so that changing a URL's path does not make the secrets unusable.
-func (r *Registry) OriginsOf(m *state.KeyManager) destination.Set {
-	to := r.destinationOf(m)
-	for i, at := range to {
-		to[i] = destination.OriginOf(at)
+// OriginsOf returns the origins of m's URLs, each with the CAs of m's own that vouch for it. Stored client secrets may
+// be sent only there. Paths are left out, so that changing a URL's path does not make the secrets unusable.
+func (r *Registry) OriginsOf(m *state.KeyManager) (to destination.Set) {
+	for _, at := range r.destinationOf(m) {
+		origin := destination.OriginOf(at)
+		if len(m.GetTls().GetCaCertificates()) == 0 {
+			to = append(to, origin)
+			continue
+		}
+		for _, authority := range servertls.Authorities(m.GetTls()) {
+			to = append(to, origin+" "+authority)
+		}
 	}
 	return to
 }

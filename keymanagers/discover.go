@@ -45,12 +45,12 @@ type metadata struct {
 	other *metadata // the document of the other standard, or nil
 }
 
-// useMutualTLS replaces the endpoints that have an alias, if the settings t have a client certificate.
+// useMutualTLS replaces the endpoints that have an alias, if the settings t have a client certificate. Only
+// applications call userinfo, so that stays.
 func (m *metadata) useMutualTLS(t *state.ServerTLS) {
 	if alias := m.MutualTLS; alias != nil && len(t.GetClientCertificate()) > 0 {
 		m.Token, m.Introspect = cmp.Or(alias.Token, m.Token), cmp.Or(alias.Introspect, m.Introspect)
 		m.Revoke, m.Register = cmp.Or(alias.Revoke, m.Revoke), cmp.Or(alias.Register, m.Register)
-		m.Userinfo = cmp.Or(alias.Userinfo, m.Userinfo)
 	}
 }
 
@@ -77,7 +77,7 @@ func (r *Registry) Discover(ctx context.Context, v *state.View, location, kind s
 		return nil, validation.Errorf("type", "%s", r.typeHint(kind))
 	}
 	draft := &state.KeyManager{}
-	if err := r.SetTLS(v, nil, draft, tls); err != nil {
+	if err := r.SetTLS(v, nil, draft, tls, false); err != nil {
 		return nil, err
 	}
 	client, err := r.ClientFor(v, draft)
@@ -88,6 +88,7 @@ func (r *Registry) Discover(ctx context.Context, v *state.View, location, kind s
 	if err != nil {
 		return nil, err
 	}
+	plain := *m
 	m.useMutualTLS(draft.GetTls())
 	if oauth.IsIssuerTemplate(m.Issuer) {
 		d.addWarning("issuer: %s", oauth.TemplateAdvice)
@@ -102,6 +103,12 @@ func (r *Registry) Discover(ctx context.Context, v *state.View, location, kind s
 			Revoke: m.Revoke, Userinfo: m.Userinfo, Register: m.Register, Jwks: m.JWKS,
 		},
 		GrantTypes: m.GrantTypes, TokenGeneration: true, OutOfBand: true, Registration: true,
+	}
+	if plain.Token != m.Token { // developers have no certificate
+		d.KeyManager.Endpoints.DisplayToken = plain.Token
+	}
+	if plain.Revoke != m.Revoke {
+		d.KeyManager.Endpoints.DisplayRevoke = plain.Revoke
 	}
 	if m.JWKS != "" {
 		d.KeyManager.CertificatesKind, d.KeyManager.Certificates = CertificatesJWKS, m.JWKS

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 
@@ -17,8 +18,12 @@ type Evidence int
 const (
 	SecretUnknown Evidence = iota // the answers prove nothing
 	SecretWorks
-	SecretRefused
+	SecretRefused // with invalid_client (RFC 6749 §5.2)
+	SecretBlocked // with any other 401 or 403, which a firewall sends too
 )
+
+// IsDenied reports whether the secret was turned down, by the server or by something in front of it.
+func (e Evidence) IsDenied() bool { return e == SecretRefused || e == SecretBlocked }
 
 // Challenge is a call that authenticates as a client with the given secret, and changes nothing.
 type Challenge func(ctx context.Context, secret seal.Secret) error
@@ -32,19 +37,56 @@ var grantErrors = []string{
 // Servers differ in what they look at first, so any answer but a token counts only if the same call with a made-up
 // secret gets another one. The error is set if the server could not be asked.
 func TrySecret(ctx context.Context, connector Connector, c Client) (Evidence, error) {
-	method := c.Settings.Get("token_endpoint_auth_method")
-	if c.Secret == "" || !slices.Contains([]string{"", "client_secret_basic", "client_secret_post"}, method) {
-		return SecretUnknown, nil
+	return trySecret(ctx, connector, c, false)
+}
+
+// ProveSecret is TrySecret for a secret that is to show whose the client is. A token is no proof of that if a made-up
+// secret gets one too, as for a public client, or one for which Keyraft's certificate vouches.
+func ProveSecret(ctx context.Context, connector Connector, c Client) (Evidence, error) {
+	return trySecret(ctx, connector, c, true)
+}
+
+// trySecretAnywhere is TrySecret with the secret in the header and in the form, since a server may register one place
+// and take only the other.
+func trySecretAnywhere(ctx context.Context, connector Connector, c Client) (Evidence, error) {
+	if c.usesSecret() && is[Challenger](connector) {
+		c.Settings = maps.Clone(c.Settings)
+		delete(c.Settings, authMethod)
 	}
-	var challenges []Challenge
-	if issuer, ok := connector.(TokenIssuer); ok {
-		challenges = append(challenges, func(ctx context.Context, secret seal.Secret) error {
+	return TrySecret(ctx, connector, c)
+}
+
+const authMethod = "token_endpoint_auth_method"
+
+func (c Client) usesSecret() bool {
+	return c.Secret != "" && slices.Contains([]string{"", "client_secret_basic", "client_secret_post"}, c.Settings.Get(authMethod))
+}
+
+// tokenChallenges returns requests for a token: without scopes, and with the client's, because some servers need one.
+func tokenChallenges(connector Connector, c Client) (all []Challenge) {
+	issuer, ok := connector.(TokenIssuer)
+	if !ok {
+		return nil
+	}
+	add := func(scopes []string) {
+		all = append(all, func(ctx context.Context, secret seal.Secret) error {
 			with := c
 			with.Secret = secret
-			_, err := issuer.Token(ctx, with, nil)
+			_, err := issuer.Token(ctx, with, scopes)
 			return err
 		})
 	}
+	if add(nil); len(c.Scopes) > 0 {
+		add(c.Scopes)
+	}
+	return all
+}
+
+func trySecret(ctx context.Context, connector Connector, c Client, doubtsToken bool) (Evidence, error) {
+	if !c.usesSecret() {
+		return SecretUnknown, nil
+	}
+	challenges := tokenChallenges(connector, c)
 	tokenCalls := len(challenges)
 	if challenger, ok := connector.(Challenger); ok {
 		challenges = append(challenges, challenger.Challenges(c)...)
@@ -54,6 +96,12 @@ func TrySecret(ctx context.Context, connector Connector, c Client) (Evidence, er
 		answer := try(ctx, c.Secret)
 		switch {
 		case answer == nil && i < tokenCalls:
+			if !doubtsToken {
+				return SecretWorks, nil
+			}
+			if control := try(ctx, seal.NewSecret()); control == nil || isOutage(ctx, control) {
+				return SecretUnknown, control
+			}
 			return SecretWorks, nil
 		case isOutage(ctx, answer) && (found == SecretUnknown || !HasStatus(answer, http.StatusInternalServerError)):
 			return SecretUnknown, answer
@@ -69,8 +117,12 @@ func TrySecret(ctx context.Context, connector Connector, c Client) (Evidence, er
 			}
 		}
 		lacksGrant := i < tokenCalls && len(c.GrantTypes) > 0 && !slices.Contains(c.GrantTypes, machineGrant)
-		if errors.Is(answer, ErrCredentials) && !lacksGrant {
+		switch {
+		case lacksGrant || !errors.Is(answer, ErrCredentials):
+		case codeOf(answer) == "invalid_client":
 			found = SecretRefused
+		case found == SecretUnknown:
+			found = SecretBlocked
 		}
 	}
 	return found, nil
@@ -102,33 +154,45 @@ var (
 )
 
 // DeleteClient deletes a client, and returns nil only with evidence that it is gone. A 401 or 404 is none, because a
-// wrong address or an outdated token gets the same answer. The error wraps ErrStillThere, ErrUnconfirmed or a
-// connector's error. The call can be repeated.
-func DeleteClient(ctx context.Context, connector Connector, c Client) error {
-	answer := connector.Delete(ctx, c)
-	if isOutage(ctx, answer) || is[StandIn](connector) {
+// wrong address or an outdated token gets the same answer. Nor is a refused secret, unless it was seen to work: it may
+// have been replaced. The error wraps ErrStillThere, ErrUnconfirmed or a connector's error. To repeat the call, keep
+// c.SecretWorked, which it sets.
+func DeleteClient(ctx context.Context, connector Connector, c *Client) error {
+	if is[StandIn](connector) {
+		return connector.Delete(ctx, *c)
+	}
+	if !c.SecretWorked && !is[Lister](connector) { // an admin API can tell by itself that a client is gone
+		before, err := trySecretAnywhere(ctx, connector, *c)
+		if HasStatus(err, 0) { // the deletion would only wait as long again
+			return err
+		}
+		c.SecretWorked = before == SecretWorks
+	}
+	answer := connector.Delete(ctx, *c)
+	if isOutage(ctx, answer) {
 		return answer
 	}
-	secret, err := TrySecret(ctx, connector, c)
+	secret, err := trySecretAnywhere(ctx, connector, *c)
 	switch {
 	case err != nil:
 		return err
 	case secret == SecretWorks:
+		c.SecretWorked = true
 		return withAnswer(fmt.Errorf("%w, and its secret still works; delete it there", ErrStillThere), answer)
 	case answer != nil && !errors.Is(answer, ErrNoClient):
 		return answer
-	case answer == nil && secret == SecretRefused:
+	case answer == nil && c.SecretWorked && secret.IsDenied():
 		return nil
 	}
-	switch _, err := connector.Read(ctx, c); {
+	switch _, err := connector.Read(ctx, *c); {
 	case err == nil:
 		return withAnswer(fmt.Errorf("%w; delete it there", ErrStillThere), answer)
 	case !errors.Is(err, ErrNoClient):
 		return err
-	case secret == SecretRefused:
+	case c.SecretWorked && secret == SecretRefused:
 		return nil
-	case errors.Is(answer, ErrUnmanaged):
-		return withAnswer(fmt.Errorf("%w, and it has no secret to try; look for it there", ErrUnconfirmed), answer)
+	case errors.Is(answer, ErrUnmanaged), errors.Is(err, ErrBadResponse):
+		return withAnswer(fmt.Errorf("%w, and %s; look for it there", ErrUnconfirmed, explainDoubt(*c, secret)), answer)
 	}
 	if prober, ok := connector.(Prober); ok && is[Lister](connector) { // its "not found" counts if the admin API is really there
 		if err := prober.ProbeConnection(ctx); !errors.Is(err, ErrNotTested) {
@@ -136,6 +200,17 @@ func DeleteClient(ctx context.Context, connector Connector, c Client) error {
 		}
 	}
 	return nil
+}
+
+// explainDoubt says why a client's secret does not show that the client is gone.
+func explainDoubt(c Client, secret Evidence) string {
+	switch {
+	case !c.usesSecret():
+		return "Keyraft has no secret of it to try"
+	case secret == SecretRefused:
+		return "its secret was refused even before the deletion, so it may have another"
+	}
+	return "the answers to its secret prove nothing"
 }
 
 func withAnswer(err, answer error) error {
@@ -153,8 +228,8 @@ func IsLost(ctx context.Context, connector Connector, c Client, readErr error) (
 	if is[Lister](connector) { // an admin API knows
 		return true, nil
 	}
-	secret, err := TrySecret(ctx, connector, c)
-	if secret == SecretUnknown {
+	secret, err := trySecretAnywhere(ctx, connector, c)
+	if secret == SecretUnknown || secret == SecretBlocked {
 		return err == nil && !errors.Is(readErr, ErrUnmanaged), err
 	}
 	return secret == SecretRefused, nil
@@ -168,7 +243,7 @@ func FindNewSecret(ctx context.Context, connector Connector, sent, answer Client
 	}
 	if old, _ := TrySecret(ctx, connector, sent); old == SecretWorks {
 		sent.Secret = answer.Secret
-		if next, _ := TrySecret(ctx, connector, sent); next == SecretRefused {
+		if next, _ := TrySecret(ctx, connector, sent); next.IsDenied() {
 			return ""
 		}
 	}

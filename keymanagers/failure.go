@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"html"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -189,11 +190,7 @@ func collect(messages []string, v any, depth int) []string {
 // SanitizeMessage reduces a server's error message to one short printable line. It redacts the given secrets
 // and any JWT.
 func SanitizeMessage(detail string, secrets []string) string {
-	for _, s := range secrets {
-		if len(s) > 3 { // redacting shorter values would garble the message
-			detail = strings.ReplaceAll(detail, s, "…")
-		}
-	}
+	detail = redact(detail, secrets)
 	detail = jwt.ReplaceAllString(detail, "…")
 	detail = strings.Join(strings.FieldsFunc(strings.ToValidUTF8(detail, " "), func(r rune) bool {
 		return unicode.IsSpace(r) || !unicode.IsPrint(r)
@@ -203,6 +200,40 @@ func SanitizeMessage(detail string, secrets []string) string {
 		detail = string(runes[:limit]) + "…"
 	}
 	return detail
+}
+
+// redact masks the secrets in text, also where the server has escaped them, even repeatedly. It unescapes the text only
+// if that uncovers one.
+func redact(text string, secrets []string) string {
+	const deepest = 3
+	plain := text
+	for range deepest + 1 {
+		for _, s := range secrets {
+			for _, form := range []string{s, strings.ReplaceAll(s, " ", "+")} {
+				if len(form) > 3 && strings.Contains(plain, form) { // masking shorter values would garble the message
+					plain = strings.ReplaceAll(plain, form, "…")
+					text = plain
+				}
+			}
+		}
+		plain = escapes.ReplaceAllStringFunc(plain, unescape)
+	}
+	return text
+}
+
+// escapes matches one character as URLs, JSON or HTML escape it.
+var escapes = regexp.MustCompile(`%[[:xdigit:]]{2}|\\u[[:xdigit:]]{4}|\\[/\\"]|&#?\w{1,8};`)
+
+func unescape(escape string) (plain string) {
+	switch escape[0] { // escapes matches only what can be decoded
+	case '%':
+		plain, _ = url.PathUnescape(escape)
+	case '&':
+		plain = html.UnescapeString(escape)
+	default:
+		_ = json.Unmarshal([]byte(`"`+escape+`"`), &plain)
+	}
+	return plain
 }
 
 var jwt = regexp.MustCompile(`eyJ[\w-]{10,}[\w.-]*`)
@@ -223,6 +254,9 @@ func requestSecrets(r *outbound.Request) (out []string) {
 		if plain, err := base64.StdEncoding.DecodeString(value); err == nil {
 			_, password, _ := strings.Cut(string(plain), ":")
 			add(password)
+			if secret, err := url.QueryUnescape(password); err == nil { // a client's is encoded (RFC 6749 §2.3.1)
+				add(secret)
+			}
 		}
 	}
 	if form, err := url.ParseQuery(string(r.Body)); err == nil && r.Header.Get("Content-Type") != "application/json" {

@@ -217,6 +217,23 @@ func TestVendorErrorsBecomeOneLineWithoutSecrets(t *testing.T) {
 	}
 }
 
+func TestEscapedSecretsAreRedacted(t *testing.T) {
+	t.Parallel()
+	const secret = "top/se+cret =é"
+	for _, echo := range []string{
+		url.QueryEscape(secret), url.PathEscape(secret), url.QueryEscape(url.QueryEscape(secret)), "top%2fse%2bcret%20%3d%c3%a9",
+		`top\/se+cret \u003d\u00e9`, "top&#x2F;se&#43;cret =&eacute;", secret,
+	} {
+		h, at := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+			w.WriteHeader(http.StatusBadRequest)
+			_ = json.NewEncoder(w).Encode(map[string]string{"error_description": "bad " + echo + " here"})
+		})
+		for _, auth := range []keymanagers.Auth{keymanagers.BearerAuth(secret), keymanagers.BasicAuth("me", url.QueryEscape(secret))} {
+			assert.ErrorContains(t, h.Do(t.Context(), keymanagers.Call{Method: http.MethodGet, URL: at, Auth: auth}, nil), "bad … here", echo)
+		}
+	}
+}
+
 // TestExpiredTokenIsReplacedOnce checks that an expired token is replaced once, and that a second rejection is returned.
 func TestExpiredTokenIsReplacedOnce(t *testing.T) {
 	t.Parallel()

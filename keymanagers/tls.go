@@ -16,12 +16,13 @@ func (r *Registry) dialer() servertls.Dialer {
 }
 
 // SetTLS validates a key manager's TLS settings and stores them in m, whose addresses must be set. old is the previous
-// record, or nil. Call it before PrepareRecord. Bad input gives a *validation.FieldError.
-func (r *Registry) SetTLS(v *state.View, old, m *state.KeyManager, in servertls.Settings) (err error) {
+// record, or nil. signalsMoved says that its signals, which use these settings too, get a new address. Call it before
+// PrepareRecord. Bad input gives a *validation.FieldError.
+func (r *Registry) SetTLS(v *state.View, old, m *state.KeyManager, in servertls.Settings, signalsMoved bool) (err error) {
 	addresses := func(m *state.KeyManager) destination.Set {
 		return append(r.destinationOf(m), destination.NormalizeURL(KeysURL(m)))
 	}
-	m.Tls, err = r.dialer().Prepare(v, in, old.GetTls(), !addresses(m).IsSubsetOf(addresses(old)))
+	m.Tls, err = r.dialer().Prepare(v, in, old.GetTls(), signalsMoved || !addresses(m).IsSubsetOf(addresses(old)))
 	return err
 }
 
@@ -44,6 +45,9 @@ func PrivateKeyFields() []Field {
 
 // PrivateKey returns the key in the PrivateKeyFields, or nil. The error is a *validation.FieldError.
 func (s Settings) PrivateKey() (key *privatekey.Key, err error) {
+	if err := servertls.CheckKeyID("connection.private_key_id", s.Get("private_key_id")); err != nil {
+		return nil, err
+	}
 	if s.Get("private_key") == "" {
 		return key, nil
 	}

@@ -3,6 +3,7 @@ package keymanagers
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/validation"
@@ -62,6 +63,23 @@ func (v Vendor) CheckUnprivileged(m *state.KeyManager, scopes []string, settings
 	}
 	if name := v.PrivilegedField(connection, settings); name != "" {
 		return validation.Errorf("additional_properties."+name, "only an administrator of the key manager may choose this value")
+	}
+	return nil
+}
+
+// CheckNotOwnClient returns a *validation.FieldError for field if id is a client with which Keyraft itself calls m.
+// Such a client has power over the server, and Keyraft's certificate may vouch for it whatever secret is sent. Every
+// connector names it in a setting that ends with client_id.
+func CheckNotOwnClient(m *state.KeyManager, field, id string) error {
+	own := []string{m.GetSignals().GetClientId()}
+	for _, s := range m.GetConnection() {
+		if strings.HasSuffix(s.GetName(), "client_id") {
+			own = append(own, s.GetValues()...)
+		}
+	}
+	isSame := func(other string) bool { return strings.EqualFold(other, strings.TrimSpace(id)) } // as some databases compare
+	if id != "" && slices.ContainsFunc(own, isSame) {
+		return validation.Errorf(field, "this is Keyraft's own client at the key manager; use another one")
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 )
 
@@ -51,12 +52,49 @@ func mayHaveArrived(ctx context.Context, err error) bool {
 	return ctx.Err() != nil || errors.Is(err, keymanagers.ErrUnreachable) || errors.Is(err, keymanagers.ErrBadResponse)
 }
 
+// confirmClient checks that a client exists and that its secret is correct, and returns what the server tells about
+// it. An administrator needs no proof, so only what is seen to be wrong is refused.
+func confirmClient(ctx context.Context, connector keymanagers.Connector, c keymanagers.Client, isAdmin bool) (keymanagers.Client, error) {
+	if adopter, ok := connector.(keymanagers.Adopter); ok {
+		found, err := adopter.FindClient(ctx, c)
+		if err == nil && c.Secret != "" {
+			err = adopter.Verify(ctx, c)
+		}
+		return found, asSecretFieldError(err)
+	}
+	secret, err := keymanagers.ProveSecret(ctx, connector, c)
+	switch {
+	case err != nil:
+		return keymanagers.Client{}, err
+	case secret.IsDenied():
+		return keymanagers.Client{}, asSecretFieldError(keymanagers.ErrCredentials)
+	case secret == keymanagers.SecretUnknown && !isAdmin:
+		return keymanagers.Client{}, fmt.Errorf("%w: the client's secret can't be verified; ask an administrator to map the client", keymanagers.ErrRefused)
+	}
+	found, err := connector.Read(ctx, c)
+	_, lacksEndpoint := errors.AsType[*validation.FieldError](err)
+	showsNoClients := lacksEndpoint || errors.Is(err, keymanagers.ErrUnmanaged)
+	if err != nil && (showsNoClients || secret == keymanagers.SecretWorks) {
+		return c, nil
+	}
+	return found, err
+}
+
+// asSecretFieldError converts ErrCredentials to an error on consumer_secret, because the developer supplied
+// those credentials.
+func asSecretFieldError(err error) error {
+	if errors.Is(err, keymanagers.ErrCredentials) {
+		return validation.Errorf("consumer_secret", "the secret and the client ID don't belong together")
+	}
+	return err
+}
+
 // deleteClient deletes a client at the key manager with this ID. Only another key manager needs to give evidence.
-func deleteClient(ctx context.Context, connector keymanagers.Connector, manager uint64, c keymanagers.Client) error {
+func deleteClient(ctx context.Context, connector keymanagers.Connector, manager uint64, c *keymanagers.Client) error {
 	if manager != 0 {
 		return keymanagers.DeleteClient(ctx, connector, c)
 	}
-	if err := connector.Delete(ctx, c); !errors.Is(err, keymanagers.ErrNoClient) {
+	if err := connector.Delete(ctx, *c); !errors.Is(err, keymanagers.ErrNoClient) {
 		return err
 	}
 	return nil

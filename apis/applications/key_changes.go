@@ -1,6 +1,7 @@
 package applications
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -331,6 +332,11 @@ func (s *Service) secretKeeperFor(v *state.View, dev *Developer, application, id
 	return &multiSecretKey{r, keeper, clientOf(r.app.GetName(), r.key, secrets)}, nil
 }
 
+// tokenEndpointOf returns where developers get tokens from m.
+func tokenEndpointOf(m *state.KeyManager) string {
+	return cmp.Or(m.GetEndpoints().GetDisplayToken(), m.GetEndpoints().GetToken())
+}
+
 // Token obtains an access token that a developer can use to test an application. id is the ID of an
 // application key, the record of one of the application's OAuth clients.
 func (s *Service) Token(
@@ -348,7 +354,7 @@ func (s *Service) Token(
 	}
 	if !r.manager.GetTokenGeneration() {
 		return keymanagers.Token{}, &Refused{
-			CodeNotSupported, fmt.Sprintf("an administrator has disabled test tokens for the key manager %q; use its token endpoint %s", r.manager.GetName(), r.manager.GetEndpoints().GetToken()),
+			CodeNotSupported, fmt.Sprintf("an administrator has disabled test tokens for the key manager %q; use its token endpoint %s", r.manager.GetName(), tokenEndpointOf(r.manager)),
 		}
 	}
 	if err := checkTestScopes(v, r.key, scopes); err != nil {
@@ -364,7 +370,7 @@ func (s *Service) Token(
 	}
 	needsSecret := r.key.GetKeyManagerId() != 0 || r.key.GetMapped()
 	if needsSecret && secrets.Secret == "" {
-		return keymanagers.Token{}, &Refused{CodeNotSupported, fmt.Sprintf("the secret of this client is not known here, so no test token is available; use the token endpoint %s", r.manager.GetEndpoints().GetToken())}
+		return keymanagers.Token{}, &Refused{CodeNotSupported, fmt.Sprintf("the secret of this client is not known here, so no test token is available; use the token endpoint %s", tokenEndpointOf(r.manager))}
 	}
 	client := clientOf(r.app.GetName(), r.key, secrets)
 	client.Tester = dev.userID()
@@ -403,6 +409,9 @@ func (s *Service) MapKey(
 	}
 	if consumerKey == "" || len(consumerKey) > maxAttribute || !isDisplaySafe(consumerKey) {
 		return nil, validation.Errorf("consumer_key", "the client_id at the key manager is needed")
+	}
+	if err := keymanagers.CheckNotOwnClient(m, "consumer_key", consumerKey); err != nil {
+		return nil, err
 	}
 	connector, err := s.cfg.Registry.ConnectorFor(v, m)
 	if err != nil {
@@ -475,43 +484,6 @@ func adoptClient(ctx context.Context, connector keymanagers.Connector, c keymana
 		return adopter.AdoptClient(ctx, c)
 	}
 	return nil
-}
-
-// confirmClient checks that a client exists and that its secret is correct, and returns what the server tells about
-// it. An administrator needs no proof, so only what is seen to be wrong is refused.
-func confirmClient(ctx context.Context, connector keymanagers.Connector, c keymanagers.Client, isAdmin bool) (keymanagers.Client, error) {
-	if adopter, ok := connector.(keymanagers.Adopter); ok {
-		found, err := adopter.FindClient(ctx, c)
-		if err == nil && c.Secret != "" {
-			err = adopter.Verify(ctx, c)
-		}
-		return found, asSecretFieldError(err)
-	}
-	secret, err := keymanagers.TrySecret(ctx, connector, c)
-	switch {
-	case err != nil:
-		return keymanagers.Client{}, err
-	case secret == keymanagers.SecretRefused:
-		return keymanagers.Client{}, asSecretFieldError(keymanagers.ErrCredentials)
-	case secret == keymanagers.SecretUnknown && !isAdmin:
-		return keymanagers.Client{}, fmt.Errorf("%w: the client's secret can't be verified; ask an administrator to map the client", keymanagers.ErrRefused)
-	}
-	found, err := connector.Read(ctx, c)
-	_, lacksEndpoint := errors.AsType[*validation.FieldError](err)
-	showsNoClients := lacksEndpoint || errors.Is(err, keymanagers.ErrUnmanaged)
-	if err != nil && (showsNoClients || secret == keymanagers.SecretWorks) {
-		return c, nil
-	}
-	return found, err
-}
-
-// asSecretFieldError converts ErrCredentials to an error on consumer_secret, because the developer supplied
-// those credentials.
-func asSecretFieldError(err error) error {
-	if errors.Is(err, keymanagers.ErrCredentials) {
-		return validation.Errorf("consumer_secret", "the secret and the client ID don't belong together")
-	}
-	return err
 }
 
 // DeleteKey deletes an application key and its OAuth client, unless the client was imported. The key's tokens

@@ -150,7 +150,7 @@ func (s *Service) callClient(
 	_, knowsSecret := connector.(keymanagers.TokenIssuer) // see copyFrom
 	knowsSecret = knowsSecret && !secrets.moved
 	if knowsSecret && k.GetMapped() && k.GetKeyManagerId() != 0 {
-		found, _ := keymanagers.TrySecret(ctx, connector, sent)
+		found, _ := keymanagers.ProveSecret(ctx, connector, sent)
 		knowsSecret = found == keymanagers.SecretWorks
 	}
 	answer, err := call(ctx, sent)

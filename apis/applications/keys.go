@@ -392,6 +392,8 @@ func (s *Service) register(
 		k = s.storeCredentials(ctx, v, k, secrets, keymanagers.Client{Management: client.Management})
 		if _, lists := connector.(keymanagers.Lister); !lists && mayHaveArrived(ctx, err) {
 			err = fmt.Errorf("%w. If the server got the request, it may now have an unused client named %s", err, want.Name)
+			k, secrets.MayExist = proto.CloneOf(k), true
+			err = errors.Join(err, s.sealSecrets(v, k, secrets))
 		}
 		return nil, s.recordFailure(ctx, m, k, err)
 	}
@@ -411,7 +413,7 @@ func (s *Service) register(
 	}
 	stored, err := s.storeKey(ctx, next, k.GetGeneration(), false)
 	if errors.Is(err, command.NotFound) { // the application was deleted meanwhile, so delete the client too
-		if err := deleteClient(ctx, connector, k.GetKeyManagerId(), client); err != nil {
+		if err := deleteClient(ctx, connector, k.GetKeyManagerId(), &client); err != nil {
 			return nil, &KeyError{m.GetName(), k, fmt.Errorf("the application was deleted meanwhile, and its client %q could not be deleted: %w", client.ID, err)}
 		}
 	}
@@ -503,6 +505,7 @@ type keySecrets struct {
 	By         string            `json:"by,omitempty"`        // hex Idempotency-Key of the request that regenerated the secret
 	Unasked    bool              `json:"unasked,omitempty"`   // the key manager has made New by itself
 	Unmanaged  bool              `json:"unmanaged,omitempty"` // see keymanagers.Client
+	MayExist   bool              `json:"may_exist,omitempty"` // a registration that failed may have left a client
 
 	moved bool // the secrets were discarded because the key manager's address changed
 }
@@ -542,7 +545,8 @@ func (s *Service) open(v *state.View, k *state.ApplicationKey) (*keySecrets, err
 
 func (s *Service) sealSecrets(v *state.View, k *state.ApplicationKey, what *keySecrets) error {
 	k.Sealed = ""
-	if what.Management == nil && what.Secret+what.New == "" && !what.Unmanaged {
+	hasNotes := what.Unmanaged || what.MayExist
+	if what.Management == nil && what.Secret+what.New == "" && !hasNotes {
 		return nil
 	}
 	plain, err := json.Marshal(what)

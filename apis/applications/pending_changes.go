@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -89,9 +90,13 @@ func (s *Service) ManagerName(v *state.View, e *state.PendingChange) string {
 func (s *Service) tryPending(ctx context.Context, v *state.View, e *state.PendingChange) (answered bool) {
 	err := s.do(ctx, v, e)
 	if err == nil {
+		expect := e.GetGeneration()
+		if e.GetAction() != state.PendingChangeUpdate { // a simultaneous attempt that came too late to see evidence must not keep it
+			expect = 0
+		}
 		// on failure the change is harmlessly repeated
 		_, _ = s.proposeWithNewKey(ctx, &command.DeletePendingChange{
-			Tenant: e.GetTenant(), Application: e.GetApplication(), KeyId: e.GetKeyId(), Expect: e.GetGeneration(),
+			Tenant: e.GetTenant(), Application: e.GetApplication(), KeyId: e.GetKeyId(), Expect: expect,
 		})
 		return true
 	}
@@ -113,11 +118,24 @@ func pauseAfter(attempts uint32) time.Duration {
 	return wait/2 + rand.N(wait)
 }
 
+// secretWorkedNote begins the error of a pending deletion once the client's secret was seen to work. A later attempt
+// needs to know that, and the error is all that an attempt can store.
+const secretWorkedNote = "the secret has worked since the key was deleted; "
+
 func (s *Service) do(ctx context.Context, v *state.View, e *state.PendingChange) error {
 	if e.GetAction() == state.PendingChangeUpdate {
 		return s.sendUpdate(ctx, v, e)
 	}
-	k := e.GetKey()
+	secretWorked := strings.HasPrefix(e.GetError(), secretWorkedNote)
+	err := s.sendDeletion(ctx, v, e.GetKey(), &secretWorked)
+	if err != nil && secretWorked {
+		return fmt.Errorf("%s%w", secretWorkedNote, err)
+	}
+	return err
+}
+
+// sendDeletion deletes k's client. secretWorked is its keymanagers.Client.SecretWorked, before and after the call.
+func (s *Service) sendDeletion(ctx context.Context, v *state.View, k *state.ApplicationKey, secretWorked *bool) error {
 	_, connector, err := s.connectorFor(v, k)
 	if errors.Is(err, errNoManager) { // the key manager was deleted
 		return nil
@@ -131,11 +149,20 @@ func (s *Service) do(ctx context.Context, v *state.View, e *state.PendingChange)
 	}
 	c := clientOf("", k, secrets)
 	if c.ID == "" {
+		_, lists := connector.(keymanagers.Lister)
+		wasInterrupted := k.GetState() == state.KeyPending
+		if !lists && (secrets.MayExist || wasInterrupted) {
+			return fmt.Errorf("%w, because its registration got no clear answer; look there for a client named %s",
+				keymanagers.ErrUnconfirmed, c.Name)
+		}
 		if c.ID, err = keymanagers.FindClientID(ctx, connector, c.Name); err != nil || c.ID == "" {
 			return err
 		}
 	}
-	return deleteClient(ctx, connector, k.GetKeyManagerId(), c)
+	c.SecretWorked = *secretWorked
+	err = deleteClient(ctx, connector, k.GetKeyManagerId(), &c)
+	*secretWorked = c.SecretWorked
+	return err
 }
 
 // sendUpdate runs the queued update e. It sends the current settings of an application's OAuth client to the

@@ -90,7 +90,7 @@ func (s *Service) ReconcileKeys(
 	for _, c := range strays {
 		d := Difference{Only: OnlyThere, ConsumerKey: c.ID, ClientName: c.Name}
 		if repair {
-			d.recordRepair(deleteClient(ctx, connector, managerID(m), c))
+			d.recordRepair(deleteClient(ctx, connector, managerID(m), &c))
 		}
 		found = append(found, d)
 	}

@@ -140,7 +140,7 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 	if err := a.Federation.CheckProvider(p, own); err != nil {
 		return err
 	}
-	if err := a.Federation.SetTLS(r.view, old, p, in.Settings); err != nil {
+	if err := a.Federation.SetTLS(r.view, old, p, in.Settings, in.Signals.AddsAddress(old.GetSignals())); err != nil {
 		return err
 	}
 	if err := a.Federation.SetPrivateKey(r.view, old, p, in.PrivateKey); err != nil {

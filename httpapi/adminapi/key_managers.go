@@ -99,7 +99,7 @@ func (a *api) checkKeyManager(r *request, name string, in *keyManagerBody) error
 	if err != nil {
 		return err
 	}
-	if err := a.KeyManagers.SetTLS(r.view, old, m, in.Settings); err != nil {
+	if err := a.KeyManagers.SetTLS(r.view, old, m, in.Settings, in.Signals.AddsAddress(old.GetSignals())); err != nil {
 		return err
 	}
 	if err := a.KeyManagers.PrepareRecord(r.view, old, m); err != nil {

@@ -19,10 +19,10 @@ func (l *Broker) dialer() servertls.Dialer {
 	return servertls.Dialer{Outbound: l.cfg.Outbound, Secrets: l.boundSecrets()}
 }
 
-// SetTLS validates a provider's TLS settings and stores them in p. old is the previous record, or nil. Bad input
-// gives a *validation.FieldError.
-func (l *Broker) SetTLS(v *state.View, old, p *state.IdentityProvider, in servertls.Settings) (err error) {
-	hasMoved := p.GetIssuer() != old.GetIssuer() || p.GetMetadataUri() != old.GetMetadataUri()
+// SetTLS validates a provider's TLS settings and stores them in p. old is the previous record, or nil. signalsMoved says
+// that its signals, which use these settings too, get a new address. Bad input gives a *validation.FieldError.
+func (l *Broker) SetTLS(v *state.View, old, p *state.IdentityProvider, in servertls.Settings, signalsMoved bool) (err error) {
+	hasMoved := signalsMoved || p.GetIssuer() != old.GetIssuer() || p.GetMetadataUri() != old.GetMetadataUri()
 	p.Tls, err = l.dialer().Prepare(v, in, old.GetTls(), hasMoved)
 	if err == nil && p.GetTls() != nil && len(p.GetMetadata()) > 0 {
 		return validation.Errorf("metadata", "ca_certificates and client_certificate serve to fetch it; give its URL, or remove them")

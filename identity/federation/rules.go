@@ -10,6 +10,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/identity/saml"
+	"github.com/keyraft/keyraft/identity/servertls"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
@@ -40,8 +41,9 @@ func (l *Broker) CheckProvider(p *state.IdentityProvider, ownIssuer string) erro
 		return validation.Errorf("recheck_after", "only an OpenID Connect provider can be asked again")
 	case len(p.GetDisplayName()) > maxName:
 		return validation.Errorf("display_name", "at most %d bytes", maxName)
-	case len(p.GetPrivateKeyId()) > maxName:
-		return validation.Errorf("private_key_id", "at most %d bytes", maxName)
+	}
+	if err := servertls.CheckKeyID("private_key_id", p.GetPrivateKeyId()); err != nil {
+		return err
 	}
 	if p.GetKind() == KindSAML {
 		switch {

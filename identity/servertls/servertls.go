@@ -22,6 +22,7 @@ import (
 const (
 	maxCertificates = 10       // in one field
 	maxPEM          = 32 << 10 // bytes of one field
+	maxKeyID        = 200      // bytes
 )
 
 // Settings is the JSON form of a state.ServerTLS. Its members stand among those of the record.
@@ -55,6 +56,16 @@ func ReadSecret(field string, raw json.RawMessage) (text string, isKept bool, er
 		return "", false, validation.Errorf(field, "give the private key as a text of at most %d bytes", maxPEM)
 	}
 	return text, false, nil
+}
+
+// CheckKeyID returns a *validation.FieldError for field unless id is empty or can be the kid of a private key. The ID
+// is shown to readers, so a key that is pasted in its place, as PEM or as a JWK, must not pass.
+func CheckKeyID(field, id string) error {
+	isForbidden := func(c rune) bool { return c <= ' ' || c > '~' || c == '"' }
+	if len(id) > maxKeyID || strings.ContainsFunc(id, isForbidden) {
+		return validation.Errorf(field, "the key's kid, not the key: at most %d bytes of printable ASCII without spaces and quotes", maxKeyID)
+	}
+	return nil
 }
 
 func formatPEM(all [][]byte) string {

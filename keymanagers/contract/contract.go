@@ -181,7 +181,7 @@ func (x *suite) testLifecycle(t *testing.T) {
 		t.Error("an update changed what connectors don't manage")
 	}
 	for _, time := range []string{"once", "twice"} {
-		if err := keymanagers.DeleteClient(t.Context(), c, client); err != nil {
+		if err := keymanagers.DeleteClient(t.Context(), c, &client); err != nil {
 			t.Fatalf("deleted %s: %v", time, err)
 		}
 	}

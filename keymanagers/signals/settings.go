@@ -52,6 +52,12 @@ func SettingsOf(s *state.Signals) *Settings {
 	}
 }
 
+// AddsAddress reports whether the settings name a server that old does not. Both may be nil.
+func (in *Settings) AddsAddress(old *state.Signals) bool {
+	isNew := func(address, before string) bool { return address != "" && address != before }
+	return in != nil && (isNew(in.Issuer, old.GetIssuer()) || isNew(in.PollURL, old.GetPollUrl()))
+}
+
 // Prepare validates new settings of s, and returns them for storage. It keeps those secrets of old that they need and
 // leave out. in, old and the result may be nil. A bad setting gives a *validation.FieldError.
 func (r *Receiver) Prepare(v *state.View, s *Source, in *Settings, old *state.Signals) (out *state.Signals, err error) {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/json"
 	"maps"
@@ -29,9 +30,12 @@ type habits struct {
 	grantFirst        bool // it refuses the client credentials grant before it looks at the secret: Gitea 1.25.5
 
 	// These are faults that any server or proxy may have.
-	keepsDeleted bool // it answers a deletion with 204, and does nothing
-	masksSecret  bool // an update's answer has stars for the secret
-	checksNobody bool // it answers a wrong secret like a right one
+	keepsDeleted      bool // it answers a deletion with 204, and does nothing
+	masksSecret       bool // an update's answer has stars for the secret
+	postOnly          bool // it registers client_secret_basic, but takes the secret of a new client only in the form
+	needsScope        bool // it answers a token request without scope with a bare 403
+	failsAfterStoring int  // the status with which it answers a registration that it has stored
+	checksNobody      bool // it answers a wrong secret like a right one
 }
 
 // habitServer is an authorization server with opaque tokens. Like django-oauth-toolkit 3.4.2, it names registration and
@@ -43,6 +47,7 @@ type habitServer struct {
 	mu         sync.Mutex
 	clients    map[string]map[string]any
 	tokens     map[string]map[string]any
+	firewall   int  // the status of every answer, or 0
 	isDown     bool // for updates
 	losesReply bool // of the next update
 }
@@ -60,7 +65,13 @@ func startHabitServer(t *testing.T, h habits) *habitServer {
 	mux.HandleFunc("POST /introspect", s.introspect)
 	mux.HandleFunc("POST /revoke", func(_ http.ResponseWriter, r *http.Request) { delete(s.tokens, r.FormValue("token")) })
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		s.change(func() { mux.ServeHTTP(w, r) })
+		s.change(func() {
+			if s.firewall != 0 {
+				w.WriteHeader(s.firewall)
+				return
+			}
+			mux.ServeHTTP(w, r)
+		})
 	}))
 	t.Cleanup(server.Close)
 	s.URL = server.URL
@@ -122,7 +133,7 @@ func (s *habitServer) register(w http.ResponseWriter, r *http.Request) {
 		if !s.noManagement {
 			client["registration_client_uri"] = "http://" + r.Host + "/register/" + id
 		}
-		contract.WriteJSON(w, http.StatusCreated, client)
+		contract.WriteJSON(w, cmp.Or(s.failsAfterStoring, http.StatusCreated), client)
 	}
 }
 
@@ -170,6 +181,13 @@ func (s *habitServer) update(w http.ResponseWriter, r *http.Request, id string) 
 
 func (s *habitServer) authenticate(w http.ResponseWriter, r *http.Request) (id string, ok bool) {
 	id, secret, _ := r.BasicAuth()
+	if s.postOnly && id != "keyraft" {
+		id, secret = r.FormValue("client_id"), r.FormValue("client_secret")
+	}
+	if s.needsScope && id != "keyraft" && r.FormValue("scope") == "" {
+		w.WriteHeader(http.StatusForbidden)
+		return id, false
+	}
 	if ok = s.clients[id]["client_secret"] == secret || s.checksNobody; !ok {
 		contract.WriteError(w, http.StatusUnauthorized, "invalid_client", "")
 	}

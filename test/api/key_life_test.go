@@ -2,6 +2,7 @@ package api
 
 import (
 	"encoding/json"
+	"encoding/pem"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -106,6 +107,7 @@ func TestCheckGivesATenantNoPrivilegeAtAGlobalKeyManager(t *testing.T) {
 	f.Expect(201, "POST", "/admin/v1/tenants", `{"id":"guest"}`)
 	guest := f.forTenant("guest").As("Bearer " + f.Expect(201, "POST", "/admin/v1/tenants/guest/admin-tokens", `{}`).Field("token"))
 	guest.Expect(400, "POST", corpManager+"/check", `{"scopes":["introspect"]}`)
+	guest.Expect(400, "POST", corpManager+"/check", `{"client_id":"keyraft","client_secret":"anything"}`)
 	guest.Expect(200, "POST", corpManager+"/check", `{"scopes":["read"]}`)
 }
 
@@ -136,7 +138,11 @@ func TestCheckLeavesAGivenClientAsItIs(t *testing.T) {
 
 func TestDeletionThereNeedsEvidence(t *testing.T) {
 	t.Parallel()
-	for name, h := range map[string]habits{"404": {noManagement: true}, "204 without effect": {keepsDeleted: true}, "outdated token": {}} {
+	for name, h := range map[string]habits{
+		"404": {noManagement: true}, "204 without effect": {keepsDeleted: true}, "outdated token": {},
+		"secret only in the form": {noManagement: true, postOnly: true}, "204 and only in the form": {keepsDeleted: true, postOnly: true},
+		"403 without a scope": {noManagement: true, needsScope: true},
+	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			f := newHabitFixture(t, h)
@@ -148,12 +154,107 @@ func TestDeletionThereNeedsEvidence(t *testing.T) {
 			}
 			assert.Contains(t, f.Expect(200, "GET", corpManager+"/reconcile", nil).Body, `"items":[]`, "the client is not lost")
 			f.Expect(202, "DELETE", path, nil)
-			retry := "/admin/v1/pending-changes" + f.app[len(apps):] + "/" + key.Field("id") + "/retry"
+			retry := f.retryPath(key.Field("id"))
 			assert.Contains(t, f.Expect(202, "POST", retry, nil).Field("error"), "still exists")
 			f.server.change(func() { delete(f.server.clients, id) })
 			assert.Contains(t, []int{204, 404}, f.Send("POST", retry, nil).Status, "the leader may have been first")
 		})
 	}
+}
+
+func TestRefusedSecretAloneConfirmsNoDeletion(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(s *habitServer, client object){
+		"a firewall's 401": func(s *habitServer, _ object) { s.firewall = 401 },
+		"a firewall's 403": func(s *habitServer, _ object) { s.firewall = 403 },
+		"another secret":   func(s *habitServer, client object) { s.noManagement, client["client_secret"] = true, "another" },
+		"another secret and token": func(_ *habitServer, client object) {
+			client["client_secret"], client["registration_access_token"] = "another", "another"
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newHabitFixture(t, habits{})
+			path, key := f.createKey()
+			f.server.change(func() { change(f.server, f.server.clients[key.Field("consumer_key")]) })
+			f.Expect(202, "DELETE", path, nil)
+			reason := f.Expect(202, "POST", f.retryPath(key.Field("id")), nil).Field("error")
+			assert.Contains(t, reason, "may still exist")
+			assert.NotContains(t, reason, "no secret")
+		})
+	}
+}
+
+func (f *habitFixture) retryPath(key string) string {
+	return "/admin/v1/pending-changes" + f.app[len(apps):] + "/" + key + "/retry"
+}
+
+func TestFirewallDoesNotEndAPendingDeletion(t *testing.T) {
+	t.Parallel()
+	f := newHabitFixture(t, habits{noManagement: true})
+	path, key := f.createKey()
+	f.Expect(202, "DELETE", path, nil)
+	f.server.change(func() { f.server.firewall = 403 })
+	f.Expect(202, "POST", f.retryPath(key.Field("id")), nil)
+}
+
+func TestCheckCallsNoClientDeletedThatIsStillThere(t *testing.T) {
+	t.Parallel()
+	for _, h := range []habits{
+		{noManagement: true, postOnly: true}, {keepsDeleted: true, postOnly: true}, {noManagement: true, needsScope: true},
+	} {
+		assert.Equal(t, "no", newHabitFixture(t, h).check(nil)["deletion"].Works, "%+v", h)
+	}
+}
+
+func TestCheckNamesItsClientAfterARefusedRegistration(t *testing.T) {
+	t.Parallel()
+	f := newHabitFixture(t, habits{failsAfterStoring: 400})
+	assert.Contains(t, f.check(nil)["registration"].Detail, "keyraft-check-")
+}
+
+func TestDeletionOfAFailedKeyNamesTheClientThatMayExist(t *testing.T) {
+	t.Parallel()
+	f := newHabitFixture(t, habits{failsAfterStoring: 502})
+	f.Send("POST", f.app+"/keys", habitKey("read"))
+	id := f.Expect(200, "GET", f.app+"/keys", nil).JSON["items"].([]any)[0].(object)["id"].(string)
+	f.Expect(202, "DELETE", f.app+"/keys/"+id, nil)
+	assert.Contains(t, f.Expect(202, "POST", f.retryPath(id), nil).Field("error"), "a client named")
+}
+
+func TestCheckFailsForOpaqueTokensThatMustBeExchanged(t *testing.T) {
+	t.Parallel()
+	f := newHabitFixture(t, habits{})
+	f.Expect(200, "PATCH", corpManager, object{"token_type": "exchanged", "certificates": object{"kind": "jwks", "value": f.server.URL}})
+	found := f.check(nil)["gateway"]
+	assert.False(t, found.OK)
+	assert.Contains(t, found.Detail, "only a JWT")
+}
+
+func TestKeyraftsOwnClientCannotBeLinked(t *testing.T) {
+	t.Parallel()
+	f := newHabitFixture(t, habits{})
+	body := object{"key_manager": "corp", "key_type": "PRODUCTION", "consumer_key": "keyraft", "consumer_secret": "keyraft-secret"}
+	assert.Equal(t, "consumer_key", f.Expect(400, "POST", f.app+"/map-keys", body).Field("field"))
+}
+
+func TestTokenForAnySecretIsNoProofForALink(t *testing.T) {
+	t.Parallel()
+	f := newHabitFixture(t, habits{checksNobody: true})
+	f.server.change(func() { f.server.clients["payroll"] = object{"grant_types": []any{"client_credentials"}} })
+	dev := f.createDeveloper()
+	body := object{"key_manager": "corp", "key_type": "PRODUCTION", "consumer_key": "payroll", "consumer_secret": "anything"}
+	dev.Expect(422, "POST", dev.createApp("Web")+"/map-keys", body)
+}
+
+func TestSecretOfAKeyDoesNotFollowAnotherCA(t *testing.T) {
+	t.Parallel()
+	f := newHabitFixture(t, habits{})
+	path, _ := f.createKey()
+	f.Expect(200, "POST", path+"/token", nil)
+	authority := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: newTestCA(t).cert.Raw})
+	f.Expect(200, "PATCH", corpManager, object{"ca_certificates": string(authority), "connection": object{"client_secret": "keyraft-secret"}})
+	f.Expect(409, "POST", path+"/token", nil)
 }
 
 func TestDeletionOfAClientWithoutSecretNeedsTheServersWord(t *testing.T) {
@@ -169,7 +270,7 @@ func TestDeletionOfAClientWithoutSecretNeedsTheServersWord(t *testing.T) {
 // settle delivers the pending update of a key, unless the leader has done so.
 func (f *habitFixture) settle(key Response) {
 	for f.Expect(200, "GET", f.app+"/keys/"+key.Field("id"), nil).Field("state") == "pending" {
-		f.Send("POST", "/admin/v1/pending-changes"+f.app[len(apps):]+"/"+key.Field("id")+"/retry", nil)
+		f.Send("POST", f.retryPath(key.Field("id")), nil)
 	}
 }
 

@@ -125,6 +125,57 @@ func TestChecksSayWhyAConnectionFails(t *testing.T) {
 	}
 }
 
+func TestClientCertificateDoesNotFollowSignalsElsewhere(t *testing.T) {
+	t.Parallel()
+	s, server := newFixture(t), testpeer.NewProvider(t)
+	m, records := moveBehindMutualTLS(t, server.Server), serverRecords("private", server.URL)
+	for _, kind := range []string{"key-managers", "identity-providers"} {
+		s.create(kind, m.addTo(records[kind]))
+		at := "/admin/v1/" + kind + "/private"
+		for _, signals := range []object{
+			{"delivery": "poll", "bearer_token": "x", "issuer": "https://127.0.0.1:1"},
+			{"delivery": "poll", "bearer_token": "x", "audience": "x", "poll_url": "https://127.0.0.1:1/poll"},
+		} {
+			assert.Equal(t, "client_key", s.Expect(400, "PATCH", at, object{"signals": signals}).Field("field"), kind)
+			s.Expect(200, "PATCH", at, object{"signals": signals, "client_key": m.key})
+			s.Expect(200, "PATCH", at, object{"display_name": "Private"})
+		}
+	}
+}
+
+func TestPrivateKeyIsRefusedAsItsOwnID(t *testing.T) {
+	t.Parallel()
+	s, records := newFixture(t), serverRecords("private", "https://127.0.0.1:1")
+	for _, key := range []string{"-----BEGIN PRIVATE KEY-----\nMC4CAQAw\n-----END PRIVATE KEY-----", `{"kty":"OKP","d":"nWGx"}`} {
+		records["key-managers"]["connection"], records["identity-providers"]["private_key_id"] = object{"private_key_id": key}, key
+		for _, kind := range []string{"key-managers", "identity-providers"} {
+			assert.Contains(t, s.Expect(400, "POST", "/admin/v1/"+kind, records[kind]).Field("field"), "private_key_id", kind)
+		}
+	}
+}
+
+func TestAliasesForMutualTLSAreOnlyForKeyraft(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		at := "https://" + r.Host
+		_ = json.NewEncoder(w).Encode(object{
+			"issuer": at, "token_endpoint": at + "/token", "revocation_endpoint": at + "/revoke",
+			"mtls_endpoint_aliases": object{"token_endpoint": at + "/mtls/token", "revocation_endpoint": at + "/mtls/revoke"},
+		})
+	}))
+	m := moveBehindMutualTLS(t, server)
+	at := server.URL
+	assert.Equal(t,
+		object{"token": at + "/mtls/token", "revoke": at + "/mtls/revoke", "display_token": at + "/token", "display_revoke": at + "/revoke"},
+		s.Expect(200, "POST", "/admin/v1/key-managers/discover", m.addTo(object{"url": at})).JSON["endpoints"])
+
+	record := m.addTo(serverRecords("plain", at)["key-managers"])
+	record["well_known_url"], record["endpoints"] = at+"/.well-known/openid-configuration", object{"token": at + "/token"}
+	s.create("key-managers", record)
+	assert.Contains(t, s.runCheck("/admin/v1/key-managers/plain"), "endpoints.token="+at+"/mtls/token")
+}
+
 func TestPrivateKeysAreNeverShownAndStayWithTheirServer(t *testing.T) {
 	t.Parallel()
 	s, server := newFixture(t), testpeer.NewProvider(t)

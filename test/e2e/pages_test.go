@@ -35,7 +35,7 @@ func TestCommandsOfTheGuidesRun(t *testing.T) {
 		{"guides/applications/applications", 15, []string{"3600", "corp", "/t/acme", "no pending changes"}},
 		{"operate/tenants", 15, []string{"/t/acme", "suspended acme", "deleted acme", "login.acme.example", "https://acme.example/logo.svg"}},
 		{"guides/apis/add-a-key-manager", 15, []string{
-			"create a key for an application to test it", "Our partner", "prt_", "Nobody loses access", "disabled partner", "deleted partner",
+			"the client is gone", "Our partner", "prt_", "Nobody loses access", "disabled partner", "deleted partner",
 		}},
 		{"guides/apis/apis", 8, []string{
 			"accepted\nrule:        issuer\nkey manager: partner", "the resource requires one of these scopes: admin", "refused: key_manager_not_at_api", "Resident Key Manager",
@@ -70,6 +70,7 @@ func runPage(t *testing.T, name string, commands int, prints []string) {
 	const partner = "https://id.partner.example"
 	if strings.Contains(string(page), partner) { // another server of ours is the third party
 		partnerEnv, other := startSingleNode(t)
+		mustWrite(partnerEnv, other, admin.PutRegistrationPolicy(admin.RegistrationPolicyRequest{GrantTypes: []string{"client_credentials"}}))
 		initial := mustWrite(partnerEnv, other, admin.CreateInitialAccessToken(admin.InitialAccessTokenRequest{TTL: "1h", Uses: new(1)}))
 		env = append(env, "INITIAL_ACCESS_TOKEN="+initial.Token)
 		addresses = append(addresses, partner, other.Base)

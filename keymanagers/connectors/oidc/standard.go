@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"net/url"
+	"strings"
 
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/keymanagers"
@@ -59,6 +60,9 @@ func (s *Standard) Challenges(client keymanagers.Client) (all []keymanagers.Chal
 		}
 		if method != methods[0] {
 			add(at.Token, url.Values{"grant_type": {"client_credentials"}})
+			if len(client.Scopes) > 0 {
+				add(at.Token, url.Values{"grant_type": {"client_credentials"}, "scope": {strings.Join(client.Scopes, " ")}})
+			}
 		}
 		add(at.Introspect, tokenForm(madeUp))
 		add(at.Token, url.Values{"grant_type": {"refresh_token"}, "refresh_token": {madeUp}})
