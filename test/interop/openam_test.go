@@ -16,6 +16,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/connectors/forgerock"
 	"github.com/keyraft/keyraft/keymanagers/connectors/openam"
 	"github.com/keyraft/keyraft/keymanagers/contract"
 	"github.com/keyraft/keyraft/loadtest/peers"
@@ -31,6 +32,7 @@ func TestOpenAM(t *testing.T) {
 	am := &openAM{url: r.URL, secret: r.ClientSecret()}
 	am.setUp(t)
 	t.Run("the connector holds its contract", func(t *testing.T) { contract.Run(t, am.subject()) })
+	t.Run("the connector for ForgeRock works as far as OpenAM goes", am.testForgeRock)
 	t.Run("from its URL to the last client", func(t *testing.T) { newScenario(t).testLifecycle(am.thirdParty()) })
 	t.Run("the check tells the truth", func(t *testing.T) {
 		p := am.thirdParty()
@@ -143,6 +145,33 @@ func (o *openAM) subject() contract.Subject {
 		},
 		Foreign: o.changeExternally,
 	}
+}
+
+// testForgeRock uses what OpenAM 16.0.5 shares with ForgeRock's later versions. It has no update or deletion (RFC 7592).
+func (o *openAM) testForgeRock(t *testing.T) {
+	cfg := o.subject().Config(o.subject().Server)
+	cfg.HTTP = contract.NewHTTP(t)
+	admin, err := openam.Vendor().New(cfg)
+	require.NoError(t, err)
+	machine := []string{"client_credentials"}
+	registrar := keymanagers.Client{Name: "registrar", GrantTypes: machine, Scopes: []string{"dynamic_client_registration"}}
+	own, err := admin.Create(t.Context(), registrar)
+	require.NoError(t, err)
+
+	cfg.Settings = keymanagers.Settings{"client_id": {own.ID}, "client_secret": {own.Secret.Reveal()}}
+	cfg.Endpoints.Register, cfg.Endpoints.Introspect = o.url+"/oauth2/connect/register", o.url+"/oauth2/introspect"
+	c, err := forgerock.Vendor().New(cfg)
+	require.NoError(t, err)
+	require.NoError(t, c.(keymanagers.Prober).ProbeConnection(t.Context()))
+	client, err := c.Create(t.Context(), keymanagers.Client{Name: "quiz", GrantTypes: machine, Scopes: []string{"read"}})
+	require.NoError(t, err)
+	token, err := c.(keymanagers.TokenIssuer).Token(t.Context(), client, []string{"read"})
+	require.NoError(t, err)
+	require.NotEmpty(t, token)
+	read, err := c.Read(t.Context(), client)
+	require.NoError(t, err)
+	require.Equal(t, client.ID, read.ID)
+	require.Error(t, c.Delete(t.Context(), client), "the client is still there")
 }
 
 // changeExternally disables a client's consent prompt directly in OpenAM.
