@@ -9,19 +9,18 @@ import (
 	"strings"
 )
 
-// locateApplication splits the application of a subscription into its tenant and its name. It also returns the
-// applications of that tenant. TENANT/NAME means an application that another tenant shares, unless the subscription's
-// own tenant has an application of this whole name.
-func (c *cluster) locateApplication(ctx context.Context, tenant, text string) (target, []object, error) {
+// locateApplication splits the application of a subscription into its tenant and its name. TENANT/NAME means an application
+// that another tenant shares, unless the subscription's own tenant has an application of this whole name.
+func (c *cluster) locateApplication(ctx context.Context, tenant, text string) (target, error) {
 	at := target{findKind(kindApplication), tenant, text}
 	all, err := c.listApplications(ctx, tenant)
 	other, name, isShared := strings.Cut(at.name, "/")
 	namesOtherTenant := isShared && other != tenant && tenantID.MatchString(other)
 	if err != nil || !namesOtherTenant || len(selectApplications(all, at.name)) > 0 {
-		return at, all, err
+		return at, err
 	}
-	all, err = c.listApplications(ctx, other)
-	return target{at.kind, other, name}, all, ignoreStatus(err, http.StatusUnauthorized, http.StatusForbidden) // the token is for one tenant
+	_, err = c.listApplications(ctx, other)
+	return target{at.kind, other, name}, ignoreStatus(err, http.StatusUnauthorized, http.StatusForbidden) // the token is for one tenant
 }
 
 // isManageable reports whether a file may describe an application. Developers choose the names of their own
@@ -73,7 +72,7 @@ func (c *cluster) findApplication(ctx context.Context, tenant, name string) (str
 // resolveApplication returns the ID for the application of a subscription, which is an ID or a name. isKnown is false if
 // the caller sees all applications, and it is none of them.
 func (c *cluster) resolveApplication(ctx context.Context, tenant, text string) (id string, isKnown bool, err error) {
-	at, _, err := c.locateApplication(ctx, tenant, text)
+	at, err := c.locateApplication(ctx, tenant, text)
 	if err != nil {
 		return text, true, ignoreStatus(err, http.StatusForbidden) // an API developer has only IDs
 	}

@@ -168,7 +168,7 @@ func (p *Plan) checkReferences(ctx context.Context, s *Step, deleted map[identit
 		for _, name := range r.namesIn(members) {
 			id := r.identify(s.tenant, name)
 			if r.kind == kindApplication && p.described[id] == nil { // another tenant may share it
-				at, _, _ := p.cluster.locateApplication(ctx, s.tenant, name) // exists reports the error
+				at, _ := p.cluster.locateApplication(ctx, s.tenant, name) // exists reports the error
 				id = at.identify()
 			}
 			if deleted[id] {

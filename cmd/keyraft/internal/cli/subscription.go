@@ -19,12 +19,8 @@ import (
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
-const (
-	// decisionsPath is where administrators and API developers decide about subscriptions.
-	decisionsPath = "/admin/v1/subscriptions"
-	// requestsPath is where the developers of applications ask for them.
-	requestsPath = "/devportal/v1/subscriptions"
-)
+// requestsPath is where the developers of applications ask for subscriptions.
+const requestsPath = "/devportal/v1/subscriptions"
 
 var errNoSubscription = errors.New("there is no such subscription, or it is not yours; 'keyraft subscription list' shows those that are")
 
