@@ -35,8 +35,9 @@ type entry struct {
 	until        int64         // expiry of a cached introspection result; 0: only exp applies
 	gen          atomic.Uint64 // generation of the view that it was last checked against
 	used         atomic.Bool
-	idleSweeps   atomic.Int32            // sweeps in a row that found it unused
-	user         atomic.Int32            // see isUser
+	idleSweeps   atomic.Int32 // sweeps in a row that found it unused
+	user         atomic.Int32 // see isUser
+	admission    atomic.Pointer[admission]
 	finalRefusal atomic.Pointer[Refusal] // set once the token is permanently rejected
 }
 

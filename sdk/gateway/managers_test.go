@@ -23,6 +23,8 @@ func newLargeGateway(t testing.TB, managers, apis int) (*Gateway, *ecdsa.Private
 	t.Helper()
 	g, key := newSyncedGateway(t, nil)
 	jwks := verify.AppendJWKS(nil, []verify.Key{{ID: "k1", Alg: verify.ES256, Public: &key.PublicKey}})
+	own := wire.Issuer{Tenant: "acme", Issuer: "https://sts.example/t/acme", JWKS: jwks}
+	require.NoError(t, g.setKeys(&wire.Keys{Cluster: "c1", Epoch: 1, Head: 1, Issuers: []wire.Issuer{own}}))
 	var events []*wire.Event
 	tell := func(kind, name string, form any) {
 		data, ok := wire.EncodeData(form)
@@ -69,6 +71,16 @@ func TestAnEarlierKeyManagerIsExplained(t *testing.T) {
 		e := ExplainRefused(KeyManagerNotAtAPI, manager, "", api)
 		assert.Contains(t, e.Detail, want, "a token of %s", manager)
 	}
+}
+
+// The benchmarks do not run with the tests, so this keeps their fixture working.
+func TestOneOfManyKeyManagersIsFound(t *testing.T) {
+	t.Parallel()
+	g, key, r := newLargeGateway(t, 10, 10)
+	r.Token = mintToken(t, key, 1)
+	who, err := g.Validate(t.Context(), r)
+	require.NoError(t, err)
+	assert.Equal(t, "shop", who.Application)
 }
 
 func benchmarkManagers(b *testing.B, managers, apis int) {

@@ -41,6 +41,26 @@ func (k *keyring) findCaller(e *entry) match.Caller {
 	return k.table.FindCaller(tenant, m, TokenOf(&e.claims.Claims), e.isUser)
 }
 
+// admission names the first API whose subscriptions have admitted a token in the view with the generation gen.
+type admission struct {
+	gen uint64
+	api *match.API
+}
+
+// checkSubscription spares most requests the lookups, because a token usually calls one API.
+func (v *view) checkSubscription(e *entry, api *match.API) match.Verdict {
+	last := e.admission.Load()
+	isCurrent := last != nil && last.gen == v.gen
+	if isCurrent && last.api == api {
+		return match.Allowed
+	}
+	verdict := v.keys.table.CheckSubscription(api, &e.caller)
+	if verdict == match.Allowed && !isCurrent {
+		e.admission.Store(&admission{v.gen, api})
+	}
+	return verdict
+}
+
 // setCaller completes a new entry.
 func (e *entry) setCaller(c match.Caller) {
 	e.caller = c

@@ -504,7 +504,7 @@ func (g *Gateway) authorizeRequest(e *entry, v *view, u *resolvedRequest) *Refus
 		return newRefusal(WrongAudience)
 	}
 	if u.api != nil {
-		if verdict := v.keys.table.CheckSubscription(u.api, &e.caller); verdict != match.Allowed {
+		if verdict := v.checkSubscription(e, u.api); verdict != match.Allowed {
 			return newRefusal(Reason(verdict))
 		}
 		request := g.apiRequest(u)
