@@ -56,7 +56,7 @@ type stage struct {
 	operator   *apitest.Client
 	operations map[string]operation
 
-	histories, steps, tries int
+	histories, steps, tries, failures int
 }
 
 func startStage(t *testing.T, others *peers) *stage {

@@ -223,7 +223,11 @@ func (w *world) tellChange(format string, args ...any) {
 
 // fail ends the history. rapid shrinks it only if what stays the same from run to run, so IDs belong into the details.
 func (w *world) fail(what, details string, args ...any) {
-	w.t.Logf("The history:\n%s\nThen %s: %s", strings.Join(w.story, "\n"), what, fmt.Sprintf(details, args...))
+	report := fmt.Sprintf("The history:\n%s\nThen %s: %s", strings.Join(w.story, "\n"), what, fmt.Sprintf(details, args...))
+	if w.stage.failures++; w.stage.failures == 1 { // rapid shows nothing of a failure that it cannot repeat
+		w.stage.t.Log(report)
+	}
+	w.t.Log(report)
 	w.t.Fatalf("after step %d, %s", w.steps, what)
 }
 
