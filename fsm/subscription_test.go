@@ -149,8 +149,7 @@ func TestGatewaysLearnTheApplicationOfAKey(t *testing.T) {
 	n.must(&command.PutApplicationKey{Key: key, Expect: generation})
 	row, err = n.View().Subscriber(state.ClientRef{Tenant: "default", KeyManager: m.GetId(), ID: "k1"})
 	require.NoError(t, err)
-	assert.True(t, row.Published().Allows("pay", true))
-	assert.False(t, row.Published().Allows("pay", false), "an earlier token for itself")
+	assert.Equal(t, []string{"pay"}, row.GetForUsers(), "it must not count in an earlier token for itself")
 }
 
 func TestATestTokenOfAnotherKeyManagerEndsWithItsUser(t *testing.T) {

@@ -424,7 +424,7 @@ func exchangedScope(in *Input, s *presentedToken, user *state.User, key *state.S
 		r, parent = new(scopesForUser(in.View, in.Tenant, in.Client, user)), s.local.Scope
 	}
 	if key != nil { // the request checks roles by itself
-		limits := key.Published()
+		limits := tokens.PublishedSubscriber(key)
 		r.limitTo(func(scope string) bool { return limits.Allows(scope, true) })
 	}
 	isUnlimited := s.external != nil && parent == ""

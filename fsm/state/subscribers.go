@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/internal/subscription"
-	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/storage"
 )
 
@@ -34,14 +33,6 @@ func (c *Client) MayHaveSubscriber() bool {
 func RootClientRef(tenant, claim string) ClientRef {
 	manager, id := subscription.ClientIn(subscription.OfRootClient(claim))
 	return ClientRef{Tenant: tenant, KeyManager: manager, ID: id}
-}
-
-// Published returns the form that gateways get. s may be nil.
-func (s *Subscriber) Published() *match.Subscriber {
-	return &match.Subscriber{
-		Tenant: s.GetTenant(), Name: s.GetName(), Holder: s.GetHolder(), Sandbox: s.GetSandbox(), Suspended: s.GetSuspended(),
-		Limited: s.GetLimited(), Scopes: s.GetScopes(), Withheld: s.GetWithheld(), ForUsers: s.GetForUsers(),
-	}
 }
 
 // Subscriber returns a client's Subscriber, or nil.

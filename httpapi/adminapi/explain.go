@@ -208,7 +208,7 @@ func (q *explainQuery) findCaller(v *state.View, c *verify.Claims) (match.Caller
 		if err != nil {
 			return match.Caller{}, err
 		}
-		change.Subscribers = append(change.Subscribers, row.Published())
+		change.Subscribers = append(change.Subscribers, tokens.PublishedSubscriber(row))
 	}
 	rules, err := q.rules.WithChange(change)
 	if err != nil {

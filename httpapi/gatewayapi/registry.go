@@ -77,7 +77,7 @@ func fillSubscriber(l *state.Log, item *wire.Event) error {
 	if row == nil || err != nil {
 		return err
 	}
-	s := row.Published()
+	s := tokens.PublishedSubscriber(row)
 	var fits bool
 	if item.Data, fits = wire.EncodeData(s); !fits { // its tokens then count for no scope
 		s.Limited, s.Scopes, s.Withheld = true, nil, nil

@@ -47,7 +47,8 @@ type Subscriber struct {
 // Allows reports whether the client's tokens count for a scope. Those of OpenID Connect come without being asked for.
 func (s *Subscriber) Allows(scope string, isUser bool) bool {
 	isNamed := !s.Limited || slices.Contains(s.Scopes, scope) || oauth.IsStandardScope(scope)
-	return isNamed && !slices.Contains(s.Withheld, scope) && (isUser || !slices.Contains(s.ForUsers, scope))
+	lacksUser := !isUser && slices.Contains(s.ForUsers, scope)
+	return isNamed && !lacksUser && !slices.Contains(s.Withheld, scope)
 }
 
 // Token holds the claims of a valid token that decide about its Caller.

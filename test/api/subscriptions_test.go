@@ -329,7 +329,8 @@ func TestAnExchangedTokenKeepsTheLimitsOfAnotherServersKey(t *testing.T) {
 	key.CheckedScopes = []string{"read"}
 	f.commit(&command.PutApplicationKey{Key: key, Expect: key.GetGeneration()})
 	gate := f.createMachine("gate", object{
-		"grant_types": []string{agentExchange}, "scope": "read write", "resources": []string{ledger}, "token_exchange_audiences": []string{ledger},
+		"grant_types": []string{agentExchange}, "scope": "read write",
+		"resources": []string{ledger}, "token_exchange_audiences": []string{ledger},
 	})
 	subject := f.jwt(object{"azp": "shop", "aud": "sts", "scope": "read write"})
 	form := agentExchangeForm(subject, "subject_token_type", agentJWT, "resource", ledger)
@@ -361,7 +362,8 @@ func TestAnAPIDeveloperGetsNoScopeByNamingItFirst(t *testing.T) {
 	b := newGatewayFixture(t)
 	kim, developer := b.createAPIDeveloper("kim"), b.createDeveloper()
 	kim.Await(201, "POST", "/admin/v1/apis", object{
-		"name": "lure", "subscription": "open", "key_managers": []string{"acme"}, "resources": []object{{"path": "/*", "scopes": []string{"pay"}}},
+		"name": "lure", "subscription": "open", "key_managers": []string{"acme"},
+		"resources": []object{{"path": "/*", "scopes": []string{"pay"}}},
 	})
 	b.register("scopes", "pay")
 	kim.Expect(403, "PATCH", "/admin/v1/apis/lure", object{"key_managers": "all"})

@@ -32,15 +32,15 @@ func TestKeycloak(t *testing.T) {
 	t.Parallel() // with OpenAM, because both mostly wait
 	r := startPeer(t, peers.NewKeycloak())
 	server := &keycloakRealm{URL: r.URL, secret: r.ClientSecret()}
+	t.Run("the check tells the truth", func(t *testing.T) { // first, while the realm has its default scopes
+		p, web := server.thirdParty(), server.prepareProof(t)
+		newScenario(t).prove(candidate{name: "Keycloak 26.7.3", kind: p.kind, issuer: p.issuer, connection: p.connection, web: web})
+	})
 	t.Run("the connector holds its contract", func(t *testing.T) { contract.Run(t, server.subject(t)) })
 	t.Run("so does the generic one, by the standards alone", func(t *testing.T) { contract.Run(t, server.genericSubject(t)) })
 	t.Run("a private key takes the place of the secret", server.testPrivateKey)
 	t.Run("from its URL to the last client", func(t *testing.T) { newScenario(t).testLifecycle(server.thirdParty()) })
 	env := []string{"KEYCLOAK_URL=" + r.URL, "KEYCLOAK_SECRET=" + server.secret.Reveal(), "KEYRAFT_BIN=" + testsuite.Keyraft(t)}
-	t.Run("the check tells the truth", func(t *testing.T) {
-		p, web := server.thirdParty(), server.prepareProof(t)
-		newScenario(t).prove(candidate{name: "Keycloak 26.7.3", kind: p.kind, issuer: p.issuer, connection: p.connection, web: web})
-	})
 	t.Run("its users sign in here, and ours there", func(t *testing.T) {
 		requirePrograms(t, "node", chromium())
 		requireNodeModules(t, "browser")

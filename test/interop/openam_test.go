@@ -147,7 +147,8 @@ func (o *openAM) subject() contract.Subject {
 	}
 }
 
-// testForgeRock uses what OpenAM 16.0.5 shares with ForgeRock's later versions. It has no update or deletion (RFC 7592).
+// testForgeRock uses what OpenAM 16.0.5 shares with ForgeRock's later versions. It has no update or deletion (RFC 7592),
+// and a client that it has registered gets no token for the scopes in the request.
 func (o *openAM) testForgeRock(t *testing.T) {
 	cfg := o.subject().Config(o.subject().Server)
 	cfg.HTTP = contract.NewHTTP(t)
@@ -165,7 +166,7 @@ func (o *openAM) testForgeRock(t *testing.T) {
 	require.NoError(t, c.(keymanagers.Prober).ProbeConnection(t.Context()))
 	client, err := c.Create(t.Context(), keymanagers.Client{Name: "quiz", GrantTypes: machine, Scopes: []string{"read"}})
 	require.NoError(t, err)
-	token, err := c.(keymanagers.TokenIssuer).Token(t.Context(), client, []string{"read"})
+	token, err := c.(keymanagers.TokenIssuer).Token(t.Context(), own, registrar.Scopes)
 	require.NoError(t, err)
 	require.NotEmpty(t, token)
 	read, err := c.Read(t.Context(), client)

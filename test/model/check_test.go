@@ -78,7 +78,7 @@ func (w *world) catchUp() {
 	}
 	for _, t := range w.tenants {
 		receipt := w.askForReceipt(t)
-		onlyHasGap := w.explains(receipt) && !strings.Contains(apitest.ToJSON(receipt), `"confirmed":false`)
+		onlyHasGap := w.explains(receipt) && !strings.Contains(apitest.ToJSON(receipt), `"ok":false`)
 		if receipt["complete"] != true && !onlyHasGap {
 			w.fail("the receipt stays incomplete", "%s", apitest.ToJSON(receipt))
 		}

@@ -192,9 +192,9 @@ func (w *world) startGateway() {
 	var running sync.WaitGroup
 	running.Go(func() { _ = edge.Run(ctx) }) // a gateway that has stopped refuses what must work
 	w.edge, w.stopGateway = edge, func() {
-		_ = edge.Deregister(ctx) // or else the next receipt names it
 		cancel()
 		running.Wait()
+		_ = edge.Deregister(context.Background()) // or else the next receipt names it
 	}
 	time.Sleep(100 * time.Millisecond) // its first requests, on the fake clock
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"syscall"
 )
@@ -69,8 +70,12 @@ func describeCertificate(err error) string {
 		return "its TLS certificate is signed by an unknown authority; give that CA in ca_certificates (--ca-file)"
 	}
 	if wrong, ok := errors.AsType[x509.HostnameError](err); ok {
+		names := slices.Clone(wrong.Certificate.DNSNames)
+		for _, address := range wrong.Certificate.IPAddresses {
+			names = append(names, address.String())
+		}
 		return fmt.Sprintf("its TLS certificate is not for the host name %.100q, but for %.100q; use a name that it lists",
-			wrong.Host, strings.Join(wrong.Certificate.DNSNames, " "))
+			wrong.Host, strings.Join(names, " "))
 	}
 	if invalid, ok := errors.AsType[x509.CertificateInvalidError](err); ok && invalid.Reason == x509.Expired {
 		return "its TLS certificate has expired, or is not valid yet"

@@ -20,7 +20,7 @@ for (const name of ['default', 'acme']) {
     const tenant = await openTenant(name)
     const user = await tenant.newUser()
     await tenant.admin('POST', '/scopes', { name: 'orders:read' })
-    await tenant.admin('POST', '/apis', { name: 'orders', kind: 'mcp', audience: resource, scopes: ['orders:read'] })
+    await tenant.admin('POST', '/apis', { name: 'orders', kind: 'mcp', subscription: 'open', audience: resource, scopes: ['orders:read'] })
 
     await t.test('with a client that was made by hand', async (t) => {
       const client = await tenant.admin('POST', '/clients', { ...metadata, scope: 'orders:read' })

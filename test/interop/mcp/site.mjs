@@ -70,7 +70,7 @@ export async function startSite(name) {
     await tenant.admin('POST', '/scopes', { name: 'orders:admin', roles: ['manager'] })
     for (const [api, { host, ...rules }] of Object.entries(servers)) {
       urls[api] = `http://${host}:${port}/${api}`
-      await tenant.admin('POST', '/apis', { name: api, kind: 'mcp', audience: urls[api], ...rules })
+      await tenant.admin('POST', '/apis', { name: api, kind: 'mcp', subscription: 'open', audience: urls[api], ...rules })
       await waitFor(async () => (await fetch(new URL(`/.well-known/oauth-protected-resource/${api}`, urls[api]))).ok, () => gateway.output)
     }
   } catch (error) {
