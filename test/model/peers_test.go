@@ -49,8 +49,14 @@ func startPeers(t *testing.T) *peers {
 	})
 	serve("/{issuer}/jwks", 200, func(*http.Request) any { return keys })
 	serve("/{issuer}/introspect", 200, func(r *http.Request) any { return stored(r.PostFormValue("token")) })
-	serve("/{issuer}/token", 200, func(r *http.Request) any {
-		return object{"access_token": "access", "token_type": "Bearer", "id_token": stored(r.PostFormValue("code"))}
+	mux.HandleFunc("/{issuer}/token", func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		answer := object{"access_token": "access", "token_type": "Bearer", "id_token": stored(r.PostFormValue("code"))}
+		if !hasRightSecret(r) {
+			w.WriteHeader(401)
+			answer = object{"error": "invalid_client"}
+		}
+		_ = json.NewEncoder(w).Encode(answer) // the client notices a failed write
 	})
 	serve("POST /{issuer}/register", 201, func(*http.Request) any { return describeClient(rand.Text()) })
 	serve("/{issuer}/register/{id}", 200, func(r *http.Request) any { return describeClient(r.PathValue("id")) })
@@ -68,6 +74,14 @@ func startPeers(t *testing.T) *peers {
 	p.Start()
 	t.Cleanup(p.Close)
 	return p
+}
+
+func hasRightSecret(r *http.Request) bool {
+	id, secret, ok := r.BasicAuth()
+	if !ok {
+		id, secret = r.PostFormValue("client_id"), r.PostFormValue("client_secret")
+	}
+	return id == "keyraft" || secret == "the-secret-of-"+id
 }
 
 func describeClient(id string) object {
