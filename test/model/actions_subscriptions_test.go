@@ -59,6 +59,21 @@ func (w *world) changePolicy() {
 	w.do(w.asAPIDeveloper("publisher"), "patchAPI", w.drawPolicy(a), a.name)
 }
 
+// learnIDs finds the subscriptions that the server has made by itself.
+func (w *world) learnIDs() {
+	for _, a := range w.apis {
+		for _, s := range where(a.subscriptions, func(s *subscription) bool { return s.id == "" }) {
+			query := form("api", a.name, "client_id", s.client.id, "key_manager", managerID(s.client.manager))
+			got := w.sites[a.tenant].admin.Send("GET", "/admin/v1/subscriptions?"+query.Encode(), nil)
+			items, _ := got.JSON["items"].([]any)
+			if len(items) != 1 {
+				w.fail(fmt.Sprintf("%s has no subscription to %s", s.holder, a.name), "%s", got.Body)
+			}
+			s.id, _ = items[0].(object)["id"].(string)
+		}
+	}
+}
+
 func keysFor(sandboxOnly bool) string {
 	if sandboxOnly {
 		return "sandbox"

@@ -30,6 +30,7 @@ func (w *world) check() {
 	}
 	complete := receipt["complete"] == true
 	w.settle(complete && w.receipt != nil)
+	w.learnIDs()
 	if !complete {
 		if !w.explains(receipt) {
 			w.fail("the receipt is incomplete without a reason", "%s", apitest.ToJSON(receipt))

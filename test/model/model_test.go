@@ -556,6 +556,7 @@ func (m *model) revokeApplication(a *application, t *tenant) {
 // deleteKey deletes a client that was made for an application. A linked one only leaves the application.
 func (m *model) deleteKey(c *client, byDeveloper bool) {
 	if c.linked {
+		m.passBlocksOn(c)
 		c.app, c.linked = nil, false
 		return
 	}

@@ -150,6 +150,15 @@ func (m *model) settleSubscriptions() {
 	}
 }
 
+// passBlocksOn gives a linked client the blocks of the application that it leaves.
+func (m *model) passBlocksOn(c *client) {
+	for _, a := range m.apis {
+		if a.tenant == c.app.tenant && a.find(holder{app: c.app}).state == blocked {
+			m.setSubscription(a, subscription{holder: holder{client: c}, state: blocked})
+		}
+	}
+}
+
 // forgetClientsOf drops the subscriptions of a deleted key manager's clients, which a namesake must not inherit.
 func (m *model) forgetClientsOf(k *manager) {
 	for _, a := range m.apis {
