@@ -301,6 +301,8 @@ type tokenChecks struct {
 	// ignoresRevocation is set for a program that only verifies signatures. The check then proves that a
 	// revoked token still passes, as the page must say.
 	ignoresRevocation bool
+	// lingers is set for a program whose open connections outlive a revocation, which the receipt must say.
+	lingers bool
 }
 
 // checkTokens checks a program with a valid, a forged, a revoked and an expired token. It shortens the token
@@ -321,7 +323,11 @@ func (g *guide) checkTokens(c tokenChecks) {
 	}
 	g.check(name, func(t *testing.T) {
 		token := c.issue()
-		g.runScript("keyraft token revoke --wait gateways -- " + token)
+		revoke := "keyraft token revoke --wait gateways -- " + token
+		if c.lingers {
+			revoke = "{ " + revoke + " 2>&1 || true; } | grep 'connections that are already open'"
+		}
+		g.runScript(revoke)
 		assert.Equal(t, c.ignoresRevocation, c.accepts(t, token), "the page is wrong about revocations")
 	})
 	g.check("expired token refused", func(t *testing.T) {

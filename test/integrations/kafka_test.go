@@ -52,6 +52,7 @@ func TestGuideKafka(t *testing.T) {
 		assert.False(t, signInToKafka(t, g.addr(9092), token), "the broker accepts the token")
 	})
 	g.checkTokens(tokenChecks{
+		lingers:  true,
 		clientID: "orders",
 		issue: func() string {
 			return g.runScript("keyraft token issue --client-id orders --client-secret-file orders.secret")
