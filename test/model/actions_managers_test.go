@@ -258,6 +258,7 @@ func (w *world) replaceManager() {
 	k.disabled = false
 	w.end(exchangedFrom(k))
 	w.forgetClientsOf(k)
+	w.askOwnerForReceipt(k)
 }
 
 func (w *world) switchManager() {
@@ -269,5 +270,13 @@ func (w *world) switchManager() {
 	w.do(w.ownerOf(k), "patchKeyManager", object{"enabled": k.disabled}, k.id)
 	if k.disabled = !k.disabled; k.disabled {
 		w.end(exchangedFrom(k))
+	}
+	w.askOwnerForReceipt(k)
+}
+
+// askOwnerForReceipt gets the receipt where a key manager was changed. That of another tenant covers only its gateways.
+func (w *world) askOwnerForReceipt(k *manager) {
+	if k.isGlobal() {
+		w.receipt = w.stage.operator.Send("GET", "/admin/v1/receipt?"+receiptTimeout, nil).JSON
 	}
 }
