@@ -56,7 +56,9 @@ func DescribeEndings(all []state.Ending) (out Endings) {
 		if e.Kind != verify.KindToken {
 			warn("if tokens of %s have no iat, later ones are blocked too, until an administrator lifts that (keyraft token lift)", e.KeyManager)
 		}
-		endsUnnamed := func(other state.Ending) bool { return other.KeyManager == e.KeyManager && other.Target == outside.NoClient }
+		endsUnnamed := func(other state.Ending) bool {
+			return other.KeyManager == e.KeyManager && other.Target == outside.NoClient
+		}
 		if e.Kind == verify.KindClient && !slices.ContainsFunc(all, endsUnnamed) {
 			warn("a token of %s that names no client stays valid, because it could be anybody's", e.KeyManager)
 		}
