@@ -7,8 +7,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http/httptrace"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -387,10 +389,12 @@ func (s *Service) register(
 			return nil, s.recordFailure(ctx, m, k, err)
 		}
 	}
-	client, err := connector.Create(ctx, want)
+	var hasConnected atomic.Bool // without a connection, the server has got nothing
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { hasConnected.Store(true) }}
+	client, err := connector.Create(httptrace.WithClientTrace(ctx, trace), want)
 	if err != nil {
 		k = s.storeCredentials(ctx, v, k, secrets, keymanagers.Client{Management: client.Management})
-		if _, lists := connector.(keymanagers.Lister); !lists && mayHaveArrived(ctx, err) {
+		if _, lists := connector.(keymanagers.Lister); !lists && hasConnected.Load() && mayHaveArrived(ctx, err) {
 			err = fmt.Errorf("%w. If the server got the request, it may now have an unused client named %s", err, want.Name)
 			k, secrets.MayExist = proto.CloneOf(k), true
 			err = errors.Join(err, s.sealSecrets(v, k, secrets))
