@@ -27,6 +27,9 @@ const inFlight = 4
 // time of a far commit is spent on the line, where several have room.
 const wanPace = 20 * time.Millisecond
 
+// maxAwaited is the number of commands beyond which an entry waits for no more, since they share its cost well enough.
+const maxAwaited = 16
+
 // enqueueWait limits the wait for raft to accept an entry.
 const enqueueWait = time.Second
 
@@ -42,6 +45,13 @@ type batcher struct {
 
 	mu   sync.Mutex // guards last
 	last time.Time  // when the previous entry was built
+}
+
+// entry describes a log entry on its way. Its other fields may be read once finished is closed.
+type entry struct {
+	finished chan struct{}
+	writers  int       // its commands, and those that were queued when it finished
+	backBy   time.Time // one commit time after it finished
 }
 
 // submitUnit queues a proposal and waits for its outcome. The proposal fails if this node is not the leader.
@@ -81,14 +91,14 @@ func (b *batcher) run(ctx context.Context) {
 		b.wg.Go(gather.run)
 		defer gather.close()
 	}
-	var finished chan struct{} // closed when the latest entry has its outcome
+	var latest *entry
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-b.queue.wake:
 		}
-		if !b.awaitTurn(ctx, finished) {
+		if !b.awaitTurn(ctx, latest) {
 			return
 		}
 		select {
@@ -112,15 +122,15 @@ func (b *batcher) run(ctx context.Context) {
 			continue
 		}
 		future := b.group.raft.Apply(b.buildEntry(units, epoch), enqueueWait)
-		finished = make(chan struct{})
-		go b.finish(units, future, finished)
+		latest = &entry{finished: make(chan struct{})}
+		go b.finish(units, future, latest)
 	}
 }
 
 // awaitTurn waits until the previous entry, if there is one, has finished, or the queued commands fill the
 // next. Every entry costs each node two disk syncs, so the commands that arrive meanwhile should share one. Like
 // Nagle's algorithm (RFC 896), this never delays a lone write. It returns false if ctx ends first.
-func (b *batcher) awaitTurn(ctx context.Context, previous <-chan struct{}) bool {
+func (b *batcher) awaitTurn(ctx context.Context, previous *entry) bool {
 	var paced <-chan time.Time
 	if b.cfg.WAN {
 		paced = time.After(wanPace)
@@ -129,7 +139,8 @@ func (b *batcher) awaitTurn(ctx context.Context, previous <-chan struct{}) bool 
 		select {
 		case <-paced:
 			return true
-		case <-previous:
+		case <-previous.finished:
+			b.awaitWriters(previous)
 			return true
 		case <-ctx.Done():
 			return false
@@ -137,6 +148,24 @@ func (b *batcher) awaitTurn(ctx context.Context, previous <-chan struct{}) bool 
 		}
 	}
 	return true
+}
+
+// awaitWriters gives those who were writing during the previous entry a moment to send their next command. A few busy
+// writers would otherwise split into groups that take turns, each with entries of its own.
+func (b *batcher) awaitWriters(previous *entry) {
+	isComplete := func() bool { return b.queue.queuedCommands() >= min(previous.writers, maxAwaited) }
+	if isComplete() {
+		return
+	}
+	late := time.NewTimer(time.Until(previous.backBy))
+	defer late.Stop()
+	for !isComplete() {
+		select {
+		case <-b.queue.wake:
+		case <-late.C:
+			return
+		}
+	}
 }
 
 // pauseWrites waits until no entry is in flight and blocks new entries until resume is called.
@@ -189,17 +218,19 @@ func (b *batcher) buildEntry(units []*unit, epoch uint64) []byte {
 }
 
 // finish waits for raft to apply a log entry and sends the results to the waiting proposers (units). It then
-// frees the entry's slot and closes finished. It may never return if raft shuts down.
-func (b *batcher) finish(units []*unit, future raft.ApplyFuture, finished chan<- struct{}) {
-	defer close(finished)
+// frees the entry's slot and closes e.finished. It may never return if raft shuts down.
+func (b *batcher) finish(units []*unit, future raft.ApplyFuture, e *entry) {
+	defer close(e.finished)
 	defer func() { <-b.slots }()
 	begun := time.Now()
 	if err := future.Error(); err != nil {
 		completeUnits(units, outcome{err: outcomeOf(err)})
 		return
 	}
-	b.metrics.commit.Observe(time.Since(begun).Seconds())
+	took := time.Since(begun)
+	b.metrics.commit.Observe(took.Seconds())
 	results, _ := future.Response().([]command.Result)
+	e.writers, e.backBy = len(results)+b.queue.queuedCommands(), time.Now().Add(min(took, wanPace))
 	for _, u := range units {
 		count := u.count // the unit may be reused once it has its outcome
 		if len(results) < count {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math"
 	"strconv"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -84,5 +85,28 @@ func TestWritesBehindAnUnfinishedEntryShareTheNext(t *testing.T) {
 			entries[<-indexes] = true
 		}
 		assert.LessOrEqual(t, len(entries), 2, "%d", writes)
+	})
+}
+
+func TestAFewBusyWritersShareEachEntry(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.StartWith(t, 1, testcluster.Options{BeforeApply: func(string, uint64) { time.Sleep(2 * time.Millisecond) }})
+		leader := c.Nodes()[0]
+		const writers, rounds = 4, 25
+		before := leader.LocalView().Applied().Index
+		var running sync.WaitGroup
+		for writer := range writers {
+			running.Go(func() {
+				for round := range rounds {
+					time.Sleep(time.Duration(1+writer) * 100 * time.Microsecond) // the way to its client and back
+					id := strconv.Itoa(writer*rounds + round)
+					_, err := leader.Propose(t.Context(), &command.Consume{Tenant: tenant, ValueKind: "jti", Id: id, ExpiresAt: math.MaxInt32})
+					assert.NoError(t, err)
+				}
+			})
+		}
+		running.Wait()
+		assert.Less(t, leader.LocalView().Applied().Index-before, uint64(rounds+5), "log entries")
 	})
 }
