@@ -95,6 +95,8 @@ type api struct {
 	Deps
 	auth   *authenticator
 	deltas *deltaCache
+
+	snapshots snapshotCache
 }
 
 // Routes validates d and returns the routes of the gateway API. Each handler checks for itself that the

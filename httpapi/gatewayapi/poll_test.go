@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm"
 	"github.com/keyraft/keyraft/fsm/command"
@@ -588,4 +589,50 @@ func TestDocumentsForGatewaysAreServed(t *testing.T) {
 		require.NoError(t, err, "HEAD of the snapshot")
 		assert.Equal(t, 200, resp.StatusCode, "HEAD of the snapshot: %v", resp)
 	}
+}
+
+// readSnapshot returns the position and the targets of a snapshot, and whether the node had it at hand.
+func (n *testServer) readSnapshot(credential string, headers ...string) (at wire.Snapshot, targets []string, wasKept bool) {
+	n.t.Helper()
+	resp := n.get(credential, "/gateway/v1/revocations/snapshot", headers...)
+	at, err := wire.DecodeSnapshot(bytes.NewReader(resp.body), func(e *wire.Event) error {
+		targets = append(targets, e.Target)
+		return nil
+	})
+	require.NoError(n.t, err)
+	poll := fmt.Sprintf("%s?since=%d&epoch=%d&hash=%s", pollPath, at.Head, at.Epoch, resp.header.Get(wire.HeaderHash))
+	require.Equal(n.t, 200, n.get(credential, poll).status, "a poll from the snapshot's position")
+	return at, targets, resp.header.Get("Content-Length") != ""
+}
+
+func TestAKeptSnapshotStaysWithItsCredentialTenantsAndEpoch(t *testing.T) {
+	t.Parallel()
+	n := startServer(newTestEnv(t), options{})
+	n.mustCreateTenant("acme")
+	all, twin := n.mustCreateGateway("g1"), n.mustCreateGateway("g2")
+	n.mustRevokeClient("default", "c1")
+	n.mustRevokeClient("acme", "c2")
+	older := []string{"Cache-Control", "max-stale"}
+	expect := func(what, credential string, headers []string, wantKept bool, want ...string) {
+		t.Helper()
+		at, targets, wasKept := n.readSnapshot(credential, headers...)
+		assert.Equal(t, wantKept, wasKept, what)
+		assert.Subset(t, targets, want, what)
+		assert.Equal(t, n.fsm.View().Epoch(), at.Epoch, what)
+	}
+	expect("the first", all, nil, false, "c1", "c2")
+	expect("the second", all, nil, true, "c1", "c2")
+	expect("another credential", twin, older, false, "c1", "c2")
+	n.mustRevokeClient("default", "c3")
+	expect("a gateway that will poll for the rest", all, older, true, "c1", "c2")
+	expect("a caller that wants all", all, nil, false, "c1", "c2", "c3")
+
+	row, _ := n.fsm.View().Gateway("g1")
+	row = proto.CloneOf(row)
+	row.Tenants = []string{"acme"}
+	n.must(&command.PutGateway{Gateway: row, Expect: row.GetGeneration()})
+	_, targets, _ := n.readSnapshot(all, older...)
+	assert.Equal(t, []string{"c2"}, targets, "after the credential has lost a tenant")
+	n.restore(n.backup())
+	expect("after a restore", all, older, false, "c2")
 }

@@ -1,6 +1,7 @@
 package gatewayapi
 
 import (
+	"bytes"
 	"io"
 	"iter"
 	"strconv"
@@ -50,14 +51,24 @@ func (a *api) handleSnapshot(c *fasthttp.RequestCtx, v *state.View, gw *caller) 
 		a.Pollers.endSnapshot(owner)
 		return oauth.TemporarilyUnavailable.With("the state was just replaced, or this node is shutting down; try again").WithRetryAfter(1)
 	}
-	hash, err := a.hashAt(v, log.SpanAt, gw, log.Head)
+	key := snapshotKey{string(gw.credential), gw.gateway, owner, extraKinds, log.Epoch}
+	snapshot := &encodedSnapshot{head: log.Head, clock: log.Clock}
+	if kept := a.snapshots.find(key); kept != nil && !asJSON && kept.canServe(c, log) {
+		snapshot = kept
+	}
+	hash, err := a.hashAt(v, log.SpanAt, gw, snapshot.head)
 	if err != nil {
 		log.Close()
 		a.Pollers.endSnapshot(owner)
 		return err
 	}
 	c.Response.Header.Set(wire.HeaderHash, hash)
-	c.Response.Header.Set(wire.HeaderClock, strconv.FormatInt(log.Clock/1000, 10))
+	c.Response.Header.Set(wire.HeaderClock, strconv.FormatInt(snapshot.clock/1000, 10))
+	if snapshot.body != nil {
+		log.Close()
+		c.SetBodyStream(&keptStream{bytes.NewReader(snapshot.body), func() { a.Pollers.endSnapshot(owner) }}, len(snapshot.body))
+		return nil
+	}
 	cluster, _ := v.Cluster()
 	a.streamSnapshot(c, owner, func(to io.Writer) error {
 		defer log.Close()
@@ -66,7 +77,11 @@ func (a *api) handleSnapshot(c *fasthttp.RequestCtx, v *state.View, gw *caller) 
 			position := wire.Delta{Cluster: cluster.GetId(), Epoch: log.Epoch, Head: log.Head, Hash: hash}
 			return position.WriteJSON(to, events)
 		}
-		return wire.EncodeSnapshot(to, cluster.GetId(), log.Epoch, log.Head, events)
+		err := wire.EncodeSnapshot(io.MultiWriter(to, snapshot), cluster.GetId(), log.Epoch, log.Head, events)
+		if err == nil {
+			a.snapshots.keep(key, snapshot)
+		}
+		return err
 	})
 	return nil
 }

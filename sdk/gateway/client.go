@@ -252,8 +252,11 @@ func parseDelta(a *nodeResponse) (*wire.Delta, error) {
 }
 
 // snapshot downloads all unexpired revocations, key managers and APIs from a node and passes each to the
-// callback. On error, the caller must discard everything that the callback received.
-func (c *client) snapshot(ctx context.Context, clock Clock, node string, put func(*wire.Event) error) (at snapshotInfo, err error) {
+// callback. With takesOlder, the node may send a snapshot that it has made a moment ago. On error, the caller must
+// discard everything that the callback received.
+func (c *client) snapshot(
+	ctx context.Context, clock Clock, node string, takesOlder bool, put func(*wire.Event) error,
+) (at snapshotInfo, err error) {
 	ctx, cancel := context.WithTimeout(ctx, snapshotTimeout)
 	defer cancel()
 	idle := time.AfterFunc(idleTimeout, cancel)
@@ -261,10 +264,14 @@ func (c *client) snapshot(ctx context.Context, clock Clock, node string, put fun
 	resp, err := c.do(ctx, func() (*http.Request, error) {
 		query := "?instance=" + url.QueryEscape(c.instance) + "&" + wire.ParamAlso + "=" + registryKinds
 		req, err := http.NewRequest(http.MethodGet, node+"/gateway/v1/revocations/snapshot"+query, nil)
-		if err == nil {
-			req.Header.Set("Accept", wire.TypeSnapshot)
+		if err != nil {
+			return nil, err
 		}
-		return req, err
+		req.Header.Set("Accept", wire.TypeSnapshot)
+		if takesOlder {
+			req.Header.Set("Cache-Control", "max-stale")
+		}
+		return req, nil
 	})
 	if err != nil {
 		return at, err

@@ -28,6 +28,7 @@ var (
 // Pomerium's databroker syncer. No other code adds revocations or advances the event position.
 type syncer struct {
 	g             *Gateway
+	hasData       bool   // without any, the gateway accepts nothing before its polls have caught up
 	loaded        bool   // polling can resume from since
 	epoch         uint64 // of since
 	since         uint64 // everything up to here is in the set
@@ -67,7 +68,7 @@ func (g *Gateway) Run(ctx context.Context) error {
 	v := g.view.Load()
 	s := &syncer{g: g, mayHaveRecord: g.process.current.Load().Start > 1, kick: make(chan hint, 1), ask: make(chan string, 1)}
 	if g.cached.Load() {
-		s.loaded = true
+		s.hasData, s.loaded = true, true
 		s.known = true
 		s.epoch = v.epoch
 		s.since = v.head
@@ -487,7 +488,7 @@ func (s *syncer) load(ctx context.Context, node string) error {
 	set, count := newRevset(), 0
 	var newWindows []verify.Revocation
 	var registry []*wire.Event
-	snapshot, err := g.client.snapshot(ctx, g.cfg.Clock, node, func(e *wire.Event) error {
+	snapshot, err := g.client.snapshot(ctx, g.cfg.Clock, node, !s.hasData, func(e *wire.Event) error {
 		if isRegistryKind(e.Kind) {
 			registry = append(registry, e)
 			return nil
@@ -527,7 +528,7 @@ func (s *syncer) load(ctx context.Context, node string) error {
 		return err
 	}
 	g.counts.snapshots.Add(1)
-	s.loaded = true
+	s.hasData, s.loaded = true, true
 	s.known = true
 	s.epoch = snapshot.Epoch
 	s.since = snapshot.Head
