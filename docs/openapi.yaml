@@ -2465,6 +2465,7 @@ paths:
       description: |-
         The stream is one zstd frame, sorted by seq, and ends with a count and a SHA-256 checksum.
         `sdk/gateway/wire/snapshot.go` describes the format. With `Accept: application/json`, it is one poll response.
+        With `Cache-Control: max-stale`, the stream may be up to a minute old; polls from its position bring the rest.
       security: [{gatewayCredential: []}]
       parameters:
         - $ref: '#/components/parameters/Also'
@@ -11474,7 +11475,7 @@ components:
             required: [name, kind, algs, available]
             properties:
               name: {type: string}
-              kind: {type: string, enum: [builtin, openssl, pkcs11]}
+              kind: {type: string, enum: [builtin, pkcs11]}
               algs: {type: array, items: {type: string, enum: [ES256, EdDSA, PS256, RS256]}, description: Empty for a device that has not answered since the node started}
               available: {type: boolean, description: Whether the signer works on the node that answers}
             additionalProperties: false

@@ -195,12 +195,10 @@ type Config struct {
 	Now     func() time.Time
 	Grants  []Grant // defaults to DefaultGrants
 	Propose command.Propose
-	// ConfirmLater saves a refresh one round trip, by confirming its rotation after the response (ADR 5).
-	ConfirmLater bool
-	Refresh      *tokens.RefreshTokens
-	Sealer       *tokens.Sealer // must use tokens.KeyCode
-	Proofs       *tokens.DPoPVerifier
-	Pending      *pending.Requests
+	Refresh *tokens.RefreshTokens
+	Sealer  *tokens.Sealer // must use tokens.KeyCode
+	Proofs  *tokens.DPoPVerifier
+	Pending *pending.Requests
 	// TokenPath is the path of the token endpoint relative to the issuer. DPoP proofs must match it.
 	TokenPath string
 	// Locked reports whether the account is locked after too many wrong passwords. It does not apply to

@@ -26,7 +26,7 @@ type Pipeline struct {
 	clientLinks clientLinks
 
 	reusable    *tokens.Reusable
-	unconfirmed chan *command.ConfirmRefresh // see SendConfirmations
+	unconfirmed confirmations
 }
 
 // tokenRequest holds the working state of one token request. Values are pooled.
@@ -73,7 +73,7 @@ func New(cfg Config) (*Pipeline, error) {
 	p.clientLinks.Weigh = func(key clientScope, entries []string) int {
 		return len(key.client) + len(key.scope) + linkSize*(len(entries)+2)
 	}
-	p.unconfirmed = make(chan *command.ConfirmRefresh, maxUnconfirmed)
+	p.unconfirmed.added = make(chan struct{}, 1)
 	p.pool = &sync.Pool{New: func() any { return new(tokenRequest) }}
 	return p, nil
 }

@@ -6,8 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
-	"time"
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
@@ -20,13 +18,8 @@ import (
 // A rotation has two writes: one replaces the token, and the other confirms that the new token is handed out.
 // Only after the second can the old token count as stolen (ADR 5).
 
-const (
-	// maxGenerations limits how far a replaced token is followed to the current one. Each step reads a row.
-	maxGenerations = 256
-	// maxUnconfirmed limits the confirmations that wait for SendConfirmations, and maxConfirming those in flight.
-	maxUnconfirmed = 1 << 14
-	maxConfirming  = 1 << 10
-)
+// maxGenerations limits how far a replaced token is followed to the current one. Each step reads a row.
+const maxGenerations = 256
 
 // rotation holds a presented refresh token and the record of its family (its chain of rotated tokens).
 type rotation struct {
@@ -101,7 +94,7 @@ func (p *Pipeline) checkRefreshToken(ctx context.Context, v *state.View, x *toke
 		return err
 	}
 	isInGrace := sealed != nil && x.arrivedAt < graceUntil
-	isUnanswered := r.family.GetUnconfirmed() && bytes.Equal(r.hash[:], r.family.GetPrevious())
+	isUnanswered := p.isUnanswered(r.family) && bytes.Equal(r.hash[:], r.family.GetPrevious())
 	if isInGrace || isUnanswered {
 		if err := r.findCurrent(v); !errors.Is(err, errOvertaken) {
 			return err
@@ -229,28 +222,34 @@ func (p *Pipeline) followWinner(ctx context.Context, x *tokenRequest, out *Respo
 func (p *Pipeline) sendCurrent(ctx context.Context, x *tokenRequest, out *Response) error {
 	r := x.out.Rotated
 	out.Refresh = append(out.Refresh[:0], r.current...)
-	if !r.family.GetUnconfirmed() {
+	if !p.isUnanswered(r.family) {
 		return nil
 	}
 	return p.confirmRotation(ctx, x, r.family.GetNumber())
 }
 
-// confirmRotation records that the token with this number is handed out. It must be the request's last step: if the
-// write may have succeeded, so must the request.
+// isUnanswered reports whether, as far as this node knows, nobody has got the family's current token.
+func (p *Pipeline) isUnanswered(f *state.RefreshFamily) bool {
+	return f.GetUnconfirmed() && !p.unconfirmed.has(f)
+}
+
+// confirmRotation records that the token with this number is handed out. That matters only once the grace period is
+// over, so the write usually follows the response. It must be the request's last step: if the write may succeed, so
+// must the request.
 func (p *Pipeline) confirmRotation(ctx context.Context, x *tokenRequest, number uint64) error {
 	r, grace := x.out.Rotated, refreshGrace(x.in.Tenant, x.in.Client)
 	c := &command.ConfirmRefresh{Tenant: r.tenant(), Family: r.family.GetId(), Number: number}
 	switch {
 	case number != x.rotatedTo: // a retry starts the grace period: other processes may have waited for the same outage to end
 		c.Grace = grace
-	case p.cfg.ConfirmLater && grace != 0 && p.confirmLater(c):
+	case grace != 0 && p.unconfirmed.add(c):
 		return nil
 	}
 	result, err := p.cfg.Propose(ctx, c)
 	switch {
 	case errors.Is(err, command.ErrOutcomeUnknown):
 		c.Grace = 0
-		p.confirmLater(c) // failing that, the first use of the new token has the same effect
+		p.unconfirmed.add(c) // failing that, the first use of the new token has the same effect
 		return nil
 	case err != nil || result.Reject != command.AlreadyUsed:
 		return refreshError(result, err)
@@ -258,49 +257,6 @@ func (p *Pipeline) confirmRotation(ctx context.Context, x *tokenRequest, number 
 		return p.reportReuse(ctx, r)
 	}
 	return nil
-}
-
-// confirmLater leaves c to SendConfirmations. It returns false if too many are waiting.
-func (p *Pipeline) confirmLater(c *command.ConfirmRefresh) bool {
-	select {
-	case p.unconfirmed <- c:
-		return true
-	default:
-		return false
-	}
-}
-
-// SendConfirmations proposes the confirmations that their requests did not wait for, until they are committed. It
-// returns when ctx ends.
-func (p *Pipeline) SendConfirmations(ctx context.Context) {
-	var senders sync.WaitGroup
-	defer senders.Wait()
-	slots := make(chan struct{}, maxConfirming)
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case c := <-p.unconfirmed:
-			slots <- struct{}{}
-			senders.Go(func() {
-				p.proposeUntilCommitted(ctx, c)
-				<-slots
-			})
-		}
-	}
-}
-
-func (p *Pipeline) proposeUntilCommitted(ctx context.Context, c command.Command) {
-	for {
-		if _, err := p.cfg.Propose(ctx, c); err == nil {
-			return
-		}
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(100 * time.Millisecond):
-		}
-	}
 }
 
 // refreshError converts the outcome of a write to a refresh token family into the request's error.

@@ -109,6 +109,9 @@ func TestAFailedRefreshCanBeRetriedLongAfterTheGrace(t *testing.T) {
 	t.Parallel()
 	for _, grace := range []int64{0, 10} {
 		for _, name := range []string{"stale", "rotation unknown", "confirmation refused"} {
+			if grace > 0 && name == "confirmation refused" {
+				continue // the response does not wait for it
+			}
 			t.Run(fmt.Sprint(name, ", grace ", grace), func(t *testing.T) {
 				t.Parallel()
 				w, first := newRefreshEnv(t, grace)
@@ -206,28 +209,35 @@ func TestARefreshSeesWhatWasCommittedBeforeItsWrite(t *testing.T) {
 	})
 }
 
-func TestAConfirmationAfterTheResponseStillDetectsTheft(t *testing.T) {
+func TestRefreshesShareOneConfirmationAfterTheirResponses(t *testing.T) {
 	t.Parallel()
 	w, first := newRefreshEnv(t, 10)
-	w.atFaultyNode(func(cfg *grants.Config) { cfg.ConfirmLater = true }, func() {
-		before := w.LocalView().Index()
-		second := w.mustRefresh(first)
-		require.Equal(t, before+1, w.LocalView().Index(), "writes before the response")
+	before := w.LocalView().Index()
+	second := w.mustRefresh(first)
+	third := w.mustRefresh(second)
+	require.Equal(t, before+2, w.LocalView().Index(), "writes before the responses")
 
-		var background sync.WaitGroup
-		t.Cleanup(background.Wait)
-		pipeline := w.svc.Pipeline
-		background.Go(func() { pipeline.SendConfirmations(t.Context()) })
-		testwait.Until(t, "the confirmation", func() bool { return w.LocalView().Index() > before+1 })
-		w.AdvanceClock(11 * time.Second)
-		w.expectReuseToRevoke(first, second)
-	})
+	var background sync.WaitGroup
+	t.Cleanup(background.Wait)
+	pipeline := w.svc.Pipeline
+	background.Go(func() { pipeline.SendConfirmations(t.Context()) })
+	testwait.Until(t, "the confirmation", func() bool { return w.LocalView().Index() > before+2 })
+	require.Equal(t, before+3, w.LocalView().Index())
+	w.AdvanceClock(11 * time.Second)
+	w.atFaultyNode(func(*grants.Config) {}, func() { w.expectReuseToRevoke(second, third) })
+}
+
+func TestANodeKnowsWhatItHasAnsweredBeforeTheLogDoes(t *testing.T) {
+	t.Parallel()
+	w, first := newRefreshEnv(t, 10)
+	second := w.mustRefresh(first)
+	w.AdvanceClock(11 * time.Second)
+	w.expectReuseToRevoke(first, second)
 }
 
 func TestWithoutGraceTheConfirmationPrecedesTheResponse(t *testing.T) {
 	t.Parallel()
 	w, first := newRefreshEnv(t, 0)
-	w.atFaultyNode(func(cfg *grants.Config) { cfg.ConfirmLater = true }, func() {
-		w.expectReuseToRevoke(first, w.mustRefresh(first))
-	})
+	second := w.mustRefresh(first)
+	w.atFaultyNode(func(*grants.Config) {}, func() { w.expectReuseToRevoke(first, second) })
 }

@@ -238,7 +238,7 @@ func (s *Services) buildKeys() error {
 	ring := s.node.Keyring()
 	s.ClusterKeys = tokens.NewClusterKeys(ring)
 	s.SigningKeys = tokens.NewSigningKeys(ring)
-	s.SigningKeys.Signers = s.cfg.signers
+	s.SigningKeys.Signers, s.SigningKeys.OpenSSL = s.cfg.signers, s.cfg.openssl
 	s.DeviceSweeper = &tokens.DeviceSweeper{View: s.View, Signers: s.cfg.signers}
 	s.Sealer = tokens.NewSealer(s.ClusterKeys, tokens.KeyCode)
 	s.storageSealer = s.Sealer.ForStorage()
@@ -339,8 +339,7 @@ func (s *Services) buildGrants() error {
 	}
 	var openIssuers bounded.Map[string, bool] // issuers for which the warning was already logged
 	cfg := grants.Config{
-		ConfirmLater: s.cfg.IsWAN(),
-		Propose:      s.Propose, View: s.View, Now: s.cfg.Now, Observe: s.metrics.observeToken, TokenPath: oauthapi.TokenPath,
+		Propose: s.Propose, View: s.View, Now: s.cfg.Now, Observe: s.metrics.observeToken, TokenPath: oauthapi.TokenPath,
 		Clients: s.authenticator, Keys: s.SigningKeys, Minter: s.Minter, Opaque: opaque, Refresh: tokens.NewRefreshTokens(s.ClusterKeys),
 		Sealer: s.Sealer, Proofs: s.DPoP, Pending: s.Pending, Subject: s.subjects.ForClient, Introspector: s.Introspector,
 		Locked: s.Users.IsLocked, Check: s.checkPassword, RefreshUser: s.Users.RefreshUser, Ticket: s.acceptTicket, NTLM: s.ntlm.Accept,

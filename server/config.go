@@ -55,7 +55,8 @@ type Config struct {
 	logLevel *process.LogLevel
 	heldLog  *heldLog    // nil unless the log waits for the welcome lines
 	forkOf   *Services   // in a dry run, the real services
-	signers  signers.Set // started by New
+	signers  signers.Set // started by New, as is openssl
+	openssl  *signers.Helper
 	// admitPasswordCheck refuses logins while the disk is full. It is nil without a real node.
 	admitPasswordCheck func() error
 	peerTicket         string // see peerproof.Question.Ticket

@@ -90,7 +90,7 @@ func (s *Services) fork(
 	}
 	cfg := s.cfg
 	cfg.forkOf, cfg.log, cfg.Data = s, slog.New(slog.DiscardHandler), ""
-	cfg.signers, cfg.Keys.DefaultSigner, cfg.Vendors = nil, "", withoutCalls(cfg.Vendors)
+	cfg.signers, cfg.openssl, cfg.Keys.DefaultSigner, cfg.Vendors = nil, nil, "", withoutCalls(cfg.Vendors)
 	forked, err := Assemble(node, cfg)
 	if err != nil {
 		return nil, errors.Join(err, node.snapshot.Close())

@@ -13,38 +13,42 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/keyraft/keyraft/internal/crypto/signers"
-	"github.com/keyraft/keyraft/server/config"
 )
 
 // signerStartWait limits how long a slow device delays the start of the node.
 const signerStartWait = 5 * time.Second
 
-// startSigners starts the external signers. A signer that fails to start affects only its own keys.
+// startSigners starts OpenSSL and the signers of devices. One that fails to start affects only its own keys.
 func (s *Server) startSigners(ctx context.Context) error {
 	specs, err := signers.ParseSpecs(s.cfg.Keys.Signers) // package config has checked them
-	if err != nil || len(specs) == 0 {
+	if err != nil {
 		return err
 	}
 	opts := signers.Options{Program: s.cfg.Keys.SignerProgram, Environ: s.signerEnviron(), Timeout: s.cfg.Keys.SignerTimeout, Log: s.log}
-	if opts.Program == "" {
-		self, err := os.Executable()
-		if err != nil {
-			return config.NewError("keys.signer_program", "has no default: "+err.Error(), "set it to the path of keyraft-signer")
-		}
+	if self, err := os.Executable(); err == nil && opts.Program == "" {
 		opts.Program = filepath.Join(filepath.Dir(self), "keyraft-signer")
 	}
+	s.cfg.openssl = signers.StartOpenSSL(opts)
+	s.helpers = append(s.helpers, s.cfg.openssl)
 	s.cfg.signers = signers.Set{}
+	ctx, cancel := context.WithTimeout(ctx, signerStartWait)
+	defer cancel()
 	for _, spec := range specs {
 		h := signers.Start(spec, opts)
 		s.helpers = append(s.helpers, h)
 		s.cfg.signers[spec.Name] = h
 	}
-	ctx, cancel := context.WithTimeout(ctx, signerStartWait)
-	defer cancel()
-	for _, h := range s.helpers {
+	for _, h := range s.helpers[1:] { // until OpenSSL is up, the node itself signs
 		h.AwaitStart(ctx)
 	}
 	return nil
+}
+
+// listExpectedHelpers returns the helpers that should be up. OpenSSL is one only if it has been up before.
+func (s *Server) listExpectedHelpers() []*signers.Helper {
+	return slices.DeleteFunc(slices.Clone(s.helpers), func(h *signers.Helper) bool {
+		return h == s.cfg.openssl && len(h.Describe().Algs) == 0
+	})
 }
 
 // signerEnviron returns the node's environment without Keyraft's secrets. Modules read their own settings
@@ -63,13 +67,13 @@ func (s *Server) listMissingSigners() []string {
 
 // listSignerWarnings returns one warning for each signer that is down or missing.
 func (s *Server) listSignerWarnings() (warnings []string) {
-	for _, h := range s.helpers {
+	for _, h := range s.listExpectedHelpers() {
 		if info := h.Describe(); info.Err != nil {
 			warnings = append(warnings, fmt.Sprintf("the signer %s is down on this node; the node's log says why", info.Name))
 		}
 	}
 	for _, name := range s.listMissingSigners() {
-		warnings = append(warnings, fmt.Sprintf("signing keys need the signer %s, but this node has none of that name and kind; add it to keys.signers", name))
+		warnings = append(warnings, fmt.Sprintf("signing keys need the signer %s, but this node has none of that name; add it to keys.signers", name))
 	}
 	return warnings
 }
@@ -96,7 +100,7 @@ func (m signerMetrics) Describe(to chan<- *prometheus.Desc) {
 // Collect sends the state and the counts of each signer to Prometheus.
 func (m signerMetrics) Collect(to chan<- prometheus.Metric) {
 	up := map[string]float64{}
-	for _, h := range m.helpers {
+	for _, h := range m.listExpectedHelpers() {
 		info, counts := h.Describe(), h.ReadCounts()
 		up[info.Name] = 0
 		if info.Err == nil {

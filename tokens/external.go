@@ -11,12 +11,10 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/crypto/signers"
-	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// This file signs through external signers (ADR 21). A key in a device works only while its signer is up. A
-// key for OpenSSL is stored like any other, so the node signs with it whenever OpenSSL is missing.
+// This file signs with keys in devices (ADR 21). Such a key works only while its signer is up.
 
 // These errors do not say why a signer is down, because OAuth clients read them. The node's log says it.
 var (
@@ -24,7 +22,7 @@ var (
 	errSignerBusy = oauth.TemporarilyUnavailable.With("too many signatures are queued for this key; try again").WithRetryAfter(1)
 )
 
-// externalKey is a signing key together with its external signer. It is immutable.
+// externalKey is a signing key together with a signer outside the node. It is immutable.
 type externalKey struct {
 	signer signers.Signer // nil if this node lacks the signer of a key in a device
 	key    signers.Key
@@ -32,41 +30,31 @@ type externalKey struct {
 
 func isInDevice(row *state.SigningKey) bool { return len(row.GetDeviceId()) > 0 }
 
-// findSigner returns this node's signer for the key, or nil. A signer of the wrong kind does not count, so a
-// private key is never sent to a device.
-func findSigner(all signers.Set, row *state.SigningKey) signers.Signer {
-	if s := all[row.GetSigner()]; s != nil && s.Describe().HoldsKeys() == isInDevice(row) {
-		return s
-	}
-	return nil
-}
-
 // openSigner prepares a stored key for signing. It does not call a device.
-func openSigner(ring *seal.Keyring, all signers.Set, row *state.SigningKey) (*signer, error) {
-	external := findSigner(all, row)
+func (s *SigningKeys) openSigner(row *state.SigningKey) (*signer, error) {
 	if isInDevice(row) {
-		key, err := openDeviceKey(ring, row)
+		key, err := openDeviceKey(s.ring, row)
 		if err != nil {
 			return nil, err
 		}
-		s := newKeylessSigner(row)
-		s.external = &externalKey{external, key}
-		return s, nil
+		opened := newKeylessSigner(row)
+		opened.device = &externalKey{s.Signers[row.GetSigner()], key}
+		return opened, nil
 	}
-	private, err := openSigningKey(ring, row)
+	private, err := openSigningKey(s.ring, row)
 	if err != nil {
 		return nil, err
 	}
-	s, err := newSigner(row, private)
-	if err != nil || external == nil || s.rsa == nil {
-		return s, err
+	opened, err := newSigner(row, private)
+	if err != nil || s.OpenSSL == nil || opened.rsa == nil {
+		return opened, err
 	}
 	der, err := x509.MarshalPKCS8PrivateKey(private)
 	if err != nil {
 		return nil, fmt.Errorf("encode signing key %s: %w", row.GetId(), err)
 	}
-	s.external = &externalKey{external, signers.Key{Tenant: row.GetTenant(), Alg: row.GetAlg(), Private: der}}
-	return s, nil
+	opened.openssl = &externalKey{s.OpenSSL, signers.Key{Tenant: row.GetTenant(), Alg: row.GetAlg(), Private: der}}
+	return opened, nil
 }
 
 // deviceKeyLabel returns the associated data that ties a key in a device to its tenant, kid and algorithm. The
@@ -89,30 +77,34 @@ func openDeviceKey(ring *seal.Keyring, row *state.SigningKey) (signers.Key, erro
 	return signers.Key{Tenant: row.GetTenant(), Alg: row.GetAlg(), ID: row.GetDeviceId(), Label: string(label), Public: public.Public}, err
 }
 
-// appendExternal is appendSignature for a key with an external signer.
-func (s *signer) appendExternal(ctx context.Context, l *fairshare.Queue, dst []byte, start, end int) ([]byte, error) {
+// sign returns the JWS signature of message.
+func (k *externalKey) sign(ctx context.Context, message []byte) ([]byte, error) {
+	// The copy keeps message, which may be on the caller's stack, from escaping through the interface.
+	return k.signer.Sign(ctx, &k.key, bytes.Clone(message))
+}
+
+func (k *externalKey) isUp() bool {
+	return k != nil && k.signer != nil && k.signer.Describe().Err == nil
+}
+
+// appendFromDevice is appendSignature for a key in a device.
+func (s *signer) appendFromDevice(ctx context.Context, dst []byte, start, end int) ([]byte, error) {
 	if err := s.checkAvailable(); err != nil {
 		return dst, err
 	}
-	// The copy keeps dst, which may be on the caller's stack, from escaping through the interface.
-	sig, err := s.external.signer.Sign(ctx, &s.external.key, bytes.Clone(dst[start:end]))
+	sig, err := s.device.sign(ctx, dst[start:end])
 	switch {
-	case err == nil:
-		return base64.RawURLEncoding.AppendEncode(dst, sig), nil
 	case errors.Is(err, signers.ErrBusy):
 		return dst, errSignerBusy
-	case s.rsa == nil:
+	case err != nil:
 		return dst, errSignerDown
 	}
-	clone := *s
-	clone.external = nil
-	return clone.appendSignature(ctx, l, dst, start, end)
+	return base64.RawURLEncoding.AppendEncode(dst, sig), nil
 }
 
 // checkAvailable returns an error if the key is in a device that is known to be down.
 func (s *signer) checkAvailable() error {
-	isExternal := s.external != nil && s.rsa == nil
-	if isExternal && (s.external.signer == nil || s.external.signer.Describe().Err != nil) {
+	if s.device != nil && !s.device.isUp() {
 		return errSignerDown
 	}
 	return nil
@@ -123,7 +115,7 @@ func (s *signer) checkAvailable() error {
 func (s *SigningKeys) ListMissingSigners(v *state.View) map[string]bool {
 	missing := map[string]bool{}
 	for _, row := range v.SigningKeys("") {
-		if row.GetSigner() != "" && maySign(row) && findSigner(s.Signers, row) == nil {
+		if isInDevice(row) && maySign(row) && s.Signers[row.GetSigner()] == nil {
 			missing[row.GetSigner()] = true
 		}
 	}

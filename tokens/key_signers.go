@@ -120,7 +120,7 @@ func (j *KeyJob) isUsable(ctx context.Context, row *state.SigningKey) (bool, err
 		return true, nil
 	}
 	key, err := openDeviceKey(j.cfg.Ring, row)
-	s := findSigner(j.cfg.Signers, row)
+	s := j.cfg.Signers[row.GetSigner()]
 	if err == nil && s != nil {
 		err = signers.CheckKey(ctx, s, &key)
 	}

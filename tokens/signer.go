@@ -15,6 +15,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/crypto/signers"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -30,7 +31,8 @@ type signer struct {
 
 	fingerprintKey seal.Key // see issuedTokens
 
-	external *externalKey // nil if the node itself signs
+	device  *externalKey // nil unless the key is in a device
+	openssl *externalKey // for an RSA key, if the node has started OpenSSL
 
 	// Exactly one of these keys is set, unless the key is in a device.
 	ec  *ecdsa.PrivateKey
@@ -71,17 +73,16 @@ func encodeHeader(row *state.SigningKey, typ string) []byte {
 
 // appendSignature signs dst[start:end] and appends the signature in base64url. l throttles RSA signing.
 func (s *signer) appendSignature(ctx context.Context, l *fairshare.Queue, dst []byte, start, end int) ([]byte, error) {
-	if s.external != nil {
-		return s.appendExternal(ctx, l, dst, start, end)
+	if s.device != nil {
+		return s.appendFromDevice(ctx, dst, start, end)
 	}
 	if s.ed != nil {
 		return base64.RawURLEncoding.AppendEncode(dst, ed25519.Sign(s.ed, dst[start:end])), nil
 	}
-	digest := sha256.Sum256(dst[start:end])
 	if s.ec != nil {
-		return s.appendECDSA(dst, digest)
+		return s.appendECDSA(dst, sha256.Sum256(dst[start:end]))
 	}
-	sig, err := s.signRSA(ctx, l, digest)
+	sig, err := s.signRSA(ctx, l, dst[start:end])
 	if err != nil {
 		return dst, err
 	}
@@ -129,22 +130,34 @@ func rawECDSA(raw *[64]byte, der []byte) bool {
 // rsaQueuePerSlot is how many RSA signatures may wait per concurrent signer, about 64 ms of work.
 const rsaQueuePerSlot = 64
 
-// newRSAQueue returns the queue for RSA signatures, which cost thirty times as much as ECDSA. One tenant may
-// use at most half the CPUs, and excess requests are refused, so other tokens stay fast.
+// newRSAQueue returns the queue for the RSA signatures that the node makes itself. They cost thirty times as much as
+// ECDSA, so one thread stays free for other requests, and excess ones are refused.
 func newRSAQueue() *fairshare.Queue {
-	slots := max(1, runtime.GOMAXPROCS(0)/2)
-	return fairshare.New(slots, slots*rsaQueuePerSlot)
+	slots := max(1, runtime.GOMAXPROCS(0)-1)
+	return fairshare.NewBrief(slots, slots*rsaQueuePerSlot)
 }
 
-func (s *signer) signRSA(ctx context.Context, l *fairshare.Queue, digest [32]byte) ([]byte, error) {
+var errRSABusy = oauth.TemporarilyUnavailable.With("too many RSA signatures are queued; try again, or register the client for ES256").WithRetryAfter(1)
+
+// signRSA signs with OpenSSL, which is about twice as fast, or else by itself.
+func (s *signer) signRSA(ctx context.Context, l *fairshare.Queue, message []byte) ([]byte, error) {
+	if s.openssl.isUp() {
+		switch sig, err := s.openssl.sign(ctx, message); {
+		case err == nil:
+			return sig, nil
+		case errors.Is(err, signers.ErrBusy):
+			return nil, errRSABusy
+		}
+	}
 	release, err := l.AcquireSlotFor(ctx, s.tenant, fairshare.CallerOf(ctx), 1)
 	if errors.Is(err, fairshare.ErrFull) {
-		return nil, oauth.TemporarilyUnavailable.With("too many RSA signatures are queued; try again, or register the client for ES256").WithRetryAfter(1)
+		return nil, errRSABusy
 	}
 	if err != nil {
 		return nil, fmt.Errorf("wait for an RSA signature: %w", err)
 	}
 	defer release()
+	digest := sha256.Sum256(message)
 	var sig []byte
 	if s.pss {
 		sig, err = rsa.SignPSS(rand.Reader, s.rsa, crypto.SHA256, digest[:], &rsa.PSSOptions{SaltLength: rsa.PSSSaltLengthEqualsHash})

@@ -27,8 +27,9 @@ type SigningKeys struct {
 	// EnsureKey, if set, creates a tenant's first key for an algorithm on demand and returns a view that
 	// contains it. Set it before first use.
 	EnsureKey func(ctx context.Context, tenant, alg string) (*state.View, error)
-	// Signers holds the node's external signers. Set it before first use.
+	// Signers holds the node's devices. OpenSSL, if set, makes RSA signatures while it is up. Set both before first use.
 	Signers signers.Set
+	OpenSSL *signers.Helper
 
 	mu   sync.Mutex                   // held while replacing an entry
 	sets bounded.Map[string, *keySet] // by tenant
@@ -42,7 +43,12 @@ func NewSigningKeys(ring *seal.Keyring) *SigningKeys {
 // RSALoad returns the number of RSA signatures in progress or queued on this node, and the total number
 // refused.
 func (s *SigningKeys) RSALoad() (queued int, refusals uint64) {
-	return s.rsaQueue.Load()
+	queued, refusals = s.rsaQueue.Load()
+	if s.OpenSSL == nil {
+		return queued, refusals
+	}
+	counts := s.OpenSSL.ReadCounts()
+	return queued + counts.Queued, refusals + counts.Busy
 }
 
 // keySet is a snapshot of a tenant's signing keys. It is immutable, except that private keys are decrypted on
@@ -161,7 +167,7 @@ func (s *SigningKeys) activeSigner(set *keySet, alg string) (*signer, error) {
 	if opened := set.signers[i].Load(); opened != nil {
 		return opened, nil
 	}
-	opened, err := openSigner(s.ring, s.Signers, set.active[i])
+	opened, err := s.openSigner(set.active[i])
 	if err != nil {
 		return nil, err
 	}

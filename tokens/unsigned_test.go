@@ -114,13 +114,13 @@ func TestRSAWaitIsBounded(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	busy := &signer{tenant: "a"}
-	_, err = busy.signRSA(ctx, l, [32]byte{})
+	_, err = busy.signRSA(ctx, l, nil)
 	assert.ErrorIs(t, err, context.Canceled)
-	_, err = busy.signRSA(t.Context(), l, [32]byte{})
+	_, err = busy.signRSA(t.Context(), l, nil)
 	key, keyErr := rsa.GenerateKey(rand.Reader, 2048)
 	require.NoError(t, keyErr)
 	other := &signer{tenant: "b", rsa: key}
-	if _, err := other.signRSA(t.Context(), l, [32]byte{}); err != nil {
+	if _, err := other.signRSA(t.Context(), l, nil); err != nil {
 		t.Errorf("another tenant: %v", err)
 	}
 	var refusal *oauth.Error

@@ -134,9 +134,9 @@ type Keys struct {
 	PublicationLead time.Duration `key:"publication_lead" default:"24h" min:"1s" max:"8760h" help:"How long a new signing key appears in the JWKS before a scheduled rotation starts using it. publication_lead must be at least twice jwks_max_age. A manual rotation starts using the new key after five times jwks_max_age, or after publication_lead if that is shorter."`
 	JWKSMaxAge      time.Duration `key:"jwks_max_age" default:"15m" min:"1s" max:"24h" help:"Cache-Control max-age of the JWKS."`
 
-	Signers       []string      `key:"signers" help:"External signers of this node, each as NAME=openssl or NAME=pkcs11:token=LABEL?module-path=/PATH&pin-source=/FILE (RFC 7512). Give every node the same signers. See docs/operate/signers.md."`
+	Signers       []string      `key:"signers" help:"Hardware security modules of this node, each as NAME=pkcs11:token=LABEL?module-path=/PATH&pin-source=/FILE (RFC 7512). Give every node the same signers. See docs/operate/signers.md."`
 	DefaultSigner string        `key:"default_signer" help:"Name of the signer for a tenant's first key of each algorithm. Later keys stay with the signer of the key that they replace. Without default_signer, the node itself signs."`
-	SignerProgram string        `key:"signer_program" help:"Path of the program keyraft-signer, which loads the library of an external signer. The default is the file keyraft-signer in the folder of the program keyraft."`
+	SignerProgram string        `key:"signer_program" help:"Path of the program keyraft-signer, which loads OpenSSL and the libraries of hardware security modules. The default is the file keyraft-signer in the folder of the program keyraft."`
 	SignerCleanup bool          `key:"signer_cleanup" help:"Let the leader destroy this cluster's keys in a PKCS#11 device an hour after their last use. Destroying a key cannot be undone, so never set signer_cleanup for a copy of a data folder."`
 	SignerTimeout time.Duration `key:"signer_timeout" default:"2s" min:"100ms" max:"1m" help:"How long a request waits for a free session of an external signer, and then for the signature, before the request fails with 503."`
 }

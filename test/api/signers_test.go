@@ -21,10 +21,10 @@ import (
 	"github.com/keyraft/keyraft/tokens"
 )
 
-// signerFlags returns the flags of a node with the signers hsm, for the default tenant, and fast, for all.
+// signerFlags returns the flags of a node with the signer hsm, for the default tenant.
 func signerFlags(d *testsigner.Device, more map[string]string) map[string]string {
 	flags := map[string]string{
-		"dev": "true", "keys-signers": "hsm=" + d.URI + ",fast=openssl?tenant=*", "keys-signer-program": d.Program, "keys-signer-timeout": "1m",
+		"dev": "true", "keys-signers": "hsm=" + d.URI, "keys-signer-program": d.Program, "keys-signer-timeout": "1m",
 	}
 	maps.Copy(flags, more)
 	return flags
@@ -160,7 +160,7 @@ func TestKeysMoveBetweenSigners(t *testing.T) {
 	testsuite.Join(t, "signers")
 	t.Parallel()
 	d := testsigner.New(t)
-	node := apitest.Start(t, signerFlags(d, map[string]string{"keys-signers": "hsm=" + d.URI}))
+	node := apitest.Start(t, signerFlags(d, nil))
 	c := adminOf(t, node)
 	c.awaitKeys()
 	auth := c.newSigningClient("ES256")
@@ -210,12 +210,12 @@ func TestSlowDeviceDelaysOnlyItsKeys(t *testing.T) {
 	testsuite.Join(t, "signers")
 	t.Parallel()
 	d := testsigner.New(t)
-	c := adminOf(t, apitest.Start(t, signerFlags(d, map[string]string{"keys-signers": "hsm=" + d.URI})))
+	c := adminOf(t, apitest.Start(t, signerFlags(d, nil)))
 	c.awaitKeys()
 	c.rotateKey(200, "ES256", "hsm", true)
 	slow, other := c.newSigningClient("ES256"), c.newSigningClient("RS256")
 	c.expectSigned(slow, "ES256")
-	d.SignalLatest("STOP")
+	d.SignalDevice("STOP")
 	var waiting sync.WaitGroup
 	for range 20 {
 		waiting.Go(func() {
@@ -226,7 +226,7 @@ func TestSlowDeviceDelaysOnlyItsKeys(t *testing.T) {
 	}
 	c.awaitMetric(`keyraft_signer_queued{signer="hsm"} 20`)
 	c.expectSigned(other, "RS256")
-	d.SignalLatest("CONT")
+	d.SignalDevice("CONT")
 	waiting.Wait()
 }
 
@@ -237,13 +237,11 @@ func TestNodeWithoutSigners(t *testing.T) {
 	d := testsigner.New(t)
 	first := adminOf(t, apitest.Start(t, signerFlags(d, nil)))
 	first.awaitKeys()
-	first.awaitMetric(`keyraft_signer_up{signer="fast"} 1`)
-	first.rotateKey(400, "ES256", "fast", true)
+	first.awaitMetric(`keyraft_signer_up{signer="openssl"} 1`)
 	first.rotateKey(200, "ES256", "hsm", true)
-	first.rotateKey(200, "RS256", "fast", true)
 	device, openssl := first.newSigningClient("ES256"), first.newSigningClient("RS256")
 	first.expectSigned(openssl, "RS256")
-	first.awaitMetric(`keyraft_signer_signatures_total{result="ok",signer="fast"} 1`)
+	first.awaitMetric(`keyraft_signer_signatures_total{result="ok",signer="openssl"} 1`)
 
 	join := first.Await(201, "POST", "/admin/v1/cluster/join-tokens", `{"ttl":"10m","suffrage":"nonvoter"}`).Field("token")
 	second := NewClient(t, apitest.Start(t, map[string]string{
@@ -255,25 +253,34 @@ func TestNodeWithoutSigners(t *testing.T) {
 	assert.Equal(t, true, r.JSON["active"], "the other node's token: %s", r.Body)
 	second.awaitMetric(`keyraft_signer_up{signer="hsm"} 0`)
 	second.rotateKey(503, "ES256", "", true) // it must not leave the device unasked
-	second.rotateKey(200, "RS256", "", true)
-	assert.Equal(t, "fast", second.findKey("RS256", "active").Signer)
 }
 
-// TestOpenSSLIsMissing checks that the node signs itself while its OpenSSL signer is down.
-func TestOpenSSLIsMissing(t *testing.T) {
+func TestWithoutOpenSSLTheNodeSignsAndSaysSoOnce(t *testing.T) {
 	t.Parallel()
-	c := adminOf(
-
-		t, apitest.Start(t, map[string]string{
-			"dev": "true", "keys-signers": "fast=openssl", "keys-default-signer": "fast", "keys-signer-program": "/missing",
-		}))
-
-	c.awaitKeys()
-	rsa, ec := c.findKey("RS256", "active"), c.findKey("ES256", "active")
-	assert.Equal(t, "fast", rsa.Signer)
-	assert.Equal(t, "builtin", ec.Signer)
+	var log sharedLog
+	flags := map[string]string{"dev": "true", "keys-signer-program": "/missing", "log-level": "info"}
+	c := adminOf(t, apitest.StartWith(t, flags, func(cfg *server.Config) { cfg.Stderr = &log }))
 	c.expectSigned(c.newSigningClient("RS256"), "RS256")
-	c.awaitMetric(`keyraft_signer_up{signer="fast"} 0`)
+	testwait.Until(t, "the log line", func() bool { return strings.Contains(log.String(), "OpenSSL is not available") })
+	assert.Equal(t, 1, strings.Count(log.String(), "/missing:"))
+	assert.NotContains(t, c.Expect(200, "GET", "/metrics", nil).Body, "keyraft_signer_up", "an alert would fire")
+	assert.NotContains(t, c.Expect(200, "GET", "/admin/v1/cluster/status", nil).Body, "openssl")
+}
+
+func TestNoSignatureFailsWhenOpenSSLDies(t *testing.T) {
+	testsuite.Join(t, "signers")
+	t.Parallel()
+	d := testsigner.New(t)
+	c := adminOf(t, apitest.Start(t, map[string]string{"dev": "true", "keys-signer-program": d.Program}))
+	auth := c.newSigningClient("RS256")
+	c.awaitMetric(`keyraft_signer_up{signer="openssl"} 1`)
+	d.SignalLatest("KILL")
+	for range 20 {
+		c.As(auth).Expect(200, "POST", "/oauth2/token", "grant_type=client_credentials")
+	}
+	c.awaitMetric(`keyraft_signer_starts_total{signer="openssl"} 2`)
+	c.awaitMetric(`keyraft_signer_up{signer="openssl"} 1`)
+	c.expectSigned(auth, "RS256")
 }
 
 // TestTenantReachesOnlyItsSigners checks what a tenant's administrator and the signer's process get to see.
@@ -287,7 +294,7 @@ func TestTenantReachesOnlyItsSigners(t *testing.T) {
 			cfg.Environ = []string{"VENDOR_CONF=/etc/vendor", "KEYRAFT_JOIN_TOKEN=secret"}
 		}))
 
-	c.awaitMetric(`keyraft_signer_up{signer="fast"} 1`)
+	c.awaitMetric(`keyraft_signer_up{signer="openssl"} 1`)
 	env := d.ReadEnviron()
 	assert.Contains(t, env, "VENDOR_CONF")
 	assert.NotContains(t, env, "KEYRAFT_")
@@ -297,13 +304,10 @@ func TestTenantReachesOnlyItsSigners(t *testing.T) {
 	assert.Equal(t, "builtin", admin.findKey("ES256", "active").Signer)
 	list := admin.Expect(200, "GET", "/admin/v1/signers", nil).Body
 	assert.NotContains(t, list, "hsm")
-	assert.Contains(t, list, `"fast"`)
 	unknown := admin.rotateKey(400, "ES256", "nothing", true).Field("detail")
 	for _, name := range []string{"hsm", d.URI, "x=" + d.URI} {
 		assert.Equal(t, unknown, admin.rotateKey(400, "ES256", name, true).Field("detail"), name)
 	}
-	admin.rotateKey(200, "PS256", "fast", false)
-	admin.expectSigned(admin.newSigningClient("PS256"), "PS256")
 	for _, path := range []string{"/admin/v1/signers", "/admin/v1/keys", "/admin/v1/audit", "/admin/v1/cluster/status", "/metrics"} {
 		body := c.Expect(200, "GET", path, nil).Body
 		assert.NotContains(t, body, testsigner.PIN, "%s shows the PIN or its file", path)

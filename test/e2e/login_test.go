@@ -137,7 +137,7 @@ func (v *loginClient) countWrites(t *testing.T) map[string]int {
 			count, err := strconv.Atoi(m[2])
 			require.NoError(t, err)
 			// Background jobs write these, for many logins at once or for a new cluster.
-			if !slices.Contains([]string{"AppendAudit", "PutSigningKey", "RecordUses"}, m[1]) {
+			if !slices.Contains([]string{"AppendAudit", "PutSigningKey", "RecordUses", "ConfirmRefresh"}, m[1]) {
 				all[m[1]] += count
 			}
 		}
@@ -178,7 +178,7 @@ func TestLoginsOnThreeNodes(t *testing.T) {
 		require.NotEmpty(t, first.ID)
 		second := v.refresh(t, v.nextNode(), first.Refresh)
 		assert.Equal(t, 200, second.status, "%+v", second)
-		cost("a refresh", map[string]int{"RotateRefresh": 1, "ConfirmRefresh": 1})
+		cost("a refresh", map[string]int{"RotateRefresh": 1})
 		code = v.signIn(t)
 		cost("a request of somebody who is signed in", nil)
 		v.redeem(t, v.nextNode(), code)

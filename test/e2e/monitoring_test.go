@@ -164,7 +164,8 @@ func seriesExists(kinds map[string]string, name string) bool {
 // returns their metrics.
 func scrapeNodeAndGateway(t *testing.T) (ofNode, ofGateway metrics) {
 	t.Helper()
-	w, n := startSingleNode(t, "--ops-addr", "127.0.0.1:0", "--keys-signers", "fast=openssl") // a signer has its series even if it is down
+	const signer = "hsm=pkcs11:token=t?module-path=/missing.so&pin-source=/missing" // it has its series even if it is down
+	w, n := startSingleNode(t, "--ops-addr", "127.0.0.1:0", "--keys-signers", signer)
 	token := must(n.IssueToken(w.stepContext(), w.client, ""))(t)
 	_, err := n.IssueToken(w.stepContext(), proc.Client{ID: w.client.ID, Secret: "wrong"}, "")
 	require.Error(t, err, "a wrong secret gets a token")

@@ -63,6 +63,9 @@ func (w *world) runHistory(number int) {
 	if keepsLogins {
 		h.checkLogin(user)
 	}
+	if number%lateConfirmationEvery == 0 {
+		h.checkLateConfirmation()
+	}
 	h.writeOffDead()
 	w.change(func() { w.result.Histories++ })
 }

@@ -66,6 +66,7 @@ type model struct {
 	assertions []*assertion
 	signer     *client       // sends the assertions
 	app        *client       // refreshes a user's tokens
+	lenientApp *client       // the same, with a grace period
 	rotations  []*revocation // emergency rotations of the signing key
 	restores   []*restore
 	numbers    map[uint64]bool // sequence numbers of revocations

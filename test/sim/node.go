@@ -149,6 +149,7 @@ func (p *process) configure() server.Config {
 	c.NonVoter = !n.voter
 	c.Region = n.region
 	c.Raft.DeadVoterTimeout = deadVoterTimeout
+	c.Keys.SignerProgram = "/missing" // the default would bring a temporary folder into the log
 	c.RSAKeys = testkey.GenerateRSA
 	c.PasswordCost = testkey.PasswordCost
 	c.Raft.HeartbeatTimeout = n.timeout

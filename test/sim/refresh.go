@@ -1,31 +1,46 @@
 package sim
 
 import (
+	"fmt"
 	"net/http"
 	"time"
 )
 
-const userPassword = "a-long-phrase-of-mine"
+const (
+	userPassword = "a-long-phrase-of-mine"
+	shortGrace   = time.Second
+	// lateConfirmationEvery is in histories. The check is rare, because it waits for grace periods.
+	lateConfirmationEvery = 40
+)
 
 // login is a refresh token family with one holder. Its client has no grace period, so every retry is a late one.
 type login struct {
 	previous, current string // current is empty if the holder cannot know the family's state
 }
 
-// prepareLogins creates the user and the client of all logins.
+// prepareLogins creates the user and the clients of all logins.
 func (h *history) prepareLogins() {
 	for _, q := range []request{
 		h.adminRequest("allow logins", "PATCH", "/tenants/default", `{"grant_types":["client_credentials","password","refresh_token"]}`),
 		h.adminRequest("create the user", "POST", "/users", `{"username":"alice","password":"`+userPassword+`"}`),
-		h.adminRequest("create the user's client", "POST", "/clients",
-			`{"client_id":"app","grant_types":["password","refresh_token"],"skip_consent":true,"refresh_grace":0}`),
 	} {
-		r := h.send(h.leader(), q)
-		if !r.ok() {
-			h.fail("answer", "%q got %d: %s", q.about, r.status, r.body)
-		}
-		h.model.app = &client{id: "app", secret: h.decode(r).Secret} // from the last request
+		h.sendToLeader(q)
 	}
+	h.model.app, h.model.lenientApp = h.createApp("app", 0), h.createApp("lenient", shortGrace)
+}
+
+func (h *history) createApp(id string, grace time.Duration) *client {
+	const form = `{"client_id":%q,"grant_types":["password","refresh_token"],"skip_consent":true,"refresh_grace":%d}`
+	r := h.sendToLeader(h.adminRequest("create the user's client", "POST", "/clients", fmt.Sprintf(form, id, grace/time.Second)))
+	return &client{id: id, secret: h.decode(r).Secret}
+}
+
+func (h *history) sendToLeader(q request) response {
+	r := h.send(h.leader(), q)
+	if !r.ok() {
+		h.fail("answer", "%q got %d: %s", q.about, r.status, r.body)
+	}
+	return r
 }
 
 func (h *history) signIn() *login {
@@ -76,4 +91,55 @@ func (h *history) checkLogin(l *login) {
 // keepRefreshing refreshes at random nodes until done is closed. It starts fast, to be in flight when faults strike.
 func (h *history) keepRefreshing(l *login, done <-chan struct{}) {
 	h.repeat(done, time.Millisecond, func() { h.refresh(l) })
+}
+
+// checkLateConfirmation refreshes with a grace period, so that the confirmation follows the response (ADR 5). The node
+// then lives on, is stopped, or dies. Only a death may leave the replaced token usable. Even then it gets only the
+// current token, and the next reuse ends the family.
+func (h *history) checkLateConfirmation() {
+	send := func(n *node, form string) (r response) {
+		h.await("an answer", func() bool {
+			r = h.send(n, clientRequest("refresh with a grace period", h.model.lenientApp, "/oauth2/token", form))
+			return r.ok() || r.status == http.StatusBadRequest || r.status == http.StatusUnauthorized
+		})
+		return r
+	}
+	refresh := func(n *node, token string) response { return send(n, "grant_type=refresh_token&refresh_token="+token) }
+	n, other := h.follower(), h.leader()
+	outlastGrace := func() {
+		ahead := time.Until(time.UnixMilli(other.running().LocalView().Clock())) // a wrong clock may have left the cluster's ahead
+		time.Sleep(max(ahead, 0) + shortGrace + 10*ms)
+	}
+	r := send(other, "grant_type=password&username=alice&password="+userPassword)
+	if !r.ok() {
+		return // a restore has undone the client or the user
+	}
+	first := h.decode(r).Refresh
+	if r = refresh(n, first); !r.ok() {
+		h.fail("I1", "a new refresh token was refused: %s", r.body)
+	}
+	second, p := h.decode(r).Refresh, n.current()
+	fate := pick(h.dice, []string{"lives", "is stopped", "dies"})
+	switch fate {
+	case "is stopped":
+		p.stop()
+		h.await(n.name+" to stop", p.dead.Load)
+	case "dies":
+		h.pause(0, 300*ms)
+		p.crash("crash after a refresh", true)
+	}
+	n.start()
+	outlastGrace()
+	if r = refresh(other, first); r.ok() && fate == "dies" {
+		h.countEffect("confirmation lost with its node")
+		if h.decode(r).Refresh != second {
+			h.fail("I3", "a refresh token family has branched")
+		}
+		outlastGrace()
+		r = refresh(other, first)
+	}
+	if r.ok() || refresh(other, second).ok() {
+		h.fail("I3", "after a node that %s had replaced a refresh token, its reuse did not end the family", fate)
+	}
+	h.settle(false)
 }

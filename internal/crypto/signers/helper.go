@@ -14,6 +14,7 @@ import (
 	"log/slog"
 	"math/big"
 	"os"
+	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -23,6 +24,8 @@ import (
 
 const (
 	pingEvery = time.Second
+	// pingOpenSSLEvery is rare, because OpenSSL has no device to lose. A ping makes it forget unused keys.
+	pingOpenSSLEvery = 10 * time.Second
 	// The pause before a restart doubles from restartFrom to restartTo.
 	restartFrom = 50 * time.Millisecond
 	restartTo   = 5 * time.Second
@@ -45,6 +48,7 @@ type Helper struct {
 	spec  Spec
 	opts  Options
 	queue *fairshare.Queue
+	pause time.Duration // between two pings
 	state atomic.Pointer[helperState]
 
 	stop    context.CancelFunc
@@ -62,19 +66,25 @@ type helperState struct {
 	algs    []string
 }
 
-// Start returns a helper that starts its process in the background. The caller must call Close.
+// Start returns the helper for a device, which starts its process in the background. The caller must call Close.
 func Start(spec Spec, opts Options) *Helper {
+	sessions := spec.Setup.Sessions
+	return start(&Helper{spec: spec, opts: opts, pause: pingEvery, queue: fairshare.New(sessions/2, sessions*waitingPerSession)})
+}
+
+// StartOpenSSL returns a helper that makes RSA signatures with the system's libcrypto, on as many threads as the node
+// has. If its first start fails, it logs that and stays down. The caller must call Close.
+func StartOpenSSL(opts Options) *Helper {
+	sessions := min(maxSessions, max(2, runtime.GOMAXPROCS(0)))
+	spec := Spec{Name: wire.OpenSSL, Setup: wire.Setup{Version: wire.Version, Kind: wire.OpenSSL, Sessions: sessions}}
+	return start(&Helper{spec: spec, opts: opts, pause: pingOpenSSLEvery, queue: fairshare.NewBrief(sessions, sessions*waitingPerSession)})
+}
+
+func start(h *Helper) *Helper {
 	ctx, stop := context.WithCancel(context.Background())
-	opts.Log = opts.Log.With("signer", spec.Name)
-	h := &Helper{
-		spec: spec, opts: opts, stop: stop, tried: make(chan struct{}), stopped: make(chan struct{}),
-		queue: fairshare.New(spec.Setup.Sessions/2, spec.Setup.Sessions*waitingPerSession),
-	}
-	first := &helperState{err: errors.New("it is starting")}
-	if spec.Setup.Kind == wire.OpenSSL {
-		first.algs = []string{wire.PS256, wire.RS256}
-	}
-	h.state.Store(first)
+	h.opts.Log = h.opts.Log.With("signer", h.spec.Name)
+	h.stop, h.tried, h.stopped = stop, make(chan struct{}), make(chan struct{})
+	h.state.Store(&helperState{err: errors.New("it is starting")})
 	go h.supervise(ctx)
 	return h
 }
@@ -110,13 +120,17 @@ func (h *Helper) supervise(ctx context.Context) {
 		}
 		if h.starts.Add(1) == 1 {
 			close(h.tried)
+			if err != nil && h.spec.Setup.Kind == wire.OpenSSL && ctx.Err() == nil {
+				h.opts.Log.Info("OpenSSL is not available, so the node makes RSA signatures itself, which takes more CPU time", "reason", err)
+				return
+			}
 		}
 		if err == nil {
-			start := time.Now()
+			begun := time.Now()
 			err = h.watchProcess(ctx, p)
 			h.markDown(err)
 			p.end()
-			if time.Since(start) > restartTo {
+			if time.Since(begun) > restartTo {
 				pause = restartFrom
 			}
 		}
@@ -164,7 +178,7 @@ func (h *Helper) watchProcess(ctx context.Context, p *process) error {
 			return errors.New("the node is stopping")
 		case <-p.alive.Done():
 			return context.Cause(p.alive)
-		case <-time.After(pingEvery):
+		case <-time.After(h.pause):
 		}
 		if pinging.CompareAndSwap(false, true) {
 			go func() {

@@ -53,7 +53,9 @@ func awaitSignature(t *testing.T, h *Helper, key *Key) {
 func TestOpenSSLSignsLikeGo(t *testing.T) {
 	testsuite.Join(t, "signers")
 	t.Parallel()
-	h := startHelper(t, testsigner.New(t), "openssl?sessions=4", patience)
+	h := StartOpenSSL(Options{Program: testsuite.Signer(t), Timeout: patience, Log: slog.New(slog.NewTextHandler(t.Output(), nil))})
+	t.Cleanup(h.Close)
+	h.AwaitStart(t.Context())
 	var wg sync.WaitGroup
 	for tenant := range 2 {
 		private, err := rsa.GenerateKey(rand.Reader, 2048)
@@ -163,7 +165,7 @@ func TestWrongPINIsTriedOnce(t *testing.T) {
 	require.ErrorIs(t, err, errWrongPIN)
 	require.NotContains(t, err.Error(), "not-the-pin")
 	// A signer that cannot load its module shows how many attempts would have been made meanwhile.
-	clock := startHelper(t, d, "openssl?module-path=/missing.so", patience)
+	clock := startHelper(t, d, d.URI+"&module-path=/missing.so", patience)
 	testwait.Until(t, "other attempts", func() bool { return clock.ReadCounts().Starts >= 4 })
 	assert.EqualValues(t, 1, h.ReadCounts().Starts)
 	require.NoError(t, os.WriteFile(d.PINFile+".new", []byte(testsigner.PIN), 0o600))

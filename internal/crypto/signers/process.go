@@ -75,6 +75,9 @@ func startProcess(ctx context.Context, setup wire.Setup, opts Options) (*process
 // launch creates the pipes in the order that package wire describes, and starts the program. It returns the
 // pipes for the setup.
 func (p *process) launch(sessions int) (control *session, err error) {
+	if _, err := os.Stat(p.cmd.Path); err != nil { // so that a node without the program does not fork
+		return nil, err
+	}
 	var childFiles []*os.File
 	defer func() { closeFiles(childFiles) }()
 	for range 1 + sessions {

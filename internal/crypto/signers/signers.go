@@ -27,7 +27,7 @@ type Signer interface {
 	// Sign returns the JWS signature of message (RFC 7518 §3).
 	Sign(ctx context.Context, key *Key, message []byte) ([]byte, error)
 
-	// The other methods need a signer whose Info.HoldsKeys is true.
+	// The other methods need a device.
 
 	// GenerateKey creates a key in the device. The caller sets Tenant, Alg and Label; GenerateKey sets ID and
 	// Public.
@@ -43,7 +43,7 @@ type Info struct {
 	Name    string
 	Kind    string   // openssl or pkcs11
 	Tenants []string // who may choose the signer; "*" means all
-	Algs    []string // empty for a device that has never answered
+	Algs    []string // empty if the signer has never been up
 	Err     error    // why the signer is down; nil if it is up
 }
 
@@ -60,12 +60,12 @@ type Key struct {
 	Tenant string // its signatures count against this tenant's share of the sessions
 	Alg    string
 
-	Private []byte // PKCS #8, for a signer that holds no keys
+	Private []byte // PKCS #8, for OpenSSL
 
 	ID     []byte // CKA_ID of a key in a device
 	Label  string // CKA_LABEL
 	Public any    // *rsa.PublicKey, *ecdsa.PublicKey or ed25519.PublicKey
 }
 
-// Set holds the signers of a node by name. It must not change after the node has started.
+// Set holds the devices of a node by name. It must not change after the node has started.
 type Set map[string]Signer

@@ -6,7 +6,6 @@ import (
 	"net/url"
 	"path/filepath"
 	"regexp"
-	"runtime"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,7 +14,7 @@ import (
 )
 
 const (
-	deviceSessions = 8 // default for PKCS #11
+	deviceSessions = 8 // the default
 	maxSessions    = 128
 	allTenants     = "*"
 )
@@ -29,8 +28,8 @@ type Spec struct {
 	Setup   wire.Setup
 }
 
-// ParseSpecs parses entries of the form NAME=openssl or NAME=pkcs11:… (RFC 7512). An error never quotes a
-// value, because an operator may have written a PIN there.
+// ParseSpecs parses entries of the form NAME=pkcs11:… (RFC 7512). An error never quotes a value,
+// because an operator may have written a PIN there.
 func ParseSpecs(entries []string) ([]Spec, error) {
 	var specs []Spec
 	for i, entry := range entries {
@@ -48,20 +47,15 @@ func ParseSpecs(entries []string) ([]Spec, error) {
 
 func parseSpec(entry string) (Spec, error) {
 	name, uri, _ := strings.Cut(entry, "=")
-	if !validName.MatchString(name) || name == BuiltIn {
-		return Spec{}, errors.New("the name must have 1 to 32 lowercase letters, digits or hyphens, and must not be " + BuiltIn)
+	if !validName.MatchString(name) || name == BuiltIn || name == wire.OpenSSL {
+		return Spec{}, errors.New("the name must have 1 to 32 lowercase letters, digits or hyphens, and must not be builtin or openssl")
 	}
 	uri, query, _ := strings.Cut(uri, "?")
 	kind, path, _ := strings.Cut(uri, ":")
-	s := Spec{Name: name, Setup: wire.Setup{Version: wire.Version, Kind: kind}}
-	switch kind {
-	case wire.OpenSSL:
-		s.Setup.Sessions = min(maxSessions, max(2, runtime.GOMAXPROCS(0)))
-	case wire.PKCS11:
-		s.Setup.Sessions = deviceSessions
-	default:
-		return Spec{}, errors.New("the kind must be openssl or pkcs11")
+	if kind != wire.PKCS11 {
+		return Spec{}, errors.New("it must begin with NAME=pkcs11:; OpenSSL needs no entry, because the node uses it whenever it is installed")
 	}
+	s := Spec{Name: name, Setup: wire.Setup{Version: wire.Version, Kind: kind, Sessions: deviceSessions}}
 	for attribute := range strings.FieldsFuncSeq(path, func(r rune) bool { return r == ';' }) {
 		if err := s.setAttribute(attribute, "token"); err != nil {
 			return Spec{}, err
@@ -75,11 +69,8 @@ func parseSpec(entry string) (Spec, error) {
 	if len(s.Tenants) == 0 {
 		s.Tenants = []string{"default"}
 	}
-	switch t := s.Setup; {
-	case kind == wire.PKCS11 && slices.Contains([]string{t.Token, t.Module, t.PINFile}, ""):
+	if t := s.Setup; slices.Contains([]string{t.Token, t.Module, t.PINFile}, "") {
 		return Spec{}, errors.New("pkcs11 needs token, module-path and pin-source")
-	case kind == wire.OpenSSL && (t.Token != "" || t.PINFile != ""):
-		return Spec{}, errors.New("openssl has no token and no pin-source")
 	}
 	return s, nil
 }

@@ -14,19 +14,19 @@ const exampleDevice = "hsm=pkcs11:token=My%20Token?module-path=/lib/p11.so&pin-s
 
 func TestParseSpecs(t *testing.T) {
 	t.Parallel()
-	got, err := ParseSpecs([]string{exampleDevice, "fast=openssl?sessions=4&tenant=a&tenant=b"})
+	got, err := ParseSpecs([]string{exampleDevice, "b=pkcs11:token=t?module-path=/m&pin-source=/p&sessions=4&tenant=a&tenant=b"})
 	require.NoError(t, err)
 	want := []Spec{
 		{"hsm", []string{"default"}, wire.Setup{
 			Version: wire.Version, Kind: "pkcs11", Module: "/lib/p11.so", Token: "My Token", PINFile: "/etc/pin", Sessions: 8,
 		}},
-		{"fast", []string{"a", "b"}, wire.Setup{Version: wire.Version, Kind: "openssl", Sessions: 4}},
+		{"b", []string{"a", "b"}, wire.Setup{Version: wire.Version, Kind: "pkcs11", Module: "/m", Token: "t", PINFile: "/p", Sessions: 4}},
 	}
 	assert.Equal(t, want, got)
 	for _, bad := range []string{
-		"", "openssl", "builtin=openssl", "A=openssl", "a=gpg", "a=pkcs11:token=t", "a=openssl:token=t",
-		"a=openssl?sessions=1", "a=openssl?tenant=",
-		"a=openssl?module-path=lib.so", "a=openssl?tenant=%zz", "a=openssl,a=openssl",
+		"", "pkcs11", "builtin" + exampleDevice[3:], "openssl" + exampleDevice[3:], "A" + exampleDevice, "a=openssl", "a=pkcs11:token=t",
+		exampleDevice + "&sessions=1", exampleDevice + "&tenant=", exampleDevice + "&module-path=lib.so", exampleDevice + "&tenant=%zz",
+		exampleDevice + "," + exampleDevice,
 		exampleDevice + "&pin-value=SECRET", exampleDevice + "&SECRET", exampleDevice + "&pin-source=SECRET",
 	} {
 		_, err := ParseSpecs(strings.Split(bad, ","))
@@ -37,7 +37,7 @@ func TestParseSpecs(t *testing.T) {
 
 func FuzzParseSpecs(f *testing.F) {
 	f.Add(exampleDevice)
-	f.Add("fast=openssl?sessions=4&tenant=*")
+	f.Add(exampleDevice + "&sessions=4&tenant=*")
 	f.Fuzz(func(t *testing.T, entry string) {
 		specs, err := ParseSpecs([]string{entry})
 		if err != nil {

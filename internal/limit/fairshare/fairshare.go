@@ -5,7 +5,7 @@
 // Two rules apply (ADR 40):
 //
 //   - A tenant may take a slot while it holds fewer slots than are free. A single tenant thus takes at most
-//     half, and others find free slots even if its work is slow.
+//     half, and others find free slots even if its work is slow. Brief work needs no such reserve.
 //   - Among waiting tenants, the one with the lowest total cost so far goes first.
 //
 // Within a tenant, the callers that AcquireSlotFor names take turns.
@@ -26,6 +26,7 @@ var ErrFull = errors.New("too much work of this kind is waiting; try again short
 // Queue has no limit.
 type Queue struct {
 	slots      int
+	isBrief    bool          // see NewBrief
 	maxWaiting int           // across all tenants
 	maxWait    time.Duration // see LimitWait; 0 for no limit
 	safeLength int
@@ -62,6 +63,12 @@ type waiter struct {
 // most maxWaiting callers may wait.
 func New(perTenant, maxWaiting int) *Queue {
 	return &Queue{slots: 2 * max(perTenant, 1), maxWaiting: maxWaiting, tenants: make(map[string]*tenant)}
+}
+
+// NewBrief returns a queue for work that takes a millisecond or two. One tenant may hold all its slots, because
+// another one gets the next that is freed. At most maxWaiting callers may wait.
+func NewBrief(slots, maxWaiting int) *Queue {
+	return &Queue{slots: max(slots, 1), isBrief: true, maxWaiting: maxWaiting, tenants: make(map[string]*tenant)}
 }
 
 // LimitWait makes the queue refuse by queue time, and returns the queue. When a caller gets its slot only after
@@ -161,8 +168,13 @@ func (l *Queue) Load() (present int, refused uint64) {
 	return l.taken + l.waiting, l.refused
 }
 
-// mayTake reports whether tenant t may take another slot: it must hold fewer slots than are still free.
-func (l *Queue) mayTake(t *tenant) bool { return t.taken < l.slots-l.taken }
+// mayTake reports whether tenant t may take another slot.
+func (l *Queue) mayTake(t *tenant) bool {
+	if l.isBrief {
+		return l.taken < l.slots
+	}
+	return t.taken < l.slots-l.taken
+}
 
 func (l *Queue) takeSlot(t *tenant, cost uint64) {
 	l.used = max(l.used, t.used) // an idle tenant earns no credit

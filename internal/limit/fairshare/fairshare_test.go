@@ -253,3 +253,15 @@ func BenchmarkAlone(b *testing.B) {
 		leave()
 	}
 }
+
+func TestBriefWorkUsesEverySlotAndYieldsTheNext(t *testing.T) {
+	t.Parallel()
+	b := newTestQueue(t, 1, 1)
+	b.queue = NewBrief(4, 10)
+	b.mustAcquire("busy", "busy", "busy", "busy")
+	b.enqueue(1, "busy", "busy", "other")
+	b.release("busy")
+	b.assertAdmitted("other")
+	b.release("other")
+	b.assertAdmitted("busy")
+}

@@ -96,3 +96,9 @@ func (d *Device) ReadEnviron() string {
 	d.check(err)
 	return string(text)
 }
+
+// SignalDevice sends a signal to the process that has loaded SoftHSM, and not to the one for OpenSSL.
+func (d *Device) SignalDevice(signal string) {
+	d.t.Helper()
+	d.run("sh", "-c", fmt.Sprintf(`for p in $(cat '%s'); do if grep -qs softhsm /proc/$p/maps; then kill -%s $p; fi; done`, d.path("pids"), signal))
+}

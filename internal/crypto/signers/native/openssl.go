@@ -3,7 +3,6 @@
 package native
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"errors"
 	"fmt"
@@ -41,7 +40,7 @@ func loadOpenSSL(setup wire.Setup) (*library, error) {
 	if runtime.GOOS == "darwin" {
 		name = "libcrypto.3.dylib"
 	}
-	handle, err := purego.Dlopen(cmp.Or(setup.Module, name), purego.RTLD_NOW|purego.RTLD_LOCAL)
+	handle, err := purego.Dlopen(name, purego.RTLD_NOW|purego.RTLD_LOCAL)
 	if err != nil {
 		return nil, fmt.Errorf("load OpenSSL 3: %w", err)
 	}
@@ -56,7 +55,7 @@ func loadOpenSSL(setup wire.Setup) (*library, error) {
 			return nil, fmt.Errorf("the library is not the libcrypto of OpenSSL 3: %w", err)
 		}
 	}
-	lib := &library{algs: []string{wire.PS256, wire.RS256}, close: func() {}}
+	lib := &library{algs: []string{wire.PS256, wire.RS256}, close: func() {}, yields: true}
 	for range setup.Sessions {
 		lib.sessions = append(lib.sessions, &opensslSession{libcrypto: c, keys: map[parsedName]*parsedKey{}})
 	}

@@ -20,11 +20,15 @@ import (
 // exitWithin limits the orderly end after the node has gone, because a call into a device may never return.
 const exitWithin = time.Second
 
+// niceness leaves a thread a quarter of a core that a thread of the node wants too, so neither starves.
+const niceness = 5
+
 // library is a loaded C library with its open sessions.
 type library struct {
 	algs     []string
 	sessions []session
 	close    func()
+	yields   bool // it computes on the node's own cores, and must let the node's cheap requests go first
 }
 
 // session answers requests. Only one thread uses it.
@@ -66,7 +70,13 @@ func Serve() error {
 	var running sync.WaitGroup
 	for i, s := range lib.sessions {
 		fd := uintptr(wire.SetupReplyFile + 1 + 2*i)
-		running.Go(func() { serveSession(s, os.NewFile(fd, "requests"), os.NewFile(fd+1, "replies")) })
+		running.Go(func() {
+			runtime.LockOSThread() // C libraries keep errors and blinding values for each thread
+			if lib.yields {
+				_ = syscall.Setpriority(syscall.PRIO_PROCESS, 0, niceness) // on Linux, of this thread; fails if it is lower already
+			}
+			serveSession(s, os.NewFile(fd, "requests"), os.NewFile(fd+1, "replies"))
+		})
 	}
 	running.Wait()
 	return nil
@@ -86,7 +96,6 @@ func loadLibrary(setup wire.Setup) (*library, error) {
 
 // serveSession answers one request after the other, until a pipe closes.
 func serveSession(s session, requests io.Reader, replies io.Writer) {
-	runtime.LockOSThread() // C libraries keep errors and blinding values for each thread
 	in, out := gob.NewDecoder(requests), gob.NewEncoder(replies)
 	for {
 		var req wire.Request

@@ -30,7 +30,7 @@ const SetupReplyFile = 3
 type Setup struct {
 	Version  int
 	Kind     string
-	Module   string // path of the library; OpenSSL has a default
+	Module   string // path of the PKCS #11 module
 	Token    string // label of the PKCS #11 token
 	PINFile  string
 	Sessions int
