@@ -1,6 +1,7 @@
 package loadgen
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/base64"
@@ -32,6 +33,8 @@ type Login struct {
 	Redirect, Scope    string
 	Username, Password string
 	Timeout            time.Duration // per request; 0 means ten seconds
+	// AuthorizePath and TokenPath are the endpoints of another server than Keyraft.
+	AuthorizePath, TokenPath string
 	// Refresh makes each connection rotate its own refresh token (RFC 6749 §6). Otherwise each operation
 	// requests and redeems a code.
 	Refresh bool
@@ -61,7 +64,7 @@ func (l Login) NewWorkers(ctx context.Context, connections int) ([]Worker, error
 	basic := base64.StdEncoding.EncodeToString([]byte(url.QueryEscape(l.Client.ID) + ":" + url.QueryEscape(l.Client.Secret)))
 	shared := &loginLoad{
 		authorize: newPage(servers, l.authorizePath(), cookies),
-		exchange:  newEndpoint(servers, "/oauth2/token", "Basic "+basic),
+		exchange:  newEndpoint(servers, cmp.Or(l.TokenPath, "/oauth2/token"), "Basic "+basic),
 		redirect:  l.Redirect + "?",
 		refresh:   l.Refresh,
 		redeem:    []byte(l.formWithoutCode().Encode() + "&code="),
@@ -80,13 +83,16 @@ func (l Login) NewWorkers(ctx context.Context, connections int) ([]Worker, error
 
 func (l Login) authorizePath() string {
 	sum := sha256.Sum256([]byte(benchVerifier))
-	return "/oauth2/authorize?" + url.Values{
+	return cmp.Or(l.AuthorizePath, "/oauth2/authorize") + "?" + url.Values{
 		"client_id": {l.Client.ID}, "redirect_uri": {l.Redirect}, "response_type": {"code"}, "scope": {l.Scope}, "state": {"bench"},
 		"code_challenge": {base64.RawURLEncoding.EncodeToString(sum[:])}, "code_challenge_method": {"S256"},
 	}.Encode()
 }
 
-var flowField = regexp.MustCompile(`name="flow" value="([^"]+)"`)
+var (
+	formAction = regexp.MustCompile(`<form [^>]*action="([^"]+)"`)
+	flowField  = regexp.MustCompile(`name="flow" value="([^"]+)"`)
+)
 
 // NewCodeForm signs the user in with a new browser, and returns the token request that redeems the code.
 func (l Login) NewCodeForm(ctx context.Context) (url.Values, error) {
@@ -117,26 +123,30 @@ func (l Login) signIn(ctx context.Context) (cookies, query string, err error) {
 		return nil
 	}}
 	defer browser.CloseIdleConnections()
-	page, _, err := fetchPage(ctx, browser, http.MethodGet, l.Server+l.authorizePath(), nil)
+	at, err := url.Parse(l.Server + l.authorizePath())
 	if err != nil {
 		return "", "", err
 	}
-	flow := flowField.FindSubmatch(page)
-	if flow == nil {
+	page, _, err := fetchPage(ctx, browser, http.MethodGet, at.String(), nil)
+	if err != nil {
+		return "", "", err
+	}
+	form := url.Values{"username": {l.Username}, "password": {l.Password}}
+	target := l.Server + "/login"
+	if flow := flowField.FindSubmatch(page); flow != nil {
+		form.Set("flow", html.UnescapeString(string(flow[1])))
+	} else if action := formAction.FindSubmatch(page); action != nil {
+		target = html.UnescapeString(string(action[1]))
+	} else {
 		return "", "", errors.New("the response is not a login page")
 	}
-	form := url.Values{"flow": {html.UnescapeString(string(flow[1]))}, "username": {l.Username}, "password": {l.Password}}
-	_, to, err := fetchPage(ctx, browser, http.MethodPost, l.Server+"/login", form)
+	_, to, err := fetchPage(ctx, browser, http.MethodPost, target, form)
 	if err != nil {
 		return "", "", err
 	}
 	query, found := strings.CutPrefix(to, l.Redirect+"?")
 	if !found {
 		return "", "", errors.New("the login did not redirect to the client; check whether it asks for consent")
-	}
-	at, err := url.Parse(l.Server)
-	if err != nil {
-		return "", "", err
 	}
 	var pairs []string
 	for _, c := range jar.Cookies(at) {

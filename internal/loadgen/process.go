@@ -2,7 +2,7 @@ package loadgen
 
 import "time"
 
-// Process is a local process, such as the server under load. Its usage can be read only on Linux.
+// Process is a local process, such as the server under load, with its children. Its usage can be read only on Linux.
 type Process struct {
 	PID  int
 	With []int // further processes whose usage is added, such as other nodes

@@ -17,8 +17,32 @@ import (
 // ticks is the number of clock ticks per second in /proc/PID/stat on all Go architectures.
 const ticks = 100
 
-// read returns the CPU time and memory that the process has used so far.
+// read returns the CPU time and memory that the process and its running children have used so far.
 func (p *Process) read() (sample, error) {
+	s, err := p.readOwn()
+	for _, child := range p.children() {
+		if one, err := child.readOwn(); err == nil { // it may have ended
+			s = s.addSample(one)
+		}
+	}
+	return s, err
+}
+
+// children returns the processes that this one has started, such as a node's keyraft-signer.
+func (p *Process) children() (children []*Process) {
+	lists, _ := filepath.Glob(p.procPath("task/*/children")) // the pattern is valid
+	for _, list := range lists {
+		text, _ := os.ReadFile(list) // the thread may have ended
+		for field := range strings.FieldsSeq(string(text)) {
+			if pid, err := strconv.Atoi(field); err == nil {
+				children = append(children, &Process{PID: pid})
+			}
+		}
+	}
+	return children
+}
+
+func (p *Process) readOwn() (sample, error) {
 	var s sample
 	// The process's CPU clock has nanosecond resolution. Its id is derived from the PID
 	// (clock_getcpuclockid(3)).

@@ -36,7 +36,7 @@ func TestEachFigureIsMadeOfRows(t *testing.T) {
 			seen[row] = maps.Clone(sampleClusterResults)
 			for _, name := range []string{
 				"cpu_us", "rate", "each_bytes", "p99_us", "rss_mib", "idle_mib", "peak_mib", "ready_ms",
-				"list_tenants_us", "list_clients_us", "snapshot_ms",
+				"list_tenants_us", "list_clients_us", "snapshot_ms", "entries", "token_p99_us", "revoke_p99_us",
 			} {
 				seen[row][name] = float64(i + 1) // distinct per row, so no difference is 0
 			}

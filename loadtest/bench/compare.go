@@ -31,7 +31,7 @@ func allComparisons() []comparison {
 	for _, row := range append([]string{
 		"jwt_client_credentials_es256", "jwt_client_credentials_eddsa", "jwt_client_credentials_rs256",
 		"opaque_issue_1voter", "introspect_linearizable", "code_login", "refresh_rotate", "revoke",
-		"introspect_leader", "introspect_follower", "opaque_issue_3voters",
+		"introspect_leader", "introspect_follower", "opaque_issue_3voters", fourWritersRow, loneRefreshRow, gatewayStartRow,
 	}, rowNames(new(testbed).trafficSetups())...) {
 		out = append(out, comparison{row, row, "cpu_us", "µs CPU"})
 	}
@@ -41,6 +41,10 @@ func allComparisons() []comparison {
 	for _, row := range []string{"write_single_p50", "write_single_p50_3voters", "write_single_p50_follower"} {
 		out = append(out, comparison{row, row, "p50_us", "µs"})
 	}
+	for _, what := range []string{"token_p50", "token_p99", "revoke_p50", "revoke_p99"} {
+		out = append(out, comparison{besideRS256Row + "_" + what, besideRS256Row, what + "_us", "µs"})
+	}
+	out = append(out, comparison{loneRefreshRow + "_entries", loneRefreshRow, "entries", "log entries"})
 	out = append(out, comparison{"idle_cluster", "idle_cluster", "core_percent", "% of a core"})
 	return append(out, comparison{"delta_100_gateways", "delta_100_gateways", "delivery_us", "µs CPU/delivery"})
 }
@@ -95,7 +99,7 @@ func compareBuilds(ctx context.Context, o options) (err error) {
 		fmt.Fprintf(os.Stderr, "%s took %s\n", strings.Join(group, ", "), time.Since(begun).Round(time.Second))
 		d.Results = compareRounds(table, allComparisons())
 		for _, row := range group {
-			if !slices.ContainsFunc(d.Results, func(r comparisonResult) bool { return r.Name == row }) {
+			if !slices.ContainsFunc(d.Results, func(r comparisonResult) bool { return strings.HasPrefix(r.Name, row) }) {
 				d.LeftOut[row] = cmp.Or(d.LeftOut[row], "no round has a result of both builds")
 			}
 		}
@@ -125,9 +129,9 @@ func cutIntoTurns(o options, row string) (each options, turns int) {
 		return o, 1
 	}
 	switch row {
-	case "delta_100_gateways", "idle_cluster": // too little happens in a turn
+	case "delta_100_gateways", "idle_cluster", loneRefreshRow, gatewayStartRow, besideRS256Row: // too little happens in a turn
 		return o, 1
-	case "jwt_client_credentials_rs256", "token_reuse_rs256", "proxy_mcp_100kb", "introspect_linearizable", "introspect_leader":
+	case rs256Row, "code_login", "refresh_rotate", "token_reuse_rs256", "proxy_mcp_100kb", "introspect_linearizable", "introspect_leader":
 		// One slow request for each connection can take a whole turn. Each turn of introspections first issues
 		// its tokens, and the node needs a moment to finish those writes.
 		o.turn *= 5

@@ -35,7 +35,7 @@ const (
 // already start their node several times.
 var (
 	pageLoadRows = []string{
-		es256Row, "peer_oidc_provider_es256", "jwt_client_credentials_rs256", opensslRow,
+		es256Row, "peer_oidc_provider_es256", rs256Row, inGoRow,
 		"opaque_issue_1voter", "introspect_linearizable", "refresh_rotate", "validate_uncached", "validate_cached",
 	}
 	pageClusterRows = []string{"propagation_p99", "write_single_p50_3voters", "opaque_issue_3voters", "failover_writes"}

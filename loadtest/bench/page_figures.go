@@ -79,8 +79,8 @@ func (f *pageFigures) requestsChart() loadgen.Bars {
 		{Name: "Opaque token", Value: f.perCore("opaque_issue_1voter")},
 		{Name: "ES256 JWT (the default)", Value: f.perCore("jwt_client_credentials_es256"), Highlight: true},
 		{Name: "Refresh, with an ID token", Value: f.perCore("refresh_rotate")},
-		{Name: "RS256 JWT, with OpenSSL", Value: f.perCore(opensslRow)},
-		{Name: "RS256 JWT", Value: f.perCore("jwt_client_credentials_rs256")},
+		{Name: "RS256 JWT", Value: f.perCore(rs256Row)},
+		{Name: "RS256 JWT, without OpenSSL", Value: f.perCore(inGoRow)},
 	}}
 }
 

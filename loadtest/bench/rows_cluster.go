@@ -15,6 +15,8 @@ import (
 // heartbeat is the default raft.heartbeat_timeout, which the benchmark nodes use.
 const heartbeat = time.Second
 
+const fourWritersRow = "opaque_4_writers_3voters"
+
 // rowMetric returns a function that reads the metric name of the benchmark row from the results of one round
 // of benchmarks.
 func rowMetric(row, name string) func(round) float64 {
@@ -76,6 +78,8 @@ func clusterMetrics() []metricSpec {
 			name: "write_single_p50", unit: "µs", limit: "1.5 x raft alone", floor: 1, needs: []string{"write_single_p50", "raft_apply"},
 			value: rowMetric("write_single_p50", "p50_us"), bound: scaleMetric(1.5, rowMetric("raft_apply", "p50_us")), less: true,
 		},
+		cpuOf(fourWritersRow, fourWritersRow, "cpu_us", "µs CPU", 0),
+		cpuOf(gatewayStartRow, gatewayStartRow, "cpu_us", "µs CPU", 0),
 		single("write_single_p50_3voters"),
 		single("write_single_p50_follower"),
 		// CPU of the queried node only.
@@ -131,6 +135,11 @@ func (s *testbed) clusterSetups() []rowSetup {
 		{"opaque_issue_3voters", three(func(ctx context.Context) (loadgen.Metrics, error) {
 			return t.measureLoad(ctx, load{client: t.opaque, mix: issue, connections: writeConnections, spread: true}, atLeader)
 		})},
+		{fourWritersRow, three(func(ctx context.Context) (loadgen.Metrics, error) {
+			return t.measureLoad(ctx, load{client: t.opaque, mix: issue, connections: 4, spread: true}, atLeader)
+		})},
+		{loneRefreshRow, t.prepareLoneRefresh},
+		{gatewayStartRow, s.prepareGatewayStart},
 		{"raft_apply", bare(1)},
 		{"write_single_p50", s.prepareSingle},
 		{"raft_apply_3voters", bare(3)},

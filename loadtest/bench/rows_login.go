@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 
 	"github.com/keyraft/keyraft/internal/loadgen"
 	"github.com/keyraft/keyraft/sdk/admin"
@@ -9,25 +10,24 @@ import (
 )
 
 const (
-	benchRedirect = "https://app.example/cb"
-	benchPassword = "a long phrase of the benchmark"
+	benchRedirect  = "https://app.example/cb"
+	benchPassword  = "a long phrase of the benchmark"
+	loneRefreshRow = "refresh_lone_3voters"
 )
 
 // loginMetrics defines the benchmark metrics for CPU time per authorization code flow and per refresh token
-// rotation. Each is compared with the minimum cost of its HTTP requests and signatures.
+// rotation. Each is compared with the minimum cost of its HTTP requests, its access token and its ID token.
 func loginMetrics() []metricSpec {
-	bound := func(requests, signatures float64) func(round) float64 {
-		return func(r round) float64 { return requests*r["bare"]["cpu_us"] + signatures*r["sig_es256"]["cpu_us"] }
-	}
-	row := func(name, limit string, bound func(round) float64) metricSpec {
-		return metricSpec{
-			name: name, unit: "µs CPU", limit: limit, needs: []string{name, "bare", "sig_es256"},
-			value: cpuMetric(name), bound: bound, less: true,
+	row := func(name, limit string, requests float64) metricSpec {
+		bound := func(r round) float64 {
+			return requests*r["bare"]["cpu_us"] + r["sig_es256"]["cpu_us"] + r["sig_rs256"]["cpu_us"]
 		}
+		return costMetric(name, "µs CPU", limit, 0, cpuMetric(name), bound, name, "bare", "sig_es256", "sig_rs256")
 	}
 	return []metricSpec{
-		row("code_login", "2 bare + 2 sig", bound(2, 2)),
-		row("refresh_rotate", "bare + 2 sig", bound(1, 2)),
+		row("code_login", "2 bare + 2 sig", 2),
+		row("refresh_rotate", "bare + 2 sig", 1),
+		costMetric(loneRefreshRow+"_entries", "log entries", "1.1", 1, rowMetric(loneRefreshRow, "entries"), constantMetric(1.1), loneRefreshRow),
 	}
 }
 
@@ -46,22 +46,56 @@ func (s *testbed) prepareLogin(client string, refresh bool) func(context.Context
 		login, err := newLogin(ctx, v.api, client)
 		login.Refresh = refresh
 		return func(ctx context.Context) (loadgen.Metrics, error) {
-			workers, err := login.NewWorkers(ctx, s.o.connections)
-			if err != nil {
-				return nil, err
-			}
-			r, err := requireSuccess(loadgen.Run(ctx, loadgen.Load{
-				Ops: []string{client}, Workers: workers, Warmup: s.o.warmup, Duration: s.o.long, Server: load{server: v}.serverProcess(),
-			}))
-			if err != nil {
-				return nil, err
-			}
-			return r.ToMetrics(), nil
+			return measureLogins(ctx, s.o, login, load{server: v}.serverProcess())
 		}, err
 	}
 }
 
-// newLogin creates a user and a confidential client of that user.
+// measureLogins runs logins or refreshes once, and returns their cost at the server.
+func measureLogins(ctx context.Context, o options, login loadgen.Login, server *loadgen.Process) (loadgen.Metrics, error) {
+	workers, err := login.NewWorkers(ctx, o.connections)
+	if err != nil {
+		return nil, err
+	}
+	r, err := requireSuccess(loadgen.Run(ctx, loadgen.Load{
+		Ops: []string{"login"}, Workers: workers, Warmup: o.warmup, Duration: o.long, Server: server,
+	}))
+	if err != nil {
+		return nil, err
+	}
+	return r.ToMetrics(), nil
+}
+
+// prepareLoneRefresh prepares one client that refreshes again and again at the leader of three nodes.
+func (t *threeNodes) prepareLoneRefresh(ctx context.Context) (runner, error) {
+	if err := t.start(ctx); err != nil {
+		return nil, err
+	}
+	login, err := newLogin(ctx, t.c.Nodes[0].API, "lone")
+	login.Refresh = true
+	return func(ctx context.Context) (loadgen.Metrics, error) {
+		return t.retryOnElection(ctx, atLeader, func(nodes []*proc.Node) (loadgen.Metrics, error) {
+			login.Server = nodes[0].Base
+			workers, err := login.NewWorkers(ctx, 1)
+			if err != nil {
+				return nil, err
+			}
+			servers := load{server: t.serversOf(nodes[0])[0], others: t.serversOf(nodes[1:]...)}.serverProcess()
+			before, errBefore := nodes[0].GetStatus(ctx)
+			refreshes := loadgen.Load{Ops: []string{"refresh"}, Workers: workers, Duration: t.s.o.long, Server: servers}
+			r, err := requireSuccess(loadgen.Run(ctx, refreshes))
+			after, errAfter := nodes[0].GetStatus(ctx)
+			if err := errors.Join(errBefore, err, errAfter); err != nil {
+				return nil, err
+			}
+			f := r.ToMetrics()
+			f["entries"] = float64(after.AppliedIndex-before.AppliedIndex) / float64(r.OK())
+			return f, nil
+		})
+	}, err
+}
+
+// newLogin creates a user, and a confidential client with the default algorithms.
 func newLogin(ctx context.Context, api proc.API, name string) (loadgen.Login, error) {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
@@ -71,7 +105,6 @@ func newLogin(ctx context.Context, api proc.API, name string) (loadgen.Login, er
 	c, err := api.CreateClient(ctx, map[string]any{
 		"client_id": name + "-app", "grant_types": []string{"authorization_code", "refresh_token"}, "response_types": []string{"code"},
 		"redirect_uris": []string{benchRedirect}, "scope": "openid", "skip_consent": true,
-		"id_token_signed_response_alg": "ES256", "access_token_signed_response_alg": "ES256",
 	})
 	return loadgen.Login{
 		Server: api.Base, Client: loadgen.Credentials{ID: c.ID, Secret: c.Secret}, Redirect: benchRedirect, Scope: "openid",

@@ -42,12 +42,11 @@ func peerRow(p *peers.Peer, c peerWorkload) string {
 }
 
 // peerFloors returns, by metric name, the minimum ratio of another OAuth server's CPU time to Keyraft's.
-// RS256 has no minimum, because Node.js signs with OpenSSL, which is faster than Go.
 func peerFloors() map[string]float64 {
 	return map[string]float64{
 		"peer_oidc_provider_es256": 4, "peer_zitadel_es256": 1.6,
 		"peer_oidc_provider_opaque": 5, "peer_zitadel_opaque": 2,
-		"peer_oidc_provider_introspect": 9,
+		"peer_oidc_provider_introspect": 9, "peer_oidc_provider_rs256": 1.15,
 	}
 }
 
@@ -179,6 +178,11 @@ func (p *peerServer) run(ctx context.Context, c peerWorkload, warmup time.Durati
 }
 
 func (p *peerServer) runLoad(ctx context.Context, c peerWorkload, warmup, long time.Duration) (loadgen.Metrics, error) {
+	if c.workload.IsLogin() {
+		o := p.o
+		o.warmup, o.long = warmup, long
+		return measureLogins(ctx, o, p.running.LoginFor(c.workload), &loadgen.Process{PID: p.running.PID()})
+	}
 	next, err := p.running.RequestsFor(ctx, c.workload) // introspection gets a new token
 	if err != nil {
 		return nil, err

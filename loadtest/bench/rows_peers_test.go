@@ -45,9 +45,6 @@ func TestPeersFlagSelectsPeers(t *testing.T) {
 	for _, f := range peerMetrics(options{peers: "some"}) {
 		names[f.name] = true
 		assert.False(t, strings.HasPrefix(f.name, "peer_keycloak"), "%s was not asked for", f.name)
-		if strings.HasSuffix(f.name, "_rs256") {
-			assert.Zero(t, f.floor, "floor of %s", f.name)
-		}
 	}
 	for name := range peerFloors() {
 		assert.True(t, names[name], "there is a floor for %s, and no figure", name)

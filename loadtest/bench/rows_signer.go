@@ -2,74 +2,84 @@ package main
 
 import (
 	"context"
-	"fmt"
-	"os"
-	"path/filepath"
-	"strconv"
-	"strings"
+	"errors"
+	"sync"
 
 	"github.com/keyraft/keyraft/internal/loadgen"
+	"github.com/keyraft/keyraft/sdk/admin"
+	"github.com/keyraft/keyraft/tools/proc"
 )
 
-// opensslRow measures RS256 tokens that OpenSSL signs. The CPU time of keyraft-signer counts as the node's.
-const opensslRow = "jwt_client_credentials_rs256_openssl"
+const (
+	rs256Row = "jwt_client_credentials_rs256"
+	// inGoRow measures RS256 tokens of a node that has no OpenSSL.
+	inGoRow = rs256Row + "_in_go"
+	// besideRS256Row measures the latency of another tenant's requests while a flood asks for RS256 tokens.
+	besideRS256Row = "beside_rs256_flood"
+)
 
-// signerMetrics returns the metrics of the external signer.
-func signerMetrics(o options) []metricSpec {
-	const inGo, peer = "jwt_client_credentials_rs256", "peer_oidc_provider_rs256"
-	out := []metricSpec{{
-		name: opensslRow, unit: "µs CPU", limit: "Keyraft's " + inGo, less: true,
-		needs: []string{opensslRow, inGo}, value: cpuMetric(opensslRow), bound: cpuMetric(inGo),
-	}}
-	if o.peers == "none" {
-		return out
+func signerMetrics() []metricSpec {
+	beside := func(what string) metricSpec {
+		latency := rowMetric(besideRS256Row, what+"_us")
+		return costMetric(besideRS256Row+"_"+what, "µs", "25 ms", 1, latency, constantMetric(25_000), besideRS256Row)
 	}
-	return append(out, metricSpec{
-		name: peer + "_openssl", unit: "µs CPU", limit: "Keyraft's " + opensslRow, floor: 1.5,
-		needs: []string{peer, opensslRow}, value: cpuMetric(peer), bound: cpuMetric(opensslRow),
-	})
+	return []metricSpec{
+		costMetric(inGoRow, "µs CPU", "with OpenSSL", 0, cpuMetric(inGoRow), cpuMetric(rs256Row), inGoRow, rs256Row),
+		beside("token_p99"), beside("revoke_p99"),
+	}
 }
 
-// prepareOpenSSL starts a node whose RSA keys use OpenSSL. Without keyraft-signer or OpenSSL, the benchmark is
-// skipped, unless KEYRAFT_REQUIRE is "all".
-func (s *testbed) prepareOpenSSL(ctx context.Context) (runner, error) {
-	const name = "keyraft-openssl"
-	v, err := s.startNode(ctx, name, "--keys-signers", "fast=openssl", "--keys-default-signer", "fast")
+func (s *testbed) prepareRSAInGo(ctx context.Context) (runner, error) {
+	v, err := s.startNode(ctx, "keyraft-in-go", "--keys-signer-program", "/missing")
 	if err != nil {
-		return nil, err
-	}
-	if _, err := findOnlyChild(v.proc.PID()); err != nil {
-		if os.Getenv("KEYRAFT_REQUIRE") != "all" {
-			err = fmt.Errorf("%w: %w", errSkipped, err)
-		}
 		return nil, err
 	}
 	client, err := v.register(ctx, jwtClient("RS256", "RS256"))
+	return func(ctx context.Context) (loadgen.Metrics, error) {
+		return s.measureLoad(ctx, load{server: v, client: client, mix: loadgen.Mix{Issue: 1}})
+	}, err
+}
+
+func (s *testbed) prepareBesideRS256(ctx context.Context) (runner, error) {
+	v, err := s.startNode(ctx, "keyraft-flooded")
 	if err != nil {
 		return nil, err
 	}
+	if err := v.api.WriteAdmin(ctx, admin.CreateTenant(admin.TenantCreation{}).WithBody(map[string]any{"id": "flood"}), nil); err != nil {
+		return nil, err
+	}
+	tenant := v.api
+	tenant.Base += "/t/flood"
+	flooder, err := tenant.CreateClient(ctx, map[string]any{
+		"access_token_signed_response_alg": "RS256", "token_endpoint_auth_method": "client_secret_post", "scope": "",
+	})
+	flood := load{server: v, client: flooder, token: "/t/flood/oauth2/token", mix: loadgen.Mix{Issue: 1}}
 	return func(ctx context.Context) (loadgen.Metrics, error) {
-		helper, err := findOnlyChild(v.proc.PID())
-		if err == nil {
-			err = s.pinProcess(helper)
-		}
-		if err != nil {
-			return nil, err
-		}
-		return s.measureLoad(ctx, load{server: v, helpers: []int{helper}, client: client, mix: loadgen.Mix{Issue: 1}})
-	}, nil
+		var errFlood, errToken, errRevoke error
+		var token, revoke loadgen.Metrics
+		var all sync.WaitGroup
+		all.Go(func() { _, errFlood = s.measureLoad(ctx, flood) })
+		all.Go(func() { token, errToken = s.measureNeighbour(ctx, v, v.client, loadgen.Mix{Issue: 1}) })
+		all.Go(func() { revoke, errRevoke = s.measureNeighbour(ctx, v, v.client, loadgen.Mix{Revoke: 1}) })
+		all.Wait()
+		return loadgen.Metrics{
+			"token_p50_us": token["p50_us"], "token_p99_us": token["p99_us"], "revoke_p50_us": revoke["p50_us"], "revoke_p99_us": revoke["p99_us"],
+		}, errors.Join(errFlood, errToken, errRevoke)
+	}, err
 }
 
-// findOnlyChild returns the ID of a node's keyraft-signer process. It works only on Linux.
-func findOnlyChild(pid int) (int, error) {
-	lists, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/children", pid)) // the pattern is valid
-	var children []string
-	for _, list := range lists {
-		text, _ := os.ReadFile(list) // the thread may have ended
-		children = append(children, strings.Fields(string(text))...)
+// measureNeighbour sends neighbourRate requests a second.
+func (s *testbed) measureNeighbour(ctx context.Context, v *runningServer, c proc.Client, mix loadgen.Mix) (loadgen.Metrics, error) {
+	target := loadgen.Target{Servers: []string{v.ready.URL}, Client: loadgen.Credentials{ID: c.ID, Secret: c.Secret}}
+	workers, err := target.NewWorkers(ctx, 4, mix, mix.Revoke*neighbourRate*int(1+(s.o.warmup+s.o.long).Seconds()))
+	if err != nil {
+		return nil, err
 	}
-	if len(children) != 1 {
-		return 0, fmt.Errorf("the node has %d child processes, but needs keyraft-signer beside its program, and OpenSSL 3", len(children))
+	r, err := requireSuccess(loadgen.Run(ctx, loadgen.Load{
+		Ops: loadgen.OpNames("issue"), Workers: workers, Rate: neighbourRate, Warmup: s.o.warmup, Duration: s.o.long,
+	}))
+	if err != nil {
+		return nil, err
 	}
-	return strconv.Atoi(children[0])
+	return r.ToMetrics(), nil
 }

@@ -12,7 +12,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
-	"slices"
 	"strconv"
 	"sync"
 	"time"
@@ -163,7 +162,6 @@ func (v *runningServer) register(ctx context.Context, members map[string]any) (p
 type load struct {
 	server      *runningServer
 	others      []*runningServer // nodes of the same cluster: their CPU time counts too
-	helpers     []int            // IDs of further processes whose CPU time counts
 	spread      bool             // spread the connections over all nodes
 	client      proc.Client
 	token       string // path of the token endpoint; empty: the usual one
@@ -187,7 +185,7 @@ func (l load) targetURLs() []string {
 // serverProcess returns a Process that measures the combined CPU time of the main server and the other
 // servers under load.
 func (l load) serverProcess() *loadgen.Process {
-	p := &loadgen.Process{PID: l.server.proc.PID(), With: slices.Clone(l.helpers)}
+	p := &loadgen.Process{PID: l.server.proc.PID()}
 	for _, o := range l.others {
 		p.With = append(p.With, o.proc.PID())
 	}

@@ -29,7 +29,7 @@ func NewKeycloak() *Peer {
 		Name:       "keycloak",
 		Title:      "Keycloak (Java)",
 		Version:    keycloakVersion,
-		Workloads:  []Workload{JWTES256, JWTRS256, PrivateKeyJWT, Introspect},
+		Workloads:  []Workload{JWTES256, JWTRS256, PrivateKeyJWT, Introspect, Login, Refresh},
 		Warmup:     45 * time.Second,
 		issuerPath: "/realms/bench",
 		programs:   []string{"java", "mvn", "taskset"},
@@ -42,7 +42,8 @@ func NewKeycloak() *Peer {
 			JWTRS256:      {path: realm, client: "bench-rs256"},
 			PrivateKeyJWT: {path: realm, client: "bench-key", signed: true},
 		},
-		introspect: introspect{path: realm + "/introspect", token: JWTES256},
+		introspect:    introspect{path: realm + "/introspect", token: JWTES256},
+		authorizePath: "/realms/bench/protocol/openid-connect/auth",
 	}
 }
 

@@ -15,7 +15,7 @@ func newOIDCProvider() *Peer {
 		Name:       "oidc-provider",
 		Title:      "oidc-provider (Node.js)",
 		Version:    "9.13.3",
-		Workloads:  []Workload{JWTES256, JWTRS256, PrivateKeyJWT, Opaque, Introspect},
+		Workloads:  []Workload{JWTES256, JWTRS256, PrivateKeyJWT, Opaque, Introspect, Login, Refresh},
 		Warmup:     5 * time.Second,
 		programs:   []string{"node", "npm", "taskset"},
 		startLimit: time.Minute,
@@ -42,6 +42,7 @@ func newOIDCProvider() *Peer {
 			PrivateKeyJWT: {path: token, client: "bench-key", resource: "urn:keyraft:bench:es256", signed: true},
 			Opaque:        {path: token, client: client},
 		},
-		introspect: introspect{path: "/token/introspection", token: Opaque},
+		introspect:    introspect{path: "/token/introspection", token: Opaque},
+		authorizePath: "/auth",
 	}
 }

@@ -25,12 +25,13 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/internal/crypto/seal"
+	"github.com/keyraft/keyraft/internal/loadgen"
 	"github.com/keyraft/keyraft/loadtest/clientkey"
 	"github.com/keyraft/keyraft/tools/proc"
 )
 
-// Workload names the request that a benchmark repeats: a client_credentials request (RFC 6749 §4.4) or an
-// introspection (RFC 7662) of a valid token.
+// Workload names the request that a benchmark repeats: a client_credentials request (RFC 6749 §4.4), an
+// introspection (RFC 7662) of a valid token, or a step of a user's login.
 type Workload string
 
 // The workloads, named as in build/bench.json.
@@ -41,6 +42,10 @@ const (
 	Introspect Workload = "introspect"
 	// PrivateKeyJWT is like JWTES256, but the client signs an ES256 assertion for each request (RFC 7523 §2.2).
 	PrivateKeyJWT Workload = "private_key_jwt"
+	// Login gets and redeems a code for a user who is signed in, and Refresh rotates a refresh token. Both bring an
+	// ES256 access token and an RS256 ID token. See LoginFor.
+	Login   Workload = "login"
+	Refresh Workload = "refresh"
 )
 
 // Folders holds the source, installation and data folders of the third-party servers to benchmark.
@@ -73,6 +78,8 @@ type Peer struct {
 	// issue and introspect are the requests of this peer.
 	issue      map[Workload]issue
 	introspect introspect
+	// authorizePath is the authorization endpoint, if the peer serves Login and Refresh.
+	authorizePath string
 }
 
 // issue describes the client credentials request to send to a third-party server in a benchmark.
@@ -187,11 +194,23 @@ type Request struct {
 // String returns the method and URL, without the secret.
 func (r Request) String() string { return r.Method + " " + r.URL }
 
+// IsLogin reports whether the workload is run by LoginFor, and not by RequestsFor.
+func (w Workload) IsLogin() bool { return w == Login || w == Refresh }
+
+// LoginFor returns the load of the workload Login or Refresh.
+func (r *Running) LoginFor(w Workload) loadgen.Login {
+	return loadgen.Login{
+		Server: r.URL, AuthorizePath: r.Peer.authorizePath, TokenPath: r.Peer.issue[JWTES256].path,
+		Client: loadgen.Credentials{ID: "bench-login", Secret: r.secret.Reveal()}, Redirect: "https://app.example/cb", Scope: "openid",
+		Username: "bench", Password: r.secret.Reveal(), Refresh: w == Refresh,
+	}
+}
+
 // RequestsFor returns a function that builds the next request of a workload. Call it before each round, because an
 // introspection request contains a token that expires after five minutes. The oidc-provider server may drop
 // the token even earlier, so check the responses for "active":true.
 func (r *Running) RequestsFor(ctx context.Context, w Workload) (func() Request, error) {
-	if !slices.Contains(r.Peer.Workloads, w) {
+	if !slices.Contains(r.Peer.Workloads, w) || w.IsLogin() {
 		return nil, fmt.Errorf("%s does not serve %s", r.Peer.Name, w)
 	}
 	if w != Introspect {

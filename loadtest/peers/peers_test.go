@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -117,7 +118,37 @@ func checkProcess(t *testing.T, r *peers.Running, core int) {
 	assert.Contains(t, []string{"node", "server", "java"}, filepath.Base(bin), "the measured process must be the server itself")
 }
 
+// checkLogin checks that a code or a refresh token brings the same tokens as at Keyraft.
+func checkLogin(ctx context.Context, t *testing.T, r *peers.Running, w peers.Workload) {
+	login := r.LoginFor(w)
+	form, err := login.NewCodeForm(ctx)
+	require.NoError(t, err)
+	var answer struct {
+		Access  string `json:"access_token"`
+		ID      string `json:"id_token"`
+		Refresh string `json:"refresh_token"`
+	}
+	request := peers.Request{Method: http.MethodPost, URL: r.URL + login.TokenPath, Body: []byte(form.Encode())}
+	request.Header = http.Header{"Content-Type": {"application/x-www-form-urlencoded"}}
+	(&http.Request{Header: request.Header}).SetBasicAuth(login.Client.ID, login.Client.Secret)
+	decode(t, send(ctx, t, request), &answer)
+	if w == peers.Refresh {
+		request.Body = []byte("grant_type=refresh_token&refresh_token=" + answer.Refresh)
+		answer.Access, answer.ID, answer.Refresh = "", "", ""
+		decode(t, send(ctx, t, request), &answer)
+	}
+	assert.NotEmpty(t, answer.Refresh)
+	for token, alg := range map[string]jose.SignatureAlgorithm{answer.Access: jose.ES256, answer.ID: jose.RS256} {
+		_, err := jwt.ParseSigned(token, []jose.SignatureAlgorithm{alg})
+		assert.NoError(t, err, "no JWT with %s", alg)
+	}
+}
+
 func checkWorkload(ctx context.Context, t *testing.T, r *peers.Running, w peers.Workload) {
+	if w.IsLogin() {
+		checkLogin(ctx, t, r, w)
+		return
+	}
 	next, err := r.RequestsFor(ctx, w)
 	require.NoError(t, err)
 	for range 3 { // again and again, as a load generator asks
@@ -178,7 +209,7 @@ func checkJWT(ctx context.Context, t *testing.T, r *peers.Running, token string,
 // checkWrongSecret checks that the peer verifies secrets and refuses replays. Otherwise it would do less work than Keyraft.
 func checkWrongSecret(ctx context.Context, t *testing.T, r *peers.Running) {
 	t.Helper()
-	for _, w := range r.Peer.Workloads {
+	for _, w := range slices.DeleteFunc(slices.Clone(r.Peer.Workloads), peers.Workload.IsLogin) {
 		next, err := r.RequestsFor(ctx, w)
 		require.NoError(t, err)
 		request := next()

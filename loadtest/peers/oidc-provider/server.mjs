@@ -1,8 +1,9 @@
 // oidc-provider as make bench measures it (see docs/internals/benchmarks.md).
-// One client has a secret and one a key; both come by the environment. The
-// signing keys are made at the start. It prints one JSON line when it is ready.
+// The clients' secret and key come by the environment. The signing keys are
+// made at the start. It prints one JSON line when it is ready.
 import * as crypto from 'node:crypto';
 import * as http from 'node:http';
+import { text } from 'node:stream/consumers';
 
 import Provider from 'oidc-provider';
 
@@ -26,7 +27,30 @@ function signingKey(type, options, alg) {
   return { ...privateKey.export({ format: 'jwk' }), use: 'sig', alg, kid: alg };
 }
 
-// Everything that a token server for machines doesn't need is off.
+const loginClient = {
+  client_id: 'bench-login',
+  client_secret: clientSecret,
+  grant_types: ['authorization_code', 'refresh_token'],
+  redirect_uris: ['https://app.example/cb'],
+};
+const day = 86_400; // seconds
+
+// The library brings no login page. This one takes the client secret as the password, and consents for the user.
+async function signIn(provider, req, res) {
+  if (req.method !== 'POST') {
+    res.end(`<form method="post" action="${provider.issuer}/login"></form>`);
+    return;
+  }
+  if (new URLSearchParams(await text(req)).get('password') !== clientSecret) {
+    res.writeHead(401).end();
+    return;
+  }
+  const grant = new provider.Grant({ accountId: 'bench', clientId: loginClient.client_id });
+  grant.addOIDCScope('openid');
+  await provider.interactionFinished(req, res, { login: { accountId: 'bench' }, consent: { grantId: await grant.save() } });
+}
+
+// Everything that the workloads don't need is off.
 const configuration = {
   clients: [
     { client_id: clientID, client_secret: clientSecret, token_endpoint_auth_method: 'client_secret_post' },
@@ -38,7 +62,11 @@ const configuration = {
     redirect_uris: [],
     scope: 'read',
     id_token_signed_response_alg: 'ES256',
-  })),
+  })).concat(loginClient),
+  findAccount: (_ctx, accountId) => ({ accountId, claims: () => ({ sub: accountId }) }),
+  interactions: { url: () => '/login' },
+  issueRefreshToken: () => true,
+  rotateRefreshToken: true,
   jwks: {
     keys: [
       signingKey('ec', { namedCurve: 'P-256' }, 'ES256'),
@@ -46,14 +74,16 @@ const configuration = {
     ],
   },
   cookies: { keys: [crypto.randomBytes(32).toString('base64url')] },
-  scopes: ['read'],
-  ttl: { ClientCredentials: lifetime },
+  scopes: ['openid', 'offline_access', 'read'],
+  ttl: { ClientCredentials: lifetime, AccessToken: lifetime, IdToken: lifetime, Interaction: lifetime, RefreshToken: day, Session: day, Grant: day },
   features: {
     clientCredentials: { enabled: true },
     devInteractions: { enabled: false },
     introspection: { enabled: true },
     resourceIndicators: {
       enabled: true,
+      defaultResource: (_ctx, client) => (client.clientId === loginClient.client_id ? 'urn:keyraft:bench:es256' : undefined),
+      useGrantedResource: () => true,
       getResourceServerInfo(_ctx, resource) {
         const alg = algorithms.get(resource);
         if (!alg) {
@@ -79,7 +109,8 @@ server.listen(0, '127.0.0.1', () => {
   const url = `http://127.0.0.1:${server.address().port}`;
   const provider = new Provider(url, configuration);
   provider.on('server_error', (_ctx, err) => console.error(err));
-  server.on('request', provider.callback());
+  const serve = provider.callback();
+  server.on('request', (req, res) => (req.url === '/login' ? signIn(provider, req, res) : serve(req, res)));
   console.log(JSON.stringify({ msg: 'ready', url }));
 });
 
