@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -20,6 +21,7 @@ type Request struct {
 	Secret        string // client_secret
 	Assertion     string // client_assertion
 	AssertionType string // client_assertion_type
+	Endpoint      []byte // the path that is called, relative to the issuer; it is not retained
 
 	// Certificate is the TLS client certificate, from the connection or from a trusted proxy. Only possession
 	// of its key has been checked. Intermediates is the chain sent with it.
@@ -33,9 +35,10 @@ type Request struct {
 	EndsAccess bool
 }
 
-// HasCredential reports whether the request carries a secret or an assertion.
+// HasCredential reports whether the request carries a secret or an assertion. Call it after Authenticate, which
+// removes a header without a secret.
 func (r *Request) HasCredential() bool {
-	return r.hasHeaderCredential() || r.Secret != "" ||
+	return oauth.AuthenticatesClient(r.Authorization) || r.Secret != "" ||
 		r.Assertion != "" || r.AssertionType != ""
 }
 
@@ -53,15 +56,12 @@ type AuthenticatorConfig struct {
 	Issuer func(v *state.View, tenant string) (string, error)
 	// TokenPath is appended to the issuer for clients that may use the token endpoint as assertion audience.
 	TokenPath string
-	// BackchannelPath is the path of the CIBA endpoint. Such clients may also use it as audience if they have
-	// the CIBA grant (CIBA Core §7.1).
-	BackchannelPath string
 	// ClientCAs returns the CAs trusted for tls_client_auth and is called for every request. A nil function
 	// or result trusts none.
 	ClientCAs func() *x509.CertPool
 	// Remote fetches the key sets of clients that have a jwks_uri. Nil disables fetching.
 	Remote *verify.RemoteSets
-	// OnEndpointAudience, if set, is called for each accepted assertion whose audience is the token endpoint.
+	// OnEndpointAudience, if set, is called for each accepted assertion whose audience is an endpoint, not the issuer.
 	OnEndpointAudience func(ctx context.Context, client *state.Client)
 	// Proven, if set, is called for each client that has presented a valid secret or assertion.
 	Proven func(ctx context.Context, client *state.Client, bySecret bool)
@@ -98,6 +98,8 @@ func NewAuthenticator(cfg AuthenticatorConfig) (*Authenticator, error) {
 var errRefused = oauth.InvalidClient.With("client authentication failed; check the client's id, its registered authentication method and its credentials")
 
 var errSeveralMethods = oauth.InvalidRequest.With("use one way of client authentication only: the Authorization header, client_secret or client_assertion")
+
+var errOtherID = oauth.InvalidClient.With("client_id differs from the id in the Authorization header; send the same id in both")
 
 func errOtherMethod(client *state.Client, used oauth.AuthMethod) error {
 	return oauth.InvalidClient.Withf("the client is registered for %s, not for %s; use that method, or change token_endpoint_auth_method", client.GetAuthMethod(), used)
@@ -254,18 +256,31 @@ func recordsDiffer(old, fresh *state.View, tenant, id string, client *state.Clie
 	return oldTenant != freshTenant || oldCluster != freshCluster
 }
 
-// parseCredentials extracts the credentials of the request's single authentication method. A
-// malformed credential never falls back to another method.
+// parseCredentials extracts the credentials of the request's single authentication method. A malformed credential
+// never falls back to another method.
+//
+// An empty secret is no secret (RFC 6749 §2.3.1), so a header that has one only names the client. parseCredentials
+// moves that name to r.ID.
 func (r *Request) parseCredentials() (credentials, error) {
-	basic, secret := r.hasHeaderCredential(), r.Secret != ""
-	assertion := r.Assertion != "" || r.AssertionType != ""
+	var header credentials
+	basic := oauth.AuthenticatesClient(r.Authorization)
+	if basic {
+		header = r.basicCredentials()
+	}
+	if basic && !header.malformed && header.secret == "" {
+		if header.id != "" && r.ID != "" && r.ID != header.id {
+			return credentials{}, errOtherID
+		}
+		r.ID, r.Authorization, basic = cmp.Or(header.id, r.ID), nil, false
+	}
+	secret, assertion := r.Secret != "", r.Assertion != "" || r.AssertionType != ""
 	switch {
 	case assertion && (basic || secret):
 		return credentials{}, errSeveralMethods
 	case basic && secret:
-		return r.repeatedCredentials()
+		return r.repeatedCredentials(&header)
 	case basic:
-		return r.basicCredentials(), nil
+		return header, nil
 	case secret:
 		return r.postCredentials(), nil
 	case assertion:
@@ -283,7 +298,7 @@ func (a *Authenticator) verifyCredentials(ctx context.Context, v *state.View, r 
 	case sendsSecret(c.method):
 		err = a.verifySecret(ctx, v, client, c)
 	case c.assertion != nil:
-		err = a.verifyAssertion(ctx, v, client, c)
+		err = a.verifyAssertion(ctx, v, r, client, c)
 	default:
 		err = a.verifyNamedClient(ctx, v, r, client, c)
 	}

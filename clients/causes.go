@@ -2,6 +2,8 @@ package clients
 
 import (
 	"cmp"
+	"encoding/base64"
+	"encoding/json"
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -106,10 +108,30 @@ func explainMalformed(c *credentials) error {
 		return errRefused.Because("the Authorization header is not Basic with the base64 of id:secret")
 	case c.method == oauth.AuthSecretPost, c.method == oauth.AuthNone:
 		return errRefused.Because("the request has no client_id")
+	case c.fault != "":
+		return errRefused.Because(c.fault)
 	case c.assertion == nil:
 		return errRefused.Because("the client assertion is malformed, or its algorithm is not supported")
 	case c.id == "":
 		return errRefused.Because("the client assertion has no sub")
 	}
 	return errRefused.Because("iss of the client assertion is no trusted issuer of workloads")
+}
+
+// FindEmptyClaim returns the name of a registered claim that is "" in a compact JWT, which makes the JWT malformed.
+// It returns "" if there is none. Programs write such a claim for a setting that was left out.
+func FindEmptyClaim(jwt string) string {
+	_, rest, _ := strings.Cut(jwt, ".")
+	encoded, _, _ := strings.Cut(rest, ".")
+	payload, err := base64.RawURLEncoding.DecodeString(encoded)
+	var claims map[string]json.RawMessage
+	if err != nil || json.Unmarshal(payload, &claims) != nil {
+		return ""
+	}
+	for _, name := range []string{"iss", "sub", "aud", "jti", "client_id"} {
+		if string(claims[name]) == `""` {
+			return name
+		}
+	}
+	return ""
 }

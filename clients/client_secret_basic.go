@@ -17,7 +17,7 @@ func (r *Request) basicCredentials() credentials {
 	c := credentials{method: oauth.AuthSecretBasic}
 	basic, ok := ParseBasic(r.Authorization)
 	if !ok {
-		c.malformed = true
+		c.malformed = !isEmptyBasic(r.Authorization)
 		return c
 	}
 	c.id, c.secret = basic.ID, basic.Secret
@@ -28,17 +28,15 @@ func (r *Request) basicCredentials() credentials {
 	return c
 }
 
-// hasHeaderCredential reports whether the Authorization header tries to authenticate the client. An access token
-// does not (RFC 6749 §2.3), and some programs leave their old one on the request that renews it.
-func (r *Request) hasHeaderCredential() bool {
-	scheme, _, _ := bytes.Cut(r.Authorization, []byte(" "))
-	return len(r.Authorization) > 0 && !bytes.EqualFold(scheme, []byte("Bearer")) && !bytes.EqualFold(scheme, []byte("DPoP"))
+// isEmptyBasic reports whether a Basic header has neither ID nor secret, as libraries send it that were given no client.
+func isEmptyBasic(header []byte) bool {
+	scheme, text, _ := bytes.Cut(header, []byte(" "))
+	return bytes.EqualFold(scheme, []byte("Basic")) && string(text) == "Og==" // a colon alone
 }
 
-// repeatedCredentials reads a request with a secret in both header and form. Unless the two agree, it returns
-// invalid_request.
-func (r *Request) repeatedCredentials() (credentials, error) {
-	c := r.basicCredentials()
+// repeatedCredentials reads a request with a secret in both the header, which c is from, and the form. Unless the two
+// agree, it returns invalid_request.
+func (r *Request) repeatedCredentials(c *credentials) (credentials, error) {
 	isSameSecret := r.Secret == c.secret || r.Secret == c.rawSecret
 	if !isSameSecret || r.ID != "" && r.ID != c.id {
 		return credentials{}, errSeveralMethods

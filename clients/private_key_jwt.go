@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -43,6 +42,9 @@ func (r *Request) assertionCredentials() (credentials, error) {
 	}
 	if err != nil {
 		c.malformed = true
+		if claim := FindEmptyClaim(r.Assertion); claim != "" {
+			c.fault = "the client assertion's claim " + claim + " is empty"
+		}
 		return c, nil
 	}
 	c.id, c.assertion = t.Claims.Subject, t
@@ -60,7 +62,7 @@ func matchesKind(c *verify.Claims, kind verify.Kind) bool {
 
 // verifyAssertion checks a client assertion. A wrong signature gets the general invalid_client error. Once the
 // signature has proved the client, the error names the cause.
-func (a *Authenticator) verifyAssertion(ctx context.Context, v *state.View, client *state.Client, c *credentials) error {
+func (a *Authenticator) verifyAssertion(ctx context.Context, v *state.View, r *Request, client *state.Client, c *credentials) error {
 	verifies := a.verifySignature
 	if c.method == oauth.AuthSecretJWT {
 		verifies = a.verifyMAC
@@ -81,21 +83,31 @@ func (a *Authenticator) verifyAssertion(ctx context.Context, v *state.View, clie
 	case c.formID != "" && c.formID != c.id:
 		return errCode.With("client_id differs from sub of the client assertion; send the client's id in both")
 	}
-	if err := a.checkAssertionClaims(v, client, c.assertion); err != nil {
+	if err := a.checkAssertionClaims(v, r, client, c.assertion); err != nil {
 		return err
 	}
 	return a.checkAgentRuns(v, client) // last, because an expired assertion must not reveal a stop
 }
 
 // checkAssertionClaims checks the claims of a client assertion whose signature is verified. The only audience
-// must be the issuer (rfc7523bis), or the token endpoint where that is allowed.
-func (a *Authenticator) checkAssertionClaims(v *state.View, client *state.Client, t *verify.Token) error {
+// must be the issuer (rfc7523bis), or, where that is allowed, the token endpoint or the endpoint that is called
+// (OpenID Connect Core §9, RFC 9126 §2, CIBA Core §7.1).
+func (a *Authenticator) checkAssertionClaims(v *state.View, r *Request, client *state.Client, t *verify.Token) error {
 	issuer, err := a.cfg.Issuer(v, client.GetTenant())
 	if err != nil {
 		return err
 	}
 	c, errCode := &t.Claims, oauth.InvalidClient
-	forEndpoint := len(c.Audience) == 1 && a.isEndpointAudience(client, issuer, c.Audience[0])
+	isFor := func(audience string) bool { return len(c.Audience) == 1 && c.Audience[0] == audience }
+	endpoint := "" // that aud names
+	switch {
+	case isFor(issuer):
+	case isFor(oauth.EndpointURL(issuer, a.cfg.TokenPath)):
+		endpoint = "the token endpoint"
+	case len(r.Endpoint) > 0 && isFor(oauth.EndpointURL(issuer, string(r.Endpoint))):
+		endpoint = "the endpoint that is called"
+	}
+	isMisaddressed := endpoint == "" && !isFor(issuer)
 	switch {
 	case c.Issuer != client.GetId():
 		return errCode.With("iss of the client assertion must be the client's id, like sub (RFC 7523 §3)")
@@ -103,9 +115,11 @@ func (a *Authenticator) checkAssertionClaims(v *state.View, client *state.Client
 		return errCode.Withf("the client assertion was made for another use: it is marked as %s", c.StatedKind())
 	case c.JTI == "" || len(c.JTI) > maxJTI:
 		return errCode.Withf("the client assertion needs a unique jti of at most %d bytes", maxJTI)
-	case forEndpoint && !allowsEndpointAudience(v, client):
-		return errCode.Withf("aud of the client assertion is the token endpoint, but must be the issuer %s; change aud, or ask the administrator for assertion_audience_token_endpoint", issuer)
-	case !forEndpoint && (len(c.Audience) != 1 || c.Audience[0] != issuer):
+	case endpoint != "" && !allowsEndpointAudience(v, client):
+		return errCode.Withf("aud of the client assertion is %s, but must be the issuer %s; change aud, or ask the administrator for assertion_audience_token_endpoint", endpoint, issuer)
+	case isMisaddressed && allowsEndpointAudience(v, client):
+		return errCode.Withf("aud of the client assertion must be the issuer %s, the token endpoint or the endpoint that is called, and nothing else", issuer)
+	case isMisaddressed:
 		return errCode.Withf("aud of the client assertion must be the issuer %s and nothing else", issuer)
 	case IssuedBeforeRestore(v, c.IssuedAt, maxAssertionLife):
 		return errCode.With("the client assertion may have been used before the last restore of this cluster; sign a new one, with iat")
@@ -117,18 +131,8 @@ func (a *Authenticator) checkAssertionClaims(v *state.View, client *state.Client
 	return nil
 }
 
-// isEndpointAudience reports whether audience is the URL of the token endpoint. For a CIBA client, the URL of
-// the CIBA endpoint counts too.
-func (a *Authenticator) isEndpointAudience(client *state.Client, issuer, audience string) bool {
-	if audience == oauth.EndpointURL(issuer, a.cfg.TokenPath) {
-		return true
-	}
-	usesCIBA := a.cfg.BackchannelPath != "" && slices.Contains(client.GetGrantTypes(), string(oauth.GrantCIBA))
-	return usesCIBA && audience == oauth.EndpointURL(issuer, a.cfg.BackchannelPath)
-}
-
-// allowsEndpointAudience reports whether the client's assertions may name the token endpoint as audience
-// (OpenID Connect Core §9). The client's registration or its tenant's policy may allow that.
+// allowsEndpointAudience reports whether the client's assertions may name an endpoint as audience.
+// The client's registration or its tenant's policy may allow that.
 func allowsEndpointAudience(v *state.View, client *state.Client) bool {
 	tenant, _ := v.Tenant(client.GetTenant())
 	return client.GetAssertionAudienceTokenEndpoint() || tenant.GetSettings().GetRegistration().GetAssertionAudienceTokenEndpoint()

@@ -61,7 +61,7 @@ func (a *Authenticator) verifySecret(ctx context.Context, v *state.View, client 
 	case client.GetAuthMethod() != string(c.method) && !takesSecretEitherWay(client) && !c.sentTwice:
 		return errOtherMethod(client, c.method)
 	case c.formID != "" && c.formID != c.id:
-		return oauth.InvalidClient.With("client_id differs from the id in the Authorization header; send the same id in both")
+		return errOtherID
 	}
 	return a.checkAgentRuns(v, client)
 }

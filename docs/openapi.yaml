@@ -282,7 +282,7 @@ paths:
             schema: {$ref: '#/components/schemas/RevokeRequest'}
       responses:
         '200':
-          description: Revoked, or there was nothing to revoke
+          description: Revoked, or there was nothing to revoke. The body is empty, and its type is application/json
           headers:
             X-Request-Id: {$ref: '#/components/headers/RequestId'}
             Cache-Control: {$ref: '#/components/headers/NoStore'}
@@ -305,7 +305,7 @@ paths:
             schema: {$ref: '#/components/schemas/RevokeRequest'}
       responses:
         '200':
-          description: Revoked, or there was nothing to revoke
+          description: Revoked, or there was nothing to revoke. The body is empty, and its type is application/json
           headers:
             X-Request-Id: {$ref: '#/components/headers/RequestId'}
             Cache-Control: {$ref: '#/components/headers/NoStore'}
@@ -9552,7 +9552,7 @@ components:
     RetryAfter: {required: true, description: In seconds, schema: {type: string, pattern: '^[0-9]+$'}}
     Allow: {required: true, schema: {type: string}}
     Challenge: {required: true, schema: {type: string}}
-    ClientChallenge: {required: true, description: 'Basic for a rejected client, Bearer for a rejected token. Introspection accepts and lists both schemes', schema: {type: string}}
+    ClientChallenge: {description: 'Bearer or DPoP for a rejected token. Basic for a rejected client, but only if it has used the Authorization header', schema: {type: string}}
   responses:
     Deleted:
       description: Deleted
@@ -9771,7 +9771,7 @@ components:
         token_type: {type: string, enum: [Bearer, DPoP, N_A], description: '`N_A` means that `access_token` holds an ID-JAG'}
         resource: {oneOf: [{type: string}, {type: array, items: {type: string}}], description: 'The granted resources, if an ID-JAG was issued or accepted'}
         expires_in: {type: integer, minimum: 1}
-        refresh_token: {type: string, description: Starts with `krr1_`}
+        refresh_token: {type: string, description: 'Starts with `krr1_`. A refresh always returns one, even if it is unchanged'}
         id_token: {type: string, description: 'A JWT, included if the user granted the scope `openid`. It is encrypted if the client is registered for encryption'}
         issued_token_type: {type: string}
         scope: {type: string}
@@ -10403,7 +10403,7 @@ components:
           token_endpoint_auth_signing_alg: {type: string, enum: [ES256, ES384, ES512, EdDSA, Ed25519, PS256, PS384, PS512, RS256, RS384, RS512, HS256], description: Signing algorithm for client assertions. It applies to keys in jwks or at jwks_uri that have no alg. RSA keys default to RS256}
           client_secret_post_allowed: {type: boolean, description: Lets a client_secret_basic client also send its secret in the form. It is true for a client without a chosen method. A request that names a method without this member turns it off}
           client_secret_twice_allowed: {type: boolean, description: Accepts a request with the same secret in both header and form. Use it for applications migrated from a server that allowed this}
-          assertion_audience_token_endpoint: {type: boolean, description: Lets assertions use the token endpoint as their audience instead of the issuer}
+          assertion_audience_token_endpoint: {type: boolean, description: 'Lets assertions use the token endpoint, or the endpoint that is called, as their audience instead of the issuer'}
           jwks: {type: object, description: 'Public keys for private_key_jwt, request objects and encryption. Keys can have certificates in x5c'}
           grant_types: {type: array, items: {type: string}, description: Grant types from the discovery document}
           response_types: {type: array, items: {type: string, enum: [code, id_token, id_token token, code id_token, code token, code id_token token]}}
@@ -12954,6 +12954,8 @@ components:
         user_access_token_lifetime: {nullable: true, description: 'Lifetime of access tokens that a user authorized, in seconds or as a duration such as `24h`. null selects access_token_lifetime. -1 means no expiry and requires `allow_never_expires`'}
         refresh_token_lifetime: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default. -1 means no expiry and requires `allow_never_expires`'}
         refresh_idle_lifetime: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default'}
+        session_lifetime: {nullable: true, description: 'How long a new login session lasts at most, and with it a refresh token without `offline_access`. Seconds, or a duration such as `24h`. null selects the default'}
+        session_idle_lifetime: {nullable: true, description: 'How long a browser stays signed in without a visit. Seconds, or a duration such as `24h`. null selects the default'}
         outage_bound: {nullable: true, description: 'How long nodes and gateways that are cut off keep serving the tenant, in seconds or as a duration of at most `24h`. null turns outage mode off'}
         former_keys: {nullable: true, description: 'The public keys of the server that had this issuer before, as a JWK set or as PEM text. Its access tokens count until `former_keys_until`. null ends that at once'}
         former_keys_until: {nullable: true, description: 'A time within two years, in seconds since 1970, as in RFC 3339, or as a date'}
@@ -13004,6 +13006,8 @@ components:
         user_access_token_lifetime: {nullable: true, description: 'Lifetime of access tokens that a user authorized, in seconds or as a duration such as `24h`. null selects access_token_lifetime. -1 means no expiry and requires `allow_never_expires`'}
         refresh_token_lifetime: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default. -1 means no expiry and requires `allow_never_expires`'}
         refresh_idle_lifetime: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default'}
+        session_lifetime: {nullable: true, description: 'How long a new login session lasts at most, and with it a refresh token without `offline_access`. Seconds, or a duration such as `24h`. null selects the default'}
+        session_idle_lifetime: {nullable: true, description: 'How long a browser stays signed in without a visit. Seconds, or a duration such as `24h`. null selects the default'}
         outage_bound: {nullable: true, description: 'How long nodes and gateways that are cut off keep serving the tenant, in seconds or as a duration of at most `24h`. null turns outage mode off'}
         former_keys: {nullable: true, description: 'The public keys of the server that had this issuer before, as a JWK set or as PEM text. Its access tokens count until `former_keys_until`. null ends that at once'}
         former_keys_until: {nullable: true, description: 'A time within two years, in seconds since 1970, as in RFC 3339, or as a date'}
@@ -13061,6 +13065,8 @@ components:
         user_access_token_lifetime: {nullable: true, description: 'Lifetime of access tokens that a user authorized, in seconds or as a duration such as `24h`. null selects access_token_lifetime. -1 means no expiry and requires `allow_never_expires`'}
         refresh_token_lifetime: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default. -1 means no expiry and requires `allow_never_expires`'}
         refresh_idle_lifetime: {nullable: true, description: 'Seconds, or a duration such as `24h`. null selects the default'}
+        session_lifetime: {nullable: true, description: 'How long a new login session lasts at most, and with it a refresh token without `offline_access`. Seconds, or a duration such as `24h`. null selects the default'}
+        session_idle_lifetime: {nullable: true, description: 'How long a browser stays signed in without a visit. Seconds, or a duration such as `24h`. null selects the default'}
         outage_bound: {nullable: true, description: 'How long nodes and gateways that are cut off keep serving the tenant, in seconds or as a duration of at most `24h`. null turns outage mode off'}
         former_keys: {nullable: true, description: 'The public keys of the server that had this issuer before, as a JWK set or as PEM text. Its access tokens count until `former_keys_until`. null ends that at once'}
         former_keys_until: {nullable: true, description: 'A time within two years, in seconds since 1970, as in RFC 3339, or as a date'}
@@ -13103,6 +13109,8 @@ components:
         user_access_token_lifetime: {type: integer, format: int64, minimum: -1, description: In seconds. Omitted if the default applies. -1 means no expiry}
         refresh_token_lifetime: {type: integer, format: int64, minimum: -1, description: In seconds. Omitted if the default applies. -1 means no expiry}
         refresh_idle_lifetime: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if the default applies}
+        session_lifetime: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if the default applies}
+        session_idle_lifetime: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if the default applies}
         outage_bound: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if outage mode is off}
         former_keys: {type: object, description: The JWK set of the server that had this issuer before}
         former_keys_until: {type: integer, format: int64, description: 'When `former_keys` stop counting, in seconds since 1970'}
@@ -13165,12 +13173,14 @@ components:
           type: object
           readOnly: true
           description: The default values for omitted settings. Not included in list responses
-          required: [access_token_lifetime, refresh_token_lifetime, refresh_grace, id_token_lifetime, password_min_length, password_max_length, lockout_failures, lockout_window, lockout_time]
+          required: [access_token_lifetime, refresh_token_lifetime, refresh_grace, id_token_lifetime, session_lifetime, session_idle_lifetime, password_min_length, password_max_length, lockout_failures, lockout_window, lockout_time]
           properties:
             access_token_lifetime: {type: integer, format: int64, description: 'In seconds, like all default durations'}
             refresh_token_lifetime: {type: integer, format: int64}
             refresh_grace: {type: integer, format: int64}
             id_token_lifetime: {type: integer, format: int64}
+            session_lifetime: {type: integer, format: int64}
+            session_idle_lifetime: {type: integer, format: int64}
             password_min_length: {type: integer}
             password_max_length: {type: integer}
             lockout_failures: {type: integer}
@@ -13181,6 +13191,8 @@ components:
         user_access_token_lifetime: {type: integer, format: int64, minimum: -1, description: In seconds. Omitted if the default applies. -1 means no expiry}
         refresh_token_lifetime: {type: integer, format: int64, minimum: -1, description: In seconds. Omitted if the default applies. -1 means no expiry}
         refresh_idle_lifetime: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if the default applies}
+        session_lifetime: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if the default applies}
+        session_idle_lifetime: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if the default applies}
         outage_bound: {type: integer, format: int64, minimum: 0, description: In seconds. Omitted if outage mode is off}
         former_keys: {type: object, description: The JWK set of the server that had this issuer before}
         former_keys_until: {type: integer, format: int64, description: 'When `former_keys` stop counting, in seconds since 1970'}

@@ -247,14 +247,16 @@ func (s step) pollBackchannel(c *command.PollBackchannel) (command.Result, error
 	})
 }
 
-// checkPollRate returns the polling interval in seconds for a device or CIBA request, or 0 if it is no longer
-// pending. A poll that comes too early gets a longer interval and command.NotReady. quick means that the
+// checkPollRate returns the polling interval in seconds for a device or CIBA request, or 0 if the poll does
+// not count. A poll that comes too early gets a longer interval and command.NotReady. quick means that the
 // receiving node has already found the poll too early.
 func (s step) checkPollRate(quick bool, status string, expiresAt, interval, polledAt int64) (int64, command.Reject) {
 	switch {
 	case s.hasExpired(expiresAt):
 		return 0, command.AlreadyExpired
 	case status != state.StatusPending:
+		return 0, command.Accepted
+	case !quick && s.now-polledAt < state.PollRepeatWindow: // the repeat has reached another node
 		return 0, command.Accepted
 	case quick || polledAt != 0 && s.now-polledAt < (interval-pollSlack)*1000:
 		return min(interval+slowDownStep, maxInterval), command.NotReady

@@ -166,7 +166,9 @@ func TestPollsSlowDown(t *testing.T) {
 		return n.applyOne(&command.PollDevice{Tenant: "default", Hash: digest("d1"), Node: node, Quick: quick}).Reject
 	}
 	require.Equal(t, command.Accepted, poll("n1", false), "first poll")
-	n.now += 3_999
+	n.now += 999
+	require.Equal(t, command.Accepted, poll("n2", false), "its repeat")
+	n.now += 3_000
 	r := poll("n2", false)
 	assert.Equal(t, command.NotReady, r, "a poll after less than the interval, at another node")
 	assert.EqualValues(t, 10, n.mustGetDevice(t).GetInterval(), "a poll after less than the interval, at another node")
@@ -184,6 +186,7 @@ func TestPollsSlowDown(t *testing.T) {
 	if r := n.applyOne(&command.PollBackchannel{Tenant: "default", Hash: digest("b1"), Node: "n1"}); r.Reject != command.Accepted {
 		t.Errorf("%v", r.Reject)
 	}
+	n.now += state.PollRepeatWindow
 	if r := n.applyOne(&command.PollBackchannel{Tenant: "default", Hash: digest("b1"), Node: "n1"}); r.Reject != command.NotReady {
 		t.Errorf("%v", r.Reject)
 	}

@@ -73,7 +73,7 @@ func (s step) providerReplaced(old, next provider) (r command.Result, err error)
 		r.Seq, err = s.revokeProvider(old, state.LongestAccessLifetime)
 	case next.GetDisabled(): // sessions and refresh tokens must stay ended when it is enabled again
 		r.Seq, err = s.revokeProvider(old, func(t *state.Tenant, c *state.Client) int64 {
-			return max(state.LongestLifetime(t, c), state.LongestAccessLifetime(t, c), state.SessionLifetime)
+			return max(state.LongestLifetime(t, c), state.LongestAccessLifetime(t, c), t.LongestSessionLifetime())
 		})
 	}
 	return r, err

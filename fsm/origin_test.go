@@ -180,3 +180,32 @@ func TestASessionEndsByTheOrderOfWrites(t *testing.T) {
 		}
 	}
 }
+
+func TestAProvidersEndOutlivesSessionsOfAnEarlierLifetime(t *testing.T) {
+	t.Parallel()
+	const month = 30 * 86_400
+	n := newBootedNode(t)
+	setLifetime := func(lifetime int64) {
+		old, _ := n.View().Tenant("default")
+		next := &state.Tenant{Id: "default", Settings: &state.TenantSettings{SessionLifetime: lifetime}}
+		n.must(&command.PutTenant{Tenant: next, Expect: old.GetGeneration()})
+	}
+	n.addRole("b")
+	provider := identityProvider("corp")
+	generation := n.must(&command.PutIdentityProvider{Provider: provider}).Generation
+	setLifetime(month)
+	session := testSession("s1", "cookie")
+	session.IdentityProvider, session.ExpiresAt = provider.GetId(), seconds(month)
+	n.must(&command.PutSession{Session: session, UserGeneration: n.must(&command.PutUser{User: testUser("u1", "alice")}).Generation})
+	setLifetime(60)
+	setLifetime(0)
+	for _, provider.Disabled = range []bool{true, false} {
+		generation = n.must(&command.PutIdentityProvider{Provider: provider, Expect: generation}).Generation
+	}
+	n.must(&command.ClockAdvance{To: seconds(month-1) * 1000})
+	n.must(&command.Expire{UpTo: n.View().Clock(), Limit: expireLimit})
+	user, _ := n.View().User("default", "u1")
+	stored, err := n.View().Session("default", "s1")
+	require.NoError(t, err)
+	assert.True(t, n.View().HasSessionEnded(stored, user))
+}

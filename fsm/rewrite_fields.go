@@ -26,7 +26,7 @@ const (
 func ruleOf(f protoreflect.FieldDescriptor) fieldRule {
 	switch f.Name() {
 	case "generation", "created_at", "updated_at", "used_at", "granted_at", "fetched_at", "counter", "unused_until", "key_binding",
-		"longest_lifetime", "longest_access_lifetime", "sessions_after", "sessions_head", "link_version",
+		"longest_lifetime", "longest_access_lifetime", "longest_session", "sessions_after", "sessions_head", "link_version",
 		"password_changed_at", "key", "email_key", "lease",
 		"last_import", "former_outage", "switch_over", "tokens_after", "suspended", "disabled_by":
 		return keepQuietly
@@ -35,7 +35,7 @@ func ruleOf(f protoreflect.FieldDescriptor) fieldRule {
 	case "disabled", "keys_off", "require_par", "require_pkce", "assigned_only", "refuse_unknown_scopes":
 		return takeEither
 	case "access_token_lifetime", "user_access_token_lifetime", "refresh_token_lifetime", "refresh_idle_lifetime", "id_token_lifetime",
-		"offline_token_lifetime", "offline_idle_lifetime":
+		"offline_token_lifetime", "offline_idle_lifetime", "session_lifetime", "session_idle_lifetime":
 		return takeShortest
 	}
 	switch f.Parent().Name() + "." + f.Name() {

@@ -13,8 +13,8 @@ import (
 // This file holds the rules by which key managers and identity providers end access (ADR 33).
 
 const (
-	// loginLifetime is how long a provider login is kept at least, in seconds. It outlasts the session that begins with it.
-	loginLifetime = 2 * state.SessionLifetime
+	// loginMargin is how long a provider login is kept beyond its sessions, in seconds.
+	loginMargin = 12 * 3600
 	// claimTime is how long a node has a provider's refresh token to itself, in milliseconds.
 	claimTime = 30_000
 	// signalSkew is how far the clock of an issuer that revokes its own tokens may be ahead, in seconds.
@@ -44,7 +44,8 @@ func (s step) putProviderLogin(c *command.PutProviderLogin) (command.Result, err
 		ExternalId: c.GetExternalId(), Email: c.GetEmail(), KnownAt: max(old.GetKnownAt(), l.GetIssuedAt()),
 	})
 	l.Sessions, l.Clients = nil, nil
-	l.CheckedAt, l.ExpiresAt = s.now, s.now/1000+loginLifetime
+	tenant, _ := s.Tenant(l.GetTenant())
+	l.CheckedAt, l.ExpiresAt = s.now, s.now/1000+tenant.SessionLifetime()+loginMargin
 	s.PutProviderLogin(l)
 	return command.Result{}, nil
 }
@@ -60,6 +61,9 @@ func (s step) joinProviderLogin(session *state.Session) (bool, error) {
 	}
 	if !slices.Contains(l.GetSessions(), session.GetId()) {
 		l.Sessions = append(l.Sessions, session.GetId())
+		if session.GetExpiresAt() >= l.GetExpiresAt() { // the tenant's setting has changed in between
+			l.ExpiresAt = min(session.GetExpiresAt()+loginMargin, maxClock/1000)
+		}
 		s.PutProviderLogin(l)
 	}
 	return true, nil
@@ -75,7 +79,8 @@ func (s step) extendProviderLogin(a *state.Authorization, f *state.RefreshFamily
 	if l == nil {
 		return false, err
 	}
-	refreshesFor := int64(state.SessionLifetime)
+	tenant, _ := s.Tenant(a.GetTenant())
+	refreshesFor := tenant.LongestSessionLifetime()
 	if f != nil && (f.GetOffline() || a.GetSession() == "") {
 		refreshesFor = min(cmp.Or(f.GetEndsAt(), maxClock), maxClock/1000) - s.now/1000
 	}

@@ -27,7 +27,8 @@ func (s step) putTenant(c *command.PutTenant) (command.Result, error) {
 	t := c.GetTenant()
 	set := t.GetSettings()
 	validTimes := validLifetimes(t.GetLongestLifetime(), set.GetAccessTokenLifetime(), set.GetUserAccessTokenLifetime(),
-		set.GetRefreshTokenLifetime(), set.GetRefreshIdleLifetime(), set.GetIdTokenLifetime(), set.GetRefreshGrace())
+		set.GetRefreshTokenLifetime(), set.GetRefreshIdleLifetime(), set.GetIdTokenLifetime(), set.GetRefreshGrace(),
+		set.GetSessionLifetime(), set.GetSessionIdleLifetime())
 	isWellFormed := validIDs(t.GetId()) && validTimes && len(t.GetHosts()) <= maxHosts
 	validBound := set.GetOutageBound() >= 0 && set.GetOutageBound() <= state.MaxOutageBound
 	validFormer := validTime(set.GetFormerKeysUntil()) && len(set.GetFormerKeys()) <= maxFormerKeys
@@ -59,6 +60,7 @@ func (s step) putTenant(c *command.PutTenant) (command.Result, error) {
 	t.LongestLifetime = max(t.GetLongestLifetime(), set.GetAccessTokenLifetime(), set.GetUserAccessTokenLifetime(), old.GetLongestLifetime())
 	// An ID token can be exchanged, so revocations must outlast it too.
 	t.LongestLifetime = max(t.GetLongestLifetime(), set.GetIdTokenLifetime(), old.GetSettings().GetIdTokenLifetime())
+	t.LongestSession = max(old.GetLongestSession(), old.GetSettings().GetSessionLifetime(), set.GetSessionLifetime())
 	s.trackOutageBound(old, t)
 	if err := s.trackSwitchOver(old, t); err != nil {
 		return command.Result{}, err

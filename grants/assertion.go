@@ -126,11 +126,23 @@ func (a *assertions) verifyOnce(ctx context.Context, in *Input, text string, use
 			return new(*x), nil // the same JWT may be both subject and actor
 		}
 	}
-	t, err := verify.Parse(text)
+	t, err := parseJWT(text, use.code)
 	if err != nil {
-		return nil, use.code.With("it is not a signed JWT in compact form: " + err.Error())
+		return nil, err
 	}
 	return a.verifyJWT(ctx, in.View, in.Tenant.GetId(), t, use)
+}
+
+// parseJWT reads an outside JWT without verifying it. Its error has the given code.
+func parseJWT(text string, code oauth.Code) (*verify.Token, error) {
+	t, err := verify.Parse(text)
+	if err == nil {
+		return t, nil
+	}
+	if claim := clients.FindEmptyClaim(text); claim != "" {
+		return nil, code.Withf("the JWT's claim %s is empty; have its issuer fill it in", claim)
+	}
+	return nil, code.With("it is not a signed JWT in compact form: " + err.Error())
 }
 
 // issuerOf returns the identifier under which the issuer of a JWT is trusted. A SPIFFE JWT-SVID needs no iss;
@@ -148,6 +160,13 @@ func issuerOf(c *verify.Claims) string {
 // It checks the issuer, token type, signature, audience, times and revocation, and the claim values that the
 // issuer's bound_claims setting requires.
 func (a *assertions) verifyJWT(ctx context.Context, v *state.View, tenant string, t *verify.Token, use jwtUse) (*assertion, error) {
+	ownIssuer, err := a.ownIssuer(v, tenant)
+	if err != nil {
+		return nil, err
+	}
+	if use.code == oauth.InvalidGrant && t.Claims.Issuer == ownIssuer && !t.Claims.IsIDJAG() {
+		return nil, use.code.With("this tenant has issued it, so it is no assertion; to trade it for another token, use token exchange")
+	}
 	records, err := findJWTIssuers(v, tenant, &t.Claims, use)
 	if err != nil {
 		return nil, err
@@ -161,13 +180,12 @@ func (a *assertions) verifyJWT(ctx context.Context, v *state.View, tenant string
 	if err != nil {
 		return nil, err
 	}
-	ownIssuer, err := a.ownIssuer(v, tenant)
-	if err != nil {
-		return nil, err
-	}
 	life := firstPositive(issuer.GetMaxLife(), state.DefaultAssertionLifetime)
 	audiences := append([]string{ownIssuer, oauth.EndpointURL(ownIssuer, a.tokenPath)}, issuer.GetAudiences()...)
+	exceedsAnyLimit := t.Claims.Expires-cmp.Or(t.Claims.IssuedAt, now+assertionSkew) > state.MaxAssertionLifetime
 	switch err := t.Check(verify.Expect{Audience: audiences, Now: now, Skew: assertionSkew, MaxLife: life}); {
+	case errors.Is(err, verify.ErrLifetime) && exceedsAnyLimit:
+		return nil, use.code.Withf("%v; shorten the token's life, since no issuer's may exceed a day", err)
 	case errors.Is(err, verify.ErrLifetime):
 		return nil, use.code.Withf("%v; shorten the token's life, or ask the tenant's administrator to raise the issuer's max_lifetime", err)
 	case err != nil:
@@ -201,6 +219,11 @@ func findJWTIssuers(v *state.View, tenant string, c *verify.Claims, use jwtUse) 
 		return nil, errNoIssuer(use.code)
 	}
 	records := slices.DeleteFunc(use.findIssuer(v, tenant, name), issuers.TakesNoJWTs)
+	if !c.IsIDJAG() { // trusting such an issuer would not help
+		if err := checkOutsideIssuer(v, name, use.code); err != nil {
+			return nil, err
+		}
+	}
 	if len(records) == 0 {
 		return nil, use.code.With("its issuer is not trusted here; ask the tenant's administrator")
 	}
@@ -210,10 +233,7 @@ func findJWTIssuers(v *state.View, tenant string, c *verify.Claims, use jwtUse) 
 		}
 		return nil, use.code.Withf("it was made for another use: it is marked as %s", kind)
 	}
-	if c.IsIDJAG() {
-		return records, nil
-	}
-	return records, checkOutsideIssuer(v, name, use.code)
+	return records, nil
 }
 
 func errNoIssuer(code oauth.Code) error {

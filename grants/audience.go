@@ -54,6 +54,9 @@ func readTargets(form Form) ([]string, error) {
 	}
 	var out []string
 	for i, target := range slices.Concat(resources, audiences) {
+		if i < len(resources) && strings.Contains(target, "#") {
+			return nil, oauth.InvalidTarget.With("resource must be an absolute URI without a fragment (RFC 8707); leave out the # and what follows it")
+		}
 		if i < len(resources) && !isResourceURI(target) {
 			return nil, oauth.InvalidTarget.Withf("resource must be an absolute URI without a fragment (RFC 8707); to ask for an API by its name, send audience=%.200s instead", target)
 		}

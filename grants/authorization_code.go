@@ -113,7 +113,7 @@ func verifyPKCE(challenge, verifier string) error {
 		return oauth.InvalidGrant.With("code_verifier is missing")
 	}
 	if !IsVerifier(verifier) {
-		return oauth.InvalidRequest.With("code_verifier must be 43 to 128 letters, digits and - . _ ~ (RFC 7636 §4.1)")
+		return oauth.InvalidRequest.With("code_verifier must be 43 to 128 letters, digits and - . _ ~ + / =, in form encoding (RFC 7636 §4.1)")
 	}
 	sum := sha256.Sum256([]byte(verifier))
 	if subtle.ConstantTimeCompare([]byte(base64.RawURLEncoding.EncodeToString(sum[:])), []byte(challenge)) != 1 {
@@ -122,12 +122,13 @@ func verifyPKCE(challenge, verifier string) error {
 	return nil
 }
 
-// IsVerifier reports whether s is a well-formed code_verifier or plain code_challenge (RFC 7636 §4.1, §4.2).
+// IsVerifier reports whether s is a well-formed code_verifier or plain code_challenge (RFC 7636 §4.1, §4.2). It also
+// allows the characters of plain base64, which some programs send. They make a verifier no easier to guess.
 func IsVerifier(s string) bool {
 	return len(s) >= 43 && len(s) <= 128 && !strings.ContainsFunc(s, func(r rune) bool {
 		isAlphanumeric := 'a' <= r && r <= 'z' ||
 			'A' <= r && r <= 'Z' ||
 			'0' <= r && r <= '9'
-		return !isAlphanumeric && !strings.ContainsRune("-._~", r)
+		return !isAlphanumeric && !strings.ContainsRune("-._~+/=", r)
 	})
 }

@@ -135,7 +135,7 @@ func TestRefreshTokensOfATenantThatRotatesNone(t *testing.T) {
 	for client, rotates := range map[string]bool{"silent": false, "rotating": true} {
 		login := w.login(client, "offline_access read")
 		next := must(w.requestToken(client, "refresh_token", "refresh_token", string(login.Refresh)))(t)
-		if got := len(next.Refresh) > 0; got != rotates {
+		if got := string(next.Refresh) != string(login.Refresh); got != rotates {
 			t.Errorf("%s: a new refresh token: %v, want %v", client, got, rotates)
 		}
 	}
@@ -167,7 +167,7 @@ func TestBoundRefreshTokenSurvivesALostResponse(t *testing.T) {
 		w.AdvanceClock(30 * time.Second)
 		w.useDPoPKey(key)
 		out := must(w.requestToken("fapi", "refresh_token", "refresh_token", token))(t)
-		assert.Empty(t, out.Refresh, "the refresh token was rotated")
+		assert.Equal(t, token, string(out.Refresh), "requests-oauth2client 1.8.0 forgets a token that is not sent again")
 	}
 	w.AdvanceClock(50 * time.Second)
 	w.useDPoPKey(key)

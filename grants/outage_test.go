@@ -103,7 +103,7 @@ func TestOutageModeRefreshesWithoutRotation(t *testing.T) {
 	w.allowOutages()
 	w.setCutOff(true)
 	for range 2 {
-		assert.Empty(t, w.mustRefresh(current))
+		assert.Equal(t, current, w.mustRefresh(current))
 	}
 	_, err := w.tryRefresh(replaced)
 	assert.ErrorIs(t, err, oauth.InvalidGrant)
@@ -111,14 +111,14 @@ func TestOutageModeRefreshesWithoutRotation(t *testing.T) {
 	v, refresh := w.FSM.View(), tokens.NewRefreshTokens(w.svc.ClusterKeys)
 	rotatedElsewhere, _, err := refresh.AppendToken(nil, v, must(refresh.FamilyID(v, current))(t), 3)
 	require.NoError(t, err)
-	assert.Empty(t, w.mustRefresh(string(rotatedElsewhere)))
+	assert.Equal(t, string(rotatedElsewhere), w.mustRefresh(string(rotatedElsewhere)))
 	grantedElsewhere, _, err := refresh.AppendToken(nil, v, tokens.NewGrantID(), 1)
 	require.NoError(t, err)
 	_, err = w.tryRefresh(string(grantedElsewhere))
 	assert.ErrorIs(t, err, command.ErrUnavailable, "invalid_grant would end the user's login")
 
 	w.setCutOff(false)
-	assert.NotEmpty(t, w.mustRefresh(current))
+	assert.NotEqual(t, current, w.mustRefresh(current))
 }
 
 func TestOutageModeRefreshesAPublicClientOnlyWithItsKey(t *testing.T) {

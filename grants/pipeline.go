@@ -85,6 +85,10 @@ func (p *Pipeline) Token(ctx context.Context, v *state.View, req *Request, out *
 	if err == nil {
 		x := p.pool.Get().(*tokenRequest)
 		err = p.serve(ctx, v, grant, req, x, out)
+		if err == nil && grant.Type() == oauth.GrantRefreshToken && len(out.Refresh) == 0 {
+			// The client keeps its token (RFC 6749 §6), but some libraries forget one that is not sent again.
+			out.Refresh = append(out.Refresh, x.out.Rotated.token...)
+		}
 		if err == nil && p.cfg.Issued != nil {
 			p.cfg.Issued(x.in.Tenant, x.auth.Client, !x.withoutClient && x.auth.Client.GetAuthMethod() != string(oauth.AuthNone))
 		}

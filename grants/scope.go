@@ -174,6 +174,10 @@ func (r *scopeRequest) explain(name string, denial policy.Denial) error {
 	switch {
 	case denial == policy.ErrExceedsGrant:
 		return errExceedsGrant(name)
+	case !r.forUser && policy.NeedsUser(name):
+		return oauth.InvalidScope.Withf("the scope %s needs a user, and a token for the client itself has none, so there is no ID token or refresh token either; leave it out", name)
+	case name == oauth.ScopeCluster && !r.tenant.OperatesCluster():
+		return oauth.InvalidScope.Withf("no user of this tenant can have the scope %s; leave it out", name)
 	case denial == policy.ErrNeedsRole && r.forUser:
 		return oauth.InvalidScope.Withf("the user may not have the scope %.100s; ask for less, or ask the tenant's administrator for a role that it needs", name)
 	case denial == policy.ErrNeedsRole:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
@@ -26,6 +27,9 @@ type assertionGrant interface {
 
 var errNoClient = oauth.InvalidClient.With("the request names no client; authenticate a client, or ask the tenant's administrator to trust the assertion's issuer and to set its client_id")
 
+// errNeedsClient is errNoClient for a token that no trusted issuer could assign to a client.
+var errNeedsClient = oauth.InvalidClient.With("the request names no client; authenticate one")
+
 // findClientOfAssertion identifies the client from a grant's assertion after client authentication has failed
 // with authErr. On success it sets x.auth and returns nil. It returns authErr if the request has client
 // credentials or the grant type takes no assertion. For grants with assertions, v must be linearizable.
@@ -39,11 +43,12 @@ func findClientOfAssertion(ctx context.Context, v *state.View, grant Grant, req 
 		return authErr
 	}
 	verified, err := g.verifyWithoutClient(ctx, v, r.Tenant, req.Form)
+	namesNone := verified == nil && err == nil || errors.Is(err, errNeedsClient)
 	switch {
+	case r.ID != "" && namesNone:
+		return authErr
 	case err != nil:
 		return err
-	case verified == nil && r.ID != "":
-		return authErr
 	case verified == nil:
 		return errNoClient
 	}
@@ -64,15 +69,21 @@ func findClientOfAssertion(ctx context.Context, v *state.View, grant Grant, req 
 }
 
 // verifyIfClientNamed validates a JWT assertion from a request that identifies no client. It does so only if
-// the JWT's issuer is trusted and its settings say which client to use. Otherwise it returns nil, nil.
+// the JWT's issuer is trusted and its settings say which client to use. For any other outside issuer, it returns nil, nil.
 func (a *assertions) verifyIfClientNamed(ctx context.Context, v *state.View, tenant, text string, use jwtUse) (*assertion, error) {
-	t, err := verify.Parse(text)
+	if strings.Count(text, ".") != 2 { // it is missing, or of another kind
+		return nil, errNeedsClient
+	}
+	t, err := parseJWT(text, use.code)
 	if err != nil {
-		return nil, nil
+		return nil, err
 	}
 	name := issuerOf(&t.Claims)
 	if name == "" {
 		return nil, errNoIssuer(use.code)
+	}
+	if checkOutsideIssuer(v, name, use.code) != nil {
+		return nil, errNeedsClient
 	}
 	if !slices.ContainsFunc(v.TrustedIssuersOf(tenant, name), func(i *state.TrustedIssuer) bool { return namesClient(v, i) }) {
 		return nil, nil

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
@@ -302,5 +303,16 @@ func TestARememberedSignatureNeedsItsKey(t *testing.T) {
 		w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.Jwks = newIDP(t, w.idp.issuer).jwks() })
 		_, err := way.send(w, jwt)
 		assert.ErrorIs(t, err, way.refused, "another key with the same kid")
+	})
+}
+
+func TestNobodyIsToldToRaiseALimitBeyondItsMaximum(t *testing.T) {
+	t.Parallel()
+	forEachWay(t, func(t *testing.T, w *testEnv, way workloadWay) {
+		for life, helps := range map[int64]bool{2 * 3600: true, 2 * 86_400: false} {
+			_, err := way.send(w, w.signAssertion("sub", "job", "exp", w.Now().Unix()+life))
+			require.ErrorContains(t, err, "shorten")
+			assert.Equal(t, helps, strings.Contains(err.Error(), "max_lifetime"), err)
+		}
 	})
 }

@@ -32,7 +32,7 @@ import (
 	"github.com/keyraft/keyraft/tenants/outage"
 )
 
-// WWW-Authenticate challenges for oauth.Error.WithChallenge. A 401 error without a challenge gets a default
+// WWW-Authenticate challenges for oauth.Error.WithChallenge. A 401 error without a challenge may get a default
 // that depends on the kind of endpoint (the route's Class).
 const (
 	BasicChallenge  = `Basic realm="` + realm + `", charset="UTF-8"`

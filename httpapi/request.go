@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"bytes"
 	"context"
 	"crypto/rand"
 	"encoding/hex"
@@ -26,6 +27,7 @@ import (
 type request struct {
 	hasLargeBody    bool // it has an item in server.largeBodies
 	needsFreshState bool // see callHandler
+	usesDPoP        bool // it presents a token with the scheme DPoP, at a route that takes that scheme
 
 	server   *Server
 	span     tracing.Span
@@ -89,11 +91,14 @@ type clientIPKey struct{}
 
 // RelativePath returns a copy of the request path without its base path and tenant prefix: "/oauth2/token" for
 // "/t/acme/oauth2/token".
-func RelativePath(c *fasthttp.RequestCtx) string {
+func RelativePath(c *fasthttp.RequestCtx) string { return string(PeekRelativePath(c)) }
+
+// PeekRelativePath is RelativePath without the copy. The result is valid until the handler returns.
+func PeekRelativePath(c *fasthttp.RequestCtx) []byte {
 	if r := requestOf(c); r != nil {
-		return string(r.match.path)
+		return r.match.path
 	}
-	return string(c.Path())
+	return c.Path()
 }
 
 // TenantPrefix returns the URL path prefix for links to the tenant's pages, such as "/auth/t/acme". "/auth"
@@ -151,7 +156,7 @@ func Stopping(ctx context.Context) <-chan struct{} {
 // BearerToken returns a copy of the token in "Authorization: Bearer …" (RFC 6750 §2.1). It fails with
 // invalid_token. If the request has no credentials, the challenge has no error code (§3.1).
 func BearerToken(c *fasthttp.RequestCtx) (string, error) {
-	auth, err := AccessToken(c)
+	auth, err := readAccessToken(c)
 	if err == nil && strings.EqualFold(auth.Scheme, "DPoP") {
 		return "", oauth.InvalidToken.With("the Authorization scheme must be Bearer")
 	}
@@ -165,6 +170,14 @@ type Authorization struct{ Scheme, Token string }
 // DPoP in any letter case (RFC 6750 §2.1, RFC 9449 §7.1); the caller must check that it suits the token.
 // Tokens in the query are ignored. A missing or malformed token causes invalid_token.
 func AccessToken(c *fasthttp.RequestCtx) (Authorization, error) {
+	if r := requestOf(c); r != nil {
+		scheme, _, _ := bytes.Cut(c.Request.Header.Peek(fasthttp.HeaderAuthorization), []byte(" "))
+		r.usesDPoP = bytes.EqualFold(scheme, []byte("DPoP"))
+	}
+	return readAccessToken(c)
+}
+
+func readAccessToken(c *fasthttp.RequestCtx) (Authorization, error) {
 	header := c.Request.Header.Peek(fasthttp.HeaderAuthorization)
 	if len(header) == 0 {
 		if r := requestOf(c); r != nil && r.session != nil {

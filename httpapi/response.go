@@ -9,10 +9,12 @@ import (
 	"fmt"
 	"maps"
 	"strconv"
+	"strings"
 
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/sdk/verify"
 )
 
 // realm is the realm of every WWW-Authenticate challenge that the server sends.
@@ -100,6 +102,18 @@ func forbidCaching(c *fasthttp.RequestCtx, class Class) {
 	}
 }
 
+// labelEmptyResponse gives a success without a body the type of JSON, because some libraries take an answer of any other
+// type for an error. Outside OAuth, a 204 stays bare: generated clients would try to decode it.
+func labelEmptyResponse(c *fasthttp.RequestCtx, class Class) {
+	if class == Page || class == Ops || len(c.Response.Header.ContentType()) != 0 {
+		return
+	}
+	status := c.Response.StatusCode()
+	if status/100 == 2 && (class == OAuth || status != fasthttp.StatusNoContent) {
+		c.SetContentType("application/json")
+	}
+}
+
 // handleError writes the response for an error from a handler or from reading the cluster's state.
 func (s *Server) handleError(c *fasthttp.RequestCtx, r *request, err error) {
 	if s.cfg.Translate != nil {
@@ -145,7 +159,7 @@ func (s *Server) writeRefusal(c *fasthttp.RequestCtx, r *request, p *problem) {
 	}
 	if r.match.class != OAuth {
 		if p.status == fasthttp.StatusUnauthorized && len(c.Response.Header.Peek(fasthttp.HeaderWWWAuthenticate)) == 0 {
-			c.Response.Header.Set(fasthttp.HeaderWWWAuthenticate, BearerChallenge)
+			setChallenge(c, r, BearerChallenge)
 		}
 		writeProblem(c, r, p)
 		return
@@ -159,8 +173,8 @@ func (s *Server) writeProtocolError(c *fasthttp.RequestCtx, r *request, e *oauth
 	if route := r.match.route; unavailable && route != nil && route.Unavailable != nil {
 		e = cmp.Or(route.Unavailable(c), e)
 	}
-	if challenge := challengeOf(r, e); challenge != "" {
-		c.Response.Header.Set(fasthttp.HeaderWWWAuthenticate, challenge)
+	if challenge := challengeOf(c, r, e); challenge != "" {
+		setChallenge(c, r, challenge)
 	}
 	if e.RetryAfter() > 0 {
 		c.Response.Header.Set(fasthttp.HeaderRetryAfter, strconv.Itoa(e.RetryAfter()))
@@ -175,27 +189,39 @@ func (s *Server) writeProtocolError(c *fasthttp.RequestCtx, r *request, e *oauth
 	}
 }
 
-// challengeOf returns the WWW-Authenticate value for e, which every 401 requires (RFC 9110 §15.5.2). It
-// prefers the error's own challenge. The default is Basic for failed client authentication (RFC 6749 §5.2)
-// and Bearer for a rejected token (RFC 6750 §3).
-func challengeOf(r *request, e *oauth.Error) string {
-	if c := e.Challenge(); c != "" {
-		return c
-	}
+// challengeOf returns the WWW-Authenticate value for e, or "". It prefers the error's own challenge. The default is
+// Bearer for a rejected token (RFC 6750 §3), and Basic for a client that has used the Authorization header (RFC 6749
+// §5.2). Any other client gets none, because libraries report a challenge in place of the error in the body.
+func challengeOf(c *fasthttp.RequestCtx, r *request, e *oauth.Error) string {
+	isClientRefused := e.Code() == oauth.InvalidClient && e.Status() == fasthttp.StatusUnauthorized
 	switch {
+	case e.Challenge() != "":
+		return e.Challenge()
 	case e.Code() == oauth.InvalidToken, e.Code() == oauth.InsufficientScope:
-		c := BearerChallenge + `, error="` + string(e.Code()) + `"`
-		if d := e.Description(); d != "" {
-			c += `, error_description="` + d + `"` // oauth.Code.With allows no quotes or backslashes
-		}
-		return c
-	case e.Code() == oauth.InvalidClient && e.Status() == fasthttp.StatusUnauthorized:
-		if r.match.class != OAuth {
-			return BearerChallenge
-		}
-		return BasicChallenge
+		return BearerChallenge + errorParameters(e)
+	case isClientRefused && r.match.class != OAuth:
+		return BearerChallenge
+	case isClientRefused && oauth.AuthenticatesClient(c.Request.Header.Peek(fasthttp.HeaderAuthorization)):
+		return BasicChallenge + errorParameters(e)
 	}
 	return ""
+}
+
+// errorParameters returns the end of a challenge that explains e.
+func errorParameters(e *oauth.Error) string {
+	text := `, error="` + string(e.Code()) + `"`
+	if d := e.Description(); d != "" {
+		text += `, error_description="` + d + `"` // oauth.Code.With allows no quotes or backslashes
+	}
+	return text
+}
+
+// setChallenge sets WWW-Authenticate. A token that came with the scheme DPoP is refused in that scheme (RFC 9449 §7.2).
+func setChallenge(c *fasthttp.RequestCtx, r *request, challenge string) {
+	if parameters, isBearer := strings.CutPrefix(challenge, BearerChallenge); isBearer && r.usesDPoP {
+		challenge = `DPoP algs="` + strings.Join(verify.ProofAlgs(), " ") + `"` + parameters
+	}
+	c.Response.Header.Set(fasthttp.HeaderWWWAuthenticate, challenge)
 }
 
 // writeInternal sends a 500 response that reveals only the request ID to search for in the server log.

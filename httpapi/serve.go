@@ -27,6 +27,7 @@ func (s *Server) handle(c *fasthttp.RequestCtx) {
 	r.server = s
 	r.proxies = s.cfg.Proxies
 	r.session = s.cfg.Session
+	r.usesDPoP = false
 	c.SetUserValue(requestKey{}, r)
 	defer s.finishRequest(c, r)
 	s.serve(c, r)
@@ -77,6 +78,7 @@ func (s *Server) serve(c *fasthttp.RequestCtx, r *request) {
 		s.noteFailure(c, route)
 		return
 	}
+	labelEmptyResponse(c, route.Class)
 	forbidCaching(c, route.Class)
 }
 

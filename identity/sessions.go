@@ -1,7 +1,6 @@
 package identity
 
 import (
-	"cmp"
 	"context"
 	"crypto/subtle"
 	"encoding/json"
@@ -13,7 +12,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// SessionsConfig configures the management of login sessions. Only Ended, Lifetime and Idle are optional.
+// SessionsConfig configures the management of login sessions. Only Ended is optional.
 type SessionsConfig struct {
 	Propose command.Propose
 	View    state.ViewFunc
@@ -26,9 +25,6 @@ type SessionsConfig struct {
 
 	// Ended, if set, is called with each ended session and the clients that took part in it.
 	Ended func(v *state.View, s *state.Session, clients []string)
-
-	Lifetime time.Duration // absolute session lifetime; 0: 12 hours
-	Idle     time.Duration // idle timeout; 0: 2 hours
 }
 
 // Sessions manages users' login sessions. Creating a session takes one write. Using a session writes nothing,
@@ -42,8 +38,6 @@ func NewSessions(cfg SessionsConfig) (*Sessions, error) {
 	if !isComplete {
 		return nil, errors.New("identity: SessionsConfig needs Propose, View, Now, Seal, Open and Hashes")
 	}
-	cfg.Lifetime = cmp.Or(cfg.Lifetime, state.SessionLifetime*time.Second)
-	cfg.Idle = cmp.Or(cfg.Idle, 2*time.Hour)
 	return &Sessions{cfg}, nil
 }
 
@@ -90,6 +84,7 @@ type cookie struct {
 	ID     string `json:"i"`
 	Secret []byte `json:"s"`
 	Used   int64  `json:"u"` // seconds
+	Idle   int64  `json:"l"` // the tenant's limit at that time, so that raising it revives no cookie
 }
 
 // BrowserSession is a browser's session and its user.
@@ -103,7 +98,8 @@ type BrowserSession struct {
 // returns invalid_grant if the user was changed concurrently.
 func (s *Sessions) Start(ctx context.Context, v *state.View, tenant string, user *state.User, a Authentication) (BrowserSession, error) {
 	now := s.nowSeconds(v)
-	row := &state.Session{Tenant: tenant, Id: randomID(), User: user.GetId(), ExpiresAt: now + int64(s.cfg.Lifetime/time.Second)}
+	t, _ := v.Tenant(tenant)
+	row := &state.Session{Tenant: tenant, Id: randomID(), User: user.GetId(), ExpiresAt: now + t.SessionLifetime()}
 	row.LoginIssuer = a.Issuer
 	return s.storeLogin(ctx, v, "start a session", row, user, a, now)
 }
@@ -127,8 +123,12 @@ func (s *Sessions) FromCookie(v *state.View, tenant, value string) (BrowserSessi
 		return BrowserSession{}, err
 	}
 	c, now := &cookie{}, s.nowSeconds(v)
-	idle := func() int64 { return now - c.Used }
-	if json.Unmarshal(plain, c) != nil || c.Tenant != tenant || idle() > int64(s.cfg.Idle/time.Second) {
+	if json.Unmarshal(plain, c) != nil || c.Tenant != tenant {
+		return BrowserSession{}, nil
+	}
+	t, _ := v.Tenant(tenant)
+	idle, limit := now-c.Used, min(c.Idle, t.SessionIdle())
+	if idle > limit {
 		return BrowserSession{}, nil
 	}
 	row, err := v.Session(tenant, c.ID)
@@ -144,8 +144,8 @@ func (s *Sessions) FromCookie(v *state.View, tenant, value string) (BrowserSessi
 		return BrowserSession{}, err
 	}
 	found := BrowserSession{Session: row, User: owner}
-	if idle() > int64(s.cfg.Idle/time.Second)/8 {
-		c.Used = now
+	if idle > limit/8 || c.Idle != t.SessionIdle() {
+		c.Used, c.Idle = now, t.SessionIdle()
 		if found.Cookie, err = s.seal(v, c); err != nil {
 			return BrowserSession{}, err
 		}

@@ -1,6 +1,7 @@
 package identity_test
 
 import (
+	"cmp"
 	"testing"
 	"time"
 
@@ -131,4 +132,43 @@ func TestConsentsAddUp(t *testing.T) {
 	err = c.AddConsent(t.Context(), &state.Consent{Tenant: "default", User: user.GetId(), ClientId: "web", Scopes: []string{"email"}})
 	require.NoError(t, err)
 	assert.Equal(t, index, w.FSM.View().Index(), "what was allowed before was written once more")
+}
+
+func TestSessionsFollowTheirTenantsLifetimes(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	s, user := newTestSessions(t, w.Node), w.mustCreateUser("alice")
+	const day = 24 * time.Hour
+	set := func(lifetime, idle time.Duration) {
+		old, _ := w.FSM.View().Tenant("default")
+		settings := &state.TenantSettings{SessionLifetime: int64(lifetime.Seconds()), SessionIdleLifetime: int64(idle.Seconds())}
+		w.MustPropose(t, &command.PutTenant{Tenant: &state.Tenant{Id: "default", Settings: settings}, Expect: old.GetGeneration()})
+	}
+	var cookie string
+	signIn := func() {
+		started, err := s.Start(t.Context(), w.FSM.View(), "default", user, identity.Authentication{})
+		require.NoError(t, err)
+		cookie = started.Cookie
+	}
+	isSignedInAfter := func(pause time.Duration) bool {
+		w.AdvanceClock(pause)
+		found, err := s.FromCookie(w.FSM.View(), "default", cookie)
+		require.NoError(t, err)
+		cookie = cmp.Or(found.Cookie, cookie)
+		return found.Session != nil
+	}
+	set(5*day, 3*day)
+	signIn()
+	assert.True(t, isSignedInAfter(2*day))
+	assert.True(t, isSignedInAfter(2*day))
+	assert.False(t, isSignedInAfter(2*day), "after its lifetime")
+
+	signIn()
+	set(5*day, time.Minute)
+	assert.False(t, isSignedInAfter(2*time.Minute), "a lower idle limit applies at once")
+
+	signIn()
+	w.AdvanceClock(2 * time.Minute)
+	set(5*day, day)
+	assert.False(t, isSignedInAfter(0), "a higher idle limit revives nothing")
 }

@@ -66,6 +66,7 @@ func (s *Sessions) issueCookie(
 	if err != nil {
 		return BrowserSession{}, fmt.Errorf("read the session back: %w", err)
 	}
-	value, err := s.seal(v, &cookie{row.GetTenant(), row.GetId(), secret, now})
+	tenant, _ := v.Tenant(row.GetTenant())
+	value, err := s.seal(v, &cookie{row.GetTenant(), row.GetId(), secret, now, tenant.SessionIdle()})
 	return BrowserSession{Session: session, User: user, Cookie: value}, err
 }

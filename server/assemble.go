@@ -292,7 +292,7 @@ func (s *Services) buildClients() (err error) {
 	}
 	s.authenticator, err = clients.NewAuthenticator(clients.AuthenticatorConfig{
 		Propose: s.Propose, View: s.View, Keys: keys, Now: s.cfg.Now, Issuer: s.SigningKeys.Issuer,
-		TokenPath: oauthapi.TokenPath, BackchannelPath: oauthapi.BackchannelPath, ClientCAs: s.clientCAs.get, Remote: remote,
+		TokenPath: oauthapi.TokenPath, ClientCAs: s.clientCAs.get, Remote: remote,
 		Proven: func(ctx context.Context, client *state.Client, bySecret bool) {
 			httpapi.NoteCaller(ctx, client.GetTenant(), client.GetId(), bySecret)
 		},

@@ -1,13 +1,18 @@
 package state
 
+import "cmp"
+
 // Lifetimes in seconds. The state machine computes stored values from them, so all nodes must agree on them.
 // Changing one requires a new cluster feature level.
 const (
 	// DefaultLifetime is the lifetime of an access token if neither its client nor its tenant
 	// sets one.
 	DefaultLifetime = 3600
-	// SessionLifetime is how long a login session lasts at most.
-	SessionLifetime = 12 * 3600
+	// DefaultSessionLifetime and DefaultSessionIdle apply to login sessions unless their tenant has its own values.
+	DefaultSessionLifetime = 12 * 3600
+	DefaultSessionIdle     = 2 * 3600
+	// MaxSessionLifetime limits both settings.
+	MaxSessionLifetime = 3650 * 86_400
 	// RevocationGrace is how long a revocation is stored after the last token that it covers
 	// has expired. It allows for clocks that differ by up to a minute in either direction.
 	// Gateways rely on half of it (wire.RevocationRetention).
@@ -17,6 +22,24 @@ const (
 	DefaultAssertionLifetime = 3600
 	MaxAssertionLifetime     = 86_400
 )
+
+// PollRepeatWindow is how long after a device or CIBA poll another one counts as the same, in milliseconds.
+const PollRepeatWindow = 1000
+
+// SessionLifetime returns how long a login session that begins now lasts at most, in seconds.
+func (t *Tenant) SessionLifetime() int64 {
+	return cmp.Or(t.GetSettings().GetSessionLifetime(), DefaultSessionLifetime)
+}
+
+// SessionIdle returns how long a browser stays signed in without a visit, in seconds.
+func (t *Tenant) SessionIdle() int64 {
+	return cmp.Or(t.GetSettings().GetSessionIdleLifetime(), DefaultSessionIdle)
+}
+
+// LongestSessionLifetime is SessionLifetime for any session, also one that began under earlier settings.
+func (t *Tenant) LongestSessionLifetime() int64 {
+	return max(DefaultSessionLifetime, t.SessionLifetime(), t.GetLongestSession())
+}
 
 // RevocationExpiry returns when a revocation may be deleted, given the time of the revocation
 // and the longest lifetime of the tokens that it covers. All values are in seconds.

@@ -34,6 +34,7 @@ type Tenant struct {
 	Settings    *TenantSettings        `protobuf:"bytes,6,opt,name=settings,proto3" json:"settings,omitempty"`
 	// The state machine sets the rest.
 	LongestLifetime int64           `protobuf:"varint,7,opt,name=longest_lifetime,json=longestLifetime,proto3" json:"longest_lifetime,omitempty"` // seconds: longest default token lifetime that the tenant ever had
+	LongestSession  int64           `protobuf:"varint,15,opt,name=longest_session,json=longestSession,proto3" json:"longest_session,omitempty"`   // seconds: longest session_lifetime that the tenant ever had
 	SessionsAfter   int64           `protobuf:"varint,8,opt,name=sessions_after,json=sessionsAfter,proto3" json:"sessions_after,omitempty"`       // milliseconds: sessions created up to this time are invalid
 	SessionsHead    uint64          `protobuf:"varint,9,opt,name=sessions_head,json=sessionsHead,proto3" json:"sessions_head,omitempty"`          // sessions and approvals with a lower head are invalid
 	FormerOutage    *FormerOutage   `protobuf:"bytes,10,opt,name=former_outage,json=formerOutage,proto3" json:"former_outage,omitempty"`
@@ -120,6 +121,13 @@ func (x *Tenant) GetSettings() *TenantSettings {
 func (x *Tenant) GetLongestLifetime() int64 {
 	if x != nil {
 		return x.LongestLifetime
+	}
+	return 0
+}
+
+func (x *Tenant) GetLongestSession() int64 {
+	if x != nil {
+		return x.LongestSession
 	}
 	return 0
 }
@@ -212,6 +220,8 @@ type TenantSettings struct {
 	PasswordHelpText      string          `protobuf:"bytes,28,opt,name=password_help_text,json=passwordHelpText,proto3" json:"password_help_text,omitempty"`                 // text that helps with a forgotten password
 	DisableForgotPassword bool            `protobuf:"varint,29,opt,name=disable_forgot_password,json=disableForgotPassword,proto3" json:"disable_forgot_password,omitempty"` // users cannot ask for a password reset mail themselves
 	SessionManagement     bool            `protobuf:"varint,30,opt,name=session_management,json=sessionManagement,proto3" json:"session_management,omitempty"`               // OpenID Connect Session Management
+	SessionLifetime       int64           `protobuf:"varint,40,opt,name=session_lifetime,json=sessionLifetime,proto3" json:"session_lifetime,omitempty"`                     // seconds, for sessions that begin from now on; 0 is the built-in default
+	SessionIdleLifetime   int64           `protobuf:"varint,41,opt,name=session_idle_lifetime,json=sessionIdleLifetime,proto3" json:"session_idle_lifetime,omitempty"`       // seconds without a visit of the browser; 0 is the built-in default
 	// The server that had the tenant's issuer before.
 	FormerKeys        []byte `protobuf:"bytes,34,opt,name=former_keys,json=formerKeys,proto3" json:"former_keys,omitempty"`                       // its public keys, as a JWK set
 	FormerKeysUntil   int64  `protobuf:"varint,35,opt,name=former_keys_until,json=formerKeysUntil,proto3" json:"former_keys_until,omitempty"`     // seconds: when they stop counting
@@ -460,6 +470,20 @@ func (x *TenantSettings) GetSessionManagement() bool {
 		return x.SessionManagement
 	}
 	return false
+}
+
+func (x *TenantSettings) GetSessionLifetime() int64 {
+	if x != nil {
+		return x.SessionLifetime
+	}
+	return 0
+}
+
+func (x *TenantSettings) GetSessionIdleLifetime() int64 {
+	if x != nil {
+		return x.SessionIdleLifetime
+	}
+	return 0
 }
 
 func (x *TenantSettings) GetFormerKeys() []byte {
@@ -1101,7 +1125,7 @@ var File_fsm_state_tenants_proto protoreflect.FileDescriptor
 
 const file_fsm_state_tenants_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/tenants.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\"\xdb\x04\n" +
+	"\x17fsm/state/tenants.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\"\x84\x05\n" +
 	"\x06Tenant\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12\x1a\n" +
@@ -1109,7 +1133,8 @@ const file_fsm_state_tenants_proto_rawDesc = "" +
 	"\x05hosts\x18\x04 \x03(\tR\x05hosts\x126\n" +
 	"\bbranding\x18\x05 \x01(\v2\x1a.keyraft.state.v1.BrandingR\bbranding\x12<\n" +
 	"\bsettings\x18\x06 \x01(\v2 .keyraft.state.v1.TenantSettingsR\bsettings\x12)\n" +
-	"\x10longest_lifetime\x18\a \x01(\x03R\x0flongestLifetime\x12%\n" +
+	"\x10longest_lifetime\x18\a \x01(\x03R\x0flongestLifetime\x12'\n" +
+	"\x0flongest_session\x18\x0f \x01(\x03R\x0elongestSession\x12%\n" +
 	"\x0esessions_after\x18\b \x01(\x03R\rsessionsAfter\x12#\n" +
 	"\rsessions_head\x18\t \x01(\x04R\fsessionsHead\x12C\n" +
 	"\rformer_outage\x18\n" +
@@ -1121,7 +1146,7 @@ const file_fsm_state_tenants_proto_rawDesc = "" +
 	"created_at\x18\f \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\r \x01(\x04R\n" +
-	"generation\"\xf5\f\n" +
+	"generation\"\xd4\r\n" +
 	"\x0eTenantSettings\x12\x1f\n" +
 	"\vsigning_alg\x18\x01 \x01(\tR\n" +
 	"signingAlg\x12)\n" +
@@ -1158,7 +1183,9 @@ const file_fsm_state_tenants_proto_rawDesc = "" +
 	"\x11password_help_url\x18\x1b \x01(\tR\x0fpasswordHelpUrl\x12,\n" +
 	"\x12password_help_text\x18\x1c \x01(\tR\x10passwordHelpText\x126\n" +
 	"\x17disable_forgot_password\x18\x1d \x01(\bR\x15disableForgotPassword\x12-\n" +
-	"\x12session_management\x18\x1e \x01(\bR\x11sessionManagement\x12\x1f\n" +
+	"\x12session_management\x18\x1e \x01(\bR\x11sessionManagement\x12)\n" +
+	"\x10session_lifetime\x18( \x01(\x03R\x0fsessionLifetime\x122\n" +
+	"\x15session_idle_lifetime\x18) \x01(\x03R\x13sessionIdleLifetime\x12\x1f\n" +
 	"\vformer_keys\x18\" \x01(\fR\n" +
 	"formerKeys\x12*\n" +
 	"\x11former_keys_until\x18# \x01(\x03R\x0fformerKeysUntil\x12-\n" +

@@ -84,7 +84,7 @@ func TestPlainPKCENeedsClientAndTenantPermission(t *testing.T) {
 	w.setTenantSettings(&state.TenantSettings{Wso2Compatibility: true})
 	w.assertError("of another client", parse("spa", verifier, "plain"), oauth.InvalidRequest)
 	w.assertError("no challenge", parse("old", "", "plain"), oauth.InvalidRequest)
-	for _, bad := range []string{"x", verifier[:42], strings.Repeat("v", 129), verifier + "=", verifier + " ", verifier + "é"} {
+	for _, bad := range []string{"x", verifier[:42], strings.Repeat("v", 129), verifier + "*", verifier + " ", verifier + "é"} {
 		w.assertError(bad, parse("old", bad, "plain"), oauth.InvalidRequest)
 	}
 	code := w.mustGetCode("client_id", "old", "scope", "openid", "code_challenge", verifier, "code_challenge_method", "")

@@ -338,7 +338,7 @@ func TestCodeWorksOnceAndReuseRevokes(t *testing.T) {
 	_, err = w.redeem("spa", code, "code_verifier", verifier[:42])
 	w.assertError("a short verifier", err, oauth.InvalidRequest)
 	_, err = w.redeem("spa", code, "code_verifier", pkceChallenge()+"=")
-	w.assertError("the challenge itself", err, oauth.InvalidRequest)
+	w.assertError("the challenge itself", err, oauth.InvalidGrant)
 	_, err = w.redeem("spa", code, "code_verifier", "")
 	w.assertError("no verifier", err, oauth.InvalidGrant)
 	for name, other := range map[string]string{

@@ -261,7 +261,7 @@ func parsePKCE(r *state.AuthorizationRequest, tenant *state.Tenant, client *stat
 	isPlain := challenge != "" && (method == "plain" || method == "")
 	if isPlain && client.GetPkcePlainAllowed() && tenant.GetSettings().GetWso2Compatibility() {
 		if !grants.IsVerifier(challenge) {
-			return oauth.InvalidRequest.With("code_challenge must be 43 to 128 letters, digits and - . _ ~ (RFC 7636 §4.2)")
+			return oauth.InvalidRequest.With("code_challenge must be 43 to 128 letters, digits and - . _ ~ + / = (RFC 7636 §4.2)")
 		}
 		sum := sha256.Sum256([]byte(challenge))
 		challenge, method = base64.RawURLEncoding.EncodeToString(sum[:]), "S256"

@@ -87,13 +87,13 @@ func TestRedemptionMustMatchTheRequest(t *testing.T) {
 		w.assertError(other, err, oauth.InvalidGrant)
 	}
 	for _, bad := range []string{
-		verifier[:42], strings.Repeat("v", 129), verifier + "=", verifier + "\n", verifier + " ",
-		verifier[:50] + "+" + verifier[51:], verifier[:50] + "é",
+		verifier[:42], strings.Repeat("v", 129), verifier + "*", verifier + "\n", verifier + " ",
+		verifier[:50] + " " + verifier[51:], verifier[:50] + "é",
 	} {
 		_, err := w.redeem("spa", code, "code_verifier", bad)
 		w.assertError(bad, err, oauth.InvalidRequest)
 	}
-	for _, wrong := range []string{pkceChallenge(), strings.ToUpper(verifier), verifier + "x", verifier[1:]} {
+	for _, wrong := range []string{pkceChallenge(), strings.ToUpper(verifier), verifier + "x", verifier + "=", verifier[1:]} {
 		_, err := w.redeem("spa", code, "code_verifier", wrong)
 		w.assertError(wrong, err, oauth.InvalidGrant)
 	}
@@ -416,4 +416,14 @@ func TestRemovedRedirectURIEndsLogins(t *testing.T) {
 	var failure *authorize.Failure
 	require.ErrorAs(t, err, &failure, "%d", step)
 	assert.Nil(t, failure.Request)
+}
+
+// TestAVerifierMayBePlainBase64 uses a verifier as git-credential-oauth 0.4.2 makes it.
+func TestAVerifierMayBePlainBase64(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	plain := strings.Repeat("a+/", 14) + "A="
+	sum := sha256.Sum256([]byte(plain))
+	code := w.mustGetCode("code_challenge", base64.RawURLEncoding.EncodeToString(sum[:]))
+	must(w.redeem("spa", code, "code_verifier", plain))(t)
 }

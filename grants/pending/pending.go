@@ -64,7 +64,7 @@ type Config struct {
 // Requests stores and finds device and CIBA requests, and records the user's approval or denial.
 type Requests struct {
 	cfg        Config
-	polls      *bounded.Map[string, time.Time]
+	polls      *bounded.Map[string, poll]
 	starts     window.Window // new requests per address
 	wrongCodes window.Window // wrong user codes per address
 }

@@ -114,7 +114,7 @@ func boundClaimsFinding(i *state.TrustedIssuer) federation.Finding {
 	case shared != nil:
 		f.OK = false
 		f.Detail = "this issuer signs tokens for all of its customers, and all of them are accepted; public clients can't use them until there is a condition"
-		f.Fix = fmt.Sprintf("add a condition on one of these claims to bound_claims: %s, %s", shared.Owners[0].Name, shared.OtherOwners())
+		f.Fix = "add a condition on one of these claims to bound_claims: " + shared.OwnerClaims()
 	case len(i.GetBoundClaims()) > 0:
 		f.Detail = "only tokens that meet bound_claims are accepted"
 	}

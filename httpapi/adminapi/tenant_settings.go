@@ -46,6 +46,8 @@ func settingSetters() map[string]setter {
 		"wso2_compatibility": valueSetter(func(s *state.TenantSettings, on bool) error { s.Wso2Compatibility = on; return nil }),
 		"session_management": valueSetter(func(s *state.TenantSettings, on bool) error { s.SessionManagement = on; return nil }),
 
+		"session_lifetime":      sessionSetter(func(s *state.TenantSettings, n int64) { s.SessionLifetime = n }),
+		"session_idle_lifetime": sessionSetter(func(s *state.TenantSettings, n int64) { s.SessionIdleLifetime = n }),
 		"refresh_idle_lifetime": durationSetter(func(s *state.TenantSettings, n *int64) { s.RefreshIdleLifetime = valueOrZero(n) }, 1),
 		"id_token_lifetime":     durationSetter(func(s *state.TenantSettings, n *int64) { s.IdTokenLifetime = valueOrZero(n) }, 1),
 		"refresh_grace":         durationSetter(func(s *state.TenantSettings, n *int64) { s.RefreshGrace = n }, 0),
@@ -98,6 +100,21 @@ func setOutageBound(s *state.TenantSettings, field string, raw json.RawMessage) 
 		return invalidField(field, "at most 24h; null turns outage mode off")
 	}
 	return err
+}
+
+// sessionSetter returns a setter for a lifetime of login sessions. put gets seconds, or 0 for the default.
+func sessionSetter(put func(*state.TenantSettings, int64)) setter {
+	return func(s *state.TenantSettings, field string, raw json.RawMessage) error {
+		var seconds int64
+		if err := durationSetter(func(_ *state.TenantSettings, n *int64) { seconds = valueOrZero(n) }, 1)(s, field, raw); err != nil {
+			return err
+		}
+		if seconds > state.MaxSessionLifetime {
+			return invalidField(field, "at most 3650 days; null is the default")
+		}
+		put(s, seconds)
+		return nil
+	}
 }
 
 // rulesSetter is valueSetter for claim rules, in which it rejects unknown fields.
@@ -261,6 +278,8 @@ type settingsLine struct {
 	RefreshIdleLifetime  int64    `json:"refresh_idle_lifetime,omitempty" store:"RefreshIdleLifetime"`
 	IDTokenLifetime      int64    `json:"id_token_lifetime,omitempty" store:"IdTokenLifetime"`
 	RefreshGrace         *int64   `json:"refresh_grace,omitempty" store:"RefreshGrace"`
+	SessionLifetime      int64    `json:"session_lifetime,omitempty" store:"SessionLifetime"`
+	SessionIdleLifetime  int64    `json:"session_idle_lifetime,omitempty" store:"SessionIdleLifetime"`
 	OutageBound          int64    `json:"outage_bound,omitempty" store:"OutageBound"`
 	NarrowScopes         bool     `json:"narrow_scopes" store:"NarrowScopes"`
 	RefuseUnknownScopes  bool     `json:"refuse_unknown_scopes" store:"RefuseUnknownScopes"`
@@ -309,6 +328,8 @@ type defaultsLine struct {
 	RefreshTokenLifetime int64 `json:"refresh_token_lifetime"`
 	RefreshGrace         int64 `json:"refresh_grace"`
 	IDTokenLifetime      int64 `json:"id_token_lifetime"`
+	SessionLifetime      int64 `json:"session_lifetime"`
+	SessionIdleLifetime  int64 `json:"session_idle_lifetime"`
 	passwordLine
 }
 
@@ -317,6 +338,7 @@ func (a *api) defaultSettings(v *state.View) *defaultsLine {
 	return &defaultsLine{
 		AccessTokenLifetime: tokens.DefaultLifetime, RefreshTokenLifetime: grants.DefaultRefreshLifetime,
 		RefreshGrace: grants.DefaultRefreshGrace, IDTokenLifetime: tokens.DefaultIDTokenLifetime,
+		SessionLifetime: state.DefaultSessionLifetime, SessionIdleLifetime: state.DefaultSessionIdle,
 		passwordLine: passwordLine{
 			MinLength: uint32(p.MinLength), MaxLength: uint32(p.MaxLength), Failures: p.Failures,
 			Window: int64(p.Window / time.Second), Lock: int64(p.Lock / time.Second),

@@ -115,6 +115,7 @@ func TestBackchannelFlowIssuesTokens(t *testing.T) {
 	h := newDeviceEnv(t)
 	id := h.mustStartBackchannel()
 	h.pollBackchannel(h.node, id).expectStatus(t, 400, "authorization_pending")
+	h.advanceClock(time.Second)
 	h.pollBackchannel(h.node, id).expectStatus(t, 400, "slow_down")
 	h.decideBackchannel(true)
 	resp := h.pollBackchannel(h.node, id)

@@ -289,8 +289,10 @@ func TestDevicePollReportsEachState(t *testing.T) {
 	h := newDeviceEnv(t)
 	device, user := h.mustStartDevice("tv")
 	h.poll(device).expectStatus(t, 400, "authorization_pending")
+	h.advanceClock(time.Second)
 	h.poll(device).expectStatus(t, 400, "slow_down")
-	h.advanceClock(6 * time.Second) // 5 were enough before, now it is 10
+	h.poll(device).expectStatus(t, 400, "slow_down") // a repeat adds nothing
+	h.advanceClock(6 * time.Second)                  // 5 were enough before, now it is 10
 	h.poll(device).expectStatus(t, 400, "slow_down")
 	h.advanceClock(15 * time.Second)
 	h.poll(device).expectStatus(t, 400, "authorization_pending")

@@ -2,7 +2,6 @@ package oauthapi
 
 import (
 	"crypto/x509"
-	"errors"
 	"strings"
 
 	"github.com/valyala/fasthttp"
@@ -34,7 +33,7 @@ func (h *introspect) serve(c *fasthttp.RequestCtx, v *state.View) error {
 	}
 	caller, auth, err := h.authenticateCaller(c, v, &form)
 	if err != nil {
-		return withBothChallenges(err)
+		return err
 	}
 	token := form.Get("token")
 	if token == "" {
@@ -45,7 +44,7 @@ func (h *introspect) serve(c *fasthttp.RequestCtx, v *state.View) error {
 	}
 	if caller.Client != nil {
 		if err := h.clients.ConsumeAssertion(httpapi.Context(c), &auth); err != nil {
-			return withBothChallenges(err)
+			return err
 		}
 		v = auth.View
 	}
@@ -82,15 +81,6 @@ func (h *introspect) findTenant(c *fasthttp.RequestCtx, v *state.View) string {
 		return httpapi.TenantID(c)
 	}
 	return h.tokens.ClaimedTenant(v, form.Get("token"), httpapi.TenantID(c))
-}
-
-// withBothChallenges adds the Basic and Bearer challenges to an invalid_client error. It returns other errors
-// unchanged.
-func withBothChallenges(err error) error {
-	if refusal, ok := errors.AsType[*oauth.Error](err); ok && refusal.Code() == oauth.InvalidClient {
-		return refusal.WithChallenge(httpapi.BasicChallenge + ", " + httpapi.BearerChallenge)
-	}
-	return err
 }
 
 // authenticateCaller identifies the caller of introspection: a gateway, an operator or a confidential client.

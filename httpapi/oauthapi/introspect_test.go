@@ -103,10 +103,10 @@ func TestInvalidIntrospectionRequestsAreRefused(t *testing.T) {
 			resp.expectStatus(t, tt.status, tt.code)
 			challenge := resp.header.Get("WWW-Authenticate")
 			basic, bearer := strings.HasPrefix(challenge, `Basic realm="keyraft"`), strings.Contains(challenge, `Bearer realm="keyraft"`)
-			asks := tt.path == oauthapi.IntrospectPath // by either way, but for a bearer token that is refused
+			usedBasic := len(tt.header) > 1 && strings.HasPrefix(tt.header[1], "Basic ")
 			if tt.status == 401 {
-				assert.Equal(t, tt.code == "invalid_client", basic, "whether %q offers Basic", challenge)
-				assert.Equal(t, asks, bearer, "whether %q offers Bearer", challenge)
+				assert.Equal(t, usedBasic, basic, "whether %q offers Basic", challenge)
+				assert.Equal(t, tt.code == "invalid_token", bearer, "whether %q offers Bearer", challenge)
 			} else {
 				assert.Empty(t, challenge)
 			}

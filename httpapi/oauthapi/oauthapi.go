@@ -174,6 +174,7 @@ func clientCredentials(c *fasthttp.RequestCtx, form *httpapi.Values) clients.Req
 		Secret:        form.Get("client_secret"),
 		Assertion:     form.Get("client_assertion"),
 		AssertionType: form.Get("client_assertion_type"),
+		Endpoint:      httpapi.PeekRelativePath(c),
 	}
 }
 

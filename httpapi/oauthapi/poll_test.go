@@ -2,6 +2,7 @@ package oauthapi_test
 
 import (
 	"testing"
+	"time"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/httpapi/oauthapi"
@@ -28,4 +29,22 @@ func TestAPollWaitsForTheCluster(t *testing.T) {
 		503, "temporarily_unavailable")
 	h.paused.Store(0)
 	h.poll(device).expectStatus(t, 200, "")
+}
+
+// TestAPollThatIsRepeatedAtOnceIsNotPunished polls as Go's x/oauth2 does, whose second try may reach another node.
+func TestAPollThatIsRepeatedAtOnceIsNotPunished(t *testing.T) {
+	t.Parallel()
+	h := newDeviceEnv(t)
+	second := serve(t, h.testEnv)
+	device, _ := h.mustStartDevice("tv")
+	for _, repeatAt := range []*node{h.node, second, second, second, h.node, h.node} {
+		h.poll(device).expectStatus(t, 400, "authorization_pending")
+		h.advanceClock(300 * time.Millisecond)
+		h.pollAt(repeatAt, "tv", device).expectStatus(t, 400, "authorization_pending")
+		h.advanceClock(4700 * time.Millisecond)
+	}
+	for _, want := range []string{"authorization_pending", "authorization_pending", "slow_down"} { // repeats do not move the window
+		h.poll(device).expectStatus(t, 400, want)
+		h.advanceClock(600 * time.Millisecond)
+	}
 }

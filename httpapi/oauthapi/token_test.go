@@ -133,7 +133,8 @@ func TestInvalidTokenRequestsAreRefused(t *testing.T) {
 			resp := n.do(t, tt.method, tt.path, tt.body, tt.header...)
 			resp.expectStatus(t, tt.status, tt.code)
 			challenge := resp.header.Get("WWW-Authenticate")
-			assert.Equal(t, tt.status == 401, strings.HasPrefix(challenge, `Basic realm="keyraft"`), "WWW-Authenticate is %q", challenge)
+			usedBasic := len(tt.header) > 1 && strings.HasPrefix(tt.header[1], "Basic ")
+			assert.Equal(t, tt.status == 401 && usedBasic, strings.HasPrefix(challenge, `Basic realm="keyraft"`), challenge)
 			if tt.status == 405 && resp.header.Get("Allow") != "POST" {
 				t.Errorf("Allow is %q", resp.header.Get("Allow"))
 			}

@@ -51,7 +51,7 @@ func (h *userinfo) serve(c *fasthttp.RequestCtx, v *state.View) error {
 		return err
 	}
 	if !slices.Contains(strings.Fields(s.Scope), scopeOpenID) {
-		return oauth.InsufficientScope.With("userinfo needs a token of the scope openid").
+		return oauth.InsufficientScope.With("userinfo needs a user's token with the scope openid").
 			WithChallenge(httpapi.BearerChallenge + `, error="insufficient_scope", scope="openid"`)
 	}
 	client, ok := v.Client(s.Tenant, s.ClientID)

@@ -141,8 +141,8 @@ func checkBound(i *state.TrustedIssuer) error {
 	}
 	if shared := OpenIssuer(i); shared != nil && !i.GetDisabled() {
 		first := shared.Owners[0]
-		return validation.Errorf(field, `%s signs tokens for all of its customers; specify which you accept, for example {%q: [%q]}. A condition on one of these claims also works: %s`,
-			shared.Name, first.Name, first.Example, shared.OtherOwners())
+		return validation.Errorf(field, `%s signs tokens for all of its customers; specify which you accept, for example {%q: [%q]}. The condition must be on one of these claims: %s`,
+			shared.Name, first.Name, first.Example, shared.OwnerClaims())
 	}
 	return nil
 }

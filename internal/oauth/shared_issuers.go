@@ -138,11 +138,10 @@ func isPublicMailDomain(domain string) bool {
 	return slices.Contains(publicMailDomains, domain)
 }
 
-// OtherOwners lists the claims, other than the recommended one, that identify a customer of a multi-customer
-// issuer such as GitHub Actions. The names are separated by commas, for error messages.
-func (s *SharedIssuer) OtherOwners() string {
+// OwnerClaims lists the claims that identify a customer of a multi-customer issuer, the recommended one first.
+func (s *SharedIssuer) OwnerClaims() string {
 	names := make([]string, 0, len(s.Owners))
-	for _, o := range s.Owners[1:] {
+	for _, o := range s.Owners {
 		names = append(names, o.Name)
 	}
 	return strings.Join(names, ", ")

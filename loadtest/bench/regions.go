@@ -196,7 +196,7 @@ func (s *session) refresh(ctx context.Context, at proc.API) error {
 
 func (s *session) requestTokens(ctx context.Context, at proc.API, form url.Values) error {
 	got, err := at.RequestTokens(ctx, proc.Client{ID: s.login.Client.ID, Secret: s.login.Client.Secret}, form)
-	if got.Refresh != "" { // outage mode does not rotate it
+	if err == nil {
 		s.refreshToken = got.Refresh
 	}
 	return err

@@ -323,7 +323,7 @@ type Agent struct {
 	Application     string   `json:"application,omitzero"`
 	ApplicationType string   `json:"application_type,omitzero"`
 
-	// AssertionAudienceTokenEndpoint Lets assertions use the token endpoint as their audience instead of the issuer
+	// AssertionAudienceTokenEndpoint Lets assertions use the token endpoint, or the endpoint that is called, as their audience instead of the issuer
 	AssertionAudienceTokenEndpoint *bool `json:"assertion_audience_token_endpoint,omitzero"`
 
 	// Attributes Values of any JSON type that claim rules can read
@@ -584,7 +584,7 @@ type AgentRequest struct {
 	Application     string   `json:"application,omitzero"`
 	ApplicationType string   `json:"application_type,omitzero"`
 
-	// AssertionAudienceTokenEndpoint Lets assertions use the token endpoint as their audience instead of the issuer
+	// AssertionAudienceTokenEndpoint Lets assertions use the token endpoint, or the endpoint that is called, as their audience instead of the issuer
 	AssertionAudienceTokenEndpoint *bool `json:"assertion_audience_token_endpoint,omitzero"`
 
 	// Attributes Values of any JSON type that claim rules can read
@@ -1043,7 +1043,7 @@ type Client struct {
 	Application     string   `json:"application,omitzero"`
 	ApplicationType string   `json:"application_type,omitzero"`
 
-	// AssertionAudienceTokenEndpoint Lets assertions use the token endpoint as their audience instead of the issuer
+	// AssertionAudienceTokenEndpoint Lets assertions use the token endpoint, or the endpoint that is called, as their audience instead of the issuer
 	AssertionAudienceTokenEndpoint *bool `json:"assertion_audience_token_endpoint,omitzero"`
 
 	// Attributes Values of any JSON type that claim rules can read
@@ -1284,7 +1284,7 @@ type ClientRegistration struct {
 	Application     string   `json:"application,omitzero"`
 	ApplicationType string   `json:"application_type,omitzero"`
 
-	// AssertionAudienceTokenEndpoint Lets assertions use the token endpoint as their audience instead of the issuer
+	// AssertionAudienceTokenEndpoint Lets assertions use the token endpoint, or the endpoint that is called, as their audience instead of the issuer
 	AssertionAudienceTokenEndpoint *bool `json:"assertion_audience_token_endpoint,omitzero"`
 
 	// Attributes Values of any JSON type that claim rules can read
@@ -1583,7 +1583,7 @@ type ClientWithSecret struct {
 	Application     string   `json:"application,omitzero"`
 	ApplicationType string   `json:"application_type,omitzero"`
 
-	// AssertionAudienceTokenEndpoint Lets assertions use the token endpoint as their audience instead of the issuer
+	// AssertionAudienceTokenEndpoint Lets assertions use the token endpoint, or the endpoint that is called, as their audience instead of the issuer
 	AssertionAudienceTokenEndpoint *bool `json:"assertion_audience_token_endpoint,omitzero"`
 
 	// Attributes Values of any JSON type that claim rules can read
@@ -4008,6 +4008,8 @@ type Tenant struct {
 		PasswordMinLength    int   `json:"password_min_length"`
 		RefreshGrace         int64 `json:"refresh_grace"`
 		RefreshTokenLifetime int64 `json:"refresh_token_lifetime"`
+		SessionIdleLifetime  int64 `json:"session_idle_lifetime"`
+		SessionLifetime      int64 `json:"session_lifetime"`
 	} `json:"defaults,omitzero"`
 	Deletion struct {
 		BeganAt int64 `json:"began_at"`
@@ -4088,16 +4090,22 @@ type Tenant struct {
 	RefreshIdleLifetime *int64 `json:"refresh_idle_lifetime,omitzero"`
 
 	// RefreshTokenLifetime In seconds. Omitted if the default applies. -1 means no expiry
-	RefreshTokenLifetime               *int64            `json:"refresh_token_lifetime,omitzero"`
-	RefreshTokenRotation               *bool             `json:"refresh_token_rotation,omitzero"`
-	RefuseUnknownScopes                *bool             `json:"refuse_unknown_scopes,omitzero"`
-	RequirePKCE                        *bool             `json:"require_pkce,omitzero"`
-	RequirePushedAuthorizationRequests *bool             `json:"require_pushed_authorization_requests,omitzero"`
-	RequireSignedRequestObject         *bool             `json:"require_signed_request_object,omitzero"`
-	ScopePatterns                      []string          `json:"scope_patterns,omitzero"`
-	SessionManagement                  *bool             `json:"session_management,omitzero"`
-	Settings                           TenantSettingsNow `json:"settings"`
-	State                              string            `json:"state"`
+	RefreshTokenLifetime               *int64   `json:"refresh_token_lifetime,omitzero"`
+	RefreshTokenRotation               *bool    `json:"refresh_token_rotation,omitzero"`
+	RefuseUnknownScopes                *bool    `json:"refuse_unknown_scopes,omitzero"`
+	RequirePKCE                        *bool    `json:"require_pkce,omitzero"`
+	RequirePushedAuthorizationRequests *bool    `json:"require_pushed_authorization_requests,omitzero"`
+	RequireSignedRequestObject         *bool    `json:"require_signed_request_object,omitzero"`
+	ScopePatterns                      []string `json:"scope_patterns,omitzero"`
+
+	// SessionIdleLifetime In seconds. Omitted if the default applies
+	SessionIdleLifetime *int64 `json:"session_idle_lifetime,omitzero"`
+
+	// SessionLifetime In seconds. Omitted if the default applies
+	SessionLifetime   *int64            `json:"session_lifetime,omitzero"`
+	SessionManagement *bool             `json:"session_management,omitzero"`
+	Settings          TenantSettingsNow `json:"settings"`
+	State             string            `json:"state"`
 
 	// UserAccessTokenLifetime In seconds. Omitted if the default applies. -1 means no expiry
 	UserAccessTokenLifetime *int64 `json:"user_access_token_lifetime,omitzero"`
@@ -4242,6 +4250,12 @@ type TenantChange struct {
 	// ScopePatterns RE2 patterns for the whole names of scopes that need no registration
 	ScopePatterns []string `json:"scope_patterns,omitzero"`
 
+	// SessionIdleLifetime How long a browser stays signed in without a visit. Seconds, or a duration such as `24h`. null selects the default
+	SessionIdleLifetime any `json:"session_idle_lifetime,omitzero"`
+
+	// SessionLifetime How long a new login session lasts at most, and with it a refresh token without `offline_access`. Seconds, or a duration such as `24h`. null selects the default
+	SessionLifetime any `json:"session_lifetime,omitzero"`
+
 	// SessionManagement Enables `session_state` and the `check_session_iframe` of OpenID Connect Session Management
 	SessionManagement *bool          `json:"session_management,omitzero"`
 	Settings          TenantSettings `json:"settings,omitzero"`
@@ -4379,6 +4393,12 @@ type TenantCreation struct {
 	// ScopePatterns RE2 patterns for the whole names of scopes that need no registration
 	ScopePatterns []string `json:"scope_patterns,omitzero"`
 
+	// SessionIdleLifetime How long a browser stays signed in without a visit. Seconds, or a duration such as `24h`. null selects the default
+	SessionIdleLifetime any `json:"session_idle_lifetime,omitzero"`
+
+	// SessionLifetime How long a new login session lasts at most, and with it a refresh token without `offline_access`. Seconds, or a duration such as `24h`. null selects the default
+	SessionLifetime any `json:"session_lifetime,omitzero"`
+
 	// SessionManagement Enables `session_state` and the `check_session_iframe` of OpenID Connect Session Management
 	SessionManagement *bool          `json:"session_management,omitzero"`
 	Settings          TenantSettings `json:"settings,omitzero"`
@@ -4504,6 +4524,12 @@ type TenantSettings struct {
 	// ScopePatterns RE2 patterns for the whole names of scopes that need no registration
 	ScopePatterns []string `json:"scope_patterns,omitzero"`
 
+	// SessionIdleLifetime How long a browser stays signed in without a visit. Seconds, or a duration such as `24h`. null selects the default
+	SessionIdleLifetime any `json:"session_idle_lifetime,omitzero"`
+
+	// SessionLifetime How long a new login session lasts at most, and with it a refresh token without `offline_access`. Seconds, or a duration such as `24h`. null selects the default
+	SessionLifetime any `json:"session_lifetime,omitzero"`
+
 	// SessionManagement Enables `session_state` and the `check_session_iframe` of OpenID Connect Session Management
 	SessionManagement *bool `json:"session_management,omitzero"`
 
@@ -4593,7 +4619,13 @@ type TenantSettingsNow struct {
 	RequirePushedAuthorizationRequests *bool    `json:"require_pushed_authorization_requests,omitzero"`
 	RequireSignedRequestObject         *bool    `json:"require_signed_request_object,omitzero"`
 	ScopePatterns                      []string `json:"scope_patterns,omitzero"`
-	SessionManagement                  *bool    `json:"session_management,omitzero"`
+
+	// SessionIdleLifetime In seconds. Omitted if the default applies
+	SessionIdleLifetime *int64 `json:"session_idle_lifetime,omitzero"`
+
+	// SessionLifetime In seconds. Omitted if the default applies
+	SessionLifetime   *int64 `json:"session_lifetime,omitzero"`
+	SessionManagement *bool  `json:"session_management,omitzero"`
 
 	// UserAccessTokenLifetime In seconds. Omitted if the default applies. -1 means no expiry
 	UserAccessTokenLifetime *int64 `json:"user_access_token_lifetime,omitzero"`

@@ -27,6 +27,17 @@ func (r *Refusal) Challenge() string {
 	return v
 }
 
+// matchScheme returns the refusal in the scheme DPoP if the request has used that (RFC 9449 §7.2), unless the token
+// is one for the scheme Bearer.
+func matchScheme(refusal *Refusal, r *Request) *Refusal {
+	if refusal.Scheme != "" || refusal.Reason == Unbound || !strings.EqualFold(r.Scheme, schemeDPoP) {
+		return refusal
+	}
+	out := *refusal // it may be shared
+	out.Scheme = schemeDPoP
+	return &out
+}
+
 // Body returns the refusal as JSON, in the form that the client libraries of OpenAI and Anthropic both read:
 //
 //	{"type":"error","error":{"type":"authentication_error","code":"revoked","message":"…"}}

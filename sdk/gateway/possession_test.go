@@ -2,6 +2,7 @@ package gateway_test
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"testing"
 	"time"
@@ -93,6 +94,9 @@ func TestBoundTokensNeedProofOfPossession(t *testing.T) {
 		}
 		_, err := g.Validate(context.Background(), tt.r)
 		assert.Equal(t, tt.want, reasonOrNone(err), tt.name)
+		if refusal, ok := errors.AsType[*gateway.Refusal](err); ok && tt.r.Scheme == "DPoP" && tt.want != gateway.Unbound {
+			assert.Regexp(t, "^DPoP ", refusal.Challenge(), tt.name)
+		}
 	}
 	assert.Equal(t, "checked", g.Status().BoundTokens)
 }

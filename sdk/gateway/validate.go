@@ -29,7 +29,7 @@ func (g *Gateway) Validate(ctx context.Context, r Request) (who *Identity, err e
 	e, refusal := g.decideSafely(ctx, &r)
 	if refusal != nil {
 		g.counts.countDecision(refusal)
-		return nil, g.addMCPChallenge(g.addCaller(refusal, e, &r), &r)
+		return nil, g.addMCPChallenge(matchScheme(g.addCaller(refusal, e, &r), &r), &r)
 	}
 	g.counts.countDecision(nil)
 	if e.identity.Principal == PrincipalAPIKey {

@@ -30,7 +30,7 @@ func (g *Gateway) recheck(ctx context.Context, r Request) (*entry, *Refusal) {
 	r.isRecheck = true
 	e, refusal := g.decideSafely(ctx, &r)
 	if refusal != nil {
-		return nil, g.addMCPChallenge(refusal, &r)
+		return nil, g.addMCPChallenge(matchScheme(refusal, &r), &r)
 	}
 	return e, nil
 }

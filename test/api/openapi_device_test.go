@@ -23,7 +23,6 @@ func (h *openAPISuite) checkDeviceAndCIBA() {
 	post("/oauth2/device_authorize", "scope=openid", 200, "")
 	post("/oauth2/device_authorize", "scope=admin", 400, "invalid_scope")
 	post("/oauth2/token", "grant_type="+deviceGrant+"&device_code="+deviceResponse.Field("device_code"), 400, "authorization_pending")
-	post("/oauth2/token", "grant_type="+deviceGrant+"&device_code="+deviceResponse.Field("device_code"), 400, "slow_down")
 	authorization := post("/oauth2/bc-authorize", "scope=openid&login_hint=visitor&binding_message=W4SCT&requested_expiry=60", 200, "")
 	post("/oauth2/bc-authorize", "scope=openid&login_hint=nobody", 400, "unknown_user_id")
 	for range 15 {

@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // startResponse is the response to a device, CIBA or pushed authorization request.
@@ -83,11 +85,9 @@ func TestDevicesOnThreeNodes(t *testing.T) {
 			defer w.useSubtest(t)()
 			b := kind.begin(t)
 			assert.Equal(t, "authorization_pending", v.poll(t, nodes[0], b).Error, "first poll")
-			slowed := false
-			for range 10 { // one of them comes within the interval, however busy the machine is
-				slowed = slowed || v.poll(t, v.nextNode(), b).Error == "slow_down"
-			}
-			assert.True(t, slowed, "ten polls without a pause, over all nodes, were not told to slow down")
+			testwait.Until(t, "polls over all nodes are told to slow down", func() bool {
+				return v.poll(t, v.nextNode(), b).Error == "slow_down"
+			})
 			v.approveRequest(t, b)
 			var won []tokenResponse
 			for _, a := range v.sendConcurrently(t, 100, func(at *node) tokenResponse { return v.poll(t, at, b) }) {

@@ -129,9 +129,7 @@ func (o *outage) useEverything() request {
 	}
 	all.Go(func() {
 		q := clientRequest("refresh", o.app, "/oauth2/token", "grant_type=refresh_token&refresh_token="+o.refreshToken)
-		if next := o.need(n, q).Refresh; next != "" {
-			o.refreshToken = next
-		}
+		o.refreshToken = o.need(n, q).Refresh
 	})
 	if !o.isActive(n, o.token) {
 		o.fail("I10", "%s does not call a valid token active within the bound", n.name)

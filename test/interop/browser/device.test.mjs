@@ -24,7 +24,6 @@ for (const { way, ...options } of eachWay) {
       const user = await newUser()
       const asked = await tv.begin()
       assert.equal((await asked.poll()).error, 'authorization_pending')
-      assert.equal((await asked.poll()).error, 'slow_down')
       const window = await visit(t, options)
       await window.goto(asked.verification_uri)
       await type(window, asked.user_code.toLowerCase().replace('-', ' '))

@@ -59,7 +59,7 @@ if (!address.startsWith('https:') || !folder) {
           const at = await lib.discover(client, { fetch: by(own) })
           const { tokens } = await lib.login(at, await newUser(), { par: true })
           assert.equal((await lib.introspect(at, tokens.access_token)).active, true)
-          assert.equal((await lib.refresh(at, tokens.refresh_token)).refresh_token, undefined) // not rotated
+          assert.equal((await lib.refresh(at, tokens.refresh_token)).refresh_token, tokens.refresh_token) // not rotated
           for (const other of others) {
             const thief = await lib.discover(client, { fetch: by(other) })
             await assert.rejects(lib.refresh(thief, tokens.refresh_token), stranger)

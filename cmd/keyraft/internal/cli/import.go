@@ -87,8 +87,9 @@ func newImportKeycloakCommand(dial dialer) *cobra.Command {
 		Use:   "keycloak PATH",
 		Short: "Import a Keycloak realm: roles, groups, scopes, identity providers, clients and users",
 		Long: `Import a realm from the file or folder that "kc.sh export" has written. Clients keep their
-ids and secrets. Users keep their ids (sub), passwords and authenticator apps. Nobody becomes
-an administrator of Keyraft. See docs/guides/migrate/from-keycloak.md.
+ids and secrets. Users keep their ids (sub), passwords and authenticator apps. The tenant gets
+the realm's session lifetimes, unless it has its own. Nobody becomes an administrator of
+Keyraft. See docs/guides/migrate/from-keycloak.md.
 
 You can repeat the import at any time; existing records are not changed. The report lists
 what cannot come along and what to do about it; --output json names every record. The exit
@@ -175,5 +176,9 @@ func newImporter(ctx context.Context, a *api, dryRun bool) (_ *importer.Importer
 	}
 	quietAPI := *a
 	quietAPI.io.Err = io.Discard // one line of progress is enough
-	return &importer.Importer{Send: quietAPI.send, StartProgress: a.io.startProgress, DryRun: dryRun}, end, nil
+	tenant := "default"
+	if i := strings.LastIndex(a.base, "/t/"); i >= 0 {
+		tenant = a.base[i+len("/t/"):]
+	}
+	return &importer.Importer{Send: quietAPI.send, StartProgress: a.io.startProgress, Tenant: tenant, DryRun: dryRun}, end, nil
 }

@@ -122,3 +122,32 @@ func TestImportedRealmsKeepTheirClaims(t *testing.T) {
 		}
 	})
 }
+
+func TestAnImportKeepsTheSessionLifetimes(t *testing.T) {
+	t.Parallel()
+	o := apitest.StartDev(t).Admin(t)
+	export := writeTempCSV(t, `{"realm":"r","ssoSessionMaxLifespan":172800,"ssoSessionIdleTimeout":86400,
+		"clients":[{"clientId":"web","publicClient":true,"redirectUris":["https://web.example/cb"]}]}`)
+	o.Expect(201, "POST", "/admin/v1/tenants", `{"id":"fresh"}`)
+	runMigration(t, o, 0, "keycloak", export, "--tenant", "fresh", "--dry-run")
+	expectFields(t, o, "tenants/fresh", `!"session_lifetime":172800`)
+	for range 2 {
+		assert.NotContains(t, fmt.Sprint(runMigration(t, o, 0, "keycloak", export, "--tenant", "fresh")), "the session_")
+	}
+	expectFields(t, o, "tenants/fresh", `"session_lifetime":172800`, `"session_idle_lifetime":86400`)
+	expectFields(t, o, "tenants/default", `!"session_lifetime":172800`)
+
+	o.Expect(200, "PATCH", "/admin/v1/tenants/default", `{"session_lifetime":"72h"}`)
+	assert.Contains(t, fmt.Sprint(runMigration(t, o, 0, "keycloak", export)), "the session_lifetime of 172800 seconds")
+	expectFields(t, o, "tenants/default", `"session_lifetime":259200`, `"session_idle_lifetime":86400`)
+	expectFields(t, o, "clients/web", `"default_max_age":172800`)
+}
+
+func TestARoleWithTheDefaultRolesNameGetsNoDefaults(t *testing.T) {
+	t.Parallel()
+	o := apitest.StartDev(t).Admin(t)
+	runMigration(t, o, 0, "keycloak", writeTempCSV(t, `{"realm":"Shop",
+		"roles":{"realm":[{"name":"clerk"},{"name":"default-roles-shop","composites":{"realm":["clerk"]}},{"name":"default-roles-shop-1"}]},
+		"users":[{"username":"ann","enabled":true,"realmRoles":["default-roles-shop","default-roles-shop-1"]}]}`))
+	expectFields(t, o, "users/@ann", `"clerk"`, "!offline_access", "!uma_authorization", "!account/")
+}

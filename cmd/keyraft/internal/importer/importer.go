@@ -64,7 +64,8 @@ type Importer struct {
 	// Send returns the body of a 2xx response. For any other status, its error wraps an *admin.Error.
 	Send          func(context.Context, admin.Operation) (json.RawMessage, error)
 	StartProgress func(what string, totalBytes int64) *progress.Line
-	DryRun        bool // only for the report: Send decides where the records go
+	Tenant        string // the ID of the tenant that Send addresses
+	DryRun        bool   // only for the report: Send decides where the records go
 
 	migration       *Migration // if set, it stores the rows
 	done            atomic.Int64

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"slices"
@@ -148,6 +149,54 @@ func (m *Migration) storeRow(ctx context.Context, r *Row) error {
 		return nil
 	}
 	return err
+}
+
+// AdoptLifetimes gives the tenant each of these settings, in seconds, unless it has its own value. It returns the
+// values that the tenant has now, and reports those that differ. name is the realm or the file. The result is nil if
+// the settings cannot be read or changed.
+func (m *Migration) AdoptLifetimes(ctx context.Context, name string, wanted map[string]int64) (map[string]int64, error) {
+	noteGap := func(setting, why string) {
+		m.NoteServerGap(name, fmt.Sprintf("the %s of %d seconds, because %s", setting, wanted[setting], why),
+			fmt.Sprintf("run 'keyraft tenant set TENANT %s=%d' if you want it", setting, wanted[setting]))
+	}
+	actual, err := m.fillInLifetimes(ctx, wanted)
+	isDenied := slices.Contains([]int{http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound}, admin.StatusOf(err))
+	if err != nil && !isDenied && !isRowError(err) {
+		return nil, err
+	}
+	for _, setting := range slices.Sorted(maps.Keys(wanted)) {
+		if err != nil {
+			noteGap(setting, "the tenant's settings cannot be changed: "+err.Error())
+		} else if actual[setting] != wanted[setting] {
+			noteGap(setting, fmt.Sprintf("the tenant has its own, of %d seconds", actual[setting]))
+		}
+	}
+	return actual, nil
+}
+
+func (m *Migration) fillInLifetimes(ctx context.Context, wanted map[string]int64) (map[string]int64, error) {
+	answer, err := m.Send(ctx, admin.GetTenant(m.Tenant))
+	if err != nil {
+		return nil, err
+	}
+	var tenant map[string]any
+	if err := json.Unmarshal(answer, &tenant); err != nil {
+		return nil, fmt.Errorf("read the tenant: %w", err)
+	}
+	actual, missing := maps.Clone(wanted), map[string]any{}
+	for setting, seconds := range wanted {
+		if own, isSet := tenant[setting].(float64); isSet {
+			actual[setting] = int64(own)
+		} else {
+			missing[setting] = seconds
+		}
+	}
+	if len(missing) > 0 {
+		if _, err := m.Send(ctx, admin.PatchTenant(m.Tenant, nil, admin.TenantChange{}).WithBody(missing)); err != nil {
+			return nil, err
+		}
+	}
+	return actual, nil
 }
 
 // NamedRecord holds the fields of a tenant's role or scope that a migration looks at.

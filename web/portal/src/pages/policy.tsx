@@ -11,6 +11,7 @@ import type { Key } from '../text/en'
 import { useText } from '../text/text'
 
 const times = ['access_token_lifetime', 'user_access_token_lifetime', 'refresh_token_lifetime', 'refresh_idle_lifetime', 'id_token_lifetime'] as const
+const sessions = ['session_lifetime', 'session_idle_lifetime'] as const
 const numbers = ['password_min_length', 'lockout_failures'] as const
 const demands = ['require_pkce', 'require_pushed_authorization_requests', 'require_signed_request_object', 'dpop_bound_access_tokens'] as const
 const scopes = ['narrow_scopes', 'refuse_unknown_scopes'] as const
@@ -39,7 +40,7 @@ const Form = ({ now }: { now: Tenant }) => {
   const flags = (names: readonly (keyof Tenant)[]) => Object.fromEntries(names.map((n) => [n, Boolean(now[n])]))
   const allowed = now.client_id_metadata_documents ?? 'off'
   const [documents, setDocuments] = useState<'off' | 'listed' | 'all'>(Array.isArray(allowed) ? 'listed' : allowed)
-  const form = useForm<Record<string, string | boolean>>({ client_id_metadata_documents: Array.isArray(allowed) ? allowed.join('\n') : '', redirect_schemes: (now.redirect_schemes ?? []).join(' '), ...text([...times, ...numbers, ...texts, 'outage_bound']), ...flags([...demands, ...scopes, ...others, 'disable_forgot_password']) })
+  const form = useForm<Record<string, string | boolean>>({ client_id_metadata_documents: Array.isArray(allowed) ? allowed.join('\n') : '', redirect_schemes: (now.redirect_schemes ?? []).join(' '), ...text([...times, ...sessions, ...numbers, ...texts, 'outage_bound']), ...flags([...demands, ...scopes, ...others, 'disable_forgot_password']) })
   const rules = useForm({ claim_rules: rulesText(now.claim_rules) })
   const save = useAct(async () => {
     const body = Object.fromEntries(Object.entries(form.values).map(([name, v]) => [name, typeof v === 'boolean' ? v : v === '' ? null : (texts as readonly string[]).includes(name) ? v.trim() : numberOf(v)]))
@@ -49,7 +50,7 @@ const Form = ({ now }: { now: Tenant }) => {
   const defaults: Record<string, number | undefined> = {
     ...now.defaults, user_access_token_lifetime: Math.max(0, Number(form.values.access_token_lifetime)) || now.defaults?.access_token_lifetime,
   }
-  const lifetime = (name: (typeof times)[number]) => {
+  const lifetime = (name: (typeof times | typeof sessions)[number]) => {
     const preset = name === 'refresh_idle_lifetime' ? { placeholder: t('policy.default_idle'), unit: 'day' as const } : { preset: defaults[name] }
     return <DurationInput key={name} label={t(`policy.${name}`)} {...preset} {...form.pick(name)} />
   }
@@ -61,6 +62,7 @@ const Form = ({ now }: { now: Tenant }) => {
     <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: (error) => { form.setProblem(error); rules.setProblem(error) } }) }}>
       <Stack>
         <Section title={t('policy.lifetimes')}><SimpleGrid cols={{ base: 1, sm: 2 }}>{times.map(lifetime)}</SimpleGrid></Section>
+        <Section title={t('policy.sessions')} intro={t('policy.sessions_help')}><SimpleGrid cols={{ base: 1, sm: 2 }}>{sessions.map(lifetime)}</SimpleGrid></Section>
         <Section title={t('policy.outage')} intro={t('policy.outage_help')}><DurationInput placeholder={t('common.disabled')} label={t('policy.outage_bound')} description={t('policy.outage_bound_help')} {...form.pick('outage_bound')} /></Section>
         <Section title={t('policy.demands')}><Stack gap="sm">{demands.map(box)}</Stack></Section>
         <Section title={t('policy.scopes')}><Stack gap="sm">{scopes.map(box)}<TextInput label={t('audience.default')} description={t('audience.default_help')} placeholder={now.issuer} {...form.text('default_audience')} /></Stack></Section>

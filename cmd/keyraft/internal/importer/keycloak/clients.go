@@ -410,8 +410,8 @@ func (k *converter) convertLifetimes(r *importer.Row, c *realmClient, forUsers b
 	r.SetLifetime("refresh_token_lifetime", total, importer.MaxRefreshLifetime)
 	r.SetLifetime("offline_token_idle_lifetime", offlineIdle, importer.MaxRefreshLifetime)
 	r.SetLifetime("offline_token_lifetime", offlineTotal, importer.MaxRefreshLifetime)
-	if realm.SSOSessionMaxLifespan < state.SessionLifetime {
-		r.SetLifetime("default_max_age", realm.SSOSessionMaxLifespan, state.SessionLifetime)
+	if k.sessionLifetime == 0 || k.sessionLifetime > realm.SSOSessionMaxLifespan { // a login must count no longer than it did
+		r.SetLifetime("default_max_age", realm.SSOSessionMaxLifespan, state.MaxSessionLifetime)
 	}
 	if realm.RevokeRefreshToken {
 		r.Body["refresh_token_rotation"], r.Body["refresh_grace"] = true, 0

@@ -157,7 +157,7 @@ func (r *Realm) addBuiltinRoles() {
 	if _, isNew := define(uma); isNew && !slices.ContainsFunc(r.Users, func(u realmUser) bool { return slices.Contains(u.RealmRoles, uma) }) {
 		r.DefaultRoles = append(r.DefaultRoles, uma)
 	}
-	r.DefaultRole.Name = cmp.Or(r.DefaultRole.Name, "default-roles-"+strings.ToLower(r.Realm))
+	r.DefaultRole.Name = cmp.Or(r.DefaultRole.Name, r.chooseDefaultRole())
 	i, _ := define(r.DefaultRole.Name)
 	defaults := &r.Roles.Realm[i].Composites
 	defaults.Realm = append(defaults.Realm, r.DefaultRoles...)
@@ -170,6 +170,17 @@ func (r *Realm) addBuiltinRoles() {
 		manager.Composites.Client = map[string][]string{"account": {"manage-account-links"}}
 		r.Roles.Client = appendAt(r.Roles.Client, "account", manager)
 	}
+}
+
+// chooseDefaultRole returns the name of the role that Keycloak creates for a file without defaultRole. It leaves a
+// role of the file alone that has the usual name, and appends a number instead (RealmManager.determineDefaultRoleName).
+func (r *Realm) chooseDefaultRole() string {
+	usual := "default-roles-" + strings.ToLower(r.Realm)
+	name := usual
+	for i := 1; slices.ContainsFunc(r.Roles.Realm, func(role realmRole) bool { return role.Name == name }); i++ {
+		name = usual + "-" + strconv.Itoa(i)
+	}
+	return name
 }
 
 // appendAt appends to a list in a map, which may be nil.

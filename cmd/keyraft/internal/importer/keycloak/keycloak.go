@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -44,6 +45,8 @@ type converter struct {
 	usesOffline   bool // some user has that role
 	// hasNamesakes is true if a role of the tenant would look like one of the realm in tokens.
 	hasNamesakes bool
+	// sessionLifetime is the tenant's, in seconds, or 0 if it is not known.
+	sessionLifetime int64
 
 	roles                     map[roleRef]*importer.Row
 	groups, scopes, providers map[string]*importer.Row // by path, name and alias
@@ -89,6 +92,14 @@ func (r *Realm) Migrate(ctx context.Context, m *importer.Migration) error {
 		importer.KindRole: func() []*importer.Row { return roles }, importer.KindGroup: k.convertGroups, importer.KindScope: k.convertScopes,
 		importer.KindProvider: k.convertProviders, importer.KindClient: k.convertClients, importer.KindUser: k.convertUsers,
 	}
+	lifetimes, err := m.AdoptLifetimes(ctx, r.Realm, map[string]int64{
+		"session_lifetime":      min(r.SSOSessionMaxLifespan, state.MaxSessionLifetime),
+		"session_idle_lifetime": min(r.SSOSessionIdleTimeout, state.MaxSessionLifetime),
+	})
+	if err != nil {
+		return err
+	}
+	k.sessionLifetime = lifetimes["session_lifetime"]
 	for _, kind := range importer.Kinds() {
 		if err := k.ImportRows(ctx, kind, steps[kind]()); err != nil {
 			return err
@@ -111,7 +122,8 @@ func (k *converter) checkRealm() {
 		{true, "an empty aud: without an audience mapper or client roles, a token gets the tenant's default audience, or else the issuer", importer.FixAudience},
 		{true, importer.GapSubscriptions, importer.FixSubscriptions},
 		{true, `the values of "acr" and "updated_at", which this server sets itself`, "let applications accept this server's values"},
-		{true, "the idle limit of the login page's session, which is 2 hours here, and the lifetime of pushed requests, which is 90 seconds", "lower a client's default_max_age if its users must sign in more often"},
+		{true, "a refresh as a sign of life: here only a visit of the browser keeps a user signed in at the login page", "raise session_idle_lifetime with 'keyraft tenant set' if users must sign in too often"},
+		{true, "the lifetime of pushed requests, which is 90 seconds here", "let applications send the user on at once"},
 		{!realm.RevokeRefreshToken, "reusable refresh tokens: here each use replaces the token", "let applications store the new token, or turn refresh_token_rotation off"},
 		{!realm.OfflineSessionMaxLifespanEnabled, "offline tokens without a maximum lifetime: here they end after a year", "raise a client's offline_token_lifetime if that is too short"},
 		{realm.BruteForceProtected, "the settings of brute force detection", "set lockout_failures, lockout_window and lockout_time with 'keyraft tenant set'"},
