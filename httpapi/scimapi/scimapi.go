@@ -5,6 +5,7 @@ package scimapi
 import (
 	"context"
 	"crypto/hmac"
+	"strings"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -95,7 +96,7 @@ func (d *Deps) routeOfSteps(method, path string, steps ...func(*call) error) htt
 	steps = append([]func(*call) error{(*call).authenticate}, steps...)
 	return httpapi.Route{
 		Method: method, Path: scim.BasePath + path, Tenanted: true, Class: httpapi.SCIM, Power: authz.Read, NoView: true,
-		Timeout: workTimeout + access.MaxReceiptTimeout,
+		TrailingSlash: !strings.Contains(path, "{"), Timeout: workTimeout + access.MaxReceiptTimeout,
 		Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
 			ctx, cancel := context.WithTimeout(httpapi.Context(c), workTimeout)
 			defer cancel()

@@ -27,13 +27,16 @@ type condition struct {
 const quoted = `"(?:[^"\\]|\\.)*"`
 
 var (
-	// Both patterns also match what they must skip: a string, or another escape.
+	// The patterns also match what they must skip: a string, or another escape.
+	singleQuoted       = regexp.MustCompile(quoted + `|'[^'"\\]*'`)
 	trailingComparison = regexp.MustCompile(quoted + `|\]\.[\w$]+ +(?:pr\b|\w\w +(?:` + quoted + `|\w+))`)
 	escape             = regexp.MustCompile(`\\(?:u[0-9a-fA-F]{4}|.)`)
 )
 
-// prepare rewrites what the parser refuses: \u escapes in lower case, and Entra's emails[type eq "work"].value eq "x".
+// prepare rewrites what the parser refuses: \u escapes in lower case, 'single quotes', and Entra's
+// emails[type eq "work"].value eq "x".
 func prepare(text string) []byte {
+	text = singleQuoted.ReplaceAllStringFunc(text, func(s string) string { return `"` + s[1:len(s)-1] + `"` })
 	text = escape.ReplaceAllStringFunc(text, func(s string) string {
 		if digits, ok := strings.CutPrefix(s, `\u`); ok {
 			return `\u` + strings.ToUpper(digits)

@@ -1,7 +1,9 @@
 package scim
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -24,121 +26,189 @@ const (
 	opRemove  verb = "remove"
 )
 
-// patch returns doc with the operations of body applied. It may modify doc, but not body.
-func (k *Kind) patch(ctx context.Context, id string, doc, body Object) (Object, error) {
-	if err := checkSchemas(body, messagePrefix+"PatchOp"); err != nil {
-		return nil, err
-	}
-	operations, _ := memberOf(body, "Operations").([]any)
-	if len(operations) == 0 || len(operations) > maxOperations {
-		return nil, invalidSyntax.Withf("Operations must be a list of 1 to %d operations", maxOperations)
-	}
-	for _, operation := range operations {
-		if err := ctx.Err(); err != nil {
-			return nil, err
-		}
-		if err := k.applyOperation(id, doc, objectOf(operation)); err != nil {
-			return nil, err
-		}
-	}
-	return k.normalize(doc)
+// change is one operation on one path.
+type change struct {
+	op    verb
+	path  string
+	value any
 }
 
-func (k *Kind) applyOperation(id string, doc, operation Object) error {
+// patch returns doc with the operations of body applied. It may modify doc, but not body. deactivates reports whether the
+// operations set active to false. It is also valid beside an error for which isDetail holds.
+func (k *Kind) patch(ctx context.Context, id string, doc, body Object) (_ Object, deactivates bool, _ error) {
+	operations := listOf(memberOf(body, "Operations"))
+	if len(operations) == 0 || len(operations) > maxOperations {
+		return nil, false, invalidSyntax.Withf("Operations must be a list of 1 to %d operations", maxOperations)
+	}
+	var detail error
+	for _, operation := range operations {
+		changes, err := k.parseOperation(objectOf(operation))
+		if errors.Is(err, errNoValue) {
+			detail = cmp.Or(detail, err)
+		} else if err := cmp.Or(ctx.Err(), err); err != nil {
+			return nil, false, err
+		}
+		for _, c := range changes {
+			name := k.root.trimURN(c.path)
+			switch {
+			case name == "id" && c.value != nil && c.value != id:
+				return nil, false, errOtherID
+			case name == "id" && c.op != opRemove: // Okta and authentik repeat it
+				continue
+			}
+			err := c.op.applyAt(k.root, doc, c.path, c.value)
+			if err != nil && (name == "active" || !isDetail(err)) {
+				return nil, false, err
+			}
+			detail = cmp.Or(detail, err)
+			if name == "active" {
+				deactivates = doc["active"] == false
+			}
+		}
+	}
+	if detail != nil {
+		return nil, deactivates, detail
+	}
+	doc, err := k.normalize(doc)
+	return doc, deactivates, err
+}
+
+var errNoValue = invalidValue.With("add and replace need a value")
+
+// errOtherID is for a request that may mean another resource than its URL does.
+var errOtherID = mutability.With("id is read-only, and differs from the one in the URL")
+
+// parseOperation returns the changes of an operation. Without a path, there is one for each member of its value, whose
+// names Entra writes as whole paths.
+func (k *Kind) parseOperation(operation Object) ([]change, error) {
 	op := verb(strings.ToLower(textOf(memberOf(operation, "op"))))
-	path, value := memberOf(operation, "path"), memberOf(operation, "value")
-	_, hasValue := operation["value"] // null unassigns
+	path, isText := cmp.Or(memberOf(operation, "path"), "").(string)
+	path = strings.TrimPrefix(strings.TrimSpace(path), "/")
+	value := memberOf(operation, "value")
+	hasValue := slices.ContainsFunc(slices.Collect(maps.Keys(operation)), func(name string) bool { return strings.EqualFold(name, "value") })
 	switch {
 	case op != opAdd && op != opReplace && op != opRemove:
-		return invalidSyntax.With("op must be add, replace or remove")
-	case op != opRemove && value == nil && !hasValue:
-		return invalidValue.With("add and replace need a value")
-	case path != nil && path != "":
-		return op.applyAt(k.root, doc, textOf(path), value)
-	case op == opRemove:
-		return noTarget.With("remove needs a path")
+		return nil, invalidSyntax.With("op must be add, replace or remove")
+	case !isText:
+		return nil, invalidPath.With("path must be a text")
+	case op != opRemove && !hasValue: // null unassigns
+		return nil, errNoValue
+	case path != "" && !strings.EqualFold(path, k.core.ID):
+		return []change{{op, path, value}}, nil
+	case op == opRemove && len(objectOf(value)) == 0:
+		return nil, noTarget.With("remove needs a path")
 	case objectOf(value) == nil:
-		return invalidValue.With("without a path, the value must be an object of attributes")
+		return nil, invalidValue.With("without a path, the value must be an object of attributes")
 	}
-	if sent := memberOf(objectOf(value), "id"); sent != nil && sent != id { // Okta repeats it
-		return mutability.Withf("%s is read-only", "id")
+	values, err := k.flatten(objectOf(value))
+	if err != nil {
+		return nil, err
 	}
-	return op.applyEach(k.root, doc, objectOf(value))
+	paths, err := k.root.listPaths(values)
+	var changes []change
+	for _, path := range paths {
+		changes = append(changes, change{op, path, values[path]})
+	}
+	return changes, err
 }
 
-// applyEach applies the members of values to doc, which is a value of parent. Entra uses whole paths as their names.
-func (op verb) applyEach(parent *attribute, doc, values Object) error {
+// listPaths returns the names in a value of a, in order. It leaves out read-only ones, which a whole resource repeats, but
+// not id.
+func (a *attribute) listPaths(values Object) ([]string, error) {
 	if len(values) > maxPaths {
-		return tooMany.Withf("one operation may name at most %d attributes; send several", maxPaths)
+		return nil, tooMany.Withf("one operation may name at most %d attributes; send several", maxPaths)
 	}
-	for _, path := range slices.Sorted(maps.Keys(values)) {
-		if a := parent.child(path); path == "schemas" || a != nil && a.isReadOnly() {
-			continue
-		}
-		if err := op.applyAt(parent, doc, path, values[path]); err != nil {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(values)), func(path string) bool {
+		c := a.child(path)
+		return c != nil && c.isReadOnly() && c.name != "id"
+	}), nil
+}
+
+// applyEach applies the members of values to doc, which is a value of parent. As POST and PUT do, it ignores unknown ones.
+func (op verb) applyEach(parent *attribute, doc, values Object) error {
+	paths, err := parent.listPaths(values)
+	for _, path := range paths {
+		if err := op.applyAt(parent, doc, path, values[path]); err != nil && !errors.As(err, new(unknownError)) {
 			return err
 		}
 	}
-	return nil
+	return err
 }
 
 func (op verb) applyAt(parent *attribute, doc Object, path string, value any) error {
-	// As in POST and PUT, a custom extension is ignored. It must not hold up a deactivation in the same request.
-	lower := strings.ToLower(path)
-	if strings.HasPrefix(lower, extensionPrefix) && !strings.HasPrefix(lower, strings.ToLower(enterpriseURN)) {
-		return nil
-	}
 	chain, where, err := parent.parsePath(path)
+	lower := strings.ToLower(path)
+	isExtension := strings.HasPrefix(lower, "urn:") && !strings.Contains(lower, ":core:")
 	clears := op == opRemove || value == nil || value == ""
 	switch {
+	case isExtension && errors.As(err, new(unknownError)): // as in POST and PUT
+		return nil
 	case err != nil:
 		return err
-	case slices.ContainsFunc(chain, (*attribute).isReadOnly):
+	case chain[0].isReadOnly():
 		return mutability.Withf("%s is read-only", pathOf(chain))
 	case op == opRemove && chain[0].Required(), clears && chain[0].name == "password":
 		return mutability.Withf("%s cannot be removed; replace it instead", chain[0].name)
-	case op != opRemove && clears && chain[0].name == "active": // the sender may take it for a deactivation
-		return invalidValue.Withf("%s needs a value of the type %s", "active", "boolean")
+	case op != opRemove && chain[0].name == "active" && chain[0].undoVendorForm(value) == nil: // it may be meant as a deactivation
+		return errActive
 	case chain[0].name == "members" && len(chain) > 1:
 		return mutability.With("a member cannot be changed; remove it and add another")
+	case slices.ContainsFunc(chain, (*attribute).isReadOnly): // such as the manager's name, which POST and PUT ignore too
+		return nil
 	}
 	return op.apply(doc, chain, where, value)
 }
 
-// parsePath returns the attributes that a path passes, and its filter for the multi-valued one among them, or nil.
+// unknownError is for a path that names no attribute.
+type unknownError struct{ error }
+
+func (e unknownError) Unwrap() error { return e.error }
+
+// parsePath returns the attributes that a path passes, and its filter for the complex one among them, or nil.
 func (a *attribute) parsePath(text string) (chain []*attribute, where *condition, err error) {
-	if chain = a.resolve(text); chain != nil {
+	errPath := invalidPath.Withf("the path '%.100s' is malformed or names no attribute; see /Schemas", text)
+	name, rest, hasFilter := strings.Cut(text, "[")
+	if chain = a.resolve(name); chain == nil {
+		return nil, nil, unknownError{errPath}
+	}
+	if !hasFilter {
 		return chain, nil, nil
 	}
-	errPath := invalidPath.Withf("the path '%.100s' is malformed or names no attribute; see /Schemas", text)
-	if len(text) > maxFilter {
+	filtered, end := chain[len(chain)-1], strings.LastIndex(rest, "]")
+	if end < 0 || len(text) > maxFilter || !filtered.takesFilter() {
 		return nil, nil, errPath
 	}
-	path, err := parser.ParsePath(prepare(text))
-	chain = a.resolve(path.AttributePath.String())
-	if err != nil || len(chain) != 1 || !chain[0].MultiValued() {
+	e, err := parser.ParseFilter(prepare(rest[:end]))
+	subName, hasSub := strings.CutPrefix(rest[end+1:], ".")
+	if err != nil || !hasSub && subName != "" {
 		return nil, nil, errPath
 	}
-	if name := path.SubAttributeName(); name != "" {
-		if chain = append(chain, chain[0].child(name)); chain[1] == nil {
-			return nil, nil, errPath
+	if hasSub {
+		if chain = append(chain, filtered.child(subName)); filtered.child(subName) == nil {
+			return nil, nil, unknownError{errPath}
 		}
 	}
-	where, err = chain[0].compile(path.ValueExpression)
+	where, err = filtered.compile(e)
 	return chain, where, err
 }
+
+// takesFilter reports whether a path may have a filter after a. Entra removes a manager at manager[value eq "ID"].
+func (a *attribute) takesFilter() bool { return a.MultiValued() || a.name == "manager" }
 
 func (op verb) apply(doc Object, chain []*attribute, where *condition, value any) (err error) {
 	a, rest := chain[0], chain[1:]
 	inner := Object{}
 	maps.Copy(inner, objectOf(doc[a.name]))
+	isPassedOver := where != nil && a.takesFilter() && !where.matches(inner)
 	switch {
 	case a.MultiValued() && (where != nil || len(rest) > 0):
 		value, err = op.applyToItems(a, listOf(doc[a.name]), rest, where, value)
 	case a.MultiValued():
 		value, err = op.applyToList(a, listOf(doc[a.name]), value)
+	case op == opRemove && isPassedOver:
+		return nil
 	case len(rest) > 0:
-		err = op.apply(inner, rest, nil, value)
+		err = op.apply(inner, rest, where, value)
 		value = orNil(inner)
 	case op == opRemove:
 		value = nil
@@ -198,13 +268,16 @@ func (op verb) applyToItems(a *attribute, items []any, rest []*attribute, where 
 		return orNil(others), nil
 	}
 	if len(chosen) == 0 && op != opRemove {
+		if value == nil || value == "" {
+			return orNil(items), nil
+		}
 		item := Object{}
-		if where != nil { // Entra adds a first address at emails[type eq "work"].value
-			if maps.Copy(item, where.equals); op == opReplace || !where.matches(item) {
-				return nil, noTarget.Withf("no value of %s matches the filter of the path; use add for a new one", a.name)
+		if where != nil { // Entra adds a first address at emails[type eq "work"].value, also with replace
+			if maps.Copy(item, where.equals); !where.matches(item) || op == opReplace && a.name == "members" {
+				return nil, noTarget.Withf("no value of %s matches the filter of the path; add a new one at the path %s", a.name, a.name)
 			}
 		}
-		chosen, items = []any{item}, append(items, item)
+		op, chosen, items = opAdd, []any{item}, append(items, item)
 	}
 	for _, item := range chosen {
 		if err := op.applyToItem(a, objectOf(item), rest, value); err != nil {

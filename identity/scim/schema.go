@@ -1,7 +1,12 @@
 package scim
 
 import (
+	"bytes"
+	"cmp"
+	"maps"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 
@@ -10,10 +15,9 @@ import (
 )
 
 const (
-	corePrefix      = "urn:ietf:params:scim:schemas:core:2.0:"
-	extensionPrefix = "urn:ietf:params:scim:schemas:extension:"
-	enterpriseURN   = extensionPrefix + "enterprise:2.0:User"
-	messagePrefix   = "urn:ietf:params:scim:api:messages:2.0:"
+	corePrefix    = "urn:ietf:params:scim:schemas:core:2.0:"
+	enterpriseURN = "urn:ietf:params:scim:schemas:extension:enterprise:2.0:User"
+	messagePrefix = "urn:ietf:params:scim:api:messages:2.0:"
 
 	maxName = 255 // bytes of a userName, a group's displayName or an externalId
 )
@@ -71,7 +75,15 @@ func (a *attribute) isReadOnly() bool { return a.Mutability() == "readOnly" }
 
 // trimURN returns a path in lower case, without the URN of the core schema.
 func (a *attribute) trimURN(path string) string {
-	return strings.TrimPrefix(strings.ToLower(path), strings.ToLower(corePrefix+a.name+":"))
+	return trimSchema(strings.ToLower(path), corePrefix+a.name)
+}
+
+// trimSchema removes a schema's URN from the start of a path in lower case. Some clients put a dot after it, not a colon.
+func trimSchema(path, urn string) string {
+	if rest, ok := strings.CutPrefix(path, strings.ToLower(urn)); ok && strings.IndexAny(rest, ":.") == 0 {
+		return rest[1:]
+	}
+	return path
 }
 
 // resolve returns the attributes from below a to the one that path names (RFC 7644 §3.10), or nil.
@@ -81,7 +93,7 @@ func (a *attribute) resolve(path string) (chain []*attribute) {
 		return []*attribute{c}
 	}
 	if extension := a.child(enterpriseURN); extension != nil { // Entra leaves its URN out for the manager
-		if chain = extension.resolve(strings.TrimPrefix(path, strings.ToLower(enterpriseURN+":"))); chain != nil {
+		if chain = extension.resolve(trimSchema(path, enterpriseURN)); chain != nil {
 			return append([]*attribute{extension}, chain...)
 		}
 	}
@@ -154,23 +166,34 @@ func (a *attribute) normalizeOne(value any) (any, error) {
 	return orNil(out), nil
 }
 
-// undoVendorForm converts the values that Entra sends against the RFC: a boolean as text, and a manager as a bare ID or
-// in a list.
+// undoVendorForm converts a value that is against the RFC but has only one reading. Entra sends a boolean as text, a
+// manager as a bare ID, and older jobs every value as [{"value": …}]. Templates, such as OneLogin's, leave "" for what a
+// person lacks, and numbers where texts belong.
 func (a *attribute) undoVendorForm(value any) any {
+	isSimple, isBoolean := a.children == nil, a.AttributeType() == "boolean"
 	switch v := value.(type) {
-	case string:
-		lower := strings.ToLower(v)
-		switch {
-		case a.name == "manager" && v == "":
-			return nil
-		case a.name == "manager":
-			return Object{"value": v}
-		case a.AttributeType() == "boolean" && (lower == "true" || lower == "false"):
-			return lower == "true"
-		}
 	case []any:
-		if a.name == "manager" && len(v) == 1 {
-			return v[0]
+		if len(v) == 1 {
+			return a.undoVendorForm(v[0])
+		}
+	case Object:
+		if inner := cmp.Or(memberOf(v, "value"), memberOf(v, a.name)); isSimple && inner != nil {
+			return a.undoVendorForm(inner)
+		}
+	case float64:
+		isExact := v == math.Trunc(v) && math.Abs(v) < 1<<53
+		if isExact {
+			return a.undoVendorForm(strconv.FormatInt(int64(v), 10))
+		}
+	case string:
+		isText := isSimple && a.AttributeType() == "string" && a.name != "password"
+		switch truth, err := strconv.ParseBool(strings.ToLower(v)); {
+		case v == "" && !isText:
+			return nil
+		case isBoolean && err == nil:
+			return truth
+		case a.child("value") != nil:
+			return Object{"value": v}
 		}
 	}
 	return value
@@ -179,24 +202,50 @@ func (a *attribute) undoVendorForm(value any) any {
 // Decode parses a request body.
 func Decode(body []byte) (Object, error) {
 	var doc Object
-	if json.Unmarshal(body, &doc) != nil || doc == nil {
+	if json.Unmarshal(bytes.TrimPrefix(body, []byte("\uFEFF")), &doc) != nil || doc == nil {
 		return nil, invalidSyntax.With("the body must be one JSON object in UTF-8, without repeated names")
 	}
 	return doc, nil
 }
 
-func checkSchemas(body Object, urn string) error {
-	if !slices.ContainsFunc(listOf(memberOf(body, "schemas")), func(s any) bool { return strings.EqualFold(textOf(s), urn) }) {
-		return invalidSyntax.Withf("schemas must list %s", urn)
+// parseResource reads the body of a POST or PUT. The URL already says what it is, so schemas may be missing or name a
+// draft, but nothing else of SCIM. deactivates reports whether the body sets active to false, also beside an error.
+func (k *Kind) parseResource(body Object) (doc Object, deactivates bool, err error) {
+	schemas := listOf(memberOf(body, "schemas"))
+	names := func(prefix string) bool {
+		return slices.ContainsFunc(schemas, func(s any) bool { return strings.HasPrefix(strings.ToLower(textOf(s)), strings.ToLower(prefix)) })
 	}
-	return nil
+	if !names(k.core.ID) && (names(corePrefix) || names(messagePrefix)) {
+		return nil, false, invalidSyntax.Withf("schemas must list %s", k.core.ID)
+	}
+	if body, err = k.flatten(body); err != nil {
+		return nil, false, err
+	}
+	for name, value := range body {
+		if active := k.root.child("active"); active != nil && k.root.trimURN(name) == "active" {
+			if value = active.undoVendorForm(value); value == nil && body[name] != nil { // it may be meant as a deactivation
+				return nil, false, errActive
+			}
+			deactivates = deactivates || value == false
+		}
+	}
+	doc, err = k.normalize(body)
+	return doc, deactivates, err
 }
 
-func (k *Kind) parseResource(body Object) (Object, error) {
-	if err := checkSchemas(body, k.core.ID); err != nil {
-		return nil, err
+var errActive = invalidValue.With("active needs a value of the type boolean")
+
+// flatten returns the attributes of a resource, some of which may stand below the core schema's URN as if it were an extension.
+func (k *Kind) flatten(sent Object) (Object, error) {
+	flat := maps.Clone(sent)
+	maps.DeleteFunc(flat, func(name string, _ any) bool { return strings.EqualFold(name, k.core.ID) })
+	for name, value := range objectOf(memberOf(sent, k.core.ID)) {
+		if _, exists := flat[name]; exists {
+			return nil, invalidSyntax.Withf("%.100s is given twice", name)
+		}
+		flat[name] = value
 	}
-	return k.normalize(body)
+	return flat, nil
 }
 
 func (k *Kind) normalize(sent Object) (Object, error) {

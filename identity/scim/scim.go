@@ -2,7 +2,8 @@
 // (ADR 32). Package scimapi serves it over HTTP.
 //
 // A resource is handled as decoded JSON, spelled as in its schema. A change is worked out on a copy and then written
-// with one command, so a refused request changes nothing. Errors for the caller are *oauth.Error, with the scimType of
+// with one command, so a refused request changes nothing. A deactivation is never refused for the sake of another
+// attribute: it is then carried out alone. Errors for the caller are *oauth.Error, with the scimType of
 // RFC 7644 §3.12 as their code.
 package scim
 
@@ -20,6 +21,7 @@ import (
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 // BasePath is the path of the SCIM endpoints below a tenant's issuer.
@@ -121,7 +123,7 @@ func (r *Request) Get(k *Kind, id string) (Result, error) {
 func (r *Request) Create(ctx context.Context, k *Kind, body Object) (Result, error) {
 	var id string
 	err := r.retry(ctx, func() error {
-		doc, err := k.parseResource(body)
+		doc, _, err := k.parseResource(body)
 		if err == nil {
 			id, err = r.storeOf(k).create(ctx, doc)
 		}
@@ -135,18 +137,18 @@ func (r *Request) Create(ctx context.Context, k *Kind, body Object) (Result, err
 
 // Replace replaces the attributes of a resource (RFC 7644 §3.5.1). A user stays active or inactive if body says neither.
 func (r *Request) Replace(ctx context.Context, k *Kind, id string, body Object) (Result, error) {
-	return r.change(ctx, k, id, func(current Object) (Object, error) {
-		doc, err := k.parseResource(body)
+	return r.change(ctx, k, id, func(current Object) (Object, bool, error) {
+		doc, deactivates, err := k.parseResource(body)
 		if err == nil && doc["active"] == nil {
 			assign(doc, "active", current["active"])
 		}
-		return doc, err
+		return doc, deactivates, err
 	})
 }
 
 // Patch applies all operations of a PatchOp message, or none (RFC 7644 §3.5.2).
 func (r *Request) Patch(ctx context.Context, k *Kind, id string, body Object) (Result, error) {
-	return r.change(ctx, k, id, func(current Object) (Object, error) { return k.patch(ctx, id, current, body) })
+	return r.change(ctx, k, id, func(current Object) (Object, bool, error) { return k.patch(ctx, id, current, body) })
 }
 
 // Delete deletes a resource (RFC 7644 §3.6).
@@ -154,11 +156,35 @@ func (r *Request) Delete(ctx context.Context, k *Kind, id string) error {
 	return r.inTurn(ctx, id, func() error { return r.storeOf(k).remove(ctx, id) })
 }
 
-func (r *Request) change(ctx context.Context, k *Kind, id string, change edit) (Result, error) {
-	if err := r.inTurn(ctx, id, func() error { return r.storeOf(k).update(ctx, id, change) }); err != nil {
+// change updates a resource. apply is an edit that also reports whether the request deactivates a user. A source sends
+// its other changes again with every attempt, so one that cannot be stored would keep her access for ever.
+func (r *Request) change(ctx context.Context, k *Kind, id string, apply func(current Object) (Object, bool, error)) (Result, error) {
+	err := r.inTurn(ctx, id, func() error {
+		deactivates := false
+		err := r.storeOf(k).update(ctx, id, func(current Object) (doc Object, err error) {
+			doc, deactivates, err = apply(current)
+			return doc, err
+		})
+		if deactivates && isDetail(err) {
+			return r.storeOf(k).update(ctx, id, deactivate)
+		}
+		return err
+	})
+	if err != nil {
 		return Result{}, err
 	}
 	return r.Get(k, id)
+}
+
+func deactivate(doc Object) (Object, error) {
+	doc["active"] = false
+	return doc, nil
+}
+
+// isDetail reports whether err refuses one attribute of a request that is otherwise understood.
+func isDetail(err error) bool {
+	isRefusedValue := errors.Is(err, invalidValue) || errors.Is(err, uniqueness) || errors.As(err, new(*validation.FieldError))
+	return isRefusedValue || errors.Is(err, mutability) || errors.As(err, new(unknownError))
 }
 
 func (r *Request) inTurn(ctx context.Context, id string, write func() error) (err error) {

@@ -26,6 +26,8 @@ var filters = map[string]bool{
 	`emails co "@work"`:                           true,
 	`emails[type eq "work"].value eq "a@work"`:    true,
 	`emails[type eq "work"].value eq "a@home"`:    false,
+	`emails[type eq 'home'].value eq 'a@home'`:    true,
+	`title eq "it's 'b'"`:                         false,
 	`title eq "a].b pr"`:                          true,
 	`nickName pr or not (active eq true)`:         false,
 	`nickName ne "x" and nickName eq null`:        true,
@@ -66,6 +68,30 @@ var patches = []struct{ operation, attribute, want string }{
 	{`{"op":"add","path":"emails","value":[{"type":"home","value":"a@home"}]}`, "emails",
 		`[{"type":"work","value":"a@work","primary":true},{"type":"home","value":"a@home"}]`},
 	{`{"op":"add","path":"roles[primary eq \"True\"].value","value":"x"}`, "roles", `[{"primary":true,"value":"x"}]`},
+
+	// Forms against the RFC that have only one reading.
+	{`{"op":"Replace","path":"phoneNumbers[type eq \"work\"].value","value":"1"}`, "phoneNumbers", `[{"type":"work","value":"1"}]`},
+	{`{"op":"replace","value":{"addresses[type eq \"work\"].postalCode":10115}}`, "addresses", `[{"type":"work","postalCode":"10115"}]`},
+	{`{"op":"replace","path":"ims[type eq 'xmpp']","value":[{"value":"a"}]}`, "ims", `[{"type":"xmpp","value":"a"}]`},
+	{`{"op":"replace","path":"ims[type eq \"xmpp\"].value","value":null}`, "ims", `null`},
+	{`{"op":"remove","path":"emails[type eq \"a\" or type eq \"b\" or type eq \"work\"]"}`, "emails", `[{"type":"home","value":"a@home"}]`},
+	{`{"op":"Replace","path":"active","value":[{"$ref":null,"value":"False"}]}`, "active", `false`},
+	{`{"op":"replace","path":"active","value":{"active":false}}`, "active", `false`},
+	{`{"OP":"replace","Path":"/active","Value":0}`, "active", `false`},
+	{`{"op":"replace","path":"` + corePrefix + `User","value":{"active":false}}`, "active", `false`},
+	{`{"op":"replace","value":{"` + corePrefix + `User":{"active":false}}}`, "active", `false`},
+	{`{"op":"replace","path":"id","value":"u1"}`, "active", `true`},
+	{`{"op":"replace","path":"title","Value":null}`, "title", `null`},
+	{`{"op":"remove","value":{"emails":["a@work"]}}`, "emails", `[{"type":"home","value":"a@home"}]`},
+	{`{"op":"add","path":"roles","value":["a","b"]}`, "roles", `[{"value":"a"},{"value":"b"}]`},
+	{`{"op":"replace","path":"name","value":{"nick":"x"}}`, "name", `{"givenName":"Ann","familyName":"Lee"}`},
+	{`{"op":"add","path":"` + enterpriseURN + `.department","value":"D"}`, enterpriseURN, `{"department":"D"}`},
+	{`{"op":"add","path":"` + enterpriseURN + `:location","value":"x"}`, enterpriseURN, `{"department":"Sales"}`},
+	{`{"op":"add","path":"urn:corp:shoes:size","value":"x"}`, enterpriseURN, `{"department":"Sales"}`},
+	{`{"op":"add","path":"` + enterpriseURN + `:manager.displayName","value":"x"}`, enterpriseURN, `{"department":"Sales"}`},
+	{`{"op":"add","path":"manager","value":"m"},{"op":"remove","path":"manager[value eq \"m\"]"}`, enterpriseURN, `{"department":"Sales"}`},
+	{`{"op":"add","path":"manager","value":"m"},{"op":"remove","path":"` + enterpriseURN + `:manager[value eq \"n\"]"}`, enterpriseURN,
+		`{"department":"Sales","manager":{"value":"m"}}`},
 }
 
 func patchAnn(t *testing.T, operation string) (Object, error) {
@@ -74,7 +100,8 @@ func patchAnn(t *testing.T, operation string) (Object, error) {
 	if err != nil {
 		return nil, err
 	}
-	return Users.patch(t.Context(), "u1", ann(t), body)
+	doc, _, err := Users.patch(t.Context(), "u1", ann(t), body)
+	return doc, err
 }
 
 func TestPatchChangesOnlyItsTarget(t *testing.T) {

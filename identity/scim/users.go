@@ -131,11 +131,7 @@ func (s userStore) update(ctx context.Context, id string, change edit) error {
 
 // remove deactivates the user first. Her other accounts thus end while the request can still be repeated.
 func (s userStore) remove(ctx context.Context, id string) error {
-	err := s.update(ctx, id, func(doc Object) (Object, error) {
-		doc["active"] = false
-		return doc, nil
-	})
-	if err != nil {
+	if err := s.update(ctx, id, deactivate); err != nil {
 		return err
 	}
 	return s.cfg.Users.Delete(ctx, s.View, s.Source.GetTenant(), id, 0)

@@ -179,12 +179,72 @@ func TestSCIMBadPatchChangesNothing(t *testing.T) {
 		`{"op":"add","path":"emails","value":[{"value":"no address"}]}`: "400 invalidValue",
 		`{"op":"replace","path":"userName","value":"bob lee"}`:          "409 uniqueness",
 	} {
-		got := s.Send("PATCH", path, scimPatch(scimDeactivate, operation))
+		got := s.Send("PATCH", path, scimPatch(`{"op":"add","path":"nickName","value":"A"}`, operation))
 		assert.Equal(t, want, fmt.Sprint(got.Status, " ", got.Field("scimType")), operation)
 	}
 	s.Expect(412, "PATCH", path, scimPatch(scimDeactivate), "If-Match", `W/"1"`)
 	assert.Equal(t, before.Body, s.Expect(200, "GET", path, nil).Body)
 	s.Expect(204, "DELETE", path, nil, "If-Match", before.Header.Get("ETag"))
+}
+
+func TestSCIMKeepsNoLeaverForADetail(t *testing.T) {
+	t.Parallel()
+	s := startSCIM(t)
+	s.addUser("bob")
+	ann := s.addUser("ann")
+	path := "/Users/" + ann
+	expectLeaves := func(method, body string) {
+		s.change(200, path, scimActivate)
+		assert.Equal(t, false, s.Expect(200, method, path, body).JSON["active"], body)
+		assert.Subset(t, s.account(ann), map[string]any{"enabled": false, "username": "ann"}, body)
+	}
+	for _, attribute := range []string{
+		`"emails":[{"value":"no address"}]`, `"emails":[{"value":"a@b.org","primary":true},{"value":"c@b.org","primary":true}]`,
+		`"displayName":"two\nlines"`, `"title":"` + strings.Repeat("x", 20_000) + `"`, `"title":true`, `"shoe":"x"`, `"password":"short"`,
+		`"userName":"bob"`, `"userName":""`, `"userName":"` + strings.Repeat("x", 300) + `"`,
+	} {
+		other := `{"op":"replace","value":{` + attribute + `}}`
+		expectLeaves("PATCH", scimPatch(other, scimDeactivate))
+		expectLeaves("PATCH", scimPatch(scimDeactivate, other))
+		if !strings.Contains(attribute, "userName") {
+			attribute += `,"userName":"ann"`
+		}
+		expectLeaves("PUT", `{"active":"False",`+attribute+`}`)
+	}
+	expectLeaves("PATCH", scimPatch(scimDeactivate, `{"op":"remove","path":"groups"}`, `{"op":"replace","path":"title"}`))
+	expectLeaves("PATCH", scimPatch(scimDeactivate, `{"op":"Replace","path":"emails[type eq \"work\"].value","value":"a@x.org"}`))
+	assert.Equal(t, "a@x.org", s.account(ann)["email"], "what can be stored comes along")
+	s.change(400, path, `{"op":"add","path":"shoe","value":"x"}`)
+
+	s.change(200, path, scimActivate)
+	for _, unclear := range []string{
+		`{"op":"move","path":"title","value":"x"}`, `{"op":"replace","path":"active","value":"perhaps"}`,
+		`{"op":"replace","value":{"id":"other"}}`, `{"op":"add","path":"emails[type eq","value":"x"}`,
+		`{"op":"add","value":{"shoe":"x","active":true}}`,
+	} {
+		s.change(400, path, scimDeactivate, unclear)
+	}
+	s.Expect(400, "PUT", path, scimUser("ann", `"active":""`))
+	s.Expect(400, "PUT", path, scimPatch(scimDeactivate))
+	assert.Equal(t, true, s.account(ann)["enabled"])
+}
+
+// TestSCIMTakesMessagesWithoutTheirSchema sends a group's update as authentik does (providers/scim/clients/groups.py), and a
+// user with the URN of a draft, one address in place of a list, and the gaps of a template.
+func TestSCIMTakesMessagesWithoutTheirSchema(t *testing.T) {
+	t.Parallel()
+	s := startSCIM(t)
+	ann := s.Expect(201, "POST", "/Users/", `{"schemas":["urn:scim:schemas:core:2.0"],"userName":"ann","externalId":4711,"password":"",
+		"emails":{"value":"a@x.org","primary":""},"name":"","profileUrl":"","`+scimEnterprise+`":{"manager":{"managerId":""}}}`).Field("id")
+	assert.Equal(t, []string{ann}, s.find("/Users", `externalId eq "4711" and emails.value eq "a@x.org"`))
+	group := s.addGroup("Sales", ann)
+	s.Expect(200, "PATCH", group, `{"Operations":[{"op":"replace","value":{"displayName":"Trade","externalId":"g1",
+		"id":"`+strings.TrimPrefix(group, "/Groups/")+`","schemas":["urn:ietf:params:scim:schemas:core:2.0:Group"]}}]}`)
+	assert.Equal(t, []any{"Trade"}, s.account(ann)["groups"])
+	s.change(400, group, `{"op":"replace","path":"members[value eq \"nobody\"]","value":{"value":"`+ann+`"}}`)
+	s.change(200, group, `{"op":"remove","path":"members","value":["`+ann+`"]}`)
+	assert.Nil(t, s.account(ann)["groups"])
+	s.Expect(400, "POST", "/Users", scimGroup("Sales"))
 }
 
 func TestSCIMLosesNoConcurrentWrite(t *testing.T) {
