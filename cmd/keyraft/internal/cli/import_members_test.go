@@ -149,5 +149,5 @@ func TestARoleWithTheDefaultRolesNameGetsNoDefaults(t *testing.T) {
 	runMigration(t, o, 0, "keycloak", writeTempCSV(t, `{"realm":"Shop",
 		"roles":{"realm":[{"name":"clerk"},{"name":"default-roles-shop","composites":{"realm":["clerk"]}},{"name":"default-roles-shop-1"}]},
 		"users":[{"username":"ann","enabled":true,"realmRoles":["default-roles-shop","default-roles-shop-1"]}]}`))
-	expectFields(t, o, "users/@ann", `"clerk"`, "!offline_access", "!uma_authorization", "!account/")
+	expectFields(t, o, "users", `"ann"`, `"clerk"`, "!offline_access", "!uma_authorization", "!account/")
 }
