@@ -16,7 +16,7 @@ GOTEST   = KEYRAFT_BIN="$(CURDIR)/bin/keyraft" $(GO) test -vet=off
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed 's/:.*##/\t/' | expand -t 15
 
-build: ## build bin/keyraft, and bin/keyraft-signer for external signers
+build: ## build bin/keyraft, and bin/keyraft-signer for OpenSSL and external signers
 	@mkdir -p bin
 	$(GO) build -ldflags '$(LDFLAGS)' -o bin/keyraft ./cmd/keyraft
 	$(GO) build -ldflags '-s -w' -o bin/keyraft-signer ./cmd/keyraft-signer
@@ -177,16 +177,21 @@ RELEASE_KEY ?=
 # Builds only some platforms, such as PLATFORMS=linux/amd64.
 PLATFORMS ?=
 RELEASE_TOOLS ?= $(CURDIR)/build/release-tools
-WITH_TOOLS = PATH="$(RELEASE_TOOLS)/bin:$$PATH"
+WITH_TOOLS = PATH="$(RELEASE_TOOLS)/bin:$$PATH" RELEASE_TOOLS="$(RELEASE_TOOLS)"
+# The image's C libraries for a conda platform, 64 or aarch64. The fixed prefix keeps this machine's paths out of them.
+image_libraries = micromamba create --yes --quiet --prefix "$(RELEASE_TOOLS)/image/$(2)" --channel conda-forge --platform linux-$(1) \
+	--no-deps --relocate-prefix /usr sysroot_linux-$(1)=2.28=*_9 openssl=3.6.5=*_0
 
 .PHONY: release release-tools release-test install-test
 release: ## build and sign the release of the tag at HEAD into dist/; ".ci/run full" must have passed on that commit
 	cd packaging && $(GO) build -o ../bin/release .
-	$(WITH_TOOLS) bin/release -key "$(RELEASE_KEY)" -platforms "$(PLATFORMS)"
+	$(WITH_TOOLS) bin/release -key "$(RELEASE_KEY)" -platforms "$(PLATFORMS)" -libraries "$(RELEASE_TOOLS)/image"
 
-release-tools: ## install the programs of packaging/tools.yaml into build/release-tools (needs micromamba)
+release-tools: ## install the programs of packaging/tools.yaml and the image's libraries into build/release-tools (needs micromamba)
 	@command -v micromamba >/dev/null || { echo "install micromamba, or put the programs of packaging/tools.yaml on your PATH"; exit 2; }
 	micromamba create --yes --quiet --prefix "$(RELEASE_TOOLS)" --file packaging/tools.yaml
+	$(call image_libraries,64,amd64)
+	$(call image_libraries,aarch64,arm64)
 
 release-test: ## build a release for this machine, and run its packages, image and chart (Linux, root; see docs/internals/releasing.md)
 	cd packaging && $(WITH_TOOLS) $(GO) test -count=1 -timeout 40m -v -skip '^TestGoInstall$$' .

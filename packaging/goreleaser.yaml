@@ -51,14 +51,16 @@ nfpms:
     priority: optional
     mtime: "{{ .Env.RELEASE_DATE }}"
     umask: 0o022
-    recommends: [ca-certificates]
     deb:
       predepends: [passwd]
     rpm:
       buildhost: reproducible
     overrides:
+      deb:
+        recommends: [ca-certificates, libssl3] # without it, the node makes RSA signatures itself
       rpm:
         dependencies: [/usr/sbin/useradd]
+        recommends: [ca-certificates, "libcrypto.so.3()(64bit)"]
     scripts:
       preinstall: packaging/linux/preinstall.sh
       postinstall: packaging/linux/postinstall.sh

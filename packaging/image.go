@@ -5,8 +5,11 @@ import (
 	"bytes"
 	"encoding/pem"
 	"errors"
+	"fmt"
 	"io"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -76,7 +79,11 @@ func (r *release) newImage(b binary) (v1.Image, error) {
 	if err != nil {
 		return nil, err
 	}
-	files, err := r.packTar([]tarEntry{
+	signer, err := r.readSigner(b.Goarch)
+	if err != nil {
+		return nil, err
+	}
+	files, err := r.packTar(append([]tarEntry{
 		{name: "etc/", mode: 0o755},
 		{name: "etc/group", mode: 0o644, data: []byte("root:x:0:\nkeyraft:x:65532:\n")},
 		{name: "etc/passwd", mode: 0o644, data: []byte("root:x:0:0::/:/sbin/nologin\nkeyraft:x:65532:65532::/var/lib/keyraft:/sbin/nologin\n")},
@@ -90,7 +97,7 @@ func (r *release) newImage(b binary) (v1.Image, error) {
 		{name: "var/", mode: 0o755},
 		{name: "var/lib/", mode: 0o755},
 		{name: "var/lib/keyraft/", mode: 0o700, owner: imageUser},
-	})
+	}, signer...))
 	if err != nil {
 		return nil, err
 	}
@@ -123,6 +130,38 @@ func (r *release) newImage(b binary) (v1.Image, error) {
 		return nil, err
 	}
 	return mutate.Append(base, mutate.Addendum{Layer: layer, History: v1.History{Created: v1.Time{Time: r.date}, CreatedBy: "make release"}})
+}
+
+// readSigner returns keyraft-signer with the libraries that it loads: glibc and OpenSSL's libcrypto.
+func (r *release) readSigner(arch string) ([]tarEntry, error) {
+	at := slices.IndexFunc(r.binaries, func(b binary) bool { return b.Name == "keyraft-signer" && b.Goos == "linux" && b.Goarch == arch })
+	if at < 0 {
+		return nil, fmt.Errorf("keyraft-signer was not built for %s", arch)
+	}
+	machine, loader := "x86_64", "lib64/ld-linux-x86-64.so.2"
+	if arch == "arm64" {
+		machine, loader = "aarch64", "lib/ld-linux-aarch64.so.1"
+	}
+	glibc := filepath.Join(r.libraries, arch, machine+"-conda-linux-gnu", "sysroot")
+	entries := []tarEntry{{name: "lib/", mode: 0o755}, {name: "lib64/", mode: 0o755}}
+	for _, file := range []struct {
+		name, from string
+		mode       int64
+	}{
+		{"usr/bin/keyraft-signer", r.binaries[at].Path, 0o755},
+		{loader, filepath.Join(glibc, loader), 0o755},
+		{"lib64/libc.so.6", glibc + "/lib64/libc.so.6", 0o644},
+		{"lib64/libdl.so.2", glibc + "/lib64/libdl.so.2", 0o644},
+		{"lib64/libpthread.so.0", glibc + "/lib64/libpthread.so.0", 0o644},
+		{"lib64/libcrypto.so.3", filepath.Join(r.libraries, arch, "lib", "libcrypto.so.3"), 0o644},
+	} {
+		data, err := os.ReadFile(file.from)
+		if err != nil {
+			return nil, fmt.Errorf("%w; run 'make release-tools'", err)
+		}
+		entries = append(entries, tarEntry{name: file.name, mode: file.mode, data: data})
+	}
+	return entries, nil
 }
 
 // encodeRootCAs returns Mozilla's root certificates as PEM. It leaves out the roots that Mozilla trusts only

@@ -38,14 +38,17 @@ type release struct {
 	date      time.Time // of the commit; every file gets this time
 	key       string    // cosign's private key: a file or a KMS address
 	platforms []string  // such as "linux/amd64"; empty means all
+	libraries string    // folder with the image's C libraries, one conda environment for each architecture
 	binaries  []binary  // set by buildPackages
 }
 
 func main() {
 	key := flag.String("key", "", "cosign's private key: a file or a KMS address")
 	platforms := flag.String("platforms", "", "build only these platforms, such as linux/amd64,darwin/arm64")
+	libraries := flag.String("libraries", "build/release-tools/image", "where 'make release-tools' has put the image's C libraries")
 	flag.Parse()
-	r := &release{key: *key, platforms: strings.FieldsFunc(*platforms, func(c rune) bool { return c == ',' || c == ' ' })}
+	r := &release{key: *key, libraries: *libraries}
+	r.platforms = strings.FieldsFunc(*platforms, func(c rune) bool { return c == ',' || c == ' ' })
 	if err := r.build(); err != nil {
 		fmt.Fprintln(os.Stderr, "release:", err)
 		os.Exit(1)

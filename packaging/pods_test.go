@@ -163,7 +163,8 @@ func (k *kubelet) startPod(i int) *process {
 		}
 	}
 	fields := map[string]string{"metadata.name": k.podName(i), "status.podIP": fmt.Sprint("10.0.0.", i+1)}
-	var env, references []string
+	env := []string{"KEYRAFT_KEYS_SIGNER_PROGRAM=/usr/bin/keyraft-signer"} // without /proc, the node cannot find its own folder
+	var references []string
 	for _, e := range spec.Containers[0].Env {
 		value := strings.NewReplacer(references...).Replace(e.Value) + fields[e.From.Field.Path] + k.files[e.From.Secret.Name][e.From.Secret.Key]
 		references = append(references, "$("+e.Name+")", value)
@@ -295,9 +296,11 @@ func testPods(t *testing.T, older, newer dist) {
 	pods := []*process{k.startPod(0), k.startPod(1), k.startPod(2)}
 	k.replaceAdminToken()
 	k.awaitVoters(older.version)
-	if programs := run(t, "find", k.roots[0], "-type", "f", "-perm", "/111", "-printf", "%P\n"); programs != "usr/bin/keyraft\n" {
+	programs := strings.Fields(run(t, "find", k.roots[0], "-type", "f", "-perm", "/111", "!", "-name", "ld-linux*", "-printf", "%P\n"))
+	if slices.Sort(programs); !slices.Equal(programs, []string{"usr/bin/keyraft", "usr/bin/keyraft-signer"}) {
 		t.Errorf("the image has these programs: %s", programs)
 	}
+	pods[0].awaitOutput(t, "the signer is up")
 	wantText(t, readFile(t, k.roots[0]+"/etc/ssl/certs/ca-certificates.crt"), "BEGIN CERTIFICATE")
 	_, err := k.exec(1, "client create --id orders --name Orders --scope read --create-missing --secret-out /tmp/orders.secret")
 	check(t, err)

@@ -28,7 +28,7 @@ const (
 	keepParsedFor = 10 * time.Minute // after the last use, so that retired keys leave the memory
 )
 
-// libcrypto holds the addresses of the functions of OpenSSL 3 that the signer calls.
+// libcrypto holds the addresses of the functions of OpenSSL 3 or 4 that the signer calls.
 type libcrypto struct {
 	parseKey, freeKey, newContext, freeContext, signInit, sign uintptr
 	setPadding, setDigest, setSaltLength, sha256               uintptr
@@ -36,13 +36,15 @@ type libcrypto struct {
 }
 
 func loadOpenSSL(setup wire.Setup) (*library, error) {
-	name := "libcrypto.so.3"
+	name := "libcrypto.so.%d"
 	if runtime.GOOS == "darwin" {
-		name = "libcrypto.3.dylib"
+		name = "libcrypto.%d.dylib"
 	}
-	handle, err := purego.Dlopen(name, purego.RTLD_NOW|purego.RTLD_LOCAL)
+	handle, err := purego.Dlopen(fmt.Sprintf(name, 3), purego.RTLD_NOW|purego.RTLD_LOCAL)
 	if err != nil {
-		return nil, fmt.Errorf("load OpenSSL 3: %w", err)
+		if handle, _ = purego.Dlopen(fmt.Sprintf(name, 4), purego.RTLD_NOW|purego.RTLD_LOCAL); handle == 0 {
+			return nil, fmt.Errorf("load OpenSSL 3 or 4: %w", err)
+		}
 	}
 	c := new(libcrypto)
 	for symbol, to := range map[string]*uintptr{
@@ -52,7 +54,7 @@ func loadOpenSSL(setup wire.Setup) (*library, error) {
 		"ERR_get_error": &c.getError, "ERR_clear_error": &c.clearErrors,
 	} {
 		if *to, err = purego.Dlsym(handle, symbol); err != nil {
-			return nil, fmt.Errorf("the library is not the libcrypto of OpenSSL 3: %w", err)
+			return nil, fmt.Errorf("the library is not the libcrypto of OpenSSL: %w", err)
 		}
 	}
 	lib := &library{algs: []string{wire.PS256, wire.RS256}, close: func() {}, yields: true}
