@@ -116,7 +116,7 @@ model: ## search for MINUTES for a receipt that is not true
 		RAPID_SEED=0 RAPID_CHECKS=20 bin/model.test -test.v -test.run '^TestEveryCompleteReceiptIsTrue$$' || exit; done
 
 model-mutants: ## put old faults back, one at a time, and check that the search finds each
-	KEYRAFT_SUITE=long-model $(GO) test -vet=off -count=1 -timeout 60m -v -run '^TestSearchFindsOldFaults$$' ./test/model
+	KEYRAFT_SUITE=model-mutants $(GO) test -vet=off -count=1 -timeout 60m -v -run '^TestSearchFindsOldFaults$$' ./test/model
 
 lint: ## run golangci-lint, which includes go vet
 	cd tools/thirdparty && $(GO) build -o ../../bin/golangci-lint github.com/golangci/golangci-lint/v2/cmd/golangci-lint

@@ -66,7 +66,7 @@ var (
 )
 
 func TestSearchFindsOldFaults(t *testing.T) {
-	testsuite.Join(t, "long-model")
+	testsuite.Join(t, "model-mutants")
 	program := buildMutants(t)
 	search := func(fault, seed, histories string) (string, error) {
 		cmd := exec.CommandContext(t.Context(), program, "-test.run", "^TestEveryCompleteReceiptIsTrue$")
