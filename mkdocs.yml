@@ -176,6 +176,7 @@ nav:
       - reference/limits.md
       - reference/revocation-feed.md
       - reference/gateway-protocol.md
+      - reference/stability.md
   - Security:
       - security/model.md
       - security/known-gaps.md
