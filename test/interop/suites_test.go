@@ -25,6 +25,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/test/testutil/testsigner"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 	"github.com/keyraft/keyraft/tools/proc"
 )
@@ -71,17 +72,13 @@ func TestBrowserBehindProxy(t *testing.T) {
 	}
 }
 
-// TestBrowserChoosesSigner tests the portal of a server that has an external signer. The signer is down,
-// which does not matter for OpenSSL.
+// TestBrowserChoosesSigner tests the portal of a server that has an external signer.
 func TestBrowserChoosesSigner(t *testing.T) {
 	testsuite.Join(t, "browser")
 	requirePrograms(t, "node", chromium())
 	requireNodeModules(t, "browser")
-	s := start(t, "--keys-signers", "fast=openssl")
-	api := proc.API{Base: s.URL, Token: s.AdminToken, HTTP: proc.NewHTTP()}
-	// The portal offers only algorithms that have a key, and a new server may not have made this one yet.
-	err := api.Write(t.Context(), "POST", "/admin/v1/keys/rotate", map[string]any{"alg": "RS256", "emergency": true}, nil)
-	require.NoError(t, err)
+	device := testsigner.New(t)
+	s := start(t, "--keys-signers", "hsm="+device.URI, "--keys-signer-program", device.Program)
 	runNode(t, "browser", s.env(), "signers.mjs")
 }
 

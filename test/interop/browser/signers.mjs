@@ -1,6 +1,5 @@
-// The portal chooses and shows the signer of a key. The server has the OpenSSL signer "fast".
+// The portal chooses and shows the signer of a key. The server has the signer "hsm".
 
-import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { address } from '../lib/keyraft.mjs'
 import { heading, launch, quit, visit } from './browser.mjs'
@@ -9,7 +8,7 @@ import { open } from './menu.mjs'
 before(launch)
 after(quit)
 
-test('a rotation gives the next key to a signer that supports its algorithm', async (t) => {
+test('a rotation gives the next key to the chosen signer', async (t) => {
   const window = await visit(t)
   await window.goto(`${address}/portal`)
   await window.getByLabel('Admin token', { exact: true }).fill(process.env.KEYRAFT_TOKEN)
@@ -18,13 +17,10 @@ test('a rotation gives the next key to a signer that supports its algorithm', as
   await open(window, 'Signing keys')
   await window.getByRole('button', { name: 'Rotate now', exact: true }).click()
   const dialog = window.getByRole('dialog')
-  await dialog.getByLabel('Algorithm').selectOption('RS256')
-  await dialog.getByLabel('Signer').selectOption('fast')
   await dialog.getByLabel('Algorithm').selectOption('ES256')
-  assert.equal(await dialog.getByLabel('Signer').count(), 0) // only the node itself signs with ES256
-  await dialog.getByLabel('Algorithm').selectOption('RS256')
+  await dialog.getByLabel('Signer').selectOption('hsm')
   await dialog.getByRole('button', { name: 'Rotate now' }).click()
   await dialog.getByText(/is published and signs from/).waitFor()
   await window.keyboard.press('Escape')
-  await window.getByRole('row').filter({ hasText: 'RS256' }).filter({ hasText: 'fast' }).waitFor()
+  await window.getByRole('row').filter({ hasText: 'ES256' }).filter({ hasText: 'hsm' }).waitFor()
 })

@@ -28,7 +28,7 @@ type Device struct {
 	dir, module string
 }
 
-// New creates an empty token. The test must have joined the suite "signers".
+// New creates an empty token. The test must have joined a suite that installs SoftHSM.
 func New(t *testing.T) *Device {
 	t.Helper()
 	d := &Device{t: t, dir: t.TempDir(), module: "/usr/lib/softhsm/libsofthsm2.so"}
