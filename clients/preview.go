@@ -75,6 +75,9 @@ func (r *Registration) collectWarnings() []*validation.FieldError {
 		}
 	}
 	w = append(w, r.warnOfSkippedKeys()...)
+	if i := slices.IndexFunc(r.GrantTypes, NeedsEarlierConsent); i >= 0 && !r.SkipConsent && !CanAskForConsent(r.GrantTypes) {
+		w = append(w, metadataError("skip_consent", fmt.Sprintf("skip_consent: the grant %s needs the consent of the tenant's users, and this client has no grant that could ask them; set skip_consent to true", r.GrantTypes[i])))
+	}
 	if r.ExchangeImpersonation {
 		w = append(w, metadataError("token_exchange_impersonation", "token_exchange_impersonation: exchanged tokens don't identify the actor; turn this off if an act claim is acceptable (RFC 8693 §1.1)"))
 	}
@@ -94,6 +97,18 @@ func (r *Registration) collectWarnings() []*validation.FieldError {
 		w = append(w, metadataError("vetted", unvettedWarning(strings.Join(names, ", "))))
 	}
 	return w
+}
+
+// NeedsEarlierConsent reports whether a grant type is meant for users, but shows them no page on which to consent.
+func NeedsEarlierConsent(grant string) bool {
+	silent := []oauth.GrantType{oauth.GrantPassword, oauth.GrantKerberos, oauth.GrantNTLM, oauth.GrantSAML2Bearer}
+	return slices.Contains(silent, oauth.GrantType(grant))
+}
+
+// CanAskForConsent reports whether one of the grant types shows users the consent page.
+func CanAskForConsent(grants []string) bool {
+	asking := []oauth.GrantType{oauth.GrantAuthorizationCode, oauth.GrantImplicit, oauth.GrantDeviceCode, oauth.GrantCIBA}
+	return slices.ContainsFunc(asking, func(grant oauth.GrantType) bool { return slices.Contains(grants, string(grant)) })
 }
 
 func unvettedWarning(setting string) string {

@@ -9747,7 +9747,7 @@ components:
         assertion: {type: string, format: password, description: 'A single-use JWT from a trusted issuer, for the jwt-bearer grant (RFC 7523)'}
         kerberos_realm: {type: string, description: "The ticket's realm, for the kerberos grant"}
         kerberos_token: {type: string, format: password, description: 'A single-use GSS-API token for this service in base64, for the kerberos grant'}
-        windows_token: {type: string, format: password, description: 'An NTLM message in base64, for the iwa:ntlm grant. The response to the first message has a challenge in WWW-Authenticate'}
+        windows_token: {type: string, format: password, description: 'An NTLM message in base64, alone or inside SPNEGO, for the iwa:ntlm grant. The response to the first message has a challenge in WWW-Authenticate'}
         subject_token: {type: string, format: password, description: 'The token to exchange, for the token-exchange grant (RFC 8693). That grant also uses `actor_token` and the `*_token_type` fields'}
         subject_token_type: {type: string, enum: ['urn:keyraft:params:oauth:token-type:api-key', 'urn:ietf:params:oauth:token-type:refresh_token', 'urn:ietf:params:oauth:token-type:access_token', 'urn:ietf:params:oauth:token-type:id_token', 'urn:ietf:params:oauth:token-type:jwt']}
         actor_token: {type: string, format: password, description: Token of the party that acts for the subject}
@@ -12833,7 +12833,7 @@ components:
         jwks: {type: object, description: "The issuer's public keys. Set at most one of `jwks`, `jwks_uri` and `pem`. Without any of them, Keyraft reads `jwks_uri` from the issuer's discovery document"}
         jwks_uri: {type: string, description: HTTPS URL of the issuer's public keys}
         pem: {type: string, description: 'Certificates or public keys, for tokens without kid'}
-        audiences: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 512}, description: Accepted aud values in addition to Keyraft's issuer and token endpoint}
+        audiences: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 512}, description: "Accepted aud values in addition to Keyraft's issuer and token endpoint. For SAML, they also count as recipients"}
         subject_claim: {type: string, maxLength: 100, description: The claim that identifies the subject. Defaults to sub}
         map_to_user: {type: boolean, description: Requires the subject to exactly match a user name in the tenant}
         shares_subjects_with: {type: string, description: 'Another issuer at which each subject of this issuer means the same. Without it, a subject that belongs to another issuer becomes `ISSUER#SUBJECT`'}
@@ -12871,7 +12871,7 @@ components:
         jwks: {type: object, description: "The issuer's public keys. Set at most one of `jwks`, `jwks_uri` and `pem`. Without any of them, Keyraft reads `jwks_uri` from the issuer's discovery document"}
         jwks_uri: {type: string, description: HTTPS URL of the issuer's public keys}
         pem: {type: string, description: 'Certificates or public keys, for tokens without kid'}
-        audiences: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 512}, description: Accepted aud values in addition to Keyraft's issuer and token endpoint}
+        audiences: {type: array, maxItems: 100, items: {type: string, minLength: 1, maxLength: 512}, description: "Accepted aud values in addition to Keyraft's issuer and token endpoint. For SAML, they also count as recipients"}
         subject_claim: {type: string, maxLength: 100, description: The claim that identifies the subject. Defaults to sub}
         map_to_user: {type: boolean, description: Requires the subject to exactly match a user name in the tenant}
         shares_subjects_with: {type: string, description: 'Another issuer at which each subject of this issuer means the same. Without it, a subject that belongs to another issuer becomes `ISSUER#SUBJECT`'}

@@ -68,5 +68,17 @@ func (s step) putServiceProvider(c *command.PutServiceProvider) (command.Result,
 	next.CreatedAt = s.creationTime(old, ok)
 	next.UpdatedAt = s.now
 	s.PutServiceProvider(next)
+	if ok && next.GetDisabled() && !old.GetDisabled() {
+		s.revokeServiceProvider(next.GetTenant(), next.GetEntityId())
+	}
 	return command.Result{Generation: s.index}, nil
+}
+
+// deleteServiceProvider removes a SAML service provider, and revokes the tokens that were issued for its assertions.
+func (s step) deleteServiceProvider(c *command.DeleteServiceProvider) (command.Result, error) {
+	r, err := deleteRecord(c.GetTenant(), c.GetEntityId(), c.GetExpect(), s.ServiceProvider, s.DeleteServiceProvider)
+	if err == nil && r.Reject == command.Accepted {
+		s.revokeServiceProvider(c.GetTenant(), c.GetEntityId())
+	}
+	return r, err
 }

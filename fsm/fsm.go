@@ -497,7 +497,7 @@ func (s step) run(c command.Command) (command.Result, error) {
 	case *command.PutServiceProvider:
 		return s.putServiceProvider(c)
 	case *command.DeleteServiceProvider:
-		return deleteRecord(c.GetTenant(), c.GetEntityId(), c.GetExpect(), s.ServiceProvider, s.DeleteServiceProvider)
+		return s.deleteServiceProvider(c)
 	case *command.DeleteTenant:
 		return s.deleteTenant(c)
 	case *command.EraseTenant:

@@ -142,6 +142,13 @@ func (s step) revokeTrustedIssuer(i *state.TrustedIssuer) {
 	s.recordRevocation(&state.Event{Tenant: i.GetTenant(), Kind: state.LinkKind, Target: state.IssuerLink(i.RecordName()), ExpiresAt: end})
 }
 
+// revokeServiceProvider revokes the assertions of a SAML application, and the tokens that were issued for them,
+// which expire no later.
+func (s step) revokeServiceProvider(tenant, entity string) {
+	end := state.RevocationExpiry(s.now/1000, state.DefaultAssertionLifetime)
+	s.recordRevocation(&state.Event{Tenant: tenant, Kind: state.LinkKind, Target: state.ServiceProviderLink(entity), ExpiresAt: end})
+}
+
 // tenantsUsing returns the tenants that may have exchanged tokens of the key manager m.
 func (s step) tenantsUsing(m *state.KeyManager) []string {
 	if !m.GetGlobal() {

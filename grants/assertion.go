@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/identity/issuers"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -59,6 +60,9 @@ type assertion struct {
 
 	candidates []*state.TrustedIssuer // the records among which issuer was found
 	text       string                 // the JWT, if it has named the request's client
+
+	isLogin bool                     // a SAML provider issued it to an application, not to the token endpoint
+	own     *federation.OwnAssertion // set if that provider is the tenant itself
 
 	// resolveSubject fills in the following fields.
 	subject      string      // as its issuer names it
@@ -284,19 +288,23 @@ func (a *assertions) resolveSubject(in *Input, out *assertion, code oauth.Code) 
 	}
 	in.assertions = append(in.assertions, out)
 	claims := out.fields
-	claim := cmp.Or(out.issuer.GetSubjectClaim(), "sub")
-	if json.Unmarshal(oauth.FindClaim(claims, claim), &out.subject) != nil || !isValidSubject(out.subject) {
-		return code.Withf("its %.100s is missing, longer than %d bytes, or contains control characters", claim, maxSubject)
-	}
-	if isUnverifiedEmail(out.issuer, claims, claim) {
-		return code.With("its subject is the e-mail address in the claim email, which the issuer has not verified (email_verified)")
-	}
 	for _, m := range out.issuer.GetClaimMapping() {
 		value := oauth.FindClaim(claims, m.GetRemote())
 		hasValue := value != nil && string(value) != "null"
 		if hasValue && !oauth.ReservedClaim(strings.ToLower(m.GetLocal())) && !isUnverifiedEmail(out.issuer, claims, m.GetRemote()) {
 			out.mappedClaims = append(out.mappedClaims, &state.Attribute{Name: m.GetLocal(), Json: value})
 		}
+	}
+	if out.own != nil {
+		out.user = out.own.User
+		return nil
+	}
+	claim := cmp.Or(out.issuer.GetSubjectClaim(), "sub")
+	if json.Unmarshal(oauth.FindClaim(claims, claim), &out.subject) != nil || !isValidSubject(out.subject) {
+		return code.Withf("its %.100s is missing, longer than %d bytes, or contains control characters", claim, maxSubject)
+	}
+	if isUnverifiedEmail(out.issuer, claims, claim) {
+		return code.With("its subject is the e-mail address in the claim email, which the issuer has not verified (email_verified)")
 	}
 	tenant := in.Tenant.GetId()
 	if claim := out.issuer.GetRolesClaim(); claim != "" && !isUnverifiedEmail(out.issuer, claims, claim) {

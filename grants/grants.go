@@ -25,7 +25,9 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants/pending"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/identity/issuers"
+	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tokens"
@@ -230,6 +232,8 @@ type Config struct {
 	IssuerAccess *issuers.Access
 	// SAMLKeys returns a tenant's keys for decrypting SAML assertions.
 	SAMLKeys func(v *state.View, tenant string) ([]*rsa.PrivateKey, error)
+	// OpenOwnAssertion verifies a SAML assertion that the tenant itself has issued. If nil, these are refused.
+	OpenOwnAssertion func(v *state.View, tenant string, m *saml.Message) (*federation.OwnAssertion, error)
 	// OnOpenIssuer, if set, is called on each use of a multi-customer issuer that is not restricted by
 	// bound_claims.
 	OnOpenIssuer func(tenant, issuer string)

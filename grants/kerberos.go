@@ -2,11 +2,10 @@ package grants
 
 import (
 	"context"
-	"encoding/base64"
-	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/internal/anybase64"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -34,7 +33,7 @@ func (g kerberosTicket) Authorize(ctx context.Context, in *Input, out *Decision)
 	if _, err := narrowDetails(in, nil); err != nil { // no user has approved any details
 		return err
 	}
-	raw, err := base64.StdEncoding.DecodeString(strings.TrimSpace(token))
+	raw, err := anybase64.Decode(token)
 	if err != nil {
 		return oauth.InvalidRequest.With("kerberos_token is not valid base64")
 	}

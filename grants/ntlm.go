@@ -2,11 +2,10 @@ package grants
 
 import (
 	"context"
-	"encoding/base64"
-	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/internal/anybase64"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -27,7 +26,7 @@ func (ntlmGrant) Freshness() state.Freshness { return state.Linearizable }
 // gets a generic invalid_grant. Other errors are invalid_request, invalid_scope, and temporarily_unavailable
 // if the domain or directory is unreachable.
 func (g ntlmGrant) Authorize(ctx context.Context, in *Input, out *Decision) error {
-	message, err := base64.StdEncoding.DecodeString(strings.TrimSpace(in.Form.Get("windows_token")))
+	message, err := anybase64.Decode(in.Form.Get("windows_token"))
 	if err != nil || len(message) == 0 {
 		return oauth.InvalidRequest.With("windows_token is needed: an NTLM message in base64")
 	}

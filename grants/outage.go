@@ -30,7 +30,7 @@ func (p *Pipeline) confineDecision(ctx context.Context, x *tokenRequest) error {
 	isBound := d.Authorization.GetJkt() != "" || d.Authorization.GetX5T() != ""
 	needsRotation := d.Rotated != nil && client.GetAuthMethod() == string(oauth.AuthNone) && !isBound // RFC 9700 §4.14.2
 	// An ID-JAG may come from another tenant, whose receipts do not wait for this tenant's bound.
-	hasIDJAG := slices.ContainsFunc(x.in.assertions, func(a *assertion) bool { return a.claims != nil && a.claims.IsIDJAG() })
+	hasIDJAG := slices.ContainsFunc(x.in.assertions, (*assertion).isIDJAG)
 	// Of the exchanges, only that of a trusted issuer's token is left, which is how many workloads sign in.
 	hasOwnSource := len(d.parents) > 0 || d.IssuedTokenType != "" && d.AssertedBy == nil
 	isDelegation := hasOwnSource || hasIDJAG || d.IssuedTokenType == oauth.TypeIDJAG

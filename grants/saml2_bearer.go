@@ -2,22 +2,24 @@ package grants
 
 import (
 	"context"
-	"encoding/base64"
+	"encoding/json"
 	"errors"
 	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity/federation"
 	"github.com/keyraft/keyraft/identity/issuers"
 	"github.com/keyraft/keyraft/identity/saml"
+	"github.com/keyraft/keyraft/internal/anybase64"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
 // samlBearer implements the SAML 2.0 bearer grant (RFC 7522 §2.1). It accepts each assertion of a trusted
-// identity provider once and issues no refresh token.
+// identity provider once and issues no refresh token. That provider may be the tenant itself (ADR 31).
 type samlBearer struct {
 	*assertions
 	certificates *issuers.Certificates
@@ -50,10 +52,19 @@ func (g samlBearer) Authorize(ctx context.Context, in *Input, out *Decision) err
 	if err != nil {
 		return err
 	}
+	if x.isLogin {
+		if err := x.checkApplication(in); err != nil {
+			return err
+		}
+	}
 	if err := g.resolveSubject(in, x, oauth.InvalidGrant); err != nil {
 		return err
 	}
-	return x.authorize(in, out, g.cfg.Subject)
+	if err := x.authorize(in, out, g.cfg.Subject); err != nil || x.own == nil {
+		return err
+	}
+	continueSession(x.own, out)
+	return nil
 }
 
 func (g samlBearer) verifyWithoutClient(ctx context.Context, v *state.View, tenant string, form Form) (*assertion, error) {
@@ -62,81 +73,150 @@ func (g samlBearer) verifyWithoutClient(ctx context.Context, v *state.View, tena
 	if !slices.ContainsFunc(v.TrustedIssuers(tenant), isSAMLWithClient) {
 		return nil, nil
 	}
-	return g.verifyAssertion(ctx, v, tenant, form.Get("assertion"))
+	x, err := g.verifyAssertion(ctx, v, tenant, form.Get("assertion"))
+	if err == nil && x.isLogin { // it has passed through a browser, so it proves nothing about the sender
+		return nil, oauth.InvalidClient.With("the assertion is from a login at an application; authenticate that application's client")
+	}
+	return x, err
 }
 
-// verifyAssertion decodes and validates a base64url SAML assertion (RFC 7522 §3). It leaves the checks that
-// depend on the requesting OAuth client to the caller.
+// verifyAssertion decodes and validates a SAML assertion (RFC 7522 §3). It leaves the checks that depend on the
+// requesting OAuth client to the caller.
 func (g samlBearer) verifyAssertion(ctx context.Context, v *state.View, tenant, text string) (*assertion, error) {
 	if text == "" {
 		return nil, oauth.InvalidRequest.With("assertion is missing")
 	}
-	data, err := base64.RawURLEncoding.Strict().DecodeString(text)
-	if err != nil || len(text) != base64.RawURLEncoding.EncodedLen(len(data)) { // the decoder skips line ends
-		return nil, oauth.InvalidGrant.With("the assertion must be base64url without padding and line ends (RFC 7522 §2.1)")
+	data, err := anybase64.Decode(text) // RFC 7522 §2.1 names one form, but WSO2's agent and MSAL send others
+	if err != nil {
+		return nil, oauth.InvalidGrant.With("the assertion is neither base64url nor base64; encode its XML once")
 	}
 	x, a, err := g.open(ctx, v, tenant, data)
 	if err != nil {
 		return nil, err
 	}
-	now := max(g.now().Unix(), v.Clock()/1000)
-	life := firstPositive(x.issuer.GetMaxLife(), state.DefaultAssertionLifetime)
-	ownIssuer, err := g.ownIssuer(v, tenant)
-	if err != nil {
+	x.fields = a.Claims()
+	if x.fields["aud"], err = json.Marshal(slices.Concat(a.Audiences...)); err != nil {
 		return nil, err
 	}
-	endpoint := oauth.EndpointURL(ownIssuer, g.tokenPath)
-	ends, err := a.Check(saml.Expect{
-		Audience:  append([]string{ownIssuer, endpoint, oauth.EndpointURL(ownIssuer, saml.MetadataPath)}, x.issuer.GetAudiences()...),
-		Recipient: endpoint, Now: now, Skew: assertionSkew, MaxLife: life,
-	})
-	if err != nil {
-		return nil, oauth.InvalidGrant.With(err.Error())
-	}
-	if clients.IssuedBeforeRestore(v, a.IssuedAt, life) {
-		return nil, oauth.InvalidGrant.With("it may have been used before the last restore of this cluster; get a new one")
+	if err := g.checkConditions(v, x, a); err != nil {
+		return nil, err
 	}
 	if a.Subject.Value == "" && x.issuer.GetSubjectClaim() == "" {
 		return nil, oauth.InvalidGrant.Withf("%s", saml.ErrNoSubject)
 	}
-	if ends <= now { // the new token ends with this assertion, so the allowed clock skew cannot help
-		return nil, oauth.InvalidGrant.With("the grant has expired; start again")
-	}
-	x.fields = a.Claims()
 	x.issuedAt = a.IssuedAt
-	x.expires = ends
-	x.use = OneTime{Kind: saml.ConsumedKind, ID: a.UsedID(), ExpiresAt: ends + assertionSkew}
+	x.use = OneTime{Kind: saml.ConsumedKind, ID: a.UsedID(), ExpiresAt: a.LastUse() + assertionSkew}
 	return x, x.checkBoundClaims(oauth.InvalidGrant)
 }
 
+// checkConditions checks the audience, the recipient and the times of a, and sets x.expires and x.isLogin.
+func (g samlBearer) checkConditions(v *state.View, x *assertion, a *saml.Assertion) error {
+	ownIssuer, err := g.ownIssuer(v, x.issuer.GetTenant())
+	if err != nil {
+		return err
+	}
+	endpoint, aliases := oauth.EndpointURL(ownIssuer, g.tokenPath), x.issuer.GetAudiences()
+	e := saml.Expect{
+		Audience:  append([]string{ownIssuer, endpoint, oauth.EndpointURL(ownIssuer, saml.MetadataPath)}, aliases...),
+		Recipient: append([]string{endpoint}, aliases...),
+		Now:       g.cfg.nowUnix(v), Skew: assertionSkew, MaxLife: firstPositive(x.issuer.GetMaxLife(), state.DefaultAssertionLifetime),
+	}
+	if x.own != nil {
+		if !slices.Contains(aliases, x.own.Application) {
+			return oauth.InvalidGrant.Withf("it was issued to %.200q; ask the tenant's administrator to add that to the trusted issuer's audiences", x.own.Application)
+		}
+		for _, c := range a.Confirmed { // the tenant has taken it from the application's metadata
+			e.Recipient = append(e.Recipient, c.Recipient)
+		}
+	}
+	if x.expires, err = a.Check(e); err != nil {
+		return oauth.InvalidGrant.With(err.Error())
+	}
+	if a.Login.Ends != 0 {
+		x.expires = min(x.expires, a.Login.Ends)
+	}
+	if clients.IssuedBeforeRestore(v, a.IssuedAt, e.MaxLife) {
+		return oauth.InvalidGrant.With("it may have been used before the last restore of this cluster; get a new one")
+	}
+	if x.expires <= e.Now { // the new token ends with this assertion, so the allowed clock skew cannot help
+		return oauth.InvalidGrant.With("the grant has expired; start again")
+	}
+	// Other addresses of a token endpoint, such as WSO2's, end as ours does. The rest are those of applications.
+	e.Recipient = slices.DeleteFunc(e.Recipient, func(address string) bool { return !strings.HasSuffix(address, "/token") })
+	_, notForEndpoint := a.Check(e)
+	x.isLogin = x.own != nil || notForEndpoint != nil || x.isAssignedByAudience()
+	return nil
+}
+
+// isAssignedByAudience reports whether a rule of client_mapping gives the assertion to a client by its audience.
+func (x *assertion) isAssignedByAudience() bool {
+	return slices.ContainsFunc(x.issuer.GetClientMapping(), func(r *state.ClientRule) bool {
+		namesAudience := slices.ContainsFunc(r.GetBoundClaims(), func(b *state.BoundClaim) bool { return b.GetName() == "aud" })
+		return namesAudience && clients.UnmetClaim(r.GetBoundClaims(), x.fields) == ""
+	})
+}
+
+// checkApplication lets only the client of an application present the assertion from a login there. Otherwise every
+// client could act for the users of an application whose assertions it gets to see.
+func (x *assertion) checkApplication(in *Input) error {
+	id, owners := in.Client.GetId(), x.listOwners()
+	isOnlyClient := len(x.issuer.GetClientMapping()) == 0 && len(x.issuer.GetClients()) == 1
+	if owners == nil && isOnlyClient {
+		owners = x.issuer.GetClients()
+	} else if _, err := x.findOwner(in.View, id); err != nil {
+		return err
+	}
+	switch {
+	case owners == nil:
+		return oauth.InvalidGrant.With("it is from a login at an application that has no client here; ask the tenant's administrator to name one client in the trusted issuer's clients, or to add a rule on aud to its client_mapping")
+	case !slices.Contains(owners, id):
+		return oauth.InvalidGrant.With("it is from a login at another client's application, so it is not trusted for this client")
+	}
+	return nil
+}
+
+// continueSession makes the tokens for the tenant's own assertion a part of the session that it was issued in.
+func continueSession(own *federation.OwnAssertion, out *Decision) {
+	a, s := out.Authorization, own.Session
+	a.Session, a.AuthTime, a.Acr, a.Amr = s.GetId(), s.GetAuthTime(), s.GetAcr(), s.GetAmr()
+	a.Provider, a.ProviderLogin = s.GetIdentityProvider(), s.GetProviderLogin()
+	out.head = own.Head
+	out.links = append(out.links, state.ServiceProviderLink(own.Application))
+}
+
 // open parses a SAML assertion, finds its trusted issuer and verifies the signature. It returns a new
-// internal assertion record with only the issuer filled in, and the verified SAML assertion.
+// internal assertion record with only the source filled in, and the verified SAML assertion.
 func (g samlBearer) open(ctx context.Context, v *state.View, tenant string, data []byte) (*assertion, *saml.Assertion, error) {
 	release, err := g.queue.AcquireSlot(ctx, tenant, 1)
 	if err != nil {
 		return nil, nil, err
 	}
 	defer release()
-	m, err := saml.Read(data)
+	var decrypt saml.Decrypter
+	if g.cfg.SAMLKeys != nil {
+		if decrypt.Keys, err = g.cfg.SAMLKeys(v, tenant); err != nil {
+			return nil, nil, err
+		}
+	}
+	m, err := saml.Read(data, &decrypt)
 	if err != nil {
 		return nil, nil, oauth.InvalidGrant.With(err.Error())
 	}
 	issuer, ok := v.TrustedIssuer(tenant, m.Issuer)
 	if !ok || issuer.GetDisabled() || issuer.GetKind() != issuers.KindSAML {
-		return nil, nil, oauth.InvalidGrant.With("its issuer is not trusted here; ask the tenant's administrator")
+		return nil, nil, oauth.InvalidGrant.Withf("its issuer is not trusted here; ask the tenant's administrator to trust %.200q with the kind saml", m.Issuer)
+	}
+	if issuers.IsOwnProvider(v, issuer) && g.cfg.OpenOwnAssertion != nil {
+		own, err := g.cfg.OpenOwnAssertion(v, tenant, m)
+		if err != nil {
+			return nil, nil, err
+		}
+		return &assertion{issuer: issuer, own: own}, own.Assertion, nil
 	}
 	if err := checkOutsideIssuer(v, strings.TrimSuffix(m.Issuer, saml.MetadataPath), oauth.InvalidGrant); err != nil {
 		return nil, nil, err
 	}
-	var decrypt *saml.Decrypter
-	if m.Sealed && g.cfg.SAMLKeys != nil {
-		keys, err := g.cfg.SAMLKeys(v, tenant)
-		if err != nil {
-			return nil, nil, err
-		}
-		decrypt = &saml.Decrypter{Keys: keys}
-	}
-	opened, err := g.certificates.Verify(ctx, v, issuer, m, decrypt)
+	opened, err := g.certificates.Verify(ctx, v, issuer, m)
 	if _, ok := errors.AsType[*oauth.Error](err); ok {
 		return nil, nil, err
 	}

@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"math/big"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -208,12 +209,80 @@ func TestBothSAMLCertificatesWorkDuringRollover(t *testing.T) {
 	w.expectError("a certificate that was withdrawn", nil, err, oauth.InvalidGrant)
 }
 
-// encodePadded encodes raw as base64url, adding trailing spaces if needed to force padding.
-func encodePadded(raw []byte) string {
-	for len(raw)%3 == 0 {
-		raw = append(raw, ' ')
+// TestSAMLAssertionComesInAnyBase64 covers WSO2's SSO agent, which sends standard base64, MSAL Java 1.30, which pads,
+// and curl -d, which leaves plus signs unescaped. No other form makes a used assertion new.
+func TestSAMLAssertionComesInAnyBase64(t *testing.T) {
+	t.Parallel()
+	w := newAssertionEnv(t)
+	w.trustSAML(func(*state.TrustedIssuer) {})
+	standard := base64.StdEncoding.EncodeToString
+	for name, encode := range map[string]func([]byte) string{
+		"standard": standard, "padded": base64.URLEncoding.EncodeToString,
+		"lines":             func(raw []byte) string { return standard(raw)[:76] + "\r\n" + standard(raw)[76:] + "\n" },
+		"unescaped":         func(raw []byte) string { return strings.ReplaceAll(standard(raw), "+", " ") },
+		"a byte order mark": func(raw []byte) string { return standard(append([]byte("\ufeff"), raw...)) },
+	} {
+		for spaces := range 3 {
+			raw := append(must(samlKeys().SignAssertion(w.samlGrant()))(t), strings.Repeat(" ", spaces)...)
+			_, err := w.requestSAMLBearer(encode(raw))
+			require.NoError(t, err, name)
+			_, err = w.requestSAMLBearer(base64.RawURLEncoding.EncodeToString(raw))
+			assert.ErrorContains(t, err, "used before", name)
+		}
 	}
-	return base64.URLEncoding.EncodeToString(raw)
+}
+
+// TestLoginAssertionIsOnlyForItsApplicationsClient uses assertions that an outside provider has sent to applications.
+func TestLoginAssertionIsOnlyForItsApplicationsClient(t *testing.T) {
+	t.Parallel()
+	w := newAssertionEnv(t)
+	w.createClient("other", func(*clients.Registration) {})
+	const formerEndpoint = "https://wso2.example:9443/oauth2/token"
+	audiences := []string{"urn:wiki", "https://wiki.example/acs", "urn:shop", "https://shop.example/acs", formerEndpoint}
+	present := func(client, audience, recipient string) error {
+		assertion := w.samlAssertion(func(g *saml.Grant) { g.Audience, g.Recipient, g.InResponseTo = audience, recipient, "_1" })
+		_, err := w.requestToken(client, samlBearer, "assertion", assertion)
+		return err
+	}
+	w.trustSAML(func(i *state.TrustedIssuer) { i.Audiences = audiences })
+	assert.ErrorContains(t, present("app", "urn:wiki", "https://wiki.example/acs"), "has no client here")
+	assert.NoError(t, present("other", formerEndpoint, formerEndpoint), "another address of the token endpoint")
+
+	w.trustSAML(func(i *state.TrustedIssuer) { i.Clients = []string{"app", "other"} })
+	assert.ErrorContains(t, present("app", "urn:wiki", "https://wiki.example/acs"), "has no client here")
+
+	w.trustSAML(func(i *state.TrustedIssuer) { i.Clients = []string{"app"} })
+	assert.NoError(t, present("app", "urn:wiki", "https://wiki.example/acs"))
+	assert.ErrorContains(t, present("other", "urn:wiki", "https://wiki.example/acs"), "another client's application")
+	assert.ErrorContains(t, present("app", "urn:wiki", "https://evil.example/acs"), "Recipient")
+	assert.ErrorContains(t, present("app", "urn:evil", "https://wiki.example/acs"), "audience")
+
+	w.trustSAML(func(i *state.TrustedIssuer) {
+		i.Clients = nil
+		i.ClientMapping = []*state.ClientRule{{ClientId: "app", BoundClaims: []*state.BoundClaim{{Name: "aud", Patterns: []string{"urn:wiki"}}}}}
+	})
+	assert.NoError(t, present("app", "urn:wiki", "https://wiki.example/acs"))
+	assert.ErrorContains(t, present("app", "urn:shop", "https://shop.example/acs"), "has no client here")
+	assert.ErrorContains(t, present("other", "urn:wiki", formerEndpoint), "another client's application")
+	posing := w.samlAssertion(func(g *saml.Grant) {
+		g.Audience, g.Recipient = "urn:shop", "https://shop.example/acs"
+		g.Attributes = []saml.Attribute{{Name: "aud", Values: []string{"urn:wiki"}}}
+	})
+	_, err := w.requestSAMLBearer(posing)
+	assert.ErrorContains(t, err, "has no client here", "an attribute passes for the audience")
+}
+
+// TestMissingConsentNamesTheSetting checks that a client without a login page is not sent to one.
+func TestMissingConsentNamesTheSetting(t *testing.T) {
+	t.Parallel()
+	w := newAssertionEnv(t)
+	w.trustSAML(func(*state.TrustedIssuer) {})
+	w.createClient("desk", func(r *clients.Registration) {
+		r.GrantTypes, r.ResponseTypes, r.RedirectURIs, r.SkipConsent = []string{samlBearer}, nil, nil, false
+	})
+	_, err := w.requestToken("desk", samlBearer, "assertion", w.samlAssertion())
+	require.ErrorContains(t, err, "skip_consent")
+	assert.NotContains(t, err.Error(), "login page")
 }
 
 // TestForgedSAMLAssertionsAreRefused checks that each attack returns invalid_grant. Package saml tests malformed documents.
@@ -224,22 +293,19 @@ func TestForgedSAMLAssertionsAreRefused(t *testing.T) {
 	validAssertion := w.samlAssertion()
 	raw := must(base64.RawURLEncoding.DecodeString(validAssertion))(t)
 	rows := map[string]string{
-		"another key":           base64.RawURLEncoding.EncodeToString(must(otherKeys().SignAssertion(w.samlGrant()))(t)),
-		"expired":               w.samlAssertion(func(g *saml.Grant) { g.Now -= 1000 }),
-		"not yet valid":         w.samlAssertion(func(g *saml.Grant) { g.Now += 600 }),
-		"lives for a week":      w.samlAssertion(func(g *saml.Grant) { g.Life = 7 * 86_400 }),
-		"another audience":      w.samlAssertion(func(g *saml.Grant) { g.Audience = "https://other.example" }),
-		"another recipient":     w.samlAssertion(func(g *saml.Grant) { g.Recipient = testnode.Issuer }),
-		"another issuer":        w.samlAssertion(func(g *saml.Grant) { g.Issuer = "https://evil.example" }),
-		"padding":               encodePadded(raw),
-		"line ends":             validAssertion[:76] + "\n" + validAssertion[76:],
-		"the standard alphabet": base64.RawStdEncoding.EncodeToString(append(raw, "<!-- ??>>~~ -->"...)),
-		"trailing bytes":        base64.RawURLEncoding.EncodeToString(append(raw, "<x/>"...)),
-		"a byte order mark":     base64.RawURLEncoding.EncodeToString(append([]byte("\ufeff"), raw...)),
-		"unknown user":          w.samlAssertion(func(g *saml.Grant) { g.Subject.Value = "nobody" }),
-		"another spelling":      w.samlAssertion(func(g *saml.Grant) { g.Subject.Value = "Alice" }),
-		"not XML":               "aGVsbG8",
-		"not base64":            "!",
+		"another key":       base64.RawURLEncoding.EncodeToString(must(otherKeys().SignAssertion(w.samlGrant()))(t)),
+		"expired":           w.samlAssertion(func(g *saml.Grant) { g.Now -= 1000 }),
+		"not yet valid":     w.samlAssertion(func(g *saml.Grant) { g.Now += 600 }),
+		"lives for a week":  w.samlAssertion(func(g *saml.Grant) { g.Life = 7 * 86_400 }),
+		"another audience":  w.samlAssertion(func(g *saml.Grant) { g.Audience = "https://other.example" }),
+		"another recipient": w.samlAssertion(func(g *saml.Grant) { g.Recipient = testnode.Issuer }),
+		"another issuer":    w.samlAssertion(func(g *saml.Grant) { g.Issuer = "https://evil.example" }),
+		"a comment":         base64.RawURLEncoding.EncodeToString(append(raw, "<!-- -->"...)),
+		"trailing bytes":    base64.RawURLEncoding.EncodeToString(append(raw, "<x/>"...)),
+		"unknown user":      w.samlAssertion(func(g *saml.Grant) { g.Subject.Value = "nobody" }),
+		"another spelling":  w.samlAssertion(func(g *saml.Grant) { g.Subject.Value = "Alice" }),
+		"not XML":           "aGVsbG8",
+		"not base64":        "!",
 	}
 	for name, assertion := range rows {
 		_, err := w.requestSAMLBearer(assertion)

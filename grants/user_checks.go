@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -188,14 +189,14 @@ func (p *Pipeline) checkConsent(v *state.View, client *state.Client, d *Decision
 	}
 	consent, err := v.ValidConsent(a.GetTenant(), a.GetUser(), client.GetId())
 	if errors.Is(err, state.ErrNotFound) {
-		return oauth.InvalidGrant.With("the user has not consented to this client, or no longer; take them through the login page")
+		return oauth.InvalidGrant.Withf("the user has not consented to this client, or no longer; %s", adviseOnConsent(client))
 	}
 	if err != nil {
 		return err
 	}
 	for item := range strings.FieldsSeq(scope) {
 		if !slices.Contains(consent.GetScopes(), item) {
-			return oauth.InvalidGrant.Withf("the user has not consented to the scope %.100s", item)
+			return oauth.InvalidGrant.Withf("the user has not consented to the scope %.100s; %s", item, adviseOnConsent(client))
 		}
 	}
 	seen.Consent, d.consentedClaims = consent.GetGeneration(), consent.GetClaims()
@@ -203,4 +204,16 @@ func (p *Pipeline) checkConsent(v *state.View, client *state.Client, d *Decision
 		d.consentedResources = consent.GetResources()
 	}
 	return nil
+}
+
+// adviseOnConsent says how the client can get a consent, or do without one.
+func adviseOnConsent(client *state.Client) string {
+	setting := "skip_consent"
+	if !client.IsVetted() {
+		setting = "skip_consent and vetted"
+	}
+	if clients.CanAskForConsent(client.GetGrantTypes()) {
+		return "take them through the login page, or ask the tenant's administrator to set " + setting
+	}
+	return "the client has no grant that could ask them, so ask the tenant's administrator to set " + setting
 }

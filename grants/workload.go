@@ -148,13 +148,15 @@ func (x *assertion) allowsClient(id string) bool {
 // mayNameClient reports whether the assertion may have the client with this ID as its subject, and so get the
 // client's own token (RFC 7521 §6.2). It may if it belongs to that client, since it could authenticate it too.
 func (x *assertion) mayNameClient(v *state.View, id string) bool {
-	isForUser := x.issuer.GetMapToUser() || x.claims != nil && x.claims.IsIDJAG()
+	isForUser := x.issuer.GetMapToUser() || x.isLogin || x.isIDJAG()
 	if isForUser || issuers.OpenIssuer(x.issuer) != nil {
 		return false
 	}
 	owner, err := x.findOwner(v, id)
 	return err == nil && owner != nil
 }
+
+func (x *assertion) isIDJAG() bool { return x.claims != nil && x.claims.IsIDJAG() }
 
 // checkNotClientAssertion refuses a JWT whose iss and sub are a client's ID, unless it belongs to that client.
 func (x *assertion) checkNotClientAssertion(v *state.View, code oauth.Code) error {

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +17,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/directory"
 	"github.com/keyraft/keyraft/identity/ntlm"
+	"github.com/keyraft/keyraft/identity/spnego"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -55,12 +57,16 @@ var errNTLM = oauth.InvalidGrant.With("the NTLM response is not accepted; begin 
 // Accept handles one step of an NTLM login. For a negotiate message, it returns invalid_grant with the
 // challenge in WWW-Authenticate, as WSO2 does. For an authenticate message, it returns the user. issuer is
 // the tenant's issuer. Errors: invalid_grant, temporarily_unavailable, unauthorized_client.
-func (n *NTLM) Accept(ctx context.Context, v *state.View, client *state.Client, issuer string, message []byte) (*TicketLogin, error) {
+func (n *NTLM) Accept(ctx context.Context, v *state.View, client *state.Client, issuer string, token []byte) (*TicketLogin, error) {
 	if n.Domain == nil || !slices.Contains(n.Tenants, client.GetTenant()) {
 		return nil, oauth.UnauthorizedClient.With("NTLM is off here, as recommended; use grant_type=kerberos, or ask the operator to set ntlm.helper and ntlm.tenants")
 	}
+	message, isWrapped, err := ntlm.Unwrap(token)
+	if err != nil {
+		return nil, oauth.InvalidGrant.Withf("windows_token: %v", err)
+	}
 	if ntlm.Kind(message) == 1 {
-		return nil, n.issueChallenge(v, client, message)
+		return nil, n.issueChallenge(v, client, message, isWrapped)
 	}
 	var login *TicketLogin
 	name := "" // the claimed user name
@@ -90,8 +96,8 @@ func (n *NTLM) Accept(ctx context.Context, v *state.View, client *state.Client, 
 
 // issueChallenge returns an OAuth error whose WWW-Authenticate header holds an NTLM challenge for the
 // client's first NTLM message. It stores nothing: the challenge holds the encrypted server state, which the
-// client sends back.
-func (n *NTLM) issueChallenge(v *state.View, client *state.Client, first []byte) error {
+// client sends back. It goes inside SPNEGO if the first message came so.
+func (n *NTLM) issueChallenge(v *state.View, client *state.Client, first []byte, isWrapped bool) error {
 	c := &challenge{Client: client.GetId(), Created: client.GetCreatedAt(), First: first, Made: n.Users.clusterNow(v).UnixMilli()}
 	_, _ = rand.Read(c.Nonce[:]) // never fails
 	_, _ = rand.Read(c.Random[:])
@@ -106,6 +112,11 @@ func (n *NTLM) issueChallenge(v *state.View, client *state.Client, first []byte)
 	second, err := n.buildChallenge(c, sealed).Marshal()
 	if err != nil {
 		return oauth.InvalidRequest.Withf("windows_token: %v", err)
+	}
+	if isWrapped {
+		if second, err = spnego.WriteResponse(spnego.Incomplete, spnego.NTLM, second); err != nil {
+			return err
+		}
 	}
 	return oauth.InvalidGrant.With("answer the NTLM challenge in WWW-Authenticate with a second request, within a minute").WithChallenge("NTLM " + base64.StdEncoding.EncodeToString(second))
 }
@@ -130,8 +141,10 @@ func (n *NTLM) verifyResponse(
 		return refuse("the challenge was not issued by this cluster")
 	}
 	ends := time.UnixMilli(c.Made).Add(challengeLife)
-	host := hostOf(issuer)
-	_, wanted, hasHost := strings.Cut(a.Target, "/")
+	service, err := url.Parse(issuer)
+	if err != nil {
+		return nil, err
+	}
 	switch {
 	case c.Client != client.GetId() || c.Created != client.GetCreatedAt():
 		return refuse("the challenge was given to another client")
@@ -139,8 +152,8 @@ func (n *NTLM) verifyResponse(
 		return refuse("the challenge is older than a minute")
 	case predatesRestore(v, time.UnixMilli(c.Made), 0):
 		return refuse("the challenge was given before the last restore of this cluster")
-	case hasHost && !strings.EqualFold(wanted, host):
-		return refuse("the client meant another service than %s: this may be a relay attack", host)
+	case !a.IsFor(service):
+		return refuse("the client meant the service %.200q, not HTTP/%s: correct its host name, or suspect a relay attack", a.Target, service.Hostname())
 	}
 	s, ok := v.UserStore(client.GetTenant(), a.Domain)
 	if !ok {

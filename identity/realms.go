@@ -54,6 +54,7 @@ type TicketLogin struct {
 	// AuthTime is when the user authenticated to their domain, in Unix seconds, or 0 if unknown. Tickets and
 	// NTLM responses are created later, without user interaction.
 	AuthTime int64
+	Reply    []byte // see kerberos.Ticket
 }
 
 // errTicket is the single error for a rejected ticket. The node logs the reason.
@@ -65,7 +66,7 @@ func (r *Realms) Accept(ctx context.Context, v *state.View, tenant, realm string
 	now := r.Users.clusterNow(v)
 	refusal := errors.New("no realm of this name is set up")
 	for _, row := range v.KerberosRealms(tenant) {
-		isWanted := realm != "" && row.GetName() == realm ||
+		isWanted := strings.EqualFold(row.GetName(), realm) || // WSO2's examples write it in lower case
 			realm == "" && row.GetSpnego()
 		if row.GetDisabled() || !isWanted {
 			continue
@@ -94,7 +95,7 @@ func (r *Realms) Accept(ctx context.Context, v *state.View, tenant, realm string
 		}
 		return &TicketLogin{
 			User: user, Realm: row.GetId(), Kind: ticketKind, ID: ticket.ID, Until: ticket.Until.Unix() + 1,
-			AuthTime: max(min(ticket.AuthTime.Unix(), now.Unix()), 0),
+			AuthTime: max(min(ticket.AuthTime.Unix(), now.Unix()), 0), Reply: ticket.Reply,
 		}, nil
 	}
 	return nil, errTicket.Because(fmt.Sprint("a Kerberos ticket was refused: ", refusal))

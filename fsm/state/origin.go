@@ -98,6 +98,9 @@ func (v *View) HaveLoginsEnded(user *User, head uint64) bool {
 // ProviderLink returns the link to an identity provider, a directory or a realm.
 func ProviderLink(id string) string { return SourceLink("", "provider", id) }
 
+// ServiceProviderLink returns the link of the tokens that were issued for the assertions of a SAML application.
+func ServiceProviderLink(entity string) string { return SourceLink("", "service provider", entity) }
+
 // ConsentLink returns the link to a user's consent for a client. subject is the sub that the client sees, so the
 // link tells a pairwise client nothing new.
 func ConsentLink(subject, client string) string { return SourceLink("", "consent of "+subject, client) }

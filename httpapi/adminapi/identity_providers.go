@@ -111,7 +111,7 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 	}
 	p := providerFields.ToRecord(in, &state.IdentityProvider{Tenant: r.tenant, Name: name, Id: seal.NewSecret().Reveal()[:22]})
 	p.Kind = cmp.Or(p.Kind, federation.KindOIDC)
-	switch text := saml.MetadataText([]byte(in.Metadata)); {
+	switch text := saml.DocumentText([]byte(in.Metadata)); {
 	case strings.HasPrefix(text, "<"):
 		e, err := federation.ReadProvider(text, in.Issuer, a.Now().Unix())
 		if err != nil {

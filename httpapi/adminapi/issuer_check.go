@@ -22,9 +22,12 @@ func (a *api) tryIssuer(r *request) error {
 		return notFound("there is no such trusted issuer")
 	}
 	var findings []federation.Finding
-	if i.GetKind() == issuers.KindSAML {
+	switch {
+	case issuers.IsOwnProvider(r.view, i):
+		findings = append(federation.CheckOwnProvider(r.view, i), boundClaimsFinding(i))
+	case i.GetKind() == issuers.KindSAML:
 		findings = append(a.Federation.CheckSAMLIssuer(r.ctx, r.view, i, a.IssuerAccess.FetchMetadata), boundClaimsFinding(i))
-	} else {
+	default:
 		findings = append([]federation.Finding{boundClaimsFinding(i)}, a.tryIssuerKeys(r, i)...)
 	}
 	return r.writeFindings(slices.Concat(federation.CheckEnabled(i.GetDisabled()), findings, clientFindings(r.view, i)), nil)

@@ -158,8 +158,9 @@ func (a *api) checkIssuer(r *request, name string, in *issuerBody) error {
 	if err != nil {
 		return err
 	}
-	if tenant, isOurs := tokens.TenantOf(r.view, issuer); isOurs && tenant == r.tenant { // the tenant's own host or a former issuer
-		own = issuer
+	base := strings.TrimSuffix(issuer, saml.MetadataPath)
+	if tenant, isOurs := tokens.TenantOf(r.view, base); isOurs && tenant == r.tenant { // the tenant's own host or a former issuer
+		own = base
 	}
 	i, err := in.toRecord(r.tenant, issuer, a.Now().Unix())
 	if name != issuer {
@@ -194,7 +195,7 @@ func (a *api) checkIssuerRecord(r *request, i *state.TrustedIssuer, own string, 
 		}
 		i.Jwks = public
 	}
-	if err := cmp.Or(issuers.CheckName(r.view, i), issuers.CheckClients(r.view, i)); err != nil {
+	if err := cmp.Or(issuers.CheckName(r.view, i), issuers.CheckTenant(r.view, i), issuers.CheckClients(r.view, i)); err != nil {
 		return err
 	}
 	if err := a.IssuerAccess.Prepare(r.ctx, r.view, i, in.Settings, in.BearerToken, discover); err != nil {
@@ -238,7 +239,7 @@ func (b *issuerBody) toRecord(tenant, issuer string, now int64) (*state.TrustedI
 	case b.Metadata == "":
 	case len(i.Certificates) > 0 || i.GetKind() != issuers.KindSAML:
 		err = &validation.FieldError{Field: "metadata", Detail: "only an issuer of the kind saml can have metadata, and not together with certificates"}
-	case strings.HasPrefix(saml.MetadataText([]byte(b.Metadata)), "<"):
+	case strings.HasPrefix(saml.DocumentText([]byte(b.Metadata)), "<"):
 		i.Certificates, err = issuers.ParseMetadata(b.Metadata, issuer, now)
 	default:
 		i.MetadataUri = b.Metadata

@@ -75,7 +75,7 @@ func (a *api) applicationEndpoints() []endpoint {
 // in.record to the record to store. It stores the metadata itself, not its URL, so later changes at that URL
 // cannot redirect assertions.
 func (a *api) checkApplication(r *request, entity string, in *applicationBody) error {
-	text := saml.MetadataText([]byte(in.Metadata))
+	text := saml.DocumentText([]byte(in.Metadata))
 	if text != "" && !strings.HasPrefix(text, "<") {
 		var err error
 		if text, err = a.Federation.FetchEntity(r.ctx, text, entity); err != nil {

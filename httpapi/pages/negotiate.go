@@ -1,6 +1,7 @@
 package pages
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/base64"
 	"errors"
@@ -44,6 +45,9 @@ func isNavigation(x *pageRequest) bool {
 
 // toNegotiate redirects to the Kerberos login endpoint, with the request r encrypted in the URL.
 func (x *pageRequest) toNegotiate(r *state.AuthorizationRequest) error {
+	if x.needsChallengeFirst() {
+		return x.negotiate(r)
+	}
 	flow, err := x.p.Engine.SealFlow(x.view, r, x.browserID())
 	if err != nil {
 		return err
@@ -56,14 +60,24 @@ func (x *pageRequest) toNegotiate(r *state.AuthorizationRequest) error {
 	return nil
 }
 
-// handleNegotiate handles GET /login/negotiate, a single-step Kerberos login (RFC 4559). The 401 challenge
-// contains the login form for browsers without a ticket. The login is tied to the session cookie, never to
-// the connection.
+// needsChallengeFirst reports whether the request must be challenged where it is. Python's requests-kerberos fails on any
+// response without the server's proof, even on a redirect to the challenge. Only a plain GET can be sent again.
+func (x *pageRequest) needsChallengeFirst() bool {
+	return x.IsGet() && bytes.HasPrefix(x.UserAgent(), []byte("python-requests/")) && x.form.Get("request_uri") == ""
+}
+
+// handleNegotiate handles GET /login/negotiate.
 func (p *pages) handleNegotiate(x *pageRequest) error {
 	r, err := x.openFlow()
 	if err != nil {
 		return err
 	}
+	return x.negotiate(r)
+}
+
+// negotiate runs a single-step Kerberos login (RFC 4559). The 401 challenge contains the login form for browsers
+// without a ticket. The login is tied to the session cookie, never to the connection.
+func (x *pageRequest) negotiate(r *state.AuthorizationRequest) error {
 	scheme, token, _ := strings.Cut(string(x.Request.Header.Peek(fasthttp.HeaderAuthorization)), " ")
 	if !identity.SPNEGOEnabled(x.view, x.tenant) || !isNavigation(x) || x.readCookie(negotiatedCookie) != "" {
 		return x.renderLogin(r, "")
@@ -80,9 +94,9 @@ func (p *pages) handleNegotiate(x *pageRequest) error {
 	if err != nil {
 		raw = nil // rejected below like any invalid ticket
 	}
-	login, err := p.Realms.Accept(x.ctx, x.view, x.tenant, "", raw)
+	login, err := x.p.Realms.Accept(x.ctx, x.view, x.tenant, "", raw)
 	if err == nil {
-		err = p.Realms.ConsumeLogin(x.ctx, x.tenant, login)
+		err = x.p.Realms.ConsumeLogin(x.ctx, x.tenant, login)
 	}
 	isDisabled := err == nil && login.User.GetDisabled()
 	if errors.Is(err, oauth.InvalidGrant) || errors.Is(err, oauth.TemporarilyUnavailable) || isDisabled {
@@ -92,6 +106,9 @@ func (p *pages) handleNegotiate(x *pageRequest) error {
 	}
 	if err != nil {
 		return err
+	}
+	if login.Reply != nil { // RFC 4559 §5
+		x.Response.Header.Set(fasthttp.HeaderWWWAuthenticate, "Negotiate "+base64.StdEncoding.EncodeToString(login.Reply))
 	}
 	r.Provider, r.ProviderSubject, r.ProviderSession, r.ProviderName = login.Realm, "", "", ""
 	r.ProviderLogin = ""

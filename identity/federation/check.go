@@ -199,6 +199,22 @@ func (l *Broker) CheckSAMLIssuer(
 	return slices.Concat(out, describeMetadata(i.GetMetadataUri()), l.checkCertificates(certificates, now))
 }
 
+// CheckOwnProvider checks the trusted issuer that stands for the tenant's own identity provider.
+func CheckOwnProvider(v *state.View, i *state.TrustedIssuer) []Finding {
+	isApplication := func(entity string) bool {
+		p, ok := v.ServiceProvider(i.GetTenant(), entity)
+		return ok && !p.GetDisabled()
+	}
+	out := []Finding{{"keys", true, "it is this tenant's own identity provider, so its SAML keys and its users count", ""}}
+	if !slices.ContainsFunc(i.GetAudiences(), isApplication) {
+		out = append(out, Finding{"audiences", false, "none is an enabled service provider", "add the entity ID of each application to audiences"})
+	}
+	if len(i.GetClients()) != 1 && i.GetClientId() == "" && len(i.GetClientMapping()) == 0 {
+		out = append(out, Finding{"clients", false, "its assertions belong to no client", "name one client in clients, or each application's in client_mapping"})
+	}
+	return out
+}
+
 // CheckServiceProvider checks a SAML application's metadata, certificates and logout support. The findings
 // also state how the application must be configured for this server.
 func (l *Broker) CheckServiceProvider(v *state.View, p *state.ServiceProvider) ([]Finding, error) {

@@ -250,8 +250,13 @@ func (l *Broker) AnswerSSO(
 	if err := l.joinSession(ctx, s, w.Provider, name); err != nil {
 		return nil, err
 	}
+	id, err := l.newAssertionID(v, s)
+	if err != nil {
+		return nil, err
+	}
 	g := &saml.Grant{
-		Issuer: entityID, Audience: w.Provider, Recipient: w.Consumer, InResponseTo: w.ID, Subject: name, Now: now, Life: assertionLife,
+		ID: id, Issuer: entityID, Audience: w.Provider, Recipient: w.Consumer, InResponseTo: w.ID,
+		Subject: name, Now: now, Life: assertionLife,
 		Login:      saml.Login{At: authInstant(s), Ends: s.GetExpiresAt(), Session: sessionIndex(s, w.Provider), Class: class},
 		Attributes: userAttributes(v, p.ServiceProvider, user),
 	}

@@ -94,11 +94,11 @@ func (l *Broker) FinishSAMLLogin(ctx context.Context, v *state.View, tenant, val
 	if p.GetKind() != KindSAML {
 		return nil, errLoginState
 	}
-	a, ends, err := l.open(ctx, v, p, k, response)
+	a, err := l.open(ctx, v, p, k, response)
 	if err != nil {
 		return nil, l.rejectResponse(p, err)
 	}
-	consume := &command.Consume{Tenant: tenant, ValueKind: saml.ConsumedKind, Id: a.UsedID(), ExpiresAt: ends + providerClockSkew}
+	consume := &command.Consume{Tenant: tenant, ValueKind: saml.ConsumedKind, Id: a.UsedID(), ExpiresAt: a.LastUse() + providerClockSkew}
 	result, err := l.cfg.Propose(ctx, consume)
 	switch {
 	case err != nil:
@@ -125,54 +125,54 @@ func (l *Broker) FinishSAMLLogin(ctx context.Context, v *state.View, tenant, val
 
 func (l *Broker) open(
 	ctx context.Context, v *state.View, p *state.IdentityProvider, k *loginState, response string,
-) (*saml.Assertion, int64, error) {
+) (*saml.Assertion, error) {
 	data, err := saml.DecodePost(response)
 	if err != nil {
-		return nil, 0, errors.New("SAMLResponse is not base64")
-	}
-	m, err := saml.Read(data)
-	if err != nil {
-		return nil, 0, err
-	}
-	if m.Issuer != p.GetIssuer() || !m.Response {
-		return nil, 0, errors.New("it is not a response from the provider at which this login began")
+		return nil, errors.New("SAMLResponse is not base64")
 	}
 	private, err := l.cfg.Keys.DecryptionKeys(v, p.GetTenant())
 	if err != nil {
-		return nil, 0, err
+		return nil, err
+	}
+	m, err := saml.Read(data, &saml.Decrypter{Keys: private})
+	if err != nil {
+		return nil, err
+	}
+	if m.Issuer != p.GetIssuer() || !m.Response {
+		return nil, errors.New("it is not a response from the provider at which this login began")
 	}
 	now := l.nowSeconds(v)
-	o, err := l.openBy(ctx, p, m, &saml.Decrypter{Keys: private})
+	o, err := l.openBy(ctx, p, m)
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	issuer, err := l.cfg.Issuer(v, p.GetTenant())
 	if err != nil {
-		return nil, 0, err
+		return nil, err
 	}
 	isMisdirected := o.Destination != "" && o.Destination != oauth.EndpointURL(issuer, ConsumerPath)
 	if isMisdirected || o.InResponseTo != "" && o.InResponseTo != k.ID {
-		return nil, 0, errors.New("the response was sent to another address, or answers another request")
+		return nil, errors.New("the response was sent to another address, or answers another request")
 	}
 	if c, _ := v.Cluster(); c.GetRestoredAt() != 0 && o.Assertion.IssuedAt*1000 <= c.GetRestoredAt() {
-		return nil, 0, errors.New("it may have been used before the last restore of this cluster; sign in again")
+		return nil, errors.New("it may have been used before the last restore of this cluster; sign in again")
 	}
-	ends, err := o.Assertion.Check(saml.Expect{
-		Audience: []string{oauth.EndpointURL(issuer, saml.MetadataPath)}, Recipient: oauth.EndpointURL(issuer, ConsumerPath),
+	_, err = o.Assertion.Check(saml.Expect{
+		Audience: []string{oauth.EndpointURL(issuer, saml.MetadataPath)}, Recipient: []string{oauth.EndpointURL(issuer, ConsumerPath)},
 		InResponseTo: k.ID, Now: now, Skew: providerClockSkew, MaxLife: maxLogin,
 	})
-	return o.Assertion, ends, err
+	return o.Assertion, err
 }
 
 // openBy verifies a SAML message with its provider's keys. If no key matches, it reloads the metadata in case
 // the certificate changed.
-func (l *Broker) openBy(ctx context.Context, p *state.IdentityProvider, m *saml.Message, decrypt *saml.Decrypter) (*saml.Opened, error) {
+func (l *Broker) openBy(ctx context.Context, p *state.IdentityProvider, m *saml.Message) (*saml.Opened, error) {
 	for _, fresh := range []time.Duration{freshDocument, againDocument} {
 		e, err := l.loadMetadata(ctx, p, fresh)
 		if err != nil {
 			return nil, err
 		}
-		o, err := m.Open(saml.PublicKeys(e.IDP.Signing), decrypt)
+		o, err := m.Open(saml.PublicKeys(e.IDP.Signing))
 		if !errors.Is(err, saml.ErrSignature) {
 			return o, err
 		}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -14,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/tokens"
 )
 
 // Certificates provides the signing keys of trusted SAML issuers, from their records or from their metadata
@@ -62,18 +64,16 @@ func metadataToJWKS(metadata []byte, issuer string, now time.Time) ([]byte, erro
 
 // Verify verifies and decrypts a SAML message with its issuer's keys. If the signature does not match, it
 // refetches the metadata, subject to a rate limit, in case the certificate has changed.
-func (c *Certificates) Verify(
-	ctx context.Context, v *state.View, i *state.TrustedIssuer, m *saml.Message, decrypt *saml.Decrypter,
-) (*saml.Opened, error) {
+func (c *Certificates) Verify(ctx context.Context, v *state.View, i *state.TrustedIssuer, m *saml.Message) (*saml.Opened, error) {
 	if i.GetMetadataUri() == "" {
-		return m.Open(saml.PublicKeys(i.GetCertificates()), decrypt)
+		return m.Open(saml.PublicKeys(i.GetCertificates()))
 	}
 	for isRetry := false; ; isRetry = true {
 		keys, err := c.fetchKeys(ctx, c.metadataSource(v, i), isRetry)
 		if err != nil {
 			return nil, err
 		}
-		opened, err := m.Open(keys, decrypt)
+		opened, err := m.Open(keys)
 		if !errors.Is(err, saml.ErrSignature) || isRetry {
 			return opened, err
 		}
@@ -97,6 +97,30 @@ func (c *Certificates) fetchKeys(ctx context.Context, source verify.Source, isRe
 		out = append(out, k.Public)
 	}
 	return out, nil
+}
+
+// ProviderTenant returns the tenant of this cluster whose SAML entity ID the record names, or "".
+func ProviderTenant(v *state.View, i *state.TrustedIssuer) string {
+	issuer, isEntityID := strings.CutSuffix(i.GetIssuer(), saml.MetadataPath)
+	if tenant, isOurs := tokens.TenantOf(v, issuer); isEntityID && isOurs && i.GetKind() == KindSAML {
+		return tenant
+	}
+	return ""
+}
+
+// IsOwnProvider reports whether the record stands for the SAML identity provider of its own tenant. The tenant's
+// keys and users then count, whatever the record says about keys and subjects.
+func IsOwnProvider(v *state.View, i *state.TrustedIssuer) bool {
+	return ProviderTenant(v, i) == i.GetTenant()
+}
+
+// CheckTenant refuses an enabled record for the SAML identity provider of another tenant, whose revocations would not
+// reach the tokens. The error is a *validation.FieldError.
+func CheckTenant(v *state.View, i *state.TrustedIssuer) error {
+	if other := ProviderTenant(v, i); other != i.GetTenant() && v.HasTenant(other) && !i.GetDisabled() {
+		return validation.Errorf("issuer", "it is another tenant of this cluster, and only that tenant takes its assertions; use the grant there, or an ID-JAG")
+	}
+	return nil
 }
 
 // ParseMetadata returns the signing certificates from SAML metadata, which must describe issuer. now is in

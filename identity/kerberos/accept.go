@@ -2,19 +2,24 @@ package kerberos
 
 import (
 	"crypto/sha256"
+	"encoding/asn1"
 	"encoding/base64"
 	"fmt"
 	"strings"
 	"time"
 
 	"github.com/jcmturner/gokrb5/v8/crypto"
+	"github.com/jcmturner/gokrb5/v8/iana"
 	"github.com/jcmturner/gokrb5/v8/iana/adtype"
+	"github.com/jcmturner/gokrb5/v8/iana/asnAppTag"
 	"github.com/jcmturner/gokrb5/v8/iana/flags"
+	"github.com/jcmturner/gokrb5/v8/iana/keyusage"
+	"github.com/jcmturner/gokrb5/v8/iana/msgtype"
 	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
 )
 
-// Only this file uses the Kerberos library, and only to decrypt and decode. All validation happens here, with
+// Only this file uses the Kerberos library, and only for encodings and ciphers. All validation happens here, with
 // the caller's clock. The library's replay cache and PAC decoder are not used.
 
 // open decrypts and validates an AP-REQ (RFC 4120 §3.2.3).
@@ -68,7 +73,31 @@ func (s *Service) open(message []byte, now time.Time) (t *Ticket, err error) {
 	if err := s.checkForeignDomain(t); err != nil {
 		return nil, err
 	}
+	if types.IsFlagSet(&req.APOptions, flags.APOptionMutualRequired) {
+		if t.Reply, err = newReply(&req.Authenticator, part.Key); err != nil {
+			return nil, fmt.Errorf("answer an AP-REQ: %w", err)
+		}
+	}
 	return t, nil
+}
+
+// newReply returns the AP-REP for an authenticator (RFC 4120 §3.2.4, §5.5.2). key is the ticket's session key.
+func newReply(auth *types.Authenticator, key types.EncryptionKey) ([]byte, error) {
+	part := struct {
+		Time     time.Time `asn1:"generalized,explicit,tag:0"`
+		Micros   int       `asn1:"explicit,tag:1"`
+		Sequence int       `asn1:"explicit,tag:3"` // no message follows, but Windows and Java expect a number
+	}{auth.CTime.UTC(), auth.Cusec, 1}
+	plain, err := asn1.MarshalWithParams(part, fmt.Sprint("application,explicit,tag:", asnAppTag.EncAPRepPart))
+	if err != nil {
+		return nil, err
+	}
+	sealed, err := crypto.GetEncryptedData(plain, key, keyusage.AP_REP_ENCPART, 0)
+	if err != nil {
+		return nil, err
+	}
+	reply := messages.APRep{PVNO: iana.PVNO, MsgType: msgtype.KRB_AP_REP, EncPart: sealed}
+	return asn1.MarshalWithParams(reply, fmt.Sprint("application,explicit,tag:", asnAppTag.APREP))
 }
 
 // checkForeignDomain checks that the PAC of a client from a trusted realm has that realm's configured domain

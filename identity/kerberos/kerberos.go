@@ -59,6 +59,8 @@ type Ticket struct {
 	AuthTime time.Time // when the user authenticated to the KDC
 	PAC      *PAC      // nil if missing or unverified
 	NoPAC    string    // why PAC is nil, for the operator's log
+	// Reply is the token that proves this service to the client. It is nil unless the client asks for that.
+	Reply []byte
 }
 
 // Accept verifies a Kerberos or SPNEGO token at the given time and returns its ticket.
@@ -70,7 +72,11 @@ func (s *Service) Accept(token []byte, now time.Time) (*Ticket, error) {
 	if err != nil {
 		return nil, err
 	}
-	return s.open(message, now)
+	t, err := s.open(message, now)
+	if err == nil && t.Reply != nil {
+		t.Reply, err = wrapReply(t.Reply, token)
+	}
+	return t, err
 }
 
 // hasName reports whether name is a configured service name. It ignores case, because Active Directory uses

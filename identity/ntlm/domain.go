@@ -54,7 +54,7 @@ func (d *Domain) Verify(ctx context.Context, tenant string, c *Challenge, a *Res
 		return err
 	}
 	if !a.verifyMIC(c.First, second, session) {
-		return newRefusal("the signature over the messages is wrong: a message was changed in transit, or the client does not sign")
+		return newRefusal("the signature over the messages is wrong: a message was changed in transit")
 	}
 	return nil
 }

@@ -15,16 +15,20 @@
 package ntlm
 
 import (
+	"cmp"
 	"crypto/hmac"
 	"crypto/md5"
 	"crypto/rc4"
 	"encoding/binary"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"github.com/keyraft/keyraft/identity/spnego"
 )
 
 // Refusal is the reason why an NTLM message was rejected.
@@ -76,6 +80,23 @@ func Kind(message []byte) int {
 		return int(kind)
 	}
 	return 0
+}
+
+// Unwrap returns the NTLM message in token, and whether it came inside SPNEGO, as from Windows' Negotiate package.
+// The error is a *Refusal if the client has chosen another mechanism there.
+func Unwrap(token []byte) (message []byte, isWrapped bool, err error) {
+	switch first, message := spnego.ReadInit(token); {
+	case spnego.IsKerberos(first):
+		return nil, true, newRefusal("the client has a Kerberos ticket; send this token as kerberos_token with grant_type=kerberos")
+	case first != nil && (!first.Equal(spnego.NTLM) || message == nil):
+		return nil, true, newRefusal("the SPNEGO message does not begin with NTLM; use the client's NTLM package instead of Negotiate")
+	case first != nil:
+		return message, true, nil
+	}
+	if message := spnego.ReadResponse(token); message != nil {
+		return message, true, nil
+	}
+	return token, false, nil
 }
 
 // Challenge is an NTLM challenge (type 2) message.
@@ -137,6 +158,7 @@ type Response struct {
 }
 
 const (
+	header   = 64 // without the version and the MIC
 	signedAt = 72 // offset of the client's MIC
 	payload  = signedAt + 16
 	proof    = 16 // HMAC at the beginning of an NTLMv2 response
@@ -145,16 +167,18 @@ const (
 
 // ReadResponse parses a client's authenticate (type 3) message.
 func ReadResponse(message []byte) (*Response, error) {
-	if Kind(message) != 3 || len(message) < payload || len(message) > MaxToken {
-		return nil, newRefusal("the response is malformed, or has no signature")
+	if Kind(message) != 3 || len(message) < header || len(message) > MaxToken {
+		return nil, newRefusal("the message is neither an NTLM negotiate message nor an authenticate message")
 	}
 	var isMalformed bool
+	hasRoomForMIC := len(message) >= payload
 	field := func(at int) []byte {
 		size, from := uint64(binary.LittleEndian.Uint16(message[at:])), uint64(binary.LittleEndian.Uint32(message[at+4:]))
 		if size == 0 {
 			return nil
 		}
-		if from < payload || from+size > uint64(len(message)) {
+		hasRoomForMIC = hasRoomForMIC && from >= payload
+		if from < header || from+size > uint64(len(message)) {
 			isMalformed = true
 			return nil
 		}
@@ -162,8 +186,10 @@ func ReadResponse(message []byte) (*Response, error) {
 	}
 	a := &Response{response: field(20), key: field(52), raw: message}
 	domain, user := field(28), field(36)
+	field(12) // the LM response and the workstation may also stand where the MIC would be
+	field(44)
 	if isMalformed || binary.LittleEndian.Uint32(message[60:])&flagUnicode == 0 {
-		return nil, newRefusal("the response is malformed, or has no signature")
+		return nil, newRefusal("the response is malformed")
 	}
 	if len(user) == 0 || len(a.response) == 0 {
 		return nil, newRefusal("the response names no user: anonymous logins are not accepted")
@@ -181,7 +207,20 @@ func ReadResponse(message []byte) (*Response, error) {
 	if len(a.response) < proof+blobHead || a.response[proof] != 1 || a.response[proof+1] != 1 {
 		return nil, newRefusal("the response is malformed")
 	}
+	if !hasRoomForMIC || [16]byte(message[signedAt:]) == [16]byte{} {
+		return nil, newRefusal("the response has no signature (MIC), so it could be relayed; use a library that sends one, such as Windows' SSPI, Samba, pyspnego or jcifs")
+	}
 	return a, a.readAVPairs(a.response[proof+blobHead:])
+}
+
+// IsFor reports whether the client means the service at a URL, or names none. Clients write the host with or without
+// its port, and pyspnego writes "unspecified" if it was told no host.
+func (a *Response) IsFor(service *url.URL) bool {
+	_, wanted, hasHost := strings.Cut(a.Target, "/")
+	wanted, _, _ = strings.Cut(wanted, "@") // a realm
+	port := cmp.Or(service.Port(), map[string]string{"http": "80", "https": "443"}[service.Scheme])
+	host := strings.TrimSuffix(service.Host, ":"+port)
+	return !hasHost || wanted == "unspecified" || strings.EqualFold(strings.TrimSuffix(wanted, ":"+port), host)
 }
 
 // readAVPairs reads an NTLM attribute-value list into a: the timestamp, the target service name, and the

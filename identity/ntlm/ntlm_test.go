@@ -3,7 +3,10 @@ package ntlm_test
 import (
 	"context"
 	"encoding/base64"
+	"encoding/binary"
 	"errors"
+	"net/url"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -16,6 +19,9 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
+
+// sambaResponse is an authenticate message of Samba's client.
+const sambaResponse = "TlRMTVNTUAADAAAAGAAYAFgAAACkAKQAcAAAAAYABgAUAQAACgAKABoBAAAAAAAAJAEAABAAEAAkAQAABYIIYgYBAAAAAAAPCt1ySSurrvlvnsks2j+2FgAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAALzMIcePeu46PDKf526qqhcBAQAAAAAAAPiIcwoXkt0BaU7eiXfVnn8AAAAAAgAGAEwAQQBCAAEABgBEAEMAMQAEAAAAAwAEAHYAbQAHAAgA+IhzCheS3QEIADAAMAAAAAAAAAAAAAAAAAAAAOfUEGLHg7UCObSSNmUhOQU1l0Wh2vuiI3I/CaXosuCsCgAQAAAAAAAAAAAAAAAAAAAAAAAAAAAATABBAEIAYQBsAGkAYwBlABrsnrgc1KgP4Z5S8bI19xA="
 
 func mustDecodeBase64(t testing.TB, text string) []byte {
 	t.Helper()
@@ -93,10 +99,50 @@ func TestFaultyHelperAuthenticatesNobody(t *testing.T) {
 	}
 }
 
+func TestResponseMustBeForThisService(t *testing.T) {
+	t.Parallel()
+	for _, row := range []struct {
+		issuer, target string
+		want           bool
+	}{
+		{"https://id.example", "", true},
+		{"https://id.example", "localhost", true},        // WSO2's sample
+		{"https://id.example", "host/unspecified", true}, // pyspnego 0.13 without a host name
+		{"https://id.example", "HTTP/ID.example", true},
+		{"https://id.example", "HTTP/id.example:443", true},
+		{"https://id.example", "HTTP/id.example@CORP.EXAMPLE", true},
+		{"https://id.example:9443/t/a", "HTTP/id.example", true},
+		{"https://id.example:9443/t/a", "HTTP/id.example:9443", true},
+		{"https://id.example:9443", "HTTP/id.example:443", false},
+		{"https://id.example", "HTTP/id.example.evil.example", false},
+		{"https://id.example", "HTTP/evil.example@id.example", false},
+		{"https://id.example", "cifs/files.example", false},
+	} {
+		issuer, err := url.Parse(row.issuer)
+		require.NoError(t, err)
+		assert.Equal(t, row.want, (&ntlm.Response{Target: row.target}).IsFor(issuer), "%s at %s", row.target, row.issuer)
+	}
+}
+
+// TestMissingSignatureIsNamed covers both ways to send none: an empty field, and a header that ends before it.
+func TestMissingSignatureIsNamed(t *testing.T) {
+	t.Parallel()
+	empty := mustDecodeBase64(t, sambaResponse)
+	clear(empty[72:88])
+	short := slices.Delete(mustDecodeBase64(t, sambaResponse), 64, 88)
+	for offset := 16; offset < 60; offset += 8 {
+		binary.LittleEndian.PutUint32(short[offset:], binary.LittleEndian.Uint32(short[offset:])-24)
+	}
+	for _, message := range [][]byte{empty, short} {
+		_, err := ntlm.ReadResponse(message)
+		assert.ErrorContains(t, err, "no signature (MIC)")
+	}
+}
+
 // FuzzMessages checks that parsing never panics, and that parsed names allow no line or directory injection.
 func FuzzMessages(f *testing.F) {
 	first := mustDecodeBase64(f, "TlRMTVNTUAABAAAABYIIYgAAAAAoAAAAAAAAACgAAAAGAQAAAAAADw==")
-	third := mustDecodeBase64(f, "TlRMTVNTUAADAAAAGAAYAFgAAACkAKQAcAAAAAYABgAUAQAACgAKABoBAAAAAAAAJAEAABAAEAAkAQAABYIIYgYBAAAAAAAPCt1ySSurrvlvnsks2j+2FgAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAALzMIcePeu46PDKf526qqhcBAQAAAAAAAPiIcwoXkt0BaU7eiXfVnn8AAAAAAgAGAEwAQQBCAAEABgBEAEMAMQAEAAAAAwAEAHYAbQAHAAgA+IhzCheS3QEIADAAMAAAAAAAAAAAAAAAAAAAAOfUEGLHg7UCObSSNmUhOQU1l0Wh2vuiI3I/CaXosuCsCgAQAAAAAAAAAAAAAAAAAAAAAAAAAAAATABBAEIAYQBsAGkAYwBlABrsnrgc1KgP4Z5S8bI19xA=")
+	third := mustDecodeBase64(f, sambaResponse)
 	a, err := ntlm.ReadResponse(third)
 	require.NoError(f, err)
 	require.Equal(f, "alice", a.User)

@@ -121,7 +121,7 @@ func TestMalformedSignaturesAreRefused(t *testing.T) {
 		{"none", reference, "", "lacks a part"},
 		{"XSLT", enveloped, enveloped + `<ds:Transform Algorithm="http://www.w3.org/TR/1999/REC-xslt-19991116"></ds:Transform>`, "transforms"},
 		{"XPath", enveloped, `<ds:Transform Algorithm="http://www.w3.org/TR/1999/REC-xpath-19991116"></ds:Transform>`, "transforms"},
-		{"c14n with comments", `http://www.w3.org/2001/10/xml-exc-c14n#"></ds:Transform>`, `http://www.w3.org/2001/10/xml-exc-c14n#WithComments"></ds:Transform>`, "transforms"},
+		{"inclusive c14n", `2001/10/xml-exc-c14n#"></ds:Transform>`, `2006/12/xml-c14n11"></ds:Transform>`, "transforms"},
 		{"no transform", enveloped, "", "transforms"},
 		{"another canonical form", `<ds:CanonicalizationMethod Algorithm="http://www.w3.org/2001/10/xml-exc-c14n#">`, `<ds:CanonicalizationMethod Algorithm="http://www.w3.org/2006/12/xml-c14n11">`, "xml-exc-c14n"},
 		{"SHA-1", "http://www.w3.org/2001/04/xmldsig-more#rsa-sha256", "http://www.w3.org/2000/09/xmldsig#rsa-sha1", "rsa-sha1"},
@@ -143,7 +143,7 @@ func TestMalformedSignaturesAreRefused(t *testing.T) {
 func TestAmbiguousXMLIsRefused(t *testing.T) {
 	t.Parallel()
 	p := splitResponse(t)
-	good := p.response
+	good, longURI := p.response, "urn:"+strings.Repeat("a", 2000)
 	nested := func(n int) string { return strings.Repeat("<a>", n) + strings.Repeat("</a>", n) }
 	many := func(n int) (s string) {
 		for i := range n {
@@ -165,19 +165,19 @@ func TestAmbiguousXMLIsRefused(t *testing.T) {
 		{"the prefix xmlns declared", strings.Replace(good, "<saml:Subject>", `<saml:Subject xmlns:xmlns="urn:x">`, 1), "can't be declared"},
 		{"a prefix without a namespace", strings.Replace(good, "<saml:Subject>", `<saml:Subject xmlns:a="">`, 1), "can't be declared"},
 		{"a relative namespace", strings.Replace(good, "<saml:Subject>", `<saml:Subject xmlns:a="x">`, 1), "relative"},
-		{"UTF-16", `<?xml version="1.0" encoding="UTF-16"?>` + good, "well-formed"},
+		{"UTF-16", `<?xml version="1.0" encoding="UTF-16"?>` + good, "send UTF-8"},
 		{"not UTF-8", strings.Replace(good, ">alice<", ">\xff<", 1), "UTF-8"},
 		{"NUL", strings.Replace(good, ">alice<", ">a\x00<", 1), "well-formed"},
 		{"deep", strings.Replace(good, "<samlp:Status>", nested(100_000/8)+"<samlp:Status>", 1), "levels"},
 		{"many attributes", strings.Replace(good, "<saml:Subject>", "<saml:Subject"+many(100)+">", 1), "attributes"},
 		{"large", strings.Replace(good, ">alice<", ">"+strings.Repeat("a", saml.MaxMessage)+"<", 1), "bytes"},
+		{"a long namespace", strings.Replace(good, "<saml:Subject>", `<saml:Subject xmlns:a="`+longURI+`">`, 1), "namespace of"},
 		{"two roots", good + good, "more than one root"},
 		{"text behind", good + "x", "outside"},
-		{"a byte order mark", "\ufeff" + good, "byte order mark"},
 		{"half of it", good[:len(good)/2], ""},
 		{"nothing", "", "not a complete"},
 	} {
-		_, err := saml.Read([]byte(row.xml))
+		_, err := saml.Read([]byte(row.xml), nil)
 		assert.ErrorContains(t, err, row.says, row.name)
 	}
 	// CDATA is ordinary text: the complete canonical form is read.

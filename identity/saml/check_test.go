@@ -67,8 +67,8 @@ func TestWeakKeysVerifyNothing(t *testing.T) {
 	t.Parallel()
 	key := must(rsa.GenerateKey(rand.Reader, 1024))(t)
 	small := &saml.Signer{Key: key, Certificate: trustedSigner().Certificate}
-	m := must(saml.Read(must(small.SignAssertion(testGrant()))(t)))(t)
-	_, err := m.Open([]crypto.PublicKey{key.Public()}, &saml.Decrypter{})
+	m := must(saml.Read(must(small.SignAssertion(testGrant()))(t), nil))(t)
+	_, err := m.Open([]crypto.PublicKey{key.Public()})
 	assert.Error(t, err, "a key of 1024 bits counts")
 }
 

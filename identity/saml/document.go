@@ -2,6 +2,7 @@ package saml
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/xml"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf16"
 	"unicode/utf8"
 
 	"github.com/beevik/etree"
@@ -22,13 +24,23 @@ const (
 	maxDepth      = 64
 	maxAttributes = 64
 	maxElements   = 20_000
+	maxNamespace  = 1024 // bytes of a namespace's URI
 )
 
 // byteOrderMark may begin an XML document and is not part of its content (XML 1.0 §4.3.3).
 const byteOrderMark = "\ufeff"
 
-// namePattern restricts element names, attribute names and IDs to a form that all parsers agree on.
+// namePattern restricts element names and attribute names to a form that all parsers agree on.
 var namePattern = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_.-]*$`)
+
+// idPattern allows more first characters than the schema does, because Nimbus' IDs are random base64url.
+var idPattern = regexp.MustCompile(`^[A-Za-z0-9_.-]+$`)
+
+// encodingPattern matches an XML declaration up to the name of its encoding.
+var encodingPattern = regexp.MustCompile(`^(<\?xml\s+version\s*=\s*["'][^"']*["'])\s+encoding\s*=\s*["']([\w.-]*)["']`)
+
+// tagSpaces turns the white space in a tag into spaces, as attribute values need (XML 1.0 §3.3.3).
+var tagSpaces = strings.NewReplacer("\r\n", " ", "\r", " ", "\n", " ", "\t", " ")
 
 // parseLimits holds an XML document's size limit and whether it may contain XML comments. Only SAML metadata
 // may contain them, because it is hand-written and its signature is not checked.
@@ -40,7 +52,18 @@ type parseLimits struct {
 // parse returns the root element of an XML document. It first rejects documents that parsers could interpret
 // differently.
 func parse(data []byte, k parseLimits) (*etree.Element, error) {
-	if err := inspectXML(data, k); err != nil {
+	if len(data) > k.maxSize {
+		return nil, fmt.Errorf("it has %d bytes, but at most %d are allowed", len(data), k.maxSize)
+	}
+	text := DocumentText(data)
+	if m := encodingPattern.FindStringSubmatch(text); m != nil && !strings.EqualFold(m[2], "UTF-8") {
+		return nil, fmt.Errorf("it declares the encoding %.40s; send UTF-8, and declare that", m[2])
+	}
+	if !utf8.ValidString(text) {
+		return nil, errors.New("it is not UTF-8")
+	}
+	data, err := inspectXML([]byte(text), k)
+	if err != nil {
 		return nil, err
 	}
 	doc := etree.NewDocument()
@@ -49,6 +72,49 @@ func parse(data []byte, k parseLimits) (*etree.Element, error) {
 		return nil, fmt.Errorf("it is not well-formed XML: %w", err)
 	}
 	return doc.Root(), nil
+}
+
+// DocumentText returns an XML document as UTF-8, without a byte order mark or surrounding white space.
+// AD FS and Entra ID publish metadata with that mark, and Windows PowerShell saves files as UTF-16.
+func DocumentText(data []byte) string {
+	var order binary.ByteOrder
+	switch {
+	case bytes.HasPrefix(data, []byte{0xff, 0xfe}):
+		order = binary.LittleEndian
+	case bytes.HasPrefix(data, []byte{0xfe, 0xff}):
+		order = binary.BigEndian
+	default:
+		return convertDeclared(strings.TrimSpace(strings.TrimPrefix(string(data), byteOrderMark)))
+	}
+	units := make([]uint16, 0, len(data)/2)
+	for i := 2; i+1 < len(data); i += 2 {
+		units = append(units, order.Uint16(data[i:]))
+	}
+	text := string(utf16.Decode(units))
+	if strings.HasPrefix(text, "<?xml ") { // the declaration names the old encoding
+		_, text, _ = strings.Cut(text, "?>")
+	}
+	return strings.TrimSpace(text)
+}
+
+// convertDeclared converts a document that declares ASCII, as lxml does by default, or Latin-1 to UTF-8.
+func convertDeclared(text string) string {
+	m := encodingPattern.FindStringSubmatch(text)
+	if m == nil {
+		return text
+	}
+	undeclared := m[1] + text[len(m[0]):]
+	switch strings.ToUpper(m[2]) {
+	case "UTF8", "ASCII", "US-ASCII":
+		return undeclared
+	case "ISO-8859-1":
+		letters := make([]rune, len(undeclared))
+		for i := range letters {
+			letters[i] = rune(undeclared[i])
+		}
+		return string(letters)
+	}
+	return text
 }
 
 // inspector holds the state of a scan that checks a document's raw XML tokens for unsafe constructs.
@@ -60,19 +126,13 @@ type inspector struct {
 	ids      map[string]bool
 }
 
-// inspectXML rejects unsafe XML: encodings other than UTF-8, DTDs and entities, comments and
-// processing instructions. It also rejects names with several colons, duplicate attributes or IDs, and content outside the root.
-func inspectXML(data []byte, k parseLimits) error {
-	switch {
-	case len(data) > k.maxSize:
-		return fmt.Errorf("it has %d bytes, but at most %d are allowed", len(data), k.maxSize)
-	case !utf8.Valid(data):
-		return errors.New("it is not UTF-8")
-	case bytes.HasPrefix(data, []byte(byteOrderMark)):
-		return errors.New("it begins with a byte order mark; leave that out")
-	}
+// inspectXML rejects unsafe XML: DTDs and entities, comments and processing instructions. It also rejects names
+// with several colons, duplicate attributes or IDs, and content outside the root. It returns the document with
+// normalized attribute values, which Go's parser does not provide.
+func inspectXML(data []byte, k parseLimits) ([]byte, error) {
 	d := xml.NewDecoder(bytes.NewReader(data))
 	x := &inspector{comments: k.comments, ids: map[string]bool{}}
+	normalized := make([]byte, 0, len(data))
 	for {
 		at := d.InputOffset()
 		token, err := d.RawToken()
@@ -80,16 +140,21 @@ func inspectXML(data []byte, k parseLimits) error {
 			break
 		}
 		if err != nil {
-			return fmt.Errorf("it is not well-formed XML: %w", err)
+			return nil, fmt.Errorf("it is not well-formed XML: %w", err)
 		}
 		if err := x.checkToken(token, at); err != nil {
-			return err
+			return nil, err
 		}
+		raw := string(data[at:d.InputOffset()])
+		if _, isTag := token.(xml.StartElement); isTag {
+			raw = tagSpaces.Replace(raw)
+		}
+		normalized = append(normalized, raw...)
 	}
 	if !x.rooted || len(x.open) > 0 {
-		return errors.New("it is not a complete XML document")
+		return nil, errors.New("it is not a complete XML document")
 	}
-	return nil
+	return normalized, nil
 }
 
 func (x *inspector) checkToken(token xml.Token, at int64) error {
@@ -155,12 +220,15 @@ func (x *inspector) checkAttribute(a xml.Attr) error {
 	case a.Name.Space == "xmlns" && (slices.Contains([]string{"xml", "xmlns"}, a.Name.Local) || a.Value == ""):
 		return errors.New("it declares a namespace that can't be declared")
 	case a.Name.Space == "xmlns", a.Name.Space == "" && a.Name.Local == "xmlns":
+		if len(a.Value) > maxNamespace {
+			return fmt.Errorf("it declares a namespace of more than %d bytes", maxNamespace)
+		}
 		// Canonical forms of relative namespace URIs differ between libraries.
 		if a.Value != "" && !strings.Contains(a.Value, ":") {
 			return errors.New("it declares a namespace by a relative URI")
 		}
 	case strings.EqualFold(a.Name.Local, "id"):
-		if a.Name.Space != "" || !namePattern.MatchString(a.Value) {
+		if a.Name.Space != "" || !idPattern.MatchString(a.Value) {
 			return errors.New("an ID has a prefix or is not a valid XML ID")
 		}
 		if x.ids[a.Value] {

@@ -56,17 +56,18 @@ func testGrant(changes ...func(*saml.Grant)) *saml.Grant {
 }
 
 func expect() saml.Expect {
-	return saml.Expect{Audience: []string{"https://id.example", endpoint}, Recipient: endpoint, Now: now + 10, Skew: 60, MaxLife: 3600}
+	return saml.Expect{
+		Audience: []string{"https://id.example", endpoint}, Recipient: []string{endpoint}, Now: now + 10, Skew: 60, MaxLife: 3600,
+	}
 }
 
 // verifyMessage parses, decrypts, verifies and validates a message from the trusted issuer.
 func verifyMessage(data []byte, e saml.Expect) (*saml.Assertion, error) {
-	m, err := saml.Read(data)
+	m, err := saml.Read(data, &saml.Decrypter{Keys: []*rsa.PrivateKey{attackerSigner().Key, trustedSigner().Key}})
 	if err != nil {
 		return nil, err
 	}
-	o, err := m.Open([]crypto.PublicKey{trustedSigner().Key.Public()},
-		&saml.Decrypter{Keys: []*rsa.PrivateKey{attackerSigner().Key, trustedSigner().Key}})
+	o, err := m.Open([]crypto.PublicKey{trustedSigner().Key.Public()})
 	if err != nil {
 		return nil, err
 	}

@@ -11,11 +11,11 @@ import (
 // MaxFederation limits a federation's metadata that a node downloads for ExtractEntity, in bytes.
 const MaxFederation = 16 << 20
 
-// ExtractEntity returns the metadata of one entity from a federation's file (metadata §2.3.1), as MetadataText does.
+// ExtractEntity returns the metadata of one entity from a federation's file (metadata §2.3.1), as DocumentText does.
 // The enclosing tags stay, because they hold namespaces and validUntil. If id is "", the file must describe only one
 // entity. Other documents are returned whole. ReadMetadata must still check the result.
 func ExtractEntity(data []byte, id string) (string, error) {
-	text := MetadataText(data)
+	text := DocumentText(data)
 	decoder := xml.NewDecoder(strings.NewReader(text))
 	var groups []string // the start tags of the open EntitiesDescriptor elements
 	var entity string

@@ -1,6 +1,7 @@
 package saml
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/rand"
 	"crypto/rsa"
@@ -14,6 +15,7 @@ import (
 
 // Grant holds the data from which a SAML assertion and response for one service provider are built.
 type Grant struct {
+	ID                                        string // of the assertion; "" is a random one
 	Issuer, Audience, Recipient, InResponseTo string
 	Subject                                   Name
 	Now, Life                                 int64 // seconds
@@ -61,7 +63,7 @@ func newMessage(tag, id, issuer, destination string, now int64) *etree.Element {
 // buildAssertion builds and signs the standalone Assertion element for g.
 func (s *Signer) buildAssertion(g *Grant) (*etree.Element, error) {
 	a := etree.NewElement("saml:Assertion")
-	for _, at := range [][2]string{{"xmlns:saml", nsAssertion}, {"ID", NewID()}, {"Version", "2.0"},
+	for _, at := range [][2]string{{"xmlns:saml", nsAssertion}, {"ID", cmp.Or(g.ID, NewID())}, {"Version", "2.0"},
 		{"IssueInstant", formatTime(g.Now)}} {
 		a.CreateAttr(at[0], at[1])
 	}

@@ -1,18 +1,15 @@
 package saml
 
 import (
-	"bytes"
 	"crypto"
 	"crypto/rsa"
 	"crypto/x509"
 	"encoding/base64"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"net/url"
 	"strconv"
 	"strings"
-	"unicode/utf16"
 
 	"github.com/beevik/etree"
 )
@@ -53,34 +50,11 @@ func FindEndpoint(all []Endpoint, binding string) (Endpoint, bool) {
 	return Endpoint{}, false
 }
 
-// MetadataText returns a metadata document as UTF-8, without a byte order mark or surrounding white space.
-// AD FS and Entra ID publish metadata with that mark, and Windows PowerShell saves files as UTF-16.
-func MetadataText(data []byte) string {
-	var order binary.ByteOrder
-	switch {
-	case bytes.HasPrefix(data, []byte{0xff, 0xfe}):
-		order = binary.LittleEndian
-	case bytes.HasPrefix(data, []byte{0xfe, 0xff}):
-		order = binary.BigEndian
-	default:
-		return strings.TrimSpace(strings.TrimPrefix(string(data), byteOrderMark))
-	}
-	units := make([]uint16, 0, len(data)/2)
-	for i := 2; i+1 < len(data); i += 2 {
-		units = append(units, order.Uint16(data[i:]))
-	}
-	text := string(utf16.Decode(units))
-	if strings.HasPrefix(text, "<?xml ") { // the declaration names the old encoding
-		_, text, _ = strings.Cut(text, "?>")
-	}
-	return strings.TrimSpace(text)
-}
-
 // ReadMetadata parses the SAML metadata of the entity id. If id is "", the document must describe exactly one
 // entity. Expired metadata is rejected. No signature is checked, so the source must be trusted.
 func ReadMetadata(data []byte, id string, now int64) (*Entity, error) {
 	if len(data) <= MaxMetadata { // parse rejects a larger document, which is not worth converting
-		data = []byte(MetadataText(data))
+		data = []byte(DocumentText(data))
 	}
 	root, err := parse(data, parseLimits{maxSize: MaxMetadata, comments: true})
 	if err != nil {

@@ -12,19 +12,25 @@ import (
 // Open.
 type Message struct {
 	root     *etree.Element
+	decrypt  *Decrypter
 	Issuer   string // unverified; from the assertion, or from the response if encrypted
 	Response bool   // the message is a Response, not a bare assertion
-	Sealed   bool   // its assertion is encrypted
+	sealed   bool   // its assertion is encrypted
 }
 
-// Read parses a SAML response or assertion and checks its structure. It does not verify signatures or
-// decrypt.
-func Read(data []byte) (*Message, error) {
+// Read parses a SAML response or assertion and checks its structure. It does not verify signatures. It decrypts only
+// an EncryptedAssertion without a response, whose issuer is otherwise unknown (RFC 7522 §3). decrypt may be nil.
+func Read(data []byte, decrypt *Decrypter) (*Message, error) {
 	root, err := parse(data, parseLimits{maxSize: MaxMessage})
 	if err != nil {
 		return nil, err
 	}
-	m := &Message{root: root, Response: isElement(root, nsProtocol, "Response")}
+	if isElement(root, nsAssertion, "EncryptedAssertion") {
+		if root, err = decrypt.decryptAssertion(root, root); err != nil {
+			return nil, err
+		}
+	}
+	m := &Message{root: root, decrypt: decrypt, Response: isElement(root, nsProtocol, "Response")}
 	if !m.Response && !isElement(root, nsAssertion, "Assertion") {
 		return nil, errors.New("it is neither a SAML 2.0 response nor an assertion")
 	}
@@ -40,9 +46,9 @@ func Read(data []byte) (*Message, error) {
 	if len(plain)+len(sealed) != 1 { // assertions in Advice or Extensions count too
 		return nil, fmt.Errorf("it holds %d assertions, not one", len(plain)+len(sealed))
 	}
-	m.Sealed = len(sealed) == 1
+	m.sealed = len(sealed) == 1
 	m.Issuer = trimmedText(findChild(root, nsAssertion, "Issuer"))
-	if !m.Sealed {
+	if !m.sealed {
 		if plain[0] != root && plain[0].Parent() != root {
 			return nil, errors.New("its assertion is misplaced")
 		}
@@ -92,9 +98,8 @@ type Opened struct {
 }
 
 // Open verifies the message with the issuer's keys and returns its assertion. The assertion or the response
-// must be signed, and every signature present must be valid. If decrypt is nil, encrypted assertions are
-// rejected. Encryption does not authenticate the sender.
-func (m *Message) Open(keys []crypto.PublicKey, decrypt *Decrypter) (*Opened, error) {
+// must be signed, and every signature present must be valid. Encryption does not authenticate the sender.
+func (m *Message) Open(keys []crypto.PublicKey) (*Opened, error) {
 	root := m.root
 	out := new(Opened)
 	signed := false
@@ -110,9 +115,14 @@ func (m *Message) Open(keys []crypto.PublicKey, decrypt *Decrypter) (*Opened, er
 	if m.Response {
 		assertion = findChild(root, nsAssertion, "Assertion")
 	}
-	if m.Sealed {
+	// Its own signature may cover inherited namespaces that the verified response lacks.
+	if received := findChild(m.root, nsAssertion, "Assertion"); received != nil && signatureOf(received) != nil {
+		assertion = received
+	}
+	if m.sealed {
 		var err error
-		if assertion, err = decrypt.decryptAssertion(findChild(root, nsAssertion, "EncryptedAssertion")); err != nil {
+		verified, received := findChild(root, nsAssertion, "EncryptedAssertion"), findChild(m.root, nsAssertion, "EncryptedAssertion")
+		if assertion, err = m.decrypt.decryptAssertion(verified, received); err != nil {
 			return nil, err
 		}
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"compress/flate"
 	"crypto"
-	"crypto/ecdsa"
 	"crypto/rand"
 	"crypto/rsa"
 	"encoding/base64"
@@ -15,6 +14,8 @@ import (
 	"strings"
 
 	dsig "github.com/russellhaering/goxmldsig"
+
+	"github.com/keyraft/keyraft/internal/anybase64"
 )
 
 // RedirectURL returns a signed URL that sends m over the HTTP-Redirect binding (SAML bindings §3.4.4.1).
@@ -38,7 +39,7 @@ func (s *Signer) RedirectURL(location, parameter string, m Sendable, relay strin
 		query += "&RelayState=" + url.QueryEscape(relay)
 	}
 	query += "&SigAlg=" + url.QueryEscape(dsig.RSASHA256SignatureMethod)
-	signature, err := rsa.SignPKCS1v15(rand.Reader, s.Key, crypto.SHA256, hashString(crypto.SHA256, query))
+	signature, err := rsa.SignPKCS1v15(rand.Reader, s.Key, crypto.SHA256, hashBytes(crypto.SHA256, []byte(query)))
 	if err != nil {
 		return "", fmt.Errorf("sign a SAML message: %w", err)
 	}
@@ -49,19 +50,13 @@ func (s *Signer) RedirectURL(location, parameter string, m Sendable, relay strin
 	return location + "?" + query, nil
 }
 
-func hashString(h crypto.Hash, text string) []byte {
-	w := h.New()
-	w.Write([]byte(text))
-	return w.Sum(nil)
-}
-
 // DecodePost decodes an HTTP-POST message. The base64 text may be wrapped into lines (SAML bindings §3.5.4).
 func DecodePost(value string) ([]byte, error) {
-	data, err := base64.StdEncoding.DecodeString(removeSpaces(value))
+	data, err := anybase64.Decode(removeSpaces(value))
 	if err != nil {
 		return nil, errors.New("the message is not base64")
 	}
-	return bytes.TrimPrefix(data, []byte(byteOrderMark)), nil
+	return data, nil
 }
 
 // DecodeRedirect decodes and inflates an HTTP-Redirect message. It rejects output larger than MaxMessage
@@ -75,7 +70,7 @@ func DecodeRedirect(value string) ([]byte, error) {
 	if err != nil || len(data) > MaxMessage {
 		return nil, fmt.Errorf("the message can't be unpacked into at most %d bytes", MaxMessage)
 	}
-	return bytes.TrimPrefix(data, []byte(byteOrderMark)), nil
+	return data, nil
 }
 
 // VerifyQuery verifies an HTTP-Redirect signature with one of keys. It uses the raw query bytes, with the
@@ -106,33 +101,9 @@ func VerifyQuery(raw, parameter string, keys []crypto.PublicKey) error {
 	if err != nil || len(signature) == 0 || parts[parameter] == "" {
 		return errors.New("the message is not signed; set its sender to sign what it sends by redirect")
 	}
-	var h crypto.Hash
-	switch value("SigAlg") {
-	case dsig.RSASHA256SignatureMethod, dsig.ECDSASHA256SignatureMethod:
-		h = crypto.SHA256
-	case dsig.RSASHA384SignatureMethod, dsig.ECDSASHA384SignatureMethod:
-		h = crypto.SHA384
-	case dsig.RSASHA512SignatureMethod, dsig.ECDSASHA512SignatureMethod:
-		h = crypto.SHA512
-	default:
-		return fmt.Errorf("the message is signed by %.80q; set its sender to RSA or ECDSA with SHA-256 or better", value("SigAlg"))
+	method, ok := signatureMethods[value("SigAlg")]
+	if !ok {
+		return fmt.Errorf("the message is signed by %.80q; set its sender to RSA or ECDSA with SHA-256, SHA-384 or SHA-512", value("SigAlg"))
 	}
-	sum := hashString(h, signed)
-	for _, key := range keys {
-		encoded, ok := signatureFor(key, signature)
-		if !ok {
-			continue
-		}
-		switch k := key.(type) {
-		case *rsa.PublicKey:
-			if rsa.VerifyPKCS1v15(k, h, sum, encoded) == nil {
-				return nil
-			}
-		case *ecdsa.PublicKey:
-			if ecdsa.VerifyASN1(k, sum, encoded) {
-				return nil
-			}
-		}
-	}
-	return ErrSignature
+	return method.verify(keys, []byte(signed), signature)
 }

@@ -4,14 +4,14 @@
 // Only signed bytes are trusted: Open reparses the assertion from the canonical form that was verified.
 // Before that, the raw XML tokens are checked so that parsers cannot disagree. A message must have one root,
 // no DTD or comments, unique IDs, correctly placed signatures and exactly one assertion.
-// Anything unusual is rejected, not repaired.
+// Anything ambiguous is rejected, not repaired.
 //
 // The package has no state, network access or clock; callers supply the keys and the time. Everything is safe
 // for concurrent use. Times are Unix seconds and sizes are bytes. Errors are human-readable and quote only
 // short names from a message.
 //
 // Sources: saml-core-2.0-os, saml-bindings-2.0-os, saml-profiles-2.0-os, saml-metadata-2.0-os; RFC 7522 §3;
-// xmldsig-core, xmlenc-core1; "On Breaking SAML: Be Whoever You Want to Be" (USENIX Security 2012).
+// xmldsig-core, xml-exc-c14n, xmlenc-core1; "On Breaking SAML: Be Whoever You Want to Be" (USENIX Security 2012).
 package saml
 
 import "errors"
@@ -23,6 +23,7 @@ const (
 	nsMetadata  = "urn:oasis:names:tc:SAML:2.0:metadata"
 	nsSignature = "http://www.w3.org/2000/09/xmldsig#"
 	nsEncrypted = "http://www.w3.org/2001/04/xmlenc#"
+	nsXML       = "http://www.w3.org/XML/1998/namespace"
 )
 
 // URIs used in SAML messages.

@@ -1,41 +1,18 @@
 package saml
 
 import (
+	"bytes"
 	"crypto"
-	"crypto/ecdsa"
 	"crypto/rsa"
-	"crypto/x509"
-	"encoding/asn1"
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"math/big"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/beevik/etree"
 	dsig "github.com/russellhaering/goxmldsig"
-	"github.com/russellhaering/goxmldsig/etreeutils"
 )
-
-// minRSA and maxRSA limit the accepted RSA key sizes, in bits. Larger keys cost too much CPU.
-const (
-	minRSA = 2048
-	maxRSA = 8192
-)
-
-// signatureMethods returns the accepted signature algorithms. SHA-1 and HMAC are excluded.
-func signatureMethods() []string {
-	return []string{
-		dsig.RSASHA256SignatureMethod, dsig.RSASHA384SignatureMethod, dsig.RSASHA512SignatureMethod,
-		dsig.ECDSASHA256SignatureMethod, dsig.ECDSASHA384SignatureMethod, dsig.ECDSASHA512SignatureMethod,
-	}
-}
-
-func digestMethods() []string {
-	return []string{"http://www.w3.org/2001/04/xmlenc#sha256", "http://www.w3.org/2001/04/xmldsig-more#sha384", "http://www.w3.org/2001/04/xmlenc#sha512"}
-}
 
 // signatureOf returns the Signature that is a direct child of e, or nil. A signature elsewhere does not count
 // for e.
@@ -54,49 +31,82 @@ func checkSignatures(root *etree.Element) error {
 			return errors.New("it has a misplaced signature")
 		}
 		owners = append(owners, owner)
-		if err := checkSignature(s, attr(owner, "ID")); err != nil {
+		if _, err := readSignature(s); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// checkSignature requires exactly one Reference, to the enclosing element's ID. It allows only the
+// signature holds the parts of a Signature element.
+type signature struct {
+	info, infoForm *etree.Element // SignedInfo and its CanonicalizationMethod
+	form           *etree.Element // the Transform that canonicalizes the signed element
+	method         signatureMethod
+	digest         crypto.Hash
+	value, sum     *etree.Element // SignatureValue and DigestValue
+}
+
+// readSignature requires exactly one Reference, to the enclosing element's ID. It allows only the
 // two SAML transforms (core §5.4) and the accepted algorithms.
-func checkSignature(s *etree.Element, id string) error {
-	info, err := uniqueChildren(s, "SignedInfo", "SignatureValue", "KeyInfo")
+func readSignature(s *etree.Element) (*signature, error) {
+	top, err := uniqueChildren(s, "SignedInfo", "SignatureValue", "KeyInfo")
 	if err != nil {
-		return err
+		return nil, err
 	}
-	parts, err := uniqueChildren(info["SignedInfo"], "CanonicalizationMethod", "SignatureMethod", "Reference")
+	info, err := uniqueChildren(top["SignedInfo"], "CanonicalizationMethod", "SignatureMethod", "Reference")
 	if err != nil {
-		return err
+		return nil, err
 	}
-	reference, err := uniqueChildren(parts["Reference"], "Transforms", "DigestMethod", "DigestValue")
+	reference, err := uniqueChildren(info["Reference"], "Transforms", "DigestMethod", "DigestValue")
 	if err != nil {
-		return err
+		return nil, err
 	}
-	var transforms []string
-	if t := reference["Transforms"]; t != nil {
-		for _, c := range t.ChildElements() {
-			transforms = append(transforms, attr(c, "Algorithm"))
-		}
-	}
-	exclusive, enveloped := string(dsig.CanonicalXML10ExclusiveAlgorithmId), string(dsig.EnvelopedSignatureAltorithmId)
-	method, digest := attr(parts["SignatureMethod"], "Algorithm"), attr(reference["DigestMethod"], "Algorithm")
+	id, transforms := attr(s.Parent(), "ID"), orEmpty(reference["Transforms"]).ChildElements()
 	switch {
-	case id == "" || attr(parts["Reference"], "URI") != "#"+id:
-		return errors.New("a signature does not reference the element that contains it")
-	case !slices.Equal(transforms, []string{enveloped, exclusive}):
-		return errors.New("a signature uses transforms other than enveloped-signature and exclusive canonicalisation without comments")
-	case attr(parts["CanonicalizationMethod"], "Algorithm") != exclusive:
-		return errors.New("a signature is not made over exclusive canonical XML; set the issuer to xml-exc-c14n")
-	case !slices.Contains(signatureMethods(), method):
-		return fmt.Errorf("it is signed by %.80q; set the issuer to RSA or ECDSA with SHA-256 or better", method)
-	case !slices.Contains(digestMethods(), digest):
-		return fmt.Errorf("it is signed over a digest by %.80q; set the issuer to SHA-256 or better", digest)
+	case id == "" || attr(info["Reference"], "URI") != "#"+id:
+		return nil, errors.New("a signature does not reference the element that contains it")
+	case len(transforms) != 2 || attr(transforms[0], "Algorithm") != enveloped || !isExclusive(transforms[1]):
+		return nil, errors.New("a signature needs the transforms enveloped-signature and xml-exc-c14n, and no others; set the issuer to these")
+	case !isExclusive(info["CanonicalizationMethod"]):
+		return nil, errors.New("a signature is not made over exclusive canonical XML; set the issuer to xml-exc-c14n")
 	}
-	return nil
+	out := &signature{
+		info: top["SignedInfo"], infoForm: info["CanonicalizationMethod"], form: transforms[1],
+		value: top["SignatureValue"], sum: reference["DigestValue"],
+	}
+	if out.method, err = readSignatureMethod(info["SignatureMethod"]); err != nil {
+		return nil, err
+	}
+	out.digest, err = readDigestMethod(reference["DigestMethod"])
+	return out, err
+}
+
+// isExclusive reports whether method names exclusive canonicalization. Its two forms are the same for a message,
+// which has no comments (core §5.4.4).
+func isExclusive(method *etree.Element) bool {
+	return strings.TrimSuffix(attr(method, "Algorithm"), "WithComments") == exclusiveC14N
+}
+
+func readSignatureMethod(e *etree.Element) (method signatureMethod, err error) {
+	name := attr(e, "Algorithm")
+	method, ok := signatureMethods[name]
+	if !ok {
+		return method, fmt.Errorf("it is signed by %.80q; set the issuer to RSA or ECDSA with SHA-256, SHA-384 or SHA-512", name)
+	}
+	digest := findChild(orEmpty(findChild(e, more2007, "RSAPSSParams")), nsSignature, "DigestMethod") // RFC 9231 §2.3.9
+	if name == rsaPSS && digest != nil {
+		method.hash, err = readDigestMethod(digest)
+	}
+	return method, err
+}
+
+func readDigestMethod(e *etree.Element) (crypto.Hash, error) {
+	h, ok := digests[attr(e, "Algorithm")]
+	if !ok {
+		return 0, fmt.Errorf("it is signed over a digest by %.80q; set the issuer to SHA-256, SHA-384 or SHA-512", attr(e, "Algorithm"))
+	}
+	return h, nil
 }
 
 // uniqueChildren returns the children of a signature element by tag. It rejects duplicates and tags not
@@ -115,85 +125,45 @@ func uniqueChildren(e *etree.Element, tags ...string) (map[string]*etree.Element
 	return out, nil
 }
 
+// errChanged means that the issuer's key has made a signature, but over other content.
+var errChanged = errors.New("it was changed after its issuer signed it; pass it on byte for byte, and have the issuer encrypt an assertion before it signs the response")
+
 // verify checks the signature of e with keys and returns the signed content, reparsed. Callers must read only
 // that result. The document must have passed checkSignatures. KeyInfo is ignored.
-func verify(e *etree.Element, keys []crypto.PublicKey) (_ *etree.Element, err error) {
-	defer func() { // the library processes untrusted input
-		if recover() != nil {
-			err = ErrSignature
-		}
-	}()
-	namespaces, err := etreeutils.NSBuildParentContext(e)
-	if err != nil {
-		return nil, ErrSignature
-	}
-	detached, err := etreeutils.NSDetatch(namespaces, e)
-	if err != nil {
-		return nil, ErrSignature
-	}
-	s := signatureOf(detached)
-	if s == nil {
+func verify(e *etree.Element, keys []crypto.PublicKey) (*etree.Element, error) {
+	element := signatureOf(e)
+	if element == nil {
 		return nil, errors.New("it is not signed")
 	}
-	if info := findChild(s, nsSignature, "KeyInfo"); info != nil {
-		s.RemoveChild(info)
+	s, err := readSignature(element)
+	if err != nil {
+		return nil, err
 	}
-	value := findChild(s, nsSignature, "SignatureValue")
-	raw, err := base64.StdEncoding.DecodeString(removeSpaces(trimmedText(value)))
-	if err != nil || len(raw) == 0 {
+	value, err1 := decodeText(s.value)
+	sum, err2 := decodeText(s.sum)
+	if err1 != nil || err2 != nil {
 		return nil, ErrSignature
 	}
-	for _, key := range keys {
-		encoded, ok := signatureFor(key, raw)
-		if !ok {
-			continue
-		}
-		value.SetText(base64.StdEncoding.EncodeToString(encoded))
-		if signed, err := validate(detached, key); err == nil {
-			return signed, nil
-		}
-	}
-	return nil, ErrSignature
-}
-
-// validate verifies the XML signature of e with key and returns the signed element. The XML signature library
-// needs a certificate, so it gets a dummy that holds only the key.
-func validate(e *etree.Element, key crypto.PublicKey) (*etree.Element, error) {
-	cert := &x509.Certificate{PublicKey: key, NotAfter: time.Unix(1, 0)}
-	c := dsig.ValidationContext{
-		CertificateStore: &dsig.MemoryX509CertificateStore{Roots: []*x509.Certificate{cert}},
-		IdAttribute:      dsig.DefaultIdAttr, Clock: dsig.NewFakeClockAt(time.Unix(0, 0)),
-	}
-	signed, err := c.Validate(e)
+	info, err := canonicalize(s.info, nil, s.infoForm)
 	if err != nil {
 		return nil, err
 	}
-	if signed == nil {
-		return nil, ErrSignature // an empty canonical form
+	if err := s.method.verify(keys, info, value); err != nil {
+		return nil, err
 	}
-	data, err := write(signed)
+	signed, err := canonicalize(e, element, s.form)
 	if err != nil {
 		return nil, err
 	}
-	return parse(data, parseLimits{maxSize: 2 * MaxMessage})
+	if !bytes.Equal(hashBytes(s.digest, signed), sum) {
+		return nil, errChanged
+	}
+	return parse(signed, parseLimits{maxSize: maxCanonical})
 }
 
-// signatureFor converts an XML signature value to the encoding that Go verifies. ECDSA's concatenated r and s
-// (RFC 4050 §3.3) become ASN.1. It returns false for an unsupported key type or size, or a wrong ECDSA
-// length.
-func signatureFor(key crypto.PublicKey, raw []byte) ([]byte, bool) {
-	switch k := key.(type) {
-	case *rsa.PublicKey:
-		return raw, k.N.BitLen() >= minRSA && k.N.BitLen() <= maxRSA
-	case *ecdsa.PublicKey:
-		size := (k.Params().BitSize + 7) / 8
-		if len(raw) != 2*size {
-			return nil, false
-		}
-		out, err := asn1.Marshal(struct{ R, S *big.Int }{new(big.Int).SetBytes(raw[:size]), new(big.Int).SetBytes(raw[size:])})
-		return out, err == nil
-	}
-	return nil, false
+// decodeText returns the bytes in the base64 text of e.
+func decodeText(e *etree.Element) ([]byte, error) {
+	return base64.StdEncoding.DecodeString(removeSpaces(trimmedText(e)))
 }
 
 // removeSpaces removes all white space from base64 text.

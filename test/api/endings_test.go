@@ -20,6 +20,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
+	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
@@ -90,6 +91,9 @@ func credentialRows() []credentialRow {
 			return w.token("web", assertionForm(w.assert(object{"typ": oauth.TypIDJAG}, object{"client_id": w.id("web"), "scope": "read"})))
 		}),
 		bearer("token for a SAML assertion", oauth.GrantSAML2Bearer, ofOutside, func(w *world) Response { return w.token("web", w.samlForm()) }),
+		bearer("token for an own SAML assertion", oauth.GrantSAML2Bearer, ofSession+" key issuer service-provider",
+			func(w *world) Response { return w.token("web", w.ownAssertionForm()) }),
+		grant("own SAML assertion", "tenant user account provider session consent service-provider presenter", (*world).ownAssertionForm),
 		bearer("token for an outside token", oauth.GrantTokenExchange, ofOutside, func(w *world) Response {
 			return w.token("web", agentExchangeForm(w.assert(nil, nil), "subject_token_type", agentJWT))
 		}),
@@ -167,7 +171,9 @@ func endings() []ending {
 		{"revoke a signing key", "key", func(w *world) { w.revoke("key_id", keyIDOf(w.t, w.login.Field("access_token"))) }},
 		{"revoke the clients", "client", func(w *world) { w.each(worldClients, func(id string) { w.revoke("client_id", w.id(id)) }) }},
 		{"disable the clients", "client", func(w *world) { w.each(worldClients, func(id string) { w.switchOffAndOn("clients/" + w.id(id)) }) }},
-		{"delete the clients", "client", func(w *world) { w.each(worldClients, func(id string) { w.remove("clients/" + w.id(id)) }) }},
+		{"delete the clients", "client presenter", func(w *world) {
+			w.each(worldClients, func(id string) { w.remove("clients/" + w.id(id)) })
+		}},
 		{"revoke the application", "application", func(w *world) { w.revoke("application", w.app) }},
 		{"revoke the tenant", "tenant", func(w *world) { w.revoke("all", true) }},
 		{"revoke the users", "user", func(w *world) { w.each(w.users, func(id string) { w.revoke("subject", id) }) }},
@@ -195,7 +201,17 @@ func endings() []ending {
 		}},
 		{"give the provider other subjects", "provider", func(w *world) { w.patch("identity-providers/corp", 200, `{"subject_claim":"oid"}`) }},
 		{"disable the issuers", "issuer", func(w *world) { w.each(w.issuers, func(id string) { w.switchOffAndOn("trusted-issuers/" + id) }) }},
-		{"delete the issuers", "issuer", func(w *world) { w.each(w.issuers, func(id string) { w.remove("trusted-issuers/" + id) }) }},
+		{"delete the issuers", "issuer", func(w *world) {
+			w.each(w.issuers, func(id string) { w.remove("trusted-issuers/" + id) })
+			w.trustOwnProvider()
+		}},
+		{"disable the service provider", "service-provider", func(w *world) {
+			w.switchOffAndOn("service-providers/" + pathName(w.wiki.ID))
+		}},
+		{"delete the service provider", "service-provider", func(w *world) {
+			w.remove("service-providers/" + pathName(w.wiki.ID))
+			w.addServiceProvider(&w.wiki, false)
+		}},
 		{"revoke the outside subject", "outsider", func(w *world) { w.revoke("subject", w.id("job")) }},
 		{"stop the agent", "agent", func(w *world) { w.Await(200, "POST", "/admin/v1/agents/"+w.agent.id+"/stop", nil) }},
 	}
@@ -228,7 +244,7 @@ func TestEveryCredentialHasARow(t *testing.T) {
 // give them away.
 var sealedRows = map[string]string{
 	"grants.code": "authorization code", "authorize.pushed": "pushed request", "portal.session": "portal session",
-	"identity.cookie": "session", "tokens.login": "ID token",
+	"identity.cookie": "session", "tokens.login": "ID token", "federation.assertion": "own SAML assertion",
 }
 
 // sealedElsewhere lists the sealed credentials that need more than a world has. The named tests end them.
@@ -328,6 +344,7 @@ type world struct {
 	round    int
 	key      *testproof.Key
 	idp      testsaml.Server
+	wiki     testsaml.Server // an application that signs users in by SAML
 	secrets  map[string]string
 	users    []string // IDs: one from the provider, who is signed in, and one with a password
 	issuers  []string
@@ -341,7 +358,7 @@ type world struct {
 func newWorld(provider *fakeProvider, edge *gatewayFixture, idp *testsaml.Server, round int) *world {
 	w := &world{
 		fixture: provider.fixture, provider: provider, edge: edge, round: round, key: testproof.New(provider.t),
-		idp: *idp, secrets: map[string]string{},
+		idp: *idp, wiki: *idp, secrets: map[string]string{},
 	}
 	first := provider.login(object{"sub": w.id("ada"), "oid": w.id("ada")})
 	w.sid = text(first, "sid")
@@ -381,6 +398,10 @@ func newWorld(provider *fakeProvider, edge *gatewayFixture, idp *testsaml.Server
 	w.create("trusted-issuers", object{
 		"issuer": w.issuers[2], "jwks": json.RawMessage(w.key.JWKS(w.t, "k1")), "token_exchange": true, "map_to_user": true,
 	})
+	w.wiki.ID = "https://" + w.id("wiki") + ".example"
+	w.addServiceProvider(&w.wiki, false)
+	w.trustOwnProvider()
+	w.issuers = append(w.issuers, pathName(w.issuer+saml.MetadataPath))
 	w.login = w.signIn("web", "openid read")
 	return w
 }
@@ -455,6 +476,20 @@ func (w *world) samlForm() url.Values {
 	signed, err := w.idp.SignAssertion(g)
 	require.NoError(w.t, err)
 	return newForm("grant_type", string(oauth.GrantSAML2Bearer), "assertion", base64.RawURLEncoding.EncodeToString(signed))
+}
+
+// trustOwnProvider lets the client web use the assertions of the world's application. All rounds share this record.
+func (w *world) trustOwnProvider() {
+	w.Send("DELETE", "/admin/v1/trusted-issuers/"+pathName(w.issuer+saml.MetadataPath), nil) // it may be gone
+	w.create("trusted-issuers", object{
+		"issuer": w.issuer + saml.MetadataPath, "kind": "saml", "audiences": []string{w.wiki.ID}, "clients": []string{w.id("web")},
+	})
+}
+
+func (w *world) ownAssertionForm() url.Values {
+	form := samlGrantForm(responseIn(w.t, w.Open(w.t, w.wiki.LoginURL(w.t))))
+	form.Set("scope", "read")
+	return form
 }
 
 func refreshForm(login Response) url.Values {

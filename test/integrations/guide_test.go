@@ -49,12 +49,20 @@ func openGuide(t *testing.T, name string, ports ...int) *guide {
 	if selected != "" && !slices.Contains(strings.Split(selected, ","), name) {
 		t.Skip("KEYRAFT_INTEGRATIONS does not select this page")
 	}
-	text, err := os.ReadFile(filepath.Join(pagesFolder, name+".md"))
+	g := openPage(t, filepath.Join(pagesFolder, name+".md"), ports...)
+	g.result = recordResult(t, name, g.result.title)
+	return g
+}
+
+// openPage is openGuide for any page of the manual. Such a page gets no row in the table of integrations.
+func openPage(t *testing.T, path string, ports ...int) *guide {
+	t.Helper()
+	text, err := os.ReadFile(path)
 	require.NoError(t, err)
 	page := string(text)
 	title, _, _ := strings.Cut(strings.TrimPrefix(page, "# "), "\n")
 	g := &guide{t: t, dir: newSharedFolder(t), ports: reservePorts(t, append(ports, 9763, 9768)), env: os.Environ()}
-	g.result = recordResult(t, name, title)
+	g.result = &result{title: title}
 	g.blocks = parseBlocks(regexp.MustCompile(`\b\d+\b`).ReplaceAllStringFunc(page, func(number string) string {
 		if port, err := strconv.Atoi(number); err == nil && g.ports[port] != 0 {
 			return strconv.Itoa(g.ports[port])

@@ -8,6 +8,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -99,6 +100,9 @@ func (k *KDC) writeClientConfig(t testing.TB, address string) {
  localhost = %[1]s
 `, k.Realm, address)
 }
+
+// Env returns the variables with which Kerberos programs use this KDC and its ticket cache.
+func (k *KDC) Env() []string { return slices.Clone(k.env) }
 
 func (k *KDC) filePath(name string) string { return filepath.Join(k.dir, name) }
 

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 	"github.com/keyraft/keyraft/grants"
@@ -228,8 +229,8 @@ func (w *Converter) convertGrants(r *importer.Row, names, callbacks []string) {
 			r.NoteChange("the grant %s was left out because the client has no secret", name)
 		case !slices.Contains(kept, name):
 			kept = append(kept, name)
-			if name == string(oauth.GrantPassword) && !w.SkipConsent {
-				r.NoteChange("the grant password gives scopes only to users who have consented to the client at a login page, unless it is imported with --skip-consent")
+			if clients.NeedsEarlierConsent(name) && !w.SkipConsent {
+				r.NoteChange("the grant %s gives scopes only to users who have consented to the client at a login page, unless it is imported with --skip-consent", name)
 			}
 		}
 	}

@@ -1,0 +1,61 @@
+<?xml version="1.0" encoding="UTF-8"?><Response xmlns="urn:oasis:names:tc:SAML:2.0:protocol" xmlns:saml="urn:oasis:names:tc:SAML:2.0:assertion" xmlns:xs="http://www.w3.org/2001/XMLSchema" xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" ID="_response" IssueInstant="2027-01-15T08:00:00Z" Version="2.0">
+  <saml:Issuer>https://idp.example</saml:Issuer>
+  <Status><StatusCode Value="urn:oasis:names:tc:SAML:2.0:status:Success"/></Status>
+  <saml:EncryptedAssertion><xenc:EncryptedData xmlns:xenc="http://www.w3.org/2001/04/xmlenc#" Type="http://www.w3.org/2001/04/xmlenc#Element"><xenc:EncryptionMethod Algorithm="http://www.w3.org/2009/xmlenc11#aes128-gcm"/><ds:KeyInfo xmlns:ds="http://www.w3.org/2000/09/xmldsig#">
+<xenc:EncryptedKey><xenc:EncryptionMethod Algorithm="http://www.w3.org/2009/xmlenc11#rsa-oaep"><xenc:OAEPparams>YSBsYWJlbA==</xenc:OAEPparams><ds:DigestMethod Algorithm="http://www.w3.org/2001/04/xmldsig-more#sha384"/><xenc11:MGF xmlns:xenc11="http://www.w3.org/2009/xmlenc11#" Algorithm="http://www.w3.org/2009/xmlenc11#mgf1sha256"/></xenc:EncryptionMethod><xenc:CipherData><xenc:CipherValue>idGoE406F9AmiK8TK8TBhnh87anuR2etkpgfABM+Mci6trAEnwrPYAhW9wMEnHVgFxY0hS4tWoQZ&#13;
+8vrUevHjbTVbQwO6VBqcYaKqr0DVJCXXmgR+Zq3yrkZkXBIr0rjVdFbjvCfeP+vfB/rFsnproO66&#13;
+LaV3fsUDFkxgV91T7wK7hJ/tD6EqQ+DKPVgYSanuMjxhv5vFjyRWoRMt/KAqfutelN5LFn5914CI&#13;
+xXI+iwyxdVGm+d0N7sbiWJib/q3LTpF5QFE0M3P6CuUqribGUa7+W6/IFQpExG7qDCZLnWV0b72h&#13;
+8KaUSMUVK/wJ+auTsu2uOaFDSq55P1M+ITtS4Q==</xenc:CipherValue></xenc:CipherData></xenc:EncryptedKey></ds:KeyInfo><xenc:CipherData><xenc:CipherValue>FckF3YzjlDOmgwg9x6a4Cp2o9YSD1vLbzrxh1DYGTHhecYyEU33puQ++uImOlQc2HJ7EzMRYd9GG&#13;
+KByChBbCt0QfAKhId9vYDrRKNY7RIPqAoaSRad29d8JfP3cMiqX8p1XLAFFLgBHAKHGtzaeInW73&#13;
+x7Wir1s3ZNs60JKwPQIZ8SLRyFj2C4q2JPZz+QipCB36jCpVZQ3yDb9hMmpuqhFjy1QMncpJTJAU&#13;
+1ADW4Th4KCIGaLNdwDxJ1b04NpVdGXotRsFMrCt+BF/V70Z0XDloFOegsDw2xPCLWT1oBgXH2Iwx&#13;
+97/tpiNKhtQ0rByXm9ddWXlmv5SQigOVBXJHqwjLRsDCfLSrXOoaOVu+DOa85TbpTXfohTVLhRV/&#13;
+JBWqPJi/bj907Q/z34XBOEuPiImhKM37CCx9XNiwvZMejN1KtTRpkr7Al8YEzEM72YlbkF/oRa3R&#13;
+exDKXOkdIXDoW18449sQSIEmTXBILkSpt65S8LORSBW/Go4wry131OmcZplED+lj+KsVXnG+kTgP&#13;
+DWKIwi/gvCNOAQMob5/ICUpCuigv1vqNJhhJomC2SEs8/Qnh77q17QufFQnew36X90KssDbqc0V5&#13;
+MksjwP6dEwzQxMLTC5ZqHbVdobmBg9IBmNjuw2LIem9ed34ZtC4/rxZy5uIDwRlmsHFLlAZdUzZE&#13;
+LJPI288i/B9y4neWiLtVX7O/KcHqm1DVcRiwZ5pH/Mt3g53SSR/w6m5aCrsBD/P3PshR2iyUrGjB&#13;
+QjSh0dcZB4J1gr4lnnnjmouxtR3ZxpYMvzeUIx9XX8rvBSa4WIFDJ9X5KEGQSuIybJUO25cACem2&#13;
+lJK48+cMAg0YxFczH10JG1oaxxsUHB1dRxSDRrQ1MOBTlMY453rH0jzohgz6oVtP5l7iH4V6myDA&#13;
+E+6QIKqYjLmvMzwJzCKEv6sXU3edBzaYVHYtsXofg4L7w1qEBxlAIv32V+CwARYdwGKaI2GftxUz&#13;
+9006J7TlUGQ21na4M6NzdcPyw8tgEzOZpMe8PXd3SmHxnP4SjnF1l5BkghhOFYzk7REkxHXEORH2&#13;
+r1nmV4OIRNCXwKmczKSoMJ8MD3S7xKjm+/5RQlPEpEurP8BfIhe/F3cHIcpCp7jVXrUSsouw3xWA&#13;
+LXKtKtRG7LrPiYXs45sGCpr9trxK/jP4OZx1Rx9KNkC4JwTmGZqO/Xig9ufOO6FBfe97wlDb50eQ&#13;
+PkfFjHjCSLAfeaKaSQzzunKSy0bjwWbxfGtRVT8GIhrnzQERynH3W4N+NQzSf2KK89OaR9MqTRzY&#13;
+D0NRkrQ0HWMRqF3Fkz1brpcxGTsS4rSzdabbwfv7PlIko3CGVEcgLjpgmj8IUPfD8ThixMuwMS2s&#13;
+vgJ63+RCZFrK4kt+xmIhZYHcYNTsIDGS/NxFl5+pTmxXiJ4vVrNBfJFlKIRNTQjoj2/1Gxg1J2qK&#13;
+deQrJJoMS/DL4xvhKu8S3F6b0ALfBNFbg9DKEf053ufaYQu4JGPy/vm/dCfpKM6m1Oj1685ORVEJ&#13;
+7qPx9ldsrtryB7f1f/G8rpc4YO9I1fONRiQJoanWa9qc9Db0GV29B78e19Fnq+V/UVYXIs6QKHnT&#13;
+mq+HBLbMrbBEmFSOqSAmVvXcXcCdzduKhJUb4paFlQh3pQlFWhdlUTi94bERAZRG8pioTU36zv3Y&#13;
+cHXFEZbyKUARqvGQqlzBZFOOpse1eKQ7Wpg2XhD9GiJEmJ5s1dw7TkvXfkClNlaEGdW2AweGv2yh&#13;
+MemdItsZLO45HL6h4M4X0OJPVqfog4Ubu057/gKwamcgoewOYA78uNCFf/XOEZNy8qNE8dMnpXWU&#13;
+CjoRQihocLFV95XIIZdQZU43lB/BjfoARxTLMlwtToJGCOPVi1L2jVDmsyymd7YzkDXXC1dCqmLs&#13;
+KVFYhdevWSloi+QzdF4Efln0AG3YGg9vuJAc62rLtpDOh+kpQ0eU6gmFPj/NWslKnMo1+FuCgk4J&#13;
+UODTX2IxL5PXXRKth3nO1HOZahPpuRjcDmcO5REcEpNH+K/BH45pr7FOvFXhBWWeDEqE3CrHKlk+&#13;
+NUpSutmvSEeOgzHmNz89w0xxWnJ8Qw8fnJ/kz8ptHKzEmIw4iC7R+5eLBTURnvxm81q9tvD7lCdu&#13;
+GXWkxOnsfjWqsk6s7JHI2Orn7YU3EPi2auFX6IfraJSUIOo2Hyq5iZK9sVe8s+chI/eiTEM/8EaH&#13;
+Xlo9ziw04TPYSlnuckC2YCS3wx//zIlFiroauY1yXtCMmYm8x2wo6aEHwDzCtRJgUFIKUo6J13Gz&#13;
+3YQjJ7hC8eb/Th84YV0vPJeVw2KeXeVReW1xkAr5WDEUqDe6BSPcI1kkSmVlaunBNidNJzVwystD&#13;
+vcm8U67CFZQImvReJlAWX8hq/9RsPnIOEr477bJo7QYoxX4Z7dDSxeFbreK6IXTehwXBvUXx1ej0&#13;
+6nKRGhGjxIVKdxg5Aoc0roLk5qklzj0eXlbvfRclHsovN30jXG+ud48mJEuXr0jC29qjAncK/BqN&#13;
+sORXIMzoQmvPPGY2sdqejBIU0l3rweqloNcCii1pod/6E4rb2UhE8I6gdS0ec+oLVlaOVAK45JNM&#13;
+zlZXAmDz69RDAd3UXQs4jliQza51xeNMb4umxnv/IZf1HFXLLVaZJhjS5WElkIO2cHXG2gT1ecSs&#13;
+zgVzNdTkEnSZQtk44YBKHDxDgJU6pmrFtzahL7s0Rnos39bHP/oAWUfpuCg0i5MyWvBy6WU+MDyX&#13;
+LdijJgXkondBKDv6iQB6z+THJZ8/q2XfAcRhyj1H2ODmnxOZJoXH8XjT8FGYHR2Qv3+hhWtJJ1YS&#13;
+tCrCGTAJbhi+7FiakJZrPrEl257u8MYXBpVe+iFAHxuQXALs/hjxM3N8yGVFBV9hAulmcrd+eYzp&#13;
+4Wyaip9STi2C5B3PnIplZ9Qm/uvStliV61BfaxcCHSoqW/47Pzf7x1zfulp9STKL4JzAt8oZdLKn&#13;
+HXUEZhBizcPuYMJX+rQmsniuc1tTbwoAukYWYQmK7tUKRn+EGuxciorJC0+MuZ91dT9zZ0qDjpqa&#13;
+Sm7jbBcdbaQJP3tnfT/5adhOCdB/VuNEtN+sO9UNJH226CVWNn8hcTOoD1Lff1k/CTP6jB16NoIk&#13;
+koJB9C0AkJm4Yk2ff6QW8Bbtozb2wEAKE8z4UHRGJm967TlfBhA2SDAetRs0nFyT8bBsYxrj5+F6&#13;
+DtJCdz1IYje2Lc9ftqc16kiPgAXJUCmehsrPVmksoNTzMQvZLkrza+YH/BGLCjiQVK1uv6Pmyexo&#13;
+mPx3G29pI4x8gV7SbO4Tgdb7nGWcgoENgM/dVlKmLty+zSaOWA04Wefv5Zb9bqbXoMZTx8peZoNS&#13;
+7OmA2AU1gcDeHPQf6SE3DM5lojfVBfeqo12QrdmgV4xn/DMbgToc6Oyh+VF/r1FqbNqdewTLHoLC&#13;
+LlI8g4j8sv7Itsp0CDk+3wZcRPSnOV6JoPHTBPfm18DR4EZp9Im9CVn5EF8cam1J6ATMwZVntuXY&#13;
+LJ2WpuO7Kk19oKu9mBfSVbXMh8+GxyhmkmVXMv/tP+GwmDHcvbapHBI5zJYHhaDExMY+fXgUjLec&#13;
+TGejRarcDo+wU7gqlClz2VFLN2/iOF9P/J+cJijjtpVHe22SlMIQho4uCADo3UU4XNOhiDDsxs3W&#13;
+jK8BQSgFVvlvs4ZoXVqDmSv4HjoHNLBBs5u6uDGGE317tRDYqlbrhdVxoygpEtZvil9Wcemi0YS6&#13;
+XJyjaTG1pcP0FfhPoWVi6AX5wYXesnWuquhxLXSHBVDIwydYiCSGRzmTWSLbpBREtt1uuOopeECF&#13;
+ZNBCt2NYi7p+PeAsb1b5tmoIkoSNciCG+yEsTBdiaAJtfVEgRKAn+eDCAdMu+JSzJHjF1jttjprT&#13;
+rMJ3BQ==</xenc:CipherValue></xenc:CipherData></xenc:EncryptedData></saml:EncryptedAssertion>
+</Response>

@@ -1,0 +1,63 @@
+<?xml version="1.0" encoding="UTF-8"?><Response xmlns="urn:oasis:names:tc:SAML:2.0:protocol" xmlns:saml="urn:oasis:names:tc:SAML:2.0:assertion" xmlns:xs="http://www.w3.org/2001/XMLSchema" xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" ID="_response" IssueInstant="2027-01-15T08:00:00Z" Version="2.0">
+  <saml:Issuer>https://idp.example</saml:Issuer>
+  <Status><StatusCode Value="urn:oasis:names:tc:SAML:2.0:status:Success"/></Status>
+  <saml:EncryptedAssertion><xenc:EncryptedData xmlns:xenc="http://www.w3.org/2001/04/xmlenc#" Type="http://www.w3.org/2001/04/xmlenc#Element"><xenc:EncryptionMethod Algorithm="http://www.w3.org/2009/xmlenc11#aes128-gcm"/><ds:KeyInfo xmlns:ds="http://www.w3.org/2000/09/xmldsig#">
+<xenc:EncryptedKey><xenc:EncryptionMethod Algorithm="http://www.w3.org/2001/04/xmlenc#rsa-oaep-mgf1p"/><xenc:CipherData><xenc:CipherValue>g122hwlWpl2artzj2UIWbH6tqS6ulr0xN3ni/61+Jr1h20i/OmzTK+to4GjoFGDuQqJeUB+qEOVZ&#13;
+rDNaxV6xs5oHxkBKs510ex+2L7nmb7e3101IefzMvpmr5VmfGO7LraY4bH+SyC+bX1ccv1sbER+/&#13;
+x6iXjWAJF1jz9co+ovca5Podre+RaWpccI0jR+jCt6xMtV8bW3719Zah83pmFbPwbtWX7z/mFaky&#13;
+nxa94Yw1hejwStSu6MnJ/zwo8CgrbCKD6fdg7R6XmPrS/2tM533iQOM7EhM4z5TRYzOAQ8Niusq9&#13;
+oYAT++NoFrBtFGHcTj2a4xj4GtaiSDNNN1NWZA==</xenc:CipherValue></xenc:CipherData></xenc:EncryptedKey></ds:KeyInfo><xenc:CipherData><xenc:CipherValue>2KUN2Ab8S1r53Oy9EL8QX+e77R17uNSOPOmPr6NMygTVkP3O0nAVHfcLSACdQClgRWfA1FFMcadP&#13;
+OaYEjDm4Fl2ESrXz7Op6qSTWAmR1eZayxWuhxpRK80V2W9x/FxUGikdHK2zN4xDvHKFHXjR9ysMN&#13;
+OIR8vZM7ImMTFTQST/aJT6vYJrGaSpI0rPjXVmvj/Ckef6E5og0FAC39nuDLx8dv8mlNjDzj5ZbL&#13;
+kOyOsJWrAhVypzfMzj/RkoecMFuiPgYEdn5pwfx/PwQuxhimUTxi8RyuGjpekFxoLZQZTVU+CzCW&#13;
+oQAb1j2xX2kdoV49niUDQWKJyJ7DztwlKL183Q4xsA0LiFsM3pRAJwaOyhy0W4Ed497D/zIOyOUZ&#13;
+bDrlcIEjBbp5aI+3VpxiekZi9CFW85omNlNWSkkga7VCFwWos9DXBZmrqeAlMSu4n1A8sOmPxGAU&#13;
+1h95I0FSIUlMlnfDPZt9WDOMVEII8/wKUm041yhw+U7GrAXN+7W/Dg60AZBS2EuJiolBcxh5K96Z&#13;
+NEJTJLfCXePt4uGpZ0UIMbJT+lRqlbEDN1z9z9i0gVr99PXN29aggxFaMqIY7OVdGRykIxeE78qH&#13;
+I19KMR3fEXGKznVzSqP18kODqmnn0hxHlUEZgRY8tCOzmrBG51Xxod9xbMqrxuBU6JMRk0mXYutB&#13;
+0ahq/+oQIeaucv64AzeJoOtJXkpoxLEd2C0jwuiLkU3NImqGQYS1nCrgVEAme8AiFxCkYUn5jj7W&#13;
+xpFcG/9fTTOMkRL71pc1sRyy4vcalfE79DGoj+ZujuGhlAkyWsYrX7jl1uKUA3HASO3kRTdG9+N/&#13;
+MA+PK8zZOxA+PCgat7Q9CF2Hk5rRmFSVay91/Hgy4HF9WG/D2O5f89u1xNuiUhliRopUWf2kzwQB&#13;
+YSo6Qye3zTVk7EAmE1KCAipkXEYWseJ7ZS4mQMy5GtL8p5uGm3x8XBFJ7yltLyjIn0VP/c5SJYbV&#13;
+QVCYTIgw2OhpyaeaJruAHUartR4ecGC3CMmUjlkGcfAeIzwTmm1XW+OMlDs6khNO8VpualfYve1j&#13;
+pMIF2dYW+w+rHrLXXjh1e9xDWTErzVvacxgNSEF4E7ligVc7FJn9upOCobryeotc/faMgoTInbKO&#13;
+25tIJVG98tzk+18swKsvxbxQ5sgQ6WRLKZgTGxx8NS0unmCLJ0OoCviV3RjpWdhxWZBa4F4us3dy&#13;
+ad1AldTQWQHootCm1ZLgvu5pJn1W1d7QkrFGara48mMeeO3I+OUjCH4bSrXd045SHUYfLN/rzjRc&#13;
+MApTpwliPV6iJ2r935i2lCL0sGr+eYvbaH3WXt6VgEqVtG5NBp0U1ByE2VC4WU/hXBtchtthrL5Q&#13;
+LstSwpGeqiNtecLTynONNULYG8+4l7w0pX4nl+TASY8ZfbucIw1HbeZXtP0N3xsdTONWDw6qZcWW&#13;
+81nZHbari7ydmmxVC1cu7o4Mu160RUi+2J/8hRaDkGuBrJZDmLN/zw425fKqAughI+zlkkdAoj7y&#13;
+y/Bn+hW3N3MgV+Dts9id6hXg5hXv1e+e8BfTLhQtk3xx4Pd385384QCkFZ8PtJFZ+F9bX+ySRQD/&#13;
+/IUjo1DS1O0jlj1KAFre2cAJuUVgfm+/aCFRRl9okT5TrcfXEvIK22zZcp0+HiFanjDVsVFgtF1g&#13;
+jm85NmcH65gkIScz5WYwleYtgVmsPOfHxKVB8xLZCcQW6nNFnPxtybkIX/2309b1B5bJUKhVsgui&#13;
+h928qxVbOnSR1kpMykJSOgF5QiQOZxqBr62C1ObhdjMjf0OZUISEhxsQ8LRTfrAsp1qPLShjZlcR&#13;
+TCAeRRcuUNDfmSKYe+G4JEa/9ate0UhXhGyDXqkZGfevBGgLqDJvr4AuRfMsBopbNxgnKPQE8i2V&#13;
+IdzmP+ig7yc1sD+RsPHRsCKFrCiNlPw6q0iTSAnBG5RAyRmey2mDIvjTc/Xx/neVK86WgMCsJgWX&#13;
+e4lb0V97OcAbSAdqHPVAeEE4sbVITce3iaoQJnLSdymz+qu0HwQvuAS8Te/HEEnLseR4XhQHNJXj&#13;
+75CV9kHKqpMfTss7YasevaaYk79s6jwcTgBtSfil83mCp6TIjA3zrnMRuQ9/CxR1+Z/z3ZTWgHSr&#13;
+LL4qI2DBA3ghxJcgRkQve2SYIiCtpgdQmFfHQCcbC+YjiRx18IjQUIqvaKvNW0l/IUcJhbGKzv+a&#13;
+PvW+ZvkX25Du8SwZUzIJ23xg0veODT78/gKBCDKKWLEI7+jdc8ZRNucCp5HWGNaSh9t+rBMJFkIv&#13;
+TwFvv6wJsjDTDUnbh3ikOcA3t5i+6QNTUiHabt2EqViqVN5mwbxzIP/mfWJKNcz9v5O5TWHhY2H6&#13;
+lkzxJjxqscrFYKLHu/8ftUeMN7UuWMrEPE4HaUCX4yGlTSYYsNxn3X9cmV1rNH7bMZRlnAoVsVVd&#13;
+ZL1hiTDQPVxZIna3TrvYV3scBd489h0dXXd33YsMgdfs5d3YSB/z+qU8begeo8s6kWODbC4PXxmK&#13;
+9ZQEnvzFfQXf0DRc+Lx6+b3ixXc4++axZcxSm7rjwwK6AUdST1X+n0XcYY8BgP+DU4aTyR1f2z+U&#13;
+al8QNSSZp8gsZKO6ygbRLBlWAeuM1TiVfseFapH6HlsYCxpOgzoSouejVkLhRdJMQ/f9DQb+GJqf&#13;
+l6HF/pQUNP9tiko8mxe3U3cEjs8mL4+59NiSMDBZnHxW2Osw6fCJ/7WGl/ZWJ4NVuPAkOB7rKpuS&#13;
+u3ljCNtzDpY4FJteqi0Xp/GJ4kX6n4iTpAtEGXf/1NdUUSa+YBBA0Z+ij56O7PzdHI3yc9JnT2VI&#13;
+PBysYdlB37D2z7cLPulk1a8x2HAoekKE1QEB5dyypMdJVberl8PmXlXt3yK0oDMMLFZ1Ch7DaOdD&#13;
+e0cV2v5At0GIZqoz3OGVjan1Qf8zYo799sj97j7UJi4YqSVy4BXNXIwSaWyEVoZIMzzJWy3UtnCJ&#13;
+M8MZ7cqbuBCYyaA8YZnx36/w0zC+YgzvXUG6nwzQTMfxUd741bfiBgif9S6V9RsEAEA6VvCYBsgp&#13;
+M/Up5Pd0j86HhpVNCAbNT0uXn6LT5oUEg9XY5yoE/3CRecmr4VM14VDQifcWxdLHGO+yw4qDGwoo&#13;
+B35WJG4sHiQqSP0ugkIAHdm4LO1i8Hujtzzd4quq9Am1d3LyYpD17sMIjLb74uenjqgD57+CVl51&#13;
++15hWiVkMRESb4+2k8Qz7JSVeeNdWII348DZcBfA07Dpkb9O+xgQfnESVpR6lmLFHFonw3dn9ZQt&#13;
+5a7nglVFfQRkNnm355IZo4rGR6fSFoAHVpDSWKu4cnFAvF4U73O/Sc42iRUI1OVo7RCBh/VN+a29&#13;
+gTukk/CxdEirNtIcxdSCOylS/bcxSGjDLZbhpV/0lYyId5eBtuwYT/coQpOAcrA2SbijXJsueG8O&#13;
+Ib23nu2WppcH4Gy4iGMfm3rcqun9auEReczBDiievX4uZ+0is8KrxUJEdBVgJoAHvUrbi5sGaUpD&#13;
+0pV/GXxSQ7w+R+SrBUGBKw50wTreX0oaL7H99erl10fOj1w/UmhWmKQyHXExjb0+t8aN4gKh6Edn&#13;
+WalodwuQG9iDskDqxPGd5RBpB3aDEnkc83//4Pw5xmTkJe5uT2t6hwGR/MS6myHPnpqnx02MUf5i&#13;
+dDFmQ1zRnzJVBbeWPGhW7XJAV1rLP4aXroPRhiWUX69j8UJm3+heCCWX+T6b41MgQBkkVUg9XemM&#13;
+aGX4EABVI+Ar5N2wV3kJ7DnZQKkpM5PvFqb9WgrbUKUtpE1rPcl2VSRZz0PurgLLgcYVOr7gw0BW&#13;
+oTt3kKY/xY65Ggvshg69ATqMXWIweInfVmIxt8dL5kVcus7XSOAEGst2FV4mrzh+/yOxF+y7Q4aE&#13;
+Eco7zZ4psPLdUH3OuUbjQ3S/uFteYd+2i1mxXjRk1SNYqt1RcpllKKHw4F4mPdjBzcLScEQ3m2H+&#13;
+Ap9Z8yshPopVyP9Ex2aOvuW+BQApR4ONQCiS4dWq+Sxi03zq3kla84R2DA5goPjNR0KmWmea3GZN&#13;
+ucMyxc3qTWemhtnvjvRSq6o=</xenc:CipherValue></xenc:CipherData></xenc:EncryptedData></saml:EncryptedAssertion>
+</Response>

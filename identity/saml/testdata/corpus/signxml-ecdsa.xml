@@ -1,0 +1,26 @@
+<saml:Assertion xmlns:saml="urn:oasis:names:tc:SAML:2.0:assertion" xmlns="urn:oasis:names:tc:SAML:2.0:protocol" xmlns:xs="http://www.w3.org/2001/XMLSchema" xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" ID="_assertion" Version="2.0" IssueInstant="2027-01-15T08:00:00.123Z">
+    <saml:Issuer>https://idp.example</saml:Issuer>
+    <saml:Subject>
+      <saml:NameID>alice</saml:NameID>
+      <saml:SubjectConfirmation Method="urn:oasis:names:tc:SAML:2.0:cm:bearer">
+        <saml:SubjectConfirmationData NotOnOrAfter="2027-01-15T08:05:00Z" Recipient="https://id.example/oauth2/token"/>
+      </saml:SubjectConfirmation>
+    </saml:Subject>
+    <saml:Conditions><saml:AudienceRestriction><saml:Audience>https://id.example</saml:Audience></saml:AudienceRestriction></saml:Conditions>
+    <saml:AttributeStatement>
+      <saml:Attribute xmlns:a="urn:z" xmlns:z="urn:a" a:first="&quot;&#9;&lt;" z:last="1" Name="name">
+        <saml:AttributeValue xsi:type="xs:string" xml:lang="de">Zo&#235; &amp; &lt;Co&gt;</saml:AttributeValue>
+      </saml:Attribute>
+      <saml:Attribute Name="address">
+        <saml:AttributeValue><street xmlns="urn:post"><number xmlns="">1</number></street></saml:AttributeValue>
+      </saml:Attribute>
+    </saml:AttributeStatement>
+  <ds:Signature xmlns:ds="http://www.w3.org/2000/09/xmldsig#"><ds:SignedInfo><ds:CanonicalizationMethod Algorithm="http://www.w3.org/2001/10/xml-exc-c14n#"/><ds:SignatureMethod Algorithm="http://www.w3.org/2001/04/xmldsig-more#ecdsa-sha256"/><ds:Reference URI="#_assertion"><ds:Transforms><ds:Transform Algorithm="http://www.w3.org/2000/09/xmldsig#enveloped-signature"/><ds:Transform Algorithm="http://www.w3.org/2001/10/xml-exc-c14n#"/></ds:Transforms><ds:DigestMethod Algorithm="http://www.w3.org/2001/04/xmlenc#sha256"/><ds:DigestValue>HDgifbLCB90BIKdYSHcbUYiu/T90oVBmj+9l93bCAmA=</ds:DigestValue></ds:Reference></ds:SignedInfo><ds:SignatureValue>310u1PMGDAE7C3ntyiedA8r0nndycxiWhyokHayIGAgjGiKVgKqGFkKzaGW4M85UY+S64MV5yvMg4iNO30XkFw==</ds:SignatureValue><ds:KeyInfo><ds:X509Data><ds:X509Certificate>MIIBbjCCARWgAwIBAgIUYYf1Sg5NuZZit9x6zDpfp0Fnm3AwCgYIKoZIzj0EAwIw
+DTELMAkGA1UEAwwCZWMwHhcNMjYxMjMwMDMyMTMxWhcNMzYxMjI3MDMyMTMxWjAN
+MQswCQYDVQQDDAJlYzBZMBMGByqGSM49AgEGCCqGSM49AwEHA0IABJ8Uh//mzh/q
+ihs0nyk60Nrm6WrNFGiIs+100eIw4rumYMMlaIUJyMoYp3b0OL375EKt6Bk8LK4v
+pHuzIeTPXKSjUzBRMB0GA1UdDgQWBBRD917Ne2q2qujwQmnRAcNF/HqiOjAfBgNV
+HSMEGDAWgBRD917Ne2q2qujwQmnRAcNF/HqiOjAPBgNVHRMBAf8EBTADAQH/MAoG
+CCqGSM49BAMCA0cAMEQCIHtnoilB9eAor4kjtIekr9BnN2/WRf6dfh859h90MfuO
+AiB1qV/TajU+Q1tWpzRCBtWhHMO5TT+6atCxzET95Gl+CA==
+</ds:X509Certificate></ds:X509Data></ds:KeyInfo></ds:Signature></saml:Assertion>

@@ -1,0 +1,66 @@
+<Response xmlns="urn:oasis:names:tc:SAML:2.0:protocol" xmlns:saml="urn:oasis:names:tc:SAML:2.0:assertion" xmlns:xs="http://www.w3.org/2001/XMLSchema" xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" ID="_response" Version="2.0" IssueInstant="2027-01-15T08:00:00Z">
+  <saml:Issuer>https://idp.example</saml:Issuer>
+  <Status><StatusCode Value="urn:oasis:names:tc:SAML:2.0:status:Success"/></Status>
+  <saml:EncryptedAssertion><xenc:EncryptedData xmlns:xenc="http://www.w3.org/2001/04/xmlenc#" Type="http://www.w3.org/2001/04/xmlenc#Element">
+<xenc:EncryptionMethod Algorithm="http://www.w3.org/2009/xmlenc11#aes256-gcm"/>
+<ds:KeyInfo xmlns:ds="http://www.w3.org/2000/09/xmldsig#">
+<xenc:EncryptedKey>
+<xenc:EncryptionMethod Algorithm="http://www.w3.org/2001/04/xmlenc#rsa-oaep-mgf1p"/>
+<xenc:CipherData>
+<xenc:CipherValue>QY7HLNmr/6NqmrNUt/posllCT1jww6UR5QL63ZZpczMcydaAvVZPbGKa6+0VR9NK
+BcD3T6uhCxhn6Rd2z3VsGPfkKWjWgGJfJEXdTZQgrMPmDePur+Jw1ENeVy/EPWCH
+ewY8SamyNlxJs9t6YWy2BkXXrONn9Q59ElXeWC5u85zh06qerYFnTi6ervtYQ3Pv
+QuYeiKz+iXtBf6f5xYfr7G9HmGfDkPSyA7vtubULjwZkA4FSTpuOrliaF9JaUt1d
+XAKO71BUQU1gkLHhBLJ+mEpf5g1yi2w1zZs4u+uyWczhsuipkxxaBpJquuS53zwe
+CE7QOIGY/+f/eya678soAw==</xenc:CipherValue>
+</xenc:CipherData>
+</xenc:EncryptedKey>
+</ds:KeyInfo>
+<xenc:CipherData>
+<xenc:CipherValue>M9G00TE9XtTHa3D/RpEPYTYyWl98JVtQq+YACeLD67vZ19Rdvc29VFsb9KJkB+Fv
+0rzao8vyV615TgPCUDHTRgX7wE1jqkBj2Qh2Pr6tT4XK8l1+oKYil4DLXw+vp2Ks
+YKH5+TdSzxTt1w4KMDO09Zp4hAipxASdcFZbDAfaDdNfdq+E95o4UD1J9b05EgW7
+BQ8SGW5W5mGHPIS46PJ2cYNNnqetwsU9CdWs3acmk2IkVHWZmDmN7/lk8Hw/4R8d
+wq7PoR4WLFs2PAgeb77uzz8nn6FlLn4RQBrQUYE7blnnNOdVHgg9kh8ok1ZiV6cS
+FvguWNDhIsM8FF5jpqXUkbR5Q+UG4RYGg0JWKWS+zJWw6td3IqJx7+1CMkXSv7pG
+DGiCvwkENzDh3BbPooH4D1t4B7s6WT3MrI1qhLnfmHg6uASfnqV4R9DDVD6tLQ58
+UviAQQEOZz5irJykkAgVc0HUN5/9xidobwqvHmq2ecON0sycvYGXSjDRS6Fpht50
+s4/3xO8qwgcAPn/MZFDM/XKFsyWY+FbzTv3p+B5lPs2VPWvcNC7X61F+WD3Vj9oL
+wYXHaLr2lvZHPkkaO6WrDCYH9z6Yc083dmht2Wkg0gl6kjBdl8Rowv1eL9zbv/Rh
+bSj96lwLpvIy6cJlgta3fH0VaGURhK2JpZi6fKea00N5eZA5PNNKhdaEctfqK+dF
+DnHAD1hGnTIFjMFhJlhzRXA+PN+m+JuFjaq1/H8PpOdM7mgMaJ61c6opsPGiPgqZ
+/98v0qDTbn/qeel1TMf4ow1hilcFUWP6wO7qGt1eeQDS8L9TMovf6eLXBDgW/FBa
+QIjGaKW2/F/oC6pX5GhHHbAUVBClUjAQO4VtRaD7kgc/VmJzPMK3+jhUPWy4+rOU
+tAXOJx6ooPSJW4suUFUw64dsH9csyawD2MTdcJazeQyGNxK/yN8xsSBdo1hc9MfE
+TljmUtI3QC1CxLJNhjpTcWdHA4RIaPl2khmwhfGiB/CgDKj4AwbFquyuAp/pAgwW
+mIU10O2zAiLo1JkCBba3qvY2u8WeDqJPYWLKihFCo+geqQYtMRIMpIHcP3+1qt3U
+B1CQLGC6CKRw2gZ5cHnBLJBM1fe3aNO5NOTpOvbtvwadpznyxw1Cd/q0sRouP0eG
+M9UChcbsb3LvxiIjsqPUcSx5ANZKAaoY4pbvM4naW1huOtvLhGvhFvrOKLYDYpdT
+4/4MSBpTudlYlpzPNq9oW7PRd+dxGs5qzfi3SKUyh7MxLUyfOVJp9W6HoWn7O4nG
+jmWPRzxNlt9JS64GpXsc1bh24Gxi+9TNEdqU4ZKtlW7NSiQCvweiarhyR1fU4F6A
+rZJ8wVPifw5woW1pUFbmUOfqW+cDiaA2wGh/sFfETre/53IAk++BMYYXKXi7EAWG
+04501saIcgyAaXZyBz/PRqSpD6rZCePnNvKh7g3ymcMaB8bBddlN6WNdh73TPHTX
+LeOySPgJN04EvIHkICxqk3pZ2ICrVJFdS5x5RCSHu8kRH95Hf8xgpDnZlJOhpVRx
+1dV1ZOgjnyvuuVcRR7sD79bLoTs6kS7yyOQDE1hsVXyoi85Ae4WW/kCLA6Yi+Zz3
+2I1ZbBBbe4y2TQPmKqS0sR6p2dYALLw7zBqlnRWyTZdqdDRGKSBsCUl/BEDaBIy8
+u9t431aYxMnnx14eTB6OrwITnG1qH9XtpWg+Xck4kL56sX2eihfklxyed283Ej0b
+n2kYcdsoY4oeCjsIC2LYxnftAVOXRQEQ3NanZvZGD7YmdrXj4sDhHgT5JwV7pLdf
+NwE/OqRkdlTrP0mu+NRhzYOE2x4quZx2OmczfR5m6d3/2RyM/0nKc7cm6VzjuntV
+flBqtrPKL/er56/k0HdlVZn5y9AxTX2kmVMkiJGKfBBBvm3vxFWN/n3+RGWDm5pg
+6zMOpy4fWCS0hMazkgvKqmECQAbsV9MOTkhfdVqSStR0VzeCmqLwQTJewRbwwLVz
+ZybDuwyxFA6hWWPCqPHsJ3RvgtzOx/Za/s9sN1PCU4DHiuaau7swMM4FlctMb3Yu
++VoDDxITU3ETgPYqPO1sOuIoB5P3HGbg1ilPs23axA4s/tMyEgiD/z7MZ4/JPSwC
+kAxSAFZRwJQEfHm7YuAtOfwWVThbowiOPMh37MAxqT66PnW5hzMJzs9kAyc4+MP1
+nhSKRmLVdCKGDtJPAhFHlfMBTnmeDn0r7fU92R6LHMiOuh1HtFAAwlfP38Um9HhJ
+8DV61GU2+YHi6SBZEt1V1xeiKdW2Uh70yJmFjjYSwMV83cS2ZdZP7qF+Rm0INNOM
+cB3YmidBazvWxeH3mek3GYHlG9fOgoxa3ujbZeXhtjqpOIbYfXka8kFbhuoVc8zU
+PtmifuTEt5nMeRw5fiHq4BkTLxZSJqGuGv5WYuYAfBJMJXpMxnDgdUCTMoUWRXXf
+VwSXjT4GUOoItma02aNys7lBMtAXqBZmmWnA8d8WvK7t7NRjiOoBa/7f4kUyqDs2
+LM/pBPrYlB6+vbzQjDg/Uv7+shMfU7dC5P+mJQBkTXAN5yvzImDUQCKV17uwDJXW
+P6Pa+XMGveMT8UQ9dYKkfs2TIOud7VkYNJfY3MehbSE28whj5gkYsgjzCRDI6IvQ
+76X8XY77SNginKtGyStnDfHXScUoRi1PX5ptmSRdQM2AZU0K+3ALNyRI+p8VVbys
+/s6HPDq3fGxoJ7yAPDgoPhtyrof9OHJGcHgUTbsH2YEcZpMAPNoJc531tYNjw2/J
+UvRea2rLJZH/Zo6rhauKVbIiPCxzkgMD3LfpOmP7Ej6yktF/aZKvw4DOR9b3hU4C
+TxAIrbwwg+cjy4ZVU1P8wMw5UIgl7zdU96Ek0v8ruHm69ytEbq9lHqne</xenc:CipherValue>
+</xenc:CipherData>
+</xenc:EncryptedData></saml:EncryptedAssertion></Response>

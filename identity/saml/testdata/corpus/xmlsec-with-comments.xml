@@ -1,0 +1,41 @@
+<Response xmlns="urn:oasis:names:tc:SAML:2.0:protocol" xmlns:saml="urn:oasis:names:tc:SAML:2.0:assertion" xmlns:xs="http://www.w3.org/2001/XMLSchema" xmlns:xsi="http://www.w3.org/2001/XMLSchema-instance" ID="_response" Version="2.0" IssueInstant="2027-01-15T08:00:00Z">
+  <saml:Issuer>https://idp.example</saml:Issuer>
+  <Status><StatusCode Value="urn:oasis:names:tc:SAML:2.0:status:Success"/></Status>
+  <saml:Assertion ID="_assertion" Version="2.0" IssueInstant="2027-01-15T08:00:00.123Z">
+    <saml:Issuer>https://idp.example</saml:Issuer>
+    <ds:Signature xmlns:ds="http://www.w3.org/2000/09/xmldsig#">
+<ds:SignedInfo>
+<ds:CanonicalizationMethod Algorithm="http://www.w3.org/2001/10/xml-exc-c14n#WithComments"/>
+<ds:SignatureMethod Algorithm="http://www.w3.org/2001/04/xmldsig-more#rsa-sha256"/>
+<ds:Reference URI="#_assertion">
+<ds:Transforms>
+<ds:Transform Algorithm="http://www.w3.org/2000/09/xmldsig#enveloped-signature"/>
+<ds:Transform Algorithm="http://www.w3.org/2001/10/xml-exc-c14n#WithComments"/>
+</ds:Transforms>
+<ds:DigestMethod Algorithm="http://www.w3.org/2001/04/xmlenc#sha256"/>
+<ds:DigestValue>HDgifbLCB90BIKdYSHcbUYiu/T90oVBmj+9l93bCAmA=</ds:DigestValue>
+</ds:Reference>
+</ds:SignedInfo>
+<ds:SignatureValue>sJRm7AAbPlygKVC3Jq3jkyOKaSIgSY8G/lM0kxD/8hXPyXvuG7kGXlJGoQeKWRiq
+u9DwYotNlVh1qw+KgbDQ4GHZtf1v+cRC0D3cuHaUhy1mmonY7Sw0/DnmGOikTpDg
+UpSGt/HxrxtlYFDQoeaxmT3kgW5pD+8u8VlEUPWLaTJ4x0yv5de9oPw2iyVXi9Rg
+7V199dzx6xMsCfdIWodyI3bctzx/z2lnKq/hToyG/o66BtPPNNVSsjHGDbLGpYHG
+MOkfsT6FqpR7mqVd9gVMtujH5g1L5QP4Uyac5htBCytGxhURcq06TLJSSw9ys+Ag
+q3j+BoG6a9q9V0Dg4ZiNDQ==</ds:SignatureValue>
+</ds:Signature><saml:Subject>
+      <saml:NameID>alice</saml:NameID>
+      <saml:SubjectConfirmation Method="urn:oasis:names:tc:SAML:2.0:cm:bearer">
+        <saml:SubjectConfirmationData NotOnOrAfter="2027-01-15T08:05:00Z" Recipient="https://id.example/oauth2/token"/>
+      </saml:SubjectConfirmation>
+    </saml:Subject>
+    <saml:Conditions><saml:AudienceRestriction><saml:Audience>https://id.example</saml:Audience></saml:AudienceRestriction></saml:Conditions>
+    <saml:AttributeStatement>
+      <saml:Attribute xmlns:a="urn:z" xmlns:z="urn:a" a:first="&quot;&#9;&lt;" z:last="1" Name="name">
+        <saml:AttributeValue xsi:type="xs:string" xml:lang="de">Zo&#235; &amp; &lt;Co&gt;</saml:AttributeValue>
+      </saml:Attribute>
+      <saml:Attribute Name="address">
+        <saml:AttributeValue><street xmlns="urn:post"><number xmlns="">1</number></street></saml:AttributeValue>
+      </saml:Attribute>
+    </saml:AttributeStatement>
+  </saml:Assertion>
+</Response>
