@@ -2,6 +2,7 @@ package apiimport
 
 import (
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 )
@@ -44,7 +45,11 @@ func (c *converter) asksForScopes(requirement value) bool {
 // convertScheme returns what a scheme demands apart from the scopes that at lists. wouldVoidScopes is true if its
 // requirement has no scopes, and an alternative has some.
 func (c *converter) convertScheme(at value, name string, wouldVoidScopes bool) rule {
-	if _, hasStandIn := c.standIns[name]; hasStandIn {
+	isElsewhere := false
+	if _, hasStandIn := c.standIns[name]; !hasStandIn {
+		name, isElsewhere = c.resolveSchemeName(name)
+	}
+	if _, hasStandIn := c.standIns[name]; hasStandIn || isElsewhere {
 		return c.requireStandIn(at, name)
 	}
 	if !c.schemes.has(name) {
@@ -64,6 +69,21 @@ func (c *converter) convertScheme(at value, name string, wouldVoidScopes bool) r
 		return anyToken
 	}
 	return c.requireStandIn(at, name)
+}
+
+// resolveSchemeName returns the name among the components for a scheme that a requirement names by URI (OpenAPI 3.2
+// §4.30). isElsewhere is true for a URI that leads to none of them, such as one of another file, which is never read.
+func (c *converter) resolveSchemeName(key string) (name string, isElsewhere bool) {
+	if c.schemes.has(key) || !strings.ContainsAny(key, "#/:") {
+		return key, false
+	}
+	document, fragment, _ := strings.Cut(key, "#")
+	pointer, _ := url.PathUnescape(fragment) // "" is found nowhere
+	name, isComponent := strings.CutPrefix(pointer, "/components/securitySchemes/")
+	if !isComponent || document != "" && document != c.root.get("$self").text() {
+		return key, true
+	}
+	return pointerEscapes.Replace(name), false
 }
 
 // convertFlows returns the rule for whose tokens can meet a requirement, by the flows that offer its scopes.

@@ -70,6 +70,7 @@ func TestAnIssuerByItsDiscovery(t *testing.T) {
 		"there is no client": {"issuer": issuer, "client_id": "jbos"},
 		"each rule needs":    {"issuer": issuer, "client_mapping": []any{map[string]any{"client_id": "jobs"}}},
 		"bound_claims":       {"issuer": "https://token.actions.githubusercontent.com"},
+		"these claims: sub":  {"issuer": "spiffe://example.org", "jwks_uri": issuer + "/keys"},
 	} {
 		assert.Contains(t, s.Expect(400, "POST", path, body).Body, want, "%v", body)
 	}
