@@ -89,6 +89,8 @@ nav:
       - integrations/envoy.md
       - integrations/express.md
       - integrations/fastapi.md
+      - integrations/gitea.md
+      - integrations/go-oauth2.md
       - integrations/google-auth.md
       - integrations/fastmcp.md
       - integrations/haproxy.md
@@ -112,6 +114,7 @@ nav:
       - integrations/pysaml2.md
       - integrations/quarkus.md
       - integrations/rabbitmq.md
+      - integrations/requests-oauthlib.md
       - integrations/minio.md
       - integrations/samba-ad.md
       - integrations/shibboleth-sp.md

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -114,30 +112,17 @@ func (g *guide) checkMCPProgram() {
 // mcpClient is a program of a page that calls the tool named in each line of its input. It prints the answers,
 // and the addresses at which the user must sign in.
 type mcpClient struct {
-	g       *guide
-	process *proc.Process
-	input   *os.File
-	output  string // the file's path
-	offset  int    // of the first unread byte in it
-	logins  int
+	*terminal
+	logins int
 }
 
 func (g *guide) startMCPClient(heading string) *mcpClient {
-	pipe := filepath.Join(g.t.TempDir(), "input")
-	client := &mcpClient{g: g, output: pipe + ".out"}
-	g.runScript(fmt.Sprintf("mkfifo %q; touch %q", pipe, client.output))
-	var err error
-	client.input, err = os.OpenFile(pipe, os.O_RDWR, 0)
-	require.NoError(g.t, err)
-	g.t.Cleanup(func() { client.input.Close() })
-	client.process = g.startScript(fmt.Sprintf("exec <%q >>%q\n%s", pipe, client.output, g.commands(heading)))
-	return client
+	return &mcpClient{terminal: g.startTerminal(g.commands(heading))}
 }
 
 // call returns the answer of a tool, and signs in as often as the program asks for it.
 func (c *mcpClient) call(tool string) string {
-	_, err := fmt.Fprintln(c.input, tool)
-	require.NoError(c.g.t, err)
+	c.enter(tool)
 	for {
 		line := c.readLine()
 		if answer, found := strings.CutPrefix(line, "Orders: "); found {
@@ -147,22 +132,6 @@ func (c *mcpClient) call(tool string) string {
 			c.signIn(line)
 		}
 	}
-}
-
-func (c *mcpClient) readLine() (line string) {
-	testwait.Within(c.g.t, patience, "the client prints a line", func() (complete bool) {
-		select {
-		case <-c.process.Done():
-			c.g.t.Fatal("the client has ended")
-		default:
-		}
-		output, err := os.ReadFile(c.output)
-		require.NoError(c.g.t, err)
-		line, _, complete = strings.Cut(string(output[c.offset:]), "\n")
-		return complete
-	})
-	c.offset += len(line) + 1
-	return line
 }
 
 func (c *mcpClient) signIn(address string) {
