@@ -55,6 +55,8 @@ nav:
       - guides/apis/backend.md
       - guides/apis/reverse-proxy.md
       - guides/apis/go-sdk.md
+      - guides/apis/jwt-libraries.md
+      - guides/apis/post-quantum.md
       - guides/apis/api-keys.md
       - guides/apis/mcp.md
       - guides/apis/models.md

@@ -111,7 +111,7 @@ func explainMalformed(c *credentials) error {
 	case c.fault != "":
 		return errRefused.Because(c.fault)
 	case c.assertion == nil:
-		return errRefused.Because("the client assertion is malformed, or its algorithm is not supported")
+		return errRefused.Because("the client assertion is malformed")
 	case c.id == "":
 		return errRefused.Because("the client assertion has no sub")
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-// jwk holds the public JWK fields that are stored (RFC 7517 §4, RFC 7518 §6).
+// jwk holds the public JWK fields that are stored (RFC 7517 §4, RFC 7518 §6, RFC 9964).
 type jwk struct {
 	Type   string   `json:"kty"`
 	Use    string   `json:"use,omitempty"`
@@ -23,6 +23,7 @@ type jwk struct {
 	Y      string   `json:"y,omitempty"`
 	N      string   `json:"n,omitempty"`
 	E      string   `json:"e,omitempty"`
+	Public string   `json:"pub,omitempty"`
 	Chain  []string `json:"x5c,omitempty"`
 	SHA1   string   `json:"x5t,omitempty"`
 	Thumbs string   `json:"x5t#S256,omitempty"`
@@ -61,6 +62,8 @@ func (k jwk) publicPart() jwk {
 		public.X, public.Y = k.X, k.Y
 	case "OKP":
 		public.X = k.X
+	case "AKP":
+		public.Public = k.Public
 	default:
 		return public
 	}

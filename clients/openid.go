@@ -156,9 +156,6 @@ func originOf(uri string) string {
 	return u.Scheme + "://" + net.JoinHostPort(strings.ToLower(u.Hostname()), port)
 }
 
-// signAlgs returns the algorithms that this server can use to sign for clients.
-func signAlgs() []string { return []string{verify.ES256, verify.EdDSA, verify.PS256, verify.RS256} }
-
 func defaultEnc(alg, enc string) string {
 	if alg != "" && enc == "" {
 		return defaultEncMethod
@@ -172,7 +169,7 @@ func (r *Registration) checkAlgs() error {
 		name  string
 		known []string
 	}{
-		{"server_alg", signAlgs()},
+		{"server_alg", state.SigningAlgs()},
 		{"client_alg", AssertionAlgs()},
 		{"jwe_alg", verify.EncryptionAlgs()},
 		{"jwe_enc", verify.EncryptionMethods()},

@@ -124,6 +124,7 @@ func Describe(v *state.View, c *state.Client, now time.Time) *Registered {
 		out.Warnings = append(out.Warnings, w)
 	}
 	tenant, _ := v.Tenant(c.GetTenant())
+	out.Warnings = append(out.Warnings, warnOfAlgs(v, tenant, c)...)
 	for _, name := range c.GetScopes() {
 		if !v.KnowsScope(tenant, name) {
 			out.UnknownScopes = append(out.UnknownScopes, name)

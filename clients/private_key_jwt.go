@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -45,6 +46,9 @@ func (r *Request) assertionCredentials() (credentials, error) {
 		if claim := FindEmptyClaim(r.Assertion); claim != "" {
 			c.fault = "the client assertion's claim " + claim + " is empty"
 		}
+		if alg := verify.UnsupportedAlg(err); alg != "" && !slices.Contains(AssertionAlgs(), alg) {
+			c.fault = "the client assertion is signed with " + alg + ", which is not supported"
+		}
 		return c, nil
 	}
 	c.id, c.assertion = t.Claims.Subject, t
@@ -78,7 +82,7 @@ func (a *Authenticator) verifyAssertion(ctx context.Context, v *state.View, r *R
 		return errRefused
 	case client.GetAuthMethod() != string(c.method): // the registration's method counts
 		return errOtherMethod(client, c.method)
-	case alg != "" && alg != c.assertion.Header.Alg:
+	case alg != "" && !verify.SameAlg(alg, c.assertion.Header.Alg):
 		return errCode.Withf("the client assertion must be signed with %s, the client's token_endpoint_auth_signing_alg", alg)
 	case c.formID != "" && c.formID != c.id:
 		return errCode.With("client_id differs from sub of the client assertion; send the client's id in both")

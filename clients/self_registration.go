@@ -442,6 +442,9 @@ func (r *Registry) buildSelfClient(
 	}
 	reg.DropInapplicable()
 	c, err := reg.toClient(tenant, old, r.cfg.Grants)
+	if err == nil {
+		err = checkAllowedAlgs(t, c, old)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -226,7 +226,7 @@ func (r *Registry) signedBy(ctx context.Context, tenant string, i *state.Stateme
 		return false, err
 	}
 	_, err = set.Verify(t, i.GetAlg())
-	return err == nil && (i.GetAlg() == "" || i.GetAlg() == t.Header.Alg), nil
+	return err == nil && (i.GetAlg() == "" || verify.SameAlg(i.GetAlg(), t.Header.Alg)), nil
 }
 
 // statementClaims returns the raw claims of a software statement.

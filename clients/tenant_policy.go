@@ -26,10 +26,38 @@ func checkTenantPolicy(v *state.View, c, old *state.Client) error {
 			return fieldErrorf(m.field, "%d means that tokens never expire, which the cluster's operator has not allowed for this tenant (allow_never_expires); set a lifetime in seconds, or leave it out for the default", NeverExpires)
 		}
 	}
-	if err := cmp.Or(checkOnlyRoles(v, c, old), checkClaimReferences(v, c, old)); err != nil {
+	if err := cmp.Or(checkAllowedAlgs(t, c, old), checkOnlyRoles(v, c, old), checkClaimReferences(v, c, old)); err != nil {
 		return err
 	}
 	return checkRecipientKey(v, c)
+}
+
+// algFields names the field with the algorithm for each use.
+var algFields = [state.KeyUses]string{
+	"access_token_signed_response_alg", "id_token_signed_response_alg", "userinfo_signed_response_alg",
+	"authorization_signed_response_alg", "introspection_signed_response_alg",
+}
+
+// checkAllowedAlgs refuses a new choice of an algorithm that the tenant's key set may not have. old may be nil.
+func checkAllowedAlgs(t *state.Tenant, c, old *state.Client) error {
+	for use := range state.KeyUses {
+		if alg := c.ChooseAlg(use).Named; !t.AllowsAlg(alg) && alg != old.ChooseAlg(use).Named {
+			return fieldErrorf(algFields[use], "%s", state.PostQuantumAdvice)
+		}
+	}
+	return nil
+}
+
+// warnOfAlgs returns a warning for each algorithm of the client that does not sign at present.
+func warnOfAlgs(v *state.View, t *state.Tenant, c *state.Client) (warnings []string) {
+	for _, choice := range c.AlgChoices() {
+		if !t.AllowsAlg(choice.Named) {
+			warnings = append(warnings, algFields[choice.Use]+": "+choice.Wanted(t)+" signs instead; "+state.PostQuantumAdvice)
+		} else if delay := choice.ExplainDelay(t, v.AlgStates(t)); delay != "" {
+			warnings = append(warnings, algFields[choice.Use]+": "+delay)
+		}
+	}
+	return warnings
 }
 
 // checkOnlyRoles refuses unknown roles. One that was deleted later admits nobody, and blocks no other change.

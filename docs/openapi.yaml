@@ -2250,7 +2250,7 @@ paths:
       security: []
       responses:
         '200':
-          description: The active, next and retired keys
+          description: The active, next and retired keys of the algorithms in use, with those for access tokens first
           headers: *cacheable
           content:
             application/jwk-set+json:
@@ -2265,7 +2265,7 @@ paths:
       security: []
       responses:
         '200':
-          description: The active, next and retired keys
+          description: The active, next and retired keys of the algorithms in use, with those for access tokens first
           headers: *cacheable
           content:
             application/jwk-set+json:
@@ -9836,7 +9836,8 @@ components:
       type: object
       required: [kty, kid, alg, use]
       properties:
-        kty: {type: string, enum: [EC, OKP, RSA]}
+        kty: {type: string, enum: [EC, OKP, RSA, AKP]}
+        pub: {type: string, description: The key of ML-DSA (RFC 9964)}
         use: {type: string, enum: [sig]}
         kid: {type: string}
         alg: {type: string}
@@ -10400,7 +10401,7 @@ components:
           client_name: {type: string, maxLength: 256}
           enabled: {type: boolean}
           token_endpoint_auth_method: {type: string, enum: [client_secret_basic, client_secret_post, client_secret_jwt, private_key_jwt, tls_client_auth, self_signed_tls_client_auth, workload_jwt, none], description: "Defaults to client_secret_basic with client_secret_post_allowed. A workload_jwt client has no credentials of its own, and the JWTs of a trusted issuer authenticate it"}
-          token_endpoint_auth_signing_alg: {type: string, enum: [ES256, ES384, ES512, EdDSA, Ed25519, PS256, PS384, PS512, RS256, RS384, RS512, HS256], description: Signing algorithm for client assertions. It applies to keys in jwks or at jwks_uri that have no alg. RSA keys default to RS256}
+          token_endpoint_auth_signing_alg: {type: string, enum: [ES256, ES384, ES512, EdDSA, Ed25519, PS256, PS384, PS512, RS256, RS384, RS512, ML-DSA-44, ML-DSA-65, ML-DSA-87, HS256], description: Signing algorithm for client assertions. It applies to keys in jwks or at jwks_uri that have no alg. RSA keys default to RS256}
           client_secret_post_allowed: {type: boolean, description: Lets a client_secret_basic client also send its secret in the form. It is true for a client without a chosen method. A request that names a method without this member turns it off}
           client_secret_twice_allowed: {type: boolean, description: Accepts a request with the same secret in both header and form. Use it for applications migrated from a server that allowed this}
           assertion_audience_token_endpoint: {type: boolean, description: 'Lets assertions use the token endpoint, or the endpoint that is called, as their audience instead of the issuer'}
@@ -10422,28 +10423,28 @@ components:
           user_access_token_lifetime: {$ref: '#/components/schemas/EndlessLifetime'}
           refresh_token_lifetime: {$ref: '#/components/schemas/EndlessLifetime'}
           refresh_grace: {$ref: '#/components/schemas/Lifetime'}
-          access_token_signed_response_alg: {type: string, enum: [ES256, EdDSA, PS256, RS256]}
+          access_token_signed_response_alg: {type: string, enum: [ES256, EdDSA, PS256, RS256, ML-DSA-44, ML-DSA-65, ML-DSA-87]}
           access_token_encrypted_response_alg: {type: string, enum: [RSA-OAEP-256, ECDH-ES, ECDH-ES+A128KW, ECDH-ES+A256KW], description: "Algorithm for encrypting the client's access tokens (JWE), so that only the resource server can read them"}
           access_token_encrypted_response_enc: {type: string, enum: [A128CBC-HS256, A128GCM, A256GCM]}
           access_token_encrypted_for: {type: string, description: client_id of the resource server whose jwks has the encryption key. Defaults to this client}
           application_type: {type: string, enum: [web, native]}
           sector_identifier_uri: {type: string, description: The host of this URI identifies the client when pairwise subjects are calculated}
           subject_type: {type: string, enum: [public, pairwise], description: Defaults to public}
-          id_token_signed_response_alg: {type: string, enum: [ES256, EdDSA, PS256, RS256], description: Defaults to RS256}
+          id_token_signed_response_alg: {type: string, enum: [ES256, EdDSA, PS256, RS256, ML-DSA-44, ML-DSA-65, ML-DSA-87], description: Defaults to RS256}
           id_token_encrypted_response_alg: {type: string, enum: [RSA-OAEP-256, ECDH-ES, ECDH-ES+A128KW, ECDH-ES+A256KW]}
           id_token_encrypted_response_enc: {type: string, enum: [A128CBC-HS256, A128GCM, A256GCM]}
-          userinfo_signed_response_alg: {type: string, enum: [ES256, EdDSA, PS256, RS256], description: Defaults to plain JSON}
+          userinfo_signed_response_alg: {type: string, enum: [ES256, EdDSA, PS256, RS256, ML-DSA-44, ML-DSA-65, ML-DSA-87], description: Defaults to plain JSON}
           userinfo_encrypted_response_alg: {type: string, enum: [RSA-OAEP-256, ECDH-ES, ECDH-ES+A128KW, ECDH-ES+A256KW]}
           userinfo_encrypted_response_enc: {type: string, enum: [A128CBC-HS256, A128GCM, A256GCM]}
-          request_object_signing_alg: {type: string, enum: [ES256, ES384, ES512, EdDSA, Ed25519, PS256, PS384, PS512, RS256, RS384, RS512], description: 'Like token_endpoint_auth_signing_alg, but for request objects'}
+          request_object_signing_alg: {type: string, enum: [ES256, ES384, ES512, EdDSA, Ed25519, PS256, PS384, PS512, RS256, RS384, RS512, ML-DSA-44, ML-DSA-65, ML-DSA-87], description: 'Like token_endpoint_auth_signing_alg, but for request objects'}
           request_uris:
             type: array
             maxItems: 64
             items: {type: string, maxLength: 512}
             description: HTTPS URLs from which Keyraft may fetch the client's request objects
           jwks_uri: {type: string, maxLength: 2048, description: HTTPS URL of the client's keys. Alternative to jwks}
-          authorization_signed_response_alg: {type: string, enum: [ES256, EdDSA, PS256, RS256], description: Signing algorithm for authorization responses (JARM)}
-          introspection_signed_response_alg: {type: string, enum: [ES256, EdDSA, PS256, RS256]}
+          authorization_signed_response_alg: {type: string, enum: [ES256, EdDSA, PS256, RS256, ML-DSA-44, ML-DSA-65, ML-DSA-87], description: Signing algorithm for authorization responses (JARM)}
+          introspection_signed_response_alg: {type: string, enum: [ES256, EdDSA, PS256, RS256, ML-DSA-44, ML-DSA-65, ML-DSA-87]}
           default_max_age: {$ref: '#/components/schemas/Lifetime'}
           require_auth_time: {type: boolean}
           default_acr_values: {type: array, items: {type: string}}
@@ -10457,7 +10458,7 @@ components:
           backchannel_logout_uri: {type: string}
           backchannel_logout_session_required: {type: boolean}
           backchannel_token_delivery_mode: {type: string, enum: [poll]}
-          backchannel_authentication_request_signing_alg: {type: string, enum: [ES256, ES384, ES512, EdDSA, Ed25519, PS256, PS384, PS512, RS256, RS384, RS512], description: 'If set, the client must sign its CIBA requests with this algorithm'}
+          backchannel_authentication_request_signing_alg: {type: string, enum: [ES256, ES384, ES512, EdDSA, Ed25519, PS256, PS384, PS512, RS256, RS384, RS512, ML-DSA-44, ML-DSA-65, ML-DSA-87], description: 'If set, the client must sign its CIBA requests with this algorithm'}
           require_pkce: {type: boolean, description: Always true for public clients}
           pkce_plain_allowed: {type: boolean, description: Allows the `code_challenge_method` `plain` if the tenant has `wso2_compatibility`}
           token_reuse: {type: boolean, description: A node answers a repeated client credentials request with the same token while more than half of its life is left}
@@ -10653,7 +10654,7 @@ components:
         issuer: {type: string, maxLength: 256, description: The exact iss value of the software statements}
         jwks: {type: object, description: The issuer's public keys}
         jwks_uri: {type: string, description: URL of the issuer's keys. Alternative to jwks}
-        alg: {type: string, enum: [ES256, ES384, ES512, EdDSA, Ed25519, PS256, PS384, PS512, RS256, RS384, RS512], description: Signing algorithm of the statements. Defaults to the algorithm of each key}
+        alg: {type: string, enum: [ES256, ES384, ES512, EdDSA, Ed25519, PS256, PS384, PS512, RS256, RS384, RS512, ML-DSA-44, ML-DSA-65, ML-DSA-87], description: Signing algorithm of the statements. Defaults to the algorithm of each key}
         software_ids: {type: array, items: {type: string}, description: Software IDs that the issuer can sign statements for. Defaults to all}
         bound_claims: {$ref: '#/components/schemas/BoundClaims'}
       additionalProperties: false
@@ -11454,12 +11455,13 @@ components:
             required: [kid, alg, state, signer, created_at]
             properties:
               kid: {type: string}
-              alg: {type: string, enum: [ES256, EdDSA, PS256, RS256]}
+              alg: {type: string, enum: [ES256, EdDSA, PS256, RS256, ML-DSA-44, ML-DSA-65, ML-DSA-87]}
               state: {type: string, enum: [next, active, retired, revoked]}
               signer: {type: string, description: 'Name of the signer. `builtin` means that the nodes sign themselves'}
               device_id: {type: string, description: 'CKA_ID in hex, if the private key is in a PKCS #11 device'}
               created_at: {type: integer, format: int64}
               active_at: {type: integer, format: int64, description: 'When the key started signing, or is scheduled to start'}
+              known_at: {type: integer, format: int64, description: 'Set while the key signs although caches may lack it, as for the first ID tokens of a new client. Access tokens wait until then'}
               retires_at: {type: integer, format: int64, description: 'When the key stops signing. For the active key, this is the next scheduled rotation'}
               gone_at: {type: integer, format: int64, description: When the key's last token expires and the key is no longer published}
               jwk: {$ref: '#/components/schemas/JWK'}
@@ -11476,7 +11478,7 @@ components:
             properties:
               name: {type: string}
               kind: {type: string, enum: [builtin, pkcs11]}
-              algs: {type: array, items: {type: string, enum: [ES256, EdDSA, PS256, RS256]}, description: Empty for a device that has not answered since the node started}
+              algs: {type: array, items: {type: string, enum: [ES256, EdDSA, PS256, RS256, ML-DSA-44, ML-DSA-65, ML-DSA-87]}, description: Empty for a device that has not answered since the node started}
               available: {type: boolean, description: Whether the signer works on the node that answers}
             additionalProperties: false
         next_cursor: {type: string}
@@ -11500,7 +11502,7 @@ components:
     RotateKeyRequest:
       type: object
       properties:
-        alg: {type: string, enum: [ES256, EdDSA, PS256, RS256]}
+        alg: {type: string, enum: [ES256, EdDSA, PS256, RS256, ML-DSA-44, ML-DSA-65, ML-DSA-87]}
         signer: {type: string, description: 'The signer of the new key and of its successors, from `/admin/v1/signers`. By default, the signer stays the same'}
         emergency: {type: boolean}
       additionalProperties: false
@@ -12990,7 +12992,7 @@ components:
         password_help_url: {type: string, nullable: true, maxLength: 500, description: An https or mailto URL that helps users with a forgotten password}
         password_help_text: {type: string, nullable: true, maxLength: 500, description: A text that helps users with a forgotten password}
         disable_forgot_password: {type: boolean, nullable: true, description: Stops users from asking for a password reset mail themselves}
-        access_token_signed_response_alg: {type: string, nullable: true, enum: [ES256, EdDSA, PS256, RS256, null], description: 'Signing algorithm for access tokens, unless the client has its own setting. Defaults to ES256'}
+        access_token_signed_response_alg: {type: string, nullable: true, enum: [ES256, EdDSA, PS256, RS256, ML-DSA-44, ML-DSA-65, ML-DSA-87, null], description: 'Signing algorithm for access tokens, unless the client has its own setting. Defaults to ES256. A change waits until verifiers can have fetched the new key. Clients may choose ML-DSA only if the tenant has'}
     TenantChange:
       type: object
       description: Settings can be nested under `settings` or given at the top level
@@ -13042,13 +13044,14 @@ components:
         password_help_url: {type: string, nullable: true, maxLength: 500, description: An https or mailto URL that helps users with a forgotten password}
         password_help_text: {type: string, nullable: true, maxLength: 500, description: A text that helps users with a forgotten password}
         disable_forgot_password: {type: boolean, nullable: true, description: Stops users from asking for a password reset mail themselves}
-        access_token_signed_response_alg: {type: string, nullable: true, enum: [ES256, EdDSA, PS256, RS256, null], description: 'Signing algorithm for access tokens, unless the client has its own setting. Defaults to ES256'}
+        access_token_signed_response_alg: {type: string, nullable: true, enum: [ES256, EdDSA, PS256, RS256, ML-DSA-44, ML-DSA-65, ML-DSA-87, null], description: 'Signing algorithm for access tokens, unless the client has its own setting. Defaults to ES256. A change waits until verifiers can have fetched the new key. Clients may choose ML-DSA only if the tenant has'}
         state: {description: 'Read-only. An update may repeat the value that a GET returns'}
         issuer: {description: 'Read-only. An update may repeat the value that a GET returns'}
         created_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
         generation: {description: 'Read-only. An update may repeat the value that a GET returns'}
         deletion: {description: 'Read-only. An update may repeat the value that a GET returns'}
         defaults: {description: 'Read-only. An update may repeat the value that a GET returns'}
+        warnings: {description: 'Read-only. An update may repeat the value that a GET returns'}
     TenantCreation:
       type: object
       description: Settings can be nested under `settings` or given at the top level
@@ -13101,7 +13104,7 @@ components:
         password_help_url: {type: string, nullable: true, maxLength: 500, description: An https or mailto URL that helps users with a forgotten password}
         password_help_text: {type: string, nullable: true, maxLength: 500, description: A text that helps users with a forgotten password}
         disable_forgot_password: {type: boolean, nullable: true, description: Stops users from asking for a password reset mail themselves}
-        access_token_signed_response_alg: {type: string, nullable: true, enum: [ES256, EdDSA, PS256, RS256, null], description: 'Signing algorithm for access tokens, unless the client has its own setting. Defaults to ES256'}
+        access_token_signed_response_alg: {type: string, nullable: true, enum: [ES256, EdDSA, PS256, RS256, ML-DSA-44, ML-DSA-65, ML-DSA-87, null], description: 'Signing algorithm for access tokens, unless the client has its own setting. Defaults to ES256. A change waits until verifiers can have fetched the new key. Clients may choose ML-DSA only if the tenant has'}
     TenantSettingsNow:
       type: object
       properties:
@@ -13169,6 +13172,7 @@ components:
             pending_deletions: {type: integer, description: Number of clients that still need to be deleted at third-party key managers}
             pending_changes: {type: array, items: {$ref: '#/components/schemas/PendingChange'}, description: 'The first ten pending deletions, each with its last error'}
         settings: {$ref: '#/components/schemas/TenantSettingsNow'}
+        warnings: {type: array, readOnly: true, items: {type: string}, description: Settings that are not in force yet. Not included in list responses}
         defaults:
           type: object
           readOnly: true

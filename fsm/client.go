@@ -95,6 +95,7 @@ func (s step) storeClient(c *command.PutClient) (command.Result, error) {
 	}
 	s.stampVetting(next)
 	s.updateLifetimes(tenant, old, next)
+	s.trackClientAlgs(tenant, old, next)
 	s.PutClient(next)
 	r := command.Result{Generation: s.index}
 	if next.GetDisabled() && ok && !old.GetDisabled() {

@@ -129,6 +129,7 @@ func (s step) putCopy(tenant *state.Tenant, old, want *state.Client) (command.Re
 	s.stampVetting(next)
 	next.Generation, next.UpdatedAt = s.index, s.now
 	s.updateLifetimes(tenant, old, next)
+	s.trackClientAlgs(tenant, old, next)
 	s.PutClient(next)
 	return command.Result{Generation: s.index}, nil
 }

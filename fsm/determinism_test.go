@@ -99,7 +99,10 @@ func (d commandGen) command() command.Command {
 			Tenant: tenant, Alg: "ES256", To: id, RevokeOld: d.flag("revoke old"), LongestLifetime: rapid.Int64Range(-1, 60).Draw(d.T, "longest"),
 		}
 	case 17:
-		return &command.DropSigningKey{Tenant: tenant, Id: id}
+		if d.flag("note") {
+			return &command.NoteKeySetUse{Tenant: tenant, Fetched: d.flag("fetched"), ClientAlg: d.pick("alg", "", "EdDSA")}
+		}
+		return &command.DropSigningKey{Tenant: tenant, Id: id, Unused: d.flag("unused"), KeepSigner: d.flag("keep signer")}
 	case 18:
 		if d.flag("rotate") {
 			return &command.RotateClusterKey{

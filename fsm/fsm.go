@@ -308,6 +308,8 @@ func (s step) run(c command.Command) (command.Result, error) {
 		return s.replaceKeys(c)
 	case *command.DropSigningKey:
 		return s.dropSigningKey(c)
+	case *command.NoteKeySetUse:
+		return s.noteKeySetUse(c)
 	case *command.PutClusterKey:
 		return s.putClusterKey(c)
 	case *command.RotateClusterKey:

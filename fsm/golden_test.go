@@ -87,6 +87,12 @@ func goldenCases() []goldenCase {
 		{name: "clock_far", after: "bootstrap", make: &command.ClockAdvance{To: t0 + 86_400_000}},
 		{name: "drop_signing_key", after: "bootstrap put_signing_key put_next_signing_key rotate_signing_key clock_far",
 			make: &command.DropSigningKey{Tenant: "default", Id: "k1"}},
+		{name: "note_key_set_use", after: "bootstrap", make: &command.NoteKeySetUse{Tenant: "default", Fetched: true, ClientAlg: "EdDSA"}},
+		{name: "put_urgent_signing_key", after: "bootstrap note_key_set_use",
+			make: &command.PutSigningKey{AtOnce: true, Key: &state.SigningKey{
+				Tenant: "default", Id: "k9", Alg: "EdDSA", Sealed: []byte("sealed k9"), PublicKey: []byte("public k9"), SignsFrom: t0 + 600_000}}},
+		{name: "drop_unused_signing_key", after: "bootstrap note_key_set_use put_urgent_signing_key",
+			make: &command.DropSigningKey{Tenant: "default", Id: "k9", Unused: true, LongestLifetime: 7200}},
 		{name: "put_cluster_key", after: "bootstrap", make: &command.PutClusterKey{NewVersion: true,
 			Key: &state.ClusterKey{Name: "hash", Version: 2, Sealed: []byte("second"), Status: "next", CreatedAt: t0}}},
 		{name: "rotate_cluster_key", after: "bootstrap", make: &command.RotateClusterKey{RetireOld: true,

@@ -66,6 +66,9 @@ func (s step) redateSigningKeys(now int64) {
 		if k.GetStatus() == statusNext {
 			k.SignsFrom = old.GetSignsFrom() - ahead
 		}
+		if k.GetKnownAt() != 0 {
+			k.KnownAt -= ahead
+		}
 		if ahead > 0 || k.GetSignsFrom() != old.GetSignsFrom() {
 			k.Generation = s.index
 			s.PutSigningKey(k)

@@ -290,6 +290,7 @@ func longNames(long string) []command.Command {
 		&command.PutSigningKey{Key: k},
 		&command.RotateSigningKey{Tenant: long, Alg: "ES256", To: long},
 		&command.DropSigningKey{Tenant: long, Id: long},
+		&command.NoteKeySetUse{Tenant: long, ClientAlg: long},
 		&command.PutClusterKey{NewVersion: true, Key: &state.ClusterKey{Name: long, Version: 1}},
 		&command.Join{Hash: digest("j"), CaVersion: 1, Node: &state.Node{Id: long, PublicKey: digest("n")}},
 		&command.PutNode{Node: &state.Node{Id: long}},

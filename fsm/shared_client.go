@@ -61,6 +61,7 @@ func (s step) syncCopies(before, c *state.Client, application string, accepted [
 		}
 		next.Generation = s.index
 		s.updateLifetimes(tenant, old, next)
+		s.trackClientAlgs(tenant, old, next)
 		s.PutClient(next)
 		if next.GetDisabled() && !old.GetDisabled() && old != nil {
 			seq = max(seq, s.revokeClient(tenant, next))

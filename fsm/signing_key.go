@@ -9,12 +9,14 @@ import (
 )
 
 // States of a signing key. A next key is published but does not sign yet. The active key signs. A retired key
-// stays until its last token expires. A revoked key is not published.
+// stays until its last token expires. A revoked key is not published. Nor is an expired one, whose row only
+// names the signer of its algorithm.
 const (
 	statusNext    = "next"
 	statusActive  = "active"
 	statusRetired = "retired"
 	statusRevoked = "revoked"
+	statusExpired = "expired"
 )
 
 // keyWith returns a tenant's signing key with the given algorithm and status, or nil. Each algorithm has at
@@ -28,15 +30,16 @@ func (s step) keyWith(tenant, alg, status string) *state.SigningKey {
 	return nil
 }
 
-// putSigningKey adds a signing key or stores a re-encrypted copy of an existing one. The first key of an
-// algorithm becomes active at once. Later keys have the status "next" until a rotation. A new key
-// replaces the next key only if the command names that key.
+// putSigningKey adds a signing key or stores a re-encrypted copy of an existing one. A new key has the status
+// "next" until a rotation, unless it is the first of its algorithm and need not wait or cannot. It replaces the
+// next key only if the command names that key.
 func (s step) putSigningKey(c *command.PutSigningKey) (command.Result, error) {
 	k := c.GetKey()
 	if !validSigningKey(k) {
 		return reject(command.Invalid)
 	}
-	if _, ok := s.Tenant(k.GetTenant()); !ok {
+	tenant, ok := s.Tenant(k.GetTenant())
+	if !ok {
 		return reject(command.NotFound)
 	}
 	if old, ok := s.SigningKey(k.GetTenant(), k.GetId()); ok {
@@ -63,6 +66,7 @@ func (s step) putSigningKey(c *command.PutSigningKey) (command.Result, error) {
 	if mustFollow && c.GetFollows() != cmp.Or(next, active).GetId() {
 		return reject(command.Exists)
 	}
+	isReady := s.algStates(tenant).IsReady(k.GetAlg())
 	if next != nil {
 		s.DeleteSigningKey(next.GetTenant(), next.GetId()) // it has signed nothing
 	}
@@ -70,8 +74,12 @@ func (s step) putSigningKey(c *command.PutSigningKey) (command.Result, error) {
 	k.CreatedAt = s.now
 	k.RetiredAt = 0
 	k.GoneAt = 0
+	k.KnownAt = 0
 	k.Generation = s.index
-	if active == nil {
+	if active == nil && (isReady || c.GetAtOnce()) {
+		if !isReady {
+			k.KnownAt = k.GetSignsFrom()
+		}
 		k.Status, k.SignsFrom = statusActive, s.now
 	}
 	s.PutSigningKey(k)
@@ -87,13 +95,18 @@ func (s step) rotateSigningKey(c *command.RotateSigningKey) (command.Result, err
 		return reject(command.Invalid)
 	}
 	next, ok := s.SigningKey(c.GetTenant(), c.GetTo())
+	if next.GetStatus() == statusActive && next.GetKnownAt() != 0 && !c.GetRevokeOld() {
+		return s.markKnown(next)
+	}
 	if !ok || next.GetAlg() != c.GetAlg() || next.GetStatus() != statusNext {
 		return reject(command.NotFound)
 	}
-	if !c.GetRevokeOld() && next.GetSignsFrom() > s.now {
+	old := s.keyWith(c.GetTenant(), c.GetAlg(), statusActive)
+	isEarly := !c.GetRevokeOld() && next.GetSignsFrom() > s.now
+	if isEarly && (old != nil || !c.GetAtOnce()) {
 		return reject(command.NotReady)
 	}
-	if old := s.keyWith(c.GetTenant(), c.GetAlg(), statusActive); old != nil {
+	if old != nil {
 		lastExpiry := s.lastTokenExpiry(c.GetTenant(), c.GetLongestLifetime())
 		old = cloneOf(old)
 		old.Status = statusRetired
@@ -107,12 +120,26 @@ func (s step) rotateSigningKey(c *command.RotateSigningKey) (command.Result, err
 		s.PutSigningKey(old)
 	}
 	next = cloneOf(next)
+	if isEarly {
+		next.KnownAt = next.GetSignsFrom()
+	}
 	next.Status = statusActive
 	next.SignsFrom = s.now
 	next.Generation = s.index
 	s.PutSigningKey(next)
 	seq := s.keysChanged(c.GetTenant())
 	return command.Result{Generation: s.index, Seq: seq}, nil
+}
+
+// markKnown records that all caches can have the active key k by now.
+func (s step) markKnown(k *state.SigningKey) (command.Result, error) {
+	if k.GetKnownAt() > s.now {
+		return reject(command.NotReady)
+	}
+	k = cloneOf(k)
+	k.KnownAt, k.Generation = 0, s.index
+	s.PutSigningKey(k)
+	return command.Result{Generation: s.index, Seq: s.keysChanged(k.GetTenant())}, nil
 }
 
 // lastTokenExpiry returns when a key that stops signing now can be forgotten, in Unix milliseconds.
@@ -195,7 +222,7 @@ func validSigningKey(k *state.SigningKey) bool {
 // revokeSigningKeys revokes all signing keys of a tenant, at least until lastExpiry (Unix milliseconds).
 func (s step) revokeSigningKeys(tenant string, lastExpiry int64) {
 	for _, k := range s.SigningKeys(tenant) {
-		if k.GetStatus() == statusRevoked {
+		if k.GetStatus() == statusRevoked || k.GetStatus() == statusExpired {
 			continue
 		}
 		k = cloneOf(k)
@@ -208,19 +235,36 @@ func (s step) revokeSigningKeys(tenant string, lastExpiry int64) {
 	}
 }
 
-// dropSigningKey removes a key whose last token has expired.
+// dropSigningKey removes a key whose last token has expired, or takes an unused key out of service.
 func (s step) dropSigningKey(c *command.DropSigningKey) (command.Result, error) {
-	if !fitsKey(c.GetTenant(), c.GetId()) {
+	if !fitsKey(c.GetTenant(), c.GetId()) || !validLifetimes(c.GetLongestLifetime()) {
 		return reject(command.Invalid)
 	}
 	k, ok := s.SigningKey(c.GetTenant(), c.GetId())
 	if !ok {
 		return reject(command.NotFound)
 	}
-	if k.GetStatus() != statusRetired && k.GetStatus() != statusRevoked || k.GetGoneAt() > s.now {
+	tenant, _ := s.Tenant(c.GetTenant())
+	maySign := k.GetStatus() == statusActive || k.GetStatus() == statusNext
+	if maySign != c.GetUnused() || k.GetGoneAt() > s.now {
 		return reject(command.NotReady)
 	}
-	s.DeleteSigningKey(c.GetTenant(), c.GetId())
+	if maySign && k.GetAlg() == tenant.WantedAlg() {
+		return reject(command.NotReady) // the tenant has chosen it meanwhile
+	}
+	k = cloneOf(k)
+	k.RetiredAt, k.Generation = cmp.Or(k.GetRetiredAt(), s.now), s.index
+	switch {
+	case k.GetStatus() == statusActive:
+		k.Status, k.GoneAt = statusRetired, s.lastTokenExpiry(c.GetTenant(), c.GetLongestLifetime())
+		s.PutSigningKey(k)
+	case c.GetKeepSigner():
+		k.Status = statusExpired
+		s.PutSigningKey(k)
+	default:
+		s.DeleteSigningKey(c.GetTenant(), c.GetId())
+	}
+	s.forgetClientAlg(tenant, k.GetAlg())
 	s.keysChanged(c.GetTenant())
 	return command.Result{}, nil
 }

@@ -62,6 +62,7 @@ func (s step) putTenant(c *command.PutTenant) (command.Result, error) {
 	t.LongestLifetime = max(t.GetLongestLifetime(), set.GetIdTokenLifetime(), old.GetSettings().GetIdTokenLifetime())
 	t.LongestSession = max(old.GetLongestSession(), old.GetSettings().GetSessionLifetime(), set.GetSessionLifetime())
 	s.trackOutageBound(old, t)
+	s.trackTenantAlg(old, t)
 	if err := s.trackSwitchOver(old, t); err != nil {
 		return command.Result{}, err
 	}
@@ -77,6 +78,7 @@ func (s step) putTenant(c *command.PutTenant) (command.Result, error) {
 	was := old.GetSettings()
 	concernsGateways := set.GetDefaultAudience() != was.GetDefaultAudience() || set.GetOutageBound() != was.GetOutageBound() ||
 		set.GetWso2Compatibility() != was.GetWso2Compatibility()
+	concernsGateways = concernsGateways || t.WantedAlg() != old.WantedAlg() // it changes the order of the keys
 	sameFormerKeys := bytes.Equal(set.GetFormerKeys(), was.GetFormerKeys()) && set.GetFormerKeysUntil() == was.GetFormerKeysUntil()
 	if moved || t.GetDisabled() != old.GetDisabled() {
 		r.Seq = s.tenantChanged(t.GetId())

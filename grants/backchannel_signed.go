@@ -62,7 +62,7 @@ func (p *Pipeline) verifySignedRequest(ctx context.Context, start *validStart, t
 	client, v, errCode := start.auth.Client, start.auth.View, oauth.InvalidRequest
 	t, err := verify.Parse(text)
 	if err != nil {
-		return nil, errCode.With("the request object is not a signed JWT in a supported form (RFC 9101 §4)")
+		return nil, errCode.Withf("the request object is not a signed JWT in a supported form (RFC 9101 §4): %v", err)
 	}
 	set, err := p.cfg.Clients.KeySet(ctx, client, t.Header.KeyID)
 	if errors.Is(err, verify.ErrNoSet) {
@@ -72,7 +72,7 @@ func (p *Pipeline) verifySignedRequest(ctx context.Context, start *validStart, t
 		return nil, err
 	}
 	alg := client.GetBackchannelRequestAlg()
-	if key, err := set.Verify(t, alg); err != nil || alg != "" && alg != key.Alg {
+	if key, err := set.Verify(t, alg); err != nil || alg != "" && !verify.SameAlg(alg, key.Alg) {
 		return nil, errCode.With("the CIBA request is not signed by a key of the client, or not with its backchannel_authentication_request_signing_alg")
 	}
 	if refusal := CheckObjectClaims(t, client.GetId(), start.issuer, max(p.cfg.Now().Unix(), v.Clock()/1000), errCode); refusal != nil {

@@ -1,7 +1,6 @@
 package grants
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -192,11 +191,15 @@ func (p *Pipeline) buildIDJAGClaims(in *Input, d *Decision, access *crossAppAcce
 	if err := p.cfg.Subject.setSubject(a, &Input{View: in.View, Client: server}, a.GetUser()); err != nil {
 		return nil, err
 	}
+	alg, err := p.cfg.Minter.ChooseAlg(in.View, server, state.ForIDToken)
+	if err != nil {
+		return nil, err
+	}
 	now := p.cfg.Now().Unix()
 	c := &tokens.IDJAGClaims{
 		Tenant: in.Tenant.GetId(), Subject: a.GetSubject(), Audience: rule.GetAudience(), ClientID: audienceClientID(rule), ID: rand.Text(),
 		IssuedAt: now, Expires: d.limitExpiry(now + state.IDJAGLifetime), Resources: access.resources, Scope: access.scope,
-		JKT: in.Binding.JKT, Alg: cmp.Or(server.GetIdTokenAlg(), tokens.DefaultIDTokenAlg),
+		JKT: in.Binding.JKT, Alg: alg,
 		Login: tokens.Login{AuthTime: a.GetAuthTime(), ACR: a.GetAcr(), AMR: a.GetAmr(), Act: a.GetAct(), Details: access.details},
 	}
 	if c.Expires <= now {

@@ -24,7 +24,11 @@ func (p *Pipeline) prepareIDTokenKeys(
 			return err
 		}
 	}
-	return p.cfg.Minter.EnsureSigner(ctx, v, tenant.GetId(), client.GetIdTokenAlg())
+	alg, err := p.cfg.Minter.ChooseAlg(v, client, state.ForIDToken)
+	if err != nil {
+		return err
+	}
+	return p.cfg.Minter.EnsureSigner(ctx, v, tenant.GetId(), alg)
 }
 
 // mintIDToken adds an ID token to out if the grant has the openid scope (OpenID Connect Core §3.1.3.3). A refreshed
@@ -50,6 +54,9 @@ func (p *Pipeline) mintIDToken(
 	}
 	c := x.describeIDToken()
 	c.SessionID, c.AccessToken, c.ID = sid, string(out.Token), id
+	if c.Alg, err = p.cfg.Minter.ChooseAlg(v, client, state.ForIDToken); err != nil {
+		return err
+	}
 	v = tokens.AtLoginIssuer(v, tenant.GetId(), a.GetLoginIssuer())
 	if client.GetIdTokenEncryptedAlg() == "" {
 		out.ID, err = p.cfg.Minter.AppendIDToken(ctx, out.ID[:0], v, c)
@@ -72,7 +79,7 @@ func (x *tokenRequest) describeIDToken() *tokens.IDClaims {
 		Tenant: x.in.Tenant.GetId(), Subject: d.Subject, ClientID: x.in.Client.GetId(), IssuedAt: now,
 		Expires:  d.limitExpiry(now + idTokenLifetime(x.in.Tenant, x.in.Client)),
 		AuthTime: a.GetAuthTime(), Nonce: d.Nonce, ACR: a.GetAcr(), AMR: a.GetAmr(),
-		Code: d.Code, State: d.State, Alg: x.in.Client.GetIdTokenAlg(), Extra: x.idClaims,
+		Code: d.Code, State: d.State, Extra: x.idClaims,
 	}
 }
 

@@ -316,13 +316,14 @@ func (p *Pipeline) fillClaims(tenant *state.Tenant, client *state.Client, x *tok
 			return oauth.InvalidRequest.With("the presented token has expired in the meantime; get a new one")
 		}
 	}
+	alg, err := p.cfg.Minter.ChooseAlg(x.in.View, client, state.ForAccessToken)
+	if err != nil {
+		return err
+	}
 	x.claims = tokens.Claims{
 		Tenant: tenant.GetId(), Subject: d.Subject, ClientID: client.GetId(), Scope: d.Scope, Audience: d.Audience,
 		Grant: d.Grant, Root: d.Root, RootClient: d.RootClient, DerivedFrom: d.accessOrigin, Application: client.GetApplication(),
-		IssuedAt: now, Expires: now + lifetime, Alg: client.GetSigningAlg(),
-	}
-	if x.claims.Alg == "" {
-		x.claims.Alg = tenant.GetSettings().GetSigningAlg()
+		IssuedAt: now, Expires: now + lifetime, Alg: alg,
 	}
 	x.claims.JKT, x.claims.X5T = x.in.Binding.JKT, x.in.Binding.X5T
 	x.claims.PlainTyp = usesPlainTyp(&x.in, d.Audience)

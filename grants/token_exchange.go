@@ -230,13 +230,16 @@ func errNotExchangeable(role, fault string) error {
 func (g tokenExchange) read(ctx context.Context, in *Input, role, text string, kind oauth.TokenType) (*presentedToken, error) {
 	var isOwn bool
 	login := kind == oauth.TypeIDToken
+	t, malformed := verify.Parse(text)
+	if alg := verify.UnsupportedAlg(malformed); alg != "" {
+		return nil, oauth.InvalidRequest.Withf("%s_token is signed with %s, which is not supported; use one of %s",
+			role, alg, strings.Join(verify.SupportedAlgs(), ", "))
+	}
 	switch kind {
 	case oauth.TypeAccessToken:
-		t, err := verify.Parse(text)
-		isOwn = err != nil || g.tokens.IsOwnIssuer(in.View, t.Claims.Issuer) // an opaque token can only be local
+		isOwn = malformed != nil || g.tokens.IsOwnIssuer(in.View, t.Claims.Issuer) // an opaque token can only be local
 	case oauth.TypeIDToken, oauth.TypeJWT:
-		t, err := verify.Parse(text)
-		if err != nil {
+		if malformed != nil {
 			return nil, errNotExchangeable(role, "is not a JWT")
 		}
 		isOwn = g.tokens.IsOwnIssuer(in.View, t.Claims.Issuer)

@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/valyala/fasthttp"
+
+	"github.com/keyraft/keyraft/internal/refusals"
 )
 
 // An error may quote the request, and people paste secrets into any field. Nothing tells a secret from other text, so
@@ -122,6 +124,7 @@ func (s sentValues) addField(name string, value any, depth int) {
 	}
 	switch text, _ := value.(string); {
 	case strings.HasSuffix(name, "password"), strings.HasSuffix(name, "secret"):
+	case name == "alg" && text != "" && len(text) < refusals.MinSecret: // the cause names an algorithm that is not supported
 	case name == "scope" && text != "": // errors name single items
 		for item := range strings.FieldsSeq(text) {
 			s.add(item, 0)

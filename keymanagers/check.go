@@ -265,7 +265,7 @@ func checkKeySet(
 	}
 	set, err := verify.ReadJWKS(resp.Body)
 	if err != nil {
-		out.addProblem(step, "ask the server's administrator for keys of ES256, ES384, ES512, EdDSA, RS256 or PS256", "%v", err)
+		out.addProblem(step, "ask the server's administrator for keys of ES256, ES384, ES512, EdDSA, RS256, PS256 or ML-DSA", "%v", err)
 		return resp
 	}
 	if m.AllowsExchange() && len(resp.Body) > verify.MaxRemoteSet {

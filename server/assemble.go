@@ -88,6 +88,7 @@ type Services struct {
 	DPoP          *tokens.DPoPVerifier
 	storageSealer *tokens.Sealer // for stored secrets
 	keyJob        *tokens.KeyJob
+	onDemandKeys  *tokens.KeyJob // for requests
 	samlKeys      *federation.Keys
 	subjects      *tokens.Subjects
 
@@ -249,6 +250,7 @@ func (s *Services) buildKeys() error {
 	if err != nil {
 		return err
 	}
+	s.onDemandKeys = onDemandJob
 	s.SigningKeys.EnsureKey = func(ctx context.Context, tenant, alg string) (*state.View, error) {
 		return onDemandJob.EnsureKey(authz.AsServer(ctx), tenant, alg)
 	}

@@ -120,7 +120,7 @@ func (s *Services) OAuthDeps() oauthapi.Deps {
 		View: s.View, Now: s.cfg.Now, Pipeline: s.Pipeline, Engine: s.Engine, Clients: s.authenticator, Registry: s.Clients,
 		Keys: s.SigningKeys, Introspector: s.Introspector, Revoker: s.Revoker, Proofs: s.DPoP, Minter: s.Minter, Subjects: s.subjects,
 		Grants: grants.SupportedTypes(), Bearer: s.authenticateBearer, Certified: s.authenticateCertificate,
-		JWKSCache: s.cfg.Keys.JWKSMaxAge, ClientCerts: clientCerts(&s.cfg.Config) != nil,
+		JWKSCache: s.cfg.Keys.JWKSMaxAge, NoteFetch: s.onDemandKeys.NoteFetch, ClientCerts: clientCerts(&s.cfg.Config) != nil,
 		Limits: oauthapi.Limits{Pushed: s.cfg.Limits.Pushed, Guesses: s.cfg.Limits.Guesses, ChildAgents: s.cfg.Limits.ChildAgents},
 		Pages: oauthapi.PagesMetadata{
 			AuthorizePath: pages.AuthorizePath, LogoutPath: pages.LogoutPath, CheckSessionPath: pages.CheckSessionPath, Locales: i18n.Languages(),
@@ -140,7 +140,7 @@ func (s *Services) AdminDeps(operations adminapi.Cluster, origins func(*state.Vi
 		View: s.View, Propose: s.Propose, Now: s.cfg.Now, WriteTimeout: s.cfg.WriteTimeout, Cluster: operations,
 		Origins: origins, Backups: &s.Backups, Pipeline: s.Pipeline,
 		Clients: s.Clients, Revoker: s.Revoker, Introspector: s.Introspector, Signing: s.SigningKeys,
-		Shared: s.ClusterKeys, Proofs: s.DPoP, Rotation: s.rotationConfig(),
+		Shared: s.ClusterKeys, Proofs: s.DPoP, Rotation: s.rotationConfig(), SettleKeys: s.settleTenantKeys,
 		Users: s.Users, Sessions: s.Sessions, Consents: s.Consents, Factors: s.Factors, Resets: s.resets,
 		ResetPath: pages.ResetPath, Mail: s.Mail, Traffic: s.Traffic,
 		AgentActivity: s.collectActivity, Federation: s.broker, Directories: s.directories, Realms: s.realms, NTLM: s.ntlm,

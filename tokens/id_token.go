@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"crypto/sha3"
 	"crypto/sha512"
 	"encoding/base64"
 	"encoding/json"
@@ -13,10 +14,6 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
-
-// DefaultIDTokenAlg is the default signing algorithm for ID tokens (OpenID Connect Core §15.1, Registration
-// §2).
-const DefaultIDTokenAlg = "RS256"
 
 // DefaultIDTokenLifetime is the lifetime of an ID token in seconds, unless the client or the tenant sets one.
 const DefaultIDTokenLifetime = 3600
@@ -37,7 +34,7 @@ type IDClaims struct {
 	SessionID                 string // sid
 	AccessToken, Code         string // hashed into at_hash and c_hash (§3.1.3.6, §3.3.2.11)
 	State                     string // hashed into s_hash (FAPI 1.0 Part 2 §5.2.2.1)
-	Alg                       string // "" is DefaultIDTokenAlg
+	Alg                       string // "" is state.DefaultOpenIDAlg
 	ID                        string // jti, from SealLogin
 	Extra                     []Claim
 }
@@ -94,7 +91,7 @@ func (m *Minter) AppendIDToken(ctx context.Context, dst []byte, v *state.View, c
 	if err != nil {
 		return dst, err
 	}
-	alg := cmp.Or(c.Alg, DefaultIDTokenAlg)
+	alg := cmp.Or(c.Alg, state.DefaultOpenIDAlg)
 	buf := m.pool.Get().(*[]byte)
 	defer m.pool.Put(buf)
 	b := c.AppendPayload((*buf)[:0], set.issuerFor(v, c.Tenant))
@@ -105,7 +102,7 @@ func (m *Minter) AppendIDToken(ctx context.Context, dst []byte, v *state.View, c
 
 // AppendPayload appends the ID token's claims as a JSON object.
 func (c *IDClaims) AppendPayload(dst []byte, issuer string) []byte {
-	alg := cmp.Or(c.Alg, DefaultIDTokenAlg)
+	alg := cmp.Or(c.Alg, state.DefaultOpenIDAlg)
 	b := appendString(append(dst, `{"iss":`...), issuer)
 	b = appendString(append(b, `,"sub":`...), c.Subject)
 	b = appendString(append(b, `,"aud":`...), c.ClientID)
@@ -135,6 +132,9 @@ func halfHash(alg, value string) string {
 	if alg == verify.EdDSA { // Ed25519 hashes with SHA-512
 		sum := sha512.Sum512([]byte(value))
 		return base64.RawURLEncoding.EncodeToString(sum[:32])
+	}
+	if state.IsPostQuantum(alg) { // no standard names a hash; oidc-provider and oauth4webapi take 64 bytes of SHAKE256
+		return base64.RawURLEncoding.EncodeToString(sha3.SumSHAKE256([]byte(value), 32))
 	}
 	sum := sha256.Sum256([]byte(value))
 	return base64.RawURLEncoding.EncodeToString(sum[:16])
@@ -167,14 +167,36 @@ func (m *Minter) appendSigned(ctx context.Context, dst []byte, set *keySet, tena
 	return key.appendSignature(ctx, m.keys.rsaQueue, append(dst, '.'), start, end)
 }
 
-// EnsureSigner returns an error unless this node can sign with alg ("" means DefaultIDTokenAlg) for the
+// ChooseAlg returns the algorithm that now signs one kind of the client's JWTs, or "" for unsigned userinfo. It does
+// not allocate once the tenant's keys are cached.
+func (m *Minter) ChooseAlg(v *state.View, c *state.Client, use state.KeyUse) (string, error) {
+	set, err := m.keys.keySetOf(v, c.GetTenant())
+	if err != nil {
+		return "", err
+	}
+	t, _ := v.Tenant(c.GetTenant())
+	return c.ChooseAlg(use).InForce(t, set.statesOf(t)), nil
+}
+
+// AppendSignedFor is AppendSigned with the algorithm that ChooseAlg returns.
+func (m *Minter) AppendSignedFor(
+	ctx context.Context, dst []byte, v *state.View, c *state.Client, use state.KeyUse, typ string, payload []byte,
+) ([]byte, error) {
+	alg, err := m.ChooseAlg(v, c, use)
+	if err != nil {
+		return dst, err
+	}
+	return m.AppendSigned(ctx, dst, v, c.GetTenant(), alg, typ, payload)
+}
+
+// EnsureSigner returns an error unless this node can sign with alg ("" means state.DefaultOpenIDAlg) for the
 // tenant. It creates a missing key.
 func (m *Minter) EnsureSigner(ctx context.Context, v *state.View, tenant, alg string) error {
 	set, err := m.keys.keySetOf(v, tenant)
 	if err != nil {
 		return err
 	}
-	alg = cmp.Or(alg, DefaultIDTokenAlg)
+	alg = cmp.Or(alg, state.DefaultOpenIDAlg)
 	key, err := m.keys.ensureSigner(ctx, set, tenant, alg)
 	if err != nil {
 		return err

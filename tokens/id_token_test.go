@@ -19,7 +19,7 @@ import (
 func TestIDToken(t *testing.T) {
 	t.Parallel()
 	w := newTokenEnv(t, tokens.KeyJobConfig{})
-	w.addKeys(t, tokens.SigningAlgs()...)
+	w.addKeys(t, classicAlgs...)
 	for _, alg := range []string{"", "RS256", "ES256", "EdDSA", "PS256"} {
 		raw, err := w.minter.AppendIDToken(t.Context(), nil, w.view(), &tokens.IDClaims{
 			Tenant: "default", Subject: "u1", ClientID: "web", IssuedAt: 100, Expires: 200, AuthTime: 90, Nonce: `n"1`, ACR: "a",

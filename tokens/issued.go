@@ -7,6 +7,7 @@ import (
 
 	"github.com/minio/highwayhash"
 
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
@@ -46,7 +47,7 @@ func (t *issuedTokens) has(s *signer, token []byte) bool {
 // isSignedHere reports whether this process has recently signed token with a key that is active in set. header
 // is the token's header. False means only that the caller must check the signature.
 func (s *SigningKeys) isSignedHere(set *keySet, header *verify.Header, token string) bool {
-	i := algIndex(header.Alg)
+	i := state.AlgIndex(header.Alg)
 	if i < 0 {
 		return false
 	}

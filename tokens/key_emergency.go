@@ -27,7 +27,7 @@ type Emergency struct {
 // anyway, and EnsureKey or Run adds the new key later. The errors are those of RotateKeyTo.
 // It is safe for concurrent use.
 func (j *KeyJob) ReplaceKeys(ctx context.Context, e Emergency) (Revoked, error) {
-	if err := j.checkRotation(e.Tenant, e.Alg, e.Signer); err != nil {
+	if err := j.checkRotation(ctx, e.Tenant, e.Alg, e.Signer); err != nil {
 		return Revoked{}, err
 	}
 	v, err := j.cfg.View(ctx, state.Linearizable)
@@ -50,7 +50,7 @@ func (j *KeyJob) ReplaceKeys(ctx context.Context, e Emergency) (Revoked, error) 
 	return Revoked{Epoch: result.Epoch, Seq: result.Seq, Head: result.Head}, err
 }
 
-// generateReplacements generates a key for e.Alg, and for each other algorithm that has keys.
+// generateReplacements generates a key for e.Alg, and for each other algorithm that has keys and is still in use.
 func (j *KeyJob) generateReplacements(ctx context.Context, v *state.View, e Emergency) ([]*state.SigningKey, error) {
 	stored := v.SigningKeys(e.Tenant)
 	at, err := j.placeKey(e.Tenant, e.Alg, e.Signer, findPredecessor(stored, e.Alg))
@@ -61,14 +61,19 @@ func (j *KeyJob) generateReplacements(ctx context.Context, v *state.View, e Emer
 	if err != nil {
 		return nil, err
 	}
+	first.KeptUntil = j.keepUntil(findNewestKey(stored, e.Alg))
 	keys := []*state.SigningKey{first}
-	for _, alg := range SigningAlgs() {
+	t, _ := v.Tenant(e.Tenant)
+	plan := j.readPlan(v, t)
+	plan.inForce = 0 // every fresh key signs at once, so no former algorithm has to go on
+	for _, alg := range state.SigningAlgs() {
 		old := findPredecessor(stored, alg)
-		if alg == e.Alg || old == nil {
+		if alg == e.Alg || old == nil || !plan.keeps(alg) {
 			continue
 		}
 		k, err := j.generateLike(ctx, v, old)
 		if err == nil {
+			k.KeptUntil = old.GetKeptUntil()
 			keys = append(keys, k)
 		} else if !isInDevice(old) {
 			return nil, err

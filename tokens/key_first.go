@@ -6,42 +6,95 @@ import (
 	"fmt"
 	"math"
 	"sync"
+	"time"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/signers"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 )
 
-// A new tenant gets only the key for its access token algorithm. Other keys are created when a client needs
-// them, because most tenants never do and an RSA key takes about 0.1 s of CPU. The default tenant has all keys.
-
-// EnsureKey creates a tenant's first signing key for alg if there is none, and returns a view that contains
-// it. An empty alg means the tenant's default. Concurrent calls share one creation. It returns ErrNoKey if
-// the tenant is missing or suspended.
+// EnsureKey makes a key for alg sign at once if none does, and returns a view that contains it. An empty alg means
+// the tenant's own. Concurrent calls share one creation. It returns ErrNoKey if the tenant is missing or suspended,
+// or does not allow alg.
 func (j *KeyJob) EnsureKey(ctx context.Context, tenant, alg string) (*state.View, error) {
 	v, err := j.cfg.View(ctx, state.Linearizable)
 	if err != nil {
 		return nil, fmt.Errorf("read the signing keys: %w", err)
 	}
-	t, ok := v.Tenant(tenant)
-	alg = cmp.Or(alg, tenantAlg(t))
-	if !ok || t.GetDisabled() || algIndex(alg) < 0 {
+	t, _ := v.Tenant(tenant)
+	return j.ensureKey(ctx, v, t, cmp.Or(alg, t.WantedAlg()), true)
+}
+
+// ensureKey publishes a key for alg if t has none, and returns a view that contains it. With atOnce, the key signs
+// even if caches may lack it.
+func (j *KeyJob) ensureKey(ctx context.Context, v *state.View, t *state.Tenant, alg string, atOnce bool) (*state.View, error) {
+	tenant := t.GetId()
+	if t == nil || t.GetDisabled() || state.AlgIndex(alg) < 0 {
 		return nil, ErrNoKey
 	}
-	if keyWith(v.SigningKeys(tenant), alg, keyActive) != nil {
+	var err error
+	if findNewestKey(v.SigningKeys(tenant), alg) == nil {
+		if !t.AllowsAlg(alg) {
+			return nil, ErrNoKey
+		}
+		order := keyOrder{tenant: tenant, alg: alg, atOnce: atOnce}
+		if err := j.first.do(ctx, tenant+"/"+alg, func() error { return j.addInShare(ctx, v, order) }); err != nil {
+			return nil, fmt.Errorf("create the first signing key %s of tenant %q: %w", alg, tenant, err)
+		}
+		if v, err = j.cfg.View(ctx, state.Linearizable); err != nil {
+			return nil, err
+		}
+	}
+	waiting := findWaitingKey(v.SigningKeys(tenant), alg)
+	if waiting == nil || !atOnce {
 		return v, nil
 	}
-	if err := j.first.do(ctx, tenant, alg, func() error { return j.addInShare(ctx, v, tenant, alg, "") }); err != nil {
-		return nil, fmt.Errorf("create the first signing key %s of tenant %q: %w", alg, tenant, err)
+	if err := j.activate(ctx, waiting, true); err != nil {
+		return nil, fmt.Errorf("activate the first signing key %s of tenant %q: %w", alg, tenant, err)
 	}
 	return j.cfg.View(ctx, state.Linearizable)
+}
+
+// findWaitingKey returns the next key for alg if no key of alg signs yet, and otherwise nil.
+func findWaitingKey(keys []*state.SigningKey, alg string) *state.SigningKey {
+	if keyWith(keys, alg, keyActive) != nil {
+		return nil
+	}
+	return keyWith(keys, alg, keyNext)
+}
+
+// fetchTimeout limits how long a request for a JWK set waits for NoteFetch, and fetchPause is the time without
+// another attempt after a failure.
+const fetchTimeout, fetchPause = 2 * time.Second, 5 * time.Second
+
+// NoteFetch records that the tenant's JWK set is about to be served, which takes one write in the tenant's life. It
+// returns the view to serve, and false if nothing was recorded, in which case caches must not keep the set for long.
+func (j *KeyJob) NoteFetch(v *state.View, tenant string) (*state.View, bool) {
+	cluster, _ := v.Cluster()
+	if t, _ := v.Tenant(tenant); state.KeysMayBeCached(cluster, t) {
+		return v, true
+	} else if t.GetDeletion() != nil || j.cfg.Now().UnixMilli() < j.noFetchUntil.Load() {
+		return v, false
+	}
+	// The write is the server's own, so it carries nothing of the request.
+	ctx, cancel := context.WithTimeout(context.Background(), fetchTimeout)
+	defer cancel()
+	err := j.first.do(ctx, tenant, func() error { return j.cfg.Propose.Commit(ctx, &command.NoteKeySetUse{Tenant: tenant, Fetched: true}) })
+	if err == nil {
+		if fresh, err := j.cfg.View(ctx, state.Stale); err == nil { // it has every key that began to sign before the note
+			return fresh, true
+		}
+	}
+	j.noFetchUntil.Store(j.cfg.Now().Add(fetchPause).UnixMilli())
+	return v, false
 }
 
 // keyCreations tracks the signing keys that are being generated, so that concurrent requests for the same
 // missing key wait for one result.
 type keyCreations struct {
 	mu      sync.Mutex
-	running map[string]*keyCreation // by tenant and algorithm
+	running map[string]*keyCreation // by tenant and algorithm; NoteFetch uses the tenant alone
 }
 
 // maxKeyCreations limits the number of queued key generations.
@@ -52,8 +105,7 @@ type keyCreation struct {
 	err  error
 }
 
-func (f *keyCreations) do(ctx context.Context, tenant, alg string, create func() error) error {
-	key := tenant + "/" + alg
+func (f *keyCreations) do(ctx context.Context, key string, create func() error) error {
 	f.mu.Lock()
 	if other := f.running[key]; other != nil {
 		f.mu.Unlock()
@@ -92,34 +144,21 @@ func newGenerationQueues(all signers.Set) map[string]*fairshare.Queue {
 
 // addInShare creates a signing key for a request. It first waits for the tenant's turn in a key generation
 // queue.
-func (j *KeyJob) addInShare(ctx context.Context, v *state.View, tenant, alg, signer string) error {
-	at, err := j.placeKey(tenant, alg, signer, findPredecessor(v.SigningKeys(tenant), alg))
+func (j *KeyJob) addInShare(ctx context.Context, v *state.View, o keyOrder) error {
+	at, err := j.placeKey(o.tenant, o.alg, o.signer, findPredecessor(v.SigningKeys(o.tenant), o.alg))
 	if err != nil {
 		return err
 	}
-	release, err := cmp.Or(j.queues[at.signer], j.queues[""]).AcquireSlot(ctx, tenant, 1)
+	release, err := cmp.Or(j.queues[at.signer], j.queues[""]).AcquireSlot(ctx, o.tenant, 1)
 	if err != nil {
 		return err
 	}
 	defer release()
-	return j.add(ctx, v, tenant, alg, signer)
-}
-
-// tenantAlg returns the tenant's default signing algorithm for access tokens.
-func tenantAlg(t *state.Tenant) string {
-	return cmp.Or(t.GetSettings().GetSigningAlg(), DefaultAlg)
-}
-
-// needsKey reports whether the tenant should have a signing key for alg.
-func needsKey(t *state.Tenant, keys []*state.SigningKey, alg string) bool {
-	if t.GetDeletion() != nil {
-		return false
-	}
-	return t.GetId() == DefaultTenant || alg == tenantAlg(t) || findPredecessor(keys, alg) != nil
+	return j.add(ctx, v, o)
 }
 
 // nextStep returns when the next maintenance step of any signing key is due, in Unix milliseconds.
-func (j *KeyJob) nextStep(v *state.View) int64 {
+func (j *KeyJob) nextStep(v *state.View, now int64) int64 {
 	next := int64(math.MaxInt64)
 	for _, t := range v.Tenants() {
 		keys := v.SigningKeys(t.GetId())
@@ -127,8 +166,15 @@ func (j *KeyJob) nextStep(v *state.View) int64 {
 			switch k.GetStatus() {
 			case keyActive:
 				next = min(next, j.stepAt(k, keyWith(keys, k.GetAlg(), keyNext)))
+				if k.GetKnownAt() != 0 {
+					next = min(next, k.GetKnownAt())
+				}
+			case keyNext:
+				if findWaitingKey(keys, k.GetAlg()) != nil {
+					next = min(next, k.GetSignsFrom(), now+waitingInterval)
+				}
 			case keyRetired, keyRevoked:
-				next = min(next, k.GetGoneAt())
+				next = min(next, max(k.GetGoneAt(), now+waitingInterval))
 			}
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -21,6 +22,7 @@ const (
 	keyActive  = "active"
 	keyRetired = "retired"
 	keyRevoked = "revoked"
+	keyExpired = "expired" // the row only names the signer of an algorithm that is out of use
 )
 
 // KeyJobConfig holds the dependencies and the schedule of a KeyJob, the background job that rotates signing
@@ -79,10 +81,13 @@ type KeyJob struct {
 	first  keyCreations
 	queues map[string]*fairshare.Queue // see newGenerationQueues
 
-	// Run skips its scan until idleUntil (Unix milliseconds), unless the epoch changes. Only the goroutine
-	// that calls Run uses these fields.
-	idleUntil int64
-	epoch     uint64
+	noFetchUntil atomic.Int64 // Unix milliseconds; see NoteFetch
+
+	// Run skips its scan until idleUntil (Unix milliseconds), unless the epoch changes or a key changes after the
+	// event head. Only the goroutine that calls Run uses these fields.
+	idleUntil   int64
+	epoch, head uint64
+	choices     map[string]*clientChoices // by tenant
 }
 
 // NewKeyJob validates the configuration and returns a KeyJob.
@@ -94,25 +99,26 @@ func NewKeyJob(cfg KeyJobConfig) (*KeyJob, error) {
 	return &KeyJob{cfg: cfg, first: keyCreations{running: make(map[string]*keyCreation)}, queues: newGenerationQueues(cfg.Signers)}, nil
 }
 
-// Run performs all key maintenance that is due and returns. It creates missing keys (fast algorithms first),
-// publishes successors, rotates keys and removes keys whose tokens have expired. The leader calls it
-// repeatedly, which also recovers from races and leader changes. When idle, it scans all tenants once a
-// minute.
+// Run performs all key maintenance that is due and returns. It creates missing keys, publishes successors,
+// rotates keys, retires those that nothing uses and removes those whose tokens have expired. The leader calls it
+// repeatedly, which also recovers from races and leader changes. When idle, it scans all tenants once a minute.
 func (j *KeyJob) Run(ctx context.Context) error {
 	v, err := j.cfg.View(ctx, state.Linearizable)
 	if err != nil {
 		return fmt.Errorf("read the signing keys: %w", err)
 	}
 	now := j.cfg.Now().UnixMilli()
-	if j.epoch == v.Epoch() && now < j.idleUntil && now >= j.idleUntil-scanInterval {
+	isIdle := j.epoch == v.Epoch() && now < j.idleUntil && now >= j.idleUntil-scanInterval
+	if isIdle && !j.haveKeysChanged(v) {
 		return nil
 	}
+	j.idleUntil, j.head = 0, v.Head()
 	before := v.Index()
 	if err := j.run(ctx, v); err != nil {
 		return err
 	}
 	if v, err = j.cfg.View(ctx, state.Stale); err == nil && v.Index() == before {
-		j.idleUntil, j.epoch = min(now+scanInterval, max(j.nextStep(v), now)), v.Epoch()
+		j.idleUntil, j.epoch = min(now+scanInterval, max(j.nextStep(v, now), now)), v.Epoch()
 	}
 	return err
 }
@@ -121,49 +127,89 @@ func (j *KeyJob) Run(ctx context.Context) error {
 // tenants do not wait for a check, because they get a key when created.
 const scanInterval = 60_000
 
+// waitingInterval takes the place of scanInterval while the first key of an algorithm waits, so that the key goes
+// soon if the change is taken back.
+const waitingInterval = 3_000
+
+// haveKeysChanged reports whether a tenant's keys have changed since the last call.
+func (j *KeyJob) haveKeysChanged(v *state.View) (found bool) {
+	err := v.EachEvent(j.head, func(e *state.Event) bool {
+		found = e.GetKind() == state.KindKeys
+		return !found
+	})
+	j.head = v.Head()
+	return found || err != nil
+}
+
 func (j *KeyJob) run(ctx context.Context, v *state.View) error {
 	var postponed error // a signer that is down must not hold up the keys of other signers
-	for _, algs := range [][]string{SigningAlgs()[:2], SigningAlgs()[2:]} {
-		for _, t := range v.Tenants() {
-			keys := v.SigningKeys(t.GetId())
-			for _, alg := range algs {
-				if !needsKey(t, keys, alg) {
-					continue
+	known := j.choices
+	if j.choices = make(map[string]*clientChoices, len(known)); j.epoch != v.Epoch() {
+		known, j.epoch = nil, v.Epoch()
+	}
+	tenants := v.Tenants()
+	for _, t := range tenants {
+		j.choices[t.GetId()] = cmp.Or(known[t.GetId()], new(clientChoices))
+	}
+	for _, t := range tenants {
+		if t.GetDeletion() != nil {
+			continue
+		}
+		choices := j.choices[t.GetId()]
+		choices.update(v, t.GetId(), j.cfg.Now())
+		plan := newKeyPlan(v, t, choices.list(), j.cfg.Now())
+		for _, alg := range state.SigningAlgs() {
+			if err := j.maintainAlg(ctx, plan, alg); err != nil {
+				err = fmt.Errorf("signing key %s of tenant %q: %w", alg, t.GetId(), err)
+				if !errors.Is(err, oauth.TemporarilyUnavailable) {
+					return err
 				}
-				if err := j.advanceRotation(ctx, v, t.GetId(), alg, keys); err != nil {
-					err = fmt.Errorf("signing key %s of tenant %q: %w", alg, t.GetId(), err)
-					if !errors.Is(err, oauth.TemporarilyUnavailable) {
-						return err
-					}
-					postponed = cmp.Or(postponed, err)
-				}
+				postponed = cmp.Or(postponed, err)
 			}
 		}
 	}
-	return errors.Join(j.dropExpiredKeys(ctx, v), postponed)
+	return postponed
+}
+
+// maintainAlg performs the steps that are due for one tenant and algorithm.
+func (j *KeyJob) maintainAlg(ctx context.Context, p *keyPlan, alg string) error {
+	if err := j.dropExpiredKeys(ctx, p, alg); err != nil {
+		return err
+	}
+	if !p.keeps(alg) {
+		return j.dropUnusedKeys(ctx, p, alg)
+	}
+	if err := j.noteClientAlg(ctx, p, alg); err != nil {
+		return err
+	}
+	return j.advanceRotation(ctx, p, alg)
 }
 
 // advanceRotation performs the next due rotation step for one tenant and algorithm.
-func (j *KeyJob) advanceRotation(ctx context.Context, v *state.View, tenant, alg string, keys []*state.SigningKey) error {
-	active, next := keyWith(keys, alg, keyActive), keyWith(keys, alg, keyNext)
+func (j *KeyJob) advanceRotation(ctx context.Context, p *keyPlan, alg string) error {
+	active, next := keyWith(p.keys, alg, keyActive), keyWith(p.keys, alg, keyNext)
+	order := keyOrder{tenant: p.tenant.GetId(), alg: alg, atOnce: p.inForce.Has(alg)}
 	now := j.cfg.Now().UnixMilli()
-	if active == nil {
-		return j.add(ctx, v, tenant, alg, "")
-	}
-	if now < j.stepAt(active, next) {
+	switch {
+	case active.GetKnownAt() != 0 && active.GetKnownAt() <= now:
+		return j.activate(ctx, active, false)
+	case active != nil && now < j.stepAt(active, next):
+		return nil
+	case next == nil:
+		return j.add(ctx, p.view, order)
+	case active == nil && !order.atOnce && now < next.GetSignsFrom():
 		return nil
 	}
-	if next == nil {
-		return j.add(ctx, v, tenant, alg, "")
-	}
 	usable, err := j.isUsable(ctx, next)
-	if err != nil {
+	switch {
+	case err != nil:
 		return err
+	case !usable:
+		return j.add(ctx, p.view, order)
+	case active == nil:
+		return j.activate(ctx, next, order.atOnce)
 	}
-	if !usable {
-		return j.add(ctx, v, tenant, alg, "")
-	}
-	_, err = j.proposeRotation(ctx, v, next, false)
+	_, err = j.proposeRotation(ctx, p.view, next, false)
 	if errors.Is(err, command.NotReady) {
 		return nil // the cluster's clock is behind; retry on the next run
 	}
@@ -187,13 +233,13 @@ func (j *KeyJob) stepAt(active, next *state.SigningKey) int64 {
 	}
 }
 
-// NextRotation returns when the active key for alg is scheduled to be replaced, in Unix milliseconds, or 0 if
-// there is no active key.
+// NextRotation returns when a new key for alg is scheduled to sign, in Unix milliseconds, or 0 if alg has neither an
+// active nor a next key.
 func (j *KeyJob) NextRotation(keys []*state.SigningKey, alg string) int64 {
 	active, next := keyWith(keys, alg, keyActive), keyWith(keys, alg, keyNext)
 	switch {
 	case active == nil:
-		return 0
+		return next.GetSignsFrom()
 	case next == nil:
 		return active.GetSignsFrom() + j.cfg.Rotation.Milliseconds()
 	}
@@ -229,15 +275,23 @@ func findPredecessor(keys []*state.SigningKey, alg string) *state.SigningKey {
 	return last
 }
 
-// add generates and stores a signing key. The first key of an algorithm becomes active; a later one becomes
-// the next key, and replaces the next key that v has. signer is as in RotateKeyTo. A concurrent addition is not
-// an error.
-func (j *KeyJob) add(ctx context.Context, v *state.View, tenant, alg, signer string) error {
+// keyOrder describes a key to be made.
+type keyOrder struct {
+	tenant, alg string
+	signer      string // as in RotateKeyTo
+	atOnce      bool   // as a first key, it signs even if caches may lack it
+	isManual    bool   // an administrator has asked for it
+}
+
+// add generates and stores a signing key. It becomes the next key, and replaces the next key that v has. Only the
+// first key of an algorithm can be active at once. A concurrent addition is not an error.
+func (j *KeyJob) add(ctx context.Context, v *state.View, o keyOrder) error {
+	tenant, alg := o.tenant, o.alg
 	if err := ctx.Err(); err != nil {
 		return err
 	}
 	newest := findNewestKey(v.SigningKeys(tenant), alg)
-	at, err := j.placeKey(tenant, alg, signer, findPredecessor(v.SigningKeys(tenant), alg))
+	at, err := j.placeKey(tenant, alg, o.signer, findPredecessor(v.SigningKeys(tenant), alg))
 	if err != nil {
 		return err
 	}
@@ -246,7 +300,10 @@ func (j *KeyJob) add(ctx context.Context, v *state.View, tenant, alg, signer str
 		return err
 	}
 	k.SignsFrom = j.cfg.Now().Add(j.cfg.minPublication()).UnixMilli()
-	put := &command.PutSigningKey{Key: k, ReadIndex: v.Index(), First: newest == nil}
+	if o.isManual {
+		k.KeptUntil = j.keepUntil(newest)
+	}
+	put := &command.PutSigningKey{Key: k, ReadIndex: v.Index(), First: newest == nil, AtOnce: o.atOnce}
 	if len(j.cfg.Signers) > 0 || newest.GetSigner() != "" {
 		put.Follows = newest.GetId()
 	}
@@ -260,6 +317,28 @@ func (j *KeyJob) add(ctx context.Context, v *state.View, tenant, alg, signer str
 	return nil
 }
 
+// keepUntil returns the KeptUntil of a key that an administrator has asked for, and that follows newest. Who asks
+// for a new algorithm gets time to choose it for a client.
+func (j *KeyJob) keepUntil(newest *state.SigningKey) int64 {
+	if newest != nil {
+		return newest.GetKeptUntil()
+	}
+	return j.cfg.Now().Add(j.cfg.minPublication() + unusedAlgGrace).UnixMilli()
+}
+
+// unusedAlgGrace is how long such a key stays unused after all caches have it.
+const unusedAlgGrace = 24 * time.Hour
+
+// activate lets the first key of an algorithm sign, or records that all caches have it. It is no error if another
+// node was quicker, or if the cluster's clock is behind.
+func (j *KeyJob) activate(ctx context.Context, k *state.SigningKey, atOnce bool) error {
+	err := j.cfg.Propose.Commit(ctx, &command.RotateSigningKey{Tenant: k.GetTenant(), Alg: k.GetAlg(), To: k.GetId(), AtOnce: atOnce})
+	if errors.Is(err, command.NotFound) || errors.Is(err, command.NotReady) {
+		return nil
+	}
+	return err
+}
+
 func (j *KeyJob) proposeRotation(ctx context.Context, v *state.View, next *state.SigningKey, revokeOld bool) (command.Result, error) {
 	result, err := j.cfg.Propose(ctx, &command.RotateSigningKey{
 		Tenant: next.GetTenant(), Alg: next.GetAlg(), To: next.GetId(),
@@ -269,26 +348,6 @@ func (j *KeyJob) proposeRotation(ctx context.Context, v *state.View, next *state
 		return result, err
 	}
 	return result, result.Err()
-}
-
-func (j *KeyJob) dropExpiredKeys(ctx context.Context, v *state.View) error {
-	now := min(j.cfg.Now().UnixMilli(), v.Clock())
-	for _, k := range v.SigningKeys("") {
-		if s := k.GetStatus(); s != keyRetired && s != keyRevoked || k.GetGoneAt() > now {
-			continue
-		}
-		if k.GetId() == findPredecessor(v.SigningKeys(k.GetTenant()), k.GetAlg()).GetId() {
-			continue // only this key still names the algorithm's signer
-		}
-		result, err := j.cfg.Propose(ctx, &command.DropSigningKey{Tenant: k.GetTenant(), Id: k.GetId()})
-		if err != nil {
-			return fmt.Errorf("drop signing key %s: %w", k.GetId(), err)
-		}
-		if r := result.Reject; r != command.Accepted && r != command.NotFound && r != command.NotReady {
-			return fmt.Errorf("drop signing key %s: %w", k.GetId(), r)
-		}
-	}
-	return nil
 }
 
 // Rotated is the result of a manual key rotation.
@@ -310,14 +369,14 @@ func (j *KeyJob) RotateKey(ctx context.Context, tenant, alg string, revokeOld bo
 // returns invalid_request if the tenant may not choose the signer, and temporarily_unavailable if the new key
 // needs a device that is down.
 func (j *KeyJob) RotateKeyTo(ctx context.Context, tenant, alg, signer string, revokeOld bool) (Rotated, error) {
-	if err := j.checkRotation(tenant, alg, signer); err != nil {
+	if err := j.checkRotation(ctx, tenant, alg, signer); err != nil {
 		return Rotated{}, err
 	}
 	v, next, err := j.ensureSuccessor(ctx, tenant, alg, signer)
 	if err != nil {
 		return Rotated{}, err
 	}
-	if next == nil { // the first key is active immediately
+	if next == nil { // a first key that nobody can miss in a cache
 		k := keyWith(v.SigningKeys(tenant), alg, keyActive)
 		return Rotated{KeyID: k.GetId(), SignsFrom: k.GetSignsFrom(), Active: true, Seq: v.Head()}, nil
 	}
@@ -337,9 +396,17 @@ func (j *KeyJob) RotateKeyTo(ctx context.Context, tenant, alg, signer string, re
 }
 
 // checkRotation returns invalid_request unless the tenant may ask for a key of that algorithm and signer.
-func (j *KeyJob) checkRotation(tenant, alg, signer string) error {
-	if algIndex(alg) < 0 {
-		return oauth.InvalidRequest.Withf("alg must be one of %v", SigningAlgs()).WithField("alg")
+func (j *KeyJob) checkRotation(ctx context.Context, tenant, alg, signer string) error {
+	v, err := j.cfg.View(ctx, state.Linearizable)
+	if err != nil {
+		return fmt.Errorf("read the signing keys: %w", err)
+	}
+	t, _ := v.Tenant(tenant)
+	if state.AlgIndex(alg) < 0 {
+		return oauth.InvalidRequest.Withf("alg must be one of %v", t.AllowedAlgs()).WithField("alg")
+	}
+	if !t.AllowsAlg(alg) && findNewestKey(v.SigningKeys(tenant), alg) == nil {
+		return oauth.InvalidRequest.With(state.PostQuantumAdvice).WithField("alg")
 	}
 	if signer == "" {
 		return nil
@@ -352,8 +419,8 @@ func errConcurrentRotation() error {
 }
 
 // ensureSuccessor returns the signing key that will replace the active key, creating it if needed. It also
-// returns a view of the state that contains that key. If the tenant had no key for alg, the new key is active
-// at once and the returned key is nil. It replaces a successor that has the wrong signer or cannot sign.
+// returns a view of the state that contains that key. If the new key is active at once, as a first one can
+// be, the returned key is nil. It replaces a successor that has the wrong signer or cannot sign.
 func (j *KeyJob) ensureSuccessor(ctx context.Context, tenant, alg, signer string) (*state.View, *state.SigningKey, error) {
 	activeBefore := "" // this key is no successor, even if the new key was rejected
 	for hasCreated := false; ; hasCreated = true {
@@ -382,7 +449,7 @@ func (j *KeyJob) ensureSuccessor(ctx context.Context, tenant, alg, signer string
 			return nil, nil, oauth.TemporarilyUnavailable.With("the new key is not there yet; try again").WithRetryAfter(1)
 		}
 		activeBefore = keyWith(keys, alg, keyActive).GetId()
-		if err := j.addInShare(ctx, v, tenant, alg, signer); err != nil {
+		if err := j.addInShare(ctx, v, keyOrder{tenant: tenant, alg: alg, signer: signer, isManual: true}); err != nil {
 			return nil, nil, fmt.Errorf("create the successor: %w", err)
 		}
 	}

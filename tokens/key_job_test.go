@@ -9,8 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -49,28 +47,6 @@ func (k *tokenEnv) publishedKeyIDs(t testing.TB) []string {
 		ids = append(ids, key.Kid)
 	}
 	return ids
-}
-
-// TestFreshNodeCanSignFirst checks that keys that are fast to generate come first for all tenants. Additional
-// tenants get a key only for their own algorithm.
-func TestFreshNodeCanSignFirst(t *testing.T) {
-	t.Parallel()
-	k := newTokenEnv(t, tokens.KeyJobConfig{})
-	k.must(t, &command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
-	var order []string
-	k.testEnv.propose = func(c command.Command) error {
-		if put, ok := c.(*command.PutSigningKey); ok {
-			order = append(order, put.GetKey().GetTenant()+" "+put.GetKey().GetAlg())
-		}
-		return nil
-	}
-	k.runKeyJob(t)
-	want := []string{"acme ES256", "default ES256", "default EdDSA", "default PS256", "default RS256"}
-	assert.Empty(t, cmp.Diff(want, order, cmpopts.EquateEmpty()))
-	k.runKeyJob(t)
-	if len(order) != len(want) {
-		t.Errorf("a second run made %d keys more", len(order)-len(want))
-	}
 }
 
 // TestKeyIsPublishedBeforeAndAfterItSigns follows a scheduled rotation. A key is published before it signs, stays valid for its tokens

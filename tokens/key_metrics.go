@@ -20,11 +20,11 @@ type KeyMetrics struct {
 // CollectMetrics returns statistics about all signing keys in the view, by algorithm.
 func (j *KeyJob) CollectMetrics(v *state.View) map[string]KeyMetrics {
 	now := j.cfg.Now().UnixMilli()
-	out := make(map[string]KeyMetrics, algCount)
+	out := make(map[string]KeyMetrics, state.AlgCount)
 	for _, t := range v.Tenants() {
 		keys := v.SigningKeys(t.GetId())
-		for _, alg := range SigningAlgs() {
-			if !needsKey(t, keys, alg) {
+		for _, alg := range state.SigningAlgs() {
+			if t.GetDeletion() != nil || alg != t.WantedAlg() && findPredecessor(keys, alg) == nil {
 				continue
 			}
 			f := out[alg]
@@ -33,7 +33,7 @@ func (j *KeyJob) CollectMetrics(v *state.View) map[string]KeyMetrics {
 					f.count(k, now)
 				}
 			}
-			f.Overdue = max(f.Overdue, elapsedSince(j.dueSince(t, keys, alg), now))
+			f.Overdue = max(f.Overdue, elapsedSince(j.dueSince(t, keys, alg, now), now))
 			out[alg] = f
 		}
 	}
@@ -55,12 +55,17 @@ func (f *KeyMetrics) count(k *state.SigningKey, now int64) {
 }
 
 // dueSince returns when the next rotation step for a tenant and algorithm is due, in Unix milliseconds.
-func (j *KeyJob) dueSince(t *state.Tenant, keys []*state.SigningKey, alg string) int64 {
-	active := keyWith(keys, alg, keyActive)
-	if active == nil {
-		return t.GetCreatedAt()
+func (j *KeyJob) dueSince(t *state.Tenant, keys []*state.SigningKey, alg string, now int64) int64 {
+	active, next := keyWith(keys, alg, keyActive), keyWith(keys, alg, keyNext)
+	switch last := findPredecessor(keys, alg); {
+	case active != nil:
+		return j.stepAt(active, next)
+	case next != nil:
+		return next.GetSignsFrom()
+	case alg == t.WantedAlg(), last.GetStatus() == keyRevoked && isInDevice(last):
+		return max(t.GetCreatedAt(), last.GetRetiredAt())
 	}
-	return j.stepAt(active, keyWith(keys, alg, keyNext))
+	return now // the algorithm is out of use
 }
 
 func elapsedSince(ms, now int64) time.Duration {

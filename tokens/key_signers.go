@@ -23,7 +23,7 @@ func SignerName(row *state.SigningKey) string { return cmp.Or(row.GetSigner(), s
 
 // ListSigners returns the signers of this node that the tenant may choose, ordered by name.
 func (j *KeyJob) ListSigners(tenant string) []signers.Info {
-	list := []signers.Info{{Name: signers.BuiltIn, Kind: signers.BuiltIn, Algs: SigningAlgs()}}
+	list := []signers.Info{{Name: signers.BuiltIn, Kind: signers.BuiltIn, Algs: state.SigningAlgs()}}
 	for _, s := range j.cfg.Signers {
 		if info := s.Describe(); info.Allows(tenant) {
 			list = append(list, info)

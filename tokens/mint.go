@@ -24,7 +24,7 @@ type Claims struct {
 	RootClient                       string   // client of the root token; "" leaves it out
 	DerivedFrom                      []string // see verify.Claims.DerivedFrom
 	IssuedAt, Expires                int64    // seconds
-	Alg                              string   // "" is DefaultAlg
+	Alg                              string   // "" is state.DefaultAlg
 	PlainTyp                         bool     // the header's typ is JWT instead of at+jwt
 
 	JKT, X5T     string // cnf thumbprints of a bound token (RFC 9449 §6.1, RFC 8705 §3.1)
@@ -88,7 +88,7 @@ func (m *Minter) AppendJWT(ctx context.Context, dst []byte, v *state.View, c *Cl
 	}
 	alg := c.Alg
 	if alg == "" {
-		alg = DefaultAlg
+		alg = state.DefaultAlg
 	}
 	key, err := m.keys.ensureSigner(ctx, set, c.Tenant, alg)
 	if err != nil {

@@ -20,6 +20,9 @@ import (
 	"github.com/keyraft/keyraft/tokens"
 )
 
+// classicAlgs are the algorithms that go-jose knows.
+var classicAlgs = new(state.Tenant).AllowedAlgs()
+
 // tokenEnv extends testEnv with this package's services.
 type tokenEnv struct {
 	*testEnv
@@ -88,14 +91,14 @@ func (k *tokenEnv) mustMintJWT(t testing.TB, c *tokens.Claims) string {
 func TestMintedTokensVerifyWithAnotherLibrary(t *testing.T) {
 	t.Parallel()
 	k := newTokenEnv(t, tokens.KeyJobConfig{})
-	k.addKeys(t, tokens.SigningAlgs()...)
+	k.addKeys(t, classicAlgs...)
 	published, err := k.keys.JWKS(k.view(), "default")
 	require.NoError(t, err)
 	var set jose.JSONWebKeySet
 	err = json.Unmarshal(published, &set)
 	require.NoError(t, err, "published keys")
 	require.Len(t, set.Keys, 4, "published keys")
-	for _, alg := range tokens.SigningAlgs() {
+	for _, alg := range classicAlgs {
 		t.Run(alg, func(t *testing.T) {
 			t.Parallel()
 			c := k.claims("orders")

@@ -144,7 +144,7 @@ func (r *Reusable) identify(ctx context.Context, g *Granted) (key [sha256.Size]b
 			b = binary.AppendUvarint(b, uint64(version))
 		}
 	} else {
-		signer, err := r.minter.keys.ensureSigner(ctx, set, c.Tenant, cmp.Or(c.Alg, DefaultAlg))
+		signer, err := r.minter.keys.ensureSigner(ctx, set, c.Tenant, cmp.Or(c.Alg, state.DefaultAlg))
 		if err != nil {
 			return key, "", err
 		}

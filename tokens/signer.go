@@ -1,6 +1,7 @@
 package tokens
 
 import (
+	"bytes"
 	"context"
 	"crypto"
 	"crypto/ecdsa"
@@ -12,6 +13,8 @@ import (
 	"errors"
 	"fmt"
 	"runtime"
+
+	"filippo.io/mldsa"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
@@ -39,6 +42,8 @@ type signer struct {
 	ed  ed25519.PrivateKey
 	rsa *rsa.PrivateKey
 	pss bool
+
+	mldsa *mldsa.PrivateKey
 }
 
 func newKeylessSigner(row *state.SigningKey) *signer {
@@ -59,6 +64,8 @@ func newSigner(row *state.SigningKey, private crypto.Signer) (*signer, error) {
 	case *rsa.PrivateKey:
 		k.Precompute()
 		s.rsa = k
+	case *mldsa.PrivateKey:
+		s.mldsa = k
 	default:
 		return nil, fmt.Errorf("signing key %s is of a type that can't sign tokens: rotate it", row.GetId())
 	}
@@ -71,10 +78,13 @@ func encodeHeader(row *state.SigningKey, typ string) []byte {
 	return append(base64.RawURLEncoding.AppendEncode(nil, append(header, '}')), '.')
 }
 
-// appendSignature signs dst[start:end] and appends the signature in base64url. l throttles RSA signing.
+// appendSignature signs dst[start:end] and appends the signature in base64url. l throttles RSA and ML-DSA.
 func (s *signer) appendSignature(ctx context.Context, l *fairshare.Queue, dst []byte, start, end int) ([]byte, error) {
 	if s.device != nil {
 		return s.appendFromDevice(ctx, dst, start, end)
+	}
+	if s.mldsa != nil {
+		return s.appendMLDSA(ctx, l, dst, start, end)
 	}
 	if s.ed != nil {
 		return base64.RawURLEncoding.AppendEncode(dst, ed25519.Sign(s.ed, dst[start:end])), nil
@@ -85,6 +95,24 @@ func (s *signer) appendSignature(ctx context.Context, l *fairshare.Queue, dst []
 	sig, err := s.signRSA(ctx, l, dst[start:end])
 	if err != nil {
 		return dst, err
+	}
+	return base64.RawURLEncoding.AppendEncode(dst, sig), nil
+}
+
+// appendMLDSA appends a hedged ML-DSA signature with an empty context (RFC 9964). It costs almost as much as one of
+// RSA, so it waits in the same queue.
+func (s *signer) appendMLDSA(ctx context.Context, l *fairshare.Queue, dst []byte, start, end int) ([]byte, error) {
+	release, err := l.AcquireSlotFor(ctx, s.tenant, fairshare.CallerOf(ctx), 1)
+	if errors.Is(err, fairshare.ErrFull) {
+		return dst, errSignerBusy
+	}
+	if err != nil {
+		return dst, fmt.Errorf("wait for an ML-DSA signature: %w", err)
+	}
+	defer release()
+	sig, err := s.mldsa.Sign(nil, bytes.Clone(dst[start:end]), nil) // the copy keeps dst from escaping
+	if err != nil {
+		return dst, fmt.Errorf("sign with ML-DSA: %w", err)
 	}
 	return base64.RawURLEncoding.AppendEncode(dst, sig), nil
 }

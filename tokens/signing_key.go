@@ -7,9 +7,11 @@ import (
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/rsa"
-	"crypto/x509"
 	"errors"
 	"fmt"
+
+	"filippo.io/mldsa"
+	"filippo.io/mldsa/x509"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
@@ -74,7 +76,10 @@ func generateKey(alg string, rsaKeys RSAKeySource) (crypto.Signer, error) {
 	case verify.PS256, verify.RS256:
 		return rsaKeys(rsaBits)
 	}
-	return nil, fmt.Errorf("algorithm %q is none of %v", alg, SigningAlgs())
+	if parameters, ok := verify.MLDSAParameters(alg); ok {
+		return mldsa.GenerateKey(parameters)
+	}
+	return nil, fmt.Errorf("algorithm %q is none of %v", alg, state.SigningAlgs())
 }
 
 // openSigningKey decrypts a stored private key and verifies that it matches the stored key ID.

@@ -24,7 +24,7 @@ type SigningKeys struct {
 	ring     *seal.Keyring
 	rsaQueue *fairshare.Queue
 	issued   *issuedTokens
-	// EnsureKey, if set, creates a tenant's first key for an algorithm on demand and returns a view that
+	// EnsureKey, if set, gives a tenant an active key for an algorithm on demand and returns a view that
 	// contains it. Set it before first use.
 	EnsureKey func(ctx context.Context, tenant, alg string) (*state.View, error)
 	// Signers holds the node's devices. OpenSSL, if set, makes RSA signatures while it is up. Set both before first use.
@@ -62,9 +62,10 @@ type keySet struct {
 	public     *verify.KeySet // next, active and retired
 	jwks       []byte
 	former     verify.FormerKeys
-	withFormer []byte // jwks and the former keys
-	active     [algCount]*state.SigningKey
-	signers    [algCount]atomic.Pointer[signer]
+	withFormer []byte          // jwks and the former keys
+	states     state.AlgStates // use statesOf
+	active     [state.AlgCount]*state.SigningKey
+	signers    [state.AlgCount]atomic.Pointer[signer]
 }
 
 // keySetOf returns the tenant's signing keys as they are in v, even if newer keys are cached. A request thus
@@ -98,19 +99,21 @@ func (s *SigningKeys) keySetOf(v *state.View, tenant string) (*keySet, error) {
 
 func newKeySet(v *state.View, tenant string, cluster *state.Cluster, generation uint64) (*keySet, error) {
 	set := &keySet{epoch: v.Epoch(), generation: generation, cluster: cluster, issuer: IssuerOf(cluster, tenant)}
+	t, _ := v.Tenant(tenant)
+	// An empty tenant name returns the keys of all tenants.
+	rows := slices.DeleteFunc(v.SigningKeys(tenant), func(row *state.SigningKey) bool { return row.GetTenant() != tenant })
+	set.states = state.NewAlgStates(rows, true)
+	sortForPublication(rows, t, set.states)
 	var keys []verify.Key
-	for _, row := range v.SigningKeys(tenant) {
-		if row.GetTenant() != tenant {
-			continue // an empty tenant name returns the keys of all tenants
-		}
+	for _, row := range rows {
 		switch row.GetStatus() {
 		case keyActive:
-			if i := algIndex(row.GetAlg()); i >= 0 {
+			if i := state.AlgIndex(row.GetAlg()); i >= 0 {
 				set.active[i] = row
 			}
 		case keyNext, keyRetired:
 		default:
-			continue // revoked keys are not published
+			continue // revoked and expired keys are not published
 		}
 		key, err := publicKey(row)
 		if err != nil {
@@ -123,16 +126,42 @@ func newKeySet(v *state.View, tenant string, cluster *state.Cluster, generation 
 		return nil, fmt.Errorf("signing keys of tenant %q: %w", tenant, err)
 	}
 	set.jwks = verify.AppendJWKS(nil, keys)
-	if t, _ := v.Tenant(tenant); len(t.GetSettings().GetFormerKeys()) > 0 {
+	if len(t.GetSettings().GetFormerKeys()) > 0 {
 		set.former.Until = t.GetSettings().GetFormerKeysUntil()
 		set.former.Keys, _ = verify.ParseJWKS(t.GetSettings().GetFormerKeys()) // they were checked when they were saved
 		// Some libraries refuse a whole set in which a key has no kid.
 		set.withFormer = verify.AppendJWKS(nil, append(keys, slices.DeleteFunc(slices.Clone(set.former.Keys), func(k verify.Key) bool {
 			_, isTaken := set.public.Lookup(k.ID)
-			return k.ID == "" || isTaken
+			return k.ID == "" || isTaken || !t.AllowsAlg(k.Alg)
 		})...))
 	}
 	return set, nil
+}
+
+// sortForPublication puts the keys for access tokens first, because some libraries give up at the first key of
+// another type. The keys of one algorithm stay together: the active one, and then the newest.
+func sortForPublication(rows []*state.SigningKey, t *state.Tenant, states state.AlgStates) {
+	use := t.GetKeySet()
+	algs := slices.Concat([]string{state.AlgChoice{}.InForce(t, states), t.WantedAlg()}, use.GetClientAlgs(),
+		[]string{use.GetFormerAlg()}, state.SigningAlgs())
+	rank := func(row *state.SigningKey) int {
+		place := 2 * slices.Index(algs, row.GetAlg())
+		if row.GetStatus() != keyActive {
+			place++
+		}
+		return place
+	}
+	slices.SortStableFunc(rows, func(a, b *state.SigningKey) int {
+		return cmp.Or(rank(a)-rank(b), cmp.Compare(b.GetCreatedAt(), a.GetCreatedAt()))
+	})
+}
+
+// statesOf returns the states of the algorithms of t, whose set this is. The first fetch changes no key, and thus
+// makes no new set.
+func (s *keySet) statesOf(t *state.Tenant) state.AlgStates {
+	states := s.states
+	states.MayBeCached = state.KeysMayBeCached(s.cluster, t)
+	return states
 }
 
 // cacheKeySet caches newSet as the tenant's signing keys, unless a newer set is cached. It always returns
@@ -160,7 +189,7 @@ func (s *SigningKeys) cacheKeySet(tenant string, newSet *keySet) *keySet {
 
 // activeSigner returns the set's active private key for alg, decrypting it on first use.
 func (s *SigningKeys) activeSigner(set *keySet, alg string) (*signer, error) {
-	i := algIndex(alg)
+	i := state.AlgIndex(alg)
 	if i < 0 || set.active[i] == nil {
 		return nil, fmt.Errorf("%w: %s", ErrNoKey, alg)
 	}
@@ -179,7 +208,7 @@ func (s *SigningKeys) activeSigner(set *keySet, alg string) (*signer, error) {
 func (s *SigningKeys) ensureSigner(ctx context.Context, set *keySet, tenant, alg string) (*signer, error) {
 	key, err := s.activeSigner(set, alg)
 	isMissing := err != nil && errors.Is(err, ErrNoKey)
-	if !isMissing || s.EnsureKey == nil || algIndex(alg) < 0 {
+	if !isMissing || s.EnsureKey == nil || state.AlgIndex(alg) < 0 {
 		return key, translateNoKey(err)
 	}
 	newView, err := s.EnsureKey(ctx, tenant, alg)
@@ -237,8 +266,7 @@ func (s *SigningKeys) CheckReady(v *state.View, tenant string) error {
 		return err
 	}
 	t, _ := v.Tenant(tenant)
-	alg := cmp.Or(t.GetSettings().GetSigningAlg(), DefaultAlg)
-	_, err = s.activeSigner(set, alg)
+	_, err = s.activeSigner(set, state.AlgChoice{}.InForce(t, set.statesOf(t)))
 	return err
 }
 

@@ -14,7 +14,7 @@
 //
 // All types are safe for concurrent use, except plain values such as Claims and Introspection.
 //
-// Sources: RFC 7009, 7515, 7517, 7518, 7519, 7638, 7662, 8037, 9068; FIPS 186-5 (deterministic ECDSA, RFC
+// Sources: RFC 7009, 7515, 7517, 7518, 7519, 7638, 7662, 8037, 9068, 9964; FIPS 186-5 (deterministic ECDSA, RFC
 // 6979). The stored hash is HighwayHash-256 over SHA-256.
 package tokens
 
@@ -40,30 +40,6 @@ const (
 
 // ErrNoKey means that the tenant has no active signing key for the requested algorithm.
 var ErrNoKey = errors.New("no signing key of that algorithm is ready")
-
-// DefaultAlg is the signing algorithm used unless the client or the tenant sets one.
-const DefaultAlg = "ES256"
-
-// SigningAlgs returns the supported signing algorithms, in the order in which their keys are generated:
-// elliptic curve algorithms first, then RSA.
-func SigningAlgs() []string { return []string{"ES256", "EdDSA", "PS256", "RS256"} }
-
-// algIndex returns the index of alg in SigningAlgs, or -1.
-func algIndex(alg string) int {
-	switch alg {
-	case "ES256":
-		return 0
-	case "EdDSA":
-		return 1
-	case "PS256":
-		return 2
-	case "RS256":
-		return 3
-	}
-	return -1
-}
-
-const algCount = 4
 
 // AccessLifetime returns the lifetime in seconds of access tokens that the client gets for itself, not for a
 // user.

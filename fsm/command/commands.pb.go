@@ -757,7 +757,9 @@ type PutSigningKey struct {
 	// when a key of the tenant has been revoked since.
 	ReadIndex uint64 `protobuf:"varint,4,opt,name=read_index,json=readIndex,proto3" json:"read_index,omitempty"`
 	// The proposer saw no key of this algorithm, so the command is rejected if there is one by now.
-	First         bool `protobuf:"varint,5,opt,name=first,proto3" json:"first,omitempty"`
+	First bool `protobuf:"varint,5,opt,name=first,proto3" json:"first,omitempty"`
+	// The first key of an algorithm signs at once, even if verifiers may have cached a set without it.
+	AtOnce        bool `protobuf:"varint,6,opt,name=at_once,json=atOnce,proto3" json:"at_once,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -823,6 +825,13 @@ func (x *PutSigningKey) GetReadIndex() uint64 {
 func (x *PutSigningKey) GetFirst() bool {
 	if x != nil {
 		return x.First
+	}
+	return false
+}
+
+func (x *PutSigningKey) GetAtOnce() bool {
+	if x != nil {
+		return x.AtOnce
 	}
 	return false
 }
@@ -905,7 +914,8 @@ func (x *ReplaceKeys) GetReadIndex() uint64 {
 	return 0
 }
 
-// RotateSigningKey atomically activates the next signing key and retires the active key.
+// RotateSigningKey atomically activates the next signing key and retires the active key. If it names an active key
+// whose known_at has passed, it clears that time.
 type RotateSigningKey struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Tenant          string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
@@ -913,6 +923,7 @@ type RotateSigningKey struct {
 	To              string                 `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`                                                   // kid of the key to activate
 	LongestLifetime int64                  `protobuf:"varint,4,opt,name=longest_lifetime,json=longestLifetime,proto3" json:"longest_lifetime,omitempty"` // seconds: longest lifetime of a token signed with the old key
 	RevokeOld       bool                   `protobuf:"varint,5,opt,name=revoke_old,json=revokeOld,proto3" json:"revoke_old,omitempty"`                   // revoke the old key's tokens immediately
+	AtOnce          bool                   `protobuf:"varint,6,opt,name=at_once,json=atOnce,proto3" json:"at_once,omitempty"`                            // as in PutSigningKey
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -982,12 +993,24 @@ func (x *RotateSigningKey) GetRevokeOld() bool {
 	return false
 }
 
+func (x *RotateSigningKey) GetAtOnce() bool {
+	if x != nil {
+		return x.AtOnce
+	}
+	return false
+}
+
+// DropSigningKey removes a key whose last token has expired.
 type DropSigningKey struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state  protoimpl.MessageState `protogen:"open.v1"`
+	Tenant string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Id     string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`
+	// The key's algorithm is no longer in use. So a next key goes at once, and an active key is retired.
+	Unused          bool  `protobuf:"varint,3,opt,name=unused,proto3" json:"unused,omitempty"`
+	LongestLifetime int64 `protobuf:"varint,4,opt,name=longest_lifetime,json=longestLifetime,proto3" json:"longest_lifetime,omitempty"` // seconds: longest lifetime of a token signed with the active key
+	KeepSigner      bool  `protobuf:"varint,5,opt,name=keep_signer,json=keepSigner,proto3" json:"keep_signer,omitempty"`                // the row stays as "expired", so that a later key gets the same signer
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *DropSigningKey) Reset() {
@@ -1034,6 +1057,88 @@ func (x *DropSigningKey) GetId() string {
 	return ""
 }
 
+func (x *DropSigningKey) GetUnused() bool {
+	if x != nil {
+		return x.Unused
+	}
+	return false
+}
+
+func (x *DropSigningKey) GetLongestLifetime() int64 {
+	if x != nil {
+		return x.LongestLifetime
+	}
+	return 0
+}
+
+func (x *DropSigningKey) GetKeepSigner() bool {
+	if x != nil {
+		return x.KeepSigner
+	}
+	return false
+}
+
+// NoteKeySetUse adds to a tenant's KeySetUse. It is safe to repeat.
+type NoteKeySetUse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Fetched       bool                   `protobuf:"varint,2,opt,name=fetched,proto3" json:"fetched,omitempty"`
+	ClientAlg     string                 `protobuf:"bytes,3,opt,name=client_alg,json=clientAlg,proto3" json:"client_alg,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *NoteKeySetUse) Reset() {
+	*x = NoteKeySetUse{}
+	mi := &file_fsm_command_commands_proto_msgTypes[15]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NoteKeySetUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NoteKeySetUse) ProtoMessage() {}
+
+func (x *NoteKeySetUse) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_command_commands_proto_msgTypes[15]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NoteKeySetUse.ProtoReflect.Descriptor instead.
+func (*NoteKeySetUse) Descriptor() ([]byte, []int) {
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{15}
+}
+
+func (x *NoteKeySetUse) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *NoteKeySetUse) GetFetched() bool {
+	if x != nil {
+		return x.Fetched
+	}
+	return false
+}
+
+func (x *NoteKeySetUse) GetClientAlg() string {
+	if x != nil {
+		return x.ClientAlg
+	}
+	return ""
+}
+
 type PutClusterKey struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           *state.ClusterKey      `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -1044,7 +1149,7 @@ type PutClusterKey struct {
 
 func (x *PutClusterKey) Reset() {
 	*x = PutClusterKey{}
-	mi := &file_fsm_command_commands_proto_msgTypes[15]
+	mi := &file_fsm_command_commands_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1056,7 +1161,7 @@ func (x *PutClusterKey) String() string {
 func (*PutClusterKey) ProtoMessage() {}
 
 func (x *PutClusterKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[15]
+	mi := &file_fsm_command_commands_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1069,7 +1174,7 @@ func (x *PutClusterKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutClusterKey.ProtoReflect.Descriptor instead.
 func (*PutClusterKey) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{15}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PutClusterKey) GetKey() *state.ClusterKey {
@@ -1096,7 +1201,7 @@ type PutJoinToken struct {
 
 func (x *PutJoinToken) Reset() {
 	*x = PutJoinToken{}
-	mi := &file_fsm_command_commands_proto_msgTypes[16]
+	mi := &file_fsm_command_commands_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1108,7 +1213,7 @@ func (x *PutJoinToken) String() string {
 func (*PutJoinToken) ProtoMessage() {}
 
 func (x *PutJoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[16]
+	mi := &file_fsm_command_commands_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1121,7 +1226,7 @@ func (x *PutJoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutJoinToken.ProtoReflect.Descriptor instead.
 func (*PutJoinToken) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{16}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PutJoinToken) GetHash() []byte {
@@ -1150,7 +1255,7 @@ type Join struct {
 
 func (x *Join) Reset() {
 	*x = Join{}
-	mi := &file_fsm_command_commands_proto_msgTypes[17]
+	mi := &file_fsm_command_commands_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1162,7 +1267,7 @@ func (x *Join) String() string {
 func (*Join) ProtoMessage() {}
 
 func (x *Join) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[17]
+	mi := &file_fsm_command_commands_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1175,7 +1280,7 @@ func (x *Join) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Join.ProtoReflect.Descriptor instead.
 func (*Join) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{17}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *Join) GetHash() []byte {
@@ -1208,7 +1313,7 @@ type PutNode struct {
 
 func (x *PutNode) Reset() {
 	*x = PutNode{}
-	mi := &file_fsm_command_commands_proto_msgTypes[18]
+	mi := &file_fsm_command_commands_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1220,7 +1325,7 @@ func (x *PutNode) String() string {
 func (*PutNode) ProtoMessage() {}
 
 func (x *PutNode) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[18]
+	mi := &file_fsm_command_commands_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1233,7 +1338,7 @@ func (x *PutNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutNode.ProtoReflect.Descriptor instead.
 func (*PutNode) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{18}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *PutNode) GetNode() *state.Node {
@@ -1253,7 +1358,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_fsm_command_commands_proto_msgTypes[19]
+	mi := &file_fsm_command_commands_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1265,7 +1370,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[19]
+	mi := &file_fsm_command_commands_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1278,7 +1383,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{19}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RemoveNode) GetId() string {
@@ -1305,7 +1410,7 @@ type PutGateway struct {
 
 func (x *PutGateway) Reset() {
 	*x = PutGateway{}
-	mi := &file_fsm_command_commands_proto_msgTypes[20]
+	mi := &file_fsm_command_commands_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1317,7 +1422,7 @@ func (x *PutGateway) String() string {
 func (*PutGateway) ProtoMessage() {}
 
 func (x *PutGateway) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[20]
+	mi := &file_fsm_command_commands_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1330,7 +1435,7 @@ func (x *PutGateway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutGateway.ProtoReflect.Descriptor instead.
 func (*PutGateway) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{20}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *PutGateway) GetGateway() *state.Gateway {
@@ -1356,7 +1461,7 @@ type DeleteGateway struct {
 
 func (x *DeleteGateway) Reset() {
 	*x = DeleteGateway{}
-	mi := &file_fsm_command_commands_proto_msgTypes[21]
+	mi := &file_fsm_command_commands_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1368,7 +1473,7 @@ func (x *DeleteGateway) String() string {
 func (*DeleteGateway) ProtoMessage() {}
 
 func (x *DeleteGateway) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[21]
+	mi := &file_fsm_command_commands_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1381,7 +1486,7 @@ func (x *DeleteGateway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGateway.ProtoReflect.Descriptor instead.
 func (*DeleteGateway) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{21}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *DeleteGateway) GetId() string {
@@ -1401,7 +1506,7 @@ type PutAdminToken struct {
 
 func (x *PutAdminToken) Reset() {
 	*x = PutAdminToken{}
-	mi := &file_fsm_command_commands_proto_msgTypes[22]
+	mi := &file_fsm_command_commands_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1413,7 +1518,7 @@ func (x *PutAdminToken) String() string {
 func (*PutAdminToken) ProtoMessage() {}
 
 func (x *PutAdminToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[22]
+	mi := &file_fsm_command_commands_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1426,7 +1531,7 @@ func (x *PutAdminToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAdminToken.ProtoReflect.Descriptor instead.
 func (*PutAdminToken) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{22}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *PutAdminToken) GetHash() []byte {
@@ -1453,7 +1558,7 @@ type RecordBackup struct {
 
 func (x *RecordBackup) Reset() {
 	*x = RecordBackup{}
-	mi := &file_fsm_command_commands_proto_msgTypes[23]
+	mi := &file_fsm_command_commands_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1465,7 +1570,7 @@ func (x *RecordBackup) String() string {
 func (*RecordBackup) ProtoMessage() {}
 
 func (x *RecordBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[23]
+	mi := &file_fsm_command_commands_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1478,7 +1583,7 @@ func (x *RecordBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordBackup.ProtoReflect.Descriptor instead.
 func (*RecordBackup) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{23}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RecordBackup) GetBackup() *state.StoredBackup {
@@ -1499,7 +1604,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_fsm_command_commands_proto_msgTypes[24]
+	mi := &file_fsm_command_commands_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1511,7 +1616,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[24]
+	mi := &file_fsm_command_commands_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1524,7 +1629,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{24}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Expire) GetUpTo() int64 {
@@ -1601,31 +1706,42 @@ const file_fsm_command_commands_proto_rawDesc = "" +
 	"value_kind\x18\x02 \x01(\tR\tvalueKind\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\tR\x02id\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\x04 \x01(\x03R\texpiresAt:\x04\x88\xb5\x18\v\"\xac\x01\n" +
+	"expires_at\x18\x04 \x01(\x03R\texpiresAt:\x04\x88\xb5\x18\v\"\xc5\x01\n" +
 	"\rPutSigningKey\x12.\n" +
 	"\x03key\x18\x01 \x01(\v2\x1c.keyraft.state.v1.SigningKeyR\x03key\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12\x18\n" +
 	"\afollows\x18\x03 \x01(\tR\afollows\x12\x1d\n" +
 	"\n" +
 	"read_index\x18\x04 \x01(\x04R\treadIndex\x12\x14\n" +
-	"\x05first\x18\x05 \x01(\bR\x05first:\x04\x88\xb5\x18\f\"\xe0\x01\n" +
+	"\x05first\x18\x05 \x01(\bR\x05first\x12\x17\n" +
+	"\aat_once\x18\x06 \x01(\bR\x06atOnce:\x04\x88\xb5\x18\f\"\xe0\x01\n" +
 	"\vReplaceKeys\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x120\n" +
 	"\x04keys\x18\x02 \x03(\v2\x1c.keyraft.state.v1.SigningKeyR\x04keys\x127\n" +
 	"\bsaml_key\x18\x03 \x01(\v2\x1c.keyraft.state.v1.ClusterKeyR\asamlKey\x12)\n" +
 	"\x10longest_lifetime\x18\x04 \x01(\x03R\x0flongestLifetime\x12\x1d\n" +
 	"\n" +
-	"read_index\x18\x05 \x01(\x04R\treadIndex:\x04\x88\xb5\x18\r\"\x9c\x01\n" +
+	"read_index\x18\x05 \x01(\x04R\treadIndex:\x04\x88\xb5\x18\r\"\xb5\x01\n" +
 	"\x10RotateSigningKey\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
 	"\x03alg\x18\x02 \x01(\tR\x03alg\x12\x0e\n" +
 	"\x02to\x18\x03 \x01(\tR\x02to\x12)\n" +
 	"\x10longest_lifetime\x18\x04 \x01(\x03R\x0flongestLifetime\x12\x1d\n" +
 	"\n" +
-	"revoke_old\x18\x05 \x01(\bR\trevokeOld:\x04\x88\xb5\x18\x0e\">\n" +
+	"revoke_old\x18\x05 \x01(\bR\trevokeOld\x12\x17\n" +
+	"\aat_once\x18\x06 \x01(\bR\x06atOnce:\x04\x88\xb5\x18\x0e\"\xa2\x01\n" +
 	"\x0eDropSigningKey\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id:\x04\x88\xb5\x18\x0f\"f\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id\x12\x16\n" +
+	"\x06unused\x18\x03 \x01(\bR\x06unused\x12)\n" +
+	"\x10longest_lifetime\x18\x04 \x01(\x03R\x0flongestLifetime\x12\x1f\n" +
+	"\vkeep_signer\x18\x05 \x01(\bR\n" +
+	"keepSigner:\x04\x88\xb5\x18\x0f\"f\n" +
+	"\rNoteKeySetUse\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x18\n" +
+	"\afetched\x18\x02 \x01(\bR\afetched\x12\x1d\n" +
+	"\n" +
+	"client_alg\x18\x03 \x01(\tR\tclientAlg:\x04\x88\xb5\x18t\"f\n" +
 	"\rPutClusterKey\x12.\n" +
 	"\x03key\x18\x01 \x01(\v2\x1c.keyraft.state.v1.ClusterKeyR\x03key\x12\x1f\n" +
 	"\vnew_version\x18\x02 \x01(\bR\n" +
@@ -1672,7 +1788,7 @@ func file_fsm_command_commands_proto_rawDescGZIP() []byte {
 	return file_fsm_command_commands_proto_rawDescData
 }
 
-var file_fsm_command_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 25)
+var file_fsm_command_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_fsm_command_commands_proto_goTypes = []any{
 	(*Bootstrap)(nil),          // 0: keyraft.command.v1.Bootstrap
 	(*TermStart)(nil),          // 1: keyraft.command.v1.TermStart
@@ -1689,46 +1805,47 @@ var file_fsm_command_commands_proto_goTypes = []any{
 	(*ReplaceKeys)(nil),        // 12: keyraft.command.v1.ReplaceKeys
 	(*RotateSigningKey)(nil),   // 13: keyraft.command.v1.RotateSigningKey
 	(*DropSigningKey)(nil),     // 14: keyraft.command.v1.DropSigningKey
-	(*PutClusterKey)(nil),      // 15: keyraft.command.v1.PutClusterKey
-	(*PutJoinToken)(nil),       // 16: keyraft.command.v1.PutJoinToken
-	(*Join)(nil),               // 17: keyraft.command.v1.Join
-	(*PutNode)(nil),            // 18: keyraft.command.v1.PutNode
-	(*RemoveNode)(nil),         // 19: keyraft.command.v1.RemoveNode
-	(*PutGateway)(nil),         // 20: keyraft.command.v1.PutGateway
-	(*DeleteGateway)(nil),      // 21: keyraft.command.v1.DeleteGateway
-	(*PutAdminToken)(nil),      // 22: keyraft.command.v1.PutAdminToken
-	(*RecordBackup)(nil),       // 23: keyraft.command.v1.RecordBackup
-	(*Expire)(nil),             // 24: keyraft.command.v1.Expire
-	(*state.Cluster)(nil),      // 25: keyraft.state.v1.Cluster
-	(*state.Tenant)(nil),       // 26: keyraft.state.v1.Tenant
-	(*state.ClusterKey)(nil),   // 27: keyraft.state.v1.ClusterKey
-	(*state.Node)(nil),         // 28: keyraft.state.v1.Node
-	(*state.Client)(nil),       // 29: keyraft.state.v1.Client
-	(*state.OpaqueToken)(nil),  // 30: keyraft.state.v1.OpaqueToken
-	(*state.SigningKey)(nil),   // 31: keyraft.state.v1.SigningKey
-	(*state.JoinToken)(nil),    // 32: keyraft.state.v1.JoinToken
-	(*state.Gateway)(nil),      // 33: keyraft.state.v1.Gateway
-	(*state.AdminToken)(nil),   // 34: keyraft.state.v1.AdminToken
-	(*state.StoredBackup)(nil), // 35: keyraft.state.v1.StoredBackup
+	(*NoteKeySetUse)(nil),      // 15: keyraft.command.v1.NoteKeySetUse
+	(*PutClusterKey)(nil),      // 16: keyraft.command.v1.PutClusterKey
+	(*PutJoinToken)(nil),       // 17: keyraft.command.v1.PutJoinToken
+	(*Join)(nil),               // 18: keyraft.command.v1.Join
+	(*PutNode)(nil),            // 19: keyraft.command.v1.PutNode
+	(*RemoveNode)(nil),         // 20: keyraft.command.v1.RemoveNode
+	(*PutGateway)(nil),         // 21: keyraft.command.v1.PutGateway
+	(*DeleteGateway)(nil),      // 22: keyraft.command.v1.DeleteGateway
+	(*PutAdminToken)(nil),      // 23: keyraft.command.v1.PutAdminToken
+	(*RecordBackup)(nil),       // 24: keyraft.command.v1.RecordBackup
+	(*Expire)(nil),             // 25: keyraft.command.v1.Expire
+	(*state.Cluster)(nil),      // 26: keyraft.state.v1.Cluster
+	(*state.Tenant)(nil),       // 27: keyraft.state.v1.Tenant
+	(*state.ClusterKey)(nil),   // 28: keyraft.state.v1.ClusterKey
+	(*state.Node)(nil),         // 29: keyraft.state.v1.Node
+	(*state.Client)(nil),       // 30: keyraft.state.v1.Client
+	(*state.OpaqueToken)(nil),  // 31: keyraft.state.v1.OpaqueToken
+	(*state.SigningKey)(nil),   // 32: keyraft.state.v1.SigningKey
+	(*state.JoinToken)(nil),    // 33: keyraft.state.v1.JoinToken
+	(*state.Gateway)(nil),      // 34: keyraft.state.v1.Gateway
+	(*state.AdminToken)(nil),   // 35: keyraft.state.v1.AdminToken
+	(*state.StoredBackup)(nil), // 36: keyraft.state.v1.StoredBackup
 }
 var file_fsm_command_commands_proto_depIdxs = []int32{
-	25, // 0: keyraft.command.v1.Bootstrap.cluster:type_name -> keyraft.state.v1.Cluster
-	26, // 1: keyraft.command.v1.Bootstrap.tenant:type_name -> keyraft.state.v1.Tenant
-	27, // 2: keyraft.command.v1.Bootstrap.keys:type_name -> keyraft.state.v1.ClusterKey
-	28, // 3: keyraft.command.v1.Bootstrap.node:type_name -> keyraft.state.v1.Node
-	26, // 4: keyraft.command.v1.PutTenant.tenant:type_name -> keyraft.state.v1.Tenant
-	29, // 5: keyraft.command.v1.PutClient.client:type_name -> keyraft.state.v1.Client
-	30, // 6: keyraft.command.v1.IssueOpaque.token:type_name -> keyraft.state.v1.OpaqueToken
-	31, // 7: keyraft.command.v1.PutSigningKey.key:type_name -> keyraft.state.v1.SigningKey
-	31, // 8: keyraft.command.v1.ReplaceKeys.keys:type_name -> keyraft.state.v1.SigningKey
-	27, // 9: keyraft.command.v1.ReplaceKeys.saml_key:type_name -> keyraft.state.v1.ClusterKey
-	27, // 10: keyraft.command.v1.PutClusterKey.key:type_name -> keyraft.state.v1.ClusterKey
-	32, // 11: keyraft.command.v1.PutJoinToken.token:type_name -> keyraft.state.v1.JoinToken
-	28, // 12: keyraft.command.v1.Join.node:type_name -> keyraft.state.v1.Node
-	28, // 13: keyraft.command.v1.PutNode.node:type_name -> keyraft.state.v1.Node
-	33, // 14: keyraft.command.v1.PutGateway.gateway:type_name -> keyraft.state.v1.Gateway
-	34, // 15: keyraft.command.v1.PutAdminToken.token:type_name -> keyraft.state.v1.AdminToken
-	35, // 16: keyraft.command.v1.RecordBackup.backup:type_name -> keyraft.state.v1.StoredBackup
+	26, // 0: keyraft.command.v1.Bootstrap.cluster:type_name -> keyraft.state.v1.Cluster
+	27, // 1: keyraft.command.v1.Bootstrap.tenant:type_name -> keyraft.state.v1.Tenant
+	28, // 2: keyraft.command.v1.Bootstrap.keys:type_name -> keyraft.state.v1.ClusterKey
+	29, // 3: keyraft.command.v1.Bootstrap.node:type_name -> keyraft.state.v1.Node
+	27, // 4: keyraft.command.v1.PutTenant.tenant:type_name -> keyraft.state.v1.Tenant
+	30, // 5: keyraft.command.v1.PutClient.client:type_name -> keyraft.state.v1.Client
+	31, // 6: keyraft.command.v1.IssueOpaque.token:type_name -> keyraft.state.v1.OpaqueToken
+	32, // 7: keyraft.command.v1.PutSigningKey.key:type_name -> keyraft.state.v1.SigningKey
+	32, // 8: keyraft.command.v1.ReplaceKeys.keys:type_name -> keyraft.state.v1.SigningKey
+	28, // 9: keyraft.command.v1.ReplaceKeys.saml_key:type_name -> keyraft.state.v1.ClusterKey
+	28, // 10: keyraft.command.v1.PutClusterKey.key:type_name -> keyraft.state.v1.ClusterKey
+	33, // 11: keyraft.command.v1.PutJoinToken.token:type_name -> keyraft.state.v1.JoinToken
+	29, // 12: keyraft.command.v1.Join.node:type_name -> keyraft.state.v1.Node
+	29, // 13: keyraft.command.v1.PutNode.node:type_name -> keyraft.state.v1.Node
+	34, // 14: keyraft.command.v1.PutGateway.gateway:type_name -> keyraft.state.v1.Gateway
+	35, // 15: keyraft.command.v1.PutAdminToken.token:type_name -> keyraft.state.v1.AdminToken
+	36, // 16: keyraft.command.v1.RecordBackup.backup:type_name -> keyraft.state.v1.StoredBackup
 	17, // [17:17] is the sub-list for method output_type
 	17, // [17:17] is the sub-list for method input_type
 	17, // [17:17] is the sub-list for extension type_name
@@ -1748,7 +1865,7 @@ func file_fsm_command_commands_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_command_commands_proto_rawDesc), len(file_fsm_command_commands_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   25,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

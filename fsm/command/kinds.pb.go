@@ -119,6 +119,7 @@ const (
 	KindPutOwnership             Kind = 113
 	KindDeleteOwnership          Kind = 114
 	KindLiftBlock                Kind = 115
+	KindNoteKeySetUse            Kind = 116
 	KindRequestSubscription      Kind = 120
 	KindPutSubscription          Kind = 121
 	KindDeleteSubscription       Kind = 122
@@ -241,6 +242,7 @@ func (*IndexAudit) Kind() Kind               { return KindIndexAudit }
 func (*PutOwnership) Kind() Kind             { return KindPutOwnership }
 func (*DeleteOwnership) Kind() Kind          { return KindDeleteOwnership }
 func (*LiftBlock) Kind() Kind                { return KindLiftBlock }
+func (*NoteKeySetUse) Kind() Kind            { return KindNoteKeySetUse }
 func (*RequestSubscription) Kind() Kind      { return KindRequestSubscription }
 func (*PutSubscription) Kind() Kind          { return KindPutSubscription }
 func (*DeleteSubscription) Kind() Kind       { return KindDeleteSubscription }
@@ -480,6 +482,8 @@ func newPayload(k Kind) Command {
 		return &DeleteOwnership{}
 	case KindLiftBlock:
 		return &LiftBlock{}
+	case KindNoteKeySetUse:
+		return &NoteKeySetUse{}
 	case KindRequestSubscription:
 		return &RequestSubscription{}
 	case KindPutSubscription:

@@ -145,11 +145,12 @@ type Client struct {
 	ExchangeAudiences     []string `protobuf:"bytes,105,rep,name=exchange_audiences,json=exchangeAudiences,proto3" json:"exchange_audiences,omitempty"`              // subset of resources that it may request in a token exchange
 	ExchangeImpersonation bool     `protobuf:"varint,106,opt,name=exchange_impersonation,json=exchangeImpersonation,proto3" json:"exchange_impersonation,omitempty"` // add no act claim if there is no actor token
 	// The state machine sets the rest.
-	LongestLifetime       int64  `protobuf:"varint,107,opt,name=longest_lifetime,json=longestLifetime,proto3" json:"longest_lifetime,omitempty"`                     // seconds: longest token lifetime that the client ever had
-	LongestAccessLifetime int64  `protobuf:"varint,108,opt,name=longest_access_lifetime,json=longestAccessLifetime,proto3" json:"longest_access_lifetime,omitempty"` // the same without refresh tokens
-	CreatedAt             int64  `protobuf:"varint,109,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	UpdatedAt             int64  `protobuf:"varint,110,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
-	Generation            uint64 `protobuf:"varint,111,opt,name=generation,proto3" json:"generation,omitempty"` // grows with every change (ETag)
+	LongestLifetime       int64        `protobuf:"varint,107,opt,name=longest_lifetime,json=longestLifetime,proto3" json:"longest_lifetime,omitempty"`                     // seconds: longest token lifetime that the client ever had
+	LongestAccessLifetime int64        `protobuf:"varint,108,opt,name=longest_access_lifetime,json=longestAccessLifetime,proto3" json:"longest_access_lifetime,omitempty"` // the same without refresh tokens
+	CreatedAt             int64        `protobuf:"varint,109,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	UpdatedAt             int64        `protobuf:"varint,110,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
+	Generation            uint64       `protobuf:"varint,111,opt,name=generation,proto3" json:"generation,omitempty"` // grows with every change (ETag)
+	AlgChanges            []*AlgChange `protobuf:"bytes,112,rep,name=alg_changes,json=algChanges,proto3" json:"alg_changes,omitempty"`
 	unknownFields         protoimpl.UnknownFields
 	sizeCache             protoimpl.SizeCache
 }
@@ -961,6 +962,74 @@ func (x *Client) GetGeneration() uint64 {
 	return 0
 }
 
+func (x *Client) GetAlgChanges() []*AlgChange {
+	if x != nil {
+		return x.AlgChanges
+	}
+	return nil
+}
+
+// AlgChange is a change of the algorithm for one kind of a client's tokens that had to wait for its key.
+type AlgChange struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Use           uint32                 `protobuf:"varint,1,opt,name=use,proto3" json:"use,omitempty"` // a KeyUse
+	From          string                 `protobuf:"bytes,2,opt,name=from,proto3" json:"from,omitempty"`
+	To            string                 `protobuf:"bytes,3,opt,name=to,proto3" json:"to,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AlgChange) Reset() {
+	*x = AlgChange{}
+	mi := &file_fsm_state_clients_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AlgChange) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AlgChange) ProtoMessage() {}
+
+func (x *AlgChange) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_clients_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AlgChange.ProtoReflect.Descriptor instead.
+func (*AlgChange) Descriptor() ([]byte, []int) {
+	return file_fsm_state_clients_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *AlgChange) GetUse() uint32 {
+	if x != nil {
+		return x.Use
+	}
+	return 0
+}
+
+func (x *AlgChange) GetFrom() string {
+	if x != nil {
+		return x.From
+	}
+	return ""
+}
+
+func (x *AlgChange) GetTo() string {
+	if x != nil {
+		return x.To
+	}
+	return ""
+}
+
 // SecretHash is a stored client secret. A generated secret is stored as a keyed hash, and a user-chosen secret as
 // an argon2id PHC string.
 type SecretHash struct {
@@ -978,7 +1047,7 @@ type SecretHash struct {
 
 func (x *SecretHash) Reset() {
 	*x = SecretHash{}
-	mi := &file_fsm_state_clients_proto_msgTypes[1]
+	mi := &file_fsm_state_clients_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -990,7 +1059,7 @@ func (x *SecretHash) String() string {
 func (*SecretHash) ProtoMessage() {}
 
 func (x *SecretHash) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_clients_proto_msgTypes[1]
+	mi := &file_fsm_state_clients_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1003,7 +1072,7 @@ func (x *SecretHash) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SecretHash.ProtoReflect.Descriptor instead.
 func (*SecretHash) Descriptor() ([]byte, []int) {
-	return file_fsm_state_clients_proto_rawDescGZIP(), []int{1}
+	return file_fsm_state_clients_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *SecretHash) GetId() string {
@@ -1066,7 +1135,7 @@ type Vetting struct {
 
 func (x *Vetting) Reset() {
 	*x = Vetting{}
-	mi := &file_fsm_state_clients_proto_msgTypes[2]
+	mi := &file_fsm_state_clients_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1078,7 +1147,7 @@ func (x *Vetting) String() string {
 func (*Vetting) ProtoMessage() {}
 
 func (x *Vetting) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_clients_proto_msgTypes[2]
+	mi := &file_fsm_state_clients_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1091,7 +1160,7 @@ func (x *Vetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Vetting.ProtoReflect.Descriptor instead.
 func (*Vetting) Descriptor() ([]byte, []int) {
-	return file_fsm_state_clients_proto_rawDescGZIP(), []int{2}
+	return file_fsm_state_clients_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Vetting) GetBy() string {
@@ -1125,7 +1194,7 @@ type Agent struct {
 
 func (x *Agent) Reset() {
 	*x = Agent{}
-	mi := &file_fsm_state_clients_proto_msgTypes[3]
+	mi := &file_fsm_state_clients_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1137,7 +1206,7 @@ func (x *Agent) String() string {
 func (*Agent) ProtoMessage() {}
 
 func (x *Agent) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_clients_proto_msgTypes[3]
+	mi := &file_fsm_state_clients_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1150,7 +1219,7 @@ func (x *Agent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Agent.ProtoReflect.Descriptor instead.
 func (*Agent) Descriptor() ([]byte, []int) {
-	return file_fsm_state_clients_proto_rawDescGZIP(), []int{3}
+	return file_fsm_state_clients_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Agent) GetOwner() string {
@@ -1220,7 +1289,7 @@ type ClientDocument struct {
 
 func (x *ClientDocument) Reset() {
 	*x = ClientDocument{}
-	mi := &file_fsm_state_clients_proto_msgTypes[4]
+	mi := &file_fsm_state_clients_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1232,7 +1301,7 @@ func (x *ClientDocument) String() string {
 func (*ClientDocument) ProtoMessage() {}
 
 func (x *ClientDocument) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_clients_proto_msgTypes[4]
+	mi := &file_fsm_state_clients_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1245,7 +1314,7 @@ func (x *ClientDocument) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientDocument.ProtoReflect.Descriptor instead.
 func (*ClientDocument) Descriptor() ([]byte, []int) {
-	return file_fsm_state_clients_proto_rawDescGZIP(), []int{4}
+	return file_fsm_state_clients_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *ClientDocument) GetDigest() []byte {
@@ -1272,7 +1341,7 @@ type ClientLease struct {
 
 func (x *ClientLease) Reset() {
 	*x = ClientLease{}
-	mi := &file_fsm_state_clients_proto_msgTypes[5]
+	mi := &file_fsm_state_clients_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1284,7 +1353,7 @@ func (x *ClientLease) String() string {
 func (*ClientLease) ProtoMessage() {}
 
 func (x *ClientLease) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_clients_proto_msgTypes[5]
+	mi := &file_fsm_state_clients_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1297,7 +1366,7 @@ func (x *ClientLease) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClientLease.ProtoReflect.Descriptor instead.
 func (*ClientLease) Descriptor() ([]byte, []int) {
-	return file_fsm_state_clients_proto_rawDescGZIP(), []int{5}
+	return file_fsm_state_clients_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *ClientLease) GetFamilies() []string {
@@ -1324,7 +1393,7 @@ type InitialAccessToken struct {
 
 func (x *InitialAccessToken) Reset() {
 	*x = InitialAccessToken{}
-	mi := &file_fsm_state_clients_proto_msgTypes[6]
+	mi := &file_fsm_state_clients_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1336,7 +1405,7 @@ func (x *InitialAccessToken) String() string {
 func (*InitialAccessToken) ProtoMessage() {}
 
 func (x *InitialAccessToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_clients_proto_msgTypes[6]
+	mi := &file_fsm_state_clients_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1349,7 +1418,7 @@ func (x *InitialAccessToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InitialAccessToken.ProtoReflect.Descriptor instead.
 func (*InitialAccessToken) Descriptor() ([]byte, []int) {
-	return file_fsm_state_clients_proto_rawDescGZIP(), []int{6}
+	return file_fsm_state_clients_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *InitialAccessToken) GetTenant() string {
@@ -1418,7 +1487,7 @@ type Registrations struct {
 
 func (x *Registrations) Reset() {
 	*x = Registrations{}
-	mi := &file_fsm_state_clients_proto_msgTypes[7]
+	mi := &file_fsm_state_clients_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1430,7 +1499,7 @@ func (x *Registrations) String() string {
 func (*Registrations) ProtoMessage() {}
 
 func (x *Registrations) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_clients_proto_msgTypes[7]
+	mi := &file_fsm_state_clients_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1443,7 +1512,7 @@ func (x *Registrations) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Registrations.ProtoReflect.Descriptor instead.
 func (*Registrations) Descriptor() ([]byte, []int) {
-	return file_fsm_state_clients_proto_rawDescGZIP(), []int{7}
+	return file_fsm_state_clients_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Registrations) GetClients() uint64 {
@@ -1457,7 +1526,7 @@ var File_fsm_state_clients_proto protoreflect.FileDescriptor
 
 const file_fsm_state_clients_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/clients.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\"\xbd*\n" +
+	"\x17fsm/state/clients.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\"\x81+\n" +
 	"\x06Client\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\x90\xb5\x18\x01R\x06tenant\x12\x14\n" +
 	"\x02id\x18\x02 \x01(\tB\x04\x90\xb5\x18\x01R\x02id\x12\x18\n" +
@@ -1589,9 +1658,15 @@ const file_fsm_state_clients_proto_rawDesc = "" +
 	"updated_at\x18n \x01(\x03B\x04\x90\xb5\x18\x01R\tupdatedAt\x12$\n" +
 	"\n" +
 	"generation\x18o \x01(\x04B\x04\x90\xb5\x18\x01R\n" +
-	"generationB\x13\n" +
+	"generation\x12B\n" +
+	"\valg_changes\x18p \x03(\v2\x1b.keyraft.state.v1.AlgChangeB\x04\x90\xb5\x18\x01R\n" +
+	"algChangesB\x13\n" +
 	"\x11_refresh_rotationB\x10\n" +
-	"\x0e_refresh_grace\"\xb9\x01\n" +
+	"\x0e_refresh_grace\"A\n" +
+	"\tAlgChange\x12\x10\n" +
+	"\x03use\x18\x01 \x01(\rR\x03use\x12\x12\n" +
+	"\x04from\x18\x02 \x01(\tR\x04from\x12\x0e\n" +
+	"\x02to\x18\x03 \x01(\tR\x02to\"\xb9\x01\n" +
 	"\n" +
 	"SecretHash\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
@@ -1652,32 +1727,34 @@ func file_fsm_state_clients_proto_rawDescGZIP() []byte {
 	return file_fsm_state_clients_proto_rawDescData
 }
 
-var file_fsm_state_clients_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
+var file_fsm_state_clients_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
 var file_fsm_state_clients_proto_goTypes = []any{
 	(*Client)(nil),             // 0: keyraft.state.v1.Client
-	(*SecretHash)(nil),         // 1: keyraft.state.v1.SecretHash
-	(*Vetting)(nil),            // 2: keyraft.state.v1.Vetting
-	(*Agent)(nil),              // 3: keyraft.state.v1.Agent
-	(*ClientDocument)(nil),     // 4: keyraft.state.v1.ClientDocument
-	(*ClientLease)(nil),        // 5: keyraft.state.v1.ClientLease
-	(*InitialAccessToken)(nil), // 6: keyraft.state.v1.InitialAccessToken
-	(*Registrations)(nil),      // 7: keyraft.state.v1.Registrations
-	(*ClaimRule)(nil),          // 8: keyraft.state.v1.ClaimRule
-	(*Attribute)(nil),          // 9: keyraft.state.v1.Attribute
+	(*AlgChange)(nil),          // 1: keyraft.state.v1.AlgChange
+	(*SecretHash)(nil),         // 2: keyraft.state.v1.SecretHash
+	(*Vetting)(nil),            // 3: keyraft.state.v1.Vetting
+	(*Agent)(nil),              // 4: keyraft.state.v1.Agent
+	(*ClientDocument)(nil),     // 5: keyraft.state.v1.ClientDocument
+	(*ClientLease)(nil),        // 6: keyraft.state.v1.ClientLease
+	(*InitialAccessToken)(nil), // 7: keyraft.state.v1.InitialAccessToken
+	(*Registrations)(nil),      // 8: keyraft.state.v1.Registrations
+	(*ClaimRule)(nil),          // 9: keyraft.state.v1.ClaimRule
+	(*Attribute)(nil),          // 10: keyraft.state.v1.Attribute
 }
 var file_fsm_state_clients_proto_depIdxs = []int32{
-	1, // 0: keyraft.state.v1.Client.secrets:type_name -> keyraft.state.v1.SecretHash
-	2, // 1: keyraft.state.v1.Client.vetting:type_name -> keyraft.state.v1.Vetting
-	3, // 2: keyraft.state.v1.Client.agent:type_name -> keyraft.state.v1.Agent
-	4, // 3: keyraft.state.v1.Client.document:type_name -> keyraft.state.v1.ClientDocument
-	5, // 4: keyraft.state.v1.Client.lease:type_name -> keyraft.state.v1.ClientLease
-	8, // 5: keyraft.state.v1.Client.claim_rules:type_name -> keyraft.state.v1.ClaimRule
-	9, // 6: keyraft.state.v1.Client.attributes:type_name -> keyraft.state.v1.Attribute
-	7, // [7:7] is the sub-list for method output_type
-	7, // [7:7] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	2,  // 0: keyraft.state.v1.Client.secrets:type_name -> keyraft.state.v1.SecretHash
+	3,  // 1: keyraft.state.v1.Client.vetting:type_name -> keyraft.state.v1.Vetting
+	4,  // 2: keyraft.state.v1.Client.agent:type_name -> keyraft.state.v1.Agent
+	5,  // 3: keyraft.state.v1.Client.document:type_name -> keyraft.state.v1.ClientDocument
+	6,  // 4: keyraft.state.v1.Client.lease:type_name -> keyraft.state.v1.ClientLease
+	9,  // 5: keyraft.state.v1.Client.claim_rules:type_name -> keyraft.state.v1.ClaimRule
+	10, // 6: keyraft.state.v1.Client.attributes:type_name -> keyraft.state.v1.Attribute
+	1,  // 7: keyraft.state.v1.Client.alg_changes:type_name -> keyraft.state.v1.AlgChange
+	8,  // [8:8] is the sub-list for method output_type
+	8,  // [8:8] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_clients_proto_init() }
@@ -1694,7 +1771,7 @@ func file_fsm_state_clients_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_clients_proto_rawDesc), len(file_fsm_state_clients_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   8,
+			NumMessages:   9,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -39,6 +39,7 @@ type Tenant struct {
 	SessionsHead    uint64          `protobuf:"varint,9,opt,name=sessions_head,json=sessionsHead,proto3" json:"sessions_head,omitempty"`          // sessions and approvals with a lower head are invalid
 	FormerOutage    *FormerOutage   `protobuf:"bytes,10,opt,name=former_outage,json=formerOutage,proto3" json:"former_outage,omitempty"`
 	SwitchOver      *SwitchOver     `protobuf:"bytes,14,opt,name=switch_over,json=switchOver,proto3" json:"switch_over,omitempty"`
+	KeySet          *KeySetUse      `protobuf:"bytes,16,opt,name=key_set,json=keySet,proto3" json:"key_set,omitempty"`
 	Deletion        *TenantDeletion `protobuf:"bytes,11,opt,name=deletion,proto3" json:"deletion,omitempty"` // set while the tenant is being deleted; it is then disabled
 	CreatedAt       int64           `protobuf:"varint,12,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	Generation      uint64          `protobuf:"varint,13,opt,name=generation,proto3" json:"generation,omitempty"`
@@ -160,6 +161,13 @@ func (x *Tenant) GetSwitchOver() *SwitchOver {
 	return nil
 }
 
+func (x *Tenant) GetKeySet() *KeySetUse {
+	if x != nil {
+		return x.KeySet
+	}
+	return nil
+}
+
 func (x *Tenant) GetDeletion() *TenantDeletion {
 	if x != nil {
 		return x.Deletion
@@ -179,6 +187,67 @@ func (x *Tenant) GetGeneration() uint64 {
 		return x.Generation
 	}
 	return 0
+}
+
+// KeySetUse says how a tenant's JWK set is used (ADR 21).
+type KeySetUse struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Fetched       bool                   `protobuf:"varint,1,opt,name=fetched,proto3" json:"fetched,omitempty"`                        // a node has served it, so verifiers may have cached it
+	FormerAlg     string                 `protobuf:"bytes,2,opt,name=former_alg,json=formerAlg,proto3" json:"former_alg,omitempty"`    // signed access tokens when signing_alg last changed
+	ClientAlgs    []string               `protobuf:"bytes,3,rep,name=client_algs,json=clientAlgs,proto3" json:"client_algs,omitempty"` // further algorithms that clients have chosen for access tokens
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *KeySetUse) Reset() {
+	*x = KeySetUse{}
+	mi := &file_fsm_state_tenants_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *KeySetUse) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*KeySetUse) ProtoMessage() {}
+
+func (x *KeySetUse) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_tenants_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use KeySetUse.ProtoReflect.Descriptor instead.
+func (*KeySetUse) Descriptor() ([]byte, []int) {
+	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *KeySetUse) GetFetched() bool {
+	if x != nil {
+		return x.Fetched
+	}
+	return false
+}
+
+func (x *KeySetUse) GetFormerAlg() string {
+	if x != nil {
+		return x.FormerAlg
+	}
+	return ""
+}
+
+func (x *KeySetUse) GetClientAlgs() []string {
+	if x != nil {
+		return x.ClientAlgs
+	}
+	return nil
 }
 
 // TenantSettings holds the rules and defaults of a tenant.
@@ -234,7 +303,7 @@ type TenantSettings struct {
 
 func (x *TenantSettings) Reset() {
 	*x = TenantSettings{}
-	mi := &file_fsm_state_tenants_proto_msgTypes[1]
+	mi := &file_fsm_state_tenants_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -246,7 +315,7 @@ func (x *TenantSettings) String() string {
 func (*TenantSettings) ProtoMessage() {}
 
 func (x *TenantSettings) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_tenants_proto_msgTypes[1]
+	mi := &file_fsm_state_tenants_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -259,7 +328,7 @@ func (x *TenantSettings) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantSettings.ProtoReflect.Descriptor instead.
 func (*TenantSettings) Descriptor() ([]byte, []int) {
-	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{1}
+	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *TenantSettings) GetSigningAlg() string {
@@ -540,7 +609,7 @@ type RegistrationPolicy struct {
 
 func (x *RegistrationPolicy) Reset() {
 	*x = RegistrationPolicy{}
-	mi := &file_fsm_state_tenants_proto_msgTypes[2]
+	mi := &file_fsm_state_tenants_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -552,7 +621,7 @@ func (x *RegistrationPolicy) String() string {
 func (*RegistrationPolicy) ProtoMessage() {}
 
 func (x *RegistrationPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_tenants_proto_msgTypes[2]
+	mi := &file_fsm_state_tenants_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -565,7 +634,7 @@ func (x *RegistrationPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegistrationPolicy.ProtoReflect.Descriptor instead.
 func (*RegistrationPolicy) Descriptor() ([]byte, []int) {
-	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{2}
+	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *RegistrationPolicy) GetGrantTypes() []string {
@@ -653,7 +722,7 @@ type StatementIssuer struct {
 
 func (x *StatementIssuer) Reset() {
 	*x = StatementIssuer{}
-	mi := &file_fsm_state_tenants_proto_msgTypes[3]
+	mi := &file_fsm_state_tenants_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -665,7 +734,7 @@ func (x *StatementIssuer) String() string {
 func (*StatementIssuer) ProtoMessage() {}
 
 func (x *StatementIssuer) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_tenants_proto_msgTypes[3]
+	mi := &file_fsm_state_tenants_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -678,7 +747,7 @@ func (x *StatementIssuer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatementIssuer.ProtoReflect.Descriptor instead.
 func (*StatementIssuer) Descriptor() ([]byte, []int) {
-	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{3}
+	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *StatementIssuer) GetIssuer() string {
@@ -734,7 +803,7 @@ type BoundClaim struct {
 
 func (x *BoundClaim) Reset() {
 	*x = BoundClaim{}
-	mi := &file_fsm_state_tenants_proto_msgTypes[4]
+	mi := &file_fsm_state_tenants_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -746,7 +815,7 @@ func (x *BoundClaim) String() string {
 func (*BoundClaim) ProtoMessage() {}
 
 func (x *BoundClaim) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_tenants_proto_msgTypes[4]
+	mi := &file_fsm_state_tenants_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -759,7 +828,7 @@ func (x *BoundClaim) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BoundClaim.ProtoReflect.Descriptor instead.
 func (*BoundClaim) Descriptor() ([]byte, []int) {
-	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{4}
+	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *BoundClaim) GetName() string {
@@ -791,7 +860,7 @@ type PasswordPolicy struct {
 
 func (x *PasswordPolicy) Reset() {
 	*x = PasswordPolicy{}
-	mi := &file_fsm_state_tenants_proto_msgTypes[5]
+	mi := &file_fsm_state_tenants_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -803,7 +872,7 @@ func (x *PasswordPolicy) String() string {
 func (*PasswordPolicy) ProtoMessage() {}
 
 func (x *PasswordPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_tenants_proto_msgTypes[5]
+	mi := &file_fsm_state_tenants_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -816,7 +885,7 @@ func (x *PasswordPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PasswordPolicy.ProtoReflect.Descriptor instead.
 func (*PasswordPolicy) Descriptor() ([]byte, []int) {
-	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{5}
+	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PasswordPolicy) GetMinLength() uint32 {
@@ -874,7 +943,7 @@ type Branding struct {
 
 func (x *Branding) Reset() {
 	*x = Branding{}
-	mi := &file_fsm_state_tenants_proto_msgTypes[6]
+	mi := &file_fsm_state_tenants_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -886,7 +955,7 @@ func (x *Branding) String() string {
 func (*Branding) ProtoMessage() {}
 
 func (x *Branding) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_tenants_proto_msgTypes[6]
+	mi := &file_fsm_state_tenants_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -899,7 +968,7 @@ func (x *Branding) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Branding.ProtoReflect.Descriptor instead.
 func (*Branding) Descriptor() ([]byte, []int) {
-	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{6}
+	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Branding) GetName() string {
@@ -941,7 +1010,7 @@ type FormerOutage struct {
 
 func (x *FormerOutage) Reset() {
 	*x = FormerOutage{}
-	mi := &file_fsm_state_tenants_proto_msgTypes[7]
+	mi := &file_fsm_state_tenants_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -953,7 +1022,7 @@ func (x *FormerOutage) String() string {
 func (*FormerOutage) ProtoMessage() {}
 
 func (x *FormerOutage) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_tenants_proto_msgTypes[7]
+	mi := &file_fsm_state_tenants_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -966,7 +1035,7 @@ func (x *FormerOutage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerOutage.ProtoReflect.Descriptor instead.
 func (*FormerOutage) Descriptor() ([]byte, []int) {
-	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{7}
+	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *FormerOutage) GetBound() int64 {
@@ -995,7 +1064,7 @@ type SwitchOver struct {
 
 func (x *SwitchOver) Reset() {
 	*x = SwitchOver{}
-	mi := &file_fsm_state_tenants_proto_msgTypes[8]
+	mi := &file_fsm_state_tenants_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1007,7 +1076,7 @@ func (x *SwitchOver) String() string {
 func (*SwitchOver) ProtoMessage() {}
 
 func (x *SwitchOver) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_tenants_proto_msgTypes[8]
+	mi := &file_fsm_state_tenants_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1020,7 +1089,7 @@ func (x *SwitchOver) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SwitchOver.ProtoReflect.Descriptor instead.
 func (*SwitchOver) Descriptor() ([]byte, []int) {
-	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{8}
+	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *SwitchOver) GetHead() uint64 {
@@ -1058,7 +1127,7 @@ type TenantDeletion struct {
 
 func (x *TenantDeletion) Reset() {
 	*x = TenantDeletion{}
-	mi := &file_fsm_state_tenants_proto_msgTypes[9]
+	mi := &file_fsm_state_tenants_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1070,7 +1139,7 @@ func (x *TenantDeletion) String() string {
 func (*TenantDeletion) ProtoMessage() {}
 
 func (x *TenantDeletion) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_tenants_proto_msgTypes[9]
+	mi := &file_fsm_state_tenants_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1083,7 +1152,7 @@ func (x *TenantDeletion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TenantDeletion.ProtoReflect.Descriptor instead.
 func (*TenantDeletion) Descriptor() ([]byte, []int) {
-	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{9}
+	return file_fsm_state_tenants_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *TenantDeletion) GetBeganAt() int64 {
@@ -1125,7 +1194,7 @@ var File_fsm_state_tenants_proto protoreflect.FileDescriptor
 
 const file_fsm_state_tenants_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/tenants.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\"\x84\x05\n" +
+	"\x17fsm/state/tenants.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\"\xba\x05\n" +
 	"\x06Tenant\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12\x1a\n" +
@@ -1140,13 +1209,20 @@ const file_fsm_state_tenants_proto_rawDesc = "" +
 	"\rformer_outage\x18\n" +
 	" \x01(\v2\x1e.keyraft.state.v1.FormerOutageR\fformerOutage\x12=\n" +
 	"\vswitch_over\x18\x0e \x01(\v2\x1c.keyraft.state.v1.SwitchOverR\n" +
-	"switchOver\x12<\n" +
+	"switchOver\x124\n" +
+	"\akey_set\x18\x10 \x01(\v2\x1b.keyraft.state.v1.KeySetUseR\x06keySet\x12<\n" +
 	"\bdeletion\x18\v \x01(\v2 .keyraft.state.v1.TenantDeletionR\bdeletion\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\f \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\r \x01(\x04R\n" +
-	"generation\"\xd4\r\n" +
+	"generation\"e\n" +
+	"\tKeySetUse\x12\x18\n" +
+	"\afetched\x18\x01 \x01(\bR\afetched\x12\x1d\n" +
+	"\n" +
+	"former_alg\x18\x02 \x01(\tR\tformerAlg\x12\x1f\n" +
+	"\vclient_algs\x18\x03 \x03(\tR\n" +
+	"clientAlgs\"\xd4\r\n" +
 	"\x0eTenantSettings\x12\x1f\n" +
 	"\vsigning_alg\x18\x01 \x01(\tR\n" +
 	"signingAlg\x12)\n" +
@@ -1263,36 +1339,38 @@ func file_fsm_state_tenants_proto_rawDescGZIP() []byte {
 	return file_fsm_state_tenants_proto_rawDescData
 }
 
-var file_fsm_state_tenants_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_fsm_state_tenants_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_fsm_state_tenants_proto_goTypes = []any{
 	(*Tenant)(nil),             // 0: keyraft.state.v1.Tenant
-	(*TenantSettings)(nil),     // 1: keyraft.state.v1.TenantSettings
-	(*RegistrationPolicy)(nil), // 2: keyraft.state.v1.RegistrationPolicy
-	(*StatementIssuer)(nil),    // 3: keyraft.state.v1.StatementIssuer
-	(*BoundClaim)(nil),         // 4: keyraft.state.v1.BoundClaim
-	(*PasswordPolicy)(nil),     // 5: keyraft.state.v1.PasswordPolicy
-	(*Branding)(nil),           // 6: keyraft.state.v1.Branding
-	(*FormerOutage)(nil),       // 7: keyraft.state.v1.FormerOutage
-	(*SwitchOver)(nil),         // 8: keyraft.state.v1.SwitchOver
-	(*TenantDeletion)(nil),     // 9: keyraft.state.v1.TenantDeletion
-	(*ClaimRule)(nil),          // 10: keyraft.state.v1.ClaimRule
+	(*KeySetUse)(nil),          // 1: keyraft.state.v1.KeySetUse
+	(*TenantSettings)(nil),     // 2: keyraft.state.v1.TenantSettings
+	(*RegistrationPolicy)(nil), // 3: keyraft.state.v1.RegistrationPolicy
+	(*StatementIssuer)(nil),    // 4: keyraft.state.v1.StatementIssuer
+	(*BoundClaim)(nil),         // 5: keyraft.state.v1.BoundClaim
+	(*PasswordPolicy)(nil),     // 6: keyraft.state.v1.PasswordPolicy
+	(*Branding)(nil),           // 7: keyraft.state.v1.Branding
+	(*FormerOutage)(nil),       // 8: keyraft.state.v1.FormerOutage
+	(*SwitchOver)(nil),         // 9: keyraft.state.v1.SwitchOver
+	(*TenantDeletion)(nil),     // 10: keyraft.state.v1.TenantDeletion
+	(*ClaimRule)(nil),          // 11: keyraft.state.v1.ClaimRule
 }
 var file_fsm_state_tenants_proto_depIdxs = []int32{
-	6,  // 0: keyraft.state.v1.Tenant.branding:type_name -> keyraft.state.v1.Branding
-	1,  // 1: keyraft.state.v1.Tenant.settings:type_name -> keyraft.state.v1.TenantSettings
-	7,  // 2: keyraft.state.v1.Tenant.former_outage:type_name -> keyraft.state.v1.FormerOutage
-	8,  // 3: keyraft.state.v1.Tenant.switch_over:type_name -> keyraft.state.v1.SwitchOver
-	9,  // 4: keyraft.state.v1.Tenant.deletion:type_name -> keyraft.state.v1.TenantDeletion
-	10, // 5: keyraft.state.v1.TenantSettings.claim_rules:type_name -> keyraft.state.v1.ClaimRule
-	2,  // 6: keyraft.state.v1.TenantSettings.registration:type_name -> keyraft.state.v1.RegistrationPolicy
-	5,  // 7: keyraft.state.v1.TenantSettings.passwords:type_name -> keyraft.state.v1.PasswordPolicy
-	3,  // 8: keyraft.state.v1.RegistrationPolicy.statement_issuers:type_name -> keyraft.state.v1.StatementIssuer
-	4,  // 9: keyraft.state.v1.StatementIssuer.bound_claims:type_name -> keyraft.state.v1.BoundClaim
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	7,  // 0: keyraft.state.v1.Tenant.branding:type_name -> keyraft.state.v1.Branding
+	2,  // 1: keyraft.state.v1.Tenant.settings:type_name -> keyraft.state.v1.TenantSettings
+	8,  // 2: keyraft.state.v1.Tenant.former_outage:type_name -> keyraft.state.v1.FormerOutage
+	9,  // 3: keyraft.state.v1.Tenant.switch_over:type_name -> keyraft.state.v1.SwitchOver
+	1,  // 4: keyraft.state.v1.Tenant.key_set:type_name -> keyraft.state.v1.KeySetUse
+	10, // 5: keyraft.state.v1.Tenant.deletion:type_name -> keyraft.state.v1.TenantDeletion
+	11, // 6: keyraft.state.v1.TenantSettings.claim_rules:type_name -> keyraft.state.v1.ClaimRule
+	3,  // 7: keyraft.state.v1.TenantSettings.registration:type_name -> keyraft.state.v1.RegistrationPolicy
+	6,  // 8: keyraft.state.v1.TenantSettings.passwords:type_name -> keyraft.state.v1.PasswordPolicy
+	4,  // 9: keyraft.state.v1.RegistrationPolicy.statement_issuers:type_name -> keyraft.state.v1.StatementIssuer
+	5,  // 10: keyraft.state.v1.StatementIssuer.bound_claims:type_name -> keyraft.state.v1.BoundClaim
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_tenants_proto_init() }
@@ -1301,14 +1379,14 @@ func file_fsm_state_tenants_proto_init() {
 		return
 	}
 	file_fsm_state_identity_proto_init()
-	file_fsm_state_tenants_proto_msgTypes[1].OneofWrappers = []any{}
+	file_fsm_state_tenants_proto_msgTypes[2].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_tenants_proto_rawDesc), len(file_fsm_state_tenants_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -279,20 +279,24 @@ func (x *OpaqueToken) GetDerivedFrom() []string {
 
 // SigningKey signs tokens of one tenant with one algorithm.
 type SigningKey struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Id            string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"` // kid
-	Alg           string                 `protobuf:"bytes,3,opt,name=alg,proto3" json:"alg,omitempty"`
-	Status        string                 `protobuf:"bytes,4,opt,name=status,proto3" json:"status,omitempty"`                        // next, active, retired, revoked
-	Sealed        []byte                 `protobuf:"bytes,5,opt,name=sealed,proto3" json:"sealed,omitempty"`                        // PKCS #8, sealed
-	PublicKey     []byte                 `protobuf:"bytes,6,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"` // PKIX DER
-	CreatedAt     int64                  `protobuf:"varint,7,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	SignsFrom     int64                  `protobuf:"varint,8,opt,name=signs_from,json=signsFrom,proto3" json:"signs_from,omitempty"` // when it starts to sign; it is published from created_at
-	RetiredAt     int64                  `protobuf:"varint,9,opt,name=retired_at,json=retiredAt,proto3" json:"retired_at,omitempty"`
-	GoneAt        int64                  `protobuf:"varint,10,opt,name=gone_at,json=goneAt,proto3" json:"gone_at,omitempty"` // when the last token it signed has expired
-	Generation    uint64                 `protobuf:"varint,11,opt,name=generation,proto3" json:"generation,omitempty"`
-	Signer        string                 `protobuf:"bytes,12,opt,name=signer,proto3" json:"signer,omitempty"`                     // name of the external signer; empty: the node signs
-	DeviceId      []byte                 `protobuf:"bytes,13,opt,name=device_id,json=deviceId,proto3" json:"device_id,omitempty"` // CKA_ID of a key that stays in a device; sealed then holds this ID
+	state      protoimpl.MessageState `protogen:"open.v1"`
+	Tenant     string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Id         string                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"` // kid
+	Alg        string                 `protobuf:"bytes,3,opt,name=alg,proto3" json:"alg,omitempty"`
+	Status     string                 `protobuf:"bytes,4,opt,name=status,proto3" json:"status,omitempty"`                        // next, active, retired, revoked, expired
+	Sealed     []byte                 `protobuf:"bytes,5,opt,name=sealed,proto3" json:"sealed,omitempty"`                        // PKCS #8, sealed
+	PublicKey  []byte                 `protobuf:"bytes,6,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"` // PKIX DER
+	CreatedAt  int64                  `protobuf:"varint,7,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	SignsFrom  int64                  `protobuf:"varint,8,opt,name=signs_from,json=signsFrom,proto3" json:"signs_from,omitempty"` // when it starts to sign; it is published from created_at
+	RetiredAt  int64                  `protobuf:"varint,9,opt,name=retired_at,json=retiredAt,proto3" json:"retired_at,omitempty"`
+	GoneAt     int64                  `protobuf:"varint,10,opt,name=gone_at,json=goneAt,proto3" json:"gone_at,omitempty"` // when the last token it signed has expired
+	Generation uint64                 `protobuf:"varint,11,opt,name=generation,proto3" json:"generation,omitempty"`
+	Signer     string                 `protobuf:"bytes,12,opt,name=signer,proto3" json:"signer,omitempty"`                     // name of the external signer; empty: the node signs
+	DeviceId   []byte                 `protobuf:"bytes,13,opt,name=device_id,json=deviceId,proto3" json:"device_id,omitempty"` // CKA_ID of a key that stays in a device; sealed then holds this ID
+	// Set while a key signs although caches may lack it: the time from which they all have it.
+	KnownAt int64 `protobuf:"varint,14,opt,name=known_at,json=knownAt,proto3" json:"known_at,omitempty"`
+	// Set if an administrator has asked for the algorithm. Until then, the key stays even if nothing uses it.
+	KeptUntil     int64 `protobuf:"varint,15,opt,name=kept_until,json=keptUntil,proto3" json:"kept_until,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -416,6 +420,20 @@ func (x *SigningKey) GetDeviceId() []byte {
 		return x.DeviceId
 	}
 	return nil
+}
+
+func (x *SigningKey) GetKnownAt() int64 {
+	if x != nil {
+		return x.KnownAt
+	}
+	return 0
+}
+
+func (x *SigningKey) GetKeptUntil() int64 {
+	if x != nil {
+		return x.KeptUntil
+	}
+	return 0
 }
 
 // Event is one row of the event log, keyed by seq. It is a revocation or another change that gateways need: keys,
@@ -640,7 +658,7 @@ const file_fsm_state_tokens_proto_rawDesc = "" +
 	"\x06claims\x18\x19 \x01(\fR\x06claims\x12\x1f\n" +
 	"\vroot_client\x18\x1a \x01(\tR\n" +
 	"rootClient\x12!\n" +
-	"\fderived_from\x18\x1b \x03(\tR\vderivedFrom\"\xe0\x02\n" +
+	"\fderived_from\x18\x1b \x03(\tR\vderivedFrom\"\x9a\x03\n" +
 	"\n" +
 	"SigningKey\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
@@ -662,7 +680,10 @@ const file_fsm_state_tokens_proto_rawDesc = "" +
 	"generation\x18\v \x01(\x04R\n" +
 	"generation\x12\x16\n" +
 	"\x06signer\x18\f \x01(\tR\x06signer\x12\x1b\n" +
-	"\tdevice_id\x18\r \x01(\fR\bdeviceId\"\x95\x02\n" +
+	"\tdevice_id\x18\r \x01(\fR\bdeviceId\x12\x19\n" +
+	"\bknown_at\x18\x0e \x01(\x03R\aknownAt\x12\x1d\n" +
+	"\n" +
+	"kept_until\x18\x0f \x01(\x03R\tkeptUntil\"\x95\x02\n" +
 	"\x05Event\x12\x10\n" +
 	"\x03seq\x18\x01 \x01(\x04R\x03seq\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\tR\x06tenant\x12\x16\n" +

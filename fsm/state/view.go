@@ -231,6 +231,14 @@ func (v *View) ClientNames(tenant, after string, limit int) []ClientName {
 	return found
 }
 
+// EachClient calls fn for each client of a tenant. It decodes them all, but leaves the cache of clients alone.
+func (v *View) EachClient(tenant string, fn func(*Client)) {
+	v.largeTables.scanPrefix(storage.Key(tableClients, tenant), func(row string) bool {
+		fn(decodeClient(row))
+		return true
+	})
+}
+
 // ClientsSince calls fn for each client of a tenant that was added or changed since an older view. It may
 // also report unchanged clients. It is fast when few clients have changed.
 func (v *View) ClientsSince(old *View, tenant string, fn func(*Client)) {

@@ -76,7 +76,7 @@ func (e *Engine) openObject(
 		if isUnsigned(text) && client.GetRequestObjectAlg() == "" {
 			return nil, oauth.RequestNotSupported.With("request objects must be signed by a key of the client; alg none is accepted only for objects fetched from its request_uris"), nil
 		}
-		return nil, errCode.With("the request object is not a signed JWT in a supported form (RFC 9101 §4)"), nil
+		return nil, errCode.Withf("the request object is not a signed JWT in a supported form (RFC 9101 §4): %v", err), nil
 	}
 	set, err := e.cfg.ClientKeys(ctx, client, t.Header.KeyID)
 	if errors.Is(err, verify.ErrNoSet) {
@@ -86,7 +86,7 @@ func (e *Engine) openObject(
 		return nil, nil, err
 	}
 	key, err := set.Verify(t, client.GetRequestObjectAlg())
-	if err != nil || client.GetRequestObjectAlg() != "" && client.GetRequestObjectAlg() != key.Alg {
+	if err != nil || client.GetRequestObjectAlg() != "" && !verify.SameAlg(client.GetRequestObjectAlg(), key.Alg) {
 		return nil, errCode.With("the request object is not signed by a key of the client, or not with its request_object_signing_alg"), nil
 	}
 	issuer, err := e.cfg.Keys.Issuer(v, client.GetTenant())

@@ -1,7 +1,6 @@
 package authorize
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"net/url"
@@ -9,7 +8,6 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/tokens"
 )
 
 // Response is an authorization response, which is sent to the client through the browser.
@@ -53,9 +51,11 @@ func (e *Engine) sign(ctx context.Context, v *state.View, r *state.Authorization
 	if err != nil {
 		return nil, err
 	}
-	client, _ := v.Client(r.GetTenant(), r.GetClientId())
-	alg := cmp.Or(client.GetAuthorizationAlg(), tokens.DefaultIDTokenAlg) // JARM §4: RS256
-	signed, err := e.cfg.Minter.AppendSigned(ctx, nil, v, r.GetTenant(), alg, responseJWTType, payload)
+	client, ok := v.Client(r.GetTenant(), r.GetClientId())
+	if !ok { // it was deleted meanwhile
+		client = &state.Client{Tenant: r.GetTenant()}
+	}
+	signed, err := e.cfg.Minter.AppendSignedFor(ctx, nil, v, client, state.ForAuthorization, responseJWTType, payload)
 	return [][2]string{{"response", string(signed)}}, err
 }
 

@@ -299,14 +299,13 @@ func (n *Notifier) token(ctx context.Context, v *state.View, client *state.Clien
 	if err != nil {
 		return nil, err
 	}
-	alg := cmp.Or(client.GetIdTokenAlg(), tokens.DefaultIDTokenAlg)
 	var keys []byte
 	if encryption := client.GetIdTokenEncryptedAlg(); encryption != "" {
 		if keys, err = n.cfg.ClientKeys(ctx, client, encryption); err != nil {
 			return nil, err
 		}
 	}
-	signed, err := n.cfg.Minter.AppendSigned(ctx, nil, v, d.tenant, alg, tokenType, payload)
+	signed, err := n.cfg.Minter.AppendSignedFor(ctx, nil, v, client, state.ForIDToken, tokenType, payload)
 	if err != nil || client.GetIdTokenEncryptedAlg() == "" {
 		return signed, err
 	}

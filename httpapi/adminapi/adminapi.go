@@ -94,6 +94,9 @@ type Deps struct {
 	// Rotation configures the key rotation job. Routes replaces its Propose so that one Idempotency-Key can
 	// cover several commands.
 	Rotation tokens.KeyJobConfig
+	// SettleKeys, if set, publishes the signing keys that a tenant needs after a change of its settings.
+	SettleKeys func(ctx context.Context, tenant string)
+
 	Now      func() time.Time
 	Cluster  Cluster
 	Gateways Gateways

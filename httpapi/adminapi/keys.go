@@ -35,6 +35,7 @@ type keyLine struct {
 	DeviceID  string          `json:"device_id,omitempty"` // CKA_ID in hex, if the key is in a device
 	CreatedAt int64           `json:"created_at"`
 	ActiveAt  int64           `json:"active_at,omitempty"`  // when it starts signing
+	KnownAt   int64           `json:"known_at,omitempty"`   // if it had to sign early: when all caches can have it
 	RetiresAt int64           `json:"retires_at,omitempty"` // when it stops signing; the planned time for the active key
 	GoneAt    int64           `json:"gone_at,omitempty"`    // when it leaves the JWKS
 	JWK       json.RawMessage `json:"jwk,omitempty"`        // omitted if the key is not published
@@ -60,6 +61,9 @@ func (a *api) listKeys(r *request) error {
 	var lines []keyLine
 	keys := r.view.SigningKeys(r.tenant)
 	for _, k := range keys {
+		if k.GetStatus() == "expired" { // it only names a signer
+			continue
+		}
 		l := keyLine{
 			KID: k.GetId(), Alg: k.GetAlg(), State: k.GetStatus(), CreatedAt: toSeconds(k.GetCreatedAt()), ActiveAt: toSeconds(k.GetSignsFrom()),
 			RetiresAt: toSeconds(k.GetRetiredAt()), GoneAt: toSeconds(k.GetGoneAt()), JWK: public[k.GetId()],
@@ -69,7 +73,7 @@ func (a *api) listKeys(r *request) error {
 		case "next":
 			l.ActiveAt = planned
 		case "active":
-			l.RetiresAt = planned
+			l.RetiresAt, l.KnownAt = planned, toSeconds(k.GetKnownAt())
 		}
 		lines = append(lines, l)
 	}
@@ -78,6 +82,13 @@ func (a *api) listKeys(r *request) error {
 		return err
 	}
 	return r.writeJSON(fasthttp.StatusOK, p)
+}
+
+// settleKeys publishes the keys that the tenant needs after a change.
+func (a *api) settleKeys(r *request, tenant string) {
+	if a.SettleKeys != nil {
+		a.SettleKeys(r.ctx, tenant)
+	}
 }
 
 // signerLine is the list entry for a signer. It omits the signer's paths and errors, which are for operators.
@@ -116,9 +127,7 @@ func (a *api) rotateKey(r *request) error {
 	}
 	if in.Alg == "" {
 		t, _ := r.view.Tenant(r.tenant)
-		if in.Alg = t.GetSettings().GetSigningAlg(); in.Alg == "" {
-			in.Alg = tokens.DefaultAlg
-		}
+		in.Alg = t.WantedAlg()
 	}
 	timeout, err := r.receiptTimeout()
 	if err != nil {

@@ -80,6 +80,7 @@ func (a *api) createInitialToken(r *request) error {
 	if err != nil {
 		return err
 	}
+	a.settleKeys(r, r.tenant)
 	line := initialTokenOf(created.Record)
 	line.Token = created.Token
 	return r.writeCreated(r.tenantURLPath(initialTokensPath+"/"+line.ID), line)
@@ -199,6 +200,7 @@ func (a *api) putRegistrationPolicy(r *request) error {
 		next.Settings.Registration = policy
 		err = a.Propose.Commit(r.ctx, &command.PutTenant{Tenant: next, Expect: cond.Expect})
 		if err == nil {
+			a.settleKeys(r, next.GetId())
 			return r.writeJSON(fasthttp.StatusOK, policyOf(next))
 		}
 		if !errors.Is(err, command.Stale) {

@@ -52,7 +52,7 @@ func (a *api) readTenantChange(r *request) (access.Document, error) {
 	// The state machine answers a repeated request with the stored result, whichever value is chosen here.
 	isCurrent := access.SameValue(sent["generation"], current["generation"]) || sent["generation"] != nil && command.HasKey(r.ctx)
 	isWhole := sent["created_at"] != nil
-	readOnly := []string{"id", "state", "issuer", "created_at", "generation", "deletion", "defaults"}
+	readOnly := []string{"id", "state", "issuer", "created_at", "generation", "deletion", "defaults", "warnings"}
 	if err := access.DropMembers(r.RequestCtx, sent, current, readOnly...); err != nil {
 		return nil, err
 	}

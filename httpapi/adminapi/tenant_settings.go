@@ -82,8 +82,8 @@ func settingSetters() map[string]setter {
 		}),
 		"access_token_signed_response_alg": valueSetter(func(s *state.TenantSettings, alg string) error {
 			s.SigningAlg = alg
-			if alg != "" && !slices.Contains(tokens.SigningAlgs(), alg) {
-				return invalidField("access_token_signed_response_alg", "one of %s", strings.Join(tokens.SigningAlgs(), ", "))
+			if alg != "" && !slices.Contains(state.SigningAlgs(), alg) {
+				return invalidField("access_token_signed_response_alg", "one of %s", strings.Join(state.SigningAlgs(), ", "))
 			}
 			return nil
 		}),

@@ -75,6 +75,7 @@ type tenantLine struct {
 	Deletion    *deletionLine `json:"deletion,omitempty"`
 	Settings    settingsLine  `json:"settings"`
 	Defaults    *defaultsLine `json:"defaults,omitempty"` // omitted in lists
+	Warnings    []string      `json:"warnings,omitempty"` // omitted in lists
 	settingsLine
 }
 
@@ -141,6 +142,9 @@ func (a *api) getTenant(r *request) error {
 func (a *api) writeTenant(r *request, status int, t *state.Tenant) error {
 	line := tenantOf(r.view, t)
 	line.Defaults = a.defaultSettings(r.view)
+	if delay := (state.AlgChoice{}).ExplainDelay(t, r.view.AlgStates(t)); delay != "" {
+		line.Warnings = []string{"access_token_signed_response_alg: " + delay}
+	}
 	if d := t.GetDeletion(); d != nil {
 		counts, err := r.countResources(t.GetId())
 		if err != nil {
@@ -281,6 +285,9 @@ func (a *api) changeTenant(r *request, change func(t *state.Tenant) error) error
 		err = a.proposeTenant(r, &command.PutTenant{Tenant: next, Expect: cond.Expect})
 		switch {
 		case err == nil:
+			if next.WantedAlg() != t.WantedAlg() {
+				a.settleKeys(r, t.GetId())
+			}
 			if err := a.refreshView(r); err != nil {
 				return err
 			}

@@ -5,7 +5,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants/authorize"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/tokens"
 )
 
 // PagesMetadata describes the browser endpoints for discovery: their paths relative to a tenant's issuer, and
@@ -48,7 +47,7 @@ func newAuthorizeMetadata(issuer string, tenant *state.Tenant, p PagesMetadata) 
 	m := authorizeMetadata{
 		Authorize: oauth.EndpointURL(issuer, p.AuthorizePath), PAR: oauth.EndpointURL(issuer, PARPath),
 		EndSession: oauth.EndpointURL(issuer, p.LogoutPath), ResponseTypes: authorize.ResponseTypes(tenant),
-		RequestObjects: true, RequestObjectAlgs: clients.AssertionAlgs(), ResponseAlgs: tokens.SigningAlgs(),
+		RequestObjects: true, RequestObjectAlgs: clients.AssertionAlgs(), ResponseAlgs: tenant.AllowedAlgs(),
 		RequirePAR: tenant.GetSettings().GetRequirePar(), RequireObjects: tenant.GetSettings().GetRequireRequestObject(),
 		DetailsTypes:  tenant.GetSettings().GetDetailsTypes(),
 		ResponseModes: authorize.ResponseModes(), Challenges: []string{"S256"}, IssuerInResponse: true,

@@ -28,6 +28,7 @@ type discovery struct {
 	registers bool // clients may register themselves
 	certs     bool // certificates of clients reach this server
 	pages     PagesMetadata
+	noteFetch func(v *state.View, tenant string) (*state.View, bool)
 	documents bounded.Map[string, *encodedMetadata] // by issuer
 }
 
@@ -41,7 +42,7 @@ func newDiscovery(d *Deps) *discovery {
 	seconds := strconv.FormatInt(int64(d.JWKSCache/time.Second), 10)
 	return &discovery{
 		keys: d.Keys, view: d.View, grants: d.Grants, cache: "public, max-age=" + seconds, certs: d.ClientCerts,
-		registers: d.Registry != nil, pages: d.Pages, now: d.Now,
+		registers: d.Registry != nil, pages: d.Pages, now: d.Now, noteFetch: d.NoteFetch,
 	}
 }
 
@@ -61,10 +62,12 @@ func (p *discovery) viewWithTenant(c *fasthttp.RequestCtx, v *state.View, id str
 	return v, nil
 }
 
+const briefCache = "public, max-age=10"
+
 // cacheControl keeps the documents of a cut-off node out of caches for long. They may lack a new signing key.
 func (p *discovery) cacheControl(c *fasthttp.RequestCtx) string {
 	if outage.IsActive(httpapi.Context(c)) {
-		return "public, max-age=10"
+		return briefCache
 	}
 	return p.cache
 }
@@ -76,13 +79,20 @@ func (p *discovery) handleJWKS(c *fasthttp.RequestCtx, v *state.View) error {
 	if err != nil {
 		return err
 	}
+	cache := p.cacheControl(c)
+	if p.noteFetch != nil && !outage.IsActive(httpapi.Context(c)) {
+		var isNoted bool
+		if v, isNoted = p.noteFetch(v, tenant); !isNoted {
+			cache = briefCache // a new algorithm would not wait for this cache
+		}
+	}
 	set, err := p.keys.PublishedJWKS(v, tenant, max(p.now().Unix(), v.Clock()/1000))
 	if err != nil {
 		return err
 	}
 	c.SetStatusCode(fasthttp.StatusOK)
 	c.SetContentType("application/jwk-set+json")
-	c.Response.Header.Set(fasthttp.HeaderCacheControl, p.cacheControl(c))
+	c.Response.Header.Set(fasthttp.HeaderCacheControl, cache)
 	c.SetBody(set)
 	return nil
 }
@@ -166,9 +176,9 @@ func (p *discovery) describe(t *state.Tenant, issuer string) *metadata {
 		Methods: methods, AssertionAlgs: algs,
 		IntrospectMethods: append(proved, "Bearer"), IntrospectAlgs: algs,
 		RevokeMethods: methods, RevokeAlgs: algs,
-		SubjectTypes: []string{"public", tokens.SubjectPairwise}, IDTokenAlgs: tokens.SigningAlgs(),
+		SubjectTypes: []string{"public", tokens.SubjectPairwise}, IDTokenAlgs: t.AllowedAlgs(),
 		DPoPAlgs: verify.ProofAlgs(), CertificateBound: p.certs, RequestURI: true, RequestURINamed: true,
-		openIDMetadata:    newOpenIDMetadata(issuer, allowed),
+		openIDMetadata:    newOpenIDMetadata(issuer, t, allowed),
 		idJAGMetadata:     newIDJAGMetadata(allowed),
 		authorizeMetadata: newAuthorizeMetadata(issuer, t, p.pages),
 		decoupledMetadata: newDecoupledMetadata(issuer),

@@ -1,7 +1,6 @@
 package oauthapi
 
 import (
-	"cmp"
 	"encoding/json"
 	"time"
 
@@ -46,8 +45,7 @@ func (s *signedIntrospection) writeResponse(c *fasthttp.RequestCtx, v *state.Vie
 	if err != nil {
 		return err
 	}
-	alg := cmp.Or(client.GetIntrospectionAlg(), tokens.DefaultIDTokenAlg) // RFC 9701 §6
-	out, err := s.minter.AppendSigned(httpapi.Context(c), nil, v, client.GetTenant(), alg, signedType, payload)
+	out, err := s.minter.AppendSignedFor(httpapi.Context(c), nil, v, client, state.ForIntrospection, signedType, payload)
 	if err != nil {
 		return err
 	}

@@ -70,6 +70,8 @@ type Deps struct {
 	// JWKSCache is how long JWKS and discovery responses may be cached. The default is five minutes. The key
 	// rotation job must use the same value.
 	JWKSCache time.Duration
+	// NoteFetch, if set, is tokens.KeyJob.NoteFetch.
+	NoteFetch func(v *state.View, tenant string) (*state.View, bool)
 	// Registry, when set, lets clients register themselves.
 	Registry *clients.Registry
 	// ClientCerts means that this server receives client certificates. Discovery then lists the mutual TLS

@@ -3,10 +3,10 @@ package oauthapi
 import (
 	"slices"
 
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/verify"
-	"github.com/keyraft/keyraft/tokens"
 )
 
 // openIDMetadata holds the discovery fields for user claims and for signed or encrypted responses (OpenID
@@ -24,7 +24,7 @@ type openIDMetadata struct {
 	IntrospectionAlgs  []string `json:"introspection_signing_alg_values_supported"`
 }
 
-func newOpenIDMetadata(issuer string, grants []oauth.GrantType) openIDMetadata {
+func newOpenIDMetadata(issuer string, t *state.Tenant, grants []oauth.GrantType) openIDMetadata {
 	scopes, claims := identity.StandardScopes()
 	return openIDMetadata{
 		Userinfo: oauth.EndpointURL(issuer, UserinfoPath), Scopes: append([]string{"openid", "offline_access"}, scopes...),
@@ -33,7 +33,7 @@ func newOpenIDMetadata(issuer string, grants []oauth.GrantType) openIDMetadata {
 		}, claims...),
 		// The claims parameter is useful only with the authorization code grant.
 		ClaimsParameter: slices.Contains(grants, oauth.GrantAuthorizationCode),
-		UserinfoAlgs:    tokens.SigningAlgs(), IntrospectionAlgs: tokens.SigningAlgs(),
+		UserinfoAlgs:    t.AllowedAlgs(), IntrospectionAlgs: t.AllowedAlgs(),
 		UserinfoEncAlgs: verify.EncryptionAlgs(), UserinfoEncMethods: verify.EncryptionMethods(),
 		IDTokenEncAlgs: verify.EncryptionAlgs(), IDTokenEncMethods: verify.EncryptionMethods(),
 	}

@@ -153,7 +153,7 @@ func (h *userinfo) writeResponse(
 		fields[claim.Name] = claim.JSON
 	}
 	texts := map[string]string{"sub": s.Subject}
-	alg, encryption := client.GetUserinfoAlg(), client.GetUserinfoEncryptedAlg()
+	isSigned, encryption := client.GetUserinfoAlg() != "", client.GetUserinfoEncryptedAlg()
 	var keys []byte
 	if encryption != "" {
 		var err error
@@ -161,7 +161,7 @@ func (h *userinfo) writeResponse(
 			return err
 		}
 	}
-	if alg != "" {
+	if isSigned {
 		issuer, err := h.keys.Issuer(v, s.Tenant)
 		if err != nil {
 			return err
@@ -180,8 +180,8 @@ func (h *userinfo) writeResponse(
 		return err
 	}
 	contentType, cty := "application/json", ""
-	if alg != "" {
-		if body, err = h.minter.AppendSigned(httpapi.Context(c), nil, v, s.Tenant, alg, "JWT", body); err != nil {
+	if isSigned {
+		if body, err = h.minter.AppendSignedFor(httpapi.Context(c), nil, v, client, state.ForUserinfo, "JWT", body); err != nil {
 			return err
 		}
 		contentType, cty = "application/jwt", "JWT"

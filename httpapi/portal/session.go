@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/valyala/fasthttp"
@@ -25,6 +26,10 @@ const (
 	sessionLabel  = "portal session\x00"
 	flowLabel     = "portal login\x00"
 	maxCookie     = 4096 // bytes; the browsers' limit
+
+	// A session with an ML-DSA token needs several cookies.
+	sessionPartSize = maxCookie - 256
+	maxSessionParts = 4
 )
 
 // Header marks requests from the portal. Other sites cannot send it, because the server never allows a
@@ -85,7 +90,7 @@ func (p *Portal) sessionOf(c *fasthttp.RequestCtx, v *state.View) (*session, err
 	if err != nil {
 		return nil, err
 	}
-	value := cookieOf(c, sessionCookie, issuer)
+	value := sessionCookieOf(c, issuer)
 	if value == "" {
 		return nil, nil
 	}
@@ -113,10 +118,10 @@ func (p *Portal) saveSession(c *fasthttp.RequestCtx, v *state.View, tenant, issu
 	if err != nil {
 		return err
 	}
-	if len(sealed) > maxCookie-256 {
-		return errors.New("the portal's session is too large for a cookie")
+	if len(sealed) > maxSessionParts*sessionPartSize {
+		return errors.New("the portal's session is too large for its cookies")
 	}
-	setCookie(c, sessionCookie, sealed, issuer)
+	setSessionCookie(c, sealed, issuer)
 	return nil
 }
 
@@ -225,7 +230,7 @@ func (p *Portal) renewSession(c *fasthttp.RequestCtx, v *state.View) error {
 			return err
 		}
 	}
-	setCookie(c, sessionCookie, "", issuer)
+	setSessionCookie(c, "", issuer)
 	return httpapi.WriteJSON(c, fasthttp.StatusOK, sessionInfo{Tenant: tenant})
 }
 
@@ -277,7 +282,7 @@ func (p *Portal) endSession(c *fasthttp.RequestCtx, v *state.View) error {
 	if err != nil {
 		return err
 	}
-	setCookie(c, sessionCookie, "", issuer)
+	setSessionCookie(c, "", issuer)
 	answer := struct {
 		Logout string `json:"logout,omitempty"`
 	}{}
@@ -312,6 +317,32 @@ func cookieOf(c *fasthttp.RequestCtx, name, issuer string) string {
 		return ""
 	}
 	return string(value)
+}
+
+func sessionPartName(part int) string {
+	if part == 0 {
+		return sessionCookie
+	}
+	return sessionCookie + "_" + strconv.Itoa(part) // no tenant's suffix begins like this
+}
+
+// sessionCookieOf joins the parts of the session's cookie. Only the last one is shorter than sessionPartSize.
+func sessionCookieOf(c *fasthttp.RequestCtx, issuer string) (value string) {
+	for part := 0; part < maxSessionParts && len(value) == part*sessionPartSize; part++ {
+		value += cookieOf(c, sessionPartName(part), issuer)
+	}
+	return value
+}
+
+// setSessionCookie is setCookie for a value that may need several cookies. It deletes those that are left over.
+func setSessionCookie(c *fasthttp.RequestCtx, value, issuer string) {
+	for part := range maxSessionParts {
+		name, size := sessionPartName(part), min(len(value), sessionPartSize)
+		if part == 0 || size > 0 || cookieOf(c, name, issuer) != "" {
+			setCookie(c, name, value[:size], issuer)
+		}
+		value = value[size:]
+	}
 }
 
 // setCookie sets a cookie that lasts until the browser closes. An empty value deletes it. If the issuer URL

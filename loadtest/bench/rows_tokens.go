@@ -248,7 +248,7 @@ func (s *testbed) prepareMutualTLS(ctx context.Context) (runner, error) {
 // token each time.
 func (s *testbed) prepareReuse(members map[string]any) func(context.Context) (runner, error) {
 	return func(ctx context.Context) (runner, error) {
-		v, _, err := s.tokenNode(ctx)
+		v, err := s.namedNode(ctx, "keyraft-reuse") // nobody fetches its keys, so a new algorithm signs at once
 		if err != nil {
 			return nil, err
 		}

@@ -2563,6 +2563,9 @@ type JWK struct {
 	Kid string `json:"kid"`
 	Kty string `json:"kty"`
 	N   string `json:"n,omitzero"`
+
+	// Pub The key of ML-DSA (RFC 9964)
+	Pub string `json:"pub,omitzero"`
 	Use string `json:"use"`
 	X   string `json:"x,omitzero"`
 	Y   string `json:"y,omitzero"`
@@ -2681,6 +2684,9 @@ type KeyList struct {
 		GoneAt *int64 `json:"gone_at,omitzero"`
 		Jwk    JWK    `json:"jwk,omitzero"`
 		Kid    string `json:"kid"`
+
+		// KnownAt Set while the key signs although caches may lack it, as for the first ID tokens of a new client. Access tokens wait until then
+		KnownAt *int64 `json:"known_at,omitzero"`
 
 		// RetiresAt When the key stops signing. For the active key, this is the next scheduled rotation
 		RetiresAt *int64 `json:"retires_at,omitzero"`
@@ -4109,7 +4115,10 @@ type Tenant struct {
 
 	// UserAccessTokenLifetime In seconds. Omitted if the default applies. -1 means no expiry
 	UserAccessTokenLifetime *int64 `json:"user_access_token_lifetime,omitzero"`
-	Wso2Compatibility       *bool  `json:"wso2_compatibility,omitzero"`
+
+	// Warnings Settings that are not in force yet. Not included in list responses
+	Warnings          []string `json:"warnings,omitzero"`
+	Wso2Compatibility *bool    `json:"wso2_compatibility,omitzero"`
 }
 
 // TenantChange Settings can be nested under `settings` or given at the top level
@@ -4117,7 +4126,7 @@ type TenantChange struct {
 	// AccessTokenLifetime Seconds, or a duration such as `24h`. null selects the default. -1 means no expiry and requires `allow_never_expires`
 	AccessTokenLifetime any `json:"access_token_lifetime,omitzero"`
 
-	// AccessTokenSignedResponseAlg Signing algorithm for access tokens, unless the client has its own setting. Defaults to ES256
+	// AccessTokenSignedResponseAlg Signing algorithm for access tokens, unless the client has its own setting. Defaults to ES256. A change waits until verifiers can have fetched the new key. Clients may choose ML-DSA only if the tenant has
 	AccessTokenSignedResponseAlg string `json:"access_token_signed_response_alg,omitzero"`
 
 	// AllowNeverExpires Allows the lifetime -1 (no expiry) for access and refresh tokens. Only operators can set this field
@@ -4266,6 +4275,9 @@ type TenantChange struct {
 	// UserAccessTokenLifetime Lifetime of access tokens that a user authorized, in seconds or as a duration such as `24h`. null selects access_token_lifetime. -1 means no expiry and requires `allow_never_expires`
 	UserAccessTokenLifetime any `json:"user_access_token_lifetime,omitzero"`
 
+	// Warnings Read-only. An update may repeat the value that a GET returns
+	Warnings any `json:"warnings,omitzero"`
+
 	// Wso2Compatibility Enables features that only WSO2 clients need, such as old paths, revocation headers and `aut` in introspection. docs/guides/migrate/from-wso2.md lists them
 	Wso2Compatibility *bool `json:"wso2_compatibility,omitzero"`
 }
@@ -4275,7 +4287,7 @@ type TenantCreation struct {
 	// AccessTokenLifetime Seconds, or a duration such as `24h`. null selects the default. -1 means no expiry and requires `allow_never_expires`
 	AccessTokenLifetime any `json:"access_token_lifetime,omitzero"`
 
-	// AccessTokenSignedResponseAlg Signing algorithm for access tokens, unless the client has its own setting. Defaults to ES256
+	// AccessTokenSignedResponseAlg Signing algorithm for access tokens, unless the client has its own setting. Defaults to ES256. A change waits until verifiers can have fetched the new key. Clients may choose ML-DSA only if the tenant has
 	AccessTokenSignedResponseAlg string `json:"access_token_signed_response_alg,omitzero"`
 
 	// AllowNeverExpires Allows the lifetime -1 (no expiry) for access and refresh tokens. Only operators can set this field
@@ -4421,7 +4433,7 @@ type TenantSettings struct {
 	// AccessTokenLifetime Seconds, or a duration such as `24h`. null selects the default. -1 means no expiry and requires `allow_never_expires`
 	AccessTokenLifetime any `json:"access_token_lifetime,omitzero"`
 
-	// AccessTokenSignedResponseAlg Signing algorithm for access tokens, unless the client has its own setting. Defaults to ES256
+	// AccessTokenSignedResponseAlg Signing algorithm for access tokens, unless the client has its own setting. Defaults to ES256. A change waits until verifiers can have fetched the new key. Clients may choose ML-DSA only if the tenant has
 	AccessTokenSignedResponseAlg string `json:"access_token_signed_response_alg,omitzero"`
 
 	// AllowNeverExpires Allows the lifetime -1 (no expiry) for access and refresh tokens. Only operators can set this field

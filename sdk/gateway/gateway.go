@@ -3,10 +3,7 @@ package gateway
 import (
 	"context"
 	"crypto"
-	"crypto/ecdsa"
-	"crypto/ed25519"
 	"crypto/rand"
-	"crypto/rsa"
 	"sync"
 	"sync/atomic"
 
@@ -153,13 +150,6 @@ func (g *Gateway) clusterID() string {
 
 // equalKey reports whether two public keys are equal.
 func equalKey(a, b crypto.PublicKey) bool {
-	switch k := a.(type) {
-	case *ecdsa.PublicKey:
-		return k.Equal(b)
-	case *rsa.PublicKey:
-		return k.Equal(b)
-	case ed25519.PublicKey:
-		return k.Equal(b)
-	}
-	return false
+	key, ok := a.(interface{ Equal(crypto.PublicKey) bool })
+	return ok && key.Equal(b)
 }

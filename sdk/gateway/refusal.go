@@ -4,6 +4,7 @@ import (
 	"errors"
 
 	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/sdk/verify"
 )
 
 // Reason identifies why a token was rejected. The set of values is fixed, so it is safe as a metric label.
@@ -67,6 +68,14 @@ type Refusal struct {
 func (r *Refusal) withManager(m *match.Manager) *Refusal {
 	if m != nil {
 		r.KeyManager = m.Name
+	}
+	return r
+}
+
+// withUnsupportedAlg names the algorithm if that is why verify.Parse has returned err, and returns r.
+func (r *Refusal) withUnsupportedAlg(err error) *Refusal {
+	if alg := verify.UnsupportedAlg(err); alg != "" {
+		r.Message = "the access token is signed with " + alg + ", which is not supported"
 	}
 	return r
 }

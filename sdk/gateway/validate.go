@@ -324,7 +324,7 @@ func (g *Gateway) verify(ctx context.Context, id digest, u *resolvedRequest, v *
 	if err != nil { // not a JWT; may be a third-party opaque token
 		m := v.keys.table.ByForm(u.tenant, u.Token)
 		if m == nil {
-			return nil, nil, newRefusal(Malformed)
+			return nil, nil, newRefusal(Malformed).withUnsupportedAlg(err)
 		}
 		if verdict := v.keys.table.CheckAccess(m, u.api); verdict != match.Allowed {
 			return nil, nil, newRefusal(Reason(verdict)).withManager(m)

@@ -12,8 +12,8 @@ import (
 var ErrProof = errors.New("the DPoP proof is not valid")
 
 const (
-	// MaxProof limits the size of a DPoP proof, in bytes. A proof with an 8192-bit RSA key needs half of it.
-	MaxProof = 8 << 10
+	// MaxProof limits the size of a DPoP proof, in bytes. A proof with an ML-DSA-87 key needs 11 KiB.
+	MaxProof = 16 << 10
 	// ProofAge is the maximum difference between a proof's iat and the current time, in seconds.
 	ProofAge = 60
 
@@ -58,7 +58,7 @@ func ParseProof(text string) (*Proof, error) {
 	if !s.readDocument(func() bool { return s.readProof(p) }) {
 		return nil, fmt.Errorf("%w: payload: %s", ErrProof, s.why)
 	}
-	if key.alg != "" && key.alg != t.Header.Alg {
+	if key.alg != "" && !SameAlg(key.alg, t.Header.Alg) {
 		return nil, fmt.Errorf("%w: the alg of its jwk differs from the alg in its header", ErrProof)
 	}
 	key.alg = t.Header.Alg
@@ -67,7 +67,7 @@ func ParseProof(text string) (*Proof, error) {
 		return nil, fmt.Errorf("%w: jwk: %w", ErrProof, err)
 	}
 	if !isSupported || !t.verify(k) {
-		return nil, fmt.Errorf("%w: it is not signed by the key in it, which must be EC, Ed25519 or RSA and fit its alg", ErrProof)
+		return nil, fmt.Errorf("%w: it is not signed by the key in it, which must be EC, Ed25519, RSA or ML-DSA and fit its alg", ErrProof)
 	}
 	if p.Thumbprint, err = Thumbprint(k.Public); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrProof, err)
@@ -102,7 +102,7 @@ func (s *scanner) proofHeader(h *Header, key *jwk) bool {
 	case !sameType(h.Type, "dpop+jwt"):
 		return s.fail("typ must be dpop+jwt")
 	case !knownAlg(h.Alg):
-		return s.fail(unacceptedAlg)
+		return s.fail(algError(h.Alg).Error())
 	case !found:
 		return s.fail("jwk, the public key, is missing")
 	}

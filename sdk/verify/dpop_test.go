@@ -52,7 +52,7 @@ func checkProof(text string, e verify.ProofExpect) error {
 
 func TestProofOfEachAlgorithm(t *testing.T) {
 	t.Parallel()
-	for _, alg := range verify.ProofAlgs() {
+	for _, alg := range algs {
 		p, err := verify.ParseProof(signProof(t, alg, nil, map[string]any{"nonce": "n1"}))
 		require.NoError(t, err, alg)
 		assert.NoError(t, p.Check(tokenEndpointExpect()), alg)
@@ -98,7 +98,7 @@ func TestProofIsRefused(t *testing.T) {
 		{"crit", signProof(t, es, with("crit", []string{"x"}), nil)},
 		{"two in one header", good + ", " + good},
 		{"jti of 129 bytes", signProof(t, es, nil, with("jti", strings.Repeat("j", 129)))},
-		{"longer than 8 KiB", signProof(t, es, nil, with("x", strings.Repeat("x", 8<<10)))},
+		{"longer than 16 KiB", signProof(t, es, nil, with("x", strings.Repeat("x", 12<<10)))},
 		{"point that is not on the curve",
 			signProof(t, es, jwk(es, map[string]any{
 				"alg": "", "x": b64.EncodeToString(make([]byte, 32)), "y": b64.EncodeToString(make([]byte, 32)),
@@ -256,7 +256,7 @@ func TestReplayCacheAcceptsOneOfConcurrentUses(t *testing.T) {
 }
 
 func FuzzParseProof(f *testing.F) {
-	for _, alg := range verify.ProofAlgs() {
+	for _, alg := range algs {
 		f.Add(signProof(f, alg, nil, nil))
 	}
 	for _, htu := range []string{"https://a:443", "http://[::1]:80/x?y#z", "://", "https:///p"} {

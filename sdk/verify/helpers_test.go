@@ -11,6 +11,7 @@ import (
 	"crypto/sha512"
 	"encoding/base64"
 	"math/big"
+	"slices"
 	"sync"
 	"testing"
 
@@ -46,7 +47,8 @@ var signers = sync.OnceValue(func() map[string]crypto.Signer {
 	}
 })
 
-var algs = verify.SupportedAlgs()
+// algs are the algorithms that go-jose, the oracle, knows too. mldsa_test.go has the others.
+var algs = slices.DeleteFunc(verify.SupportedAlgs(), func(alg string) bool { return signers()[alg] == nil })
 
 func key(alg string) verify.Key {
 	return verify.Key{ID: "k1", Alg: alg, Public: signers()[alg].Public()}

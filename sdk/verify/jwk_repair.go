@@ -2,6 +2,7 @@ package verify
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"slices"
 	"strings"
@@ -32,9 +33,10 @@ func (e *setEntry) repair() {
 		e.kty, e.use = kty, use
 		e.note("its kty or use has the wrong case")
 	}
-	if e.n == "" && e.x == "" && e.certificate != "" {
+	if cmp.Or(e.n, e.x, e.pub) == "" && e.certificate != "" {
 		e.readCertificate()
 	}
+	e.repairNumber(&e.pub, 0)
 	e.repairNumber(&e.n, 0)
 	e.repairNumber(&e.e, 0)
 	e.repairNumber(&e.x, coordinateSizes[e.crv])
@@ -57,7 +59,7 @@ func (e *setEntry) repairNumber(member *string, size int) {
 	if text != *member {
 		e.note("a member is not base64url without padding")
 	}
-	if e.kty == "OKP" { // its x is no number
+	if e.kty == "OKP" || e.kty == "AKP" { // their keys are no numbers
 		*member = text
 		return
 	}
@@ -82,7 +84,7 @@ func (e *setEntry) readCertificate() {
 	var read jwk
 	s := scanner{text: string(appendJWK(nil, key.Key, ""))}
 	if s.readJWK(&read) && read.kty == e.kty {
-		e.n, e.e = read.n, read.e
+		e.n, e.e, e.pub = read.n, read.e, read.pub
 		e.crv, e.x, e.y = read.crv, read.x, read.y
 		e.note("it is given only as a certificate")
 	}

@@ -95,7 +95,7 @@ func ImportJWKS(data []byte) (JWKS, error) {
 		}
 	}
 	for i, k := range set.Keys {
-		if k.ID != "" && slices.ContainsFunc(set.Keys[:i], func(other Key) bool { return other.ID == k.ID && other.Alg == k.Alg }) {
+		if k.ID != "" && slices.ContainsFunc(set.Keys[:i], func(other Key) bool { return other.ID == k.ID && SameAlg(other.Alg, k.Alg) }) {
 			return JWKS{}, fmt.Errorf("%w: two keys for %s have the kid %.64q; give each key its own kid", ErrKey, k.Alg, k.ID)
 		}
 	}
@@ -120,7 +120,10 @@ func (e *setEntry) signatureKey() (key Key, ok bool, err error) {
 func isExposed(key Key, entries []setEntry) bool {
 	for i := range entries {
 		if e := &entries[i]; e.secret {
-			public := jwk{kty: e.kty, crv: e.crv, x: e.x, y: e.y, n: e.n, e: e.e}
+			public := jwk{kty: e.kty, crv: e.crv, x: e.x, y: e.y, n: e.n, e: e.e, pub: e.pub}
+			if e.kty == "AKP" { // it cannot be read without its alg
+				public.alg = e.alg
+			}
 			other, ok, _ := public.key()
 			if public, isComparable := other.Public.(interface{ Equal(crypto.PublicKey) bool }); ok && isComparable && public.Equal(key.Public) {
 				return true

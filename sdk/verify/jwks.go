@@ -10,11 +10,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"math/big"
+
+	"filippo.io/mldsa"
 )
 
-// jwk holds the JWK fields that this package uses (RFC 7517 §4, RFC 7518 §6, RFC 8037 §2).
+// jwk holds the JWK fields that this package uses (RFC 7517 §4, RFC 7518 §6, RFC 8037 §2, RFC 9964).
 type jwk struct {
-	kty, use, alg, kid, crv, x, y, n, e string
+	kty, use, alg, kid, crv, x, y, n, e, pub string
 
 	certificate string // the first of x5c
 
@@ -50,6 +52,8 @@ func (s *scanner) readJWK(j *jwk) bool {
 			return s.readPlain(&j.n)
 		case "e":
 			return s.readPlain(&j.e)
+		case "pub":
+			return s.readPlain(&j.pub)
 		case "x5c":
 			start, chain := s.at, []string(nil)
 			ok := s.skipValue()
@@ -75,7 +79,7 @@ func isSecretMember(name string) bool {
 }
 
 var jwkNames = []string{
-	"kty", "use", "key_ops", "alg", "kid", "crv", "x", "y", "n", "e", "d", "p", "q", "dp", "dq", "qi", "oth", "k", "priv",
+	"kty", "use", "key_ops", "alg", "kid", "crv", "x", "y", "n", "e", "d", "p", "q", "dp", "dq", "qi", "oth", "k", "pub", "priv",
 }
 
 func (s *scanner) keyOps(j *jwk) bool {
@@ -133,6 +137,8 @@ func (j *jwk) key() (k Key, isSupported bool, err error) {
 	case "RSA ":
 		k.Public, err = j.parseRSA()
 		k.defaultAlg(RS256)
+	case "AKP ":
+		k.Public, err = j.parseMLDSA()
 	default:
 		return Key{}, false, nil
 	}
@@ -188,6 +194,17 @@ func (j *jwk) parseRSA() (*rsa.PublicKey, error) {
 		exp = exp<<8 | int(b)
 	}
 	return &rsa.PublicKey{N: new(big.Int).SetBytes(n), E: exp}, nil
+}
+
+func (j *jwk) parseMLDSA() (*mldsa.PublicKey, error) {
+	raw, err := bytesOf(j.pub)
+	if err != nil {
+		return nil, err
+	}
+	if parameters, ok := MLDSAParameters(j.alg); ok && len(raw) == parameters.PublicKeySize() {
+		return mldsa.NewPublicKey(parameters, raw) // every text of that size is a key
+	}
+	return nil, fmt.Errorf("%w: an AKP key needs the alg ML-DSA-44, ML-DSA-65 or ML-DSA-87, and a pub of that size (RFC 9964)", ErrKey)
 }
 
 func decodeFixed(text string, size int) ([]byte, error) {
@@ -254,6 +271,9 @@ func appendJWK(dst []byte, k Key, use string) []byte {
 		dst = appendMember(dst, "kty", "RSA")
 		dst = appendMember(dst, "n", base64.RawURLEncoding.EncodeToString(pub.N.Bytes()))
 		dst = appendMember(dst, "e", base64.RawURLEncoding.EncodeToString(big.NewInt(int64(pub.E)).Bytes()))
+	case *mldsa.PublicKey:
+		dst = appendMember(dst, "kty", "AKP")
+		dst = appendMember(dst, "pub", base64.RawURLEncoding.EncodeToString(pub.Bytes()))
 	}
 	if !k.algInferred {
 		dst = appendMember(dst, "alg", k.Alg)

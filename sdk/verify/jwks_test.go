@@ -174,23 +174,18 @@ func TestParseJWKSAccepts(t *testing.T) {
 	}
 }
 
-// TestBothNamesOfEd25519 checks that a key without a registered algorithm accepts both EdDSA and Ed25519,
+// TestBothNamesOfEd25519 checks that a key accepts both EdDSA and Ed25519,
 // because libraries use either name (RFC 9864).
 func TestBothNamesOfEd25519(t *testing.T) {
 	t.Parallel()
-	for registered, want := range map[string]map[string]bool{
-		"":             {verify.EdDSA: true, verify.Ed25519: true},
-		verify.EdDSA:   {verify.EdDSA: true, verify.Ed25519: false},
-		verify.Ed25519: {verify.EdDSA: false, verify.Ed25519: true},
-	} {
+	for _, registered := range []string{"", verify.EdDSA, verify.Ed25519} {
 		keys, err := verify.ParseJWKS(jwksJSON(jwkOf(t, verify.Ed25519, map[string]any{"alg": registered})))
 		require.NoError(t, err)
 		require.Len(t, keys, 1)
-		for alg, good := range want {
+		for _, alg := range []string{verify.EdDSA, verify.Ed25519} {
 			token, err := verify.Parse(mint(t, alg, `{"alg":"`+alg+`"}`, `{"sub":"a"}`))
 			require.NoError(t, err)
-			err = token.Verify(keys[0])
-			assert.Equal(t, good, err == nil, "a key for %q, a token under %s: %v", registered, alg, err)
+			assert.NoError(t, token.Verify(keys[0]), "a key for %q, a token under %s", registered, alg)
 		}
 	}
 }

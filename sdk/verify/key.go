@@ -10,9 +10,11 @@ import (
 	"fmt"
 	"slices"
 	"unicode/utf8"
+
+	"filippo.io/mldsa"
 )
 
-// Algorithms that tokens may be signed with (RFC 7518 §3.1, RFC 8037, RFC 9864).
+// Algorithms that tokens may be signed with (RFC 7518 §3.1, RFC 8037, RFC 9864, RFC 9964).
 // Each key has exactly one.
 const (
 	ES256   = "ES256"
@@ -25,7 +27,10 @@ const (
 	PS384   = "PS384"
 	PS512   = "PS512"
 	EdDSA   = "EdDSA"
-	Ed25519 = "Ed25519" // the fully specified name; not interchangeable with EdDSA for a key that names its algorithm
+	Ed25519 = "Ed25519" // the fully specified name of EdDSA; see SameAlg
+	MLDSA44 = "ML-DSA-44"
+	MLDSA65 = "ML-DSA-65"
+	MLDSA87 = "ML-DSA-87"
 )
 
 // ErrKey is wrapped by every error for an invalid key or key set.
@@ -34,14 +39,31 @@ var ErrKey = errors.New("the key is not usable")
 // ErrNoKey means that a valid key set has no key for verifying signatures. Such errors also wrap ErrKey.
 var ErrNoKey = errors.New("the set holds no key that verifies " + algNames)
 
-const unacceptedAlg = "its alg is missing or not accepted here; use " + algNames
-
 // algNames lists the supported algorithms for error messages.
-const algNames = "ES256, ES384, ES512, EdDSA, Ed25519, PS256, PS384, PS512, RS256, RS384 or RS512"
+const algNames = "ES256, ES384, ES512, EdDSA, Ed25519, PS256, PS384, PS512, RS256, RS384, RS512, ML-DSA-44, ML-DSA-65 or ML-DSA-87"
 
 // SupportedAlgs returns the signature algorithms that this package verifies, in order of preference.
 func SupportedAlgs() []string {
-	return []string{ES256, ES384, ES512, EdDSA, Ed25519, PS256, PS384, PS512, RS256, RS384, RS512}
+	return []string{ES256, ES384, ES512, EdDSA, Ed25519, PS256, PS384, PS512, RS256, RS384, RS512, MLDSA44, MLDSA65, MLDSA87}
+}
+
+// SameAlg reports whether two names mean the same algorithm. EdDSA and Ed25519 do, because Ed25519 is the only
+// Edwards curve here (RFC 9864 §2.2).
+func SameAlg(a, b string) bool { return a == b || isEdwardsAlg(a) && isEdwardsAlg(b) }
+
+func isEdwardsAlg(alg string) bool { return alg == EdDSA || alg == Ed25519 }
+
+// MLDSAParameters returns the parameter set that an ML-DSA algorithm names. ok is false for any other algorithm.
+func MLDSAParameters(alg string) (parameters mldsa.Parameters, ok bool) {
+	switch alg {
+	case MLDSA44:
+		return mldsa.MLDSA44(), true
+	case MLDSA65:
+		return mldsa.MLDSA65(), true
+	case MLDSA87:
+		return mldsa.MLDSA87(), true
+	}
+	return parameters, false
 }
 
 const (
@@ -51,8 +73,8 @@ const (
 	maxKeyID   = 256
 )
 
-// Key is a public signing key: *ecdsa.PublicKey, ed25519.PublicKey or
-// *rsa.PublicKey, with the one algorithm it may be used with. The kid may be empty.
+// Key is a public signing key: *ecdsa.PublicKey, ed25519.PublicKey, *rsa.PublicKey or
+// *mldsa.PublicKey, with the one algorithm it may be used with. The kid may be empty.
 type Key struct {
 	ID, Alg string
 	Public  crypto.PublicKey
@@ -60,16 +82,9 @@ type Key struct {
 	algInferred bool // the JWK had no alg
 }
 
-// acceptsAlg reports whether the key may verify a signature with alg. An Ed25519 key without an explicit alg
-// accepts both EdDSA and Ed25519 (RFC 9864 §2.2).
-func (k Key) acceptsAlg(alg string) bool {
-	isSynonym := k.algInferred && k.Alg == EdDSA && alg == Ed25519
-	return alg == k.Alg || isSynonym
-}
-
 func knownAlg(alg string) bool {
 	switch alg {
-	case ES256, ES384, ES512, EdDSA, Ed25519:
+	case ES256, ES384, ES512, EdDSA, Ed25519, MLDSA44, MLDSA65, MLDSA87:
 		return true
 	}
 	return isRSAAlg(alg)
@@ -143,7 +158,7 @@ func (k Key) checkAlg() error {
 		}
 		return fmt.Errorf("%w: an EC key needs P-256 with ES256, P-384 with ES384 or P-521 with ES512", ErrKey)
 	case ed25519.PublicKey:
-		if len(pub) == ed25519.PublicKeySize && (k.Alg == EdDSA || k.Alg == Ed25519) {
+		if len(pub) == ed25519.PublicKeySize && isEdwardsAlg(k.Alg) {
 			return nil
 		}
 		return fmt.Errorf("%w: an Ed25519 key needs 32 bytes and EdDSA or Ed25519", ErrKey)
@@ -158,8 +173,13 @@ func (k Key) checkAlg() error {
 			return fmt.Errorf("%w: an RSA exponent is odd and at least %d", ErrKey, minRSAExp)
 		}
 		return nil
+	case *mldsa.PublicKey:
+		if pub != nil && k.Alg == pub.Parameters().String() {
+			return nil
+		}
+		return fmt.Errorf("%w: an ML-DSA key needs the name of its parameter set as alg", ErrKey)
 	}
-	return fmt.Errorf("%w: only EC, Ed25519 and RSA public keys verify tokens", ErrKey)
+	return fmt.Errorf("%w: only EC, Ed25519, RSA and ML-DSA public keys verify tokens", ErrKey)
 }
 
 // KeySet holds the keys of one issuer. It is immutable; a new set replaces it.
@@ -198,7 +218,7 @@ func (s *KeySet) Verify(t *Token, registeredAlg string) (Key, error) {
 	tried := 0
 	for _, key := range candidates {
 		key = key.WithAlg(registeredAlg)
-		if key.acceptsAlg(t.Header.Alg) {
+		if SameAlg(key.Alg, t.Header.Alg) {
 			tried++
 		} else if err != nil {
 			continue // keep the error of a key that fits better

@@ -48,7 +48,7 @@ func TestUnusableKeysAreSkipped(t *testing.T) {
 		"2048":                  weakRSAKey(t, map[string]any{"kid": "old"}),
 		"exponent":              jwkOf(t, verify.RS256, map[string]any{"e": "Aw"}),
 		"P-384":                 jwkOf(t, verify.ES384, map[string]any{"y": b64.EncodeToString(make([]byte, 48))}),
-		"not supported":         `{"kty":"AKP","alg":"ML-DSA-44","pub":"AA"}`,
+		"not supported":         `{"kty":"AKP","alg":"SLH-DSA-SHA2-128s","pub":"AA"}`,
 		"kty is missing":        `{"kid":"x"}`,
 		"a string was expected": jwkOf(t, verify.EdDSA, map[string]any{"kid": 7}),
 		"JSON object":           `null`,

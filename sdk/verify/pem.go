@@ -9,6 +9,9 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"filippo.io/mldsa"
+	mldsax509 "filippo.io/mldsa/x509"
 )
 
 // Errors returned by ParsePEM.
@@ -49,11 +52,12 @@ type DERKey struct {
 // RS256 (RFC 8725 §3.1). The caller must call Key.Check and check the certificate's validity period.
 func KeyOf(der []byte) (DERKey, error) {
 	c, err := x509.ParseCertificate(der)
-	var public any
 	if err == nil {
-		public = c.PublicKey
-	} else if public, err = x509.ParsePKIXPublicKey(der); err != nil {
-		return DERKey{}, fmt.Errorf("%w: neither a certificate nor a public key (PKIX)", ErrKey)
+		der = c.RawSubjectPublicKeyInfo // crypto/x509 leaves an ML-DSA key unread
+	}
+	public, err := mldsax509.ParsePKIXPublicKey(der)
+	if err != nil {
+		return DERKey{}, fmt.Errorf("%w: neither a certificate nor a public key (PKIX) of a known type", ErrKey)
 	}
 	k := Key{Public: public}
 	switch p := public.(type) {
@@ -63,9 +67,11 @@ func KeyOf(der []byte) (DERKey, error) {
 		k.Alg = EdDSA
 	case *rsa.PublicKey:
 		k.Alg = RS256
+	case *mldsa.PublicKey:
+		k.Alg = p.Parameters().String()
 	}
 	if k.Alg == "" {
-		return DERKey{}, fmt.Errorf("%w: its type must be P-256, P-384, P-521, Ed25519 or RSA", ErrKey)
+		return DERKey{}, fmt.Errorf("%w: its type must be P-256, P-384, P-521, Ed25519, RSA or ML-DSA", ErrKey)
 	}
 	return DERKey{k, c}, nil
 }

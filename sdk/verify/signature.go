@@ -10,6 +10,8 @@ import (
 	"crypto/sha512"
 	"fmt"
 	"math/big"
+
+	"filippo.io/mldsa"
 )
 
 // Orders of the curves (FIPS 186-5), big-endian: r and s lie in [1, n−1].
@@ -22,7 +24,7 @@ const (
 // Claims.KeyID is set from k so that key revocations apply. Errors wrap ErrSignature, ErrUnknownKey or
 // ErrKey.
 func (t *Token) Verify(k Key) error {
-	if !k.acceptsAlg(t.Header.Alg) {
+	if !SameAlg(k.Alg, t.Header.Alg) {
 		return fmt.Errorf("%w: its alg is not the one that the key is registered for", ErrSignature)
 	}
 	if t.Header.KeyID != "" && k.ID != "" && t.Header.KeyID != k.ID {
@@ -58,6 +60,8 @@ func (t *Token) verify(k Key) bool {
 			return false
 		}
 		return verifyRSA(pub, k.Alg, t.signed, t.signature)
+	case *mldsa.PublicKey:
+		return mldsa.Verify(pub, []byte(t.signed), t.signature, nil) == nil // with an empty context, as RFC 9964 demands
 	}
 	return false
 }

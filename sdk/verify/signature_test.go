@@ -108,7 +108,7 @@ func TestKeyOfAnotherAlgorithmIsRefused(t *testing.T) {
 	for _, signedAs := range algs {
 		for _, registered := range algs {
 			_, err := validateToken(validToken(t, signedAs), key(registered))
-			assert.Equal(t, err == nil, signedAs == registered, "signed as %s, key of %s: error %v", signedAs, registered, err)
+			assert.Equal(t, err == nil, verify.SameAlg(signedAs, registered), "signed as %s, key of %s: error %v", signedAs, registered, err)
 		}
 	}
 	// A header that claims the key's algorithm over another's signature.

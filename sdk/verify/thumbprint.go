@@ -8,10 +8,12 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"math/big"
+
+	"filippo.io/mldsa"
 )
 
 // Thumbprint returns the SHA-256 JWK thumbprint of a public key in base64url (RFC 7638 §3, RFC 8037 App.
-// A.3).
+// A.3, RFC 9964).
 func Thumbprint(public crypto.PublicKey) (string, error) {
 	var text string
 	switch k := public.(type) {
@@ -28,6 +30,8 @@ func Thumbprint(public crypto.PublicKey) (string, error) {
 	case *rsa.PublicKey:
 		exponent := big.NewInt(int64(k.E)).Bytes()
 		text = `{"e":"` + encoding.EncodeToString(exponent) + `","kty":"RSA","n":"` + encoding.EncodeToString(k.N.Bytes()) + `"}`
+	case *mldsa.PublicKey:
+		text = `{"alg":"` + k.Parameters().String() + `","kty":"AKP","pub":"` + encoding.EncodeToString(k.Bytes()) + `"}`
 	default:
 		return "", fmt.Errorf("a public key of type %T has no thumbprint", public)
 	}

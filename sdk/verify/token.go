@@ -11,10 +11,10 @@
 // jwk of a DPoP proof. ECDSA signatures are malleable (s and n−s), so identify a token by jti, not by its
 // text or hash.
 //
-// Times are in seconds and sizes in bytes. Errors wrap one of the Err values and never quote a token. A
+// Times are in seconds and sizes in bytes. Errors wrap one of the Err values and quote nothing but an alg. A
 // KeySet is immutable and safe for concurrent use. A Token belongs to one goroutine until Check has returned.
 //
-// Sources: RFC 7515, 7517, 7518, 7519, 7638, 8037, 8705, 8725, 9068, 9449, 9864.
+// Sources: RFC 7515, 7517, 7518, 7519, 7638, 8037, 8705, 8725, 9068, 9449, 9864, 9964.
 package verify
 
 import (
@@ -76,8 +76,11 @@ func parse(token string, accepts func(alg string) bool) (*Token, error) {
 	}
 	var names [32]string
 	s := scanner{text: header, names: names[:0]}
-	if !s.readDocument(func() bool { return s.readHeader(&t.Header, accepts) }) {
+	if !s.readDocument(func() bool { return s.readHeader(&t.Header) }) {
 		return nil, fmt.Errorf("%w: header: %s", ErrMalformed, s.why)
+	}
+	if !accepts(t.Header.Alg) {
+		return nil, fmt.Errorf("%w: header: %w", ErrMalformed, algError(t.Header.Alg))
 	}
 	s = scanner{text: payload, names: names[:0]}
 	if !s.readDocument(func() bool { return s.readClaims(&t.Claims) }) {
@@ -163,9 +166,9 @@ func decode(header, payload string) (string, string, error) {
 	return all[:cut], all[cut:], nil
 }
 
-// readHeader parses the JOSE header into h. It returns false if it is invalid or its alg is not accepted.
-func (s *scanner) readHeader(h *Header, accepts func(alg string) bool) bool {
-	ok := s.readObject(func(name string) bool {
+// readHeader parses the JOSE header into h. It returns false if it is invalid.
+func (s *scanner) readHeader(h *Header) bool {
+	return s.readObject(func(name string) bool {
 		if s.peek() == 'n' && name != "crit" && name != "b64" {
 			return s.checkCase(name, headerNames) && s.skipValue()
 		}
@@ -186,10 +189,6 @@ func (s *scanner) readHeader(h *Header, accepts func(alg string) bool) bool {
 			return s.checkCase(name, headerNames) && s.skipValue()
 		}
 	})
-	if ok && !accepts(h.Alg) {
-		return s.fail(unacceptedAlg)
-	}
-	return ok
 }
 
 // headerNames and claimNames list registered names whose case variants are rejected, because a

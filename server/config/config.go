@@ -125,13 +125,13 @@ type NTLM struct {
 // Tokens holds the default token settings for clients.
 type Tokens struct {
 	AccessTokenLifetime time.Duration `key:"access_token_lifetime" default:"1h" min:"1s" max:"720h" help:"Access token lifetime for the default tenant of a new cluster."`
-	SigningAlg          string        `key:"signing_alg" default:"ES256" oneof:"ES256 EdDSA PS256 RS256" help:"Signing algorithm for JWT access tokens (RFC 7518, RFC 8037)."`
+	SigningAlg          string        `key:"signing_alg" default:"ES256" oneof:"ES256 EdDSA PS256 RS256 ML-DSA-44 ML-DSA-65 ML-DSA-87" help:"Signing algorithm for JWT access tokens (RFC 7518, RFC 8037, RFC 9964)."`
 }
 
 // Keys configures the rotation schedule of signing keys, and the external signers.
 type Keys struct {
 	RotationPeriod  time.Duration `key:"rotation_period" default:"720h" min:"1m" max:"87600h" help:"How long a signing key is used before a new key replaces it."`
-	PublicationLead time.Duration `key:"publication_lead" default:"24h" min:"1s" max:"8760h" help:"How long a new signing key appears in the JWKS before a scheduled rotation starts using it. publication_lead must be at least twice jwks_max_age. A manual rotation starts using the new key after five times jwks_max_age, or after publication_lead if that is shorter."`
+	PublicationLead time.Duration `key:"publication_lead" default:"24h" min:"1s" max:"8760h" help:"How long a new signing key appears in the JWKS before a scheduled rotation starts using it. publication_lead must be at least twice jwks_max_age. A manual rotation or a change of algorithm starts using the new key after five times jwks_max_age, or after publication_lead if that is shorter."`
 	JWKSMaxAge      time.Duration `key:"jwks_max_age" default:"15m" min:"1s" max:"24h" help:"Cache-Control max-age of the JWKS."`
 
 	Signers       []string      `key:"signers" help:"Hardware security modules of this node, each as NAME=pkcs11:token=LABEL?module-path=/PATH&pin-source=/FILE (RFC 7512). Give every node the same signers. See docs/operate/signers.md."`
@@ -150,7 +150,7 @@ type Limits struct {
 	ConnsPerIP  int           `key:"conns_per_ip" default:"1024" min:"1" max:"1000000" help:"Maximum open connections from one address."`
 	Concurrency int           `key:"concurrency" default:"16384" min:"1" max:"1000000" help:"Maximum open connections in total."`
 	Body        Bytes         `key:"body" default:"64KiB" min:"1KiB" max:"16MiB" help:"Maximum size of a request body, except for uploaded snapshots and the definitions of APIs."`
-	Header      Bytes         `key:"header" default:"16KiB" min:"4KiB" max:"1MiB" help:"Maximum size of the request headers."`
+	Header      Bytes         `key:"header" default:"24KiB" min:"4KiB" max:"1MiB" help:"Maximum size of the request headers."`
 	ReadTimeout time.Duration `key:"read_timeout" default:"10s" min:"1s" max:"10m" help:"Time that a client has to send one request."`
 	IdleTimeout time.Duration `key:"idle_timeout" default:"90s" min:"1s" max:"1h" help:"How long an idle connection is kept."`
 	QueueTime   time.Duration `key:"queue_time" default:"500ms" min:"10ms" max:"1m" help:"How long a request may wait for its turn on an overloaded node before the node refuses the request. The node refuses requests only while more than 512 requests of one class are waiting."`

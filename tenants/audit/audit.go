@@ -207,7 +207,8 @@ func WrapCommand(ctx context.Context, view func() *state.View, c command.Command
 // tenant deletion that was audited when it began.
 func isRoutine(c command.Command) bool {
 	switch c.(type) {
-	case *command.RecordAttempt, *command.Consume, *command.ClaimSubject, *command.UseCredential, *command.PutSession, *command.EraseTenant:
+	case *command.RecordAttempt, *command.Consume, *command.ClaimSubject, *command.UseCredential, *command.PutSession, *command.EraseTenant,
+		*command.NoteKeySetUse:
 		return true
 	}
 	return false

@@ -29,7 +29,7 @@ func changeOf(view func() *state.View, c command.Command) change {
 		*command.PutProviderLogin, *command.RecheckProviderLogin, *command.RecordTestToken,
 		*command.StartBackchannel, *command.DecideBackchannel, *command.PollBackchannel:
 		return change{"", Step}
-	case *command.UseClient, *command.RecordUses, *command.PutSignalStream, *command.RecordSignal,
+	case *command.UseClient, *command.RecordUses, *command.PutSignalStream, *command.RecordSignal, *command.NoteKeySetUse,
 		*command.AppendAudit, *command.PutKeyManagerKeys, *command.PutGatewayInstance, *command.ReportLostHistory:
 		return change{"", Upkeep}
 	case *command.Revoke:
@@ -510,6 +510,7 @@ func changedFields(old, next proto.Message) (names []protoreflect.Name) {
 var (
 	descriptiveFields = newFieldSet(
 		"tenant", "id", "name", "generation", "created_at", "updated_at", "longest_lifetime", "sessions_head", // row metadata
+		"key_set", "alg_changes", // the state machine sets them
 		"display_name", "description", "order", "uri", "logo_uri", "policy_uri", "tos_uri", "contacts", "software_id", "software_version",
 		"access_token_format", "access_token_lifetime", "user_access_token_lifetime", "refresh_token_lifetime", "refresh_idle_lifetime",
 		"offline_token_lifetime", "offline_idle_lifetime",

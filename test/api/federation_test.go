@@ -40,7 +40,6 @@ type federationFixture struct {
 func newFederationFixture(t *testing.T, kind string, members map[string]any) *federationFixture {
 	t.Helper()
 	p := &federationFixture{fixture: newFixture(t), idp: newFixture(t)}
-	p.idp.awaitSigningKeys()
 	body := map[string]any{"name": "corp", "kind": kind, "display_name": "Corp & Co", "provision": true}
 	if kind == "saml" {
 		entity, metadata := p.idp.issuer+"/saml/metadata", p.samlMetadata()
@@ -67,15 +66,6 @@ func newFederationFixture(t *testing.T, kind string, members map[string]any) *fe
 	maps.Copy(body, members)
 	p.create("identity-providers", body)
 	return p
-}
-
-// awaitSigningKeys waits until a new node has created its ID token keys.
-func (s *fixture) awaitSigningKeys() {
-	s.t.Helper()
-	testwait.Until(s.t, "an RS256 key", func() bool {
-		keys := s.As("").Send("GET", "/oauth2/jwks", nil).Body
-		return strings.Contains(keys, "RS256")
-	})
 }
 
 // samlMetadata returns the SAML metadata of the first node.

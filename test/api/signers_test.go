@@ -13,12 +13,12 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testsigner"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
-	"github.com/keyraft/keyraft/tokens"
 )
 
 // signerFlags returns the flags of a node with the signer hsm, for the default tenant.
@@ -48,10 +48,16 @@ func (c *Client) findKey(alg, state string) listedKey {
 	return listedKey{}
 }
 
-// awaitKeys waits until the default tenant has its first keys, so that no test races with the leader's job.
+// classicAlgs are the algorithms that every tenant allows.
+var classicAlgs = new(state.Tenant).AllowedAlgs()
+
+// awaitKeys gives the default tenant an active key for each of classicAlgs. Nobody may have fetched its keys yet.
 func (c *Client) awaitKeys() {
 	c.t.Helper()
-	for _, alg := range tokens.SigningAlgs() {
+	for _, alg := range classicAlgs {
+		if alg != state.DefaultAlg && c.findKey(alg, "active").KID == "" {
+			c.rotateKey(200, alg, "", false)
+		}
 		testwait.Until(c.t, "a key for "+alg, func() bool { return c.findKey(alg, "active").KID != "" })
 	}
 }
@@ -92,7 +98,7 @@ func TestDeviceSignsEverything(t *testing.T) {
 	inDevice := d.RunTool("--list-objects")
 	assert.Equal(t, 4, strings.Count(inDevice, "never extractable, local"), inDevice)
 	clients := map[string]string{}
-	for _, alg := range tokens.SigningAlgs() {
+	for _, alg := range classicAlgs {
 		k := p.findKey(alg, "active")
 		assert.Equal(t, "hsm", k.Signer)
 		assert.NotEmpty(t, k.DeviceID)

@@ -60,14 +60,14 @@ func startNode(ctx context.Context, s *suite, binary, alias string) (*node, erro
 	return n, nil
 }
 
-// checkKeys returns an error until the new node has published its RSA keys. A module fetches the keys only once.
+// checkKeys returns an error until the new node has published its first key.
 func (n *node) checkKeys(ctx context.Context) error {
 	var set json.RawMessage
 	if err := (api{client: n.suite.client, base: n.issuer}).call(ctx, "GET", "/oauth2/jwks", nil, &set); err != nil {
 		return err
 	}
-	if !bytes.Contains(set, []byte(`"RS256"`)) || !bytes.Contains(set, []byte(`"PS256"`)) {
-		return errors.New("the node has not created its RSA keys")
+	if !bytes.Contains(set, []byte(`"ES256"`)) {
+		return errors.New("the node has not created its first key")
 	}
 	return nil
 }

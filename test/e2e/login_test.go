@@ -137,7 +137,7 @@ func (v *loginClient) countWrites(t *testing.T) map[string]int {
 			count, err := strconv.Atoi(m[2])
 			require.NoError(t, err)
 			// Background jobs write these, for many logins at once or for a new cluster.
-			if !slices.Contains([]string{"AppendAudit", "PutSigningKey", "RecordUses", "ConfirmRefresh"}, m[1]) {
+			if !slices.Contains([]string{"AppendAudit", "NoteKeySetUse", "PutSigningKey", "RecordUses", "ConfirmRefresh"}, m[1]) {
 				all[m[1]] += count
 			}
 		}

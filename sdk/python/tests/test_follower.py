@@ -9,10 +9,11 @@ from pathlib import Path
 
 import jwt
 import pytest
-from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.asymmetric import ec, mldsa
 from fastapi import FastAPI, Security, WebSocket, WebSocketDisconnect
 from fastapi.responses import StreamingResponse
 from fastapi.testclient import TestClient
+from jwt.utils import base64url_encode
 
 from keyraft import Follower, TokenRefusedError
 from keyraft._state import State
@@ -206,3 +207,16 @@ def test_a_websocket_takes_no_message_after_a_revocation(client, nodes):
             socket.receive_text()
     assert closed.value.code == 1008
     assert received == ["before"]
+
+
+@pytest.mark.parametrize("size", [44, 65, 87])
+def test_a_token_with_mldsa_verifies(nodes, size):
+    private = getattr(mldsa, f"MLDSA{size}PrivateKey").generate()
+    header = HEADER | {"alg": f"ML-DSA-{size}"}
+    jwk = {"kty": "AKP", "kid": "k", "alg": header["alg"], "pub": base64url_encode(private.public_key().public_bytes_raw()).decode()}
+    nodes.answer(PAGE | {"issuers": {"sts": ISSUERS["sts"] | {"jwks": {"keys": [jwk]}}}})
+    signed = b".".join(base64url_encode(json.dumps(part).encode()) for part in (header, CLAIMS))
+    good, forged = (b".".join([signed, base64url_encode(private.sign(text))]).decode() for text in (signed, b"other"))
+    assert nodes.follower.verify(good, issuer="sts", audience="orders").claims["sub"] == "ann"
+    with pytest.raises(TokenRefusedError):
+        nodes.follower.verify(forged, issuer="sts", audience="orders")

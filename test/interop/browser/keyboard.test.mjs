@@ -135,7 +135,7 @@ const jobs = {
   },
   async 'Signing keys'(by, window) {
     await by.button('Rotate now')
-    await by.choose('Algorithm', 'EdDSA')
+    await by.choose('Algorithm', 'ES256')
     await by.button('Rotate now')
     await window.getByText(/^Key .* signs (now|from)/).waitFor()
     await by.button('Close')

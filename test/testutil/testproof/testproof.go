@@ -3,8 +3,10 @@
 package testproof
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/ecdsa"
+	"crypto/ed25519"
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/rsa"
@@ -16,6 +18,7 @@ import (
 	"math/big"
 	"testing"
 
+	"filippo.io/mldsa"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testkey"
@@ -49,6 +52,26 @@ func New(t testing.TB) *Key {
 	x, y := base64URL(point[1:33]), base64URL(point[33:])
 	sum := sha256.Sum256([]byte(`{"crv":"P-256","kty":"EC","x":"` + x + `","y":"` + y + `"}`))
 	return &Key{private, map[string]string{"kty": "EC", "crv": "P-256", "x": x, "y": y}, "ES256", base64URL(sum[:])}
+}
+
+// NewEd25519 generates a key that signs under the name alg, EdDSA or Ed25519. Its JWK has the other name.
+func NewEd25519(t testing.TB, alg string) *Key {
+	t.Helper()
+	public, private, err := ed25519.GenerateKey(nil)
+	require.NoError(t, err)
+	other := map[string]string{"EdDSA": "Ed25519", "Ed25519": "EdDSA"}[alg]
+	sum := sha256.Sum256([]byte(`{"crv":"Ed25519","kty":"OKP","x":"` + base64URL(public) + `"}`))
+	return &Key{private, map[string]string{"kty": "OKP", "crv": "Ed25519", "x": base64URL(public), "alg": other}, alg, base64URL(sum[:])}
+}
+
+// NewMLDSA generates a key for ML-DSA (RFC 9964).
+func NewMLDSA(t testing.TB, parameters mldsa.Parameters) *Key {
+	t.Helper()
+	private, err := mldsa.GenerateKey(parameters)
+	require.NoError(t, err)
+	alg, pub := parameters.String(), base64URL(private.PublicKey().Bytes())
+	sum := sha256.Sum256([]byte(`{"alg":"` + alg + `","kty":"AKP","pub":"` + pub + `"}`))
+	return &Key{private, map[string]string{"kty": "AKP", "alg": alg, "pub": pub}, alg, base64URL(sum[:])}
 }
 
 // NewClaims returns the claims of a DPoP proof for a request at the given Unix time, without a nonce.
@@ -86,14 +109,15 @@ func (k *Key) Sign(t testing.TB, header, claims any) string {
 func (k *Key) SignRaw(t testing.TB, header, claims string) string {
 	t.Helper()
 	signed := base64URL([]byte(header)) + "." + base64URL([]byte(claims))
-	sum := sha256.Sum256([]byte(signed))
-	sig, err := k.signDigest(sum[:])
+	sig, err := k.signBytes([]byte(signed))
 	require.NoError(t, err)
 	return signed + "." + base64URL(sig)
 }
 
-// signDigest signs a SHA-256 digest with the key's algorithm, regardless of the JWT header.
-func (k *Key) signDigest(digest []byte) ([]byte, error) {
+// signBytes signs with the key's algorithm, regardless of the JWT header.
+func (k *Key) signBytes(message []byte) ([]byte, error) {
+	sum := sha256.Sum256(message)
+	digest := sum[:]
 	switch private := k.private.(type) {
 	case *ecdsa.PrivateKey:
 		r, s, err := ecdsa.Sign(rand.Reader, private, digest)
@@ -107,13 +131,13 @@ func (k *Key) signDigest(digest []byte) ([]byte, error) {
 		}
 		return rsa.SignPKCS1v15(rand.Reader, private, crypto.SHA256, digest)
 	}
-	return nil, errors.New("unsupported key type")
+	return k.private.Sign(nil, message, crypto.Hash(0))
 }
 
 // JWKS returns a JWK Set that contains the public key.
 func (k *Key) JWKS(t testing.TB, kid string) []byte {
 	t.Helper()
-	return k.set(t, map[string]string{"kid": kid, "alg": k.Alg})
+	return k.set(t, map[string]string{"kid": kid, "alg": cmp.Or(k.jwk["alg"], k.Alg)})
 }
 
 // JWKSWithoutAlg returns a JWK Set that contains the public key without an alg field.

@@ -50,7 +50,7 @@ func (f *clientFlags) add(cmd *cobra.Command) {
 	fl.StringVar(&f.jwksFile, "jwks-file", "", "file with its public keys, for private_key_jwt (jwks)")
 	fl.StringVar(&f.tokenFormat, "token-format", "", "jwt or opaque (access_token_format)")
 	fl.StringVar(&f.tokenLifetime, "token-lifetime", "", "lifetime of its access tokens, as 10m or in seconds (access_token_lifetime)")
-	fl.StringVar(&f.tokenAlg, "token-alg", "", "signing algorithm of its JWTs: ES256, EdDSA, PS256 or RS256 (access_token_signed_response_alg)")
+	fl.StringVar(&f.tokenAlg, "token-alg", "", "signing algorithm of its JWTs: ES256, EdDSA, PS256, RS256, or ML-DSA if the tenant uses it (access_token_signed_response_alg)")
 	fl.StringVar(&f.tokenTyp, "token-typ", "", "typ header of its JWTs: at+jwt, or JWT for an API that accepts nothing else; such an API must check aud (access_token_typ)")
 	fl.BoolVar(&f.tokenReuse, "token-reuse", false, "answer repeated client credentials requests with the same token for half of its life (token_reuse)")
 	fl.StringSliceVar(&f.onlyRoles, "only-role", nil, "users need one of these roles; if empty, all users are allowed (only_roles)")

@@ -78,7 +78,7 @@ func newKeyRotateCommand(io console, dial dialer) *cobra.Command {
 			return admin.RotateKey(wait, admin.RotateKeyRequest{Alg: alg, Signer: signer, Emergency: optional(emergency)})
 		},
 		emergency: "a key is compromised: replace all keys of the tenant and revoke their tokens", hasReceipt: true, done: "the signing key was rotated",
-		warning: "Nodes and gateways will refuse every token that any key of the tenant signed. Clients need new tokens, and SAML partners the new metadata.",
+		warning: "Nodes and gateways will refuse every token that any key of the tenant signed. Other verifiers keep the old keys until you clear their caches. Clients need new tokens, and SAML partners the new metadata.",
 	}.buildCommand(io, dial, &cobra.Command{
 		Use:   "rotate",
 		Short: "Replace the signing key of one algorithm, or all keys in an emergency",
@@ -87,11 +87,12 @@ verifiers can fetch it first. The old key stays in the JWKS until its last token
 
 --emergency replaces all keys of the tenant at once, whatever their state or algorithm, and
 its SAML keys too. Nodes and gateways then refuse every token that an old key signed.
+Other verifiers keep the old keys until you clear their caches or restart them.
 --signer applies only to the algorithm in --alg; the others keep their signers.`,
 		Example: "  keyraft operator key rotate\n  keyraft operator key rotate --alg RS256\n  keyraft operator key rotate --alg RS256 --signer hsm\n  keyraft operator key rotate --emergency --wait gateways",
 		Args:    requireArgs(),
 	})
-	cmd.Flags().StringVar(&alg, "alg", "", "rotate the key of this algorithm: ES256, EdDSA, PS256 or RS256 (default: the tenant's default algorithm)")
+	cmd.Flags().StringVar(&alg, "alg", "", "rotate the key of this algorithm: ES256, EdDSA, PS256, RS256 or the tenant's ML-DSA (default: the tenant's default algorithm)")
 	cmd.Flags().StringVar(&signer, "signer", "", "give the new key to this signer, from 'keyraft operator key signers' (default: keep the signer)")
 	return cmd
 }

@@ -114,7 +114,7 @@ class Follower:
         try:
             header = jwt.get_unverified_header(token)
             key = feed.state.issuers[issuer].keys[header["kid"]]
-            claims = jwt.decode(token, key, [key.algorithm_name], issuer=issuer, audience=audience, leeway=_LEEWAY_SECONDS)
+            claims = jwt.decode(token, key.public, [key.alg], issuer=issuer, audience=audience, leeway=_LEEWAY_SECONDS)
         except KeyError:
             raise TokenRefusedError("untrusted") from None
         except (jwt.PyJWTError, RecursionError, TypeError, ValueError) as error:

@@ -5,10 +5,9 @@ from collections.abc import Mapping
 from time import monotonic, time
 from typing import Any, NamedTuple
 
-import jwt
+from ._keys import Key, read_key
 
 KINDS = "apikey,application,client,grant,key,keymanager,root,session,subject,token"
-_ALGORITHMS = ("ES256", "EdDSA", "PS256", "RS256")
 _CLAIMS = (
     ("token", "jti"), ("token", "root"), ("root", "root"), ("grant", "gid"),
     ("client", "client_id"), ("client", "root_client"), ("subject", "sub"), ("application", "app"),
@@ -36,12 +35,12 @@ class Revocation(NamedTuple):
 class Issuer(NamedTuple):
     tenant: str
     key_ids: list[str]
-    keys: dict[str, jwt.PyJWK]
+    keys: dict[str, Key]
 
     @classmethod
     def parse(cls, issuer: Mapping[str, Any]) -> "Issuer":
         jwks = issuer.get("jwks", {}).get("keys", ())
-        return cls(issuer["tenant"], list(issuer["keys"]), {jwk["kid"]: jwt.PyJWK(jwk) for jwk in jwks if jwk.get("alg") in _ALGORITHMS})
+        return cls(issuer["tenant"], list(issuer["keys"]), {jwk["kid"]: key for jwk in jwks if (key := read_key(jwk))})
 
 
 class State:
