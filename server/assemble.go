@@ -88,7 +88,6 @@ type Services struct {
 	DPoP          *tokens.DPoPVerifier
 	storageSealer *tokens.Sealer // for stored secrets
 	keyJob        *tokens.KeyJob
-	onDemandKeys  *tokens.KeyJob // for requests
 	samlKeys      *federation.Keys
 	subjects      *tokens.Subjects
 
@@ -246,16 +245,15 @@ func (s *Services) buildKeys() error {
 	s.samlKeys = &federation.Keys{
 		Ring: ring, Propose: s.Propose, View: s.View, Now: s.cfg.Now, RSAKeys: s.cfg.RSAKeys, Queue: fairshare.New(1, 256),
 	}
-	onDemandJob, err := tokens.NewKeyJob(s.rotationConfig())
+	job, err := tokens.NewKeyJob(s.rotationConfig())
 	if err != nil {
 		return err
 	}
-	s.onDemandKeys = onDemandJob
+	s.keyJob = job
 	s.SigningKeys.EnsureKey = func(ctx context.Context, tenant, alg string) (*state.View, error) {
-		return onDemandJob.EnsureKey(authz.AsServer(ctx), tenant, alg)
+		return job.EnsureKey(authz.AsServer(ctx), tenant, alg)
 	}
-	s.keyJob, err = tokens.NewKeyJob(s.rotationConfig())
-	return err
+	return nil
 }
 
 // buildTokens creates the services that issue, validate and revoke tokens.

@@ -13,13 +13,13 @@ const newKeysTimeout = 20 * time.Second
 // publishClientKeys publishes the signing keys that a client will need and that its tenants lack.
 func (s *Services) publishClientKeys(ctx context.Context, c *state.Client) {
 	for _, tenant := range append([]string{c.GetTenant()}, c.GetSharedWith()...) {
-		s.changeKeys(ctx, func(own context.Context) error { return s.onDemandKeys.PublishKeys(own, tenant, c.GetId()) })
+		s.changeKeys(ctx, func(own context.Context) error { return s.keyJob.PublishKeys(own, tenant, c.GetId()) })
 	}
 }
 
 // settleTenantKeys brings a tenant's signing keys in line with its settings.
 func (s *Services) settleTenantKeys(ctx context.Context, tenant string) {
-	s.changeKeys(ctx, func(own context.Context) error { return s.onDemandKeys.SettleKeys(own, tenant) })
+	s.changeKeys(ctx, func(own context.Context) error { return s.keyJob.SettleKeys(own, tenant) })
 }
 
 // changeKeys runs change, except in a dry run. If it fails, the leader's job catches up.

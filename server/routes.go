@@ -120,7 +120,7 @@ func (s *Services) OAuthDeps() oauthapi.Deps {
 		View: s.View, Now: s.cfg.Now, Pipeline: s.Pipeline, Engine: s.Engine, Clients: s.authenticator, Registry: s.Clients,
 		Keys: s.SigningKeys, Introspector: s.Introspector, Revoker: s.Revoker, Proofs: s.DPoP, Minter: s.Minter, Subjects: s.subjects,
 		Grants: grants.SupportedTypes(), Bearer: s.authenticateBearer, Certified: s.authenticateCertificate,
-		JWKSCache: s.cfg.Keys.JWKSMaxAge, NoteFetch: s.onDemandKeys.NoteFetch, ClientCerts: clientCerts(&s.cfg.Config) != nil,
+		JWKSCache: s.cfg.Keys.JWKSMaxAge, NoteFetch: s.keyJob.NoteFetch, ClientCerts: clientCerts(&s.cfg.Config) != nil,
 		Limits: oauthapi.Limits{Pushed: s.cfg.Limits.Pushed, Guesses: s.cfg.Limits.Guesses, ChildAgents: s.cfg.Limits.ChildAgents},
 		Pages: oauthapi.PagesMetadata{
 			AuthorizePath: pages.AuthorizePath, LogoutPath: pages.LogoutPath, CheckSessionPath: pages.CheckSessionPath, Locales: i18n.Languages(),

@@ -39,7 +39,7 @@ func (j *KeyJob) ensureKey(ctx context.Context, v *state.View, t *state.Tenant, 
 			return nil, ErrNoKey
 		}
 		order := keyOrder{tenant: tenant, alg: alg, atOnce: atOnce}
-		if err := j.first.do(ctx, tenant+"/"+alg, func() error { return j.addInShare(ctx, v, order) }); err != nil {
+		if err := j.addFirst(ctx, order, j.addInShare); err != nil {
 			return nil, fmt.Errorf("create the first signing key %s of tenant %q: %w", alg, tenant, err)
 		}
 		if v, err = j.cfg.View(ctx, state.Linearizable); err != nil {
@@ -54,6 +54,18 @@ func (j *KeyJob) ensureKey(ctx context.Context, v *state.View, t *state.Tenant, 
 		return nil, fmt.Errorf("activate the first signing key %s of tenant %q: %w", alg, tenant, err)
 	}
 	return j.cfg.View(ctx, state.Linearizable)
+}
+
+// addFirst calls add for the first key of an algorithm, unless Run or a request at this node is quicker. A second
+// key would be refused, but stay in its device.
+func (j *KeyJob) addFirst(ctx context.Context, o keyOrder, add func(context.Context, *state.View, keyOrder) error) error {
+	return j.first.do(ctx, o.tenant+"/"+o.alg, func() error {
+		v, err := j.cfg.View(ctx, state.Stale)
+		if err != nil || findNewestKey(v.SigningKeys(o.tenant), o.alg) != nil {
+			return err
+		}
+		return add(ctx, v, o)
+	})
 }
 
 // findWaitingKey returns the next key for alg if no key of alg signs yet, and otherwise nil.

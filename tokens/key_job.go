@@ -195,6 +195,8 @@ func (j *KeyJob) advanceRotation(ctx context.Context, p *keyPlan, alg string) er
 		return j.activate(ctx, active, false)
 	case active != nil && now < j.stepAt(active, next):
 		return nil
+	case active == nil && next == nil:
+		return j.addFirst(ctx, order, j.add)
 	case next == nil:
 		return j.add(ctx, p.view, order)
 	case active == nil && !order.atOnce && now < next.GetSignsFrom():
