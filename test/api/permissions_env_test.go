@@ -270,7 +270,7 @@ func (w *permissionEnv) createSession(tenant, user string) string {
 		Tenant: tenant, Id: tokens.NewGrantID(), User: user, Secret: hashes[0][:], AuthTime: now, Amr: []string{"pwd"}, ExpiresAt: now + 3600,
 	}
 	w.propose(&command.PutSession{Session: session, UserGeneration: row.GetGeneration()})
-	plain := []byte(apitest.ToJSON(map[string]any{"t": tenant, "i": session.GetId(), "s": secret, "u": now}))
+	plain := []byte(apitest.ToJSON(map[string]any{"t": tenant, "i": session.GetId(), "s": secret, "u": now, "l": 3600}))
 	cookie, err := tokens.NewSealer(w.node.ClusterKeys, tokens.KeyCode).Seal(view, "session cookie", plain)
 	require.NoError(w.t, err)
 	name := "keyraft-session"
