@@ -381,7 +381,7 @@ func (s *fixture) setOldSession(b *testbrowser.Browser, age time.Duration, amr .
 	}
 	result, err := s.node.Propose(s.t.Context(), &command.PutSession{Session: row, UserGeneration: user.GetGeneration()})
 	require.NoError(s.t, errors.Join(err, result.Err()))
-	plain := []byte(apitest.ToJSON(map[string]any{"t": "default", "i": row.GetId(), "s": secret, "u": time.Now().Unix()}))
+	plain := []byte(apitest.ToJSON(map[string]any{"t": "default", "i": row.GetId(), "s": secret, "u": time.Now().Unix(), "l": 3600}))
 	cookie, err := tokens.NewSealer(s.node.ClusterKeys, tokens.KeyCode).Seal(view, "session cookie", plain)
 	require.NoError(s.t, err)
 	b.Cookies["keyraft-session"] = cookie
