@@ -150,6 +150,7 @@ type Response struct {
 	Domain, User string
 	State        string // of the challenge
 	Target       string // the intended service, such as HTTP/login.example.com, or ""
+	MajorVersion byte   // of the client's system, or of pyspnego; the MIC covers it
 
 	timestamp uint64
 	response  []byte
@@ -210,17 +211,23 @@ func ReadResponse(message []byte) (*Response, error) {
 	if !hasRoomForMIC || [16]byte(message[signedAt:]) == [16]byte{} {
 		return nil, newRefusal("the response has no signature (MIC), so it could be relayed; use a library that sends one, such as Windows' SSPI, Samba, pyspnego or jcifs")
 	}
+	a.MajorVersion = message[header]
 	return a, a.readAVPairs(a.response[proof+blobHead:])
 }
 
+// oldestWindows is the lowest major version that Windows reports (MS-NLMP §2.2.2.10).
+const oldestWindows = 5
+
 // IsFor reports whether the client means the service at a URL, or names none. Clients write the host with or without
-// its port, and pyspnego writes "unspecified" if it was told no host.
+// its port, and pyspnego writes "unspecified" if it was told no host. From Windows, that is a real host name, which a
+// relay can take for itself.
 func (a *Response) IsFor(service *url.URL) bool {
 	_, wanted, hasHost := strings.Cut(a.Target, "/")
 	wanted, _, _ = strings.Cut(wanted, "@") // a realm
 	port := cmp.Or(service.Port(), map[string]string{"http": "80", "https": "443"}[service.Scheme])
 	host := strings.TrimSuffix(service.Host, ":"+port)
-	return !hasHost || wanted == "unspecified" || strings.EqualFold(strings.TrimSuffix(wanted, ":"+port), host)
+	isPlaceholder := wanted == "unspecified" && a.MajorVersion < oldestWindows
+	return !hasHost || isPlaceholder || strings.EqualFold(strings.TrimSuffix(wanted, ":"+port), host)
 }
 
 // readAVPairs reads an NTLM attribute-value list into a: the timestamp, the target service name, and the

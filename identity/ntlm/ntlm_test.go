@@ -124,6 +124,17 @@ func TestResponseMustBeForThisService(t *testing.T) {
 	}
 }
 
+// TestHostNamedUnspecifiedGetsNoRelay uses Samba's message, which has the version of Windows 7.
+func TestHostNamedUnspecifiedGetsNoRelay(t *testing.T) {
+	t.Parallel()
+	a, err := ntlm.ReadResponse(mustDecodeBase64(t, sambaResponse))
+	require.NoError(t, err)
+	for target, want := range map[string]bool{"HTTP/id.example": true, "cifs/unspecified": false, "host/unspecified": false} {
+		a.Target = target
+		assert.Equal(t, want, a.IsFor(&url.URL{Scheme: "https", Host: "id.example"}), target)
+	}
+}
+
 // TestMissingSignatureIsNamed covers both ways to send none: an empty field, and a header that ends before it.
 func TestMissingSignatureIsNamed(t *testing.T) {
 	t.Parallel()
