@@ -184,7 +184,8 @@ func deactivate(doc Object) (Object, error) {
 // isDetail reports whether err refuses one attribute of a request that is otherwise understood.
 func isDetail(err error) bool {
 	isRefusedValue := errors.Is(err, invalidValue) || errors.Is(err, uniqueness) || errors.As(err, new(*validation.FieldError))
-	return isRefusedValue || errors.Is(err, mutability) || errors.As(err, new(unknownError))
+	hasNoPlace := errors.As(err, new(unknownError)) || errors.Is(err, noTarget) || errors.Is(err, invalidFilter)
+	return isRefusedValue || hasNoPlace || errors.Is(err, mutability)
 }
 
 func (r *Request) inTurn(ctx context.Context, id string, write func() error) (err error) {

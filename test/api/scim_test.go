@@ -211,6 +211,9 @@ func TestSCIMKeepsNoLeaverForADetail(t *testing.T) {
 		}
 		expectLeaves("PUT", `{"active":"False",`+attribute+`}`)
 	}
+	for _, filter := range []string{`value co \"nowhere\"`, `type eq \"work\" or type eq \"home\"`, `kind eq \"work\"`, `primary eq \"yes\"`} {
+		expectLeaves("PATCH", scimPatch(`{"op":"replace","path":"emails[`+filter+`].value","value":"a@x.org"}`, scimDeactivate))
+	}
 	expectLeaves("PATCH", scimPatch(scimDeactivate, `{"op":"remove","path":"groups"}`, `{"op":"replace","path":"title"}`))
 	expectLeaves("PATCH", scimPatch(scimDeactivate, `{"op":"Replace","path":"emails[type eq \"work\"].value","value":"a@x.org"}`))
 	assert.Equal(t, "a@x.org", s.account(ann)["email"], "what can be stored comes along")
