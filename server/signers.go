@@ -2,7 +2,9 @@ package server
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -26,7 +28,9 @@ func (s *Server) startSigners(ctx context.Context) error {
 	}
 	opts := signers.Options{Program: s.cfg.Keys.SignerProgram, Environ: s.signerEnviron(), Timeout: s.cfg.Keys.SignerTimeout, Log: s.log}
 	if self, err := os.Executable(); err == nil && opts.Program == "" {
-		opts.Program = filepath.Join(filepath.Dir(self), "keyraft-signer")
+		if opts.Program, err = findSignerProgram(self); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			s.log.Warn("keyraft-signer is not used", "reason", err)
+		}
 	}
 	s.cfg.openssl = signers.StartOpenSSL(opts)
 	s.helpers = append(s.helpers, s.cfg.openssl)
@@ -42,6 +46,24 @@ func (s *Server) startSigners(ctx context.Context) error {
 		h.AwaitStart(ctx)
 	}
 	return nil
+}
+
+// findSignerProgram returns the path of keyraft-signer beside the program self. It refuses the file of a stranger, who
+// could put one into a shared folder such as /tmp, and would then run as the node and get its RSA keys.
+func findSignerProgram(self string) (string, error) {
+	path := filepath.Join(filepath.Dir(self), "keyraft-signer")
+	info, err := os.Lstat(path)
+	if err != nil {
+		return "", err
+	}
+	own, err := os.Stat(self)
+	if err != nil {
+		return "", err
+	}
+	if owner := ownerOf(info); !slices.Contains([]int{0, os.Geteuid(), ownerOf(own)}, owner) {
+		return "", fmt.Errorf("%s belongs to another user (ID %d); if you trust it, name it in keys.signer_program", path, owner)
+	}
+	return path, nil
 }
 
 // listExpectedHelpers returns the helpers that should be up. OpenSSL is one only if it has been up before.
