@@ -18,7 +18,8 @@ const assertionLabel = "session of a SAML assertion"
 // OwnAssertion is a verified assertion that the tenant has issued to one of its applications.
 type OwnAssertion struct {
 	*saml.Assertion
-	Application string // entity ID
+	Application string   // entity ID
+	Roles       []string // of which the application requires one
 	Session     *state.Session
 	User        *state.User
 	Head        uint64 // the latest event number when it was issued
@@ -73,6 +74,7 @@ func (l *Broker) OpenOwnAssertion(v *state.View, tenant string, m *saml.Message)
 }
 
 // checkStillAdmitted checks that the assertion's application has been enabled ever since, and still admits the user.
+// It sets a.Roles.
 func checkStillAdmitted(v *state.View, tenant string, a *OwnAssertion) error {
 	p, ok := v.ServiceProvider(tenant, a.Application)
 	_, wasEnded := v.IsRevoked(tenant, "", state.LinkKind, state.ServiceProviderLink(a.Application), a.Head, 0)
@@ -82,6 +84,7 @@ func checkStillAdmitted(v *state.View, tenant string, a *OwnAssertion) error {
 	case len(p.GetRoles()) > 0 && !v.HasRole(tenant, a.User, p.GetRoles()...):
 		return oauth.InvalidGrant.With("the user may no longer use the application that it was issued to; ask the tenant's administrator")
 	}
+	a.Roles = p.GetRoles()
 	return nil
 }
 

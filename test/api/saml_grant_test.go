@@ -120,6 +120,20 @@ func TestOwnAssertionEndsWithItsKeyAndRole(t *testing.T) {
 	s.exchange(200, "wiki", s.responseFor(s.wiki))
 }
 
+func TestTokenForOwnAssertionEndsWithTheAdmittingRole(t *testing.T) {
+	t.Parallel()
+	s := newSAMLApplications(t)
+	s.create("roles", object{"name": "buyer"})
+	s.patchUser("alice", object{"roles": []string{"buyer"}})
+	s.patch("service-providers/"+pathName(s.shop.ID), 200, `{"roles":["buyer"]}`)
+	forShop := s.exchange(200, "shop", s.responseFor(s.shop)).Field("access_token")
+	forWiki := s.exchange(200, "wiki", s.responseFor(s.wiki)).Field("access_token")
+	s.As("Bearer "+forShop).Await(200, "GET", "/oauth2/userinfo", nil)
+	s.patchUser("alice", object{"roles": []string{}})
+	s.As("Bearer "+forShop).Await(401, "GET", "/oauth2/userinfo", nil)
+	s.As("Bearer "+forWiki).Await(200, "GET", "/oauth2/userinfo", nil)
+}
+
 func TestOwnAssertionKeepsTheSecondFactor(t *testing.T) {
 	t.Parallel()
 	s := newSAMLApplications(t)
