@@ -4739,7 +4739,7 @@ type TransferRequest struct {
 
 // TrustedIssuer defines model for TrustedIssuer.
 type TrustedIssuer struct {
-	// Audiences Accepted aud values in addition to Keyraft's issuer and token endpoint
+	// Audiences Accepted aud values in addition to Keyraft's issuer and token endpoint. For SAML, they also count as recipients
 	Audiences []string `json:"audiences,omitzero"`
 
 	// BearerTokenFile A file on the nodes with a token for fetching the keys. The node setting `issuer_token_files` must allow it for this tenant and URL, and names the CAs
@@ -4833,7 +4833,7 @@ type TrustedIssuerList struct {
 
 // TrustedIssuerMembers defines model for TrustedIssuerMembers.
 type TrustedIssuerMembers struct {
-	// Audiences Accepted aud values in addition to Keyraft's issuer and token endpoint
+	// Audiences Accepted aud values in addition to Keyraft's issuer and token endpoint. For SAML, they also count as recipients
 	Audiences []string `json:"audiences,omitzero"`
 
 	// BearerToken A token for fetching the keys. Stored sealed and never returned. If omitted, the stored token is kept, and an empty one removes it. Send it again with another URL or CA
