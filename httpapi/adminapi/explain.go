@@ -185,7 +185,7 @@ func (a *api) explainToken(r *request, q *explainQuery) (explanation, error) {
 	if err != nil {
 		if q.manager = q.rules.ByForm(r.tenant, q.Token); q.manager == nil {
 			if alg := verify.UnsupportedAlg(err); alg != "" {
-				return q.explainRefusal(gateway.Malformed).withDetail("it is signed with " + alg + ", which is not supported"), nil
+				return q.explainRefusal(gateway.Malformed).withDetail("it is signed with %s, which is not supported", alg), nil
 			}
 			return q.explainRefusal(gateway.Malformed).withDetail("it is neither a signed JWT in compact form nor an opaque token of this server, and no key manager's token handling fits it"), nil
 		}
