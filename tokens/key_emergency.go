@@ -89,12 +89,12 @@ func (j *KeyJob) generateLike(ctx context.Context, v *state.View, old *state.Sig
 		ctx, cancel = context.WithTimeout(ctx, devicePatience)
 		defer cancel()
 	}
-	return j.generateInShare(ctx, v, old.GetTenant(), old.GetAlg(), placement{old.GetSigner(), isInDevice(old)})
+	return j.generateInShare(ctx, v, old.GetTenant(), old.GetAlg(), old.GetSigner())
 }
 
 // generateInShare is generateAt, after waiting for the tenant's turn.
-func (j *KeyJob) generateInShare(ctx context.Context, v *state.View, tenant, alg string, at placement) (*state.SigningKey, error) {
-	release, err := cmp.Or(j.queues[at.signer], j.queues[""]).AcquireSlot(ctx, tenant, 1)
+func (j *KeyJob) generateInShare(ctx context.Context, v *state.View, tenant, alg, at string) (*state.SigningKey, error) {
+	release, err := cmp.Or(j.queues[at], j.queues[""]).AcquireSlot(ctx, tenant, 1)
 	if err != nil {
 		return nil, err
 	}

@@ -146,10 +146,8 @@ func (f *keyCreations) do(ctx context.Context, key string, create func() error) 
 // starve other tenants.
 func newGenerationQueues(all signers.Set) map[string]*fairshare.Queue {
 	queues := map[string]*fairshare.Queue{"": fairshare.New(1, maxKeyCreations)}
-	for name, s := range all {
-		if s.Describe().HoldsKeys() {
-			queues[name] = fairshare.New(1, maxKeyCreations)
-		}
+	for name := range all {
+		queues[name] = fairshare.New(1, maxKeyCreations)
 	}
 	return queues
 }
@@ -161,7 +159,7 @@ func (j *KeyJob) addInShare(ctx context.Context, v *state.View, o keyOrder) erro
 	if err != nil {
 		return err
 	}
-	release, err := cmp.Or(j.queues[at.signer], j.queues[""]).AcquireSlot(ctx, o.tenant, 1)
+	release, err := cmp.Or(j.queues[at], j.queues[""]).AcquireSlot(ctx, o.tenant, 1)
 	if err != nil {
 		return err
 	}

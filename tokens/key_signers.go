@@ -52,57 +52,47 @@ func errSignerUnusable(name string) error {
 	return oauth.TemporarilyUnavailable.Withf("the signer %s is not available on this node, or has refused the key; the node's log says why. Try again later, or rotate with another signer", name).WithRetryAfter(5)
 }
 
-// placement says where a new key goes.
-type placement struct {
-	signer   string // as in the stored key: empty for the built-in signer
-	inDevice bool
-}
-
-// placeKey returns the placement of a new key. `chosen` is a signer's name, or "" for the signer of `newest`.
-// `newest` is the key that the new key follows or replaces, and is nil for a first key.
-func (j *KeyJob) placeKey(tenant, alg, chosen string, newest *state.SigningKey) (placement, error) {
+// placeKey returns the signer of a new key, or "" for the node itself. `chosen` is a signer's name, or "" for the
+// signer of `newest`. That is the key that the new key follows or replaces, and is nil for a first key.
+func (j *KeyJob) placeKey(tenant, alg, chosen string, newest *state.SigningKey) (string, error) {
 	if chosen == "" && newest != nil {
-		return placement{newest.GetSigner(), isInDevice(newest)}, nil
+		return newest.GetSigner(), nil
 	}
 	s := j.cfg.Signers[cmp.Or(chosen, j.cfg.DefaultSigner)]
 	if s == nil {
-		return placement{}, nil
+		return "", nil
 	}
 	switch info := s.Describe(); {
 	case !info.Allows(tenant):
 	case len(info.Algs) == 0 && info.Err != nil:
-		return placement{}, errSignerUnusable(info.Name)
+		return "", errSignerUnusable(info.Name)
 	case slices.Contains(info.Algs, alg):
-		return placement{info.Name, info.HoldsKeys()}, nil
+		return info.Name, nil
 	}
 	if chosen != "" {
-		return placement{}, errSignerUnusable(chosen)
+		return "", errSignerUnusable(chosen)
 	}
-	return placement{}, nil // the default signer is not for this tenant or algorithm
+	return "", nil // the default signer is not for this tenant or algorithm
 }
 
-// generateAt generates a signing key at the given place.
-func (j *KeyJob) generateAt(ctx context.Context, v *state.View, tenant, alg string, at placement) (*state.SigningKey, error) {
-	if !at.inDevice {
-		row, err := newSigningKey(j.cfg.Ring, tenant, alg, j.cfg.RSAKeys)
-		if err == nil {
-			row.Signer = at.signer
-		}
-		return row, err
+// generateAt generates a signing key in the device of the signer `at`, or in the node if that is "".
+func (j *KeyJob) generateAt(ctx context.Context, v *state.View, tenant, alg, at string) (*state.SigningKey, error) {
+	if at == "" {
+		return newSigningKey(j.cfg.Ring, tenant, alg, j.cfg.RSAKeys)
 	}
 	key := signers.Key{Tenant: tenant, Alg: alg, Label: deviceLabelPrefix(v) + tenant}
-	s := j.cfg.Signers[at.signer]
-	if s == nil || !s.Describe().HoldsKeys() || s.GenerateKey(ctx, &key) != nil {
-		return nil, errSignerUnusable(at.signer)
+	s := j.cfg.Signers[at]
+	if s == nil || s.GenerateKey(ctx, &key) != nil {
+		return nil, errSignerUnusable(at)
 	}
-	row := &state.SigningKey{Tenant: tenant, Alg: alg, Signer: at.signer, DeviceId: key.ID}
+	row := &state.SigningKey{Tenant: tenant, Alg: alg, Signer: at, DeviceId: key.ID}
 	var errs [4]error
 	row.Id, errs[0] = verify.Thumbprint(key.Public)
 	row.PublicKey, errs[1] = x509.MarshalPKIXPublicKey(key.Public)
 	row.Sealed, errs[2] = j.cfg.Ring.Seal(deviceKeyLabel(row), slices.Concat(key.ID, []byte(key.Label)))
 	_, errs[3] = publicKey(row) // an invalid public key would break the tenant's whole key set
 	if err := errors.Join(errs[:]...); err != nil {
-		return nil, fmt.Errorf("use the new key of signer %s: %w", at.signer, err)
+		return nil, fmt.Errorf("use the new key of signer %s: %w", at, err)
 	}
 	return row, nil
 }
@@ -153,9 +143,6 @@ func (d *DeviceSweeper) Run(ctx context.Context, now time.Time) error {
 	defer d.mu.Unlock()
 	var errs []error
 	for name, s := range d.Signers {
-		if !s.Describe().HoldsKeys() {
-			continue
-		}
 		if err := d.sweepDevice(ctx, name, s, now); err != nil {
 			errs = append(errs, fmt.Errorf("remove unused keys of signer %s: %w", name, err))
 		}

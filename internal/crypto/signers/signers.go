@@ -9,8 +9,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-
-	"github.com/keyraft/keyraft/internal/crypto/signers/wire"
 )
 
 // BuiltIn is the name under which the APIs show the node's own signing code.
@@ -46,9 +44,6 @@ type Info struct {
 	Algs    []string // empty if the signer has never been up
 	Err     error    // why the signer is down; nil if it is up
 }
-
-// HoldsKeys reports whether the signer generates and keeps its private keys. Otherwise the cluster keeps them.
-func (i Info) HoldsKeys() bool { return i.Kind == wire.PKCS11 }
 
 // Allows reports whether the tenant may choose the signer.
 func (i Info) Allows(tenant string) bool {
