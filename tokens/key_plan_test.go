@@ -224,22 +224,6 @@ func TestAKeyThatWasAskedForWaitsADayForItsUse(t *testing.T) {
 	assert.Equal(t, "ES256", k.publishedAlgs(t))
 }
 
-func TestAnAlgorithmThatComesBackKeepsItsSigner(t *testing.T) {
-	t.Parallel()
-	k := newFetchedEnv(t)
-	row := mustKey(t, k, "EdDSA")
-	row.Signer = "other"
-	k.must(t, &command.PutSigningKey{Key: row, AtOnce: true})
-	k.pass(t, time.Minute)
-	k.pass(t, 2*time.Hour)
-	require.Equal(t, "ES256", k.publishedAlgs(t))
-	k.chooseForTenant(t, "EdDSA")
-	next, _ := k.view().SigningKey("default", k.keyIDs("EdDSA", "next")[0])
-	assert.Equal(t, "other", next.GetSigner())
-	k.pass(t, time.Minute)
-	assert.Empty(t, k.keyIDs("EdDSA", "expired"))
-}
-
 func TestClientsThatComeAndGoCannotFillTheSet(t *testing.T) {
 	t.Parallel()
 	k := newFetchedEnv(t)

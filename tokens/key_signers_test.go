@@ -97,3 +97,24 @@ func TestSlowDeviceDelaysNoOtherRotation(t *testing.T) {
 	d.SignalLatest("CONT")
 	require.NoError(t, errors.Join(err, <-slow, <-slow))
 }
+
+func TestAnAlgorithmThatComesBackKeepsItsSigner(t *testing.T) {
+	testsuite.Join(t, "signers")
+	t.Parallel()
+	d := testsigner.New(t)
+	k := newTokenEnv(t, tokens.KeyJobConfig{MinPublication: lead, Signers: signers.Set{"hsm": startSigner(t, d.Program, "hsm="+d.URI)}})
+	k.addClient(t, &state.Client{Id: "orders"})
+	k.runKeyJob(t)
+	k.job.NoteFetch(k.view(), "default")
+	_, err := k.job.RotateKeyTo(t.Context(), "default", "EdDSA", "hsm", false)
+	require.NoError(t, err)
+	for _, wait := range []time.Duration{24 * time.Hour, 2 * time.Hour, 2 * time.Hour} { // until the unused key has gone
+		k.pass(t, wait)
+	}
+	require.Equal(t, "ES256", k.publishedAlgs(t))
+	k.chooseForTenant(t, "EdDSA")
+	next, _ := k.view().SigningKey("default", k.keyIDs("EdDSA", "next")[0])
+	assert.Equal(t, "hsm", next.GetSigner())
+	k.pass(t, time.Minute)
+	assert.Empty(t, k.keyIDs("EdDSA", "expired"))
+}
