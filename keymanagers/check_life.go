@@ -405,7 +405,9 @@ func (l *life) askTooMuch(ctx context.Context) {
 	}
 	var extras []string
 	if l.isOurs { // the scopes of another client are not known
-		extras = slices.DeleteFunc(l.likelyScopes(), func(scope string) bool { return slices.Contains(l.asked, scope) })
+		extras = slices.DeleteFunc(union(l.likelyScopes(), l.client.Scopes), func(scope string) bool { // the server may have added some
+			return slices.Contains(l.asked, scope) || slices.Contains(userScopes, scope)
+		})
 	}
 	extras = append(extras, "keyraft_check_unknown")
 	for _, extra := range extras {

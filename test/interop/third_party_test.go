@@ -71,10 +71,11 @@ func (s *scenario) validateToken(ctx context.Context, token, api string) (status
 	return resp.StatusCode, resp.Header.Get("X-Keyraft-Reason"), resp.Body.Close()
 }
 
-// awaitStatus waits until the gateway returns want. Changes reach the gateway with a short delay.
+// awaitStatus waits until the gateway returns want. Changes reach the gateway with a short delay, but a new key of the
+// third party can take 35 seconds if another unknown key was looked up just before.
 func (s *scenario) awaitStatus(what, token, api string, want int) {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(s.t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
 	defer cancel()
 	err := proc.RetryUntil(ctx, what, func(ctx context.Context) error {
 		status, reason, err := s.validateToken(ctx, token, api)
