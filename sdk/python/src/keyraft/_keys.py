@@ -41,7 +41,7 @@ def read_key(jwk: Mapping[str, Any]) -> Key | None:
     """Returns None for a key that cannot be used here, so that the issuer's other keys still work."""
     alg = jwk.get("alg", "")
     if alg in _CLASSIC:
-        return Key(jwt.PyJWK(jwk), alg)
+        return Key(jwt.PyJWK(dict(jwk)), alg)
     if alg not in _MLDSA:
         return None
     try:
