@@ -120,7 +120,10 @@ func (x *tokenRequest) decideAudience() error {
 	var kept []string
 	var refusal error
 	for i, target := range d.Audience {
-		err := policy.checkTarget(target, exchanged || oauth.HasAudience(defaults, target))
+		var err error
+		if !x.hasChecked(target) {
+			err = policy.checkTarget(target, exchanged || oauth.HasAudience(defaults, target))
+		}
 		if err == nil && !exchanged {
 			err = x.checkConsented(&policy, target)
 		}
@@ -140,6 +143,12 @@ func (x *tokenRequest) decideAudience() error {
 	}
 	d.Audience = kept
 	return nil
+}
+
+// hasChecked reports whether target has passed checkTarget when the request was read, and the grant has named no other client
+// whose subscriptions count.
+func (x *tokenRequest) hasChecked(target string) bool {
+	return x.in.isAdmitted && x.out.RootClient == "" && slices.Contains(x.in.Audience, target)
 }
 
 // listDefaultAudiences returns the audiences that the token would get if the grant had named none. A renewed token

@@ -69,6 +69,7 @@ type Input struct {
 	namedBy       *assertion        // that assertion, as verified on View
 	maker         *state.User       // the developer who asks for a test token
 	inOutage      bool              // the request is decided in outage mode
+	isAdmitted    bool              // the APIs in Audience admit the client by its own subscriptions, on View
 
 	assertions []*assertion // the third parties' tokens that the grant has accepted
 }

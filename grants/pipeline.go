@@ -230,7 +230,7 @@ func (p *Pipeline) authorize(
 	}
 	x.in = Input{View: v, Tenant: tenant, Client: client, Issuer: issuer, Scope: req.Scope, Audience: audience, Form: req.Form}
 	x.in.workload, x.in.withoutClient, x.in.namedBy = x.auth.Workload, x.withoutClient, x.namedBy
-	x.in.inOutage, x.in.maker = outage.IsActive(ctx), x.maker
+	x.in.inOutage, x.in.maker, x.in.isAdmitted = outage.IsActive(ctx), x.maker, !policy.mayHaveRoot
 	if x.in.Binding, err = p.tokenBinding(v, tenant, client, issuer, req, x); err != nil {
 		return err
 	}

@@ -44,19 +44,22 @@ func CallerOf(v *state.View, tenant string, app *state.Application, isSandbox bo
 func (h *Holder) Caller() (*Caller, error) {
 	c := &Caller{v: h.v, tenant: h.tenant.GetId()}
 	if h.client != nil {
-		if err := c.addClient(state.ClientRef{Tenant: c.tenant, ID: h.client.GetId()}); err != nil {
+		if err := c.addClient(state.ClientRef{Tenant: c.tenant, ID: h.client.GetId()}, h.client); err != nil {
 			return nil, err
 		}
 	}
 	if h.RootClient == "" {
 		return c, nil
 	}
-	return c, c.addClient(state.RootClientRef(c.tenant, h.RootClient))
+	root := state.RootClientRef(c.tenant, h.RootClient)
+	own, _ := c.v.Client(c.tenant, root.ID)
+	return c, c.addClient(root, own)
 }
 
-func (c *Caller) addClient(ref state.ClientRef) error {
+// addClient adds the holders of a client. own is the record of our client with that ID, or nil.
+func (c *Caller) addClient(ref state.ClientRef, own *state.Client) error {
 	c.Holders = append(c.Holders, ref.Holder())
-	if own, _ := c.v.Client(c.tenant, ref.ID); ref.KeyManager == 0 && !own.MayHaveSubscriber() {
+	if ref.KeyManager == 0 && !own.MayHaveSubscriber() {
 		return nil
 	}
 	row, err := c.v.Subscriber(ref)

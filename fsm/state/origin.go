@@ -112,8 +112,9 @@ func FormerNameLink(name string) string { return SourceLink("", "former user", n
 // SourceLink returns the link for a revocation target of another issuer. kind is "token", "client",
 // "subject" or "session". The link is a hash, so it reveals none of the issuer's names.
 func SourceLink(issuer, kind, target string) string {
-	sum := sha256.Sum256(storage.Key(0, issuer, kind, target))
-	return "x." + base64.RawURLEncoding.EncodeToString(sum[:16])
+	var buf [192]byte
+	sum := sha256.Sum256(storage.AppendString(appendKey(buf[:0], 0, issuer, kind), target))
+	return string(base64.RawURLEncoding.AppendEncode(append(buf[:0], "x."...), sum[:16]))
 }
 
 // IssuerLink returns the link that all tokens have that were issued for one issuer's tokens.
