@@ -187,6 +187,8 @@ func (c AlgChoice) InForce(t *Tenant, states AlgStates) string {
 		return wanted
 	case c.to == wanted && states.active.Has(c.from):
 		return c.from
+	case c.Named != wanted && states.active.Has(c.Named): // the tenant no longer allows it
+		return c.Named
 	case c.Use != ForAccessToken:
 		return wanted
 	}
