@@ -13,7 +13,7 @@ import (
 const (
 	// keepSnapshotFor covers the start of a fleet of gateways.
 	keepSnapshotFor = time.Minute
-	// maxKeptBytes limits all kept snapshots together. A million revocations take about 20 MiB.
+	// maxKeptBytes limits all kept snapshots together.
 	maxKeptBytes = 64 << 20
 )
 

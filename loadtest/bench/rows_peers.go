@@ -32,6 +32,8 @@ func peerWorkloads() []peerWorkload {
 		{peers.PrivateKeyJWT, "ES256 JWT for `private_key_jwt`", "private_key_jwt", "private_key_jwt", false},
 		{peers.Opaque, "Opaque token", "opaque", "opaque_issue_1voter", true},
 		{peers.Introspect, "Introspection", "introspect", "introspect_linearizable", false},
+		{peers.Login, "Login with a session", "login", "code_login", false},
+		{peers.Refresh, "Refresh", "refresh", "refresh_rotate", false},
 	}
 }
 
