@@ -177,6 +177,11 @@ nav:
       - reference/tenant-settings.md
       - reference/api.md
       - reference/permissions.md
+      - reference/clients.md
+      - reference/applications.md
+      - reference/scopes-and-audiences.md
+      - reference/key-managers.md
+      - reference/revocation.md
       - reference/metrics.md
       - reference/limits.md
       - reference/revocation-feed.md
