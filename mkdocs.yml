@@ -180,12 +180,16 @@ nav:
       - reference/clients.md
       - reference/applications.md
       - reference/scopes-and-audiences.md
+      - reference/claims.md
+      - reference/apis.md
+      - reference/gateway.md
       - reference/key-managers.md
       - reference/revocation.md
       - reference/metrics.md
       - reference/limits.md
       - reference/revocation-feed.md
       - reference/gateway-protocol.md
+      - reference/wso2.md
       - reference/stability.md
   - Security:
       - security/model.md

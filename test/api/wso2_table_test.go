@@ -15,7 +15,7 @@ type wso2Fixture struct {
 	client string
 }
 
-// wso2Row is a row of the table in docs/guides/migrate/from-wso2.md. off checks the behavior without
+// wso2Row is a row of the table in docs/reference/wso2.md. off checks the behavior without
 // wso2_compatibility, and is nil if the setting has no effect.
 type wso2Row struct {
 	name    string
@@ -62,7 +62,7 @@ func (m *wso2Fixture) forTest(t *testing.T) *wso2Fixture {
 	return &wso2Fixture{m.fixture.forTest(t), m.secret, m.client}
 }
 
-// TestWSO2Table tests each row of the table in docs/guides/migrate/from-wso2.md. Optional features must be rejected unless
+// TestWSO2Table tests each row of the table in docs/reference/wso2.md. Optional features must be rejected unless
 // the tenant enables wso2_compatibility.
 func TestWSO2Table(t *testing.T) {
 	testsuite.JoinInPart(t, "directories")
