@@ -179,12 +179,18 @@ nav:
       - reference/permissions.md
       - reference/clients.md
       - reference/applications.md
+      - reference/oauth.md
+      - reference/token-exchange.md
+      - reference/trusted-issuers.md
       - reference/scopes-and-audiences.md
       - reference/claims.md
       - reference/apis.md
       - reference/gateway.md
       - reference/key-managers.md
       - reference/revocation.md
+      - reference/users.md
+      - reference/identity-sources.md
+      - reference/saml.md
       - reference/metrics.md
       - reference/limits.md
       - reference/revocation-feed.md
