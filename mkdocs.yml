@@ -191,10 +191,14 @@ nav:
       - reference/users.md
       - reference/identity-sources.md
       - reference/saml.md
+      - reference/nodes.md
+      - reference/apply.md
+      - reference/audit.md
       - reference/metrics.md
       - reference/limits.md
       - reference/revocation-feed.md
       - reference/gateway-protocol.md
+      - reference/imports.md
       - reference/wso2.md
       - reference/stability.md
   - Security:

@@ -39,7 +39,7 @@ var readOpenAPI = sync.OnceValue(func() (api openAPI) {
 })
 
 // leftOut lists the resources of the API that can be read and written, but are no kind. An entry also covers the
-// paths below it, except those with PUT or PATCH. docs/operate/apply.md must give the reason for each.
+// paths below it, except those with PUT or PATCH. docs/reference/apply.md must give the reason for each.
 var leftOut = []string{
 	"/admin/v1/users", "/admin/v1/users/{id}", "/admin/v1/admin-tokens", "/admin/v1/tenants/{id}/admin-tokens", "/admin/v1/initial-access-tokens",
 	"/admin/v1/cluster", "/admin/v1/ownerships", "/admin/v1/ownerships/{id}", "/admin/v1/scim-sources", "/admin/v1/scim-sources/{id}",
@@ -51,7 +51,7 @@ var leftOut = []string{
 func TestEveryResourceIsAKind(t *testing.T) {
 	t.Parallel()
 	api := readOpenAPI()
-	page, err := os.ReadFile("../../../../docs/operate/apply.md")
+	page, err := os.ReadFile("../../../../docs/reference/apply.md")
 	require.NoError(t, err)
 	for path, methods := range api.Paths {
 		isReplaced := methods["put"] != nil || methods["patch"] != nil
@@ -63,12 +63,12 @@ func TestEveryResourceIsAKind(t *testing.T) {
 		isKind := slices.ContainsFunc(kinds, func(k *kind) bool { return path == k.path || path == k.path+"/{id}" }) || path == requestsPath
 		isLeftOut := slices.ContainsFunc(leftOut, func(p string) bool { return path == p || !isReplaced && strings.HasPrefix(path, p+"/") })
 		if !isKind && !isLeftOut {
-			t.Errorf("keyraft apply does not know %s. Add a kind to cmd/keyraft/internal/apply/kinds.go, or add the path to leftOut and give the reason in docs/operate/apply.md", path)
+			t.Errorf("keyraft apply does not know %s. Add a kind to cmd/keyraft/internal/apply/kinds.go, or add the path to leftOut and give the reason in docs/reference/apply.md", path)
 		}
 	}
 	for _, path := range leftOut {
 		if last := path[strings.LastIndex(path, "/")+1:]; last[0] != '{' && !strings.Contains(string(page), last+"`") {
-			t.Errorf("docs/operate/apply.md does not say why %s is left out", path)
+			t.Errorf("docs/reference/apply.md does not say why %s is left out", path)
 		}
 	}
 	for i, k := range kinds {
@@ -79,7 +79,7 @@ func TestEveryResourceIsAKind(t *testing.T) {
 		}
 		assert.Contains(t, string(create), "/"+k.schema+`"`, "%s: the API must create it from the schema %s, and accept If-Match for updates", k.name, k.schema)
 		assert.Contains(t, string(update), "/IfMatch", "%s: the API must create it from the schema %s, and accept If-Match for updates", k.name, k.schema)
-		assert.Contains(t, string(page), "| `"+k.name+"` |", "docs/operate/apply.md does not list the kind %s", k.name)
+		assert.Contains(t, string(page), "| `"+k.name+"` |", "docs/reference/apply.md does not list the kind %s", k.name)
 		members := slices.Concat(slices.Collect(maps.Keys(k.omitted)), k.zeroCounts)
 		for _, path := range k.addresses {
 			members = append(members, strings.Split(path, ".")[0])
