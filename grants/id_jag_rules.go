@@ -41,9 +41,9 @@ func decideCrossAppAccess(in *Input, user *state.User) (*crossAppAccess, error) 
 	var scopes, types []string
 	var hasScopes bool
 	for i, target := range targets {
-		sum := access.addRules(rules, target)
-		if sum == nil {
-			return nil, oauth.InvalidTarget.With("the cross-app rules for these resources name different clients; ask for one resource at a time")
+		sum, err := access.addRules(rules, target)
+		if err != nil {
+			return nil, err
 		}
 		if i == 0 {
 			scopes = sum.GetScopes()
@@ -132,26 +132,25 @@ func chooseResources(asked []string, rules []*state.CrossAppRule) ([]string, err
 	return out, nil
 }
 
-// addRules returns the scopes and details types of all rules for a resource, or nil if no rule counts. The
-// resource "" selects the rules without resources. The first rule that counts becomes a.rule. Later rules count
-// only if they name the same client and subject at the other server.
-func (a *crossAppAccess) addRules(rules []*state.CrossAppRule, resource string) (sum *state.CrossAppRule) {
+// addRules returns the scopes and details types of all rules for a resource. The resource "" selects the rules
+// without resources. The first rule becomes a.rule. The error is invalid_target if another names a different
+// client or subject at the other server, because an ID-JAG has only one of each.
+func (a *crossAppAccess) addRules(rules []*state.CrossAppRule, resource string) (*state.CrossAppRule, error) {
+	sum := &state.CrossAppRule{}
 	for _, r := range rules {
 		if !oauth.HasAudience(r.GetResources(), resource) && (resource != "" || len(r.GetResources()) > 0) {
 			continue
 		}
 		a.rule = cmp.Or(a.rule, r)
 		if audienceClientID(r) != audienceClientID(a.rule) || r.GetSsoClientId() != a.rule.GetSsoClientId() {
-			continue
-		}
-		if sum == nil {
-			sum = &state.CrossAppRule{}
+			return nil, oauth.InvalidTarget.With("the cross-app rules for this request differ in audience_client_id or sso_client_id; " +
+				"ask for one resource at a time, or ask the tenant's administrator to make the rules agree")
 		}
 		sum.Scopes = append(sum.Scopes, r.GetScopes()...)
 		sum.DetailsTypes = append(sum.DetailsTypes, r.GetDetailsTypes()...)
 		a.includeEmail = a.includeEmail || r.GetIncludeEmail()
 	}
-	return sum
+	return sum, nil
 }
 
 // keepShared returns the items of a that are also in b, without duplicates.

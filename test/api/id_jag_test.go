@@ -215,6 +215,12 @@ func checkIDJAGRefusals(s idJAGProvider, login jsonObject) {
 		jsonObject{"client_id": "other", "scope": nil, "email": nil})
 	expectTokenError(other, "another client's ID token", "invalid_request", idJAGForm(id))
 	expectTokenError(other, "another client's refresh token", "invalid_request", idJAGForm(text(login, "refresh_token")))
+	s.create("cross-app-rules", jsonObject{
+		"name": "other-again", "client_id": "other", "audience": chatServer, "audience_client_id": "other-at-chat",
+		"resources": []string{chatAPI}, "all_users": true,
+	})
+	expectTokenError(other, "rules that name two clients at the other server", "invalid_target", idJAGForm(own))
+	s.Expect(204, "DELETE", "/admin/v1/cross-app-rules/other-again", nil)
 	s.patch("cross-app-rules/other", 200, `{"enabled":false}`)
 	expectTokenError(other, "a disabled rule", "invalid_target", idJAGForm(own))
 	s.patch("cross-app-rules/other", 200, `{"enabled":true}`)
