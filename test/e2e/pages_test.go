@@ -66,6 +66,9 @@ func runPage(t *testing.T, name string, commands int, prints []string) {
 	require.NoError(t, err)
 	w, n := startSingleNode(t)
 	env := append(os.Environ(), "KEYRAFT_ADDR="+n.Base, "KEYRAFT_TOKEN="+w.admin)
+	for _, scope := range []string{"read", "write"} { // only --dev has them, so no guide may rely on them
+		mustWrite(w, n, admin.DeleteScope(scope))
+	}
 	addresses := []string{"http://127.0.0.1:9763", n.Base}
 	const partner = "https://id.partner.example"
 	if strings.Contains(string(page), partner) { // another server of ours is the third party
