@@ -43,7 +43,8 @@ func TestCommandsOfTheGuidesRun(t *testing.T) {
 		{"guides/apis/subscriptions", 9, []string{"requested", "revoked: seq"}},
 		{"guides/apis/import", 4, []string{"would be created", "kept as set by hand", "operate, read + write -> cancel, read + write"}},
 		{"guides/migrate/from-wso2", 5, []string{
-			"shop.example", "clients: 1 would be created", "clients: 1 created", "users: 1 created", "ann", "access_token_profile", "Resident Key Manager",
+			"shop.example", "clients: 1 would be created", "clients: 1 created", "users: 1 created", "ann", "access_token_profile",
+			"Resident Key Manager",
 		}},
 		{"operate/audit", 9, []string{"rows verified", "last hash", `"kind": "role"`}},
 	} {
