@@ -2618,6 +2618,28 @@ paths:
         '413': {$ref: '#/components/responses/P413'}
         '415': {$ref: '#/components/responses/P415'}
         '429': {$ref: '#/components/responses/P429'}
+  /gateway/v1/refusals:
+    post:
+      operationId: gatewayReportRefusals
+      tags: [Gateway]
+      summary: Report refused requests, so that administrators find them by their IDs
+      description: |-
+        The node keeps them in its memory under the name of the caller's credential, and needs no leader for that. A
+        refusal can belong only to a tenant that the gateway serves.
+      security: [{gatewayCredential: []}]
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: {$ref: '#/components/schemas/GatewayRefusals'}
+      responses:
+        '204':
+          description: Noted
+          headers: *request-id
+        <<: *problems
+        '413': {$ref: '#/components/responses/P413'}
+        '415': {$ref: '#/components/responses/P415'}
+        '429': {$ref: '#/components/responses/P429'}
   /gateway/v1/key-managers/refresh:
     post:
       operationId: gatewayRefreshKeys
@@ -3400,8 +3422,10 @@ paths:
       tags: [Clients]
       summary: List recently refused requests with their true causes
       description: |-
-        Each node remembers its latest refusals until it stops, and the node that is called asks the others. For a
-        cluster operator, `request_id` without a tenant in the path searches all tenants.
+        Each node remembers its latest refusals until it stops, with those that gateways have reported to it, and the
+        node that is called asks the others. For a cluster operator, `request_id` without a tenant in the path searches
+        all tenants. Without `client_id`, `request_id` or `all_tenants`, the list leaves out the mistakes of
+        authenticated administrators and developers: their answers of status 4xx other than 403 and 429.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
@@ -11098,13 +11122,45 @@ components:
               id: {type: string}
               age_ms: {type: integer, format: int64, minimum: 0, description: The time since the latest use}
       additionalProperties: false
+    GatewayRefusals:
+      type: object
+      properties:
+        instance: {type: string, description: The name of the process}
+        items:
+          type: array
+          maxItems: 100
+          items:
+            type: object
+            required: [request_id, status, reason]
+            properties:
+              request_id: {type: string, description: 'Up to 64 letters, digits and dashes'}
+              age_ms: {type: integer, format: int64, minimum: 0, description: The time since the refusal}
+              tenant: {type: string}
+              client_id: {type: string, description: Only of an authentic token}
+              api_key_id: {type: string}
+              api: {type: string}
+              method: {type: string}
+              path: {type: string}
+              remote: {type: string, description: The caller's IP address}
+              status: {type: integer, minimum: 400, maximum: 599}
+              error: {type: string, description: The OAuth error code}
+              reason: {type: string, description: Small letters and underscores}
+              cause: {type: string}
+      additionalProperties: false
     RefusedRequest:
       type: object
       required: [at_ms, request_id, node, method, status, cause]
       properties:
         at_ms: {type: integer, format: int64, description: Unix milliseconds}
         request_id: {type: string}
-        node: {type: string}
+        node: {type: string, description: 'The node that has refused it, or to which the gateway has reported it'}
+        gateway: {type: string, description: The name of the gateway that has refused it. Absent if a node has}
+        gateway_id: {type: string}
+        instance: {type: string, description: The name of the gateway's process}
+        api: {type: string, description: The API that was called at the gateway}
+        path: {type: string, description: 'The path that was called at the gateway, as far as it consists of plain words'}
+        reason: {type: string, description: The gateway's X-Keyraft-Reason}
+        api_key_id: {type: string}
         tenant: {type: string}
         client_id: {type: string, description: As the request claims. An unknown ID that may be a secret is left out}
         grant_type: {type: string}
@@ -11135,7 +11191,7 @@ components:
       required: [tokens, refused, interval_seconds, intervals, complete]
       properties: &traffic-fields
         tokens: {type: integer, format: int64, description: Successful token requests}
-        refused: {type: integer, format: int64, description: Refused requests at any endpoint}
+        refused: {type: integer, format: int64, description: 'Requests that nodes have refused, without the mistakes of administrators and developers'}
         interval_seconds: {type: integer, format: int64}
         intervals: {type: array, items: {$ref: '#/components/schemas/TrafficInterval'}, description: Oldest first and without gaps}
         complete: {type: boolean, description: False if a node did not answer}

@@ -488,15 +488,19 @@ func asRefusal(err error) *sdk.Refusal {
 
 // writeRefusal sends a refusal to the client. No other proxy reads the status, so it can be 400, 404 or 502 too.
 func (p *proxy) writeRefusal(w http.ResponseWriter, in *inputs, refused *sdk.Refusal) {
-	if refused.Reason == sdk.UnknownAPI {
+	switch refused.Reason {
+	case sdk.UnknownAPI:
 		refused = &sdk.Refusal{Reason: refused.Reason, Status: http.StatusNotFound, Message: refused.Message}
+	case sdk.BadMCPRequest:
+		refused = new(*refused) // it may be shared
+		refused.Status = http.StatusBadRequest
 	}
 	response := p.server.buildRefusal(in, refused)
 	for _, h := range response.headers {
 		w.Header().Set(h.name, h.value)
 	}
 	if refused.Reason == sdk.BadMCPRequest {
-		writeRPCError(w, http.StatusBadRequest, codeHeaderMismatch, refused.Message)
+		writeRPCError(w, refused.Status, codeHeaderMismatch, refused.Message)
 		return
 	}
 	if refused.Status == http.StatusNotFound || refused.Status == http.StatusBadGateway { // another token would not help

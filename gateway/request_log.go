@@ -6,8 +6,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net"
-	"regexp"
-	"slices"
+	"net/netip"
 	"strings"
 
 	"github.com/keyraft/keyraft/internal/refusals"
@@ -15,16 +14,10 @@ import (
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
-// plainSegment matches a segment of a path that has no room for a key or token.
-var plainSegment = regexp.MustCompile(`^\.?[a-z_.-]{0,16}[0-9]{0,10}$`)
-
-// hidden stands for a value of the caller that may be a secret in the wrong place.
-const hidden = "REDACTED"
-
 // headerRequestID carries the ID under which a refusal is logged. The gateway adopts the ID of a proxy or client.
 const headerRequestID = "X-Request-Id"
 
-// logRefusal logs a request's first refusal, and returns the request's ID.
+// logRefusal logs and reports a request's first refusal, and returns the request's ID.
 func (s *Server) logRefusal(in *inputs, refused *sdk.Refusal) string {
 	if in.isLogged {
 		return in.requestID
@@ -33,24 +26,25 @@ func (s *Server) logRefusal(in *inputs, refused *sdk.Refusal) string {
 	if !refusals.IsRequestID(in.requestID) {
 		in.requestID = fmt.Sprintf("%016x", rand.Uint64())
 	}
+	if in.who != nil {
+		refused = new(*refused) // it may be shared
+		refused.Tenant, refused.ClientID = in.who.Tenant, in.who.ClientID
+	}
+	key, keyID := in.findKey()
 	r := refusals.Record{
-		RequestID: in.requestID, Tenant: refused.Tenant, Client: refused.ClientID, APIKey: in.findKeyID(),
-		API: in.values[inAPI], Method: in.methodForLog(), Path: in.pathForLog(), Remote: in.remoteHost(),
+		RequestID: in.requestID, Tenant: refused.Tenant, Client: refused.ClientID, APIKey: keyID,
+		API: in.values[inAPI], Method: in.values[inMethod], Path: in.values[inURI], Remote: in.remoteHost(),
 		Status: refused.Status, Error: refused.Code, Reason: string(refused.Reason), Cause: refused.Message,
 	}
+	if s.cfg.ReportRefusal != nil {
+		address, _ := netip.ParseAddr(r.Remote) // the zero value if there is none
+		request := sdk.Request{Tenant: in.values[inTenant], API: r.API, Method: r.Method, URL: r.Path, APIKey: key, ClientAddress: address}
+		s.cfg.ReportRefusal(r.RequestID, request, refused)
+	}
 	if refused.Reason == sdk.UnknownAPI && r.API != "" {
-		r.API = hidden
+		r.API = refusals.Hidden
 	}
-	if in.who != nil {
-		r.Tenant, r.Client = in.who.Tenant, in.who.ClientID
-	}
-	r.IsRegistered = r.Client != ""
-	if r.Client == r.APIKey {
-		r.Client = ""
-	} else if r.IsRegistered {
-		r.APIKey = "" // the token has decided, and invented keys beside it must not earn more lines
-	}
-	r.Clean()
+	r.CleanAtGateway()
 	in.traceRefusal(&r)
 	s.refusals.Add(&r)
 	return in.requestID
@@ -69,38 +63,12 @@ func (in *inputs) remoteHost() string {
 	return host
 }
 
-// pathForLog leaves out the query, the fragment and the authority of a whole URL, because they may hold secrets.
-// So may the path, of which it keeps the plain words at the beginning.
-func (in *inputs) pathForLog() string {
-	const maxPath = 256
-	path, _, _ := strings.Cut(in.values[inURI], "?")
-	path, _, _ = strings.Cut(path, "#")
-	if scheme, rest, found := strings.Cut(path, "://"); found && !strings.Contains(scheme, "/") {
-		_, path, _ = strings.Cut(rest, "/")
-		path = "/" + path
-	}
-	segments := strings.Split(path[:min(len(path), maxPath)], "/")
-	if i := slices.IndexFunc(segments, func(s string) bool { return !plainSegment.MatchString(s) }); i >= 0 {
-		segments = append(segments[:i], hidden) // a secret may have slashes in it
-	}
-	return strings.Join(segments, "/")
-}
-
-// methodForLog returns the request's method if HTTP defines it.
-func (in *inputs) methodForLog() string {
-	switch method := in.values[inMethod]; method {
-	case "", "GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "OPTIONS", "TRACE", "CONNECT", "QUERY":
-		return method
-	}
-	return hidden
-}
-
 // logAcceptance writes one line at debug level.
 func (s *Server) logAcceptance(in *inputs, who *sdk.Identity) {
 	if !s.cfg.Logger.Enabled(context.Background(), slog.LevelDebug) {
 		return
 	}
-	fields := []any{"api", in.values[inAPI], "method", in.methodForLog(), "path", in.pathForLog()}
+	fields := []any{"api", in.values[inAPI], "method", refusals.KnownMethod(in.values[inMethod]), "path", refusals.PlainPath(in.values[inURI])}
 	switch {
 	case who.Principal == sdk.PrincipalAPIKey:
 		fields = append(fields, "api_key_id", who.ClientID, "application", who.Application)
@@ -110,12 +78,17 @@ func (s *Server) logAcceptance(in *inputs, who *sdk.Identity) {
 	s.cfg.Logger.Debug("request accepted", fields...)
 }
 
-// findKeyID returns the ID of the request's first well-formed API key, or "". The key need not exist any more.
-func (in *inputs) findKeyID() string {
-	_, token, _ := strings.Cut(in.values[inAuthorization], " ")
-	hash, found := match.HashAPIKey(strings.TrimLeft(token, " "))
-	for i := 0; !found && i < len(in.keys.all); i++ {
-		hash, found = match.HashAPIKey(in.keys.all[i].value)
+// findKey returns the request's first well-formed API key and its ID, or "". The key need not exist any more.
+func (in *inputs) findKey() (key, id string) {
+	_, key, _ = strings.Cut(in.values[inAuthorization], " ")
+	key = strings.TrimLeft(key, " ")
+	for i := 0; ; i++ {
+		if hash, found := match.HashAPIKey(key); found {
+			return key, hash.ID()
+		}
+		if i == len(in.keys.all) {
+			return "", ""
+		}
+		key = in.keys.all[i].value
 	}
-	return hash.ID()
 }

@@ -38,9 +38,17 @@ func (s *Server) reportRefusal(c *fasthttp.RequestCtx, r *request, status int) {
 	if x.caller != record.Client {
 		record.Caller = x.caller
 	}
+	isAdminCall := route != nil && route.Class == Admin && x.caller != ""
+	record.IsMistake = isAdminCall && isMistake(status)
 	byOutsider := x.caller != "" && x.callerTenant != record.Tenant
 	s.keepKnown(c, r, record)
 	s.cfg.Refused(record, byOutsider)
+}
+
+// isMistake reports whether a status tells an authenticated caller to correct the request or to sign in again, and
+// not that it lacks a permission or that the node has a problem.
+func isMistake(status int) bool {
+	return status < fasthttp.StatusInternalServerError && status != fasthttp.StatusForbidden && status != fasthttp.StatusTooManyRequests
 }
 
 // keepKnown takes the caller's unknown values out of a record.

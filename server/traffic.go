@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/keyraft/keyraft/internal/refusals"
 	"github.com/keyraft/keyraft/tenants/traffic"
@@ -28,6 +29,12 @@ func (s *Services) recordRefusal(r *refusals.Record, byOutsider bool) {
 	r.Node = s.node.ID()
 	s.Traffic.AddRefusal(r, byOutsider)
 	s.refusalLog.Add(r)
+}
+
+// keepReportedRefusal keeps a gateway's refusal, which the gateway has logged itself. It implements gatewayapi.Deps.Refused.
+func (s *Services) keepReportedRefusal(r *refusals.Record, ago time.Duration) {
+	r.Node = s.node.ID()
+	s.Traffic.AddReportedRefusal(r, ago)
 }
 
 // answerTraffic answers another node's traffic.Query. Both bodies are JSON.

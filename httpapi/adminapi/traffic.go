@@ -39,6 +39,7 @@ func (a *api) listRefusals(r *request) (err error) {
 	case all, f.RequestID != "" && r.tenant == state.GlobalTenant: // an ID does not show its tenant
 		f.Tenant = ""
 	}
+	f.SkipsMistakes = !all && f.Client == "" && f.RequestID == ""
 	return r.writeJSON(fasthttp.StatusOK, a.Traffic.FindRefusals(r.ctx, f))
 }
 

@@ -33,6 +33,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/wso2"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/refusals"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -67,6 +68,8 @@ type Deps struct {
 
 	// KeyUsed, if set, is told how long ago a gateway has accepted an API key.
 	KeyUsed func(key *state.APIKey, ago time.Duration)
+	// Refused, if set, gets the cleaned record of a request that a gateway has refused some time ago.
+	Refused func(record *refusals.Record, ago time.Duration)
 
 	// ClientCAs returns the CAs for gateway certificates. It is called for each request. nil disables
 	// certificate authentication.
@@ -133,6 +136,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		{Method: "GET", Path: feedPath, Class: httpapi.Gateway, NoView: true, Poll: true, Timeout: maxWait, Serve: a.handleFeed},
 		{Method: "DELETE", Path: feedPath, Class: httpapi.Gateway, NoView: true, Serve: a.handleLeaveFeed},
 		{Method: "POST", Path: "/gateway/v1/usage", Class: httpapi.Gateway, NoView: true, Serve: a.withCaller(a.handleUsage)},
+		{Method: "POST", Path: "/gateway/v1/refusals", Class: httpapi.Gateway, NoView: true, Serve: a.handleRefusals},
 		{Method: "DELETE", Path: "/gateway/v1/instances", Class: httpapi.Gateway, NoView: true, Serve: a.handleDeregister},
 		{Method: "GET", Path: "/gateway/v1/jwks", Class: httpapi.Gateway, NoView: true, Serve: a.withAnyCaller(a.handleJWKS)},
 		{Method: "GET", Path: "/gateway/v1/members", Class: httpapi.Gateway, NoView: true, Serve: a.withAnyCaller(a.handleMembers)},

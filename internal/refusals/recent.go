@@ -10,19 +10,49 @@ import (
 const (
 	keptPerSource = 100
 	maxKept       = 5000 // of registered clients, and as many of other callers
+
+	maxOfGateways        = 10_000 // of all gateways together
+	keptPerGatewaySource = 1000   // a source may be a proxy, with all its callers
+	// maxSameID limits what one gateway adds to the search for a request ID, so that it cannot bury the true answer.
+	maxSameID = 3
 )
 
-// Recent remembers the latest refusals in a few megabytes. The zero value is ready to use. It is safe for
-// concurrent use.
+// Recent remembers the latest refusals in a few megabytes. Those that gateways report have room of their own, which
+// the gateways share evenly. The zero value is ready to use. It is safe for concurrent use.
 type Recent struct {
-	mu                    sync.Mutex
-	registered, strangers pool
+	mu  sync.Mutex
+	own pools
+
+	gatewaysMu sync.Mutex
+	gateways   map[string]*pools // by GatewayID
+	ofGateways int
+}
+
+// pools keeps registered clients apart from other callers, who can invent any number of sources.
+type pools struct{ registered, strangers pool }
+
+func (p *pools) of(r *Record) *pool {
+	if r.IsRegistered {
+		return &p.registered
+	}
+	return &p.strangers
+}
+
+func (p *pools) count() int { return p.registered.count + p.strangers.count }
+
+// evict drops one record of the larger pool.
+func (p *pools) evict() {
+	if p.registered.count > p.strangers.count {
+		p.registered.evict()
+	} else {
+		p.strangers.evict()
+	}
 }
 
 // pool makes room at the cost of the source that has the most records.
 type pool struct {
 	sources map[source]*list.Element
-	bySize  [keptPerSource + 1]list.List // of *history, by number of records; the longest unchanged is first
+	bySize  []*list.List // of *history, by number of records; the longest unchanged is first, and the last list is not empty
 	count   int
 }
 
@@ -31,29 +61,64 @@ type history struct {
 	records []*Record // oldest first
 }
 
-// Add keeps a cleaned record, which the caller must not change afterwards.
+// Add keeps a cleaned record of this node, which the caller must not change afterwards.
 func (k *Recent) Add(r *Record) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	p := &k.strangers
-	if r.IsRegistered {
-		p = &k.registered
+	p := k.own.of(r)
+	if p.add(r, keptPerSource); p.count > maxKept {
+		p.evict()
 	}
-	h := p.take(r.source())
-	if len(h.records) == keptPerSource {
+}
+
+// AddReported is Add for a record that a gateway has reported. It makes room at the cost of the gateway that has
+// the most records.
+func (k *Recent) AddReported(r *Record) {
+	k.gatewaysMu.Lock()
+	defer k.gatewaysMu.Unlock()
+	if k.gateways == nil {
+		k.gateways = map[string]*pools{}
+	}
+	p := cmp.Or(k.gateways[r.GatewayID], new(pools))
+	k.gateways[r.GatewayID] = p
+	k.ofGateways += p.of(r).add(r, keptPerGatewaySource)
+	if k.ofGateways <= maxOfGateways {
+		return
+	}
+	largest := r.GatewayID
+	for id, other := range k.gateways {
+		if other.count() > p.count() {
+			largest, p = id, other
+		}
+	}
+	k.ofGateways--
+	if p.evict(); p.count() == 0 {
+		delete(k.gateways, largest)
+	}
+}
+
+// add keeps at most limit records of r's source. It returns by how many the pool has grown.
+func (p *pool) add(r *Record, limit int) (grown int) {
+	before := p.count
+	h := p.take(r.narrowSource())
+	if len(h.records) == limit {
 		// A repeated cause replaces itself, so that a rare one stays.
-		i := max(0, slices.IndexFunc(h.records[:keptPerSource/2], func(old *Record) bool { return old.Cause == r.Cause }))
+		i := max(0, slices.IndexFunc(h.records[:limit/2], func(old *Record) bool { return old.Cause == r.Cause }))
 		h.records = slices.Delete(h.records, i, i+1)
 	}
 	h.records = append(h.records, r)
 	p.put(h)
-	for size := keptPerSource; p.count > maxKept; size-- {
-		if largest := p.bySize[size].Front(); largest != nil {
-			h = p.take(largest.Value.(*history).source)
-			h.records = slices.Delete(h.records, 0, 1)
-			p.put(h)
-		}
+	return p.count - before
+}
+
+// evict drops the oldest record of the largest source. The pool must not be empty.
+func (p *pool) evict() {
+	h := p.take(p.bySize[len(p.bySize)-1].Front().Value.(*history).source)
+	h.records = slices.Delete(h.records, 0, 1)
+	if len(h.records) < cap(h.records)/4 { // or many sources that were once large would each hold on to that room
+		h.records = slices.Clone(h.records)
 	}
+	p.put(h)
 }
 
 // take removes the history of a source from the pool, or makes an empty one.
@@ -69,13 +134,20 @@ func (p *pool) take(s source) *history {
 	return h
 }
 
+// put undoes take.
 func (p *pool) put(h *history) {
 	if p.sources == nil {
 		p.sources = map[source]*list.Element{}
 	}
-	if len(h.records) > 0 {
-		p.sources[h.source] = p.bySize[len(h.records)].PushBack(h)
-		p.count += len(h.records)
+	if size := len(h.records); size > 0 {
+		for len(p.bySize) <= size {
+			p.bySize = append(p.bySize, list.New())
+		}
+		p.sources[h.source] = p.bySize[size].PushBack(h)
+		p.count += size
+	}
+	for len(p.bySize) > 0 && p.bySize[len(p.bySize)-1].Len() == 0 {
+		p.bySize = slices.Delete(p.bySize, len(p.bySize)-1, len(p.bySize))
 	}
 }
 
@@ -83,22 +155,21 @@ func (p *pool) put(h *history) {
 type Filter struct {
 	Owner                     Tenant // selects what this tenant's administrators may see
 	Tenant, Client, RequestID string
+	SkipsMistakes             bool // see Record.IsMistake
 	Limit                     int
 }
 
 func (f *Filter) matches(r *Record) bool {
 	fits := func(want, have string) bool { return want == "" || want == have }
 	isVisible := f.Owner == Tenant{} || f.Owner == r.Owner
-	return isVisible && fits(f.Tenant, r.Tenant) &&
-		fits(f.Client, r.Client) && fits(f.RequestID, r.RequestID)
+	isNamed := fits(f.Tenant, r.Tenant) && fits(f.Client, r.Client) && fits(f.RequestID, r.RequestID)
+	isSkipped := f.SkipsMistakes && r.IsMistake
+	return isVisible && isNamed && !isSkipped
 }
 
-// Find returns up to f.Limit matching records, newest first. The caller must not change them.
-func (k *Recent) Find(f Filter) []*Record {
-	found := []*Record{}
-	k.mu.Lock()
-	for _, p := range [...]*pool{&k.registered, &k.strangers} {
-		for _, element := range p.sources {
+func (p *pools) find(f *Filter) (found []*Record) {
+	for _, one := range [...]*pool{&p.registered, &p.strangers} {
+		for _, element := range one.sources {
 			for _, r := range element.Value.(*history).records {
 				if f.matches(r) {
 					found = append(found, r)
@@ -106,7 +177,23 @@ func (k *Recent) Find(f Filter) []*Record {
 			}
 		}
 	}
+	return found
+}
+
+// Find returns up to f.Limit matching records, newest first. The caller must not change them.
+func (k *Recent) Find(f Filter) []*Record {
+	k.mu.Lock()
+	found := append([]*Record{}, k.own.find(&f)...)
 	k.mu.Unlock()
+	k.gatewaysMu.Lock()
+	for _, p := range k.gateways {
+		reported := p.find(&f)
+		if f.RequestID != "" {
+			reported = KeepNewest(reported, maxSameID)
+		}
+		found = append(found, reported...)
+	}
+	k.gatewaysMu.Unlock()
 	found = KeepNewest(found, f.Limit)
 	if f.Owner != (Tenant{}) {
 		for i, r := range found {

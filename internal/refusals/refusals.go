@@ -1,8 +1,9 @@
 // Package refusals tells operators why requests were refused (ADR 41). Nodes and gateways describe each refusal
-// in a Record and give it to a Log. Nodes also keep it in Recent, for the admin API.
+// in a Record and give it to a Log. Nodes also keep it in Recent, for the admin API, and a gateway's record waits
+// in an Outbox until a node takes it.
 //
-// Both limit each source by itself, so that a flood from one hides nobody else. A source is a registered client, or
-// for any other caller its address and the route.
+// All three limit each source by itself, so that a flood from one hides nobody else. A source is a registered client,
+// or for any other caller its address and the route.
 package refusals
 
 import (
@@ -29,12 +30,17 @@ type Record struct {
 	Detail    string `json:"detail,omitempty"` // the internal error behind a 5xx; only for the cluster's operators
 	Remote    string `json:"remote,omitempty"`
 
-	// Only gateways set these.
-	API    string `json:"-"`
-	Path   string `json:"-"`
-	APIKey string `json:"-"` // its ID
-	Reason string `json:"-"`
+	// Only a gateway's refusal has these. Its Node is the one to which the gateway has reported it.
+	Gateway   string `json:"gateway,omitempty"` // the name of the credential that has reported it
+	GatewayID string `json:"gateway_id,omitempty"`
+	Instance  string `json:"instance,omitempty"` // the name that the process gives itself
+	API       string `json:"api,omitempty"`
+	Path      string `json:"path,omitempty"`
+	APIKey    string `json:"api_key_id,omitempty"`
+	Reason    string `json:"reason,omitempty"`
 
+	// IsMistake means that an administrator or developer has sent a faulty request, and was told what is wrong with it.
+	IsMistake bool `json:"-"`
 	// IsRegistered means that the client or API key exists, so that a caller cannot invent more of them.
 	IsRegistered bool `json:"-"`
 	// Owner is the tenant whose administrators may see the record. If it is zero, only the cluster's operators may.
@@ -55,6 +61,15 @@ func (r *Record) source() source {
 		return source{tenant: r.Tenant, client: r.Client, apiKey: r.APIKey}
 	}
 	return source{tenant: r.Owner.ID, remote: r.Remote, route: r.Route}
+}
+
+// narrowSource also tells reasons and APIs apart, because behind a proxy all callers of a gateway have one address.
+func (r *Record) narrowSource() source {
+	s := r.source()
+	if r.Reason != "" && !r.IsRegistered {
+		s.tenant, s.route = r.Tenant, r.API+" "+r.Reason
+	}
+	return s
 }
 
 // kind is equal for refusals of one source that tell the same story.
@@ -95,6 +110,9 @@ func withoutEmpty(attrs ...slog.Attr) []slog.Attr {
 	return slices.DeleteFunc(attrs, func(a slog.Attr) bool { return a.Value.String() == "" })
 }
 
+// Hidden stands for a value of the caller that may be a secret in the wrong place.
+const Hidden = "REDACTED"
+
 // MinSecret is the length of the shortest secret that Keyraft generates or lets an administrator choose.
 const MinSecret = 20
 
@@ -105,7 +123,7 @@ func redact(text string, limit int) string {
 	for text != "" && out.Len() < limit {
 		length, isRandom := measureWord(text)
 		if isRandom {
-			out.WriteString("REDACTED")
+			out.WriteString(Hidden)
 		} else {
 			out.WriteString(text[:min(length, limit-out.Len())])
 		}

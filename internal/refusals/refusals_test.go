@@ -54,7 +54,7 @@ func TestFloodEvictsOnlyItsOwnRecords(t *testing.T) {
 	}
 	assert.Len(t, recent.Find(Filter{Client: "quiet", Limit: 5}), 1)
 	assert.Len(t, recent.Find(Filter{Limit: 100_000}), 2*maxKept)
-	assert.Len(t, recent.strangers.sources, maxKept)
+	assert.Len(t, recent.own.strangers.sources, maxKept)
 }
 
 func TestRareCauseOutlastsARepeatedOne(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/keyraft/keyraft/internal/refusals"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
@@ -52,8 +53,10 @@ type Gateway struct {
 	refresh refresher
 	flights flights
 
-	keyUsage keyUsage
-	backend  *backendSigner
+	keyUsage   keyUsage
+	refused    refusals.Outbox
+	hasRefused chan struct{} // has room for one
+	backend    *backendSigner
 }
 
 // view is the gateway's copy of the revocations and signing keys at one position in the cluster's event log.
@@ -130,6 +133,7 @@ func New(cfg Config) (*Gateway, error) {
 	g.counts.init()
 	g.flights.init()
 	g.keyUsage.wake = make(chan struct{}, 1)
+	g.hasRefused = make(chan struct{}, 1)
 	return g, nil
 }
 

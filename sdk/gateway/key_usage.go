@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"maps"
 	"net/http"
 	"slices"
@@ -84,7 +85,7 @@ func (g *Gateway) reportKeys(ctx context.Context) (requests int) {
 			usage.APIKeys = append(usage.APIKeys, wire.KeyUse{Tenant: key.tenant, ID: key.id, AgeMS: age.Milliseconds()})
 		}
 		requests++
-		takesIt := func(node string) bool { return g.client.postUsage(ctx, node, usage) == nil }
+		takesIt := func(node string) bool { return g.client.postReport(ctx, node+"/gateway/v1/usage", usage) == nil }
 		if !slices.ContainsFunc(g.nodes.preferredURLs(2), takesIt) {
 			break // the sync reports what is wrong with the nodes
 		}
@@ -98,15 +99,18 @@ func (g *Gateway) reportKeys(ctx context.Context) (requests int) {
 	return requests
 }
 
-func (c *client) postUsage(ctx context.Context, node string, usage wire.Usage) error {
-	body, err := json.Marshal(usage)
+// errBadReport means that no node will take a report as it is.
+var errBadReport = errors.New("the node cannot read the report")
+
+func (c *client) postReport(ctx context.Context, address string, report any) error {
+	body, err := json.Marshal(report)
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	resp, err := c.do(ctx, func() (*http.Request, error) {
-		req, err := http.NewRequest(http.MethodPost, node+"/gateway/v1/usage", bytes.NewReader(body))
+		req, err := http.NewRequest(http.MethodPost, address, bytes.NewReader(body))
 		if err == nil {
 			req.Header.Set("Content-Type", wire.TypeJSON)
 		}
@@ -116,8 +120,11 @@ func (c *client) postUsage(ctx context.Context, node string, usage wire.Usage) e
 		return err
 	}
 	_ = resp.Body.Close()
-	if resp.StatusCode != http.StatusNoContent {
-		return statusError(resp)
+	switch resp.StatusCode {
+	case http.StatusNoContent:
+		return nil
+	case http.StatusBadRequest, http.StatusRequestEntityTooLarge:
+		return errBadReport
 	}
-	return nil
+	return statusError(resp)
 }

@@ -84,9 +84,16 @@ func (t *Tracker) AddRefusal(r *refusals.Record, byOutsider bool) {
 	r.At = t.cfg.Now().UnixMilli()
 	r.Clean()
 	t.recent.Add(r)
-	if r.Owner.ID != "" {
+	if r.Owner.ID != "" && !r.IsMistake {
 		t.count(r.Owner, client, Counts{Refused: 1})
 	}
+}
+
+// AddReportedRefusal keeps the cleaned record of what a gateway has refused some time ago. It is not counted, because
+// a gateway under a flood reports only a part. The caller must not change it afterwards.
+func (t *Tracker) AddReportedRefusal(r *refusals.Record, ago time.Duration) {
+	r.At = t.cfg.Now().Add(-ago).UnixMilli()
+	t.recent.AddReported(r)
 }
 
 // count adds to the series of a tenant and a client. Unknown clients share one that nobody reads, so that they

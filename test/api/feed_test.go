@@ -40,6 +40,7 @@ func TestCredentialForRevocationsReadsNothingElse(t *testing.T) {
 	service.Await(403, "GET", "/internal/data/v1/keymanagers", nil)
 	service.Await(403, "POST", "/gateway/v1/introspect", "token=x")
 	service.Await(403, "POST", "/gateway/v1/usage", object{})
+	service.Await(403, "POST", "/gateway/v1/refusals", object{})
 	service.Await(401, "POST", "/oauth2/introspect", "token=x")
 }
 

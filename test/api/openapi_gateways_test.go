@@ -72,6 +72,8 @@ func (h *openAPISuite) checkExternalTokens(credential string) {
 	for age, status := range map[int]int{5: 204, -5: 400} {
 		uses := []object{{"tenant": "default", "id": "gone", "age_ms": age}}
 		h.check(apiCall{method: "POST", path: "/gateway/v1/usage", body: object{"api_keys": uses}, auth: auth, status: status})
+		refused := []object{{"request_id": "r1", "tenant": "default", "status": 401, "reason": "expired", "age_ms": age}}
+		h.check(apiCall{method: "POST", path: "/gateway/v1/refusals", body: object{"items": refused}, auth: auth, status: status})
 	}
 	const introspect, refresh = "/gateway/v1/introspect", "/gateway/v1/key-managers/refresh"
 	for token, active := range map[string]bool{"acme_1": true, "x": false} {

@@ -120,6 +120,7 @@ func assertRefused(t *testing.T, r response, status int, challenge string) {
 func (p *proxyGuide) checkProxy() {
 	p.awaitProxy()
 	p.checkRules()
+	p.checkRequestID()
 	p.checkForgedHeaders()
 	p.checkBackendHeaders()
 	p.checkDPoP()
@@ -134,6 +135,16 @@ func (p *proxyGuide) checkProxy() {
 			}
 			return accepted
 		},
+	})
+}
+
+func (p *proxyGuide) checkRequestID() {
+	p.checkFronts("the caller's request ID finds the refusal", func(t *testing.T, base string) {
+		id := send(t, "GET", base+"/orders/5", "nonsense").header.Get("X-Request-Id")
+		require.NotEmpty(t, id)
+		testwait.Within(t, patience, "the gateway's report", func() bool {
+			return strings.Contains(p.runScript("keyraft refusals "+id), "malformed")
+		})
 	})
 }
 

@@ -15,14 +15,15 @@ import (
 )
 
 const (
-	noRefusals    = "no node remembers such a refusal; older ones, and those of gateways, are in the logs"
+	noRefusals    = "no node remembers such a refusal; older ones are in the logs of the nodes and gateways"
 	nodeIsMissing = "A node did not answer, so what it has seen is missing.\n"
 )
 
 // refusalColumns is the table of one tenant's refusals.
 var refusalColumns = []column{
 	{"TIME", "at_ms", formatUnixMillis}, {"REQUEST ID", "request_id", nil}, {"CLIENT", "client_id", nil}, {"USER", "user", nil},
-	{"GRANT", "grant_type", nil}, {"ROUTE", "route", nil}, {"FROM", "remote", nil}, {"CAUSE", "cause", nil},
+	{"GRANT", "grant_type", nil}, {"ROUTE", "route", nil}, {"GATEWAY", "gateway", nil}, {"API", "api", nil},
+	{"FROM", "remote", nil}, {"CAUSE", "cause", nil},
 }
 
 type refusalList struct {
@@ -35,9 +36,10 @@ func newRefusalsCommand(dial dialer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "refusals [REQUEST-ID]",
 		Short: "Show why recent requests were refused",
-		Long: `Show recently refused requests of all nodes with their true causes, newest first. The request ID
-is in the X-Request-Id header of each response. With the cluster's admin token, it is found in
-any tenant.`,
+		Long: `Show the requests that nodes and gateways have recently refused, with their true causes, newest
+first. The request ID is in the X-Request-Id header of each refusal. With the cluster's admin
+token, it is found in any tenant. The plain list leaves out the mistakes of administrators and
+developers, whose errors have told them everything.`,
 		Example: "  keyraft refusals\n  keyraft refusals --client orders\n  keyraft refusals 5f0c2a9be1d4-0000002a",
 		Args:    requireArgs("[REQUEST-ID]"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, node *api, args []string) error {
