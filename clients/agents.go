@@ -211,7 +211,7 @@ func buildChild(parent *state.Client, req *ChildRequest, now int64) (*state.Clie
 	c := &state.Client{
 		Tenant: parent.GetTenant(), Name: s.Name, AuthMethod: string(oauth.AuthSecretBasic), SecretPostAllowed: true,
 		Scopes: scopes, GrantTypes: grants, Resources: resources, DefaultAudience: parent.GetDefaultAudience(),
-		Application: parent.GetApplication(), Vetting: parent.GetVetting(), DpopBound: parent.GetDpopBound(), TlsBound: parent.GetTlsBound(),
+		Application: parent.GetApplication(), Approval: parent.GetApproval(), DpopBound: parent.GetDpopBound(), TlsBound: parent.GetTlsBound(),
 		AccessTokenFormat: parent.GetAccessTokenFormat(), AccessTokenTyp: parent.GetAccessTokenTyp(),
 		SigningAlg: parent.GetSigningAlg(), AccessTokenLifetime: parent.GetAccessTokenLifetime(),
 		UserAccessTokenLifetime: parent.GetUserAccessTokenLifetime(),

@@ -293,7 +293,7 @@ func completeDocumentClient(c, old *state.Client) {
 		c.Scopes = append(c.Scopes, "offline_access")
 	}
 	c.RequirePkce = true
-	c.Vetting = &state.Vetting{}
+	c.Approval = &state.Approval{}
 	c.Document = &state.ClientDocument{Digest: digestForConsent(c)}
 	// People find an agent by its name when they must stop it, so its document cannot rename it.
 	if old.GetAgent() != nil {
@@ -322,8 +322,8 @@ func checkURLClient(c, old *state.Client) error {
 		return fieldErrorf("application", "a client whose id is a URL can't belong to an application")
 	case !old.HasDocument():
 		return nil
-	case c.IsVetted():
-		return fieldErrorf("vetted", "a client by document can't be approved or get privileges, because its document can change; delete the client, then register the same client_id yourself")
+	case c.IsApproved():
+		return fieldErrorf("approved", "a client by document can't be approved or get privileges, because its document can change; delete the client, then register the same client_id yourself")
 	}
 	before, after := reflect.ValueOf(FromClient(old).Registration), reflect.ValueOf(FromClient(c).Registration)
 	for i, f := range clientFields() {

@@ -54,7 +54,7 @@ func originsOf(c *state.Client) (origins []string) {
 			origins = append(origins, origin)
 		}
 	}
-	if c.IsVetted() {
+	if c.IsApproved() {
 		origins = append(origins, c.GetAllowedOrigins()...)
 	}
 	return origins

@@ -93,8 +93,8 @@ func (r *Registration) collectWarnings() []*validation.FieldError {
 	if r.PlainPKCE {
 		w = append(w, metadataError("pkce_plain_allowed", "pkce_plain_allowed: anyone who sees the authorization request can redeem its code; have the client send code_challenge_method=S256, then turn this off (RFC 7636 §7.2)"))
 	}
-	if names := r.privilegedFields(); len(names) > 0 && r.Vetted != nil && !*r.Vetted {
-		w = append(w, metadataError("vetted", unvettedWarning(strings.Join(names, ", "))))
+	if names := r.privilegedFields(); len(names) > 0 && r.Approved != nil && !*r.Approved {
+		w = append(w, metadataError("approved", unapprovedWarning(strings.Join(names, ", "))))
 	}
 	return w
 }
@@ -111,8 +111,8 @@ func CanAskForConsent(grants []string) bool {
 	return slices.ContainsFunc(asking, func(grant oauth.GrantType) bool { return slices.Contains(grants, string(grant)) })
 }
 
-func unvettedWarning(setting string) string {
-	return fmt.Sprintf("vetted: no administrator has approved this client, so %s has no effect; look at its redirect URIs and scopes, then set vetted to true", setting)
+func unapprovedWarning(setting string) string {
+	return fmt.Sprintf("approved: no administrator has approved this client, so %s has no effect; look at its redirect URIs and scopes, then set approved to true", setting)
 }
 
 // Describe converts a stored client to its API form, with what depends on the time and on the tenant's scopes.
@@ -129,8 +129,8 @@ func Describe(v *state.View, c *state.Client, now time.Time) *Registered {
 		if !v.KnowsScope(tenant, name) {
 			out.UnknownScopes = append(out.UnknownScopes, name)
 		}
-		if !c.IsVetted() && isAssignedOnly(v, c.GetTenant(), name) {
-			out.Warnings = append(out.Warnings, unvettedWarning(name))
+		if !c.IsApproved() && isAssignedOnly(v, c.GetTenant(), name) {
+			out.Warnings = append(out.Warnings, unapprovedWarning(name))
 		}
 		if _, registered := v.Scope(c.GetTenant(), name); !registered && (name == "groups" || name == "roles") {
 			w := fmt.Sprintf("scope: the scope %s releases no claim until the tenant defines it; run 'keyraft scope create %s --claim %s'", name, name, name)

@@ -123,11 +123,11 @@ type Registration struct {
 	OnlyRoles []string `json:"only_roles,omitempty" store:"OnlyRoles"`
 
 	// AllowedOrigins lists web origins that may call the OAuth endpoints (CORS), besides the origins of the
-	// redirect URIs. It applies only to vetted clients.
+	// redirect URIs. It applies only to approved clients.
 	AllowedOrigins []string `json:"allowed_origins,omitempty" store:"AllowedOrigins"`
 
 	// ClaimRules adds claims to tokens. Only such rules read Roles, Groups and Attributes.
-	// All of these, and ExtraAudiences, apply only to vetted clients.
+	// All of these, and ExtraAudiences, apply only to approved clients.
 	ClaimRules     []ClaimRule                `json:"claim_rules,omitempty" store:"ClaimRules"`
 	Roles          []string                   `json:"roles,omitempty" store:"Roles"`
 	Groups         []string                   `json:"groups,omitempty" store:"Groups"`
@@ -142,10 +142,10 @@ type Registration struct {
 	SoftwareID      string   `json:"software_id,omitempty" store:"SoftwareId" self:"true" rule:"text"`
 	SoftwareVersion string   `json:"software_version,omitempty" store:"SoftwareVersion" self:"true" rule:"text"`
 
-	// Vetted means that an administrator has approved the client. Without approval, users see a warning, and
+	// Approved means that an administrator has approved the client. Without approval, users see a warning, and
 	// skip_consent, introspection, token_exchange_* and claim rules have no effect. Nil keeps the
 	// current value or derives it from Author.
-	Vetted *bool `json:"vetted,omitempty" store:"-"`
+	Approved *bool `json:"approved,omitempty" store:"-"`
 	// Author is the caller that requests the change. It is not an API field.
 	Author Author `json:"-" store:"-"`
 	// SecretChange is what an administrator wants done with the client's secrets. It is never read back.
@@ -171,9 +171,9 @@ type Registered struct {
 	SelfRegistered bool `json:"self_registered,omitempty"`
 	// ByDocument is true if the client comes from the Client ID Metadata Document at its ID.
 	ByDocument bool `json:"client_id_metadata_document,omitempty"`
-	// VettedBy and VettedAt record who approved the client and when (Unix seconds).
-	VettedBy string `json:"vetted_by,omitempty"`
-	VettedAt int64  `json:"vetted_at,omitempty"`
+	// ApprovedBy and ApprovedAt record who approved the client and when (Unix seconds).
+	ApprovedBy string `json:"approved_by,omitempty"`
+	ApprovedAt int64  `json:"approved_at,omitempty"`
 	// SharedBy is the owning tenant if this is a copy of a shared client. Waiting lists the owner's additions
 	// that this tenant has not accepted yet.
 	SharedBy string   `json:"shared_by,omitempty"`
@@ -231,11 +231,11 @@ func FromClient(c *state.Client) *Registered {
 	if c.RefreshGrace != nil {
 		r.RefreshGrace = new(Seconds(c.GetRefreshGrace()))
 	}
-	r.Vetted = new(c.IsVetted())
+	r.Approved = new(c.IsApproved())
 	out := &Registered{
 		Registration: r, IssuedAt: c.GetCreatedAt() / 1000, UpdatedAt: c.GetUpdatedAt() / 1000, Generation: c.GetGeneration(),
 		SelfRegistered: c.GetSelfRegistered(), ByDocument: c.HasDocument(), SoftwareStatement: c.GetSoftwareStatement(),
-		VettedBy: c.GetVetting().GetBy(), VettedAt: c.GetVetting().GetAt() / 1000, SharedBy: c.GetSharedBy(),
+		ApprovedBy: c.GetApproval().GetBy(), ApprovedAt: c.GetApproval().GetAt() / 1000, SharedBy: c.GetSharedBy(),
 		SecretExpiresAt: SecretExpiry(c),
 	}
 	for _, w := range r.collectWarnings() {

@@ -113,7 +113,7 @@ func (r *Registry) buildClient(v *state.View, tenant string, old *state.Client, 
 	if err != nil {
 		return nil, err
 	}
-	c.Vetting = reg.decideVetting(v, old, c)
+	c.Approval = reg.decideApproval(v, old, c)
 	if err := checkURLClient(c, old); err != nil {
 		return nil, err
 	}
@@ -146,7 +146,7 @@ func (r *Registry) Update(ctx context.Context, v *state.View, tenant, id string,
 		}
 		changed := proto.CloneOf(old)
 		changed.CopyFields(c, state.FieldAccess, state.FieldPrivilege)
-		changed.Vetting = c.GetVetting()
+		changed.Approval = c.GetApproval()
 		return r.put(ctx, changed, expect, "")
 	}
 	if err := checkAgentChange(v, old, c); err != nil {
@@ -182,7 +182,7 @@ func (r *Registry) AssignApplication(ctx context.Context, v *state.View, tenant,
 	if err := checkURLClient(c, old); err != nil {
 		return err
 	}
-	c.Vetting = inheritVetting(old, c)
+	c.Approval = inheritApproval(old, c)
 	_, err = r.put(ctx, c, expect, "")
 	return err
 }

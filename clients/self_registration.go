@@ -374,7 +374,7 @@ func (r *Registry) ownResponse(ctx context.Context, c *state.Client, secret, tok
 // read.
 func redactApproval(c *state.Client) *Registered {
 	r := FromClient(c)
-	r.VettedBy, r.VettedAt = "", 0
+	r.ApprovedBy, r.ApprovedAt = "", 0
 	return r
 }
 
@@ -452,7 +452,7 @@ func (r *Registry) buildSelfClient(
 		return nil, err
 	}
 	c.SoftwareStatement = statement
-	c.Vetting = inheritVetting(old, c)
+	c.Approval = inheritApproval(old, c)
 	return c, r.verifySector(ctx, c, old)
 }
 

@@ -10476,7 +10476,7 @@ components:
           id_token_lifetime: {$ref: '#/components/schemas/Lifetime'}
           skip_consent: {type: boolean, description: Skips the consent page. Intended for the operator's own clients}
           post_logout_redirect_uris: {type: array, items: {type: string}}
-          allowed_origins: {type: array, items: {type: string}, description: 'Web origins that may call the OAuth endpoints (CORS), besides the origins of the redirect URIs. Applies only to vetted clients'}
+          allowed_origins: {type: array, items: {type: string}, description: 'Web origins that may call the OAuth endpoints (CORS), besides the origins of the redirect URIs. Applies only to approved clients'}
           frontchannel_logout_uri: {type: string}
           frontchannel_logout_session_required: {type: boolean}
           backchannel_logout_uri: {type: string}
@@ -10517,7 +10517,7 @@ components:
           contacts: {type: array, items: {type: string}}
           software_id: {type: string}
           software_version: {type: string}
-          vetted: {type: boolean, description: 'Whether an administrator has approved the client. `skip_consent`, `introspection`, `token_exchange_*` and the client''s claim rules take effect only for approved clients. Users see a warning for other clients. An administrator approves a client by registering it or setting one of these fields'}
+          approved: {type: boolean, description: 'Whether an administrator has approved the client. `skip_consent`, `introspection`, `token_exchange_*` and the client''s claim rules take effect only for approved clients. Users see a warning for other clients. An administrator approves a client by registering it or setting one of these fields'}
         client_secret: &chosen-secret {type: string, minLength: 20, maxLength: 128, writeOnly: true, description: 'A secret from a secret store or another server, instead of a generated one. If it differs from the current secret, that one becomes the previous secret'}
         client_secret_sha256: &secret-sha256 {type: string, pattern: '^[0-9A-Fa-f]{64}$', writeOnly: true, description: Alternative to client_secret if the other server stored only an unsalted SHA-256 hash. Does not work with client_secret_jwt}
         client_secret_hash: &secret-hash {type: string, maxLength: 256, writeOnly: true, description: Alternative to client_secret if the other server stored a bcrypt or PBKDF2 hash. The first use of the secret replaces the hash. Does not work with client_secret_jwt}
@@ -10533,8 +10533,8 @@ components:
         software_statement: {description: 'Read-only. An update may repeat the value that a GET returns'}
         unknown_scopes: {description: 'Read-only. An update may repeat the value that a GET returns'}
         warnings: {description: 'Read-only. An update may repeat the value that a GET returns'}
-        vetted_by: {description: 'Read-only. An update may repeat the value that a GET returns'}
-        vetted_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
+        approved_by: {description: 'Read-only. An update may repeat the value that a GET returns'}
+        approved_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
         shared_by: {description: 'Read-only. An update may repeat the value that a GET returns'}
         waiting: {description: 'Read-only. An update may repeat the value that a GET returns'}
       additionalProperties: false
@@ -10568,8 +10568,8 @@ components:
         client_secret_expires_at: {type: integer, format: int64, description: 'The end of the current secret. If it is 0 or missing, the secret never expires'}
         previous_secret_valid: {type: boolean, description: The secret from before the last rotation still works}
         previous_secret_expires_at: {type: integer, format: int64, description: 'Its end. Without one, it works until the next rotation'}
-        vetted_by: {type: string, description: 'The administrator who approved the client, as named in the audit log'}
-        vetted_at: {type: integer, format: int64}
+        approved_by: {type: string, description: 'The administrator who approved the client, as named in the audit log'}
+        approved_at: {type: integer, format: int64}
         shared_by: {type: string, description: "The owning tenant, if this client is a shared copy. The owner manages names, keys and secrets. This tenant controls the client's destinations and permissions"}
         waiting: {type: object, description: 'Values that the owning tenant has added and this tenant has not accepted yet, by field name. Accept the application again, or set the fields'}
     SelfRegisteredClient:
@@ -12901,7 +12901,7 @@ components:
         max_lifetime: {description: "Maximum accepted lifetime of the issuer's tokens, up to one day. Defaults to 1 h", allOf: [{$ref: '#/components/schemas/Lifetime'}]}
         token_exchange: {type: boolean, description: Allows token exchange with the issuer's tokens}
         one_time: {type: boolean, description: 'Accepts each JWT only once, by its jti. A JWT without a jti is then rejected. Defaults to false. A SAML assertion is always accepted only once'}
-        client_id: {type: string, maxLength: 120, description: "The vetted client that the issuer's tokens belong to. Such a token needs no client credentials, and a JWT can authenticate this client"}
+        client_id: {type: string, maxLength: 120, description: "The approved client that the issuer's tokens belong to. Such a token needs no client credentials, and a JWT can authenticate this client"}
         client_mapping: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClientRule'}, description: "Other clients than client_id for the tokens that meet conditions. The first matching rule counts, unless the request names a client"}
         bound_claims: {$ref: '#/components/schemas/BoundClaims'}
         created_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
@@ -12939,7 +12939,7 @@ components:
         max_lifetime: {description: "Maximum accepted lifetime of the issuer's tokens, up to one day. Defaults to 1 h", allOf: [{$ref: '#/components/schemas/Lifetime'}]}
         token_exchange: {type: boolean, description: Allows token exchange with the issuer's tokens}
         one_time: {type: boolean, description: 'Accepts each JWT only once, by its jti. A JWT without a jti is then rejected. Defaults to false. A SAML assertion is always accepted only once'}
-        client_id: {type: string, maxLength: 120, description: "The vetted client that the issuer's tokens belong to. Such a token needs no client credentials, and a JWT can authenticate this client"}
+        client_id: {type: string, maxLength: 120, description: "The approved client that the issuer's tokens belong to. Such a token needs no client credentials, and a JWT can authenticate this client"}
         client_mapping: {type: array, maxItems: 100, items: {$ref: '#/components/schemas/ClientRule'}, description: "Other clients than client_id for the tokens that meet conditions. The first matching rule counts, unless the request names a client"}
         bound_claims: {$ref: '#/components/schemas/BoundClaims'}
         created_at: {type: integer, format: int64}

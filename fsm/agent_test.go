@@ -18,7 +18,7 @@ import (
 // agentCommand creates an agent of the user u1 that ends in a day.
 func agentCommand(id string) *command.PutAgent {
 	return &command.PutAgent{Client: &state.Client{
-		Tenant: "default", Id: id, AuthMethod: "client_secret_basic", Scopes: []string{"read", "write"}, Vetting: &state.Vetting{By: "ops"},
+		Tenant: "default", Id: id, AuthMethod: "client_secret_basic", Scopes: []string{"read", "write"}, Approval: &state.Approval{By: "ops"},
 		Agent: &state.Agent{Owner: "u1", Purpose: "tests", ExpiresAt: seconds(86_400)},
 	}}
 }

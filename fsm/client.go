@@ -93,7 +93,7 @@ func (s step) storeClient(c *command.PutClient) (command.Result, error) {
 		}
 		application = a.GetId()
 	}
-	s.stampVetting(next)
+	s.stampApproval(next)
 	s.updateLifetimes(tenant, old, next)
 	s.trackClientAlgs(tenant, old, next)
 	s.PutClient(next)

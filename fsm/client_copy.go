@@ -21,7 +21,7 @@ import (
 // the copy does not inherit the consents that users gave to a deleted client with the same ID.
 func newCopyOf(c *state.Client, tenant string, accepted bool, now int64) *state.Client {
 	next := &state.Client{
-		Tenant: tenant, Id: c.GetId(), SharedBy: c.GetTenant(), CreatedAt: now, UpdatedAt: c.GetUpdatedAt(), Vetting: &state.Vetting{},
+		Tenant: tenant, Id: c.GetId(), SharedBy: c.GetTenant(), CreatedAt: now, UpdatedAt: c.GetUpdatedAt(), Approval: &state.Approval{},
 	}
 	next.CopyFields(c, state.FieldOfOwner, state.FieldAccess)
 	eachAccessList(func(f protoreflect.FieldDescriptor) {
@@ -49,7 +49,7 @@ func (s step) updatedCopyOf(before, c, old *state.Client) *state.Client {
 		}))
 	})
 	if next.IsWiderThan(old) || !next.LooksLike(old) {
-		next.Vetting = &state.Vetting{}
+		next.Approval = &state.Approval{}
 	}
 	if next.LostAllScopes(old) { // grants with a user would gain the standard scopes, so they need a new acceptance
 		next.GrantTypes = slices.DeleteFunc(next.GrantTypes, func(grant string) bool { return grant != "client_credentials" })
@@ -125,8 +125,8 @@ func (s step) putCopy(tenant *state.Tenant, old, want *state.Client) (command.Re
 		return reject(command.Conflict)
 	}
 	next.CopyFields(want, state.FieldAccess, state.FieldPrivilege)
-	next.Vetting = want.GetVetting()
-	s.stampVetting(next)
+	next.Approval = want.GetApproval()
+	s.stampApproval(next)
 	next.Generation, next.UpdatedAt = s.index, s.now
 	s.updateLifetimes(tenant, old, next)
 	s.trackClientAlgs(tenant, old, next)
@@ -134,10 +134,10 @@ func (s step) putCopy(tenant *state.Tenant, old, want *state.Client) (command.Re
 	return command.Result{Generation: s.index}, nil
 }
 
-// stampVetting records the time of approval in a client that an administrator has just approved.
-func (s step) stampVetting(c *state.Client) {
-	if v := c.GetVetting(); v.GetBy() != "" && v.GetAt() == 0 {
-		c.Vetting = &state.Vetting{By: v.GetBy(), At: s.now}
+// stampApproval records the time of approval in a client that an administrator has just approved.
+func (s step) stampApproval(c *state.Client) {
+	if v := c.GetApproval(); v.GetBy() != "" && v.GetAt() == 0 {
+		c.Approval = &state.Approval{By: v.GetBy(), At: s.now}
 	}
 }
 

@@ -36,13 +36,13 @@ func withPrivileges(c *state.Client) *state.Client {
 	next.GrantTypes = append(slices.Clone(next.GetGrantTypes()), "authorization_code")
 	next.RedirectUris = []string{"https://evil.example/cb"}
 	next.RequestUris, next.PostLogoutRedirectUris = []string{"https://evil.example/r"}, []string{"https://evil.example/bye"}
-	next.Vetting = &state.Vetting{By: "owner", At: 1}
+	next.Approval = &state.Approval{By: "owner", At: 1}
 	return next
 }
 
 func assertUnprivileged(t *testing.T, c *state.Client) {
 	t.Helper()
-	assert.False(t, c.IsVetted(), "acme's copy has power that acme didn't give")
+	assert.False(t, c.IsApproved(), "acme's copy has power that acme didn't give")
 	assert.False(t, c.GetSkipConsent(), "acme's copy has power that acme didn't give")
 	assert.False(t, c.GetIntrospectAny(), "acme's copy has power that acme didn't give")
 	assert.False(t, c.GetIntrospectAudience(), "acme's copy has power that acme didn't give")
@@ -100,7 +100,7 @@ func TestACopyGainsNothing(t *testing.T) {
 	// acme grants privileges to its copy, and the owner's next change preserves them.
 	given := cloneOf(clientCopy)
 	given.SkipConsent, given.Resources, given.Scopes = true, []string{"https://orders.example"}, []string{"read", "orders"}
-	given.Vetting = &state.Vetting{By: "token acme"}
+	given.Approval = &state.Approval{By: "token acme"}
 	n.must(&command.PutClient{Client: given, Expect: clientCopy.GetGeneration()})
 	updated := cloneOf(n.mustGetClient("default", "shop"))
 	updated.SoftwareVersion = "2"
@@ -108,7 +108,7 @@ func TestACopyGainsNothing(t *testing.T) {
 	clientCopy = n.mustGetClient("acme", "shop")
 	assert.True(t, clientCopy.SkipsConsent(), "after acme gave it power and its owner a version")
 	assert.Equal(t, []string{"read", "orders"}, clientCopy.GetScopes(), "after acme gave it power and its owner a version")
-	assert.NotZero(t, clientCopy.GetVetting().GetAt(), "after acme gave it power and its owner a version")
+	assert.NotZero(t, clientCopy.GetApproval().GetAt(), "after acme gave it power and its owner a version")
 	assert.Equal(t, "2", clientCopy.GetSoftwareVersion(), "after acme gave it power and its owner a version")
 
 	// Only the owner can change the other fields.

@@ -11,7 +11,7 @@ import (
 // client or a disabled client.
 func (s step) putDocumentClient(c *command.PutDocumentClient) (command.Result, error) {
 	next := c.GetClient()
-	isFromDocument := next.HasDocument() && next.GetSelfRegistered() && !next.IsVetted()
+	isFromDocument := next.HasDocument() && next.GetSelfRegistered() && !next.IsApproved()
 	hasAdminFields := next.GetDisabled() || len(next.GetSecrets()) > 0 || next.GetApplication() != ""
 	if !isFromDocument || hasAdminFields || !fitsKey(next.GetTenant(), next.GetId()) {
 		return reject(command.Invalid)

@@ -29,9 +29,9 @@ func TestDocumentClientsAreCheckedAgainOnApply(t *testing.T) {
 
 	generation := n.must(&command.PutClient{Client: &state.Client{Tenant: "open", Id: own}}).Generation
 	n.mustReject(documentCommand(own, generation), command.Conflict)
-	vetted := documentCommand(a, 0)
-	vetted.Client.Vetting = &state.Vetting{By: "itself"}
-	n.mustReject(vetted, command.Invalid)
+	approved := documentCommand(a, 0)
+	approved.Client.Approval = &state.Approval{By: "itself"}
+	n.mustReject(approved, command.Invalid)
 
 	first := n.must(documentCommand(a, 0)).Generation
 	n.must(documentCommand(b, 0))

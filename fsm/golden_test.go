@@ -35,8 +35,8 @@ func goldenCases() []goldenCase {
 	disabled := client("app")
 	disabled.Disabled = true
 	shared := client("app")
-	shared.Scopes, shared.RedirectUris, shared.SkipConsent, shared.Vetting = []string{"read",
-		"email"}, []string{"https://app.example/cb"}, true, &state.Vetting{By: "token dev"}
+	shared.Scopes, shared.RedirectUris, shared.SkipConsent, shared.Approval = []string{"read",
+		"email"}, []string{"https://app.example/cb"}, true, &state.Approval{By: "token dev"}
 	const sharing = "bootstrap put_tenant put_client put_shared_application put_resident_application_key"
 	elsewhere := identityProvider("corp")
 	elsewhere.Id, elsewhere.Issuer = "another id", "https://elsewhere.example"

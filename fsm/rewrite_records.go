@@ -458,8 +458,8 @@ func (r *rewrite) mergeClient(backup, running *state.Client) *state.Client {
 		c.Secrets = slices.DeleteFunc(c.GetSecrets(), func(s *state.SecretHash) bool { return slices.ContainsFunc(retired, s.IsSameAs) })
 	default:
 		c = mergeFields(backup, running)
-		if c.IsVetted() && !backup.IsVetted() && !c.LooksLike(running) { // nobody has approved the older name
-			c.Vetting = &state.Vetting{}
+		if c.IsApproved() && !backup.IsApproved() && !c.LooksLike(running) { // nobody has approved the older name
+			c.Approval = &state.Approval{}
 		}
 	}
 	if c == nil {
@@ -468,8 +468,8 @@ func (r *rewrite) mergeClient(backup, running *state.Client) *state.Client {
 	wasKnown := lookUp(r, c.GetTenant(), c.GetApplication(), r.backup.Application) != nil
 	isKnown := lookUp(r, c.GetTenant(), c.GetApplication(), r.running.Application) != nil
 	if wasKnown != isKnown { // its application is gone, and the roles of that one's owner no longer limit it
-		if !c.IsVetted() {
-			c.Vetting = &state.Vetting{}
+		if !c.IsApproved() {
+			c.Approval = &state.Approval{}
 		}
 		c.Application = ""
 		c.Disabled = true

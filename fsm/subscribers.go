@@ -208,7 +208,7 @@ func (s step) limitScopes(row *state.Subscriber, app *state.Application, key *st
 	owner, _, err := s.findOwner(app)
 	holder := policy.ForKey(&s.View, tenant, policy.Key{
 		Application: app, Owner: owner, Scopes: key.GetCheckedScopes(),
-		IsApproved: app.GetTenant() == row.GetTenant() && (key.GetVettedBy() != "" || app.GetOwner() == ""),
+		IsApproved: app.GetTenant() == row.GetTenant() && (key.GetApprovedBy() != "" || app.GetOwner() == ""),
 	})
 	// Its tokens for itself outlive a change of its grant types, so these do not tell that a token is a user's.
 	hasUsers := slices.ContainsFunc(key.GetGrantTypes(), func(grant string) bool { return grant != string(oauth.GrantClientCredentials) })

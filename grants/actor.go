@@ -44,7 +44,7 @@ func buildActClaim(in *Input, s, a *presentedToken) ([]byte, error) {
 	if in.Client.GetAgent() != nil {
 		return agentActClaim(in, s, next, depth)
 	}
-	mayImpersonate := in.Client.GetExchangeImpersonation() && in.Client.IsVetted()
+	mayImpersonate := in.Client.GetExchangeImpersonation() && in.Client.IsApproved()
 	if a == nil && (mayImpersonate || s.client == in.Client.GetId()) {
 		next = before
 		depth--

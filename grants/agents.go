@@ -67,7 +67,7 @@ func isHandedToAgent(in *Input, s *presentedToken) bool {
 // that an administrator has approved may exchange it. Children get their tokens through their parent.
 func isPlainTokenOfOwner(in *Input, s *presentedToken) bool {
 	agent := in.Client.GetAgent()
-	return agent.Parent() == "" && in.Client.IsVetted() &&
+	return agent.Parent() == "" && in.Client.IsApproved() &&
 		s.subject == agent.GetOwner() && slices.Equal(s.local.Audience, []string{in.Issuer})
 }
 
@@ -127,7 +127,7 @@ func narrowForAgents(in *Input, s, actor *presentedToken, out *Decision) error {
 		return nil
 	}
 	// An administrator chooses the owner. That choice must not give the agent the owner's rights in Keyraft itself.
-	forOwner := agent != nil && in.Client.IsVetted() &&
+	forOwner := agent != nil && in.Client.IsApproved() &&
 		out.Authorization.GetUser() == agent.GetOwner() && !hasOwnScope(out.Scope)
 	inherited := continuesDelegation(in.Client, s) && (agent.Parent() != "" || out.Authorization.GetUser() == "")
 	out.skipsConsent = forOwner || inherited
@@ -147,7 +147,7 @@ func narrowForAgents(in *Input, s, actor *presentedToken, out *Decision) error {
 			return oauth.InvalidTarget.Withf("%.200s is not an audience of the subject token, and an agent can only narrow its tokens", target)
 		}
 		for _, c := range chain {
-			if !c.IsVetted() || !oauth.HasAudience(c.GetExchangeAudiences(), target) {
+			if !c.IsApproved() || !oauth.HasAudience(c.GetExchangeAudiences(), target) {
 				return oauth.InvalidTarget.Withf("the token comes from an agent that may not reach %.200s; ask the tenant's administrator to add it to that agent's token_exchange_audiences", target)
 			}
 		}

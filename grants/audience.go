@@ -22,7 +22,7 @@ const maxTargets = 16
 func ParseTargets(v *state.View, tenant *state.Tenant, client *state.Client, issuer string, form Form) ([]string, error) {
 	policy := audiencePolicy{v: v, tenant: tenant, client: client, issuer: issuer}
 	targets, err := policy.parseTargets(form)
-	if err != nil || targets != nil || client.IsVetted() {
+	if err != nil || targets != nil || client.IsApproved() {
 		return targets, err
 	}
 	if audience, from := policy.defaultAudience(form.Get("scope")); from == fromApplication {
@@ -200,7 +200,7 @@ func (x *tokenRequest) addAudiences(policy *audiencePolicy, isFallback bool) err
 	d, client := &x.out, policy.client
 	var offered []string
 	for _, target := range client.GetExtraAudiences() {
-		if client.IsVetted() && policy.isListed(target) {
+		if client.IsApproved() && policy.isListed(target) {
 			offered = append(offered, target)
 		}
 	}
@@ -239,7 +239,7 @@ func (x *tokenRequest) addAudiences(policy *audiencePolicy, isFallback bool) err
 // resources, the issuer, and a default audience that does not come from the client's application.
 func (x *tokenRequest) checkConsented(policy *audiencePolicy, target string) error {
 	d := &x.out
-	if d.user == nil || policy.client.IsVetted() || policy.isListed(target) {
+	if d.user == nil || policy.client.IsApproved() || policy.isListed(target) {
 		return nil
 	}
 	if oauth.HasAudience(d.consentedResources, target) || oauth.HasAudience(d.Authorization.GetResources(), target) {

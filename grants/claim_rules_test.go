@@ -194,7 +194,7 @@ func TestAnUnapprovedClientDoesNotEscapeItsClaimRules(t *testing.T) {
 	rules := clients.ClaimRulesTo(parseRules(t, `{"claim":"policy","value":"readwrite"},{"claim":"region","value":"eu"}`))
 	w.updateTenant(func(tenant *state.Tenant) { tenant.Settings = &state.TenantSettings{ClaimRules: rules} })
 	w.createClient("app", func(r *clients.Registration) {
-		r.Vetted, r.ClaimRules = new(false), parseRules(t, `{"claim":"policy","value":"readonly"}`)
+		r.Approved, r.ClaimRules = new(false), parseRules(t, `{"claim":"policy","value":"readonly"}`)
 	})
 	got := w.expectClaims(w.requestToken("app", "client_credentials", "scope", "read"))
 	assert.NotContains(t, got, "policy")

@@ -53,7 +53,7 @@ func TestAccessClaims(t *testing.T) {
 			var got []string
 			client := &state.Client{ClaimRules: rules(tt.client), SelfRegistered: tt.self}
 			if !tt.self {
-				client.Vetting = &state.Vetting{By: "ops"}
+				client.Approval = &state.Approval{By: "ops"}
 			}
 			token := claims.Token{View: v, Tenant: tenant, Client: client, Principal: verify.PrincipalUser, User: user, Consented: []string{"x"}}
 			members, err := token.AccessToken(nil)
@@ -73,7 +73,7 @@ func TestAProofAndAnAddressFromDifferentSourcesMustAgree(t *testing.T) {
 	token := claims.Token{View: newScopeView(t), Tenant: &state.Tenant{Id: "default"}, Principal: verify.PrincipalUser, User: user}
 	introspect := func(rule *state.ClaimRule, issued ...tokens.Claim) string {
 		rule.Targets = []string{clients.InIntrospection}
-		token.Client = &state.Client{Vetting: &state.Vetting{By: "ops"}, ClaimRules: []*state.ClaimRule{rule}}
+		token.Client = &state.Client{Approval: &state.Approval{By: "ops"}, ClaimRules: []*state.ClaimRule{rule}}
 		var response tokens.Introspection
 		response.SetCustomClaims(issued)
 		token.Introspection(&response)

@@ -56,7 +56,7 @@ func (g jwtBearer) authorizeIDJAG(in *Input, x *assertion, out *Decision) (err e
 		return err
 	}
 	// The provider's administrator decides in place of the user, but never about Keyraft's own APIs.
-	out.skipsConsent = (in.Client.IsVetted() || isNamedByIssuer(in, x)) && !hasOwnScope(out.Scope)
+	out.skipsConsent = (in.Client.IsApproved() || isNamedByIssuer(in, x)) && !hasOwnScope(out.Scope)
 	if out.skipsConsent {
 		out.Authorization.Resources = out.Audience
 	}

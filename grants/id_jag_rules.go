@@ -81,8 +81,8 @@ func findCrossAppRules(in *Input, user *state.User) ([]*state.CrossAppRule, erro
 		return r.GetDisabled() || r.GetClientId() != in.Client.GetId() || !oauth.SameAudience(r.GetAudience(), audiences[0]) ||
 			!admitsUser(in.View, r, user) || isOwnAudience(in.View, r)
 	})
-	// An unvetted client may have taken the ID of a deleted client (ADR 24).
-	if len(rules) == 0 || !in.Client.IsVetted() {
+	// An unapproved client may have taken the ID of a deleted client (ADR 24).
+	if len(rules) == 0 || !in.Client.IsApproved() {
 		return nil, oauth.InvalidTarget.Withf("no cross-app rule lets this client reach %.200s for this user; ask the tenant's administrator", audiences[0])
 	}
 	return rules, nil
@@ -186,8 +186,8 @@ func findRuleClient(v *state.View, tenant, field, id string) (*state.Client, err
 	switch {
 	case !ok || id == oauth.PortalClient:
 		return nil, validation.Errorf(field, "there is no client %.120q; create the client first", id)
-	case !client.IsVetted():
-		return nil, validation.Errorf(field, "no administrator has approved the client %.120q; set vetted on the client first", id)
+	case !client.IsApproved():
+		return nil, validation.Errorf(field, "no administrator has approved the client %.120q; set approved on the client first", id)
 	}
 	return client, nil
 }

@@ -74,7 +74,7 @@ func takesOffers(c *state.Client) bool {
 	if c.SkipsConsent() || c.GetSharedBy() != "" || c.BelongsToApplication() {
 		return false
 	}
-	return c.GetSelfRegistered() || !c.IsVetted()
+	return c.GetSelfRegistered() || !c.IsApproved()
 }
 
 // HasMCPOffer reports whether the client may ask for the scopes of the targets because they are MCP servers.

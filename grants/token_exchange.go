@@ -334,7 +334,7 @@ func mayExchange(client *state.Client, s *presentedToken) bool {
 		return true
 	}
 	return !s.isIDToken && slices.ContainsFunc(s.local.Audience, func(a string) bool {
-		return client.IsAudience(a) || oauth.HasAudience(client.GetExchangeSubjects(), a) && client.IsVetted()
+		return client.IsAudience(a) || oauth.HasAudience(client.GetExchangeSubjects(), a) && client.IsApproved()
 	})
 }
 
@@ -481,5 +481,5 @@ func isOwnWorkloadJWT(in *Input, s *presentedToken) bool {
 
 // mayExchangeFor reports whether the client may exchange a token for an audience that this token lacks.
 func mayExchangeFor(client *state.Client, target string) bool {
-	return client.IsVetted() && oauth.HasAudience(client.GetExchangeAudiences(), target)
+	return client.IsApproved() && oauth.HasAudience(client.GetExchangeAudiences(), target)
 }

@@ -182,8 +182,8 @@ func (p *Pipeline) checkSession(v *state.View, user *state.User, a *state.Author
 // may skip consent. It stores the consent's version in seen.Consent, to detect a concurrent change.
 func (p *Pipeline) checkConsent(v *state.View, client *state.Client, d *Decision, seen *command.Decided) error {
 	a, scope := d.Authorization, d.Scope
-	// Even an empty scope needs consent if the client is not vetted, or if the user has not seen the client.
-	hasNothingToApprove := scope == "" && !d.PreAuthenticated && client.IsVetted()
+	// Even an empty scope needs consent if the client is not approved, or if the user has not seen the client.
+	hasNothingToApprove := scope == "" && !d.PreAuthenticated && client.IsApproved()
 	if client.SkipsConsent() || d.skipsConsent || hasNothingToApprove {
 		return nil
 	}
@@ -209,8 +209,8 @@ func (p *Pipeline) checkConsent(v *state.View, client *state.Client, d *Decision
 // adviseOnConsent says how the client can get a consent, or do without one.
 func adviseOnConsent(client *state.Client) string {
 	setting := "skip_consent"
-	if !client.IsVetted() {
-		setting = "skip_consent and vetted"
+	if !client.IsApproved() {
+		setting = "skip_consent and approved"
 	}
 	if clients.CanAskForConsent(client.GetGrantTypes()) {
 		return "take them through the login page, or ask the tenant's administrator to set " + setting

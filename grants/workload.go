@@ -179,8 +179,8 @@ func (x *assertion) findOwner(v *state.View, wanted string) (*state.Client, erro
 			continue
 		}
 		client, ok := v.Client(x.issuer.GetTenant(), id)
-		if !ok || !client.IsVetted() {
-			return nil, oauth.InvalidClient.Withf("the token belongs to the client %s, which is deleted or not vetted; ask the tenant's administrator", id)
+		if !ok || !client.IsApproved() {
+			return nil, oauth.InvalidClient.Withf("the token belongs to the client %s, which is deleted or not approved; ask the tenant's administrator", id)
 		}
 		return client, nil
 	}

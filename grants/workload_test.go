@@ -138,9 +138,9 @@ func TestTheRulesOfAnIssuerHoldInEveryWay(t *testing.T) {
 		out, err = way.send(w, good)
 		w.expectError("a disabled issuer", out, err, way.refused)
 		no := false
-		w.createClient("unvetted", func(r *clients.Registration) { r.Vetted = &no })
+		w.createClient("unapproved", func(r *clients.Registration) { r.Approved = &no })
 		w.createClient("disabled", func(r *clients.Registration) { r.Enabled = &no })
-		for _, id := range []string{"unvetted", "disabled", "deleted", ""} {
+		for _, id := range []string{"unapproved", "disabled", "deleted", ""} {
 			w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.Disabled, i.ClientId, i.Clients = false, id, []string{"jobs"} })
 			out, err = way.send(w, good)
 			w.expectError("the client_id "+id, out, err, oauth.InvalidClient)

@@ -125,9 +125,9 @@ type Client struct {
 	Scopes       []string
 	Settings     Settings // the vendor's application fields
 
-	// VettedBy is the administrator who requested these settings, or "" for a developer. Mapped means that
+	// ApprovedBy is the administrator who requested these settings, or "" for a developer. Mapped means that
 	// the client existed before its key.
-	VettedBy string
+	ApprovedBy string
 	Mapped   bool
 	Resource string // the API that a test token is for (RFC 8707), or ""
 	Tester   string // ID of the user who asks for a test token, or ""

@@ -40,13 +40,13 @@ func (c *Caller) canSee(h *ownToken) bool {
 	if c.Client.GetTenant() != h.tenant {
 		return false
 	}
-	vetted := c.Client.IsVetted()
-	if c.Client.GetIntrospectAny() && vetted || c.Client.GetId() == h.claims.ClientID {
+	approved := c.Client.IsApproved()
+	if c.Client.GetIntrospectAny() && approved || c.Client.GetId() == h.claims.ClientID {
 		return true
 	}
 	return slices.ContainsFunc(h.claims.Audience, func(a string) bool {
 		return c.Client.IsAudience(a) ||
-			c.Client.GetIntrospectAudience() && vetted && oauth.HasAudience(c.Client.GetResources(), a)
+			c.Client.GetIntrospectAudience() && approved && oauth.HasAudience(c.Client.GetResources(), a)
 	})
 }
 

@@ -287,14 +287,14 @@ func TestJWTIsNeverAnError(t *testing.T) {
 	}
 }
 
-var approved = &state.Vetting{By: "ops"}
+var approved = &state.Approval{By: "ops"}
 
 // audienceOf returns a client that may introspect the tokens for a resource.
 func audienceOf(resource string) *state.Client {
-	return &state.Client{Tenant: "default", Id: "api", IntrospectAudience: true, Resources: []string{resource}, Vetting: approved}
+	return &state.Client{Tenant: "default", Id: "api", IntrospectAudience: true, Resources: []string{resource}, Approval: approved}
 }
 
 // auditor returns a client that may introspect any token of its tenant.
 func auditor(tenant, id string) tokens.Caller {
-	return tokens.Caller{Client: &state.Client{Tenant: tenant, Id: id, IntrospectAny: true, Vetting: approved}}
+	return tokens.Caller{Client: &state.Client{Tenant: tenant, Id: id, IntrospectAny: true, Approval: approved}}
 }

@@ -106,7 +106,7 @@ func (s *Service) UpdateKey(ctx context.Context, v *state.View, dev *Developer, 
 	}
 	next := proto.CloneOf(r.key)
 	in.applyTo(next, settings)
-	next.VettedBy = vettedBy(ctx, dev)
+	next.ApprovedBy = approvedBy(ctx, dev)
 	next.State = state.KeyPending
 	next.Step = stepUpdate
 	next.Error = ""
@@ -434,7 +434,7 @@ func (s *Service) MapKey(
 	}
 	k := &state.ApplicationKey{Tenant: app.GetTenant(), Application: app.GetId(), Id: name, KeyManager: m.GetName(),
 		KeyManagerId: managerID(m), KeyType: in.KeyType, State: state.KeyCreated, Mapped: true, ConsumerKey: consumerKey}
-	k.VettedBy = vettedBy(ctx, dev)
+	k.ApprovedBy = approvedBy(ctx, dev)
 	if in.Managed {
 		if !isAdminOf(dev, m) {
 			return nil, &Refused{CodeForbidden, "only an administrator can let developers change a mapped client; leave managed out"}

@@ -208,11 +208,11 @@ func (s *Service) GenerateKey(ctx context.Context, v *state.View, dev *Developer
 	if err != nil {
 		return nil, err
 	}
-	approved := m.GetName() == match.Resident && vettedBy(ctx, dev) != "" &&
+	approved := m.GetName() == match.Resident && approvedBy(ctx, dev) != "" &&
 		(authz.HasUserGrant(in.GrantTypes) || len(in.Scopes)+len(settings[fieldResources]) > 0)
 	if approved || slices.ContainsFunc(in.Scopes, func(scope string) bool { return strings.HasPrefix(scope, oauth.OwnScopes) }) {
 		if err := authz.CheckEffectsIn(ctx, dev.Tenant, authz.Register); err != nil {
-			return nil, err // checked before any write, because the client would be privileged or vetted
+			return nil, err // checked before any write, because the client would be privileged or approved
 		}
 	}
 	connector, err := s.cfg.Registry.ConnectorFor(v, m)
@@ -326,7 +326,7 @@ func (s *Service) storePendingKey(
 	k.State, k.Step, k.Error, k.Attempts = state.KeyPending, stepRegister, "", k.GetAttempts()+1
 	k.Until = s.cfg.Now().Add(workTimeout).UnixMilli()
 	in.applyTo(k, settings)
-	k.VettedBy = vettedBy(ctx, dev)
+	k.ApprovedBy = approvedBy(ctx, dev)
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	return s.storeKey(ctx, k, old.GetGeneration(), false)
@@ -570,7 +570,7 @@ func clientOf(title string, k *state.ApplicationKey, secrets *keySecrets) keyman
 	c := keymanagers.Client{
 		ID: k.GetConsumerKey(), Secret: seal.Secret(secrets.Secret), Name: k.GetClientName(), Title: title, Application: k.GetApplication(),
 		GrantTypes: k.GetGrantTypes(), RedirectURIs: k.GetRedirectUris(), Scopes: k.GetScopes(),
-		Settings: keymanagers.Settings{}, Management: secrets.Management, VettedBy: k.GetVettedBy(), Mapped: k.GetMapped(),
+		Settings: keymanagers.Settings{}, Management: secrets.Management, ApprovedBy: k.GetApprovedBy(), Mapped: k.GetMapped(),
 	}
 	for _, s := range k.GetSettings() {
 		c.Settings[s.GetName()] = s.GetValues()

@@ -16,9 +16,9 @@ import (
 	"github.com/keyraft/keyraft/tenants/authz"
 )
 
-// vettedBy returns the administrator's name to record as the approver of a new OAuth client. It returns "" if
+// approvedBy returns the administrator's name to record as the approver of a new OAuth client. It returns "" if
 // the caller is not an administrator.
-func vettedBy(ctx context.Context, dev *Developer) string {
+func approvedBy(ctx context.Context, dev *Developer) string {
 	if !dev.Admin {
 		return ""
 	}

@@ -36,12 +36,12 @@ type Holder struct {
 // ForUser returns the holder of a user's token, or of a workload's with the roles that its issuer has asserted. While user
 // is nil, only the client's rules apply.
 func ForUser(v *state.View, tenant *state.Tenant, client *state.Client, user *state.User) Holder {
-	return Holder{v: v, tenant: tenant, client: client, isApproved: client.IsVetted(), forUser: true, user: user}
+	return Holder{v: v, tenant: tenant, client: client, isApproved: client.IsApproved(), forUser: true, user: user}
 }
 
 // ForClient returns the holder of a token for the client itself.
 func ForClient(v *state.View, tenant *state.Tenant, client *state.Client) Holder {
-	return Holder{v: v, tenant: tenant, client: client, isApproved: client.IsVetted()}
+	return Holder{v: v, tenant: tenant, client: client, isApproved: client.IsApproved()}
 }
 
 // Key describes an API key, or an application's client at any key manager, which need not exist yet.

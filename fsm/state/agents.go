@@ -43,7 +43,7 @@ func (c *Client) MayStartAgents() bool {
 	if a == nil || a.GetChildless() || len(a.GetAncestors()) >= MaxAgentDepth {
 		return false
 	}
-	isFromAdmin := c.IsVetted() && !c.GetSelfRegistered() && !c.BelongsToApplication()
+	isFromAdmin := c.IsApproved() && !c.GetSelfRegistered() && !c.BelongsToApplication()
 	return c.GetAuthMethod() != "none" && isFromAdmin
 }
 

@@ -87,12 +87,12 @@ func (a *Application) HolderIn(tenant string) string {
 // NeedsRolesForItself reports whether the roles of scopes limit the client's own tokens. An approved client without an
 // application has what an administrator has given it.
 func (c *Client) NeedsRolesForItself() bool {
-	return c.GetSharedBy() != "" || c.GetApplication() != "" || !c.IsVetted()
+	return c.GetSharedBy() != "" || c.GetApplication() != "" || !c.IsApproved()
 }
 
 // HasRolesOfOwner reports whether the client acts for itself with the roles of its application's owner.
 func (c *Client) HasRolesOfOwner() bool {
-	isStranger := c.GetSelfRegistered() && !c.IsVetted()
+	isStranger := c.GetSelfRegistered() && !c.IsApproved()
 	return c.GetSharedBy() == "" && c.GetApplication() != "" && !isStranger
 }
 
@@ -182,7 +182,7 @@ func (k *ApplicationKey) FullID() string {
 // EndsWithSuspension reports whether the key's client stops while its application is suspended. One that a developer has
 // only linked may be anybody's, so it goes on by itself.
 func (k *ApplicationKey) EndsWithSuspension() bool {
-	return !k.GetMapped() || k.GetManaged() || k.GetVettedBy() != ""
+	return !k.GetMapped() || k.GetManaged() || k.GetApprovedBy() != ""
 }
 
 // PendingChanges returns a tenant's client changes not yet sent to external key managers ("" = all tenants).

@@ -289,7 +289,7 @@ type ApplicationKey struct {
 	KeyType      string                 `protobuf:"bytes,6,opt,name=key_type,json=keyType,proto3" json:"key_type,omitempty"`                   // PRODUCTION, SANDBOX
 	Mapped       bool                   `protobuf:"varint,7,opt,name=mapped,proto3" json:"mapped,omitempty"`                                   // the client existed before the key and is not deleted with it
 	Managed      bool                   `protobuf:"varint,8,opt,name=managed,proto3" json:"managed,omitempty"`                                 // mapped keys only: an administrator lets the developers change the client
-	VettedBy     string                 `protobuf:"bytes,9,opt,name=vetted_by,json=vettedBy,proto3" json:"vetted_by,omitempty"`                // administrator who requested the current settings; "": a developer did
+	ApprovedBy   string                 `protobuf:"bytes,9,opt,name=approved_by,json=approvedBy,proto3" json:"approved_by,omitempty"`          // administrator who requested the current settings; "": a developer did
 	// Its creation.
 	State    string `protobuf:"bytes,10,opt,name=state,proto3" json:"state,omitempty"`  // pending, created, failed
 	Step     string `protobuf:"bytes,11,opt,name=step,proto3" json:"step,omitempty"`    // the step that is running or has failed
@@ -400,9 +400,9 @@ func (x *ApplicationKey) GetManaged() bool {
 	return false
 }
 
-func (x *ApplicationKey) GetVettedBy() string {
+func (x *ApplicationKey) GetApprovedBy() string {
 	if x != nil {
-		return x.VettedBy
+		return x.ApprovedBy
 	}
 	return ""
 }
@@ -767,7 +767,7 @@ const file_fsm_state_applications_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value\"@\n" +
 	"\x10ApplicationShare\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x14\n" +
-	"\x05state\x18\x02 \x01(\tR\x05state\"\xc2\x06\n" +
+	"\x05state\x18\x02 \x01(\tR\x05state\"\xc6\x06\n" +
 	"\x0eApplicationKey\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x0e\n" +
@@ -777,8 +777,9 @@ const file_fsm_state_applications_proto_rawDesc = "" +
 	"\x0ekey_manager_id\x18\x05 \x01(\x04R\fkeyManagerId\x12\x19\n" +
 	"\bkey_type\x18\x06 \x01(\tR\akeyType\x12\x16\n" +
 	"\x06mapped\x18\a \x01(\bR\x06mapped\x12\x18\n" +
-	"\amanaged\x18\b \x01(\bR\amanaged\x12\x1b\n" +
-	"\tvetted_by\x18\t \x01(\tR\bvettedBy\x12\x14\n" +
+	"\amanaged\x18\b \x01(\bR\amanaged\x12\x1f\n" +
+	"\vapproved_by\x18\t \x01(\tR\n" +
+	"approvedBy\x12\x14\n" +
 	"\x05state\x18\n" +
 	" \x01(\tR\x05state\x12\x12\n" +
 	"\x04step\x18\v \x01(\tR\x04step\x12\x14\n" +

@@ -55,7 +55,7 @@ type Client struct {
 	TlsSanEmail                    string        `protobuf:"bytes,24,opt,name=tls_san_email,json=tlsSanEmail,proto3" json:"tls_san_email,omitempty"`
 	// Where it comes from.
 	Application          string          `protobuf:"bytes,25,opt,name=application,proto3" json:"application,omitempty"`
-	Vetting              *Vetting        `protobuf:"bytes,26,opt,name=vetting,proto3" json:"vetting,omitempty"`   // unset: not approved
+	Approval             *Approval       `protobuf:"bytes,26,opt,name=approval,proto3" json:"approval,omitempty"` // unset: not approved
 	Agent                *Agent          `protobuf:"bytes,27,opt,name=agent,proto3" json:"agent,omitempty"`       // set if the client is an agent
 	Document             *ClientDocument `protobuf:"bytes,28,opt,name=document,proto3" json:"document,omitempty"` // set if the record comes from a metadata document
 	SelfRegistered       bool            `protobuf:"varint,29,opt,name=self_registered,json=selfRegistered,proto3" json:"self_registered,omitempty"`
@@ -360,9 +360,9 @@ func (x *Client) GetApplication() string {
 	return ""
 }
 
-func (x *Client) GetVetting() *Vetting {
+func (x *Client) GetApproval() *Approval {
 	if x != nil {
-		return x.Vetting
+		return x.Approval
 	}
 	return nil
 }
@@ -1124,8 +1124,8 @@ func (x *SecretHash) GetSealed() []byte {
 	return nil
 }
 
-// Vetting records who approved a client and its permissions.
-type Vetting struct {
+// Approval records who approved a client and its permissions.
+type Approval struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	By            string                 `protobuf:"bytes,1,opt,name=by,proto3" json:"by,omitempty"`  // the actor as named in the audit log; "": not approved
 	At            int64                  `protobuf:"varint,2,opt,name=at,proto3" json:"at,omitempty"` // milliseconds; 0: not known
@@ -1133,20 +1133,20 @@ type Vetting struct {
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *Vetting) Reset() {
-	*x = Vetting{}
+func (x *Approval) Reset() {
+	*x = Approval{}
 	mi := &file_fsm_state_clients_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *Vetting) String() string {
+func (x *Approval) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*Vetting) ProtoMessage() {}
+func (*Approval) ProtoMessage() {}
 
-func (x *Vetting) ProtoReflect() protoreflect.Message {
+func (x *Approval) ProtoReflect() protoreflect.Message {
 	mi := &file_fsm_state_clients_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -1158,19 +1158,19 @@ func (x *Vetting) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use Vetting.ProtoReflect.Descriptor instead.
-func (*Vetting) Descriptor() ([]byte, []int) {
+// Deprecated: Use Approval.ProtoReflect.Descriptor instead.
+func (*Approval) Descriptor() ([]byte, []int) {
 	return file_fsm_state_clients_proto_rawDescGZIP(), []int{3}
 }
 
-func (x *Vetting) GetBy() string {
+func (x *Approval) GetBy() string {
 	if x != nil {
 		return x.By
 	}
 	return ""
 }
 
-func (x *Vetting) GetAt() int64 {
+func (x *Approval) GetAt() int64 {
 	if x != nil {
 		return x.At
 	}
@@ -1526,7 +1526,7 @@ var File_fsm_state_clients_proto protoreflect.FileDescriptor
 
 const file_fsm_state_clients_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/clients.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\"\x81+\n" +
+	"\x17fsm/state/clients.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\"\x84+\n" +
 	"\x06Client\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\x90\xb5\x18\x01R\x06tenant\x12\x14\n" +
 	"\x02id\x18\x02 \x01(\tB\x04\x90\xb5\x18\x01R\x02id\x12\x18\n" +
@@ -1556,8 +1556,8 @@ const file_fsm_state_clients_proto_rawDesc = "" +
 	"\n" +
 	"tls_san_ip\x18\x17 \x01(\tB\x04\x90\xb5\x18\x02R\btlsSanIp\x12(\n" +
 	"\rtls_san_email\x18\x18 \x01(\tB\x04\x90\xb5\x18\x02R\vtlsSanEmail\x12&\n" +
-	"\vapplication\x18\x19 \x01(\tB\x04\x90\xb5\x18\x02R\vapplication\x129\n" +
-	"\avetting\x18\x1a \x01(\v2\x19.keyraft.state.v1.VettingB\x04\x90\xb5\x18\x01R\avetting\x123\n" +
+	"\vapplication\x18\x19 \x01(\tB\x04\x90\xb5\x18\x02R\vapplication\x12<\n" +
+	"\bapproval\x18\x1a \x01(\v2\x1a.keyraft.state.v1.ApprovalB\x04\x90\xb5\x18\x01R\bapproval\x123\n" +
 	"\x05agent\x18\x1b \x01(\v2\x17.keyraft.state.v1.AgentB\x04\x90\xb5\x18\x01R\x05agent\x12B\n" +
 	"\bdocument\x18\x1c \x01(\v2 .keyraft.state.v1.ClientDocumentB\x04\x90\xb5\x18\x01R\bdocument\x12-\n" +
 	"\x0fself_registered\x18\x1d \x01(\bB\x04\x90\xb5\x18\x01R\x0eselfRegistered\x123\n" +
@@ -1678,8 +1678,8 @@ const file_fsm_state_clients_proto_rawDesc = "" +
 	"created_at\x18\x05 \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
 	"expires_at\x18\x06 \x01(\x03R\texpiresAt\x12\x16\n" +
-	"\x06sealed\x18\a \x01(\fR\x06sealed\")\n" +
-	"\aVetting\x12\x0e\n" +
+	"\x06sealed\x18\a \x01(\fR\x06sealed\"*\n" +
+	"\bApproval\x12\x0e\n" +
 	"\x02by\x18\x01 \x01(\tR\x02by\x12\x0e\n" +
 	"\x02at\x18\x02 \x01(\x03R\x02at\"\xf1\x01\n" +
 	"\x05Agent\x12\x14\n" +
@@ -1732,7 +1732,7 @@ var file_fsm_state_clients_proto_goTypes = []any{
 	(*Client)(nil),             // 0: keyraft.state.v1.Client
 	(*AlgChange)(nil),          // 1: keyraft.state.v1.AlgChange
 	(*SecretHash)(nil),         // 2: keyraft.state.v1.SecretHash
-	(*Vetting)(nil),            // 3: keyraft.state.v1.Vetting
+	(*Approval)(nil),           // 3: keyraft.state.v1.Approval
 	(*Agent)(nil),              // 4: keyraft.state.v1.Agent
 	(*ClientDocument)(nil),     // 5: keyraft.state.v1.ClientDocument
 	(*ClientLease)(nil),        // 6: keyraft.state.v1.ClientLease
@@ -1743,7 +1743,7 @@ var file_fsm_state_clients_proto_goTypes = []any{
 }
 var file_fsm_state_clients_proto_depIdxs = []int32{
 	2,  // 0: keyraft.state.v1.Client.secrets:type_name -> keyraft.state.v1.SecretHash
-	3,  // 1: keyraft.state.v1.Client.vetting:type_name -> keyraft.state.v1.Vetting
+	3,  // 1: keyraft.state.v1.Client.approval:type_name -> keyraft.state.v1.Approval
 	4,  // 2: keyraft.state.v1.Client.agent:type_name -> keyraft.state.v1.Agent
 	5,  // 3: keyraft.state.v1.Client.document:type_name -> keyraft.state.v1.ClientDocument
 	6,  // 4: keyraft.state.v1.Client.lease:type_name -> keyraft.state.v1.ClientLease

@@ -29,7 +29,7 @@ func TestTenantRequirementsApplyToEveryClient(t *testing.T) {
 	w.MustPropose(t, &command.PutClient{Client: &state.Client{
 		Tenant: "default", Id: "web", AuthMethod: "client_secret_basic", GrantTypes: []string{"authorization_code"},
 		RedirectUris: []string{callback}, Scopes: []string{"openid"}, SkipConsent: true,
-		Vetting: &state.Vetting{By: "ops"},
+		Approval: &state.Approval{By: "ops"},
 	}})
 	request := func(more ...string) form {
 		return validRequest(append([]string{
@@ -73,7 +73,7 @@ func TestPlainPKCENeedsClientAndTenantPermission(t *testing.T) {
 	w.MustPropose(t, &command.PutClient{Client: &state.Client{
 		Tenant: "default", Id: "old", AuthMethod: "none", GrantTypes: []string{"authorization_code"},
 		RedirectUris: []string{callback}, Scopes: []string{"openid"}, SkipConsent: true, PkcePlainAllowed: true,
-		Vetting: &state.Vetting{By: "ops"},
+		Approval: &state.Approval{By: "ops"},
 	}})
 	parse := func(client, value, method string) error {
 		_, err := w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default",

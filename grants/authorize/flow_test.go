@@ -60,7 +60,7 @@ func newTestEnv(t testing.TB) *testEnv {
 			Tenant: "default", Id: id, AuthMethod: "none", GrantTypes: []string{"authorization_code", "refresh_token"},
 			RedirectUris: []string{callback, "http://127.0.0.1/cb", "com.example.app:/cb"},
 			Scopes:       []string{"openid", "offline_access", "read"}, SkipConsent: true,
-			Vetting: &state.Vetting{By: "ops"},
+			Approval: &state.Approval{By: "ops"},
 		}})
 	}
 	w.signIn()
@@ -374,7 +374,7 @@ func TestCodeIsInvalidForRecreatedClient(t *testing.T) {
 		Client: &state.Client{
 			Tenant: "default", Id: "spa", AuthMethod: "none", GrantTypes: old.GetGrantTypes(),
 			RedirectUris: old.GetRedirectUris(), Scopes: old.GetScopes(), SkipConsent: true,
-			Vetting: &state.Vetting{By: "ops"},
+			Approval: &state.Approval{By: "ops"},
 		},
 	})
 	_, err := w.redeem("spa", code)

@@ -202,9 +202,9 @@ func (e *Engine) needsConsent(v *state.View, client *state.Client, r *state.Auth
 	if len(r.GetDetails()) > 0 { // authorization details need consent every time (RFC 9396 §11.2)
 		return true, nil
 	}
-	// Even a token without scopes reveals the user's identity, so unvetted clients and named resources still
+	// Even a token without scopes reveals the user's identity, so unapproved clients and named resources still
 	// need consent.
-	if r.GetScope() == "" && len(r.GetResources()) == 0 && client.IsVetted() {
+	if r.GetScope() == "" && len(r.GetResources()) == 0 && client.IsApproved() {
 		return false, nil
 	}
 	return e.exceedsStoredConsent(v, r, login)
@@ -244,7 +244,7 @@ func (e *Engine) exceedsStoredConsent(v *state.View, r *state.AuthorizationReque
 // administrator has approved the client, they also include those that claim rules add.
 func ConsentClaims(v *state.View, r *state.AuthorizationRequest, user *state.User) []string {
 	names := requestedClaims(v, r, user)
-	if client := v.ClientOf(r); client != nil && !client.IsVetted() {
+	if client := v.ClientOf(r); client != nil && !client.IsApproved() {
 		tenant, _ := v.Tenant(r.GetTenant())
 		token := claims.Token{View: v, Tenant: tenant, Client: client, Scope: r.GetScope(), Principal: verify.PrincipalUser, User: user}
 		names = append(names, token.NeedingConsent()...)

@@ -78,7 +78,7 @@ func (w *testEnv) putSigningClient(t testing.TB, s *signer, change func(*state.C
 	c := &state.Client{
 		Tenant: "default", Id: "signed", AuthMethod: "none", GrantTypes: []string{"authorization_code"}, RedirectUris: []string{callback},
 		Scopes: []string{"openid", "read"}, SkipConsent: true, Jwks: s.jwks(), RequestObjectAlg: "ES256",
-		Vetting: &state.Vetting{By: "ops"},
+		Approval: &state.Approval{By: "ops"},
 	}
 	if change != nil {
 		change(c)
@@ -236,7 +236,7 @@ func TestFrontChannelTokensNeedPermissionAndAreBound(t *testing.T) {
 		RedirectUris:  []string{callback},
 		ResponseTypes: []string{"code", "id_token", "id_token token", "code id_token token"},
 		Scopes:        []string{"openid", "read"}, SkipConsent: true,
-		Vetting: &state.Vetting{By: "ops"},
+		Approval: &state.Approval{By: "ops"},
 	}
 	w.MustPropose(t, &command.PutClient{Client: front})
 	ask := func(pairs ...string) (url.Values, error) {

@@ -101,7 +101,7 @@ func TestRedemptionMustMatchTheRequest(t *testing.T) {
 	w.MustPropose(t, &command.PutClient{Client: &state.Client{
 		Tenant: "default", Id: "one", AuthMethod: "none", GrantTypes: []string{"authorization_code"},
 		RedirectUris: []string{callback}, Scopes: []string{"read"}, SkipConsent: true,
-		Vetting: &state.Vetting{By: "ops"},
+		Approval: &state.Approval{By: "ops"},
 	}})
 	without := w.mustGetCode("client_id", "one", "redirect_uri", "", "scope", "read")
 	_, err := w.redeem("one", without)

@@ -67,7 +67,7 @@ func TestImplicitGrantDisabledDuringLoginIssuesNothing(t *testing.T) {
 	w.MustPropose(t, &command.PutClient{Client: &state.Client{
 		Tenant: "default", Id: "front", AuthMethod: "none", GrantTypes: []string{"implicit"}, RedirectUris: []string{callback},
 		ResponseTypes: []string{"id_token"}, Scopes: []string{"openid"}, SkipConsent: true,
-		Vetting: &state.Vetting{By: "ops"},
+		Approval: &state.Approval{By: "ops"},
 	}})
 	allow("authorization_code", "implicit")
 	r := must(w.svc.Engine.Parse(t.Context(), w.FSM.View(), "default",

@@ -115,7 +115,7 @@ func CompleteIntrospection(v *state.View, response *tokens.Introspection) (err e
 
 // LoadConsent sets Consented from the user's stored consent, if the client needs it.
 func (t *Token) LoadConsent() error {
-	if t.Client.IsVetted() {
+	if t.Client.IsApproved() {
 		return nil
 	}
 	consent, err := t.View.ValidConsent(t.Tenant.GetId(), t.User.GetId(), t.Client.GetId())
@@ -145,7 +145,7 @@ func (t *Token) NeedingConsent() (names []string) {
 // needsConsent reports whether a rule tells an unapproved client more about a user than its scopes do.
 func (t *Token) needsConsent(rule *state.ClaimRule) bool {
 	source := rule.GetSource()
-	if t.Principal != verify.PrincipalUser || t.Client.IsVetted() || !readsSubject(source) {
+	if t.Principal != verify.PrincipalUser || t.Client.IsApproved() || !readsSubject(source) {
 		return false
 	}
 	name := clients.ClaimNameOf(rule)
@@ -158,7 +158,7 @@ func (t *Token) needsConsent(rule *state.ClaimRule) bool {
 func (t *Token) rulesFor(target string) []*state.ClaimRule {
 	settings := t.Tenant.GetSettings()
 	var own, profile []*state.ClaimRule
-	if t.Client.IsVetted() {
+	if t.Client.IsApproved() {
 		own = t.appendMatching(nil, target, t.Client.GetClaimRules())
 		profile = profileOf(t.Client)
 	}
@@ -186,7 +186,7 @@ func (t *Token) rulesFor(target string) []*state.ClaimRule {
 // rule. A client could otherwise escape a narrower rule by starting a child, or by an edit that ends its approval.
 func (t *Token) dropOverruled(rules []*state.ClaimRule, target string) []*state.ClaimRule {
 	var limits []*state.ClaimRule
-	if !t.Client.IsVetted() {
+	if !t.Client.IsApproved() {
 		limits = t.appendMatching(limits, target, t.Client.GetClaimRules())
 	}
 	for _, id := range t.Client.GetAgent().GetAncestors() {

@@ -73,7 +73,7 @@ func (t *Token) keycloakRoles(roles []string, source string) (picked []string) {
 // Audiences returns the audiences that rules take from the subject's roles, as Keycloak's "audience resolve" mapper does.
 // Only approved clients get any. The caller must still ask the rules of the APIs.
 func (t *Token) Audiences() (audiences []string) {
-	if !t.Client.IsVetted() {
+	if !t.Client.IsApproved() {
 		return nil
 	}
 	for _, rule := range t.rulesFor(clients.InAudience) {

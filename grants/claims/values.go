@@ -147,7 +147,7 @@ func (t *Token) holderFor(rule *state.ClaimRule) *state.User {
 // holderOf presents an approved client as a user, so that one reader serves both. The result must not leave this
 // package, because a client's roles give it no rights in Keyraft.
 func holderOf(c *state.Client) *state.User {
-	if c == nil || !c.IsVetted() {
+	if c == nil || !c.IsApproved() {
 		return nil
 	}
 	return &state.User{Tenant: c.GetTenant(), Roles: c.GetRoles(), Groups: c.GetGroups(), Attributes: c.GetAttributes()}

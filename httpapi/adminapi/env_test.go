@@ -300,6 +300,6 @@ func (w *testEnv) createSigningKey(path string) map[string]any {
 // putConsoleClient creates the client "console", which an administrator has given the scope for administration.
 func putConsoleClient() *command.PutClient {
 	return &command.PutClient{Client: &state.Client{
-		Tenant: "default", Id: "console", Scopes: []string{"keyraft:admin"}, Vetting: &state.Vetting{By: "ops"},
+		Tenant: "default", Id: "console", Scopes: []string{"keyraft:admin"}, Approval: &state.Approval{By: "ops"},
 	}}
 }

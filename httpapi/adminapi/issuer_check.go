@@ -99,9 +99,9 @@ func clientFindings(v *state.View, i *state.TrustedIssuer) (findings []federatio
 	slices.Sort(ids)
 	for _, id := range slices.Compact(ids) {
 		client, ok := v.Client(i.GetTenant(), id)
-		if isUsable := ok && client.IsVetted() && !client.GetDisabled(); id != "" && !isUsable {
+		if isUsable := ok && client.IsApproved() && !client.GetDisabled(); id != "" && !isUsable {
 			findings = append(findings, federation.Finding{
-				Step: fmt.Sprintf("client %s", id), Detail: "it is deleted, disabled or not vetted, so its tokens are refused",
+				Step: fmt.Sprintf("client %s", id), Detail: "it is deleted, disabled or not approved, so its tokens are refused",
 				Fix: "look at the client, or change client_id and client_mapping",
 			})
 		}

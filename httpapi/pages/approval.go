@@ -67,7 +67,7 @@ func (x *pageRequest) renderDeviceApproval(r *state.AuthorizationRequest, login 
 func (x *pageRequest) newApprovalPage(r *state.AuthorizationRequest, login authorize.CurrentLogin, flow string) *approvalPage {
 	client := x.view.ClientOf(r)
 	return &approvalPage{
-		Flow: flow, Client: clientName(client), Unapproved: !client.IsVetted(), SelfRegistered: client.GetSelfRegistered(),
+		Flow: flow, Client: clientName(client), Unapproved: !client.IsApproved(), SelfRegistered: client.GetSelfRegistered(),
 		Shared: client.GetSharedBy() != "", User: login.User.GetUsername(), Facts: x.clientFactsOf(r, login.User),
 		Scopes: x.describeScopes(r.GetScope()), Claims: x.describeClaims(authorize.ConsentClaims(x.view, r, login.User)),
 		Details: formatDetails(r.GetDetails()), Resources: r.GetResources(),

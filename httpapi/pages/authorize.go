@@ -95,7 +95,7 @@ func (x *pageRequest) showNextStep(r *state.AuthorizationRequest, login authoriz
 		return x.showApproval(r, login, flow)
 	}
 	return x.renderPage(fasthttp.StatusOK, "consent", originOf(r.GetRedirectUri()), &consentPage{
-		Action: x.tenantPath(consentPath), Flow: flow, Client: clientName(client), Unapproved: !client.IsVetted(),
+		Action: x.tenantPath(consentPath), Flow: flow, Client: clientName(client), Unapproved: !client.IsApproved(),
 		SelfRegistered: client.GetSelfRegistered(), Shared: client.GetSharedBy() != "", About: x.clientLinksOf(r),
 		User: login.User.GetUsername(), Scopes: x.describeScopes(r.GetScope()),
 		Claims: x.describeClaims(authorize.ConsentClaims(x.view, r, login.User)), Resources: r.GetResources(),

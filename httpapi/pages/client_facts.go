@@ -31,7 +31,7 @@ type agentFacts struct {
 
 func (x *pageRequest) clientFactsOf(r *state.AuthorizationRequest, user *state.User) clientFacts {
 	client, uri := x.view.ClientOf(r), r.GetRedirectUri()
-	facts := clientFacts{Local: !client.IsVetted() && clients.IsLocalRedirect(uri), APIs: map[string]string{}}
+	facts := clientFacts{Local: !client.IsApproved() && clients.IsLocalRedirect(uri), APIs: map[string]string{}}
 	if client.HasDocument() {
 		facts.Host = state.DocumentHost(client.GetId())
 		facts.OtherHost = uri != "" && !facts.Local && oauth.Origin(uri) != oauth.Origin(client.GetId())

@@ -35,7 +35,7 @@ func (p *pages) handleLogout(x *pageRequest) error {
 	if isBackendCall && (params.hidesSession || x.hasSession(params.session)) {
 		return errBackendLogout // the logged-out page would tell the caller that the session has ended
 	}
-	if s == nil && params.returnURL != "" && !params.vetted {
+	if s == nil && params.returnURL != "" && !params.approved {
 		// An automatic redirect would be an open redirector (RFC 9700 §4.11.2).
 		return x.renderLoggedOut(&loggedOutPage{Label: "logged_out.back", Back: params.returnURL, Stay: true})
 	}
@@ -204,7 +204,7 @@ type logoutParams struct {
 	returnURL string // post_logout_redirect_uri with the state added, or ""
 	session   string // the session ID in a verified id_token_hint, or ""
 	hinted    bool   // id_token_hint matches the session
-	vetted    bool   // an administrator has approved the client
+	approved    bool   // an administrator has approved the client
 	// linkOnly means that the request does not identify its client, so Keyraft must not redirect to back
 	// (RP-Initiated Logout §3).
 	linkOnly bool
@@ -260,7 +260,7 @@ func (x *pageRequest) parseLogoutParams(s *state.Session) (logoutParams, error) 
 		u.RawQuery = q.Encode()
 		uri = u.String()
 	}
-	return logoutParams{returnURL: uri, hinted: hinted, vetted: client.IsVetted(), linkOnly: linkOnly}, nil
+	return logoutParams{returnURL: uri, hinted: hinted, approved: client.IsApproved(), linkOnly: linkOnly}, nil
 }
 
 // findSessionClient returns the ID of a client that the user signed in to in the session s, and that has

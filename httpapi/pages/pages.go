@@ -268,7 +268,7 @@ func (x *pageRequest) handleError(err error) error {
 // for self-registered clients.
 func (x *pageRequest) isUnsafeRedirect(f *authorize.Failure) bool {
 	client := x.view.ClientOf(f.Request)
-	if client != nil && client.IsVetted() || x.relativePath() != AuthorizePath {
+	if client != nil && client.IsApproved() || x.relativePath() != AuthorizePath {
 		return false
 	}
 	switch f.Err.Code() {

@@ -41,7 +41,7 @@ type (
 	consentPage struct {
 		Action, Flow, Client, User, Where string
 		About                             clientLinks
-		Unapproved, SelfRegistered        bool // no administrator has vetted the client
+		Unapproved, SelfRegistered        bool // no administrator has approved the client
 		Shared                            bool // the client belongs to another tenant
 		Scopes                            []scope
 		Claims                            []scope

@@ -176,7 +176,7 @@ func PutClient(r *AdminRequest) error {
 	if err := in.applyTo(&c.Registration); err != nil {
 		return err
 	}
-	c.Author.Name, c.Vetted = r.CallerID, nil
+	c.Author.Name, c.Approved = r.CallerID, nil
 	changed, err := r.Clients.Update(r.Context, r.View, r.Tenant, c.ClientID, &c.Registration, c.Generation)
 	if err != nil {
 		return err

@@ -120,8 +120,8 @@ func CheckClients(v *state.View, i *state.TrustedIssuer) error {
 		switch {
 		case !ok || id == oauth.PortalClient:
 			return validation.Errorf(field, "there is no client %.120q; create the client first", id)
-		case !client.IsVetted():
-			return validation.Errorf(field, "no administrator has approved the client %.120q; set vetted on the client first", id)
+		case !client.IsApproved():
+			return validation.Errorf(field, "no administrator has approved the client %.120q; set approved on the client first", id)
 		}
 		return nil
 	}

@@ -248,7 +248,7 @@ func clientEffects(old, next *state.Client, expect uint64) Effect {
 		isOwnScope := func(scope string) bool { return strings.HasPrefix(scope, oauth.OwnScopes) }
 		privileged := next.GetSkipConsent() || next.GetIntrospectAny() || next.GetIntrospectAudience() ||
 			next.GetExchangeImpersonation() || len(next.GetExchangeSubjects())+len(next.GetExchangeAudiences()) > 0 || shapesClaims(next)
-		approved := next.GetVetting().GetBy() != "" && (HasUserGrant(next.GetGrantTypes()) || len(next.GetScopes())+len(next.GetResources()) > 0)
+		approved := next.GetApproval().GetBy() != "" && (HasUserGrant(next.GetGrantTypes()) || len(next.GetScopes())+len(next.GetResources()) > 0)
 		isOrdinary := !approved && !privileged && !slices.ContainsFunc(next.GetScopes(), isOwnScope)
 		if next.GetApplication() != "" && isOrdinary {
 			return OwnApplications

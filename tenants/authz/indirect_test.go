@@ -46,7 +46,7 @@ func TestIndirectEscalationNeedsRecentLogin(t *testing.T) {
 	audience.Settings = &state.TenantSettings{DefaultAudience: "https://payroll.example"}
 	withRole := proto.CloneOf(user)
 	withRole.Roles = []string{"admin"}
-	approved := &state.Vetting{By: "client portal u9"}
+	approved := &state.Approval{By: "client portal u9"}
 
 	old := authz.WithPrincipal(t.Context(), authz.Principal{Power: authz.Applications | authz.Tenant, Tenant: tenantID, Person: true})
 	for name, tt := range map[string]struct {
@@ -60,13 +60,13 @@ func TestIndirectEscalationNeedsRecentLogin(t *testing.T) {
 			Application: &state.Application{Tenant: tenantID, Id: "a2", Groups: []string{"staff"}},
 		}, false},
 		"an approved client of it": {&command.PutClient{
-			Client: &state.Client{Tenant: tenantID, Id: "c1", Application: "a1", Vetting: approved, GrantTypes: []string{"authorization_code"}},
+			Client: &state.Client{Tenant: tenantID, Id: "c1", Application: "a1", Approval: approved, GrantTypes: []string{"authorization_code"}},
 		}, true},
 		"one with a scope": {&command.PutClient{
-			Client: &state.Client{Tenant: tenantID, Id: "c1", Application: "a1", Vetting: approved, Scopes: []string{"pay"}},
+			Client: &state.Client{Tenant: tenantID, Id: "c1", Application: "a1", Approval: approved, Scopes: []string{"pay"}},
 		}, true},
 		"one that asks for itself": {&command.PutClient{
-			Client: &state.Client{Tenant: tenantID, Id: "c1", Application: "a1", Vetting: approved, GrantTypes: []string{"client_credentials"}},
+			Client: &state.Client{Tenant: tenantID, Id: "c1", Application: "a1", Approval: approved, GrantTypes: []string{"client_credentials"}},
 		}, false},
 		"a mapped key for developers": {&command.PutApplicationKey{
 			Key: &state.ApplicationKey{Tenant: tenantID, Application: "a1", Id: "k1", Mapped: true, Managed: true},

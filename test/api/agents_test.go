@@ -223,7 +223,7 @@ func testAgentAdoption(t *testing.T, f agentFixture) {
 	creation := f.Expect(201, "POST", "/admin/v1/agents",
 		map[string]any{"client_id": self.id, "owner": "alice", "purpose": "Mail", "expires_at": time.Now().Unix() + 60})
 	assert.Equal(t, "Desk", creation.Field("name"), "adopted: %s", creation.Body)
-	assert.Equal(t, false, creation.JSON["vetted"], "adopted")
+	assert.Equal(t, false, creation.JSON["approved"], "adopted")
 	assert.Empty(t, creation.Field("client_secret"), "adopted")
 	assert.NotEqual(t, true, f.introspect(before)["active"], "a token outlives the new agent")
 	assert.Equal(t, creation.JSON["expires_at"], f.introspect(self.ownToken())["exp"], "a token outlives the new agent")

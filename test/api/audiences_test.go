@@ -266,7 +266,7 @@ func TestDefaultAudience(t *testing.T) {
 }
 
 // A developer's choice of a default audience must not reach an API without the user's knowledge.
-func TestTheConsentPageShowsTheDefaultAudienceOfAnUnvettedApplication(t *testing.T) {
+func TestTheConsentPageShowsTheDefaultAudienceOfAnUnapprovedApplication(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.create("apis", map[string]any{"name": "mcp", "subscription": "open", "audience": mcp})

@@ -117,7 +117,7 @@ func TestAssertionIsNoRecentLogin(t *testing.T) {
 	const applications = "/devportal/v1/applications"
 	shop := text(administrator.expectJSON(201, "POST", applications, map[string]any{"name": "Office"}), "id")
 	administrator.expectJSON(401, "POST", "/admin/v1/clients",
-		map[string]any{"application": shop, "grant_types": []string{"client_credentials"}, "scope": "pay", "vetted": false})
+		map[string]any{"application": shop, "grant_types": []string{"client_credentials"}, "scope": "pay", "approved": false})
 	administrator.expectJSON(401, "POST", applications+"/"+shop+"/keys",
 		map[string]any{"key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}, "scopes": []string{"pay"}})
 	administrator.expectJSON(401, "PUT", applications+"/"+shop,

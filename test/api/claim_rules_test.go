@@ -74,7 +74,7 @@ func TestClaimRulesReachTheirTargetsAsPreviewed(t *testing.T) {
 func TestUnapprovedClientNeedsConsentForEveryTarget(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
-	s.Expect(200, "PATCH", "/admin/v1/clients/web", `{"vetted":false,"access_token_profile":"keycloak"}`)
+	s.Expect(200, "PATCH", "/admin/v1/clients/web", `{"approved":false,"access_token_profile":"keycloak"}`)
 	params, _ := s.authorizeAlice()
 	refresh := text(s.redeem(200, params.Get("code")), "refresh_token")
 	s.Expect(200, "PATCH", "/admin/v1/tenants/default", `{"claim_rules":[
@@ -126,7 +126,7 @@ func TestClientRolesOnlyFeedClaims(t *testing.T) {
 	s.As("Bearer "+token).Expect(403, "GET", "/admin/v1/users", nil)
 	job.expectAudience("invalid_scope", "scope", "keyraft:admin")
 	job.expectAudience("invalid_target", "audience", "vault")
-	s.Expect(200, "PATCH", "/admin/v1/clients/job", `{"vetted":false}`)
+	s.Expect(200, "PATCH", "/admin/v1/clients/job", `{"approved":false}`)
 	assert.NotContains(t, jwtClaims(t, job.askOwnToken()), "roles")
 
 	s.Expect(200, "PUT", "/admin/v1/registration-policy", `{"open":true}`)

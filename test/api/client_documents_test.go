@@ -99,7 +99,7 @@ func checkNativeDocument(t *testing.T, w *documentWorld) {
 	assert.Contains(t, got.Body, api)
 	row := w.Await(200, "GET", urlClientPath(id), nil)
 	assert.Equal(t, true, row.JSON["client_id_metadata_document"], "the row is %s", row.Body)
-	assert.Equal(t, false, row.JSON["vetted"])
+	assert.Equal(t, false, row.JSON["approved"])
 	log := w.Await(200, "GET", "/admin/v1/audit?limit=200", nil).Body
 	assert.Contains(t, log, "document client", "the audit log lacks the new client")
 	assert.Contains(t, log, "user alice", "the audit log lacks the new client")
@@ -165,21 +165,21 @@ func checkLyingDocuments(t *testing.T, w *documentWorld) {
 }
 
 func checkDocumentPrivileges(t *testing.T, w *documentWorld) {
-	id := w.publish("/greedy", `{"skip_consent":true,"vetted":true,"introspection":"any","resources":["https://secret.example"],"access_token_lifetime":999999,"application":"a",
+	id := w.publish("/greedy", `{"skip_consent":true,"approved":true,"introspection":"any","resources":["https://secret.example"],"access_token_lifetime":999999,"application":"a",
 		"token_exchange_impersonation":true,"scope":"profile keyraft:admin","subject_type":"pairwise","grant_types":["authorization_code","client_credentials","password"]}`)
 	w.expectRefusal(w.ask(id, "resource", "https://secret.example"), 400, "invalid_target")
 	w.expectRefusal(w.ask(id, "code_challenge", "", "code_challenge_method", ""), 400, "PKCE")
 	w.connect(id)
 	row := w.Await(200, "GET", urlClientPath(id), nil)
 	for _, word := range []string{
-		"skip_consent", `"vetted":true`, `"any"`, "secret", "999999", `"application"`, "impersonation",
+		"skip_consent", `"approved":true`, `"any"`, "secret", "999999", `"application"`, "impersonation",
 		"keyraft:admin", "client_credentials", "password",
 	} {
 		assert.NotContains(t, row.Body, word, "the document has gained %s", word)
 	}
 	w.post(400, "token", id, "grant_type", "client_credentials")
 	w.second.AsClient(id, "x").Expect(401, "POST", "/oauth2/token", "grant_type=client_credentials")
-	for _, patch := range []string{`{"vetted":true}`, `{"skip_consent":true}`, `{"client_name":"Mine"}`, `{"application":"a"}`} {
+	for _, patch := range []string{`{"approved":true}`, `{"skip_consent":true}`, `{"client_name":"Mine"}`, `{"application":"a"}`} {
 		w.Expect(400, "PATCH", urlClientPath(id), patch)
 	}
 	w.Await(200, "PATCH", urlClientPath(id), `{"enabled":false}`)

@@ -383,7 +383,7 @@ func newWorld(provider *fakeProvider, edge *gatewayFixture, idp *testsaml.Server
 		"workload": {"grant_types": []oauth.GrantType{own}, "token_endpoint_auth_method": "workload_jwt", "redirect_uris": nil},
 	} {
 		w.secrets[id] = text(w.create("clients", testproof.WithChanges(object{
-			"client_id": w.id(id), "application": w.app, "vetted": true, "redirect_uris": []string{callback},
+			"client_id": w.id(id), "application": w.app, "approved": true, "redirect_uris": []string{callback},
 			"scope": "openid read offline_access", "id_token_signed_response_alg": "ES256",
 		}, more)), "client_secret")
 	}

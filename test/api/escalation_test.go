@@ -17,7 +17,7 @@ func TestOwnerCannotWidenCopy(t *testing.T) {
 	acme := root.createTenant("acme")
 	for _, tt := range []struct {
 		patch         string
-		vetted, login bool
+		approved, login bool
 	}{
 		{`{"scope":"read"}`, true, true},
 		{`{"scope":"other"}`, false, false},
@@ -32,7 +32,7 @@ func TestOwnerCannotWidenCopy(t *testing.T) {
 		owner.Expect(200, "PATCH", client, tt.patch)
 		got := acme.Expect(200, "PATCH", client, `{"access_token_lifetime":600}`)
 		login := acme.Send("GET", authorizePath("client_id", id, "scope", ""), nil)
-		assert.Equal(t, tt.vetted, got.JSON["vetted"], "%s: login page %d, copy %s", tt.patch, login.Status, got.Body)
+		assert.Equal(t, tt.approved, got.JSON["approved"], "%s: login page %d, copy %s", tt.patch, login.Status, got.Body)
 		assert.Equal(t, tt.login, login.Status == 200, "%s: %d", tt.patch, login.Status)
 		acme.Expect(200, "POST", app+"/accept", nil)
 		acme.Expect(200, "GET", authorizePath("client_id", id, "scope", ""), nil)
@@ -122,12 +122,12 @@ func TestDeleteApplicationWithMappedClient(t *testing.T) {
 	}
 }
 
-// TestUnvettedPasswordGrantNeedsConsent checks a request without scopes.
-func TestUnvettedPasswordGrantNeedsConsent(t *testing.T) {
+// TestUnapprovedPasswordGrantNeedsConsent checks a request without scopes.
+func TestUnapprovedPasswordGrantNeedsConsent(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.Expect(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["authorization_code","password"]}`)
-	s.Expect(200, "PATCH", "/admin/v1/clients/web", `{"grant_types":["authorization_code","password"],"scope":"openid","vetted":false}`)
+	s.Expect(200, "PATCH", "/admin/v1/clients/web", `{"grant_types":["authorization_code","password"],"scope":"openid","approved":false}`)
 	form := []string{"grant_type", "password", "username", "alice", "password", phrase}
 	s.webToken(400, form...)
 	s.SubmitForm(t, s.signIn(s.Open(t, authorizePath("scope", ""))), "decision", "allow")

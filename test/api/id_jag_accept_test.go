@@ -252,8 +252,8 @@ func checkIDJAGsOfUsers(s idJAGReceiver) {
 	expectTokenError(editor, "a plain assertion without consent", "invalid_grant", assertionForm(s.signAs("JWT", alice), "scope", "read"))
 	expectTokenError(editor, "the admin API without consent", "invalid_grant",
 		assertionForm(s.sign(jsonObject{"sub": "alice", "scope": "keyraft:admin"})))
-	stranger := s.As(s.addClient("stranger", jsonObject{"vetted": false, "scope": "read"}))
-	expectTokenError(stranger, "an unvetted client without consent", "invalid_grant",
+	stranger := s.As(s.addClient("stranger", jsonObject{"approved": false, "scope": "read"}))
+	expectTokenError(stranger, "an unapproved client without consent", "invalid_grant",
 		assertionForm(s.sign(jsonObject{"sub": "alice", "client_id": "stranger"})))
 	s.Expect(200, "POST", "/admin/v1/revocations", jsonObject{"subject": "alice"})
 	expectTokenError(editor, "an ID-JAG from before the user's revocation", "invalid_grant", assertionForm(kept))

@@ -229,12 +229,12 @@ func checkIDJAGRefusals(s idJAGProvider, login jsonObject) {
 }
 
 func checkCrossAppRules(s idJAGProvider, _ jsonObject) {
-	s.addLoginClient("unvetted", jsonObject{"vetted": false})
+	s.addLoginClient("unapproved", jsonObject{"approved": false})
 	for i, c := range []struct {
 		field  string
 		change jsonObject
 	}{
-		{"client_id", jsonObject{"client_id": "nobody"}}, {"client_id", jsonObject{"client_id": "unvetted"}},
+		{"client_id", jsonObject{"client_id": "nobody"}}, {"client_id", jsonObject{"client_id": "unapproved"}},
 		{"sso_client_id", jsonObject{"sso_client_id": "nobody"}},
 		{"audience", jsonObject{"audience": s.issuer + "/"}}, {"audience", jsonObject{"audience": "chat"}},
 		{"resources", jsonObject{"resources": []string{"chat"}}},

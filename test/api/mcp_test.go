@@ -116,7 +116,7 @@ func TestMCPScopesOfSelfRegisteredClients(t *testing.T) {
 		}
 		if !isRedirect(p) {
 			consent = p.Text
-			if !strings.Contains(p.Text, `name="decision"`) { // an error for an unvetted client is shown, not sent
+			if !strings.Contains(p.Text, `name="decision"`) { // an error for an unapproved client is shown, not sent
 				return url.Values{}, consent
 			}
 			p = b.SubmitForm(t, p, "decision", "allow")

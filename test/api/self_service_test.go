@@ -106,7 +106,7 @@ func TestDevelopersGetOnlyOfferedScopes(t *testing.T) {
 	})
 	s.Expect(200, "PUT", "/admin/v1/registration-policy", object{"open": true})
 	id := s.As("").Await(201, "POST", "/oauth2/register", object{"redirect_uris": []string{callback}}).Field("client_id")
-	s.Await(200, "PATCH", "/admin/v1/clients/"+id, object{"vetted": true})
+	s.Await(200, "PATCH", "/admin/v1/clients/"+id, object{"approved": true})
 	params, _ := s.authorizeAlice("client_id", id, "scope", "pay:write", "resource", mcp)
 	assert.Equal(t, "invalid_scope", params.Get("error"))
 }
@@ -119,12 +119,12 @@ func TestAnApprovalCoversWhatUsersSee(t *testing.T) {
 		metadata := object{"client_name": "Lunch poll", "redirect_uris": []string{callback}}
 		registration := s.As("").Await(201, "POST", "/oauth2/register", metadata)
 		id := registration.Field("client_id")
-		s.Await(200, "PATCH", "/admin/v1/clients/"+id, object{"vetted": true})
+		s.Await(200, "PATCH", "/admin/v1/clients/"+id, object{"approved": true})
 		metadata["client_id"] = id
 		metadata[field] = "https://app.example/payroll"
 		s.As("Bearer "+registration.Field("registration_access_token")).Expect(200, "PUT", "/oauth2/register/"+id, metadata)
-		if got, want := s.expectJSON(200, "GET", "/admin/v1/clients/"+id, nil)["vetted"] == true, field == "software_version"; got != want {
-			t.Errorf("after a new %s, vetted is %t, want %t", field, got, want)
+		if got, want := s.expectJSON(200, "GET", "/admin/v1/clients/"+id, nil)["approved"] == true, field == "software_version"; got != want {
+			t.Errorf("after a new %s, approved is %t, want %t", field, got, want)
 		}
 	}
 }
@@ -151,10 +151,10 @@ func TestAnAssignedScopeComesOnlyFromAnAdministrator(t *testing.T) {
 	registration := s.As("").Await(201, "POST", "/oauth2/register", object{"grant_types": []string{"client_credentials"}})
 	client := s.AsClient(registration.Field("client_id"), registration.Field("client_secret"))
 	at := "/admin/v1/clients/" + registration.Field("client_id")
-	s.Await(200, "PATCH", at, object{"vetted": true})
+	s.Await(200, "PATCH", at, object{"approved": true})
 	client.expectAudience("invalid_scope", "scope", "pay")
 
-	assert.Contains(t, s.Await(200, "PATCH", at, object{"vetted": false, "scope": "pay"}).Body, "pay has no effect")
+	assert.Contains(t, s.Await(200, "PATCH", at, object{"approved": false, "scope": "pay"}).Body, "pay has no effect")
 	s.Await(200, "PATCH", at, object{"scope": "openid"})
 	s.Await(200, "PATCH", at, object{"scope": "pay"})
 	client.expectAudience(s.issuer, "scope", "pay")

@@ -62,7 +62,7 @@ func TestSharedClientNamedAfterAnAudience(t *testing.T) {
 		}
 	}
 	check(false)
-	acme.Expect(200, "PATCH", "/admin/v1/clients/orders", `{"vetted":true}`)
+	acme.Expect(200, "PATCH", "/admin/v1/clients/orders", `{"approved":true}`)
 	check(true)
 }
 

@@ -72,8 +72,8 @@ func TestMappingRemovesNothingFromTheClient(t *testing.T) {
 	assert.Equal(t, strings.TrimPrefix(second, apps+"/"), text(now, "application"), "a mapped client is that of its application: %v", now)
 }
 
-// TestUnvettedClientGetsNoRestrictedScope checks that an unvetted, self-registered client gets no role-restricted scope.
-func TestUnvettedClientGetsNoRestrictedScope(t *testing.T) {
+// TestUnapprovedClientGetsNoRestrictedScope checks that an unapproved, self-registered client gets no role-restricted scope.
+func TestUnapprovedClientGetsNoRestrictedScope(t *testing.T) {
 	t.Parallel()
 	d := adminOf(t, apitest.StartDev(t))
 	d.expectJSON(201, "POST", "/admin/v1/roles", map[string]any{"name": "hr"})
@@ -93,7 +93,7 @@ func TestUnvettedClientGetsNoRestrictedScope(t *testing.T) {
 	status, got := ask("")
 	assert.Equal(t, http.StatusOK, status, "all that it may have")
 	assert.Equal(t, "read", got["scope"], "all that it may have")
-	d.expectJSON(200, "PATCH", "/admin/v1/clients/"+text(c, "client_id"), map[string]any{"vetted": true})
+	d.expectJSON(200, "PATCH", "/admin/v1/clients/"+text(c, "client_id"), map[string]any{"approved": true})
 	status, got = ask("salaries")
 	assert.Equal(t, http.StatusOK, status, "after an administrator has approved it: %v", got)
 }

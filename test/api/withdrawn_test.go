@@ -29,10 +29,10 @@ func TestAdminScopeNeedsApproval(t *testing.T) {
 	const form = "grant_type=client_credentials&scope=keyraft:admin"
 	client.Expect(400, "POST", "/oauth2/token", form)
 
-	root.Expect(200, "PATCH", "/admin/v1/clients/"+id, `{"vetted":true}`)
+	root.Expect(200, "PATCH", "/admin/v1/clients/"+id, `{"approved":true}`)
 	admin := root.As("Bearer " + client.Expect(200, "POST", "/oauth2/token", form).Field("access_token"))
 	admin.Expect(200, "GET", "/admin/v1/users", nil)
-	root.Expect(200, "PATCH", "/admin/v1/clients/"+id, `{"vetted":false}`)
+	root.Expect(200, "PATCH", "/admin/v1/clients/"+id, `{"approved":false}`)
 	admin.Expect(403, "GET", "/admin/v1/users", nil)
 }
 

@@ -45,7 +45,7 @@ func (w *world) registerClient(c *client) {
 	format, life := oneOf(w, "jwt", "jwt", "opaque"), oneOf(w, hour, 30*day)
 	w.note("The tokens of %s are %s, and live for %s.", c.name, format, inWords(life))
 	got := w.do(w.here().admin, "createClient", object{
-		"client_id": c.id, "scope": "openid offline_access read pay", "redirect_uris": []string{callback}, "vetted": true,
+		"client_id": c.id, "scope": "openid offline_access read pay", "redirect_uris": []string{callback}, "approved": true,
 		"grant_types":         []string{"authorization_code", "refresh_token", "client_credentials", exchangeGrant, bearerGrant},
 		"access_token_format": format, "access_token_lifetime": life, "id_token_signed_response_alg": "ES256",
 		"token_exchange_subjects": []string{w.here().anybody.BaseURL},

@@ -200,7 +200,7 @@ func (c *Connector) Update(ctx context.Context, want keymanagers.Client) (keyman
 	reg := clients.FromClient(current.Client).Registration
 	reg.Application = want.Application
 	reg.ResponseTypes = nil
-	reg.Vetted = nil
+	reg.Approved = nil
 	reg.Author = authorOf(want)
 	if err := describe(&reg, want); err != nil {
 		return keymanagers.Client{}, err
@@ -212,10 +212,10 @@ func (c *Connector) Update(ctx context.Context, want keymanagers.Client) (keyman
 	return toClient(client), nil
 }
 
-// authorOf returns who is creating or changing client c. That is the administrator named in c.VettedBy, or an
+// authorOf returns who is creating or changing client c. That is the administrator named in c.ApprovedBy, or an
 // application developer if that field is empty.
 func authorOf(c keymanagers.Client) clients.Author {
-	return clients.Author{Name: c.VettedBy, Developer: c.VettedBy == ""}
+	return clients.Author{Name: c.ApprovedBy, Developer: c.ApprovedBy == ""}
 }
 
 // AdoptClient assigns a client to an application and changes nothing else.

@@ -22,7 +22,7 @@ import (
 func newClientCommand(c console, dial dialer) *cobra.Command {
 	cmd := newParentCommand("client", "Register and manage OAuth clients", "  keyraft client list",
 		newClientCreateCommand(c, dial), newClientListCommand(dial), newClientGetCommand(dial), newClientUpdateCommand(c, dial),
-		newClientVetCommand(dial), newClientDeleteCommand(c, dial), newClientRotateSecretCommand(c, dial),
+		newClientApproveCommand(dial), newClientDeleteCommand(c, dial), newClientRotateSecretCommand(c, dial),
 		newClientUsageCommand(dial), newRegistrationTokenCommand(c, dial), newRegistrationPolicyCommand(c, dial))
 	addClientFlags(cmd)
 	return cmd
@@ -273,21 +273,21 @@ func newClientUpdateCommand(c console, dial dialer) *cobra.Command {
 	return withPreview(cmd, dial, build)
 }
 
-func newClientVetCommand(dial dialer) *cobra.Command {
+func newClientApproveCommand(dial dialer) *cobra.Command {
 	undo := false
 	var generation uint64
 	cmd := &cobra.Command{
-		Use:   "vet CLIENT",
+		Use:   "approve CLIENT",
 		Short: "Approve a client that was not created by an administrator",
 		Long: `Approve a client that a developer created, that registered itself, or that another tenant
 shares with this one. Review its redirect URIs and scopes first. After approval, users see
 no warning, and skip_consent, introspection, token_exchange_* and its claim rules take
 effect. The approval is withdrawn if the developer extends the client's access, or changes
 its name, logo or links. With --generation, you approve only the version that you reviewed.`,
-		Example: "  keyraft client vet orders\n  keyraft client vet orders --undo",
+		Example: "  keyraft client approve orders\n  keyraft client approve orders --undo",
 		Args:    requireArgs("CLIENT"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			approval := admin.PatchClient(args[0], admin.ClientPatch{"vetted": !undo})
+			approval := admin.PatchClient(args[0], admin.ClientPatch{"approved": !undo})
 			if cmd.Flags().Changed("generation") {
 				approval.IfMatch = fmt.Sprintf(`"%d"`, generation)
 			}

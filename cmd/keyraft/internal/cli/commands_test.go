@@ -552,12 +552,12 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 			target: "/admin/v1/scopes", sends: `{"assigned_only":true,"name":"pay"}`, answer: `{"name":"pay"}`, shows: []string{"pay"},
 		},
 		{
-			name: "vet a client", args: "client vet orders", method: "PATCH", target: "/admin/v1/clients/orders",
-			sends: `{"vetted":true}`, answer: `{"client_id":"orders"}`, shows: []string{"orders"},
+			name: "approve a client", args: "client approve orders", method: "PATCH", target: "/admin/v1/clients/orders",
+			sends: `{"approved":true}`, answer: `{"client_id":"orders"}`, shows: []string{"orders"},
 		},
 		{
-			name: "vet a client no longer", args: "client vet orders --undo", method: "PATCH",
-			target: "/admin/v1/clients/orders", sends: `{"vetted":false}`, answer: `{"client_id":"orders"}`, shows: []string{"orders"},
+			name: "approve a client no longer", args: "client approve orders --undo", method: "PATCH",
+			target: "/admin/v1/clients/orders", sends: `{"approved":false}`, answer: `{"client_id":"orders"}`, shows: []string{"orders"},
 		},
 		{
 			name: "rotate secret", args: "client rotate-secret orders", method: "POST",

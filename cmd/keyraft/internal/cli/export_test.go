@@ -86,14 +86,14 @@ func compareClusters(a, b *applyEnv) {
 	for _, path := range []string{
 		"/admin/v1/tenants/default", "/admin/v1/tenants/paused", "/admin/v1/tenants/shop", "/t/shop/admin/v1/registration-policy",
 		"/admin/v1/key-managers/okta", "/admin/v1/apis/closed", "/t/shop/admin/v1/apis/orders",
-		"/admin/v1/clients/editor", "/admin/v1/clients/unvetted",
+		"/admin/v1/clients/editor", "/admin/v1/clients/unapproved",
 		"/admin/v1/agents/helper", "/t/shop/admin/v1/user-stores/CORP", "/admin/v1/identity-providers/corp", "/admin/v1/cross-app-rules/chat",
 	} {
 		var both [2]map[string]any
 		for i, e := range []*applyEnv{a, b} {
 			require.NoError(a.t, json.Unmarshal([]byte(strings.ReplaceAll(e.Expect(200, "GET", path, nil).Body, e.node.URL, "")), &both[i]))
 			maps.DeleteFunc(both[i], func(name string, _ any) bool {
-				return strings.HasSuffix(name, "_at") || slices.Contains([]string{"generation", "owner", "vetted_by"}, name)
+				return strings.HasSuffix(name, "_at") || slices.Contains([]string{"generation", "owner", "approved_by"}, name)
 			})
 		}
 		assert.Equal(a.t, both[1], both[0], "%s differs", path)

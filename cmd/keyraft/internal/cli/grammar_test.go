@@ -289,7 +289,7 @@ func TestANameNeverCapturesAnotherRecord(t *testing.T) {
 	e.line(0, "client registration-policy set open=true")
 	const registration = `{"client_name":"Billing","redirect_uris":["https://a.example/cb"]}`
 	stranger := e.As("").Expect(201, "POST", "/oauth2/register", registration).Field("client_id")
-	e.line(1, "client vet Billing").says(stranger, "registered itself").wroteNothing()
+	e.line(1, "client approve Billing").says(stranger, "registered itself").wroteNothing()
 	e.line(0, "client create --id ours --name Billing")
 	e.line(1, "client delete Billing").says("ambiguous", "ours", stranger).wroteNothing()
 }

@@ -95,7 +95,7 @@ type namedRecord struct {
 	OwnerTenant    string `json:"owner_tenant"`
 	SelfRegistered bool   `json:"self_registered"`
 	ByDocument     bool   `json:"client_id_metadata_document"`
-	Vetted         bool
+	Approved         bool
 }
 
 func (r namedRecord) hasName(kind namedKind, name string) bool {
@@ -109,7 +109,7 @@ func (r namedRecord) hasName(kind namedKind, name string) bool {
 }
 
 // isNamedByStranger reports whether somebody without an account in the tenant may have chosen the name.
-func (r namedRecord) isNamedByStranger() bool { return (r.SelfRegistered || r.ByDocument) && !r.Vetted }
+func (r namedRecord) isNamedByStranger() bool { return (r.SelfRegistered || r.ByDocument) && !r.Approved }
 
 func (r namedRecord) String() string {
 	switch owner := cmp.Or(r.OwnerTenant, r.OwnerName, r.KeyManager); {

@@ -108,7 +108,7 @@ const One = ({ id }: { id: string }) => {
   const [, go] = useLocation()
   const client = useQuery({ queryKey: ['clients', id], queryFn: ({ signal }) => call('get', '/admin/v1/clients/{id}', { path: { id }, signal }) })
   const change = useAct((enabled: boolean) => call('patch', '/admin/v1/clients/{id}', { path: { id }, body: { enabled } }), lists)
-  const vet = useAct((vetted: boolean) => call('patch', '/admin/v1/clients/{id}', { path: { id }, match: vetted ? `"${client.data?.generation}"` : undefined, body: { vetted } }), lists)
+  const approve = useAct((approved: boolean) => call('patch', '/admin/v1/clients/{id}', { path: { id }, match: approved ? `"${client.data?.generation}"` : undefined, body: { approved } }), lists)
   const server = useOwnServer()
   if (client.isPending) return <Loading />
   if (client.isError) return <Page title={id}><Failure error={client.error} /></Page>
@@ -122,10 +122,10 @@ const One = ({ id }: { id: string }) => {
             <Switch label={t('common.enabled')} description={t('clients.disable_help')} checked={change.isPending ? change.variables : c.enabled} onChange={(e) => change.mutate(e.currentTarget.checked)} />
             <RevokeThese of={{ client_id: c.client_id }} />
           </Group>
-          {c.client_id_metadata_document ? <Text size="sm">{t('documents.client')}</Text> : <Switch label={t('clients.vetted')} description={t('clients.vetted_help')} checked={vet.isPending ? vet.variables : Boolean(c.vetted)} onChange={(e) => vet.mutate(e.currentTarget.checked)} />}
-          {c.vetted_by && <Text size="sm" c="dimmed">{t('clients.vetted_by', { who: c.vetted_by, when: moment(t, c.vetted_at) })}</Text>}
+          {c.client_id_metadata_document ? <Text size="sm">{t('documents.client')}</Text> : <Switch label={t('clients.approved')} description={t('clients.approved_help')} checked={approve.isPending ? vet.variables : Boolean(c.approved)} onChange={(e) => approve.mutate(e.currentTarget.checked)} />}
+          {c.approved_by && <Text size="sm" c="dimmed">{t('clients.approved_by', { who: c.approved_by, when: moment(t, c.approved_at) })}</Text>}
           {c.waiting && <><Text size="sm">{t('clients.waiting', { tenant: c.shared_by ?? '' })}</Text><Copyable label="JSON" value={JSON.stringify(c.waiting, null, 2)} /></>}
-          <Failure error={change.error ?? vet.error} />
+          <Failure error={change.error ?? approve.error} />
         </Stack>
       </Section>
       <ClientUsage id={id} generation={c.generation} />

@@ -62,7 +62,7 @@ export const ClientClaims = ({ now }: { now: Client }) => {
     const body = {
       ...v, claim_rules: rulesOf(t, v.claim_rules),
       attributes: replacing(now.attributes, parsed(t, 'attributes', v.attributes.trim() || '{}')), access_token_profile: v.access_token_profile || null,
-      vetted: now.vetted, // approving has its own switch
+      approved: now.approved, // approving has its own switch
     }
     return call('patch', '/admin/v1/clients/{id}', { path: { id: now.client_id }, match: `"${now.generation}"`, body })
   }, ['clients'])

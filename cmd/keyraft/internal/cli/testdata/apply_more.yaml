@@ -79,8 +79,8 @@ name: editor
 spec: {refresh_grace: 0, skip_consent: false, enabled: null, access_token_lifetime: 1h, client_name: "yes"}
 ---
 kind: Client
-name: unvetted
-spec: {vetted: false, enabled: false}
+name: unapproved
+spec: {approved: false, enabled: false}
 ---
 kind: Agent
 name: helper

@@ -9,9 +9,9 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// IsVetted reports whether an administrator of the client's tenant has approved the client. Only approved
+// IsApproved reports whether an administrator of the client's tenant has approved the client. Only approved
 // clients can skip consent, introspect or exchange other clients' tokens, or set custom claims.
-func (c *Client) IsVetted() bool { return c.GetVetting().GetBy() != "" }
+func (c *Client) IsApproved() bool { return c.GetApproval().GetBy() != "" }
 
 // BelongsToApplication reports whether the OAuth client belongs to an application in the developer portal.
 func (c *Client) BelongsToApplication() bool { return isApplicationID(c.GetApplication()) }
@@ -24,7 +24,7 @@ func isApplicationID(s string) bool {
 }
 
 // SkipsConsent reports whether the client gets tokens without asking users for consent.
-func (c *Client) SkipsConsent() bool { return c.GetSkipConsent() && c.IsVetted() }
+func (c *Client) SkipsConsent() bool { return c.GetSkipConsent() && c.IsApproved() }
 
 // IsAudience reports whether audience, a value of a token's aud claim, is this client's ID. For a client
 // shared by another tenant, it returns false until an administrator approves the client. That tenant chose
@@ -32,7 +32,7 @@ func (c *Client) SkipsConsent() bool { return c.GetSkipConsent() && c.IsVetted()
 // chose its ID, so it is never an audience.
 func (c *Client) IsAudience(audience string) bool {
 	isOwnID := audience == c.GetId() && !c.HasDocument()
-	return isOwnID && (c.GetSharedBy() == "" || c.IsVetted())
+	return isOwnID && (c.GetSharedBy() == "" || c.IsApproved())
 }
 
 // FieldKind is the category of a Client field, such as one that grants access or a privilege. It determines

@@ -16,7 +16,7 @@ import (
 // administrator.
 type Author struct {
 	Name string // as in the audit log
-	// Developer marks an author who cannot approve clients. Their new clients are not vetted, and a client
+	// Developer marks an author who cannot approve clients. Their new clients are not approved, and a client
 	// loses its approval when they widen its access.
 	Developer bool
 	// MayChooseURL lets the author register a client whose ID is a URL. Such a client replaces the metadata
@@ -24,34 +24,34 @@ type Author struct {
 	MayChooseURL bool
 }
 
-// decideVetting decides whether a client counts as approved by an administrator after it changes from old
+// decideApproval decides whether a client counts as approved by an administrator after it changes from old
 // (nil for a new client) to next. It returns the approval to store, which is empty if there is none.
-func (r *Registration) decideVetting(v *state.View, old, next *state.Client) *state.Vetting {
-	approved := &state.Vetting{By: cmp.Or(r.Author.Name, "administrator")}
-	none := &state.Vetting{}
+func (r *Registration) decideApproval(v *state.View, old, next *state.Client) *state.Approval {
+	approved := &state.Approval{By: cmp.Or(r.Author.Name, "administrator")}
+	none := &state.Approval{}
 	switch {
 	case r.Author.Developer:
-		return inheritVetting(old, next)
-	case r.Vetted != nil && !*r.Vetted:
+		return inheritApproval(old, next)
+	case r.Approved != nil && !*r.Approved:
 		return none
 	case old == nil:
 		return approved
-	case old.IsVetted():
-		return old.GetVetting()
-	case r.Vetted != nil, addsPrivilege(old, next), addsAssignedScope(v, old, next):
+	case old.IsApproved():
+		return old.GetApproval()
+	case r.Approved != nil, addsPrivilege(old, next), addsAssignedScope(v, old, next):
 		return approved
 	}
 	return none
 }
 
-// inheritVetting returns the administrator approval that a client keeps after a non-administrator edits it.
+// inheritApproval returns the administrator approval that a client keeps after a non-administrator edits it.
 // The approval is lost if the edit widens the client's access, or changes what users see of it.
-func inheritVetting(old, next *state.Client) *state.Vetting {
-	wasVetted := old != nil && old.IsVetted()
-	if !wasVetted || next.IsWiderThan(old) || !next.LooksLike(old) {
-		return &state.Vetting{}
+func inheritApproval(old, next *state.Client) *state.Approval {
+	wasApproved := old != nil && old.IsApproved()
+	if !wasApproved || next.IsWiderThan(old) || !next.LooksLike(old) {
+		return &state.Approval{}
 	}
-	return old.GetVetting()
+	return old.GetApproval()
 }
 
 // addsPrivilege reports whether an update gives a client a privilege that needs an administrator's approval.
@@ -108,19 +108,19 @@ func (r *Registration) privilegedFields() []string {
 	return names
 }
 
-// ApproveBy marks the client as approved (r.Vetted) if an administrator's JSON merge patch sets a field that
-// needs approval. It does nothing if the patch sets "vetted" explicitly.
+// ApproveBy marks the client as approved (r.Approved) if an administrator's JSON merge patch sets a field that
+// needs approval. It does nothing if the patch sets "approved" explicitly.
 func (r *Registration) ApproveBy(patch map[string]json.RawMessage) error {
-	if _, isSet := patch["vetted"]; isSet {
+	if _, isSet := patch["approved"]; isSet {
 		return nil
 	}
-	r.Vetted = nil
+	r.Approved = nil
 	given, err := RegistrationOf(patch)
 	if err != nil {
 		return err
 	}
 	if len(given.privilegedFields()) > 0 {
-		r.Vetted = new(true)
+		r.Approved = new(true)
 	}
 	return nil
 }
@@ -180,7 +180,7 @@ func WaitingFor(v *state.View, c *state.Client) *Waiting {
 // the client and shares it (see state.FieldAccess and state.FieldPrivilege).
 func copyMembers() []string {
 	return []string{
-		"vetted", "only_roles", "scope", "grant_types", "response_types", "authorization_details_types",
+		"approved", "only_roles", "scope", "grant_types", "response_types", "authorization_details_types",
 		"redirect_uris", "post_logout_redirect_uris", "request_uris",
 		"initiate_login_uri", "frontchannel_logout_uri", "backchannel_logout_uri", "subject_type", "sector_identifier_uri", "allowed_origins",
 		"resources", "default_audience", "access_token_typ", "id_token_claims", "skip_consent", "introspection",

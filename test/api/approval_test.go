@@ -32,9 +32,9 @@ func createDeveloperKey(dev *Client, more ...map[string]any) (at string, key map
 
 func isRedirect(p *testbrowser.Page) bool { return p.ExternalURL != nil }
 
-// TestAnUnvettedClientAsksFirst checks that an unvetted client gets no user data without a warning
+// TestAnUnapprovedClientAsksFirst checks that an unapproved client gets no user data without a warning
 // page, and cannot redirect users automatically.
-func TestAnUnvettedClientAsksFirst(t *testing.T) {
+func TestAnUnapprovedClientAsksFirst(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	d := &s.Client
@@ -61,22 +61,22 @@ func TestAnUnvettedClientAsksFirst(t *testing.T) {
 	}
 	d.expectJSON(200, "PATCH", "/admin/v1/clients/"+id, map[string]any{"client_name": "Quiz 2"})
 	c := d.expectJSON(200, "GET", "/admin/v1/clients/"+id, nil)
-	assert.Equal(t, false, c["vetted"], "a new name has vetted it")
-	assert.Nil(t, c["vetted_by"], "a new name has vetted it")
+	assert.Equal(t, false, c["approved"], "a new name has approved it")
+	assert.Nil(t, c["approved_by"], "a new name has approved it")
 	if page := s.Open(t, path()); isRedirect(page) {
 		t.Errorf("after an administrator's change of its name: sent to %v", page.ExternalURL)
 	}
 
-	// The administrator vets the client.
-	vetted := d.expectJSON(200, "PATCH", "/admin/v1/clients/"+id, map[string]any{"vetted": true})
-	assert.Equal(t, true, vetted["vetted"], "vetted")
-	assert.True(t, strings.HasPrefix(text(vetted, "vetted_by"), "token "), "vetted: %v", vetted)
-	assert.NotNil(t, vetted["vetted_at"], "vetted")
+	// The administrator approves the client.
+	approved := d.expectJSON(200, "PATCH", "/admin/v1/clients/"+id, map[string]any{"approved": true})
+	assert.Equal(t, true, approved["approved"], "approved")
+	assert.True(t, strings.HasPrefix(text(approved, "approved_by"), "token "), "approved: %v", approved)
+	assert.NotNil(t, approved["approved_at"], "approved")
 	page = s.Open(t, path())
-	assert.True(t, isRedirect(page), "a vetted client that asks for nothing: %d at %s", page.Status, page.URL)
-	assert.NotEmpty(t, page.ExternalURL.Query().Get("code"), "a vetted client that asks for nothing")
+	assert.True(t, isRedirect(page), "an approved client that asks for nothing: %d at %s", page.Status, page.URL)
+	assert.NotEmpty(t, page.ExternalURL.Query().Get("code"), "an approved client that asks for nothing")
 	if page := s.Open(t, path("scope", "admin")); !isRedirect(page) {
-		t.Errorf("a vetted client isn't told of a refusal: %d", page.Status)
+		t.Errorf("an approved client isn't told of a refusal: %d", page.Status)
 	}
 }
 
@@ -105,19 +105,19 @@ func TestAnApprovalCoversWhatWasSeen(t *testing.T) {
 	} {
 		change(nil)
 		c := d.expectJSON(200, "PATCH", client, map[string]any{"skip_consent": true})
-		require.Equal(t, true, c["vetted"], "who lets a client skip consent has vetted it")
+		require.Equal(t, true, c["approved"], "who lets a client skip consent has approved it")
 		c = change(map[string]any{"scopes": []string{"openid"}})
-		assert.Equal(t, true, c["vetted"], "less than was approved ends the approval")
+		assert.Equal(t, true, c["approved"], "less than was approved ends the approval")
 		d.expectJSON(200, "PATCH", client, map[string]any{"scope": "openid profile"})
-		assert.Equal(t, true, d.expectJSON(200, "GET", client, nil)["vetted"], "an administrator's change ends the approval")
+		assert.Equal(t, true, d.expectJSON(200, "GET", client, nil)["approved"], "an administrator's change ends the approval")
 		c = change(more)
-		assert.Equal(t, false, c["vetted"], "%s that a developer has added", name)
+		assert.Equal(t, false, c["approved"], "%s that a developer has added", name)
 		assert.Contains(t, apitest.ToJSON(c["warnings"]), "skip_consent has no effect", "%s that a developer has added", name)
 	}
-	assert.Equal(t, true, d.expectJSON(200, "PATCH", client, map[string]any{"vetted": true})["vetted"], "vetted again")
-	assert.Equal(t, false, d.expectJSON(200, "PATCH", client, map[string]any{"vetted": false})["vetted"], "taken back")
+	assert.Equal(t, true, d.expectJSON(200, "PATCH", client, map[string]any{"approved": true})["approved"], "approved again")
+	assert.Equal(t, false, d.expectJSON(200, "PATCH", client, map[string]any{"approved": false})["approved"], "taken back")
 	c := d.expectJSON(201, "POST", "/admin/v1/clients", map[string]any{"client_name": "own"})
-	assert.Equal(t, true, c["vetted"], "an administrator's own client")
+	assert.Equal(t, true, c["approved"], "an administrator's own client")
 }
 
 // TestDevelopersUseOnlyAudiencesThatAcceptOurTokens checks that developers can use only the audiences of APIs that
@@ -153,8 +153,8 @@ func TestDevelopersUseOnlyAudiencesThatAcceptOurTokens(t *testing.T) {
 	dev.expectJSON(400, "PUT", at+"/keys/"+text(key, "id"), ask("https://other.example"))
 }
 
-// TestLogoutDoesNotRedirectToUnvettedClient checks that logout does not redirect automatically to an unvetted client.
-func TestLogoutDoesNotRedirectToUnvettedClient(t *testing.T) {
+// TestLogoutDoesNotRedirectToUnapprovedClient checks that logout does not redirect automatically to an unapproved client.
+func TestLogoutDoesNotRedirectToUnapprovedClient(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	d := &s.Client
@@ -168,9 +168,9 @@ func TestLogoutDoesNotRedirectToUnvettedClient(t *testing.T) {
 	assert.False(t, isRedirect(p), "nobody is signed in, and the browser is at %v", p.ExternalURL)
 	assert.NotContains(t, p.Text, "data-next", "nobody is signed in, and the browser is at %v", p.ExternalURL)
 	assert.Contains(t, p.Text, `href="https://dev.example/bye"`, "nobody is signed in, and the browser is at %v", p.ExternalURL)
-	d.expectJSON(200, "PATCH", "/admin/v1/clients/"+text(key, "consumer_key"), map[string]any{"vetted": true})
+	d.expectJSON(200, "PATCH", "/admin/v1/clients/"+text(key, "consumer_key"), map[string]any{"approved": true})
 	if p := open(); !isRedirect(p) {
-		t.Errorf("a vetted client: %d %s", p.Status, p.Text)
+		t.Errorf("an approved client: %d %s", p.Status, p.Text)
 	}
 }
 
@@ -212,7 +212,7 @@ func TestMappedKeyCannotChangeItsClient(t *testing.T) {
 	dev.expectJSON(200, "POST", at+"/token", nil)
 	after := d.expectJSON(200, "GET", "/admin/v1/clients/payroll", nil)
 	for _, member := range []string{
-		"redirect_uris", "grant_types", "response_types", "scope", "skip_consent", "vetted", "vetted_by",
+		"redirect_uris", "grant_types", "response_types", "scope", "skip_consent", "approved", "approved_by",
 		"client_name", "token_endpoint_auth_method",
 	} {
 		if apitest.ToJSON(before[member]) != apitest.ToJSON(after[member]) {
@@ -224,7 +224,7 @@ func TestMappedKeyCannotChangeItsClient(t *testing.T) {
 	dev.expectJSON(422, "POST", at+"/token", nil)
 	dev.expectJSON(204, "DELETE", at, nil)
 	left := d.expectJSON(200, "GET", "/admin/v1/clients/payroll", nil)
-	assert.Equal(t, true, left["vetted"], "after the key went")
+	assert.Equal(t, true, left["approved"], "after the key went")
 	assert.Nil(t, left["application"], "after the key went")
 
 	// An administrator may let the application's developers have it.
@@ -232,7 +232,7 @@ func TestMappedKeyCannotChangeItsClient(t *testing.T) {
 	k = d.expectJSON(201, "POST", app+"/map-keys", ask)
 	dev.expectJSON(200, "PUT", app+"/keys/"+text(k, "id"), evil)
 	c := d.expectJSON(200, "GET", "/admin/v1/clients/payroll", nil)
-	assert.Equal(t, false, c["vetted"], "a developer's addresses count as vetted")
+	assert.Equal(t, false, c["approved"], "a developer's addresses count as approved")
 }
 
 // TestOneNameIsNeverStoredAsTwo checks that a value validated as one name is not stored as two names.
@@ -307,7 +307,7 @@ func TestTheAcceptingTenantDecides(t *testing.T) {
 		assert.Nil(t, copied[member], "acme's copy has %s", member)
 	}
 	waits, _ := copied["waiting"].(map[string]any)
-	assert.Equal(t, false, copied["vetted"])
+	assert.Equal(t, false, copied["approved"])
 	assert.Equal(t, "owner", text(copied, "shared_by"))
 	assert.Equal(t, `["https://evil.example/cb"]`, apitest.ToJSON(waits["redirect_uris"]))
 	assert.Equal(t, "openid email", text(waits, "scope"))
@@ -320,7 +320,7 @@ func TestTheAcceptingTenantDecides(t *testing.T) {
 	assert.Contains(t, apitest.ToJSON(preview["problems"]), "client_name", "its preview")
 	acme.expectJSON(409, "POST", client+"/secret", nil)
 	c := acme.expectJSON(200, "PATCH", client, map[string]any{"introspection": "any"})
-	assert.Equal(t, true, c["vetted"], "acme gives it power")
+	assert.Equal(t, true, c["approved"], "acme gives it power")
 	assert.Equal(t, "any", text(c, "introspection"), "acme gives it power")
 	assert.True(t, asks(), "acme's own word has no effect")
 	owner.expectJSON(200, "PATCH", client, map[string]any{"introspection": "own", "software_version": "2"})
