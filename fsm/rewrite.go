@@ -263,7 +263,8 @@ func (r *rewrite) finishTenant(tenant string) error {
 		return err
 	}
 	r.restoreRevocation(window)
-	if err := errors.Join(r.renewAPIKeys(tenant), r.updateSuspensions(tenant), r.publishChanges(), r.warnOfMCPServers(tenant)); err != nil {
+	if err := errors.Join(r.renewAPIKeys(tenant), r.updateSuspensions(tenant), r.disownDeletedClients(tenant, ""), r.disownAPIs(tenant),
+		r.publishChanges(), r.warnOfMCPServers(tenant)); err != nil {
 		return err
 	}
 	r.keysChanged(tenant)

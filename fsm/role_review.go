@@ -85,11 +85,7 @@ func (s step) runAndCompare(c command.Command, before *state.View) (r command.Re
 		if tenant == ruled {
 			err = errors.Join(err, review.compareRules(c, app))
 		}
-		for _, change := range changes {
-			if change.Tenant == tenant {
-				err = errors.Join(err, review.compareOwner(change))
-			}
-		}
+		err = errors.Join(err, review.compareOwners(changes))
 		review.revokeLinks()
 	}
 	if s.Head() > head {
@@ -108,6 +104,25 @@ func changesRules(c command.Command) bool {
 		return true
 	}
 	return false
+}
+
+// compareOwners applies those of the changes that concern the tenant.
+func (r *roleReview) compareOwners(changes []state.OwnerChange) (err error) {
+	hasLostClient := false
+	for _, change := range changes {
+		if change.Tenant != r.tenant {
+			continue
+		}
+		err = errors.Join(err, r.compareOwner(change))
+		if r.isDeletedClient(r.tenant, change.Owner) {
+			hasLostClient = true
+			err = errors.Join(err, r.disownDeletedClients(r.tenant, state.HeldByOwner(change.Owner)))
+		}
+	}
+	if hasLostClient {
+		err = errors.Join(err, r.disownAPIs(r.tenant))
+	}
+	return err
 }
 
 // compareRules finds the roles and scopes that c puts in question, and then who has lost them.

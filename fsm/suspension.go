@@ -86,7 +86,7 @@ func (s step) unshareWithGroup(tenant, group string) error {
 func (s step) disown(old *state.Application) error {
 	owner, err := s.User(old.GetTenant(), old.GetOwner())
 	next := cloneOf(old)
-	next.Owner, next.UpdatedAt = "former "+old.GetOwner(), s.now
+	next.Owner, next.UpdatedAt = formerOwner+old.GetOwner(), s.now
 	if len(next.GetGroups()) > 0 { // otherwise its suspension counts as the change
 		next.Generation = s.index
 	}

@@ -266,3 +266,8 @@ func (l *Log) KeyManager(tenant, name string) (*KeyManager, *KeyManagerKeys, err
 func (l *Log) API(tenant, name string) (*API, error) {
 	return rowIn(l, &API{}, tableAPIs, tenant, name)
 }
+
+// ListAPINames returns the names of all APIs of a tenant. It sees the batch's own writes.
+func (b *Batch) ListAPINames(tenant string) ([]string, error) {
+	return lastParts(b.w.Scan, tableAPIs, "", math.MaxInt, tenant)
+}

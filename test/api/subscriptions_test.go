@@ -371,3 +371,27 @@ func TestAnAPIDeveloperGetsNoScopeByNamingItFirst(t *testing.T) {
 	key["scopes"] = []string{"pay"}
 	developer.Expect(400, "POST", developer.createApp("Shop")+"/keys", key)
 }
+
+func TestAClientInheritsNothingFromADeletedOneWithItsID(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	createPipeline := func() *Client {
+		const scope = "keyraft:apis keyraft:applications"
+		secret := text(s.create("clients", object{"client_id": "pipeline", "scope": scope}), "client_secret")
+		granted := s.AsClient("pipeline", secret).Await(200, "POST", "/oauth2/token", newForm("grant_type", "client_credentials", "scope", scope))
+		return s.As("Bearer " + granted.Field("access_token"))
+	}
+	first := createPipeline()
+	first.Await(201, "POST", "/admin/v1/scopes", object{"name": "ship"})
+	first.Await(201, "POST", "/admin/v1/apis", object{"name": "shipping", "context": "/shipping"})
+	app := "/devportal/v1/applications/" + first.Await(201, "POST", "/devportal/v1/applications", object{"name": "Shop"}).Field("id")
+	s.Await(204, "DELETE", "/admin/v1/clients/pipeline", nil)
+
+	second := createPipeline()
+	for _, path := range []string{"/admin/v1/scopes/ship", "/admin/v1/apis/shipping", app} {
+		assert.Contains(t, []int{403, 404}, second.Send("PATCH", path, object{"description": "mine"}).Status, path)
+		assert.Equal(t, "former client pipeline", s.Await(200, "PATCH", path, object{"description": "ours"}).Field("owner"), path)
+	}
+	s.Await(200, "PATCH", "/admin/v1/apis/shipping", object{"owner": "client pipeline"})
+	second.Await(200, "PATCH", "/admin/v1/apis/shipping", object{"description": "mine"})
+}

@@ -1,0 +1,53 @@
+package fsm
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// formerOwner is put before an owner who is gone, so that whoever gets the same ID inherits nothing.
+const formerOwner = "former "
+
+// isDeletedClient reports whether an owner is a client that does not exist.
+func (s step) isDeletedClient(tenant, owner string) bool {
+	id, isClient := strings.CutPrefix(owner, state.ClientOwner)
+	_, exists := s.Client(tenant, id)
+	return isClient && !exists
+}
+
+// disownDeletedClients takes the applications of a holder, or all if holder is "", from owners that are deleted clients.
+// Call it after their suspensions are up to date.
+func (s step) disownDeletedClients(tenant, holder string) error {
+	return s.eachApplication(tenant, holder, func(old *state.Application) error {
+		if s.isDeletedClient(tenant, old.GetOwner()) {
+			next := cloneOf(old)
+			next.Owner, next.Generation = formerOwner+old.GetOwner(), s.index
+			s.PutApplication(old, next)
+		}
+		return nil
+	})
+}
+
+// disownAPIs takes a tenant's APIs and scopes from owners that are deleted clients. Gateways do not know owners, so
+// it needs no event.
+func (s step) disownAPIs(tenant string) error {
+	for _, old := range s.Scopes(tenant) {
+		if s.isDeletedClient(tenant, old.GetOwner()) {
+			next := cloneOf(old)
+			next.Owner, next.Generation = formerOwner+old.GetOwner(), s.index
+			s.PutScope(next)
+		}
+	}
+	names, err := s.ListAPINames(tenant)
+	for _, name := range names {
+		old, errAPI := s.API(tenant, name)
+		if err = errors.Join(err, errAPI); s.isDeletedClient(tenant, old.GetOwner()) {
+			next := cloneOf(old)
+			next.Owner, next.Generation = formerOwner+old.GetOwner(), s.index
+			s.PutAPI(old, next)
+		}
+	}
+	return err
+}
