@@ -69,7 +69,7 @@ func (x *pageRequest) newApprovalPage(r *state.AuthorizationRequest, login autho
 	return &approvalPage{
 		Flow: flow, Client: clientName(client), Unapproved: !client.IsApproved(), SelfRegistered: client.GetSelfRegistered(),
 		Shared: client.GetSharedBy() != "", User: login.User.GetUsername(), Facts: x.clientFactsOf(r, login.User),
-		Scopes: x.describeScopes(r.GetScope()), Claims: x.describeClaims(authorize.ConsentClaims(x.view, r, login.User)),
+		Scopes: x.describeRequestedScopes(r, login.User), Claims: x.describeClaims(authorize.ConsentClaims(x.view, r, login.User)),
 		Details: formatDetails(r.GetDetails()), Resources: r.GetResources(),
 	}
 }

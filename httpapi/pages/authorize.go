@@ -97,7 +97,7 @@ func (x *pageRequest) showNextStep(r *state.AuthorizationRequest, login authoriz
 	return x.renderPage(fasthttp.StatusOK, "consent", originOf(r.GetRedirectUri()), &consentPage{
 		Action: x.tenantPath(consentPath), Flow: flow, Client: clientName(client), Unapproved: !client.IsApproved(),
 		SelfRegistered: client.GetSelfRegistered(), Shared: client.GetSharedBy() != "", About: x.clientLinksOf(r),
-		User: login.User.GetUsername(), Scopes: x.describeScopes(r.GetScope()),
+		User: login.User.GetUsername(), Scopes: x.describeRequestedScopes(r, login.User),
 		Claims: x.describeClaims(authorize.ConsentClaims(x.view, r, login.User)), Resources: r.GetResources(),
 		Details: formatDetails(r.GetDetails()), Where: describeDestination(r.GetRedirectUri()), Facts: x.clientFactsOf(r, login.User),
 	})

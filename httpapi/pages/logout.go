@@ -204,7 +204,7 @@ type logoutParams struct {
 	returnURL string // post_logout_redirect_uri with the state added, or ""
 	session   string // the session ID in a verified id_token_hint, or ""
 	hinted    bool   // id_token_hint matches the session
-	approved    bool   // an administrator has approved the client
+	approved  bool   // an administrator has approved the client
 	// linkOnly means that the request does not identify its client, so Keyraft must not redirect to back
 	// (RP-Initiated Logout §3).
 	linkOnly bool

@@ -11,6 +11,7 @@ import (
 	"html/template"
 	"io/fs"
 	"path"
+	"slices"
 	"strings"
 
 	"github.com/valyala/fasthttp"
@@ -37,7 +38,10 @@ type (
 		ChangeURL                         string // where the user changes their directory password
 		Help                              passwordHelp
 	}
-	scope       struct{ Name, Text string }
+	scope struct {
+		Name, Text string
+		IsNew      bool // the user has consented to other scopes of the client, but not to this one
+	}
 	consentPage struct {
 		Action, Flow, Client, User, Where string
 		About                             clientLinks
@@ -219,9 +223,20 @@ func (x *pageRequest) describeScopes(list string) []scope {
 			text = own.GetDisplayName()
 			text = cmp.Or(text, own.GetDescription())
 		}
-		out = append(out, scope{name, text})
+		out = append(out, scope{Name: name, Text: text})
 	}
 	return out
+}
+
+// describeRequestedScopes is describeScopes for a consent page. If the user has consented before, it marks what is new.
+func (x *pageRequest) describeRequestedScopes(r *state.AuthorizationRequest, user *state.User) []scope {
+	scopes := x.describeScopes(r.GetScope())
+	if earlier, err := x.view.ValidConsent(r.GetTenant(), user.GetId(), r.GetClientId()); err == nil {
+		for i := range scopes {
+			scopes[i].IsNew = !slices.Contains(earlier.GetScopes(), scopes[i].Name)
+		}
+	}
+	return scopes
 }
 
 // describeClaims returns each claim name with its localized description, which is empty for non-standard
@@ -229,7 +244,7 @@ func (x *pageRequest) describeScopes(list string) []scope {
 func (x *pageRequest) describeClaims(names []string) []scope {
 	var out []scope
 	for _, name := range names {
-		out = append(out, scope{name, x.p.render.catalogues[x.lang]["claim."+name]})
+		out = append(out, scope{Name: name, Text: x.p.render.catalogues[x.lang]["claim."+name]})
 	}
 	return out
 }

@@ -63,8 +63,8 @@ func testPageModels() map[string]any {
 			Sessions: accountList[sessionLine]{[]sessionLine{{ID: hostile, Agent: hostile, Address: hostile, Since: 1, Here: true}}, links},
 			Consents: accountList[consentLine]{[]consentLine{
 				{
-					ID: hostile, Name: hostile, Since: 1, Scopes: []scope{{hostile, hostile}},
-					Claims: []scope{{hostile, ""}, {hostile, hostile}}, Resources: []string{hostile},
+					ID: hostile, Name: hostile, Since: 1, Scopes: []scope{{hostile, hostile, false}},
+					Claims: []scope{{hostile, "", false}, {hostile, hostile, false}}, Resources: []string{hostile},
 				},
 			}, links},
 			Agents: accountList[agentLine]{[]agentLine{{ID: hostile, Name: hostile, Purpose: hostile, Until: 1}, {Stopped: 1}}, links},
@@ -78,8 +78,8 @@ func testPageModels() map[string]any {
 			Action: "/consent", Flow: "f", About: clientLinks{"https://app.example/?" + hostile, ""}, Client: hostile,
 			User: hostile, Where: "https://app.example", Unapproved: true,
 			Facts: clientFacts{Host: hostile, Local: true, Agent: &agentFacts{Purpose: hostile, OfOther: true, StartsAgents: true},
-				APIs: map[string]string{hostile: hostile}}, Claims: []scope{{hostile, ""}, {hostile, hostile}},
-			Details: []string{hostile}, Scopes: []scope{{"openid", "x"}, {hostile, ""}}, Resources: []string{hostile},
+				APIs: map[string]string{hostile: hostile}}, Claims: []scope{{hostile, "", false}, {hostile, hostile, false}},
+			Details: []string{hostile}, Scopes: []scope{{"openid", "x", true}, {hostile, "", false}}, Resources: []string{hostile},
 		},
 		"logout": &logoutPage{Action: "/oauth2/logout", Browser: "b", Back: hostile, Hint: hostile, ClientID: hostile, State: hostile},
 		"logged_out": &loggedOutPage{
@@ -102,7 +102,7 @@ func testPageModels() map[string]any {
 func hostileApprovalPage(hostile string) *approvalPage {
 	return &approvalPage{
 		Action: "/device", Flow: "f", Client: hostile, User: hostile, Code: hostile, Address: hostile, Message: hostile, Unapproved: true,
-		Scopes: []scope{{"openid", "x"}, {hostile, ""}}, Details: []string{hostile}, Resources: []string{hostile},
+		Scopes: []scope{{"openid", "x", true}, {hostile, "", false}}, Details: []string{hostile}, Resources: []string{hostile},
 	}
 }
 

@@ -53,6 +53,19 @@ func TestConsentCoversOnlyTheScopesShown(t *testing.T) {
 	}
 }
 
+func TestASecondConsentMarksWhatIsNew(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.patch("clients/web", 200, `{"scope":"read write"}`)
+	first := s.signIn(s.Open(t, authorizePath("scope", "read", "nonce", "")))
+	const mark = `<span class="badge">new</span>`
+	assert.NotContains(t, first.Text, mark)
+	callbackParams(t, s.SubmitForm(t, first, "decision", "allow"))
+	second := s.Open(t, authorizePath("scope", "read write", "nonce", ""))
+	assert.Contains(t, second.Text, "write</bdi> "+mark)
+	assert.Equal(t, 1, strings.Count(second.Text, mark))
+}
+
 // TestADeviceGetsNoMoreThanWasShown checks that device approval excludes a scope added after the page
 // was shown.
 func TestADeviceGetsNoMoreThanWasShown(t *testing.T) {
