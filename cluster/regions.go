@@ -158,6 +158,9 @@ func (p placement) criticalRegions(missing ...string) []string {
 
 // listAdvice returns warnings about the placement. Voters in a single region get none, since that is a choice.
 func (p placement) listAdvice(preferred, missing []string) (advice []string) {
+	if len(p) > 2 && len(p)%2 == 0 {
+		advice = append(advice, fmt.Sprintf("%d voters survive no more failures than %d; add a voter, or remove one", len(p), len(p)-1))
+	}
 	regions := p.regions()
 	if critical := p.criticalRegions(missing...); len(regions) > 1 && len(critical) > 0 {
 		fix := "spread the voters over three regions, with fewer than half of them in each"

@@ -4,11 +4,13 @@ import (
 	"context"
 	"encoding/hex"
 	"encoding/json"
+	"fmt"
 	"strings"
 	"time"
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/net/member"
 )
@@ -192,7 +194,21 @@ func (a *api) issueJoinToken(r *request, nodeID, suffrage string, rawTTL json.Ra
 	}
 	here, _ := r.view.Node(a.Cluster.Status().NodeID)
 	command := a.Cluster.Setup.formatCommand(here.GetApiAddr(), token, nodeID, suffrage == "nonvoter")
-	return r.writeJSON(fasthttp.StatusCreated, joinToken{token, expires.Unix(), command, a.Cluster.Setup.listWarnings()})
+	warnings := a.Cluster.Setup.listWarnings()
+	if voters := countVoters(r.view); suffrage != "nonvoter" && voters > 1 && voters%2 == 1 {
+		warnings = append(warnings, fmt.Sprintf("%d voters survive no more failures than %d; add two, or a non-voter, unless this one replaces a node",
+			voters+1, voters))
+	}
+	return r.writeJSON(fasthttp.StatusCreated, joinToken{token, expires.Unix(), command, warnings})
+}
+
+func countVoters(v *state.View) (voters int) {
+	for _, n := range v.Nodes() {
+		if !n.GetRemoved() && !n.GetNonVoter() {
+			voters++
+		}
+	}
+	return voters
 }
 
 func (a *api) rotateGossipKeys(r *request) error {
