@@ -29,7 +29,7 @@ const (
 // findMember returns a function that asks the API at the --join address for its node-to-node address.
 func findMember(api string) func(ctx context.Context, fingerprint [32]byte) (string, error) {
 	return func(ctx context.Context, fingerprint [32]byte) (string, error) {
-		member, err := askMember(ctx, api, fingerprint)
+		member, err := askMembers(ctx, api, fingerprint)
 		return member.clusterAddr, err
 	}
 }
@@ -40,7 +40,17 @@ type foundMember struct {
 	plainAPI    string // host:port of its API, if that has answered without TLS
 }
 
-// askMember asks the API at the --join address for its node-to-node address. It skips TLS verification there,
+// askMembers returns the answer of the first address in --join that gives one.
+func askMembers(ctx context.Context, list string, fingerprint [32]byte) (member foundMember, err error) {
+	for api := range strings.SplitSeq(list, ",") {
+		if member, err = askMember(ctx, strings.TrimSpace(api), fingerprint); err == nil || errors.Is(err, errOtherCluster) {
+			break
+		}
+	}
+	return member, err
+}
+
+// askMember asks the API at one --join address for its node-to-node address. It skips TLS verification there,
 // because the later connection to the returned address is verified against the CA pinned in the join token.
 func askMember(ctx context.Context, api string, fingerprint [32]byte) (member foundMember, err error) {
 	schemes := []string{""}
@@ -71,8 +81,9 @@ func askMember(ctx context.Context, api string, fingerprint [32]byte) (member fo
 	return foundMember{}, fmt.Errorf("request the cluster address from %s: %w", api, err)
 }
 
-// joinHost returns the host in the value of --join.
-func joinHost(api string) string {
+// joinHost returns the first host in the value of --join.
+func joinHost(list string) string {
+	api, _, _ := strings.Cut(list, ",")
 	if !strings.Contains(api, "://") {
 		api = "http://" + api
 	}
@@ -97,7 +108,7 @@ func checkJoin(ctx context.Context, cfg *config.Config) (foundMember, error) {
 	if err != nil {
 		return foundMember{}, config.NewError(key, err.Error(), "create one on a member with 'keyraft operator join-token'")
 	}
-	member, err := askMember(ctx, cfg.Join, t.Fingerprint)
+	member, err := askMembers(ctx, cfg.Join, t.Fingerprint)
 	if errors.Is(err, errOtherCluster) {
 		return foundMember{}, config.NewError(key, err.Error(), "create a token on a member of that cluster, or correct --join")
 	}

@@ -25,7 +25,7 @@ type Config struct {
 	Issuer string `key:"issuer" help:"Issuer URL in tokens (RFC 8414). Set the issuer when you create a cluster; the default is the API address. A joining node uses the cluster's issuer."`
 
 	Bootstrap     bool   `key:"bootstrap" help:"Create a new cluster with this node as its first member. A node that already belongs to a cluster ignores bootstrap."`
-	Join          string `key:"join" help:"API address of any member of the cluster to join, as a URL or host:port. A node that already belongs to a cluster ignores join."`
+	Join          string `key:"join" help:"API address of any member of the cluster to join, as a URL or host:port, or several with commas. A node that already belongs to a cluster ignores join."`
 	JoinToken     Secret `key:"join_token" help:"Single-use token that lets this node join a cluster, from 'keyraft operator join-token'."`
 	JoinTokenFile string `key:"join_token_file" help:"File with the join token on one line."`
 	NonVoter      bool   `key:"non_voter" help:"Join as a non-voter, which serves all requests but does not count towards quorum."`
@@ -186,7 +186,7 @@ type Gateway struct {
 	CredentialFile string   `key:"credential_file" help:"File with the gateway's credential on one line, from 'keyraft gateway register'."`
 	ClientCertFile string   `key:"client_cert_file" help:"PEM file with the certificate chain that authenticates this gateway to the nodes instead of a credential. The gateway reloads the certificate file when it changes. See 'keyraft gateway register --certificate-name'."`
 	ClientKeyFile  string   `key:"client_key_file" help:"PEM file with the private key of the certificate in client_cert_file."`
-	CACert         string   `key:"cacert" help:"PEM file with the CAs that signed the nodes' certificates. By default, the gateway trusts the system's CAs."`
+	CACert         string   `key:"cacert" help:"PEM file with the CAs that signed the nodes' certificates. By default, the gateway uses the file in KEYRAFT_CACERT, or else the system's CAs."`
 	Name           string   `key:"name" help:"Name of this gateway process, as shown in gateway lists and in confirmations of a revocation. The default is the host name with a random suffix."`
 	Region         string   `key:"region" help:"Region of this gateway, such as eu-west. Among the nodes with recent data, the gateway prefers those with the same region, and then those with a clearly shorter round trip."`
 	Listen         string   `key:"listen" default:"127.0.0.1:9768" help:"Address on which the gateway serves /validate and /status."`

@@ -14,7 +14,7 @@ var hostPattern = regexp.MustCompile(`^(\*|(\*\.)?[\w-]+(\.[\w-]+)*)$`)
 // findCommonVariable returns the variable that many programs share for a setting, such as HTTPS_PROXY, and its
 // value. The value is "" if there is none. Every other source overrides it.
 func findCommonVariable(src Sources, key string) (name, value string) {
-	common := map[string]string{"outbound_proxy": "HTTPS_PROXY", "outbound_no_proxy": "NO_PROXY"}[key]
+	common := map[string]string{"outbound_proxy": "HTTPS_PROXY", "outbound_no_proxy": "NO_PROXY", "cacert": "KEYRAFT_CACERT"}[key]
 	if common == "" || src.Env == nil {
 		return "", ""
 	}

@@ -176,9 +176,10 @@ func (c Config) validateStart(k *checker) {
 	if c.Bootstrap && c.Join != "" {
 		k.addError("join", "is set together with bootstrap", "bootstrap creates a new cluster and join enters an existing one: keep one of the two")
 	}
-	if c.Join != "" {
-		if err := checkNodeURL(c.Join, false); err != nil {
-			k.addError("join", fmt.Sprintf("%q %v", truncateLine(c.Join), err), "give the API address of a member, such as https://node1:9443 or 10.0.0.1:9763")
+	for member := range strings.SplitSeq(c.Join, ",") {
+		if err := checkNodeURL(strings.TrimSpace(member), false); c.Join != "" && err != nil {
+			k.addError("join", fmt.Sprintf("%q %v", truncateLine(member), err), "give the API address of a member, such as https://node1:9443 or 10.0.0.1:9763")
+			break
 		}
 	}
 	if c.Join == "" && (c.JoinToken != "" || c.JoinTokenFile != "") {
