@@ -102,7 +102,7 @@ func (r *Registry) Discover(ctx context.Context, v *state.View, location, kind s
 			Token: m.Token, Authorize: m.Authorize, Introspect: m.Introspect,
 			Revoke: m.Revoke, Userinfo: m.Userinfo, Register: m.Register, Jwks: m.JWKS,
 		},
-		GrantTypes: m.GrantTypes, TokenGeneration: true, OutOfBand: true, Registration: true,
+		GrantTypes: withoutImplicit(m.GrantTypes), TokenGeneration: true, OutOfBand: true, Registration: true,
 	}
 	if plain.Token != m.Token { // developers have no certificate
 		d.KeyManager.Endpoints.DisplayToken = plain.Token
@@ -147,7 +147,7 @@ func (d *Discovered) reviewMetadata(r *Registry, place string, m *metadata) {
 	}
 	if e.Jwks == "" {
 		d.KeyManager.CertificatesKind, d.KeyManager.Certificates = "", ""
-		d.addWarning("the server publishes no usable key set; give certificates, or set self_validate_jwt to false")
+		d.addWarning("the server publishes no usable key set; give certificates, or turn self_validate_jwt off")
 	}
 	if d.KeyManager.Type == genericType && e.Register == "" {
 		d.KeyManager.Registration = false
@@ -272,4 +272,13 @@ func decodeMetadata(body []byte) (*metadata, error) {
 // newTargetError converts an outbound error to a *TargetError for field.
 func newTargetError(field string, err error) error {
 	return &TargetError{field, err.Error(), errors.Is(err, outbound.ErrAddress) || errors.Is(err, outbound.ErrURL)}
+}
+
+// withoutImplicit leaves out the grant that RFC 9700 §2.1.2 advises against, unless it is the only one, because an
+// empty list would offer all grants.
+func withoutImplicit(grants []string) []string {
+	if rest := slices.DeleteFunc(slices.Clone(grants), func(grant string) bool { return grant == "implicit" }); len(rest) > 0 {
+		return rest
+	}
+	return grants
 }

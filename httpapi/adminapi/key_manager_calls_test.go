@@ -27,7 +27,7 @@ func newFakeIDP(t *testing.T) *httptest.Server {
 			_, _ = fmt.Fprint(w, strings.ReplaceAll(body, "HERE", s.URL))
 		}
 	}
-	mux.HandleFunc("/.well-known/openid-configuration", answer(`{"issuer":"HERE","token_endpoint":"HERE/token","jwks_uri":"HERE/jwks","grant_types_supported":["client_credentials"],
+	mux.HandleFunc("/.well-known/openid-configuration", answer(`{"issuer":"HERE","token_endpoint":"HERE/token","jwks_uri":"HERE/jwks","grant_types_supported":["implicit","client_credentials"],
 		"revocation_endpoint":"https://169.254.169.254/revoke"}`))
 	mux.HandleFunc("/jwks", answer(`{"keys":[{"kty":"OKP","crv":"Ed25519","kid":"k1","x":"11qYAYKxCrfVS_7TyWQHOg7hcvPapiMlrwIaaPcHURo"}]}`))
 	mux.HandleFunc("/html", func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, "<html>") })
@@ -47,6 +47,7 @@ func TestDiscoverKeyManager(t *testing.T) {
 		endpoints, _ := got["endpoints"].(map[string]any)
 		warnings := fmt.Sprint(got["warnings"])
 		assert.Equal(t, server.URL, got["issuer"], url)
+		assert.Equal(t, []any{"client_credentials"}, got["grant_types"], "implicit is not preselected")
 		assert.Equal(t, server.URL+"/token", endpoints["token"], url)
 		assert.Equal(t, "acme", got["type"], url)
 		assert.Equal(t, "Typed", got["display_name"], url)
