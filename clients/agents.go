@@ -135,7 +135,7 @@ func checkAgentChange(v *state.View, old, next *state.Client) error {
 		return nil
 	}
 	if old.GetDisabled() && !next.GetDisabled() {
-		return fieldErrorf("enabled", "the client is a stopped agent; resume it with 'keyraft agent resume', or send enabled as false")
+		return fieldErrorf("enabled", "the client is a stopped agent; resume the agent, or keep the client disabled")
 	}
 	parent, ok := v.Client(old.GetTenant(), old.GetAgent().Parent())
 	if !ok || next.GetDisabled() {

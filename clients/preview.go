@@ -76,7 +76,7 @@ func (r *Registration) collectWarnings() []*validation.FieldError {
 	}
 	w = append(w, r.warnOfSkippedKeys()...)
 	if i := slices.IndexFunc(r.GrantTypes, NeedsEarlierConsent); i >= 0 && !r.SkipConsent && !CanAskForConsent(r.GrantTypes) {
-		w = append(w, metadataError("skip_consent", fmt.Sprintf("skip_consent: the grant %s needs the consent of the tenant's users, and this client has no grant that could ask them; set skip_consent to true", r.GrantTypes[i])))
+		w = append(w, metadataError("skip_consent", fmt.Sprintf("skip_consent: the grant %s needs the consent of the tenant's users, and this client has no grant that could ask them; turn skip_consent on", r.GrantTypes[i])))
 	}
 	if r.ExchangeImpersonation {
 		w = append(w, metadataError("token_exchange_impersonation", "token_exchange_impersonation: exchanged tokens don't identify the actor; turn this off if an act claim is acceptable (RFC 8693 §1.1)"))
@@ -112,7 +112,7 @@ func CanAskForConsent(grants []string) bool {
 }
 
 func unapprovedWarning(setting string) string {
-	return fmt.Sprintf("approved: no administrator has approved this client, so %s has no effect; look at its redirect URIs and scopes, then set approved to true", setting)
+	return fmt.Sprintf("approved: no administrator has approved this client, so %s has no effect; look at its redirect URIs and scopes, then approve it", setting)
 }
 
 // Describe converts a stored client to its API form, with what depends on the time and on the tenant's scopes.
@@ -133,12 +133,12 @@ func Describe(v *state.View, c *state.Client, now time.Time) *Registered {
 			out.Warnings = append(out.Warnings, unapprovedWarning(name))
 		}
 		if _, registered := v.Scope(c.GetTenant(), name); !registered && (name == "groups" || name == "roles") {
-			w := fmt.Sprintf("scope: the scope %s releases no claim until the tenant defines it; run 'keyraft scope create %s --claim %s'", name, name, name)
+			w := fmt.Sprintf("scope: the scope %s releases no claim until the tenant defines it; create the scope %[1]s with the claim %[1]s", name)
 			out.Warnings = append(out.Warnings, w)
 		}
 	}
 	if len(out.UnknownScopes) > 0 {
-		w := fmt.Sprintf("unknown_scopes: no token gets %s, which the tenant has not registered; correct the name, or run 'keyraft scope create'", strings.Join(out.UnknownScopes, ", "))
+		w := fmt.Sprintf("unknown_scopes: no token gets %s, which the tenant has not registered; correct the name, or create the scope", strings.Join(out.UnknownScopes, ", "))
 		out.Warnings = append(out.Warnings, w)
 	}
 	return out

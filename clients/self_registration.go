@@ -74,7 +74,7 @@ var ErrTooMany = errors.New("too many clients were registered from this address;
 var errToken = oauth.InvalidToken.With("the initial access token is invalid or expired; ask the operator for a new one")
 
 // errClosed is the error for a registration without a token where one is required.
-var errClosed = oauth.InvalidToken.With("registration is closed to clients without an initial access token; ask the operator for a token or a client ID, or to run: keyraft client registration-policy set open=true")
+var errClosed = oauth.InvalidToken.With("registration is closed to clients without an initial access token; ask the operator for a token or a client ID, or to make the registration policy open")
 
 // errRegistration rejects a registration access token without revealing why. The token may be invalid or
 // belong to another client, or the client may be deleted or disabled.

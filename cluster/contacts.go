@@ -80,7 +80,7 @@ func (n *Node) ReadQuorum(ctx context.Context) *member.Quorum {
 		shouldVote := !row.GetRemoved() && !row.GetNonVoter() && row.GetClusterAddr() != "" // a joining node has no address yet
 		if _, votes := placed[row.GetId()]; shouldVote && !votes && isSilent(row.GetId()) {
 			q.Dead = append(q.Dead, row.GetId())
-			q.Advice = append(q.Advice, fmt.Sprintf("node %s is silent and has lost its vote; start it, or run keyraft operator remove %[1]s", row.GetId()))
+			q.Advice = append(q.Advice, fmt.Sprintf("node %s is silent and has lost its vote; start it, or remove it from the cluster", row.GetId()))
 		}
 	}
 	return q

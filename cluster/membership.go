@@ -190,7 +190,7 @@ func wrapUnavailable(err error) error {
 func (n *Node) Remove(ctx context.Context, id string, force bool) error {
 	row, ok := n.fsm.View().Node(id)
 	if !ok || row.GetRemoved() {
-		return member.Refuse(member.NotFound, "not_found", "there is no node %q; keyraft operator members lists them", id)
+		return member.Refuse(member.NotFound, "not_found", "there is no node %q among the members", id)
 	}
 	req := &peer.ChangeRequest{Kind: changeRemove, NodeId: id, Force: force}
 	err := n.membership.requestChange(ctx, req)
@@ -308,7 +308,7 @@ func (m *membership) checkQuorumWithout(ctx context.Context, id string) error {
 	}
 	if isVoter && alive < voters/2+1 {
 		return member.Refuse(member.Conflict, "quorum",
-			"removing %s would leave %d voters, of which %d respond: no majority. Bring a voter back first, or force the removal", id, voters, alive)
+			"removing %s would leave %d voters, of which %d respond: no majority. Bring a voter back first; to remove it anyway, use the option force", id, voters, alive)
 	}
 	return nil
 }

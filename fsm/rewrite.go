@@ -51,7 +51,7 @@ func RewriteBackup(r io.Reader, w io.Writer, dir string, o storage.Options, p Re
 	}
 	cluster, _ := p.Now.Cluster()
 	if in.Header.Cluster != cluster.GetId() && !p.Foreign {
-		return RestoreReport{}, fmt.Errorf("%w: it says %q, this is %q; restore it with --foreign (?foreign=true) if that is meant", ErrForeign, in.Header.Cluster, cluster.GetId())
+		return RestoreReport{}, fmt.Errorf("%w: it says %q, this is %q; if that is meant, restore it with the option foreign", ErrForeign, in.Header.Cluster, cluster.GetId())
 	}
 	if err := checkBackupLevel(in.Header.FeatureLevel, p.Now.Counters().Level); err != nil {
 		return RestoreReport{}, err
@@ -126,7 +126,7 @@ func (r *rewrite) continues(tenant string) bool {
 func (r *rewrite) run() error {
 	if r.isKnown && !r.isOwnPast && !r.plan.Exact {
 		return errors.New("this cluster was restored from another backup, and its state does not descend from this one, so the two cannot be merged; " +
-			"restore it with --exact (?exact=true), after a --dry-run to see which withdrawn access that gives back")
+			"restore it with the option exact, and first with the option dry_run to see which withdrawn access that gives back")
 	}
 	r.SetClock(r.now + 1) // what is created next must be younger than the restore, even while the cluster time stands still
 	r.SetEpoch(max(r.backup.Epoch(), r.running.Epoch()) + 1)

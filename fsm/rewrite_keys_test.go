@@ -48,7 +48,7 @@ func TestABackupOfADivergedHistoryNeedsAnExactRestore(t *testing.T) {
 		plan.Foreign = true
 		plan.Reseal = fakeReseal
 		_, err := RewriteBackup(bytes.NewReader(backup), io.Discard, t.TempDir(), smallStoreOptions(), plan)
-		assert.ErrorContains(t, err, "--exact")
+		assert.ErrorContains(t, err, "the option exact")
 		rows := recordOnly(n.View().AuditHead("default")).GetSeq()
 		assertListed(t, n.restoreWith(t, backup, exactly), "client native revived", "signing key k1 deleted", "api key key1 deleted")
 		assert.Equal(t, rows+1, recordOnly(n.View().AuditHead("default")).GetSeq())

@@ -152,7 +152,7 @@ func (r *rewrite) warnOfMCPServers(tenant string) error {
 	}
 	if len(running) == 1 && len(names) > 1 {
 		r.warn("the restore leaves the tenant %q with several MCP servers (%s), so a gateway that names none refuses all requests; "+
-			"delete those that you do not need, or start it with --upstream NAME=URL", tenant, strings.Join(names, ", "))
+			"delete those that you do not need, or name one in the gateway's setting upstream", tenant, strings.Join(names, ", "))
 	}
 	return errors.Join(errOlder, errRunning)
 }

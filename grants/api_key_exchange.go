@@ -85,7 +85,7 @@ func isSharedAudience(in *Input, audience string) bool {
 // findActiveAPIKey returns the key in subject_token and its API, if a gateway would accept it there.
 func findActiveAPIKey(in *Input, now int64) (*state.APIKey, *state.API, error) {
 	tenant, text := in.Tenant.GetId(), in.Form.Get("subject_token")
-	inactive := errNotExchangeable("subject", "is not an active API key; keyraft token explain says more")
+	inactive := errNotExchangeable("subject", "is not an active API key; an administrator can have it explained")
 	hash, ok := match.HashAPIKey(text)
 	if !ok {
 		return nil, nil, inactive

@@ -187,7 +187,7 @@ func findRuleClient(v *state.View, tenant, field, id string) (*state.Client, err
 	case !ok || id == oauth.PortalClient:
 		return nil, validation.Errorf(field, "there is no client %.120q; create the client first", id)
 	case !client.IsApproved():
-		return nil, validation.Errorf(field, "no administrator has approved the client %.120q; set approved on the client first", id)
+		return nil, validation.Errorf(field, "no administrator has approved the client %.120q; approve it first", id)
 	}
 	return client, nil
 }

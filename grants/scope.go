@@ -183,9 +183,9 @@ func (r *scopeRequest) explain(name string, denial policy.Denial) error {
 	case denial == policy.ErrNeedsRole:
 		return oauth.InvalidScope.Withf("the client may not have the scope %.100s, which needs a role of its application's owner; ask for less, or ask the tenant's administrator", name)
 	case r.forUser && !isRegistered && seemsStandard:
-		return oauth.InvalidScope.Withf("%s is not a standard scope; define it with 'keyraft scope create %s --claim %s', and add it to the client's scope", name, name, name)
+		return oauth.InvalidScope.Withf("%s is not a standard scope; an administrator can create the scope %[1]s with the claim %[1]s, and add it to the client's scope", name)
 	case denial == policy.ErrUnknown && isListed:
-		return oauth.InvalidScope.Withf("the tenant has no scope %.100s; an administrator can register it with 'keyraft scope create'", name)
+		return oauth.InvalidScope.Withf("the tenant has no scope %.100s; an administrator can create it", name)
 	case isListed:
 		return oauth.InvalidScope.Withf("the client may not have the scope %.100s: %s", name, denial)
 	}

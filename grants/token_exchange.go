@@ -260,7 +260,7 @@ func (g tokenExchange) read(ctx context.Context, in *Input, role, text string, k
 		return nil, err
 	}
 	if found == nil {
-		return nil, errNotExchangeable(role, "is not active, or not of the stated type; keyraft token explain says more")
+		return nil, errNotExchangeable(role, "is not active, or not of the stated type; an administrator can have it explained")
 	}
 	return &presentedToken{
 		subject: found.Subject, client: found.ClientID, raw: found.Raw, act: found.Act, expires: found.Expires, local: found, isIDToken: login,

@@ -14,6 +14,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/wording"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
@@ -286,12 +287,27 @@ func writeProblem(c *fasthttp.RequestCtx, r *request, p *problem) {
 	doc["status"] = p.status
 	doc["request_id"] = string(r.id[:r.idLen])
 	if p.detail != "" {
-		doc["detail"] = p.detail
+		doc["detail"] = WordForCaller(c, p.detail)
 	}
 	if p.field != "" {
 		doc["field"] = p.field
 	}
 	writeError(c, p.status, "application/problem+json", doc)
+}
+
+// PortalHeader marks the requests of the portal's script.
+const PortalHeader = "X-Keyraft-Portal"
+
+// WordForCaller returns an error text in the terms of the portal or the API. The command line gets it unchanged, because
+// only the command knows its flags.
+func WordForCaller(c *fasthttp.RequestCtx, text string) string {
+	switch {
+	case !strings.Contains(text, "the option "), bytes.HasPrefix(c.UserAgent(), []byte("keyraft/")):
+		return text
+	case len(c.Request.Header.Peek(PortalHeader)) > 0:
+		return wording.ForPortal(text)
+	}
+	return wording.ForAPI(text)
 }
 
 func writeError(c *fasthttp.RequestCtx, status int, contentType string, body any) {

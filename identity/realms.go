@@ -58,7 +58,7 @@ type TicketLogin struct {
 }
 
 // errTicket is the single error for a rejected ticket. The node logs the reason.
-var errTicket = oauth.InvalidGrant.With("the Kerberos ticket is not accepted here; get a new one for this service, and look at 'keyraft kerberos-realm check' if it happens again")
+var errTicket = oauth.InvalidGrant.With("the Kerberos ticket is not accepted here; get a new one for this service, and have the realm checked if it happens again")
 
 // Accept verifies a GSS-API token and returns the login. If realm is "", it tries all realms with SPNEGO
 // enabled. v should be linearizable. Errors: invalid_grant, temporarily_unavailable.

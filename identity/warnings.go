@@ -18,21 +18,21 @@ func UserWarnings(v *state.View, u *state.User) (warnings []string) {
 		warnings = append(warnings, "roles: the user cannot administer, because her SCIM source can set her password; let the source name an identity provider, or give her a built-in account for that")
 	}
 	if u.GetEmail() != "" && !u.GetEmailVerified() {
-		warnings = append(warnings, "email: the address is not verified, and applications such as oauth2-proxy refuse such users; set email_verified to true if the address belongs to the user")
+		warnings = append(warnings, "email: the address is not verified, and applications such as oauth2-proxy refuse such users; turn email_verified on if the address belongs to the user")
 	}
 	groups := joinUnregistered(u.GetGroups(), func(name string) bool {
 		_, ok := v.Group(u.GetTenant(), name)
 		return ok
 	})
 	if groups != "" {
-		warnings = append(warnings, fmt.Sprintf("groups: tokens omit groups that are not registered (%s); register each with 'keyraft group create'", groups))
+		warnings = append(warnings, fmt.Sprintf("groups: tokens omit groups that are not registered (%s); create these groups", groups))
 	}
 	roles := joinUnregistered(u.GetRoles(), func(name string) bool {
 		_, ok := v.Role(u.GetTenant(), name)
 		return ok
 	})
 	if roles != "" {
-		warnings = append(warnings, fmt.Sprintf("roles: tokens omit roles that are not registered (%s); register each with 'keyraft role create'", roles))
+		warnings = append(warnings, fmt.Sprintf("roles: tokens omit roles that are not registered (%s); create these roles", roles))
 	}
 	return warnings
 }

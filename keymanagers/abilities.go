@@ -44,7 +44,7 @@ func checkAbilities(m *state.KeyManager, c Connector) error {
 	case use != "" && !canIntrospect(c):
 		return validation.Errorf(use, "this needs introspection, so set endpoints.introspect too")
 	case m.GetRegistration() && !MayRegister(m.GetType(), m.GetEndpoints().GetRegister()):
-		return validation.Errorf("registration", "creating clients needs endpoints.register; set that, or set registration to false")
+		return validation.Errorf("registration", "creating clients needs endpoints.register; set that, or turn registration off")
 	}
 	return nil
 }

@@ -196,7 +196,7 @@ func (r *Registry) checkIssuers(v *state.View, _, m *state.KeyManager) error {
 		if m.GetIntrospect() && len(m.GetTokenHandling()) > 0 && m.GetTokenType() == TokensDirect {
 			return nil // it introspects tokens that have no iss
 		}
-		return validation.Errorf("issuer", "the exact iss of its tokens is required; POST …/key-managers/discover finds it")
+		return validation.Errorf("issuer", "the exact iss of its tokens is required; its discovery document names it")
 	}
 	if len(m.GetFurtherIssuers()) > maxIssuers {
 		return validation.Errorf("further_issuers", "at most %d", maxIssuers)
@@ -327,7 +327,7 @@ func (r *Registry) checkKeys(_ *state.View, _, m *state.KeyManager) error {
 		if m.GetIntrospect() && m.GetTokenType() == TokensDirect {
 			return nil
 		}
-		return validation.Errorf("certificates", "its JWTs are checked with its keys: give the URL of its key set (kind jwks) or certificates (kind pem), or set self_validate_jwt to false to introspect each token")
+		return validation.Errorf("certificates", "its JWTs are checked with its keys: give the URL of its key set (kind jwks) or certificates (kind pem), or turn self_validate_jwt off to introspect each token")
 	}
 	return validation.Errorf("certificates.kind", "%s or %s", CertificatesPEM, CertificatesJWKS)
 }

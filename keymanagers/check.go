@@ -124,7 +124,7 @@ func (r *Registry) Check(ctx context.Context, v *state.View, m *state.KeyManager
 		return nil, err
 	}
 	if m.GetDisabled() {
-		out.addProblem("enabled", "set enabled to true", "none of its tokens is accepted")
+		out.addProblem("enabled", "enable it", "none of its tokens is accepted")
 	}
 	client, err := r.ClientFor(v, m)
 	if err != nil {

@@ -276,7 +276,7 @@ func (l *life) create(ctx context.Context) {
 		l.propose(step, patch, "developers would get no keys: %v. With other settings %s", err, detail())
 		return
 	}
-	fix := "check endpoints.register, and give the connection the right to create clients, or set registration to false"
+	fix := "check endpoints.register, and give the connection the right to create clients, or turn registration off"
 	if HasDetail(err, machineGrant) {
 		fix = "let new clients have " + machineGrant + " there, or remove it from grant_types"
 	}

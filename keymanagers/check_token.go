@@ -120,7 +120,7 @@ func adviceFor(token string, refusal Verdict) string {
 	if refusal.Reason == gateway.Inactive || refusal.Reason == gateway.Unreachable {
 		return "mend the step introspection, or let the server issue JWTs that gateways can validate themselves"
 	}
-	return "compare the token with issuer, certificates and token_handling; 'keyraft token explain' tells more"
+	return "compare the token with issuer, certificates and token_handling; the explanation of the token tells more"
 }
 
 // askAbout introspects a valid token with the connection's credentials.

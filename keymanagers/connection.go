@@ -37,7 +37,7 @@ func (r *Registry) admitConnection(v *state.View, old, m *state.KeyManager) erro
 	vendor, _ := r.Vendor(m.GetType())
 	for _, s := range m.GetConnection() {
 		if !slices.ContainsFunc(vendor.Connection, func(f Field) bool { return f.Name == s.GetName() }) {
-			return validation.Errorf("connection."+s.GetName(), "%s has no such field; GET …/connectors lists them", vendor.DisplayName)
+			return validation.Errorf("connection."+s.GetName(), "%s has no such field; the list of key manager types names its fields", vendor.DisplayName)
 		}
 	}
 	settings, admitted := Settings{}, []*state.ConnectorSetting(nil)
@@ -172,7 +172,7 @@ func (r *Registry) checkConstraints(_ *state.View, _, m *state.KeyManager) error
 	for i, c := range m.GetConstraints() {
 		at := "constraints." + c.GetField()
 		if known && !slices.ContainsFunc(vendor.Application, func(f Field) bool { return f.Name == c.GetField() }) {
-			return validation.Errorf(at, "%s has no such application field; GET …/connectors lists them", vendor.DisplayName)
+			return validation.Errorf(at, "%s has no such application field; the list of key manager types names its fields", vendor.DisplayName)
 		}
 		if slices.ContainsFunc(m.GetConstraints()[:i], func(o *state.FieldConstraint) bool { return o.GetField() == c.GetField() }) {
 			return validation.Errorf(at, "the field is listed twice")

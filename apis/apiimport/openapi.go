@@ -87,7 +87,7 @@ func (c *converter) findServer() (address, base string) {
 		}
 	}
 	if address != "" && !IsAddress(address) {
-		at.note("this is no address for the catalogue; set one with --address")
+		at.note("this is no address for the catalogue; give one with the option address")
 		address = ""
 	}
 	return address, base

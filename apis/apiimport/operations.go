@@ -85,7 +85,7 @@ func simplify(at value, sets [][]string) (out rule) {
 func (c *converter) requireStandIn(at value, scheme string) rule {
 	scope, found := c.standIns[scheme]
 	if !found {
-		at.note(fmt.Sprintf("gateways cannot check the scheme %.100s, so it admits nobody; to accept tokens and Keyraft's API keys in its place, import with --scheme %.100s=SCOPE", scheme, scheme))
+		at.note(fmt.Sprintf("gateways cannot check the scheme %.100s, so it admits nobody; to accept tokens and Keyraft's API keys in its place, use the option schemes %.100s=SCOPE", scheme, scheme))
 		return rule{}
 	}
 	return allOf(at, strings.Fields(scope)...)
@@ -264,7 +264,7 @@ func (o operation) toResource() match.Resource {
 	case len(ofAll) == 0:
 		o.sets, out.UsersOnly = ofUsers, true
 	default:
-		o.at.note("an operation is either for users only or for all, so this one loses the alternatives that only users can meet; to keep them for all, import with --scheme NAME=")
+		o.at.note("an operation is either for users only or for all, so this one loses the alternatives that only users can meet; to keep them for all, use the option schemes NAME=")
 	}
 	if slices.ContainsFunc(o.sets, func(set []string) bool { return len(set) > 1 }) {
 		out.ScopeSets = o.sets

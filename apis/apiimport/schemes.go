@@ -53,7 +53,7 @@ func (c *converter) convertScheme(at value, name string, wouldVoidScopes bool) r
 		return c.requireStandIn(at, name)
 	}
 	if !c.schemes.has(name) {
-		at.fail("the document does not define this security scheme; define it, or say with --scheme which scope stands in for it")
+		at.fail("the document does not define this security scheme; define it; or say with the option schemes which scope stands in for it")
 	}
 	scheme, _ := c.schemes.get(name).resolve()
 	switch kind := kindOf(scheme); {
@@ -109,7 +109,7 @@ func convertFlows(at value, name string, scheme value) rule {
 	}
 	switch {
 	case isLimitedTo(ofUsers, ofClients):
-		at.note(fmt.Sprintf("only flows with a user meet this requirement, so it is for users only; to admit clients too, import with --scheme %.100s=", name))
+		at.note(fmt.Sprintf("only flows with a user meet this requirement, so it is for users only; to admit clients too, use the option schemes %.100s=", name))
 		return anyUser
 	case isLimitedTo(ofClients, ofUsers):
 		noteClientsOnly(at)

@@ -80,7 +80,7 @@ func (p *KeyApplicant) checkScope(scope string) error {
 		return validation.Errorf("scopes", "an API key cannot have the scope %s", scope)
 	}
 	if tenant, _ := p.v.Tenant(p.dev.Tenant); !p.v.KnowsScope(tenant, scope) {
-		return validation.Errorf("scopes", "the tenant has no scope %.100s; an administrator can register it with 'keyraft scope create'", scope)
+		return validation.Errorf("scopes", "the tenant has no scope %.100s; an administrator can create it", scope)
 	}
 	if record, _ := p.v.Scope(p.dev.Tenant, scope); record.GetAssignedOnly() && (p.app.GetOwner() != "" || !p.dev.Admin) {
 		return errAssignedOnly(scope)
@@ -147,7 +147,7 @@ func (s *APIKeys) buildRecord(v *state.View, dev *Developer, application string,
 	}
 	api, err := v.API(dev.Tenant, in.API)
 	if errors.Is(err, state.ErrNotFound) {
-		return nil, validation.Errorf("api", "there is no such API; GET …/apis lists those that you may use")
+		return nil, validation.Errorf("api", "there is no such API; the catalogue lists those that you may use")
 	}
 	if err == nil {
 		err = applicant.CheckAPI(api, in.KeyType == Sandbox)

@@ -496,4 +496,4 @@ func (s *Service) isRetriedDelete(ctx context.Context, v *state.View, dev *Devel
 	return command.HasKey(ctx) && errors.Is(err, state.ErrNotFound)
 }
 
-var errFull = &Refused{CodeConflict, "too many changes are pending for key managers that can't be reached; see GET /admin/v1/pending-changes, then try again"}
+var errFull = &Refused{CodeConflict, "too many changes are pending for key managers that can't be reached; an administrator can retry or drop the pending changes"}

@@ -112,7 +112,7 @@ func (s *Service) usableManager(v *state.View, dev *Developer, name string) (*st
 	m, ok := s.cfg.Registry.Get(v, dev.Tenant, cmp.Or(name, match.Resident))
 	switch {
 	case !ok:
-		return nil, validation.Errorf("key_manager", "there is no such key manager; GET …/key-managers lists those that you may use")
+		return nil, validation.Errorf("key_manager", "there is no such key manager; choose one from the application's list of key managers")
 	case !s.canUse(dev, m):
 		return nil, &Refused{CodeForbidden, fmt.Sprintf("your roles don't allow keys of the key manager %q; ask an administrator", m.GetName())}
 	case m.GetDisabled():

@@ -8,7 +8,7 @@ var (
 	// full. The caller may retry later.
 	ErrUnavailable = errors.New("no leader is reachable, nothing was changed; try again shortly")
 	// ErrOutcomeUnknown means that the proposal timed out and the command may or may not have been applied.
-	ErrOutcomeUnknown = errors.New("the outcome is unknown; check the current state or retry with the same Idempotency-Key")
+	ErrOutcomeUnknown = errors.New("the outcome is unknown; check the current state before you repeat the change")
 )
 
 // StoresResult reports whether the result of c is stored under its idempotency key. For an Audited command,

@@ -205,5 +205,5 @@ func (c AlgChoice) ExplainDelay(t *Tenant, states AlgStates) string {
 	if wanted == inForce {
 		return ""
 	}
-	return inForce + " signs until all verifiers can have fetched the key for " + wanted + "; 'keyraft operator key list' shows when"
+	return inForce + " signs until all verifiers can have fetched the key for " + wanted + "; the list of signing keys shows when"
 }

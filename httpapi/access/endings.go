@@ -54,7 +54,7 @@ func DescribeEndings(all []state.Ending) (out Endings) {
 		}
 		out.Ended = append(out.Ended, line)
 		if e.Kind != verify.KindToken {
-			warn("if tokens of %s have no iat, later ones are blocked too, until an administrator lifts that (keyraft token lift)", e.KeyManager)
+			warn("if tokens of %s have no iat, later ones are blocked too, until an administrator lifts that", e.KeyManager)
 		}
 		endsUnnamed := func(other state.Ending) bool {
 			return other.KeyManager == e.KeyManager && other.Target == outside.NoClient

@@ -55,7 +55,7 @@ func DropMembers(c *fasthttp.RequestCtx, sent Document, shown any, names ...stri
 			continue
 		}
 		if !outdated && !isStatus(name) && !SameValue(sent[name], current[name]) {
-			return InvalidField(name, "this member is read-only; leave it out, or send the value that a GET returns")
+			return InvalidField(name, "this member is read-only; leave it out, or send its current value")
 		}
 		delete(sent, name)
 	}

@@ -35,7 +35,7 @@ func ExplainUse(e *state.InUseError) string {
 	case e.Kind == state.RefIssuer:
 		return fmt.Sprintf("without these rules, %s would exchange all tokens of the issuer; disable the issuer instead, or first set that token_type to direct", listRefs(e.UsedBy))
 	case e.Kind == state.RefRole:
-		return fmt.Sprintf("the role is still used by %s; remove it there first, or delete it with ?force=true, which keeps those rules restricted", listRefs(e.UsedBy))
+		return fmt.Sprintf("the role is still used by %s; remove it there first; to delete it anyway and keep those rules restricted, use the option force", listRefs(e.UsedBy))
 	}
 	return fmt.Sprintf("it is still used by %s; remove it there first", listRefs(e.UsedBy))
 }

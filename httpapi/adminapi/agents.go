@@ -200,7 +200,7 @@ func (a *api) createAgent(r *request) error {
 	return a.writeChangedAgent(r, fasthttp.StatusCreated, client.ClientID, client.Secret())
 }
 
-var errAgentExists = conflictError("exists", "client_id", "this client is an agent already; change it with PATCH, or choose another id")
+var errAgentExists = conflictError("exists", "client_id", "this client is an agent already; update it, or choose another id")
 
 // repeatCreation answers a request to create the existing agent c. Only a retry with the Idempotency-Key of the
 // first request succeeds.

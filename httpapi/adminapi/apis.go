@@ -234,7 +234,7 @@ func (r *request) checkKeyManagers(old *state.API, in *apiBody) error {
 		return nil
 	}
 	if isEnabled := in.Enabled == nil || *in.Enabled; isEnabled && len(in.KeyManagers) == 0 {
-		return invalidField("key_managers", `name at least one key manager, or write "all"; to close the API set enabled to false`)
+		return invalidField("key_managers", "choose at least one key manager, or all; to close the API, disable it")
 	}
 	if err := checkList("key_managers", in.KeyManagers); err != nil {
 		return err

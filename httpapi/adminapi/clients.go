@@ -52,7 +52,7 @@ func (a *api) importClient(r *request, reg *clients.Registration, secret clients
 	reg.Author.MayChooseURL = true
 	client, err := a.Clients.ImportClient(r.ctx, r.view, r.tenant, reg, secret)
 	if errors.Is(err, command.Exists) {
-		return nil, conflictError("exists", "client_id", "a client of this id is registered; change it with PUT or PATCH, or choose another id")
+		return nil, conflictError("exists", "client_id", "a client of this id is registered; update it, or choose another id")
 	}
 	if err == nil {
 		r.Response.Header.Set(fasthttp.HeaderLocation, r.tenantURLPath(clientsPath+"/"+encodePathName(client.ClientID)))

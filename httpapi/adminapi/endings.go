@@ -100,7 +100,7 @@ func (a *api) handleLift(r *request) error {
 			Tenant: p.Tenant, KeyManager: t.KeyManager, TargetKind: p.Kind, Target: p.Target, OnlyHere: p.OnlyHere,
 		})
 		if errors.Is(err, command.NotFound) {
-			err = notFound("nothing was lifted: this tenant has no such revocation; 'keyraft token explain' tells which one blocks a token")
+			err = notFound("nothing was lifted: this tenant has no such revocation; the explanation of a token tells which one blocks it")
 		}
 		return done, err
 	})

@@ -434,22 +434,22 @@ func findRevocation(v *state.View, tenant string, m *match.Manager, c *verify.Cl
 
 // describeRevocation says why another key manager's token is revoked, and how to lift that if it has no iat.
 func describeRevocation(r keymanagers.Revocation, lacksTime bool) string {
-	detail, flag := "the "+r.Kind+" was revoked", "--subject"
+	detail, target := "the "+r.Kind+" was revoked", "the subject"
 	switch {
 	case r.Kind == verify.KindToken, r.Kind == verify.KindSession && !strings.HasPrefix(r.Target, outside.SessionsOf("")):
 		return detail
 	case r.Kind == verify.KindClient:
-		flag = "--client-id"
+		target = "the client"
 	case r.Kind != verify.KindKeyManager:
 	case r.Target == outside.AllTokens:
-		detail, flag = "all tokens of its key manager were revoked", "--all"
+		detail, target = "all tokens of its key manager were revoked", "all tokens"
 	case r.Target == outside.NoClient:
-		detail, flag = "a client was revoked, and the token names none", "--client-id"
+		detail, target = "a client was revoked, and the token names none", "the client"
 	default:
 		detail = "a subject was revoked, and the token names nobody"
 	}
 	if lacksTime {
-		detail += "; it has no iat, so it is blocked even if it is newer, until 'keyraft token lift " + flag + "'"
+		detail += "; it has no iat, so it is blocked even if it is newer, until the revocation of " + target + " is lifted"
 	}
 	return detail
 }

@@ -134,5 +134,5 @@ func (r *request) requireConfirmation(field, consequence string) error {
 	if err != nil || isConfirmed {
 		return err
 	}
-	return conflictError("locks_you_out", field, "%s; repeat the request with ?%s=true to confirm", consequence, confirmLockout)
+	return conflictError("locks_you_out", field, "%s; to go on anyway, use the option confirm_lockout", consequence)
 }

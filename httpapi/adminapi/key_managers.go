@@ -55,7 +55,7 @@ func (a *api) keyManagers(path string) *collection[keyManagerBody] {
 			return &command.PutKeyManager{KeyManager: in.Body.record, Expect: expect}
 		},
 		remove: removeKeyManager,
-		inUse:  "APIs or application keys use this key manager: remove it from them first, or delete it with ?force=true, which ends those uses",
+		inUse:  "APIs or application keys use this key manager: remove it from them first; to delete it anyway and end those uses, use the option force",
 		uses:   usesOfKeyManager,
 	}
 }
@@ -122,7 +122,7 @@ func (r *request) mayChangeGlobal(m *state.KeyManager) error {
 
 func removeKeyManager(r *request, name string, expect uint64) (command.Command, error) {
 	if name == match.Resident {
-		return nil, conflictError("built_in", "name", "the built-in key manager can't be deleted; set enabled to false to reject its tokens")
+		return nil, conflictError("built_in", "name", "the built-in key manager can't be deleted; disable it to refuse its tokens")
 	}
 	if m, ok := r.view.KeyManager(r.tenant, name); ok {
 		if err := r.mayChangeGlobal(m); err != nil {
@@ -135,7 +135,7 @@ func removeKeyManager(r *request, name string, expect uint64) (command.Command, 
 	force, err := r.boolParam("force")
 	global, _ := r.view.KeyManager(state.GlobalTenant, name)
 	if overrides := global.GetGlobal() && r.tenant != state.GlobalTenant; overrides && !force && err == nil {
-		return nil, conflictError("in_use", "name", "the global key manager of this name would take its place, and its tokens would be accepted; disable this one instead, or delete it with ?force=true")
+		return nil, conflictError("in_use", "name", "the global key manager of this name would take its place, and its tokens would be accepted; disable this one instead; to delete it anyway, use the option force")
 	}
 	return &command.DeleteKeyManager{Tenant: r.tenant, Name: name, Expect: expect, Force: force}, err
 }

@@ -122,7 +122,7 @@ func (a *api) watchRoute() httpapi.Route {
 			case err != nil:
 				return err
 			case !ok:
-				return oauth.InvalidToken.Withf("the pass is invalid or expired; get a new one with POST %s/passes", clusterPath)
+				return oauth.InvalidToken.With("the pass is invalid or expired; get a new one")
 			}
 			_ = r.SetWriteDeadline(time.Now().Add(2 * defaultMetricsEvents * time.Second)) // allow time for the whole stream
 			return a.streamMetrics(r, defaultMetricsEvents, a.passSlots, func(v *state.View) bool {

@@ -410,7 +410,7 @@ func previewRule(r *request) error {
 		}
 		err := r.view.Rules(r.tenant).CheckDeletion(*in.Delete)
 		if used, ok := errors.AsType[*state.InUseError](err); ok {
-			out.Refusal = access.ExplainUse(used)
+			out.Refusal = httpapi.WordForCaller(r.RequestCtx, access.ExplainUse(used))
 			out.UsedBy = used.UsedBy
 		} else if err != nil {
 			return err

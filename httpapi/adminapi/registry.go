@@ -162,9 +162,9 @@ func (g *collection[T]) handleCreate(a *api, r *request) error {
 	err = a.Propose.Commit(r.ctx, g.put(r.tenant, &row[T]{Name: name, Body: *in}, 0))
 	switch {
 	case errors.Is(err, command.Exists) && key == g.defaultKey:
-		return conflictError("exists", key, "this %s already exists; change it with PUT or PATCH, or give the new one a name", g.noun)
+		return conflictError("exists", key, "this %s already exists; update it, or give the new one a name", g.noun)
 	case errors.Is(err, command.Exists):
-		return conflictError("exists", key, "a %s with this name already exists; change it with PUT or PATCH", g.noun)
+		return conflictError("exists", key, "a %s with this name already exists; update it, or choose another name", g.noun)
 	case errors.Is(err, command.NotReady):
 		return conflictError("conflict", "", "the tenant has reached its limit for this kind of resource; delete one first")
 	case err != nil:

@@ -131,7 +131,7 @@ func (a *api) findSubject(r *request, n *resolvedTarget, t *tokens.Target, force
 		n.targets = append(n.targets, *t)
 	case !literal && n.user == nil:
 		return httpapi.NewProblem(fasthttp.StatusNotFound, "not_found", "subject",
-			"nothing was revoked: the tenant has no user with this id or name, no such client, and issued no tokens to such a subject of a trusted issuer; set force to revoke it anyway")
+			"nothing was revoked: the tenant has no user with this id or name, no such client, and issued no tokens to such a subject of a trusted issuer; to revoke it anyway, use the option force")
 	}
 	return nil
 }

@@ -181,7 +181,7 @@ func (a *api) createSubscription(r *request) error {
 	err = a.commitSubscription(r, fasthttp.StatusCreated, &command.PutSubscription{Subscription: s}, s)
 	switch {
 	case errors.Is(err, command.Exists):
-		return conflictError("exists", "api", "it has a subscription to this API already; change that with PATCH")
+		return conflictError("exists", "api", "it has a subscription to this API already; change that one")
 	case errors.Is(err, command.NotFound) && in.Application != "":
 		return invalidField("application", "the tenant has no application with this ID, and none is shared with it")
 	case errors.Is(err, command.NotFound):

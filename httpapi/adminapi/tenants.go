@@ -192,7 +192,7 @@ func (a *api) createTenant(r *request) error {
 			return conflictError("exists", "id", "a tenant of this id is being deleted; its id is free when that is done")
 		}
 		if errors.Is(err, command.Exists) {
-			return conflictError("exists", "id", "a tenant with this id already exists; change it with PATCH, or choose another id")
+			return conflictError("exists", "id", "a tenant with this id already exists; update it, or choose another id")
 		}
 		return err
 	}
@@ -372,7 +372,7 @@ func (a *api) tenantNotEmptyError(r *request, id string) error {
 		names = append(names, strings.ReplaceAll(name, "_", " "))
 	}
 	slices.Sort(names)
-	detail := fmt.Sprintf("the tenant is not empty; ?force=true permanently deletes its contents: %s", strings.Join(names, ", "))
+	detail := fmt.Sprintf("the tenant is not empty: it has %s; to delete all that for good, use the option force", strings.Join(names, ", "))
 	return httpapi.NewProblemWith(fasthttp.StatusConflict, "in_use", "", detail, map[string]any{"holds": counts})
 }
 

@@ -47,7 +47,7 @@ func (g *authenticator) readCredentials(c *fasthttp.RequestCtx) (p credentials, 
 }
 
 // errCredential is returned alike for unknown, deleted and expired credentials.
-var errCredential = oauth.InvalidToken.With("the gateway's credential or certificate is not known; register it with POST /admin/v1/gateways")
+var errCredential = oauth.InvalidToken.With("the gateway's credential or certificate is not known; register the gateway")
 
 var errRevocationsOnly = httpapi.NewProblem(fasthttp.StatusForbidden, "forbidden", "",
 	"this credential reads only revocations; register a gateway without revocations_only")

@@ -63,7 +63,7 @@ func (a *api) handleNotify(c *fasthttp.RequestCtx, v *state.View, manager *state
 	return a.writeNotifyResult(c, err)
 }
 
-var errNotifier = oauth.InvalidToken.With("the credential is not known; create one for the key manager with POST /admin/v1/key-managers/{name}/notify-credential")
+var errNotifier = oauth.InvalidToken.With("the credential is not known; create a notify credential for the key manager")
 
 // withNotifier authenticates a key manager that reports revoked tokens, and then calls serve. Before it
 // rejects an unknown credential, it looks again in the cluster's latest state.
@@ -95,7 +95,7 @@ func (a *api) withNotifier(serve func(*fasthttp.RequestCtx, *state.View, *state.
 	}
 }
 
-var errReadOnly = httpapi.NewProblem(fasthttp.StatusForbidden, "forbidden", "", "a gateway's credential is read-only; create a credential for the key manager with POST /admin/v1/key-managers/{name}/notify-credential")
+var errReadOnly = httpapi.NewProblem(fasthttp.StatusForbidden, "forbidden", "", "a gateway's credential is read-only; create a notify credential for the key manager")
 
 // findNotifier returns the key manager that reports revocations with this credential, or nil.
 func (a *api) findNotifier(v *state.View, credential string) (*state.KeyManager, error) {

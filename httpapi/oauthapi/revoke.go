@@ -40,7 +40,7 @@ func (h *revoke) serve(c *fasthttp.RequestCtx, v *state.View) error {
 		return oauth.UnsupportedTokenType.With("the token is encrypted to its resource server's key, so this server cannot identify it; revoke the refresh token of its grant, or the signed token inside")
 	}
 	if match.LooksLikeAPIKey(token) { // a 200 would wrongly say that the key no longer works
-		return oauth.UnsupportedTokenType.With("this is an API key; revoke it in the portal, or with the command keyraft api-key revoke")
+		return oauth.UnsupportedTokenType.With("this is an API key; revoke it among its application's API keys")
 	}
 	if err := h.clients.ConsumeAssertion(httpapi.Context(c), &auth); err != nil {
 		return err

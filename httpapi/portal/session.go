@@ -34,7 +34,7 @@ const (
 
 // Header marks requests from the portal. Other sites cannot send it, because the server never allows a
 // cross-origin request with cookies.
-const Header = "X-Keyraft-Portal"
+const Header = httpapi.PortalHeader
 
 // session is the content of the portal's encrypted session cookie.
 type session struct {

@@ -137,7 +137,7 @@ func (x *call) authenticate() error {
 	case err != nil:
 		return err
 	case x.Source == nil || tenant.GetDeletion() != nil:
-		return oauth.InvalidToken.With("this is not the token of an enabled SCIM source of this tenant; get one with 'keyraft scim-source token'")
+		return oauth.InvalidToken.With("this is not the token of an enabled SCIM source of this tenant; an administrator can create a new one")
 	case tenant.GetDisabled():
 		return access.ErrSuspended
 	}

@@ -69,7 +69,7 @@ func CheckEnabled(isDisabled bool) []Finding {
 	if !isDisabled {
 		return nil
 	}
-	return []Finding{{"enabled", false, "none of its tokens is accepted", "set enabled to true"}}
+	return []Finding{{"enabled", false, "none of its tokens is accepted", "enable it"}}
 }
 
 func (l *Broker) checkOIDC(ctx context.Context, v *state.View, p *state.IdentityProvider) []Finding {

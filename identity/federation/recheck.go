@@ -86,7 +86,7 @@ func nextStep(login *state.ProviderLogin, done uint64) *command.RecheckProviderL
 
 func (l *Logins) notAsked(p *state.IdentityProvider, err error) error {
 	l.reportFailure(p, fmt.Errorf("recheck a login: %w", err))
-	return errNotAsked.Because("the recheck has failed; run keyraft identity-provider check")
+	return errNotAsked.Because("the recheck has failed; check the identity provider")
 }
 
 // awaitRecheck returns the outcome of the recheck that another request has begun.

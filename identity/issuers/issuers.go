@@ -121,7 +121,7 @@ func CheckClients(v *state.View, i *state.TrustedIssuer) error {
 		case !ok || id == oauth.PortalClient:
 			return validation.Errorf(field, "there is no client %.120q; create the client first", id)
 		case !client.IsApproved():
-			return validation.Errorf(field, "no administrator has approved the client %.120q; set approved on the client first", id)
+			return validation.Errorf(field, "no administrator has approved the client %.120q; approve it first", id)
 		}
 		return nil
 	}

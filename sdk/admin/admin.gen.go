@@ -150,23 +150,23 @@ type APIKey struct {
 	Application string `json:"application"`
 	CreatedAt   int64  `json:"created_at"`
 
-	// ExpiresAt Absent if the key never expires
+	// ExpiresAt Absent if the API key never expires
 	ExpiresAt *int64 `json:"expires_at,omitzero"`
 
-	// ID The first 24 hexadecimal digits of the key's SHA-256
+	// ID The first 24 hexadecimal digits of the API key's SHA-256
 	ID      string `json:"id"`
 	KeyType string `json:"key_type"`
 
-	// LastUsedAt When a gateway last accepted the key. Absent if none has reported that
+	// LastUsedAt When a gateway last accepted the API key. Absent if none has reported that
 	LastUsedAt *int64   `json:"last_used_at,omitzero"`
 	Name       string   `json:"name,omitzero"`
 	Networks   []string `json:"networks"`
 	Scopes     []string `json:"scopes"`
 
-	// State A key is suspended while its API refuses it
+	// State An API key is suspended while its API refuses it
 	State string `json:"state"`
 
-	// WithheldScopes Scopes of the key that the application may not have at present
+	// WithheldScopes Scopes of the API key that the application may not have at present
 	WithheldScopes []string `json:"withheld_scopes,omitzero"`
 }
 
@@ -318,10 +318,17 @@ type Agent struct {
 	// AccessTokenTyp The typ header of access tokens, unless the API sets one. Defaults to at+jwt. With JWT, an API that does not check aud also accepts ID tokens
 	AccessTokenTyp string `json:"access_token_typ,omitzero"`
 
-	// AllowedOrigins Web origins that may call the OAuth endpoints (CORS), besides the origins of the redirect URIs. Applies only to vetted clients
+	// AllowedOrigins Web origins that may call the OAuth endpoints (CORS), besides the origins of the redirect URIs. Applies only to approved clients
 	AllowedOrigins  []string `json:"allowed_origins,omitzero"`
 	Application     string   `json:"application,omitzero"`
 	ApplicationType string   `json:"application_type,omitzero"`
+
+	// Approved Whether an administrator has approved the client. `skip_consent`, `introspection`, `token_exchange_*` and the client's claim rules take effect only for approved clients. Users see a warning for other clients. An administrator approves a client by registering it or setting one of these fields
+	Approved   *bool  `json:"approved,omitzero"`
+	ApprovedAt *int64 `json:"approved_at,omitzero"`
+
+	// ApprovedBy The administrator who approved the client, as named in the audit log
+	ApprovedBy string `json:"approved_by,omitzero"`
 
 	// AssertionAudienceTokenEndpoint Lets assertions use the token endpoint, or the endpoint that is called, as their audience instead of the issuer
 	AssertionAudienceTokenEndpoint *bool `json:"assertion_audience_token_endpoint,omitzero"`
@@ -536,13 +543,6 @@ type Agent struct {
 	// UserinfoSignedResponseAlg Defaults to plain JSON
 	UserinfoSignedResponseAlg string `json:"userinfo_signed_response_alg,omitzero"`
 
-	// Vetted Whether an administrator has approved the client. `skip_consent`, `introspection`, `token_exchange_*` and the client's claim rules take effect only for approved clients. Users see a warning for other clients. An administrator approves a client by registering it or setting one of these fields
-	Vetted   *bool  `json:"vetted,omitzero"`
-	VettedAt *int64 `json:"vetted_at,omitzero"`
-
-	// VettedBy The administrator who approved the client, as named in the audit log
-	VettedBy string `json:"vetted_by,omitzero"`
-
 	// Waiting Values that the owning tenant has added and this tenant has not accepted yet, by field name. Accept the application again, or set the fields
 	Waiting map[string]any `json:"waiting,omitzero"`
 
@@ -579,10 +579,13 @@ type AgentRequest struct {
 	// AccessTokenTyp The typ header of access tokens, unless the API sets one. Defaults to at+jwt. With JWT, an API that does not check aud also accepts ID tokens
 	AccessTokenTyp string `json:"access_token_typ,omitzero"`
 
-	// AllowedOrigins Web origins that may call the OAuth endpoints (CORS), besides the origins of the redirect URIs. Applies only to vetted clients
+	// AllowedOrigins Web origins that may call the OAuth endpoints (CORS), besides the origins of the redirect URIs. Applies only to approved clients
 	AllowedOrigins  []string `json:"allowed_origins,omitzero"`
 	Application     string   `json:"application,omitzero"`
 	ApplicationType string   `json:"application_type,omitzero"`
+
+	// Approved Whether an administrator has approved the client. `skip_consent`, `introspection`, `token_exchange_*` and the client's claim rules take effect only for approved clients. Users see a warning for other clients. An administrator approves a client by registering it or setting one of these fields
+	Approved *bool `json:"approved,omitzero"`
 
 	// AssertionAudienceTokenEndpoint Lets assertions use the token endpoint, or the endpoint that is called, as their audience instead of the issuer
 	AssertionAudienceTokenEndpoint *bool `json:"assertion_audience_token_endpoint,omitzero"`
@@ -784,9 +787,6 @@ type AgentRequest struct {
 
 	// UserinfoSignedResponseAlg Defaults to plain JSON
 	UserinfoSignedResponseAlg string `json:"userinfo_signed_response_alg,omitzero"`
-
-	// Vetted Whether an administrator has approved the client. `skip_consent`, `introspection`, `token_exchange_*` and the client's claim rules take effect only for approved clients. Users see a warning for other clients. An administrator approves a client by registering it or setting one of these fields
-	Vetted *bool `json:"vetted,omitzero"`
 }
 
 // AgentToken A token that a node remembers in memory. A long scope or audience is shortened
@@ -1038,10 +1038,17 @@ type Client struct {
 	// AccessTokenTyp The typ header of access tokens, unless the API sets one. Defaults to at+jwt. With JWT, an API that does not check aud also accepts ID tokens
 	AccessTokenTyp string `json:"access_token_typ,omitzero"`
 
-	// AllowedOrigins Web origins that may call the OAuth endpoints (CORS), besides the origins of the redirect URIs. Applies only to vetted clients
+	// AllowedOrigins Web origins that may call the OAuth endpoints (CORS), besides the origins of the redirect URIs. Applies only to approved clients
 	AllowedOrigins  []string `json:"allowed_origins,omitzero"`
 	Application     string   `json:"application,omitzero"`
 	ApplicationType string   `json:"application_type,omitzero"`
+
+	// Approved Whether an administrator has approved the client. `skip_consent`, `introspection`, `token_exchange_*` and the client's claim rules take effect only for approved clients. Users see a warning for other clients. An administrator approves a client by registering it or setting one of these fields
+	Approved   *bool  `json:"approved,omitzero"`
+	ApprovedAt *int64 `json:"approved_at,omitzero"`
+
+	// ApprovedBy The administrator who approved the client, as named in the audit log
+	ApprovedBy string `json:"approved_by,omitzero"`
 
 	// AssertionAudienceTokenEndpoint Lets assertions use the token endpoint, or the endpoint that is called, as their audience instead of the issuer
 	AssertionAudienceTokenEndpoint *bool `json:"assertion_audience_token_endpoint,omitzero"`
@@ -1233,13 +1240,6 @@ type Client struct {
 	// UserinfoSignedResponseAlg Defaults to plain JSON
 	UserinfoSignedResponseAlg string `json:"userinfo_signed_response_alg,omitzero"`
 
-	// Vetted Whether an administrator has approved the client. `skip_consent`, `introspection`, `token_exchange_*` and the client's claim rules take effect only for approved clients. Users see a warning for other clients. An administrator approves a client by registering it or setting one of these fields
-	Vetted   *bool  `json:"vetted,omitzero"`
-	VettedAt *int64 `json:"vetted_at,omitzero"`
-
-	// VettedBy The administrator who approved the client, as named in the audit log
-	VettedBy string `json:"vetted_by,omitzero"`
-
 	// Waiting Values that the owning tenant has added and this tenant has not accepted yet, by field name. Accept the application again, or set the fields
 	Waiting map[string]any `json:"waiting,omitzero"`
 
@@ -1279,10 +1279,19 @@ type ClientRegistration struct {
 	// AccessTokenTyp The typ header of access tokens, unless the API sets one. Defaults to at+jwt. With JWT, an API that does not check aud also accepts ID tokens
 	AccessTokenTyp string `json:"access_token_typ,omitzero"`
 
-	// AllowedOrigins Web origins that may call the OAuth endpoints (CORS), besides the origins of the redirect URIs. Applies only to vetted clients
+	// AllowedOrigins Web origins that may call the OAuth endpoints (CORS), besides the origins of the redirect URIs. Applies only to approved clients
 	AllowedOrigins  []string `json:"allowed_origins,omitzero"`
 	Application     string   `json:"application,omitzero"`
 	ApplicationType string   `json:"application_type,omitzero"`
+
+	// Approved Whether an administrator has approved the client. `skip_consent`, `introspection`, `token_exchange_*` and the client's claim rules take effect only for approved clients. Users see a warning for other clients. An administrator approves a client by registering it or setting one of these fields
+	Approved *bool `json:"approved,omitzero"`
+
+	// ApprovedAt Read-only. An update may repeat the value that a GET returns
+	ApprovedAt any `json:"approved_at,omitzero"`
+
+	// ApprovedBy Read-only. An update may repeat the value that a GET returns
+	ApprovedBy any `json:"approved_by,omitzero"`
 
 	// AssertionAudienceTokenEndpoint Lets assertions use the token endpoint, or the endpoint that is called, as their audience instead of the issuer
 	AssertionAudienceTokenEndpoint *bool `json:"assertion_audience_token_endpoint,omitzero"`
@@ -1502,15 +1511,6 @@ type ClientRegistration struct {
 	// UserinfoSignedResponseAlg Defaults to plain JSON
 	UserinfoSignedResponseAlg string `json:"userinfo_signed_response_alg,omitzero"`
 
-	// Vetted Whether an administrator has approved the client. `skip_consent`, `introspection`, `token_exchange_*` and the client's claim rules take effect only for approved clients. Users see a warning for other clients. An administrator approves a client by registering it or setting one of these fields
-	Vetted *bool `json:"vetted,omitzero"`
-
-	// VettedAt Read-only. An update may repeat the value that a GET returns
-	VettedAt any `json:"vetted_at,omitzero"`
-
-	// VettedBy Read-only. An update may repeat the value that a GET returns
-	VettedBy any `json:"vetted_by,omitzero"`
-
 	// Waiting Read-only. An update may repeat the value that a GET returns
 	Waiting any `json:"waiting,omitzero"`
 
@@ -1543,7 +1543,7 @@ type ClientUsage struct {
 	// Refusals The ten latest
 	Refusals []RefusedRequest `json:"refusals"`
 
-	// Refused Refused requests at any endpoint
+	// Refused Requests that nodes have refused, without the mistakes of administrators and developers
 	Refused int64 `json:"refused"`
 	Secrets []struct {
 		CreatedAt  int64  `json:"created_at"`
@@ -1578,10 +1578,17 @@ type ClientWithSecret struct {
 	// AccessTokenTyp The typ header of access tokens, unless the API sets one. Defaults to at+jwt. With JWT, an API that does not check aud also accepts ID tokens
 	AccessTokenTyp string `json:"access_token_typ,omitzero"`
 
-	// AllowedOrigins Web origins that may call the OAuth endpoints (CORS), besides the origins of the redirect URIs. Applies only to vetted clients
+	// AllowedOrigins Web origins that may call the OAuth endpoints (CORS), besides the origins of the redirect URIs. Applies only to approved clients
 	AllowedOrigins  []string `json:"allowed_origins,omitzero"`
 	Application     string   `json:"application,omitzero"`
 	ApplicationType string   `json:"application_type,omitzero"`
+
+	// Approved Whether an administrator has approved the client. `skip_consent`, `introspection`, `token_exchange_*` and the client's claim rules take effect only for approved clients. Users see a warning for other clients. An administrator approves a client by registering it or setting one of these fields
+	Approved   *bool  `json:"approved,omitzero"`
+	ApprovedAt *int64 `json:"approved_at,omitzero"`
+
+	// ApprovedBy The administrator who approved the client, as named in the audit log
+	ApprovedBy string `json:"approved_by,omitzero"`
 
 	// AssertionAudienceTokenEndpoint Lets assertions use the token endpoint, or the endpoint that is called, as their audience instead of the issuer
 	AssertionAudienceTokenEndpoint *bool `json:"assertion_audience_token_endpoint,omitzero"`
@@ -1775,13 +1782,6 @@ type ClientWithSecret struct {
 
 	// UserinfoSignedResponseAlg Defaults to plain JSON
 	UserinfoSignedResponseAlg string `json:"userinfo_signed_response_alg,omitzero"`
-
-	// Vetted Whether an administrator has approved the client. `skip_consent`, `introspection`, `token_exchange_*` and the client's claim rules take effect only for approved clients. Users see a warning for other clients. An administrator approves a client by registering it or setting one of these fields
-	Vetted   *bool  `json:"vetted,omitzero"`
-	VettedAt *int64 `json:"vetted_at,omitzero"`
-
-	// VettedBy The administrator who approved the client, as named in the audit log
-	VettedBy string `json:"vetted_by,omitzero"`
 
 	// Waiting Values that the owning tenant has added and this tenant has not accepted yet, by field name. Accept the application again, or set the fields
 	Waiting map[string]any `json:"waiting,omitzero"`
@@ -3190,6 +3190,10 @@ type Problem struct {
 
 // RefusedRequest defines model for RefusedRequest.
 type RefusedRequest struct {
+	// API The API that was called at the gateway
+	API      string `json:"api,omitzero"`
+	APIKeyID string `json:"api_key_id,omitzero"`
+
 	// AtMs Unix milliseconds
 	AtMs int64 `json:"at_ms"`
 
@@ -3206,10 +3210,25 @@ type RefusedRequest struct {
 	Detail string `json:"detail,omitzero"`
 
 	// Error The error code
-	Error     string `json:"error,omitzero"`
+	Error string `json:"error,omitzero"`
+
+	// Gateway The name of the gateway that has refused it. Absent if a node has
+	Gateway   string `json:"gateway,omitzero"`
+	GatewayID string `json:"gateway_id,omitzero"`
 	GrantType string `json:"grant_type,omitzero"`
-	Method    string `json:"method"`
-	Node      string `json:"node"`
+
+	// Instance The name of the gateway's process
+	Instance string `json:"instance,omitzero"`
+	Method   string `json:"method"`
+
+	// Node The node that has refused it, or to which the gateway has reported it
+	Node string `json:"node"`
+
+	// Path The path that was called at the gateway, as far as it consists of plain words
+	Path string `json:"path,omitzero"`
+
+	// Reason The gateway's X-Keyraft-Reason
+	Reason string `json:"reason,omitzero"`
 
 	// Remote The caller's address
 	Remote    string `json:"remote,omitzero"`
@@ -3398,7 +3417,7 @@ type RevocationRequest struct {
 	// IssuedBefore Limits the revocation to tokens issued (iat) and sessions started at or before this time
 	IssuedBefore *int64 `json:"issued_before,omitzero"`
 
-	// KeyID Revokes all tokens signed with this key
+	// KeyID Revokes all tokens that this signing key has signed
 	KeyID string `json:"key_id,omitzero"`
 
 	// KeyManager The key manager that the token, client or subject belongs to; by default the built-in one. At a global key manager, the revocation counts in this tenant, or in all if an operator sends it in the tenant `default`
@@ -3971,7 +3990,7 @@ type SubscriptionMembers struct {
 	// ClientID Instead of an application
 	ClientID string `json:"client_id,omitzero"`
 
-	// KeyManager Of the client. The default is resident
+	// KeyManager Of the client. The default is the built-in one
 	KeyManager string `json:"key_manager,omitzero"`
 
 	// Keys The default is all
@@ -4717,7 +4736,7 @@ type Traffic struct {
 	// Intervals Oldest first and without gaps
 	Intervals []TrafficInterval `json:"intervals"`
 
-	// Refused Refused requests at any endpoint
+	// Refused Requests that nodes have refused, without the mistakes of administrators and developers
 	Refused int64 `json:"refused"`
 
 	// Tokens Successful token requests
@@ -4742,7 +4761,7 @@ type TrustedIssuer struct {
 	// Audiences Accepted aud values in addition to Keyraft's issuer and token endpoint. For SAML, they also count as recipients
 	Audiences []string `json:"audiences,omitzero"`
 
-	// BearerTokenFile A file on the nodes with a token for fetching the keys. The node setting `issuer_token_files` must allow it for this tenant and URL, and names the CAs
+	// BearerTokenFile A file on the nodes with a token for fetching its public keys. The node setting `issuer_token_files` must allow it for this tenant and URL, and names the CAs
 	BearerTokenFile string `json:"bearer_token_file,omitzero"`
 
 	// BoundClaims Conditions on the claims of the issuer's tokens. Each listed claim must match one of its listed values. In a
@@ -4761,7 +4780,7 @@ type TrustedIssuer struct {
 	// ClientCertificate A certificate for mutual TLS in PEM format, followed by its chain
 	ClientCertificate string `json:"client_certificate,omitzero"`
 
-	// ClientID The vetted client that the issuer's tokens belong to. Such a token needs no client credentials, and a JWT can authenticate this client
+	// ClientID The approved client that the issuer's tokens belong to. Such a token needs no client credentials, and a JWT can authenticate this client
 	ClientID string `json:"client_id,omitzero"`
 
 	// ClientKey The key of `client_certificate`. Responses show `{"set": true}`. If omitted, the stored key is kept. Send it again with another address or CA
@@ -4836,10 +4855,10 @@ type TrustedIssuerMembers struct {
 	// Audiences Accepted aud values in addition to Keyraft's issuer and token endpoint. For SAML, they also count as recipients
 	Audiences []string `json:"audiences,omitzero"`
 
-	// BearerToken A token for fetching the keys. Stored sealed and never returned. If omitted, the stored token is kept, and an empty one removes it. Send it again with another URL or CA
+	// BearerToken A token for fetching its public keys. Stored sealed and never returned. If omitted, the stored token is kept, and an empty one removes it. Send it again with another URL or CA
 	BearerToken string `json:"bearer_token,omitzero"`
 
-	// BearerTokenFile A file on the nodes with a token for fetching the keys. The node setting `issuer_token_files` must allow it for this tenant and URL, and names the CAs
+	// BearerTokenFile A file on the nodes with a token for fetching its public keys. The node setting `issuer_token_files` must allow it for this tenant and URL, and names the CAs
 	BearerTokenFile string `json:"bearer_token_file,omitzero"`
 
 	// BoundClaims Conditions on the claims of the issuer's tokens. Each listed claim must match one of its listed values. In a
@@ -4858,7 +4877,7 @@ type TrustedIssuerMembers struct {
 	// ClientCertificate A certificate for mutual TLS in PEM format, followed by its chain
 	ClientCertificate string `json:"client_certificate,omitzero"`
 
-	// ClientID The vetted client that the issuer's tokens belong to. Such a token needs no client credentials, and a JWT can authenticate this client
+	// ClientID The approved client that the issuer's tokens belong to. Such a token needs no client credentials, and a JWT can authenticate this client
 	ClientID string `json:"client_id,omitzero"`
 
 	// ClientKey The key of `client_certificate`. Responses show `{"set": true}`. If omitted, the stored key is kept. Send it again with another address or CA
@@ -6392,7 +6411,7 @@ func ListAllExpiring(params *ListAllExpiringParams) Call[ExpiringList] {
 	return Call[ExpiringList]{req}
 }
 
-// RotateGossipKeys is POST /admin/v1/cluster/gossip-keys/rotate: Rotate the key of a gossip pool.
+// RotateGossipKeys is POST /admin/v1/cluster/gossip-keys/rotate: Rotate the gossip key of a pool.
 func RotateGossipKeys(body RotateGossipRequest) Call[RotatedGossip] {
 	req := Request{Method: "POST", Path: "/admin/v1/cluster/gossip-keys/rotate", Body: body}
 	return Call[RotatedGossip]{req}
@@ -6404,7 +6423,7 @@ func CreateJoinToken(body JoinTokenRequest) Call[JoinToken] {
 	return Call[JoinToken]{req}
 }
 
-// ListClusterKeys is GET /admin/v1/cluster/keys: List the versions of the keys that all nodes share.
+// ListClusterKeys is GET /admin/v1/cluster/keys: List the versions of the cluster keys.
 func ListClusterKeys(params *ListClusterKeysParams) Call[ClusterKeyList] {
 	req := Request{Method: "GET", Path: "/admin/v1/cluster/keys"}
 	if params != nil {
@@ -6414,7 +6433,7 @@ func ListClusterKeys(params *ListClusterKeysParams) Call[ClusterKeyList] {
 	return Call[ClusterKeyList]{req}
 }
 
-// RotateClusterKey is POST /admin/v1/cluster/keys/{name}/rotate: Rotate a key that all nodes share.
+// RotateClusterKey is POST /admin/v1/cluster/keys/{name}/rotate: Rotate a cluster key.
 func RotateClusterKey(name string, body RotateClusterKeyJSONBody) Call[ClusterKey] {
 	segment0 := url.PathEscape(name)
 	req := Request{Method: "POST", Path: "/admin/v1/cluster/keys/" + segment0 + "/rotate", Body: body}

@@ -3,6 +3,7 @@ package gateway
 import (
 	"context"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -26,7 +27,7 @@ const (
 )
 
 // errCredential means that a node rejected the gateway's credential.
-var errCredential = errors.New("the node refuses this gateway's credential; create a new one with POST /admin/v1/gateways and install it")
+var errCredential = errors.New("the node refuses this gateway's credential; register the gateway again, and install the new credential")
 
 // errUpstream means that a node's request to a third-party key manager failed.
 var errUpstream = errors.New("the key manager's server does not respond; see the node's log")
@@ -121,7 +122,7 @@ func (c *client) doAs(ctx context.Context, id *processID, make func() (*http.Req
 		req.Header.Set(wire.HeaderBound, c.maxStaleness)
 		resp, err := c.http.Do(req.WithContext(ctx))
 		if err != nil {
-			return nil, withoutURL(err)
+			return nil, explainCertificate(withoutURL(err))
 		}
 		if resp.StatusCode != http.StatusUnauthorized { // a 403 comes from a proxy, and must not close the gateway
 			return resp, nil
@@ -135,6 +136,14 @@ func (c *client) doAs(ctx context.Context, id *processID, make func() (*http.Req
 			return nil, errCredential
 		}
 	}
+}
+
+// explainCertificate says what to do about a node's certificate that this process does not trust.
+func explainCertificate(err error) error {
+	if _, isUnknown := errors.AsType[x509.UnknownAuthorityError](err); isUnknown {
+		return errors.New("the node's certificate is signed by an unknown authority; give that CA to the gateway with --cacert, or in Config.TLS")
+	}
+	return err
 }
 
 // withoutURL unwraps a *url.Error, to keep the long URL out of messages.

@@ -139,7 +139,7 @@ func (c *Config) applyDefaults() error {
 	}
 	hasCertificate := c.TLS != nil && (len(c.TLS.Certificates) > 0 || c.TLS.GetClientCertificate != nil)
 	if c.Credential == nil && c.CredentialFile == "" && !hasCertificate {
-		return errors.New("gateway: no credential; create one with POST /admin/v1/gateways and name its file")
+		return errors.New("gateway: no credential; register a gateway, and name the file with its credential")
 	}
 	c.FailMode = cmp.Or(c.FailMode, FailClosed)
 	if c.FailMode != FailClosed && c.FailMode != FailOpen {

@@ -74,7 +74,7 @@ var serviceFolders = []string{
 // forEveryPackage lists the helpers for errors, caches, timers and traces, which need no rule.
 var forEveryPackage = []string{
 	"internal/limit/tick", "internal/validation", "internal/limit/bounded", "internal/net/retryafter", "internal/tracing",
-	"internal/refusals",
+	"internal/refusals", "internal/wording",
 }
 
 // libraryOwners maps each restricted library to the packages that may import it.

@@ -67,7 +67,7 @@ func alertOf(err error) string {
 
 func describeCertificate(err error) string {
 	if _, ok := errors.AsType[x509.UnknownAuthorityError](err); ok {
-		return "its TLS certificate is signed by an unknown authority; give that CA in ca_certificates (--ca-file)"
+		return "its TLS certificate is signed by an unknown authority; give that CA in ca_certificates"
 	}
 	if wrong, ok := errors.AsType[x509.HostnameError](err); ok {
 		names := slices.Clone(wrong.Certificate.DNSNames)

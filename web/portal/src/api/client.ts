@@ -37,8 +37,7 @@ export class Problem extends Error {
   }
 }
 
-// refused converts an error response to a Problem. Where the API asks for a retry with a parameter, the portal offers a
-// button.
+// refused converts an error response to a Problem. The server words it for the portal, which it knows by its header.
 const refused = async (answer: Response) => {
   let doc: Record<string, unknown> = {}
   try {
@@ -47,7 +46,7 @@ const refused = async (answer: Response) => {
     // The body is not JSON, for example a proxy's error page.
   }
   const text = (name: string) => (typeof doc[name] === 'string' ? (doc[name] as string) : '')
-  return new Problem(answer.status, text('code') || text('error') || String(answer.status), (text('detail') || text('error_description') || answer.statusText).replace(/[;,.(][^;,.(]*\?\w+=true.*/, ''), text('field'), answer.headers.get('X-Request-Id') ?? '', doc)
+  return new Problem(answer.status, text('code') || text('error') || String(answer.status), text('detail') || text('error_description') || answer.statusText, text('field'), answer.headers.get('X-Request-Id') ?? '', doc)
 }
 
 /** send requests a path under this tenant or another prefix. It retries once if the access token has expired. */

@@ -122,7 +122,7 @@ const One = ({ id }: { id: string }) => {
             <Switch label={t('common.enabled')} description={t('clients.disable_help')} checked={change.isPending ? change.variables : c.enabled} onChange={(e) => change.mutate(e.currentTarget.checked)} />
             <RevokeThese of={{ client_id: c.client_id }} />
           </Group>
-          {c.client_id_metadata_document ? <Text size="sm">{t('documents.client')}</Text> : <Switch label={t('clients.approved')} description={t('clients.approved_help')} checked={approve.isPending ? vet.variables : Boolean(c.approved)} onChange={(e) => approve.mutate(e.currentTarget.checked)} />}
+          {c.client_id_metadata_document ? <Text size="sm">{t('documents.client')}</Text> : <Switch label={t('clients.approved')} description={t('clients.approved_help')} checked={approve.isPending ? approve.variables : Boolean(c.approved)} onChange={(e) => approve.mutate(e.currentTarget.checked)} />}
           {c.approved_by && <Text size="sm" c="dimmed">{t('clients.approved_by', { who: c.approved_by, when: moment(t, c.approved_at) })}</Text>}
           {c.waiting && <><Text size="sm">{t('clients.waiting', { tenant: c.shared_by ?? '' })}</Text><Copyable label="JSON" value={JSON.stringify(c.waiting, null, 2)} /></>}
           <Failure error={change.error ?? approve.error} />

@@ -1,0 +1,56 @@
+// Package wording lets one error text speak in the terms of the API, the command line and the portal.
+//
+// A text for administrators and developers names no HTTP method, query parameter, command or flag; test/arch checks
+// that. If an option of the call would help, a clause after a semicolon names it, as in
+//
+//	the role is still used; to delete it anyway, use the option force
+//
+// The API then says ?force=true, and the command line --force. The portal has a button, and leaves the clause out.
+package wording
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var option = regexp.MustCompile(`\bthe option ([a-z_]+)`)
+
+// switches are the options that the API takes as query parameters.
+var switches = []string{"force", "confirm_lockout", "foreign", "exact", "dry_run"}
+
+// ForAPI returns text with query parameters in place of the options. The others are fields of the request.
+func ForAPI(text string) string {
+	return rewrite(text, func(name string) string {
+		if slices.Contains(switches, name) {
+			return "?" + name + "=true"
+		}
+		return "the field " + name
+	})
+}
+
+// ForPortal returns text without the clauses that name an option.
+func ForPortal(text string) string { return rewrite(text, func(string) string { return "" }) }
+
+// ForCommand returns text with flags in place of the options. flagOf returns a flag with its dashes, or "" if the
+// command has none for the option. That clause is then left out.
+func ForCommand(text string, flagOf func(option string) string) string { return rewrite(text, flagOf) }
+
+// rewrite replaces each option by its term, and drops the clause of one whose term is "". The first clause always stays.
+func rewrite(text string, termOf func(name string) string) string {
+	var kept []string
+	for clause := range strings.SplitSeq(text, "; ") {
+		isKnown := true
+		worded := option.ReplaceAllStringFunc(clause, func(found string) string {
+			term := termOf(option.FindStringSubmatch(found)[1])
+			isKnown = isKnown && term != ""
+			return term
+		})
+		if isKnown {
+			kept = append(kept, worded)
+		} else if kept == nil {
+			kept = append(kept, clause)
+		}
+	}
+	return strings.Join(kept, "; ")
+}
