@@ -16,7 +16,7 @@ func TestOwnerCannotWidenCopy(t *testing.T) {
 	owner := root.createTenant("owner")
 	acme := root.createTenant("acme")
 	for _, tt := range []struct {
-		patch         string
+		patch           string
 		approved, login bool
 	}{
 		{`{"scope":"read"}`, true, true},

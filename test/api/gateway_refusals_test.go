@@ -36,7 +36,7 @@ func TestTheRequestIDOfEveryListenerFindsItsRefusal(t *testing.T) {
 	f := newMCPFixture(t)
 	token := f.issue("orders:read", mcp)
 	const secret = "tiger~lily.Moon~river.9"
-	proxy, check := f.at(t, "proxy_listen"), f.at(t, "listen")
+	proxy, check, extAuthz := f.at(t, "proxy_listen"), f.at(t, "listen"), f.at(t, "ext_authz_listen")
 	conn, err := grpc.NewClient(f.addr["ext_authz_grpc_listen"], grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()
@@ -57,7 +57,7 @@ func TestTheRequestIDOfEveryListenerFindsItsRefusal(t *testing.T) {
 		},
 		"unknown API":   {check.As("").Send("GET", "/validate?api="+secret, nil).Header, "no_token", "REDACTED", "", ""},
 		"bad request":   {check.As("").Send("GET", "/validate?api=", nil).Header, "bad_request", "", "", ""},
-		"ext_authz":     {f.at(t, "ext_authz_listen").As("").Send("GET", "/plain/a", nil, "X-Keyraft-Api", "plain").Header, "no_token", "plain", "/plain/a", ""},
+		"ext_authz":     {extAuthz.As("").Send("GET", "/plain/a", nil, "X-Keyraft-Api", "plain").Header, "no_token", "plain", "/plain/a", ""},
 		"gRPC":          {http.Header{"X-Request-Id": {"of-envoy"}}, "no_token", "plain", "/plain", ""},
 		"reverse proxy": {proxy.As("Bearer "+token).Send("GET", "/nowhere", nil).Header, "unknown_api", "", "/nowhere", ""},
 		"MCP": {
@@ -66,7 +66,8 @@ func TestTheRequestIDOfEveryListenerFindsItsRefusal(t *testing.T) {
 		},
 	} {
 		r := awaitRefusal(t, &f.acme.Client, c.header)
-		assert.Equal(t, []string{"edge", "acme", c.reason, c.api, c.path, c.client}, []string{r.Gateway, r.Tenant, r.Reason, r.API, r.Path, r.Client}, name)
+		got := []string{r.Gateway, r.Tenant, r.Reason, r.API, r.Path, r.Client}
+		assert.Equal(t, []string{"edge", "acme", c.reason, c.api, c.path, c.client}, got, name)
 		assert.NotContains(t, fmt.Sprint(*r), "tiger", name)
 	}
 }

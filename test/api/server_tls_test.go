@@ -232,7 +232,7 @@ func TestAKeyManagerIsAddedFromADFSBehindItsOwnCA(t *testing.T) {
 		fmt.Fprintf(w, `{"issuer":%q,"access_token_issuer":%q,"token_endpoint":"%[1]s/token","jwks_uri":"%[1]s/jwks"}`, "https://"+r.Host, issuer)
 	})
 	m := moveBehindMutualTLS(t, adfs.Server)
-	b.expectCLI(0, "key-manager", "add", "adfs", adfs.URL, "--ca-file", m.caFile, "--client-cert-file", m.certFile,
+	b.expectCLI(0, "key-manager", "create", "adfs", adfs.URL, "--ca-file", m.caFile, "--client-cert-file", m.certFile,
 		"--client-key-file", m.keyFile, "--set", "scopes_claim=realm_access.roles")
 	request := gateway.Request{Token: adfs.Token("k1", object{"iss": issuer, "scp": nil, "realm_access": object{"roles": []string{"nested"}}})}
 	b.awaitReason("", request)

@@ -88,7 +88,7 @@ func TestMoveFromHydra(t *testing.T) {
 		require.Contains(t, h.run(1, command), want, "want %s in", want)
 	}
 	h.awaitKeys()
-	for _, command := range []string{"keyraft key-manager add", "keyraft key-manager update", "keyraft api create"} {
+	for _, command := range []string{"keyraft key-manager create", "keyraft key-manager update", "keyraft api create"} {
 		h.run(0, h.findCommand(command, false))
 	}
 	var hydraToken string

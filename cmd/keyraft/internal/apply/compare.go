@@ -191,6 +191,8 @@ func buildBody(v any, send []*secretRef, isPatch bool) any {
 			switch secret, isSecret := value.(*secretRef); {
 			case isSecret && slices.Contains(send, secret):
 				members[name] = *secret.value
+			case name == "value" && v["claim"] != nil && value != nil: // a fixed claim, in which null is data
+				members[name] = value
 			case !isSecret && (value != nil || isPatch):
 				members[name] = buildBody(value, send, isPatch)
 			}

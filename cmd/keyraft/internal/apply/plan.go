@@ -326,12 +326,15 @@ func (p *Plan) CountChanges() int {
 	return n
 }
 
-// ReadSecrets reads the secrets that the plan sends, and no others. Call it before Run. The error is of type
-// Problems.
-func (p *Plan) ReadSecrets(lookupEnv func(name string) (string, bool)) error {
+// ReadSecrets reads the secrets that the plan sends, and no others. Call it before Run. With onlyFiles, it leaves out
+// those in environment variables, which the reviewer of a plan need not have. The error is of type Problems.
+func (p *Plan) ReadSecrets(lookupEnv func(name string) (string, bool), onlyFiles bool) error {
 	var problems Problems
 	for _, s := range p.Steps {
 		for _, secret := range s.send {
+			if onlyFiles && secret.env != "" {
+				continue
+			}
 			if err := secret.read(filepath.Dir(s.doc.file), lookupEnv); err != nil {
 				problems.add(s.doc.locate(secret.member()), "%s: %v", secret.member(), err)
 			}

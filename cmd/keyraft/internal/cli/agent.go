@@ -148,8 +148,9 @@ func newAgentUpdateCommand(c console, dial dialer) *cobra.Command {
 func newAgentStopCommand(c console, dial dialer) *cobra.Command {
 	var user, root, token, wait, timeout string
 	cmd := &cobra.Command{
-		Use:   "stop [AGENT]",
-		Short: "Stop an agent, everything that a user started, or a tree of tokens",
+		Use:     "stop [AGENT]",
+		Aliases: []string{"disable"},
+		Short:   "Stop an agent, everything that a user started, or a tree of tokens",
 		Long: `Stop an agent, everything that a user started, or a tree of tokens. Each stop is one write.
 
 With AGENT, the agent and the agents below it get no more tokens until you resume them. Their
@@ -201,6 +202,7 @@ time, the exit code is 1, but the stop still applies.`,
 func newAgentResumeCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
 		Use:     "resume AGENT",
+		Aliases: []string{"enable"},
 		Short:   "Let a stopped agent get tokens again; the agents below it stay stopped",
 		Example: "  keyraft agent resume planner",
 		Args:    requireArgs("AGENT"),

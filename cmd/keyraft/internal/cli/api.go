@@ -7,12 +7,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/sdk/admin"
 )
 
 // newAPICommand builds "keyraft api", which manages the APIs that gateways protect.
 func newAPICommand(c console, dial dialer) *cobra.Command {
 	cmd := resourceKind{
 		noun: "API", use: "api", path: "/admin/v1/apis",
+		schema:  admin.APIMembers{},
 		example: "orders --context /orders --key-manager resident --key-manager okta --resource \"GET /{id}=orders:read\"",
 		fields: []resourceFlag{
 			{"kind", "kind", "http (the default), or mcp for an MCP server, whose --audience is its address", false},
@@ -50,7 +52,7 @@ func addAPIFlags(cmd *cobra.Command) {
 	f.Bool("backend-jwt", false, "give the backend a short JWT that the gateway signs (backend_jwt)")
 	f.StringSlice("api-key-header", nil, "headers that may hold an API key; by default, Authorization, ApiKey and X-API-Key (api_key_header)")
 	f.Bool("api-keys", true, "set to false to refuse API keys for this API (api_keys)")
-	f.Bool("enabled", true, "set to false to refuse every token for this API (enabled)")
+	f.Bool("enabled", true, "set to false to have gateways refuse every token for this API; a service that checks tokens itself does not notice (enabled)")
 }
 
 // setAPIFields copies the flags of addAPIFlags into the request body, if they were given.

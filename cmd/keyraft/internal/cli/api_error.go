@@ -15,7 +15,11 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
 	"github.com/keyraft/keyraft/internal/net/retryafter"
+	"github.com/keyraft/keyraft/internal/wording"
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
@@ -59,7 +63,8 @@ func (a *api) parseError(r request, resp *http.Response, answer []byte) error {
 	e.field = doc.Field
 	e.missing = doc.Missing
 	text := cmp.Or(doc.Description, doc.Detail, doc.Title, doc.Error, doc.Code)
-	if doc.Field != "" && !strings.HasPrefix(text, doc.Field) {
+	isHeader := doc.Field == "If-Match" || doc.Field == "Idempotency-Key" // the command sets them itself
+	if doc.Field != "" && !isHeader && !strings.HasPrefix(text, doc.Field) {
 		text = doc.Field + ": " + text
 	}
 	if e.code != "" && !strings.Contains(text, e.code) {
@@ -97,9 +102,9 @@ func (a *api) errorHint(r request, e *apiError) string {
 // describeUnexpected describes an error response that is not in Keyraft's format, such as a proxy's redirect.
 func (a *api) describeUnexpected(resp *http.Response) string {
 	if to := resp.Header.Get("Location"); to != "" && resp.StatusCode/100 == 3 {
-		return fmt.Sprintf("%s answered %s to %s, which is not followed; set --addr or KEYRAFT_ADDR to the node itself", a.node, oneLine(resp.Status), oneLine(to))
+		return fmt.Sprintf("%s answered %s to %s, which is not followed; set --addr or KEYRAFT_ADDR to the node itself", a.currentNode(), oneLine(resp.Status), oneLine(to))
 	}
-	return fmt.Sprintf("%s answered %s without saying why; if it is not a Keyraft node, set --addr or KEYRAFT_ADDR", a.node, oneLine(resp.Status))
+	return fmt.Sprintf("%s answered %s without saying why; if it is not a Keyraft node, set --addr or KEYRAFT_ADDR", a.currentNode(), oneLine(resp.Status))
 }
 
 func retryAfter(resp *http.Response) time.Duration {
@@ -125,22 +130,53 @@ func (a *api) explainConnError(err error) error {
 	case errors.Is(err, context.Canceled):
 		return context.Canceled
 	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, errRefusedOnWindows):
-		return fmt.Errorf("nothing listens at %s; start a node with 'keyraft server --dev', or point --addr or KEYRAFT_ADDR to one", a.node)
+		return fmt.Errorf("nothing listens at %s; start a node with 'keyraft server --dev', or point --addr or KEYRAFT_ADDR to one", a.currentNode())
 	case errors.As(err, &dns):
-		return fmt.Errorf("the host of %s is not known; check --addr or KEYRAFT_ADDR", a.node)
+		return fmt.Errorf("the host of %s is not known; check --addr or KEYRAFT_ADDR", a.currentNode())
 	case errors.As(err, &unknown):
-		return fmt.Errorf("the certificate of %s is signed by an authority that this machine does not know; name it with --cacert or KEYRAFT_CACERT", a.node)
+		return fmt.Errorf("the certificate of %s is signed by an authority that this machine does not know; name it with --cacert or KEYRAFT_CACERT", a.currentNode())
 	case errors.As(err, &name):
-		return fmt.Errorf("the certificate of %s is for another name; use that name in --addr or KEYRAFT_ADDR", a.node)
+		return fmt.Errorf("the certificate of %s is for another name; use that name in --addr or KEYRAFT_ADDR", a.currentNode())
 	case errors.As(err, &invalid):
-		return fmt.Errorf("the certificate of %s is not valid (%v); renew it", a.node, invalid)
+		return fmt.Errorf("the certificate of %s is not valid (%v); renew it", a.currentNode(), invalid)
 	case errors.As(err, &record), strings.Contains(err.Error(), "server gave HTTP response to HTTPS client"):
-		return fmt.Errorf("%s speaks plain HTTP; use http:// in --addr or KEYRAFT_ADDR", a.node)
+		return fmt.Errorf("%s speaks plain HTTP; use http:// in --addr or KEYRAFT_ADDR", a.currentNode())
 	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &timeout) && timeout.Timeout():
-		return fmt.Errorf("%s did not respond in time; try again, or use another node with --addr", a.node)
+		return fmt.Errorf("%s did not respond in time; try again, or use another node with --addr", a.currentNode())
 	}
 	if wrapped, ok := errors.AsType[*url.Error](err); ok {
 		err = wrapped.Err // the wrapper repeats the method and URL
 	}
-	return fmt.Errorf("cannot reach %s: %w; check --addr or KEYRAFT_ADDR", a.node, err)
+	return fmt.Errorf("cannot reach %s: %w; check --addr or KEYRAFT_ADDR", a.currentNode(), err)
+}
+
+// wordError returns the text of an error in the terms of the command that has failed.
+func wordError(cmd *cobra.Command, err error) string {
+	text := wordForCommand(cmd, explainNotFound(cmd, err))
+	refusal, ok := errors.AsType[*apiError](err)
+	if !ok {
+		return text
+	}
+	if refusal.code == "exists" && cmd.Name() == "create" && findChild(cmd.Parent(), "update") != nil {
+		return text + "; see '" + cmd.Parent().CommandPath() + " update'"
+	}
+	field, _, _ := strings.Cut(refusal.field, "[")
+	for _, f := range givenFlags(cmd) {
+		if fieldOfFlag(cmd, f) == field && f.Name != field && !strings.Contains(text, "--") {
+			return text + "; check --" + f.Name
+		}
+	}
+	return text
+}
+
+// wordForCommand puts the flags of cmd in place of the options that a text of the server names.
+func wordForCommand(cmd *cobra.Command, text string) string {
+	return wording.ForCommand(text, func(option string) (flag string) {
+		cmd.Flags().VisitAll(func(f *pflag.Flag) {
+			if strings.ReplaceAll(fieldOfFlag(cmd, f), "-", "_") == option {
+				flag = "--" + f.Name
+			}
+		})
+		return flag
+	})
 }

@@ -125,7 +125,7 @@ func TestConnectionErrorsAreExplained(t *testing.T) {
 }
 
 func TestRefusedConnectionOnWindows(t *testing.T) {
-	err := new(api).explainConnError(&net.OpError{Op: "dial", Err: os.NewSyscallError("connectex", errRefusedOnWindows)})
+	err := (&api{nodes: []string{defaultAddr}}).explainConnError(&net.OpError{Op: "dial", Err: os.NewSyscallError("connectex", errRefusedOnWindows)})
 	assert.ErrorContains(t, err, "nothing listens")
 }
 

@@ -53,7 +53,7 @@ difference and what it could not convert. Whatever you have changed by hand stay
 			if err != nil {
 				return fmt.Errorf("%s: %w", args[0], err)
 			}
-			return printAPIImport(out, answer)
+			return printAPIImport(cmd, out, answer)
 		}),
 	}
 	addAccessFlags(cmd)
@@ -63,7 +63,7 @@ difference and what it could not convert. Whatever you have changed by hand stay
 	f.StringVar(&body.Address, "address", "", "URL that the catalogue shows, instead of the document's")
 	f.StringSliceVar(&body.Audience, "audience", nil, "accepted token audiences")
 	f.StringSliceVar(&body.KeyManagers, "key-manager", nil, "key managers whose tokens the API accepts")
-	f.StringArrayVar(&schemes, "scheme", nil, `"NAME=SCOPE": accept a token with this scope in place of a security scheme, also in later imports; "NAME=" accepts any token, and "NAME" undoes it; may be repeated`)
+	f.StringArrayVar(&schemes, "scheme", nil, `"NAME=SCOPE": accept a token with this scope in place of a security scheme, also in later imports; "NAME=" accepts any token, and "NAME" undoes it; may be repeated (schemes)`)
 	body.SelfService = f.Bool("self-service", false, "let developers choose the new scopes; by default, only administrators can give them to a client")
 	body.Overwrite = f.Bool("overwrite", false, "also replace the operations and settings that were changed by hand")
 	body.DryRun = f.Bool("dry-run", false, "show the differences and change nothing")
@@ -103,7 +103,7 @@ func readAPIDocument(path string) (string, error) {
 	return string(text), err
 }
 
-func printAPIImport(out printer, answer json.RawMessage) error {
+func printAPIImport(cmd *cobra.Command, out printer, answer json.RawMessage) error {
 	if out.json {
 		return out.printJSON(answer)
 	}
@@ -116,7 +116,7 @@ func printAPIImport(out printer, answer json.RawMessage) error {
 		lines = append(lines, oneLine(formatAPIChange(change)))
 	}
 	for _, note := range report.Notes {
-		text := note.Detail
+		text := wordForCommand(cmd, note.Detail)
 		if note.Further != nil {
 			note.Place += fmt.Sprintf(" and %d more", *note.Further)
 		}

@@ -14,9 +14,9 @@ import (
 
 // newAPIKeyCommand builds "keyraft api-key", which manages the API keys of applications.
 func newAPIKeyCommand(c console, dial dialer) *cobra.Command {
-	cmd := newParentCommand("api-key", "Manage the keys with which applications call one API", "  keyraft api-key create Shop --api orders",
+	cmd := newParentCommand("api-key", "Manage the API keys with which applications call one API", "  keyraft api-key create Shop --api orders",
 		newAPIKeyCreateCommand(dial), newAPIKeyListCommand(dial), newAPIKeyRegenerateCommand(c, dial), newAPIKeyRevokeCommand(c, dial))
-	cmd.Long = `Manage the keys with which applications call one API.
+	cmd.Long = `Manage the API keys with which applications call one API.
 
 --token accepts a developer's access token with the scope keyraft:applications, or an admin
 token. An administrator revokes a leaked key with 'keyraft token revoke KEY'. See
@@ -45,7 +45,7 @@ func newAPIKeyCreateCommand(dial dialer) *cobra.Command {
 	}
 	printNewAPIKey(cmd, dial, func(cmd *cobra.Command, args []string) (admin.Operation, error) {
 		if api == "" {
-			return nil, usage.Errorf("--api is missing; name the API that the key is for")
+			return nil, usage.Errorf("--api is missing; name the API that the API key is for")
 		}
 		body := map[string]any{"api": api}
 		setChangedFields(cmd, body, []flagField{
@@ -55,12 +55,12 @@ func newAPIKeyCreateCommand(dial dialer) *cobra.Command {
 		return applicationRequest("POST", body, args[0], "api-keys"), nil
 	})
 	f := cmd.Flags()
-	f.StringVar(&api, "api", "", "name of the API that the key is for (api)")
+	f.StringVar(&api, "api", "", "name of the API that the API key is for (api)")
 	f.StringVar(&keyType, "type", "PRODUCTION", "PRODUCTION or SANDBOX (key_type)")
-	f.StringVar(&name, "name", "", "where the key is used, for your own records (name)")
-	f.StringSliceVar(&scopes, "scope", nil, "scopes of the key; by default, all scopes of the API that the application may have (scopes)")
-	f.StringSliceVar(&networks, "network", nil, "addresses or CIDR networks from which the key may be used; by default, all (networks)")
-	f.DurationVar(&lifetime, "ttl", 0, "lifetime of the key; by default, it never expires (expires_in)")
+	f.StringVar(&name, "name", "", "where the API key is used, for your own records (name)")
+	f.StringSliceVar(&scopes, "scope", nil, "scopes of the API key; by default, all scopes of the API that the application may have (scopes)")
+	f.StringSliceVar(&networks, "network", nil, "addresses or CIDR networks from which the API key may be used; by default, all (networks)")
+	f.DurationVar(&lifetime, "ttl", 0, "lifetime of the API key; by default, it never expires (expires_in)")
 	return cmd
 }
 
@@ -85,7 +85,7 @@ func newAPIKeyListCommand(dial dialer) *cobra.Command {
 			{"LAST USED", "last_used_at", formatUnixTime},
 		}, "no API keys; create one with 'keyraft api-key create'"),
 	}
-	cmd.Flags().StringVar(&api, "api", "", "show only the keys of this API; administrators only")
+	cmd.Flags().StringVar(&api, "api", "", "show only the API keys of this API; administrators only")
 	return cmd
 }
 

@@ -63,6 +63,7 @@ func runRequest(dial dialer, build requestBuilder, show view) runFunc {
 type applicationFlags struct {
 	name, description, owner string
 	groups, tenants, labels  []string
+	set                      []string
 }
 
 func (f *applicationFlags) add(cmd *cobra.Command) {
@@ -72,6 +73,7 @@ func (f *applicationFlags) add(cmd *cobra.Command) {
 	fl.StringSliceVar(&f.groups, "group", nil, "groups whose members have the same rights as the owner (groups)")
 	fl.StringSliceVar(&f.tenants, "share-with", nil, "other tenants that also issue tokens for the application's clients; each must accept the share unless the cluster operator creates it (tenants)")
 	fl.StringArrayVar(&f.labels, "attribute", nil, "custom attribute as NAME=VALUE (attributes)")
+	fl.StringArrayVar(&f.set, "set", nil, setHelp)
 }
 
 func (f *applicationFlags) requestFields(cmd *cobra.Command) (map[string]any, error) {
@@ -82,7 +84,7 @@ func (f *applicationFlags) requestFields(cmd *cobra.Command) (map[string]any, er
 	})
 	if cmd.Flags().Changed("attribute") {
 		labels := map[string]any{}
-		if err := setFields(labels, f.labels, "cost-centre=42"); err != nil {
+		if err := setFields(labels, f.labels, nil, "cost-centre=42"); err != nil {
 			return nil, err
 		}
 		for name, value := range labels {
@@ -92,7 +94,13 @@ func (f *applicationFlags) requestFields(cmd *cobra.Command) (map[string]any, er
 		}
 		m["attributes"] = labels
 	}
-	return m, nil
+	var schema struct {
+		Name        string   `json:"name"`
+		Description string   `json:"description"`
+		Groups      []string `json:"groups"`
+		Tenants     []string `json:"tenants"`
+	}
+	return m, setFields(m, f.set, schema, "access_token_format=opaque")
 }
 
 func newApplicationCreateCommand(dial dialer) *cobra.Command {

@@ -66,7 +66,7 @@ func (f *keyFlags) addTargetFlags(cmd *cobra.Command) {
 
 func (f *keyFlags) requestFields() (map[string]any, error) {
 	fields := map[string]any{}
-	if err := setFields(fields, f.set, "pkceMandatory=true"); err != nil {
+	if err := setFields(fields, f.set, nil, "pkceMandatory=true"); err != nil {
 		return nil, err
 	}
 	m := map[string]any{"grant_types": f.grants, "redirect_uris": f.redirects, "scopes": f.scopes, "additional_properties": fields}

@@ -97,10 +97,8 @@ func (flags *applyFlags) preparePlan(cmd *cobra.Command, api *api, folder *apply
 	if err != nil {
 		return nil, err
 	}
-	if !flags.dryRun {
-		if err := plan.ReadSecrets(api.io.Env); err != nil {
-			return nil, err
-		}
+	if err := plan.ReadSecrets(api.io.Env, flags.dryRun); err != nil {
+		return nil, err
 	}
 	if !plan.WillWrite() {
 		return plan, nil
@@ -118,7 +116,7 @@ func (flags *applyFlags) preparePlan(cmd *cobra.Command, api *api, folder *apply
 func (a *api) rehearse(ctx context.Context, plan *apply.Plan) error {
 	live := *a
 	if tenant := plan.ExistingTenant(); tenant != "default" {
-		live.base = a.node + "/t/" + url.PathEscape(tenant)
+		live.prefix = "/t/" + url.PathEscape(tenant)
 	}
 	dry, end, err := live.startDryRun(ctx)
 	if err != nil {
@@ -184,7 +182,7 @@ func printProblems(c console, err error) error {
 
 // asCaller lets package apply send requests. Its paths name their tenant, so a stops adding one.
 func (a *api) asCaller() apply.Caller {
-	a.base = a.node
+	a.prefix = ""
 	return func(ctx context.Context, r apply.Request) (apply.Response, error) {
 		var answer apply.Response
 		var err error

@@ -77,15 +77,15 @@ func (f *feedReader) prepare(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	for addr := range strings.SplitSeq(fromFlag(cmd, f.io, "addr", "KEYRAFT_ADDR", defaultAddr), ",") {
-		node, err := newAPI(cmd, f.io, strings.TrimSpace(addr))
-		if err != nil {
-			return err
-		}
-		if node.token = token; f.allTenants {
-			node.base = node.node
-		}
-		f.nodes = append(f.nodes, node)
+	all, err := newAPI(cmd, f.io)
+	if err != nil {
+		return err
+	}
+	if all.token = token; f.allTenants {
+		all.prefix = ""
+	}
+	for _, node := range all.nodes {
+		f.nodes = append(f.nodes, all.onlyAt(node))
 	}
 	f.request = admin.ReadAuditFeed(nil).Request
 	if f.allTenants {
@@ -148,7 +148,7 @@ func (f *feedReader) fetch(ctx context.Context) (*feedPage, error) {
 			return nil, ctx.Err()
 		case err == nil:
 			if failures > 1 {
-				f.warn("continuing at %s", node.node)
+				f.warn("continuing at %s", node.currentNode())
 			}
 			return page, nil
 		case status != 0 && status < http.StatusInternalServerError && status != http.StatusTooManyRequests:
@@ -176,7 +176,7 @@ func (a *api) readFeed(ctx context.Context, req admin.Request) (*feedPage, error
 	}
 	page := &feedPage{}
 	if json.Unmarshal(answer, page) != nil || page.Position == "" {
-		return nil, fmt.Errorf("%s answered without a position; is it a Keyraft node?", a.node)
+		return nil, fmt.Errorf("%s answered without a position; is it a Keyraft node?", a.currentNode())
 	}
 	return page, nil
 }

@@ -138,14 +138,14 @@ func (f *benchFlags) check(cmd *cobra.Command, c console, workload string) (*ben
 	if r.Tokens, err = f.initialTokens(r); err != nil {
 		return nil, err
 	}
-	for _, addr := range strings.Split(fromFlag(cmd, c, "addr", "KEYRAFT_ADDR", defaultAddr), ",") {
-		node, err := newAPI(cmd, c, strings.TrimSpace(addr))
-		if err != nil {
-			return nil, err
-		}
-		r.nodes = append(r.nodes, node)
-		r.Target.Servers = append(r.Target.Servers, node.base)
-		r.out = node.out
+	all, err := newAPI(cmd, c)
+	if err != nil {
+		return nil, err
+	}
+	r.out = all.out
+	for _, node := range all.nodes {
+		r.nodes = append(r.nodes, all.onlyAt(node))
+		r.Target.Servers = append(r.Target.Servers, node+all.prefix)
 	}
 	if t, ok := r.nodes[0].http.Transport.(*http.Transport); ok {
 		r.Target.TLS = t.TLSClientConfig

@@ -10,9 +10,10 @@
 //
 // # Files
 //
-//   - The frame: cli, root, wire (the real dependencies), version and man_pages.
-//   - What all commands share: dial, client_auth and api_error for calls; grammar, names, lists and missing for
-//     arguments; list, view and output for results; confirmation, preview and dry_run before a change.
+//   - The frame: cli, root, help_groups, wire (the real dependencies), version and man_pages.
+//   - What all commands share: dial, nodes, client_auth and api_error for calls; grammar, names, lists, pairs,
+//     switches and missing for arguments; list, view and output for results;
+//     confirmation, preview and dry_run before a change.
 //   - Running the program: server, config_cmd and bench*.
 //   - Clients and tokens: client*, claims, token*, agent, cross_app_rule and trusted_issuer.
 //   - APIs: api*, subscription, application*, key_manager* and gateway.
@@ -73,6 +74,7 @@ type console struct {
 	RetryTimeout time.Duration  // how long to retry while the cluster returns 503
 	Version      string         // from the linker; if empty, the version of the module applies
 	Reload       process.Reload // set by the commands that run a node or a gateway
+	Node         *nodeChoice    // set by newRootCommand
 }
 
 func (c console) startProgress(what string, total int64) *progress.Line {
@@ -116,7 +118,7 @@ func run(ctx context.Context, args []string, io console, d deps) int {
 		return 1
 	}
 	code := exitCode(err)
-	line := explainNotFound(cmd, err)
+	line := wordError(cmd, err)
 	if code == 2 && !isConfigError(err) {
 		line += " (see '" + cmd.CommandPath() + " --help')"
 	}

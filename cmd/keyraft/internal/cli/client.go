@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
-	"reflect"
 	"strings"
 	"time"
 
@@ -64,8 +62,8 @@ func (f *clientFlags) add(cmd *cobra.Command) {
 	fl.StringSliceVar(&f.roles, "role", nil, "roles of the client itself, for claims (roles)")
 	fl.StringSliceVar(&f.groups, "group", nil, "groups of the client itself, for claims (groups)")
 	fl.StringVar(&f.profile, "token-profile", "", "keycloak or wso2: add the claims that such servers issue (access_token_profile)")
-	fl.StringArrayVar(&f.set, "set", nil, "any other field, as field=JSON")
-	fl.BoolVar(&f.enabled, "enabled", true, "whether the client is enabled")
+	fl.StringArrayVar(&f.set, "set", nil, setHelp)
+	fl.BoolVar(&f.enabled, "enabled", true, "set to false to refuse the client and revoke its tokens")
 	f.secret.add(cmd)
 }
 
@@ -118,7 +116,7 @@ func (f *clientFlags) requestFields(cmd *cobra.Command, c console) (map[string]a
 	if err := setClaims(cmd, m); err != nil {
 		return nil, err
 	}
-	return m, setFields(m, f.set, "software_version=10")
+	return m, setFields(m, f.set, admin.ClientRegistration{}, "software_version=10")
 }
 
 // flagField is the value of a flag, and the field of the request body that it sets.
@@ -134,53 +132,6 @@ func setChangedFields(cmd *cobra.Command, body map[string]any, fields []flagFiel
 			body[f.field] = f.value
 		}
 	}
-}
-
-// setFields parses field=JSON pairs into m. Error messages show example as a valid pair.
-func setFields(m map[string]any, pairs []string, example string) error {
-	given := map[string]any{}
-	for _, pair := range pairs {
-		name, text, ok := strings.Cut(pair, "=")
-		if !ok || name == "" {
-			return usage.Errorf("%q is not field=JSON; write %s", pair, example)
-		}
-		var value any = text // a bare word needs no quotes
-		if json.Valid([]byte(text)) {
-			value = json.RawMessage(text)
-		}
-		if earlier, isRepeated := given[name]; isRepeated {
-			if value, ok = joinValues(earlier, value); !ok {
-				return usage.Errorf("%s is given twice with different values; keep one", name)
-			}
-		}
-		given[name] = value
-	}
-	maps.Copy(m, given)
-	return nil
-}
-
-// joinValues adds up two JSON lists or objects. Other values must be equal.
-func joinValues(a, b any) (joined any, ok bool) {
-	if reflect.DeepEqual(a, b) {
-		return a, true
-	}
-	var lists [2][]any
-	if convertJSON([]any{a, b}, &lists) == nil && lists[0] != nil && lists[1] != nil {
-		return append(lists[0], lists[1]...), true
-	}
-	var objects [2]map[string]any
-	if convertJSON([]any{a, b}, &objects) != nil || objects[0] == nil || objects[1] == nil {
-		return nil, false
-	}
-	for name, value := range objects[1] {
-		if earlier, isRepeated := objects[0][name]; isRepeated {
-			if value, ok = joinValues(earlier, value); !ok {
-				return nil, false
-			}
-		}
-		objects[0][name] = value
-	}
-	return objects[0], true
 }
 
 func (f *clientFlags) read(c console, path string) ([]byte, error) {
@@ -262,7 +213,7 @@ func newClientUpdateCommand(c console, dial dialer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "update CLIENT",
 		Short: "Update the given fields of a client",
-		Example: "  keyraft client update orders --scope read --remove-scope write\n  keyraft client update orders --enabled=false\n" +
+		Example: "  keyraft client update orders --scope read --remove-scope write\n" +
 			"  keyraft client update orders --replace --file client.json",
 		Args: requireArgs("CLIENT"),
 		RunE: runRequest(dial, build, asResult("updated")),

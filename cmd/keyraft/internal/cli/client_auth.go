@@ -114,7 +114,7 @@ func (a *clientAuth) signAssertion(cmd *cobra.Command, api *api, id string) (str
 		Issuer string `json:"issuer"`
 	}
 	if err := json.Unmarshal(answer, &metadata); err != nil || metadata.Issuer == "" {
-		return "", usage.Errorf("%s names no issuer; is it a Keyraft node? Set --addr or KEYRAFT_ADDR", api.node)
+		return "", usage.Errorf("%s names no issuer; is it a Keyraft node? Set --addr or KEYRAFT_ADDR", api.currentNode())
 	}
 	options := (&jose.SignerOptions{}).WithType("JWT")
 	if a.keyID != "" {

@@ -103,11 +103,11 @@ func newRegistrationPolicyGetCommand(dial dialer) *cobra.Command {
 func newRegistrationPolicySetCommand(c console, dial dialer) *cobra.Command {
 	var file string
 	cmd := &cobra.Command{
-		Use:   "set [FIELD=JSON...]",
+		Use:   "set [FIELD=VALUE...]",
 		Short: "Update the given fields of the policy",
-		Long: `Update fields of the policy. A single word needs no quotes; null resets a field to its
-default. Registered clients are not changed, but the new policy applies when they update
-their own registration.
+		Long: `Update fields of the policy. A value is a word, a list with commas, or JSON, and null resets a
+field to its default. Registered clients are not changed, but the new policy applies when they
+update their own registration.
 
     open                        allow registration without a registration token
     grant_types                 allowed grants; [] means ["authorization_code", "refresh_token"]
@@ -123,7 +123,7 @@ their own registration.
     assertion_audience_token_endpoint
                                 accept the token endpoint as the audience of assertions`,
 		Example: "  keyraft client registration-policy set open=true max_clients=50\n" +
-			"  keyraft client registration-policy set 'scopes=[\"orders\"]' grant_types=null\n" +
+			"  keyraft client registration-policy set scopes=orders,billing grant_types=null\n" +
 			"  keyraft client registration-policy set --file policy.json",
 		Args: cobra.ArbitraryArgs,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -131,7 +131,7 @@ their own registration.
 			if err != nil {
 				return err
 			}
-			if err := setFields(members, args, "open=true"); err != nil {
+			if err := setFields(members, args, admin.RegistrationPolicyRequest{}, "open=true"); err != nil {
 				return err
 			}
 			if len(members) == 0 {

@@ -47,7 +47,7 @@ func TestRegistrationCommands(t *testing.T) {
 			asked: []string{"GET " + policyAt, "PUT " + policyAt}, sends: `{"open":false,"scopes":["orders"],"max_clients":7}`,
 		},
 		{name: "set nothing", args: "registration-policy set", code: 2, says: "nothing to change"},
-		{name: "set half", args: "registration-policy set open", code: 2, says: `"open" is not field=JSON; write open=true`},
+		{name: "set half", args: "registration-policy set open", code: 2, says: `"open" is not FIELD=VALUE; write open=true`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()

@@ -4,6 +4,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"github.com/keyraft/keyraft/sdk/admin"
 )
 
 // newCrossAppRuleCommand builds "keyraft cross-app-rule", which manages the list of who may get an ID-JAG for
@@ -11,6 +13,7 @@ import (
 func newCrossAppRuleCommand(c console, dial dialer) *cobra.Command {
 	return resourceKind{
 		noun: "cross-app rule", use: "cross-app-rule", path: "/admin/v1/cross-app-rules",
+		schema:  admin.CrossAppRuleMembers{},
 		example: "chat --client-id editor --audience https://auth.chat.example --resource https://mcp.chat.example --scope chat.read --group engineering",
 		fields: []resourceFlag{
 			{"client-id", "client_id", "client that may ask for ID-JAGs", false},

@@ -52,18 +52,19 @@ func (dial dialer) withAPI(run func(cmd *cobra.Command, api *api, args []string)
 	}
 }
 
-// api is an HTTP client for one node. Only one command may use it at a time.
+// api is an HTTP client for a cluster. Only one command may use it at a time.
 type api struct {
-	base  string // "https://node1:9443", optionally with "/t/acme"; no trailing slash
-	node  string // base without the tenant
-	token secret
-	http  *http.Client
-	out   printer
-	io    console
+	nodes  []string // such as "https://node1:9443", without a trailing slash; see currentNode
+	prefix string   // of the tenant, such as "/t/acme"; "" for the default tenant
+	token  secret
+	http   *http.Client
+	out    printer
+	io     console
 
-	createMissing *bool      // the value of --create-missing; nil if the command has no such flag
-	edits         []listEdit // how the command's update changes stored lists
-	dryRun        string     // if set, all requests go to the dry run with this ID
+	confirmsLockout bool       // the value of --confirm-lockout
+	createMissing   *bool      // the value of --create-missing; nil if the command has no such flag
+	edits           []listEdit // how the command's update changes stored lists
+	dryRun          string     // if set, all requests go to the dry run with this ID
 }
 
 // secret holds a credential and keeps it out of formatted output. The text is behind a pointer, so printing
@@ -90,7 +91,7 @@ func (s secret) GoString() string { return "(hidden)" }
 // addClientFlags adds the connection flags (--addr, --token and so on) to a command and its subcommands.
 func addClientFlags(cmd *cobra.Command) {
 	f := cmd.PersistentFlags()
-	f.String("addr", "", "URL of any node (KEYRAFT_ADDR; default "+defaultAddr+")")
+	f.String("addr", "", "URL of any node, or several with commas (KEYRAFT_ADDR; default "+defaultAddr+")")
 	f.String("token", "", "admin token (KEYRAFT_TOKEN is safer: flags show in the process list)")
 	f.String("token-file", "", "file with the admin token on one line")
 	f.String("cacert", "", "PEM file with the CAs that verify the node's certificate (KEYRAFT_CACERT)")
@@ -100,7 +101,7 @@ func addClientFlags(cmd *cobra.Command) {
 // newDialer returns a dialer that connects to the node at --addr with the admin token.
 func newDialer(io console) dialer {
 	return func(cmd *cobra.Command) (*api, error) {
-		a, err := newAPI(cmd, io, fromFlag(cmd, io, "addr", "KEYRAFT_ADDR", defaultAddr))
+		a, err := newAPI(cmd, io)
 		if err != nil {
 			return nil, err
 		}
@@ -109,8 +110,8 @@ func newDialer(io console) dialer {
 	}
 }
 
-// newAPI creates a client for the node at addr, without an admin token.
-func newAPI(cmd *cobra.Command, io console, addr string) (*api, error) {
+// newAPI creates a client for the nodes of --addr, without an admin token.
+func newAPI(cmd *cobra.Command, io console) (*api, error) {
 	out, err := newPrinter(cmd, io.Out)
 	if err != nil {
 		return nil, err
@@ -119,15 +120,15 @@ func newAPI(cmd *cobra.Command, io console, addr string) (*api, error) {
 	if yes, _ := cmd.Flags().GetBool("yes"); yes {
 		a.io.Interactive = false
 	}
-	if a.node, err = nodeURL(addr); err != nil {
+	if a.nodes, err = readNodes(cmd, io); err != nil {
 		return nil, err
 	}
+	a.confirmsLockout, _ = cmd.Flags().GetBool(confirmLockoutFlag) // false if there is no such flag
 	if on, err := cmd.Flags().GetBool(createMissingFlag); err == nil {
 		a.createMissing = &on
 	}
-	a.base = a.node
 	if tenant := fromFlag(cmd, io, "tenant", "KEYRAFT_TENANT", ""); tenant != "" && tenant != "default" {
-		a.base += "/t/" + url.PathEscape(tenant)
+		a.prefix = "/t/" + url.PathEscape(tenant)
 	}
 	transport, err := newTransport(fromFlag(cmd, io, "cacert", "KEYRAFT_CACERT", ""))
 	if err != nil {
@@ -182,7 +183,7 @@ func readSecretFile(path string) (string, error) {
 	return line, nil
 }
 
-// nodeURL validates --addr and returns it as a URL. The scheme defaults to http for loopback hosts and to
+// nodeURL validates one address of --addr and returns it as a URL. The scheme defaults to http for loopback hosts and to
 // https otherwise.
 func nodeURL(text string) (string, error) {
 	const fix = "give the URL of a node with --addr or KEYRAFT_ADDR, such as http://127.0.0.1:9763 or https://node1:9443"
@@ -273,27 +274,38 @@ func (a *api) call(ctx context.Context, r request) (json.RawMessage, error) {
 	return a.callCreatingMissing(ctx, r)
 }
 
-// callPatiently retries a 503 with Retry-After for a limited time, to outlast a leader election. Retries use the
-// same Idempotency-Key.
+// callPatiently retries a 503 with Retry-After for a limited time, to outlast a leader election, and moves on to the
+// next node of a list. Retries use the same Idempotency-Key.
 func (a *api) callPatiently(ctx context.Context, r request) (json.RawMessage, error) {
-	pr := a.io.startProgress("waiting for "+a.node, 0)
+	a.chooseNode(ctx)
+	pr := a.io.startProgress("waiting for "+a.currentNode(), 0)
 	defer pr.Stop()
 	key := newRandomID()
 	deadline := time.Now().Add(a.io.RetryTimeout)
-	for {
-		answer, err := a.callAtRightNode(ctx, r, key)
-		var refusal *apiError
-		if !errors.As(err, &refusal) || refusal.status != http.StatusServiceUnavailable || refusal.retryAfter < 0 {
+	var unavailable *apiError // the latest of this round
+	for tries := 1; ; tries++ {
+		node := a.currentNode()
+		answer, err := a.onlyAt(node).callAtRightNode(ctx, r, key)
+		if refusal, ok := errors.AsType[*apiError](err); ok && refusal.status == http.StatusServiceUnavailable && refusal.retryAfter >= 0 {
+			unavailable = refusal
+		} else if !mayTryElsewhere(r, err) || ctx.Err() != nil {
 			return answer, err
 		}
-		wait := max(refusal.retryAfter, 100*time.Millisecond)
-		if time.Now().Add(wait).After(deadline) {
+		if a.leaveNode(node); tries%len(a.nodes) != 0 {
+			continue
+		}
+		if unavailable == nil {
 			return nil, err
+		}
+		wait := max(unavailable.retryAfter, 100*time.Millisecond)
+		if time.Now().Add(wait).After(deadline) {
+			return nil, unavailable
 		}
 		select {
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		case <-time.After(wait):
+			unavailable = nil
 		}
 	}
 }
@@ -331,7 +343,7 @@ func (a *api) callOnce(ctx context.Context, r request, key string) (json.RawMess
 	}
 	resp, err := a.http.Do(req)
 	if err != nil {
-		return nil, a.explainConnError(err)
+		return nil, a.newConnError(err)
 	}
 	if r.etag != nil {
 		*r.etag = resp.Header.Get("ETag")
@@ -339,10 +351,10 @@ func (a *api) callOnce(ctx context.Context, r request, key string) (json.RawMess
 	defer func() { _ = resp.Body.Close() }() // only read
 	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes+1))
 	if err != nil {
-		return nil, fmt.Errorf("read the response from %s: %w", a.node, err)
+		return nil, fmt.Errorf("read the response from %s: %w", a.currentNode(), err)
 	}
 	if len(answer) > maxResponseBytes {
-		return nil, fmt.Errorf("the response from %s is larger than %s; is it a Keyraft node?", a.node, progress.FormatBytes(maxResponseBytes))
+		return nil, fmt.Errorf("the response from %s is larger than %s; is it a Keyraft node?", a.currentNode(), progress.FormatBytes(maxResponseBytes))
 	}
 	if resp.StatusCode/100 != 2 {
 		return nil, a.parseError(r, resp, answer)
@@ -352,15 +364,16 @@ func (a *api) callOnce(ctx context.Context, r request, key string) (json.RawMess
 		return nil, nil
 	}
 	if !json.Valid(answer) {
-		return nil, fmt.Errorf("%s answered with something that is not JSON; is it a Keyraft node? Set --addr or KEYRAFT_ADDR", a.node)
+		return nil, fmt.Errorf("%s answered with something that is not JSON; is it a Keyraft node? Set --addr or KEYRAFT_ADDR", a.currentNode())
 	}
 	return answer, nil
 }
 
 func (a *api) newRequest(ctx context.Context, r request, body io.Reader) (*http.Request, error) {
-	req, err := http.NewRequestWithContext(ctx, r.method, a.base+r.path, body)
+	a.chooseNode(ctx)
+	req, err := http.NewRequestWithContext(ctx, r.method, a.currentNode()+a.prefix+r.path, body)
 	if err != nil {
-		return nil, usage.Errorf("cannot build a request for the address %s: %v", a.base, err)
+		return nil, usage.Errorf("cannot build a request for the address %s: %v", a.currentNode(), err)
 	}
 	if a.dryRun != "" {
 		req.URL.RawQuery = strings.TrimPrefix(req.URL.RawQuery+"&dry_run_id="+url.QueryEscape(a.dryRun), "&")
@@ -425,7 +438,7 @@ func (a *api) eachItem(ctx context.Context, op admin.Operation, limit int, visit
 			return nil
 		}
 		if seen[next] {
-			return fmt.Errorf("%s gave the same page twice; try again", a.node)
+			return fmt.Errorf("%s gave the same page twice; try again", a.currentNode())
 		}
 		cursor, seen[next] = next, true
 	}

@@ -23,8 +23,9 @@ func (a *api) startDryRun(ctx context.Context) (dry *api, end func(), err error)
 	}
 	var run struct{ ID string }
 	if json.Unmarshal(answer, &run) != nil || run.ID == "" {
-		return nil, nil, fmt.Errorf("%s did not start a dry run; is it a Keyraft node?", a.node)
+		return nil, nil, fmt.Errorf("%s did not start a dry run; is it a Keyraft node?", a.currentNode())
 	}
+	live = *live.onlyAt(live.currentNode()) // it holds the dry run
 	dry = new(live)
 	dry.dryRun = run.ID
 	return dry, func() {

@@ -25,7 +25,7 @@ func newExportCommand(c console, dial dialer) *cobra.Command {
 		Short: "Write the configuration as YAML files for 'keyraft apply'",
 		Long: `Write the configuration as YAML files for 'keyraft apply'. Without --tenant, the export has
 all tenants that you may see. It has no secrets: it names an environment variable for each.
-It has no users, tokens or keys either, so it does not replace a backup.`,
+It has no users, tokens or signing keys either, so it does not replace a backup.`,
 		Example: "  keyraft export --dir config/ --owner platform\n  keyraft export --tenant acme --kind Client,API",
 		Args:    requireArgs(),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, _ []string) error {

@@ -61,8 +61,9 @@ func newGatewayRegisterCommand(dial dialer) *cobra.Command {
 	var credential, gossipKey secretFile
 	var revocationsOnly, showGossipKey bool
 	cmd := &cobra.Command{
-		Use:   "register NAME",
-		Short: "Register a gateway; its credential is shown only once",
+		Use:     "register NAME",
+		Aliases: []string{"create"},
+		Short:   "Register a gateway; its credential is shown only once",
 		Example: "  keyraft gateway register edge1 --credential-out edge1.credential --gossip-key-out gossip.key\n" +
 			"  keyraft gateway register edge2 --tenants default,acme --output json\n" +
 			"  keyraft gateway register orders --revocations-only --credential-out orders.credential\n" +

@@ -23,6 +23,7 @@ func applyGrammar(root *cobra.Command, c console) {
 	root.PersistentFlags().BoolP("yes", "y", false, yesHelp)
 	walkCommands(root, func(cmd *cobra.Command) {
 		addListFlags(cmd)
+		cmd.Flags().VisitAll(keepURLsWhole)
 		cmd.Flags().VisitAll(watchRepetition)
 		cmd.PersistentFlags().VisitAll(watchRepetition)
 	})
@@ -93,10 +94,10 @@ func fieldOfFlag(cmd *cobra.Command, f *pflag.Flag) string {
 	return f.Name
 }
 
-// isSetByPair reports whether --set or an argument gives the field as FIELD=JSON.
+// isSetByPair reports whether --set or an argument gives the field as FIELD=VALUE.
 func isSetByPair(cmd *cobra.Command, args []string, field string) bool {
 	pairs := valuesOf(cmd.Flag("set"))
-	if strings.Contains(cmd.Use, "FIELD=JSON") {
+	if strings.Contains(cmd.Use, "FIELD=VALUE") {
 		pairs = append(pairs, args...)
 	}
 	return slices.ContainsFunc(pairs, func(pair string) bool { return strings.HasPrefix(pair, field+"=") })

@@ -9,12 +9,14 @@ import (
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 	"github.com/keyraft/keyraft/identity/saml"
+	"github.com/keyraft/keyraft/sdk/admin"
 )
 
 // newIdentityProviderCommand builds "keyraft identity-provider", which manages external login providers.
 func newIdentityProviderCommand(c console, dial dialer) *cobra.Command {
 	g := resourceKind{
 		noun: "identity provider", use: "identity-provider", path: "/admin/v1/identity-providers",
+		schema:  admin.IdentityProviderMembers{},
 		example: "corp --issuer https://login.corp.example --client-id keyraft --client-secret-file corp.secret --provision",
 		fields: []resourceFlag{
 			{"kind", "kind", "oidc or saml; defaults to oidc", false},
@@ -76,6 +78,7 @@ func newIdentityProviderCommand(c console, dial dialer) *cobra.Command {
 func newServiceProviderCommand(c console, dial dialer) *cobra.Command {
 	g := resourceKind{
 		noun: "service provider", use: "service-provider", key: "entity_id", path: "/admin/v1/service-providers",
+		schema:  admin.ServiceProviderMembers{},
 		example: "https://wiki.example/saml --metadata https://wiki.example/saml/metadata --name-format email",
 		fields: []resourceFlag{
 			{"display-name", "display_name", "name shown on the login page", false},

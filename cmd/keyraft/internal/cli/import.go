@@ -176,9 +176,9 @@ func newImporter(ctx context.Context, a *api, dryRun bool) (_ *importer.Importer
 	}
 	quietAPI := *a
 	quietAPI.io.Err = io.Discard // one line of progress is enough
-	tenant := "default"
-	if i := strings.LastIndex(a.base, "/t/"); i >= 0 {
-		tenant = a.base[i+len("/t/"):]
+	tenant, base := "default", a.currentNode()+a.prefix
+	if i := strings.LastIndex(base, "/t/"); i >= 0 {
+		tenant = base[i+len("/t/"):]
 	}
 	return &importer.Importer{Send: quietAPI.send, StartProgress: a.io.startProgress, Tenant: tenant, DryRun: dryRun}, end, nil
 }

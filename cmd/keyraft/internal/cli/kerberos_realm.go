@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/sdk/admin"
 )
 
 // newKerberosRealmCommand builds "keyraft kerberos-realm", which manages the realms whose tickets
@@ -14,6 +15,7 @@ import (
 func newKerberosRealmCommand(c console, dial dialer) *cobra.Command {
 	g := resourceKind{
 		noun: "Kerberos realm", use: "kerberos-realm", path: "/admin/v1/kerberos-realms",
+		schema:  admin.KerberosRealmMembers{},
 		example: "EXAMPLE.COM --service HTTP/login.example.com --keytab-file http.keytab --spnego",
 		fields: []resourceFlag{
 			{"service", "services", "service principals for which tickets are accepted", true},

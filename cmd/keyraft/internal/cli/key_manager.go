@@ -5,6 +5,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
+	"net/http"
 
 	"github.com/spf13/cobra"
 
@@ -16,6 +18,7 @@ import (
 func keyManagers() resourceKind {
 	return resourceKind{
 		noun: "key manager", use: "key-manager", path: "/admin/v1/key-managers",
+		schema:  admin.KeyManagerMembers{},
 		example: "partner --type oidc --issuer https://idp.example --set 'endpoints={\"jwks\":\"https://idp.example/jwks\"}' --set registration=false",
 		fields: []resourceFlag{
 			{"type", "type", "kind of server; 'keyraft key-manager types' lists them", false},
@@ -36,25 +39,32 @@ func keyManagers() resourceKind {
 			addTLSFlags(cmd)
 			addPrivateKeyFlags(cmd, "connection.")
 			cmd.Flags().StringArray("connection", nil, connectionHelp)
-			cmd.Flags().StringArray("set", nil, "any other field, as FIELD=JSON; see docs/guides/apis/add-a-key-manager.md")
 		},
 		more: setKeyManagerFields,
 		explain: func(_ context.Context, _ *api, name string, r request) (string, error) {
-			return explainGlobal(name, r.body), nil
+			return explainKeyManagerChange(name, r), nil
 		},
 	}
 }
 
-// explainGlobal returns a warning if the request body makes a key manager global, or "".
-func explainGlobal(name string, body any) string {
-	var members struct{ Global bool }
-	if convertJSON(body, &members) != nil || !members.Global {
-		return ""
+// explainKeyManagerChange returns a warning if a request disables a key manager or makes it global, or "".
+func explainKeyManagerChange(name string, r request) string {
+	var members struct {
+		Global  bool
+		Enabled *bool
 	}
-	return "A global key manager counts in every tenant: all APIs that take every key manager will accept the tokens of " + oneLine(name) + "."
+	_ = convertJSON(r.body, &members) // the server refuses other types
+	isDisabled := members.Enabled != nil && !*members.Enabled
+	switch {
+	case members.Global:
+		return "A global key manager counts in every tenant: all APIs that take every key manager will accept the tokens of " + oneLine(name) + "."
+	case isDisabled && r.method == http.MethodPatch:
+		return "Disabling " + oneLine(name) + ": gateways refuse its tokens a moment later."
+	}
+	return ""
 }
 
-// setKeyManagerFields copies --enabled, --set, --connection and the flags for signals into the request body.
+// setKeyManagerFields copies --enabled, --connection and the flags for signals and TLS into the request body.
 func setKeyManagerFields(cmd *cobra.Command, members map[string]any) error {
 	if err := cmp.Or(setSignalFields(cmd, members), setTLSFields(cmd, members)); err != nil {
 		return err
@@ -62,22 +72,24 @@ func setKeyManagerFields(cmd *cobra.Command, members map[string]any) error {
 	if err := setTypedFields(cmd, members, map[string]string{"enabled": "enabled"}); err != nil {
 		return err
 	}
-	pairs, err := cmd.Flags().GetStringArray("set")
-	if err != nil {
-		return err
-	}
-	if err := setFields(members, pairs, `registration=false`); err != nil {
-		return err
-	}
-	if pairs, err = cmd.Flags().GetStringArray("connection"); err != nil {
-		return err
-	}
 	fields := map[string]any{}
-	err = cmp.Or(setFields(fields, pairs, "client_id=keyraft"), setPrivateKeyFields(cmd, fields))
+	err := cmp.Or(setFields(fields, valuesOf(cmd.Flag("connection")), nil, "client_id=keyraft"), setPrivateKeyFields(cmd, fields))
 	if len(fields) > 0 || cmd.Flags().Changed("connection") {
-		members["connection"] = fields
+		all := map[string]any{}
+		if members["connection"] != nil {
+			_ = convertJSON(members["connection"], &all) // from --set; the flags override it
+		}
+		members["connection"] = overlay(all, fields)
 	}
 	return err
+}
+
+// overlay returns the members of both maps. Those of top win.
+func overlay(base, top map[string]any) map[string]any {
+	both := map[string]any{}
+	maps.Copy(both, base)
+	maps.Copy(both, top)
+	return both
 }
 
 const connectionHelp = "connector setting as FIELD=VALUE (connection)"
@@ -85,90 +97,72 @@ const connectionHelp = "connector setting as FIELD=VALUE (connection)"
 // newKeyManagerCommand builds "keyraft key-manager", which manages the token issuers that a tenant uses.
 func newKeyManagerCommand(c console, dial dialer) *cobra.Command {
 	cmd := keyManagers().buildCommand(c, dial)
-	cmd.AddCommand(newKeyManagerAddCommand(c, dial), newKeyManagerCheckCommand(c, dial), newKeyManagerScopesCommand(dial),
-		newKeyManagerTypesCommand(dial), newKeyManagerPermitCommand(c, dial), newKeyManagerSwitchCommand(c, dial, "enable"),
-		newKeyManagerSwitchCommand(c, dial, "disable"), newNotifyCredentialCommand(dial), newSignalsCommand(dial, keyManagers()))
+	addDiscovery(c, dial, findChild(cmd, "create"))
+	cmd.AddCommand(newKeyManagerCheckCommand(c, dial), newKeyManagerScopesCommand(dial),
+		newKeyManagerTypesCommand(dial), newKeyManagerPermitCommand(c, dial),
+		newNotifyCredentialCommand(dial), newSignalsCommand(dial, keyManagers()))
 	cmd.Long = `Manage the key managers of a tenant. A key manager is an authorization server whose tokens
-the tenant accepts and where developers get keys. The built-in key manager is called
-resident.
+the tenant accepts and where developers get keys. In commands, the built-in key manager has
+the name 'resident'.
 
-Start with 'keyraft key-manager add NAME URL', which reads the server's discovery document.
+Start with 'keyraft key-manager create NAME URL', which reads the server's discovery document.
 Then test it with 'keyraft key-manager check NAME'. See docs/guides/apis/add-a-key-manager.md.`
 	return cmd
 }
 
-func newKeyManagerAddCommand(c console, dial dialer) *cobra.Command {
-	var kind string
-	var connection, more []string
-	var check bool
-	cmd := &cobra.Command{
-		Use: "add NAME URL", Short: "Add a key manager from its discovery document",
-		Long: `Add a key manager. URL is its issuer or the URL of its discovery document. The settings are
-filled in from that document, and any warnings are printed.`,
-		Example: "  keyraft key-manager add partner https://idp.example/realms/main --type keycloak \\\n    --connection client_id=keyraft --connection client_secret=\"$SECRET\"",
-		Args:    requireArgs("NAME", "URL"),
-		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			discovery := map[string]any{"url": args[1]}
-			if kind != "" {
-				discovery["type"] = kind
-			}
-			if err := cmp.Or(setFields(discovery, more, "registration=false"), setTLSFields(cmd, discovery)); err != nil {
-				return err
-			}
-			fields := map[string]any{}
-			_ = convertJSON(discovery["connection"], &fields) // from --set; the answer leaves out its private key
-			if fields == nil {
-				fields = map[string]any{}
-			}
-			if err := cmp.Or(setFields(fields, connection, "client_id=keyraft"), setPrivateKeyFields(cmd, fields)); err != nil {
-				return err
-			}
-			answer, err := api.send(cmd.Context(), admin.DiscoverKeyManager(discovery))
-			if err != nil {
-				return err
-			}
-			found := map[string]json.RawMessage{}
-			warnings := []string{}
-			if err := json.Unmarshal(answer, &found); err != nil {
-				return err
-			}
-			if err := json.Unmarshal(found["warnings"], &warnings); err != nil {
-				return err
-			}
-			delete(found, "warnings")
-			delete(found, "recognised")
-			body := map[string]any{"name": args[0]}
-			for name, value := range found {
-				body[name] = value
-			}
-			if len(fields) > 0 {
-				body["connection"] = fields
-			}
-			if key, ok := discovery["client_key"]; ok { // the answer leaves it out
-				body["client_key"] = key
-			}
-			if err := api.io.warnOrAsk(explainGlobal(args[0], body)); err != nil {
-				return err
-			}
-			if answer, err = api.send(cmd.Context(), admin.CreateKeyManager(admin.KeyManagerMembers{}).WithBody(body)); err != nil {
-				return err
-			}
-			for _, w := range warnings {
-				cmd.PrintErrln("note: " + oneLine(w))
-			}
-			if err := api.printResult(answer, "added "+args[0]); err != nil {
-				return err
-			}
-			return offerCheck(c, cmd, api, args[0], check)
-		}),
+// addDiscovery lets "keyraft key-manager create" take the URL of a server, from which it fills in the settings.
+func addDiscovery(c console, dial dialer, create *cobra.Command) {
+	create.Use, create.Args = "create NAME [URL]", requireArgs("NAME", "[URL]")
+	create.Long = `Create a key manager. URL is its issuer or the URL of its discovery document. The type and the
+settings are filled in from that document, and the flags override them. Without a URL, the flags
+must say everything.`
+	create.Example = "  keyraft key-manager create partner https://idp.example/realms/main \\\n" +
+		"    --connection client_id=keyraft --connection client_secret=\"$SECRET\"\n" + create.Example
+	check := create.Flags().Bool("check", false, "then run 'keyraft key-manager check'; a terminal asks by default")
+	create.RunE = dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
+		members, err := keyManagers().buildBody(cmd)
+		var warnings []string
+		if err == nil && len(args) == 2 {
+			members, warnings, err = api.discoverKeyManager(cmd.Context(), args[1], members)
+		}
+		if err != nil {
+			return err
+		}
+		members["name"] = args[0]
+		call := admin.CreateKeyManager(admin.KeyManagerMembers{}).WithBody(members)
+		if err := api.io.warnOrAsk(explainKeyManagerChange(args[0], requestOf(call))); err != nil {
+			return err
+		}
+		for _, w := range warnings {
+			cmd.PrintErrln("note: " + oneLine(w))
+		}
+		if err := api.run(cmd.Context(), call, asResult("created "+args[0])); err != nil {
+			return err
+		}
+		return offerCheck(c, cmd, api, args[0], *check)
+	})
+}
+
+// discoverKeyManager returns the fields that a server's discovery document suggests, with the given ones in their place.
+func (a *api) discoverKeyManager(ctx context.Context, url string, given map[string]any) (map[string]any, []string, error) {
+	answer, err := a.callPatiently(ctx, requestOf(admin.DiscoverKeyManager(overlay(given, map[string]any{"url": url}))))
+	if err != nil {
+		return nil, nil, err
 	}
-	cmd.Flags().StringVar(&kind, "type", "", "kind of server (type); detected automatically by default")
-	cmd.Flags().StringArrayVar(&connection, "connection", nil, connectionHelp)
-	cmd.Flags().StringArrayVar(&more, "set", nil, "any other field, as FIELD=JSON")
-	cmd.Flags().BoolVar(&check, "check", false, "then run 'keyraft key-manager check'; a terminal asks by default")
-	addTLSFlags(cmd)
-	addPrivateKeyFlags(cmd, "connection.")
-	return cmd
+	found := map[string]any{}
+	var notes struct{ Warnings []string }
+	if err := cmp.Or(convertJSON(answer, &found), json.Unmarshal(answer, &notes)); err != nil {
+		return nil, nil, fmt.Errorf("the response is not a key manager: %w", err)
+	}
+	members := overlay(nil, found)
+	delete(members, "warnings")
+	delete(members, "recognised")
+	for _, name := range []string{"connection", "client_key"} { // the answer leaves out their private keys
+		if value, isGiven := given[name]; isGiven {
+			members[name] = value
+		}
+	}
+	return members, notes.Warnings, nil
 }
 
 // reportStatus holds the JSON fields that show whether one item of a key manager report has failed.

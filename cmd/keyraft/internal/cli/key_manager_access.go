@@ -110,28 +110,3 @@ func describeLostAccess(effect admin.PermissionPreview) string {
 	}
 	return text + "."
 }
-
-// newKeyManagerSwitchCommand builds "keyraft key-manager enable" or "disable", depending on verb.
-func newKeyManagerSwitchCommand(c console, dial dialer, verb string) *cobra.Command {
-	var prompt confirmation
-	enable := verb == "enable"
-	short := "Refuse a key manager's tokens everywhere and stop creating keys there"
-	if enable {
-		short = "Accept a key manager's tokens again, including tokens issued while it was disabled"
-	}
-	cmd := &cobra.Command{
-		Use: verb + " NAME", Short: short, Example: "  keyraft key-manager " + verb + " partner", Args: requireArgs("NAME"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if !enable {
-				if err := prompt.confirm(c, "Disabling "+oneLine(args[0])+": gateways refuse its tokens a moment later."); err != nil {
-					return err
-				}
-			}
-			return dial.run(cmd, admin.PatchKeyManager(args[0], nil, admin.RegistryPatch{"enabled": enable}), asSummary(verb+"d "+args[0]))
-		},
-	}
-	if !enable {
-		prompt.add(cmd)
-	}
-	return cmd
-}

@@ -28,7 +28,7 @@ With --client-id it uses that client instead, and neither changes nor deletes it
 		Args: requireArgs("NAME"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
 			body, fields := map[string]any{}, map[string]any{}
-			if err := setFields(fields, properties, "application_type=web"); err != nil {
+			if err := setFields(fields, properties, nil, "application_type=web"); err != nil {
 				return err
 			}
 			for field, file := range map[string]string{"client_secret": secretFile, "token": tokenFile} {

@@ -28,7 +28,7 @@ func addCreateMissing(root *cobra.Command) {
 	}
 	for _, parent := range root.Commands() {
 		for _, cmd := range parent.Commands() {
-			if slices.Contains(nouns, parent.Name()) && slices.Contains([]string{"create", "add", "update", "permit"}, cmd.Name()) {
+			if slices.Contains(nouns, parent.Name()) && slices.Contains([]string{"create", "update", "permit"}, cmd.Name()) {
 				cmd.Flags().Bool(createMissingFlag, false, "create the scopes, roles and groups that it names and that do not exist, without asking; a new scope requires no role")
 			}
 		}
@@ -38,7 +38,7 @@ func addCreateMissing(root *cobra.Command) {
 // callCreatingMissing sends a request. In a command with --create-missing, it offers to create what the request names
 // and the tenant lacks.
 func (a *api) callCreatingMissing(ctx context.Context, r request) (json.RawMessage, error) {
-	answer, err := a.callPatiently(ctx, r)
+	answer, err := a.callConfirming(ctx, r)
 	if a.createMissing == nil || r.method == http.MethodGet {
 		return answer, err
 	}
@@ -55,7 +55,7 @@ func (a *api) callCreatingMissing(ctx context.Context, r request) (json.RawMessa
 	if err := a.createRecords(ctx, refusal.missing); err != nil {
 		return nil, err
 	}
-	return a.callPatiently(ctx, r)
+	return a.callConfirming(ctx, r)
 }
 
 // unknownScopesOf returns the scopes that a response about a client reports as not registered.

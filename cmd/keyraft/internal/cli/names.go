@@ -95,7 +95,7 @@ type namedRecord struct {
 	OwnerTenant    string `json:"owner_tenant"`
 	SelfRegistered bool   `json:"self_registered"`
 	ByDocument     bool   `json:"client_id_metadata_document"`
-	Approved         bool
+	Approved       bool
 }
 
 func (r namedRecord) hasName(kind namedKind, name string) bool {
@@ -109,7 +109,9 @@ func (r namedRecord) hasName(kind namedKind, name string) bool {
 }
 
 // isNamedByStranger reports whether somebody without an account in the tenant may have chosen the name.
-func (r namedRecord) isNamedByStranger() bool { return (r.SelfRegistered || r.ByDocument) && !r.Approved }
+func (r namedRecord) isNamedByStranger() bool {
+	return (r.SelfRegistered || r.ByDocument) && !r.Approved
+}
 
 func (r namedRecord) String() string {
 	switch owner := cmp.Or(r.OwnerTenant, r.OwnerName, r.KeyManager); {
@@ -288,8 +290,7 @@ func (r resolver) mayBeName(kind namedKind, text string) bool {
 
 // connect returns nil if there is no admin token that may be sent.
 func (r resolver) connect(kind namedKind) (*api, error) {
-	addr, _, _ := strings.Cut(fromFlag(r.cmd, r.io, "addr", "KEYRAFT_ADDR", defaultAddr), ",")
-	a, err := newAPI(r.cmd, r.io, strings.TrimSpace(addr))
+	a, err := newAPI(r.cmd, r.io)
 	if err != nil {
 		return nil, err
 	}
@@ -298,13 +299,15 @@ func (r resolver) connect(kind namedKind) (*api, error) {
 		return nil, err
 	}
 	if kind == kindTenant {
-		a.base = a.node
+		a.prefix = ""
 	}
 	if r.isOptional {
 		a.io.RetryTimeout = 0
 	}
-	if r.cmd.Name() == "bench" && !a.hasAdminAPI(r.cmd.Context()) { // it also measures other vendors' servers
-		return nil, nil
+	if r.cmd.Name() == "bench" { // it also measures other vendors' servers
+		if a = a.onlyAt(a.nodes[0]); !a.hasAdminAPI(r.cmd.Context()) {
+			return nil, nil
+		}
 	}
 	a.token = token
 	return a, nil

@@ -16,6 +16,7 @@ import (
 // get, update and delete commands are built.
 type resourceKind struct {
 	noun, path, example string
+	schema              any // a struct with the fields of a request, for --set
 	fields              []resourceFlag
 	columns             []column
 	hasUsage            bool   // add the usage command
@@ -57,6 +58,7 @@ func (f resourceFlag) add(cmd *cobra.Command) {
 func newScopeCommand(c console, dial dialer) *cobra.Command {
 	return resourceKind{
 		noun: "scope", path: "/admin/v1/scopes", example: "orders:read --role clerk --display-name \"Read orders\"",
+		schema: admin.ScopeMembers{},
 		fields: []resourceFlag{
 			{"display-name", "display_name", "name shown on the consent page", false},
 			{"description", "description", "description shown on the consent page", false},
@@ -86,6 +88,7 @@ func newScopeCommand(c console, dial dialer) *cobra.Command {
 func newRoleCommand(c console, dial dialer) *cobra.Command {
 	return resourceKind{
 		noun: "role", path: "/admin/v1/roles", example: "clerk --description \"Takes orders\"",
+		schema: admin.RoleMembers{},
 		fields: []resourceFlag{
 			{"description", "description", "description of the role", false},
 			{"keycloak-name", "keycloak_name", "its name in tokens of Keycloak's form, as ROLE or CLIENT/ROLE", false},
@@ -100,6 +103,7 @@ func newRoleCommand(c console, dial dialer) *cobra.Command {
 func newGroupCommand(c console, dial dialer) *cobra.Command {
 	return resourceKind{
 		noun: "group", path: "/admin/v1/groups", example: "staff --role clerk",
+		schema: admin.GroupMembers{},
 		fields: []resourceFlag{
 			{"description", "description", "description of the group", false}, {"role", "roles", "roles of its members", true},
 		},
@@ -109,7 +113,7 @@ func newGroupCommand(c console, dial dialer) *cobra.Command {
 }
 
 func (g resourceKind) buildCommand(c console, dial dialer) *cobra.Command {
-	cmd := newParentCommand(g.commandName(), "Register and manage the "+g.noun+"s of a tenant", "  keyraft "+g.commandName()+" list",
+	cmd := newParentCommand(g.commandName(), "Manage the "+g.noun+"s of a tenant", "  keyraft "+g.commandName()+" list",
 		g.newWriteCommand(dial, "create"), g.newListCommand(dial), g.newGetCommand(dial),
 		g.newWriteCommand(dial, "update"), g.newDeleteCommand(c, dial))
 	if g.hasUsage {
@@ -137,7 +141,7 @@ func (g resourceKind) itemPath(name string) string {
 // Both subcommands have the same flags.
 func (g resourceKind) newWriteCommand(dial dialer, verb string) *cobra.Command {
 	create := verb == "create"
-	short := "Register " + g.nounWithArticle()
+	short := "Create " + g.nounWithArticle()
 	example := "  keyraft " + g.commandName() + " create " + g.example
 	if !create {
 		short = "Update the given fields of " + g.nounWithArticle()
@@ -147,14 +151,12 @@ func (g resourceKind) newWriteCommand(dial dialer, verb string) *cobra.Command {
 	for _, m := range g.fields {
 		m.add(cmd)
 	}
+	cmd.Flags().StringArray("set", nil, setHelp)
 	if g.flags != nil {
 		g.flags(cmd)
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		members, err := g.requestFields(cmd)
-		if err == nil && g.more != nil {
-			err = g.more(cmd, members)
-		}
+		members, err := g.buildBody(cmd)
 		if err != nil {
 			return err
 		}
@@ -179,7 +181,19 @@ func (g resourceKind) newWriteCommand(dial dialer, verb string) *cobra.Command {
 	return cmd
 }
 
-// requestFields builds the request body from the flags that were given.
+// buildBody builds the request body from all flags that were given.
+func (g resourceKind) buildBody(cmd *cobra.Command) (map[string]any, error) {
+	members, err := g.requestFields(cmd)
+	if err == nil {
+		err = setFields(members, valuesOf(cmd.Flag("set")), g.schema, "description=Orders")
+	}
+	if err == nil && g.more != nil {
+		err = g.more(cmd, members)
+	}
+	return members, err
+}
+
+// requestFields returns the members for those of g.fields that were given.
 func (g resourceKind) requestFields(cmd *cobra.Command) (map[string]any, error) {
 	out := map[string]any{}
 	for _, m := range g.fields {

@@ -18,7 +18,7 @@ If the cluster time is not ahead, nothing changes.`,
 		Example: "  keyraft operator reset-clock\n  keyraft operator reset-clock --yes",
 		Args:    requireArgs(),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, _ []string) error {
-			if err := prompt.confirm(io, "Resetting the cluster time at "+api.node+" ends all tokens and sessions of every tenant."); err != nil {
+			if err := prompt.confirm(io, "Resetting the cluster time at "+api.currentNode()+" ends all tokens and sessions of every tenant."); err != nil {
 				return err
 			}
 			return api.run(cmd.Context(), admin.ResetClock(admin.Empty{}), asResult("the cluster time was set back; all tokens and sessions have ended"))

@@ -29,6 +29,7 @@ takes the ID of a client, a user or another record, its name works too.`,
 	root.SetOut(io.Out) // set first: the completion command captures the writer
 	root.SetErr(io.Err)
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usage.Errorf("%v", err) })
+	io.Node = new(nodeChoice)
 	dial := newDialer(io)
 	root.AddCommand(
 		newServerCommand(io, d.RunServer),
@@ -64,11 +65,14 @@ takes the ID of a client, a user or another record, its name works too.`,
 		newManPagesCommand(io),
 		newVersionCommand(io),
 	)
+	walkCommands(root, addEnableCommands)
 	addCreateMissing(root)
+	addConfirmLockout(root)
 	root.InitDefaultHelpCmd()
 	root.InitDefaultCompletionCmd()
 	adjustBuiltinCommands(root)
 	applyGrammar(root, io)
+	walkCommands(root, addHelpGroups)
 	return root
 }
 

@@ -61,7 +61,7 @@ func TestExitCodes(t *testing.T) {
 		{"client list --limit -1", "is below 0", 2},
 		{"client list --limit x", "invalid argument", 2},
 		{"client update x", "nothing to change", 2},
-		{"client create --set x", "is not field=JSON", 2},
+		{"client create --set x", "is not FIELD=VALUE", 2},
 		{"client create --token-lifetime soon", "is not a duration", 2},
 		{"client create --token-lifetime 1500ms", "is not a whole number of seconds", 2},
 		{"client create --file nowhere.json", "name a readable file", 2},
@@ -174,6 +174,10 @@ func TestGatewayRuns(t *testing.T) {
 	assert.Equal(t, "ca.pem", got.CACert)
 	assert.Equal(t, 7*time.Second, got.MaxStaleness)
 	assert.Equal(t, "closed", got.FailMode)
+
+	r = cliCall{args: strings.Fields("gateway --nodes https://a:1 --credential-file f"), deps: d, env: map[string]string{"KEYRAFT_CACERT": "shared.pem"}}.run(t)
+	require.Zero(t, r.code, r.err)
+	assert.Equal(t, "shared.pem", got.CACert)
 }
 
 func TestConfigCommands(t *testing.T) {

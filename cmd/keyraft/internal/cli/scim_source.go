@@ -10,6 +10,7 @@ import (
 func newSCIMSourceCommand(c console, dial dialer) *cobra.Command {
 	cmd := resourceKind{
 		noun: "SCIM source", use: "scim-source", path: "/admin/v1/scim-sources", example: "hr --identity-provider corp",
+		schema: admin.SCIMSourceMembers{},
 		fields: []resourceFlag{
 			{"identity-provider", "identity_provider", "provider at which the source's users sign in", false},
 			{"description", "description", "description of the source", false},

@@ -7,7 +7,7 @@ func addTLSFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.String("ca-file", "", "PEM file with the CAs of its server, in place of the system's; an empty file removes them (ca_certificates)")
 	f.String("client-cert-file", "", "PEM file with a certificate for mutual TLS; an empty file removes it (client_certificate)")
-	f.String("client-key-file", "", "PEM file with the key of that certificate, which is stored sealed (client_key)")
+	f.String("client-key-file", "", "PEM file with the private key of that certificate, which is stored sealed (client_key)")
 }
 
 // setTLSFields copies the flags of addTLSFlags into the request body.
@@ -20,7 +20,7 @@ func setTLSFields(cmd *cobra.Command, members map[string]any) error {
 // addPrivateKeyFlags adds the flags for a key that signs client assertions. prefix begins the names of its JSON fields.
 func addPrivateKeyFlags(cmd *cobra.Command, prefix string) {
 	f := cmd.Flags()
-	f.String("private-key-file", "", "PEM or JWK file with a key in place of the client secret; an empty file removes it ("+prefix+"private_key)")
+	f.String("private-key-file", "", "PEM or JWK file with a private key in place of the client secret; an empty file removes it ("+prefix+"private_key)")
 	f.String("private-key-id", "", "kid of that key at the server ("+prefix+"private_key_id)")
 }
 

@@ -83,7 +83,8 @@ func (a *api) restoreSnapshot(
 		loss = "All later changes are lost, withdrawn access comes back"
 	}
 	prompt.yes = prompt.yes || params.DryRun
-	warning := "Restoring " + path + " resets the whole cluster at " + a.node + " to that state. " + loss + ", and every node and gateway reloads its data."
+	warning := "Restoring " + path + " resets the whole cluster at " + a.currentNode() + " to that state. " +
+		loss + ", and every node and gateway reloads its data."
 	if err := prompt.confirm(a.io, warning); err != nil {
 		return err
 	}
@@ -96,7 +97,7 @@ func (a *api) restoreSnapshot(
 	defer resp.release()
 	answer, err := io.ReadAll(io.LimitReader(resp.Body, maxRestoreReport))
 	if err != nil {
-		return fmt.Errorf("read the response from %s: %w; check 'keyraft operator status'", a.node, err)
+		return fmt.Errorf("read the response from %s: %w; check 'keyraft operator status'", a.currentNode(), err)
 	}
 	if answer = bytes.TrimSpace(answer); !json.Valid(answer) {
 		answer = nil

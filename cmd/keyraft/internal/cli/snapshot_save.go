@@ -73,7 +73,7 @@ func (a *api) downloadSnapshot(ctx context.Context, store func(io.Reader) (backu
 	defer pr.Stop()
 	saved, err := store(pr.WrapReader(resp.Body, resp.alive))
 	if errors.Is(err, fsm.ErrSnapshot) {
-		err = fmt.Errorf("download from %s: %w; nothing was kept, try again", a.node, err)
+		err = fmt.Errorf("download from %s: %w; nothing was kept, try again", a.currentNode(), err)
 	}
 	return saved, err
 }

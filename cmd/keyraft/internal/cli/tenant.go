@@ -18,12 +18,12 @@ import (
 
 // newTenantCommand builds "keyraft tenant", which creates, changes, suspends and deletes tenants.
 func newTenantCommand(c console, dial dialer) *cobra.Command {
-	cmd := newParentCommand("tenant", "Manage tenants, each with its own issuer, keys, users and settings", "  keyraft tenant list",
+	cmd := newParentCommand("tenant", "Manage tenants, each with its own issuer, signing keys, users and settings", "  keyraft tenant list",
 		newTenantCreateCommand(dial), newTenantListCommand(dial), newTenantGetCommand(dial), newTenantUpdateCommand(dial),
-		newTenantSetCommand(dial), newTenantSwitchCommand(c, dial, "suspend"), newTenantSwitchCommand(c, dial, "resume"),
+		newTenantSwitchCommand(c, dial, "suspend"), newTenantSwitchCommand(c, dial, "resume"),
 		newTenantDeleteCommand(c, dial), newTenantTokenCommand(c, dial))
 	cmd.Long = `Manage tenants. A tenant is served under /t/ID or at the root of its own host, and signs
-tokens with its own keys. Use --tenant to select a tenant in other commands. See
+tokens with its own signing keys. Use --tenant to select a tenant in other commands. See
 docs/operate/tenants.md.`
 	addClientFlags(cmd)
 	return cmd
@@ -39,6 +39,7 @@ func (f *tenantFlags) add(cmd *cobra.Command) {
 	fl := cmd.Flags()
 	fl.String("display-name", "", "display name (display_name)")
 	fl.StringSliceVar(&f.hosts, "host", nil, "host names of the tenant (hosts)")
+	fl.StringArray("set", nil, setHelp)
 	f.branding = map[string]*string{
 		"name":       fl.String("brand", "", "name on its pages (branding.name)"),
 		"logo_uri":   fl.String("logo", "", "https URL of the logo on its pages (branding.logo_uri)"),
@@ -47,7 +48,8 @@ func (f *tenantFlags) add(cmd *cobra.Command) {
 	}
 }
 
-func (f *tenantFlags) requestFields(cmd *cobra.Command) map[string]any {
+// requestFields builds the request body from the flags, and from the FIELD=VALUE pairs among the arguments.
+func (f *tenantFlags) requestFields(cmd *cobra.Command, pairs []string) (map[string]any, error) {
 	out, branding := map[string]any{}, map[string]any{}
 	for flag, member := range map[string]string{"brand": "name", "logo": "logo_uri", "accent": "accent", "background": "background"} {
 		if cmd.Flags().Changed(flag) {
@@ -63,20 +65,20 @@ func (f *tenantFlags) requestFields(cmd *cobra.Command) map[string]any {
 	if name := cmd.Flag("display-name"); name.Changed {
 		out["display_name"] = name.Value.String()
 	}
-	return out
+	return out, setFields(out, slices.Concat(valuesOf(cmd.Flag("set")), pairs), admin.TenantChange{}, "access_token_lifetime=10m")
 }
 
 func newTenantCreateCommand(dial dialer) *cobra.Command {
 	var flags tenantFlags
 	cmd := &cobra.Command{
-		Use: "create ID [FIELD=JSON...]", Short: "Create a tenant",
+		Use: "create ID [FIELD=VALUE...]", Short: "Create a tenant",
 		Long: `Create a tenant. The ID is part of its paths and its issuer and cannot be changed. You can
-add settings in the same form as for 'keyraft tenant set'.`,
+add settings in the same form as for 'keyraft tenant update'.`,
 		Example: "  keyraft tenant create acme --display-name \"Acme Ltd\"\n  keyraft tenant create acme --host login.acme.example --accent '#0a7d32' access_token_lifetime=10m",
-		Args:    cobra.MinimumNArgs(1),
+		Args:    requireFirstArg("ID"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			members := flags.requestFields(cmd)
-			if err := setFields(members, args[1:], "access_token_lifetime=10m"); err != nil {
+			members, err := flags.requestFields(cmd, args[1:])
+			if err != nil {
 				return err
 			}
 			members["id"] = args[0]
@@ -97,7 +99,7 @@ func newTenantListCommand(dial dialer) *cobra.Command {
 
 func newTenantGetCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
-		Use: "get TENANT", Aliases: []string{"show"},
+		Use:     "get TENANT",
 		Short:   "Show one tenant and its settings",
 		Example: "  keyraft tenant get default",
 		Args:    requireArgs("TENANT"),
@@ -110,50 +112,40 @@ func newTenantGetCommand(dial dialer) *cobra.Command {
 func newTenantUpdateCommand(dial dialer) *cobra.Command {
 	var flags tenantFlags
 	cmd := &cobra.Command{
-		Use: "update TENANT", Short: "Update a tenant's display name, hosts or branding",
-		Example: "  keyraft tenant update acme --host login.acme.example --host id.acme.example\n  keyraft tenant update acme --logo https://acme.example/logo.svg --accent '#0a7d32'",
-		Args:    requireArgs("TENANT"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			members := flags.requestFields(cmd)
-			if len(members) == 0 {
-				return usage.Errorf("nothing to change; set at least one field; see --help. To change settings, use 'keyraft tenant set'")
+		Use: "update TENANT [FIELD=VALUE...]", Aliases: []string{"set"}, Short: "Update the given settings, hosts or branding of a tenant",
+		Long: `Update the given settings, hosts or branding of a tenant. A setting needs no --set before it. Its
+value is a word, a list with commas, or JSON, and null resets it to its default. The settings
+are described in docs/reference/tenant-settings.md.`,
+		Example: "  keyraft tenant update default refresh_token_lifetime=24h grant_types=authorization_code,refresh_token\n" +
+			"  keyraft tenant update default 'client_id_metadata_documents=[\"app.example\"]' refresh_grace=null\n" +
+			"  keyraft tenant update acme --host login.acme.example --logo https://acme.example/logo.svg",
+		Args: requireFirstArg("TENANT"),
+		RunE: runRequest(dial, func(cmd *cobra.Command, args []string) (admin.Operation, error) {
+			members, err := flags.requestFields(cmd, args[1:])
+			if err == nil && len(members) == 0 {
+				err = usage.Errorf("nothing to change; set at least one field; see --help")
 			}
-			return dial.run(cmd, admin.PatchTenant(args[0], nil, admin.TenantChange{}).WithBody(members), asResult("updated "+args[0]))
-		},
+			return admin.PatchTenant(args[0], nil, admin.TenantChange{}).WithBody(members), err
+		}, asResult("updated")),
 	}
 	flags.add(cmd)
 	return cmd
 }
 
-func newTenantSetCommand(dial dialer) *cobra.Command {
-	return &cobra.Command{
-		Use: "set TENANT FIELD=JSON...", Short: "Change settings of a tenant; null resets a setting to its default",
-		Long: `Change settings of a tenant. A single word needs no quotes; null resets a setting to its
-default. The settings are described in docs/reference/tenant-settings.md and docs/openapi.yaml.`,
-		Example: "  keyraft tenant set default refresh_token_lifetime=24h narrow_scopes=true\n" +
-			"  keyraft tenant set default client_id_metadata_documents=all\n" +
-			"  keyraft tenant set default 'client_id_metadata_documents=[\"app.example\"]'\n" +
-			"  keyraft tenant set default 'scope_patterns=[\"device_.*\"]' refresh_grace=null",
-		Args: cobra.MinimumNArgs(2),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			members := map[string]any{}
-			if err := setFields(members, args[1:], "narrow_scopes=true"); err != nil {
-				return err
-			}
-			return dial.run(cmd, admin.PatchTenant(args[0], nil, admin.TenantChange{}).WithBody(members), asResult("updated "+args[0]))
-		},
-	}
+// requireFirstArg is requireArgs for a command that takes any number of further arguments.
+func requireFirstArg(name string) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error { return requireArgs(name)(cmd, args[:min(len(args), 1)]) }
 }
 
 // newTenantSwitchCommand builds "keyraft tenant suspend" or "resume", depending on verb.
 func newTenantSwitchCommand(c console, dial dialer, verb string) *cobra.Command {
 	var prompt confirmation
-	short := "Refuse all tokens and logins of a tenant until it is resumed"
+	short, alias := "Refuse all tokens and logins of a tenant until it is resumed", "disable"
 	if verb == "resume" {
-		short = "Resume a suspended tenant; its existing tokens become valid again"
+		short, alias = "Resume a suspended tenant; its existing tokens become valid again", "enable"
 	}
 	cmd := &cobra.Command{
-		Use: verb + " TENANT", Short: short, Example: "  keyraft tenant " + verb + " acme", Args: requireArgs("TENANT"),
+		Use: verb + " TENANT", Aliases: []string{alias}, Short: short, Example: "  keyraft tenant " + verb + " acme", Args: requireArgs("TENANT"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			call := admin.ResumeTenant(args[0])
 			if verb == "suspend" {

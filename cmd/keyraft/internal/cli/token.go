@@ -256,7 +256,7 @@ another key manager, the exit code is 1, but the revocation still applies.`,
 	f.StringVar(&target.Root, "root", "", "revoke a delegation tree, by its root")
 	f.BoolVar(&all, "all", false, "revoke all tokens of the tenant, or only those of --key-manager")
 	f.BoolVar(&force, "force", false, "revoke a --subject even if it matches no known user")
-	f.StringVar(&target.KeyManager, "key-manager", "", "key manager of the tokens (default: all for --application and --all, else Keyraft itself)")
+	f.StringVar(&target.KeyManager, "key-manager", "", "key manager of the tokens (default: all for --application and --all, else the built-in one)")
 	f.StringVar(&before, "issued-before", "", "revoke only tokens issued up to this time (RFC 3339 or Unix seconds)")
 	f.StringVar(&wait, "wait", "", "set to gateways to wait for their confirmation and show the receipt")
 	f.StringVar(&timeout, "timeout", "5s", "how long to wait for the gateways")

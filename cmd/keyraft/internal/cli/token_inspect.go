@@ -165,7 +165,7 @@ func readKeys(ctx context.Context, a *api, place string) (*verify.KeySet, error)
 	switch {
 	case place == "":
 		text, err = a.call(ctx, request{method: http.MethodGet, path: "/oauth2/jwks", basic: true})
-		place = a.node
+		place = a.currentNode()
 	case strings.HasPrefix(place, "http://"), strings.HasPrefix(place, "https://"):
 		text, err = a.fetchExternal(ctx, place)
 	default:
@@ -191,9 +191,8 @@ func (a *api) fetchExternal(ctx context.Context, place string) ([]byte, error) {
 	if err != nil || u.Host == "" {
 		return nil, usage.Errorf("--jwks %q is neither a file nor a URL", place)
 	}
-	other := *a
-	other.node = u.Scheme + "://" + u.Host
-	other.base, other.token = other.node, secret{}
+	other := a.onlyAt(u.Scheme + "://" + u.Host)
+	other.prefix, other.token = "", secret{}
 	return other.call(ctx, request{method: http.MethodGet, path: u.RequestURI(), basic: true})
 }
 

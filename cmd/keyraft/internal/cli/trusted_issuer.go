@@ -16,10 +16,11 @@ import (
 func newTrustedIssuerCommand(c console, dial dialer) *cobra.Command {
 	g := resourceKind{
 		noun: "trusted issuer", use: "trusted-issuer", path: "/admin/v1/trusted-issuers",
+		schema:  admin.TrustedIssuerMembers{},
 		example: "https://idp.example --jwks-uri https://idp.example/jwks --map-to-user\n  keyraft trusted-issuer create https://adfs.example --kind saml --metadata https://adfs.example/metadata.xml\n  keyraft trusted-issuer create https://token.actions.githubusercontent.com --client-id deployer --bound-claim repository=acme/web --bound-claim ref=refs/heads/main\n  keyraft trusted-issuer create east --issuer https://kubernetes.default.svc.cluster.local --jwks-uri https://east.example:6443/openid/v1/jwks --ca-file ca.crt --bearer-token-file east.token",
 		fields: []resourceFlag{
 			{"issuer", "issuer", "iss of its tokens, which several records may share; defaults to NAME", false},
-			{"node-token-file", "bearer_token_file", "file on the nodes with a token for fetching the keys; issuer_token_files must allow it", false},
+			{"node-token-file", "bearer_token_file", "file on the nodes with a token for fetching its public keys; issuer_token_files must allow it", false},
 			{"jwks-uri", "jwks_uri", "URL of the issuer's JWKS; by default it is read from the issuer's discovery document", false},
 			{"client-id", "client_id", "client that the issuer's tokens belong to; they then need no client credentials", false},
 			{"audience", "audiences", "accepted audiences, in addition to Keyraft's issuer and token endpoint", true},
@@ -61,7 +62,7 @@ func addIssuerFlags(cmd *cobra.Command) {
 	f.String("jwks-file", "", "file with its JWK set (jwks)")
 	f.String("pem-file", "", "file with its certificates or public keys (pem)")
 	addTLSFlags(cmd)
-	f.String("bearer-token-file", "", "file with a token for fetching its keys, which is stored sealed; an empty file removes it (bearer_token)")
+	f.String("bearer-token-file", "", "file with a token for fetching its public keys, which is stored sealed; an empty file removes it (bearer_token)")
 	f.StringSlice("claim", nil, "REMOTE=LOCAL: copy a claim from the issuer's tokens into Keyraft's tokens (claim_mapping)")
 	f.String("metadata", "", "SAML metadata of the issuer: its https address, or a file (metadata)")
 	f.StringArray("bound-claim", nil, "NAME=VALUE: require this claim value; * matches any text; repeat a NAME to allow several values; in an update, NAME= removes the condition (bound_claims)")
@@ -87,7 +88,7 @@ func setIssuerFields(cmd *cobra.Command, members map[string]any) error {
 		}
 	}
 	if ways > 1 {
-		return usage.Errorf("give its keys by one of --jwks-uri, --jwks-file, --pem-file and --metadata")
+		return usage.Errorf("give its public keys by one of --jwks-uri, --jwks-file, --pem-file and --metadata")
 	}
 	typed := map[string]string{
 		"map-to-user": "map_to_user", "token-exchange": "token_exchange", "one-time": "one_time", "enabled": "enabled",

@@ -45,8 +45,8 @@ func (f *userFlags) add(cmd *cobra.Command) {
 	fl.StringVar(&f.familyName, "family-name", "", "family name (family_name)")
 	fl.StringSliceVar(&f.roles, "role", nil, "roles (roles)")
 	fl.StringSliceVar(&f.groups, "group", nil, "groups (groups)")
-	fl.StringArrayVar(&f.set, "set", nil, "any other field, as field=JSON")
-	fl.BoolVar(&f.enabled, "enabled", true, "whether the user may sign in")
+	fl.StringArrayVar(&f.set, "set", nil, setHelp)
+	fl.BoolVar(&f.enabled, "enabled", true, "set to false to keep the user from signing in, and end their logins")
 	fl.BoolVar(&f.secondFactor, "second-factor", false, "require a second factor (second_factor)")
 	fl.BoolVar(&f.mustChange, "must-change-password", false, "require a new password at the next password login (must_change_password)")
 }
@@ -73,7 +73,7 @@ func (f *userFlags) requestFields(cmd *cobra.Command, c console) (map[string]any
 	if slices.ContainsFunc(f.set, func(pair string) bool { return strings.HasPrefix(pair, "password=") }) {
 		return nil, usage.Errorf("do not pass a password as an argument, because other users of this machine can see it; use --password-file, or --password-file - for standard input")
 	}
-	return m, setFields(m, f.set, "locale=de")
+	return m, setFields(m, f.set, admin.UserProfile{}, "locale=de")
 }
 
 // readPassword reads a password from the file at path, or from standard input for "-", and strips one

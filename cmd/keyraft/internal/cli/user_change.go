@@ -18,7 +18,7 @@ func newUserUpdateCommand(c console, dial dialer) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "update USER",
 		Short: "Update the given fields of a user",
-		Example: "  keyraft user update alice --role staff,admin\n  keyraft user update alice --enabled=false\n" +
+		Example: "  keyraft user update alice --role staff,admin\n" +
 			"  keyraft user update alice --username alice.b",
 		Args: requireArgs("USER"),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -17,6 +17,7 @@ import (
 func newUserStoreCommand(c console, dial dialer) *cobra.Command {
 	g := resourceKind{
 		noun: "user store", use: "user-store", path: "/admin/v1/user-stores",
+		schema:  admin.UserStoreMembers{},
 		example: "CORP --type active_directory --url ldaps://dc1.example.com --bind-dn cn=keyraft,cn=users,dc=example,dc=com --bind-password-file corp.password --user-base dc=example,dc=com",
 		fields: []resourceFlag{
 			{"display-name", "display_name", "display name", false},

@@ -1,0 +1,108 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/http"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+)
+
+// probeTimeout is how long one node of a list may take to say that it is ready.
+const probeTimeout = 2 * time.Second
+
+// nodeChoice is the node of --addr that a command has found to work. All its clients share it.
+type nodeChoice = atomic.Pointer[string]
+
+// readNodes returns the URLs in --addr or KEYRAFT_ADDR, which commas separate.
+func readNodes(cmd *cobra.Command, c console) (nodes []string, err error) {
+	for addr := range strings.SplitSeq(fromFlag(cmd, c, "addr", "KEYRAFT_ADDR", defaultAddr), ",") {
+		node, err := nodeURL(strings.TrimSpace(addr))
+		if err != nil {
+			return nil, err
+		}
+		nodes = append(nodes, node)
+	}
+	return withoutRepeats(nodes), nil
+}
+
+// currentNode returns the URL of the node that gets the next request.
+func (a *api) currentNode() string {
+	if len(a.nodes) > 1 && a.io.Node.Load() != nil {
+		return *a.io.Node.Load()
+	}
+	return a.nodes[0]
+}
+
+// onlyAt returns a copy of a that stays with one node.
+func (a *api) onlyAt(node string) *api {
+	pinned := *a
+	pinned.nodes = []string{node}
+	return &pinned
+}
+
+// chooseNode finds the first node of a list that is ready, or else the first that answers at all. A request itself
+// cannot find that out: a node that hangs would hold it for long, and a change must not be sent twice.
+func (a *api) chooseNode(ctx context.Context) {
+	if len(a.nodes) == 1 || a.io.Node.Load() != nil {
+		return
+	}
+	chosen, hasAnswered := a.nodes[0], false
+	for _, node := range a.nodes {
+		status := a.probe(ctx, node)
+		if status == http.StatusOK || status != 0 && !hasAnswered {
+			chosen, hasAnswered = node, true
+		}
+		if status == http.StatusOK {
+			break
+		}
+	}
+	a.io.Node.CompareAndSwap(nil, &chosen)
+}
+
+// probe returns the status of a node's /readyz, or 0 if it does not answer.
+func (a *api) probe(ctx context.Context, node string) int {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, node+"/readyz", nil)
+	if err != nil {
+		return 0
+	}
+	resp, err := a.http.Do(req)
+	if err != nil {
+		return 0
+	}
+	_ = resp.Body.Close() // only the status counts
+	return resp.StatusCode
+}
+
+// leaveNode moves on from a node that has failed, unless a concurrent request has done so.
+func (a *api) leaveNode(failed string) {
+	if len(a.nodes) > 1 && a.currentNode() == failed {
+		a.io.Node.Store(&a.nodes[(slices.Index(a.nodes, failed)+1)%len(a.nodes)])
+	}
+}
+
+// connError means that a node has not answered.
+type connError struct {
+	error        // explains it
+	wasSent bool // the request may have arrived
+}
+
+func (e *connError) Unwrap() error { return e.error }
+
+func (a *api) newConnError(err error) error {
+	op, isOp := errors.AsType[*net.OpError](err)
+	return &connError{a.explainConnError(err), !isOp || op.Op != "dial"}
+}
+
+// mayTryElsewhere reports whether a request that has got no answer can go to another node without taking effect twice.
+func mayTryElsewhere(r request, err error) bool {
+	failure, ok := errors.AsType[*connError](err)
+	return ok && (!failure.wasSent || r.method == http.MethodGet)
+}
