@@ -2342,7 +2342,7 @@ paths:
         A service that verifies signatures by itself repeats this request. docs/reference/revocation-feed.md has the rules.
       security: [{gatewayCredential: []}]
       parameters:
-        - {name: instance, in: query, required: true, description: The follower's name on receipts, schema: {type: string, pattern: '^[A-Za-z0-9_.-]{1,64}$'}}
+        - {name: instance, in: query, required: true, description: The verifier's name on receipts, schema: {type: string, pattern: '^[A-Za-z0-9_.-]{1,64}$'}}
         - {name: process, in: query, required: true, description: A random ID for this copy of the data, schema: {type: string, pattern: '^[A-Za-z0-9_.-]{16,64}$'}}
         - {name: kinds, in: query, required: true, description: 'The kinds of revocation that it enforces, separated by commas', schema: {type: string}}
         - {name: bound_ms, in: query, required: true, description: The age of its data at which it refuses all tokens, schema: {type: integer, minimum: 1000, maximum: 86400000}}
@@ -2364,10 +2364,10 @@ paths:
     delete:
       operationId: leaveFeed
       tags: [Gateway]
-      summary: Tell the cluster that a follower has stopped accepting tokens
+      summary: Tell the cluster that a verifier has stopped accepting tokens
       security: [{gatewayCredential: []}]
       parameters:
-        - {name: instance, in: query, required: true, description: The follower's name on receipts, schema: {type: string, pattern: '^[A-Za-z0-9_.-]{1,64}$'}}
+        - {name: instance, in: query, required: true, description: The verifier's name on receipts, schema: {type: string, pattern: '^[A-Za-z0-9_.-]{1,64}$'}}
         - {name: process, in: query, required: true, description: A random ID for this copy of the data, schema: {type: string, pattern: '^[A-Za-z0-9_.-]{16,64}$'}}
       responses:
         '204':
@@ -2382,7 +2382,7 @@ paths:
     get:
       operationId: pollRevocations
       tags: [Gateway]
-      summary: Poll for revocations and key changes
+      summary: Poll for revocations and changes of signing keys
       description: |-
         A poll with `since` acknowledges all events up to that position. Receipts are based on these acknowledgements.
         The first poll of a process records it in the cluster, and it must accept no token before a poll has succeeded.
@@ -2488,7 +2488,7 @@ paths:
     get:
       operationId: gatewayKeys
       tags: [Gateway]
-      summary: List the issuers and keys that a gateway needs to validate tokens
+      summary: List the issuers and public keys that a gateway needs to validate tokens
       security: [{gatewayCredential: []}]
       responses:
         '200':
@@ -2603,7 +2603,7 @@ paths:
       operationId: gatewayReportUsage
       tags: [Gateway]
       summary: Report when API keys were last accepted
-      description: Unknown keys, and keys of tenants that the gateway does not serve, are skipped.
+      description: Unknown API keys, and those of tenants that the gateway does not serve, are skipped.
       security: [{gatewayCredential: []}]
       requestBody:
         required: true
@@ -7598,7 +7598,7 @@ paths:
     get:
       operationId: listClusterKeys
       tags: [Cluster]
-      summary: List the versions of the keys that all nodes share
+      summary: List the versions of the cluster keys
       security: [{adminToken: []}]
       parameters:
         - $ref: '#/components/parameters/Limit'
@@ -7615,7 +7615,7 @@ paths:
     post:
       operationId: rotateClusterKey
       tags: [Cluster]
-      summary: Rotate a key that all nodes share
+      summary: Rotate a cluster key
       description: |-
         Values created with earlier versions stay valid until they expire. Use `emergency` if the key has leaked; only
         `code` and `nonce` support it. For `code`, it invalidates existing codes, cookies, pushed requests and logins in
@@ -7649,7 +7649,7 @@ paths:
     post:
       operationId: rotateGossipKeys
       tags: [Cluster]
-      summary: Rotate the key of a gossip pool
+      summary: Rotate the gossip key of a pool
       security: [{adminToken: []}]
       parameters:
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -8373,7 +8373,7 @@ paths:
       operationId: createAPIKey
       tags: [Applications]
       summary: Create an API key for one API
-      description: The key is shown only once. The server waits up to 2 s until the gateways have it. Fails with 403 if the API does not admit the application.
+      description: The API key is shown only once. The server waits up to 2 s until the gateways have it. Fails with 403 if the API does not admit the application.
       x-keyraft-tenanted: true
       security: [{developer: []}]
       parameters:
@@ -8547,7 +8547,7 @@ paths:
         - $ref: '#/components/parameters/Timeout'
       responses:
         '200':
-          description: The new key, which has a new ID
+          description: The new API key, which has a new ID
           headers: *no-store
           content:
             application/json:
@@ -11083,12 +11083,12 @@ components:
       required: [api]
       properties:
         api: {type: string, description: Name of the API}
-        name: {type: string, description: Where the key is used}
+        name: {type: string, description: Where the API key is used}
         scopes: {type: array, maxItems: 100, items: {type: string}, description: Defaults to all scopes of the API that the application may have}
-        networks: {type: array, maxItems: 32, items: {type: string}, description: IP addresses or CIDR networks from which the key may be used. Defaults to all}
+        networks: {type: array, maxItems: 32, items: {type: string}, description: IP addresses or CIDR networks from which the API key may be used. Defaults to all}
         key_type: {type: string, enum: [PRODUCTION, SANDBOX], description: The default is PRODUCTION}
         expires_in:
-          description: Seconds, or a duration such as `720h`. If omitted or 0, the key never expires
+          description: Seconds, or a duration such as `720h`. If omitted or 0, the API key never expires
           oneOf:
             - {type: integer, format: int64, minimum: 0}
             - {type: string}
@@ -11097,18 +11097,18 @@ components:
       type: object
       required: [id, application, api, key_type, state, scopes, networks, created_at]
       properties:
-        id: {type: string, description: The first 24 hexadecimal digits of the key's SHA-256}
+        id: {type: string, description: The first 24 hexadecimal digits of the API key's SHA-256}
         name: {type: string}
         application: {type: string}
         api: {type: string}
         key_type: {type: string, enum: [PRODUCTION, SANDBOX]}
-        state: {type: string, enum: [active, suspended, expired], description: A key is suspended while its API refuses it}
+        state: {type: string, enum: [active, suspended, expired], description: An API key is suspended while its API refuses it}
         scopes: {type: array, items: {type: string}}
-        withheld_scopes: {type: array, items: {type: string}, description: Scopes of the key that the application may not have at present}
+        withheld_scopes: {type: array, items: {type: string}, description: Scopes of the API key that the application may not have at present}
         networks: {type: array, items: {type: string}}
         created_at: {type: integer, format: int64}
-        expires_at: {type: integer, format: int64, description: Absent if the key never expires}
-        last_used_at: {type: integer, format: int64, description: When a gateway last accepted the key. Absent if none has reported that}
+        expires_at: {type: integer, format: int64, description: Absent if the API key never expires}
+        last_used_at: {type: integer, format: int64, description: When a gateway last accepted the API key. Absent if none has reported that}
     GatewayUsage:
       type: object
       properties:
@@ -11216,19 +11216,19 @@ components:
       type: object
       required: [id, application, api, key_type, state, scopes, networks, created_at, key, header]
       properties:
-        id: {type: string, description: The first 24 hexadecimal digits of the key's SHA-256}
+        id: {type: string, description: The first 24 hexadecimal digits of the API key's SHA-256}
         name: {type: string}
         application: {type: string}
         api: {type: string}
         key_type: {type: string, enum: [PRODUCTION, SANDBOX]}
-        state: {type: string, enum: [active, suspended, expired], description: A key is suspended while its API refuses it}
+        state: {type: string, enum: [active, suspended, expired], description: An API key is suspended while its API refuses it}
         scopes: {type: array, items: {type: string}}
-        withheld_scopes: {type: array, items: {type: string}, description: Scopes of the key that the application may not have at present}
+        withheld_scopes: {type: array, items: {type: string}, description: Scopes of the API key that the application may not have at present}
         networks: {type: array, items: {type: string}}
         created_at: {type: integer, format: int64}
-        expires_at: {type: integer, format: int64, description: Absent if the key never expires}
+        expires_at: {type: integer, format: int64, description: Absent if the API key never expires}
         key: {type: string, pattern: '^krk1_[0-9A-Za-z]{49}$'}
-        header: {type: string, description: The request header to send the key in}
+        header: {type: string, description: The request header to send the API key in}
         seq: {type: integer, format: int64, description: 'Only with `wait=gateways`, like head, receipt and complete'}
         head: {type: integer, format: int64}
         receipt: {type: array, items: {$ref: '#/components/schemas/Confirmation'}}
@@ -11305,7 +11305,7 @@ components:
         session: {type: string, description: 'Ends a login session, identified by its `sid`, and revokes the tokens that came from it'}
         application: {type: string, description: Revokes everything issued to this application's clients}
         api_key: {type: string, description: 'Revokes an API key, identified by its ID or its text. `token` accepts the text too'}
-        key_id: {type: string, description: Revokes all tokens signed with this key}
+        key_id: {type: string, description: Revokes all tokens that this signing key has signed}
         root: {type: string, description: 'Revokes all tokens in a delegation tree, identified by the jti of its first token'}
         all: {type: boolean, description: 'Revokes everything in the tenant, at every key manager or only at `key_manager`. All users must sign in again, and all clients need new tokens'}
         issued_before: {type: integer, format: int64, minimum: 0, description: Limits the revocation to tokens issued (iat) and sessions started at or before this time}
@@ -12460,7 +12460,7 @@ components:
         api: {type: string, description: Required}
         application: {type: string, description: 'The ID of an application of the tenant, or of one that is shared with it'}
         client_id: {type: string, description: Instead of an application}
-        key_manager: {type: string, description: Of the client. The default is resident}
+        key_manager: {type: string, description: Of the client. The default is the built-in one}
         state: {type: string, enum: [requested, active, blocked], description: The default is active}
         keys: {type: string, enum: [all, sandbox], description: The default is all}
 
@@ -12875,8 +12875,8 @@ components:
         ca_certificates: {type: string, maxLength: 65536, description: "CA certificates in PEM format. They replace the system's CAs in all calls to its server. With other CAs, send its secrets again"}
         client_certificate: {type: string, maxLength: 65536, description: 'A certificate for mutual TLS in PEM format, followed by its chain'}
         client_key: {format: password, description: 'The key of `client_certificate`. Responses show `{"set": true}`. If omitted, the stored key is kept. Send it again with another address or CA'}
-        bearer_token_file: {type: string, description: 'A file on the nodes with a token for fetching the keys. The node setting `issuer_token_files` must allow it for this tenant and URL, and names the CAs'}
-        bearer_token: {type: string, format: password, writeOnly: true, description: 'A token for fetching the keys. Stored sealed and never returned. If omitted, the stored token is kept, and an empty one removes it. Send it again with another URL or CA'}
+        bearer_token_file: {type: string, description: 'A file on the nodes with a token for fetching its public keys. The node setting `issuer_token_files` must allow it for this tenant and URL, and names the CAs'}
+        bearer_token: {type: string, format: password, writeOnly: true, description: 'A token for fetching its public keys. Stored sealed and never returned. If omitted, the stored token is kept, and an empty one removes it. Send it again with another URL or CA'}
         has_bearer_token: {type: boolean, description: Read-only. True if a bearer token is stored. An update ignores it}
         kind: {type: string, enum: [jwt, saml], description: The assertion format. Defaults to jwt}
         enabled: {type: boolean, description: "If false, the issuer's assertions are rejected"}
@@ -12913,7 +12913,7 @@ components:
         ca_certificates: {type: string, maxLength: 65536, description: "CA certificates in PEM format. They replace the system's CAs in all calls to its server. With other CAs, send its secrets again"}
         client_certificate: {type: string, maxLength: 65536, description: 'A certificate for mutual TLS in PEM format, followed by its chain'}
         client_key: {format: password, description: 'The key of `client_certificate`. Responses show `{"set": true}`. If omitted, the stored key is kept. Send it again with another address or CA'}
-        bearer_token_file: {type: string, description: 'A file on the nodes with a token for fetching the keys. The node setting `issuer_token_files` must allow it for this tenant and URL, and names the CAs'}
+        bearer_token_file: {type: string, description: 'A file on the nodes with a token for fetching its public keys. The node setting `issuer_token_files` must allow it for this tenant and URL, and names the CAs'}
         has_bearer_token: {type: boolean, description: True if a bearer token is stored}
         issuer: {type: string, minLength: 1, maxLength: 512}
         kind: {type: string, enum: [jwt, saml], description: The assertion format. Defaults to jwt}
