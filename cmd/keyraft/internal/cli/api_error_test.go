@@ -125,7 +125,8 @@ func TestConnectionErrorsAreExplained(t *testing.T) {
 }
 
 func TestRefusedConnectionOnWindows(t *testing.T) {
-	err := (&api{nodes: []string{defaultAddr}}).explainConnError(&net.OpError{Op: "dial", Err: os.NewSyscallError("connectex", errRefusedOnWindows)})
+	a := &api{nodes: []string{defaultAddr}}
+	err := a.explainConnError(&net.OpError{Op: "dial", Err: os.NewSyscallError("connectex", errRefusedOnWindows)})
 	assert.ErrorContains(t, err, "nothing listens")
 }
 

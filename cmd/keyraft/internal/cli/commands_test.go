@@ -468,7 +468,8 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 		},
 		{
 			name: "key manager disable", args: "key-manager disable kc --yes", method: "PATCH",
-			target: "/admin/v1/key-managers/~a2M", sends: `{"enabled":false}`, answer: `{"name":"kc"}`, shows: []string{"gateways refuse its tokens"},
+			target: "/admin/v1/key-managers/~a2M", sends: `{"enabled":false}`, answer: `{"name":"kc"}`,
+			shows: []string{"gateways refuse its tokens"},
 		},
 		{
 			name: "key manager notify credential", args: "key-manager notify-credential kc", method: "POST",
