@@ -41,7 +41,7 @@ func TestGuideOAuth2Proxy(t *testing.T) {
 		expectStatus(t, "bob", 500)
 	})
 	g.check("unregistered group explained", func(t *testing.T) {
-		expectText(t, g.createPasswordUser("carol", "--email carol@example.com --set email_verified=true --group stuff"), "keyraft group create")
+		expectText(t, g.createPasswordUser("carol", "--email carol@example.com --set email_verified=true --group stuff"), "create these groups")
 		expectStatus(t, "carol", 403)
 	})
 	g.check("sign-out", func(t *testing.T) {
@@ -63,11 +63,11 @@ func TestGuideOAuth2Proxy(t *testing.T) {
 	})
 	g.check("missing scope explained", func(t *testing.T) {
 		g.runScript("keyraft scope delete groups --yes")
-		expectText(t, g.runScript("keyraft client get proxy"), "keyraft scope create groups --claim groups")
+		expectText(t, g.runScript("keyraft client get proxy"), "create the scope groups with the claim groups")
 		expectStatus(t, "alice", 403)
 		g.runScript(`keyraft client update proxy --replace-scope "openid email profile"`)
 		v := g.newVisitor()
 		v.open(t, app)
-		expectText(t, v.at.Query().Get("error_description"), "keyraft scope create groups --claim groups")
+		expectText(t, v.at.Query().Get("error_description"), "create the scope groups with the claim groups")
 	})
 }
