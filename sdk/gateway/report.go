@@ -44,6 +44,7 @@ func (g *Gateway) ReportRefusal(requestID string, r Request, refusal *Refusal) {
 	}
 	if r.Tenant == "" || keys.residentVerifier(tenant) != nil { // a caller may have put anything there
 		record.Tenant = strings.Clone(tenant)
+		record.Owner.ID = record.Tenant // so that an ID like a UUID is not taken for a secret
 	}
 	if refusal.Tenant == record.Tenant { // the refusal belongs to the API's tenant, which must not see another's client
 		record.Client = refusal.ClientID

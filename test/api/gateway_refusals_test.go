@@ -1,9 +1,11 @@
 package api
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
 	"testing"
 
 	authv3 "github.com/envoyproxy/go-control-plane/envoy/service/auth/v3"
@@ -13,6 +15,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/keyraft/keyraft/internal/refusals"
+	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/tenants/traffic"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -79,9 +82,9 @@ func TestAGatewayReportsOnlyInItsOwnNameAndTenants(t *testing.T) {
 	admin.Expect(201, "POST", "/admin/v1/tenants", object{"id": "acme"})
 	ofDefault := nodes[2].As("Bearer " + admin.Expect(201, "POST", "/admin/v1/tenants/default/admin-tokens", object{"name": "own"}).Field("token"))
 	credential := admin.Expect(201, "POST", "/admin/v1/gateways", object{"name": "of-acme", "tenants": []string{"acme"}}).Field("credential")
-	gateway := nodes[1].As("Bearer " + credential)
+	reporter := nodes[1].As("Bearer " + credential)
 	item := object{"request_id": "forged", "tenant": "default", "client_id": "shop", "status": 401, "reason": "expired", "cause": credential}
-	gateway.Expect(204, "POST", "/gateway/v1/refusals", object{"items": []object{item}})
+	reporter.Expect(204, "POST", "/gateway/v1/refusals", object{"items": []object{item}})
 
 	r := awaitRefusal(t, nodes[2], http.Header{"X-Request-Id": {"forged"}})
 	assert.Equal(t, []string{"of-acme", "n2", "acme", ""}, []string{r.Gateway, r.Node, r.Tenant, r.Client})
@@ -91,7 +94,7 @@ func TestAGatewayReportsOnlyInItsOwnNameAndTenants(t *testing.T) {
 	for field, value := range map[string]any{"gateway": "other", "user": "alice", "reason": strings.Repeat("a", 41), "status": 200} {
 		changed := object{"request_id": "forged", "status": 401, "reason": "expired"}
 		changed[field] = value
-		gateway.Expect(400, "POST", "/gateway/v1/refusals", object{"items": []object{changed}})
+		reporter.Expect(400, "POST", "/gateway/v1/refusals", object{"items": []object{changed}})
 	}
 }
 
@@ -109,4 +112,26 @@ func TestThePlainListHasNoMistakesOfAdministrators(t *testing.T) {
 	}
 	assert.Equal(t, 404, findRefusal(t, own, typo.Header).Status)
 	assert.EqualValues(t, 1, getAs[traffic.Summary](t, own, "/admin/v1/traffic").Refused)
+}
+
+func TestTheGoSDKReportsARefusalToTheTenantOfTheAPI(t *testing.T) {
+	t.Parallel()
+	const tenant = "5f0c2a9b-e1d4-4f0c-8a9b-e1d45f0c2a9b"
+	admin := apitest.StartDev(t).Admin(t)
+	admin.Expect(201, "POST", "/admin/v1/tenants", object{"id": tenant})
+	credential := admin.Expect(201, "POST", "/admin/v1/gateways", object{"name": "own"}).Field("credential")
+	g, err := gateway.New(gateway.Config{
+		Nodes: []string{admin.BaseURL}, Tenant: tenant, Credential: func(context.Context) (string, error) { return credential, nil },
+	})
+	require.NoError(t, err)
+	// It waits in the gateway until that runs.
+	g.ReportRefusal("early", gateway.Request{Method: "GET", URL: "https://api.example/orders?key=x"},
+		&gateway.Refusal{Reason: gateway.Expired, Status: 401, Message: "expired", Tenant: "default", ClientID: "of-default"})
+	ctx, stop := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { _ = g.Run(ctx) })
+	defer running.Wait()
+	defer stop()
+	r := awaitRefusal(t, admin, http.Header{"X-Request-Id": {"early"}})
+	assert.Equal(t, []string{tenant, "", "/orders"}, []string{r.Tenant, r.Client, r.Path})
 }
