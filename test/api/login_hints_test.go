@@ -17,7 +17,7 @@ func TestSilentFailuresAreExplained(t *testing.T) {
 			assert.Contains(t, text, want)
 		}
 	}
-	const define = "keyraft scope create groups --claim groups"
+	const define = "create the scope groups with the claim groups"
 	bob := s.Await(201, "POST", "/admin/v1/users", `{"username":"bob","email":"bob@example.com","groups":["staff"],"roles":["clerk"]}`)
 	expect(bob.Body, "is not verified", "not registered (staff)", "not registered (clerk)")
 	expect(callbackParams(t, s.Open(t, authorizePath("scope", "openid groups"))).Get("error_description"), define)
