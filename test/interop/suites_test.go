@@ -42,7 +42,9 @@ func TestBrowser(t *testing.T) {
 	requirePrograms(t, "node", chromium())
 	requireNodeModules(t, "browser")
 	lender := start(t, "--dev-tls", "--api-addr", "localhost:0") // the suite borrows its certificate
-	runEachFile(t, "http", "browser", listTestFiles(t, "browser"), func(t *testing.T) []string { return lender.withTLSEnv(start(t).env()) })
+	runEachFile(t, "http", "browser", listTestFiles(t, "browser"), func(t *testing.T) []string {
+		return append(lender.withTLSEnv(start(t).env()), "KEYRAFT_BIN="+testsuite.Keyraft(t))
+	})
 	overTLS := []string{"login.test.mjs", "answers.test.mjs", "logout.test.mjs", "frames.test.mjs", "passkey.test.mjs", "looks.test.mjs"}
 	runEachFile(t, "https", "browser", overTLS, func(t *testing.T) []string {
 		s := start(t, "--dev-tls", "--api-addr", "localhost:0")

@@ -29,7 +29,7 @@ test('an agent is created, and a tree, the agent and its owner are stopped with 
   const dialog = window.getByRole('dialog')
   await dialog.getByLabel('Name').fill(name)
   await dialog.getByLabel('Owner').fill(owner.username)
-  await window.getByRole('option', { name: owner.username, exact: true }).click()
+  await window.getByRole('option', { name: owner.username }).click()
   await dialog.getByLabel('Purpose').fill('Plans trips')
   await dialog.getByLabel('Scopes').fill('read')
   await dialog.getByRole('button', { name: 'Create' }).click()

@@ -17,7 +17,7 @@ test('an API key is shown once, regenerated and revoked', async (t) => {
   await admin('POST', '/subscriptions', { api, application: app.id, keys: 'sandbox' })
 
   const window = await visit(t)
-  await window.goto(`${address}/portal/applications/${app.id}`)
+  await window.goto(`${address}/portal/applications/${app.id}?tab=api-keys`)
   await window.getByLabel('Admin token', { exact: true }).fill(token)
   await window.getByRole('button', { name: 'Use an admin token' }).click()
   await heading(window, api)
@@ -33,7 +33,7 @@ test('an API key is shown once, regenerated and revoked', async (t) => {
     return key
   }
   await window.getByRole('button', { name: 'New API key' }).click()
-  await dialog.locator('input[list=offered-apis]').fill(api)
+  await dialog.getByRole('combobox', { name: 'API' }).fill(api)
   await dialog.getByLabel('Environment').selectOption('sandbox')
   await dialog.getByRole('button', { name: 'Create' }).click()
   const first = await shown()
@@ -43,7 +43,7 @@ test('an API key is shown once, regenerated and revoked', async (t) => {
   await dialog.getByRole('button', { name: 'Regenerate' }).click()
   assert.notEqual(await shown(), first)
 
-  await window.getByRole('button', { name: 'Revoke key' }).click()
-  await dialog.getByRole('button', { name: 'Revoke key' }).click()
+  await window.getByRole('button', { name: 'Revoke API key' }).click()
+  await dialog.getByRole('button', { name: 'Revoke API key' }).click()
   await window.getByText('No API keys yet.').waitFor()
 })

@@ -7,6 +7,7 @@ import { createServer } from 'node:http'
 import { after, before, test } from 'node:test'
 import { address, admin, newDeveloper, newUser } from '../lib/keyraft.mjs'
 import { enter, heading, launch, quit, visit } from './browser.mjs'
+import { tab } from './menu.mjs'
 
 const token = process.env.KEYRAFT_TOKEN
 const fresh = Date.now().toString(36)
@@ -117,13 +118,14 @@ test('markup in every name field runs nowhere, breaks no page, and meets no comp
   const boss = await byAccount(t, at, { username: 'boss', password }, { userAgent: evil })
   await boss.getByRole('link', { name: 'Users', exact: true }).click()
   await boss.getByRole('link', { name: 'boss' }).click()
-  await boss.getByText(evil).nth(1).waitFor() // the name, and the browser of the session
+  await tab(boss, 'Sign-ins')
+  await boss.getByRole('cell').getByText(evil).waitFor() // the browser of the session
   await harmless(boss, 'the page of a session')
 
-  // Every page that the menu leads to, and every thing that these lead to.
+  // Every page that the menu leads to, every thing that these lead to, and each of its tabs.
   const window = await byToken(t, at)
   const pages = new Set()
-  const gather = async () => { for (const path of await window.locator('nav a, #content a').evaluateAll((links) => links.map((a) => new URL(a.href).pathname))) if (path.startsWith(`/t/${tenant}/portal`) && !/\/new/.test(path)) pages.add(path) }
+  const gather = async () => { for (const path of await window.locator('nav a, #content a').evaluateAll((links) => links.map((a) => a.pathname + (a.search.startsWith('?tab=') ? a.search : '')))) if (path.startsWith(`/t/${tenant}/portal`) && !/\/new/.test(path)) pages.add(path) }
   await gather()
   for (const path of pages) { // grows meanwhile
     const menu = window.locator(`nav a[href="${path}"]`)

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { address, admin } from '../lib/keyraft.mjs'
 import { heading, launch, quit, visit } from './browser.mjs'
-import { open } from './menu.mjs'
+import { open, tab } from './menu.mjs'
 
 before(launch)
 after(quit)
@@ -36,6 +36,7 @@ test('an administrator creates, changes and deletes a cross-app rule', async (t)
   await field('All users').check()
   assert.equal(await save('POST'), 201)
   await heading(window, name)
+  await tab(window, 'Settings')
   await field('Include the verified e-mail address').check()
   assert.equal(await save('PATCH'), 200)
   const rule = await admin('GET', `/cross-app-rules/${name}`)

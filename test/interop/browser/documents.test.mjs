@@ -37,7 +37,7 @@ test('an administrator lists the hosts of client documents, and opens a client w
   assert.deepEqual((await admin('GET', `/tenants/${id}`)).client_id_metadata_documents, ['app.example', '*.partner.example'])
 
   await window.goto(`${address}/t/${id}/portal/clients`)
-  await window.getByRole('link', { name: client }).click()
+  await window.getByRole('link', { name: 'Agent', exact: true }).click()
   await heading(window, 'Agent')
   await window.reload()
   await heading(window, 'Agent')

@@ -74,7 +74,7 @@ test('a key has its issuer, its endpoints, and examples for each of its grants',
   const key = await devportal(`/${id}/keys`, {
     key_type: 'PRODUCTION', grant_types: ['client_credentials', 'authorization_code', 'refresh_token', 'password', device, exchange], redirect_uris: [redirect], scopes: ['openid', 'read', hostile],
   })
-  const window = await open(t, `/applications/${id}/${key.id}`)
+  const window = await open(t, `/applications/${id}/${key.id}?tab=examples`)
   const addresses = window.locator('section', { has: window.getByRole('heading', { name: 'Issuer and endpoints' }) })
   await addresses.waitFor()
   const metadata = await (await fetch(`${address}/.well-known/openid-configuration`)).json()
@@ -106,7 +106,7 @@ test('examples authenticate as the client is registered', { concurrency: 4 }, as
     [{ grant_types: ['authorization_code'], scope: 'openid', token_endpoint_auth_method: 'none' }],
   ]) {
     const client = await newClient({ ...members, client_name: members.token_endpoint_auth_method })
-    await window.goto(`${address}/portal/clients/${client.client_id}`)
+    await window.goto(`${address}/portal/clients/${client.client_id}?tab=examples`)
     await heading(window, client.client_name)
     const examples = (await copyAll(window, only)).map((e) => ({ ...e, grant: client.client_secret ? client.client_name : 'authorization_code' }))
     assert.equal(examples.length, only?.length ?? 3)

@@ -32,7 +32,7 @@ test('an operator comes in at the root, and each page says what is true', async 
   assert.equal(await receipt.count(), 0)
 
   await open(window, '/access', 'Scopes and roles')
-  await window.getByRole('row').filter({ has: window.getByRole('button', { name: 'admin', exact: true }) }).getByText('built-in').waitFor()
+  await window.getByRole('row').filter({ has: window.getByRole('link', { name: 'admin', exact: true }) }).getByText('built-in').waitFor()
 
   const other = createServer((request, answer) => {
     const at = `http://${request.headers.host}`

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { address, admin } from '../lib/keyraft.mjs'
 import { heading, launch, quit, visit } from './browser.mjs'
-import { open } from './menu.mjs'
+import { open, tab } from './menu.mjs'
 
 before(launch)
 after(quit)
@@ -63,7 +63,8 @@ test('forms', async (t) => {
     await button('Create').click()
     await dialog.waitFor({ state: 'detached' })
     assert.deepEqual((await ask('GET', '/scopes/orders:read')).roles, ['clerk'])
-    await window.getByRole('row').filter({ hasText: 'guard' }).getByRole('button', { name: 'Delete' }).click()
+    await window.getByRole('link', { name: 'guard' }).click()
+    await button('Delete').click()
     await dialog.getByRole('button', { name: 'Delete' }).click()
     await says('Deleted.').waitFor()
   })
@@ -85,6 +86,7 @@ test('forms', async (t) => {
     await heading(window, 'orders')
     assert.deepEqual(await stored(), ['orders:read'])
 
+    await tab(window, 'Operations')
     await scopes.fill('orders:read theirs')
     await button('Register scope theirs').click()
     await says('Scope registered.').waitFor()

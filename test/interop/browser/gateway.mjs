@@ -20,8 +20,8 @@ export async function startGateway(t, credential) {
   })
   const line = await new Promise((resolve) => gateway.stdout.once('data', resolve))
   const { listen } = JSON.parse(String(line).split('\n')[0])
-  return async (token, path = '/orders/7') => {
-    const answer = await fetch(`http://${listen}/validate`, { headers: { authorization: `Bearer ${token}`, 'X-Keyraft-Api': 'orders', 'X-Forwarded-Method': 'GET', 'X-Forwarded-Uri': `https://api.example${path}` } })
+  return async (token, path = '/orders/7', requestID) => {
+    const answer = await fetch(`http://${listen}/validate`, { headers: { authorization: `Bearer ${token}`, 'X-Keyraft-Api': 'orders', 'X-Forwarded-Method': 'GET', 'X-Forwarded-Uri': `https://api.example${path}`, ...(requestID && { 'X-Request-Id': requestID }) } })
     return `${answer.status} ${answer.headers.get('X-Keyraft-Reason') ?? ''}`.trim()
   }
 }

@@ -7,13 +7,14 @@ import { text } from 'node:stream/consumers'
 import { after, before, test } from 'node:test'
 import { address, admin } from '../lib/keyraft.mjs'
 import { heading, launch, quit, visit } from './browser.mjs'
+import { tab } from './menu.mjs'
 
 before(launch)
 after(quit)
 
 test('key managers', async (t) => {
   const window = await visit(t, { allowed: /status of 40[04]/ })
-  const field = (label) => window.locator('input, select, textarea').and(window.getByLabel(new RegExp(`^${label}( \\*)?$`))).last()
+  const field = (label) => window.locator('input, select, textarea').filter({ visible: true }).and(window.getByLabel(new RegExp(`^${label}( \\*)?$`))).last()
   const button = (name) => window.getByRole('button', { name, exact: true })
   const signIn = async (path) => {
     await window.context().clearCookies()
@@ -26,7 +27,7 @@ test('key managers', async (t) => {
     await window.getByText('Saved.').waitFor()
   }
   const describe = async (issuer) => {
-    await button('Enter settings manually').click()
+    await window.locator('summary', { hasText: 'More settings' }).click()
     await field('Issuer').fill(issuer)
     for (const offer of ['Create clients automatically', 'Get test tokens', 'Use existing clients']) await field(offer).uncheck()
   }
@@ -60,7 +61,7 @@ test('key managers', async (t) => {
   })
 
   await t.test('its logout tokens are accepted', async () => {
-    await window.reload()
+    await window.goto(`${address}/portal/key-managers/corp?tab=signals`)
     await field('Accept logout tokens for').fill('shop')
     await window.keyboard.press('Enter')
     await button('Apply').click()
@@ -73,13 +74,23 @@ test('key managers', async (t) => {
       connection: { client_id: 'us', client_secret: 'our secret' },
       token_handling: [{ order: 4, kind: 'reference', value: 'one_' }, { order: 9, kind: 'reference', value: 'two_' }],
     })
-    await window.reload()
+    for (const part of ['connection', 'tokens', 'developers', 'settings']) {
+      await window.goto(`${address}/portal/key-managers/corp?tab=${part}`)
+      await save()
+      assert.deepEqual(await admin('GET', '/key-managers/corp'), stored, part)
+    }
+  })
+
+  await t.test('saving keeps what somebody else has changed meanwhile', async () => {
+    await window.goto(`${address}/portal/key-managers/corp?tab=settings`)
+    await field('Description').fill('Ours')
+    const stored = await admin('PATCH', '/key-managers/corp', { alias: 'theirs', grant_types: ['client_credentials'] })
     await save()
-    assert.deepEqual(await admin('GET', '/key-managers/corp'), stored)
+    assert.deepEqual(await admin('GET', '/key-managers/corp'), { ...stored, description: 'Ours' })
   })
 
   await t.test('a limit for developers is set and removed', async () => {
-    await window.goto(`${address}/portal/key-managers/resident`)
+    await window.goto(`${address}/portal/key-managers/resident?tab=developers`)
     await button('Add a limit').click()
     await field('Limit').fill('30')
     await save()
@@ -91,7 +102,7 @@ test('key managers', async (t) => {
   })
 
   await t.test('endpoints are loaded again', async () => {
-    await window.goto(`${address}/portal/key-managers/corp`)
+    await window.goto(`${address}/portal/key-managers/corp?tab=connection`)
     await field('Discovery URL').fill(`${address}/.well-known/openid-configuration`)
     await button('Reload endpoints').click()
     await field('Token endpoint').and(window.locator(`[value="${address}/oauth2/token"]`)).waitFor()
@@ -109,7 +120,7 @@ test('key managers', async (t) => {
     const issuer = `http://127.0.0.1:${wso2.address().port}`
     const endpoints = { token: `${issuer}/token`, jwks: `${issuer}/jwks`, register: `${issuer}/keymanager-operations/dcr/register` }
     await admin('POST', '/key-managers', { name: 'wso2', type: 'wso2is', issuer, endpoints, connection: { Username: 'us', Password: 'ours' } })
-    await window.goto(`${address}/portal/key-managers/wso2`)
+    await window.goto(`${address}/portal/key-managers/wso2?tab=comparison`)
     await button('Show scopes').click()
     await window.getByRole('row', { name: 'write missing' }).waitFor()
     await button('Copy scopes there').click()
@@ -119,8 +130,9 @@ test('key managers', async (t) => {
   await t.test('another tenant cannot change the global one, but can replace it', async () => {
     await admin('POST', '/tenants', { id: 'guest' })
     await signIn('/t/guest/portal/key-managers/corp')
+    await tab(window, 'Tokens')
     assert.ok(await field('Issuer').isDisabled())
-    assert.equal(await button('Save').or(button('Delete')).count(), 0)
+    assert.equal(await button('Save').or(button('Delete')).or(button('Disable')).count(), 0)
     await window.getByRole('link', { name: 'Replace it for this tenant' }).click()
     await describe('https://guest.example')
     await field('JWKS URL').fill('https://guest.example/jwks')
@@ -167,6 +179,7 @@ test('the check is offered for a new key manager, and a secret that its server c
   await button('Use an admin token').click()
   await window.locator('input[type=url]').fill(other.issuer)
   await button('Load settings').click()
+  await window.getByText('Settings loaded.').waitFor()
   await button('Save').click()
   await window.getByText('Run the check to see').waitFor()
   await button('Run check').click()
@@ -185,7 +198,7 @@ test('the check is offered for a new key manager, and a secret that its server c
     await window.getByRole('dialog').getByText(other.clients.get(key.consumer_key).client_secret, { exact: true }).waitFor()
     await window.getByRole('dialog').getByRole('button', { name: 'Close' }).last().click()
   }
-  await window.goto(`${address}/portal/applications/${app.id}/${key.id}`)
+  await window.goto(`${address}/portal/applications/${app.id}/${key.id}?tab=settings`)
   await button('Save').click()
   await showsSecret()
   other.down = true

@@ -3,7 +3,7 @@
 // from, or isn't seen.
 
 import assert from 'node:assert/strict'
-import { open } from './menu.mjs'
+import { open, tab } from './menu.mjs'
 
 const far = 200 // steps: more than any page has
 
@@ -64,7 +64,7 @@ async function reach(window, target) {
 // hides all else, as it does for people.
 export function hands(window) {
   const within = async () => ((await window.getByRole('dialog').count()) ? window.getByRole('dialog').last() : window)
-  const field = async (label) => (await within()).locator('input, select, textarea').and(window.getByLabel(new RegExp(`^${label.replace(/[()]/g, '\\$&')}( \\*)?$`))).last() // the star of what is needed
+  const field = async (label) => (await within()).locator('input, select, textarea').filter({ visible: true }).and(window.getByLabel(new RegExp(`^${label.replace(/[()]/g, '\\$&')}( \\*)?$`))).last() // the star of what is needed
   const press = async (target) => {
     await reach(window, target)
     await window.keyboard.press('Enter')
@@ -75,6 +75,7 @@ export function hands(window) {
     link: (name) => press(window.getByRole('link', { name, exact: typeof name === 'string' }).first()),
     // open goes to a page of the menu.
     open: (page) => open(window, page, press),
+    tab: (name) => tab(window, name, press),
     // write replaces what stands in fields; long texts are pasted.
     async write(fields) {
       for (const [label, text] of Object.entries(fields)) {

@@ -30,10 +30,11 @@ const jobs = {
     await admin('POST', '/apis', { name, resources: [{ path: '/*', scopes: ['sing'] }] })
     await window.reload()
     await by.link(name)
-    await by.button('Get credentials for this API')
+    await by.button('Get a key for this API')
     await by.write({ Name: own('watcher') })
     await by.button('Create')
     await closeSecret(by, window)
+    await by.tab('Examples')
     await window.getByRole('heading', { name: 'Issuer and endpoints' }).waitFor()
   },
   async 'OAuth clients'(by, window) {
@@ -42,7 +43,7 @@ const jobs = {
     await by.write({ Name: own('shop'), 'Redirect URI 1': 'https://shop.example/cb', 'Redirect URI 2': 'https://shop.example/other' })
     await by.button('Create')
     await closeSecret(by, window)
-    await window.getByLabel('Redirect URI 2').waitFor()
+    await by.tab('Settings')
     await by.write({ 'Redirect URI 2': 'https://shop.example/second' })
     await by.button('Save')
     await window.getByRole('button', { name: 'Save' }).and(window.locator(':focus')).waitFor() // the form is drawn anew
@@ -51,7 +52,7 @@ const jobs = {
     const [name, { username }] = [own('planner'), await newUser()]
     await by.button('New agent')
     await by.write({ Name: name, Owner: username })
-    await window.getByRole('option', { name: username, exact: true }).waitFor()
+    await window.getByRole('option', { name: username }).waitFor()
     await window.keyboard.press('ArrowDown')
     await window.keyboard.press('Enter')
     await by.write({ Purpose: 'Plans trips' })
@@ -102,6 +103,7 @@ const jobs = {
     await by.write({ Issuer: issuer, 'JWKS URL': `${issuer}/jwks` })
     await by.button('Save')
     await heading(window, issuer)
+    await by.tab('Settings')
     await by.tick('The subject must be a user name in this tenant')
     const saved = window.waitForResponse((r) => r.request().method() === 'PATCH' && r.ok())
     await by.button('Save')
@@ -133,11 +135,18 @@ const jobs = {
     await by.button('Save')
     await saved
   },
+  async 'Password rules'(by, window) {
+    await by.write({ 'Failed logins before an account is locked': '7' })
+    const saved = window.waitForRequest((r) => r.method() === 'PATCH')
+    await by.button('Save')
+    assert.deepEqual((await saved).postDataJSON(), { lockout_failures: 7 })
+    await window.getByText('Saved.').waitFor()
+  },
   async 'Signing keys'(by, window) {
     await by.button('Rotate now')
     await by.choose('Algorithm', 'ES256')
     await by.button('Rotate now')
-    await window.getByText(/^Key .* signs (now|from)/).waitFor()
+    await window.getByText(/^Signing key .* signs (now|from)/).waitFor()
     await by.button('Close')
     await window.getByRole('dialog').waitFor({ state: 'detached' })
   },

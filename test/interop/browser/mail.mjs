@@ -62,7 +62,7 @@ test('an invited user chooses a password, and the used link leads to a new one',
   await heading(window, 'Your account')
 
   // The portal shows the address as verified, but does not carry that over to another address.
-  await portal.reload()
+  await portal.goto(`${address}/portal/users/${user.id}?tab=settings`)
   const verified = portal.getByLabel('Die Adresse ist bestätigt')
   assert.ok(await verified.isChecked())
   await portal.getByRole('textbox', { name: 'E-Mail', exact: true }).fill('other@example.com')

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { address, admin } from '../lib/keyraft.mjs'
 import { heading, launch, quit, visit } from './browser.mjs'
+import { tab } from './menu.mjs'
 
 before(() => launch())
 after(quit)
@@ -40,8 +41,9 @@ test('one form registers an MCP server and its scopes, and shows what to paste',
   const { items } = await admin('GET', `/scopes?search=${name}`)
   assert.deepEqual(items.map((s) => [s.name, s.description]).sort(), [[`${name}:admin`, undefined], [`${name}:read`, 'kept']])
 
+  await tab(window, 'Settings')
   await window.getByLabel('Tool', { exact: true }).fill('cancel_order')
-  const saved = window.waitForResponse((r) => r.request().method() === 'PUT')
+  const saved = window.waitForResponse((r) => r.request().method() === 'PATCH')
   await window.getByRole('button', { name: 'Save' }).click()
   assert.equal((await saved).status(), 200)
   assert.equal((await admin('GET', `/apis/${name}`)).resources[0].tool, 'cancel_order')

@@ -7,6 +7,7 @@ const tabsByEntry = {
   APIs: ['Subscriptions', 'API catalogue'],
   'OAuth clients': ['Self-registration', 'Cross-app access'],
   'Key managers': ['Trusted issuers'],
+  Users: ['Password rules'],
   'Identity sources': ['Identity providers', 'User stores', 'Kerberos', 'SCIM provisioning'],
   Cluster: ['Tenants'],
   Settings: ['Token policy', 'Signing keys'],
@@ -22,6 +23,15 @@ export async function open(window, page, use = (link) => link.click()) {
   await use(menu(window).getByRole('link', { name: entry ?? page, exact: true }))
   if (entry) await use(tabs(window).getByRole('link', { name: page, exact: true }))
   await heading(window, page === 'Overview' ? 'Welcome' : page)
+}
+
+export const recordTabs = (window) => window.getByRole('navigation', { name: 'Parts of this record' })
+
+// tab opens a tab of the record that the window shows.
+export async function tab(window, name, use = (link) => link.click()) {
+  const link = recordTabs(window).getByRole('link', { name, exact: true })
+  await use(link)
+  await link.and(window.locator('[aria-current]')).waitFor()
 }
 
 // listPages opens each entry, and returns the names of all pages.

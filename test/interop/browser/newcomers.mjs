@@ -10,7 +10,7 @@ import { after, before, test } from 'node:test'
 import { setTimeout as pause } from 'node:timers/promises'
 import { address, admin, newDeveloper, newUser } from '../lib/keyraft.mjs'
 import { enter, heading, launch, press, quit, visit } from './browser.mjs'
-import { menu } from './menu.mjs'
+import { menu, tab } from './menu.mjs'
 import { clipboard, copy, paste, tokensIn } from './terminal.mjs'
 
 const width = Number(process.env.KEYRAFT_WIDTH ?? 1280)
@@ -103,8 +103,8 @@ test(`an administrator gets from an empty cluster to a revoked token that a gate
   await heading(window, 'orders')
   await ada.look('api')
 
-  await ada.link('Get credentials for this API')
-  await window.getByRole('dialog', { name: 'Get credentials for this API' }).waitFor()
+  await ada.link('Get a key for this API')
+  await window.getByRole('dialog', { name: 'Get a key for this API' }).waitFor()
   await ada.type('Name', 'Shop')
   await ada.button('Create')
   await window.getByRole('dialog', { name: 'Client secret' }).waitFor()
@@ -162,29 +162,30 @@ test('a developer finds an API and gets a key for it; an end user signs in to th
 
   const bob = await signedIn(t, await newDeveloper())
   const { window } = bob
-  await bob.link('1. Get credentials')
+  await bob.link('1. Get a key')
   await window.getByRole('link', { name: 'bills' }).waitFor()
   await window.getByRole('row').filter({ hasText: 'salaries' }).getByText('by approval').waitFor()
   await bob.look('catalogue')
   await bob.link('bills')
   await window.getByRole('row').filter({ hasText: 'Pay your bills' }).getByText('needs a role').waitFor()
   await bob.look('catalogue-api', true)
-  await bob.button('Get credentials for this API')
+  await bob.button('Get a key for this API')
   await bob.type('Name', 'Budget')
   await window.getByLabel('Choose the grant types').check()
   await bob.button('Create')
-  await window.getByRole('dialog', { name: 'Get credentials', exact: true }).waitFor()
+  await window.getByRole('dialog', { name: 'Get a key', exact: true }).waitFor()
   await bob.clickAndType('Grant types', 'authorization')
   await window.getByRole('option', { name: 'authorization_code' }).click()
-  await window.getByRole('heading', { name: 'Get credentials' }).click() // closes the dropdown
+  await window.getByRole('heading', { name: 'Get a key' }).click() // closes the dropdown
   await bob.clickAndType('Redirect URI 1', `http://127.0.0.1:${site.address().port}/callback`)
-  await bob.button('Get credentials')
+  await bob.button('Get a key')
   await window.getByRole('dialog', { name: 'Client secret' }).waitFor()
   const claimsOf = async (program) => JSON.parse(Buffer.from(tokensIn(await program.output).access_token.split('.')[1], 'base64url'))
   const own = await claimsOf(paste(t, await bob.copy('Get a token now')))
   assert.deepEqual([[own.aud].flat(), own.scope], [['https://bills.example'], 'bills:read'])
   const secret = await bob.copy('Client secret')
   await bob.button('Close')
+  await tab(window, 'Examples')
   await window.getByLabel('Example for').selectOption({ label: 'A user signs in with a browser' })
   await window.getByRole('tab', { name: 'openid-client' }).click()
   const program = paste(t, 'node example.mjs', { env: { CLIENT_SECRET: secret }, files: { 'example.mjs': await bob.copy('openid-client') } })

@@ -188,21 +188,21 @@ test('keys that all nodes share are rotated; one that leaked ends all sessions, 
   const rotate = async (name, leaked) => {
     const before = Number(await row(name).getByRole('cell').nth(1).innerText())
     await row(name).getByRole('button', { name: 'Rotate now' }).click()
-    if (leaked) await window.getByLabel('The key has leaked').check()
+    if (leaked) await window.getByLabel('It has leaked').check()
     await window.getByRole('dialog').getByRole('button', { name: 'Rotate now' }).click()
     await window.getByRole('dialog').waitFor({ state: 'detached' })
     await row(name).getByRole('cell', { name: before + 1, exact: true }).waitFor()
   }
   for (const name of ['hash', 'gossip', 'gateway-gossip']) await rotate(name)
   await row('hash').getByRole('button', { name: 'Rotate now' }).click()
-  assert.equal(await window.getByLabel('The key has leaked').count(), 0) // who has it can do nothing with it
+  assert.equal(await window.getByLabel('It has leaked').count(), 0) // who has it can do nothing with it
   await window.keyboard.press('Escape')
   await window.getByRole('dialog').waitFor({ state: 'detached' })
   await rotate('nonce', true)
   await row('code').getByRole('button', { name: 'Rotate now' }).click()
   await window.getByText(/All users must sign in again, including you/).waitFor()
   await picture(window, 'leaked')
-  await window.getByLabel('The key has leaked').check()
+  await window.getByLabel('It has leaked').check()
   await window.getByRole('dialog').getByRole('button', { name: 'Rotate now' }).click()
   await heading(window, 'Sign in to Keyraft')
 })
@@ -248,7 +248,8 @@ test('the leader dies under the open page: it goes on by itself from another nod
   await row(leader).getByText('not reachable').waitFor()
   await window.getByRole('alert').filter({ hasText: 'The next failure stops all writes' }).getByText(`Only 2 of 3 voters answer. Start or replace ${leader}.`).waitFor()
   await row(leader).getByRole('cell', { name: /^\d+ (ms|secs?|mins?)$/ }).waitFor() // its last contact
-  await window.waitForFunction((dead) => ![dead, 'none now'].includes([...document.querySelectorAll('p')].find((p) => p.textContent === 'Leader').nextSibling.textContent), leader)
+  await window.getByText(new RegExp(`^Leader: (?!${leader}$)`)).waitFor()
+  await window.getByText('0 voters', { exact: true }).waitFor()
   // Points keep arriving: they tell of tokens that are given now.
   const end = new AbortController()
   const busy = (async () => {

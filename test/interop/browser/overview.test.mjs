@@ -36,16 +36,20 @@ test('an operator', async (t) => {
     await fetch(`${address}/devportal/v1/applications`, { method: 'POST', headers, body: '{"name":"Heron app"}' })
     await admin('POST', '/apis', { name: 'heron-api' })
     await admin('POST', '/clients', { client_id: 'heron-client' })
+    await admin('POST', '/scopes', { name: 'heron:read' })
+    await admin('POST', '/gateways', { name: 'heron-edge' })
+    await admin('POST', '/key-managers', { name: 'heron-corp', type: 'oidc', issuer: 'https://heron.example', endpoints: { jwks: 'https://heron.example/jwks' }, registration: false, token_generation: false, out_of_band: false })
     for (let i = 0; i < 7; i++) await admin('POST', '/users', { username: `heron${i}` })
     const search = async (text, option) => {
       await window.keyboard.press('Control+K')
       await window.keyboard.type(text)
       await window.getByRole('option', { name: option }).click()
     }
-    for (const name of ['Heron app', 'heron-api', 'heron-client', 'heron3', 'Signing keys']) {
+    for (const name of ['Heron app', 'heron-api', 'heron-client', 'heron3', 'heron:read', 'heron-edge', 'heron-corp', 'Signing keys', 'Password rules']) {
       await search(name.toUpperCase(), name)
       await heading(window, name)
     }
+    await admin('DELETE', '/gateways/heron-edge')
     await search('heron', 'Show all matches')
     await window.getByRole('link', { name: 'heron6' }).waitFor()
     assert.equal(await window.getByRole('searchbox').inputValue(), 'heron')
@@ -57,7 +61,7 @@ test('an operator', async (t) => {
     const row = window.getByRole('row').filter({ hasText: username })
     await row.getByText('1 warning').click()
     await row.getByText(warning).waitFor()
-    await row.getByRole('link').click()
+    await row.getByRole('link').first().click()
     await window.getByRole('note').getByText(warning).waitFor()
     await open(window, 'Agents')
     await window.getByText(warning).waitFor({ state: 'detached' })

@@ -3,6 +3,7 @@
 import { mkdirSync } from 'node:fs'
 import { address } from '../lib/keyraft.mjs'
 import { enter, heading, visit } from './browser.mjs'
+import { tab } from './menu.mjs'
 
 const pictures = new URL('../../../build/browser/', import.meta.url).pathname
 
@@ -12,7 +13,8 @@ export async function signedIn(t, user, options) {
   const [main, dialog] = [window.getByRole('main'), window.getByRole('dialog')]
   const person = {
     window, main, dialog,
-    field: (label) => window.locator('input, select, textarea').and(window.getByLabel(new RegExp(`^${label}( \\*)?$`))).last(),
+    field: (label) => window.locator('input, select, textarea').filter({ visible: true }).and(window.getByLabel(new RegExp(`^${label}( \\*)?$`))).last(),
+    tab: (name) => tab(window, name),
     toggle: (name) => main.getByRole('switch', { name }),
     row: (text) => main.getByRole('row').filter({ hasText: text }),
     link: (name) => main.getByRole('link', { name, exact: true }).last().click(),

@@ -12,7 +12,7 @@ import { after, before, test } from 'node:test'
 import { address, admin, newDeveloper, newUser, registerScopes } from '../lib/keyraft.mjs'
 import { enter, heading, launch, quit, visit } from './browser.mjs'
 import { hands } from './keyboard.mjs'
-import { listPages, open } from './menu.mjs'
+import { listPages, open, tab } from './menu.mjs'
 
 const portal = `${address}/portal`
 const token = process.env.KEYRAFT_TOKEN
@@ -90,10 +90,13 @@ test('a client is made, its secret is shown once and works, and turning it off i
   await window.getByRole('dialog').getByRole('button', { name: 'Close' }).last().click()
   await heading(window, evil)
   assert.ok(!(await window.content()).includes(secret), 'the secret is still there')
-  const changed = window.waitForResponse((r) => r.request().method() === 'PATCH')
-  await window.getByLabel('enabled').click({ force: true })
-  await changed
+  await window.getByRole('button', { name: 'Disable' }).click()
+  await window.getByRole('dialog').getByRole('button', { name: 'Disable' }).click()
+  await window.getByText('disabled', { exact: true }).waitFor()
   assert.equal((await ask()).status, 401)
+  await window.getByRole('button', { name: 'Enable' }).click()
+  await window.getByText('enabled', { exact: true }).waitFor()
+  assert.equal((await ask()).status, 200)
 })
 
 test('a refusal is told at its field, which has the focus then', async (t) => {
@@ -151,7 +154,7 @@ test('a developer hears what a grant needs before a key is asked for', async (t)
   await window.getByRole('button', { name: 'New application' }).click()
   await window.getByRole('dialog').getByLabel('Name').fill(`Shop ${Date.now()}`)
   await window.getByRole('button', { name: 'Create' }).click()
-  await window.getByRole('button', { name: 'Get credentials' }).click()
+  await window.getByRole('button', { name: 'Get a key' }).click()
   const grants = window.getByRole('dialog').locator('input').and(window.getByLabel('Grant types'))
   const add = async (name) => {
     await grants.fill(name)
@@ -175,12 +178,14 @@ test('what few applications need waits behind a line, of a new key and of one th
   await window.getByRole('button', { name: 'New application' }).click()
   await window.getByRole('dialog').getByLabel('Name').fill(`Few ${Date.now()}`)
   await window.getByRole('button', { name: 'Create' }).click()
-  await window.getByRole('button', { name: 'Get credentials' }).click()
+  await window.getByRole('button', { name: 'Get a key' }).click()
   await window.getByRole('dialog').getByLabel('Key manager').selectOption('resident')
   assert.equal(await window.getByLabel('Public client').isVisible(), false)
-  await window.getByRole('dialog').getByRole('button', { name: 'Get credentials' }).click()
+  await window.getByRole('dialog').getByRole('button', { name: 'Get a key' }).click()
   await window.getByRole('dialog').getByText('This value is shown only once.').waitFor()
   await window.getByRole('dialog').getByRole('button', { name: 'Close' }).last().click()
+  await heading(window, /^Key of/)
+  await tab(window, 'Settings')
   await window.getByText('More settings').click()
   await window.getByLabel('Public client').waitFor() // each is there once
 })
@@ -205,13 +210,15 @@ test('the roles of a scope are changed, and who would delete it hears first what
   await admin('POST', '/apis', { name: scope, key_managers: 'all', resources: [{ path: '/*', scopes: [scope] }] })
   const window = await byAccount(t, boss)
   await open(window, 'Scopes and roles')
-  await window.getByRole('button', { name: scope, exact: true }).click()
-  await window.getByRole('dialog').getByLabel('Required role (any of these)').fill(role)
-  await window.getByRole('dialog').getByRole('button', { name: 'Save' }).click()
-  const row = window.getByRole('row').filter({ hasText: scope })
-  await row.getByRole('cell', { name: role, exact: true }).waitFor()
+  await window.getByRole('link', { name: scope, exact: true }).click()
+  await tab(window, 'Settings')
+  await window.getByRole('combobox', { name: 'Required role (any of these)' }).fill(role)
+  await window.getByRole('heading', { level: 1 }).click() // takes the role, and closes the dropdown
+  await window.getByRole('button', { name: 'Save' }).click()
+  await tab(window, 'Summary')
+  await window.getByRole('link', { name: role, exact: true }).waitFor()
   assert.deepEqual((await admin('GET', `/scopes/${scope}`)).roles, [role])
-  await row.getByRole('button', { name: 'Delete' }).click()
+  await window.getByRole('button', { name: 'Delete' }).click()
   await window.getByRole('dialog').getByText(`APIs that use it: 1: ${scope}`).waitFor()
 })
 
@@ -229,10 +236,11 @@ test('an uploaded document becomes an API, whose form keeps the rules that it do
   await window.getByText('gateways cannot check the scheme key').waitFor()
   await assert.rejects(admin('GET', `/apis/${name}`), /404/)
   await window.getByRole('button', { name: 'Import', exact: true }).click()
+  await tab(window, 'Operations')
   await window.getByLabel('Find an operation').fill('kind1999')
   assert.equal(await window.getByLabel('Scopes', { exact: true }).inputValue(), 'run + stop')
   const imported = await admin('GET', `/apis/${name}`)
-  await Promise.all([window.waitForResponse((r) => r.request().method() === 'PUT' && r.ok()), window.getByRole('button', { name: 'Save' }).click()])
+  await Promise.all([window.waitForResponse((r) => r.request().method() === 'PATCH' && r.ok()), window.getByRole('button', { name: 'Save' }).click()])
   assert.deepEqual(await admin('GET', `/apis/${name}`), imported)
   await window.goto(`${address}/portal/catalogue?api=${name}`)
   await window.getByText('Runs tasks.').waitFor()
@@ -289,12 +297,12 @@ test('who leaves while a slow key manager makes a key finds its secret; and so t
   const window = await byToken(t, {}, at)
   await open(window, 'Applications')
   await window.getByRole('link', { name: 'Shop' }).click()
-  await window.getByRole('button', { name: 'Get credentials' }).click()
+  await window.getByRole('button', { name: 'Get a key' }).click()
   assert.equal(await window.getByRole('dialog').getByLabel('Key manager').inputValue(), 'resident') // though it isn't the first
   await window.getByRole('dialog').getByLabel('Key manager').selectOption('slow')
   const asked = new Promise((done) => (slow.asked = done))
   slow.hold()
-  await window.getByRole('dialog').getByRole('button', { name: 'Get credentials' }).click()
+  await window.getByRole('dialog').getByRole('button', { name: 'Get a key' }).click()
   await asked
   await window.keyboard.press('Escape')
   await open(window, 'Users')
@@ -308,10 +316,10 @@ test('who leaves while a slow key manager makes a key finds its secret; and so t
   await window.getByRole('link', { name: 'Shop' }).click()
   await window.getByRole('dialog').getByText('their secret', { exact: true }).waitFor()
   await window.getByRole('dialog').getByRole('button', { name: 'Close' }).last().click()
-  await heading(window, 'Credentials of Shop')
+  await heading(window, 'Key of Shop')
   await open(window, 'Applications')
   await window.getByRole('link', { name: 'Shop' }).click()
-  await window.getByRole('button', { name: 'Get credentials' }).waitFor()
+  await window.getByRole('button', { name: 'Get a key' }).waitFor()
   assert.equal(await window.getByText('their secret').count(), 0) // it is shown once
 
   const operator = await byToken(t, { allowed: /404|409/ })
@@ -341,9 +349,9 @@ test('an application changes over to a new secret in peace, and the old one is e
   await window.getByRole('button', { name: 'New application' }).click()
   await window.getByRole('dialog').getByLabel('Name').fill(`Secrets ${Date.now()}`)
   await window.getByRole('button', { name: 'Create' }).click()
-  await window.getByRole('button', { name: 'Get credentials' }).click()
+  await window.getByRole('button', { name: 'Get a key' }).click()
   await window.getByRole('dialog').getByLabel('Key manager').selectOption('resident')
-  await window.getByRole('dialog').getByRole('button', { name: 'Get credentials' }).click()
+  await window.getByRole('dialog').getByRole('button', { name: 'Get a key' }).click()
   const shown = async () => {
     await window.getByRole('dialog').getByText('This value is shown only once.').waitFor()
     const both = await window.getByRole('dialog').locator('pre').allInnerTexts()
@@ -373,7 +381,7 @@ test('a client gets a chosen secret with an end, and its previous one is ended',
   const chosen = 'a-secret-from-the-secret-store'
   const ask = async (client_secret) => (await fetch(`${address}/oauth2/token`, { method: 'POST', body: new URLSearchParams({ grant_type: 'client_credentials', client_id: client.client_id, client_secret }) })).status
   const window = await byAccount(t, boss)
-  await window.goto(`${address}/portal/clients/${client.client_id}`)
+  await window.goto(`${address}/portal/clients/${client.client_id}?tab=secrets`)
   await window.getByRole('button', { name: 'New secret' }).click()
   await window.getByLabel('Secret from your secret store').fill(chosen)
   await window.getByLabel('Valid until').fill('2130-01-31T12:00')
@@ -409,13 +417,13 @@ test('a client that is there becomes a key, with its own secret alone; what a ke
   await secret.fill(there.client_secret)
   await dialog.getByRole('button', { name: 'Use an existing client' }).click()
   const main = window.getByRole('main')
-  await main.getByRole('link', { name: 'Keyraft' }).click()
+  await main.getByRole('link', { name: 'Built-in key manager' }).click()
   await window.getByText(there.client_id, { exact: true }).first().waitFor()
   await window.getByRole('link', { name: 'Back' }).click()
 
-  await window.getByRole('button', { name: 'Get credentials' }).click()
+  await window.getByRole('button', { name: 'Get a key' }).click()
   await dialog.getByLabel('Key manager').selectOption(name)
-  await dialog.getByRole('button', { name: 'Get credentials' }).click()
+  await dialog.getByRole('button', { name: 'Get a key' }).click()
   await dialog.getByText(name).last().waitFor() // it is named in what went wrong
   await dialog.getByRole('alert').waitFor()
   await dialog.getByRole('button', { name: 'Close' }).click()
@@ -423,7 +431,7 @@ test('a client that is there becomes a key, with its own secret alone; what a ke
   await failed.getByRole('link').click()
   await window.getByRole('button', { name: 'Clean up' }).click()
   await dialog.getByRole('button', { name: 'Clean up' }).click()
-  await main.getByRole('link', { name: 'Keyraft' }).waitFor()
+  await main.getByRole('link', { name: 'Built-in key manager' }).waitFor()
   await failed.waitFor({ state: 'detached' })
 })
 
@@ -436,6 +444,7 @@ test('an application is shared with a group of one’s own and gets attributes; 
   await own.getByRole('dialog').getByLabel('Name').fill(name)
   await own.getByRole('button', { name: 'Create' }).click()
   await heading(own, name)
+  await tab(own, 'Settings')
   assert.equal(await own.getByRole('combobox', { name: 'Owner' }).count(), 0) // only administrators change it
   const save = async (window) => {
     const saved = window.waitForResponse((r) => r.request().method() === 'PATCH')
@@ -461,6 +470,7 @@ test('an application is shared with a group of one’s own and gets attributes; 
   const theirs = await byAccount(t, colleague, { allowed: /status of 404/ })
   await open(theirs, 'Applications')
   await theirs.getByRole('row').filter({ hasText: dev.username }).getByRole('link', { name }).click()
+  await tab(theirs, 'Settings')
   await theirs.getByLabel('Name of attribute 1').fill('')
   await theirs.getByLabel('Value of attribute 1').fill('')
   assert.deepEqual((await save(theirs)).attributes, { team: 'blue' })
@@ -486,6 +496,7 @@ test('an application is offered to another tenant, which takes it and ends that;
   await owner.getByRole('button', { name: 'New application' }).click()
   await owner.getByRole('dialog').getByLabel('Name').fill(name)
   await owner.getByRole('button', { name: 'Create' }).click()
+  await tab(owner, 'Other tenants')
   await owner.getByRole('button', { name: 'Share application' }).click()
   await owner.getByRole('dialog').getByLabel('Tenant').fill(id)
   await owner.getByRole('dialog').getByRole('button', { name: 'Share application' }).click()
@@ -669,6 +680,7 @@ test('what counts where the token policy says nothing is what the server says', 
   await open(window, 'Token policy')
   const hint = (label) => window.getByLabel(label, { exact: true }).getAttribute('placeholder')
   assert.match(await hint('Refresh tokens'), new RegExp(`^Default: ${defaults.refresh_token_lifetime / 86_400} day`))
+  await open(window, 'Password rules')
   assert.equal(await hint('Minimum length'), `Default: ${defaults.password_min_length}`)
 })
 
@@ -704,20 +716,20 @@ test('issuers of software statements are trusted by the address of their keys or
   assert.deepEqual(await issuers(), [second])
 })
 
-test('a tenant’s SAML key gets a successor, which signs in two weeks, or at once', async (t) => {
+test('a tenant’s SAML signing key gets a successor, which signs in two weeks, or at once', async (t) => {
   const { at } = await newTenant('saml')
   const window = await byToken(t, { allowed: /409/ }, at)
   await open(window, 'Signing keys')
   await window.getByRole('row').first().waitFor()
-  assert.equal(await window.getByText('SAML keys').count(), 0) // nobody uses it here
+  assert.equal(await window.getByText('SAML signing keys').count(), 0) // nobody uses it here
   assert.ok((await fetch(`${at.replace(/[/]portal$/, '')}/saml/metadata`)).ok)
   await window.reload()
   const rotate = async (leaked) => {
-    await window.getByRole('button', { name: 'Rotate now: SAML keys' }).click()
-    if (leaked) await window.getByLabel('The key has leaked').check()
+    await window.getByRole('button', { name: 'Rotate now: SAML signing keys' }).click()
+    if (leaked) await window.getByLabel('It has leaked').check()
     await window.getByRole('dialog').getByRole('button', { name: 'Rotate now' }).click()
   }
-  const keys = window.locator('section', { has: window.getByRole('heading', { name: 'SAML keys' }) })
+  const keys = window.locator('section', { has: window.getByRole('heading', { name: 'SAML signing keys' }) })
   await rotate()
   await keys.getByText('published', { exact: true }).waitFor()
   await rotate()
@@ -783,7 +795,7 @@ test('the forms of connectors are German, too, and what the server says is Engli
 
   await window.goto(`${portal}/key-managers/new`)
   await window.getByLabel('Produkt', { exact: true }).selectOption({ label: 'OpenID Connect (beliebiger Server)' })
-  await window.getByRole('button', { name: 'Einstellungen von Hand eingeben' }).click()
+  await window.locator('summary').first().click()
   await window.getByLabel('Scope für die Registrierung').waitFor()
 })
 
@@ -793,7 +805,7 @@ test('every page is accessible and fits: light and dark, on a desk and on a tele
   assert.ok(pages.length > 25)
   await window.addScriptTag({ content: axe })
   const faults = []
-  const forms = ['/apis/new', '/key-managers/resident', '/clients/demo']
+  const forms = ['/apis/new', '/key-managers/new', '/key-managers/resident', '/clients/demo', '/access/scopes/read']
   for (const page of [...pages, ...forms]) {
     await window.setViewportSize({ width: 1280, height: 900 })
     if (forms.includes(page)) await window.evaluate((to) => history.pushState(null, '', to), portal + page)

@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { after, before, test } from 'node:test'
 import { address, admin } from '../lib/keyraft.mjs'
 import { heading, launch, quit, visit } from './browser.mjs'
+import { tab } from './menu.mjs'
 import { becomes, startGateway } from './gateway.mjs'
 import { hands } from './keyboard.mjs'
 
@@ -45,11 +46,14 @@ const picture = async (window, name) => {
   await window.setViewportSize({ width: 1280, height: 900 })
 }
 
+// The cluster's page asks another node when its own is silent, as in the moment of a restore.
+const allowed = /fetched http:\S+\/admin\/v1\/cluster\/watch$/
+
 // seen wraps a test: where it fails, there is a picture of what each of its windows showed.
 const seen = (walk) => async (t) => {
   const windows = []
   try {
-    await walk(t, async () => windows[windows.push(await visit(t)) - 1])
+    await walk(t, async () => windows[windows.push(await visit(t, { allowed })) - 1])
   } catch (err) {
     for (const [i, window] of windows.entries()) await window.screenshot({ path: join(pictures, `story-failed-${i}.png`), fullPage: true })
     throw err
@@ -109,20 +113,18 @@ test('from an empty cluster to a gateway that lets a token pass, and refuses it 
   const [ada, boss] = await signIn('ada')
   await open(ada, 'Key managers')
   await boss.link('Add a key manager')
-  await boss.write({ 'Discovery URL': `${partner}/.well-known/openid-configuration` })
-  await picture(ada, 'discover')
-  await boss.button('Load settings')
-  await field(ada, 'Initial access token').waitFor()
-  await boss.write({ Name: 'partner', 'Initial access token': await invitation() })
-  await picture(ada, 'discovered')
+  await boss.write({ 'Discovery URL': `${partner}/.well-known/openid-configuration`, Name: 'partner', 'Initial access token': await invitation() })
+  await picture(ada, 'new-key-manager')
   await boss.button('Save')
   await heading(ada, 'partner')
   await boss.button('Run check')
   await ada.getByRole('status').getByText('✓').first().waitFor()
+  await boss.tab('Clients and scopes')
   await button(ada, 'Compare').click()
   await open(ada, 'Users') // it goes on meanwhile
   await open(ada, 'Key managers')
   await ada.getByRole('link', { name: 'partner' }).click()
+  await tab(ada, 'Clients and scopes')
   await ada.getByText(/^(Both sides have the same clients|No client is missing)/).waitFor()
   await picture(ada, 'key-manager')
 
@@ -147,6 +149,7 @@ test('from an empty cluster to a gateway that lets a token pass, and refuses it 
   await boss.button('Create')
   await heading(ada, 'bob')
   await closed(ada)
+  await boss.tab('Settings')
   await boss.pick('Roles', 'clerk')
   await boss.button('Save')
   await picture(ada, 'user')
@@ -176,10 +179,10 @@ test('from an empty cluster to a gateway that lets a token pass, and refuses it 
   await ada.getByRole('cell', { name: 'active' }).waitFor()
   await picture(ada, 'subscriptions')
   await bob.reload()
-  await dev.button('Get credentials for this API')
+  await dev.button('Get a key for this API')
   await field(bob, 'Key manager').waitFor()
   await picture(bob, 'new-key')
-  await dev.button('Get credentials')
+  await dev.button('Get a key')
   const [client] = await shown(bob, dev)
   await dev.button('Get a test token')
   const token = await bob.locator('pre', { hasText: /^eyJ/ }).innerText()

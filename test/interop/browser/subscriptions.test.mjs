@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict'
 import { after, before, test } from 'node:test'
 import { address, admin, newDeveloper, newUser } from '../lib/keyraft.mjs'
-import { launch, quit } from './browser.mjs'
+import { heading, launch, quit } from './browser.mjs'
 import { open } from './menu.mjs'
 import { signedIn } from './people.mjs'
 
@@ -18,10 +18,13 @@ test('subscriptions', async (t) => {
   const [owner, developer] = [await newUser({ roles: ['api-developer'] }), await newDeveloper()]
   await admin('POST', '/apis', { name: 'weather', subscription: 'open' })
   await admin('POST', '/apis', { name: 'maps', subscription: 'self_service', audience: 'https://maps.example', resources: [{ path: '/*', scopes: [] }], owner: owner.id })
+  await admin('POST', '/key-managers', {
+    name: 'other', type: 'oidc', issuer: 'https://other.example', endpoints: { jwks: 'https://other.example/jwks' }, registration: false, token_generation: false, out_of_band: false,
+  })
   const [ada, pia, bob] = [await signedIn(t), await signedIn(t, owner), await signedIn(t, developer)]
   let key
 
-  await t.test('self-service leads to credentials whose tokens are for the API', async () => {
+  await t.test('self-service leads to a key whose tokens are for the API', async () => {
     await bob.go('/catalogue?api=maps&key', 'maps')
     await bob.field('Name').fill('Atlas')
     await bob.button('Create', bob.dialog)
@@ -43,6 +46,13 @@ test('subscriptions', async (t) => {
     await bob.picture('leaked')
     const next = await bob.keepSecret()
     assert.deepEqual([await tokenOf(key), await isActive(next, second)], [undefined, false])
+
+    const third = await tokenOf(next)
+    await bob.link('Back to Atlas')
+    await heading(bob.window, 'Atlas')
+    await bob.button('Revoke all tokens')
+    await bob.confirm('Revoke all tokens')
+    assert.equal(await isActive(next, third), false)
   })
 
   await t.test('an API developer can only read another’s API', async () => {
@@ -51,35 +61,57 @@ test('subscriptions', async (t) => {
     await pia.row('weather').getByText('open', { exact: true }).waitFor()
     await pia.picture('apis')
     await pia.link('weather')
+    await pia.tab('Settings')
     await pia.main.getByText('This API is not yours.').waitFor()
     assert.deepEqual(await pia.main.locator('button:enabled').allInnerTexts(), [])
   })
 
   await t.test('a change that locks callers out says whom, and can be cancelled', async () => {
-    await pia.go('/apis/maps', 'maps')
-    await pia.toggle('enabled').uncheck({ force: true })
+    await pia.go('/apis/maps?tab=access', 'maps')
+    await pia.field('All key managers').uncheck()
+    await pia.field('Key managers').fill('other')
+    await pia.window.keyboard.press('Enter')
+    await pia.window.keyboard.press('Escape')
     await pia.button('Save')
-    await pia.dialog.getByText(/Atlas .*the API is disabled/).waitFor()
+    await pia.dialog.getByText(/Atlas/).waitFor()
     await pia.picture('loses-access')
     await pia.confirm('Cancel')
-    assert.equal((await admin('GET', '/apis/maps')).enabled, true)
+    assert.equal((await admin('GET', '/apis/maps')).key_managers, 'all')
     await pia.button('Delete')
     await pia.dialog.getByText(/Atlas .*the API is gone/).waitFor()
     await pia.confirm('Cancel')
     await pia.button('Save')
     await pia.confirm('Save and lock them out')
     await pia.window.getByText('Saved.').waitFor()
+    assert.deepEqual((await admin('GET', '/apis/maps')).key_managers, ['other'])
+
+    await admin('PATCH', '/apis/maps', { key_managers: 'all' })
+    await pia.go('/apis/maps', 'maps')
+    await pia.button('Disable')
+    await pia.dialog.getByText(/Atlas .*the API is disabled/).waitFor()
+    await pia.confirm('Disable')
     assert.equal((await admin('GET', '/apis/maps')).enabled, false)
+    await pia.button('Enable')
+    await pia.main.getByText('enabled', { exact: true }).waitFor()
   })
 
   await t.test('an administrator’s change keeps the owner', async () => {
-    await ada.go('/apis/maps', 'maps')
+    await ada.go('/apis/maps?tab=access', 'maps')
     await ada.field('Owner').and(ada.window.locator(`[value="${owner.username}"]`)).waitFor()
-    await ada.toggle('enabled').check({ force: true })
+    await ada.toggle('Has a sandbox').check({ force: true })
     await ada.button('Save')
     await ada.window.getByText('Saved.').waitFor()
     assert.equal((await admin('GET', '/apis/maps')).owner, owner.id)
     await ada.picture('api')
+  })
+
+  await t.test('a subscription is limited to the sandbox', async () => {
+    await pia.go('/apis/maps?tab=subscriptions', 'maps')
+    await pia.button('Limit to sandbox', pia.row('Atlas'))
+    await pia.confirm('Limit to sandbox')
+    await pia.row('Atlas').getByText('sandbox only').waitFor()
+    await pia.main.getByText(/^Revoked \(event/).waitFor()
+    assert.deepEqual((await admin('GET', '/subscriptions?api=maps')).items.map((s) => [s.keys, s.production_requested]), [['sandbox', undefined]])
   })
 
   await t.test('a client is subscribed, blocked and unblocked, and a request is declined', async () => {
@@ -105,7 +137,7 @@ test('subscriptions', async (t) => {
 
   await t.test('disabling a user first names the applications that it suspends', async () => {
     await ada.go(`/users/${developer.id}`, developer.name)
-    await ada.toggle('enabled').click({ force: true })
+    await ada.button('Disable')
     await ada.dialog.getByText(/suspends their applications.*Atlas/).waitFor()
     await ada.confirm('Cancel')
     assert.equal((await admin('GET', `/users/${developer.id}`)).enabled, true)

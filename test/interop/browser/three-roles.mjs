@@ -44,8 +44,9 @@ test('an API is published, asked for, approved for the sandbox and for productio
   await open(ada.window, 'Key managers')
   await ada.link('Add a key manager')
   await ada.field('Discovery URL').fill(`${realm}/.well-known/openid-configuration`)
-  await ada.main.getByRole('combobox').selectOption('keycloak')
+  await ada.field('Product').selectOption('keycloak')
   await ada.button('Load settings')
+  await ada.window.getByText('Settings loaded.').waitFor()
   await ada.field('Client secret').fill(process.env.KEYCLOAK_SECRET)
   await ada.field('Client ID').fill('keyraft')
   await ada.field('Name').fill('corp')
@@ -67,6 +68,7 @@ test('an API is published, asked for, approved for the sandbox and for productio
   await pia.window.keyboard.press('Escape')
   await pia.button('Save')
   await heading(pia.window, 'orders')
+  await ada.tab('Clients and scopes')
   await ada.button('Copy scopes there')
   await ada.row(scope).getByText('present').waitFor()
 
@@ -83,9 +85,9 @@ test('an API is published, asked for, approved for the sandbox and for productio
     await bob.window.goto(shop)
     await bob.row('orders').getByText('active').waitFor()
     await bob.picture(`roles-application-${environment}`)
-    await bob.button('Get credentials for this API')
+    await bob.button('Get a key for this API')
     assert.equal(await bob.field('Environment').inputValue(), environment)
-    await bob.button('Get credentials', bob.dialog)
+    await bob.button('Get a key', bob.dialog)
     return tokenFromKeycloak(await bob.keepSecret())
   }
 
@@ -99,11 +101,11 @@ test('an API is published, asked for, approved for the sandbox and for productio
   const sandbox = await getToken('SANDBOX')
   await becomes(() => call(sandbox), '204')
 
-  // Production credentials need her second approval.
+  // A production key needs her second approval.
   await bob.window.goto(shop)
-  await bob.button('Get credentials for this API')
+  await bob.button('Get a key for this API')
   await bob.field('Environment').selectOption('production')
-  await bob.button('Get credentials', bob.dialog)
+  await bob.button('Get a key', bob.dialog)
   await bob.dialog.getByText(/subscribe to one first/).waitFor()
   await pia.button('Approve all keys')
   await pia.row('Shop').getByText('all keys', { exact: true }).waitFor()
@@ -113,6 +115,7 @@ test('an API is published, asked for, approved for the sandbox and for productio
   // She blocks it. The gateway has confirmed, so there is nothing to wait for.
   await pia.link('orders')
   await heading(pia.window, 'orders')
+  await pia.tab('Subscriptions')
   await pia.button('Block')
   await pia.confirm('Block')
   await pia.window.getByText('Every gateway has confirmed.').waitFor()

@@ -1,11 +1,11 @@
 import { NavLink } from '@mantine/core'
 import { lazy, type ComponentType } from 'react'
 import { Link, useLocation } from 'wouter'
-import * as icons from './parts/icons'
 import { linkTo, useRights, type Right } from './parts/session'
 import { useWaitingCount, WaitingBadge } from './parts/waiting'
 import type { Key } from './text/en'
 import { useText } from './text/text'
+import * as icons from './parts/icons'
 
 const page = (path: string, label: Key, needs: Right, load: () => Promise<{ default: ComponentType }>) =>
   ({ path, label, needs, Content: lazy(load) })
@@ -38,7 +38,10 @@ const entries: Entry[] = [
     page('/key-managers', 'managers.title', 'admin', () => import('./pages/key-managers')),
     page('/issuers', 'issuers.title', 'admin', () => import('./pages/issuers')),
   ] },
-  { Icon: icons.Person, startsGroup: true, pages: [page('/users', 'users.title', 'admin', () => import('./pages/users'))] },
+  { Icon: icons.Person, startsGroup: true, pages: [
+    page('/users', 'users.title', 'admin', () => import('./pages/users')),
+    page('/passwords', 'passwords.title', 'admin', () => import('./pages/passwords')),
+  ] },
   { Icon: icons.Lock, pages: [page('/access', 'access.title', 'apis', () => import('./pages/access'))] },
   { Icon: icons.Card, label: 'nav.identity', pages: [
     page('/identity-providers', 'providers.title', 'admin', () => import('./pages/identity-providers')),
@@ -87,12 +90,12 @@ export const Menu = ({ mayOperate, onChoose }: { mayOperate: boolean; onChoose: 
   })
 }
 
-/** Tabs links the pages of the current entry, if the user may open more than one. */
+/** Tabs links the pages of the current entry, if the user may open more than one. A record has its own tabs instead. */
 export const Tabs = () => {
   const t = useText()
   const rights = useRights()
   const [at] = useLocation()
-  const tabs = entries.find((entry) => entry.pages.some((p) => isAt(at, p)))?.pages.filter((p) => rights[p.needs]) ?? []
+  const tabs = entries.find((entry) => entry.pages.some((p) => p.path === at))?.pages.filter((p) => rights[p.needs]) ?? []
   return tabs.length > 1 && (
     <nav className="tabs" aria-label={t('nav.tabs')}>
       {tabs.map((p) => <Link key={p.path} href={p.path} aria-current={isAt(at, p) ? 'page' : undefined}>{t(p.label)}</Link>)}

@@ -1,68 +1,62 @@
-import { Combobox, Loader, Text, TextInput, useCombobox, VisuallyHidden } from '@mantine/core'
+import { Combobox, Loader, TextInput, useCombobox, VisuallyHidden } from '@mantine/core'
 import { useDebouncedValue, useHotkeys } from '@mantine/hooks'
 import { useQueries } from '@tanstack/react-query'
 import { useRef, useState, type KeyboardEvent } from 'react'
 import { useLocation } from 'wouter'
-import { call, collect, segmentOf } from './api/client'
+import { call } from './api/client'
 import { pages } from './menu'
-import { entryPage } from './parts/catalogue'
 import { Lens } from './parts/icons'
-import { idOf } from './parts/mapping'
 import { Failure } from './parts/parts'
+import { ChoiceLine } from './parts/picker'
+import { kinds, type Of } from './parts/references'
 import { linkTo, useRights, type Right } from './parts/session'
+import { isRequestID } from './parts/usage'
 import type { Key } from './text/en'
-import { useText } from './text/text'
+import { useText, type Text as Texts } from './text/text'
 
 type Match = { to: string; name: string; detail?: string }
-type Request = { query: { search: string; limit: number; cursor?: string }; signal: AbortSignal }
+type Source = { id: string; label: Key; needs: Right; all: (text: string) => string; find: (text: string, signal: AbortSignal, t: Texts) => Promise<Match[]> }
 
 const mostShown = 5 // of each kind
 
-const finder = <T,>(ask: (request: Request) => Promise<{ items: T[]; next_cursor?: string }>, describe: (item: T) => Match) =>
-  async (search: string, signal: AbortSignal) => {
-    const limit = mostShown + 1
-    return (await collect((cursor) => ask({ query: { search, limit, cursor }, signal }), limit)).map(describe)
+const ofKind = (of: Of): Source => {
+  const { title, needs, list, page, find } = kinds[of]
+  return {
+    id: of, label: title, needs, all: (search) => `${list}?${new URLSearchParams({ search })}`,
+    find: async (text, signal, t) => (await find(text, mostShown + 1, signal, t)).map(({ value, name, detail }) => ({ to: page(value), name, detail })),
   }
+}
 
-const kinds: { list: string; label: Key; needs: Right; find: ReturnType<typeof finder> }[] = [
-  { list: 'apis', label: 'apis.title', needs: 'apis', find: finder(
-    (request) => call('get', '/admin/v1/apis', request),
-    (a) => ({ to: `/apis/${idOf(a.name)}`, name: a.name, detail: a.address ?? a.context }),
-  ) },
-  { list: 'catalogue', label: 'apis.title', needs: 'developer', find: finder(
-    (request) => call('get', '/devportal/v1/apis', request),
-    (a) => ({ to: entryPage(a.name), name: a.name, detail: a.address ?? a.context }),
-  ) },
-  { list: 'applications', label: 'apps.title', needs: 'developer', find: finder(
-    (request) => call('get', '/devportal/v1/applications', request),
-    (a) => ({ to: `/applications/${encodeURIComponent(a.id)}`, name: a.name, detail: a.owner_name }),
-  ) },
-  { list: 'clients', label: 'clients.title', needs: 'admin', find: finder(
-    (request) => call('get', '/admin/v1/clients', request),
-    (c) => ({ to: `/clients/${segmentOf(c.client_id)}`, name: c.client_name || c.client_id, detail: c.client_name && c.client_id }),
-  ) },
-  { list: 'users', label: 'users.title', needs: 'admin', find: finder(
-    ({ query, signal }) => call('get', '/admin/v1/users', { query: { ...query, order: 'name' }, signal }),
-    (u) => ({ to: `/users/${encodeURIComponent(u.id)}`, name: u.username, detail: u.email ?? u.name }),
-  ) },
-]
+const refusalsOf = (request_id: string) => `/refusals?${new URLSearchParams({ request_id })}`
+
+/** refusals finds the refusal that a caller's request ID belongs to. */
+const refusals: Source = {
+  id: 'refusals', label: 'refusals.title', needs: 'admin', all: refusalsOf,
+  find: async (request_id, signal) => {
+    if (!isRequestID(request_id)) return []
+    const { items } = await call('get', '/admin/v1/refusals', { query: { request_id, limit: 1, consistency: 'stale' }, signal })
+    return items.map((r) => ({ to: refusalsOf(request_id), name: request_id, detail: r.cause }))
+  },
+}
+
+const sources = [...(['apis', 'catalogue', 'applications', 'clients', 'users', 'managers', 'scopes', 'gateways'] as const).map(ofKind), refusals]
 
 /** useMatches searches the portal's pages, and every kind of record that the user may list. */
 const useMatches = (text: string) => {
   const t = useText()
   const rights = useRights()
   const [rested] = useDebouncedValue(text, 200)
-  const allowed = kinds.filter((kind) => rights[kind.needs] && !(kind.list === 'catalogue' && rights.apis))
+  const allowed = sources.filter(({ id, needs }) => rights[needs] && !(id === 'catalogue' && rights.apis))
   const found = useQueries({
-    queries: allowed.map(({ list, find }) => ({
-      queryKey: ['search', list, text], enabled: text !== '' && text === rested, gcTime: 0,
-      queryFn: ({ signal }: { signal: AbortSignal }) => find(text, signal),
+    queries: allowed.map(({ id, find }) => ({
+      queryKey: ['search', id, text], enabled: text !== '' && text === rested, gcTime: 0,
+      queryFn: ({ signal }: { signal: AbortSignal }) => find(text, signal, t),
     })),
   })
-  const records = allowed.map(({ list, label }, i) => {
+  const records = allowed.map(({ all, label }, i) => {
     const matches = found[i].data ?? []
-    const all = { to: `/${list}?${new URLSearchParams({ search: text })}`, name: t('search.all') }
-    return { label, matches: matches.length > mostShown ? [...matches.slice(0, mostShown), all] : matches }
+    const more = { to: all(text), name: t('search.all') }
+    return { label, matches: matches.length > mostShown ? [...matches.slice(0, mostShown), more] : matches }
   })
   const named = pages.filter((p) => rights[p.needs] && t(p.label).toLowerCase().includes(text.toLowerCase()))
   const groups: { label: Key; matches: Match[] }[] = [
@@ -117,7 +111,7 @@ export const Search = () => {
             {groups.map(({ label, matches }) => (
               <Combobox.Group key={label} label={t(label)}>
                 {matches.map(({ to, name, detail }) => (
-                  <Combobox.Option key={to} value={to}><Text size="sm" truncate>{name} <small>{detail}</small></Text></Combobox.Option>
+                  <Combobox.Option key={to} value={to}><ChoiceLine name={name} detail={detail} /></Combobox.Option>
                 ))}
               </Combobox.Group>
             ))}

@@ -1,134 +1,201 @@
-import { Anchor, Button, Checkbox, Stack, TagsInput, Text, Textarea, TextInput } from '@mantine/core'
+import { Badge, Button, Checkbox, Stack, TagsInput, Textarea, TextInput } from '@mantine/core'
+import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
+import { Route, Switch as Routes } from 'wouter'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
-import { RulesInput, rulesOf, rulesText } from '../parts/claim-rules'
+import { RulesInput, rulesOf, rulesToRows } from '../parts/claim-rules'
 import { sure, useForm } from '../parts/form'
 import { idOf } from '../parts/mapping'
-import { NamesInput } from '../parts/names'
-import { Danger, Dialog, fewRows, Listing, Page, Section, Submit, useAct } from '../parts/parts'
+import { Dialog, fewRows, Listing, Page, Section, Submit, useAct, type Back } from '../parts/parts'
+import { ListPicker } from '../parts/picker'
+import { Delete, RecordPage, Ref, refs, settingsTab, Unloaded } from '../parts/record'
+import { findAudiences } from '../parts/references'
 import { useOwns, useRights } from '../parts/session'
 import { Uses } from '../parts/uses'
-import { useText } from '../text/text'
+import { moment, useText } from '../text/text'
 
 const lists = ['scopes', 'roles', 'groups'] as const
 const builtInRoles = ['admin', 'api-developer', 'developer']
 type Schemas = components['schemas']
-type Chosen = { kind: 'scope'; now?: Schemas['Scope'] } | { kind: 'role'; now?: Schemas['Role'] } | { kind: 'group'; now?: Schemas['Group'] }
+const back: Back = { to: '/access', label: 'access.title' }
 
-/** Access lists scopes, roles and groups. An API developer can change only her own scopes, and sees no groups. */
-const Access = () => {
+const Access = () => (
+  <Routes>
+    <Route path="/access/scopes/:id">{({ id }) => <OneScope id={decodeURIComponent(id)} />}</Route>
+    <Route path="/access/roles/:id">{({ id }) => <OneRole id={decodeURIComponent(id)} />}</Route>
+    <Route path="/access/groups/:id">{({ id }) => <OneGroup id={decodeURIComponent(id)} />}</Route>
+    <Route><All /></Route>
+  </Routes>
+)
+export default Access
+
+/** All lists scopes, roles and groups. An API developer sees no groups. */
+const All = () => {
   const t = useText()
   const { admin } = useRights()
-  const owns = useOwns()
-  const [chosen, choose] = useState<Chosen>()
-  const shut = () => choose(undefined)
-  const name = (of: Chosen & { now: { name: string } }) => <Anchor component="button" type="button" ta="start" onClick={() => choose(of)}>{of.now.name}</Anchor>
+  const [making, make] = useState<'scope' | 'role' | 'group'>()
+  const shut = () => make(undefined)
+  const add = (kind: NonNullable<typeof making>) => <Button size="xs" onClick={() => make(kind)}>{t(`access.new_${kind}`)}</Button>
+  const Form = making && { scope: Scope, role: Role, group: Group }[making]
   return (
     <Page title={t('access.title')} intro={t('access.intro')}>
-      <Section title={t('access.scopes')} actions={<Button size="xs" onClick={() => choose({ kind: 'scope' })}>{t('access.new_scope')}</Button>}>
+      <Section title={t('access.scopes')} actions={add('scope')}>
         <Listing of={['scopes']} ask={(page, signal) => call('get', '/admin/v1/scopes', { query: { ...page, limit: fewRows }, signal })} search={t('common.search_names')} rowKey={(s) => s.name} empty={t('access.scopes_empty')} columns={[
-          { head: t('common.name'), cell: (now) => (owns(now) ? name({ kind: 'scope', now }) : now.name) },
+          { head: t('common.name'), cell: (s) => <Ref of="scopes" value={s.name} /> },
           { head: t('access.display'), cell: (s) => s.display_name ?? '' },
-          { head: t('access.needs'), cell: (s) => (s.roles ?? []).join(', ') || t('access.everyone') },
-          {
-            head: `!${t('common.actions')}`, end: true, cell: (s) => owns(s) && (
-              <Danger subtle label={t('common.delete')} title={s.name} act={() => call('delete', '/admin/v1/scopes/{id}', { path: { id: idOf(s.name) } })} changes={lists}
-                text={<>{t('access.delete_scope')}{admin && <Uses of={['scopes', s.name]} ask={(signal) => call('get', '/admin/v1/scopes/{id}/usage', { path: { id: idOf(s.name) }, signal })} />}</>} />
-            ),
-          },
+          { head: t('access.needs'), cell: (s) => refs('roles', s.roles) ?? t('access.everyone') },
         ]} />
       </Section>
-      <Section title={t('access.roles')} actions={admin && <Button size="xs" onClick={() => choose({ kind: 'role' })}>{t('access.new_role')}</Button>}>
+      <Section title={t('access.roles')} actions={admin && add('role')}>
         <Listing of={['roles']} ask={(page, signal) => call('get', '/admin/v1/roles', { query: { ...page, limit: fewRows }, signal })} search={t('common.search_names')} rowKey={(r) => r.name} empty={t('access.roles_empty')} columns={[
-          { head: t('common.name'), cell: (now) => (admin ? name({ kind: 'role', now }) : now.name) },
+          { head: t('common.name'), cell: (r) => <><Ref of="roles" value={r.name} /> <BuiltIn role={r.name} /></> },
           { head: t('common.description'), cell: (r) => r.description ?? '' },
-          { head: `!${t('common.actions')}`, end: true, cell: (r) => builtInRoles.includes(r.name) ? t('access.built_in') : admin && <Danger subtle label={t('common.delete')} title={r.name} text={`${t('access.delete_role')} ${t('access.tokens_stay')}`} force={t('access.delete_role_used')} act={({ force }) => call('delete', '/admin/v1/roles/{id}', { path: { id: idOf(r.name) }, query: { force } })} changes={lists} /> },
         ]} />
       </Section>
-      {admin && <Section title={t('access.groups')} actions={<Button size="xs" onClick={() => choose({ kind: 'group' })}>{t('access.new_group')}</Button>}>
+      {admin && <Section title={t('access.groups')} actions={add('group')}>
         <Listing of={['groups']} ask={(page, signal) => call('get', '/admin/v1/groups', { query: { ...page, limit: fewRows }, signal })} search={t('common.search_names')} rowKey={(g) => g.name} empty={t('access.groups_empty')} columns={[
-          { head: t('common.name'), cell: (now) => name({ kind: 'group', now }) },
-          { head: t('access.gives'), cell: (g) => (g.roles ?? []).join(', ') },
-          { head: `!${t('common.actions')}`, end: true, cell: (g) => <Danger subtle label={t('common.delete')} title={g.name} text={`${t('access.delete_group')} ${t('access.tokens_stay')}`} act={(query) => call('delete', '/admin/v1/groups/{id}', { path: { id: idOf(g.name) }, query })} changes={lists} /> },
+          { head: t('common.name'), cell: (g) => <Ref of="groups" value={g.name} /> },
+          { head: t('access.gives'), cell: (g) => refs('roles', g.roles) },
         ]} />
       </Section>}
-      {chosen?.kind === 'scope' && <Scope now={chosen.now} onClose={shut} />}
-      {chosen?.kind === 'role' && <Role now={chosen.now} onClose={shut} />}
-      {chosen?.kind === 'group' && <Group now={chosen.now} onClose={shut} />}
+      {Form && <Dialog opened title={t(`access.new_${making}`)} onClose={shut}><Form done={shut} /></Dialog>}
     </Page>
   )
 }
-export default Access
 
-const Scope = ({ now, onClose }: { now?: Schemas['Scope']; onClose: () => void }) => {
+const BuiltIn = ({ role }: { role: string }) => {
+  const t = useText()
+  return builtInRoles.includes(role) && <Badge variant="light" color="gray">{t('access.built_in')}</Badge>
+}
+
+/** OneScope is a scope's page. An API developer can change only her own scopes. */
+const OneScope = ({ id }: { id: string }) => {
   const t = useText()
   const { admin } = useRights()
-  const form = useForm({ name: now?.name ?? '', display_name: now?.display_name ?? '', description: now?.description ?? '', roles: now?.roles ?? [], includes: now?.includes ?? [], claims: now?.claims ?? [], assigned_only: now?.assigned_only ?? false, audiences: now?.audiences ?? [], claim_rules: rulesText(now?.claim_rules) })
-  const { name, ...rest } = form.values
-  const save = useAct(async () => {
-    const body = { ...rest, claim_rules: rulesOf(t, rest.claim_rules) }
-    return now ? call('patch', '/admin/v1/scopes/{id}', { path: { id: idOf(name) }, body }) : call('post', '/admin/v1/scopes', { body: { name, ...body } })
-  }, lists, onClose)
+  const owns = useOwns()
+  const path = { id }
+  const scope = useQuery({ queryKey: ['scopes', 'one', id], queryFn: ({ signal }) => call('get', '/admin/v1/scopes/{id}', { path, signal }) })
+  if (!scope.isSuccess) return <Unloaded query={scope} title={id} back={back} />
+  const s = scope.data
+  const uses = admin && <Uses of={['uses of scope', id]} ask={(signal) => call('get', '/admin/v1/scopes/{id}/usage', { path, signal })} />
   return (
-    <Dialog opened title={now?.name ?? t('access.new_scope')} onClose={onClose}>
-      <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
-        <Stack>
-          {!now && <TextInput label={t('common.name')} required data-autofocus {...form.text('name')} />}
-          <TextInput label={t('access.display')} description={t('access.display_help')} {...form.text('display_name')} />
-          <Textarea label={t('common.description')} autosize {...form.text('description')} />
-          <NamesInput of="roles" label={t('access.needs')} placeholder={rest.roles.length ? '' : t('access.everyone')} {...form.pick('roles')} />
-          {admin && (
-            <>
-              <NamesInput of="scopes" label={t('access.includes')} {...form.pick('includes')} />
-              <TagsInput label={t('access.claims')} description={t('access.claims_help')} {...form.pick('claims')} />
-              <RulesInput {...form.pick('claim_rules')} />
-              <TagsInput label={t('rules.audiences')} {...form.pick('audiences')} />
-            </>
-          )}
-          <Checkbox label={t('access.assigned_only')} checked={rest.assigned_only} onChange={(e) => form.set('assigned_only', e.currentTarget.checked)} />
-          <Submit error={form.rest} busy={save.isPending} label={now ? undefined : t('common.create')} />
-        </Stack>
-      </form>
-    </Dialog>
+    <RecordPage
+      title={s.name} intro={s.description} back={back}
+      actions={owns(s) && (
+        <Delete back={back} title={s.name} text={<>{t('access.delete_scope')}{uses}</>} changes={lists} act={() => call('delete', '/admin/v1/scopes/{id}', { path })} />
+      )}
+      facts={[
+        [t('access.display'), s.display_name], [t('access.needs'), refs('roles', s.roles) ?? t('access.everyone')], [t('access.includes'), refs('scopes', s.includes)],
+        [t('access.claims'), s.claims?.join(', ')], [t('rules.title'), s.claim_rules?.map((rule) => rule.claim).join(', ')],
+        [t('rules.audiences'), s.audiences?.join(', ')], [t('access.assigned_only'), s.assigned_only && t('common.yes')],
+        [t('common.used_by'), uses], [t('common.created'), moment(t, s.created_at)],
+      ]}
+      tabs={[owns(s) && settingsTab(<Section><Scope now={s} key={JSON.stringify(s)} /></Section>)]}
+    />
   )
 }
 
-const Role = ({ now, onClose }: { now?: Schemas['Role']; onClose: () => void }) => {
+const OneRole = ({ id }: { id: string }) => {
+  const t = useText()
+  const { admin } = useRights()
+  const path = { id }
+  const role = useQuery({ queryKey: ['roles', 'one', id], queryFn: ({ signal }) => call('get', '/admin/v1/roles/{id}', { path, signal }) })
+  if (!role.isSuccess) return <Unloaded query={role} title={id} back={back} />
+  const r = role.data
+  return (
+    <RecordPage
+      title={r.name} intro={t('access.role_help')} back={back} state={<BuiltIn role={r.name} />}
+      actions={admin && !builtInRoles.includes(r.name) && (
+        <Delete back={back} title={r.name} text={`${t('access.delete_role')} ${t('access.tokens_stay')}`} force={t('access.delete_role_used')} changes={lists}
+          act={({ force }) => call('delete', '/admin/v1/roles/{id}', { path, query: { force } })} />
+      )}
+      facts={[[t('common.description'), r.description], [t('rules.keycloak_name'), r.keycloak_name], [t('common.created'), moment(t, r.created_at)]]}
+      tabs={[admin && settingsTab(<Section><Role now={r} key={JSON.stringify(r)} /></Section>)]}
+    />
+  )
+}
+
+const OneGroup = ({ id }: { id: string }) => {
+  const t = useText()
+  const path = { id }
+  const group = useQuery({ queryKey: ['groups', 'one', id], queryFn: ({ signal }) => call('get', '/admin/v1/groups/{id}', { path, signal }) })
+  if (!group.isSuccess) return <Unloaded query={group} title={id} back={back} />
+  const g = group.data
+  return (
+    <RecordPage
+      title={g.name} intro={g.description} back={back}
+      actions={(
+        <Delete back={back} title={g.name} text={`${t('access.delete_group')} ${t('access.tokens_stay')}`} changes={lists}
+          act={(query) => call('delete', '/admin/v1/groups/{id}', { path, query })} />
+      )}
+      facts={[[t('access.gives'), refs('roles', g.roles) ?? '–'], [t('common.created'), moment(t, g.created_at)]]}
+      tabs={[settingsTab(<Section><Group now={g} key={JSON.stringify(g)} /></Section>)]}
+    />
+  )
+}
+
+const Scope = ({ now, done }: { now?: Schemas['Scope']; done?: () => void }) => {
+  const t = useText()
+  const { admin } = useRights()
+  const form = useForm({ name: now?.name ?? '', display_name: now?.display_name ?? '', description: now?.description ?? '', roles: now?.roles ?? [], includes: now?.includes ?? [], claims: now?.claims ?? [], assigned_only: now?.assigned_only ?? false, audiences: now?.audiences ?? [], claim_rules: rulesToRows(now?.claim_rules) })
+  const { name, ...rest } = form.values
+  const bodyOf = (v: typeof form.values) => ({ ...v, claim_rules: rulesOf(t, v.claim_rules) })
+  const save = useAct(async () => (now
+    ? call('patch', '/admin/v1/scopes/{id}', { path: { id: idOf(name) }, body: form.patch(bodyOf) })
+    : call('post', '/admin/v1/scopes', { body: bodyOf(form.values) })), lists, done)
+  return (
+    <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+      <Stack>
+        {!now && <TextInput label={t('common.name')} required data-autofocus {...form.text('name')} />}
+        <TextInput label={t('access.display')} description={t('access.display_help')} {...form.text('display_name')} />
+        <Textarea label={t('common.description')} autosize {...form.text('description')} />
+        <ListPicker of="roles" label={t('access.needs')} placeholder={rest.roles.length ? '' : t('access.everyone')} {...form.pick('roles')} />
+        {admin && (
+          <>
+            <ListPicker of="scopes" label={t('access.includes')} {...form.pick('includes')} />
+            <TagsInput label={t('access.claims')} description={t('access.claims_help')} {...form.pick('claims')} />
+            <RulesInput {...form.pick('claim_rules')} />
+            <ListPicker of="catalogue" find={findAudiences} label={t('rules.audiences')} {...form.pick('audiences')} />
+          </>
+        )}
+        <Checkbox label={t('access.assigned_only')} checked={rest.assigned_only} onChange={(e) => form.set('assigned_only', e.currentTarget.checked)} />
+        <Submit error={form.rest} busy={save.isPending} label={now ? undefined : t('common.create')} />
+      </Stack>
+    </form>
+  )
+}
+
+const Role = ({ now, done }: { now?: Schemas['Role']; done?: () => void }) => {
   const t = useText()
   const form = useForm({ name: now?.name ?? '', description: now?.description ?? '', keycloak_name: now?.keycloak_name ?? '' })
-  const { name, ...rest } = form.values
-  const save = useAct(() => (now ? call('patch', '/admin/v1/roles/{id}', { path: { id: idOf(name) }, body: rest }) : call('post', '/admin/v1/roles', { body: form.values })), lists, onClose)
+  const { name } = form.values
+  const save = useAct(() => (now ? call('patch', '/admin/v1/roles/{id}', { path: { id: idOf(name) }, body: form.patch((v) => v) }) : call('post', '/admin/v1/roles', { body: form.values })), lists, done)
   return (
-    <Dialog opened title={now?.name ?? t('access.new_role')} onClose={onClose}>
-      <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
-        <Stack>
-          {!now && <TextInput label={t('common.name')} required data-autofocus {...form.text('name')} />}
-          <Textarea label={t('common.description')} autosize {...form.text('description')} />
-          <TextInput label={t('rules.keycloak_name')} {...form.text('keycloak_name')} />
-          {now && <Text size="sm" c="dimmed">{t('access.role_help')}</Text>}
-          <Submit error={form.rest} busy={save.isPending} label={now ? undefined : t('common.create')} />
-        </Stack>
-      </form>
-    </Dialog>
+    <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+      <Stack>
+        {!now && <TextInput label={t('common.name')} required data-autofocus {...form.text('name')} />}
+        <Textarea label={t('common.description')} autosize {...form.text('description')} />
+        <TextInput label={t('rules.keycloak_name')} {...form.text('keycloak_name')} />
+        <Submit error={form.rest} busy={save.isPending} label={now ? undefined : t('common.create')} />
+      </Stack>
+    </form>
   )
 }
 
-const Group = ({ now, onClose }: { now?: Schemas['Group']; onClose: () => void }) => {
+const Group = ({ now, done }: { now?: Schemas['Group']; done?: () => void }) => {
   const t = useText()
   const form = useForm({ name: now?.name ?? '', description: now?.description ?? '', roles: now?.roles ?? [] })
-  const { name, ...rest } = form.values
-  const save = useAct((query: ReturnType<typeof sure>) => (now ? call('patch', '/admin/v1/groups/{id}', { path: { id: idOf(name) }, query, body: rest }) : call('post', '/admin/v1/groups', { body: form.values })), lists, onClose)
+  const { name } = form.values
+  const save = useAct((query: ReturnType<typeof sure>) => (now ? call('patch', '/admin/v1/groups/{id}', { path: { id: idOf(name) }, query, body: form.patch((v) => v) }) : call('post', '/admin/v1/groups', { body: form.values })), lists, done)
   return (
-    <Dialog opened title={now?.name ?? t('access.new_group')} onClose={onClose}>
-      <form onSubmit={(e) => { e.preventDefault(); save.mutate(sure(save.error), { onError: form.setProblem }) }}>
-        <Stack>
-          {!now && <TextInput label={t('common.name')} required data-autofocus {...form.text('name')} />}
-          <Textarea label={t('common.description')} autosize {...form.text('description')} />
-          <NamesInput of="roles" label={t('access.gives')} {...form.pick('roles')} />
-          <Submit error={form.rest} busy={save.isPending} label={sure(save.error).confirm_lockout ? t('common.confirm_lockout') : now ? undefined : t('common.create')} />
-        </Stack>
-      </form>
-    </Dialog>
+    <form onSubmit={(e) => { e.preventDefault(); save.mutate(sure(save.error), { onError: form.setProblem }) }}>
+      <Stack>
+        {!now && <TextInput label={t('common.name')} required data-autofocus {...form.text('name')} />}
+        <Textarea label={t('common.description')} autosize {...form.text('description')} />
+        <ListPicker of="roles" label={t('access.gives')} {...form.pick('roles')} />
+        <Submit error={form.rest} busy={save.isPending} label={sure(save.error).confirm_lockout ? t('common.confirm_lockout') : now ? undefined : t('common.create')} />
+      </Stack>
+    </form>
   )
 }

@@ -1,17 +1,17 @@
-import { Alert, Anchor, Button, Group, SimpleGrid, Stack, Text, TextInput } from '@mantine/core'
+import { Alert, Anchor, Button, Group, Stack, Text, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useEffect, useRef, useState, type ReactNode } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
-import { call, segmentOf, stream } from '../api/client'
+import { call, stream } from '../api/client'
 import type { components } from '../api/schema'
 import { useForm } from '../parts/form'
-import { UserSelect } from '../parts/names'
-import { MissingScopes } from '../parts/missing'
-import { Danger, Dialog, Failure, fewRows, Listing, Loading, Once, Page, Rows, Section, State, Submit, useAct } from '../parts/parts'
+import { Dialog, Failure, fewRows, Listing, Once, Page, Rows, Section, State, Submit, useAct, type Back } from '../parts/parts'
+import { Picker, ScopesPicker } from '../parts/picker'
 import { Receipt } from '../parts/receipt'
+import { Delete, RecordPage, Ref, RevokeThese, settingsTab, Unloaded } from '../parts/record'
+import { localTime, secondsOf } from '../parts/time'
 import { Warnings } from '../parts/warnings'
 import { useWork } from '../parts/work'
-import { localTime, secondsOf } from '../parts/time'
 import { moment, useText, type Text as Texts } from '../text/text'
 
 type Agent = components['schemas']['Agent']
@@ -19,6 +19,7 @@ type Token = components['schemas']['AgentToken']
 type Revocation = components['schemas']['Revocation']
 
 const lists = ['agents', 'clients'] as const
+const back: Back = { to: '/agents', label: 'agents.title' }
 
 /** segment returns an ID as a path segment. An ID can be a URL, which a path must hold as ~ and base64url. */
 const segment = (id: string) => (/^\w[\w-]*$/.test(id) ? id : `~${btoa(String.fromCharCode(...new TextEncoder().encode(id))).replace(/\+/g, '-').replace(/\//g, '_').replace(/=+$/, '')}`)
@@ -65,6 +66,8 @@ const Status = ({ of }: { of: Agent }) => {
 
 const Name = ({ of }: { of: Agent }) => <Anchor component={Link} href={`/agents/${segment(of.id)}`}>{of.name}</Anchor>
 
+const Owner = ({ of }: { of: Agent }) => (of.owner_name ? <Ref of="users" value={of.owner} name={of.owner_name} /> : of.owner)
+
 /** didLast describes an agent's last token. names holds the names of agents by ID. */
 const didLast = (t: Texts, token?: Token, names?: Map<string, string>) => {
   if (!token) return t('agents.nothing_seen')
@@ -76,13 +79,13 @@ const All = () => {
   const t = useText()
   const stop = useStop()
   const [making, setMaking] = useState(false)
-  const [person, setPerson] = useState<string | null>(null)
+  const [person, setPerson] = useState('')
   return (
     <Page title={t('agents.title')} intro={t('agents.intro')} actions={<Button onClick={() => setMaking(true)}>{t('agents.new')}</Button>}>
       {stop.outcome}
       <Listing of={['agents']} ask={(page, signal) => call('get', '/admin/v1/agents', { query: { ...page, limit: fewRows }, signal })} rowKey={(a) => a.id} sortBy={(a) => a.name ?? a.id} empty={t('agents.empty')} search={t('agents.search')} columns={[
         { head: t('common.name'), cell: (a) => <><Name of={a} /><Text size="xs" c="dimmed">{a.purpose}</Text>{a.parent && <Text size="xs" c="dimmed" fs="italic">{t('agents.child')}</Text>}</> },
-        { head: t('agents.owner'), cell: (a) => a.owner_name ?? a.owner },
+        { head: t('agents.owner'), cell: (a) => <Owner of={a} /> },
         { head: t('agents.may'), cell: (a) => a.scope || '–' },
         { head: t('agents.last'), cell: (a) => didLast(t, a.last_token) },
         { head: t('agents.end'), cell: (a) => moment(t, a.expires_at) },
@@ -91,8 +94,8 @@ const All = () => {
       ]} />
       <Section title={t('agents.stop_person')} intro={t('agents.stop_person_help')}>
         <Group align="flex-end">
-          <UserSelect label={t('agents.person')} value={person} onChange={setPerson} />
-          <Button color="red" variant="light" disabled={!person || stop.running} onClick={() => person && stop.user(person)}>{t('agents.stop_all')}</Button>
+          <Picker of="users" label={t('agents.person')} value={person} onChange={setPerson} />
+          <Button color="red" variant="light" disabled={!person || stop.running} onClick={() => stop.user(person)}>{t('agents.stop_all')}</Button>
         </Group>
       </Section>
       <New opened={making} onClose={() => setMaking(false)} />
@@ -103,9 +106,9 @@ const All = () => {
 const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
   const t = useText()
   const [, go] = useLocation()
-  const form = useForm({ name: '', owner: null as string | null, purpose: '', expires_at: localTime(Date.now() / 1000 + 86_400), scope: '' })
+  const form = useForm({ name: '', owner: '', purpose: '', expires_at: localTime(Date.now() / 1000 + 86_400), scope: '' })
   const v = form.values
-  const create = useAct(() => call('post', '/admin/v1/agents', { body: { name: v.name, owner: v.owner ?? '', purpose: v.purpose, expires_at: secondsOf(v.expires_at), scope: v.scope.trim() || undefined } }), lists, onClose)
+  const create = useAct(() => call('post', '/admin/v1/agents', { body: { name: v.name, owner: v.owner, purpose: v.purpose, expires_at: secondsOf(v.expires_at), scope: v.scope.trim() || undefined } }), lists, onClose)
   const made = create.data
   return (
     <>
@@ -113,13 +116,10 @@ const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
         <form onSubmit={(e) => { e.preventDefault(); create.mutate(undefined, { onError: form.setProblem }) }}>
           <Stack>
             <TextInput label={t('common.name')} required data-autofocus {...form.text('name')} />
-            <UserSelect label={t('agents.owner')} description={t('agents.owner_help')} required {...form.pick('owner')} />
+            <Picker of="users" label={t('agents.owner')} description={t('agents.owner_help')} required {...form.pick('owner')} />
             <TextInput label={t('agents.purpose')} required {...form.text('purpose')} />
             <TextInput label={t('agents.end')} description={t('agents.end_help')} type="datetime-local" required {...form.text('expires_at')} />
-            <div>
-              <TextInput label={t('agents.scopes')} description={t('agents.scopes_help')} {...form.text('scope')} />
-              <MissingScopes text={form.values.scope} set={(text) => form.set('scope', text)} />
-            </div>
+            <ScopesPicker label={t('agents.scopes')} description={t('agents.scopes_help')} {...form.pick('scope')} />
             <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
           </Stack>
         </form>
@@ -145,48 +145,39 @@ const Indent = ({ depth, children }: { depth: number; children: ReactNode }) => 
   <Group gap={4} wrap="nowrap" align="flex-start" ps={Math.max(Math.min(depth, 8) - 1, 0) * 16}>{depth > 0 && <span aria-hidden>↳</span>}<div>{children}</div></Group>
 )
 
-const Fact = ({ name, children }: { name: string; children: ReactNode }) => (
-  <div><Text size="xs" c="dimmed">{name}</Text><Text component="div" size="sm" style={{ overflowWrap: 'anywhere' }}>{children || '–'}</Text></div>
-)
-
 /** One is the page of one agent. id is its path segment. */
 const One = ({ id }: { id: string }) => {
   const t = useText()
-  const [, go] = useLocation()
   const stop = useStop()
   const tree = useQuery({ queryKey: ['agents', 'tree', id], refetchInterval: 10_000, queryFn: ({ signal }) => call('get', '/admin/v1/agents/{id}/tree', { path: { id }, signal }) })
   const resume = useAct(() => call('post', '/admin/v1/agents/{id}/resume', { path: { id } }), lists)
-  if (tree.isPending) return <Loading />
   const agent = tree.data?.agents[0]
-  if (!tree.data || !agent) return <Page title={t('agents.title')}><Failure error={tree.error} /><Link href="/agents">{t('common.back')}</Link></Page>
+  if (!tree.data || !agent) return <Unloaded query={tree} title={t('agents.title')} back={back} />
   const { agents, tokens, all_nodes_answered } = tree.data
   const names = new Map(agents.map((a) => [a.id, a.name]))
   const owner = agent.owner_name ?? agent.owner
   return (
-    <Page title={agent.name} intro={agent.purpose} actions={<>
-      {agent.status === 'active' && <Button color="red" disabled={stop.running} onClick={() => stop.agent(agent.id)}>{t('agents.stop_this')}</Button>}
-      {agent.status === 'stopped' && <Button variant="default" loading={resume.isPending} onClick={() => resume.mutate(undefined)}>{t('agents.resume')}</Button>}
-      <Danger label={t('common.delete')} title={agent.name} text={t('agents.delete_help')} act={() => call('delete', '/admin/v1/agents/{id}', { path: { id } })} changes={['clients']} done={() => go('/agents')} />
-      <Button component={Link} href="/agents" variant="default">{t('common.back')}</Button>
-    </>}>
-      <Failure error={resume.error} />
-      {agent.warnings && <Warnings of={agent.warnings} />}
-      {stop.outcome}
-      <Section title={t('nav.overview')}>
-        <SimpleGrid cols={{ base: 1, sm: 3 }}>
-          <Fact name={t('common.status')}><Status of={agent} /> {agent.stop_reason && t(`agents.reason.${agent.stop_reason}`, { time: moment(t, agent.stopped_at) })}</Fact>
-          <Fact name={t('agents.end')}>{moment(t, agent.expires_at)}</Fact>
-          <Fact name={t('agents.last')}>{didLast(t, agent.last_token, names)}</Fact>
-          <Fact name={t('agents.scopes')}>{agent.scope}</Fact>
-          <Fact name={t('agents.audiences')}>{[agent.default_audience, ...(agent.resources ?? [])].filter(Boolean).join(', ')}</Fact>
-          <Fact name={t('clients.grants')}>{(agent.grant_types ?? []).map((g) => g.split(':').pop()).join(', ')}</Fact>
-          <Fact name={t('agents.client_id')}><Anchor component={Link} size="sm" href={`/clients/${segmentOf(agent.id)}`}>{agent.id}</Anchor></Fact>
-          {agent.parent && <Fact name={t('agents.parent')}><Anchor component={Link} size="sm" href={`/agents/${segment(agent.parent)}`}>{agent.parent}</Anchor></Fact>}
-        </SimpleGrid>
-      </Section>
+    <RecordPage
+      title={agent.name} intro={agent.purpose} back={back} state={<Status of={agent} />}
+      actions={<>
+        <RevokeThese of={{ client_id: agent.id }} />
+        {agent.status === 'active' && <Button color="red" disabled={stop.running} onClick={() => stop.agent(agent.id)}>{t('agents.stop_this')}</Button>}
+        {agent.status === 'stopped' && <Button variant="default" loading={resume.isPending} onClick={() => resume.mutate(undefined)}>{t('agents.resume')}</Button>}
+        <Delete back={back} title={agent.name} text={t('agents.delete_help')} changes={lists} act={() => call('delete', '/admin/v1/agents/{id}', { path: { id } })} />
+      </>}
+      notices={<><Failure error={resume.error} />{agent.warnings && <Warnings of={agent.warnings} />}{stop.outcome}</>}
+      facts={[
+        [t('agents.status.stopped'), agent.stop_reason && t(`agents.reason.${agent.stop_reason}`, { time: moment(t, agent.stopped_at) })],
+        [t('agents.end'), moment(t, agent.expires_at)], [t('agents.last'), didLast(t, agent.last_token, names)], [t('agents.scopes'), agent.scope],
+        [t('agents.audiences'), [agent.default_audience, ...(agent.resources ?? [])].filter(Boolean).join(', ')],
+        [t('clients.grants'), agent.grant_types?.map((g) => g.split(':').pop()).join(', ')], [t('agents.client_id'), <Ref of="clients" value={agent.id} />],
+        [t('agents.parent'), agent.parent && <Anchor component={Link} inherit href={`/agents/${segment(agent.parent)}`}>{agent.parent}</Anchor>],
+      ]}
+      tabs={[settingsTab(<Terms key={agent.generation} id={id} agent={agent} />)]}
+    >
       <Section title={t('agents.owner')} intro={t('agents.stop_person_help')}>
         <Group justify="space-between">
-          <Text>{owner}</Text>
+          <Text><Owner of={agent} /></Text>
           {agent.owner_name && <Button color="red" variant="light" disabled={stop.running} onClick={() => stop.user(agent.owner)} h="auto" mih={36} styles={{ label: { whiteSpace: 'normal' } }}>{t('agents.stop_all_of', { name: owner })}</Button>}
         </Group>
       </Section>
@@ -214,8 +205,7 @@ const One = ({ id }: { id: string }) => {
           ]} />
         )}
       </Section>
-      <Terms key={agent.generation} id={id} agent={agent} />
-    </Page>
+    </RecordPage>
   )
 }
 

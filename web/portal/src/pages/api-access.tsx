@@ -1,13 +1,13 @@
-import { Alert, Badge, Box, Group, List, NativeSelect, Stack, Switch, Text } from '@mantine/core'
+import { Alert, Badge, Box, List, NativeSelect, Stack, Switch, Text } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import type { ReactNode } from 'react'
-import { useLocation } from 'wouter'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
 import type { useForm } from '../parts/form'
-import { idOf } from '../parts/mapping'
-import { NamesInput, UserSelect } from '../parts/names'
-import { Danger, Failure, Section } from '../parts/parts'
+import { builtIn } from '../parts/mapping'
+import { MissingNames } from '../parts/missing'
+import { Failure, Section, type Back } from '../parts/parts'
+import { Picker } from '../parts/picker'
 import { useQuestion } from '../parts/question'
 import { useOwns, useRights } from '../parts/session'
 import { count, useText } from '../text/text'
@@ -16,6 +16,8 @@ import { count, useText } from '../text/text'
 
 type Schemas = components['schemas']
 type API = Schemas['API']
+
+export const apiList: Back = { to: '/apis', label: 'apis.title' }
 
 const policies = ['approval', 'self_service', 'open'] as const
 
@@ -30,29 +32,29 @@ export const accessBody = ({ subscription, subscription_role, sandbox, owner }: 
   subscription, subscription_role: (subscription === 'self_service' && subscription_role) || undefined, sandbox, owner: owner || undefined,
 })
 
+/** isClient reports whether an API's owner is a program, not a user. */
+export const isClient = (owner: string) => owner.startsWith('client ')
+
 type AccessForm = Pick<ReturnType<typeof useForm<Access>>, 'values' | 'text' | 'flag' | 'pick'>
 
 export const AccessFields = ({ form, intro }: { form: AccessForm; intro?: string }) => {
   const t = useText()
   const { admin } = useRights()
   const v = form.values
-  const [role, owner] = [form.pick('subscription_role'), form.pick('owner')]
-  const ownerName = useQuery({
-    queryKey: ['users', v.owner, 'name'], enabled: admin && v.owner !== '' && !v.owner.startsWith('client '), retry: false,
-    queryFn: async ({ signal }) => (await call('get', '/admin/v1/users/{id}', { path: { id: v.owner }, signal })).username,
-  }).data
   return (
     <Section title={t('subs.who')} intro={intro}>
       <Stack>
         <NativeSelect label={t('subs.policy')} description={t(`subs.policy_help.${v.subscription}`)} data={policies.map((value) => ({ value, label: t(`subs.policy.${value}`) }))} {...form.text('subscription')} />
         {v.subscription === 'self_service' && (
-          <NamesInput of="roles" maxTags={1} label={t('subs.role')} description={t('subs.role_help')} {...role}
-            value={v.subscription_role ? [v.subscription_role] : []} onChange={([name]) => role.onChange(name ?? '')} />
+          <div>
+            <Picker of="roles" label={t('subs.role')} description={t('subs.role_help')} {...form.pick('subscription_role')} />
+            <MissingNames of="roles" names={v.subscription_role ? [v.subscription_role] : []} replace={(_, by) => form.pick('subscription_role').onChange(by)} />
+          </div>
         )}
         <Switch label={t('subs.sandbox')} description={t('subs.sandbox_help')} {...form.flag('sandbox')} />
         {admin && (
-          <UserSelect label={t('apps.owner')} description={t('subs.owner_help')} placeholder={t('subs.no_owner')} allowDeselect clearable {...owner}
-            now={v.owner ? { value: v.owner, label: ownerName ?? v.owner } : undefined} value={v.owner || null} onChange={(id) => owner.onChange(id ?? '')} />
+          <Picker of="users" label={t('apps.owner')} description={t('subs.owner_help')} placeholder={t('subs.no_owner')}
+            known={isClient(v.owner) ? v.owner : undefined} {...form.pick('owner')} />
         )}
       </Stack>
     </Section>
@@ -86,7 +88,7 @@ export const OwnerOnly = ({ isOwner, children }: { isOwner: boolean; children: R
 export const Losses = ({ of }: { of: Schemas['LostAccess'] }) => {
   const t = useText()
   const nameOf = (c: (typeof of.callers)[number]) => {
-    const key = c.api_key ? `${t('api_keys.key')} ${c.api_key}` : [c.client_id, c.key_manager !== 'resident' && c.key_manager].filter(Boolean).join(', ')
+    const key = c.api_key ? `${t('api_keys.key')} ${c.api_key}` : [c.client_id, c.key_manager !== builtIn && c.key_manager].filter(Boolean).join(', ')
     return c.application ? `${c.application} (${key})` : key
   }
   return (
@@ -114,24 +116,14 @@ export const useLossCheck = () => {
   return { confirm, dialog }
 }
 
-const LossesOfDeletion = ({ name }: { name: string }) => {
+/** membersOf leaves out what the server adds to an API. */
+export const membersOf = (api: API) => ({ ...api, created_at: undefined, warnings: undefined })
+
+/** LossesOf shows, in the dialog that confirms a change, whom that would lock out. */
+export const LossesOf = ({ change }: { change: { api: Schemas['APIMembers'] } | { delete: { kind: 'api'; name: string } } }) => {
   const t = useText()
-  const found = useQuery({
-    queryKey: ['deletion of API', name], gcTime: 0,
-    queryFn: ({ signal }) => call('post', '/admin/v1/rules/preview', { body: { delete: { kind: 'api', name } }, signal }),
-  })
+  const found = useQuery({ queryKey: ['losses', 'api' in change], gcTime: 0, queryFn: ({ signal }) => call('post', '/admin/v1/rules/preview', { body: change, signal }) })
   if (found.error) return <Failure error={found.error} />
   const lost = found.data?.loses_access
   return <Box mt="sm" role="status">{lost ? <Losses of={lost} /> : <Text size="sm">{t(found.data ? 'managers.loses_none' : 'common.looking')}</Text>}</Box>
-}
-
-export const DeleteAPI = ({ name }: { name: string }) => {
-  const t = useText()
-  const [, go] = useLocation()
-  return (
-    <Group>
-      <Danger label={t('common.delete')} title={name} text={<>{t('apis.delete_help')}<LossesOfDeletion name={name} /></>} word={name}
-        act={() => call('delete', '/admin/v1/apis/{id}', { path: { id: idOf(name) } })} changes={['apis', 'subscriptions']} done={() => go('/apis')} />
-    </Group>
-  )
 }

@@ -1,14 +1,14 @@
 import { Button, Checkbox, FileInput, Group, List, SimpleGrid, Stack, TagsInput, Text, TextInput } from '@mantine/core'
 import { useState } from 'react'
-import { Link, useLocation, useSearch } from 'wouter'
+import { useLocation, useSearch } from 'wouter'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
 import { useForm } from '../parts/form'
 import { idOf } from '../parts/mapping'
-import { NamesInput } from '../parts/names'
 import { Failure, Page, Rows, Section, Submit, useAct } from '../parts/parts'
+import { ListPicker } from '../parts/picker'
 import { useText } from '../text/text'
-import { Losses } from './api-access'
+import { apiList, Losses } from './api-access'
 
 type Import = components['schemas']['APIImport']
 
@@ -35,7 +35,7 @@ export const APIImport = () => {
   // Only what the user has seen can be imported.
   const seen = preview.data?.file === file && preview.data?.settings === settings ? preview.data : undefined
   return (
-    <Page title={t('import.title')} intro={t('import.intro')} actions={<Button component={Link} href="/apis" variant="default">{t('common.back')}</Button>}>
+    <Page title={t('import.title')} intro={t('import.intro')} back={apiList}>
       <Section>
         <form onSubmit={(e) => { e.preventDefault(); if (file) preview.mutate(file) }}>
           <Stack>
@@ -44,7 +44,7 @@ export const APIImport = () => {
               <TextInput label={t('common.name')} placeholder={t('import.from_document')} {...form.text('name')} />
               <TextInput label={t('apis.context')} placeholder={t('import.from_document')} {...form.text('context')} />
             </SimpleGrid>
-            <NamesInput of="key-managers" label={t('managers.title')} {...form.pick('key_managers')} />
+            <ListPicker of="managers" label={t('managers.title')} {...form.pick('key_managers')} />
             <TagsInput label={t('import.schemes')} description={t('import.schemes_help')} {...form.pick('schemes')} />
             <Checkbox label={t('import.self_service')} {...form.flag('self_service')} />
             <Checkbox label={t('import.overwrite')} {...form.flag('overwrite')} />

@@ -2,32 +2,33 @@ import { Anchor, Button, Checkbox, CloseButton, Group, NativeSelect, SimpleGrid,
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
-import { call } from '../api/client'
+import { call, Problem } from '../api/client'
 import type { components } from '../api/schema'
 import { alternativesOf, entryPage } from '../parts/catalogue'
 import { Decisions } from '../parts/decisions'
 import { methods, useForm, words } from '../parts/form'
 import { idOf } from '../parts/mapping'
 import { MissingNames, replaceWord } from '../parts/missing'
-import { NamesInput } from '../parts/names'
 import { NextStep } from '../parts/next-step'
-import { Failure, Listing, Loading, Page, Section, State, Submit, useAct } from '../parts/parts'
+import { Listing, Page, Section, State, Submit, useAct } from '../parts/parts'
+import { ListPicker, Picker } from '../parts/picker'
+import { Delete, RecordPage, refs, settingsTab, Toggle, Unloaded } from '../parts/record'
 import { useOwns, useRights } from '../parts/session'
 import { TypSelect, type Typ } from '../parts/typ'
 import { WaitingNotice } from '../parts/waiting'
-import { useText } from '../text/text'
+import { count, useText } from '../text/text'
+import { accessBody, AccessFields, accessOf, apiList, LossesOf, membersOf, OwnerOnly, Policy, useLossCheck, Yours } from './api-access'
 import { BackendFields, backendOf } from './api-backend'
-import { accessBody, AccessFields, accessOf, DeleteAPI, OwnerOnly, Policy, useLossCheck, Yours } from './api-access'
 import { APIImport } from './api-import'
-import { MCPServer } from './mcp'
+import { MCPForm, Setup } from './mcp'
 
 const lists = ['apis'] as const
 type API = components['schemas']['API']
 
 const APIs = () => (
   <Routes>
-    <Route path="/apis/new"><Edit now={{ name: '', key_managers: 'all', enabled: true }} /></Route>
-    <Route path="/apis/new/mcp"><MCPServer /></Route>
+    <Route path="/apis/new"><New /></Route>
+    <Route path="/apis/new/mcp"><New mcp /></Route>
     <Route path="/apis/new/import"><APIImport /></Route>
     <Route path="/apis/:id">{({ id }) => <One id={decodeURIComponent(id)} />}</Route>
     <Route><All /></Route>
@@ -44,7 +45,7 @@ const All = () => {
       <Listing of={['apis']} ask={(page, signal) => call('get', '/admin/v1/apis', { query: page, signal })} search={t('common.search_names')} rowKey={(a) => a.name} empty={t('apis.empty')} columns={[
         { head: t('common.name'), cell: (a) => <><Anchor component={Link} href={`/apis/${idOf(a.name)}`}>{a.name}</Anchor><Yours of={a} /></> },
         { head: t('apis.context'), cell: (a) => (a.kind === 'mcp' ? `${t('mcp.server')}: ${a.audience?.[0]}` : (a.context ?? '')) },
-        { head: t('managers.title'), cell: (a) => (typeof a.key_managers === 'string' ? t('managers.all_grants') : a.key_managers.map((name) => (name === 'resident' ? t('managers.built_in') : name)).join(', ')) },
+        { head: t('managers.title'), cell: (a) => <Managers of={a} /> },
         { head: t('subs.policy'), cell: (a) => <Policy of={a} /> },
         { head: t('common.status'), cell: (a) => <State on={a.enabled} /> },
       ]} />
@@ -53,18 +54,67 @@ const All = () => {
   )
 }
 
+const Managers = ({ of }: { of: API }) => {
+  const t = useText()
+  return typeof of.key_managers === 'string' ? t('managers.all_grants') : refs('managers', of.key_managers)
+}
+
+const New = ({ mcp }: { mcp?: boolean }) => {
+  const t = useText()
+  if (mcp) return <Page title={t('mcp.new')} intro={t('mcp.intro')} back={apiList}><MCPForm /></Page>
+  return <Page title={t('apis.new')} back={apiList}><Edit now={{ name: '', key_managers: 'all', enabled: true }} /></Page>
+}
+
 const One = ({ id }: { id: string }) => {
   const t = useText()
-  const api = useQuery({ queryKey: ['apis', id], queryFn: ({ signal }) => call('get', '/admin/v1/apis/{id}', { path: { id }, signal }) })
-  if (api.isPending) return <Loading />
-  if (api.isError) return <Page title={id}><Failure error={api.error} /><Link href="/apis">{t('common.back')}</Link></Page>
-  if (api.data.kind === 'mcp') return <MCPServer now={api.data} key={JSON.stringify(api.data)} />
-  return <Edit now={api.data} exists key={JSON.stringify(api.data)} />
+  const { developer } = useRights()
+  const owns = useOwns()
+  const path = { id }
+  const api = useQuery({ queryKey: ['apis', id], queryFn: ({ signal }) => call('get', '/admin/v1/apis/{id}', { path, signal }) })
+  if (!api.isSuccess) return <Unloaded query={api} title={id} back={apiList} />
+  const a = api.data
+  const { name } = a
+  const isMCP = a.kind === 'mcp'
+  const version = JSON.stringify(a)
+  const scopes = [...new Set([...(a.scopes ?? []), ...(a.resources ?? []).flatMap((r) => r.scope_sets?.flat() ?? r.scopes ?? [])])]
+  return (
+    <RecordPage
+      title={name} intro={a.description} back={apiList} state={<State on={a.enabled} />}
+      actions={<>
+        <Button component={Link} href={`/explain?${new URLSearchParams({ api: name })}`} variant="light">{t('apis.try')}</Button>
+        {owns(a) && <>
+          <Toggle enabled={a.enabled} title={name} changes={lists} set={(enabled) => call('patch', '/admin/v1/apis/{id}', { path, body: { enabled } })}
+            text={<>{t('apis.delete_help')}<LossesOf change={{ api: { ...membersOf(a), enabled: false } }} /></>} />
+          <Delete back={apiList} title={name} word={name} changes={['apis', 'subscriptions']} act={() => call('delete', '/admin/v1/apis/{id}', { path })}
+            text={<>{t('apis.delete_help')}<LossesOf change={{ delete: { kind: 'api', name } }} /></>} />
+        </>}
+      </>}
+      facts={[
+        [t('apis.address'), a.address], [t('apis.context'), a.context], [t('cluster.version'), a.version], [t('catalogue.audience'), a.audience?.join(', ')],
+        [t('managers.title'), <Managers of={a} />], [t('subs.policy'), <Policy of={a} />], [t('subs.sandbox'), t(a.sandbox ? 'common.yes' : 'common.no')],
+        [t('apis.resources'), !isMCP && count(t, a.resources?.length ?? 0)],
+        [t('apis.scopes'), scopes.length > 0 && <>{refs('scopes', scopes.slice(0, mostScopes))}{scopes.length > mostScopes && ' …'}</>],
+      ]}
+      tabs={[
+        owns(a) && { id: 'subscriptions', label: 'subs.title', content: <Decisions api={name} /> },
+        !isMCP && { id: 'operations', label: 'apis.resources', content: <>
+          <Edit now={a} part="operations" key={version} />
+          {owns(a) && <NextStep text={t('import.intro')} label={t('import.title')} to={`/apis/new/import?${new URLSearchParams({ name })}`} />}
+        </> },
+        !isMCP && { id: 'access', label: 'catalogue.access', content: <Edit now={a} part="access" key={version} /> },
+        settingsTab(isMCP ? <MCPForm now={a} key={version} /> : <Edit now={a} part="settings" key={version} />),
+      ]}
+    >
+      {owns(a) && <WaitingNotice api={name} />}
+      {isMCP ? <Setup api={a} /> : a.enabled && developer && <NextStep text={t('next.key')} label={t('catalogue.get_key')} to={`${entryPage(name)}&key`} />}
+    </RecordPage>
+  )
 }
 
 /** pathFor suggests a base path for a new API. */
 const pathFor = (name: string) => (/^\w[\w.-]*$/.test(name) ? `/${name}` : '')
 
+const mostScopes = 12 // in the summary
 const mostShown = 50 // operations in the form
 
 /** setsOf reads scopes such as "read + write admin", where + joins those that a token needs together. */
@@ -75,10 +125,17 @@ const ruleOf = (r: { scopes: string; public: boolean; closed: boolean }) => {
   return sets.some((set) => set.length > 1) ? { scope_sets: sets } : { scopes: sets.flat(), public: r.public || undefined, closed: r.closed || undefined }
 }
 
-const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabled'> & Partial<API>; exists?: boolean }) => {
+type Part = 'operations' | 'access' | 'settings'
+
+const partOf = (field: string): Part =>
+  (field.startsWith('resources') ? 'operations' : /^(subscription|sandbox|owner|key_managers|audience|access_token_typ)/.test(field) ? 'access' : 'settings')
+
+/** Edit shows one part of an API's form, or all parts for a new API. */
+const Edit = ({ now, part }: { now: Pick<API, 'name' | 'key_managers' | 'enabled'> & Partial<API>; part?: Part }) => {
+  const exists = Boolean(part)
+  const shows = (one: Part) => !part || part === one
   const t = useText()
   const [, go] = useLocation()
-  const { developer } = useRights()
   const isOwner = useOwns()(now) || !exists
   const losses = useLossCheck()
   const form = useForm({
@@ -102,21 +159,23 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
     setEdited(v.resources.length)
     form.set('resources', [...v.resources, { method: 'GET', path: v.resources.length ? '' : '/*', scopes: '', public: false, closed: false, users_only: false }])
   }
+  const bodyOf = (v: typeof form.values) => ({
+    name: v.name, context: v.context || undefined, version: v.version || undefined, enabled: v.enabled, key_managers: v.all ? ('all' as const) : v.key_managers, audience: v.audience,
+    ...accessBody(v), access_token_typ: v.access_token_typ || undefined,
+    api_keys: v.api_keys, api_key_header: v.api_key_header || undefined, description: v.description || undefined, address: v.address || undefined,
+    resources: v.resources.map((r) => ({ method: r.method === '*' ? undefined : r.method, path: r.path, ...ruleOf(r), users_only: (r.users_only && !r.public && !r.closed) || undefined })),
+    ...backendOf(v),
+  })
   const save = useAct(
     async () => {
-      const body = {
-        name: v.name, context: v.context || undefined, version: v.version || undefined, enabled: v.enabled, key_managers: v.all ? ('all' as const) : v.key_managers, audience: v.audience,
-        ...accessBody(v), access_token_typ: v.access_token_typ || undefined,
-        api_keys: v.api_keys, api_key_header: v.api_key_header || undefined, description: v.description || undefined, address: v.address || undefined,
-        resources: v.resources.map((r) => ({ method: r.method === '*' ? undefined : r.method, path: r.path, ...ruleOf(r), users_only: (r.users_only && !r.public && !r.closed) || undefined })),
-        ...backendOf(v),
-      }
-      if (exists) await losses.confirm(body)
-      return exists ? call('put', '/admin/v1/apis/{id}', { path: { id: idOf(v.name) }, body }) : call('post', '/admin/v1/apis', { body })
+      if (!exists) return call('post', '/admin/v1/apis', { body: bodyOf(v) })
+      await losses.confirm(bodyOf(v))
+      return call('patch', '/admin/v1/apis/{id}', { path: { id: idOf(v.name) }, body: form.patch(bodyOf) })
     },
     lists,
-    () => go(`/apis/${idOf(v.name)}`),
+    () => exists || go(`/apis/${idOf(v.name)}`),
   )
+  const isElsewhere = save.error instanceof Problem && !shows(partOf(save.error.field))
   const replaceScope = (name: string, by: string) => {
     form.setProblem(undefined)
     form.set('resources', v.resources.map((r) => ({ ...r, scopes: replaceWord(r.scopes, name, by) })))
@@ -126,11 +185,9 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
     form.set('name', name)
   }
   return (
-    <Page title={exists ? now.name : t('apis.new')} actions={<>{exists && isOwner && <Button component={Link} href={`/apis/new/import?${new URLSearchParams({ name: now.name })}`} variant="light">{t('import.title')}</Button>}{exists && <Button component={Link} href={`/explain?${new URLSearchParams({ api: now.name })}`} variant="light">{t('apis.try')}</Button>}<Button component={Link} href="/apis" variant="default">{t('common.back')}</Button></>}>
-      {exists && now.enabled && developer && <NextStep text={t('next.key')} label={t('catalogue.get_key')} to={`${entryPage(now.name)}&key`} />}
-      {exists && isOwner && <Decisions api={now.name} />}
-      <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
-        <OwnerOnly isOwner={isOwner}>
+    <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+      <OwnerOnly isOwner={isOwner}>
+        {shows('settings') && <>
           <Section title={t('managers.about')}>
             <Stack>
               <SimpleGrid cols={{ base: 1, sm: 2 }}>
@@ -140,9 +197,11 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
                 <TextInput label={t('cluster.version')} {...form.text('version')} />
               </SimpleGrid>
               <Textarea label={t('common.description')} description={t('apis.for_developers')} autosize maxRows={8} {...form.text('description')} />
-              <Switch label={t('common.enabled')} description={t('apis.enabled_help')} {...form.flag('enabled')} />
+              {!exists && <Switch label={t('common.enabled')} description={t('apis.enabled_help')} {...form.flag('enabled')} />}
             </Stack>
           </Section>
+        </>}
+        {shows('operations') && <>
           <Section title={t('apis.resources')} intro={t('apis.resources_help')}>
             <Stack>
               {(search || rows.length > mostShown) && <TextInput type="search" label={t('apis.find')} description={t('apis.shown', { shown: shown.length, count: rows.length })} value={search} onChange={(e) => setSearch(e.currentTarget.value)} />}
@@ -150,7 +209,7 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
                 <Group key={i} onFocus={() => setEdited(i)} align="flex-end" wrap="wrap">
                   <NativeSelect label={t('apis.method')} data={[...new Set(['*', ...methods, r.method])]} value={r.method} onChange={(e) => resource(i, { method: e.currentTarget.value })} />
                   <TextInput label={t('apis.path')} placeholder="/{id}" required autoFocus={i === added && i > 0} value={r.path} onChange={(e) => resource(i, { path: e.currentTarget.value })} style={{ flex: 1, minWidth: 160 }} />
-                  <TextInput label={t('apis.scopes')} placeholder="orders:read" autoFocus={i === added && i === 0} disabled={r.public || r.closed} value={r.public || r.closed ? '' : r.scopes} onChange={(e) => resource(i, { scopes: e.currentTarget.value })} style={{ flex: 1, minWidth: 160 }} />
+                  <Picker of="scopes" several label={t('apis.scopes')} placeholder="orders:read" autoFocus={i === added && i === 0} disabled={r.public || r.closed} value={r.public || r.closed ? '' : r.scopes} onChange={(scopes) => resource(i, { scopes })} style={{ flex: 1, minWidth: 160 }} />
                   <Checkbox label={t('apis.public')} checked={r.public} onChange={(e) => resource(i, { public: e.currentTarget.checked, closed: false })} pb={8} />
                   <Checkbox label={t('apis.closed')} checked={r.closed} onChange={(e) => resource(i, { closed: e.currentTarget.checked, public: false })} pb={8} />
                   <Checkbox label={t('apis.users_only')} disabled={r.public || r.closed} checked={r.users_only && !r.public && !r.closed} onChange={(e) => resource(i, { users_only: e.currentTarget.checked })} pb={8} />
@@ -162,15 +221,19 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
               <Group><Button variant="default" onClick={add}>{t('apis.add')}</Button></Group>
             </Stack>
           </Section>
+        </>}
+        {shows('access') && <>
           <AccessFields form={form} />
           <Section title={t('apis.accepts')} intro={t('apis.accepts_help')}>
             <Stack>
               <Checkbox label={t('apis.all')} {...form.flag('all')} />
-              {!v.all && <NamesInput of="key-managers" label={t('managers.title')} {...form.pick('key_managers')} />}
+              {!v.all && <ListPicker of="managers" label={t('managers.title')} {...form.pick('key_managers')} />}
               <TagsInput label={t('apis.audience')} description={t('apis.audience_help')} {...form.pick('audience')} />
               <TypSelect value={v.access_token_typ} onChange={(typ) => form.set('access_token_typ', typ)} error={form.errorOf('access_token_typ')} />
             </Stack>
           </Section>
+        </>}
+        {shows('settings') && <>
           <Section title={t('api_keys.title')}>
             <Stack>
               <Switch label={t('api_keys.accept')} description={t('api_keys.accept_help')} {...form.flag('api_keys')} />
@@ -178,11 +241,10 @@ const Edit = ({ now, exists }: { now: Pick<API, 'name' | 'key_managers' | 'enabl
             </Stack>
           </Section>
           <BackendFields claims={form.pick('claim_headers')} jwt={form.flag('backend_jwt')} header={form.text('token_header')} websocket={form.flag('websocket_token')} />
-          {isOwner && <Submit error={form.rest} busy={save.isPending} />}
-        </OwnerOnly>
-      </form>
-      {exists && isOwner && <DeleteAPI name={now.name} />}
+        </>}
+        {isOwner && <Submit error={form.rest ?? (isElsewhere && save.error)} busy={save.isPending} />}
+      </OwnerOnly>
       {losses.dialog}
-    </Page>
+    </form>
   )
 }

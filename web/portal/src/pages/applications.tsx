@@ -13,9 +13,13 @@ import { adoptAudience, keyPage, useCatalogueScopes, useEntry, type Entry } from
 import { Addresses, Examples, firstRequest, useOwnServer } from '../parts/examples'
 import { FewFields, type Values } from '../parts/fields'
 import { useForm } from '../parts/form'
+import { builtIn } from '../parts/mapping'
 import { ConnectGatewayNext, useGatewayStep } from '../parts/next-step'
-import { Copyable, Danger, Dialog, Empty, Failure, Listing, Loading, Once, Page, RevokeThese, Rows, Section, Submit, useAct } from '../parts/parts'
+import { Copyable, Danger, Dialog, Empty, Failure, Listing, Once, Page, Rows, Section, State, Submit, useAct, type Back } from '../parts/parts'
+import { Picker } from '../parts/picker'
 import { Receipt } from '../parts/receipt'
+import { Delete, RecordPage, Ref, refs, RevokeThese, settingsTab, Unloaded } from '../parts/record'
+import { managerName } from '../parts/references'
 import { useRights } from '../parts/session'
 import type { Client, Server } from '../parts/snippets'
 import { ApplicationSubscriptions, type Subscription } from '../parts/subscriptions'
@@ -24,6 +28,7 @@ import { keyWork, useWork } from '../parts/work'
 import { duration, moment, units, useText } from '../text/text'
 
 const lists = ['applications'] as const
+const back: Back = { to: '/applications', label: 'apps.title' }
 
 const Applications = () => (
   <Routes>
@@ -36,6 +41,12 @@ export default Applications
 
 const at = (id: string, key?: string) => `/applications/${encodeURIComponent(id)}${key ? `/${encodeURIComponent(key)}` : ''}`
 
+const Owner = ({ of: a }: { of: Application }) => {
+  const t = useText()
+  if (a.owner_tenant) return t('app.tenant', { tenant: a.owner_tenant })
+  return a.owner && a.owner_name ? <Ref of="users" value={a.owner} name={a.owner_name} /> : (a.owner ?? t('apps.no_owner'))
+}
+
 const All = () => {
   const t = useText()
   const [, go] = useLocation()
@@ -46,7 +57,7 @@ const All = () => {
       <Listing of={['applications']} ask={(page, signal) => call('get', '/devportal/v1/applications', { query: page, signal })} search={t('common.search_names')} rowKey={(a) => a.id} sortBy={(a) => a.name} empty={t('apps.empty')} columns={[
         { head: t('common.name'), cell: (a) => <Anchor component={Link} href={at(a.id)}>{a.name}</Anchor> },
         { head: t('common.description'), cell: (a) => a.description ?? '' },
-        { head: t('apps.owner'), cell: (a) => (a.owner_tenant ? t('app.tenant', { tenant: a.owner_tenant }) : a.owner_name ?? a.owner ?? '') },
+        { head: t('apps.owner'), cell: (a) => <Owner of={a} /> },
         { head: t('common.created'), cell: (a) => moment(t, a.created_at) },
       ]} />
       {making && <New onClose={() => setMaking(false)} done={(a) => go(at(a.id))} />}
@@ -63,7 +74,7 @@ const Suspended = () => {
     <Section title={t('apps.suspended')} intro={t('apps.suspended_help')}>
       <Rows rows={list.data.items} rowKey={(a) => a.id} columns={[
         { head: t('common.name'), cell: (a) => <Anchor component={Link} href={at(a.id)}>{a.name}</Anchor> },
-        { head: t('apps.owner'), cell: (a) => (a.owner_tenant ? t('app.tenant', { tenant: a.owner_tenant }) : a.owner_name ?? a.owner ?? '') },
+        { head: t('apps.owner'), cell: (a) => <Owner of={a} /> },
       ]} />
     </Section>
   )
@@ -101,34 +112,35 @@ const useApplication = (id: string) => useQuery({ queryKey: ['applications', id]
 
 const One = ({ id }: { id: string }) => {
   const application = useApplication(id)
-  if (application.isPending) return <Loading />
-  if (application.isError) return <Page title={id}><Failure error={application.error} /></Page>
+  if (!application.isSuccess) return <Unloaded query={application} title={id} back={back} />
   return application.data.owner_tenant ? <Theirs a={application.data} /> : <Ours a={application.data} />
 }
-
-const Back = () => <Button component={Link} href="/applications" variant="default">{useText()('common.back')}</Button>
 
 /** Theirs shows an application that another tenant shares with this tenant, which cannot edit it. */
 const Theirs = ({ a }: { a: Application }) => {
   const t = useText()
   const path = { id: a.id }
   const accept = useAct(() => call('post', '/devportal/v1/applications/{id}/accept', { path, match: `"${a.generation}"` }), lists)
+  const isActive = a.share === 'active'
   return (
-    <Page title={a.name} intro={a.description} actions={<Back />}>
-      <Alert variant="light" title={t('apps.offered', { tenant: a.owner_tenant ?? '' })}>
-        <Stack align="flex-start">
-          <Text size="sm">{t(a.share === 'active' ? 'apps.accepted_help' : 'apps.offered_help')}</Text>
-          {a.offer?.scopes && <Text size="sm">{t('clients.scope')}: {a.offer.scopes.join(', ')}</Text>}
-          {a.offer?.grant_types && <Text size="sm">{t('clients.grants')}: {a.offer.grant_types.join(', ')}</Text>}
-          {a.offer?.redirect_uris && <Text size="sm">{t('clients.redirects')}: {a.offer.redirect_uris.join(', ')}</Text>}
-          <Group>
-            {a.share !== 'active' && <Button loading={accept.isPending} onClick={() => accept.mutate()}>{t('apps.accept')}</Button>}
-            {a.share !== 'ended' && <Danger label={t(a.share === 'active' ? 'apps.end_share' : 'apps.decline')} title={a.name} text={t('apps.leave_help')} act={() => call('delete', '/devportal/v1/applications/{id}', { path })} changes={lists} />}
-          </Group>
-          <Failure error={accept.error} />
-        </Stack>
-      </Alert>
-    </Page>
+    <RecordPage
+      title={a.name} intro={a.description} back={back} state={<State on={isActive} yes={t('apps.share.active')} no={t(`apps.share.${a.share ?? 'offered'}`)} />}
+      actions={<>
+        {isActive ? <RevokeThese of={{ application: a.id }} /> : <Button loading={accept.isPending} onClick={() => accept.mutate()}>{t('apps.accept')}</Button>}
+        {a.share !== 'ended' && (
+          <Danger label={t(isActive ? 'apps.end_share' : 'apps.decline')} title={a.name} text={t('apps.leave_help')} changes={lists}
+            act={() => call('delete', '/devportal/v1/applications/{id}', { path })} />
+        )}
+      </>}
+      notices={<>
+        <Alert variant="light" role="note" title={t('apps.offered', { tenant: a.owner_tenant ?? '' })}>{t(isActive ? 'apps.accepted_help' : 'apps.offered_help')}</Alert>
+        <Failure error={accept.error} />
+      </>}
+      facts={[
+        [t('tenants.id'), a.id], [t('apps.owner'), <Owner of={a} />], [t('clients.scope'), a.offer?.scopes?.join(', ')],
+        [t('clients.grants'), a.offer?.grant_types?.join(', ')], [t('clients.redirects'), a.offer?.redirect_uris?.join(', ')],
+      ]}
+    />
   )
 }
 
@@ -146,6 +158,16 @@ const Ours = ({ a }: { a: Application }) => {
   const keys = useKeys(id)
   const managers = useManagers(id)
   const made = making.told
+  const { admin } = useRights()
+  const [revoked, setRevoked] = useState<KeyRevocation[]>([])
+  // A developer revokes key by key. One key that fails must not spare the others.
+  const revoke = async () => {
+    const all = (await call('get', '/devportal/v1/applications/{id}/keys', { path: { id } })).items.filter((k) => k.consumer_key)
+    const results = await Promise.allSettled(all.map((k) => revokeKey({ id, key: k.id })))
+    setRevoked(results.flatMap((r) => (r.status === 'fulfilled' ? [r.value] : [])))
+    const failed = results.find((r) => r.status === 'rejected')
+    if (failed) throw failed.reason
+  }
   const getKey = (s: Subscription) => {
     go(keyPage(id, s.api, s.keys === 'sandbox' ? 'SANDBOX' : 'PRODUCTION'), { replace: true })
     setDialog('key')
@@ -156,8 +178,32 @@ const Ours = ({ a }: { a: Application }) => {
     if (making.error) making.forget() // the user has already seen the error
   }
   return (
-    <Page title={a.name} intro={a.description} actions={<Back />}>
-      {a.suspended && <Alert color="yellow" variant="light" role="status" title={t('apps.suspended')}>{t('apps.suspended_help')}</Alert>}
+    <RecordPage
+      title={a.name} intro={a.description} back={back} state={<State on={!a.suspended} yes={t('api_keys.active')} no={t('apps.suspended')} />}
+      actions={<>
+        {admin ? <RevokeThese of={{ application: id }} /> : keys.data?.some((k) => k.consumer_key) && (
+          <Danger plain label={t('revoke.these')} title={a.name} text={t('apps.revoke_all_help')} act={revoke} changes={lists} />
+        )}
+        <Delete back={back} title={a.name} text={t('apps.delete_help')} word={a.name} changes={lists}
+          act={() => call('delete', '/devportal/v1/applications/{id}', { path: { id } })} />
+      </>}
+      notices={<>
+        {a.suspended && <Alert color="yellow" variant="light" role="status">{t('apps.suspended_help')}</Alert>}
+        {revoked.map((one, i) => <Revoked key={i} of={one} />)}
+        {dialog === 'key' && managers.data && !api.isLoading && <NewKey id={id} api={api.data ?? undefined} type={types.find((type) => type === asked.get('type'))} first={managers.data.items} onClose={shut} making={making} />}
+        {dialog === 'map' && managers.data && <MapKey id={id} first={managers.data.items} onClose={shut} />}
+        {made?.consumer_secret && !dialog && !managers.isPending && <Secret made={made} managers={managers.data?.items} onClose={() => { making.forget(); go(at(id, made.id)) }} />}
+      </>}
+      facts={[
+        [t('tenants.id'), id], [t('apps.owner'), <Owner of={a} />], [t('apps.groups'), refs('groups', a.groups)], [t('audience.default'), a.default_audience],
+        [t('common.created'), moment(t, a.created_at)],
+      ]}
+      tabs={[
+        { id: 'api-keys', label: 'api_keys.title', content: <APIKeys id={id} /> },
+        (admin || Boolean(a.shares?.length)) && { id: 'sharing', label: 'apps.sharing', content: <Sharing a={a} /> }, // only an administrator can create the first share
+        settingsTab(<ApplicationSettings now={a} key={a.generation} />),
+      ]}
+    >
       <ApplicationSubscriptions id={id} getKey={getKey} />
       <Section title={t('apps.keys')} intro={t('apps.keys_help')} actions={(
         <Group>
@@ -168,21 +214,14 @@ const Ours = ({ a }: { a: Application }) => {
         <Failure error={keys.error ?? managers.error ?? (dialog ? undefined : making.error)} />
         {keys.data?.length === 0 ? <Empty>{t('apps.no_keys')}</Empty> : (
           <Rows rows={keys.data ?? []} rowKey={(k) => k.id} columns={[
-            { head: t('explain.key_manager'), cell: (k) => <Anchor component={Link} href={at(id, k.id)}>{managers.data?.items.find((m) => m.name === k.key_manager)?.display_name || k.key_manager}</Anchor> },
+            { head: t('explain.key_manager'), cell: (k) => <Anchor component={Link} href={at(id, k.id)}>{managerName(t, k.key_manager, managers.data?.items.find((m) => m.name === k.key_manager)?.display_name)}</Anchor> },
             { head: t('apps.for'), cell: (k) => t(`apps.type.${k.key_type}`) },
             { head: t('apps.consumer_key'), cell: (k) => k.consumer_key ?? '' },
             { head: t('common.status'), cell: (k) => `${t(`apps.state.${k.state}`)}${k.error ? `: ${k.error}` : ''}` },
           ]} />
         )}
       </Section>
-      <APIKeys id={a.id} />
-      <ApplicationSettings now={a} key={a.generation} />
-      <Sharing a={a} />
-      <Group><Danger label={t('common.delete')} title={a.name} text={t('apps.delete_help')} word={a.name} act={() => call('delete', '/devportal/v1/applications/{id}', { path: { id } })} changes={lists} done={() => go('/applications')} /></Group>
-      {dialog === 'key' && managers.data && !api.isLoading && <NewKey id={id} api={api.data ?? undefined} type={types.find((type) => type === asked.get('type'))} first={managers.data.items} onClose={shut} making={making} />}
-      {dialog === 'map' && managers.data && <MapKey id={id} first={managers.data.items} onClose={shut} />}
-      {made?.consumer_secret && !dialog && !managers.isPending && <Secret made={made} managers={managers.data?.items} onClose={() => { making.forget(); go(at(id, made.id)) }} />}
-    </Page>
+    </RecordPage>
   )
 }
 
@@ -201,7 +240,6 @@ const Sharing = ({ a }: { a: Application }) => {
   const [offering, setOffering] = useState(false)
   const again = useAct((tenant: string) => offer(a, tenant), lists)
   const shares = a.shares ?? []
-  if (!shares.length && !admin) return null // only an administrator can create the first share
   const end = (label: string, title: string, left: (tenants: string[]) => string[], subtle?: boolean) => <Danger subtle={subtle} label={label} title={title} text={t('apps.end_share_help')} act={() => share(a.id, left)} changes={lists} />
   return (
     <Section title={t('apps.sharing')} intro={t('apps.sharing_help')} actions={admin && <Button size="xs" variant="light" onClick={() => setOffering(true)}>{t('apps.share')}</Button>}>
@@ -230,7 +268,7 @@ const Offer = ({ a, onClose }: { a: Application; onClose: () => void }) => {
     <Dialog opened title={t('apps.share')} onClose={onClose}>
       <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
         <Stack>
-          <TextInput label={t('apps.tenant')} description={t('apps.tenant_help')} required data-autofocus {...form.text('tenants')} />
+          <Picker of="tenants" label={t('apps.tenant')} description={t('apps.tenant_help')} required data-autofocus {...form.pick('tenants')} />
           <Submit error={form.rest} busy={save.isPending} label={t('apps.share')} />
         </Stack>
       </form>
@@ -244,17 +282,19 @@ type Made = ApplicationKey & { consumer_secret?: string }
 /** useServer returns the addresses of a key manager. */
 const useServer = (m?: Manager): Server | undefined => {
   const own = useOwnServer()
-  return m?.type === 'resident' ? own : m && { issuer: m.issuer, ...m.endpoints }
+  return m?.type === builtIn ? own : m && { issuer: m.issuer, ...m.endpoints }
 }
 
 /** forExamples describes a key for the snippets. The built-in key manager accepts a key's secret in the header and in the form. */
 const forExamples = (k: ApplicationKey, m?: Manager): Client => {
   const setting = (name: string) => String(k.additional_properties[name] ?? m?.application.find((f) => f.name === name)?.default ?? '')
   const method = setting('bypassClientCredentials') === 'true' ? 'none' : setting('token_endpoint_auth_method') || 'client_secret_basic'
-  return { id: k.consumer_key ?? '', method, eitherWay: m?.type === 'resident', grants: k.grant_types, scopes: k.scopes, redirect: k.redirect_uris[0] }
+  return { id: k.consumer_key ?? '', method, eitherWay: m?.type === builtIn, grants: k.grant_types, scopes: k.scopes, redirect: k.redirect_uris[0] }
 }
 
 type KeyRevocation = components['schemas']['KeyRevocation']
+
+const revokeKey = (path: KeyPath) => call('post', '/devportal/v1/applications/{id}/keys/{key}/revoke', { path, query: { wait: 'gateways' } })
 
 /** Revoked shows the receipt for a key's tokens, and why some may still be valid. */
 const Revoked = ({ of }: { of: KeyRevocation }) => (
@@ -307,7 +347,7 @@ const ManagerChoice = ({ id, good, value, choose, error }: { id: string; good: (
   return (
     <>
       {(typed || found.data?.next_cursor) && <TextInput type="search" label={t('common.search_names')} value={typed} onChange={(e) => setTyped(e.currentTarget.value)} />}
-      <NativeSelect label={t('explain.key_manager')} data={offered.map((m) => ({ value: m.name, label: m.display_name || m.name }))} value={value?.name} onChange={(e) => choose(offered.find((m) => m.name === e.currentTarget.value)!)} error={error} data-autofocus />
+      <NativeSelect label={t('explain.key_manager')} data={offered.map((m) => ({ value: m.name, label: managerName(t, m.name, m.display_name) }))} value={value?.name} onChange={(e) => choose(offered.find((m) => m.name === e.currentTarget.value)!)} error={error} data-autofocus />
     </>
   )
 }
@@ -343,11 +383,11 @@ const NewKey = ({ id, api, type = 'PRODUCTION', first, onClose, making }: NewKey
   const t = useText()
   const fitting = first.filter((m) => registers(m) && (!api || api.key_managers.includes(m.name)))
   const scopes = api?.scopes.filter((s) => !s.restricted).map((s) => s.name) ?? []
-  const [manager, setManager] = useState(fitting.find((m) => m.type === 'resident') ?? fitting.at(0) ?? first.find(registers)) // the built-in key manager needs no further input
+  const [manager, setManager] = useState(fitting.find((m) => m.type === builtIn) ?? fitting.at(0) ?? first.find(registers)) // the built-in key manager needs no further input
   const form = useKeyForm(id, { key_manager: manager?.name ?? '', key_type: type, grant_types: ['client_credentials'], redirect_uris: [], scopes, additional_properties: {} })
   const v = form.values
   const create = useAct(async () => {
-    if (api && manager?.type === 'resident') await adoptAudience(id, api)
+    if (api && manager?.type === builtIn) await adoptAudience(id, api)
     await making.run(keyOf(v))
   }, [], onClose)
   return (
@@ -396,7 +436,7 @@ const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
   const application = useApplication(id).data
   const [asking, setAsking] = useState(false)
   const [revoked, setRevoked] = useState<KeyRevocation>()
-  const revoke = async () => setRevoked(await call('post', '/devportal/v1/applications/{id}/keys/{key}/revoke', { path, query: { wait: 'gateways' } }))
+  const revoke = async () => setRevoked(await revokeKey(path))
   const renewing = useWork(`secret of ${id} ${keyId}`, async (ask: () => Promise<Made>, tell: (made: Made) => void) => tell(await ask()), lists)
   const key = useQuery({ queryKey: ['applications', id, 'keys', keyId], queryFn: ({ signal }) => call('get', '/devportal/v1/applications/{id}/keys/{key}', { path, signal }) })
   const managers = useManagers(id, key.data?.key_manager)
@@ -404,56 +444,76 @@ const OneKey = ({ id, keyId }: { id: string; keyId: string }) => {
   const trial = useAct(() => call('post', '/devportal/v1/applications/{id}/keys/{key}/token', { path, body: {} }), [])
   const manager = managers.data?.items.find((m) => m.name === key.data?.key_manager)
   const server = useServer(manager)
-  if (key.isPending) return <Loading />
-  const back = <Button component={Link} href={at(id)} variant="default">{t('common.back')}</Button>
-  if (key.isError) return <Page title={keyId} actions={back}><Failure error={key.error} /></Page>
+  const toApplication: Back = { ...back, to: at(id), name: application?.name }
+  if (!key.isSuccess) return <Unloaded query={key} title={keyId} back={toApplication} />
   const k = key.data
   // While the dialog shows a new secret, it shows the receipt too.
   const receipt = renewing.told?.consumer_secret ? undefined : (revoked ?? renewing.told?.revocation)
   const revokeButton = rights.admin ? <RevokeThese of={{ client_id: k.consumer_key ?? '', key_manager: k.key_manager }} />
-    : <Danger label={t('revoke.these')} title={k.consumer_key ?? keyId} text={t('apps.revoke_help')} act={revoke} changes={lists} />
+    : <Danger plain label={t('revoke.these')} title={k.consumer_key ?? keyId} text={t('apps.revoke_help')} act={revoke} changes={lists} />
   return (
-    <Page title={t('apps.keys_of', { name: application?.name ?? '…' })} intro={`${manager?.display_name || k.key_manager} · ${t(`apps.type.${k.key_type}`)}`} actions={back}>
-      <Failure error={asking ? undefined : renewing.error} />
-      {k.new_secret_waiting && <Group><Button loading={renewing.running} onClick={() => void renewing.begin(() => call('post', '/devportal/v1/applications/{id}/keys/{key}/regenerate-secret', { path }))}>{t('apps.show_secret')}</Button></Group>}
+    <RecordPage
+      title={t('apps.keys_of', { name: application?.name ?? '…' })} back={toApplication}
+      state={<State on={k.state === 'created'} yes={t('apps.state.created')} no={t(`apps.state.${k.state}`)} />}
+      actions={<>
+        {k.consumer_key && revokeButton}
+        <Delete back={toApplication} title={k.consumer_key ?? keyId} text={t('apps.delete_key_help')} changes={lists}
+          act={() => call('delete', '/devportal/v1/applications/{id}/keys/{key}', { path })} />
+      </>}
+      notices={<>
+        <Failure error={asking ? undefined : renewing.error} />
+        {k.new_secret_waiting && <Group><Button loading={renewing.running} onClick={() => void renewing.begin(() => call('post', '/devportal/v1/applications/{id}/keys/{key}/regenerate-secret', { path }))}>{t('apps.show_secret')}</Button></Group>}
+        {k.state !== 'created' && (
+          <Alert color={k.state === 'failed' ? 'red' : 'yellow'} variant="light" title={t(`apps.state.${k.state}`)}>
+            <Stack align="flex-start">
+              {k.error && <Text size="sm">{k.error}</Text>}
+              <Group>
+                <Button size="xs" loading={renewing.running} onClick={() => again.mutate(k)}>{t('apps.again')}</Button>
+                <Danger subtle label={t('apps.clean')} title={t('apps.clean')} text={t('apps.delete_key_help')} act={() => call('post', '/devportal/v1/applications/{id}/keys/{key}/clean-up', { path })} changes={lists} done={() => go(at(id))} />
+              </Group>
+            </Stack>
+          </Alert>
+        )}
+        {receipt && <Revoked of={receipt} />}
+        {asking && (
+          <NewSecret path={path} several={keepsSecrets(manager)} renewing={renewing} onClose={() => {
+            setAsking(false)
+            if (renewing.error) renewing.forget() // the user has already seen the error
+          }} />
+        )}
+        {renewing.told?.consumer_secret && !asking && <Secret made={renewing.told} managers={managers.data?.items} onClose={() => { setRevoked(renewing.told?.revocation); renewing.forget() }} />}
+      </>}
+      facts={[
+        [t('explain.key_manager'), <Ref of="managers" value={k.key_manager} name={manager?.display_name} />], [t('apps.for'), t(`apps.type.${k.key_type}`)],
+        [t('clients.grants'), k.grant_types.map((g) => g.split(':').pop()).join(', ')], [t('clients.scope'), k.scopes.join(' ')],
+        [t('clients.redirects'), k.redirect_uris.join(', ')], [t('common.created'), moment(t, k.created_at)],
+      ]}
+      tabs={[
+        k.consumer_key && server && { id: 'examples', label: 'tab.examples', content: <>
+          <Addresses server={server} client={forExamples(k, manager)} />
+          <Examples server={server} client={forExamples(k, manager)} />
+        </> },
+        k.state === 'created' && manager && settingsTab(
+          <ChangeKey id={id} now={k} manager={manager} key={k.updated_at} show={(made) => void renewing.begin(async () => made)} />,
+        ),
+      ]}
+    >
       {k.state === 'created' && <ConnectGatewayNext />}
-      {k.state !== 'created' && (
-        <Alert color={k.state === 'failed' ? 'red' : 'yellow'} variant="light" title={t(`apps.state.${k.state}`)}>
-          <Stack align="flex-start">
-            {k.error && <Text size="sm">{k.error}</Text>}
-            <Group>
-              <Button size="xs" loading={renewing.running} onClick={() => again.mutate(k)}>{t('apps.again')}</Button>
-              <Danger subtle label={t('apps.clean')} title={t('apps.clean')} text={t('apps.delete_key_help')} act={() => call('post', '/devportal/v1/applications/{id}/keys/{key}/clean-up', { path })} changes={lists} done={() => go(at(id))} />
-            </Group>
-          </Stack>
-        </Alert>
-      )}
       {k.consumer_key && (
-        <Section title={t('apps.keys')} actions={<Group><Button variant="light" loading={renewing.running && !asking} onClick={() => { setRevoked(undefined); setAsking(true) }}>{t('clients.rotate')}</Button>{revokeButton}</Group>}>
+        <Section title={t('apps.credentials')} actions={<Button variant="light" loading={renewing.running && !asking} onClick={() => { setRevoked(undefined); setAsking(true) }}>{t('clients.rotate')}</Button>}>
           <Stack>
             <Copyable label={t('apps.consumer_key')} value={k.consumer_key} />
             {k.state === 'created' && keepsSecrets(manager) && <Secrets path={path} />}
           </Stack>
         </Section>
       )}
-      {receipt && <Revoked of={receipt} />}
-      {k.consumer_key && manager?.token_generation && (manager.type !== 'resident' || k.grant_types.includes('client_credentials')) && (
+      {k.consumer_key && manager?.token_generation && (manager.type !== builtIn || k.grant_types.includes('client_credentials')) && (
         <Section title={t('apps.token')} actions={<Button variant="light" loading={trial.isPending} onClick={() => trial.mutate()}>{t('apps.test')}</Button>}>
           <Failure error={trial.error} />
           {trial.data && <Stack><Copyable label={t('apps.token')} value={trial.data.access_token} />{trial.data.gateway && <Text size="sm" role="status">{t(trial.data.gateway.accepted ? 'apps.token_passes' : 'apps.token_refused', { detail: trial.data.gateway.detail })}</Text>}<Group><WouldPass token={trial.data.access_token} /></Group></Stack>}
         </Section>
       )}
-      {k.consumer_key && server && <><Addresses server={server} client={forExamples(k, manager)} /><Examples server={server} client={forExamples(k, manager)} /></>}
-      {k.state === 'created' && manager && <ChangeKey id={id} now={k} manager={manager} key={k.updated_at} show={(made) => void renewing.begin(async () => made)} />}
-      <Group><Danger label={t('common.delete')} title={k.consumer_key ?? keyId} text={t('apps.delete_key_help')} act={() => call('delete', '/devportal/v1/applications/{id}/keys/{key}', { path })} changes={lists} done={() => go(at(id))} /></Group>
-      {asking && (
-        <NewSecret path={path} several={keepsSecrets(manager)} renewing={renewing} onClose={() => {
-          setAsking(false)
-          if (renewing.error) renewing.forget() // the user has already seen the error
-        }} />
-      )}
-      {renewing.told?.consumer_secret && !asking && <Secret made={renewing.told} managers={managers.data?.items} onClose={() => { setRevoked(renewing.told?.revocation); renewing.forget() }} />}
-    </Page>
+    </RecordPage>
   )
 }
 

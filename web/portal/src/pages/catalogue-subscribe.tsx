@@ -5,13 +5,15 @@ import { Link, useLocation } from 'wouter'
 import { call, collect } from '../api/client'
 import { adoptAudience, keyPage, type Entry } from '../parts/catalogue'
 import { useForm } from '../parts/form'
+import { builtIn } from '../parts/mapping'
 import { Dialog, Failure, Rows, Section, Submit, useAct } from '../parts/parts'
+import { kinds } from '../parts/references'
 import { useRights } from '../parts/session'
 import { listSubscriptions, subscriptionLists, useStateColumns } from '../parts/subscriptions'
 import { handOver, keyWork } from '../parts/work'
 import { useText } from '../text/text'
 
-const pageOf = (application: string) => `/applications/${encodeURIComponent(application)}`
+const pageOf = kinds.applications.page
 
 /** listApplications returns the first applications that the user may change. */
 const listApplications = async (signal: AbortSignal) =>
@@ -40,7 +42,7 @@ export const OwnSubscriptions = ({ api }: { api: string }) => {
 const createUsualKey = async (id: string, api: Entry, key_type: 'PRODUCTION' | 'SANDBOX') => {
   await adoptAudience(id, api)
   const scopes = api.scopes.filter((s) => !s.restricted).map((s) => s.name)
-  return call('post', '/devportal/v1/applications/{id}/keys', { path: { id }, body: { key_manager: 'resident', key_type, grant_types: ['client_credentials'], scopes } })
+  return call('post', '/devportal/v1/applications/{id}/keys', { path: { id }, body: { key_manager: builtIn, key_type, grant_types: ['client_credentials'], scopes } })
 }
 
 /** Subscribe subscribes an application to the API. If that is active at once, a new application continues with its first key. */
@@ -51,7 +53,7 @@ export const Subscribe = ({ api, onClose }: { api: Entry; onClose: () => void })
   const { admin } = useRights()
   const isOpen = api.subscription === 'open'
   const waits = !api.self_service && !admin
-  const hasBuiltIn = api.key_managers.includes('resident')
+  const hasBuiltIn = api.key_managers.includes(builtIn)
   const existing = useQuery({ queryKey: ['applications', 'choices'], queryFn: ({ signal }) => listApplications(signal) }).data ?? []
   const form = useForm({ application: '', name: '', keys: 'all' as 'all' | 'sandbox', custom: !hasBuiltIn })
   const v = form.values

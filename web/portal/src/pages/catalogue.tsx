@@ -3,7 +3,7 @@ import { useState } from 'react'
 import { Link, useSearch } from 'wouter'
 import { call } from '../api/client'
 import { alternativesOf, entryPage, useEntry } from '../parts/catalogue'
-import { Copyable, Empty, Failure, Listing, Loading, Page, Rows, Section } from '../parts/parts'
+import { Copyable, Empty, Failure, Listing, Loading, Page, Rows, Section, type Back } from '../parts/parts'
 import { useRights } from '../parts/session'
 import { useText } from '../text/text'
 import { OwnSubscriptions, Subscribe } from './catalogue-subscribe'
@@ -40,13 +40,13 @@ const One = ({ name, wantsKey }: { name: string; wantsKey: boolean }) => {
   const { admin } = useRights()
   const entry = useEntry(name)
   const [asking, setAsking] = useState(wantsKey)
-  const back = <Button component={Link} href="/catalogue" variant="default">{t('common.back')}</Button>
+  const back: Back = { to: '/catalogue', label: 'catalogue.title' }
   if (entry.isPending) return <Loading />
   const api = entry.data
-  if (!api) return <Page title={name} actions={back}>{entry.isError ? <Failure error={entry.error} /> : <Empty>{t('catalogue.unknown')}</Empty>}</Page>
+  if (!api) return <Page title={name} back={back}>{entry.isError ? <Failure error={entry.error} /> : <Empty>{t('catalogue.unknown')}</Empty>}</Page>
   const start = <Button onClick={() => setAsking(true)}>{t(api.self_service || admin ? 'catalogue.get_key' : 'subs.ask')}</Button>
   return (
-    <Page title={api.name} intro={api.version && `${t('cluster.version')} ${api.version}`} actions={<>{start}{back}</>}>
+    <Page title={api.name} intro={api.version && `${t('cluster.version')} ${api.version}`} back={back} actions={start}>
       {api.description && <Text style={{ whiteSpace: 'pre-line', overflowWrap: 'anywhere' }}>{api.description}</Text>}
       {!admin && <OwnSubscriptions api={api.name} />}
       {(api.context || api.audience || api.address) && (

@@ -1,23 +1,24 @@
-import { Anchor, Button, Group, NativeSelect, SimpleGrid, Stack, Switch, TagsInput, Text, TextInput } from '@mantine/core'
+import { Button, NativeSelect, SimpleGrid, Stack, Switch, TagsInput, Text, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
-import { useState } from 'react'
-import { Link, Route, Switch as Routes, useLocation } from 'wouter'
+import { Fragment, useState } from 'react'
+import { Route, Switch as Routes, useLocation } from 'wouter'
 import { call, segmentOf } from '../api/client'
 import { Callbacks, written } from '../parts/callbacks'
-import { ClientSecret } from '../parts/client-secret'
 import { ClientClaims, TokenPreview } from '../parts/claim-rules'
+import { ClientSecret } from '../parts/client-secret'
 import { DurationInput } from '../parts/duration'
 import { Addresses, Examples, firstRequest, useOwnServer } from '../parts/examples'
 import { numberOf, useForm, words } from '../parts/form'
-import { MissingScopes } from '../parts/missing'
-import { NamesInput } from '../parts/names'
-import { Copyable, Danger, Dialog, Failure, Listing, Loading, Once, Page, RevokeThese, Section, State, Submit, useAct } from '../parts/parts'
+import { Copyable, Dialog, Failure, Listing, Once, Page, Section, State, Submit, useAct, type Back } from '../parts/parts'
+import { AudiencePicker, ListPicker, Picker, ScopesPicker } from '../parts/picker'
+import { Delete, RecordPage, Ref, refs, RevokeThese, settingsTab, Toggle, Unloaded } from '../parts/record'
 import { TypSelect, type Typ } from '../parts/typ'
 import { ClientUsage } from '../parts/usage'
 import { Warnings } from '../parts/warnings'
 import { moment, useText } from '../text/text'
 
 const lists = ['clients'] as const
+const back: Back = { to: '/clients', label: 'clients.title' }
 
 // The kind of client determines its authentication method and its grants (RFC 6749 §2.1). Without a method, it has a secret.
 const kinds = {
@@ -46,8 +47,8 @@ const All = () => {
         rowKey={(c) => c.client_id}
         empty={t('clients.empty')}
         columns={[
-          { head: t('clients.id'), cell: (c) => <Anchor component={Link} href={`/clients/${segmentOf(c.client_id)}`}>{c.client_id}</Anchor> },
-          { head: t('common.name'), cell: (c) => c.client_name ?? '' },
+          { head: t('common.name'), cell: (c) => <Ref of="clients" value={c.client_id} name={c.client_name} /> },
+          { head: t('clients.id'), cell: (c) => c.client_id },
           { head: t('clients.grants'), cell: (c) => (c.grant_types ?? []).map((g) => g.split(':').pop()).join(', ') },
           { head: t('common.created'), cell: (c) => moment(t, c.client_id_issued_at) },
           { head: t('common.status'), cell: (c) => <State on={c.enabled} /> },
@@ -89,55 +90,83 @@ const New = ({ opened, onClose }: { opened: boolean; onClose: () => void }) => {
             <TextInput label={t('common.name')} {...form.text('client_name')} />
             <TextInput label={t('clients.id')} description={t('clients.id_help')} {...form.text('client_id')} />
             {v.kind !== 'service' && <Callbacks value={v.redirect_uris} onChange={(x) => form.set('redirect_uris', x)} form={form} required />}
-            <div>
-              <TextInput label={t('clients.scope')} description={t('clients.scope_help')} {...form.text('scope')} />
-              <MissingScopes text={form.values.scope} set={(text) => form.set('scope', text)} />
-            </div>
+            <ScopesPicker label={t('clients.scope')} description={t('clients.scope_help')} {...form.pick('scope')} />
             <Warnings of={form.warnings} />
             <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
           </Stack>
         </form>
       </Dialog>
-      {made && <Once title={t('clients.secret')} values={[{ label: t('clients.id'), value: made.client_id }, { label: t('clients.secret'), value: made.client_secret! }, ...firstRequest(t, server, forExamples(made), made.client_secret!)]} onClose={() => { setMade(undefined); go(`/clients/${encodeURIComponent(made.client_id)}`) }} />}
+      {made && <Once title={t('clients.secret')} values={[{ label: t('clients.id'), value: made.client_id }, { label: t('clients.secret'), value: made.client_secret! }, ...firstRequest(t, server, forExamples(made), made.client_secret!)]} onClose={() => { setMade(undefined); go(`/clients/${segmentOf(made.client_id)}`) }} />}
     </>
   )
 }
 
 const One = ({ id }: { id: string }) => {
   const t = useText()
-  const [, go] = useLocation()
-  const client = useQuery({ queryKey: ['clients', id], queryFn: ({ signal }) => call('get', '/admin/v1/clients/{id}', { path: { id }, signal }) })
-  const change = useAct((enabled: boolean) => call('patch', '/admin/v1/clients/{id}', { path: { id }, body: { enabled } }), lists)
-  const approve = useAct((approved: boolean) => call('patch', '/admin/v1/clients/{id}', { path: { id }, match: approved ? `"${client.data?.generation}"` : undefined, body: { approved } }), lists)
+  const path = { id }
+  const client = useQuery({ queryKey: ['clients', id], queryFn: ({ signal }) => call('get', '/admin/v1/clients/{id}', { path, signal }) })
+  const owner = client.data?.application
+  const application = useQuery({ // a search, because a client may name an application that has no record
+    queryKey: ['applications', 'of client', owner], enabled: Boolean(owner),
+    queryFn: ({ signal }) => call('get', '/devportal/v1/applications', { query: { search: owner }, signal }),
+  }).data?.items.find((a) => a.id === owner)
   const server = useOwnServer()
-  if (client.isPending) return <Loading />
-  if (client.isError) return <Page title={id}><Failure error={client.error} /></Page>
+  if (!client.isSuccess) return <Unloaded query={client} title={id} back={back} />
   const c = client.data
-  const hasSecret = (c.token_endpoint_auth_method ?? 'client_secret_basic').startsWith('client_secret')
+  const title = c.client_name || c.client_id
+  const method = c.token_endpoint_auth_method ?? 'client_secret_basic'
+  const byDocument = c.client_id_metadata_document
   return (
-    <Page title={c.client_name || c.client_id} intro={c.client_id} actions={<Button component={Link} href="/clients" variant="default">{t('common.back')}</Button>}>
-      <Section title={t('common.status')}>
-        <Stack>
-          <Group justify="space-between">
-            <Switch label={t('common.enabled')} description={t('clients.disable_help')} checked={change.isPending ? change.variables : c.enabled} onChange={(e) => change.mutate(e.currentTarget.checked)} />
-            <RevokeThese of={{ client_id: c.client_id }} />
-          </Group>
-          {c.client_id_metadata_document ? <Text size="sm">{t('documents.client')}</Text> : <Switch label={t('clients.approved')} description={t('clients.approved_help')} checked={approve.isPending ? approve.variables : Boolean(c.approved)} onChange={(e) => approve.mutate(e.currentTarget.checked)} />}
-          {c.approved_by && <Text size="sm" c="dimmed">{t('clients.approved_by', { who: c.approved_by, when: moment(t, c.approved_at) })}</Text>}
-          {c.waiting && <><Text size="sm">{t('clients.waiting', { tenant: c.shared_by ?? '' })}</Text><Copyable label="JSON" value={JSON.stringify(c.waiting, null, 2)} /></>}
-          <Failure error={change.error ?? approve.error} />
-        </Stack>
-      </Section>
+    <RecordPage
+      title={title} back={back} state={<State on={c.enabled} />}
+      actions={<>
+        <RevokeThese of={{ client_id: c.client_id }} />
+        <Toggle enabled={c.enabled} title={title} text={t('clients.disable_help')} changes={lists}
+          set={(enabled) => call('patch', '/admin/v1/clients/{id}', { path, body: { enabled } })} />
+        <Delete back={back} title={title} text={t('clients.delete_help')} word={c.client_id} changes={lists}
+          act={() => call('delete', '/admin/v1/clients/{id}', { path })} />
+      </>}
+      facts={[
+        [t('clients.id'), c.client_id], [t('clients.method'), method], [t('clients.grants'), c.grant_types?.map((g) => g.split(':').pop()).join(', ')],
+        [t('clients.scope'), c.scope], [t('clients.redirects'), c.redirect_uris?.join(', ')], [t('clients.only_roles'), refs('roles', c.only_roles)],
+        [t('subs.application'), application ? <Ref of="applications" value={application.id} name={application.name} /> : owner], [t('common.created'), moment(t, c.client_id_issued_at)],
+      ]}
+      tabs={[
+        settingsTab(<>
+          <Settings id={id} now={c} key={c.generation} />
+          <details className="fold"><summary>{t('clients.raw')}</summary><Copyable label="JSON" value={JSON.stringify(c, null, 2)} /></details>
+        </>),
+        method.startsWith('client_secret') && { id: 'secrets', label: 'secret.title', content: <ClientSecret client={c} /> },
+        { id: 'claims', label: 'tab.claims', content: <Fragment key={c.generation}>{!byDocument && <ClientClaims now={c} />}<TokenPreview id={id} /></Fragment> },
+        server && { id: 'examples', label: 'tab.examples', content: <>
+          <Addresses server={server} client={forExamples(c)} />
+          {!byDocument && <Examples server={server} client={forExamples(c)} />}
+        </> },
+      ]}
+    >
+      <Approval of={c} />
       <ClientUsage id={id} generation={c.generation} />
-      {hasSecret && <ClientSecret client={c} />}
-      <Settings id={id} now={c} key={c.generation} />
-      {!c.client_id_metadata_document && <ClientClaims now={c} key={`claims ${c.generation}`} />}
-      <TokenPreview id={id} key={`preview ${c.generation}`} />
-      {server && <Addresses server={server} client={forExamples(c)} />}
-      {server && !c.client_id_metadata_document && <Examples server={server} client={forExamples(c)} />}
-      <details className="fold"><summary>{t('clients.raw')}</summary><Copyable label="JSON" value={JSON.stringify(c, null, 2)} /></details>
-      <Group><Danger label={t('common.delete')} title={c.client_id} text={t('clients.delete_help')} word={c.client_id} act={() => call('delete', '/admin/v1/clients/{id}', { path: { id } })} changes={lists} done={() => go('/clients')} /></Group>
-    </Page>
+    </RecordPage>
+  )
+}
+
+const Approval = ({ of: c }: { of: Client }) => {
+  const t = useText()
+  const approve = useAct((approved: boolean) => call('patch', '/admin/v1/clients/{id}', {
+    path: { id: c.client_id }, match: approved ? `"${c.generation}"` : undefined, body: { approved },
+  }), lists)
+  return (
+    <Section>
+      <Stack gap="xs">
+        {c.client_id_metadata_document ? <Text size="sm">{t('documents.client')}</Text> : (
+          <Switch label={t('clients.approved')} description={t('clients.approved_help')} checked={approve.isPending ? approve.variables : Boolean(c.approved)}
+            onChange={(e) => approve.mutate(e.currentTarget.checked)} />
+        )}
+        {c.approved_by && <Text size="sm" c="dimmed">{t('clients.approved_by', { who: c.approved_by, when: moment(t, c.approved_at) })}</Text>}
+        {c.waiting && <><Text size="sm">{t('clients.waiting', { tenant: c.shared_by ?? '' })}</Text><Copyable label="JSON" value={JSON.stringify(c.waiting, null, 2)} /></>}
+        <Failure error={approve.error} />
+      </Stack>
+    </Section>
   )
 }
 
@@ -170,23 +199,20 @@ const Settings = ({ id, now }: { id: string; now: Client }) => {
   const t = useText()
   const form = useForm(settingsOf(now), (v, signal) => call('post', '/admin/v1/clients/{id}/preview', { path: { id }, body: patch(v), signal }))
   const v = form.values
-  const save = useAct(() => call('patch', '/admin/v1/clients/{id}', { path: { id }, match: `"${now.generation}"`, body: patch(v) }), lists)
+  const save = useAct(() => call('patch', '/admin/v1/clients/{id}', { path: { id }, match: `"${now.generation}"`, body: form.patch(patch) }), lists)
   return (
-    <Section title={t('nav.settings')}>
+    <Section>
       <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
         <Stack>
           <SimpleGrid cols={{ base: 1, sm: 2 }}>
             <TextInput label={t('common.name')} {...form.text('client_name')} />
-            <div>
-              <TextInput label={t('clients.scope')} {...form.text('scope')} />
-              <MissingScopes text={form.values.scope} set={(text) => form.set('scope', text)} />
-            </div>
+            <ScopesPicker label={t('clients.scope')} {...form.pick('scope')} />
             <NativeSelect label={t('clients.format')} data={['jwt', 'opaque']} value={v.access_token_format} onChange={(e) => form.set('access_token_format', e.currentTarget.value as 'jwt')} />
             <DurationInput label={t('clients.lifetime')} {...form.pick('access_token_lifetime')} />
             <DurationInput label={t('clients.offline_lifetime')} unit="day" {...form.pick('offline_token_lifetime')} />
             <DurationInput label={t('clients.offline_idle')} unit="day" {...form.pick('offline_token_idle_lifetime')} />
-            <TextInput label={t('clients.default_scopes')} description={t('clients.default_scopes_help')} {...form.text('default_scopes')} />
-            <TextInput label={t('audience.default')} description={t('audience.default_help')} {...form.text('default_audience')} />
+            <Picker of="scopes" several label={t('clients.default_scopes')} description={t('clients.default_scopes_help')} {...form.pick('default_scopes')} />
+            <AudiencePicker {...form.pick('default_audience')} />
             <TypSelect value={v.access_token_typ} onChange={(typ) => form.set('access_token_typ', typ)} error={form.errorOf('access_token_typ')} />
             <TextInput label={t('clients.id_token_claims')} description={t('clients.id_token_claims_help')} {...form.text('id_token_claims')} />
           </SimpleGrid>
@@ -194,7 +220,7 @@ const Settings = ({ id, now }: { id: string; now: Client }) => {
             <Switch label={t('clients.reuse')} description={t('clients.reuse_help')} checked={v.token_reuse} onChange={(e) => form.set('token_reuse', e.currentTarget.checked)} />
           )}
           <Callbacks value={v.redirect_uris} onChange={(x) => form.set('redirect_uris', x)} form={form} />
-          <NamesInput of="roles" label={t('clients.only_roles')} placeholder={v.only_roles.length ? '' : t('access.everyone')} {...form.pick('only_roles')} />
+          <ListPicker of="roles" label={t('clients.only_roles')} placeholder={v.only_roles.length ? '' : t('access.everyone')} {...form.pick('only_roles')} />
           <TagsInput label={t('clients.origins')} description={t('clients.origins_help')} {...form.pick('allowed_origins')} />
           <Warnings of={form.warnings.filter((text) => !now.warnings?.some((saved) => saved.includes(text)))} />
           <Submit error={form.rest} busy={save.isPending} />

@@ -5,9 +5,11 @@ import { Link } from 'wouter'
 import { call, Problem, saveLarge, send, stamp, watch } from '../api/client'
 import type { components } from '../api/schema'
 import { AdminTokens } from '../parts/admin-tokens'
+import { ClusterHealth, GatewayHealth } from '../parts/health'
 import { Copyable, Danger, Dialog, Failure, Figure, Loading, Page, Rows, Section, Submit, useAct } from '../parts/parts'
 import { Plot, type Line } from '../parts/plot'
 import { QuorumWarning, RegionNotes } from '../parts/quorum'
+import { Ref } from '../parts/record'
 import { Rotation } from '../parts/rotation'
 import { useWork } from '../parts/work'
 import { count, moment, span, useText } from '../text/text'
@@ -80,10 +82,10 @@ const Cluster = () => {
       <QuorumWarning status={s} />
       <RegionNotes status={s} />
       <SimpleGrid cols={{ base: 2, md: 4 }}>
-        <Figure name={t('cluster.leader')} value={s.leader_id || t('cluster.none')} />
-        <Figure name={t('cluster.term')} value={count(t, s.term)} />
-        <Figure name={t('cluster.applied')} value={count(t, s.applied_index)} />
-        <Figure name={t('cluster.head')} value={count(t, s.revocation_head)} />
+        <ClusterHealth status={s} isSilent={from === 'nowhere'} />
+        <Reserve status={s} />
+        <GatewayHealth />
+        <LastBackup of={s.last_backup} />
       </SimpleGrid>
       <Live all={figures} />
       <Failure error={promote.error ?? transfer.error} />
@@ -108,7 +110,7 @@ const Cluster = () => {
           ),
         },
       ]} />
-      <Followers />
+      <SlowestGateways />
       <Backups last={s.last_backup} all={figures.at(-1)?.backups ?? []} />
       <Keys />
       <AdminTokens />
@@ -118,21 +120,36 @@ const Cluster = () => {
 }
 export default Cluster
 
+/** Reserve says how many more voters can fail before writes stop. */
+const Reserve = ({ status: s }: { status: components['schemas']['Status'] }) => {
+  const t = useText()
+  const spare = s.leader_id ? s.spare_voters : undefined
+  const value = spare === undefined ? '–' : t(spare === 1 ? 'cluster.spare_one' : 'cluster.spare_many', { n: Math.max(0, spare) })
+  const note = s.leader_id ? t('cluster.led_by', { node: s.leader_id }) : t('health.no_leader')
+  return <Figure name={t('cluster.spare')} value={value} tone={spare !== undefined && spare < 1 ? 'yellow' : undefined} note={note} />
+}
+
+const LastBackup = ({ of }: { of?: components['schemas']['StoredBackup'] }) => {
+  const t = useText()
+  if (!of) return <Figure name={t('cluster.backup_age')} value={t('cluster.none')} tone="yellow" />
+  const age = span(t, Math.max(1000, Date.now() - of.taken_at * 1000))
+  return <Figure name={t('cluster.backup_age')} value={t('common.ago', { time: age })} note={moment(t, of.taken_at)} />
+}
+
 const gibibytes = (language: string, bytes: number) => (bytes / 2 ** 30).toLocaleString(language, { maximumFractionDigits: bytes < 2 ** 34 ? 1 : 0 })
 /** scarce reports whether less than a tenth of a node's disk is free. */
 const scarce = (n: { disk_size_bytes?: number; disk_free_bytes?: number }) => (n.disk_free_bytes ?? 0) * 10 < (n.disk_size_bytes ?? 0)
 
-/** Followers lists the gateways that are furthest behind the event log. */
-const Followers = () => {
+/** SlowestGateways lists the gateways that are furthest behind the event log. */
+const SlowestGateways = () => {
   const t = useText()
-  const list = useQuery({ queryKey: ['gateways', 'followers'], queryFn: ({ signal }) => call('get', '/admin/v1/gateways', { query: { limit: 1000 }, signal }), refetchInterval: 2000 })
+  const list = useQuery({ queryKey: ['gateways', 'slowest'], queryFn: ({ signal }) => call('get', '/admin/v1/gateways', { query: { limit: 1000 }, signal }), refetchInterval: 2000 })
   const seen = (list.data?.items ?? []).filter((g) => g.instance)
   if (!seen.length || list.isError) return null
   return (
     <Section title={t('gateways.title')} actions={<Anchor component={Link} href="/gateways" size="sm">{t('cluster.all_gateways', { n: count(t, seen.length) })}</Anchor>}>
       <Rows rows={seen.sort((a, b) => b.head_age_ms - a.head_age_ms).slice(0, 5)} rowKey={(g) => `${g.id} ${g.instance}`} columns={[
-        { head: t('common.name'), cell: (g) => <>{g.name || g.id}<Text size="xs" c="dimmed">{g.instance}</Text></> },
-        { head: t('gateways.head'), end: true, cell: (g) => count(t, g.head) },
+        { head: t('common.name'), cell: (g) => <><Ref of="gateways" value={g.id} name={g.name} /><Text size="xs" c="dimmed">{g.instance}</Text></> },
         { head: t('gateways.age'), end: true, cell: (g) => span(t, g.head_age_ms) },
         { head: t('gateways.seen'), end: true, cell: (g) => t('common.ago', { time: span(t, g.last_seen_ms) }) },
       ]} />

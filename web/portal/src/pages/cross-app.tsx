@@ -1,22 +1,24 @@
-import { Anchor, Button, Checkbox, Group, Stack, Switch, TagsInput, TextInput } from '@mantine/core'
+import { Anchor, Button, Checkbox, Stack, Switch, TagsInput, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
 import { useForm } from '../parts/form'
 import { idOf } from '../parts/mapping'
-import { NamesInput } from '../parts/names'
-import { Danger, Failure, Listing, Loading, Page, Section, State, Submit, useAct } from '../parts/parts'
+import { Listing, Page, Section, State, Submit, useAct, type Back } from '../parts/parts'
+import { ListPicker, Picker } from '../parts/picker'
+import { Delete, RecordPage, Ref, refs, settingsTab, Toggle, Unloaded } from '../parts/record'
 import { useText } from '../text/text'
 
 const lists = ['cross-app-rules'] as const
+const back: Back = { to: '/cross-app', label: 'cross.title' }
 type Rule = components['schemas']['CrossAppRule']
 
 const pageOf = (name: string) => `/cross-app/rules/${idOf(name)}`
 
 const CrossApp = () => (
   <Routes>
-    <Route path="/cross-app/new"><Edit now={{}} /></Route>
+    <Route path="/cross-app/new"><New /></Route>
     <Route path="/cross-app/rules/:id">{({ id }) => <One id={decodeURIComponent(id)} />}</Route>
     <Route><All /></Route>
   </Routes>
@@ -29,7 +31,7 @@ const All = () => {
     <Page title={t('cross.title')} intro={t('cross.intro')} actions={<Button component={Link} href="/cross-app/new">{t('cross.new')}</Button>}>
       <Listing of={lists} ask={(page, signal) => call('get', '/admin/v1/cross-app-rules', { query: page, signal })} search={t('common.search_names')} rowKey={(r) => r.name} empty={t('cross.empty')} columns={[
         { head: t('common.name'), cell: (r) => <Anchor component={Link} href={pageOf(r.name)}>{r.name}</Anchor> },
-        { head: t('cross.client'), cell: (r) => r.client_id },
+        { head: t('cross.client'), cell: (r) => <Ref of="clients" value={r.client_id} /> },
         { head: t('cross.users'), cell: (r) => (r.all_users ? t('cross.all_users') : [...(r.groups ?? []), ...(r.roles ?? [])].join(', ')) },
         { head: t('cross.server'), cell: (r) => r.audience },
         { head: t('cross.scopes'), cell: (r) => r.scopes?.join(' ') },
@@ -39,11 +41,33 @@ const All = () => {
   )
 }
 
+const New = () => {
+  const t = useText()
+  return <Page title={t('cross.new')} intro={t('cross.intro')} back={back}><Edit now={{}} /></Page>
+}
+
 const One = ({ id }: { id: string }) => {
-  const rule = useQuery({ queryKey: [...lists, id], queryFn: ({ signal }) => call('get', '/admin/v1/cross-app-rules/{id}', { path: { id }, signal }) })
-  if (rule.isPending) return <Loading />
-  if (rule.isError) return <Page title={id}><Failure error={rule.error} /></Page>
-  return <Edit now={rule.data} exists key={JSON.stringify(rule.data)} />
+  const t = useText()
+  const path = { id }
+  const rule = useQuery({ queryKey: [...lists, id], queryFn: ({ signal }) => call('get', '/admin/v1/cross-app-rules/{id}', { path, signal }) })
+  if (!rule.isSuccess) return <Unloaded query={rule} title={id} back={back} />
+  const r = rule.data
+  const ending = { title: r.name, text: t('cross.delete_help'), changes: lists }
+  return (
+    <RecordPage
+      title={r.name} intro={r.description} back={back} state={<State on={r.enabled} />}
+      actions={<>
+        <Toggle enabled={r.enabled} {...ending} set={(enabled) => call('patch', '/admin/v1/cross-app-rules/{id}', { path, body: { enabled } })} />
+        <Delete back={back} {...ending} act={() => call('delete', '/admin/v1/cross-app-rules/{id}', { path })} />
+      </>}
+      facts={[
+        [t('cross.client'), <Ref of="clients" value={r.client_id} />], [t('cross.users'), r.all_users && t('cross.all_users')],
+        [t('users.groups'), refs('groups', r.groups)], [t('users.roles'), refs('roles', r.roles)],
+        [t('cross.server'), r.audience], [t('cross.resources'), r.resources?.join(', ')], [t('cross.scopes'), r.scopes?.join(', ')],
+      ]}
+      tabs={[settingsTab(<Edit now={r} exists key={JSON.stringify(r)} />)]}
+    />
+  )
 }
 
 const Edit = ({ now, exists }: { now: Partial<Rule>; exists?: boolean }) => {
@@ -57,46 +81,43 @@ const Edit = ({ now, exists }: { now: Partial<Rule>; exists?: boolean }) => {
   })
   const v = form.values
   const path = { id: idOf(v.name) }
-  const body = v.all_users ? { ...v, groups: [], roles: [] } : v
-  const save = useAct(() => (exists ? call('patch', '/admin/v1/cross-app-rules/{id}', { path, body }) : call('post', '/admin/v1/cross-app-rules', { body })), lists, () => go(pageOf(v.name)))
+  const bodyOf = (x: typeof v) => (x.all_users ? { ...x, groups: [], roles: [] } : x)
+  const save = useAct(() => (exists ? call('patch', '/admin/v1/cross-app-rules/{id}', { path, body: form.patch(bodyOf) }) : call('post', '/admin/v1/cross-app-rules', { body: bodyOf(v) })), lists, () => exists || go(pageOf(v.name)))
   return (
-    <Page title={exists ? v.name : t('cross.new')} intro={t('cross.intro')} actions={<Button component={Link} href="/cross-app" variant="default">{t('common.back')}</Button>}>
-      <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
-        <Stack>
-          <Section title={t('cross.rule')}>
-            <Stack>
-              <TextInput label={t('common.name')} required disabled={exists} {...form.text('name')} />
-              <TextInput label={t('common.description')} {...form.text('description')} />
-              <Switch label={t('common.enabled')} {...form.flag('enabled')} />
-            </Stack>
-          </Section>
-          <Section title={t('cross.who')}>
-            <Stack>
-              <TextInput label={t('cross.client')} description={t('cross.client_help')} required {...form.text('client_id')} />
-              <Checkbox label={t('cross.all_users')} description={t('cross.all_users_help')} {...form.flag('all_users')} />
-              <NamesInput of="groups" label={t('users.groups')} disabled={v.all_users} {...form.pick('groups')} />
-              <NamesInput of="roles" label={t('users.roles')} disabled={v.all_users} {...form.pick('roles')} />
-            </Stack>
-          </Section>
-          <Section title={t('cross.what')}>
-            <Stack>
-              <TextInput type="url" label={t('cross.server')} description={t('cross.server_help')} placeholder="https://auth.chat.example" required {...form.text('audience')} />
-              <TagsInput label={t('cross.resources')} description={t('cross.resources_help')} {...form.pick('resources')} />
-              <TagsInput label={t('cross.scopes')} description={t('cross.scopes_help')} splitChars={[' ']} {...form.pick('scopes')} />
-              <TagsInput label={t('cross.details')} description={t('cross.details_help')} {...form.pick('authorization_details_types')} />
-            </Stack>
-          </Section>
-          <Section title={t('cross.told')}>
-            <Stack>
-              <TextInput label={t('cross.other_id')} description={t('cross.other_id_help')} {...form.text('audience_client_id')} />
-              <TextInput label={t('cross.sso')} description={t('cross.sso_help')} {...form.text('sso_client_id')} />
-              <Checkbox label={t('cross.email')} {...form.flag('include_email')} />
-            </Stack>
-          </Section>
-          <Submit error={form.rest} busy={save.isPending} />
-        </Stack>
-      </form>
-      {exists && <Group><Danger label={t('common.delete')} title={v.name} text={t('cross.delete_help')} act={() => call('delete', '/admin/v1/cross-app-rules/{id}', { path })} changes={lists} done={() => go('/cross-app')} /></Group>}
-    </Page>
+    <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+      <Stack>
+        <Section title={t('cross.rule')}>
+          <Stack>
+            <TextInput label={t('common.name')} required disabled={exists} {...form.text('name')} />
+            <TextInput label={t('common.description')} {...form.text('description')} />
+            {!exists && <Switch label={t('common.enabled')} {...form.flag('enabled')} />}
+          </Stack>
+        </Section>
+        <Section title={t('cross.who')}>
+          <Stack>
+            <Picker of="clients" label={t('cross.client')} description={t('cross.client_help')} required {...form.pick('client_id')} />
+            <Checkbox label={t('cross.all_users')} description={t('cross.all_users_help')} {...form.flag('all_users')} />
+            <ListPicker of="groups" label={t('users.groups')} disabled={v.all_users} {...form.pick('groups')} />
+            <ListPicker of="roles" label={t('users.roles')} disabled={v.all_users} {...form.pick('roles')} />
+          </Stack>
+        </Section>
+        <Section title={t('cross.what')}>
+          <Stack>
+            <TextInput type="url" label={t('cross.server')} description={t('cross.server_help')} placeholder="https://auth.chat.example" required {...form.text('audience')} />
+            <TagsInput label={t('cross.resources')} description={t('cross.resources_help')} {...form.pick('resources')} />
+            <TagsInput label={t('cross.scopes')} description={t('cross.scopes_help')} splitChars={[' ']} {...form.pick('scopes')} />
+            <TagsInput label={t('cross.details')} description={t('cross.details_help')} {...form.pick('authorization_details_types')} />
+          </Stack>
+        </Section>
+        <Section title={t('cross.told')}>
+          <Stack>
+            <TextInput label={t('cross.other_id')} description={t('cross.other_id_help')} {...form.text('audience_client_id')} />
+            <Picker of="clients" label={t('cross.sso')} description={t('cross.sso_help')} {...form.pick('sso_client_id')} />
+            <Checkbox label={t('cross.email')} {...form.flag('include_email')} />
+          </Stack>
+        </Section>
+        <Submit error={form.rest} busy={save.isPending} />
+      </Stack>
+    </form>
   )
 }

@@ -1,8 +1,9 @@
 import { Anchor, SimpleGrid, Stack, Text } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { Link } from 'wouter'
-import { call, collect, root } from '../api/client'
+import { call, root } from '../api/client'
 import { Expiring } from '../parts/expiring'
+import { ClusterHealth, GatewayHealth, Health, useGateways } from '../parts/health'
 import { Failure, Figure, Section } from '../parts/parts'
 import { useStatus } from '../parts/quorum'
 import { useRights } from '../parts/session'
@@ -11,32 +12,21 @@ import { Warnings } from '../parts/warnings'
 import { count, moment, span, useText } from '../text/text'
 
 const refetchInterval = 10_000 // ms
-const toleratedLag = 2000 // ms
 const mostShown = 4
 const stale = { consistency: 'stale' } as const // the overview matters most when there is no leader
-
-/** readGateways returns the number of gateway processes, and those that are silent or behind, the worst first. */
-const readGateways = async (signal: AbortSignal) => {
-  // The head is read first, so that a change between the two requests makes no gateway look late.
-  const { revocation_head: head } = await call('get', '/admin/v1/cluster/status', { signal })
-  const all = await collect((cursor) => call('get', '/admin/v1/gateways', { query: { ...stale, limit: 1000, cursor }, signal }))
-  const processes = all.filter((g) => g.instance)
-  const lagging = processes.filter((g) => !g.live || (g.head < head && g.head_age_ms > toleratedLag))
-  return { total: processes.length, lagging: lagging.sort((a, b) => b.head_age_ms - a.head_age_ms) }
-}
-const useGateways = () => useQuery({ queryKey: ['gateways', 'lag'], refetchInterval, queryFn: ({ signal }) => readGateways(signal) })
 
 /** Dashboard shows an administrator how the tenant is doing, and an operator also the cluster and its gateways. */
 export const Dashboard = () => {
   const t = useText()
   const { cluster } = useRights()
+  const status = useStatus()
   const { data: traffic, error } = useQuery({
     queryKey: ['traffic'], refetchInterval, queryFn: ({ signal }) => call('get', '/admin/v1/traffic', { query: stale, signal }),
   })
   return (
     <>
       <SimpleGrid cols={{ base: 2, md: cluster ? 4 : 3 }}>
-        {cluster ? <><ClusterHealth /><GatewayHealth /></> : <NodeHealth />}
+        {cluster ? <><ClusterHealth status={status.data} isSilent={status.isError} /><GatewayHealth /></> : <NodeHealth />}
         <Figure name={t('overview.tokens')} value={count(t, traffic?.tokens)} note={t('traffic.day')} />
         <Figure name={t('overview.refused')} value={count(t, traffic?.refused)} note={t('traffic.day')} />
       </SimpleGrid>
@@ -51,22 +41,6 @@ export const Dashboard = () => {
   )
 }
 
-const Health = ({ tone, note }: { tone?: 'green' | 'yellow' | 'red'; note?: string }) => {
-  const t = useText()
-  return <Figure name={t('health.title')} value={tone ? t(`health.${tone}`) : '–'} tone={tone} note={note} />
-}
-
-const ClusterHealth = () => {
-  const t = useText()
-  const { data: status, isError } = useStatus()
-  if (isError) return <Health tone="red" note={t('health.silent')} />
-  if (!status) return <Health />
-  const { voters, missing_voters: missing = [], dead_voters: dead = [] } = status
-  if (!status.healthy || !voters) return <Health tone="red" note={status.reason ?? t('health.no_leader')} />
-  const note = t('health.voters', { answering: voters - missing.length, voters: voters + dead.length })
-  return <Health tone={missing.length || dead.length ? 'yellow' : 'green'} note={note} />
-}
-
 const NodeHealth = () => {
   const t = useText()
   const { data: ready } = useQuery({
@@ -74,16 +48,6 @@ const NodeHealth = () => {
   })
   if (ready === undefined) return <Health />
   return <Health tone={ready ? 'green' : 'red'} note={t(ready ? 'health.ready' : 'health.not_ready')} />
-}
-
-const GatewayHealth = () => {
-  const t = useText()
-  const { data, isError } = useGateways()
-  const name = t('gateways.title')
-  if (!data || isError) return <Figure name={name} value="–" />
-  if (!data.total) return <Figure name={name} value="0" note={t('gateways.connected')} />
-  const value = t('common.of', { n: count(t, data.total - data.lagging.length), all: count(t, data.total) })
-  return <Figure name={name} value={value} tone={data.lagging.length ? 'yellow' : 'green'} note={t('overview.current')} />
 }
 
 const More = ({ to, label }: { to: string; label: string }) => <Anchor component={Link} href={to} size="sm">{label}</Anchor>
@@ -103,7 +67,7 @@ const LatestRefusals = () => {
       <Stack gap="xs">
         <Failure error={error} />
         {data?.items.length === 0 && <Text size="sm" c="dimmed">{t('refusals.empty')}</Text>}
-        {data?.items.map((r, i) => <Line key={i} text={r.cause} notes={[r.client_id ?? r.caller, r.route, moment(t, r.at_ms / 1000)]} />)}
+        {data?.items.map((r, i) => <Line key={i} text={r.cause} notes={[r.client_id ?? r.caller, r.gateway && t('refusals.gateway', { name: r.gateway }), r.route ?? r.path, moment(t, r.at_ms / 1000)]} />)}
       </Stack>
     </Section>
   )

@@ -1,11 +1,13 @@
 import { Alert, NativeSelect, SimpleGrid, Stack, Text, Textarea, TextInput } from '@mantine/core'
 import { useDebouncedValue } from '@mantine/hooks'
-import { keepPreviousData, useQuery } from '@tanstack/react-query'
+import { useQuery } from '@tanstack/react-query'
 import { useSearch } from 'wouter'
 import { call } from '../api/client'
 import { useCarried } from '../parts/carried'
 import { methods, useForm } from '../parts/form'
 import { Page, Section, Submit, useAct } from '../parts/parts'
+import { Picker } from '../parts/picker'
+import { Ref } from '../parts/record'
 import { useText } from '../text/text'
 
 /** Explain shows why a token is accepted or rejected. The URL can preselect the API, as in ?api=orders. */
@@ -14,8 +16,10 @@ const Explain = () => {
   const form = useForm({ token: useCarried(), api: new URLSearchParams(useSearch()).get('api') ?? '', method: 'GET', url: '', tool: '', address: '' })
   const v = form.values
   const [search] = useDebouncedValue(v.api, 200)
-  const apis = useQuery({ queryKey: ['apis', 'names', search], placeholderData: keepPreviousData, queryFn: ({ signal }) => call('get', '/admin/v1/apis', { query: { limit: 50, search: search || undefined }, signal }) })
-  const mcp = apis.data?.items.some((a) => a.name === v.api && a.kind === 'mcp')
+  const mcp = useQuery({
+    queryKey: ['apis', 'is MCP', search], enabled: search !== '',
+    queryFn: async ({ signal }) => (await call('get', '/admin/v1/apis', { query: { search }, signal })).items.some((a) => a.name === search && a.kind === 'mcp'),
+  }).data
   const ask = useAct(() => call('post', '/admin/v1/explain', { body: { token: v.token.trim(), api: v.api || undefined, address: v.address || undefined, ...(v.url && { method: v.method, url: v.url }), ...(mcp && v.tool && { tool: v.tool }) } }), [])
   const answer = ask.data
   return (
@@ -24,13 +28,12 @@ const Explain = () => {
         <Stack>
           <Textarea label={t('decode.token')} required autosize minRows={3} maxRows={10} spellCheck={false} {...form.text('token')} />
           <SimpleGrid cols={{ base: 1, sm: 3 }}>
-            <TextInput label={t('explain.api')} description={t('explain.api_help')} placeholder={t('common.optional')} list="apis" autoComplete="off" {...form.text('api')} />
+            <Picker of="apis" label={t('explain.api')} description={t('explain.api_help')} placeholder={t('common.optional')} {...form.pick('api')} />
             <NativeSelect label={t('apis.method')} description={t('explain.method_help')} data={methods} value={v.method} onChange={(e) => form.set('method', e.currentTarget.value)} />
             <TextInput label={t('apis.path')} description={t('explain.path_help')} placeholder="/orders/7" {...form.text('url')} />
             {v.token.trim().startsWith('krk1_') && <TextInput label={t('api_keys.address')} placeholder="192.0.2.7" {...form.text('address')} />}
           </SimpleGrid>
           {mcp && <TextInput label={t('mcp.tool')} description={t('mcp.explain_help')} {...form.text('tool')} />}
-          <datalist id="apis">{apis.data?.items.map((a) => <option key={a.name} value={a.name} />)}</datalist>
           <Submit error={form.rest} busy={ask.isPending} label={t('explain.do')} />
         </Stack>
       </form>
@@ -39,7 +42,7 @@ const Explain = () => {
           <Alert role="status" color={answer.accepted ? 'green' : 'red'} variant="light">{answer.detail}</Alert>
           {answer.scope && <Text size="sm" mt="sm">{t('explain.enough')}: {answer.scope}</Text>}
           <Text size="sm" mt="sm">{t('explain.rule')}: {answer.rule}</Text>
-          {answer.key_manager && <Text size="sm">{t('explain.key_manager')}: {answer.key_manager === 'resident' ? t('managers.built_in') : answer.key_manager}</Text>}
+          {answer.key_manager && <Text size="sm">{t('explain.key_manager')}: <Ref of="managers" value={answer.key_manager} /></Text>}
         </Section>
       )}
     </Page>

@@ -1,20 +1,78 @@
-import { Button, Checkbox, NativeSelect, Stack, TagsInput, Text, TextInput } from '@mantine/core'
+import { Button, Checkbox, NativeSelect, Stack, Text, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
-import { useSearch } from 'wouter'
-import { call, root } from '../api/client'
+import { Route, Switch as Routes, useSearch } from 'wouter'
+import { call, collect, root } from '../api/client'
 import type { components } from '../api/schema'
 import { useForm } from '../parts/form'
 import { NextStep } from '../parts/next-step'
-import { Copyable, Danger, Dialog, Listing, Once, Page, Section, State, Submit, useAct } from '../parts/parts'
+import { Copyable, Danger, Dialog, Empty, Failure, Listing, Once, Page, Rows, Section, State, Submit, useAct, type Back, type Column } from '../parts/parts'
+import { ListPicker } from '../parts/picker'
+import { Delete, RecordPage, Ref, refs, Unloaded } from '../parts/record'
 import { quote } from '../parts/snippets'
-import { count, span, useText } from '../text/text'
+import { moment, span, useText } from '../text/text'
 
 const lists = ['gateways'] as const
+const back: Back = { to: '/gateways', label: 'gateways.title' }
 
-/** Gateways lists and registers gateways. ?new opens the registration. */
-const Gateways = () => {
+type Process = components['schemas']['GatewayList']['items'][number]
+
+const Gateways = () => (
+  <Routes>
+    <Route path="/gateways/:id">{({ id }) => <One id={decodeURIComponent(id)} />}</Route>
+    <Route><All /></Route>
+  </Routes>
+)
+export default Gateways
+
+const useProcessColumns = (): Column<Process>[] => {
   const t = useText()
+  const writeOff = (g: Process) => call('delete', '/admin/v1/gateways/{id}/instances/{instance}', { path: { id: g.id, instance: g.instance } })
+  return [
+    { head: t('common.status'), cell: (g) => <State on={g.live} yes={t('gateways.connected')} no={t('gateways.disconnected')} /> },
+    { head: t('gateways.age'), end: true, cell: (g) => (g.head_age_ms >= 0 ? span(t, g.head_age_ms) : '–') },
+    { head: t('gateways.seen'), end: true, cell: (g) => (g.last_seen_ms >= 0 ? t('common.ago', { time: span(t, g.last_seen_ms) }) : g.instance ? '–' : t('common.never')) },
+    { head: t('gateways.mode'), cell: (g) => (g.fail_mode ? t(`gateways.mode.${g.fail_mode}`) : '') },
+    { head: `!${t('common.actions')}`, end: true, cell: (g) => g.instance && !g.live && (
+      <Danger subtle label={t('gateways.write_off')} title={g.instance} text={t('gateways.write_off_help')} act={() => writeOff(g)} changes={lists} />
+    ) },
+  ]
+}
+
+const One = ({ id }: { id: string }) => {
+  const t = useText()
+  const path = { id }
+  const columns = useProcessColumns()
+  const gateway = useQuery({ queryKey: ['gateways', 'one', id], queryFn: ({ signal }) => call('get', '/admin/v1/gateways/{id}', { path, signal }) })
+  const g = gateway.data
+  const processes = useQuery({
+    queryKey: ['gateways', 'processes', id], enabled: Boolean(g), refetchInterval: 3000,
+    queryFn: ({ signal }) => collect((cursor) => call('get', '/admin/v1/gateways', { query: { search: g!.id, cursor }, signal })),
+  })
+  if (!g || gateway.isError) return <Unloaded query={gateway} title={id} back={back} />
+  const seen = processes.data?.filter((p) => p.id === g.id && p.instance)
+  return (
+    <RecordPage
+      title={g.name} back={back} state={seen && <State on={seen.some((p) => p.live)} yes={t('gateways.connected')} no={t('gateways.disconnected')} />}
+      actions={<Delete back={back} title={g.name} text={t('gateways.delete_help')} changes={lists} act={() => call('delete', '/admin/v1/gateways/{id}', { path })} />}
+      facts={[
+        [t('tenants.id'), g.id], [t('tenants.title'), refs('tenants', g.tenants) ?? t('managers.all_grants')], [t('gateways.certificate'), g.certificate_name],
+        [t('gateways.revocations_only'), g.revocations_only && t('common.yes')], [t('common.created'), moment(t, g.created_at)],
+      ]}
+    >
+      <Section title={t('gateways.processes')}>
+        <Failure error={processes.error} />
+        {seen?.length === 0 && <Empty>{t('gateways.no_process')}</Empty>}
+        {seen && seen.length > 0 && <Rows rows={seen} rowKey={(p) => p.instance} columns={[{ head: t('common.name'), cell: (p) => p.instance }, ...columns]} />}
+      </Section>
+    </RecordPage>
+  )
+}
+
+/** All lists and registers gateways. ?new opens the registration. */
+const All = () => {
+  const t = useText()
+  const columns = useProcessColumns()
   const [making, setMaking] = useState(new URLSearchParams(useSearch()).has('new'))
   const form = useForm({ name: '', certificate_name: '', tenants: [] as string[], revocations_only: false })
   const v = form.values
@@ -24,19 +82,11 @@ const Gateways = () => {
     <Page title={t('gateways.title')} intro={t('gateways.intro')} actions={<Button onClick={() => setMaking(true)}>{t('gateways.new')}</Button>}>
       <Listing of={['gateways']} refresh={3000} ask={(page, signal) => call('get', '/admin/v1/gateways', { query: page, signal })} rowKey={(g) => `${g.id} ${g.instance}`} search={t('common.search_names')} empty={t('gateways.empty')} columns={[
         { head: t('common.name'), cell: (g) => <>
-          {g.name || g.id}
+          {g.deleted ? g.name || g.id : <Ref of="gateways" value={g.id} name={g.name} />}
           {g.instance !== g.name && <Text size="xs" c="dimmed">{g.instance}</Text>}
           {g.revocations_only && <Text size="xs" c="dimmed">{t('gateways.revocations_only')}</Text>}
         </> },
-        { head: t('common.status'), cell: (g) => <State on={g.live} yes={t('gateways.connected')} no={t('gateways.disconnected')} /> },
-        { head: t('gateways.head'), end: true, cell: (g) => count(t, g.head) },
-        { head: t('gateways.age'), end: true, cell: (g) => (g.head_age_ms >= 0 ? span(t, g.head_age_ms) : '–') },
-        { head: t('gateways.seen'), end: true, cell: (g) => (g.last_seen_ms >= 0 ? t('common.ago', { time: span(t, g.last_seen_ms) }) : g.instance ? '–' : t('common.never')) },
-        { head: t('gateways.mode'), cell: (g) => (g.fail_mode ? t(`gateways.mode.${g.fail_mode}`) : '') },
-        { head: `!${t('common.actions')}`, end: true, cell: (g) => <>
-          {g.instance && !g.live && <Danger subtle label={t('gateways.write_off')} title={g.instance} text={t('gateways.write_off_help')} act={() => call('delete', '/admin/v1/gateways/{id}/instances/{instance}', { path: { id: g.id, instance: g.instance } })} changes={lists} />}
-          {!g.deleted && <Danger subtle label={t('common.delete')} title={g.name || g.id} text={t('gateways.delete_help')} act={() => call('delete', '/admin/v1/gateways/{id}', { path: { id: g.id } })} changes={lists} />}
-        </> },
+        ...columns,
       ]} />
       <Try />
       <Dialog opened={making} title={t('gateways.new')} onClose={() => setMaking(false)}>
@@ -44,7 +94,7 @@ const Gateways = () => {
           <Stack>
             <TextInput label={t('common.name')} required data-autofocus {...form.text('name')} />
             <TextInput label={t('gateways.certificate')} description={t('gateways.certificate_help')} {...form.text('certificate_name')} />
-            <TagsInput label={t('tenants.title')} placeholder={v.tenants.length ? '' : t('managers.all_grants')} {...form.pick('tenants')} />
+            <ListPicker of="tenants" label={t('tenants.title')} placeholder={v.tenants.length ? '' : t('managers.all_grants')} {...form.pick('tenants')} />
             <Checkbox label={t('gateways.revocations_only')} description={t('gateways.revocations_only_help')} {...form.flag('revocations_only')} />
             <Submit error={form.rest} busy={create.isPending} label={t('common.create')} />
           </Stack>
@@ -54,7 +104,6 @@ const Gateways = () => {
     </Page>
   )
 }
-export default Gateways
 
 type API = components['schemas']['API']
 

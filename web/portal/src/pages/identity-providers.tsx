@@ -1,4 +1,4 @@
-import { Anchor, Button, Checkbox, Group, NativeSelect, PasswordInput, SimpleGrid, Stack, Switch, TagsInput, Textarea, TextInput } from '@mantine/core'
+import { Anchor, Button, Checkbox, NativeSelect, PasswordInput, SimpleGrid, Stack, Switch, Textarea, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
 import { base, call } from '../api/client'
@@ -7,20 +7,25 @@ import { Check } from '../parts/check'
 import { useForm } from '../parts/form'
 import { idOf, pairsOf, pairsToText } from '../parts/mapping'
 import { extractEntity } from '../parts/metadata'
-import { Copyable, Danger, Failure, fewRows, Listing, Loading, Page, Section, State, Submit, useAct } from '../parts/parts'
+import { Copyable, fewRows, Listing, Page, Section, State, Submit, useAct, type Back } from '../parts/parts'
+import { ListPicker } from '../parts/picker'
+import { Delete, RecordPage, refs, settingsTab, Toggle, Unloaded } from '../parts/record'
+import { kinds } from '../parts/references'
+import { RoleMappingInput } from '../parts/rows-input'
 import { PemInput, TLSFields, tlsOf, tlsValues } from '../parts/server-tls'
 import { Signals } from '../parts/signals'
-import { useText } from '../text/text'
+import { moment, useText } from '../text/text'
 
 const lists = ['providers', 'services'] as const
 type Provider = components['schemas']['IdentityProvider']
 type Service = components['schemas']['ServiceProvider']
 const at = '/identity-providers'
+const back: Back = { to: at, label: 'providers.title' }
 
 const Elsewhere = () => (
   <Routes>
-    <Route path={`${at}/new`}><EditProvider now={{}} /></Route>
-    <Route path={`${at}/new-application`}><EditService now={{}} /></Route>
+    <Route path={`${at}/new`}><NewProvider /></Route>
+    <Route path={`${at}/new-application`}><NewService /></Route>
     <Route path={`${at}/provider/:id`}>{({ id }) => <OneProvider id={decodeURIComponent(id)} />}</Route>
     <Route path={`${at}/application/:id`}>{({ id }) => <OneService id={decodeURIComponent(id)} />}</Route>
     <Route><All /></Route>
@@ -54,14 +59,44 @@ const All = () => {
   )
 }
 
-const back = (label: string) => <Button component={Link} href={at} variant="default">{label}</Button>
+const NewProvider = () => {
+  const t = useText()
+  return <Page title={t('providers.new_provider')} intro={t('providers.providers_help')} back={back}><EditProvider now={{}} /></Page>
+}
 
 const OneProvider = ({ id }: { id: string }) => {
-  const provider = useQuery({ queryKey: ['providers', id], queryFn: ({ signal }) => call('get', '/admin/v1/identity-providers/{id}', { path: { id }, signal }) })
-  if (provider.isPending) return <Loading />
-  if (provider.isError) return <Page title={id}><Failure error={provider.error} /></Page>
-  return <EditProvider now={provider.data} exists key={JSON.stringify(provider.data)} />
+  const t = useText()
+  const path = { id }
+  const provider = useQuery({ queryKey: ['providers', id], queryFn: ({ signal }) => call('get', '/admin/v1/identity-providers/{id}', { path, signal }) })
+  if (!provider.isSuccess) return <Unloaded query={provider} title={id} back={back} />
+  const p = provider.data
+  const saml = p.kind === 'saml'
+  return (
+    <RecordPage
+      title={p.display_name || p.name} back={back} state={<State on={p.enabled} />}
+      actions={<>
+        <Toggle enabled={p.enabled} title={p.name} text={t('providers.disable_help')} changes={lists}
+          set={(enabled) => call('patch', '/admin/v1/identity-providers/{id}', { path, body: { enabled } })} />
+        <Delete back={back} title={p.name} text={t('providers.delete_help')} word={p.name} changes={lists}
+          act={() => call('delete', '/admin/v1/identity-providers/{id}', { path })} />
+      </>}
+      facts={[
+        [t('common.name'), p.name], [t('providers.kind'), saml ? 'SAML 2.0' : 'OpenID Connect'], [t('issuers.issuer'), p.issuer], [t('clients.id'), p.client_id],
+        [t('providers.provision'), t(p.provision ? 'common.yes' : 'common.no')], [t('common.created'), moment(t, p.created_at)],
+      ]}
+      tabs={[
+        settingsTab(<EditProvider now={p} exists key={JSON.stringify(p)} />),
+        !saml && { id: 'signals', label: 'tab.signals', content: <Signals of="providers" id={id} now={p} /> },
+      ]}
+    >
+      <Check intro={t('providers.check_help')} act={() => call('post', '/admin/v1/identity-providers/{id}/check', { path })} />
+    </RecordPage>
+  )
 }
+
+/** credentialOf lets a new secret take the place of a stored key. */
+const credentialOf = (v: Record<'client_secret' | 'private_key' | 'private_key_id', string>) =>
+  (v.client_secret ? { client_secret: v.client_secret, private_key: v.private_key } : { private_key: v.private_key || undefined, private_key_id: v.private_key_id })
 
 const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolean }) => {
   const t = useText()
@@ -69,66 +104,82 @@ const EditProvider = ({ now, exists }: { now: Partial<Provider>; exists?: boolea
   const form = useForm({
     name: now.name ?? '', kind: now.kind ?? 'oidc', display_name: now.display_name ?? '', enabled: now.enabled ?? true, issuer: now.issuer ?? '', client_id: now.client_id ?? '', client_secret: '', metadata: now.metadata ?? '',
     ...tlsValues(now), private_key: '', private_key_id: now.private_key_id ?? '',
-    provision: now.provision ?? false, link_email: now.link_email ?? false, trust_auth_time: now.trust_auth_time ?? false, keep_accounts: false, roles_claim: now.roles_claim ?? '', role_mapping: pairsToText(now.role_mapping), claim_mapping: pairsToText(now.claim_mapping),
+    provision: now.provision ?? false, link_email: now.link_email ?? false, trust_auth_time: now.trust_auth_time ?? false, keep_accounts: false, roles_claim: now.roles_claim ?? '', role_mapping: now.role_mapping ?? [], claim_mapping: pairsToText(now.claim_mapping),
   })
   const v = form.values
   const saml = v.kind === 'saml'
   const path = { id: idOf(v.name) }
-  // A new secret takes the place of a stored key.
-  const credential = v.client_secret ? { client_secret: v.client_secret, private_key: v.private_key } : { private_key: v.private_key || undefined, private_key_id: v.private_key_id }
-  const body = () => ({
-    kind: v.kind, display_name: v.display_name, enabled: v.enabled, provision: v.provision, link_email: v.link_email, trust_auth_time: v.trust_auth_time, role_mapping: pairsOf(v.role_mapping), claim_mapping: pairsOf(v.claim_mapping),
+  const bodyOf = (v: typeof form.values) => ({
+    kind: v.kind, display_name: v.display_name, enabled: v.enabled, provision: v.provision, link_email: v.link_email, trust_auth_time: v.trust_auth_time, role_mapping: v.role_mapping, claim_mapping: pairsOf(v.claim_mapping),
     ...(v.keep_accounts && { keep_accounts: true }), ...(v.roles_claim && { roles_claim: v.roles_claim }), ...(v.issuer && { issuer: v.issuer }),
-    ...tlsOf(v), ...(saml ? { metadata: extractEntity(v.metadata, v.issuer) } : { client_id: v.client_id, ...credential }),
+    ...tlsOf(v), ...(saml ? { metadata: extractEntity(v.metadata, v.issuer) } : { client_id: v.client_id, ...credentialOf(v) }),
   })
-  const save = useAct(() => (exists ? call('patch', '/admin/v1/identity-providers/{id}', { path, body: body() }) : call('post', '/admin/v1/identity-providers', { body: { ...body(), name: v.name } })), lists, () => go(`${at}/provider/${idOf(v.name)}`))
+  const save = useAct(() => (exists ? call('patch', '/admin/v1/identity-providers/{id}', { path, body: form.patch(bodyOf) }) : call('post', '/admin/v1/identity-providers', { body: { ...bodyOf(v), name: v.name } })), lists, () => exists || go(kinds.providers.page(v.name)))
   return (
-    <Page title={exists ? v.display_name || v.name : t('providers.new_provider')} intro={t('providers.providers_help')} actions={back(t('common.back'))}>
-      {exists && <Check intro={t('providers.check_help')} act={() => call('post', '/admin/v1/identity-providers/{id}/check', { path })} />}
-      <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
-        <Stack>
-          <Section title={t('stores.where')}>
-            <Stack>
-              <SimpleGrid cols={{ base: 1, sm: 2 }}>
-                <TextInput label={t('common.name')} description={t('managers.name_help')} required disabled={exists} {...form.text('name')} />
-                <NativeSelect label={t('providers.kind')} disabled={exists} data={[{ value: 'oidc', label: 'OpenID Connect' }, { value: 'saml', label: 'SAML 2.0' }]} value={v.kind} onChange={(e) => form.set('kind', e.currentTarget.value as 'oidc')} />
-                <TextInput label={t('providers.button')} {...form.text('display_name')} />
-                <TextInput label={t('issuers.issuer')} required={!saml} {...form.text('issuer')} />
-                {!saml && <TextInput label={t('clients.id')} required {...form.text('client_id')} />}
-                {!saml && <PasswordInput label={t('clients.secret')} autoComplete="off" placeholder={exists ? t('managers.secret_kept') : ''} {...form.text('client_secret')} />}
-              </SimpleGrid>
-              {!saml && <PemInput label={t('providers.private_key')} description={t('providers.private_key_help')} placeholder={now.private_key ? t('managers.secret_kept') : ''} {...form.text('private_key')} />}
-              {Boolean(v.private_key || now.private_key) && <TextInput label={t('providers.private_key_id')} {...form.text('private_key_id')} />}
-              {saml && <Textarea label={t('providers.metadata')} description={t('providers.metadata_help')} required autosize minRows={2} maxRows={8} {...form.text('metadata')} />}
-              <Switch label={t('common.enabled')} {...form.flag('enabled')} />
-            </Stack>
-          </Section>
-          <Section title={t('issuers.private')}><Stack><TLSFields text={form.text} now={now} /></Stack></Section>
-          <Section title={t('providers.accounts')}>
-            <Stack>
-              <Checkbox label={t('providers.provision')} {...form.flag('provision')} />
-              <Checkbox label={t('providers.link_email')} {...form.flag('link_email')} />
-              <Checkbox label={t('providers.trust_auth_time')} {...form.flag('trust_auth_time')} />
-              {exists && v.issuer !== now.issuer && <Checkbox label={t('providers.keep_accounts')} {...form.flag('keep_accounts')} />}
-              <TextInput label={t('providers.roles_claim')} {...form.text('roles_claim')} />
-              <Textarea label={t('stores.roles')} description={t('stores.mapping_help')} autosize minRows={2} {...form.text('role_mapping')} />
-              <Textarea label={t('stores.claims')} description={t('stores.mapping_help')} autosize minRows={2} {...form.text('claim_mapping')} />
-            </Stack>
-          </Section>
-          <Submit error={form.rest} busy={save.isPending} />
-        </Stack>
-      </form>
-      {exists && !saml && <Signals of="providers" id={path.id} now={now} />}
-      {exists && <Group><Danger label={t('common.delete')} title={v.name} text={t('providers.delete_help')} word={v.name} act={() => call('delete', '/admin/v1/identity-providers/{id}', { path })} changes={lists} done={() => go(at)} /></Group>}
-    </Page>
+    <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+      <Stack>
+        <Section title={t('stores.where')}>
+          <Stack>
+            <SimpleGrid cols={{ base: 1, sm: 2 }}>
+              <TextInput label={t('common.name')} description={t('managers.name_help')} required disabled={exists} {...form.text('name')} />
+              <NativeSelect label={t('providers.kind')} disabled={exists} data={[{ value: 'oidc', label: 'OpenID Connect' }, { value: 'saml', label: 'SAML 2.0' }]} value={v.kind} onChange={(e) => form.set('kind', e.currentTarget.value as 'oidc')} />
+              <TextInput label={t('providers.button')} {...form.text('display_name')} />
+              <TextInput label={t('issuers.issuer')} required={!saml} {...form.text('issuer')} />
+              {!saml && <TextInput label={t('clients.id')} required {...form.text('client_id')} />}
+              {!saml && <PasswordInput label={t('clients.secret')} autoComplete="off" placeholder={exists ? t('managers.secret_kept') : ''} {...form.text('client_secret')} />}
+            </SimpleGrid>
+            {!saml && <PemInput label={t('providers.private_key')} description={t('providers.private_key_help')} placeholder={now.private_key ? t('managers.secret_kept') : ''} {...form.text('private_key')} />}
+            {Boolean(v.private_key || now.private_key) && <TextInput label={t('providers.private_key_id')} {...form.text('private_key_id')} />}
+            {saml && <Textarea label={t('providers.metadata')} description={t('providers.metadata_help')} required autosize minRows={2} maxRows={8} {...form.text('metadata')} />}
+            {!exists && <Switch label={t('common.enabled')} {...form.flag('enabled')} />}
+          </Stack>
+        </Section>
+        <Section title={t('issuers.private')}><Stack><TLSFields text={form.text} now={now} /></Stack></Section>
+        <Section title={t('providers.accounts')}>
+          <Stack>
+            <Checkbox label={t('providers.provision')} {...form.flag('provision')} />
+            <Checkbox label={t('providers.link_email')} {...form.flag('link_email')} />
+            <Checkbox label={t('providers.trust_auth_time')} {...form.flag('trust_auth_time')} />
+            {exists && v.issuer !== now.issuer && <Checkbox label={t('providers.keep_accounts')} {...form.flag('keep_accounts')} />}
+            <TextInput label={t('providers.roles_claim')} {...form.text('roles_claim')} />
+            <RoleMappingInput label={t('stores.roles')} {...form.pick('role_mapping')} />
+            <Textarea label={t('stores.claims')} description={t('stores.mapping_help')} autosize minRows={2} {...form.text('claim_mapping')} />
+          </Stack>
+        </Section>
+        <Submit error={form.rest} busy={save.isPending} />
+      </Stack>
+    </form>
   )
 }
 
+const NewService = () => {
+  const t = useText()
+  return <Page title={t('providers.new_service')} intro={t('providers.services_help')} back={back}><EditService now={{}} /></Page>
+}
+
 const OneService = ({ id }: { id: string }) => {
-  const service = useQuery({ queryKey: ['services', id], queryFn: ({ signal }) => call('get', '/admin/v1/service-providers/{id}', { path: { id }, signal }) })
-  if (service.isPending) return <Loading />
-  if (service.isError) return <Page title={id}><Failure error={service.error} /></Page>
-  return <EditService now={service.data} exists key={JSON.stringify(service.data)} />
+  const t = useText()
+  const path = { id }
+  const service = useQuery({ queryKey: ['services', id], queryFn: ({ signal }) => call('get', '/admin/v1/service-providers/{id}', { path, signal }) })
+  if (!service.isSuccess) return <Unloaded query={service} title={id} back={back} />
+  const s = service.data
+  const ending = { title: s.entity_id, text: t('providers.delete_service_help'), changes: lists }
+  return (
+    <RecordPage
+      title={s.display_name || s.entity_id} back={back} state={<State on={s.enabled} />}
+      actions={<>
+        <Toggle enabled={s.enabled} {...ending} set={(enabled) => call('patch', '/admin/v1/service-providers/{id}', { path, body: { enabled } })} />
+        <Delete back={back} {...ending} act={() => call('delete', '/admin/v1/service-providers/{id}', { path })} />
+      </>}
+      facts={[
+        [t('providers.entity'), s.entity_id], [t('providers.name_format'), t(`providers.format.${s.name_format ?? 'automatic'}`)],
+        [t('providers.only_roles'), refs('roles', s.roles) ?? t('access.everyone')],
+      ]}
+      tabs={[settingsTab(<EditService now={s} exists key={JSON.stringify(s)} />)]}
+    >
+      <Check intro={t('providers.check_service_help')} act={() => call('post', '/admin/v1/service-providers/{id}/check', { path })} />
+    </RecordPage>
+  )
 }
 
 const formats = ['automatic', 'persistent', 'transient', 'email', 'username'] as const
@@ -142,30 +193,26 @@ const EditService = ({ now, exists }: { now: Partial<Service>; exists?: boolean 
   })
   const v = form.values
   const path = { id: idOf(v.entity_id) }
-  const body = () => ({ ...v, entity_id: undefined, metadata: extractEntity(v.metadata, v.entity_id), claim_mapping: pairsOf(v.claim_mapping), name_format: v.name_format === 'automatic' ? undefined : v.name_format })
-  const save = useAct(() => (exists ? call('patch', '/admin/v1/service-providers/{id}', { path, body: { ...body(), name_format: body().name_format ?? null } }) : call('post', '/admin/v1/service-providers', { body: { ...body(), entity_id: v.entity_id || undefined } })), lists, () => go(at))
+  const bodyOf = (v: typeof form.values) => ({ ...v, entity_id: undefined, metadata: extractEntity(v.metadata, v.entity_id), claim_mapping: pairsOf(v.claim_mapping), name_format: v.name_format === 'automatic' ? undefined : v.name_format })
+  const save = useAct(() => (exists ? call('patch', '/admin/v1/service-providers/{id}', { path, body: form.patch(bodyOf) }) : call('post', '/admin/v1/service-providers', { body: { ...bodyOf(v), entity_id: v.entity_id || undefined } })), lists, (s) => exists || go(`${at}/application/${idOf(s.entity_id)}`))
   return (
-    <Page title={exists ? v.display_name || v.entity_id : t('providers.new_service')} intro={t('providers.services_help')} actions={back(t('common.back'))}>
-      {exists && <Check intro={t('providers.check_service_help')} act={() => call('post', '/admin/v1/service-providers/{id}/check', { path })} />}
-      <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
-        <Section title={t('stores.where')}>
-          <Stack>
-            <Textarea label={t('providers.metadata')} description={t('providers.metadata_help')} required autosize minRows={2} maxRows={8} {...form.text('metadata')} />
-            <SimpleGrid cols={{ base: 1, sm: 2 }}>
-              <TextInput label={t('providers.entity')} required disabled={exists} {...form.text('entity_id')} />
-              <TextInput label={t('access.display')} {...form.text('display_name')} />
-              <NativeSelect label={t('providers.name_format')} data={formats.map((value) => ({ value, label: t(`providers.format.${value}`) }))} value={v.name_format} onChange={(e) => form.set('name_format', e.currentTarget.value as 'email')} />
-              <TagsInput label={t('providers.only_roles')} placeholder={v.roles.length ? '' : t('access.everyone')} {...form.pick('roles')} />
-            </SimpleGrid>
-            <Textarea label={t('stores.claims')} description={t('providers.attributes_help')} autosize minRows={2} {...form.text('claim_mapping')} />
-            <Checkbox label={t('providers.encrypt')} {...form.flag('encrypt_assertions')} />
-            <Checkbox label={t('providers.signed')} {...form.flag('signed_requests')} />
-            <Switch label={t('common.enabled')} {...form.flag('enabled')} />
-            <Submit error={form.rest} busy={save.isPending} />
-          </Stack>
-        </Section>
-      </form>
-      {exists && <Group><Danger label={t('common.delete')} title={v.entity_id} text={t('providers.delete_service_help')} act={() => call('delete', '/admin/v1/service-providers/{id}', { path })} changes={lists} done={() => go(at)} /></Group>}
-    </Page>
+    <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+      <Section title={t('stores.where')}>
+        <Stack>
+          <Textarea label={t('providers.metadata')} description={t('providers.metadata_help')} required autosize minRows={2} maxRows={8} {...form.text('metadata')} />
+          <SimpleGrid cols={{ base: 1, sm: 2 }}>
+            <TextInput label={t('providers.entity')} required disabled={exists} {...form.text('entity_id')} />
+            <TextInput label={t('access.display')} {...form.text('display_name')} />
+            <NativeSelect label={t('providers.name_format')} data={formats.map((value) => ({ value, label: t(`providers.format.${value}`) }))} value={v.name_format} onChange={(e) => form.set('name_format', e.currentTarget.value as 'email')} />
+            <ListPicker of="roles" label={t('providers.only_roles')} placeholder={v.roles.length ? '' : t('access.everyone')} {...form.pick('roles')} />
+          </SimpleGrid>
+          <Textarea label={t('stores.claims')} description={t('providers.attributes_help')} autosize minRows={2} {...form.text('claim_mapping')} />
+          <Checkbox label={t('providers.encrypt')} {...form.flag('encrypt_assertions')} />
+          <Checkbox label={t('providers.signed')} {...form.flag('signed_requests')} />
+          {!exists && <Switch label={t('common.enabled')} {...form.flag('enabled')} />}
+          <Submit error={form.rest} busy={save.isPending} />
+        </Stack>
+      </Section>
+    </form>
   )
 }

@@ -1,15 +1,16 @@
-import { Box, Button, Checkbox, Group, NativeSelect, SimpleGrid, Stack, Switch, TagsInput, Text, Textarea, TextInput } from '@mantine/core'
-import { useContext } from 'react'
+import { Alert, Box, Button, Checkbox, Group, NativeSelect, SimpleGrid, Stack, Switch, TagsInput, Text, Textarea, TextInput } from '@mantine/core'
+import { useContext, useState } from 'react'
 import { useLocation } from 'wouter'
-import { call } from '../api/client'
+import { call, Problem } from '../api/client'
 import type { components } from '../api/schema'
 import { ClaimsTrial } from '../parts/claims'
-import { Fields, type Values } from '../parts/fields'
+import { Fields, type Field, type Values } from '../parts/fields'
 import { sure, useForm } from '../parts/form'
-import { idOf, pairsOf, pairsToText } from '../parts/mapping'
-import { NamesInput } from '../parts/names'
-import { Failure, Section, Submit, useAct } from '../parts/parts'
+import { builtIn, idOf, pairsOf, pairsToText } from '../parts/mapping'
+import { Failure, Section, Submit, useAct, type Sure } from '../parts/parts'
+import { ListPicker } from '../parts/picker'
 import { useQuestion } from '../parts/question'
+import { kinds } from '../parts/references'
 import { TLSFields, tlsOf, tlsValues } from '../parts/server-tls'
 import { SessionContext } from '../parts/session'
 import { useText } from '../text/text'
@@ -19,7 +20,7 @@ type Manager = Partial<components['schemas']['KeyManager']>
 type Connector = components['schemas']['Connector']
 
 const columns = { base: 1, sm: 2 }
-const offers = ['registration', 'token_generation', 'out_of_band'] as const
+export const offers = ['registration', 'token_generation', 'out_of_band'] as const
 const endpoints = [
   'token', 'authorize', 'introspect', 'revoke', 'userinfo', 'register', 'scopes', 'jwks', 'display_token', 'display_revoke',
 ] as const
@@ -54,7 +55,7 @@ const bodyOf = (v: Form['values'], now: Manager, connector?: Connector) => {
     permissions: v.permissions.kind === 'public' ? { kind: 'public', roles: [] } : v.permissions,
     constraints: limitsOf(v.constraints, now.constraints),
   }
-  if (now.type === 'resident') return common
+  if (now.type === builtIn) return common
   const keys = v.certificates || (now.certificates && v.endpoints.jwks)
   const isStoredSecret = (value: unknown) => typeof value === 'object' && !Array.isArray(value)
   return {
@@ -65,65 +66,40 @@ const bodyOf = (v: Form['values'], now: Manager, connector?: Connector) => {
   }
 }
 
-type Props = { now: Manager; connector?: Connector; exists?: boolean; readOnly?: boolean }
-
-/** ManagerForm edits every setting of a key manager. */
-export const ManagerForm = ({ now, connector, exists, readOnly }: Props) => {
+/** useGlobalQuestion returns `confirm`, which asks before a key manager becomes global. See useQuestion. */
+const useGlobalQuestion = () => {
   const t = useText()
-  const [, go] = useLocation()
-  const { cluster, tenant } = useContext(SessionContext)
+  const { ask, dialog } = useQuestion()
+  const confirm = () => ask({ title: t('managers.make_global'), body: <Text>{t('managers.global_warning')}</Text>, label: t('managers.global_confirm') })
+  return { confirm, dialog }
+}
+
+export type Part = 'settings' | 'connection' | 'tokens' | 'developers'
+type Props = { now: Manager; part: Part; connector?: Connector; readOnly: boolean }
+
+/** ManagerForm edits one part of a key manager's settings. */
+export const ManagerForm = ({ now, part, connector, readOnly }: Props) => {
+  const t = useText()
   const form = useForm(valuesOf(now))
-  const v = form.values
-  const external = now.type !== 'resident'
-  const mayShare = cluster && tenant === 'default'
-  const path = { id: idOf(v.name) }
-  const question = useQuestion()
-  const save = useAct(async (query: ReturnType<typeof sure>) => {
-    const body = bodyOf(v, now, connector)
-    if (v.global && !now.global && !query.confirm_lockout) {
-      await question.ask({ title: t('managers.make_global'), body: <Text>{t('managers.global_warning')}</Text>, label: t('managers.global_confirm') })
-    }
-    return exists
-      ? call('patch', '/admin/v1/key-managers/{id}', { path, query, body })
-      : call('post', '/admin/v1/key-managers', { body: { ...body, name: v.name, type: now.type } as never })
-  }, ['managers'], () => go(`/key-managers/${path.id}`, { state: { isNew: !exists } }))
-  // A key manager that only validates tokens needs no credentials.
-  const connection = connector?.connection.map((f) => ({ ...f, required: f.required && offers.some((offer) => v[offer]) })) ?? []
+  const question = useGlobalQuestion()
+  const save = useAct(async (query: Sure) => {
+    if (form.values.global && !now.global && !query.confirm_lockout) await question.confirm()
+    return call('patch', '/admin/v1/key-managers/{id}', { path: { id: idOf(form.values.name) }, query, body: form.patch((v) => bodyOf(v, now, connector)) })
+  }, ['managers'])
   const again = sure(save.error)
   return (
     <form onSubmit={(e) => { e.preventDefault(); save.mutate(again, { onError: form.setProblem }) }}>
       <Box component="fieldset" disabled={readOnly} p={0} m={0} bd={0} miw={0}>
         <Stack>
-          <Section title={t('managers.about')}>
-            <Stack>
-              <SimpleGrid cols={columns}>
-                <TextInput label={t('common.name')} description={t('managers.name_help')} required disabled={exists} {...form.text('name')} />
-                <TextInput label={t('access.display')} {...form.text('display_name')} />
-              </SimpleGrid>
-              <Textarea label={t('common.description')} autosize {...form.text('description')} />
-              <Switch label={t('common.enabled')} description={t('managers.enabled_help')} {...form.flag('enabled')} />
-              {external && (
-                <Switch label={t('managers.make_global')} description={t('managers.global_help')} disabled={!mayShare} {...form.flag('global')} />
-              )}
-            </Stack>
-          </Section>
-          {connection.length > 0 && (
-            <Section title={t('managers.connection')} intro={t('managers.connection_help')}>
-              <SimpleGrid cols={columns}>
-                <Fields fields={connection} values={v.connection} onChange={(values) => form.set('connection', values)}
-                  errorOf={(name) => form.errorAt(`connection.${name}`)} exists={exists} />
-              </SimpleGrid>
-            </Section>
-          )}
-          {external && <Section title={t('issuers.private')}><Stack><TLSFields text={form.text} now={now} /></Stack></Section>}
-          {external && <><Endpoints form={form} type={now.type} /><Tokens form={form} /><Claims form={form} connector={connector} /></>}
-          <Developers form={form} exists={exists} />
-          {connector && connector.application.length > 0 && (
-            <Section title={t('managers.limits')} intro={t('managers.limits_help')}>
-              <LimitsInput fields={connector.application} {...form.pick('constraints')} />
-            </Section>
-          )}
-          {/* The form is long, so the button repeats an error that may be out of sight. */}
+          {part === 'settings' && <General form={form} external={now.type !== builtIn} />}
+          {part === 'connection' && <>
+            <Connection form={form} fields={connector?.connection ?? []} exists />
+            <Endpoints form={form} reloadsAs={now.type} />
+            <PrivateServer form={form} now={now} />
+          </>}
+          {part === 'tokens' && <><Tokens form={form} /><Claims form={form} connector={connector} /></>}
+          {part === 'developers' && <><Developers form={form} exists /><Limits form={form} connector={connector} /></>}
+          {/* The button repeats an error, because its field may be on another tab. */}
           {!readOnly && <Submit error={save.error} busy={save.isPending} label={again.confirm_lockout && t('managers.confirm')} />}
         </Stack>
       </Box>
@@ -132,7 +108,151 @@ export const ManagerForm = ({ now, connector, exists, readOnly }: Props) => {
   )
 }
 
-const Endpoints = ({ form, type }: { form: Form; type?: string }) => {
+const mainFields = 3 // of a connector's optional ones; it lists the credentials first
+
+/** NewManagerForm adds a key manager. Its discovery document fills in all settings that the user has not made. */
+export const NewManagerForm = ({ name, connectors }: { name: string; connectors: Connector[] }) => {
+  const t = useText()
+  const [, go] = useLocation()
+  const form = useForm(valuesOf({ name }))
+  const v = form.values
+  const [type, setType] = useState('oidc')
+  const [found, setFound] = useState<Manager & { recognised?: string }>({})
+  const [isOpen, setOpen] = useState(false)
+  const question = useGlobalQuestion()
+  const connectorOf = (type?: string) => connectors.find((c) => c.type === type)
+  const connector = connectorOf(type)
+  const better = found.recognised !== type && connectorOf(found.recognised)
+  const isLoaded = found.type === type && found.well_known_url === v.well_known_url
+
+  const discover = async (type: string) => {
+    const next = await call('post', '/admin/v1/key-managers/discover', { body: { url: v.well_known_url, type, ...tlsOf(v) } })
+    const [before, after] = [found, next].map((m) => valuesOf({ ...m, name, display_name: '' }))
+    const isSame = (a: unknown, b: unknown) => JSON.stringify(a) === JSON.stringify(b)
+    const learned = (Object.keys(after) as (keyof typeof v)[]).filter((key) => isSame(v[key], before[key]) && !isSame(after[key], before[key]))
+    const changes = { ...Object.fromEntries(learned.map((key) => [key, after[key]])), well_known_url: after.well_known_url }
+    form.setValues((now) => ({ ...now, ...changes }))
+    setFound(next)
+    return { next, values: { ...v, ...changes } }
+  }
+  const load = useAct(discover, [], undefined, 'managers.loaded')
+  const create = useAct(async () => {
+    const fresh = v.well_known_url && !isLoaded ? await discover(type) : undefined
+    if (fresh?.next.warnings?.length) throw null // the page shows them, and the next press saves
+    const values = fresh?.values ?? v
+    if (values.global) await question.confirm()
+    const body = { ...bodyOf(values, { ...(fresh?.next ?? found), type }, connector), name: v.name, type }
+    return call('post', '/admin/v1/key-managers', { body: body as never })
+  }, ['managers'], () => go(kinds.managers.page(v.name), { state: { isNew: true } }))
+  const fail = (error: unknown) => {
+    form.setProblem(error)
+    const isInSight = ['', 'url', 'name', ...main.map((f) => `connection.${f.name}`)]
+    if (error instanceof Problem && !isInSight.includes(error.field)) setOpen(true)
+  }
+  const choose = (type: string) => {
+    setType(type)
+    form.setValues((now) => ({ ...now, connection: {}, constraints: [] }))
+  }
+  const main = connector?.connection.filter((f, i) => f.required || i < mainFields) ?? []
+  return (
+    <form onSubmit={(e) => { e.preventDefault(); load.reset(); create.mutate(undefined, { onError: fail }) }}>
+      <Stack>
+        {better && (
+          <Alert color="blue" role="note">
+            <Group justify="space-between">
+              {t('managers.recognised', { type: t.connector(better.display_name) ?? better.type })}
+              <Button size="xs" onClick={() => { choose(better.type); load.mutate(better.type) }}>{t('managers.switch')}</Button>
+            </Group>
+          </Alert>
+        )}
+        <Section>
+          <Stack>
+            <Group align="flex-start" gap="xs">
+              <TextInput label={t('managers.url')} description={t('managers.url_help')} type="url" flex="1 1 16rem" autoFocus data-autofocus
+                {...form.text('well_known_url')} />
+              <Button variant="default" mt={{ xs: 27 }} disabled={!v.well_known_url} loading={load.isPending} onClick={() => { create.reset(); load.mutate(type) }}>
+                {t('managers.read')}
+              </Button>
+            </Group>
+            <SimpleGrid cols={columns}>
+              <TextInput label={t('common.name')} description={t('managers.name_help')} required {...form.text('name')} />
+              <NativeSelect label={t('managers.type')} value={type} onChange={(e) => choose(e.currentTarget.value)}
+                data={connectors.map((c) => ({ value: c.type, label: t.connector(c.display_name) ?? c.type }))} />
+              <ConnectionFields key={type} form={form} fields={main} />
+            </SimpleGrid>
+          </Stack>
+        </Section>
+        <details className="fold" open={isOpen} onToggle={(e) => setOpen(e.currentTarget.open)}>
+          <summary>{t('common.advanced')}</summary>
+          {isOpen && (
+            <Stack>
+              <General form={form} external isNew />
+              <Connection key={type} form={form} fields={connector?.connection.filter((f) => !main.includes(f)) ?? []} />
+              <PrivateServer form={form} />
+              <Endpoints form={form} />
+              <Tokens form={form} />
+              <Claims form={form} connector={connector} />
+              <Developers form={form} />
+              <Limits form={form} connector={connector} />
+            </Stack>
+          )}
+        </details>
+        <Submit error={load.error ?? create.error} busy={create.isPending} />
+      </Stack>
+      {question.dialog}
+    </form>
+  )
+}
+
+const General = ({ form, external, isNew }: { form: Form; external: boolean; isNew?: boolean }) => {
+  const t = useText()
+  const { cluster, tenant } = useContext(SessionContext)
+  const mayShare = cluster && tenant === 'default'
+  return (
+    <Section title={t('managers.about')}>
+      <Stack>
+        {external && <TextInput label={t('access.display')} {...form.text('display_name')} />}
+        <Textarea label={t('common.description')} autosize {...form.text('description')} />
+        {isNew && <Switch label={t('common.enabled')} description={t('managers.enabled_help')} {...form.flag('enabled')} />}
+        {external && <Switch label={t('managers.make_global')} description={t('managers.global_help')} disabled={!mayShare} {...form.flag('global')} />}
+      </Stack>
+    </Section>
+  )
+}
+
+type ConnectionProps = { form: Form; fields: Field[]; exists?: boolean }
+
+const ConnectionFields = ({ form, fields, exists }: ConnectionProps) => {
+  const v = form.values
+  const needsCredentials = offers.some((offer) => v[offer]) // not if it only validates tokens
+  return (
+    <Fields fields={fields.map((f) => ({ ...f, required: f.required && needsCredentials }))} values={v.connection} exists={exists}
+      onChange={(values) => form.set('connection', values)} errorOf={(name) => form.errorAt(`connection.${name}`)} />
+  )
+}
+
+const Connection = (props: ConnectionProps) => {
+  const t = useText()
+  return props.fields.length > 0 && (
+    <Section title={t('managers.connection')} intro={t('managers.connection_help')}>
+      <SimpleGrid cols={columns}><ConnectionFields {...props} /></SimpleGrid>
+    </Section>
+  )
+}
+
+const PrivateServer = ({ form, now }: { form: Form; now?: Manager }) => (
+  <Section title={useText()('issuers.private')}><Stack><TLSFields text={form.text} now={now} /></Stack></Section>
+)
+
+const Limits = ({ form, connector }: { form: Form; connector?: Connector }) => {
+  const t = useText()
+  return connector && connector.application.length > 0 && (
+    <Section title={t('managers.limits')} intro={t('managers.limits_help')}><LimitsInput fields={connector.application} {...form.pick('constraints')} /></Section>
+  )
+}
+
+/** Endpoints edits the endpoints. With `reloadsAs`, the key manager's type, it offers to discover them again. */
+const Endpoints = ({ form, reloadsAs: type }: { form: Form; reloadsAs?: string }) => {
   const t = useText()
   const v = form.values
   const tls = v.client_key ? tlsOf(v) : { ca_certificates: v.ca_certificates } // discovery cannot use a stored key
@@ -141,12 +261,14 @@ const Endpoints = ({ form, type }: { form: Form; type?: string }) => {
   return (
     <Section title={t('managers.endpoints')}>
       <Stack>
-        <Group align="flex-end" gap="xs">
-          <TextInput label={t('managers.url')} type="url" flex="1 1 16rem" {...form.text('well_known_url')} />
-          <Button variant="default" disabled={!v.well_known_url} loading={reload.isPending} onClick={() => reload.mutate()}>
-            {t('managers.reload')}
-          </Button>
-        </Group>
+        {type && (
+          <Group align="flex-end" gap="xs">
+            <TextInput label={t('managers.url')} type="url" flex="1 1 16rem" {...form.text('well_known_url')} />
+            <Button variant="default" disabled={!v.well_known_url} loading={reload.isPending} onClick={() => reload.mutate()}>
+              {t('managers.reload')}
+            </Button>
+          </Group>
+        )}
         <Failure error={reload.error} />
         <SimpleGrid cols={columns}>
           {endpoints.map((name) => (
@@ -219,7 +341,7 @@ const Developers = ({ form, exists }: { form: Form; exists?: boolean }) => {
         <NativeSelect label={t('managers.permissions')} data={kinds} value={permissions.kind}
           onChange={(e) => permit({ kind: e.currentTarget.value as typeof permissions.kind })} />
         {permissions.kind !== 'public' && <>
-          <NamesInput of="roles" label={t('users.roles')} value={permissions.roles} onChange={(roles) => permit({ roles })} />
+          <ListPicker of="roles" label={t('users.roles')} value={permissions.roles} onChange={(roles) => permit({ roles })} />
           {exists && <Group><Button variant="default" loading={preview.isPending} onClick={() => preview.mutate()}>{t('managers.preview')}</Button></Group>}
         </>}
         {losers && <Text size="sm" role="status">{t(losers.length ? 'managers.loses' : 'managers.loses_none', { users: losers.join(', ') })}</Text>}

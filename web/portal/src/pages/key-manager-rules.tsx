@@ -1,36 +1,13 @@
-import { Button, CloseButton, Group, Input, NativeSelect, Stack, TagsInput, TextInput } from '@mantine/core'
-import type { ReactNode } from 'react'
+import { NativeSelect, TagsInput, TextInput } from '@mantine/core'
 import type { components } from '../api/schema'
 import { DurationInput } from '../parts/duration'
 import type { Field } from '../parts/fields'
+import { RowsInput, type Bound } from '../parts/rows-input'
 import { useText } from '../text/text'
 
 type Manager = components['schemas']['KeyManager']
-type Bound<T> = { value: T[]; onChange: (rows: T[]) => void; error?: string }
-type ListProps<T> = Bound<T> & {
-  add: string
-  /** the row that the button adds; without it there is no button */
-  blank?: T
-  children: (row: T, change: (part: Partial<T>) => void) => ReactNode
-}
 
 const wide = '1 1 11rem'
-
-const EditableList = <T,>({ value, onChange, error, add, blank, children }: ListProps<T>) => {
-  const t = useText()
-  return (
-    <Stack gap="sm">
-      {value.map((row, i) => (
-        <Group key={i} align="flex-end" gap="xs">
-          {children(row, (part) => onChange(value.with(i, { ...row, ...part })))}
-          <CloseButton size="lg" aria-label={t('common.remove_row', { n: i + 1 })} onClick={() => onChange(value.toSpliced(i, 1))} />
-        </Group>
-      ))}
-      {error && <Input.Error role="alert">{error}</Input.Error>}
-      {blank && <Group><Button variant="default" onClick={() => onChange([...value, blank])}>{add}</Button></Group>}
-    </Stack>
-  )
-}
 
 const examples = { reference: 'corp_', custom: '[0-9a-f]{32}', jwt: '{"realm": "corp"}' }
 type Handling = { kind: keyof typeof examples; value: string; order: string }
@@ -44,7 +21,7 @@ export const HandlingInput = (bound: Bound<Handling>) => {
   const t = useText()
   const kinds = (Object.keys(examples) as Handling['kind'][]).map((value) => ({ value, label: t(`managers.handling.${value}`) }))
   return (
-    <EditableList<Handling> {...bound} add={t('managers.handling_add')} blank={{ kind: 'reference', value: '', order: '' }}>
+    <RowsInput<Handling> {...bound} add={t('managers.handling_add')} blank={{ kind: 'reference', value: '', order: '' }}>
       {(row, change) => <>
         <NativeSelect label={t('managers.handling_kind')} data={kinds} value={row.kind}
           onChange={(e) => change({ kind: e.currentTarget.value as Handling['kind'] })} />
@@ -53,7 +30,7 @@ export const HandlingInput = (bound: Bound<Handling>) => {
         <TextInput label={t('stores.order')} type="number" min={0} w={110} value={row.order}
           onChange={(e) => change({ order: e.currentTarget.value })} />
       </>}
-    </EditableList>
+    </RowsInput>
   )
 }
 
@@ -74,7 +51,7 @@ export const LimitsInput = ({ fields, ...bound }: Bound<Limit> & { fields: Field
   const free = fields.filter((f) => !bound.value.some((row) => row.field === f.name)).map((f) => f.name)
   const kinds = (['max', 'min', 'range', 'enum', 'regex'] as const).map((value) => ({ value, label: t(`managers.limit.${value}`) }))
   return (
-    <EditableList<Limit> {...bound} add={t('managers.limit_add')} blank={free.length ? blankFor(free[0]) : undefined}>
+    <RowsInput<Limit> {...bound} add={t('managers.limit_add')} blank={free.length ? blankFor(free[0]) : undefined}>
       {(row, change) => <>
         <NativeSelect label={t('managers.limit_field')} flex="2 1 11rem" value={row.field} onChange={(e) => change(blankFor(e.currentTarget.value))}
           data={[row.field, ...free].sort().map((value) => ({ value, label: t.connector(fieldOf(value)?.label) ?? value }))} />
@@ -82,7 +59,7 @@ export const LimitsInput = ({ fields, ...bound }: Bound<Limit> & { fields: Field
           onChange={(e) => change({ kind: e.currentTarget.value as Limit['kind'], values: [] })} />
         <LimitValues limit={row} field={fieldOf(row.field)} onChange={(values) => change({ values })} />
       </>}
-    </EditableList>
+    </RowsInput>
   )
 }
 

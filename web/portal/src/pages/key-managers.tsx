@@ -1,24 +1,24 @@
-import { Alert, Anchor, Badge, Button, Group, NativeSelect, Stack, Text, TextInput } from '@mantine/core'
+import { Alert, Badge, Button, Group, Stack, Text } from '@mantine/core'
 import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { useContext, useState } from 'react'
-import { Link, Route, Switch as Routes, useLocation, useSearch } from 'wouter'
+import { Link, Route, Switch as Routes, useSearch } from 'wouter'
 import { call, root } from '../api/client'
 import type { components } from '../api/schema'
 import { Check } from '../parts/check'
-import { useForm } from '../parts/form'
-import { idOf } from '../parts/mapping'
-import { Danger, Failure, Listing, Loading, Once, Page, Rows, Section, State, useAct } from '../parts/parts'
-import { Signals } from '../parts/signals'
-import { TLSFields, tlsOf, tlsValues } from '../parts/server-tls'
+import { builtIn, idOf } from '../parts/mapping'
+import { Danger, Failure, Listing, Loading, Once, Page, Rows, Section, State, useAct, type Back } from '../parts/parts'
+import { Delete, RecordPage, Ref, refs, RevokeThese, settingsTab, Toggle, Unloaded } from '../parts/record'
+import { managerName } from '../parts/references'
 import { SessionContext } from '../parts/session'
+import { Signals } from '../parts/signals'
 import { Uses } from '../parts/uses'
 import { useWork } from '../parts/work'
 import { moment, useText } from '../text/text'
 import { ManagerCheck } from './key-manager-check'
-import { ManagerForm } from './key-manager-form'
+import { ManagerForm, NewManagerForm, offers, type Part } from './key-manager-form'
 
 const lists = ['managers'] as const
-type Manager = components['schemas']['KeyManager']
+const back: Back = { to: '/key-managers', label: 'managers.title' }
 const useConnectors = () => useQuery({ queryKey: ['connectors'], queryFn: ({ signal }) => call('get', '/admin/v1/connectors', { signal }), staleTime: Infinity })
 
 const KeyManagers = () => (
@@ -36,8 +36,8 @@ const All = () => {
   return (
     <Page title={t('managers.title')} intro={t('managers.intro')} actions={<Button component={Link} href="/key-managers/new">{t('managers.new')}</Button>}>
       <Listing of={['managers']} ask={(page, signal) => call('get', '/admin/v1/key-managers', { query: page, signal })} search={t('common.search_names')} rowKey={(m) => m.name} empty="" columns={[
-        { head: t('common.name'), cell: (m) => <Anchor component={Link} href={`/key-managers/${idOf(m.name)}`}>{m.display_name || m.name}</Anchor> },
-        { head: t('managers.type'), cell: (m) => (m.type === 'resident' ? t('managers.built_in') : (t.connector(products?.find((c) => c.type === m.type)?.display_name) ?? m.type)) },
+        { head: t('common.name'), cell: (m) => <Ref of="managers" value={m.name} name={m.display_name} /> },
+        { head: t('managers.type'), cell: (m) => (m.type === builtIn ? t('app.name') : (t.connector(products?.find((c) => c.type === m.type)?.display_name) ?? m.type)) },
         { head: t('issuers.issuer'), cell: (m) => m.issuer ?? '' },
         { head: t('common.status'), cell: (m) => <Group gap={4}><State on={m.enabled} />{m.global && <Badge variant="light">{t('managers.global')}</Badge>}</Group> },
       ]} />
@@ -60,7 +60,7 @@ const PendingChanges = () => {
   return (
     <Section title={t('managers.pending')} intro={t('managers.pending_help')}>
       <Rows rows={pending.items} rowKey={(e) => `${e.application} ${e.key}`} columns={[
-        { head: t('managers.pending_to'), cell: (e) => e.key_manager },
+        { head: t('managers.pending_to'), cell: (e) => <Ref of="managers" value={e.key_manager} /> },
         { head: t('managers.pending_what'), cell: (e) => <>{t(`managers.pending_${e.action}`)}<Text size="xs" c="dimmed">{e.client_name || e.consumer_key}</Text></> },
         { head: t('common.status'), cell: (e) => <>{e.given_up ? t('managers.pending_given_up') : t('managers.pending_next', { time: moment(t, e.next_at) })}<Text size="xs" c="dimmed">{e.error}</Text></> },
         { head: `!${t('common.actions')}`, end: true, cell: (e) => <Settle of={e} /> },
@@ -85,87 +85,75 @@ const Settle = ({ of: e }: { of: components['schemas']['PendingChange'] }) => {
   )
 }
 
-const Back = () => <Button component={Link} href="/key-managers" variant="default">{useText()('common.back')}</Button>
-
-/** New adds a key manager. It first asks for a URL, from which the server discovers values for the form. ?name suggests a name. */
+/** New adds a key manager. ?name suggests a name. */
 const New = () => {
   const t = useText()
   const name = new URLSearchParams(useSearch()).get('name') ?? ''
-  const [found, setFound] = useState<Partial<Manager> & { recognised?: string }>()
   const connectors = useConnectors()
-  const form = useForm({ url: '', type: 'oidc', ...tlsValues({}) })
-  const discover = useAct((type: string) => call('post', '/admin/v1/key-managers/discover', { body: { url: form.values.url, type, ...tlsOf(form.values) } }), [], setFound)
-  if (found) {
-    const [connector, better] = [found.type, found.recognised].map((type) => connectors.data?.find((c) => c.type === type))
-    return (
-      <Page title={t('managers.new')} intro={t.connector(connector?.display_name)} actions={<Back />}>
-        {better && better !== connector && (
-          <Alert color="blue" role="note">
-            <Group justify="space-between">
-              {t('managers.recognised', { type: t.connector(better.display_name) ?? better.type })}
-              <Button size="xs" loading={discover.isPending} onClick={() => discover.mutate(better.type)}>{t('managers.switch')}</Button>
-            </Group>
-          </Alert>
-        )}
-        <Failure error={discover.error} />
-        <ManagerForm key={found.type} now={{ ...found, ...tlsOf(form.values), name, display_name: '' }} connector={connector} />
-      </Page>
-    )
-  }
+  if (!connectors.isSuccess) return <Unloaded query={connectors} title={t('managers.new')} back={back} />
   return (
-    <Page title={t('managers.new')} intro={t('managers.url_intro')} actions={<Back />}>
-      <Section title={t('managers.where')}>
-        <form onSubmit={(e) => { e.preventDefault(); discover.mutate(form.values.type, { onError: form.setProblem }) }}>
-          <Stack>
-            <TextInput label={t('managers.url')} description={t('managers.url_help')} type="url" required autoFocus data-autofocus {...form.text('url')} />
-            <NativeSelect label={t('managers.type')} data={(connectors.data ?? []).filter((c) => c.type !== 'resident').map((c) => ({ value: c.type, label: t.connector(c.display_name) ?? c.type }))} value={form.values.type} onChange={(e) => form.set('type', e.currentTarget.value)} />
-            <TLSFields text={form.text} />
-            <Failure error={form.rest} />
-            <Group justify="flex-end">
-              <Button variant="default" onClick={() => { discover.reset(); setFound({ type: form.values.type }) }}>{t('managers.by_hand')}</Button>
-              <Button type="submit" loading={discover.isPending}>{t('managers.read')}</Button>
-            </Group>
-          </Stack>
-        </form>
-      </Section>
+    <Page title={t('managers.new')} intro={t('managers.url_intro')} back={back}>
+      <NewManagerForm name={name} connectors={connectors.data.filter((c) => c.type !== builtIn)} />
     </Page>
   )
 }
 
 const One = ({ id }: { id: string }) => {
   const t = useText()
-  const [, go] = useLocation()
   const { cluster, tenant } = useContext(SessionContext)
   const path = { id }
   const connectors = useConnectors()
-  const isNew = Boolean((history.state as { isNew?: boolean } | null)?.isNew)
+  const [isNew] = useState(Boolean((history.state as { isNew?: boolean } | null)?.isNew))
   const manager = useQuery({ queryKey: ['managers', id], queryFn: ({ signal }) => call('get', '/admin/v1/key-managers/{id}', { path, signal }) })
-  if (manager.isPending || connectors.isPending) return <Loading />
-  if (manager.isError) return <Page title={id} actions={<Back />}><Failure error={manager.error} /></Page>
+  if (!manager.isSuccess) return <Unloaded query={manager} title={id} back={back} />
+  if (connectors.isPending) return <Loading />
   const m = manager.data
+  const title = managerName(t, m.name, m.display_name)
   const connector = connectors.data?.find((c) => c.type === m.type)
-  const external = m.type !== 'resident'
+  const external = m.type !== builtIn
   const mayChange = !m.global || (cluster && tenant === 'default')
+  const everywhere = m.global && t('managers.delete_global')
   const uses = <Uses of={['managers', id]} ask={(signal) => call('get', '/admin/v1/key-managers/{id}/usage', { path, signal })} />
+  const form = (part: Part) => <ManagerForm key={JSON.stringify(m)} part={part} now={m} connector={connector} readOnly={!mayChange} />
+  const offered = offers.filter((offer) => m[offer]).map((offer) => t(`managers.${offer}`)).join(', ')
+  const { kind = 'public', roles } = m.permissions ?? {}
   return (
-    <Page title={m.display_name || m.name} intro={external ? t.connector(connector?.display_name) : t('managers.built_in')} actions={<Back />}>
-      <Failure error={connectors.error} />
-      {!mayChange && <Shared name={m.name} />}
-      {uses}
-      {external ? <ManagerCheck id={id} isNew={isNew} mayChange={mayChange} /> : <Check intro={t('managers.check_own')} act={() => call('post', '/admin/v1/key-managers/{id}/check', { path, body: {} })} />}
-      <ManagerForm key={JSON.stringify(m)} now={m} connector={connector} exists readOnly={!mayChange} />
-      {external && mayChange && m.issuer && <Signals of="managers" id={id} now={m} />}
-      {mayChange && <NotifyCredential id={id} />}
-      {external && connector?.abilities.includes('scopes') && <RemoteScopes id={id} mayCopy={mayChange} />}
-      {external && <Compare id={id} />}
-      {external && mayChange && (
-        <Group>
-          <Danger label={t('common.delete')} title={m.name} word={m.name} force={t('managers.delete_used')}
-            text={<>{t('managers.delete_help')} {m.global && t('managers.delete_global')}{uses}</>} changes={lists}
-            act={({ force }) => call('delete', '/admin/v1/key-managers/{id}', { path, query: { force } })} done={() => go('/key-managers')} />
-        </Group>
-      )}
-    </Page>
+    <RecordPage
+      title={title} intro={m.description} back={back} state={<><State on={m.enabled} />{m.global && <Badge variant="light">{t('managers.global')}</Badge>}</>}
+      actions={<>
+        <RevokeThese of={{ all: '', key_manager: m.name }} />
+        {mayChange && (
+          <Toggle enabled={m.enabled} title={title} text={<>{t('managers.enabled_help')} {everywhere}{uses}</>} changes={lists}
+            set={(enabled, query) => call('patch', '/admin/v1/key-managers/{id}', { path, query, body: { enabled } })} />
+        )}
+        {external && mayChange && (
+          <Delete back={back} title={m.name} word={m.name} force={t('managers.delete_used')} text={<>{t('managers.delete_help')} {everywhere}{uses}</>}
+            changes={lists} act={({ force }) => call('delete', '/admin/v1/key-managers/{id}', { path, query: { force } })} />
+        )}
+      </>}
+      notices={<><Failure error={connectors.error} />{!mayChange && <Shared name={m.name} />}</>}
+      facts={[
+        [t('common.name'), external && m.name], [t('managers.type'), external ? t.connector(connector?.display_name) : t('app.name')], [t('issuers.issuer'), m.issuer],
+        [t('managers.use'), external && t(`managers.use.${m.token_type ?? 'direct'}`)], [t('managers.developers'), offered],
+        [t('clients.grants'), m.grant_types?.map((g) => g.split(':').pop()).join(', ') || t('managers.all_grants')],
+        [t('managers.permissions'), <>{t(`managers.permission.${kind}`)}{kind !== 'public' && <>: {refs('roles', roles)}</>}</>], [t('common.used_by'), uses],
+      ]}
+      tabs={[
+        external && { id: 'connection', label: 'managers.connection', content: form('connection') },
+        external && { id: 'tokens', label: 'tab.tokens', content: form('tokens') },
+        { id: 'developers', label: 'tab.developers', content: form('developers') },
+        mayChange && { id: 'signals', label: 'tab.signals', content: <>{external && m.issuer && <Signals of="managers" id={id} now={m} />}<NotifyCredential id={id} /></> },
+        external && { id: 'comparison', label: 'tab.comparison', content: <>
+          {connector?.abilities.includes('scopes') && <RemoteScopes id={id} mayCopy={mayChange} />}
+          <Compare id={id} />
+        </> },
+        settingsTab(form('settings')),
+      ]}
+    >
+      {external
+        ? <ManagerCheck id={id} isNew={isNew} mayChange={mayChange} />
+        : <Check intro={t('managers.check_own')} act={() => call('post', '/admin/v1/key-managers/{id}/check', { path, body: {} })} />}
+    </RecordPage>
   )
 }
 

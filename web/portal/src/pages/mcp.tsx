@@ -1,19 +1,19 @@
-import { Anchor, Autocomplete, Button, Checkbox, CloseButton, Group, Stack, Switch, Text, Textarea, TextInput } from '@mantine/core'
+import { Anchor, Autocomplete, Button, Checkbox, CloseButton, Group, Stack, Text, Textarea, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useContext, useState } from 'react'
 import { Link, useLocation } from 'wouter'
 import { base, call, Problem, root } from '../api/client'
 import type { components } from '../api/schema'
-import { Decisions } from '../parts/decisions'
 import { useForm, words } from '../parts/form'
 import { idOf } from '../parts/mapping'
 import { findMissing, MissingNames, replaceWord } from '../parts/missing'
-import { Copyable, Page, Section, Submit, useAct } from '../parts/parts'
+import { Copyable, Section, Submit, useAct } from '../parts/parts'
+import { Picker } from '../parts/picker'
 import { SessionContext, useOwns, useRights } from '../parts/session'
 import { quote } from '../parts/snippets'
 import { Warnings } from '../parts/warnings'
 import { useText } from '../text/text'
-import { accessBody, AccessFields, accessOf, DeleteAPI, OwnerOnly, useLossCheck } from './api-access'
+import { accessBody, AccessFields, accessOf, membersOf, OwnerOnly, useLossCheck } from './api-access'
 
 type API = components['schemas']['API']
 type Rule = { method: string; name: string; scopes: string }
@@ -32,10 +32,12 @@ const createScope = async (name: string) => {
   }
 }
 
+const usePolicy = () => useQuery({ queryKey: ['registration'], queryFn: ({ signal }) => call('get', '/admin/v1/registration-policy', { signal }) })
+
 const resourceOf = ({ method, name, scopes }: Rule) => ({ ...(method === toolsCall && name ? { tool: name } : { mcp_method: method, mcp_name: name || undefined }), scopes: words(scopes) })
 
-/** MCPServer connects a new MCP server, or edits the server `now`. Settings that the form does not show are kept. */
-export const MCPServer = ({ now }: { now?: API }) => {
+/** MCPForm connects a new MCP server, or edits the server `now`. Settings that the form does not show are kept. */
+export const MCPForm = ({ now }: { now?: API }) => {
   const t = useText()
   const { admin } = useRights()
   const [, go] = useLocation()
@@ -43,88 +45,83 @@ export const MCPServer = ({ now }: { now?: API }) => {
   const losses = useLossCheck()
   const paths = (now?.resources ?? []).filter((r) => r.path)
   const form = useForm({
-    name: now?.name ?? '', audience: now?.audience?.[0] ?? '', scopes: (now?.scopes ?? []).join(' '), enabled: now?.enabled ?? true, open: false, documents: false,
+    name: now?.name ?? '', audience: now?.audience?.[0] ?? '', scopes: (now?.scopes ?? []).join(' '), open: false, documents: false,
     description: now?.description ?? '',
     ...accessOf(now),
     resources: (now?.resources ?? []).filter((r) => !r.path).map((r): Rule => ({ method: r.mcp_method ?? toolsCall, name: r.tool ?? r.mcp_name ?? '', scopes: (r.scopes ?? []).join(' ') })),
   })
   const v = form.values
-  const policy = useQuery({ queryKey: ['registration'], queryFn: ({ signal }) => call('get', '/admin/v1/registration-policy', { signal }) })
+  const policy = usePolicy()
   const path = { id: useContext(SessionContext).tenant }
   const tenant = useQuery({ queryKey: ['tenants', path.id], enabled: admin, queryFn: ({ signal }) => call('get', '/admin/v1/tenants/{id}', { path, signal }) })
   const change = (i: number, part: Partial<Rule>) => form.set('resources', v.resources.with(i, { ...v.resources[i], ...part }))
   // A later step can fail after the server is stored. The next attempt must then update it.
   const [stored, setStored] = useState(Boolean(now))
+  const bodyOf = (v: typeof form.values) => ({
+    name: v.name, kind: 'mcp' as const, audience: [v.audience.trim(), ...(now?.audience ?? []).slice(1)], scopes: words(v.scopes),
+    resources: [...v.resources.map(resourceOf), ...paths], description: v.description || undefined, ...accessBody(v),
+  })
   const save = useAct(
     async () => {
-      const rules = v.resources.map(resourceOf)
-      const body = {
-        name: v.name, kind: 'mcp' as const, audience: [v.audience.trim(), ...(now?.audience ?? []).slice(1)], scopes: words(v.scopes), enabled: v.enabled, resources: [...rules, ...paths],
-        description: v.description || undefined,
-        ...accessBody(v),
-      }
-      const changed = { ...now, ...body, created_at: undefined, warnings: undefined }
-      if (now) await losses.confirm(changed)
+      const body = bodyOf(v)
+      if (now) await losses.confirm({ ...membersOf(now), ...body })
       // A likely typing mistake is not created, so the server refuses it.
-      const missing = await findMissing('scopes', [...body.scopes, ...rules.flatMap((r) => r.scopes)])
+      const missing = await findMissing('scopes', [...body.scopes, ...v.resources.flatMap((r) => words(r.scopes))])
       for (const { name } of missing.filter((m) => !m.similar)) await createScope(name)
-      await (stored ? call('put', '/admin/v1/apis/{id}', { path: { id: idOf(v.name) }, body: changed }) : call('post', '/admin/v1/apis', { body }))
+      const at = { path: { id: idOf(v.name) } }
+      if (now) await call('patch', '/admin/v1/apis/{id}', { ...at, body: form.patch(bodyOf) })
+      else await (stored ? call('put', '/admin/v1/apis/{id}', { ...at, body }) : call('post', '/admin/v1/apis', { body }))
       setStored(true)
       if (!admin) return
       if (v.documents) await call('patch', '/admin/v1/tenants/{id}', { path, body: { client_id_metadata_documents: 'all' } })
       if (v.open) await call('put', '/admin/v1/registration-policy', { body: { ...(await call('get', '/admin/v1/registration-policy')), open: true } })
     },
     lists,
-    () => go(`/apis/${idOf(v.name)}`),
+    () => now || go(`/apis/${idOf(v.name)}`),
   )
   return (
-    <Page title={now?.name ?? t('mcp.new')} intro={t('mcp.intro')} actions={<>{now && <Button component={Link} href={`/explain?${new URLSearchParams({ api: now.name })}`} variant="light">{t('apis.try')}</Button>}<Button component={Link} href="/apis" variant="default">{t('common.back')}</Button></>}>
-      {now && <Setup api={now} isClosed={policy.data?.open === false} />}
-      {now && isOwner && <Decisions api={now.name} />}
-      <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
-        <OwnerOnly isOwner={isOwner}>
-          <Section title={t('mcp.server')}>
-            <Stack>
-              <TextInput label={t('common.name')} description={t('apis.name_help')} required disabled={stored} {...form.text('name')} />
-              <TextInput label={t('mcp.address')} description={t('mcp.address_help')} placeholder="https://mcp.example.com/mcp" type="url" required {...form.text('audience')} />
-              <Textarea label={t('common.description')} description={t('apis.for_developers')} autosize maxRows={8} {...form.text('description')} />
-              {tenant.data?.client_id_metadata_documents === 'off' && <Checkbox label={t('mcp.documents')} description={t('mcp.documents_help')} {...form.flag('documents')} />}
-              {admin && policy.data?.open === false && <Checkbox label={t('mcp.open')} description={t('mcp.open_help')} {...form.flag('open')} />}
-              {now && <Switch label={t('common.enabled')} description={t('apis.enabled_help')} {...form.flag('enabled')} />}
-            </Stack>
-          </Section>
-          <AccessFields form={form} intro={t('mcp.needs_open')} />
-          <Section title={t('apis.scopes')} intro={t('mcp.scopes_created')}>
-            <Stack>
-              <TextInput label={t('mcp.wide')} description={t('mcp.wide_help')} placeholder="orders:read" {...form.text('scopes')} />
-              {v.resources.map((r, i) => (
-                <Group key={i} align="flex-end" wrap="wrap" pt="sm" style={ruled}>
-                  <Autocomplete label={t('mcp.method')} required data={[toolsCall, 'resources/read', 'prompts/get']} filter={({ options }) => options} value={r.method} onChange={(method) => change(i, { method })} style={wide} />
-                  <TextInput label={t(r.method === toolsCall ? 'mcp.tool' : 'mcp.target')} placeholder={t('mcp.any')} value={r.name} onChange={(e) => change(i, { name: e.currentTarget.value })} style={wide} />
-                  <TextInput label={t('mcp.further')} placeholder="orders:admin" value={r.scopes} onChange={(e) => change(i, { scopes: e.currentTarget.value })} style={wide} />
-                  <CloseButton size="lg" aria-label={`${t('common.delete')}: ${r.method} ${r.name}`} onClick={() => form.set('resources', v.resources.toSpliced(i, 1))} />
-                </Group>
-              ))}
-              <MissingNames of="scopes" onlyTypos names={[v.scopes, ...v.resources.map((r) => r.scopes)].flatMap(words)}
-                replace={(name, by) => form.setValues({ ...v, scopes: replaceWord(v.scopes, name, by), resources: v.resources.map((r) => ({ ...r, scopes: replaceWord(r.scopes, name, by) })) })} />
-              {form.errorOf('resources') && <Text c="red" size="sm" role="alert">{form.errorOf('resources')}</Text>}
-              <Group>
-                <Button variant="default" onClick={() => form.set('resources', [...v.resources, { method: toolsCall, name: '', scopes: '' }])}>{t('mcp.add')}</Button>
-                {now && isOwner && <Anchor component={Link} href="/access" size="sm">{t('mcp.roles')}</Anchor>}
+    <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+      <OwnerOnly isOwner={isOwner}>
+        <Section title={t('mcp.server')}>
+          <Stack>
+            <TextInput label={t('common.name')} description={t('apis.name_help')} required disabled={stored} {...form.text('name')} />
+            <TextInput label={t('mcp.address')} description={t('mcp.address_help')} placeholder="https://mcp.example.com/mcp" type="url" required {...form.text('audience')} />
+            <Textarea label={t('common.description')} description={t('apis.for_developers')} autosize maxRows={8} {...form.text('description')} />
+            {tenant.data?.client_id_metadata_documents === 'off' && <Checkbox label={t('mcp.documents')} description={t('mcp.documents_help')} {...form.flag('documents')} />}
+            {admin && policy.data?.open === false && <Checkbox label={t('mcp.open')} description={t('mcp.open_help')} {...form.flag('open')} />}
+          </Stack>
+        </Section>
+        <AccessFields form={form} intro={t('mcp.needs_open')} />
+        <Section title={t('apis.scopes')} intro={t('mcp.scopes_created')}>
+          <Stack>
+            <Picker of="scopes" several label={t('mcp.wide')} description={t('mcp.wide_help')} placeholder="orders:read" {...form.pick('scopes')} />
+            {v.resources.map((r, i) => (
+              <Group key={i} align="flex-end" wrap="wrap" pt="sm" style={ruled}>
+                <Autocomplete label={t('mcp.method')} required data={[toolsCall, 'resources/read', 'prompts/get']} filter={({ options }) => options} value={r.method} onChange={(method) => change(i, { method })} style={wide} />
+                <TextInput label={t(r.method === toolsCall ? 'mcp.tool' : 'mcp.target')} placeholder={t('mcp.any')} value={r.name} onChange={(e) => change(i, { name: e.currentTarget.value })} style={wide} />
+                <Picker of="scopes" several label={t('mcp.further')} placeholder="orders:admin" value={r.scopes} onChange={(scopes) => change(i, { scopes })} style={wide} />
+                <CloseButton size="lg" aria-label={`${t('common.delete')}: ${r.method} ${r.name}`} onClick={() => form.set('resources', v.resources.toSpliced(i, 1))} />
               </Group>
-            </Stack>
-          </Section>
-          {isOwner && <Submit error={form.rest} busy={save.isPending} label={now ? undefined : t('mcp.connect')} />}
-        </OwnerOnly>
-      </form>
-      {now && isOwner && <DeleteAPI name={now.name} />}
+            ))}
+            <MissingNames of="scopes" onlyTypos names={[v.scopes, ...v.resources.map((r) => r.scopes)].flatMap(words)}
+              replace={(name, by) => form.setValues({ ...v, scopes: replaceWord(v.scopes, name, by), resources: v.resources.map((r) => ({ ...r, scopes: replaceWord(r.scopes, name, by) })) })} />
+            {form.errorOf('resources') && <Text c="red" size="sm" role="alert">{form.errorOf('resources')}</Text>}
+            <Group>
+              <Button variant="default" onClick={() => form.set('resources', [...v.resources, { method: toolsCall, name: '', scopes: '' }])}>{t('mcp.add')}</Button>
+              {now && isOwner && <Anchor component={Link} href="/access" size="sm">{t('mcp.roles')}</Anchor>}
+            </Group>
+          </Stack>
+        </Section>
+        {isOwner && <Submit error={form.rest} busy={save.isPending} label={now ? undefined : t('mcp.connect')} />}
+      </OwnerOnly>
       {losses.dialog}
-    </Page>
+    </form>
   )
 }
 
 /** Setup shows what to paste into the proxy and into a client. */
-const Setup = ({ api, isClosed }: { api: API; isClosed: boolean }) => {
+export const Setup = ({ api }: { api: API }) => {
+  const isClosed = usePolicy().data?.open === false
   const { admin } = useRights()
   const t = useText()
   const address = api.audience?.[0] ?? ''

@@ -2,20 +2,19 @@ import { Checkbox, NativeSelect, SimpleGrid, Stack, Textarea, TextInput } from '
 import { useQuery } from '@tanstack/react-query'
 import { useContext, useState } from 'react'
 import { call } from '../api/client'
-import { RulesInput, rulesOf, rulesText } from '../parts/claim-rules'
+import { RulesInput, rulesOf, rulesToRows } from '../parts/claim-rules'
 import { DurationInput } from '../parts/duration'
 import { numberOf, useForm, words } from '../parts/form'
 import { Failure, Loading, Page, Section, Submit, useAct } from '../parts/parts'
+import { AudiencePicker } from '../parts/picker'
 import { SessionContext } from '../parts/session'
 import type { Key } from '../text/en'
 import { useText } from '../text/text'
 
 const times = ['access_token_lifetime', 'user_access_token_lifetime', 'refresh_token_lifetime', 'refresh_idle_lifetime', 'id_token_lifetime'] as const
 const sessions = ['session_lifetime', 'session_idle_lifetime'] as const
-const numbers = ['password_min_length', 'lockout_failures'] as const
 const demands = ['require_pkce', 'require_pushed_authorization_requests', 'require_signed_request_object', 'dpop_bound_access_tokens'] as const
 const scopes = ['narrow_scopes', 'refuse_unknown_scopes'] as const
-const texts = ['default_audience', 'password_help_url', 'password_help_text'] as const
 const others = ['wso2_compatibility', 'session_management'] as const
 
 const lists = ['tenants'] as const
@@ -40,12 +39,19 @@ const Form = ({ now }: { now: Tenant }) => {
   const flags = (names: readonly (keyof Tenant)[]) => Object.fromEntries(names.map((n) => [n, Boolean(now[n])]))
   const allowed = now.client_id_metadata_documents ?? 'off'
   const [documents, setDocuments] = useState<'off' | 'listed' | 'all'>(Array.isArray(allowed) ? 'listed' : allowed)
-  const form = useForm<Record<string, string | boolean>>({ client_id_metadata_documents: Array.isArray(allowed) ? allowed.join('\n') : '', redirect_schemes: (now.redirect_schemes ?? []).join(' '), ...text([...times, ...sessions, ...numbers, ...texts, 'outage_bound']), ...flags([...demands, ...scopes, ...others, 'disable_forgot_password']) })
-  const rules = useForm({ claim_rules: rulesText(now.claim_rules) })
+  const form = useForm<Record<string, string | boolean>>({ client_id_metadata_documents: Array.isArray(allowed) ? allowed.join('\n') : '', redirect_schemes: (now.redirect_schemes ?? []).join(' '), ...text([...times, ...sessions, 'default_audience', 'outage_bound']), ...flags([...demands, ...scopes, ...others]) })
+  const rules = useForm({ claim_rules: rulesToRows(now.claim_rules) })
   const save = useAct(async () => {
-    const body = Object.fromEntries(Object.entries(form.values).map(([name, v]) => [name, typeof v === 'boolean' ? v : v === '' ? null : (texts as readonly string[]).includes(name) ? v.trim() : numberOf(v)]))
-    const hosts = words(String(form.values.client_id_metadata_documents))
-    return call('patch', '/admin/v1/tenants/{id}', { path: { id: now.id }, body: { ...body, claim_rules: rulesOf(t, rules.values.claim_rules), redirect_schemes: words(String(form.values.redirect_schemes)), client_id_metadata_documents: documents === 'listed' ? hosts : documents } })
+    const body = {
+      ...form.patch((v) => ({
+        ...Object.fromEntries(Object.entries(v).map(([name, value]) => [name, typeof value === 'boolean' ? value : value === '' ? null : numberOf(value)])),
+        default_audience: String(v.default_audience) || null, redirect_schemes: words(String(v.redirect_schemes)), client_id_metadata_documents: undefined,
+      })),
+      ...rules.patch((v) => ({ claim_rules: rulesOf(t, v.claim_rules) })),
+    }
+    const hosts = documents === 'listed' ? words(String(form.values.client_id_metadata_documents)) : documents
+    const client_id_metadata_documents = JSON.stringify(hosts) === JSON.stringify(allowed) ? undefined : hosts
+    return call('patch', '/admin/v1/tenants/{id}', { path: { id: now.id }, body: { ...body, client_id_metadata_documents } })
   }, lists)
   const defaults: Record<string, number | undefined> = {
     ...now.defaults, user_access_token_lifetime: Math.max(0, Number(form.values.access_token_lifetime)) || now.defaults?.access_token_lifetime,
@@ -54,9 +60,6 @@ const Form = ({ now }: { now: Tenant }) => {
     const preset = name === 'refresh_idle_lifetime' ? { placeholder: t('policy.default_idle'), unit: 'day' as const } : { preset: defaults[name] }
     return <DurationInput key={name} label={t(`policy.${name}`)} {...preset} {...form.pick(name)} />
   }
-  const field = (name: (typeof numbers)[number]) => (
-    <TextInput key={name} label={t(`policy.${name}`)} placeholder={t('policy.default', { n: defaults[name] ?? '–' })} inputMode="numeric" {...form.text(name)} />
-  )
   const box = (name: string) => <Checkbox key={name} label={t(`policy.${name}` as Key)} description={t(`policy.${name}_help` as Key)} {...form.flag(name)} />
   return (
     <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: (error) => { form.setProblem(error); rules.setProblem(error) } }) }}>
@@ -65,7 +68,7 @@ const Form = ({ now }: { now: Tenant }) => {
         <Section title={t('policy.sessions')} intro={t('policy.sessions_help')}><SimpleGrid cols={{ base: 1, sm: 2 }}>{sessions.map(lifetime)}</SimpleGrid></Section>
         <Section title={t('policy.outage')} intro={t('policy.outage_help')}><DurationInput placeholder={t('common.disabled')} label={t('policy.outage_bound')} description={t('policy.outage_bound_help')} {...form.pick('outage_bound')} /></Section>
         <Section title={t('policy.demands')}><Stack gap="sm">{demands.map(box)}</Stack></Section>
-        <Section title={t('policy.scopes')}><Stack gap="sm">{scopes.map(box)}<TextInput label={t('audience.default')} description={t('audience.default_help')} placeholder={now.issuer} {...form.text('default_audience')} /></Stack></Section>
+        <Section title={t('policy.scopes')}><Stack gap="sm">{scopes.map(box)}<AudiencePicker placeholder={now.issuer} {...form.pick('default_audience')} /></Stack></Section>
         <Section title={t('rules.title')}>
           <RulesInput {...rules.pick('claim_rules')} />
         </Section>
@@ -80,14 +83,6 @@ const Form = ({ now }: { now: Tenant }) => {
           </Stack>
         </Section>
         <Section title={t('policy.others')}><Stack gap="sm">{others.map(box)}<TextInput label={t('policy.redirect_schemes')} description={t('policy.redirect_schemes_help')} {...form.text('redirect_schemes')} /></Stack></Section>
-        <Section title={t('mail.forgotten')} intro={t('mail.forgotten_help')}>
-          <Stack gap="sm">
-            <TextInput label={t('mail.help_url')} {...form.text('password_help_url')} />
-            <TextInput label={t('mail.help_text')} {...form.text('password_help_text')} />
-            {box('disable_forgot_password')}
-          </Stack>
-        </Section>
-        <Section title={t('policy.passwords')}><SimpleGrid cols={{ base: 1, sm: 2 }}>{numbers.map(field)}</SimpleGrid></Section>
         <Submit error={rules.rest && form.rest} busy={save.isPending} />
       </Stack>
     </form>

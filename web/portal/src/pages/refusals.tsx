@@ -5,13 +5,19 @@ import { useState } from 'react'
 import { useSearch } from 'wouter'
 import { call } from '../api/client'
 import { Failure, Loading, Page } from '../parts/parts'
+import { Picker } from '../parts/picker'
 import { RefusalRows } from '../parts/usage'
 import { useText } from '../text/text'
 
 /** Refusals lists the tenant's recently refused requests. ?request_id and ?client_id fill in the filters. */
 const Refusals = () => {
+  const search = useSearch()
+  return <List given={new URLSearchParams(search)} key={search} />
+}
+export default Refusals
+
+const List = ({ given }: { given: URLSearchParams }) => {
   const t = useText()
-  const given = new URLSearchParams(useSearch())
   const [typed, setTyped] = useState({ request: given.get('request_id') ?? '', client: given.get('client_id') ?? '' })
   const [asked] = useDebouncedValue(typed, 300)
   const query = { request_id: asked.request.trim() || undefined, client_id: asked.client.trim() || undefined, consistency: 'stale' as const }
@@ -20,7 +26,7 @@ const Refusals = () => {
     <Page title={t('refusals.title')} intro={t('refusals.intro')}>
       <SimpleGrid cols={{ base: 1, sm: 2 }}>
         <TextInput label={t('refusals.request_id')} value={typed.request} onChange={(e) => setTyped({ ...typed, request: e.currentTarget.value })} />
-        <TextInput label={t('refusals.client_id')} value={typed.client} onChange={(e) => setTyped({ ...typed, client: e.currentTarget.value })} />
+        <Picker of="clients" label={t('refusals.client_id')} value={typed.client} onChange={(client) => setTyped({ ...typed, client })} />
       </SimpleGrid>
       <Failure error={found.error} />
       {found.isPending && <Loading />}
@@ -28,4 +34,3 @@ const Refusals = () => {
     </Page>
   )
 }
-export default Refusals

@@ -5,8 +5,8 @@ import { call } from '../api/client'
 import type { components } from '../api/schema'
 import { DurationInput } from '../parts/duration'
 import { numberOf, useForm } from '../parts/form'
-import { NamesInput } from '../parts/names'
 import { Danger, Dialog, Failure, fewRows, Listing, Loading, Once, Page, Section, Submit, useAct } from '../parts/parts'
+import { ListPicker } from '../parts/picker'
 import { count, duration, moment, useText } from '../text/text'
 
 const lists = ['registration'] as const
@@ -114,7 +114,7 @@ const Rules = ({ now }: { now: Policy }) => {
           <Issuers value={v.statement_issuers} onChange={(x) => form.set('statement_issuers', x)} error={form.errorOf('statement_issuers')} />
           <TagsInput label={t('clients.grants')} placeholder={v.grant_types.length ? '' : 'authorization_code, refresh_token'} {...form.pick('grant_types')} />
           <TagsInput label={t('clients.origins')} description={t('registration.origins_help')} {...form.pick('allowed_origins')} />
-          <NamesInput of="scopes" label={t('clients.scope')} description={t('registration.scopes_help')} {...form.pick('scopes')} />
+          <ListPicker of="scopes" label={t('clients.scope')} description={t('registration.scopes_help')} {...form.pick('scopes')} />
           <SimpleGrid cols={{ base: 1, sm: 3 }}>
             {limits.map((name) => <TextInput key={name} label={t(`registration.${name}`)} inputMode="numeric" placeholder={t('common.default')} {...form.text(name)} />)}
             <DurationInput label={t('registration.unused_lifetime')} unit="day" {...form.pick('unused_lifetime')} />

@@ -1,60 +1,105 @@
 import { Alert, Button, NativeSelect, Stack, Text, Textarea, TextInput } from '@mantine/core'
 import { useDebouncedValue } from '@mantine/hooks'
 import { useQuery } from '@tanstack/react-query'
-import { useState } from 'react'
+import { useEffect, useState } from 'react'
 import { useSearch } from 'wouter'
 import { call, stream } from '../api/client'
 import type { components } from '../api/schema'
 import { useExplain, useForm } from '../parts/form'
-import { NamesInput } from '../parts/names'
+import { builtIn } from '../parts/mapping'
 import { Failure, Page, Section, Submit, useAct } from '../parts/parts'
+import { Picker } from '../parts/picker'
+import { useQuestion } from '../parts/question'
 import { Endings, Receipt } from '../parts/receipt'
+import { managerName } from '../parts/references'
 import { useWork } from '../parts/work'
 import { count, useText } from '../text/text'
 
-const kinds = ['token', 'client_id', 'subject', 'application', 'root'] as const
+const kinds = ['token', 'client_id', 'subject', 'application', 'root', 'all'] as const
 type Kind = (typeof kinds)[number]
 type Revocation = components['schemas']['Revocation']
 
 // Third-party tokens can be revoked by these kinds of target. Our gateways enforce the revocation.
-const foreign: readonly Kind[] = ['token', 'client_id', 'subject']
+const foreign: readonly Kind[] = ['token', 'client_id', 'subject', 'all']
+
+type Target = Record<string, string | boolean>
 
 /** Revoke is the revocation page. The URL can preselect the target, as in ?client_id=orders&key_manager=corp. */
 const Revoke = () => {
+  const search = useSearch()
+  return <Form asked={new URLSearchParams(search)} key={search} />
+}
+export default Revoke
+
+const Form = ({ asked }: { asked: URLSearchParams }) => {
   const t = useText()
-  const asked = new URLSearchParams(useSearch())
   const first = kinds.find((k) => k !== 'token' && asked.has(k))
-  const form = useForm({ kind: (first ?? 'token') as Kind, value: (first && asked.get(first)) ?? '', key_manager: asked.get('key_manager')?.replace(/^resident$/, '') ?? '' })
+  const form = useForm({ kind: (first ?? 'token') as Kind, value: (first && asked.get(first)) ?? '', key_manager: asked.get('key_manager') ?? '' })
   const v = form.values
-  const target = { [v.kind]: v.value.trim(), ...(foreign.includes(v.kind) && v.key_manager && { key_manager: v.key_manager }) }
+  const key_manager = foreign.includes(v.kind) ? v.key_manager : ''
+  const isAll = v.kind === 'all'
+  const hasTarget = isAll || v.value.trim() !== ''
+  const target: Target = { [v.kind]: isAll || v.value.trim(), ...(key_manager && { key_manager }) }
   const now = JSON.stringify(target)
+  const [isFresh, setFresh] = useState(true) // later fields must not take the focus from the one that replaces them
+  useEffect(() => setFresh(false), [])
   const [last, remember] = useState('') // the last revoked target, which needs no preview
-  const revoke = useWork('revoke', (what: typeof target, tell: (r: Revocation) => void) =>
+  const revoke = useWork('revoke', (what: Target, tell: (r: Revocation) => void) =>
     stream('/admin/v1/revocations?wait=gateways&timeout=10s', tell, { method: 'POST', headers: { 'Content-Type': 'application/json', 'Idempotency-Key': crypto.randomUUID() }, body: JSON.stringify(what) }), ['gateways', 'affected'])
   const check = useAct(() => call('get', '/admin/v1/receipt', { query: { timeout: '5s' } }), [])
+  const question = useQuestion()
+  const submit = async () => {
+    if (isAll) {
+      const body = <Text>{key_manager ? t('revoke.all_at', { name: managerName(t, key_manager) }) : t('revoke.all_help')}</Text>
+      await question.ask({ title: t('revoke.kind.all'), body, label: t('revoke.these') })
+    }
+    check.reset()
+    remember(now)
+    await revoke.begin(target)
+  }
   const checkButton = <Button variant="default" loading={check.isPending} onClick={() => check.mutate()}>{t('revoke.check')}</Button>
   return (
     <Page title={t('revoke.title')} intro={t('revoke.intro')} actions={checkButton}>
       <Failure error={check.error} />
       {check.data && <Receipt of={check.data} waiting={false} title={t('revoke.checked', { seq: check.data.seq })} />}
       <Section>
-        <form onSubmit={(e) => { e.preventDefault(); check.reset(); remember(now); void revoke.begin(target) }}>
+        <form onSubmit={(e) => { e.preventDefault(); submit().catch(() => {}) }}>
           <Stack>
-            <NativeSelect label={t('revoke.what')} data={kinds.map((value) => ({ value, label: t(`revoke.kind.${value}`) }))} value={v.kind} onChange={(e) => form.set('kind', e.currentTarget.value as Kind)} />
-            <Textarea label={t(`revoke.value.${v.kind}`)} required autoFocus data-autofocus autosize minRows={1} maxRows={8} spellCheck={false} {...form.text('value')} />
-            {foreign.includes(v.kind) && <NamesInput of="key-managers" maxTags={1} label={t('explain.key_manager')} description={t('revoke.key_manager_help')} placeholder={v.key_manager ? '' : t('revoke.ours')} value={v.key_manager ? [v.key_manager] : []} onChange={([name]) => form.set('key_manager', name ?? '')} />}
-            {v.value.trim() && (now !== last || (Boolean(revoke.error) && !revoke.told)) && <Affected target={target} />}
+            <NativeSelect label={t('revoke.what')} data={kinds.map((value) => ({ value, label: t(`revoke.kind.${value}`) }))} value={v.kind} onChange={(e) => form.setValues({ ...v, kind: e.currentTarget.value as Kind, value: '' })} />
+            {v.kind !== 'all' && (
+              <TargetField kind={v.kind} isForeign={![builtIn, ''].includes(key_manager)} autoFocus={isFresh}
+                value={v.value} onChange={(value) => form.set('value', value)} />
+            )}
+            {foreign.includes(v.kind) && (
+              <Picker of="managers" label={t('explain.key_manager')} description={t('revoke.key_manager_help')}
+                placeholder={t(isAll ? 'apis.all' : 'managers.built_in')} {...form.pick('key_manager')} />
+            )}
+            {hasTarget && (now !== last || (Boolean(revoke.error) && !revoke.told)) && <Affected target={target} />}
             <Submit error={revoke.error} busy={revoke.running} label={t('revoke.do')} />
           </Stack>
         </form>
       </Section>
       {/* A receipt below another target would seem to be about that target. */}
-      {revoke.told && (now === last || !v.value.trim()) && <Receipt of={revoke.told} waiting={revoke.running} />}
+      {revoke.told && (now === last || !hasTarget) && <Receipt of={revoke.told} waiting={revoke.running} />}
       <Lift />
+      {question.dialog}
     </Page>
   )
 }
-export default Revoke
+
+const pickers = { client_id: 'clients', subject: 'users', application: 'applications' } as const
+
+type FieldProps = { kind: Exclude<Kind, 'all'>; isForeign: boolean; value: string; onChange: (value: string) => void; autoFocus: boolean }
+
+/** TargetField offers the tenant's records. It cannot know the clients and users of another key manager. */
+const TargetField = ({ kind, isForeign, onChange, ...rest }: FieldProps) => {
+  const t = useText()
+  const common = { label: t(`revoke.value.${kind}`), required: true, 'data-autofocus': true, ...rest }
+  if (kind === 'token' || kind === 'root' || isForeign) {
+    return <Textarea autosize minRows={1} maxRows={8} spellCheck={false} onChange={(e) => onChange(e.currentTarget.value)} {...common} />
+  }
+  return <Picker key={kind} of={pickers[kind]} takesNames={kind === 'subject'} placeholder={t('common.search_names')} onChange={onChange} {...common} />
+}
 
 const lifted = ['client_id', 'subject', 'all'] as const
 
@@ -70,7 +115,7 @@ const Lift = () => {
       {!isOpen ? <Button variant="default" onClick={() => open(true)}>{t('lift.open')}</Button> : (
         <form onChange={() => lift.reset()} onSubmit={(e) => { e.preventDefault(); lift.mutate() }}>
           <Stack>
-            <NamesInput of="key-managers" maxTags={1} label={t('lift.key_manager')} value={v.manager ? [v.manager] : []} onChange={([name]) => form.set('manager', name ?? '')} />
+            <Picker of="managers" label={t('lift.key_manager')} required {...form.pick('manager')} />
             <NativeSelect label={t('lift.what')} data={lifted.map((value) => ({ value, label: t(`lift.kind.${value}`) }))} value={v.lifted} onChange={(e) => form.set('lifted', e.currentTarget.value as typeof v.lifted)} />
             {v.lifted !== 'all' && <TextInput label={t('lift.name')} required spellCheck={false} {...form.text('name')} />}
             <Submit error={lift.error} busy={lift.isPending} label={t('lift.do')} />
@@ -83,7 +128,7 @@ const Lift = () => {
 }
 
 /** Affected previews who a revocation would affect. */
-const Affected = ({ target }: { target: Record<string, string> }) => {
+const Affected = ({ target }: { target: Target }) => {
   const t = useText()
   const explain = useExplain()
   const now = JSON.stringify(target)

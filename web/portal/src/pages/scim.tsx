@@ -1,4 +1,4 @@
-import { Anchor, Button, Checkbox, Group, NativeSelect, Stack, Switch, TextInput } from '@mantine/core'
+import { Anchor, Button, Checkbox, Stack, Switch, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
@@ -6,17 +6,21 @@ import { call } from '../api/client'
 import type { components } from '../api/schema'
 import { useForm } from '../parts/form'
 import { idOf } from '../parts/mapping'
-import { Copyable, Danger, Failure, Listing, Loading, Once, Page, Section, State, Submit, useAct } from '../parts/parts'
-import { useText } from '../text/text'
+import { Copyable, Danger, Failure, Listing, Once, Page, Section, State, Submit, useAct, type Back } from '../parts/parts'
+import { Picker } from '../parts/picker'
+import { Delete, RecordPage, Ref, settingsTab, Toggle, Unloaded } from '../parts/record'
+import { kinds } from '../parts/references'
+import { moment, useText } from '../text/text'
 
 const lists = ['scim-sources'] as const
+const back: Back = { to: '/scim', label: 'scim.title' }
 type Source = components['schemas']['SCIMSource']
 
-const pageOf = (name: string) => `/scim/sources/${idOf(name)}`
+const pageOf = kinds['scim-sources'].page
 
 const Scim = () => (
   <Routes>
-    <Route path="/scim/new"><Edit /></Route>
+    <Route path="/scim/new"><New /></Route>
     <Route path="/scim/sources/:id">{({ id }) => <One id={decodeURIComponent(id)} />}</Route>
     <Route><All /></Route>
   </Routes>
@@ -29,19 +33,41 @@ const All = () => {
     <Page title={t('scim.title')} intro={t('scim.intro')} actions={<Button component={Link} href="/scim/new">{t('scim.new')}</Button>}>
       <Listing of={lists} ask={(page, signal) => call('get', '/admin/v1/scim-sources', { query: page, signal })} search={t('common.search_names')} rowKey={(r) => r.name} empty={t('scim.empty')} columns={[
         { head: t('common.name'), cell: (r) => <Anchor component={Link} href={pageOf(r.name)}>{r.name}</Anchor> },
-        { head: t('scim.provider'), cell: (r) => r.identity_provider },
+        { head: t('scim.provider'), cell: (r) => r.identity_provider && <Ref of="providers" value={r.identity_provider} /> },
         { head: t('common.status'), cell: (r) => <State on={r.enabled} /> },
       ]} />
     </Page>
   )
 }
 
+const New = () => {
+  const t = useText()
+  return <Page title={t('scim.new')} intro={t('scim.intro')} back={back}><Edit /></Page>
+}
+
 const One = ({ id }: { id: string }) => {
-  const source = useQuery({ queryKey: [...lists, id], queryFn: ({ signal }) => call('get', '/admin/v1/scim-sources/{id}', { path: { id }, signal }) })
-  if (source.isPending) return <Loading />
-  if (source.isError) return <Page title={id}><Failure error={source.error} /></Page>
-  // A first token must not reset the page, which is showing it.
-  return <Edit now={source.data} key={JSON.stringify({ ...source.data, has_token: undefined })} />
+  const t = useText()
+  const path = { id }
+  const source = useQuery({ queryKey: [...lists, id], queryFn: ({ signal }) => call('get', '/admin/v1/scim-sources/{id}', { path, signal }) })
+  if (!source.isSuccess) return <Unloaded query={source} title={id} back={back} />
+  const s = source.data
+  return (
+    <RecordPage
+      title={s.name} intro={s.description} back={back} state={<State on={s.enabled} />}
+      actions={<>
+        <Toggle enabled={s.enabled} title={s.name} text={t('scim.disable_help')} changes={lists}
+          set={(enabled) => call('patch', '/admin/v1/scim-sources/{id}', { path, body: { enabled } })} />
+        <Delete back={back} title={s.name} text={t('scim.delete_help')} changes={lists} act={() => call('delete', '/admin/v1/scim-sources/{id}', { path })} />
+      </>}
+      facts={[
+        [t('scim.provider'), s.identity_provider ? <Ref of="providers" value={s.identity_provider} /> : t('scim.no_provider')],
+        [t('common.created'), moment(t, s.created_at)],
+      ]}
+      tabs={[settingsTab(<Edit now={s} key={JSON.stringify(s)} />)]}
+    >
+      <Connection source={s} />
+    </RecordPage>
+  )
 }
 
 const Connection = ({ source }: { source: Source }) => {
@@ -64,35 +90,30 @@ const Connection = ({ source }: { source: Source }) => {
 const Edit = ({ now }: { now?: Source }) => {
   const t = useText()
   const [, go] = useLocation()
-  const providers = useQuery({ queryKey: ['providers', 'names', 'all'], queryFn: ({ signal }) => call('get', '/admin/v1/identity-providers', { query: { limit: 500 }, signal }) })
   const form = useForm({
     name: now?.name ?? '', description: now?.description ?? '', enabled: now?.enabled ?? true, identity_provider: now?.identity_provider ?? '',
     link_username: now?.link_username ?? false, adopt_existing: now?.adopt_existing ?? false, trust_email: now?.trust_email ?? false,
   })
   const body = form.values
   const path = { id: idOf(body.name) }
-  const names = new Set(['', ...(providers.data?.items.map((p) => p.name) ?? []), body.identity_provider])
-  const save = useAct(() => (now ? call('patch', '/admin/v1/scim-sources/{id}', { path, body }) : call('post', '/admin/v1/scim-sources', { body })), lists, () => go(pageOf(body.name)))
+  const save = useAct(() => (now ? call('patch', '/admin/v1/scim-sources/{id}', { path, body: form.patch((v) => v) }) : call('post', '/admin/v1/scim-sources', { body })), lists, () => now || go(pageOf(body.name)))
   return (
-    <Page title={now?.name ?? t('scim.new')} intro={t('scim.intro')} actions={<Button component={Link} href="/scim" variant="default">{t('common.back')}</Button>}>
-      {now && <Connection source={now} />}
-      <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
-        <Stack>
-          <Section title={t('scim.source')}>
-            <Stack>
-              <TextInput label={t('common.name')} required disabled={!!now} {...form.text('name')} />
-              <TextInput label={t('common.description')} {...form.text('description')} />
-              <NativeSelect label={t('scim.provider')} description={t('scim.provider_help')} data={[...names].map((value) => ({ value, label: value || t('scim.no_provider') }))} {...form.text('identity_provider')} />
-              <Checkbox label={t('scim.link')} description={t('scim.link_help')} disabled={!body.identity_provider} {...form.flag('link_username')} />
-              <Checkbox label={t('scim.adopt')} {...form.flag('adopt_existing')} />
-              <Checkbox label={t('scim.trust')} {...form.flag('trust_email')} />
-              <Switch label={t('common.enabled')} {...form.flag('enabled')} />
-            </Stack>
-          </Section>
-          <Submit error={form.rest} busy={save.isPending} />
-        </Stack>
-      </form>
-      {now && <Group><Danger label={t('common.delete')} title={now.name} text={t('scim.delete_help')} act={() => call('delete', '/admin/v1/scim-sources/{id}', { path })} changes={lists} done={() => go('/scim')} /></Group>}
-    </Page>
+    <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+      <Stack>
+        <Section title={t('scim.source')}>
+          <Stack>
+            <TextInput label={t('common.name')} required disabled={!!now} {...form.text('name')} />
+            <TextInput label={t('common.description')} {...form.text('description')} />
+            <Picker of="providers" label={t('scim.provider')} description={t('scim.provider_help')} placeholder={t('scim.no_provider')}
+              {...form.pick('identity_provider')} />
+            <Checkbox label={t('scim.link')} description={t('scim.link_help')} disabled={!body.identity_provider} {...form.flag('link_username')} />
+            <Checkbox label={t('scim.adopt')} {...form.flag('adopt_existing')} />
+            <Checkbox label={t('scim.trust')} {...form.flag('trust_email')} />
+            {!now && <Switch label={t('common.enabled')} {...form.flag('enabled')} />}
+          </Stack>
+        </Section>
+        <Submit error={form.rest} busy={save.isPending} />
+      </Stack>
+    </form>
   )
 }

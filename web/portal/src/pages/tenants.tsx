@@ -1,4 +1,4 @@
-import { Alert, Anchor, Button, ColorInput, Group, Progress, SimpleGrid, Stack, Text, Textarea, TextInput } from '@mantine/core'
+import { Alert, Anchor, Button, ColorInput, Progress, SimpleGrid, Stack, Text, Textarea, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
@@ -6,12 +6,14 @@ import { call, Problem, root } from '../api/client'
 import type { components } from '../api/schema'
 import { AdminTokens } from '../parts/admin-tokens'
 import { lines, useForm } from '../parts/form'
-import { Danger, Dialog, Failure, Listing, Loading, Page, Section, State, Submit, useAct } from '../parts/parts'
+import { Danger, Dialog, Failure, Listing, Loading, Page, Section, State, Submit, useAct, type Back } from '../parts/parts'
 import { Receipt } from '../parts/receipt'
+import { RecordPage, settingsTab } from '../parts/record'
 import type { Key } from '../text/en'
 import { count, moment, useText, type Text as Texts } from '../text/text'
 
 const lists = ['tenants'] as const
+const back: Back = { to: '/tenants', label: 'tenants.title' }
 type Tenant = components['schemas']['Tenant']
 
 const kinds: Record<string, Key> = {
@@ -20,6 +22,8 @@ const kinds: Record<string, Key> = {
 }
 /** held summarises how many records of each kind a tenant has. */
 const held = (t: Texts, counts: Record<string, number>) => Object.entries(counts).filter(([, n]) => n > 0).map(([kind, n]) => `${kinds[kind] ? t(kinds[kind]) : kind}: ${count(t, n)}`).join(', ')
+
+const portalOf = (id: string) => `${root}${id === 'default' ? '' : `/t/${id}`}/portal`
 
 const Tenants = () => (
   <Routes>
@@ -39,7 +43,7 @@ const All = () => {
         { head: t('tenants.issuer'), cell: (x) => x.issuer },
         { head: t('common.created'), cell: (x) => moment(t, x.created_at) },
         { head: t('common.status'), cell: (x) => <State on={x.state === 'active'} no={t(`tenants.state.${x.state}`)} /> },
-        { head: `!${t('common.actions')}`, end: true, cell: (x) => <Anchor href={`${root}${x.id === 'default' ? '' : `/t/${x.id}`}/portal`}>{t('tenants.open')}</Anchor> },
+        { head: `!${t('common.actions')}`, end: true, cell: (x) => <Anchor href={portalOf(x.id)}>{t('tenants.open')}</Anchor> },
       ]} />
       {making && <New onClose={() => setMaking(false)} />}
     </Page>
@@ -66,7 +70,6 @@ const New = ({ onClose }: { onClose: () => void }) => {
 
 const One = ({ id }: { id: string }) => {
   const t = useText()
-  const [, go] = useLocation()
   const tenant = useQuery({
     queryKey: ['tenants', id], queryFn: ({ signal }) => call('get', '/admin/v1/tenants/{id}', { path: { id }, signal }), retry: false,
     refetchInterval: (q) => (q.state.data?.state === 'deleting' && !q.state.error ? 1000 : false),
@@ -75,24 +78,35 @@ const One = ({ id }: { id: string }) => {
   const remove = useAct((sure: { force?: true }) => call('delete', '/admin/v1/tenants/{id}', { path: { id }, query: { ...sure, wait: 'gateways' } }), lists, undefined, false) // the page shows the progress
   const receipt = remove.data && <Receipt of={remove.data} waiting={false} />
   const holds = remove.error instanceof Problem && (remove.error.members.holds as Record<string, number> | undefined)
-  const back = <Button component={Link} href="/tenants" variant="default">{t('common.back')}</Button>
   if (tenant.isPending) return <Loading />
-  if (tenant.isError) return <Page title={id} actions={back}>{tenant.data ? <Alert>{t('tenants.gone')}</Alert> : <Failure error={tenant.error} />}{receipt}</Page>
+  if (tenant.isError) return <Page title={id} back={back}>{tenant.data ? <Alert>{t('tenants.gone')}</Alert> : <Failure error={tenant.error} />}{receipt}</Page>
   const x = tenant.data
-  if (x.deletion) return <Page title={x.display_name} intro={t('tenants.state.deleting')} actions={back}><Deleting now={x} />{receipt}</Page>
+  if (x.deletion) return <Page title={x.display_name} intro={t('tenants.state.deleting')} back={back}><Deleting now={x} />{receipt}</Page>
   const active = x.state === 'active'
+  const suspension = active ? (
+    <Danger plain label={t('tenants.suspend')} title={x.display_name} text={t('tenants.suspend_help')} changes={lists}
+      act={(query) => call('post', '/admin/v1/tenants/{id}/suspend', { path: { id }, query })} />
+  ) : <Button loading={resume.isPending} onClick={() => resume.mutate()}>{t('tenants.resume')}</Button>
   return (
-    <Page title={x.display_name} intro={x.issuer} actions={back}>
-      {id !== 'default' && (
-        <Section title={t('common.status')} intro={t('tenants.suspend_help')} actions={active ? <Danger label={t('tenants.suspend')} title={x.display_name} text={t('tenants.suspend_help')} act={(query) => call('post', '/admin/v1/tenants/{id}/suspend', { path: { id }, query })} changes={lists} /> : <Button loading={resume.isPending} onClick={() => resume.mutate()}>{t('tenants.resume')}</Button>}>
-          <State on={active} no={t('tenants.state.suspended')} />
-          <Failure error={resume.error} />
-        </Section>
-      )}
-      <Looks now={x} key={JSON.stringify(x)} />
+    <RecordPage
+      title={x.display_name} back={back} state={<State on={active} yes={t('tenants.state.active')} no={t('tenants.state.suspended')} />}
+      actions={<>
+        {active && <Button component="a" href={`${portalOf(id)}/revoke?all`} variant="default">{t('revoke.these')}</Button>}
+        {id !== 'default' && <>
+          {suspension}
+          <Danger label={t('common.delete')} title={x.display_name} word={id} force={t('tenants.delete_all')} act={remove.mutateAsync} changes={lists}
+            text={<>{t('tenants.delete_help')}{holds && <b style={{ display: 'block' }}>{held(t, holds)}</b>}</>} />
+        </>}
+      </>}
+      notices={<Failure error={resume.error} />}
+      facts={[
+        [t('tenants.id'), x.id], [t('tenants.issuer'), x.issuer], [t('tenants.hosts'), x.hosts.join(', ')], [t('common.created'), moment(t, x.created_at)],
+        [t('tenants.portal'), <Anchor href={portalOf(id)} inherit>{t('tenants.open')}</Anchor>],
+      ]}
+      tabs={[settingsTab(<Looks now={x} key={JSON.stringify(x)} />)]}
+    >
       <AdminTokens tenant={id} />
-      {id !== 'default' && <Group><Danger label={t('common.delete')} title={x.display_name} text={<>{t('tenants.delete_help')}{holds && <b style={{ display: 'block' }}>{held(t, holds)}</b>}</>} word={id} force={t('tenants.delete_all')} act={remove.mutateAsync} changes={lists} done={() => go(`/tenants/${id}`)} /></Group>}
-    </Page>
+    </RecordPage>
   )
 }
 
@@ -112,8 +126,9 @@ const Deleting = ({ now }: { now: Tenant }) => {
 const Looks = ({ now }: { now: Tenant }) => {
   const t = useText()
   const form = useForm({ display_name: now.display_name, hosts: now.hosts.join('\n'), logo_uri: now.branding?.logo_uri ?? '', accent: now.branding?.accent ?? '', background: now.branding?.background ?? '' })
-  const v = form.values
-  const save = useAct(() => call('patch', '/admin/v1/tenants/{id}', { path: { id: now.id }, body: { display_name: v.display_name, hosts: lines(v.hosts), branding: { logo_uri: v.logo_uri || null, accent: v.accent || null, background: v.background || null } } }), lists)
+  const save = useAct(() => call('patch', '/admin/v1/tenants/{id}', { path: { id: now.id }, body: form.patch((v) => ({
+    display_name: v.display_name, hosts: lines(v.hosts), branding: { logo_uri: v.logo_uri || null, accent: v.accent || null, background: v.background || null },
+  })) }), lists)
   return (
     <Section title={t('tenants.looks')} intro={t('tenants.looks_help')}>
       <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>

@@ -1,4 +1,4 @@
-import { Anchor, Button, Checkbox, Group, NativeSelect, PasswordInput, SimpleGrid, Stack, Switch, TagsInput, Textarea, TextInput } from '@mantine/core'
+import { Button, Checkbox, NativeSelect, PasswordInput, SimpleGrid, Stack, Switch, TagsInput, Textarea, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
 import { Link, Route, Switch as Routes, useLocation } from 'wouter'
@@ -7,10 +7,14 @@ import type { components } from '../api/schema'
 import { Check } from '../parts/check'
 import { lines, useForm } from '../parts/form'
 import { idOf, pairsOf, pairsToText } from '../parts/mapping'
-import { Danger, Failure, Listing, Loading, Page, Section, State, Submit, useAct } from '../parts/parts'
+import { Listing, Page, Section, State, Submit, useAct, type Back } from '../parts/parts'
+import { Delete, RecordPage, Ref, settingsTab, Toggle, Unloaded } from '../parts/record'
+import { kinds } from '../parts/references'
+import { RoleMappingInput } from '../parts/rows-input'
 import { useText } from '../text/text'
 
 const lists = ['stores'] as const
+const back: Back = { to: '/user-stores', label: 'stores.title' }
 type Store = components['schemas']['UserStore']
 
 const types: { value: Store['type']; label: string }[] = [
@@ -20,7 +24,7 @@ const types: { value: Store['type']; label: string }[] = [
 
 const UserStores = () => (
   <Routes>
-    <Route path="/user-stores/new"><Edit now={{}} /></Route>
+    <Route path="/user-stores/new"><New /></Route>
     <Route path="/user-stores/:id">{({ id }) => <One id={decodeURIComponent(id)} />}</Route>
     <Route><All /></Route>
   </Routes>
@@ -32,7 +36,7 @@ const All = () => {
   return (
     <Page title={t('stores.title')} intro={t('stores.intro')} actions={<Button component={Link} href="/user-stores/new">{t('stores.new')}</Button>}>
       <Listing of={lists} ask={(page, signal) => call('get', '/admin/v1/user-stores', { query: page, signal })} search={t('common.search_names')} rowKey={(s) => s.name} empty={t('stores.empty')} columns={[
-        { head: t('stores.domain'), cell: (s) => <Anchor component={Link} href={`/user-stores/${idOf(s.name)}`}>{s.name}</Anchor> },
+        { head: t('stores.domain'), cell: (s) => <Ref of="stores" value={s.name} /> },
         { head: t('stores.urls'), cell: (s) => s.urls.join(', ') },
         { head: t('stores.order'), cell: (s) => s.order },
         { head: t('common.status'), cell: (s) => <State on={s.enabled} /> },
@@ -41,73 +45,91 @@ const All = () => {
   )
 }
 
+const New = () => {
+  const t = useText()
+  return <Page title={t('stores.new')} intro={t('stores.read_only')} back={back}><Edit now={{}} /></Page>
+}
+
 const One = ({ id }: { id: string }) => {
-  const store = useQuery({ queryKey: ['stores', id], queryFn: ({ signal }) => call('get', '/admin/v1/user-stores/{id}', { path: { id }, signal }) })
-  if (store.isPending) return <Loading />
-  if (store.isError) return <Page title={id}><Failure error={store.error} /></Page>
-  return <Edit now={store.data} exists key={JSON.stringify(store.data)} />
+  const t = useText()
+  const path = { id }
+  const [somebody, setSomebody] = useState('')
+  const store = useQuery({ queryKey: ['stores', id], queryFn: ({ signal }) => call('get', '/admin/v1/user-stores/{id}', { path, signal }) })
+  if (!store.isSuccess) return <Unloaded query={store} title={id} back={back} />
+  const s = store.data
+  return (
+    <RecordPage
+      title={s.name} intro={s.display_name} back={back} state={<State on={s.enabled} />}
+      actions={<>
+        <Toggle enabled={s.enabled} title={s.name} text={t('stores.enabled_help')} changes={lists}
+          set={(enabled) => call('patch', '/admin/v1/user-stores/{id}', { path, body: { enabled } })} />
+        <Delete back={back} title={s.name} text={t('stores.delete_help')} word={s.name} changes={lists}
+          act={() => call('delete', '/admin/v1/user-stores/{id}', { path })} />
+      </>}
+      facts={[
+        [t('managers.type'), types.find(({ value }) => value === s.type)?.label], [t('stores.urls'), s.urls.join(', ')], [t('stores.order'), String(s.order)],
+        [t('stores.bind_dn'), s.bind_dn], [t('stores.user_base'), s.user_base], [t('stores.group_base'), s.group_base],
+      ]}
+      tabs={[settingsTab(<Edit now={s} exists key={JSON.stringify(s)} />)]}
+    >
+      <Check intro={t('stores.check_help')} act={() => call('post', '/admin/v1/user-stores/{id}/check', { path, body: somebody ? { username: somebody } : {} })}>
+        <TextInput mb="sm" maw={320} label={t('stores.somebody')} value={somebody} onChange={(e) => setSomebody(e.currentTarget.value)} />
+      </Check>
+    </RecordPage>
+  )
 }
 
 const Edit = ({ now, exists }: { now: Partial<Store>; exists?: boolean }) => {
   const t = useText()
   const [, go] = useLocation()
-  const [somebody, setSomebody] = useState('')
   const form = useForm({
     name: now.name ?? '', type: now.type ?? 'ldap', enabled: now.enabled ?? true, order: String(now.order ?? 0), urls: (now.urls ?? []).join('\n'), start_tls: now.start_tls ?? false, certificates: now.certificates ?? '',
     bind_dn: now.bind_dn ?? '', bind_password: '', user_base: now.user_base ?? '', user_filter: now.user_filter ?? '', login_attributes: now.login_attributes ?? [], group_base: now.group_base ?? '',
-    claim_mapping: pairsToText(now.claim_mapping), role_mapping: pairsToText(now.role_mapping), trust_email: now.trust_email ?? false, password_change_url: now.password_change_url ?? '',
+    claim_mapping: pairsToText(now.claim_mapping), role_mapping: now.role_mapping ?? [], trust_email: now.trust_email ?? false, password_change_url: now.password_change_url ?? '',
   })
   const v = form.values
-  const body = () => ({
-    ...v, order: Number(v.order), urls: lines(v.urls), claim_mapping: pairsOf(v.claim_mapping), role_mapping: pairsOf(v.role_mapping), bind_password: v.bind_password || undefined,
+  const bodyOf = (v: typeof form.values) => ({
+    ...v, order: Number(v.order), urls: lines(v.urls), claim_mapping: pairsOf(v.claim_mapping), bind_password: v.bind_password || undefined,
     login_attributes: v.login_attributes.length ? v.login_attributes : undefined, user_filter: v.user_filter || undefined, group_base: v.group_base || undefined, certificates: v.certificates || undefined, bind_dn: v.bind_dn || undefined,
   })
   const path = { id: idOf(v.name) }
-  const save = useAct(() => (exists ? call('patch', '/admin/v1/user-stores/{id}', { path, body: { ...body(), name: undefined } }) : call('post', '/admin/v1/user-stores', { body: body() })), lists, () => go(`/user-stores/${idOf(v.name)}`))
+  const save = useAct(() => (exists ? call('patch', '/admin/v1/user-stores/{id}', { path, body: form.patch(bodyOf) }) : call('post', '/admin/v1/user-stores', { body: bodyOf(v) })), lists, () => exists || go(kinds.stores.page(v.name)))
   return (
-    <Page title={exists ? v.name : t('stores.new')} intro={exists ? now.display_name : t('stores.read_only')} actions={<Button component={Link} href="/user-stores" variant="default">{t('common.back')}</Button>}>
-      {exists && (
-        <Check intro={t('stores.check_help')} act={() => call('post', '/admin/v1/user-stores/{id}/check', { path, body: somebody ? { username: somebody } : {} })}>
-          <TextInput mb="sm" maw={320} label={t('stores.somebody')} value={somebody} onChange={(e) => setSomebody(e.currentTarget.value)} />
-        </Check>
-      )}
-      <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
-        <Stack>
-          <Section title={t('stores.where')}>
-            <Stack>
-              <SimpleGrid cols={{ base: 1, sm: 2 }}>
-                <TextInput label={t('stores.domain')} description={t('stores.domain_help')} required disabled={exists} {...form.text('name')} />
-                <NativeSelect label={t('managers.type')} data={types} value={v.type} onChange={(e) => form.set('type', e.currentTarget.value as 'ldap')} />
-                <TextInput label={t('stores.order')} description={t('stores.order_help')} inputMode="numeric" {...form.text('order')} />
-              </SimpleGrid>
-              <Textarea label={t('stores.urls')} description={t('stores.urls_help')} required autosize minRows={2} {...form.text('urls')} />
-              <Checkbox label={t('stores.start_tls')} {...form.flag('start_tls')} />
-              <Textarea label={t('stores.certificates')} description={t('stores.certificates_help')} autosize minRows={2} maxRows={6} {...form.text('certificates')} />
-              <SimpleGrid cols={{ base: 1, sm: 2 }}>
-                <TextInput label={t('stores.bind_dn')} {...form.text('bind_dn')} />
-                <PasswordInput label={t('users.password')} autoComplete="off" placeholder={exists ? t('managers.secret_kept') : ''} {...form.text('bind_password')} />
-              </SimpleGrid>
-              <Switch label={t('common.enabled')} description={t('stores.enabled_help')} {...form.flag('enabled')} />
-            </Stack>
-          </Section>
-          <Section title={t('stores.people')}>
-            <Stack>
-              <TextInput label={t('stores.user_base')} required {...form.text('user_base')} />
-              <SimpleGrid cols={{ base: 1, sm: 2 }}>
-                <TextInput label={t('stores.user_filter')} {...form.text('user_filter')} />
-                <TagsInput label={t('stores.login_attributes')} placeholder={v.login_attributes.length ? '' : t('common.default')} {...form.pick('login_attributes')} />
-                <TextInput label={t('stores.group_base')} description={t('stores.group_base_help')} {...form.text('group_base')} />
-                <TextInput label={t('stores.change_url')} description={t('stores.change_url_help')} type="url" {...form.text('password_change_url')} />
-              </SimpleGrid>
-              <Textarea label={t('stores.roles')} description={t('stores.mapping_help')} autosize minRows={2} {...form.text('role_mapping')} />
-              <Textarea label={t('stores.claims')} description={t('stores.mapping_help')} autosize minRows={2} {...form.text('claim_mapping')} />
-              <Checkbox label={t('stores.trust_email')} {...form.flag('trust_email')} />
-            </Stack>
-          </Section>
-          <Submit error={form.rest} busy={save.isPending} />
-        </Stack>
-      </form>
-      {exists && <Group><Danger label={t('common.delete')} title={v.name} text={t('stores.delete_help')} word={v.name} act={() => call('delete', '/admin/v1/user-stores/{id}', { path })} changes={lists} done={() => go('/user-stores')} /></Group>}
-    </Page>
+    <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
+      <Stack>
+        <Section title={t('stores.where')}>
+          <Stack>
+            <SimpleGrid cols={{ base: 1, sm: 2 }}>
+              <TextInput label={t('stores.domain')} description={t('stores.domain_help')} required disabled={exists} {...form.text('name')} />
+              <NativeSelect label={t('managers.type')} data={types} value={v.type} onChange={(e) => form.set('type', e.currentTarget.value as 'ldap')} />
+              <TextInput label={t('stores.order')} description={t('stores.order_help')} inputMode="numeric" {...form.text('order')} />
+            </SimpleGrid>
+            <Textarea label={t('stores.urls')} description={t('stores.urls_help')} required autosize minRows={2} {...form.text('urls')} />
+            <Checkbox label={t('stores.start_tls')} {...form.flag('start_tls')} />
+            <Textarea label={t('stores.certificates')} description={t('stores.certificates_help')} autosize minRows={2} maxRows={6} {...form.text('certificates')} />
+            <SimpleGrid cols={{ base: 1, sm: 2 }}>
+              <TextInput label={t('stores.bind_dn')} {...form.text('bind_dn')} />
+              <PasswordInput label={t('users.password')} autoComplete="off" placeholder={exists ? t('managers.secret_kept') : ''} {...form.text('bind_password')} />
+            </SimpleGrid>
+            {!exists && <Switch label={t('common.enabled')} description={t('stores.enabled_help')} {...form.flag('enabled')} />}
+          </Stack>
+        </Section>
+        <Section title={t('stores.people')}>
+          <Stack>
+            <TextInput label={t('stores.user_base')} required {...form.text('user_base')} />
+            <SimpleGrid cols={{ base: 1, sm: 2 }}>
+              <TextInput label={t('stores.user_filter')} {...form.text('user_filter')} />
+              <TagsInput label={t('stores.login_attributes')} placeholder={v.login_attributes.length ? '' : t('common.default')} {...form.pick('login_attributes')} />
+              <TextInput label={t('stores.group_base')} description={t('stores.group_base_help')} {...form.text('group_base')} />
+              <TextInput label={t('stores.change_url')} description={t('stores.change_url_help')} type="url" {...form.text('password_change_url')} />
+            </SimpleGrid>
+            <RoleMappingInput label={t('stores.roles')} {...form.pick('role_mapping')} />
+            <Textarea label={t('stores.claims')} description={t('stores.mapping_help')} autosize minRows={2} {...form.text('claim_mapping')} />
+            <Checkbox label={t('stores.trust_email')} {...form.flag('trust_email')} />
+          </Stack>
+        </Section>
+        <Submit error={form.rest} busy={save.isPending} />
+      </Stack>
+    </form>
   )
 }

@@ -1,19 +1,19 @@
-import { Alert, Anchor, Button, Checkbox, Group, PasswordInput, SimpleGrid, Stack, Switch, Text, TextInput } from '@mantine/core'
+import { Alert, Button, Checkbox, Group, PasswordInput, SimpleGrid, Stack, Text, TextInput } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
-import { Link, Route, Switch as Routes, useLocation } from 'wouter'
+import { Route, Switch as Routes, useLocation } from 'wouter'
 import { call } from '../api/client'
-import type { components } from '../api/schema'
 import { sure, useForm } from '../parts/form'
-import { NamesInput } from '../parts/names'
-import { Danger, Dialog, Failure, Listing, Loading, Once, Page, RevokeThese, Rows, Section, State, Submit, useAct } from '../parts/parts'
-import { useQuestion } from '../parts/question'
+import { Danger, Dialog, Failure, Listing, Once, Page, Rows, Section, State, Submit, useAct, type Back } from '../parts/parts'
+import { ListPicker } from '../parts/picker'
 import { Endings } from '../parts/receipt'
+import { Delete, RecordPage, Ref, refs, RevokeThese, settingsTab, Toggle, Unloaded } from '../parts/record'
 import { UserMail } from '../parts/user-mail'
 import type { Key } from '../text/en'
 import { moment, useText } from '../text/text'
 
 const lists = ['users'] as const
+const back: Back = { to: '/users', label: 'users.title' }
 const builtInRoles = ['admin', 'api-developer', 'developer'] as const
 
 const Users = () => (
@@ -36,10 +36,10 @@ const All = () => {
         rowKey={(u) => u.id}
         empty={t('users.empty')}
         columns={[
-          { head: t('users.username'), cell: (u) => <Anchor component={Link} href={`/users/${encodeURIComponent(u.id)}`}>{u.username}</Anchor> },
+          { head: t('users.username'), cell: (u) => <Ref of="users" value={u.id} name={u.username} /> },
           { head: t('users.full_name'), cell: (u) => u.name ?? '' },
           { head: t('users.email'), cell: (u) => u.email ?? '' },
-          { head: t('users.roles'), cell: (u) => (u.roles ?? []).join(', ') },
+          { head: t('users.roles'), cell: (u) => refs('roles', u.roles) },
           { head: t('common.status'), cell: (u) => <State on={u.enabled} /> },
         ]}
       />
@@ -60,7 +60,7 @@ const Locked = () => {
     <Section title={t('users.locked')} intro={t('users.locked_help')}>
       <Failure error={unlock.error} />
       <Rows rows={list.data.items} rowKey={(u) => u.id} columns={[
-        { head: t('users.username'), cell: (u) => <Anchor component={Link} href={`/users/${encodeURIComponent(u.id)}`}>{u.username}</Anchor> },
+        { head: t('users.username'), cell: (u) => <Ref of="users" value={u.id} name={u.username} /> },
         { head: t('users.locked_until'), cell: (u) => moment(t, u.locked_until!) },
         { head: `!${t('common.actions')}`, end: true, cell: (u) => <Button size="compact-sm" variant="subtle" loading={unlock.isPending && unlock.variables === u.id} onClick={() => unlock.mutate(u.id)}>{t('users.unlock')}</Button> },
       ]} />
@@ -108,58 +108,79 @@ const browserOf = (agent: string) => {
   return browser ? [browser, first(['Android', 'iPhone', 'iPad', 'Windows', 'CrOS=ChromeOS', 'Mac OS X=macOS', 'Linux'])].filter(Boolean).join(', ') : agent
 }
 
-type Suspension = NonNullable<components['schemas']['RevocationPreview']['suspends']>
-
 /** Suspends says which applications end with a user, and what that cannot end at other key managers. */
-const Suspends = ({ of }: { of: Suspension }) => {
+const Suspends = ({ id }: { id: string }) => {
   const t = useText()
-  return <Stack gap="xs"><Text size="sm">{t('users.suspends', { n: of.count, names: of.names.join(', ') })}</Text><Endings of={of} /></Stack>
+  const { data, error } = useQuery({
+    queryKey: ['leaving of', id], gcTime: 0, queryFn: ({ signal }) => call('post', '/admin/v1/revocations/preview', { body: { subject: id }, signal }),
+  })
+  const of = data?.suspends
+  return (
+    <Stack gap="xs" role="status">
+      <Failure error={error} />
+      {of && <><Text size="sm">{t('users.suspends', { n: of.count, names: of.names.join(', ') })}</Text><Endings of={of} /></>}
+    </Stack>
+  )
 }
 
 const One = ({ id }: { id: string }) => {
   const t = useText()
-  const [, go] = useLocation()
   const [link, setLink] = useState<string>()
   const path = { id }
   const user = useQuery({ queryKey: ['users', id], queryFn: ({ signal }) => call('get', '/admin/v1/users/{id}', { path, signal }) })
+  const unlock = useAct(() => unlocking(id), lists, undefined, 'users.unlocked')
+  const reset = useAct(() => call('post', '/admin/v1/users/{id}/reset-link', { path }), lists, (r) => setLink(r.url))
+  if (!user.isSuccess) return <Unloaded query={user} title={id} back={back} />
+  const u = user.data
+  const ending = (text: Key) => ({ title: u.username, text: <Stack gap="xs">{t(text)}<Suspends id={id} /></Stack>, changes: lists })
+  return (
+    <RecordPage
+      title={u.name || u.username} back={back} state={<State on={u.enabled} />}
+      actions={<>
+        <RevokeThese of={{ subject: id }} />
+        <Toggle enabled={u.enabled} {...ending('users.disable_help')} set={(enabled, query) => call('patch', '/admin/v1/users/{id}', { path, query, body: { enabled } })} />
+        <Delete back={back} {...ending('users.delete_help')} word={u.username} act={(query) => call('delete', '/admin/v1/users/{id}', { path, query })} />
+      </>}
+      notices={<>
+        {u.locked_until && <Alert color="yellow" variant="light" role="status">{t('users.is_locked', { time: moment(t, u.locked_until) })}</Alert>}
+        {u.scim_source && <Alert color="blue" role="note">{t('scim.managed', { source: u.scim_source })}</Alert>}
+      </>}
+      facts={[
+        [t('users.username'), u.username], [t('users.email'), u.email], [t('tenants.id'), u.id],
+        [t('users.roles'), refs('roles', u.roles)], [t('users.groups'), refs('groups', u.groups)],
+        [t('kerberos.user_store'), u.user_store && <Ref of="stores" value={u.user_store} />],
+        [t('scim.source'), u.scim_source && <Ref of="scim-sources" value={u.scim_source} />], [t('common.created'), moment(t, u.created_at)],
+      ]}
+      tabs={[
+        settingsTab(<Profile id={id} now={u} key={u.generation} />),
+        { id: 'sign-ins', label: 'tab.sign_ins', content: <SignIns id={id} username={u.username} /> },
+      ]}
+    >
+      <Section title={t('users.password')}>
+        <Stack>
+          <Group gap="xs">
+            <Button variant="light" loading={reset.isPending} onClick={() => reset.mutate()}>{t('users.reset')}</Button>
+            <Button variant="default" loading={unlock.isPending} onClick={() => unlock.mutate()}>{t('users.unlock')}</Button>
+          </Group>
+          <Failure error={unlock.error ?? reset.error} />
+        </Stack>
+      </Section>
+      <UserMail user={u} key={u.email} />
+      {link && <Once title={t('users.reset')} values={[{ label: t('users.reset_link'), value: link }]} onClose={() => setLink(undefined)} />}
+    </RecordPage>
+  )
+}
+
+/** SignIns lists a user's sessions, second factors and consents. */
+const SignIns = ({ id, username }: { id: string; username: string }) => {
+  const t = useText()
+  const path = { id }
   const sessions = useQuery({ queryKey: ['users', id, 'sessions'], queryFn: ({ signal }) => call('get', '/admin/v1/users/{id}/sessions', { path, signal }) })
   const consents = useQuery({ queryKey: ['users', id, 'consents'], queryFn: ({ signal }) => call('get', '/admin/v1/users/{id}/consents', { path, signal }) })
   const factors = useQuery({ queryKey: ['users', id, 'credentials'], queryFn: ({ signal }) => call('get', '/admin/v1/users/{id}/credentials', { path, signal }) })
-  const leaving = useQuery({ queryKey: ['users', id, 'leaving'], queryFn: ({ signal }) => call('post', '/admin/v1/revocations/preview', { body: { subject: id }, signal }) })
-  const question = useQuestion()
-  const change = useAct(async ({ enabled, ...query }: { enabled: boolean } & ReturnType<typeof sure>) => {
-    const suspends = !enabled && !query.confirm_lockout && (await leaving.refetch()).data?.suspends
-    if (suspends) await question.ask({ title: user.data?.username ?? id, body: <Suspends of={suspends} />, label: t('users.disable') })
-    return call('patch', '/admin/v1/users/{id}', { path, query, body: { enabled } })
-  }, lists)
-  const unlock = useAct(() => unlocking(id), lists, undefined, 'users.unlocked')
-  const reset = useAct(() => call('post', '/admin/v1/users/{id}/reset-link', { path }), lists, (r) => setLink(r.url))
-  if (user.isPending) return <Loading />
-  if (user.isError) return <Page title={id}><Failure error={user.error} /></Page>
-  const u = user.data
-  const owned = leaving.data?.suspends
   return (
-    <Page title={u.name || u.username} intro={`${u.username} · ${u.id}`} actions={<Button component={Link} href="/users" variant="default">{t('common.back')}</Button>}>
-      <Section title={t('common.status')}>
-        <Stack>
-          <Group justify="space-between">
-            <Switch label={t('common.enabled')} checked={u.enabled} onChange={(e) => change.mutate({ enabled: e.currentTarget.checked })} />
-            <Group>
-              <Button variant="light" loading={reset.isPending} onClick={() => reset.mutate()}>{t('users.reset')}</Button>
-              <Button variant="default" loading={unlock.isPending} onClick={() => unlock.mutate()}>{t('users.unlock')}</Button>
-              <RevokeThese of={{ subject: id }} />
-            </Group>
-          </Group>
-          {owned && <Suspends of={owned} />}
-          {u.scim_source && <Text size="sm">{t('scim.managed', { source: u.scim_source })}</Text>}
-          {u.locked_until && <Alert color="yellow" variant="light" role="status">{t('users.is_locked', { time: moment(t, u.locked_until) })}</Alert>}
-          <Failure error={change.error ?? unlock.error ?? reset.error} />
-          {sure(change.error).confirm_lockout && <Group><Button color="red" onClick={() => change.mutate({ enabled: false, ...sure(change.error) })}>{t('common.confirm_lockout')}</Button></Group>}
-        </Stack>
-      </Section>
-      <UserMail user={u} key={`mail ${id} ${u.email}`} />
-      <Profile id={id} now={u} key={u.generation} />
-      <Section title={t('users.sessions')} actions={<Danger subtle label={t('users.end_sessions')} title={u.username} text={t('users.end_sessions_help')} act={() => call('delete', '/admin/v1/users/{id}/logins', { path })} changes={lists} />}>
+    <>
+      <Section title={t('users.sessions')} actions={<Danger subtle label={t('users.end_sessions')} title={username} text={t('users.end_sessions_help')} act={() => call('delete', '/admin/v1/users/{id}/logins', { path })} changes={lists} />}>
         <Failure error={sessions.error} />
         {sessions.data?.items.length === 0 ? <Text size="sm" c="dimmed">{t('users.no_sessions')}</Text> : (
           <Rows rows={(sessions.data?.items ?? []).toSorted((a, b) => b.created_at - a.created_at)} rowKey={(s) => s.id} columns={[
@@ -182,16 +203,13 @@ const One = ({ id }: { id: string }) => {
       {Boolean(consents.data?.items.length) && (
         <Section title={t('users.consents')}>
           <Rows rows={consents.data!.items} rowKey={(c) => c.client_id} columns={[
-            { head: t('clients.id'), cell: (c) => c.client_id },
+            { head: t('explain.client'), cell: (c) => <Ref of="clients" value={c.client_id} /> },
             { head: t('clients.scope'), cell: (c) => c.scopes.join(' ') },
             { head: `!${t('common.actions')}`, end: true, cell: (c) => <Danger subtle label={t('common.delete')} title={c.client_id} text={c.scopes.join(' ')} act={() => call('delete', '/admin/v1/users/{id}/consents/{client}', { path: { id, client: c.client_id } })} changes={lists} /> },
           ]} />
         </Section>
       )}
-      <Group><Danger label={t('common.delete')} title={u.username} text={<Stack gap="xs">{t('users.delete_help')}{owned && <Suspends of={owned} />}</Stack>} word={u.username} act={(query) => call('delete', '/admin/v1/users/{id}', { path, query })} changes={lists} done={() => go('/users')} /></Group>
-      {question.dialog}
-      {link && <Once title={t('users.reset')} values={[{ label: t('users.reset_link'), value: link }]} onClose={() => setLink(undefined)} />}
-    </Page>
+    </>
   )
 }
 
@@ -207,7 +225,7 @@ const Profile = ({ id, now }: { id: string; now: Awaited<ReturnType<typeof read>
     form.set('email_verified', email === now.email && Boolean(now.email_verified)) // nobody has verified a new address
   }
   return (
-    <Section title={t('nav.settings')}>
+    <Section>
       <form onSubmit={(e) => { e.preventDefault(); save.mutate(sure(save.error), { onError: form.setProblem }) }}>
         <Stack>
           <SimpleGrid cols={{ base: 1, sm: 2 }}>
@@ -216,8 +234,8 @@ const Profile = ({ id, now }: { id: string; now: Awaited<ReturnType<typeof read>
               <TextInput label={t('users.email')} type="email" {...form.text('email')} onChange={(e) => changeAddress(e.currentTarget.value)} />
               {v.email && !now.user_store && <Checkbox label={t('mail.verified')} description={t('mail.verified_help')} {...form.flag('email_verified')} />}
             </Stack>
-            <NamesInput of="roles" label={t('users.roles')} {...form.pick('roles')} />
-            <NamesInput of="groups" label={t('users.groups')} {...form.pick('groups')} />
+            <ListPicker of="roles" label={t('users.roles')} {...form.pick('roles')} />
+            <ListPicker of="groups" label={t('users.groups')} {...form.pick('groups')} />
           </SimpleGrid>
           <Submit error={form.rest} busy={save.isPending} label={sure(save.error).confirm_lockout ? t('common.confirm_lockout') : undefined} />
         </Stack>

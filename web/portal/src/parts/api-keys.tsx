@@ -8,7 +8,10 @@ import { moment, useText } from '../text/text'
 import { useEntry } from './catalogue'
 import { useForm } from './form'
 import { Danger, Dialog, Empty, Failure, Once, Rows, Section, State, Submit, useAct } from './parts'
+import { Picker } from './picker'
 import { Receipt } from './receipt'
+import { Ref } from './record'
+import { finder } from './references'
 import { quote } from './snippets'
 
 type NewKey = components['schemas']['NewAPIKey']
@@ -39,7 +42,7 @@ export const APIKeys = ({ id }: { id: string }) => {
         {keys.data && keys.data.length > 0 && (
           <Rows rows={keys.data} rowKey={(k) => k.id} columns={[
             { head: t('common.name'), cell: (k) => <>{k.name}<Text size="xs" c="dimmed" ff="monospace">{k.id}</Text></> },
-            { head: t('api_keys.api'), cell: (k) => k.api },
+            { head: t('api_keys.api'), cell: (k) => <Ref of="catalogue" value={k.api} /> },
             { head: t('apps.for'), cell: (k) => t(`apps.type.${k.key_type}`) },
             { head: t('apis.scopes'), cell: (k) => k.scopes.join(' ') || '–' },
             { head: t('api_keys.networks'), cell: (k) => k.networks.join(', ') || t('api_keys.anywhere') },
@@ -68,6 +71,7 @@ const Create = ({ id, onClose, done }: { id: string; onClose: () => void; done: 
   const v = form.values
   const [search] = useDebouncedValue(v.api, 200)
   const offered = useAPIs(id, search).data?.items
+  const find = finder((r) => call('get', '/devportal/v1/applications/{id}/apis', { path: { id }, ...r }), (a) => ({ value: a.name, name: a.name }))
   const scopes = offered?.find((a) => a.name === v.api)?.scopes ?? []
   const create = useAct(() => call('post', '/devportal/v1/applications/{id}/api-keys', {
     path: { id }, body: { api: v.api, name: v.name || undefined, key_type: v.key_type, expires_in: Number(v.expires_in) * 86400, networks: v.networks, scopes: v.scopes },
@@ -76,9 +80,8 @@ const Create = ({ id, onClose, done }: { id: string; onClose: () => void; done: 
     <Dialog opened title={t('api_keys.new')} onClose={onClose}>
       <form onSubmit={(e) => { e.preventDefault(); create.mutate(undefined, { onError: form.setProblem }) }}>
         <Stack>
-          <TextInput label={t('api_keys.api')} description={t(offered?.length === 0 && !search ? 'api_keys.no_api' : 'api_keys.api_help')} required list="offered-apis" autoComplete="off" data-autofocus
-            {...form.text('api')} onChange={(e) => { form.set('api', e.currentTarget.value); form.set('scopes', undefined) }} />
-          <datalist id="offered-apis">{offered?.map((a) => <option key={a.name} value={a.name} />)}</datalist>
+          <Picker of="catalogue" find={find} label={t('api_keys.api')} description={t(offered?.length === 0 && !search ? 'api_keys.no_api' : 'api_keys.api_help')}
+            required data-autofocus {...form.pick('api')} onChange={(api) => { form.set('api', api); form.set('scopes', undefined) }} />
           <TextInput label={t('common.name')} description={t('api_keys.name_help')} {...form.text('name')} />
           <NativeSelect label={t('apps.for')} data={(['PRODUCTION', 'SANDBOX'] as const).map((value) => ({ value, label: t(`apps.type.${value}`) }))} {...form.text('key_type')} />
           {scopes.length > 0 && (

@@ -5,8 +5,8 @@ import { call, Problem } from '../api/client'
 import type { components } from '../api/schema'
 import { useText } from '../text/text'
 import { useForm } from './form'
-import { NamesInput, UserSelect } from './names'
 import { Section, Submit, useAct } from './parts'
+import { AudiencePicker, ListPicker, Picker } from './picker'
 import { SessionContext, useRights } from './session'
 
 type Application = components['schemas']['Application']
@@ -35,17 +35,17 @@ export const ApplicationSettings = ({ now }: { now: Application }) => {
     if (!admin && a.owner !== sub && !a.groups?.some((g) => mine.includes(g))) go('/applications') // the user has lost access to the application
   })
   return (
-    <Section title={t('nav.settings')}>
+    <Section>
       <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>
         <Stack>
           <SimpleGrid cols={{ base: 1, sm: 2 }}>
             <TextInput label={t('common.name')} required {...form.text('name')} />
             <Textarea label={t('common.description')} autosize {...form.text('description')} />
-            {admin ? <NamesInput of="groups" label={t('apps.groups')} description={t('apps.groups_help')} {...form.pick('groups')} />
+            {admin ? <ListPicker of="groups" label={t('apps.groups')} description={t('apps.groups_help')} {...form.pick('groups')} />
               : groups.length > 0 && <MultiSelect data={groups} label={t('apps.groups')} description={t('apps.groups_help')} {...form.pick('groups')} />}
             <NativeSelect label={t('clients.format')} description={t('apps.format_help')} data={['jwt', 'opaque']} value={v.access_token_format} onChange={(e) => form.set('access_token_format', e.currentTarget.value as 'jwt')} error={form.errorOf('access_token_format')} />
-            <TextInput label={t('audience.default')} description={t('audience.default_help')} {...form.text('default_audience')} />
-            {admin && <UserSelect label={t('apps.owner')} placeholder={t('apps.no_owner')} now={now.owner ? { value: now.owner, label: now.owner_name ?? now.owner } : undefined} {...form.pick('owner')} />}
+            <AudiencePicker {...form.pick('default_audience')} />
+            {admin && <Picker of="users" label={t('apps.owner')} placeholder={t('apps.no_owner')} known={now.owner_name ?? now.owner} {...form.pick('owner')} />}
           </SimpleGrid>
           <Attributes value={v.attributes} onChange={(x) => form.set('attributes', x)} error={form.errorOf('attributes')} />
           <Submit error={form.rest} busy={save.isPending} />

@@ -1,6 +1,7 @@
 import { useQuery } from '@tanstack/react-query'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
+import { builtIn } from './mapping'
 
 export type Entry = components['schemas']['CatalogueEntry']
 
@@ -28,7 +29,7 @@ export const adoptAudience = async (id: string, api: Entry) => {
   if (!api.audience?.length) return
   const path = { id }
   const [now, keys] = await Promise.all([call('get', '/devportal/v1/applications/{id}', { path }), call('get', '/devportal/v1/applications/{id}/keys', { path })])
-  if (now.default_audience || keys.items.some((k) => k.key_manager === 'resident')) return
+  if (now.default_audience || keys.items.some((k) => k.key_manager === builtIn)) return
   await call('patch', '/devportal/v1/applications/{id}', { path, match: `"${now.generation}"`, body: { default_audience: api.audience[0] } })
 }
 

@@ -1,17 +1,17 @@
-import { Anchor, Button, Group, NativeSelect, Stack, Text, TextInput } from '@mantine/core'
-import { useDebouncedValue } from '@mantine/hooks'
-import { keepPreviousData, useQuery } from '@tanstack/react-query'
+import { Button, Group, NativeSelect, Stack, Text, TextInput } from '@mantine/core'
+import { useQuery } from '@tanstack/react-query'
 import { useState } from 'react'
-import { Link } from 'wouter'
 import { call } from '../api/client'
 import type { components } from '../api/schema'
 import { moment, useText } from '../text/text'
 import { useForm } from './form'
-import { idOf } from './mapping'
-import { NamesInput } from './names'
+import { builtIn, idOf } from './mapping'
 import { Danger, Dialog, Failure, fewRows, Listing, Rows, Section, Submit, useAct, type Asked, type Column } from './parts'
+import { Picker } from './picker'
 import { useQuestion } from './question'
 import { Receipt } from './receipt'
+import { Ref } from './record'
+import { finder, managerName } from './references'
 import { useOwns, useRights } from './session'
 import { isWaiting, subscriptionLists, useStateColumns, type Subscription } from './subscriptions'
 import { useWaiting } from './waiting'
@@ -39,7 +39,7 @@ export const Decisions = ({ api }: { api?: string }) => {
   const waiting = useWaiting(api)
   const [adding, setAdding] = useState(false)
   const [receipt, setReceipt] = useState<Revocation>()
-  const ofAPI: Column<Subscription> = { head: t('api_keys.api'), cell: (s) => <Anchor component={Link} href={`/apis/${idOf(s.api)}`}>{s.api}</Anchor> }
+  const ofAPI: Column<Subscription> = { head: t('api_keys.api'), cell: (s) => <Ref of="apis" value={s.api} /> }
   const columns: Column<Subscription>[] = [
     { head: t('subs.subscriber'), cell: (s) => <Subscriber of={s} /> },
     ...(api ? [] : [ofAPI]),
@@ -66,11 +66,12 @@ export const Decisions = ({ api }: { api?: string }) => {
 const Subscriber = ({ of: s }: { of: Subscription }) => {
   const t = useText()
   const { admin } = useRights()
-  const manager = s.key_manager === 'resident' ? t('managers.built_in') : s.key_manager
+  const manager = s.key_manager && managerName(t, s.key_manager)
+  const of = s.application ? 'applications' : s.key_manager === builtIn && 'clients'
   const details = s.application ? [s.application, s.shared_by && t('app.tenant', { tenant: s.shared_by })] : [t('subs.client'), manager]
   return (
     <>
-      {admin && s.application ? <Anchor component={Link} href={`/applications/${encodeURIComponent(s.application)}`}>{nameOf(s)}</Anchor> : nameOf(s)}
+      {admin && of ? <Ref of={of} value={s.application ?? s.client_id!} name={nameOf(s)} /> : nameOf(s)}
       <Text size="xs" c="dimmed">{details.filter(Boolean).join(' · ')}</Text>
     </>
   )
@@ -81,8 +82,9 @@ const Actions = ({ of: s, report }: { of: Subscription; report: Report }) => {
   const path = { id: s.id }
   const title = `${nameOf(s)} · ${s.api}`
   const question = useQuestion()
+  const mayNarrow = s.state === 'active' && s.keys === 'all'
   const hasSandbox = useQuery({
-    queryKey: ['apis', 'has sandbox', s.api], enabled: s.state === 'requested',
+    queryKey: ['apis', 'has sandbox', s.api], enabled: s.state === 'requested' || mayNarrow,
     queryFn: async ({ signal }) => Boolean((await call('get', '/admin/v1/apis/{id}', { path: { id: idOf(s.api) }, signal })).sandbox),
   }).data
   const patch = (body: Decision, query?: typeof withReceipt) => call('patch', '/admin/v1/subscriptions/{id}', { path, query, body })
@@ -94,6 +96,7 @@ const Actions = ({ of: s, report }: { of: Subscription; report: Report }) => {
   }, subscriptionLists)
   const button = (label: string, body: Decision) => <Button size="compact-sm" variant="subtle" disabled={decide.isPending} onClick={() => decide.mutate(body)}>{label}</Button>
   const block = async () => report((await patch({ state: 'blocked' }, withReceipt)) as Revocation)
+  const narrow = async () => report((await patch({ keys: 'sandbox' }, withReceipt)) as Revocation)
   const remove = async (query?: typeof withReceipt) => report(await call('delete', '/admin/v1/subscriptions/{id}', { path, query }))
   const danger = (label: string, text: string, act: () => Promise<unknown>) => <Danger subtle label={label} title={title} text={text} act={act} changes={subscriptionLists} />
   const isRequest = s.state === 'requested'
@@ -103,6 +106,7 @@ const Actions = ({ of: s, report }: { of: Subscription; report: Report }) => {
       <Group gap={4} display="inline-flex" justify="flex-end">
         {isRequest && (hasSandbox || s.keys === 'sandbox') && button(t('subs.approve_sandbox'), { state: 'active', keys: 'sandbox' })}
         {mayWiden && button(t('subs.approve_all'), { state: 'active', keys: 'all' })}
+        {mayNarrow && hasSandbox && danger(t('subs.narrow'), t('subs.narrow_help'), narrow)}
         {isRequest && danger(t('subs.decline'), t('subs.decline_help'), () => remove())}
         {!isRequest && isWaiting(s) && danger(t('subs.decline'), t('subs.decline_production'), () => patch({ production_requested: false }))}
         {s.state === 'blocked' ? button(t('subs.unblock'), { state: 'active' }) : danger(t('subs.block'), t('subs.block_help'), block)}
@@ -118,21 +122,12 @@ const Actions = ({ of: s, report }: { of: Subscription; report: Report }) => {
 const New = ({ api, report, onClose }: { api?: string; report: Report; onClose: () => void }) => {
   const t = useText()
   const owns = useOwns()
-  const { developer } = useRights()
   const form = useForm({ api: api ?? '', kind: 'application', application: '', client_id: '', key_manager: '', gives: 'all' as 'all' | 'sandbox' | 'blocked' })
   const v = form.values
-  const [apiText] = useDebouncedValue(v.api, 200)
-  const [applicationText] = useDebouncedValue(v.application, 200)
-  const apis = useQuery({
-    queryKey: ['apis', 'names', apiText], enabled: !api, placeholderData: keepPreviousData,
-    queryFn: ({ signal }) => call('get', '/admin/v1/apis', { query: { search: apiText, limit: 50 }, signal }),
-  }).data?.items.filter(owns)
-  const applications = useQuery({
-    queryKey: ['applications', 'names', applicationText], enabled: developer, placeholderData: keepPreviousData,
-    queryFn: ({ signal }) => call('get', '/devportal/v1/applications', { query: { search: applicationText, limit: 50 }, signal }),
-  }).data?.items
+  const findOwn = finder((r) => call('get', '/admin/v1/apis', r), (a) => (owns(a) ? { value: a.name, name: a.name } : []))
+  const isOurs = [builtIn, ''].includes(v.key_manager)
   const create = useAct(async () => {
-    const who = v.kind === 'application' ? { application: v.application.trim() } : { client_id: v.client_id.trim(), key_manager: v.key_manager || undefined }
+    const who = v.kind === 'application' ? { application: v.application.trim() } : { client_id: v.client_id.trim(), key_manager: isOurs ? undefined : v.key_manager }
     const body = { api: v.api, ...who, ...(v.gives === 'blocked' ? { state: v.gives } : { keys: v.gives }) }
     const made = await call('post', '/admin/v1/subscriptions', { body, query: v.gives === 'blocked' ? withReceipt : undefined })
     report(v.gives === 'blocked' ? (made as Revocation) : undefined)
@@ -142,19 +137,17 @@ const New = ({ api, report, onClose }: { api?: string; report: Report; onClose: 
     <Dialog opened title={t('subs.new')} onClose={onClose}>
       <form onSubmit={(e) => { e.preventDefault(); create.mutate(undefined, { onError: form.setProblem }) }}>
         <Stack>
-          <TextInput label={t('api_keys.api')} required readOnly={Boolean(api)} list="own-apis" autoComplete="off" data-autofocus={api ? undefined : true} {...form.text('api')} />
-          <datalist id="own-apis">{apis?.map((a) => <option key={a.name} value={a.name} />)}</datalist>
+          {!api && <Picker of="apis" find={findOwn} label={t('api_keys.api')} required data-autofocus {...form.pick('api')} />}
           <NativeSelect label={t('subs.subscriber')} data={[{ value: 'application', label: t('subs.application') }, { value: 'client', label: t('subs.lone_client') }]} {...form.text('kind')} />
           {v.kind === 'application' ? (
-            <>
-              <TextInput label={t('subs.application_id')} description={developer && t('subs.application_help')} required list="applications" autoComplete="off" data-autofocus {...form.text('application')} />
-              <datalist id="applications">{applications?.map((a) => <option key={a.id} value={a.id}>{a.name}</option>)}</datalist>
-            </>
+            <Picker key="application" of="applications" label={t('subs.application')} description={t('subs.application_help')} required data-autofocus
+              {...form.pick('application')} />
           ) : (
             <>
-              <TextInput label={t('clients.id')} required spellCheck={false} {...form.text('client_id')} />
-              <NamesInput of="key-managers" maxTags={1} label={t('explain.key_manager')} placeholder={v.key_manager ? '' : t('managers.built_in')} error={form.errorOf('key_manager')}
-                value={v.key_manager ? [v.key_manager] : []} onChange={([name]) => form.set('key_manager', name ?? '')} />
+              <Picker of="managers" label={t('explain.key_manager')} placeholder={t('managers.built_in')} {...form.pick('key_manager')} />
+              {isOurs
+                ? <Picker of="clients" label={t('clients.id')} required {...form.pick('client_id')} />
+                : <TextInput label={t('clients.id')} required spellCheck={false} {...form.text('client_id')} />}
             </>
           )}
           <NativeSelect label={t('subs.keys')} data={gives} {...form.text('gives')} />

@@ -2,10 +2,11 @@ import { Anchor, Button, Text } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import { useContext, useState } from 'react'
 import { Link } from 'wouter'
-import { call, segmentOf } from '../api/client'
+import { call } from '../api/client'
 import { moment, span, useText } from '../text/text'
 import { idOf } from './mapping'
 import { Failure, Rows, Section } from './parts'
+import { kinds } from './references'
 import { SessionContext } from './session'
 import { Warnings } from './warnings'
 
@@ -15,9 +16,9 @@ type Item = { kind: string; id: string; tenant?: string; detail?: string }
 
 /** pageOf returns the page on which an item is renewed, if there is one. */
 const pageOf = ({ kind, id }: Item) => ({
-  client_secret: `/clients/${segmentOf(id)}`, client_certificate: `/clients/${segmentOf(id)}`, agent: `/agents/${idOf(id)}`,
-  trusted_issuer: `/issuers/${idOf(id)}`, user_store: `/user-stores/${idOf(id)}`, key_manager: `/key-managers/${idOf(id)}`,
-  identity_provider: `/identity-providers/provider/${idOf(id)}`, service_provider: `/identity-providers/application/${idOf(id)}`,
+  client_secret: kinds.clients.page(id), client_certificate: kinds.clients.page(id), agent: `/agents/${idOf(id)}`,
+  trusted_issuer: kinds.issuers.page(id), user_store: kinds.stores.page(id), key_manager: kinds.managers.page(id),
+  identity_provider: kinds.providers.page(id), service_provider: `/identity-providers/application/${idOf(id)}`,
   initial_access_token: '/registration', signing_key: '/keys', saml_key: '/keys',
 })[kind]
 

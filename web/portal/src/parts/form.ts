@@ -15,11 +15,18 @@ const told = { 'aria-live': 'polite' } as const
 
 const member = (field: string) => field.split(/[.[]/)[0]
 
+const difference = <B extends object>(before: B, after: B) => Object.fromEntries(
+  (Object.keys({ ...before, ...after }) as (keyof B)[])
+    .filter((name) => JSON.stringify(before[name]) !== JSON.stringify(after[name]))
+    .map((name) => [name, after[name] ?? null]),
+) as Partial<B>
+
 /**
  * useForm holds the values of a form. An error that names a visible field is shown at that field. Other errors are
  * returned in `rest`. If `look` is given, the server validates the values as the user types.
  */
 export const useForm = <T extends object>(initial: T, look?: (values: T, signal: AbortSignal) => Promise<Preview>) => {
+  const [first] = useState(initial)
   const [values, setValues] = useState(initial)
   const [problem, setProblem] = useState<unknown>()
   const [typed] = useDebouncedValue(JSON.stringify(values), 400)
@@ -41,6 +48,8 @@ export const useForm = <T extends object>(initial: T, look?: (values: T, signal:
     set,
     setValues,
     setProblem,
+    /** patch returns a merge patch (RFC 7396) with only those members of the body that the user has changed */
+    patch: <B extends object>(bodyOf: (values: T) => B) => difference(bodyOf(first), bodyOf(values)),
     errorOf,
     errorAt,
     warningsAt,

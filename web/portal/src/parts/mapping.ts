@@ -1,6 +1,6 @@
 import { lines } from './form'
 
-type Pair = { remote: string; local: string }
+export type Pair = { remote: string; local: string }
 
 /** pairsToText formats a mapping as one "remote = local" pair per line. */
 export const pairsToText = (pairs?: Pair[]) => (pairs ?? []).map((p) => `${p.remote} = ${p.local}`).join('\n')
@@ -52,3 +52,6 @@ export const clientRulesOf = (text: string) => {
   }
   return rules.map(({ client_id, conditions }) => ({ client_id, bound_claims: boundOf(conditions.join('\n')) }))
 }
+
+/** builtIn is the name and the type of the built-in key manager in the API. */
+export const builtIn = 'resident'

@@ -4,7 +4,6 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query'
 import { useEffect, useRef } from 'react'
 import { call } from '../api/client'
 import { useText } from '../text/text'
-import { words } from './form'
 import { Failure, useAct } from './parts'
 import { useRights } from './session'
 
@@ -90,6 +89,3 @@ export const MissingNames = ({ of, names, replace, onlyTypos }: Props) => {
 
 /** replaceWord replaces one word in a list of words that are separated by spaces. */
 export const replaceWord = (list: string, word: string, by: string) => list.split(/(\s+)/).map((part) => (part === word ? by : part)).join('')
-
-/** MissingScopes is MissingNames for a text field that holds scopes. */
-export const MissingScopes = ({ text, set }: { text: string; set: (text: string) => void }) => <MissingNames of="scopes" names={words(text)} replace={(name, by) => set(replaceWord(text, name, by))} />

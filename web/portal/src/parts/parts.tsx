@@ -11,20 +11,26 @@ import { Lens } from './icons'
 import { announce } from './notice'
 import { changeWarnings, DialogWarnings, PageWarnings, RowWarnings } from './warnings'
 
+/** Back names the list that a page belongs to. `label` is a text's key, unless `name` replaces it. */
+export type Back = { to: string; label: Key; name?: string }
+type PageProps = { title: string; intro?: string; back?: Back; state?: ReactNode; actions?: ReactNode; children: ReactNode }
+
 /** Page is the layout of every page: a single h1, an introduction and action buttons. */
-export const Page = ({ title, intro, actions, children }: { title: string; intro?: string; actions?: ReactNode; children: ReactNode }) => {
+export const Page = ({ title, intro, back, state, actions, children }: PageProps) => {
   const t = useText()
   useEffect(() => {
     document.title = `${title} · ${t('app.name')}`
   }, [title, t])
+  const above = back && (back.name ?? t(back.label))
   return (
     <Stack>
+      {back && <Anchor component={Link} href={back.to} size="sm" className="back" aria-label={t('common.back_to', { list: above! })}>← {above}</Anchor>}
       <Group justify="space-between" align="flex-start" wrap="wrap">
         <Box flex="1 1 16rem">
-          <Title order={1} size="h2">{title}</Title>
+          <Group gap="0.25rem 0.75rem"><Title order={1} size="h2">{title}</Title>{state}</Group>
           {intro && <Text size="sm" c="dimmed" mt={4}>{intro}</Text>}
         </Box>
-        {actions && <Group gap="xs">{actions}</Group>}
+        {actions && <Group gap="xs" className="actions">{actions}</Group>}
       </Group>
       <PageWarnings />
       {children}
@@ -261,13 +267,13 @@ export const useAct = <A, R>(act: (argument: A) => Promise<R>, changes: readonly
   })
 }
 
-type Sure = ReturnType<typeof sure>
+export type Sure = ReturnType<typeof sure>
 
 /**
  * Danger asks the user to confirm an irreversible action. If `word` is set, the user must type it. If the server rejects
- * the action because the object is in use, `force` labels the button that forces it.
+ * the action because the object is in use, `force` labels the button that forces it. `plain` is for an action that can be undone.
  */
-export const Danger = ({ label, title, text, word, act, changes, done, subtle, force }: { label: string; title: string; text: ReactNode; word?: string; act: (sure: Sure) => Promise<unknown>; changes: readonly string[]; done?: () => void; subtle?: boolean; force?: string }) => {
+export const Danger = ({ label, title, text, word, act, changes, done, subtle, plain, force }: { label: string; title: string; text: ReactNode; word?: string; act: (sure: Sure) => Promise<unknown>; changes: readonly string[]; done?: () => void; subtle?: boolean; plain?: boolean; force?: string }) => {
   const t = useText()
   const [open, setOpen] = useState(false)
   const [typed, setTyped] = useState('')
@@ -279,7 +285,7 @@ export const Danger = ({ label, title, text, word, act, changes, done, subtle, f
   const again = sure(run.error, Boolean(force))
   return (
     <>
-      <Button color="red" variant={subtle ? 'subtle' : 'light'} size={subtle ? 'compact-sm' : 'sm'} onClick={() => { run.reset(); setOpen(true) }}>{label}</Button>
+      <Button color={plain ? undefined : 'red'} variant={subtle ? 'subtle' : plain ? 'default' : 'light'} size={subtle ? 'compact-sm' : 'sm'} onClick={() => { run.reset(); setOpen(true) }}>{label}</Button>
       <Modal opened={open} onClose={() => setOpen(false)} title={title} closeButtonProps={{ 'aria-label': t('common.close') }}>
         <form onSubmit={(e) => { e.preventDefault(); run.mutate(again) }}>
           <Stack>
@@ -324,9 +330,6 @@ export const Submit = ({ error, busy, label }: { error: unknown; busy: boolean; 
     </Stack>
   )
 }
-
-/** RevokeThese links to the revocation page with the target preselected. */
-export const RevokeThese = ({ of }: { of: Record<string, string> }) => <Button component={Link} href={`/revoke?${new URLSearchParams(of)}`} variant="default">{useText()('revoke.these')}</Button>
 
 export const IconButton = ({ label, onClick, children }: { label: string; onClick: () => void; children: ReactNode }) => (
   <ActionIcon variant="subtle" color="gray" size="lg" aria-label={label} title={label} onClick={onClick}>{children}</ActionIcon>

@@ -11,6 +11,9 @@ type Refused = Awaited<ReturnType<typeof readUsage>>['refusals'][number]
 
 const Small = ({ of }: { of: (string | undefined)[] }) => <Text size="xs" c="dimmed">{of.filter(Boolean).join(' · ')}</Text>
 
+/** isRequestID reports whether a text has the form of a request ID. */
+export const isRequestID = (text: string) => /^[A-Za-z\d-]{1,64}$/.test(text)
+
 /** RefusalRows lists refused requests. complete is false if a node did not answer. */
 export const RefusalRows = ({ rows, complete }: { rows: Refused[]; complete: boolean }) => {
   const t = useText()
@@ -18,10 +21,11 @@ export const RefusalRows = ({ rows, complete }: { rows: Refused[]; complete: boo
     <>
       {!complete && <Text size="sm" fw={600}>{t('refusals.incomplete')}</Text>}
       {rows.length === 0 ? <Empty>{t('refusals.empty')}</Empty> : <Rows rows={rows} rowKey={(r) => String(rows.indexOf(r))} columns={[
-        { head: t('audit.time'), cell: (r) => <div style={{ minWidth: '11rem' }}>{new Date(r.at_ms).toLocaleString(t.language, { dateStyle: 'medium', timeStyle: 'medium' })}<Small of={[r.request_id, r.node]} /></div> },
+        { head: t('audit.time'), cell: (r) => <div style={{ minWidth: '11rem' }}>{new Date(r.at_ms).toLocaleString(t.language, { dateStyle: 'medium', timeStyle: 'medium' })}<Small of={[r.request_id]} /></div> },
+        { head: t('refusals.where'), cell: (r) => (r.gateway ? t('refusals.gateway', { name: r.gateway }) : t('refusals.node', { name: r.node })) },
         { head: t('audit.actor'), cell: (r) => <>{r.client_id ?? r.caller ?? '–'}<Small of={[r.tenant, r.user, r.remote]} /></> },
-        { head: t('refusals.request'), cell: (r) => <>{r.method} {r.route}<Small of={[r.grant_type]} /></> },
-        { head: t('refusals.cause'), cell: (r) => <div lang="en">{r.cause}<Small of={[r.error, r.detail]} /></div> },
+        { head: t('refusals.request'), cell: (r) => <>{r.method} {r.route ?? r.path}<Small of={[r.grant_type, r.api]} /></> },
+        { head: t('refusals.cause'), cell: (r) => <div lang="en">{r.cause}<Small of={[r.reason ?? r.error, r.detail]} /></div> },
       ]} />}
     </>
   )

@@ -1,21 +1,25 @@
-import { Text } from '@mantine/core'
 import { useQuery } from '@tanstack/react-query'
 import type { components } from '../api/schema'
 import { count, useText } from '../text/text'
+import { refs } from './record'
 
 type Usage = components['schemas']['Usage']
 
-/** Uses lists the objects that depend on an object, in the dialog that confirms its deletion. */
+const linked = { api: 'apis', scope: 'scopes', client: 'clients' } as const // keys have only IDs, not readable names
+
+/** Uses lists the records that depend on a record: in its summary, and in the dialogs that end it. */
 export const Uses = ({ of, ask }: { of: readonly string[]; ask: (signal: AbortSignal) => Promise<Usage> }) => {
   const t = useText()
   const found = useQuery({ queryKey: [...of, 'usage'], queryFn: ({ signal }) => ask(signal), retry: false }).data
+  const used = (['api', 'key', 'scope', 'client'] as const).filter((kind) => found?.counts[kind])
   return (
-    <Text component="span" display="block" mt="sm" size="sm" role="status">
-      {(['api', 'key', 'scope', 'client'] as const).filter((kind) => found?.counts[kind]).map((kind) => {
+    <div className="uses" aria-live="polite">
+      {used.map((kind) => {
         const n = found!.counts[kind]
-        const names = kind === 'key' ? [] : found!.used_by.filter((u) => u.kind === kind).map((u) => u.name) // keys have only IDs, not readable names
-        return <span key={kind} style={{ display: 'block' }}>{t(`common.uses.${kind}`, { n: count(t, n) })}{names.length > 0 && `: ${names.join(', ')}`}{n > names.length && names.length > 0 && ' …'}</span>
+        const names = found!.used_by.filter((u) => u.kind === kind).map((u) => u.name)
+        const links = kind !== 'key' && refs(linked[kind], names)
+        return <div key={kind}>{t(`common.uses.${kind}`, { n: count(t, n) })}{links && <>: {links}{n > names.length && ' …'}</>}</div>
       })}
-    </Text>
+    </div>
   )
 }

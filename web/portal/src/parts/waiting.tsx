@@ -3,6 +3,7 @@ import { useQuery } from '@tanstack/react-query'
 import { call, collect } from '../api/client'
 import { useText } from '../text/text'
 import { NextStep } from './next-step'
+import { kinds } from './references'
 import { useRights } from './session'
 
 const mostRead = 100
@@ -21,9 +22,9 @@ export const useWaitingCount = (api?: string) => {
 
 export const WaitingBadge = ({ count }: { count: string }) => <Badge size="sm" aria-hidden>{count}</Badge>
 
-/** WaitingNotice leads to the requests, if there are any. */
-export const WaitingNotice = () => {
+/** WaitingNotice leads to the requests for one API or for all, if there are any. */
+export const WaitingNotice = ({ api }: { api?: string }) => {
   const t = useText()
-  const n = useWaitingCount()
-  return n && <NextStep text={t('subs.notice', { n })} label={t('subs.review')} to="/subscriptions" />
+  const n = useWaitingCount(api)
+  return n && <NextStep text={t('subs.notice', { n })} label={t('subs.review')} to={api ? `${kinds.apis.page(api)}?tab=subscriptions` : '/subscriptions'} />
 }

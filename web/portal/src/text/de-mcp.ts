@@ -28,6 +28,6 @@ export const mcp = {
   'mcp.own_proxy': 'Für nginx oder Envoy lesen Sie die Seite „MCP servers“ im Handbuch. Ihr MCP-Server muss dann die Header jeder Anfrage mit ihrem Inhalt vergleichen.',
   'mcp.explain_help': 'Ohne Angabe gelten nur die Scopes für jede Anfrage.',
   'mcp.closed': 'Die Registrierung ist geschlossen. MCP-Clients, die sich selbst registrieren, können sich nicht verbinden.',
-  'mcp.closed_admin': 'Öffnen Sie sie im Formular unten, oder geben Sie jedem eine Client-ID.',
+  'mcp.closed_admin': 'Öffnen Sie sie im Reiter „Einstellungen“, oder geben Sie jedem eine Client-ID.',
   'mcp.closed_ask': 'Bitten Sie die Verwaltung, sie zu öffnen, oder um eine Client-ID.',
 }

@@ -21,7 +21,7 @@ export const operations = {
   'check.notes': 'Kein Schritt ist fehlgeschlagen, aber die Schritte mit ! sind ungeprüft oder brauchen Ihre Aufmerksamkeit.',
 
   'search.label': 'Alles durchsuchen',
-  'search.hint': 'APIs, Anwendungen, Clients, Benutzer suchen',
+  'search.hint': 'Nach Name oder Anfrage-ID suchen',
   'search.pages': 'Seiten',
   'search.matches': 'Treffer',
   'search.all': 'Alle Treffer zeigen …',
@@ -47,4 +47,21 @@ export const operations = {
   'health.voters': '{answering} von {voters} Stimmen erreichbar',
   'health.ready': 'dieser Knoten ist bereit',
   'health.not_ready': 'dieser Knoten ist nicht bereit',
+
+  'tab.label': 'Teile dieses Eintrags',
+  'tab.summary': 'Überblick',
+  'tab.claims': 'Claims',
+  'tab.examples': 'Beispiele',
+  'tab.sign_ins': 'Anmeldungen',
+  'tab.signals': 'Signale',
+  'tab.tokens': 'Tokens',
+  'tab.developers': 'Entwickler',
+  'tab.comparison': 'Clients und Scopes',
+
+  'mapping.add': 'Zuordnung hinzufügen',
+  'mapping.remote': 'Externer Name',
+  'mapping.role': 'Rolle',
+
+  'passwords.title': 'Passwortregeln',
+  'passwords.intro': 'Diese Regeln gelten für alle Benutzer, deren Passwort Keyraft verwahrt. Ein leeres Feld nimmt die Vorgabe.',
 }

@@ -1,13 +1,16 @@
 // Texts for refused requests and the use of credentials.
 export const refusals = {
   'refusals.title': 'Ablehnungen',
-  'refusals.intro': 'Kürzlich abgelehnte Anfragen an allen Knoten, mit ihrer wahren Ursache. Jede Antwort nennt ihre Anfrage-ID im Header X-Request-Id.',
-  'refusals.empty': 'Keine neueren Ablehnungen. Ältere und die der Gateways stehen in den Logs.',
+  'refusals.intro': 'Kürzlich abgelehnte Anfragen an allen Knoten und Gateways, mit ihrer wahren Ursache. Jede Antwort nennt ihre Anfrage-ID im Header X-Request-Id.',
+  'refusals.empty': 'Keine neueren Ablehnungen. Ältere stehen in den Logs.',
   'refusals.incomplete': 'Ein Knoten hat nicht geantwortet. Seine Angaben fehlen.',
   'refusals.request': 'Anfrage',
   'refusals.request_id': 'Anfrage-ID',
   'refusals.client_id': 'Client-ID',
   'refusals.cause': 'Ursache',
+  'refusals.where': 'Abgelehnt von',
+  'refusals.gateway': 'Gateway {name}',
+  'refusals.node': 'Knoten {name}',
   'usage.title': 'Nutzung und letzte Fehler',
   'usage.all': 'Alle Ablehnungen',
   'usage.summary': 'Zuletzt benutzt: {when}. In den letzten 24 Stunden: {tokens} ausgestellt, {refused} abgelehnt.',

@@ -20,4 +20,5 @@ export const scim = {
   'scim.delete_help': 'Ihr Token wird ungültig, und von ihr gelöschte Personen können sich wieder über den Anbieter anmelden. Ihre Benutzer und Gruppen bleiben.',
   'scim.no_provider': 'Keiner',
   'scim.managed': 'Die SCIM-Quelle {source} verwaltet diesen Benutzer und kann Ihre Änderungen überschreiben.',
+  'scim.disable_help': 'Die Provisionierung stoppt. Ihre Benutzer und Gruppen bleiben.',
 }

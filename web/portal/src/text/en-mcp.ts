@@ -28,6 +28,6 @@ export const mcp = {
   'mcp.own_proxy': 'To use nginx or Envoy instead, see the page “MCP servers” of the manual. Your MCP server must then compare each request’s headers with its body.',
   'mcp.explain_help': 'If empty, only the scopes for every request apply.',
   'mcp.closed': 'Registration is closed, so MCP clients that register themselves cannot connect.',
-  'mcp.closed_admin': 'Open it in the form below, or give each one a client ID.',
+  'mcp.closed_admin': 'Open it on the tab “Settings”, or give each one a client ID.',
   'mcp.closed_ask': 'Ask an administrator to open it, or for a client ID.',
 }

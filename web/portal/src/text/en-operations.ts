@@ -21,7 +21,7 @@ export const operations = {
   'check.notes': 'No step has failed, but the steps marked ! are untested or need your attention.',
 
   'search.label': 'Search everything',
-  'search.hint': 'Search APIs, applications, clients, users',
+  'search.hint': 'Search by name or request ID',
   'search.pages': 'Pages',
   'search.matches': 'Matches',
   'search.all': 'Show all matches …',
@@ -47,4 +47,21 @@ export const operations = {
   'health.voters': '{answering} of {voters} voters reachable',
   'health.ready': 'this node is ready',
   'health.not_ready': 'this node is not ready',
+
+  'tab.label': 'Parts of this record',
+  'tab.summary': 'Summary',
+  'tab.claims': 'Claims',
+  'tab.examples': 'Examples',
+  'tab.sign_ins': 'Sign-ins',
+  'tab.signals': 'Signals',
+  'tab.tokens': 'Tokens',
+  'tab.developers': 'Developers',
+  'tab.comparison': 'Clients and scopes',
+
+  'mapping.add': 'Add a mapping',
+  'mapping.remote': 'External name',
+  'mapping.role': 'Role',
+
+  'passwords.title': 'Password rules',
+  'passwords.intro': 'These rules apply to all users whose passwords Keyraft keeps. An empty field uses the default.',
 }

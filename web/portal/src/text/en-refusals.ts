@@ -1,13 +1,16 @@
 // Texts for refused requests and the use of credentials.
 export const refusals = {
   'refusals.title': 'Refusals',
-  'refusals.intro': 'Recently refused requests at all nodes, with their true causes. Each response has its request ID in the header X-Request-Id.',
-  'refusals.empty': 'No recent refusals. Older ones, and those of gateways, are in the logs.',
+  'refusals.intro': 'Recently refused requests at all nodes and gateways, with their true causes. Each response has its request ID in the header X-Request-Id.',
+  'refusals.empty': 'No recent refusals. Older ones are in the logs.',
   'refusals.incomplete': 'A node did not answer, so what it has seen is missing.',
   'refusals.request': 'Request',
   'refusals.request_id': 'Request ID',
   'refusals.client_id': 'Client ID',
   'refusals.cause': 'Cause',
+  'refusals.where': 'Refused by',
+  'refusals.gateway': 'Gateway {name}',
+  'refusals.node': 'Node {name}',
   'usage.title': 'Use and recent failures',
   'usage.all': 'All refusals',
   'usage.summary': 'Last used: {when}. In the last 24 hours: {tokens} issued, {refused} refused.',

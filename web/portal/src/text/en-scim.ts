@@ -20,4 +20,5 @@ export const scim = {
   'scim.delete_help': 'Its token stops working, and people whom it has deleted can sign in at the provider again. Its users and groups stay.',
   'scim.no_provider': 'None',
   'scim.managed': 'The SCIM source {source} manages this user, and may overwrite your changes.',
+  'scim.disable_help': 'Provisioning stops. Its users and groups stay.',
 }

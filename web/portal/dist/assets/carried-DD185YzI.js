@@ -1,1 +1,0 @@
-import{$ as e,Ln as t,Mn as n,Ot as r,Q as i,Y as a,sn as o}from"./index-BM8ZS-wY.js";var s=t(n(),1),c=o(),l=``,u=()=>{let[e]=s.useState(l);return s.useEffect(()=>{l=``},[]),e},d=({token:t})=>{let n=a();return i().apis&&c.jsx(r,{component:e,href:`/explain`,variant:`light`,onClick:()=>l=t,children:n(`explain.title`)})};export{u as n,d as t};

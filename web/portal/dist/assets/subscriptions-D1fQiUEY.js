@@ -1,1 +1,0 @@
-import{t as e}from"./decisions-D4uWFUtW.js";import{C as t,Y as n,sn as r}from"./index-BM8ZS-wY.js";var i=r(),a=()=>{let r=n();return i.jsx(t,{title:r(`subs.title`),intro:r(`subs.intro`),children:i.jsx(e,{})})};export{a as default};
