@@ -32,7 +32,7 @@ func addEnableCommands(parent *cobra.Command) {
 	for verb, short := range map[string]string{"enable": "Enable it again", "disable": "Disable it, and keep its settings"} {
 		parent.AddCommand(&cobra.Command{
 			Use: verb + " " + placeholder, Short: short, Args: requireArgs(placeholder),
-			Long:    fmt.Sprintf("%s. This sets the field enabled: %s.", short, strings.TrimSuffix(update.Flag("enabled").Usage, " (enabled)")),
+			Long:    fmt.Sprintf("%s. 'update --help' says under --enabled what that means here.", short),
 			Example: "  " + parent.CommandPath() + " " + verb + " " + strings.Fields(example)[0],
 			RunE: func(cmd *cobra.Command, args []string) error {
 				update.SetContext(cmd.Context())
