@@ -187,39 +187,48 @@ func (c *chunkReader) Read(p []byte) (int, error) {
 	return k, nil
 }
 
-func (b *backups) restoreAsLeader(ctx context.Context, r io.Reader, opts member.RestoreOptions) (member.RestoreResult, error) {
+func (b *backups) restoreAsLeader(ctx context.Context, r io.Reader, opts member.RestoreOptions) (result member.RestoreResult, err error) {
+	err = b.receive(ctx, r, func(backup io.Reader, dir string) error {
+		if opts.DryRun {
+			report, err := b.rewriteBackup(ctx, backup, io.Discard, opts)
+			result = b.resultOf(report)
+			result.DryRun = true
+			return err
+		}
+		file, err := os.OpenFile(filepath.Join(dir, "stream"), os.O_CREATE|os.O_TRUNC|os.O_RDWR, 0o600)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = file.Close() }()
+		result, err = b.installBackup(ctx, backup, file, opts)
+		return err
+	})
+	return result, err
+}
+
+// receive stores a backup in a temporary folder, and calls use with both. Only one call runs at a time.
+func (b *backups) receive(ctx context.Context, r io.Reader, use func(backup io.Reader, dir string) error) error {
 	if !b.restoring.TryLock() {
-		return member.RestoreResult{}, member.Refuse(member.Conflict, "restore_running", "another restore is running; wait for it")
+		return member.Refuse(member.Conflict, "restore_running", "another restore is running; wait for it")
 	}
 	defer b.restoring.Unlock()
 	if err := b.reader.confirmFresh(ctx); err != nil {
-		return member.RestoreResult{}, err
+		return err
 	}
 	dir := filepath.Join(b.cfg.DataDir, restoreDir)
 	if err := os.MkdirAll(dir, 0o700); err != nil {
-		return member.RestoreResult{}, err
+		return err
 	}
 	defer func() { _ = os.RemoveAll(dir) }()
-	file, err := os.OpenFile(filepath.Join(dir, "stream"), os.O_CREATE|os.O_TRUNC|os.O_RDWR, 0o600)
-	if err != nil {
-		return member.RestoreResult{}, err
-	}
-	defer func() { _ = file.Close() }()
 	backup, err := b.spoolToFile(filepath.Join(dir, "backup"), r)
 	if errors.Is(err, space.ErrNoRoom) {
-		return member.RestoreResult{}, b.space.RefuseWrite()
+		return b.space.RefuseWrite()
 	}
 	if err != nil {
-		return member.RestoreResult{}, err
+		return err
 	}
 	defer func() { _ = backup.Close() }()
-	if opts.DryRun {
-		report, err := b.rewriteBackup(ctx, backup, io.Discard, opts)
-		result := b.resultOf(report)
-		result.DryRun = true
-		return result, err
-	}
-	return b.installBackup(ctx, backup, file, opts)
+	return use(backup, dir)
 }
 
 // installBackup rewrites a backup into the empty file, saves a safety backup, and replaces the cluster's state.
@@ -278,11 +287,16 @@ func (b *backups) rewriteBackup(ctx context.Context, backup io.Reader, w io.Writ
 	report, err := fsm.RewriteBackup(backup, w, scratch, b.scratchOptions(), fsm.RestorePlan{
 		Now: b.fsm.View(), Head: b.highestHead(ctx), Index: b.group.raft.LastIndex() + 1, Clock: b.clock.EntryTime(b.fsm.View().Clock()),
 		Foreign: opts.Foreign, KeepRefresh: opts.KeepRefresh, Exact: opts.Exact,
-		SealCheck: b.keys.Check, Reseal: b.resealKey,
+		SealCheck: b.keys.CheckKeyOf, Reseal: b.resealKey,
 	})
-	if err == nil {
-		return report, nil
+	if err != nil {
+		return fsm.RestoreReport{}, b.refuseBackup(err, scratch)
 	}
+	return report, nil
+}
+
+// refuseBackup explains why a backup could not be used in the folder scratch.
+func (b *backups) refuseBackup(err error, scratch string) error {
 	b.log.Warn("a backup was refused", "error", err)
 	reason := err.Error()
 	if _, cause, ok := strings.Cut(reason, scratch); ok { // hide this node's paths from the caller
@@ -290,7 +304,7 @@ func (b *backups) rewriteBackup(ctx context.Context, backup io.Reader, w io.Writ
 			reason = cause
 		}
 	}
-	return fsm.RestoreReport{}, member.Refuse(member.Unusable, "bad_snapshot", "nothing was changed: %s", reason)
+	return member.Refuse(member.Unusable, "bad_snapshot", "nothing was changed: %s", reason)
 }
 
 // resultOf returns a report together with the node's current position.

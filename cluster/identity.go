@@ -34,10 +34,12 @@ type identity struct {
 	// The CAs whose certificates this node accepts (DER). Empty means CA alone.
 	Trusted [][]byte `json:"trusted,omitempty"`
 
-	// While the node runs, renewLoop owns CA, Cert and Trusted. Others read these fields.
+	// While the node runs, renewLoop owns CA, Cert, SealedKey and Trusted. Others read these fields.
 	cert  atomic.Pointer[tls.Certificate]
 	pool  atomic.Pointer[x509.CertPool]
 	trust atomic.Pointer[authorities]
+	// sealedWith is the ID of the sealing key that the stored file needs.
+	sealedWith atomic.Pointer[string]
 }
 
 const identityFile = "node.json"
@@ -118,6 +120,7 @@ func (id *identity) open(keys *seal.Keyring) error {
 	if err != nil {
 		return err
 	}
+	id.sealedWith.Store(new(seal.KeyIDOf(id.SealedKey)))
 	id.pool.Store(pool)
 	id.cert.Store(cert)
 	id.trust.Store(&authorities{Issuer: id.CA, Trusted: trusted})

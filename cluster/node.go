@@ -20,7 +20,7 @@
 //   - The leader: leader, leadership, handover, regions and timekeeper.
 //   - Members: bootstrap, join*, admission, announce, membership, removed, heal, addresses, search and contacts.
 //   - Talking to other nodes: server, peers, wire, gossip*, and the certificates in authority and renew.
-//   - Snapshots and backups: snapshot*, backup, safety_backup and restore_commit.
+//   - Snapshots and backups: snapshot*, backup*, safety_backup and restore_commit.
 //   - Damage: chain, digest, compare, scrub, rejoin, repair and rescue.
 //   - What operators and tests see: status, metrics, observe, log, trace and simulated.
 package cluster
@@ -212,7 +212,7 @@ func newNode(cfg Config) *Node {
 	}
 	n.backups = &backups{env: e, clock: n.clock, space: n.space, group: n.group, reader: n.reader, batcher: n.batcher}
 	n.gossiper = &gossiper{env: e, group: n.group, reader: n.reader, writer: n.writer}
-	n.certificates = &certificates{env: e, clock: n.clock, group: n.group, reader: n.reader, writer: n.writer}
+	n.certificates = &certificates{env: e, clock: n.clock, group: n.group, reader: n.reader, writer: n.writer, snapshotter: n.snapshotter}
 	n.removal = &removal{env: e, group: n.group}
 	n.last = &lastConfirmation{
 		env: e, clock: n.clock, group: n.group, folder: n.folder, integrity: n.integrity, reader: n.reader, removal: n.removal,

@@ -31,9 +31,12 @@ type certificates struct {
 	group  *group
 	reader *reader
 	writer *writer
+
+	snapshotter *snapshotter
 }
 
-// renewLoop renews this node's certificate when a third of its lifetime is left, or the CA changes.
+// renewLoop renews this node's certificate when a third of its lifetime is left, or the CA changes. It also keeps the
+// node's key encrypted with the cluster's sealing key.
 func (c *certificates) renewLoop(ctx context.Context) {
 	retry := renewRetry
 	var checked time.Time
@@ -51,6 +54,9 @@ func (c *certificates) renewLoop(ctx context.Context) {
 			pause = retry
 			retry = min(2*retry, renewRetryMax)
 			c.log.Warn("this node's certificate could not be renewed; trying again", "until", c.id.cert.Load().Leaf.NotAfter.Format(time.RFC3339), "error", err)
+		}
+		if err := c.followSealingKey(); err != nil && c.logThrottle.shouldLog("sealing key", "failed", time.Now()) {
+			c.log.Warn("this node still needs an old sealing key; trying again", "error", err)
 		}
 		if !restFor(ctx, pause) {
 			return

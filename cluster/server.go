@@ -91,6 +91,8 @@ func (n *Node) topicHandler(name string) Topic {
 		return func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(n.gossiper.installedKeys()) }
 	case topicAuthorities:
 		return func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(n.id.trust.Load()) }
+	case topicSealing:
+		return func(context.Context, string, []byte) ([]byte, error) { return json.Marshal(n.ownSealing()) }
 	case topicChain:
 		return n.integrity.answerChain
 	case topicDigest:

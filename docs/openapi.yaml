@@ -7645,6 +7645,42 @@ paths:
               schema: {$ref: '#/components/schemas/ClusterKey'}
         <<: *body-problems
         '409': {$ref: '#/components/responses/P409'}
+  /admin/v1/cluster/sealing-keys:
+    get:
+      operationId: listSealingKeys
+      tags: [Cluster]
+      summary: List the sealing keys, and whether each is still needed
+      description: |-
+        The node asks every member. It lists a key as `unused` only if all have answered, and no row of any table is
+        encrypted with the key. For that it reads its whole store.
+      security: [{adminToken: []}]
+      responses:
+        '200':
+          description: The keys, the active one first
+          headers: *no-store
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/SealingKeyList'}
+        <<: *read-problems
+  /admin/v1/cluster/sealing-keys/reseal:
+    post:
+      operationId: resealKeys
+      tags: [Cluster]
+      summary: Encrypt everything anew with the nodes' first sealing key
+      description: |-
+        Each node then takes a snapshot and encrypts its own key anew, for which the call waits up to 30 seconds. A
+        repeated call goes on where the last one stopped. The answer is 409 if a member does not answer, or encrypts
+        with another key.
+      security: [{adminToken: []}]
+      responses:
+        '200':
+          description: The sealing keys afterwards
+          headers: *no-store
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/SealingKeyList'}
+        <<: *body-problems
+        '409': {$ref: '#/components/responses/P409'}
   /admin/v1/cluster/gossip-keys/rotate:
     post:
       operationId: rotateGossipKeys
@@ -7796,6 +7832,42 @@ paths:
         - {name: exact, in: query, schema: {type: string, enum: ['true', 'false']}}
         - {name: dry_run, in: query, schema: {type: string, enum: ['true', 'false']}}
         - $ref: '#/components/parameters/IdempotencyKey'
+      requestBody:
+        required: true
+        content:
+          application/octet-stream:
+            schema: {type: string, format: binary}
+      responses:
+        '200':
+          description: Restored
+          headers: *no-store
+          content:
+            application/json:
+              schema: {$ref: '#/components/schemas/Restored'}
+        <<: *action-problems
+        '415': {$ref: '#/components/responses/P415'}
+  /admin/v1/cluster/snapshot/record:
+    post:
+      operationId: restoreRecord
+      tags: [Cluster]
+      summary: Restore one deleted record from a snapshot
+      description: |-
+        The record comes back in one write, disabled, with what it still had when it was deleted. Nothing else changes,
+        and its earlier tokens and sessions stay revoked. `changes` lists its parts, with a `reason` for those that stay
+        deleted. The answer is 404 if the snapshot lacks the record, and 409 if the record exists, if another one has
+        taken its place, or if the snapshot is another cluster's.
+      security: [{adminToken: []}]
+      parameters:
+        - {name: tenant, in: query, description: 'The ID of the record''s tenant, if it is not `default`', schema: {type: string}}
+        - name: kind
+          in: query
+          required: true
+          description: |-
+            `application`, `client`, `user`, `api`, `scope`, `role`, `group`, `key-manager`, `trusted-issuer`,
+            `identity-provider`, `user-store`, `kerberos-realm`, `service-provider` or `cross-app-rule`
+          schema: {type: string}
+        - {name: name, in: query, required: true, description: The record's ID or name in the snapshot, schema: {type: string}}
+        - {name: dry_run, in: query, schema: {type: string, enum: ['true', 'false']}}
       requestBody:
         required: true
         content:
@@ -12149,6 +12221,7 @@ components:
         groups: {type: array, description: Groups whose members have the same rights as the owner, items: {type: string}}
         tenants: {type: array, description: Tenants that the application is shared with. Their issuers sign tokens for its clients, items: {type: string}}
         owner: {type: string, description: 'User ID of the new owner. Only administrators can set it. If omitted, the owner does not change'}
+        enabled: {type: boolean, description: 'False suspends the application, which ends its tokens and API keys. Only administrators can change it. If omitted, it does not change'}
         access_token_format: {type: string, enum: [jwt, opaque], description: Default token format for the application's keys at the built-in key manager}
         default_audience: {type: string, maxLength: 2048, description: The aud of access tokens if a request names none. A developer can choose only the audience of an API that admits the application}
         id: {description: 'Read-only. An update may repeat the value that a GET returns'}
@@ -12171,6 +12244,7 @@ components:
         groups: {type: array, nullable: true, items: {type: string}}
         tenants: {type: array, nullable: true, items: {type: string}}
         owner: {type: string}
+        enabled: {type: boolean}
         access_token_format: {type: string, nullable: true, enum: [jwt, opaque, null], description: Default token format for the application's keys at the built-in key manager}
         default_audience: {type: string, nullable: true, maxLength: 2048, description: The aud of access tokens if a request names none. A developer can choose only the audience of an API that admits the application}
     Application:
@@ -12186,7 +12260,8 @@ components:
         shares: {type: array, items: {type: object, required: [tenant, state], properties: {tenant: {type: string}, state: {type: string, enum: [offered, active, ended]}}}}
         owner: {type: string, description: 'A user ID, or `client ` followed by a client ID. Omitted if the administrators own the application'}
         owner_name: {type: string, description: User name of the owner}
-        suspended: {type: boolean, description: 'It has no enabled owner and no group, so its clients get no tokens. Set `owner` or `groups` to take it over'}
+        enabled: {type: boolean, description: 'False if an administrator has disabled it, or if it has come back from a backup'}
+        suspended: {type: boolean, description: 'It is disabled, or has no enabled owner and no group, so its clients get no tokens. Set `enabled`, `owner` or `groups`'}
         access_token_format: {type: string, enum: [jwt, opaque], description: Default token format for the application's keys at the built-in key manager}
         default_audience: {type: string, maxLength: 2048, description: The aud of access tokens if a request names none. A developer can choose only the audience of an API that admits the application}
         owner_tenant: {type: string, description: 'The owning tenant, if another tenant shares this application'}
@@ -13578,6 +13653,22 @@ components:
       properties:
         items: {type: array, items: {$ref: '#/components/schemas/ClusterKey'}}
         next_cursor: {type: string}
+    SealingKey:
+      type: object
+      required: [id, state, values, nodes]
+      properties:
+        id: {type: string, description: A public name that is derived from the key}
+        state: {type: string, enum: [active, needed, unused], description: 'A node encrypts with an `active` key. Only an `unused` one may be removed from the nodes'}
+        values: {type: integer, description: How many stored values it has encrypted}
+        nodes: {type: array, description: The members that have it, items: {type: string}}
+        reason: {type: string, description: Why it is still needed}
+    SealingKeyList:
+      type: object
+      required: [items]
+      properties:
+        items: {type: array, items: {$ref: '#/components/schemas/SealingKey'}}
+        resealed_at: {type: integer, format: int64, description: When everything was last encrypted anew. Earlier backups are sealed with an older key}
+        warnings: {type: array, items: {type: string}}
     RotatedGossip:
       type: object
       required: [rotated]
@@ -13606,8 +13697,9 @@ components:
               kind: {type: string}
               id: {type: string}
               name: {type: string}
-              outcome: {type: string, enum: [kept, disabled, deleted, removed, reverted, revived]}
+              outcome: {type: string, enum: [kept, disabled, deleted, removed, reverted, revived, restored]}
               fields: {type: array, items: {type: string}}
+              reason: {type: string, description: Why a part of a single record stays deleted}
         epoch: {type: integer, format: int64}
         index: {type: integer, format: int64}
         revocation_head: {type: integer, format: int64}

@@ -24,9 +24,7 @@ func (s step) putAPIKey(c *command.PutAPIKey) (command.Result, error) {
 	if r := s.checkCommonFields(k.GetTenant(), k.GetId(), k.GetName()); r != command.Accepted {
 		return reject(r)
 	}
-	validSizes := len(k.GetId()) <= maxID && len(k.GetHash()) == sha256.Size && proto.Size(k) <= maxAPIKey
-	validLimits := validLifetimes(k.GetLifetime()) && validLists(k.GetScopes(), k.GetNetworks())
-	if !validSizes || !validLimits || !fitsKey(k.GetApplication(), k.GetApi(), k.GetReplaces(), k.GetMaker()) {
+	if !validAPIKey(k) || proto.Size(k) > maxAPIKey {
 		return reject(command.Invalid)
 	}
 	same, errSame := s.APIKey(k.GetTenant(), k.GetId())
@@ -71,6 +69,12 @@ func (s step) putAPIKey(c *command.PutAPIKey) (command.Result, error) {
 	}
 	err := s.PutAPIKey(nil, k)
 	return command.Result{Seq: k.GetSeq()}, err
+}
+
+func validAPIKey(k *state.APIKey) bool {
+	validSizes := len(k.GetId()) <= maxID && len(k.GetHash()) == sha256.Size
+	validLimits := validLifetimes(k.GetLifetime()) && validLists(k.GetScopes(), k.GetNetworks())
+	return validSizes && validLimits && fitsKey(k.GetApplication(), k.GetApi(), k.GetReplaces(), k.GetMaker())
 }
 
 // hasNoRoomFor reports whether the application or the tenant of k has reached its limit of API keys.

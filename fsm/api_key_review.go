@@ -42,8 +42,6 @@ func (s step) runAndReview(c command.Command) (command.Result, error) {
 	switch c := c.(type) {
 	case *command.PutApplication:
 		err = s.reviewKeysOf(c.GetApplication().GetTenant(), state.HeldByApplication(c.GetApplication().GetId()))
-	case *command.DeleteApplication:
-		err = s.reviewKeysOf(c.GetTenant(), state.HeldByApplication(c.GetId()))
 	case *command.PutUser:
 		err = s.reviewKeysOf(c.GetUser().GetTenant(), state.HeldByOwner(c.GetUser().GetId()))
 	case *command.DeleteUser:
@@ -198,7 +196,7 @@ func (s step) isRevokedWith(k *state.APIKey, kind, target string) bool {
 func (s step) applyRules(k *state.APIKey, app *state.Application, owner *state.User) {
 	tenant, _ := s.Tenant(k.GetTenant())
 	k.Owner = app.GetOwner()
-	k.Suspended = !tenant.AllowsAPIKeys()
+	k.Suspended = !tenant.AllowsAPIKeys() || app.GetDisabled()
 	k.Withheld = nil
 	holder := policy.ForKey(&s.View, tenant, policy.Key{Application: app, Owner: owner, IsApproved: app.GetOwner() == ""})
 	for _, scope := range k.GetScopes() {

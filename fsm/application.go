@@ -152,6 +152,7 @@ func (s step) deleteApplication(c *command.DeleteApplication) (command.Result, e
 	if !s.canQueueChanges(c.GetTenant(), len(keys)) {
 		return reject(command.NotReady)
 	}
+	left := s.describeApplication(old, keys)
 	p := old.AsPrincipal(c.GetTenant(), keys)
 	p.IsDeleted, p.ByAdmin = true, !c.GetByDeveloper()
 	seq, err := s.endElsewhere(p, 0, 0)
@@ -167,7 +168,9 @@ func (s step) deleteApplication(c *command.DeleteApplication) (command.Result, e
 		seq = max(seq, dropped)
 	}
 	s.DeleteApplication(old)
-	return command.Result{Seq: seq}, nil
+	err = s.reviewKeysOf(c.GetTenant(), state.HeldByApplication(c.GetId()))
+	s.noteDeletion(c.GetTenant(), deletedApplication, c.GetId(), left)
+	return command.Result{Seq: seq}, err
 }
 
 // canQueueChanges reports whether a tenant's queue has room for the given number of new entries. The queue

@@ -34,7 +34,7 @@ func (s step) putApplicationKey(c *command.PutApplicationKey) (command.Result, e
 	for _, k := range keys {
 		if k.GetId() == next.GetId() {
 			old = k
-		} else if k.GetKeyManagerId() == next.GetKeyManagerId() && k.GetKeyType() == next.GetKeyType() {
+		} else if k.HasPlaceOf(next) {
 			return reject(command.AlreadyUsed)
 		}
 	}

@@ -134,8 +134,9 @@ func (s step) putClusterKey(c *command.PutClusterKey) (command.Result, error) {
 		}
 		exists = true
 		if !c.GetNewVersion() && !bytes.Equal(old.GetPublicPart(), k.GetPublicPart()) {
-			return reject(command.Conflict) // the key of a version is fixed; only its status and sealing change
+			return reject(command.Conflict) // the key of a version is fixed; only its status changes
 		}
+		k.Sealed = old.GetSealed() // it may have been resealed since the caller read it
 	}
 	if c.GetNewVersion() == exists {
 		if exists {

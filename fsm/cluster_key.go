@@ -1,6 +1,10 @@
 package fsm
 
 import (
+	"bytes"
+	"crypto/sha256"
+	"slices"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -37,4 +41,40 @@ func (s step) rotateClusterKey(c *command.RotateClusterKey) (command.Result, err
 		Name: k.GetName(), Version: k.GetVersion(), Sealed: k.GetSealed(), Status: state.ClusterKeyActive, CreatedAt: s.now,
 	})
 	return command.Result{Generation: s.index}, nil
+}
+
+// resealKeys replaces sealed values. It keeps generations and writes no event, because the keys stay the same. A key
+// that was dropped or replaced since the caller read it is left alone.
+func (s step) resealKeys(c *command.ResealKeys) (command.Result, error) {
+	cluster, ok := s.Cluster()
+	isUnfit := func(k *command.ResealedKey) bool {
+		return len(k.GetSealed()) == 0 || !fitsKey(k.GetName(), k.GetTenant(), k.GetId())
+	}
+	if !ok || slices.ContainsFunc(c.GetKeys(), isUnfit) {
+		return reject(command.Invalid)
+	}
+	for _, k := range c.GetKeys() {
+		isReplaced := func(sealed []byte) bool {
+			sum := sha256.Sum256(sealed)
+			return bytes.Equal(sum[:], k.GetPrevious())
+		}
+		if old, ok := s.SigningKey(k.GetTenant(), k.GetId()); ok && isReplaced(old.GetSealed()) {
+			next := cloneOf(old)
+			next.Sealed = k.GetSealed()
+			s.PutSigningKey(next)
+		}
+		for _, old := range s.ClusterKeys(k.GetName()) {
+			if old.GetVersion() == k.GetVersion() && isReplaced(old.GetSealed()) {
+				next := cloneOf(old)
+				next.Sealed = k.GetSealed()
+				s.PutClusterKey(next)
+			}
+		}
+	}
+	if len(c.GetSealCheck()) > 0 {
+		next := cloneOf(cluster)
+		next.SealCheck, next.ResealedAt = c.GetSealCheck(), s.now
+		s.PutCluster(next)
+	}
+	return command.Result{}, nil
 }

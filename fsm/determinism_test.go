@@ -14,6 +14,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/subscription"
 )
 
 // commandGen generates random commands, some of them invalid. It uses few names, so that commands affect each
@@ -87,7 +88,7 @@ func (d commandGen) command() command.Command {
 		return &command.Consume{Tenant: tenant, ValueKind: d.pick("value kind", "code", "jti"), Id: id, ExpiresAt: d.expiry()}
 	case 15:
 		return &command.PutSigningKey{
-			Key: signingKey(id, d.pick("alg", "ES256", "EdDSA")), Expect: d.generation() % 3, Follows: d.pick("follows", "", "", "a", "b"),
+			Key: signingKey(id, d.pick("alg", "ES256", "EdDSA")), Follows: d.pick("follows", "", "", "a", "b"),
 		}
 	case 16:
 		if d.flag("emergency") {
@@ -104,6 +105,11 @@ func (d commandGen) command() command.Command {
 		}
 		return &command.DropSigningKey{Tenant: tenant, Id: id, Unused: d.flag("unused"), KeepSigner: d.flag("keep signer")}
 	case 18:
+		if d.flag("reseal") {
+			return &command.ResealKeys{SealCheck: []byte(d.pick("check", "", id)), Keys: []*command.ResealedKey{
+				{Name: id, Version: 1, Tenant: tenant, Id: id, Previous: digest(d.pick("previous", id, "sealed "+id)), Sealed: []byte("anew")},
+			}}
+		}
 		if d.flag("rotate") {
 			return &command.RotateClusterKey{
 				RetireOld: d.flag("retire"), Key: &state.ClusterKey{Name: id, Version: uint32(d.smallNumber() % 4), Sealed: []byte(id)},
@@ -113,6 +119,9 @@ func (d commandGen) command() command.Command {
 			NewVersion: d.flag("new"), Key: &state.ClusterKey{Name: id, Version: uint32(d.smallNumber() % 3), Sealed: []byte(id)},
 		}
 	case 19:
+		if d.flag("restore") {
+			return d.restoreRecord(tenant, id)
+		}
 		return d.member(id)
 	case 20:
 		gateway := &state.Gateway{Id: id, Credential: digest(d.pick("credential", "1", "2"))}
@@ -680,4 +689,22 @@ func TestReplayAfterAPowerLossGivesTheSameChain(t *testing.T) {
 		require.Equal(t, n.View().Applied(), again.View().Applied(), "after the power loss at entry %d the replay ends elsewhere", n.index)
 		require.Equal(t, n.mustChecksum(), again.mustChecksum())
 	}
+}
+
+func (d commandGen) restoreRecord(tenant, id string) command.Command {
+	c := &command.RestoreRecord{Tenant: tenant, Epoch: 1, ReadHead: uint64(d.smallNumber())}
+	own := client(id)
+	own.Tenant = tenant
+	switch d.pick("kind", "application", "client", "user", "api") {
+	case "application":
+		c.Application, c.Clients = &state.Application{Tenant: tenant, Id: id, Name: id}, []*state.Client{own}
+	case "client":
+		c.Clients = []*state.Client{own}
+	case "user":
+		c.User = &state.User{Tenant: tenant, Id: id, Username: id, Key: id}
+	default:
+		c.Api = &state.API{Tenant: tenant, Name: id, EveryKeyManager: true}
+	}
+	c.Subscriptions = []*state.Subscription{{Tenant: tenant, Api: id, Holder: subscription.OfClient(0, id), State: state.SubscriptionActive}}
+	return c
 }

@@ -314,6 +314,10 @@ func (s step) run(c command.Command) (command.Result, error) {
 		return s.putClusterKey(c)
 	case *command.RotateClusterKey:
 		return s.rotateClusterKey(c)
+	case *command.ResealKeys:
+		return s.resealKeys(c)
+	case *command.RestoreRecord:
+		return s.restoreRecord(c)
 	case *command.PutJoinToken:
 		return s.putJoinToken(c)
 	case *command.Join:

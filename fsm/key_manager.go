@@ -287,6 +287,7 @@ func (s step) deleteAPI(c *command.DeleteAPI) (command.Result, error) {
 	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
+	s.noteDeletion(c.GetTenant(), deletedAPI, c.GetName(), s.describeAPI(old))
 	s.DeleteAPI(old)
 	seq := s.emitDeleted(c.GetTenant(), eventAPI, c.GetName()) // first, or an open API would admit whom it has blocked
 	return command.Result{Seq: seq}, s.dropSubscriptionsTo(old)

@@ -72,15 +72,18 @@ func (s step) providerReplaced(old, next provider) (r command.Result, err error)
 	case old.GetId() != next.GetId():
 		r.Seq, err = s.revokeProvider(old, state.LongestAccessLifetime)
 	case next.GetDisabled(): // sessions and refresh tokens must stay ended when it is enabled again
-		r.Seq, err = s.revokeProvider(old, func(t *state.Tenant, c *state.Client) int64 {
-			return max(state.LongestLifetime(t, c), state.LongestAccessLifetime(t, c), t.LongestSessionLifetime())
-		})
+		r.Seq, err = s.revokeProvider(old, longestOfLogins)
 	}
 	return r, err
 }
 
-// deleteProvider is deleteRecord for a provider, and ends what came from it. Its ID is never used again, so
-// sessions and refresh tokens need no event.
+// longestOfLogins returns how long any token or session of a client can live, in seconds.
+func longestOfLogins(t *state.Tenant, c *state.Client) int64 {
+	return max(state.LongestLifetime(t, c), state.LongestAccessLifetime(t, c), t.LongestSessionLifetime())
+}
+
+// deleteProvider is deleteRecord for a provider, and ends what came from it. Sessions and refresh tokens need no
+// event, because only a restore uses its ID again.
 func deleteProvider[P provider](s step, tenant, name string, expect uint64,
 	get func(tenant, name string) (P, bool), remove func(tenant, name string)) (command.Result, error) {
 	if !fitsKey(tenant, name) {

@@ -30,7 +30,7 @@ type RestorePlan struct {
 	// KeepRefresh keeps the backup's offline_access refresh tokens valid. With Exact or on new machines, that
 	// includes those that were used since.
 	KeepRefresh bool
-	// SealCheck, if set, checks that this cluster's sealing keys can open the backup's sealed values.
+	// SealCheck, if set, checks that this cluster has the sealing key of a sealed value.
 	SealCheck func(value []byte) error
 	// Reseal seals one of this cluster's keys under a new version, so that it can coexist with the keys of a
 	// foreign backup. It is required with Foreign.
@@ -132,9 +132,9 @@ func (r *rewrite) run() error {
 	r.SetEpoch(max(r.backup.Epoch(), r.running.Epoch()) + 1)
 	r.SkipTo(max(r.backup.Head(), r.running.Head(), r.plan.Head) + HeadMargin)
 	r.SetLevel(uint32(r.running.Counters().Level))
-	if backed, _ := r.backup.Cluster(); r.plan.SealCheck != nil {
-		if err := r.plan.SealCheck(backed.GetSealCheck()); err != nil {
-			return fmt.Errorf("the backup's sealed values can't be opened here: %w; add its sealing key after this cluster's own", err)
+	if backed, _ := r.backup.Cluster(); !r.isOwnPast { // or else the keys come from the running state
+		if err := r.checkSealed(backed.GetSealCheck()); err != nil {
+			return err
 		}
 	}
 	for _, table := range state.Tables() {
@@ -165,10 +165,20 @@ func (r *rewrite) run() error {
 			return err
 		}
 	}
-	if err := errors.Join(r.revokeRemovedClients(), r.markRemovedKeys()); err != nil {
+	if err := errors.Join(r.revokeRemovedClients(), r.markRemovedKeys(), r.CheckSealedKeys(r.checkSealed)); err != nil {
 		return err
 	}
 	return r.finishReport()
+}
+
+func (r *rewrite) checkSealed(value []byte) error {
+	if r.plan.SealCheck == nil {
+		return nil
+	}
+	if err := r.plan.SealCheck(value); err != nil {
+		return fmt.Errorf("the backup's sealed values can't be opened here: %w; add its sealing key after this cluster's own", err)
+	}
+	return nil
 }
 
 // copyRows applies the restore rules that need not look into a record.

@@ -95,7 +95,8 @@ func (r *rewrite) dropRevokedAPIKeys(tenant string) error {
 		if err != nil {
 			return err
 		}
-		_, revoked := r.Revocation(tenant, "", revokedAPIKey, id, 0)
+		revocation, _ := r.Revocation(tenant, "", revokedAPIKey, id, 0)
+		revoked := revocation.Seq > k.GetHead() // an earlier one is from before the key came back with its application
 		if !revoked && r.isKnown {
 			revoked = lookUp(r, tenant, id, r.running.APIKey) == nil && !r.undoesRemoval(tenant, id)
 		}

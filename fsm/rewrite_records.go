@@ -53,8 +53,8 @@ func (r *rewrite) mergers() []merger {
 		newMerger(r, r.mergeCredential, r.DeleteCredential, r.PutCredential),
 		newMerger(r, mergeRecord, nil, r.PutConsent),
 		newMerger(r, r.mergeFamily, r.DeleteFamily, func(f *state.RefreshFamily) { r.PutFamily(nil, f) }),
-		newMerger(r, mergeRecord, r.DeleteApplication, func(a *state.Application) { r.PutApplication(nil, a) }),
-		newMerger(r, mergeRecord, r.DeleteApplicationKey, func(k *state.ApplicationKey) { r.PutApplicationKey(nil, k) }),
+		newMerger(r, mergeApplication, r.DeleteApplication, func(a *state.Application) { r.PutApplication(nil, a) }),
+		newMerger(r, r.mergeApplicationKey, r.DeleteApplicationKey, func(k *state.ApplicationKey) { r.PutApplicationKey(nil, k) }),
 		newMerger(r, r.mergePendingChange, nil, r.PutPendingChange),
 		newMerger(r, r.mergeClient, func(c *state.Client) { r.DeleteClient(c.GetTenant(), c.GetId()) }, r.PutClient),
 		newMerger(r, r.mergeGroup, nil, r.PutGroup),
@@ -381,10 +381,7 @@ func (r *rewrite) mergeUser(backup, running *state.User) *state.User {
 		}
 	case running == nil:
 		u.SessionsAfter = r.sessionsEnd(u.GetSessionsAfter(), 0)
-		if u.HasPasswordOfSource() {
-			u.Password = ""
-		}
-		u.Scim = nil // her source may have given her userName to somebody else
+		leaveSource(u)
 		u.DisabledBy = []string{state.ByAdministrator}
 		if r.keepsUser(lookUp(r, u.GetTenant(), u.GetKey(), r.running.UserByName)) {
 			suffix := fmt.Sprintf(".restored-%d", r.index)
@@ -403,6 +400,14 @@ func (r *rewrite) mergeUser(backup, running *state.User) *state.User {
 		u.GivenName, u.FamilyName = running.GetGivenName(), running.GetFamilyName()
 	}
 	return u
+}
+
+// leaveSource takes a deleted user from her SCIM source, which may have given her userName to somebody else.
+func leaveSource(u *state.User) {
+	if u.HasPasswordOfSource() {
+		u.Password = ""
+	}
+	u.Scim = nil
 }
 
 // mergeCredential leaves users the second factors and linked accounts that they have now. A deleted user gets
@@ -432,6 +437,22 @@ func (r *rewrite) mergeFamily(backup, running *state.RefreshFamily) *state.Refre
 	return running
 }
 
+func mergeApplication(backup, running *state.Application) *state.Application {
+	if running == nil {
+		return withoutShares(mergeRecord(backup, nil)).(*state.Application)
+	}
+	return mergeRecord(backup, running)
+}
+
+// mergeApplicationKey returns to a deleted application the keys whose clients were deleted with it, and come back disabled.
+func (r *rewrite) mergeApplicationKey(backup, running *state.ApplicationKey) *state.ApplicationKey {
+	hasOwnClient := backup != nil && backup.GetKeyManagerId() == 0 && !backup.GetMapped()
+	if hasOwnClient && lookUp(r, backup.GetTenant(), backup.GetApplication(), r.running.Application) == nil {
+		return backup
+	}
+	return mergeRecord(backup, running)
+}
+
 // mergePendingChange keeps what the cluster still owes to key managers, except updates of keys that are gone.
 func (r *rewrite) mergePendingChange(_, running *state.PendingChange) *state.PendingChange {
 	keys, err := r.ApplicationKeys(running.GetTenant(), running.GetApplication())
@@ -453,9 +474,7 @@ func (r *rewrite) mergeClient(backup, running *state.Client) *state.Client {
 	case backup == nil, backup.GetSharedBy() != "" && !r.continues(backup.GetSharedBy()):
 	case running == nil || running.GetCreatedAt() != backup.GetCreatedAt():
 		c = withoutShares(mergeRecord(backup, nil)).(*state.Client)
-		retired, err := r.running.RetiredSecrets(c.GetTenant(), c.GetId())
-		r.Fail(err)
-		c.Secrets = slices.DeleteFunc(c.GetSecrets(), func(s *state.SecretHash) bool { return slices.ContainsFunc(retired, s.IsSameAs) })
+		r.dropRetiredSecrets(c)
 	default:
 		c = mergeFields(backup, running)
 		if c.IsApproved() && !backup.IsApproved() && !c.LooksLike(running) { // nobody has approved the older name
@@ -467,7 +486,7 @@ func (r *rewrite) mergeClient(backup, running *state.Client) *state.Client {
 	}
 	wasKnown := lookUp(r, c.GetTenant(), c.GetApplication(), r.backup.Application) != nil
 	isKnown := lookUp(r, c.GetTenant(), c.GetApplication(), r.running.Application) != nil
-	if wasKnown != isKnown { // its application is gone, and the roles of that one's owner no longer limit it
+	if isKnown && !wasKnown { // its application goes, and the roles of that one's owner no longer limit it
 		if !c.IsApproved() {
 			c.Approval = &state.Approval{}
 		}
@@ -478,6 +497,13 @@ func (r *rewrite) mergeClient(backup, running *state.Client) *state.Client {
 		r.markStopped(c, state.StoppedDirectly)
 	}
 	return c
+}
+
+// dropRetiredSecrets takes from a deleted client the secrets that were replaced.
+func (r *rewrite) dropRetiredSecrets(c *state.Client) {
+	retired, err := r.running.RetiredSecrets(c.GetTenant(), c.GetId())
+	r.Fail(err)
+	c.Secrets = slices.DeleteFunc(c.GetSecrets(), func(s *state.SecretHash) bool { return slices.ContainsFunc(retired, s.IsSameAs) })
 }
 
 // stopUnfitAgents stops the agents that no longer fit their restored owner or parent.

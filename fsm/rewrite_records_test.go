@@ -105,7 +105,7 @@ func TestDeletedRecordsGiveNoAccessAfterARestore(t *testing.T) {
 		}{
 			recordOnly(v.UserByName(tenant, "alice")), recordOnly(v.Client(tenant, "native")), recordOnly(v.Client(tenant, "helper")),
 			recordOnly(v.TrustedIssuer(tenant, "https://idp.example")), recordOnly(v.API(tenant, "orders")),
-			recordOnly(v.KeyManager(tenant, "okta")),
+			recordOnly(v.KeyManager(tenant, "okta")), recordOnly(v.Application(tenant, "a1")),
 			recordOnly(v.UserStore(tenant, "CORP")), recordOnly(v.IdentityProvider(tenant, "corp")),
 			recordOnly(v.ServiceProvider(tenant, "urn:wiki")),
 			recordOnly(v.KerberosRealm(tenant, "EXAMPLE.COM")), recordOnly(v.CrossAppRule(tenant, "chat")), recordOnly(v.Tenant("acme")),
@@ -115,7 +115,7 @@ func TestDeletedRecordsGiveNoAccessAfterARestore(t *testing.T) {
 		}
 		for _, record := range []proto.Message{
 			recordOnly(v.Role(tenant, "clerk")), recordOnly(v.Group(tenant, "staff")), recordOnly(v.Scope(tenant, "read")),
-			recordOnly(v.Application(tenant, "a1")), recordOnly(v.ApplicationKey(tenant, "a1", "k2")), recordOnly(v.Consent(tenant, "u1", "app")),
+			recordOnly(v.ApplicationKey(tenant, "a1", "k2")), recordOnly(v.Consent(tenant, "u1", "app")),
 		} {
 			if exists(record) != exact {
 				t.Errorf("exact %v: the %T exists: %v, want %v", exact, record, !exact, exact)

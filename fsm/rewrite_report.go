@@ -28,6 +28,7 @@ type RestoreChange struct {
 	Name    string
 	Outcome string
 	Fields  []string
+	Reason  string
 }
 
 // The values of RestoreChange.Outcome.
@@ -38,6 +39,7 @@ const (
 	outcomeRemoved  = "removed"  // the running cluster loses the record
 	outcomeReverted = "reverted" // a change is undone, which gives no access
 	outcomeRevived  = "revived"  // an exact restore undoes a change, which may give access back
+	outcomeRestored = "restored" // a single record, or a part of it, comes back as it was
 )
 
 // listMerged reports what a merger has decided. An exact restore does not follow that decision, so whatever the
@@ -114,8 +116,15 @@ func (r *rewrite) listCredentials(table *state.Table) error {
 }
 
 func (r *rewrite) list(kind, tenant string, record proto.Message, outcome string, fields []string) {
+	change := r.describe(kind, tenant, record)
+	change.Outcome, change.Fields = outcome, fields
+	r.report.Changes = append(r.report.Changes, change)
+}
+
+// describe returns the names by which a report refers to a record.
+func (r *rewrite) describe(kind, tenant string, record proto.Message) RestoreChange {
 	change := RestoreChange{
-		Tenant: tenant, Kind: kind, Outcome: outcome, Fields: fields,
+		Tenant: tenant, Kind: kind,
 		ID:   firstText(record, "id", "name", "issuer", "entity_id", "client_id"),
 		Name: firstText(record, "username", "name", "client_name", "display_name"),
 	}
@@ -132,7 +141,7 @@ func (r *rewrite) list(kind, tenant string, record proto.Message, outcome string
 			change.Kind = "agent"
 		}
 	}
-	r.report.Changes = append(r.report.Changes, change)
+	return change
 }
 
 func (r *rewrite) warn(format string, args ...any) {

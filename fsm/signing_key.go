@@ -30,9 +30,8 @@ func (s step) keyWith(tenant, alg, status string) *state.SigningKey {
 	return nil
 }
 
-// putSigningKey adds a signing key or stores a re-encrypted copy of an existing one. A new key has the status
-// "next" until a rotation, unless it is the first of its algorithm and need not wait or cannot. It replaces the
-// next key only if the command names that key.
+// putSigningKey adds a signing key. It has the status "next" until a rotation, unless it is the first of its
+// algorithm and need not wait or cannot. It replaces the next key only if the command names that key.
 func (s step) putSigningKey(c *command.PutSigningKey) (command.Result, error) {
 	k := c.GetKey()
 	if !validSigningKey(k) {
@@ -42,17 +41,8 @@ func (s step) putSigningKey(c *command.PutSigningKey) (command.Result, error) {
 	if !ok {
 		return reject(command.NotFound)
 	}
-	if old, ok := s.SigningKey(k.GetTenant(), k.GetId()); ok {
-		if old.GetGeneration() != c.GetExpect() {
-			return reject(command.Exists)
-		}
-		sealed := cloneOf(old) // resealed with another sealing key; nothing else changes
-		sealed.Sealed, sealed.Generation = k.GetSealed(), s.index
-		s.PutSigningKey(sealed)
-		return command.Result{Generation: s.index}, nil
-	}
-	if c.GetExpect() != 0 {
-		return reject(command.NotFound) // resealing must not bring back a dropped key
+	if _, ok := s.SigningKey(k.GetTenant(), k.GetId()); ok {
+		return reject(command.Exists)
 	}
 	if c.GetReadIndex() != 0 && s.hasRevokedKeySince(k.GetTenant(), c.GetReadIndex()) {
 		return reject(command.Exists) // the key is older than the answer to a leak

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"crypto/sha256"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -57,7 +58,6 @@ func TestExactlyOneSigningKeyIsActive(t *testing.T) {
 	n.now++
 	n.must(&command.DropSigningKey{Tenant: "default", Id: "k1"})
 	want("e1=active k2=active ")
-	n.mustReject(&command.PutSigningKey{Key: signingKey("k1", "ES256"), Expect: k1.GetGeneration()}, command.NotFound)
 }
 
 func TestEmergencyRotationRevokesTheOldKey(t *testing.T) {
@@ -77,16 +77,23 @@ func TestEmergencyRotationRevokesTheOldKey(t *testing.T) {
 func TestSealingAKeyAnewChangesOnlyTheSeal(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
-	gen := n.must(&command.PutSigningKey{Key: signingKey("k1", "ES256")}).Generation
-	again := signingKey("k1", "RS256")
-	again.Sealed, again.PublicKey = []byte("anew"), []byte("another")
-	n.must(&command.PutSigningKey{Key: again, Expect: gen})
-	k, _ := n.View().SigningKey("default", "k1")
-	assert.Equal(t, "anew", string(k.GetSealed()), "sealing anew changed more than the seal")
-	assert.Equal(t, "public k1", string(k.GetPublicKey()), "sealing anew changed more than the seal")
-	assert.Equal(t, "ES256", k.GetAlg(), "sealing anew changed more than the seal")
-	assert.Equal(t, statusActive, k.GetStatus(), "sealing anew changed more than the seal")
-	n.mustReject(&command.PutSigningKey{Key: again, Expect: gen}, command.Exists)
+	n.must(&command.PutSigningKey{Key: signingKey("k1", "ES256")})
+	before, head := cloneOf(recordOnly(n.View().SigningKey("default", "k1"))), n.View().Head()
+	ca := n.View().ClusterKeys("ca")[0]
+	hashOf := func(sealed []byte) []byte { return new(sha256.Sum256(sealed))[:] }
+	n.must(&command.ResealKeys{Keys: []*command.ResealedKey{
+		{Tenant: "default", Id: "k1", Previous: hashOf(before.GetSealed()), Sealed: []byte("anew")},
+		{Tenant: "default", Id: "k1", Previous: hashOf(before.GetSealed()), Sealed: []byte("outdated")},
+		{Tenant: "default", Id: "dropped", Previous: hashOf(nil), Sealed: []byte("anew")},
+		{Name: "ca", Version: 1, Previous: hashOf(ca.GetSealed()), Sealed: []byte("anew")},
+	}})
+	before.Sealed = []byte("anew")
+	assert.Equal(t, formatMessage(before.ProtoReflect()), formatMessage(n.View().SigningKeys("default")[0].ProtoReflect()))
+	assert.Equal(t, "k1=active ", n.keyStatuses())
+	assert.Equal(t, head, n.View().Head())
+
+	n.must(&command.PutClusterKey{Key: ca}) // a change of the status that was prepared before
+	assert.Equal(t, "anew", string(n.View().ClusterKeys("ca")[0].GetSealed()))
 }
 
 // TestNewKeyFollowsTheNewest checks that only a proposal that has seen the newest key is accepted, and that

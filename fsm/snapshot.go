@@ -303,11 +303,22 @@ func (s *reader) verifyTrailer(count uint64) error {
 
 // InspectSnapshot verifies a whole snapshot stream and returns its header and row count.
 func InspectSnapshot(r io.Reader) (h Header, rows int64, err error) {
+	return InspectSealed(r, func([]byte) {})
+}
+
+// InspectSealed is InspectSnapshot, and passes each value to fn that is encrypted with a sealing key.
+func InspectSealed(r io.Reader, fn func(sealed []byte)) (h Header, rows int64, err error) {
 	s, err := newReader(r)
 	if err != nil {
 		return Header{}, 0, err
 	}
-	err = s.eachRow(func(_, _ []byte) error { rows++; return nil })
+	err = s.eachRow(func(key, value []byte) error {
+		if sealed := state.SealedValueIn(key, value); len(sealed) > 0 {
+			fn(sealed)
+		}
+		rows++
+		return nil
+	})
 	return s.Header, rows, err
 }
 

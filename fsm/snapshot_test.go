@@ -82,6 +82,8 @@ func fillTables(n *testNode) {
 	n.must(providerLogin("default", "u1", "l1"))
 	n.must(signalStream("default"))
 	n.must(&command.PutOwnership{Ownership: ownership("Client/app")})
+	n.must(&command.PutClient{Client: client("deleted")})
+	n.must(&command.DeleteClient{Tenant: "default", Id: "deleted"})
 	n.must(&command.PutKerberosRealm{Realm: kerberosRealm("EXAMPLE.COM")})
 	n.must(&command.PutApplication{Application: testApplication("a1")})
 	n.must(putAPIKeyCommand("key1"))

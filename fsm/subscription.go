@@ -58,8 +58,7 @@ func (s step) ownerHasRole(app *state.Application, role string) (bool, error) {
 // putSubscription creates or replaces a subscription. Its API must exist, and so must the holder of a new one.
 func (s step) putSubscription(c *command.PutSubscription) (command.Result, error) {
 	next := c.GetSubscription()
-	states := []string{state.SubscriptionRequested, state.SubscriptionActive, state.SubscriptionBlocked}
-	if !validIDs(next.GetTenant(), next.GetApi(), next.GetHolder(), next.Name()) || !slices.Contains(states, next.GetState()) {
+	if !validSubscription(next) {
 		return reject(command.Invalid)
 	}
 	api, errAPI := s.API(next.GetTenant(), next.GetApi())
@@ -77,6 +76,11 @@ func (s step) putSubscription(c *command.PutSubscription) (command.Result, error
 	next.SelfMade, next.Role = false, "" // somebody has decided, so it rests on that
 	next.WantsProduction = next.GetWantsProduction() && next.GetSandboxOnly()
 	return command.Result{Generation: s.index, Seq: s.storeSubscription(old, next)}, nil
+}
+
+func validSubscription(s *state.Subscription) bool {
+	states := []string{state.SubscriptionRequested, state.SubscriptionActive, state.SubscriptionBlocked}
+	return validIDs(s.GetTenant(), s.GetApi(), s.GetHolder(), s.Name()) && slices.Contains(states, s.GetState())
 }
 
 // hasHolder reports whether an application or client can have subscriptions in the tenant. Nothing tells whether another

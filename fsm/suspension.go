@@ -9,8 +9,8 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// An application is suspended while nobody answers for it: its owner is disabled or deleted, and it has no group. One
-// without an owner belongs to the tenant's administrators.
+// An application is suspended while it is disabled, or while nobody answers for it: its owner is disabled or deleted,
+// and it has no group. One without an owner belongs to the tenant's administrators.
 
 // updateSuspension suspends the stored application app and ends its tokens and API keys, or lets it work again. tokensEnd
 // returns the result of step.tokensEnd. The result reports whether the application is suspended now.
@@ -20,7 +20,7 @@ func (s step) updateSuspension(app *state.Application, tokensEnd func() int64) (
 		client, ok := s.Client(app.GetTenant(), id)
 		hasOwner = ok && !client.GetDisabled()
 	}
-	isSuspended := !hasOwner && len(app.GetGroups()) == 0
+	isSuspended := app.GetDisabled() || !hasOwner && len(app.GetGroups()) == 0
 	if err != nil || isSuspended == app.GetSuspended() {
 		return isSuspended, err
 	}
@@ -33,7 +33,7 @@ func (s step) updateSuspension(app *state.Application, tokensEnd func() int64) (
 	keys, err := s.ApplicationKeys(app.GetTenant(), app.GetId())
 	p := app.AsSuspended(keys)
 	// A developer can delete a client that owns an application, and can take its last group away.
-	p.ByAdmin = !strings.HasPrefix(app.GetOwner(), state.ClientOwner) && app.GetGeneration() != s.index
+	p.ByAdmin = app.GetDisabled() || !strings.HasPrefix(app.GetOwner(), state.ClientOwner) && app.GetGeneration() != s.index
 	e := &state.Event{Tenant: app.GetTenant(), Kind: "application", Target: app.GetId(), ExpiresAt: tokensEnd() + state.RevocationGrace}
 	err = errors.Join(err, s.revokeKeys(p, 0), s.outlastUndo(e))
 	s.recordRevocation(e)

@@ -108,6 +108,7 @@ func (s step) deleteUser(c *command.DeleteUser) (command.Result, error) {
 	if err := s.stopAgentsOf(c.GetTenant(), c.GetId()); err != nil {
 		return command.Result{}, err
 	}
+	s.noteDeletion(c.GetTenant(), deletedUser, c.GetId(), s.describeUser(old))
 	s.MarkScimLeaver(old)
 	s.DeleteUser(old, subjects[1:])
 	if err := s.DeleteProviderRecords(c.GetTenant(), c.GetId()); err != nil {

@@ -87,7 +87,7 @@ func (p *Pipeline) validateStart(
 		return validStart{}, err
 	}
 	tenant, _ := proved.View.Tenant(proved.Client.GetTenant())
-	if err = cmp.Or(checkAllowed(tenant, proved.Client, grant), checkSuspension(proved.View, proved.Client)); err != nil {
+	if err = cmp.Or(checkAllowed(tenant, proved.Client, grant), CheckSuspension(proved.View, proved.Client)); err != nil {
 		return validStart{}, err
 	}
 	if start.issuer, err = p.cfg.Keys.Issuer(proved.View, tenant.GetId()); err != nil {

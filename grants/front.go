@@ -41,7 +41,7 @@ func (p *Pipeline) issueImplicit(
 	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, a *state.Authorization,
 	tokenKinds Front, code, clientState string, out *Response,
 ) error {
-	if err := cmp.Or(checkAllowed(tenant, client, oauth.GrantImplicit), checkSuspension(v, client)); err != nil {
+	if err := cmp.Or(checkAllowed(tenant, client, oauth.GrantImplicit), CheckSuspension(v, client)); err != nil {
 		return err
 	}
 	if tokenKinds != FrontID && (requiresDPoP(tenant, client) || client.GetTlsBound()) {

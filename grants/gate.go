@@ -33,10 +33,10 @@ func checkAllowed(tenant *state.Tenant, client *state.Client, grant oauth.GrantT
 	return nil
 }
 
-// checkSuspension refuses the clients of a suspended application.
-func checkSuspension(v *state.View, client *state.Client) error {
+// CheckSuspension refuses the clients of a suspended application.
+func CheckSuspension(v *state.View, client *state.Client) error {
 	if v.IsSuspended(client) {
-		return oauth.InvalidClient.With("the client's application is suspended, because its owner has left; ask an administrator to give it a new owner or a group")
+		return oauth.InvalidClient.With("the client's application is suspended, because it is disabled or its owner has left; ask an administrator to enable it, or to give it a new owner or a group")
 	}
 	return nil
 }

@@ -213,7 +213,7 @@ func (p *Pipeline) authorize(
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(checkAllowed(tenant, client, grant.Type()), checkSuspension(v, client)); err != nil {
+	if err := cmp.Or(checkAllowed(tenant, client, grant.Type()), CheckSuspension(v, client)); err != nil {
 		return err
 	}
 	issuer, err := p.cfg.Keys.Issuer(v, tenant.GetId())

@@ -25,7 +25,7 @@ func (p *Pipeline) PreviewTokens(
 ) (*Preview, error) {
 	tenant, _ := v.Tenant(client.GetTenant())
 	issuer, err := p.cfg.Keys.Issuer(v, tenant.GetId())
-	if err := cmp.Or(err, checkSuspension(v, client)); err != nil {
+	if err := cmp.Or(err, CheckSuspension(v, client)); err != nil {
 		return nil, err
 	}
 	x := &tokenRequest{in: Input{View: v, Tenant: tenant, Client: client, Issuer: issuer, Scope: scope, Form: noForm{}}}

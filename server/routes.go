@@ -239,6 +239,8 @@ func (s *Server) clusterOperations() adminapi.Cluster {
 		Metrics:    s.collectCounters,
 		ResetClock: s.resetClock,
 		RotateCA:   n.RotateCA,
+		Sealing:    n.ListSealing,
+		PlanRecord: n.PlanRecordRestore,
 		RotateGossipKey: func(ctx context.Context, pool string) error {
 			_, err := n.RotateGossipKey(ctx, pool)
 			return err

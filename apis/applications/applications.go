@@ -187,6 +187,7 @@ type Input struct {
 	Groups            []string // groups whose members share it
 	Tenants           []string // tenants that it is shared with
 	Owner             string   // "" keeps the owner; only an administrator can change it
+	Enabled           *bool    // nil keeps the state; only an administrator can change it
 	AccessTokenFormat string   // jwt or opaque: the default for its keys at the built-in key manager
 	DefaultAudience   string   // aud of its clients' tokens if a request names none
 }
@@ -388,6 +389,12 @@ func (s *Service) applyInput(v *state.View, dev *Developer, old, app *state.Appl
 			return err
 		}
 		app.Owner = in.Owner
+	}
+	if in.Enabled != nil && *in.Enabled == app.GetDisabled() {
+		if !dev.Admin {
+			return &Refused{CodeForbidden, "only an administrator can enable or disable an application"}
+		}
+		app.Disabled = !*in.Enabled
 	}
 	if err := checkDefaultAudience(v, dev, app, in.DefaultAudience); err != nil {
 		return err

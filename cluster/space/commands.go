@@ -95,7 +95,8 @@ func isEssential(k command.Kind) bool {
 	case command.KindBootstrap, command.KindPutJoinToken, command.KindJoin, command.KindPutNode, command.KindRemoveNode:
 		return true // membership
 	case command.KindPutSigningKey, command.KindRotateSigningKey, command.KindDropSigningKey, command.KindPutClusterKey,
-		command.KindReplaceKeys, command.KindRotateClusterKey, command.KindPutKeyManagerKeys, command.KindPutAdminToken, command.KindPutGateway:
+		command.KindReplaceKeys, command.KindRotateClusterKey, command.KindPutKeyManagerKeys, command.KindPutAdminToken, command.KindPutGateway,
+		command.KindResealKeys:
 		return true // keys
 	}
 	return false

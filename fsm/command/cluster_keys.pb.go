@@ -76,6 +76,144 @@ func (x *RotateClusterKey) GetRetireOld() bool {
 	return false
 }
 
+// ResealKeys stores keys that were encrypted anew, with another sealing key. Nothing else about them changes.
+type ResealKeys struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Keys          []*ResealedKey         `protobuf:"bytes,1,rep,name=keys,proto3" json:"keys,omitempty"`
+	SealCheck     []byte                 `protobuf:"bytes,2,opt,name=seal_check,json=sealCheck,proto3" json:"seal_check,omitempty"` // set in the last command of a run
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResealKeys) Reset() {
+	*x = ResealKeys{}
+	mi := &file_fsm_command_cluster_keys_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResealKeys) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResealKeys) ProtoMessage() {}
+
+func (x *ResealKeys) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_command_cluster_keys_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResealKeys.ProtoReflect.Descriptor instead.
+func (*ResealKeys) Descriptor() ([]byte, []int) {
+	return file_fsm_command_cluster_keys_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *ResealKeys) GetKeys() []*ResealedKey {
+	if x != nil {
+		return x.Keys
+	}
+	return nil
+}
+
+func (x *ResealKeys) GetSealCheck() []byte {
+	if x != nil {
+		return x.SealCheck
+	}
+	return nil
+}
+
+// ResealedKey names a cluster key by name and version, or a signing key by tenant and id.
+type ResealedKey struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Version       uint32                 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
+	Tenant        string                 `protobuf:"bytes,3,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Id            string                 `protobuf:"bytes,4,opt,name=id,proto3" json:"id,omitempty"`
+	Previous      []byte                 `protobuf:"bytes,5,opt,name=previous,proto3" json:"previous,omitempty"` // SHA-256 of the sealed value that it replaces; a key with another value stays as it is
+	Sealed        []byte                 `protobuf:"bytes,6,opt,name=sealed,proto3" json:"sealed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ResealedKey) Reset() {
+	*x = ResealedKey{}
+	mi := &file_fsm_command_cluster_keys_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ResealedKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ResealedKey) ProtoMessage() {}
+
+func (x *ResealedKey) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_command_cluster_keys_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ResealedKey.ProtoReflect.Descriptor instead.
+func (*ResealedKey) Descriptor() ([]byte, []int) {
+	return file_fsm_command_cluster_keys_proto_rawDescGZIP(), []int{2}
+}
+
+func (x *ResealedKey) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *ResealedKey) GetVersion() uint32 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *ResealedKey) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *ResealedKey) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *ResealedKey) GetPrevious() []byte {
+	if x != nil {
+		return x.Previous
+	}
+	return nil
+}
+
+func (x *ResealedKey) GetSealed() []byte {
+	if x != nil {
+		return x.Sealed
+	}
+	return nil
+}
+
 var File_fsm_command_cluster_keys_proto protoreflect.FileDescriptor
 
 const file_fsm_command_cluster_keys_proto_rawDesc = "" +
@@ -84,7 +222,19 @@ const file_fsm_command_cluster_keys_proto_rawDesc = "" +
 	"\x10RotateClusterKey\x12.\n" +
 	"\x03key\x18\x01 \x01(\v2\x1c.keyraft.state.v1.ClusterKeyR\x03key\x12\x1d\n" +
 	"\n" +
-	"retire_old\x18\x02 \x01(\bR\tretireOld:\x04\x88\xb5\x18\x1bB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"retire_old\x18\x02 \x01(\bR\tretireOld:\x04\x88\xb5\x18\x1b\"f\n" +
+	"\n" +
+	"ResealKeys\x123\n" +
+	"\x04keys\x18\x01 \x03(\v2\x1f.keyraft.command.v1.ResealedKeyR\x04keys\x12\x1d\n" +
+	"\n" +
+	"seal_check\x18\x02 \x01(\fR\tsealCheck:\x04\x88\xb5\x18u\"\x97\x01\n" +
+	"\vResealedKey\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\aversion\x18\x02 \x01(\rR\aversion\x12\x16\n" +
+	"\x06tenant\x18\x03 \x01(\tR\x06tenant\x12\x0e\n" +
+	"\x02id\x18\x04 \x01(\tR\x02id\x12\x1a\n" +
+	"\bprevious\x18\x05 \x01(\fR\bprevious\x12\x16\n" +
+	"\x06sealed\x18\x06 \x01(\fR\x06sealedB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_cluster_keys_proto_rawDescOnce sync.Once
@@ -98,18 +248,21 @@ func file_fsm_command_cluster_keys_proto_rawDescGZIP() []byte {
 	return file_fsm_command_cluster_keys_proto_rawDescData
 }
 
-var file_fsm_command_cluster_keys_proto_msgTypes = make([]protoimpl.MessageInfo, 1)
+var file_fsm_command_cluster_keys_proto_msgTypes = make([]protoimpl.MessageInfo, 3)
 var file_fsm_command_cluster_keys_proto_goTypes = []any{
 	(*RotateClusterKey)(nil), // 0: keyraft.command.v1.RotateClusterKey
-	(*state.ClusterKey)(nil), // 1: keyraft.state.v1.ClusterKey
+	(*ResealKeys)(nil),       // 1: keyraft.command.v1.ResealKeys
+	(*ResealedKey)(nil),      // 2: keyraft.command.v1.ResealedKey
+	(*state.ClusterKey)(nil), // 3: keyraft.state.v1.ClusterKey
 }
 var file_fsm_command_cluster_keys_proto_depIdxs = []int32{
-	1, // 0: keyraft.command.v1.RotateClusterKey.key:type_name -> keyraft.state.v1.ClusterKey
-	1, // [1:1] is the sub-list for method output_type
-	1, // [1:1] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	3, // 0: keyraft.command.v1.RotateClusterKey.key:type_name -> keyraft.state.v1.ClusterKey
+	2, // 1: keyraft.command.v1.ResealKeys.keys:type_name -> keyraft.command.v1.ResealedKey
+	2, // [2:2] is the sub-list for method output_type
+	2, // [2:2] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_fsm_command_cluster_keys_proto_init() }
@@ -124,7 +277,7 @@ func file_fsm_command_cluster_keys_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_command_cluster_keys_proto_rawDesc), len(file_fsm_command_cluster_keys_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   1,
+			NumMessages:   3,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -747,9 +747,8 @@ func (x *Consume) GetExpiresAt() int64 {
 }
 
 type PutSigningKey struct {
-	state  protoimpl.MessageState `protogen:"open.v1"`
-	Key    *state.SigningKey      `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
-	Expect uint64                 `protobuf:"varint,2,opt,name=expect,proto3" json:"expect,omitempty"`
+	state protoimpl.MessageState `protogen:"open.v1"`
+	Key   *state.SigningKey      `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
 	// kid of the next key, or else of the active key, that the proposer saw. If it is set, the command is
 	// rejected when the keys have changed since, and otherwise replaces the next key.
 	Follows string `protobuf:"bytes,3,opt,name=follows,proto3" json:"follows,omitempty"`
@@ -799,13 +798,6 @@ func (x *PutSigningKey) GetKey() *state.SigningKey {
 		return x.Key
 	}
 	return nil
-}
-
-func (x *PutSigningKey) GetExpect() uint64 {
-	if x != nil {
-		return x.Expect
-	}
-	return 0
 }
 
 func (x *PutSigningKey) GetFollows() string {
@@ -1706,10 +1698,9 @@ const file_fsm_command_commands_proto_rawDesc = "" +
 	"value_kind\x18\x02 \x01(\tR\tvalueKind\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\tR\x02id\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\x04 \x01(\x03R\texpiresAt:\x04\x88\xb5\x18\v\"\xc5\x01\n" +
+	"expires_at\x18\x04 \x01(\x03R\texpiresAt:\x04\x88\xb5\x18\v\"\xad\x01\n" +
 	"\rPutSigningKey\x12.\n" +
-	"\x03key\x18\x01 \x01(\v2\x1c.keyraft.state.v1.SigningKeyR\x03key\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12\x18\n" +
+	"\x03key\x18\x01 \x01(\v2\x1c.keyraft.state.v1.SigningKeyR\x03key\x12\x18\n" +
 	"\afollows\x18\x03 \x01(\tR\afollows\x12\x1d\n" +
 	"\n" +
 	"read_index\x18\x04 \x01(\x04R\treadIndex\x12\x14\n" +

@@ -97,7 +97,8 @@ func Encode(c Command, key Key, body [8]byte, remember bool) ([]byte, error) {
 
 // maxPayload returns the size limit of a command in bytes, with its audit row.
 func maxPayload(k Kind) int {
-	if k == KindPutAPI || k == KindPutScimGroup || k == KindAudited {
+	switch k {
+	case KindPutAPI, KindPutScimGroup, KindRestoreRecord, KindAudited:
 		return MaxAPI + MaxCommand
 	}
 	return MaxCommand

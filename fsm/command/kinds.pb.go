@@ -120,6 +120,8 @@ const (
 	KindDeleteOwnership          Kind = 114
 	KindLiftBlock                Kind = 115
 	KindNoteKeySetUse            Kind = 116
+	KindResealKeys               Kind = 117
+	KindRestoreRecord            Kind = 118
 	KindRequestSubscription      Kind = 120
 	KindPutSubscription          Kind = 121
 	KindDeleteSubscription       Kind = 122
@@ -243,6 +245,8 @@ func (*PutOwnership) Kind() Kind             { return KindPutOwnership }
 func (*DeleteOwnership) Kind() Kind          { return KindDeleteOwnership }
 func (*LiftBlock) Kind() Kind                { return KindLiftBlock }
 func (*NoteKeySetUse) Kind() Kind            { return KindNoteKeySetUse }
+func (*ResealKeys) Kind() Kind               { return KindResealKeys }
+func (*RestoreRecord) Kind() Kind            { return KindRestoreRecord }
 func (*RequestSubscription) Kind() Kind      { return KindRequestSubscription }
 func (*PutSubscription) Kind() Kind          { return KindPutSubscription }
 func (*DeleteSubscription) Kind() Kind       { return KindDeleteSubscription }
@@ -484,6 +488,10 @@ func newPayload(k Kind) Command {
 		return &LiftBlock{}
 	case KindNoteKeySetUse:
 		return &NoteKeySetUse{}
+	case KindResealKeys:
+		return &ResealKeys{}
+	case KindRestoreRecord:
+		return &RestoreRecord{}
 	case KindRequestSubscription:
 		return &RequestSubscription{}
 	case KindPutSubscription:

@@ -43,7 +43,7 @@ type APIKey struct {
 	Owner         string   `protobuf:"bytes,13,opt,name=owner,proto3" json:"owner,omitempty"`          // of the application
 	Binding       uint64   `protobuf:"varint,14,opt,name=binding,proto3" json:"binding,omitempty"`     // the API's key_binding
 	Withheld      []string `protobuf:"bytes,15,rep,name=withheld,proto3" json:"withheld,omitempty"`    // scopes that the application may not have at present
-	Suspended     bool     `protobuf:"varint,16,opt,name=suspended,proto3" json:"suspended,omitempty"` // the tenant allows no API keys at present
+	Suspended     bool     `protobuf:"varint,16,opt,name=suspended,proto3" json:"suspended,omitempty"` // the tenant allows no API keys at present, or the application is disabled
 	CreatedAt     int64    `protobuf:"varint,17,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	ExpiresAt     int64    `protobuf:"varint,18,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds; 0: never
 	Head          uint64   `protobuf:"varint,19,opt,name=head,proto3" json:"head,omitempty"`                            // head of the event log at the creation

@@ -179,6 +179,11 @@ func (k *ApplicationKey) FullID() string {
 	return k.GetTenant() + "/" + k.GetApplication() + "/" + k.GetId()
 }
 
+// HasPlaceOf reports whether two keys have the same key manager and type. An application has only one such key.
+func (k *ApplicationKey) HasPlaceOf(other *ApplicationKey) bool {
+	return k.GetKeyManagerId() == other.GetKeyManagerId() && k.GetKeyType() == other.GetKeyType()
+}
+
 // EndsWithSuspension reports whether the key's client stops while its application is suspended. One that a developer has
 // only linked may be anybody's, so it goes on by itself.
 func (k *ApplicationKey) EndsWithSuspension() bool {

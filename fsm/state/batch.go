@@ -34,6 +34,9 @@ type Batch struct {
 // Fail makes Commit return err, unless it is nil. It is for a failed read whose caller returns no error.
 func (b *Batch) Fail(err error) { b.failed = errors.Join(b.failed, err) }
 
+// Err returns the errors that were passed to Fail.
+func (b *Batch) Err() error { return b.failed }
+
 // chainKey is the key for the running hash of all state changes. It need not be secret: the hash only detects
 // accidental differences between nodes.
 var chainKey = []byte("keyraft chain of applied changes") // 32 bytes

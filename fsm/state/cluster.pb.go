@@ -33,6 +33,7 @@ type Cluster struct {
 	Issuer        string                 `protobuf:"bytes,5,opt,name=issuer,proto3" json:"issuer,omitempty"` // base issuer; tenant t adds /t/{t}
 	FormerIssuers []string               `protobuf:"bytes,6,rep,name=former_issuers,json=formerIssuers,proto3" json:"former_issuers,omitempty"`
 	IssuerFixed   bool                   `protobuf:"varint,7,opt,name=issuer_fixed,json=issuerFixed,proto3" json:"issuer_fixed,omitempty"` // an operator set the issuer, so a restart does not change it
+	ResealedAt    int64                  `protobuf:"varint,18,opt,name=resealed_at,json=resealedAt,proto3" json:"resealed_at,omitempty"`   // when the stored keys were last encrypted anew; 0: never
 	// Backups and restores.
 	LastBackup          *StoredBackup `protobuf:"bytes,8,opt,name=last_backup,json=lastBackup,proto3" json:"last_backup,omitempty"` // the newest, whoever stored it
 	LastScheduledBackup *StoredBackup `protobuf:"bytes,9,opt,name=last_scheduled_backup,json=lastScheduledBackup,proto3" json:"last_scheduled_backup,omitempty"`
@@ -126,6 +127,13 @@ func (x *Cluster) GetIssuerFixed() bool {
 		return x.IssuerFixed
 	}
 	return false
+}
+
+func (x *Cluster) GetResealedAt() int64 {
+	if x != nil {
+		return x.ResealedAt
+	}
+	return 0
 }
 
 func (x *Cluster) GetLastBackup() *StoredBackup {
@@ -876,7 +884,7 @@ var File_fsm_state_cluster_proto protoreflect.FileDescriptor
 
 const file_fsm_state_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/cluster.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/tenants.proto\"\xde\x05\n" +
+	"\x17fsm/state/cluster.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/tenants.proto\"\xff\x05\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -888,7 +896,9 @@ const file_fsm_state_cluster_proto_rawDesc = "" +
 	"created_at\x18\x04 \x01(\x03R\tcreatedAt\x12\x16\n" +
 	"\x06issuer\x18\x05 \x01(\tR\x06issuer\x12%\n" +
 	"\x0eformer_issuers\x18\x06 \x03(\tR\rformerIssuers\x12!\n" +
-	"\fissuer_fixed\x18\a \x01(\bR\vissuerFixed\x12?\n" +
+	"\fissuer_fixed\x18\a \x01(\bR\vissuerFixed\x12\x1f\n" +
+	"\vresealed_at\x18\x12 \x01(\x03R\n" +
+	"resealedAt\x12?\n" +
 	"\vlast_backup\x18\b \x01(\v2\x1e.keyraft.state.v1.StoredBackupR\n" +
 	"lastBackup\x12R\n" +
 	"\x15last_scheduled_backup\x18\t \x01(\v2\x1e.keyraft.state.v1.StoredBackupR\x13lastScheduledBackup\x12\x1f\n" +

@@ -101,9 +101,10 @@ const (
 	tableSignalStreams         byte = 0x58
 	tableSubscriptionsByHolder byte = 0x59
 	tableTestTokens            byte = 0x5a
+	tableDeletions             byte = 0x5b
 
 	// lastTable is the highest table number.
-	lastTable = tableTestTokens
+	lastTable = tableDeletions
 )
 
 // Bounds of the two ranges of table numbers whose rows are held in memory as well as on disk.
@@ -306,6 +307,8 @@ var tables = []Table{
 		Restore: RestoreBoth, content: holdsHistory, owner: perTenant},
 	{Number: tableOwnerships, Name: "ownership", Key: "tenant|kind/name", Record: &Ownership{},
 		Restore: RestoreBackup, content: holdsConfig, owner: perTenant},
+	{Number: tableDeletions, Name: "deletion", Key: "tenant|kind|id", Record: &Deletion{},
+		Restore: RestoreRunning, content: holdsHistory, owner: perTenant, expiry: expiryInSeconds},
 	// Revocations are the last per-tenant table, so that gateways learn of all other deletions.
 	{Number: tableRevocations, Name: "revocation", Key: "tenant|issuer|kind|target|class",
 		Restore: RestoreCustom, content: holdsHistory, owner: perTenant, metric: "revocations"},

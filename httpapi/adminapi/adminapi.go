@@ -26,7 +26,7 @@
 //   - Users: user*, password*, resets, mail, identity_providers, service_providers, saml_keys, realms, scim_sources
 //     and signals.
 //   - Tenants: tenant*, scopes and registry (scopes, roles and groups), keys, audit*, traffic and expiring.
-//   - The cluster: cluster*, join_command, snapshot, backups, log_level, metrics and passes.
+//   - The cluster: cluster*, sealing_keys, join_command, snapshot, backups, log_level, metrics and passes.
 package adminapi
 
 import (
@@ -138,6 +138,10 @@ type Cluster struct {
 	// Backup writes the whole state. It confirms that the state is current before it writes the first byte.
 	Backup  func(ctx context.Context, w io.Writer) error
 	Restore func(ctx context.Context, r io.Reader, how member.RestoreOptions) (member.RestoreResult, error)
+	// PlanRecord returns the command that brings one record back from a backup, and what it would do.
+	PlanRecord func(ctx context.Context, r io.Reader, name member.RecordName) (*command.RestoreRecord, member.RestoreResult, error)
+	// Sealing asks all members for their sealing keys.
+	Sealing func(ctx context.Context) []member.Sealing
 	// Metrics returns each node's counters by node ID. It omits nodes that do not respond.
 	Metrics func(ctx context.Context) map[string]NodeMetrics
 	// Certificates returns the certificates that each node holds, in the same way.
@@ -190,7 +194,7 @@ func (d *Deps) check() error {
 	}
 	c := &d.Cluster
 	if validation.AnyNil(c.Status, c.Members, c.Remove, c.Promote, c.Transfer, c.JoinToken, c.Checksum, c.Certificates, c.LogLevels,
-		c.Backup, c.Restore, c.RotateGossipKey, c.Metrics, c.GatewayGossipKey, c.ResetClock, c.RotateCA, c.SetLogLevel) {
+		c.Backup, c.Restore, c.RotateGossipKey, c.Metrics, c.GatewayGossipKey, c.ResetClock, c.RotateCA, c.SetLogLevel, c.PlanRecord, c.Sealing) {
 		return errors.New("adminapi: every field of Deps.Cluster is required")
 	}
 	d.WriteTimeout = cmp.Or(d.WriteTimeout, 5*time.Second)
@@ -232,7 +236,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		a.ownershipEndpoints(), a.dryRunEndpoints(),
 		a.expiringEndpoints(),
 		a.mailEndpoints(),
-		a.clusterEndpoints(), a.clusterKeyEndpoints(), a.snapshotEndpoints(),
+		a.clusterEndpoints(), a.clusterKeyEndpoints(), a.sealingKeyEndpoints(), a.snapshotEndpoints(),
 		a.agentEndpoints(), a.trafficEndpoints(),
 		a.userStoreEndpoints(), a.wso2Endpoints(), a.wso2KeyManagerEndpoints(),
 		a.apiKeyEndpoints(), a.subscriptionEndpoints(),

@@ -146,14 +146,14 @@ func (a *api) explainAPIKey(r *request, q *explainQuery) (explanation, error) {
 	if !ok {
 		return explain(gateway.Malformed), nil
 	}
-	if revocation, ok := r.view.Revocation(r.tenant, "", verify.KindAPIKey, hash.ID(), 0); ok {
-		e := explain(gateway.Revoked)
-		e.Seq = revocation.Seq
-		return e, nil
-	}
 	row, err := r.view.APIKey(r.tenant, hash.ID())
 	if err != nil && !errors.Is(err, state.ErrNotFound) {
 		return explanation{}, err
+	}
+	if revocation, _ := r.view.Revocation(r.tenant, "", verify.KindAPIKey, hash.ID(), 0); revocation.Seq > row.GetHead() {
+		e := explain(gateway.Revoked)
+		e.Seq = revocation.Seq
+		return e, nil
 	}
 	k := applications.PublishedAPIKey(row)
 	if !k.Matches(r.tenant, hash) {

@@ -61,6 +61,7 @@ type testEnv struct {
 	calls       chan string  // calls that the fake cluster received
 	clusterErr  atomic.Pointer[error]
 	gateways    []adminapi.Instance
+	sealing     []member.Sealing
 	receipt     func(adminapi.Revocation, time.Duration) ([]adminapi.Confirmation, bool)
 	routes      []httpapi.Route
 	dryRuns     *adminapi.DryRuns
@@ -176,6 +177,10 @@ func (w *testEnv) fakeCluster() adminapi.Cluster {
 				Token: adminapi.Histogram{Bounds: []float64{0.001, 0.01}, Counts: []uint64{uint64(n) / 2, uint64(n)}, All: uint64(n)},
 			}}
 		},
+		PlanRecord: func(context.Context, io.Reader, member.RecordName) (*command.RestoreRecord, member.RestoreResult, error) {
+			return nil, member.RestoreResult{}, member.Refuse(member.NotFound, "not_in_backup", "test/api restores records")
+		},
+		Sealing:          func(context.Context) []member.Sealing { return w.sealing },
 		RotateCA:         func(context.Context) (*state.ClusterKey, error) { return nil, w.recordClusterCall("ca") },
 		RotateGossipKey:  func(_ context.Context, pool string) error { return w.recordClusterCall("gossip " + pool) },
 		GatewayGossipKey: func() ([]byte, error) { return bytes.Repeat([]byte{7}, 32), nil },

@@ -249,7 +249,7 @@ func (q *explainQuery) checkAPIRules(v *state.View, c *verify.Claims, bound bool
 		return q.explainRefusal(gateway.Unreachable).withDetail("%s", err)
 	}
 	if caller.IsSuspended {
-		return q.explainRefusal(gateway.Revoked).withDetail("its client's application is suspended; give that an owner or a group")
+		return q.explainRefusal(gateway.Revoked).withDetail("its client's application is suspended; enable that, or give it an owner or a group")
 	}
 	check := match.AudienceCheck{
 		Tenant: q.tenant, API: q.api, Gateway: q.Audience, Manager: q.manager, ClientID: c.StatedClient(), Audience: c.Audience,

@@ -3,9 +3,11 @@ package adminapi
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -35,6 +37,10 @@ func (a *api) snapshotEndpoints() []endpoint {
 		{
 			method: "POST", path: clusterPath + "/snapshot", stream: true, timeout: snapshotTimeout,
 			query: []string{"foreign", "keep_refresh", "exact", "dry_run"}, serve: a.restoreSnapshot,
+		},
+		{
+			method: "POST", path: clusterPath + "/snapshot/record", stream: true, timeout: snapshotTimeout,
+			query: []string{"tenant", "kind", "name", "dry_run"}, serve: a.restoreRecord,
 		},
 	}
 }
@@ -150,26 +156,19 @@ func (a *api) restoreSnapshot(r *request) error {
 	if err := errors.Join(err1, err2, err3, err4); err != nil {
 		return err
 	}
-	media, _, _ := bytes.Cut(r.Request.Header.ContentType(), []byte(";"))
-	if string(bytes.TrimSpace(media)) != octets {
-		return httpapi.NewProblem(fasthttp.StatusUnsupportedMediaType, "unsupported_media_type", "", "send the snapshot as %s", octets)
-	}
-	if err := authz.CheckEffects(r.ctx, authz.Snapshots); err != nil {
+	stream, err := r.openUpload()
+	if err != nil {
 		return err
 	}
-	size := int64(r.Request.Header.ContentLength()) // negative for a chunked body
-	stream := &upload{in: httpapi.BodyReader(r.RequestCtx), left: size}
 	history := a.Backups
 	if dryRun { // it must not be listed as a restore
 		history = &Backups{}
 	}
-	restoring := history.beginTransfer("restore", size, a.Now())
+	restoring := history.beginTransfer("restore", stream.left, a.Now())
 	restoring.from = stream
 	options := member.RestoreOptions{Foreign: foreign, KeepRefresh: keep, Exact: exact, DryRun: dryRun}
 	restored, err := a.Cluster.Restore(r.ctx, restoring, options)
-	if stream.failed != nil && err != nil {
-		err = invalidField("", "the snapshot upload was incomplete; nothing was changed, send it again")
-	}
+	err = stream.explain(err)
 	restoring.recordResult(err, restored.Epoch, a.Now())
 	if err != nil {
 		return err
@@ -182,6 +181,65 @@ func (a *api) restoreSnapshot(r *request) error {
 		restored.Warnings = append(restored.Warnings, "the restore is done, but the audit row with your name may be missing")
 	}
 	return r.writeJSON(fasthttp.StatusOK, restored)
+}
+
+// restoreRecord brings one deleted record back from an uploaded snapshot, in one write.
+func (a *api) restoreRecord(r *request) error {
+	name := member.RecordName{Tenant: cmp.Or(r.query.Get("tenant"), state.GlobalTenant), Kind: r.query.Get("kind"), Name: r.query.Get("name")}
+	dryRun, err := r.boolParam("dry_run")
+	if err != nil {
+		return err
+	}
+	stream, err := r.openUpload()
+	switch {
+	case err != nil:
+		return err
+	case name.Name == "":
+		return invalidField("name", "give the ID or the name that the record has in the backup")
+	case !state.TenantSlug([]byte(name.Tenant)) && name.Tenant != state.GlobalTenant:
+		return invalidField("tenant", "give the ID of a tenant")
+	}
+	restore, result, err := a.Cluster.PlanRecord(r.ctx, stream, name)
+	if err != nil {
+		return stream.explain(err)
+	}
+	if result.DryRun = dryRun; dryRun {
+		return r.writeJSON(fasthttp.StatusOK, result)
+	}
+	done, err := a.Propose(r.ctx, restore)
+	if err != nil {
+		return err
+	}
+	if done.Reject != command.Accepted {
+		return conflictError("conflict", "", "the tenant has changed while the backup was read (%v); nothing was restored, try again", done.Reject)
+	}
+	result.Index, result.Head = done.Index, done.Head
+	planned := slices.DeleteFunc(slices.Clone(result.Changes), func(c member.RestoreChange) bool { return c.Reason != "" })
+	if done.Generation != uint64(len(planned)) {
+		result.Warnings = append(result.Warnings, "the tenant has changed while the backup was read, so check which of the listed parts are there")
+	}
+	return r.writeJSON(fasthttp.StatusOK, result)
+}
+
+// openUpload returns the snapshot in the request's body, if the caller may restore.
+func (r *request) openUpload() (*upload, error) {
+	media, _, _ := bytes.Cut(r.Request.Header.ContentType(), []byte(";"))
+	if string(bytes.TrimSpace(media)) != octets {
+		return nil, httpapi.NewProblem(fasthttp.StatusUnsupportedMediaType, "unsupported_media_type", "", "send the snapshot as %s", octets)
+	}
+	if err := authz.CheckEffects(r.ctx, authz.Snapshots); err != nil {
+		return nil, err
+	}
+	size := int64(r.Request.Header.ContentLength()) // negative for a chunked body
+	return &upload{in: httpapi.BodyReader(r.RequestCtx), left: size}, nil
+}
+
+// explain replaces the error of a restore whose upload has failed.
+func (u *upload) explain(err error) error {
+	if u.failed != nil && err != nil {
+		return invalidField("", "the snapshot upload was incomplete; nothing was changed, send it again")
+	}
+	return err
 }
 
 // upload wraps a request body and records whether reading it failed or ended early.

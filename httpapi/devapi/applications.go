@@ -42,6 +42,7 @@ type application struct {
 	Groups      []string          `json:"groups,omitempty"`  // their members have the owner's rights
 	Tenants     []string          `json:"tenants,omitempty"` // that it is shared with
 	Owner       string            `json:"owner,omitempty"`   // user ID; unchanged if omitted
+	Enabled     *bool             `json:"enabled,omitempty"` // unchanged if omitted
 	Format      string            `json:"access_token_format,omitempty"`
 	Audience    string            `json:"default_audience,omitempty"`
 }
@@ -49,7 +50,7 @@ type application struct {
 func (b *application) toInput() *applications.Input {
 	return &applications.Input{
 		Name: b.Name, Description: b.Description, Attributes: b.Attributes, Groups: b.Groups, Tenants: b.Tenants,
-		Owner: b.Owner, AccessTokenFormat: b.Format, DefaultAudience: b.Audience,
+		Owner: b.Owner, Enabled: b.Enabled, AccessTokenFormat: b.Format, DefaultAudience: b.Audience,
 	}
 }
 
@@ -63,7 +64,7 @@ type applicationLine struct {
 	ID string `json:"id"`
 	application
 	OwnerName  string      `json:"owner_name,omitempty"` // the owner's username, for display
-	Suspended  bool        `json:"suspended,omitempty"`  // it has no enabled owner and no group
+	Suspended  bool        `json:"suspended,omitempty"`  // it is disabled, or has no enabled owner and no group
 	Shares     []shareLine `json:"shares,omitempty"`
 	Tenant     string      `json:"owner_tenant,omitempty"` // set if another tenant shares the application
 	Share      string      `json:"share,omitempty"`        // state of that share
@@ -121,6 +122,7 @@ func (r *request) applicationLineOf(a *state.Application) applicationLine {
 		return l
 	}
 	l.Owner = a.GetOwner()
+	l.Enabled = new(!a.GetDisabled())
 	l.Groups = a.GetGroups()
 	l.Format = a.GetAccessTokenFormat()
 	l.Audience = a.GetDefaultAudience()

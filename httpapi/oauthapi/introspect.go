@@ -8,6 +8,7 @@ import (
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/grants/claims"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -115,5 +116,5 @@ func (h *introspect) authenticateCaller(
 	if auth.Client.GetAuthMethod() == string(oauth.AuthNone) {
 		return tokens.Caller{}, clients.Authenticated{}, oauth.InvalidClient.With("introspection requires client authentication; register the client as confidential")
 	}
-	return tokens.Caller{Client: auth.Client}, auth, nil
+	return tokens.Caller{Client: auth.Client}, auth, grants.CheckSuspension(v, auth.Client)
 }

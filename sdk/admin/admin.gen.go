@@ -3327,7 +3327,10 @@ type Restored struct {
 		Kind    string   `json:"kind"`
 		Name    string   `json:"name,omitzero"`
 		Outcome string   `json:"outcome"`
-		Tenant  string   `json:"tenant,omitzero"`
+
+		// Reason Why a part of a single record stays deleted
+		Reason string `json:"reason,omitzero"`
+		Tenant string `json:"tenant,omitzero"`
 	} `json:"changes,omitzero"`
 	DryRun         *bool `json:"dry_run,omitzero"`
 	Epoch          int64 `json:"epoch"`
@@ -3668,6 +3671,33 @@ type ScopesThere struct {
 		Name  string `json:"name"`
 		There bool   `json:"there"`
 	} `json:"items"`
+}
+
+// SealingKey defines model for SealingKey.
+type SealingKey struct {
+	// ID A public name that is derived from the key
+	ID string `json:"id"`
+
+	// Nodes The members that have it
+	Nodes []string `json:"nodes"`
+
+	// Reason Why it is still needed
+	Reason string `json:"reason,omitzero"`
+
+	// State A node encrypts with an `active` key. Only an `unused` one may be removed from the nodes
+	State string `json:"state"`
+
+	// Values How many stored values it has encrypted
+	Values int `json:"values"`
+}
+
+// SealingKeyList defines model for SealingKeyList.
+type SealingKeyList struct {
+	Items []SealingKey `json:"items"`
+
+	// ResealedAt When everything was last encrypted anew. Earlier backups are sealed with an older key
+	ResealedAt *int64   `json:"resealed_at,omitzero"`
+	Warnings   []string `json:"warnings,omitzero"`
 }
 
 // SentMail defines model for SentMail.
@@ -5563,6 +5593,20 @@ type RestoreSnapshotParams struct {
 	DryRun      bool    `form:"dry_run,omitempty" json:"dry_run,omitzero"`
 }
 
+// RestoreRecordParams defines parameters for RestoreRecord.
+type RestoreRecordParams struct {
+	// Tenant The ID of the record's tenant, if it is not `default`
+	Tenant string `form:"tenant,omitempty" json:"tenant,omitzero"`
+
+	// Kind `application`, `client`, `user`, `api`, `scope`, `role`, `group`, `key-manager`, `trusted-issuer`,
+	// `identity-provider`, `user-store`, `kerberos-realm`, `service-provider` or `cross-app-rule`
+	Kind string `form:"kind" json:"kind"`
+
+	// Name The record's ID or name in the snapshot
+	Name   string `form:"name" json:"name"`
+	DryRun bool   `form:"dry_run,omitempty" json:"dry_run,omitzero"`
+}
+
 // ListCrossAppRulesParams defines parameters for ListCrossAppRules.
 type ListCrossAppRulesParams struct {
 	// Limit Number of items per page. Defaults to 100. Values are clamped to the range 1 to 1000
@@ -6491,6 +6535,18 @@ func ResetClock(body Empty) Call[Empty] {
 	return Call[Empty]{req}
 }
 
+// ListSealingKeys is GET /admin/v1/cluster/sealing-keys: List the sealing keys, and whether each is still needed.
+func ListSealingKeys() Call[SealingKeyList] {
+	req := Request{Method: "GET", Path: "/admin/v1/cluster/sealing-keys"}
+	return Call[SealingKeyList]{req}
+}
+
+// ResealKeys is POST /admin/v1/cluster/sealing-keys/reseal: Encrypt everything anew with the nodes' first sealing key.
+func ResealKeys() Call[SealingKeyList] {
+	req := Request{Method: "POST", Path: "/admin/v1/cluster/sealing-keys/reseal"}
+	return Call[SealingKeyList]{req}
+}
+
 // SaveSnapshot is GET /admin/v1/cluster/snapshot: Download a snapshot of the cluster.
 func SaveSnapshot() Call[struct{}] {
 	req := Request{Method: "GET", Path: "/admin/v1/cluster/snapshot"}
@@ -6504,6 +6560,18 @@ func RestoreSnapshot(params *RestoreSnapshotParams) Call[Restored] {
 		setQuery(&req, "foreign", params.Foreign)
 		setQuery(&req, "keep_refresh", params.KeepRefresh)
 		setQuery(&req, "exact", params.Exact)
+		setQuery(&req, "dry_run", params.DryRun)
+	}
+	return Call[Restored]{req}
+}
+
+// RestoreRecord is POST /admin/v1/cluster/snapshot/record: Restore one deleted record from a snapshot.
+func RestoreRecord(params *RestoreRecordParams) Call[Restored] {
+	req := Request{Method: "POST", Path: "/admin/v1/cluster/snapshot/record"}
+	if params != nil {
+		setQuery(&req, "tenant", params.Tenant)
+		setQuery(&req, "kind", params.Kind)
+		setQuery(&req, "name", params.Name)
 		setQuery(&req, "dry_run", params.DryRun)
 	}
 	return Call[Restored]{req}

@@ -19,6 +19,9 @@ import (
 // describeCommand builds the audit row for c. Action and kind come from the command's name (PutClient gives
 // "put" and "client"). The new values come from c and the old values from v.
 func describeCommand(v *state.View, c command.Command) row {
+	if restore, ok := c.(*command.RestoreRecord); ok {
+		return describeRestore(restore)
+	}
 	m := c.ProtoReflect()
 	action, kind := splitCommandName(string(m.Descriptor().Name()))
 	if rest, ok := strings.CutPrefix(kind, "off "); ok {
@@ -66,6 +69,30 @@ func describeCommand(v *state.View, c command.Command) row {
 			delete(r.After, name)
 		}
 	}
+	return r
+}
+
+// describeRestore names the record that comes back from a backup, and its parts.
+func describeRestore(c *command.RestoreRecord) row {
+	r := row{Tenant: c.GetTenant(), Action: "restore", Kind: c.GetRecordKind(), Target: c.GetId()}
+	r.After = map[string]any{"id": c.GetId(), "name": c.GetName(), "backup_taken_at": c.GetBackupTakenAt()}
+	if c.GetUser() != nil { // as in her other rows
+		r.Target = c.GetName()
+	}
+	c.ProtoReflect().Range(func(f protoreflect.FieldDescriptor, parts protoreflect.Value) bool {
+		if f.IsList() {
+			names := make([]any, parts.List().Len())
+			for i := range names {
+				part := parts.List().Get(i).Message()
+				names[i] = firstStringField(part, "id", "name")
+				if s, ok := part.Interface().(*state.Subscription); ok {
+					names[i] = s.GetHolder() + " to " + s.GetApi()
+				}
+			}
+			r.After[string(f.Name())] = names
+		}
+		return true
+	})
 	return r
 }
 

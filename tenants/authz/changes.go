@@ -223,7 +223,8 @@ func applicationEffects(old, next *state.Application, expect uint64) Effect {
 	effects := OwnApplications
 	newGroup := func(group string) bool { return !slices.Contains(old.GetGroups(), group) }
 	addsPeople := old.GetOwner() != next.GetOwner() || slices.ContainsFunc(next.GetGroups(), newGroup)
-	if old != nil && !isStale(old, expect) && addsPeople {
+	givesAccess := addsPeople || old.GetDisabled() && !next.GetDisabled()
+	if old != nil && !isStale(old, expect) && givesAccess {
 		effects |= Secrets
 	}
 	for _, share := range next.GetShares() {
@@ -407,8 +408,10 @@ func clusterChange(view func() *state.View, c command.Command) change {
 			return change{tenant, SAMLKeys}
 		}
 		return change{"", ClusterKeys}
-	case *command.RotateClusterKey:
+	case *command.RotateClusterKey, *command.ResealKeys:
 		return change{"", ClusterKeys}
+	case *command.RestoreRecord: // whoever writes a backup can put any record into it
+		return change{"", Snapshots}
 	case *command.PutTenant:
 		next := c.GetTenant()
 		old, exists := view().Tenant(next.GetId())

@@ -539,6 +539,10 @@ func (h *openAPISuite) checkCluster() {
 	h.checkAdmin("POST", "cluster/gossip-keys/rotate", map[string]any{"pool": "all"}, 400)
 	h.checkAdmin("POST", "cluster/gossip-keys/rotate", nil, 200)
 	h.checkAdmin("GET", "cluster/keys", nil, 200)
+	h.checkAdmin("GET", "cluster/sealing-keys", nil, 200)
+	h.checkAdmin("GET", "cluster/sealing-keys?x=1", nil, 400)
+	h.checkAdmin("POST", "cluster/sealing-keys/reseal", nil, 200)
+	h.checkAdmin("POST", "cluster/sealing-keys/reseal?x=1", nil, 400)
 	h.checkAdmin("POST", "cluster/keys/tag/rotate", nil, 200)
 	h.checkAdmin("POST", "cluster/keys/pairwise/rotate", nil, 400)
 	h.checkAdmin("POST", "cluster/keys/hash/rotate", map[string]any{"emergency": true}, 400)
@@ -555,7 +559,13 @@ func (h *openAPISuite) checkCluster() {
 }
 
 func (h *openAPISuite) checkSnapshots() {
+	h.checkAdmin("POST", "roles", map[string]any{"name": "mislaid"}, 201)
 	saved := h.checkAdmin("GET", "cluster/snapshot", nil, 200)
+	h.checkAdmin("POST", "cluster/snapshot/record?kind=role&name=mislaid", []byte(saved.Body), 409)
+	h.checkAdmin("DELETE", "roles/mislaid", nil, 204)
+	h.checkAdmin("POST", "cluster/snapshot/record?kind=role&name=mislaid", []byte(saved.Body), 200)
+	h.checkAdmin("POST", "cluster/snapshot/record?kind=role&name=unknown", []byte(saved.Body), 404)
+	h.checkAdmin("POST", "cluster/snapshot/record?kind=gateway&name=edge", []byte(saved.Body), 400)
 	h.checkAdmin("GET", "cluster/snapshot?x=1", nil, 400)
 	h.checkAdmin("POST", "cluster/snapshot", []byte(saved.Body)[:len(saved.Body)/2], 422)
 	h.checkAdmin("POST", "cluster/snapshot", map[string]any{}, 415)

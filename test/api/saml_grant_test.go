@@ -113,9 +113,9 @@ func TestOwnAssertionEndsWithItsKeyAndRole(t *testing.T) {
 	s.expectRefusal("wiki", string(forged), "current SAML key")
 
 	first, second := s.responseFor(s.wiki), s.responseFor(s.wiki)
-	s.expectCLI(0, "operator", "saml-key", "rotate")
+	s.expectCLI(0, "operator", "key", "rotate", "saml")
 	s.exchange(200, "wiki", first)
-	s.expectCLI(0, "operator", "saml-key", "rotate", "--emergency", "--yes")
+	s.expectCLI(0, "operator", "key", "rotate", "saml", "--emergency", "--yes")
 	s.expectRefusal("wiki", second, "current SAML key")
 	s.exchange(200, "wiki", s.responseFor(s.wiki))
 }

@@ -162,7 +162,7 @@ func testOperatorCommands(
 			t.Errorf("%s after the rotation: %v", n.name, err)
 		}
 	}
-	run(0, "operator", "gossip-key", "rotate")
+	run(0, "operator", "key", "rotate", "gossip")
 
 	snap := filepath.Join(w.dir, "cluster.snap")
 	says(run(0, "operator", "snapshot", "save", snap), "saved")

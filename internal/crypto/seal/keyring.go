@@ -234,3 +234,19 @@ func (r *Keyring) Format(s fmt.State, _ rune) { _, _ = io.WriteString(s, r.Strin
 
 // LogValue makes slog log the IDs of the keys, without any key material.
 func (r *Keyring) LogValue() slog.Value { return slog.StringValue(r.String()) }
+
+// PrefixOf returns the bytes with which every value begins that the key with this ID has sealed.
+func PrefixOf(id string) []byte {
+	raw, _ := hex.DecodeString(id) // a wrong ID gives a shorter prefix, which matches more
+	return append([]byte{sealedV1}, raw...)
+}
+
+// Reseal returns a sealed value encrypted anew, with the first key. Its errors are those of Open.
+func (r *Keyring) Reseal(label string, sealed []byte) ([]byte, error) {
+	plain, err := r.Open(label, sealed)
+	if err != nil {
+		return nil, err
+	}
+	defer clear(plain)
+	return r.Seal(label, plain)
+}

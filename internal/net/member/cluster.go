@@ -93,6 +93,21 @@ type RestoreChange struct {
 	Kind    string   `json:"kind"`
 	ID      string   `json:"id,omitempty"`
 	Name    string   `json:"name,omitempty"`
-	Outcome string   `json:"outcome"` // kept, disabled, deleted, removed, reverted or revived
+	Outcome string   `json:"outcome"` // kept, disabled, deleted, removed, reverted, revived or restored
 	Fields  []string `json:"fields,omitempty"`
+	Reason  string   `json:"reason,omitempty"` // why a part of a single record stays deleted
+}
+
+// RecordName names a record in a backup.
+type RecordName struct {
+	Tenant string
+	Kind   string // such as "application" or "key-manager"
+	Name   string // its ID or its name
+}
+
+// Sealing holds the IDs of a node's sealing keys. Both lists are empty if the node did not answer.
+type Sealing struct {
+	Node  string   `json:"node_id"`
+	Keys  []string `json:"keys"`  // it encrypts with the first
+	Needs []string `json:"needs"` // those with which its state or its own key is encrypted
 }

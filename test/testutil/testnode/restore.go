@@ -32,7 +32,7 @@ func (n *Node) Restore(t testing.TB, backup []byte) {
 	v := n.FSM.View()
 	var stream bytes.Buffer
 	_, err := fsm.RewriteBackup(bytes.NewReader(backup), &stream, filepath.Join(t.TempDir(), "scratch"), storage.Options{}, fsm.RestorePlan{
-		Now: v, Head: v.Head(), Index: v.Index() + 1, Clock: n.Now().UnixMilli(), SealCheck: n.Ring.Check,
+		Now: v, Head: v.Head(), Index: v.Index() + 1, Clock: n.Now().UnixMilli(), SealCheck: n.Ring.CheckKeyOf,
 	})
 	if err != nil {
 		t.Fatal(err)

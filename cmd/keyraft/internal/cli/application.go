@@ -64,12 +64,14 @@ type applicationFlags struct {
 	name, description, owner string
 	groups, tenants, labels  []string
 	set                      []string
+	enabled                  bool
 }
 
 func (f *applicationFlags) add(cmd *cobra.Command) {
 	fl := cmd.Flags()
 	fl.StringVar(&f.description, "description", "", "description of the application (description)")
 	fl.StringVar(&f.owner, "owner", "", "name or ID of the new owner; administrators only (owner)")
+	fl.BoolVar(&f.enabled, "enabled", true, "set to false to end its tokens and API keys, and to stop its clients; administrators only (enabled)")
 	fl.StringSliceVar(&f.groups, "group", nil, "groups whose members have the same rights as the owner (groups)")
 	fl.StringSliceVar(&f.tenants, "share-with", nil, "other tenants that also issue tokens for the application's clients; each must accept the share unless the cluster operator creates it (tenants)")
 	fl.StringArrayVar(&f.labels, "attribute", nil, "custom attribute as NAME=VALUE (attributes)")
@@ -80,7 +82,7 @@ func (f *applicationFlags) requestFields(cmd *cobra.Command) (map[string]any, er
 	m := map[string]any{}
 	setChangedFields(cmd, m, []flagField{
 		{"name", "name", f.name}, {"description", "description", f.description}, {"owner", "owner", f.owner},
-		{"group", "groups", f.groups}, {"share-with", "tenants", f.tenants},
+		{"group", "groups", f.groups}, {"share-with", "tenants", f.tenants}, {"enabled", "enabled", f.enabled},
 	})
 	if cmd.Flags().Changed("attribute") {
 		labels := map[string]any{}
@@ -122,7 +124,7 @@ func newApplicationListCommand(dial dialer) *cobra.Command {
 	return newListCommand(dial, "application", applicationRequest("GET", nil), []column{
 		{"ID", "id", nil}, {"NAME", "name", nil}, {"OWNER", "owner", nil}, {"SHARED WITH", "tenants", nil},
 		{"OWNER TENANT", "owner_tenant", nil}, {"SUSPENDED", "suspended", nil}, {"CREATED", "created_at", formatUnixTime},
-	}, listFilter{"suspended", "show only applications that get no tokens, because they have no enabled owner and no group"})
+	}, listFilter{"suspended", "show only applications that get no tokens, because they are disabled or have no enabled owner and no group"})
 }
 
 func newApplicationGetCommand(dial dialer) *cobra.Command {

@@ -17,10 +17,10 @@
 //   - Running the program: server, config_cmd and bench*.
 //   - Clients and tokens: client*, claims, token*, agent, cross_app_rule and trusted_issuer.
 //   - APIs: api*, subscription, application*, key_manager* and gateway.
-//   - Users: user*, identity_provider, kerberos_realm, saml_keys, scim_source, signals and mail.
+//   - Users: user*, identity_provider, kerberos_realm, scim_source, signals and mail.
 //   - Tenants: tenant, registry (scopes, roles, groups, and the builder of such commands), audit*, refusals and
 //     expiring.
-//   - The cluster: operator, keys, cluster_keys, log_level, snapshot*, repair, rescue and reset_clock.
+//   - The cluster: operator, keys, rotate_all*, log_level, snapshot*, repair, rescue and reset_clock.
 //   - Whole configurations: apply, export and import*.
 package cli
 

@@ -90,16 +90,16 @@ func TestCommandsSendRequestsAndPrintResponses(t *testing.T) {
 		{name: "key signers", args: "operator key signers", method: "GET", target: "/admin/v1/signers", answer: `{"items":[{"name":"hsm","kind":"pkcs11","algs":["ES256","RS256"],"available":true}]}`,
 			shows: []string{"hsm", "pkcs11", "RS256"}},
 		{
-			name: "cluster key rotate", args: "operator cluster-key rotate hash", method: "POST", target: "/admin/v1/cluster/keys/hash/rotate",
+			name: "cluster key rotate", args: "operator key rotate hash", method: "POST", target: "/admin/v1/cluster/keys/hash/rotate",
 			sends: `{}`, status: 200, answer: `{"name":"hash","version":2,"state":"active","created_at":1}`, shows: []string{"version     2"},
 		},
 		{
-			name: "cluster key rotate in an emergency", args: "operator cluster-key rotate code --emergency --yes",
+			name: "cluster key rotate in an emergency", args: "operator key rotate code --emergency --yes",
 			method: "POST", target: "/admin/v1/cluster/keys/code/rotate", sends: `{"emergency":true}`, status: 200,
 			answer: `{"name":"code","version":3,"state":"active","created_at":1}`, shows: []string{"version     3"},
 		},
 		{
-			name: "gossip key rotate", args: "operator gossip-key rotate --pool gateways", method: "POST",
+			name: "gossip key rotate", args: "operator key rotate gossip --pool gateways", method: "POST",
 			target: "/admin/v1/cluster/gossip-keys/rotate", sends: `{"pool":"gateways"}`, status: 204, shows: []string{"the gossip key was rotated"},
 		},
 		{name: "agent create", args: "agent create --name planner --owner alice --purpose Plans --expires 2030-01-01T00:00:00Z --scope read --may-start-agents=false", method: "POST", target: "/admin/v1/agents",

@@ -27,7 +27,7 @@ var helpGroups = map[string][]helpGroup{
 		{"Watch the cluster", []string{"status", "members", "checksum", "expiring", "log-level", "test-mail"}},
 		{"Add and remove nodes", []string{"join-token", "promote", "transfer-leader", "remove"}},
 		{"Back up and repair", []string{"snapshot", "repair", "reset-clock"}},
-		{"Replace keys and admin tokens", []string{"key", "saml-key", "cluster-key", "gossip-key", "admin-token"}},
+		{"Replace keys and admin tokens", []string{"key", "admin-token"}},
 	},
 }
 

@@ -1,30 +1,91 @@
 package cli
 
 import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
 	"github.com/spf13/cobra"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
+// newKeyCommand builds "keyraft operator key", which manages all keys that the cluster itself uses.
+func newKeyCommand(io console, dial dialer) *cobra.Command {
+	return newParentCommand("key", "List and rotate signing keys, cluster keys and sealing keys", "  keyraft operator key list",
+		newKeyListCommand(dial), newKeyRotateCommand(io, dial), newRotateAllCommand(io, dial), newResealCommand(dial),
+		newKeySignersCommand(dial))
+}
+
+// chooseKind returns the optional argument of a command, by default the first of kinds.
+func chooseKind(args, kinds []string) (string, error) {
+	if len(args) == 0 {
+		return kinds[0], nil
+	}
+	if !slices.Contains(kinds, args[0]) {
+		return "", usage.Errorf("%q is no kind of key here; use one of %s", args[0], strings.Join(kinds, ", "))
+	}
+	return args[0], nil
+}
+
 func newKeyListCommand(dial dialer) *cobra.Command {
+	kinds := []string{"signing", "saml", "cluster", "sealing"}
+	created := column{"CREATED", "created_at", formatUnixTime}
+	lists := map[string]runFunc{
+		"signing": runList(dial, admin.ListKeys(nil), []column{
+			{"KID", "kid", nil}, {"ALG", "alg", nil}, {"STATE", "state", nil}, {"SIGNER", "signer", nil}, created,
+			{"SIGNS FROM", "active_at", formatUnixTime}, {"RETIRES", "retires_at", formatUnixTime},
+		}, "no signing keys"),
+		"saml": runList(dial, admin.ListSAMLKeys(nil), []column{{"STATE", "state", nil}, created, {"SIGNS FROM", "signs_from", formatUnixTime}},
+			"no SAML keys; the first one is created when the SAML metadata is read"),
+		"cluster": runList(dial.forCluster(), admin.ListClusterKeys(nil), []column{
+			{"NAME", "name", nil}, {"VERSION", "version", nil}, {"STATE", "state", nil}, created,
+		}, "no cluster keys"),
+		"sealing": func(cmd *cobra.Command, _ []string) error {
+			return dial.forCluster().run(cmd, admin.ListSealingKeys(), asSealingKeys)
+		},
+	}
 	return &cobra.Command{
-		Use:     "list",
-		Short:   "List the signing keys, public parts only",
-		Example: "  keyraft operator key list\n  keyraft operator key list --output json",
-		Args:    requireArgs(),
-		RunE: runList(dial, admin.ListKeys(nil), []column{
-			{"KID", "kid", nil}, {"ALG", "alg", nil}, {"STATE", "state", nil}, {"SIGNER", "signer", nil},
-			{"CREATED", "created_at", formatUnixTime}, {"SIGNS FROM", "active_at", formatUnixTime},
-			{"RETIRES", "retires_at", formatUnixTime},
-		}, "no keys"),
+		Use:   "list [KIND]",
+		Short: "List the keys of one kind, public parts only",
+		Long: `List the keys of one kind, public parts only.
+
+  signing  a tenant's keys for tokens (the default)
+  saml     a tenant's keys for SAML messages
+  cluster  the keys that all nodes share, with the CA and the gossip keys
+  sealing  the keys in the nodes' key files, and whether each is still needed`,
+		Example:   "  keyraft operator key list\n  keyraft operator key list sealing",
+		Args:      requireArgs("[KIND]"),
+		ValidArgs: kinds,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			kind, err := chooseKind(args, kinds)
+			if err != nil {
+				return err
+			}
+			return lists[kind](cmd, nil)
+		},
+	}
+}
+
+// forCluster returns a dialer for calls that belong to no tenant, whichever tenant the environment names.
+func (dial dialer) forCluster() dialer {
+	return func(cmd *cobra.Command) (*api, error) {
+		a, err := dial(cmd)
+		if err == nil {
+			a.prefix = ""
+		}
+		return a, err
 	}
 }
 
 func newKeySignersCommand(dial dialer) *cobra.Command {
 	return &cobra.Command{
 		Use:     "signers",
-		Short:   "List the signers that a new key can have, as one node sees them",
+		Short:   "List the signers that a new signing key can have, as one node sees them",
 		Example: "  keyraft operator key signers",
 		Args:    requireArgs(),
 		RunE: runList(dial, admin.ListSigners(nil), []column{
@@ -33,86 +94,159 @@ func newKeySignersCommand(dial dialer) *cobra.Command {
 	}
 }
 
-// rotation describes a CLI command that rotates a key. With --emergency, the command asks for confirmation,
-// because it then invalidates everything issued under the old key.
-type rotation struct {
-	operation          func(args []string, emergency bool, wait *admin.RotateKeyParams) admin.Operation
-	emergency, warning string // help text of --emergency, and its confirmation prompt
-	done               string
-	hasReceipt         bool // the command offers --wait
+// rotateFlags holds the flags of "keyraft operator key rotate".
+type rotateFlags struct {
+	prompt                           confirmation
+	emergency                        bool
+	alg, signer, pool, wait, timeout string
 }
 
-func (k rotation) buildCommand(io console, dial dialer, cmd *cobra.Command) *cobra.Command {
-	var prompt confirmation
-	var emergency bool
-	var wait, timeout string
-	cmd.RunE = dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-		timeout, err := parseWaitFlags(wait, timeout)
-		if err != nil {
-			return err
-		}
-		if emergency {
-			if err := prompt.confirm(io, k.warning); err != nil {
-				return err
-			}
-		}
-		show := asResult(k.done)
-		if wait != "" {
-			show = asReceipt(true, k.done+"\n")
-		}
-		return api.run(cmd.Context(), k.operation(args, emergency, &admin.RotateKeyParams{Wait: wait, Timeout: timeout}), show)
-	})
-	prompt.add(cmd)
-	cmd.Flags().BoolVar(&emergency, "emergency", false, k.emergency)
-	if k.hasReceipt {
-		cmd.Flags().StringVar(&wait, "wait", "", "with --emergency: set to gateways to wait for their confirmation and show the receipt")
-		cmd.Flags().StringVar(&timeout, "timeout", "5s", "how long to wait for the gateways")
-	}
-	return cmd
+// flagsOfRotations lists the flags that apply to each kind of key.
+var flagsOfRotations = map[string][]string{
+	"signing": {"emergency", "alg", "signer", "wait", "timeout"}, "saml": {"emergency"}, "code": {"emergency"}, "nonce": {"emergency"},
+	"gossip": {"pool"},
+}
+
+// emergencyWarnings says what an emergency rotation of each kind ends.
+var emergencyWarnings = map[string]string{
+	"signing": "Nodes and gateways will refuse every token that any key of the tenant signed. Other verifiers keep the old keys until you clear their caches. Clients need new tokens, and SAML partners the new metadata.",
+	"saml":    "SAML applications and providers will reject this tenant until they have its new metadata.",
+	"code":    "All users who are signed in or signing in will have to sign in again.",
+	"nonce":   "Clients with DPoP will have to repeat one request.",
 }
 
 func newKeyRotateCommand(io console, dial dialer) *cobra.Command {
-	var alg, signer string
-	cmd := rotation{
-		operation: func(_ []string, emergency bool, wait *admin.RotateKeyParams) admin.Operation {
-			return admin.RotateKey(wait, admin.RotateKeyRequest{Alg: alg, Signer: signer, Emergency: optional(emergency)})
-		},
-		emergency: "a key is compromised: replace all keys of the tenant and revoke their tokens", hasReceipt: true, done: "the signing key was rotated",
-		warning: "Nodes and gateways will refuse every token that any key of the tenant signed. Other verifiers keep the old keys until you clear their caches. Clients need new tokens, and SAML partners the new metadata.",
-	}.buildCommand(io, dial, &cobra.Command{
-		Use:   "rotate",
-		Short: "Replace the signing key of one algorithm, or all keys in an emergency",
-		Long: `Publish a new signing key. By default it starts to sign after 75 minutes, so that all
-verifiers can fetch it first. The old key stays in the JWKS until its last token expires.
+	var f rotateFlags
+	kinds := []string{"signing", "saml", "hash", "tag", "code", "nonce", "ca", "gossip"}
+	cmd := &cobra.Command{
+		Use:   "rotate [KIND]",
+		Short: "Replace the key of one kind",
+		Long: `Replace the key of one kind. What the old key has protected stays valid until it expires.
 
---emergency replaces all keys of the tenant at once, whatever their state or algorithm, and
-its SAML keys too. Nodes and gateways then refuse every token that an old key signed.
-Other verifiers keep the old keys until you clear their caches or restart them.
---signer applies only to the algorithm in --alg; the others keep their signers.`,
-		Example: "  keyraft operator key rotate\n  keyraft operator key rotate --alg RS256\n  keyraft operator key rotate --alg RS256 --signer hsm\n  keyraft operator key rotate --emergency --wait gateways",
-		Args:    requireArgs(),
-	})
-	cmd.Flags().StringVar(&alg, "alg", "", "rotate the key of this algorithm: ES256, EdDSA, PS256, RS256 or the tenant's ML-DSA (default: the tenant's default algorithm)")
-	cmd.Flags().StringVar(&signer, "signer", "", "give the new key to this signer, from 'keyraft operator key signers' (default: keep the signer)")
+  signing  a tenant's key for tokens (the default); it signs after 75 minutes
+  saml     a tenant's key for SAML; it signs after two weeks, so send partners the metadata
+  hash     stored hashes of secrets and tokens
+  tag      the tag in opaque tokens and refresh tokens
+  code     codes, cookies, pushed requests and stored secrets
+  nonce    DPoP nonces
+  ca       the certificates between nodes; it needs every member, and ends all join tokens
+  gossip   the gossip among nodes and with gateways
+
+If a signing, saml, code or nonce key has leaked, --emergency ends at once what it has
+protected. For signing, that replaces all keys of the tenant, and its SAML keys too. Verifiers
+other than gateways keep the old keys until you clear their caches or restart them.
+
+For the sealing key, see 'keyraft operator key reseal'. After a break-in, run
+'keyraft operator key rotate-all'.`,
+		Example: "  keyraft operator key rotate\n  keyraft operator key rotate --alg RS256 --signer hsm\n" +
+			"  keyraft operator key rotate --emergency --wait gateways\n  keyraft operator key rotate ca",
+		Args:      requireArgs("[KIND]"),
+		ValidArgs: kinds,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			kind, err := chooseKind(args, kinds)
+			if err != nil {
+				return err
+			}
+			return f.rotate(cmd, io, dial, kind)
+		},
+	}
+	f.prompt.add(cmd)
+	fl := cmd.Flags()
+	fl.BoolVar(&f.emergency, "emergency", false, "the key has leaked: replace it at once, and reject what it has protected")
+	fl.StringVar(&f.alg, "alg", "", "rotate the signing key of this algorithm: ES256, EdDSA, PS256, RS256 or the tenant's ML-DSA (default: the tenant's default algorithm)")
+	fl.StringVar(&f.signer, "signer", "", "give the new signing key of --alg to this signer, from 'keyraft operator key signers' (default: keep the signer)")
+	fl.StringVar(&f.wait, "wait", "", "with --emergency for signing keys: set to gateways to wait for their confirmation and show the receipt")
+	fl.StringVar(&f.timeout, "timeout", "5s", "how long to wait for the gateways")
+	fl.StringVar(&f.pool, "pool", "", "for gossip: nodes or gateways (default: both)")
 	return cmd
 }
 
-func newGossipKeyRotateCommand(dial dialer) *cobra.Command {
-	var body admin.RotateGossipRequest
-	cmd := &cobra.Command{
-		Use:   "rotate",
-		Short: "Give a gossip pool a new key",
-		Long: `Give a gossip pool a new key. The key is installed on all members and activated, and then
-the old key is removed. Gateways receive their key through the API.`,
-		Example: "  keyraft operator gossip-key rotate\n  keyraft operator gossip-key rotate --pool gateways",
+func (f *rotateFlags) rotate(cmd *cobra.Command, io console, dial dialer, kind string) error {
+	for _, name := range []string{"emergency", "alg", "signer", "wait", "timeout", "pool"} {
+		if cmd.Flags().Changed(name) && !slices.Contains(flagsOfRotations[kind], name) {
+			return usage.Errorf("--%s does not apply to the kind %s; leave it out", name, kind)
+		}
+	}
+	if f.pool != "" && f.pool != "nodes" && f.pool != "gateways" {
+		return usage.Errorf("--pool %q is not known; use nodes or gateways", f.pool)
+	}
+	timeout, err := parseWaitFlags(f.wait, f.timeout)
+	if err == nil && f.emergency {
+		err = f.prompt.confirm(io, emergencyWarnings[kind])
+	}
+	if err != nil {
+		return err
+	}
+	switch kind {
+	case "signing":
+		show := asResult("the signing key was rotated")
+		if f.wait != "" {
+			show = asReceipt(true, "the signing key was rotated\n")
+		}
+		body := admin.RotateKeyRequest{Alg: f.alg, Signer: f.signer, Emergency: optional(f.emergency)}
+		return dial.run(cmd, admin.RotateKey(&admin.RotateKeyParams{Wait: f.wait, Timeout: timeout}, body), show)
+	case "saml":
+		return dial.run(cmd, admin.RotateSAMLKey(admin.RotateSAMLKeyJSONBody{Emergency: f.emergency}), asObject)
+	case "gossip":
+		return dial.forCluster().run(cmd, admin.RotateGossipKeys(admin.RotateGossipRequest{Pool: f.pool}), asResult("the gossip key was rotated"))
+	}
+	return dial.forCluster().run(cmd, admin.RotateClusterKey(kind, admin.RotateClusterKeyJSONBody{Emergency: f.emergency}), asObject)
+}
+
+func newResealCommand(dial dialer) *cobra.Command {
+	return &cobra.Command{
+		Use:   "reseal",
+		Short: "Encrypt everything anew, so that an old sealing key can go",
+		Long: `Encrypt everything anew with the sealing key on the first line of the nodes' key files, and
+say whether the old keys may go. It can be interrupted and repeated. Before you run it:
+
+  1. Add the new key as the second line at every node, and restart them one at a time.
+  2. Move it to the first line, and restart them again.
+
+The exit code is 1 while an old key is still needed.`,
+		Example: "  keyraft operator key reseal",
 		Args:    requireArgs(),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if body.Pool != "" && body.Pool != "nodes" && body.Pool != "gateways" {
-				return usage.Errorf("--pool %q is not known; use nodes or gateways", body.Pool)
-			}
-			return dial.run(cmd, admin.RotateGossipKeys(body), asResult("the gossip key was rotated"))
+			return dial.forCluster().run(cmd, admin.ResealKeys(), func(a *api, answer json.RawMessage) error {
+				return cmp.Or(asSealingKeys(a, answer), checkResealed(answer))
+			})
 		},
 	}
-	cmd.Flags().StringVar(&body.Pool, "pool", "", "nodes or gateways (default: both)")
-	return cmd
+}
+
+// asSealingKeys prints the sealing keys, and what may be done with the old ones.
+func asSealingKeys(a *api, answer json.RawMessage) error {
+	var list admin.SealingKeyList
+	items, _, err := readPage(answer)
+	if a.out.json || errors.Join(err, json.Unmarshal(answer, &list)) != nil {
+		return a.out.printJSON(answer)
+	}
+	text := ""
+	for _, k := range list.Items {
+		switch k.State {
+		case "unused":
+			text += oneLine("The key "+k.ID+" may go from every node's key file. Keep a copy for as long as you keep backups that it has sealed.") + "\n"
+		case "needed":
+			text += oneLine("Keep the key "+k.ID+": "+k.Reason+". Run 'keyraft operator key reseal'.") + "\n"
+		}
+	}
+	for _, warning := range list.Warnings {
+		text += "Warning: " + oneLine(warning) + "\n"
+	}
+	columns := []column{{"ID", "id", nil}, {"STATE", "state", nil}, {"VALUES", "values", nil}, {"NODES", "nodes", nil}}
+	return errors.Join(a.out.printTable(items, columns, "no sealing keys"), a.out.write(text))
+}
+
+// checkResealed returns an error if the answer lists a sealing key that is old, but still needed.
+func checkResealed(answer json.RawMessage) error {
+	var list admin.SealingKeyList
+	if err := json.Unmarshal(answer, &list); err != nil {
+		return fmt.Errorf("the list of sealing keys can't be read: %w", err)
+	}
+	for _, k := range list.Items {
+		if k.State == "needed" {
+			return fmt.Errorf("the sealing key %s is still needed: %s; see that every node runs and has it, then repeat this", k.ID, k.Reason)
+		}
+	}
+	return nil
 }

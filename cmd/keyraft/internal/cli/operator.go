@@ -32,13 +32,7 @@ func newOperatorCommand(io console, dial dialer, d deps) *cobra.Command {
 			newSnapshotSaveCommand(dial), newSnapshotConfirmCommand(dial), newSnapshotListCommand(io),
 			newSnapshotRestoreCommand(dial, d.InspectSnapshot),
 			newSnapshotInspectCommand(io, d.InspectSnapshot), newSnapshotRescueCommand(io, d)),
-		newParentCommand("key", "Manage token signing keys", "  keyraft operator key list",
-			newKeyListCommand(dial), newKeySignersCommand(dial), newKeyRotateCommand(io, dial)),
-		newParentCommand("saml-key", "Manage a tenant's SAML signing keys", "  keyraft operator saml-key rotate",
-			newSAMLKeyListCommand(dial), newSAMLKeyRotateCommand(io, dial)),
-		newParentCommand("gossip-key", "Manage the keys of the gossip pools", "  keyraft operator gossip-key rotate", newGossipKeyRotateCommand(dial)),
-		newParentCommand("cluster-key", "Manage the keys that all nodes share", "  keyraft operator cluster-key rotate hash",
-			newClusterKeyListCommand(dial), newClusterKeyRotateCommand(io, dial)),
+		newKeyCommand(io, dial),
 		newOperatorTokenCommand(io, dial),
 	)
 	addClientFlags(cmd)
@@ -128,8 +122,7 @@ func newRemoveCommand(io console, dial dialer) *cobra.Command {
 With the setting peers, an empty node at a listed address joins by itself. To keep the machine
 out, first take its address out of peers and replace the secret in join_secret_file, on every node.
 
-If the node was compromised, also replace the sealing key, the signing keys, the cluster keys
-and the admin tokens. See docs/security/model.md.`,
+If the node was compromised, run 'keyraft operator key rotate-all' next.`,
 		Example: "  keyraft operator remove node3\n  keyraft operator remove node3 --yes",
 		Args:    requireArgs("ID"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
@@ -143,7 +136,7 @@ and the admin tokens. See docs/security/model.md.`,
 				}
 			}
 			return api.run(cmd.Context(), admin.RemoveMember(args[0], &params), asResult("removed "+args[0]+"; its data folder cannot rejoin, and may be deleted. "+
-				"If you no longer trust the machine, replace the join secret and the keys: see 'keyraft operator remove --help'"))
+				"If you no longer trust the machine, run 'keyraft operator key rotate-all'"))
 		}),
 	}
 	prompt.add(cmd)

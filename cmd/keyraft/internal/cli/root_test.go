@@ -73,7 +73,7 @@ func TestExitCodes(t *testing.T) {
 		{"token introspect x", "credentials are missing", 2},
 		{"token introspect -", "the token is empty", 2},
 		{"token issue", "--client-id is missing", 2},
-		{"operator gossip-key rotate --pool all", "use nodes or gateways", 2},
+		{"operator key rotate gossip --pool all", "use nodes or gateways", 2},
 		{"server --dev", "this build has no server", 1},
 		{"gateway --nodes http://a --credential-file f", "this build has no gateway", 1},
 		{"operator snapshot inspect x", "this build can't read snapshots", 1},

@@ -8,10 +8,14 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
+	"github.com/keyraft/keyraft/fsm"
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/sdk/admin"
 )
@@ -34,24 +38,43 @@ func verifySnapshot(c console, r io.Reader, path string, size int64, inspect sna
 func newSnapshotRestoreCommand(dial dialer, inspect snapshotInspector) *cobra.Command {
 	var prompt confirmation
 	var params admin.RestoreSnapshotParams
+	var only string
 	cmd := &cobra.Command{
 		Use:   "restore FILE",
-		Short: "Restore the cluster from a snapshot",
-		Long: `Restore the cluster from a snapshot. The file is verified locally and again by the node, and
-then all nodes apply it atomically. The leader first saves a safety backup in its data folder.
-FILE may also be s3://BUCKET/PATH/NAME.snap, or - for standard input.
+		Short: "Restore one deleted record, or the whole cluster, from a snapshot",
+		Long: `Restore from a snapshot. FILE may also be s3://BUCKET/PATH/NAME.snap, or - for standard input.
 
+With --only, one deleted record comes back, disabled, with what belongs to it. Nothing else
+changes, and its earlier tokens stay revoked. The kinds are application, client, user, api,
+scope, role, group, key-manager, trusted-issuer, identity-provider, user-store, kerberos-realm,
+service-provider and cross-app-rule.
+
+Without it, all nodes go back to the snapshot, after the leader has saved a safety backup.
 What was created since the snapshot is lost, but what was withdrawn stays withdrawn: newer
 secrets, passwords and restrictions are kept, and deleted users, clients and issuers come back
 disabled. The command lists all of it. Revocations, keys and audit logs stay even with
 --exact, except those of removed tenants. A new cluster cannot know what was withdrawn, and
 restores the snapshot as it is.`,
-		Example: "  keyraft operator snapshot restore cluster.snap --dry-run\n  keyraft operator snapshot restore cluster.snap --yes --keep-refresh",
+		Example: "  keyraft operator snapshot restore cluster.snap --only application/Shop\n  keyraft operator snapshot restore cluster.snap --dry-run\n  keyraft operator snapshot restore cluster.snap --yes --keep-refresh",
 		Args:    requireArgs("FILE"),
-		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
-			return api.restoreSnapshot(cmd.Context(), args[0], prompt, params, inspect)
+		RunE: dial.forCluster().withAPI(func(cmd *cobra.Command, api *api, args []string) error {
+			prompt.yes = prompt.yes || params.DryRun
+			if !cmd.Flags().Changed("only") {
+				confirm := func() error { return prompt.confirm(api.io, api.describeRestore(args[0], params)) }
+				return api.restoreSnapshot(cmd.Context(), args[0], admin.RestoreSnapshot(&params), confirm, inspect)
+			}
+			record := admin.RestoreRecordParams{Tenant: fromFlag(cmd, api.io, "tenant", "KEYRAFT_TENANT", ""), DryRun: params.DryRun}
+			record.Kind, record.Name, _ = strings.Cut(only, "/")
+			if !slices.Contains(fsm.RestorableKinds(), record.Kind) || record.Name == "" {
+				return usage.Errorf("--only needs KIND/NAME, such as application/Shop; the kinds are %s", strings.Join(fsm.RestorableKinds(), ", "))
+			}
+			if params.Foreign || params.KeepRefresh || params.Exact {
+				return usage.Errorf("--foreign, --keep-refresh and --exact are for the whole cluster; leave them out with --only")
+			}
+			return api.restoreSnapshot(cmd.Context(), args[0], admin.RestoreRecord(&record), func() error { return nil }, inspect)
 		}),
 	}
+	cmd.Flags().StringVar(&only, "only", "", "restore just this deleted record of the tenant, as `KIND/NAME` or KIND/ID")
 	cmd.Flags().BoolVar(&params.Foreign, "foreign", false, "accept a snapshot of another cluster; this cluster must have its sealing key")
 	cmd.Flags().BoolVar(&params.KeepRefresh, "keep-refresh", false, "keep the snapshot's offline_access refresh tokens valid; with --exact or in a new cluster, also those that were used since")
 	cmd.Flags().BoolVar(&params.Exact, "exact", false, "restore users, clients and rules as they are in the snapshot, even if that gives withdrawn access back")
@@ -60,9 +83,18 @@ restores the snapshot as it is.`,
 	return cmd
 }
 
-func (a *api) restoreSnapshot(
-	ctx context.Context, path string, prompt confirmation, params admin.RestoreSnapshotParams, inspect snapshotInspector,
-) error {
+// describeRestore says what a restore of the whole cluster costs.
+func (a *api) describeRestore(path string, params admin.RestoreSnapshotParams) string {
+	loss := "Later changes are lost unless they withdrew access"
+	if params.Exact || params.Foreign {
+		loss = "All later changes are lost, withdrawn access comes back"
+	}
+	return "Restoring " + path + " resets the whole cluster at " + a.currentNode() + " to that state. " + loss +
+		", and every node and gateway reloads its data. For one deleted record, use --only instead."
+}
+
+// restoreSnapshot verifies the snapshot at path, calls confirm, and sends it as the body of op.
+func (a *api) restoreSnapshot(ctx context.Context, path string, op admin.Operation, confirm func() error, inspect snapshotInspector) error {
 	if inspect == nil {
 		return errNoInspect
 	}
@@ -78,18 +110,11 @@ func (a *api) restoreSnapshot(
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return fmt.Errorf("read %s again: %w", path, err)
 	}
-	loss := "Later changes are lost unless they withdrew access"
-	if params.Exact || params.Foreign {
-		loss = "All later changes are lost, withdrawn access comes back"
-	}
-	prompt.yes = prompt.yes || params.DryRun
-	warning := "Restoring " + path + " resets the whole cluster at " + a.currentNode() + " to that state. " +
-		loss + ", and every node and gateway reloads its data."
-	if err := prompt.confirm(a.io, warning); err != nil {
+	if err := confirm(); err != nil {
 		return err
 	}
 	pr := a.io.startProgress("sending "+path, size)
-	resp, err := a.openStream(ctx, admin.RestoreSnapshot(&params), func(alive func()) io.Reader { return pr.WrapReader(f, alive) }, size)
+	resp, err := a.openStream(ctx, op, func(alive func()) io.Reader { return pr.WrapReader(f, alive) }, size)
 	pr.Stop()
 	if err != nil {
 		return err
@@ -102,14 +127,14 @@ func (a *api) restoreSnapshot(
 	if answer = bytes.TrimSpace(answer); !json.Valid(answer) {
 		answer = nil
 	}
-	return a.printRestore(answer, path)
+	return a.printRestore(answer, path, strings.HasSuffix(op.Untyped().Path, "/record"))
 }
 
 // maxRestoreReport limits the response to a restore, in bytes. It may list millions of records.
 const maxRestoreReport = 1 << 30
 
 // printRestore prints the response to a restore: the changed records, the warnings and the result.
-func (a *api) printRestore(answer json.RawMessage, path string) error {
+func (a *api) printRestore(answer json.RawMessage, path string, isOfRecord bool) error {
 	var result struct {
 		restorePosition
 		DryRun       bool                 `json:"dry_run"`
@@ -126,6 +151,9 @@ func (a *api) printRestore(answer json.RawMessage, path string) error {
 			{"TENANT", "tenant", nil}, {"KIND", "kind", nil}, {"ID", "id", nil}, {"NAME", "name", nil}, {"OUTCOME", "outcome", nil},
 			{"FIELDS", "fields", nil},
 		}
+		if isOfRecord {
+			columns[len(columns)-1] = column{"REASON", "reason", nil}
+		}
 		if err := a.out.printTable(result.Changes, columns, ""); err != nil {
 			return err
 		}
@@ -136,6 +164,9 @@ func (a *api) printRestore(answer json.RawMessage, path string) error {
 	}
 	if result.DryRun {
 		return a.out.write(text + "This was a dry run; nothing was changed.\n")
+	}
+	if isOfRecord {
+		return a.out.write(text + "Restored. Check what is disabled, and enable it with its command 'update --enabled'.\n")
 	}
 	if saved := result.SafetyBackup; saved != nil {
 		text += oneLine("The safety backup is "+saved.File+" in the data folder of node "+saved.Node) + ".\n"

@@ -4,12 +4,15 @@ import (
 	"context"
 	"io"
 	"log/slog"
+	"maps"
 	"path/filepath"
+	"slices"
 
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 	"github.com/keyraft/keyraft/fsm"
 	"github.com/keyraft/keyraft/gateway"
+	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/server/config"
 	"github.com/keyraft/keyraft/server/process"
@@ -42,16 +45,19 @@ func newProcess(io console, onStart func(context.Context)) process.Process {
 	}
 }
 
-// inspectSnapshot verifies a snapshot stream and returns its header and row count.
+// inspectSnapshot verifies a snapshot stream and returns its header, its row count and the IDs of the
+// sealing keys that a new cluster needs for it.
 func inspectSnapshot(r io.Reader) (any, error) {
-	h, rows, err := fsm.InspectSnapshot(r)
+	keys := map[string]bool{}
+	h, rows, err := fsm.InspectSealed(r, func(sealed []byte) { keys[seal.KeyIDOf(sealed)] = true })
 	if err != nil {
 		return nil, err
 	}
 	return struct {
 		fsm.Header
-		Rows int64 `json:"rows"`
-	}{h, rows}, nil
+		Rows        int64    `json:"rows"`
+		SealingKeys []string `json:"sealing_keys"`
+	}{h, rows, slices.Sorted(maps.Keys(keys))}, nil
 }
 
 // rescueSnapshot writes a backup of dir, the data folder of a stopped node, and returns a

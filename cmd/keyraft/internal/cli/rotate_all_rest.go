@@ -1,0 +1,124 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/keyraft/keyraft/sdk/admin"
+	"github.com/keyraft/keyraft/sdk/match"
+)
+
+// print writes one line, unless the result is wanted as JSON.
+func (r *fullRotation) print(line string) error {
+	if r.out.json {
+		return nil
+	}
+	return r.out.write(oneLine(line) + "\n")
+}
+
+// printRest prints what only the operator can do, or the whole result as JSON.
+func (r *fullRotation) printRest(ctx context.Context) (err error) {
+	if r.ToDo, err = r.listRest(ctx); err != nil {
+		return fmt.Errorf("list what is left to you: %w", err)
+	}
+	if r.out.json {
+		return r.out.value(r)
+	}
+	text := "\nOnly you can do the rest:\n"
+	for i, task := range r.ToDo {
+		text += fmt.Sprintf("%3d. %s\n", i+1, oneLine(task))
+	}
+	if r.dryRun {
+		text += "\nThis was a dry run; nothing was changed.\n"
+	}
+	return r.out.write(text)
+}
+
+func (r *fullRotation) listRest(ctx context.Context) (tasks []string, err error) {
+	var sealing admin.SealingKeyList
+	if err := r.sendAs(ctx, admin.ListSealingKeys(), &sealing); err != nil {
+		return nil, err
+	}
+	for _, k := range sealing.Items {
+		if k.State == "active" {
+			tasks = append(tasks, "If the intruder has had the sealing key "+k.ID+", he can read the new keys in any backup. Give the nodes a new one, "+
+				"as 'keyraft operator key reseal --help' says, and run this command again without --since.")
+		} else {
+			tasks = append(tasks, "Remove the sealing key "+k.ID+" from every node, once 'keyraft operator key list sealing' shows it as unused.")
+		}
+	}
+	if r.tokenOut == "" {
+		tasks = append(tasks, "Replace all admin tokens, or else the intruder can undo this. --token-out does that for you.")
+	} else {
+		tasks = append(tasks, "Use the admin token in "+r.tokenOut+", and create new ones for your tenants, scripts and backup jobs.")
+	}
+	tasks = append(tasks,
+		"Restart every verifier that is no gateway, or clear its cache of keys: APIs with their own JWT library, brokers, proxies, "+
+			"other clusters and applications that check ID tokens. Each accepts forged tokens until then. Purge /oauth2/jwks from any CDN "+
+			"first, replace copied keys, and test each with an old and a new token.",
+		"End the refresh tokens, opaque tokens and API keys that the node has seen, with 'keyraft token revoke --all' in each tenant.")
+	named, err := r.listNamedRest(ctx)
+	return append(append(tasks, named...),
+		"Replace what the node had in its settings: the API certificate's key, the join secret, and the credentials for mail, backups and HSMs.",
+		"Rotate the secrets of clients ('keyraft client rotate-secret'), above all with client_secret_jwt. Have users set up their "+
+			"authenticator apps again, and change the passwords that they have typed meanwhile.",
+		"Read 'keyraft audit' for what the intruder has changed, which no rotation undoes. Then take a new backup."), err
+}
+
+// listNamedRest returns the tasks that concern particular records, if the cluster has any.
+func (r *fullRotation) listNamedRest(ctx context.Context) (tasks []string, err error) {
+	var withSAML, withSecrets, gateways []string
+	for _, tenant := range r.tenants {
+		keys, err := r.inTenant(tenant).list(ctx, admin.ListSAMLKeys(nil), 1)
+		if err != nil {
+			return nil, err
+		}
+		if len(keys) > 0 {
+			withSAML = append(withSAML, tenant)
+		}
+		for _, list := range []struct {
+			kind string
+			op   admin.Operation
+		}{
+			{"key-manager", admin.ListKeyManagers(nil)}, {"identity-provider", admin.ListIdentityProviders(nil)},
+			{"user-store", admin.ListUserStores(nil)}, {"kerberos-realm", admin.ListKerberosRealms(nil)},
+			{"trusted-issuer", admin.ListTrustedIssuers(nil)}, {"scim-source", admin.ListSCIMSources(nil)},
+		} {
+			records, err := listAs[struct {
+				ID, Name string
+				Global   bool
+			}](ctx, r.inTenant(tenant), list.op)
+			if err != nil {
+				return nil, err
+			}
+			for _, record := range records {
+				isBuiltIn := list.kind == "key-manager" && record.Name == match.Resident
+				if isInherited := record.Global && tenant != "default"; !isBuiltIn && !isInherited {
+					withSecrets = append(withSecrets, fmt.Sprintf("%s %s (%s)", list.kind, cmp.Or(record.Name, record.ID), tenant))
+				}
+			}
+		}
+	}
+	registered, err := listAs[namedRecord](ctx, r.api, admin.ListGateways(nil))
+	for _, g := range registered {
+		if g.Name != "" && !slices.Contains(gateways, g.Name) {
+			gateways = append(gateways, g.Name)
+		}
+	}
+	for _, task := range []struct {
+		text  string
+		names []string
+	}{
+		{"Send the new SAML metadata to the partners of these tenants: ", withSAML},
+		{"Register these gateways anew, which also gives them the new gossip key, and delete the old records: ", gateways},
+		{"Replace any secrets that these records share with other systems: ", withSecrets},
+	} {
+		if len(task.names) > 0 {
+			tasks = append(tasks, task.text+strings.Join(task.names, ", ")+".")
+		}
+	}
+	return tasks, err
+}

@@ -1,0 +1,191 @@
+package fsm
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// A backup cannot tell a password that ended with its user from one that had been replaced before. So a deletion leaves
+// a hash of each part that the record still had, and only these parts come back with it (ADR 18).
+
+// The kinds of records that leave a state.Deletion.
+const (
+	deletedApplication = "application"
+	deletedClient      = "client"
+	deletedUser        = "user"
+	deletedAPI         = "api"
+)
+
+// These limits keep a state.Deletion within a row of a snapshot. Parts beyond them cannot come back.
+const (
+	maxParts      = 50_000
+	maxBlockBytes = 512 << 10
+)
+
+// noteDeletion stores what a record had when it was deleted.
+func (s step) noteDeletion(tenant, kind, id string, d *state.Deletion) {
+	d.Parts = d.Parts[:min(len(d.Parts), maxParts)]
+	slices.Sort(d.Parts)
+	d.Head, d.ExpiresAt = s.Head(), s.now/1000+state.DeletionRetention
+	s.PutDeletion(tenant, kind, id, d)
+}
+
+func (s step) describeUser(u *state.User) *state.Deletion {
+	credentials, err := s.CredentialsOf(u.GetTenant(), u.GetId())
+	s.Fail(err)
+	d := &state.Deletion{Parts: append(partsOfFields(u), partOfFactors(credentials))}
+	for _, c := range credentials {
+		d.Parts = append(d.Parts, partOf(c))
+	}
+	return d
+}
+
+func (s step) describeApplication(a *state.Application, keys []*state.ApplicationKey) *state.Deletion {
+	tenant := a.GetTenant()
+	d := s.describeHolder(a, tenant, a.HolderIn(tenant))
+	for _, k := range keys {
+		if _, hasClient := s.residentClient(k); hasClient {
+			d.Parts = append(d.Parts, partOf(k))
+		}
+	}
+	ids, err := s.APIKeysHeldBy(tenant, state.HeldByApplication(a.GetId()), state.MaxAPIKeysOfApplication)
+	s.Fail(err)
+	for _, id := range ids {
+		d.Parts = append(d.Parts, partOf(&state.APIKey{Id: id}))
+	}
+	return d
+}
+
+// describeHolder describes an application or a client with its subscriptions.
+func (s step) describeHolder(record proto.Message, tenant, holder string) *state.Deletion {
+	all, err := s.SubscriptionsOf(tenant, holder)
+	s.Fail(err)
+	return describeWith(record, all)
+}
+
+func (s step) describeAPI(api *state.API) *state.Deletion {
+	holders, err := s.HoldersOf(api.GetTenant(), api.GetName())
+	s.Fail(err)
+	var all []*state.Subscription
+	for _, holder := range holders {
+		found, err := s.Subscription(api.GetTenant(), api.GetName(), holder)
+		s.Fail(err)
+		all = append(all, found)
+	}
+	return describeWith(api, all)
+}
+
+func describeWith(record proto.Message, subscriptions []*state.Subscription) *state.Deletion {
+	d, room := &state.Deletion{Parts: partsOfFields(record)}, maxBlockBytes
+	for _, s := range subscriptions {
+		if s.GetState() != state.SubscriptionBlocked {
+			d.Parts = append(d.Parts, partOf(s))
+		} else if room -= proto.Size(s); room >= 0 {
+			d.Blocks = append(d.Blocks, s)
+		}
+	}
+	return d
+}
+
+// partOf returns the hash of a record that belongs to another. It covers only what decides access.
+func partOf(record proto.Message) uint64 {
+	switch m := record.(type) {
+	case *state.Subscription:
+		return hashPart("subscription", m.Name(), m.GetState(), m.GetSandboxOnly())
+	case *state.ApplicationKey:
+		return hashPart("key", m.GetId(), m.GetConsumerKey())
+	case *state.Credential:
+		if m.GetKind() == state.KindRecovery { // its counter says which codes are used up
+			return hashPart("credential", m.GetId(), m.GetCounter())
+		}
+	}
+	return hashPart(record.ProtoReflect().Descriptor().Name(), firstText(record, "id"))
+}
+
+// partOfFactors stands for the number of a user's second factors.
+func partOfFactors(credentials []*state.Credential) uint64 {
+	count := 0
+	for _, c := range credentials {
+		if c.GetKind() == state.KindTOTP || c.GetKind() == state.KindPasskey {
+			count++
+		}
+	}
+	return hashPart("factors", count)
+}
+
+// partsOfFields returns three kinds of parts: that a field is set, its value, and each item of a list of rights.
+func partsOfFields(record proto.Message) (parts []uint64) {
+	m := record.ProtoReflect()
+	for _, f := range comparedFields(m) {
+		if !m.Has(f) {
+			continue
+		}
+		parts = append(parts, partOfField(f), partOfField(f, valuesOf(m, f)...))
+		if listsRights(f) {
+			for _, item := range valuesOf(m, f) {
+				parts = append(parts, partOfItem(f, item))
+			}
+		}
+	}
+	return parts
+}
+
+// comparedFields returns a record's fields without its bookkeeping and its descriptions.
+func comparedFields(m protoreflect.Message) (compared []protoreflect.FieldDescriptor) {
+	fields := m.Descriptor().Fields()
+	for i := range fields.Len() {
+		if rule := ruleOf(fields.Get(i)); rule != keepQuietly && rule != takeOlder {
+			compared = append(compared, fields.Get(i))
+		}
+	}
+	return compared
+}
+
+func listsRights(f protoreflect.FieldDescriptor) bool {
+	return ruleOf(f) == takeCommon || ruleOf(f) == takeOverlap || f.Name() == "secrets"
+}
+
+// valuesOf returns the items of a list, or the one value of another field.
+func valuesOf(m protoreflect.Message, f protoreflect.FieldDescriptor) []protoreflect.Value {
+	if f.IsList() {
+		return itemsOf(m.Get(f).List())
+	}
+	return []protoreflect.Value{m.Get(f)}
+}
+
+// partOfItem differs from the part of a list that has only this item.
+func partOfItem(f protoreflect.FieldDescriptor, item protoreflect.Value) uint64 {
+	return hashPart("item", partOfField(f, item))
+}
+
+func partOfField(f protoreflect.FieldDescriptor, values ...protoreflect.Value) uint64 {
+	texts := []any{f.Number()}
+	for _, value := range values {
+		text := value.Interface()
+		if m, ok := text.(protoreflect.Message); ok {
+			text, _ = proto.MarshalOptions{Deterministic: true}.Marshal(m.Interface()) // it was decoded from a row
+		}
+		texts = append(texts, text)
+	}
+	return hashPart(texts...)
+}
+
+func hashPart(values ...any) uint64 {
+	var text []byte
+	for _, value := range values {
+		raw, isRaw := value.([]byte)
+		if !isRaw {
+			raw = fmt.Append(nil, value)
+		}
+		text = append(binary.AppendUvarint(text, uint64(len(raw))), raw...)
+	}
+	sum := sha256.Sum256(text)
+	return binary.BigEndian.Uint64(sum[:])
+}

@@ -1,0 +1,303 @@
+package fsm
+
+import (
+	"errors"
+	"math"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/subscription"
+)
+
+// This file decides what belongs to a record that comes back from a backup. See deletion.go for the rule.
+
+// endedBefore is the reason for a part that the record no longer had when it was deleted.
+const endedBefore = "it was ended or changed before the deletion"
+
+// narrow takes from a record of the backup the rights and secrets that it had lost by the time of its deletion, and
+// warns of all other changes. It returns what the deletion has left, or nil if that is forgotten.
+func (p *recordPlan) narrow(kind, id string, record proto.Message) *state.Deletion {
+	d, err := p.running.Deletion(p.tenant, kind, id)
+	if p.Fail(err); d == nil {
+		p.warn("the cluster no longer knows what the %s %q had when it was deleted, so it has the secrets and rights of the backup; "+
+			"check them before you enable it", kind, id)
+		return nil
+	}
+	var narrowed, others []string
+	m := record.ProtoReflect()
+	for _, f := range comparedFields(m) {
+		isSame := !d.Has(partOfField(f))
+		if m.Has(f) {
+			isSame = d.Has(partOfField(f, valuesOf(m, f)...))
+		}
+		switch {
+		case isSame:
+		case narrowField(m, f, d):
+			narrowed = append(narrowed, string(f.Name()))
+		default:
+			others = append(others, string(f.Name()))
+		}
+	}
+	if narrowed != nil {
+		p.warn("the %s %q comes back without what was withdrawn from these fields after the backup: %s", kind, id, strings.Join(narrowed, ", "))
+	}
+	if others != nil {
+		p.warn("the %s %q has the backup's values in these fields, which were changed later; check them before you enable it: %s",
+			kind, id, strings.Join(others, ", "))
+	}
+	return d
+}
+
+// narrowField makes a changed field allow no more than it did at the deletion, and reports whether it could.
+func narrowField(m protoreflect.Message, f protoreflect.FieldDescriptor, d *state.Deletion) bool {
+	switch name := f.Name(); {
+	case ruleOf(f) == takeEither, name == "second_factor", name == "must_change_password":
+		m.Set(f, protoreflect.ValueOfBool(true))
+		return d.Has(partOfField(f))
+	case !m.Has(f):
+		return false
+	case ruleOf(f) == takeBoth, provesIdentity(name):
+		m.Clear(f)
+		return true
+	case !listsRights(f):
+		return false
+	}
+	kept := m.NewField(f)
+	for _, item := range valuesOf(m, f) {
+		if d.Has(partOfItem(f, item)) {
+			kept.List().Append(item)
+		}
+	}
+	if kept.List().Len() == m.Get(f).List().Len() || kept.List().Len() == 0 && ruleOf(f) == takeOverlap {
+		return false
+	}
+	m.Set(f, kept)
+	return true
+}
+
+// provesIdentity reports whether a field vouches for its user or client, or lets somebody pass for them.
+func provesIdentity(name protoreflect.Name) bool {
+	switch name {
+	case "password", "email", "email_verified", "phone_number_verified", "jwks", "jwks_uri", "registration_token", "approval":
+		return true
+	}
+	return strings.HasPrefix(string(name), "tls_s")
+}
+
+// hadAtDeletion reports whether a part may come back. If not, it lists the part.
+func (p *recordPlan) hadAtDeletion(d *state.Deletion, part proto.Message) bool {
+	had := d == nil || d.Has(partOf(part))
+	if !had {
+		p.leaveOut(part, endedBefore)
+	}
+	return had
+}
+
+func (p *recordPlan) addUser(u *state.User) error {
+	if lookUp(p.rewrite, p.tenant, u.GetKey(), p.running.UserByName) != nil {
+		return refuseRecord(RecordConflicts, "another user has the name %q now; rename or delete that one first", u.GetUsername())
+	}
+	d := p.narrow(deletedUser, u.GetId(), u)
+	if !u.GetEmailVerified() || u.GetEmail() == "" {
+		u.EmailKey, u.EmailVerified = "", false
+	}
+	older, errOlder := p.backup.UsersByAddress(p.tenant, u.GetEmailKey(), maxNames)
+	newer, errNewer := p.running.UsersByAddress(p.tenant, u.GetEmailKey(), maxNames)
+	credentials, err := p.backup.CredentialsOf(p.tenant, u.GetId())
+	if p.Fail(errors.Join(errOlder, errNewer, err)); len(without(newer, older)) > 0 { // neither could sign in with it
+		return refuseRecord(RecordConflicts, "another user has the address %q now; change that one first", u.GetEmail())
+	}
+	for _, c := range credentials {
+		if u.GetScim() != nil && !u.GetScim().GetAdopted() {
+			p.leaveOut(c, "her SCIM source may have added it")
+		} else if p.hadAtDeletion(d, c) {
+			p.c.Credentials = append(p.c.Credentials, c)
+		}
+	}
+	if u.GetScim() != nil {
+		p.warn("the SCIM source %q no longer manages the user", u.GetScim().GetSource())
+		leaveSource(u)
+	}
+	if u.GetPassword() != "" && d != nil && !d.Has(partOfFactors(p.c.GetCredentials())) {
+		p.warn("the user comes back without her password, because the backup lacks a second factor that protected it")
+		u.Password = ""
+	}
+	p.c.User = u
+	return nil
+}
+
+func (p *recordPlan) addApplication(a *state.Application) error {
+	if err := p.checkNamesakes(a); err != nil {
+		return err
+	}
+	d := p.narrow(deletedApplication, a.GetId(), a)
+	a.Groups = slices.DeleteFunc(a.Groups, func(name string) bool { // the deletion of a group takes it off applications
+		_, was := p.backup.Group(p.tenant, name)
+		_, is := p.running.Group(p.tenant, name)
+		return was && !is
+	})
+	if len(a.GetShares()) > 0 {
+		p.warn("the application is no longer shared with other tenants; offer it to them again")
+	}
+	p.c.Application = a
+	keys, err := p.backup.ApplicationKeys(p.tenant, a.GetId())
+	p.Fail(err)
+	for _, k := range keys {
+		client, hasClient := p.backup.Client(p.tenant, k.GetConsumerKey())
+		switch {
+		case k.GetMapped():
+			p.leaveOut(k, "its client "+k.GetConsumerKey()+" was only linked, and lives on; link it again")
+		case k.GetKeyManagerId() != 0:
+			p.leaveOut(k, "its client was deleted at the key manager "+k.GetKeyManager()+"; generate a new key")
+		case !hasClient || k.GetState() != state.KeyCreated:
+			p.leaveOut(k, "it had no client")
+		case p.hadAtDeletion(d, k):
+			p.c.Keys = append(p.c.Keys, k)
+			if err := p.addClient(cloneOf(client)); err != nil {
+				return err
+			}
+		}
+	}
+	p.addSubscriptions(d, "", a.HolderIn(p.tenant))
+	p.addAPIKeys(d, a)
+	return nil
+}
+
+// checkNamesakes refuses an application whose owner has created another one with its name.
+func (p *recordPlan) checkNamesakes(a *state.Application) error {
+	all, err := p.running.ListApplications(p.tenant, "", math.MaxInt32)
+	for _, other := range all {
+		isNamesake := other.GetName() == a.GetName() && other.GetOwner() == a.GetOwner()
+		if isNamesake && lookUp(p.rewrite, p.tenant, other.GetId(), p.backup.Application).GetName() != a.GetName() {
+			return refuseRecord(RecordConflicts, "the application %s has the name %q now; rename or delete it first", other.GetId(), a.GetName())
+		}
+	}
+	return err
+}
+
+// addAPIKeys adds the keys that only the application's deletion has ended. A later revocation of a key replaces the one
+// from the deletion, so the key stays revoked once that one is gone.
+func (p *recordPlan) addAPIKeys(d *state.Deletion, a *state.Application) {
+	keys, err := p.backup.APIKeysOf(p.tenant, a.GetId())
+	p.Fail(err)
+	tenant, _ := p.running.Tenant(p.tenant)
+	for _, k := range keys {
+		revocation, isKnown := p.running.Revocation(p.tenant, "", revokedAPIKey, k.GetId(), 0)
+		owner, maker := lookUp(p.rewrite, p.tenant, a.GetOwner(), p.running.User), lookUp(p.rewrite, p.tenant, k.GetMaker(), p.running.User)
+		lastEnding := max(revocation.Seq, owner.GetSessionsHead(), maker.GetSessionsHead())
+		switch {
+		case !p.hadAtDeletion(d, k):
+		case d == nil || !isKnown:
+			p.leaveOut(k, "an API key comes back only within a week of the deletion")
+		case lastEnding > d.GetHead() || k.GetCreatedAt() <= tenant.GetSessionsAfter():
+			p.leaveOut(k, "it was revoked, or its owner's access was, after the deletion")
+		default:
+			p.c.ApiKeys = append(p.c.ApiKeys, k)
+		}
+	}
+}
+
+// addSingleClient adds a client with its key. Without the key, a sandbox client would count as production.
+func (p *recordPlan) addSingleClient(c *state.Client) error {
+	if c.GetSharedBy() != "" || c.HasDocument() {
+		return refuseRecord(RecordConflicts, "the client is a copy of another tenant's client or of a document, and comes back from there")
+	}
+	older, errOlder := p.backup.ApplicationKeys(p.tenant, c.GetApplication())
+	newer, errNewer := p.running.ApplicationKeys(p.tenant, c.GetApplication())
+	p.Fail(errors.Join(errOlder, errNewer))
+	isItsKey := func(k *state.ApplicationKey) bool { return k.GetKeyManagerId() == 0 && k.GetConsumerKey() == c.GetId() }
+	switch at := slices.IndexFunc(older, isItsKey); {
+	case c.BelongsToApplication() && lookUp(p.rewrite, p.tenant, c.GetApplication(), p.running.Application) == nil:
+		return refuseRecord(RecordConflicts, "the client belongs to the application %s, which is deleted too; restore that first", c.GetApplication())
+	case at < 0 || slices.ContainsFunc(newer, isItsKey):
+	case slices.ContainsFunc(newer, older[at].HasPlaceOf):
+		return refuseRecord(RecordConflicts, "the application %s has another %s key now; delete that first",
+			c.GetApplication(), strings.ToLower(older[at].GetKeyType()))
+	default:
+		p.c.Keys = append(p.c.Keys, older[at])
+	}
+	return p.addClient(c)
+}
+
+func (p *recordPlan) addClient(c *state.Client) error {
+	if _, isTaken := p.running.Client(p.tenant, c.GetId()); isTaken {
+		return refuseRecord(RecordConflicts, "another client has the ID %q now; delete that one first", c.GetId())
+	}
+	hadSecrets := len(c.GetSecrets()) > 0
+	d := p.narrow(deletedClient, c.GetId(), c)
+	p.dropRetiredSecrets(c)
+	if hadSecrets && len(c.GetSecrets()) == 0 {
+		p.warn("the secret of the client %q was replaced after the backup, so give it a new one", c.GetId())
+	}
+	p.c.Clients = append(p.c.Clients, c)
+	p.addSubscriptions(d, "", subscription.OfClient(0, c.GetId()))
+	return p.checkNames(c)
+}
+
+func (p *recordPlan) addAPI(api *state.API) error {
+	all, err := p.running.ListAPIs(p.tenant, "", math.MaxInt32)
+	p.Fail(err)
+	for _, other := range all {
+		hasSamePath := api.GetContext() != "" && other.BasePath() == api.BasePath()
+		isRival := hasSamePath || overlaps(other.GetNormalAudience(), api.GetNormalAudience())
+		if isRival && lookUp(p.rewrite, p.tenant, other.GetName(), p.backup.API) == nil {
+			return refuseRecord(RecordConflicts, "the API %q has its path or its audience now; change or delete that one first", other.GetName())
+		}
+	}
+	d := p.narrow(deletedAPI, api.GetName(), api)
+	api.KeyManagers = slices.DeleteFunc(api.KeyManagers, func(ref *state.KeyManagerRef) bool {
+		isGone := !p.running.HasKeyManager(p.tenant, ref)
+		if isGone {
+			p.warn("the API no longer accepts the key manager %q, which is deleted", ref.GetName())
+		}
+		return isGone
+	})
+	if api.GetKeyBinding() != 0 {
+		p.warn("the API's keys stay revoked; applications must create new ones")
+	}
+	for _, scope := range p.backup.Scopes(p.tenant) {
+		if _, exists := p.running.Scope(p.tenant, scope.GetName()); !exists && api.NamesScope(scope.GetName()) {
+			p.c.Scopes = append(p.c.Scopes, scope)
+		}
+	}
+	p.c.Api = api
+	p.addSubscriptions(d, api.GetName(), "")
+	for _, scope := range p.c.GetScopes() {
+		if err := p.checkNames(scope); err != nil {
+			return err
+		}
+	}
+	return p.checkNames(api)
+}
+
+// addSubscriptions adds the subscriptions to an API or those of a holder, as they were at the deletion.
+func (p *recordPlan) addSubscriptions(d *state.Deletion, api, holder string) {
+	all, _, err := p.backup.FindSubscriptions(p.tenant, api, holder, state.Query{Limit: math.MaxInt32}, func(s *state.Subscription) bool {
+		return !slices.ContainsFunc(d.GetBlocks(), func(block *state.Subscription) bool { return block.Name() == s.Name() })
+	})
+	p.Fail(err)
+	p.c.Subscriptions = append(p.c.Subscriptions, d.GetBlocks()...)
+	for _, s := range all {
+		if p.namesNamesake(s) {
+			p.leaveOut(s, "another API or client has that name now")
+		} else if p.hadAtDeletion(d, s) {
+			p.c.Subscriptions = append(p.c.Subscriptions, s)
+		}
+	}
+}
+
+// namesNamesake reports whether the API or the client of a subscription was deleted, and created anew.
+func (p *recordPlan) namesNamesake(s *state.Subscription) bool {
+	olderAPI, newerAPI := lookUp(p.rewrite, p.tenant, s.GetApi(), p.backup.API), lookUp(p.rewrite, p.tenant, s.GetApi(), p.running.API)
+	if newerAPI != nil && newerAPI.GetCreatedAt() != olderAPI.GetCreatedAt() {
+		return true
+	}
+	manager, id := subscription.ClientIn(s.GetHolder())
+	older, _ := p.backup.Client(p.tenant, id)
+	newer, exists := p.running.Client(p.tenant, id)
+	return manager == 0 && exists && newer.GetCreatedAt() != older.GetCreatedAt()
+}

@@ -1,0 +1,334 @@
+package fsm
+
+import (
+	"errors"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// revival applies one command.RestoreRecord. It creates each record by the command that creates a new one, so the same
+// checks and reviews apply. PlanRecordRestore decides what the command holds.
+type revival struct {
+	step
+	c       *command.RestoreRecord
+	verdict command.Reject // of the last command that it has run
+	count   uint64
+	// report is told about each record, and why it stays deleted. The reason is "" if it has come back.
+	report func(record proto.Message, reason string)
+}
+
+func (s step) restoreRecord(c *command.RestoreRecord) (command.Result, error) {
+	r := &revival{step: s, c: c, report: func(proto.Message, string) {}}
+	return r.run(), nil // a failed read fails the batch
+}
+
+func (r *revival) run() command.Result {
+	switch {
+	case r.c.GetEpoch() != r.Epoch():
+		return command.Result{Reject: command.EpochChanged}
+	case !validIDs(r.c.GetTenant()) || !r.staysInTenant():
+		return command.Result{Reject: command.Invalid}
+	case !r.reviveRecord():
+		return command.Result{Reject: r.verdict}
+	}
+	for _, s := range r.c.GetSubscriptions() {
+		r.note(s, r.reviveSubscription(s))
+	}
+	return command.Result{Generation: r.count}
+}
+
+func (r *revival) staysInTenant() bool {
+	stays, m := true, r.c.ProtoReflect()
+	m.Range(func(f protoreflect.FieldDescriptor, _ protoreflect.Value) bool {
+		isForeign := func(v protoreflect.Value) bool {
+			return firstText(v.Message().Interface(), "tenant") != r.c.GetTenant()
+		}
+		stays = f.Message() == nil || !slices.ContainsFunc(valuesOf(m, f), isForeign)
+		return stays
+	})
+	return stays
+}
+
+// reviveRecord reports whether the record has come back. If not, nothing is written.
+func (r *revival) reviveRecord() bool {
+	switch c := r.c; {
+	case c.Application != nil:
+		return r.reviveApplication(c.Application)
+	case c.User != nil:
+		return r.reviveUser(c.User)
+	case c.Api != nil:
+		return r.reviveAPI(c.Api)
+	case c.KeyManager != nil:
+		return r.reviveKeyManager(c.KeyManager)
+	case c.Role != nil:
+		return r.create(c.Role, &command.PutRole{Role: c.Role})
+	case c.Group != nil:
+		return r.create(c.Group, &command.PutGroup{Group: c.Group})
+	case c.CrossAppRule != nil:
+		return r.create(c.CrossAppRule, &command.PutCrossAppRule{Rule: c.CrossAppRule})
+	case c.TrustedIssuer != nil:
+		return r.create(c.TrustedIssuer, &command.PutTrustedIssuer{Issuer: c.TrustedIssuer})
+	case c.ServiceProvider != nil:
+		return r.create(c.ServiceProvider, &command.PutServiceProvider{Provider: c.ServiceProvider})
+	case c.IdentityProvider != nil:
+		return r.reviveProvider(c.IdentityProvider, &command.PutIdentityProvider{Provider: c.IdentityProvider})
+	case c.UserStore != nil:
+		return r.reviveProvider(c.UserStore, &command.PutUserStore{Store: c.UserStore})
+	case c.KerberosRealm != nil:
+		return r.reviveProvider(c.KerberosRealm, &command.PutKerberosRealm{Realm: c.KerberosRealm})
+	case len(c.Scopes) == 1:
+		return r.create(c.Scopes[0], &command.PutScope{Scope: c.Scopes[0]})
+	case len(c.Clients) == 1:
+		c.Clients[0].Disabled = true
+		return r.areClientsFree() && r.reviveClient(c.Clients[0])
+	}
+	r.verdict = command.Invalid
+	return false
+}
+
+func (r *revival) accepts(c command.Command) bool {
+	result, err := r.runAndReview(c)
+	r.Fail(err)
+	r.verdict = result.Reject
+	return err == nil && result.Reject == command.Accepted
+}
+
+// create disables a record if it can be disabled, and runs the command put, which holds it.
+func (r *revival) create(record proto.Message, put command.Command) bool {
+	setField(record, "disabled", true)
+	if !r.accepts(put) {
+		return false
+	}
+	r.note(record, "")
+	return true
+}
+
+func (r *revival) note(record proto.Message, reason string) {
+	if reason == "" {
+		r.count++
+	}
+	r.report(record, reason)
+}
+
+// reviveProvider ends the sessions and refresh tokens that came from a provider, as disabling it does. Its deletion has
+// relied on the ID never being used again.
+func (r *revival) reviveProvider(p interface {
+	provider
+	proto.Message
+}, put command.Command,
+) bool {
+	if !r.create(p, put) {
+		return false
+	}
+	_, err := r.revokeProvider(p, longestOfLogins)
+	r.Fail(err)
+	return true
+}
+
+// reviveKeyManager gives a key manager its old ID, by which APIs and keys name it. Its earlier tokens stay refused,
+// because nobody could revoke them while it was gone.
+func (r *revival) reviveKeyManager(m *state.KeyManager) bool {
+	id := m.GetId()
+	if _, isTaken := r.KeyManager(m.GetTenant(), m.GetName()); isTaken || id == 0 { // also by a global one
+		r.verdict = command.Exists
+		return false
+	}
+	m.NotifyCredential = nil // it may have been replaced
+	if !r.create(m, &command.PutKeyManager{KeyManager: m}) {
+		return false
+	}
+	next := cloneOf(m)
+	next.Id, next.TokensAfter = id, r.now/1000
+	r.PutKeyManager(m, next)
+	for _, t := range r.Tenants() {
+		if m.GetGlobal() || t.GetId() == m.GetTenant() {
+			r.Fail(r.reviewSubscribers(t.GetId()))
+		}
+	}
+	return true
+}
+
+func (r *revival) reviveUser(u *state.User) bool {
+	u.DisabledBy = []string{state.ByAdministrator}
+	u.ResetHash, u.ResetUntil = nil, 0
+	u.LinkVersion = max(u.GetLinkVersion()+1, r.index) // above any that she has had since the backup
+	if !r.create(u, &command.PutUser{User: u}) {
+		return false
+	}
+	end := r.tokensEnd(u.GetTenant()) + state.RevocationGrace
+	_, err := r.revokeAll(&state.Event{Tenant: u.GetTenant(), Kind: "subject", Target: u.GetId(), ExpiresAt: end})
+	r.Fail(err)
+	for _, c := range r.c.GetCredentials() {
+		r.note(c, r.reviveCredential(u, c))
+	}
+	return true
+}
+
+// notValid is the reason for a part that only a damaged backup can hold.
+const notValid = "it is not valid"
+
+func (r *revival) reviveCredential(u *state.User, c *state.Credential) (reason string) {
+	if !validCredential(c) || c.GetUser() != u.GetId() {
+		return notValid
+	}
+	holder, err := r.UserByPasskey(c.GetTenant(), c.GetId())
+	if r.Fail(err); holder != "" {
+		return "another user has it now"
+	}
+	c.Generation = r.index
+	r.PutCredential(c)
+	return ""
+}
+
+func (r *revival) reviveAPI(api *state.API) bool {
+	createdAt, scopes := api.GetCreatedAt(), r.c.GetScopes()
+	if !r.create(api, &command.PutAPI{Api: api, NewScopes: scopes}) {
+		return false
+	}
+	next := cloneOf(api)
+	next.CreatedAt = createdAt // it tells the API from a namesake when a subscriber comes back later
+	r.PutAPI(api, next)
+	for _, scope := range scopes {
+		r.accepts(&command.PutScope{Scope: scope, Expect: r.index}) // adds the fields that PutAPI leaves out
+		r.note(scope, "")
+	}
+	if len(api.GetAudience()) == 0 {
+		return true
+	}
+	end := state.RevocationExpiry(r.now/1000, r.LongestOfClients(api.GetTenant(), state.LongestAccessLifetime))
+	for _, s := range r.c.GetSubscriptions() { // the deletion has ended their tokens only by ending the API
+		for _, isSandbox := range [...]bool{false, true} {
+			if s.Access().Covers(isSandbox) {
+				link := state.SubscriptionLink(s.GetApi(), s.GetHolder(), isSandbox)
+				r.recordRevocation(&state.Event{Tenant: s.GetTenant(), Kind: state.LinkKind, Target: link, ExpiresAt: end})
+			}
+		}
+	}
+	return true
+}
+
+func (r *revival) reviveSubscription(s *state.Subscription) (reason string) {
+	if !validSubscription(s) {
+		return notValid
+	}
+	api, errAPI := r.API(s.GetTenant(), s.GetApi())
+	old, errOld := r.Subscription(s.GetTenant(), s.GetApi(), s.GetHolder())
+	hasHolder, errHolder := r.hasHolder(s.GetTenant(), s.GetHolder())
+	switch r.Fail(errors.Join(errAPI, errOld, errHolder)); {
+	case api == nil:
+		return "its API is deleted"
+	case !hasHolder:
+		return "its application or client is deleted"
+	case old != nil:
+		return "there is a newer one"
+	case s.GetSelfMade() && api.GetSubscription() == state.SelfService:
+		s.Role = api.GetSubscriptionRole()
+	}
+	r.storeSubscription(nil, s)
+	r.Fail(r.reviewRoles([]*state.Subscription{s}))
+	return ""
+}
+
+// reviveApplication leaves the application's clients and API keys enabled, because its suspension stops them all.
+func (r *revival) reviveApplication(a *state.Application) bool {
+	a.Shares = nil
+	if !r.areClientsFree() || !r.create(a, &command.PutApplication{Application: a}) {
+		return false
+	}
+	for _, c := range r.c.GetClients() {
+		c.Disabled = c.GetDisabled() || c.GetAgent() != nil || c.GetApplication() != a.GetId()
+		if !r.reviveClient(c) {
+			r.note(c, r.verdict.Error())
+		}
+	}
+	for _, k := range r.c.GetApiKeys() {
+		r.note(k, r.reviveAPIKey(a, k))
+	}
+	return true
+}
+
+// areClientsFree reports whether the IDs of the command's clients, and the places of their keys, are free.
+func (r *revival) areClientsFree() bool {
+	r.verdict = command.Conflict
+	for _, c := range r.c.GetClients() {
+		if !fitsKey(c.GetId()) || r.isClient(c.GetTenant(), c.GetId()) {
+			return false
+		}
+	}
+	return !slices.ContainsFunc(r.c.GetKeys(), func(k *state.ApplicationKey) bool {
+		if !fitsKey(k.GetApplication()) {
+			return true
+		}
+		keys, err := r.ApplicationKeys(k.GetTenant(), k.GetApplication())
+		r.Fail(err)
+		return slices.ContainsFunc(keys, k.HasPlaceOf)
+	})
+}
+
+// reviveClient creates a client, and the key that makes it part of an application. The client gets a new creation time,
+// which ends its earlier consents, codes and refresh tokens for good.
+func (r *revival) reviveClient(c *state.Client) bool {
+	c.UnusedUntil, c.Lease, c.AlgChanges = 0, nil, nil
+	before := cloneOf(c)
+	var put command.Command = &command.PutClient{Client: c}
+	if c.GetAgent() != nil {
+		put = &command.PutAgent{Client: c, ParentGeneration: r.findAgent(c.GetTenant(), c.GetAgent().Parent()).GetGeneration()}
+	}
+	if !validLifetimes(c.GetLongestLifetime()) {
+		r.verdict = command.Invalid
+		return false
+	}
+	if !r.accepts(put) {
+		return false
+	}
+	r.note(c, "")
+	if c.IsCountedAsRegistered() {
+		r.countRegistered(c.GetTenant(), 1)
+	}
+	tenant, _ := r.Tenant(c.GetTenant())
+	r.revokeClient(tenant, before) // one that has merely expired was never revoked
+	for _, k := range r.c.GetKeys() {
+		switch {
+		case k.GetConsumerKey() != c.GetId() || k.GetKeyManagerId() != 0:
+		case r.accepts(&command.PutApplicationKey{Key: k}):
+			r.note(k, "")
+		default:
+			r.note(k, r.verdict.Error())
+		}
+	}
+	return true
+}
+
+func (r *revival) reviveAPIKey(a *state.Application, k *state.APIKey) (reason string) {
+	if !validAPIKey(k) || !validTime(k.GetExpiresAt()) || k.GetApplication() != a.GetId() {
+		return notValid
+	}
+	same, errSame := r.APIKey(k.GetTenant(), k.GetId())
+	api, errAPI := r.API(k.GetTenant(), k.GetApi())
+	owner, hasOwner, errOwner := r.findOwner(a)
+	hasMaker, errMaker := r.hasActiveMaker(k)
+	isFull, errFull := r.hasNoRoomFor(k)
+	tenant, _ := r.Tenant(k.GetTenant())
+	revocation, _ := r.Revocation(k.GetTenant(), "", revokedAPIKey, k.GetId(), 0)
+	switch r.Fail(errors.Join(errSame, errAPI, errOwner, errMaker, errFull)); {
+	case max(revocation.Seq, tenant.GetSessionsHead()) > r.c.GetReadHead():
+		return "it was revoked a moment ago"
+	case k.GetExpiresAt() != 0 && r.hasExpired(k.GetExpiresAt()):
+		return "it has expired"
+	case api == nil || api.GetKeyBinding() != k.GetBinding():
+		return "its API was deleted"
+	case !hasOwner || !hasMaker:
+		return "its owner is disabled or deleted"
+	case same != nil || isFull:
+		return "the tenant has no room for it"
+	}
+	r.applyRules(k, a, owner)
+	k.Head = r.Head() // the revocations so far go on covering the tokens that were exchanged for it
+	r.Fail(r.PutAPIKey(nil, k))
+	return ""
+}

@@ -1,0 +1,28 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/keyraft/keyraft/storage"
+)
+
+// DeletionRetention is how many seconds a Deletion stays in the store.
+const DeletionRetention = 90 * 86_400
+
+// Deletion returns what the last deletion of a record has left, or nil. It reads from disk.
+func (v *View) Deletion(tenant, kind, id string) (*Deletion, error) {
+	return nilIfNotFound(rowAt(v, &Deletion{}, tableDeletions, tenant, kind, id))
+}
+
+// PutDeletion writes what the deletion of a record leaves, and schedules its expiry.
+func (b *Batch) PutDeletion(tenant, kind, id string, d *Deletion) {
+	key := storage.Key(tableDeletions, tenant, kind, id)
+	b.set(key, encode(d), nil)
+	b.queueExpiry(d.GetExpiresAt(), key)
+}
+
+// Has reports whether the record had this part when it was deleted.
+func (d *Deletion) Has(part uint64) bool {
+	_, found := slices.BinarySearch(d.GetParts(), part)
+	return found
+}

@@ -1,0 +1,336 @@
+package api
+
+import (
+	"bytes"
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/fsm"
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/net/member"
+	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
+	"github.com/keyraft/keyraft/test/testutil/testfactor"
+	"github.com/keyraft/keyraft/test/testutil/testokta"
+	"github.com/keyraft/keyraft/test/testutil/testpeer"
+	"github.com/keyraft/keyraft/test/testutil/testsaml"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
+)
+
+func (c *Client) takeBackup() string {
+	c.t.Helper()
+	return c.Await(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
+}
+
+func pathOfKind(kind string) string {
+	if kind == "application" {
+		return apps
+	}
+	return "/admin/v1/" + kind + "s"
+}
+
+func (c *Client) askToRestore(status int, backup, kind, name string, query ...string) Response {
+	c.t.Helper()
+	path := "/admin/v1/cluster/snapshot/record?" + newForm(append(query, "kind", kind, "name", name)...).Encode()
+	return c.Expect(status, "POST", path, backup, "Content-Type", "application/octet-stream")
+}
+
+// restoreRecord returns the sorted changes, each as "kind: outcome", and all warnings and reasons as one text.
+func (c *Client) restoreRecord(backup, kind, name string, query ...string) (changes []string, notes string) {
+	c.t.Helper()
+	var result member.RestoreResult
+	require.NoError(c.t, json.Unmarshal([]byte(c.askToRestore(200, backup, kind, name, query...).Body), &result))
+	for _, change := range result.Changes {
+		changes, notes = append(changes, change.Kind+": "+change.Outcome), notes+change.Reason+"\n"
+	}
+	slices.Sort(changes)
+	return changes, notes + strings.Join(result.Warnings, "\n")
+}
+
+// watchRows returns a function that names the tables of records in which a present row has changed or gone since.
+func (s *fixture) watchRows() func() []string {
+	before, rows, err := s.node.LocalView().Fork()
+	require.NoError(s.t, err)
+	return func() (tables []string) {
+		defer func() { _ = rows.Close() }() // only read
+		for _, table := range state.Tables() {
+			if table.Restore != state.RestoreMerged && table.Name != "api key" { // events, counters and the like move on
+				continue
+			}
+			require.NoError(s.t, table.EachPair(before, s.node.LocalView(), func(pair state.RowPair) error {
+				if pair.Backup != nil && !bytes.Equal(pair.Backup, pair.Running) && !slices.Contains(tables, table.Name) {
+					tables = append(tables, table.Name)
+				}
+				return nil
+			}))
+		}
+		return tables
+	}
+}
+
+// expectAtGateways checks a request at the running gateway, after a restart with its cache, and after one without.
+func (b *gatewayFixture) expectAtGateways(want map[gateway.Reason][]gateway.Request) {
+	b.t.Helper()
+	for round := range 3 {
+		testwait.Until(b.t, "the gateway has all events", func() bool { return b.g.Status().Head == b.node.LocalView().Head() })
+		for reason, requests := range want {
+			for _, r := range requests {
+				b.awaitReason(reason, r)
+			}
+		}
+		if b.close(); round == 1 {
+			require.NoError(b.t, os.Remove(b.file))
+		}
+		b.startGateway()
+	}
+}
+
+func TestADeletedApplicationComesBack(t *testing.T) {
+	t.Parallel()
+	b := newAPIKeyFixture(t)
+	other := testokta.Start(t)
+	b.addOkta("corp", other.URL)
+	b.patch("apis/orders", 200, `{"subscription":"approval"}`)
+	id := strings.TrimPrefix(b.app, apps+"/")
+	b.subscribe("orders", object{"application": id})
+	key := b.Await(201, "POST", b.app+"/keys", keyRequest("resident", "PRODUCTION")).JSON
+	b.Await(201, "POST", b.app+"/keys", keyRequest("corp", "PRODUCTION"))
+	client := b.As(keyAuth(key))
+	_, apiKey := b.newKey(&b.Client, b.app, object{"api": "orders"})
+	revokedID, revoked := b.newKey(&b.Client, b.app, object{"api": "orders"})
+	backup := b.takeBackup()
+	atOrders := func() gateway.Request {
+		return gateway.Request{Token: client.askOwnToken(), API: "orders", Method: "GET", URL: "https://api.example/orders/1"}
+	}
+	old := atOrders()
+	b.awaitReason("", old)
+	b.Await(200, "DELETE", b.app+"/api-keys/"+revokedID+"?wait=gateways&timeout=30", nil)
+	b.askToRestore(409, backup, "application", "Shop")
+	b.Await(204, "DELETE", b.app, nil)
+	later := b.createMachine("later", nil)
+	laterToken := gateway.Request{Token: later.askOwnToken()}
+
+	planned, _ := b.restoreRecord(backup, "application", "Shop", "dry_run", "true")
+	b.Expect(404, "GET", b.app, nil)
+	changedTables := b.watchRows()
+	changes, notes := b.restoreRecord(backup, "application", "Shop")
+	assert.Empty(t, changedTables())
+	assert.Equal(t, planned, changes)
+	assert.Equal(t, []string{
+		"api key: deleted", "api key: restored", "application: disabled", "client: restored", "key of application: deleted",
+		"key of application: restored", "subscription: restored",
+	}, changes)
+	assert.Contains(t, notes, "its client was deleted at the key manager corp")
+	assert.Contains(t, b.Expect(200, "GET", "/admin/v1/audit?action=restore", nil).Body, id)
+
+	client.Expect(401, "POST", "/oauth2/token", "grant_type=client_credentials")
+	client.Expect(401, "POST", "/oauth2/introspect", "token="+laterToken.Token)
+	b.expectAtGateways(map[gateway.Reason][]gateway.Request{gateway.Revoked: {old, revoked}, gateway.APIKeysOff: {apiKey}, "": {laterToken}})
+	b.expectCLI(0, "application", "update", id, "--enabled")
+	b.expectAtGateways(map[gateway.Reason][]gateway.Request{gateway.Revoked: {old, revoked}, "": {apiKey, atOrders(), laterToken}})
+	assert.Equal(t, false, client.Expect(200, "POST", "/oauth2/introspect", "token="+old.Token).JSON["active"])
+}
+
+func TestWhatEndedAroundADeletionStaysEnded(t *testing.T) {
+	t.Parallel()
+	b := newAPIKeyFixture(t)
+	id := strings.TrimPrefix(b.app, apps+"/")
+	ended, blocked := b.subscribe("orders", object{"application": id}), b.subscribe("other", object{"application": id})
+	key := b.Await(201, "POST", b.app+"/keys", keyRequest("resident", "PRODUCTION")).JSON
+	keyID, leaked := b.newKey(&b.Client, b.app, object{"api": "orders"})
+	backup := b.takeBackup()
+	b.Await(200, "POST", "/admin/v1/clients/"+text(key, "consumer_key")+"/secret", `{"keep":0}`)
+	b.Await(204, "DELETE", ended, nil)
+	b.Await(200, "PATCH", blocked, object{"state": "blocked"})
+	b.Await(204, "DELETE", b.app, nil)
+	b.Await(200, "POST", "/admin/v1/revocations?wait=gateways&timeout=30s", object{"api_key": keyID})
+
+	_, notes := b.restoreRecord(backup, "application", id)
+	assert.Contains(t, notes, "was replaced after the backup, so give it a new one")
+	b.Await(200, "PATCH", b.app, object{"enabled": true})
+	assert.False(t, keyWorks(t, b.BaseURL+"/oauth2/token", key), "the replaced secret")
+	b.Expect(404, "GET", ended, nil)
+	assert.Equal(t, "blocked", b.Expect(200, "GET", blocked, nil).Field("state"))
+	b.expectAtGateways(map[gateway.Reason][]gateway.Request{gateway.Revoked: {leaked}})
+}
+
+func TestADeveloperCannotEnableAnApplication(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	app := s.createApp("Shop", object{"owner": s.userID("alice"), "enabled": false})
+	s.patch("tenants/default", 200, `{"grant_types":["password"]}`)
+	tool := s.createMachine("tool", object{"grant_types": []string{"password"}, "scope": "keyraft:applications", "skip_consent": true})
+	developer := s.As("Bearer " + passwordGrant(tool, "alice", "keyraft:applications").Field("access_token"))
+	developer.Expect(200, "PATCH", app, object{"description": "mine"})
+	developer.Send("PATCH", app, object{"enabled": true})
+	assert.Equal(t, false, s.Expect(200, "GET", app, nil).JSON["enabled"])
+}
+
+func TestADeletedUserComesBack(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("roles", object{"name": "buyer"})
+	s.create("roles", object{"name": "boss"})
+	s.patchUser("alice", object{"roles": []string{"buyer", "boss"}})
+	secret, _, _ := s.enrollFactors()
+	id, backup := s.userID("alice"), s.takeBackup()
+	s.patchUser("alice", object{"roles": []string{"buyer"}})
+	s.Await(204, "DELETE", "/admin/v1/users/"+id, nil)
+	namesake := text(s.create("users", object{"username": "Alice"}), "id")
+	assert.Contains(t, s.askToRestore(409, backup, "user", "alice").Body, "another user has the name")
+	s.Await(204, "DELETE", "/admin/v1/users/"+namesake, nil)
+
+	file := filepath.Join(t.TempDir(), "cluster.snap")
+	require.NoError(t, os.WriteFile(file, []byte(backup), 0o600))
+	assert.Contains(t, s.expectCLI(0, "operator", "snapshot", "restore", file, "--only", "user/alice", "--dry-run"), "nothing was changed")
+	assert.Contains(t, s.expectCLI(0, "operator", "snapshot", "restore", file, "--only", "user/alice"), "disabled")
+	expectMembers(t, "alice", s.getUser("alice"), object{"id": id, "enabled": false, "roles": []any{"buyer"}})
+	s.openAccount(s.newBrowser()).FormTo(t, "/login")
+
+	s.patchUser("alice", object{"enabled": true})
+	s.Open(t, "/account").FormTo(t, "/login") // her session stays ended
+	b := s.newBrowser()
+	expectAccountPage(t, b.SubmitTo(t, s.openAccount(b), "/factor", "code", testfactor.CodeAt(t, secret, time.Now().Add(30*time.Second))))
+}
+
+func TestAUserComesBackWithoutAWeakerLogin(t *testing.T) {
+	t.Parallel()
+	for name, change := range map[string]func(s *fixture){
+		"a newer password": func(s *fixture) { s.patchUser("alice", object{"password": "quite another " + phrase}) },
+		"a newer factor":   func(s *fixture) { s.enrollFactors() },
+	} {
+		s := newFixture(t)
+		id, backup := s.userID("alice"), s.takeBackup()
+		change(s)
+		s.Await(204, "DELETE", "/admin/v1/users/"+id, nil)
+		_, notes := s.restoreRecord(backup, "user", id)
+		assert.Contains(t, notes, "password", name)
+		s.patchUser("alice", object{"enabled": true})
+		s.openAccount(s.newBrowser()).FormTo(t, "/login")
+	}
+}
+
+func TestADeletedAPIComesBack(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	b.create("scopes", object{"name": "book", "roles": []string{"boss"}})
+	b.patch("apis/ledger", 200, `{"subscription":"approval","resources":[{"path":"/*","scopes":["book"]}]}`)
+	shop := b.createMachine("shop", nil)
+	b.createMachine("gone", nil)
+	b.subscribe("ledger", object{"client_id": "shop"})
+	ended := b.subscribe("ledger", object{"client_id": "gone"})
+	backup, old := b.takeBackup(), shop.getLedgerToken()
+	b.Await(204, "DELETE", ended, nil)
+	b.patch("scopes/book", 200, `{"roles":null}`)
+	for _, path := range []string{"apis/ledger", "scopes/book", "roles/boss"} {
+		b.Await(204, "DELETE", "/admin/v1/"+path, nil)
+	}
+	assert.Contains(t, b.askToRestore(409, backup, "api", "ledger").Body, "restore that first")
+	b.restoreRecord(backup, "role", "boss")
+
+	changes, _ := b.restoreRecord(backup, "api", "ledger")
+	assert.Equal(t, []string{"api: disabled", "scope: restored", "subscription: deleted", "subscription: restored"}, changes)
+	assert.Equal(t, []any{"boss"}, b.Expect(200, "GET", "/admin/v1/scopes/book", nil).JSON["roles"])
+	b.patch("apis/ledger", 200, `{"enabled":true,"resources":null}`)
+	b.expectAtLedger("from before the deletion", gateway.Revoked, old)
+	b.expectAtLedger("a new token", "", shop.getLedgerToken())
+	b.Expect(404, "GET", ended, nil)
+}
+
+func TestADeletedKeyManagerComesBack(t *testing.T) {
+	t.Parallel()
+	b := newGatewayFixture(t)
+	old := gateway.Request{Token: b.partners["acme"].Token("k1", object{"iat": time.Now().Unix() - 5, "exp": time.Now().Unix() + 300})}
+	b.awaitReason("", old)
+	backup := b.takeBackup()
+	b.Await(204, "DELETE", "/admin/v1/key-managers/acme", nil)
+	b.restoreRecord(backup, "key-manager", "acme")
+	b.patch("key-managers/acme", 200, `{"enabled":true}`)
+	fresh := gateway.Request{Token: b.partners["acme"].Token("k1", object{"iat": time.Now().Unix() + 2, "exp": time.Now().Unix() + 300})}
+	b.expectAtGateways(map[gateway.Reason][]gateway.Request{gateway.LifetimeExceeded: {old}, "": {fresh}})
+}
+
+// TestEveryKindOfRecordComesBack compares each record with what it was before its deletion.
+func TestEveryKindOfRecordComesBack(t *testing.T) {
+	t.Parallel()
+	s, issuer, wiki := newFixture(t), testpeer.NewIssuer(t, "ci", "ci_.+"), testsaml.New(t, "https://wiki.example")
+	service := testpeer.NewService(t, "HTTP/localhost")
+	records := map[string]object{
+		"client": {"client_id": "it"}, "user": {"username": "it"}, "application": {"name": "it"}, "api": {"name": "it"},
+		"scope": {"name": "it"}, "role": {"name": "it"}, "group": {"name": "it"},
+		"key-manager":       testpeer.NewIssuer(t, "it", "it_.+").KeyManager(object{"kind": "reference", "value": "it_"}),
+		"trusted-issuer":    {"issuer": issuer.URL, "jwks_uri": issuer.URL + "/jwks"},
+		"identity-provider": {"name": "it", "issuer": "https://idp.example", "client_id": "keyraft", "client_secret": phrase},
+		"service-provider":  {"entity_id": wiki.ID, "metadata": wiki.MetadataAsSP(t, false)},
+		"cross-app-rule":    {"name": "it", "client_id": "web", "audience": chatServer, "resources": []string{chatAPI}, "all_users": true},
+		"kerberos-realm":    {"name": service.Realm, "services": []string{service.Name}, "keytab": service.Keytab},
+		"user-store": {
+			"name": "DIRECTORY", "type": "openldap", "urls": []string{"ldaps://ldap.example"}, "bind_dn": testpeer.ReaderDN,
+			"bind_password": testpeer.ReaderPassword, "user_base": "ou=people," + testpeer.BaseDN,
+		},
+	}
+	s.awaitSAMLKey()
+	for _, kind := range fsm.RestorableKinds() {
+		require.Contains(t, records, kind)
+		created := s.Await(201, "POST", pathOfKind(kind), records[kind]).JSON
+		field := map[string]string{
+			"client": "client_id", "user": "id", "application": "id", "trusted-issuer": "issuer", "service-provider": "entity_id",
+		}[kind]
+		name := text(created, field)
+		if field == "" {
+			name = text(created, "name")
+		}
+		path := pathOfKind(kind) + "/" + name
+		if strings.Contains(name, ":") {
+			path = pathOfKind(kind) + "/" + pathName(name)
+		}
+		want, backup := s.Expect(200, "GET", path, nil).JSON, s.takeBackup()
+		s.Await(204, "DELETE", path, nil)
+		s.restoreRecord(backup, kind, name)
+		got := s.Expect(200, "GET", path, nil).JSON
+		if want["enabled"] != nil {
+			assert.Equal(t, false, got["enabled"], kind)
+			got = s.Await(200, "PATCH", path, object{"enabled": true}).JSON
+		}
+		for _, bookkeeping := range []string{"generation", "created_at", "updated_at", "client_id_issued_at"} {
+			delete(want, bookkeeping)
+			delete(got, bookkeeping)
+		}
+		assert.Equal(t, want, got, kind)
+	}
+}
+
+func TestRefusalsOfASingleRestore(t *testing.T) {
+	t.Parallel()
+	nodes, stranger := startCluster(t), adminOf(t, apitest.StartDev(t))
+	root := nodes[2] // a follower
+	root.Await(201, "POST", "/admin/v1/tenants", object{"id": "acme"})
+	acme := root.forTenant("acme")
+	secret := acme.Await(201, "POST", "/admin/v1/clients", object{"client_id": "shop"}).Field("client_secret")
+	stranger.Await(201, "POST", "/admin/v1/clients", object{"client_id": "shop"})
+	backup := root.takeBackup()
+	acme.Await(204, "DELETE", "/admin/v1/clients/shop", nil)
+
+	assert.Equal(t, "not_in_backup", root.askToRestore(404, backup, "client", "shop").Field("code"), "the default tenant")
+	assert.Contains(t, root.askToRestore(409, stranger.takeBackup(), "client", "shop").Body, "another cluster")
+	root.askToRestore(422, backup[:len(backup)-9], "client", "shop", "tenant", "acme")
+	root.askToRestore(400, backup, "gateway", "shop")
+	tenantAdmin := root.Await(201, "POST", "/admin/v1/tenants/acme/admin-tokens", object{"name": "ops"}).Field("token")
+	root.As("Bearer "+tenantAdmin).askToRestore(403, backup, "client", "shop", "tenant", "acme")
+
+	root.restoreRecord(backup, "client", "shop", "tenant", "acme")
+	assert.Equal(t, "exists", root.askToRestore(409, backup, "client", "shop", "tenant", "acme").Field("code"))
+	acme.AsClient("shop", secret).Expect(401, "POST", "/oauth2/token", "grant_type=client_credentials")
+	acme.Await(200, "PATCH", "/admin/v1/clients/shop", object{"enabled": true})
+	for _, node := range nodes {
+		node.forTenant("acme").AsClient("shop", secret).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials")
+	}
+}
