@@ -192,6 +192,8 @@ nav:
       - reference/identity-sources.md
       - reference/saml.md
       - reference/nodes.md
+      - reference/backups.md
+      - reference/keys.md
       - reference/apply.md
       - reference/audit.md
       - reference/metrics.md
