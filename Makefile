@@ -38,6 +38,12 @@ bin/chaos:
 chaos: bin/chaos ## run real clusters under random faults for 5 minutes and check the invariants (Linux)
 	bin/chaos $(CHAOS)
 
+# Extra flags, such as SOAK="-for 5m -plot="; SOAK=-help lists them.
+SOAK ?=
+.PHONY: soak
+soak: build ## keep a cluster busy for 90 minutes, check every answer, and plot its memory for the manual (Linux)
+	$(GO) run ./test/soak -plot docs/internals/reliability/soak.svg $(SOAK)
+
 .PHONY: golden
 golden: ## record the golden files and the schema anew; only until the first tag
 	@test -z "$$(git tag --list 'v[0-9]*' --merged HEAD)" || { echo "there is a release, whose files must stay; see CONTRIBUTING.md"; exit 2; }
