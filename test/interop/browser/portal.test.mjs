@@ -219,7 +219,7 @@ test('the roles of a scope are changed, and who would delete it hears first what
   await window.getByRole('link', { name: role, exact: true }).waitFor()
   assert.deepEqual((await admin('GET', `/scopes/${scope}`)).roles, [role])
   await window.getByRole('button', { name: 'Delete' }).click()
-  await window.getByRole('dialog').getByText(`APIs that use it: 1: ${scope}`).waitFor()
+  await window.getByRole('dialog').getByText(`APIs (1): ${scope}`).waitFor()
 })
 
 test('an uploaded document becomes an API, whose form keeps the rules that it does not show', async (t) => {

@@ -13,7 +13,7 @@ export const Uses = ({ of, ask }: { of: readonly string[]; ask: (signal: AbortSi
   const found = useQuery({ queryKey: [...of, 'usage'], queryFn: ({ signal }) => ask(signal), retry: false }).data
   const used = (['api', 'key', 'scope', 'client'] as const).filter((kind) => found?.counts[kind])
   return (
-    <div className="uses" aria-live="polite">
+    <div className="uses" aria-live="polite" data-title={used.length ? t('common.used_by') : undefined}>
       {used.map((kind) => {
         const n = found!.counts[kind]
         const names = found!.used_by.filter((u) => u.kind === kind).map((u) => u.name)
