@@ -23,8 +23,10 @@ after(quit)
 const token = process.env.KEYRAFT_TOKEN
 // A page of the cluster asks another node when its own is silent, as in the moment of a restore.
 const allowed = /Failed to (load|fetch)|ERR_|NetworkError|fetched http:[/][/][\d.:]+[/]admin[/]v1[/]cluster[/]watch$/
-const toCluster = async (t, at = address) => {
-  const window = await visit(t, { allowed })
+// Other nodes refuse that of a page behind a proxy, because they do not know its origin.
+const allowedBehindProxy = new RegExp(`${allowed.source}|cluster/watch' from origin`)
+const toCluster = async (t, at = address, options = { allowed }) => {
+  const window = await visit(t, options)
   await window.goto(`${at}/portal`)
   await window.getByLabel('Admin token', { exact: true }).fill(token)
   await window.getByRole('button', { name: 'Use an admin token' }).click()
@@ -76,7 +78,7 @@ const picture = async (window, name) => {
 test('backups go on while the operator is elsewhere, and are found again, also by another window', async (t) => {
   for (let i = 0; i < 60; i++) await newClient() // else there is nothing to wait for
   const line = await slowLine(t)
-  const window = await toCluster(t, line.address)
+  const window = await toCluster(t, line.address, { allowed: allowedBehindProxy })
   const saving = window.waitForEvent('download')
   await window.getByRole('button', { name: 'Download a backup' }).click()
   const saved = await saving
