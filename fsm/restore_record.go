@@ -155,8 +155,7 @@ func (r *revival) reviveKeyManager(m *state.KeyManager) bool {
 
 func (r *revival) reviveUser(u *state.User) bool {
 	u.DisabledBy = []string{state.ByAdministrator}
-	u.ResetHash, u.ResetUntil = nil, 0
-	u.LinkVersion = max(u.GetLinkVersion()+1, r.index) // above any that she has had since the backup
+	u.ResetHash, u.ResetUntil = nil, 0 // the links in earlier mails end too, as she gets a new time of creation
 	if !r.create(u, &command.PutUser{User: u}) {
 		return false
 	}
