@@ -18,8 +18,8 @@ func TestPeersThatCantRunAreLeftOut(t *testing.T) {
 	s := &testbed{o: options{peers: "all", data: t.TempDir(), only: regexp.MustCompile("^peer_")}, leftOut: map[string]string{}}
 	t.Setenv("KEYRAFT_REQUIRE", "")
 	makers := s.peerSetups()
-	// five of oidc-provider, four of Keycloak, three of zitadel/oidc
-	assert.Len(t, makers, 12)
+	// seven of oidc-provider, six of Keycloak, three of zitadel/oidc
+	assert.Len(t, makers, 16)
 	for _, m := range makers {
 		_, err := m.prepare(t.Context())
 		assert.ErrorIs(t, err, errSkipped, m.row)
