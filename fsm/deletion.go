@@ -21,6 +21,8 @@ const (
 	deletedClient      = "client"
 	deletedUser        = "user"
 	deletedAPI         = "api"
+	deletedScope       = "scope"
+	deletedGroup       = "group"
 )
 
 // These limits keep a state.Deletion within a row of a snapshot. Parts beyond them cannot come back.
@@ -29,8 +31,12 @@ const (
 	maxBlockBytes = 512 << 10
 )
 
-// noteDeletion stores what a record had when it was deleted.
+// noteDeletion stores what a record had when it was deleted. It keeps the blocks of an earlier record with that ID, which
+// may be the one that comes back.
 func (s step) noteDeletion(tenant, kind, id string, d *state.Deletion) {
+	earlier, err := s.Deletion(tenant, kind, id)
+	s.Fail(err)
+	d.Blocks = limitBlocks(append(d.Blocks, earlier.GetBlocks()...))
 	d.Parts = d.Parts[:min(len(d.Parts), maxParts)]
 	slices.Sort(d.Parts)
 	d.Head, d.ExpiresAt = s.Head(), s.now/1000+state.DeletionRetention
@@ -83,15 +89,30 @@ func (s step) describeAPI(api *state.API) *state.Deletion {
 }
 
 func describeWith(record proto.Message, subscriptions []*state.Subscription) *state.Deletion {
-	d, room := &state.Deletion{Parts: partsOfFields(record)}, maxBlockBytes
+	d := &state.Deletion{Parts: partsOfFields(record)}
 	for _, s := range subscriptions {
 		if s.GetState() != state.SubscriptionBlocked {
 			d.Parts = append(d.Parts, partOf(s))
-		} else if room -= proto.Size(s); room >= 0 {
+		} else {
 			d.Blocks = append(d.Blocks, s)
 		}
 	}
 	return d
+}
+
+// limitBlocks returns the first block of each name, as far as they fit into maxBlockBytes.
+func limitBlocks(blocks []*state.Subscription) (kept []*state.Subscription) {
+	room, seen := maxBlockBytes, map[string]bool{}
+	for _, block := range blocks {
+		if seen[block.Name()] {
+			continue
+		}
+		if room -= proto.Size(block); room < 0 {
+			break
+		}
+		kept, seen[block.Name()] = append(kept, block), true
+	}
+	return kept
 }
 
 // partOf returns the hash of a record that belongs to another. It covers only what decides access.

@@ -692,7 +692,7 @@ func TestReplayAfterAPowerLossGivesTheSameChain(t *testing.T) {
 }
 
 func (d commandGen) restoreRecord(tenant, id string) command.Command {
-	c := &command.RestoreRecord{Tenant: tenant, Epoch: 1, ReadHead: uint64(d.smallNumber())}
+	c := &command.RestoreRecord{Tenant: tenant, Epoch: 1, ReadHead: d.smallNumber()}
 	own := client(id)
 	own.Tenant = tenant
 	switch d.pick("kind", "application", "client", "user", "api") {

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"slices"
@@ -30,12 +31,8 @@ func (p *recordPlan) narrow(kind, id string, record proto.Message) *state.Deleti
 	var narrowed, others []string
 	m := record.ProtoReflect()
 	for _, f := range comparedFields(m) {
-		isSame := !d.Has(partOfField(f))
-		if m.Has(f) {
-			isSame = d.Has(partOfField(f, valuesOf(m, f)...))
-		}
 		switch {
-		case isSame:
+		case isAsDeleted(m, f, d):
 		case narrowField(m, f, d):
 			narrowed = append(narrowed, string(f.Name()))
 		default:
@@ -52,6 +49,31 @@ func (p *recordPlan) narrow(kind, id string, record proto.Message) *state.Deleti
 	return d
 }
 
+// isAsDeleted reports whether a field has the value that it had at the deletion d.
+func isAsDeleted(m protoreflect.Message, f protoreflect.FieldDescriptor, d *state.Deletion) bool {
+	if m.Has(f) {
+		return d.Has(partOfField(f, valuesOf(m, f)...))
+	}
+	return !d.Has(partOfField(f))
+}
+
+// checkUnchanged refuses a scope or a group unless the backup has it as it was deleted. It cannot be disabled, so nobody
+// could check it before it counts.
+func (p *recordPlan) checkUnchanged(kind, name string, record proto.Message) error {
+	d, err := p.running.Deletion(p.tenant, kind, name)
+	if p.Fail(err); d == nil {
+		return refuseRecord(RecordConflicts, "the cluster no longer knows what the %s %q allowed when it was deleted; create it anew", kind, name)
+	}
+	m := record.ProtoReflect()
+	for _, f := range comparedFields(m) {
+		if !isAsDeleted(m, f, d) {
+			return refuseRecord(RecordConflicts, "the %s %q was changed after the backup, in its field %s; use a newer backup, or create it anew",
+				kind, name, f.Name())
+		}
+	}
+	return nil
+}
+
 // narrowField makes a changed field allow no more than it did at the deletion, and reports whether it could.
 func narrowField(m protoreflect.Message, f protoreflect.FieldDescriptor, d *state.Deletion) bool {
 	switch name := f.Name(); {
@@ -63,6 +85,9 @@ func narrowField(m protoreflect.Message, f protoreflect.FieldDescriptor, d *stat
 	case ruleOf(f) == takeBoth, provesIdentity(name):
 		m.Clear(f)
 		return true
+	case name == "owner": // or she could use it, and enable an API, before anybody has checked it
+		m.Set(f, protoreflect.ValueOfString(formerOwner+m.Get(f).String()))
+		return true
 	case !listsRights(f):
 		return false
 	}
@@ -72,7 +97,7 @@ func narrowField(m protoreflect.Message, f protoreflect.FieldDescriptor, d *stat
 			kept.List().Append(item)
 		}
 	}
-	if kept.List().Len() == m.Get(f).List().Len() || kept.List().Len() == 0 && ruleOf(f) == takeOverlap {
+	if kept.List().Len() == m.Get(f).List().Len() || kept.List().Len() == 0 && f.Name() == "only_roles" { // none admits all
 		return false
 	}
 	m.Set(f, kept)
@@ -188,7 +213,10 @@ func (p *recordPlan) addAPIKeys(d *state.Deletion, a *state.Application) {
 	for _, k := range keys {
 		revocation, isKnown := p.running.Revocation(p.tenant, "", revokedAPIKey, k.GetId(), 0)
 		owner, maker := lookUp(p.rewrite, p.tenant, a.GetOwner(), p.running.User), lookUp(p.rewrite, p.tenant, k.GetMaker(), p.running.User)
-		lastEnding := max(revocation.Seq, owner.GetSessionsHead(), maker.GetSessionsHead())
+		lastEnding := max(revocation.Seq, owner.GetSessionsHead(), maker.GetSessionsHead(), p.findLastRevocation("application", a.GetId()))
+		if id, isClient := strings.CutPrefix(a.GetOwner(), state.ClientOwner); isClient {
+			lastEnding = max(lastEnding, p.findLastRevocation("client", id))
+		}
 		switch {
 		case !p.hadAtDeletion(d, k):
 		case d == nil || !isKnown:
@@ -199,6 +227,13 @@ func (p *recordPlan) addAPIKeys(d *state.Deletion, a *state.Application) {
 			p.c.ApiKeys = append(p.c.ApiKeys, k)
 		}
 	}
+}
+
+// findLastRevocation returns the sequence number of a target's latest revocation, or 0.
+func (p *recordPlan) findLastRevocation(kind, target string) uint64 {
+	ofAll, _ := p.running.Revocation(p.tenant, "", kind, target, 0)
+	ofEarlier, _ := p.running.Revocation(p.tenant, "", kind, target, 1)
+	return max(ofAll.Seq, ofEarlier.Seq)
 }
 
 // addSingleClient adds a client with its key. Without the key, a sandbox client would count as production.
@@ -267,14 +302,15 @@ func (p *recordPlan) addAPI(api *state.API) error {
 	p.c.Api = api
 	p.addSubscriptions(d, api.GetName(), "")
 	for _, scope := range p.c.GetScopes() {
-		if err := p.checkNames(scope); err != nil {
+		if err := cmp.Or(p.checkUnchanged(deletedScope, scope.GetName(), scope), p.checkNames(scope)); err != nil {
 			return err
 		}
 	}
 	return p.checkNames(api)
 }
 
-// addSubscriptions adds the subscriptions to an API or those of a holder, as they were at the deletion.
+// addSubscriptions adds the subscriptions to an API or those of a holder, as they were at the deletion. Every block that the
+// backup or the deletion knows comes back.
 func (p *recordPlan) addSubscriptions(d *state.Deletion, api, holder string) {
 	all, _, err := p.backup.FindSubscriptions(p.tenant, api, holder, state.Query{Limit: math.MaxInt32}, func(s *state.Subscription) bool {
 		return !slices.ContainsFunc(d.GetBlocks(), func(block *state.Subscription) bool { return block.Name() == s.Name() })
@@ -282,9 +318,12 @@ func (p *recordPlan) addSubscriptions(d *state.Deletion, api, holder string) {
 	p.Fail(err)
 	p.c.Subscriptions = append(p.c.Subscriptions, d.GetBlocks()...)
 	for _, s := range all {
-		if p.namesNamesake(s) {
+		switch {
+		case s.GetState() == state.SubscriptionBlocked:
+			p.c.Subscriptions = append(p.c.Subscriptions, s)
+		case p.namesNamesake(s):
 			p.leaveOut(s, "another API or client has that name now")
-		} else if p.hadAtDeletion(d, s) {
+		case p.hadAtDeletion(d, s):
 			p.c.Subscriptions = append(p.c.Subscriptions, s)
 		}
 	}

@@ -186,6 +186,14 @@ func (p *recordPlan) add(record proto.Message) error {
 		return p.addAPI(m)
 	case *state.Scope:
 		p.c.Scopes = append(p.c.Scopes, m)
+		if err := p.checkUnchanged(deletedScope, m.GetName(), m); err != nil {
+			return err
+		}
+	case *state.Group:
+		p.c.Group = m
+		if err := p.checkUnchanged(deletedGroup, m.GetName(), m); err != nil {
+			return err
+		}
 	default:
 		c := p.c.ProtoReflect()
 		for _, f := range comparedFields(c) {

@@ -120,5 +120,6 @@ func (s step) deleteScope(c *command.DeleteScope) (command.Result, error) {
 		}
 	}
 	s.DeleteScope(c.GetTenant(), c.GetName())
+	s.noteDeletion(c.GetTenant(), deletedScope, c.GetName(), describeWith(old, nil))
 	return command.Result{}, nil
 }

@@ -115,7 +115,8 @@ func explainRejection(r command.Result) error {
 		return &Refused{CodeLimit, fmt.Sprintf("an application has at most %d API keys, and a tenant at most %d; revoke keys that are unused or have expired",
 			state.MaxAPIKeysOfApplication, state.MaxAPIKeysOfTenant)}
 	case command.Disabled:
-		return &Refused{CodeConflict, "the application's owner is disabled, deleted or an agent, or the API's rules have just changed; ask an administrator"}
+		return &Refused{CodeConflict, "the application or its owner is disabled, the owner is deleted or an agent, " +
+			"or the API's rules have just changed; ask an administrator"}
 	}
 	return r.Err()
 }

@@ -14,6 +14,12 @@ func (v *View) Deletion(tenant, kind, id string) (*Deletion, error) {
 	return nilIfNotFound(rowAt(v, &Deletion{}, tableDeletions, tenant, kind, id))
 }
 
+// Deletion is like View.Deletion, but sees the batch's own writes.
+func (b *Batch) Deletion(tenant, kind, id string) (*Deletion, error) {
+	d := &Deletion{}
+	return nilIfNotFound(d, b.read(storage.Key(tableDeletions, tenant, kind, id), d))
+}
+
 // PutDeletion writes what the deletion of a record leaves, and schedules its expiry.
 func (b *Batch) PutDeletion(tenant, kind, id string, d *Deletion) {
 	key := storage.Key(tableDeletions, tenant, kind, id)

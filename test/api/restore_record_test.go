@@ -162,6 +162,84 @@ func TestWhatEndedAroundADeletionStaysEnded(t *testing.T) {
 	b.expectAtGateways(map[gateway.Reason][]gateway.Request{gateway.Revoked: {leaked}})
 }
 
+func TestWhatCannotBeDisabledComesBackOnlyUnchanged(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("roles", object{"name": "boss"})
+	s.create("groups", object{"name": "ops", "roles": []string{"boss"}})
+	s.create("scopes", object{"name": "pay"})
+	s.create("apis", object{"name": "bank", "resources": []object{{"path": "/*", "scopes": []string{"pay"}}}})
+	backup := s.takeBackup()
+	s.patch("tenants/default", 200, `{"refuse_unknown_scopes":true}`)
+	s.patch("groups/ops", 200, `{"roles":[]}`)
+	s.patch("scopes/pay", 200, `{"roles":["boss"]}`)
+	for _, path := range []string{"groups/ops", "apis/bank", "scopes/pay"} {
+		s.Await(204, "DELETE", "/admin/v1/"+path, nil)
+	}
+	for kind, name := range map[string]string{"group": "ops", "scope": "pay", "api": "bank"} {
+		assert.Contains(t, s.askToRestore(409, backup, kind, name).Body, "in its field roles", kind)
+	}
+}
+
+func TestABlockOutlivesANamesakeOfItsAPI(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("apis", object{"name": "bank", "subscription": "open"})
+	block := func(client string) string {
+		s.createMachine(client, nil)
+		return s.subscribe("bank", object{"client_id": client, "state": "blocked"})
+	}
+	before := block("early")
+	backup := s.takeBackup()
+	after := block("late")
+	s.Await(204, "DELETE", "/admin/v1/apis/bank", nil)
+	s.create("apis", object{"name": "bank"})
+	s.Await(204, "DELETE", "/admin/v1/apis/bank", nil)
+	s.restoreRecord(backup, "api", "bank")
+	for _, path := range []string{before, after} {
+		assert.Equal(t, "blocked", s.Expect(200, "GET", path, nil).Field("state"), path)
+	}
+}
+
+func TestRevokingADeletedApplicationKeepsItsAPIKeysOut(t *testing.T) {
+	t.Parallel()
+	b := newAPIKeyFixture(t)
+	id := strings.TrimPrefix(b.app, apps+"/")
+	b.newKey(&b.Client, b.app, object{"api": "orders"})
+	backup := b.takeBackup()
+	b.Await(204, "DELETE", b.app, nil)
+	b.Await(200, "POST", "/admin/v1/revocations?wait=gateways&timeout=30s", object{"application": id})
+	changes, _ := b.restoreRecord(backup, "application", id)
+	assert.Equal(t, []string{"api key: deleted", "application: disabled"}, changes)
+}
+
+func TestAFormerOwnerGetsNothingBack(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	alice, bob := s.userID("alice"), text(s.create("users", object{"username": "robert"}), "id")
+	app := s.createApp("Shop", object{"owner": alice})
+	backup := s.takeBackup()
+	s.Await(200, "PATCH", app, object{"owner": bob})
+	s.Await(204, "DELETE", app, nil)
+	s.restoreRecord(backup, "application", "Shop")
+	assert.Equal(t, "former "+alice, s.Expect(200, "GET", app, nil).Field("owner"))
+	s.Await(200, "PATCH", app, object{"owner": bob, "enabled": true})
+}
+
+func TestAClientComesBackWithoutTheScopesThatItHadLost(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("scopes", object{"name": "pay"})
+	s.create("scopes", object{"name": "look"})
+	client := s.createMachine("till", object{"scope": "pay"})
+	backup := s.takeBackup()
+	s.patch("clients/till", 200, `{"scope":"look"}`)
+	s.Await(204, "DELETE", "/admin/v1/clients/till", nil)
+	s.restoreRecord(backup, "client", "till")
+	s.patch("clients/till", 200, `{"enabled":true}`)
+	assert.Contains(t, client.Expect(400, "POST", "/oauth2/token", "grant_type=client_credentials&scope=pay").Body, "invalid_scope")
+}
+
 func TestADeveloperCannotEnableAnApplication(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
@@ -221,6 +299,7 @@ func TestAUserComesBackWithoutAWeakerLogin(t *testing.T) {
 func TestADeletedAPIComesBack(t *testing.T) {
 	t.Parallel()
 	b := newLedgerFixture(t)
+	b.patch("tenants/default", 200, `{"refuse_unknown_scopes":true}`) // or a scope with a role could not be deleted
 	b.create("scopes", object{"name": "book", "roles": []string{"boss"}})
 	b.patch("apis/ledger", 200, `{"subscription":"approval","resources":[{"path":"/*","scopes":["book"]}]}`)
 	shop := b.createMachine("shop", nil)
@@ -229,7 +308,6 @@ func TestADeletedAPIComesBack(t *testing.T) {
 	ended := b.subscribe("ledger", object{"client_id": "gone"})
 	backup, old := b.takeBackup(), shop.getLedgerToken()
 	b.Await(204, "DELETE", ended, nil)
-	b.patch("scopes/book", 200, `{"roles":null}`)
 	for _, path := range []string{"apis/ledger", "scopes/book", "roles/boss"} {
 		b.Await(204, "DELETE", "/admin/v1/"+path, nil)
 	}

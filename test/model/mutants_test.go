@@ -30,7 +30,7 @@ var mutants = []mutant{
 	{"lost-role-ends-nothing", "fsm/role_review.go",
 		"func (r *roleReview) revokeLinks() {", "func (r *roleReview) revokeLinks() { if FAULT { return }"},
 	{"application-outlives-its-owner", "fsm/suspension.go",
-		"isSuspended := !hasOwner &&", "isSuspended := !FAULT && !hasOwner &&"},
+		"|| !hasOwner &&", "|| !FAULT && !hasOwner &&"},
 	{"receipt-covers-one-tenant", "httpapi/gatewayapi/receipt.go",
 		"for _, e := range b.reach {", "if FAULT { b.reach = nil }; for _, e := range b.reach {"},
 	{"follower-cannot-begin-after-an-expiry", "httpapi/gatewayapi/feed.go", "wantsAll: true", "wantsAll: !FAULT"},
