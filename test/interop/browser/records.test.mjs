@@ -123,6 +123,17 @@ test('records', async (t) => {
     assert.equal(await impostor.isActive(), false)
   })
 
+  await t.test('an application is disabled and enabled on its page', async () => {
+    const paused = await newApplication('Paused')
+    await ada.go(`/applications/${paused.id}`, 'Paused')
+    await ada.button('Disable')
+    await ada.confirm('Disable')
+    await main.getByText('This application is disabled').waitFor()
+    await ada.button('Enable')
+    await main.getByText('This application is disabled').waitFor({ state: 'detached' })
+    assert.equal(await paused.isActive(), false)
+  })
+
   await t.test('all tokens of a key manager are revoked only after a question, and no others', async () => {
     const kept = await newApplication('Kept')
     await ada.go('/revoke?all&key_manager=corp', 'Revoke tokens')

@@ -18,7 +18,7 @@ import { ConnectGatewayNext, useGatewayStep } from '../parts/next-step'
 import { Copyable, Danger, Dialog, Empty, Failure, Listing, Once, Page, Rows, Section, State, Submit, useAct, type Back } from '../parts/parts'
 import { Picker } from '../parts/picker'
 import { Receipt } from '../parts/receipt'
-import { Delete, RecordPage, Ref, refs, RevokeThese, settingsTab, Unloaded } from '../parts/record'
+import { Delete, RecordPage, Ref, refs, RevokeThese, settingsTab, Unloaded, Toggle } from '../parts/record'
 import { managerName } from '../parts/references'
 import { useRights } from '../parts/session'
 import type { Client, Server } from '../parts/snippets'
@@ -184,11 +184,15 @@ const Ours = ({ a }: { a: Application }) => {
         {admin ? <RevokeThese of={{ application: id }} /> : keys.data?.some((k) => k.consumer_key) && (
           <Danger plain label={t('revoke.these')} title={a.name} text={t('apps.revoke_all_help')} act={revoke} changes={lists} />
         )}
+        {admin && (
+          <Toggle enabled={a.enabled !== false} title={a.name} text={t('apps.disable_help')} changes={lists}
+            set={(enabled) => call('patch', '/devportal/v1/applications/{id}', { path: { id }, body: { enabled } })} />
+        )}
         <Delete back={back} title={a.name} text={t('apps.delete_help')} word={a.name} changes={lists}
           act={() => call('delete', '/devportal/v1/applications/{id}', { path: { id } })} />
       </>}
       notices={<>
-        {a.suspended && <Alert color="yellow" variant="light" role="status">{t('apps.suspended_help')}</Alert>}
+        {a.suspended && <Alert color="yellow" variant="light" role="status">{t(a.enabled === false ? 'apps.disabled_help' : 'apps.suspended_help')}</Alert>}
         {revoked.map((one, i) => <Revoked key={i} of={one} />)}
         {dialog === 'key' && managers.data && !api.isLoading && <NewKey id={id} api={api.data ?? undefined} type={types.find((type) => type === asked.get('type'))} first={managers.data.items} onClose={shut} making={making} />}
         {dialog === 'map' && managers.data && <MapKey id={id} first={managers.data.items} onClose={shut} />}
