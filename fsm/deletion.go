@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -102,15 +103,13 @@ func describeWith(record proto.Message, subscriptions []*state.Subscription) *st
 
 // limitBlocks returns the first block of each name, as far as they fit into maxBlockBytes.
 func limitBlocks(blocks []*state.Subscription) (kept []*state.Subscription) {
-	room, seen := maxBlockBytes, map[string]bool{}
-	for _, block := range blocks {
-		if seen[block.Name()] {
-			continue
+	byName := func(a, b *state.Subscription) int { return strings.Compare(a.Name(), b.Name()) }
+	slices.SortStableFunc(blocks, byName)
+	room := maxBlockBytes
+	for _, block := range slices.CompactFunc(blocks, func(a, b *state.Subscription) bool { return byName(a, b) == 0 }) {
+		if room -= proto.Size(block); room >= 0 {
+			kept = append(kept, block)
 		}
-		if room -= proto.Size(block); room < 0 {
-			break
-		}
-		kept, seen[block.Name()] = append(kept, block), true
 	}
 	return kept
 }
