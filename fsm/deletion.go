@@ -169,7 +169,10 @@ func comparedFields(m protoreflect.Message) (compared []protoreflect.FieldDescri
 }
 
 func listsRights(f protoreflect.FieldDescriptor) bool {
-	return ruleOf(f) == takeCommon || ruleOf(f) == takeOverlap || f.Name() == "secrets"
+	if ruleOf(f) == takeCommon || ruleOf(f) == takeOverlap {
+		return true
+	}
+	return f.Parent().Name() == "Client" && (f.Name() == "secrets" || f.Name() == "grant_types")
 }
 
 // valuesOf returns the items of a list, or the one value of another field.

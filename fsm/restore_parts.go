@@ -310,13 +310,16 @@ func (p *recordPlan) addAPI(api *state.API) error {
 }
 
 // addSubscriptions adds the subscriptions to an API or those of a holder, as they were at the deletion. Every block that the
-// backup or the deletion knows comes back.
+// backup or any deletion knows comes back: it went with whichever of its API and its holder was deleted first.
 func (p *recordPlan) addSubscriptions(d *state.Deletion, api, holder string) {
+	blocks, err := p.running.DeletedBlocks(p.tenant)
+	p.Fail(err)
+	blocks = limitBlocks(slices.DeleteFunc(blocks, func(s *state.Subscription) bool { return s.GetApi() != api && s.GetHolder() != holder }))
 	all, _, err := p.backup.FindSubscriptions(p.tenant, api, holder, state.Query{Limit: math.MaxInt32}, func(s *state.Subscription) bool {
-		return !slices.ContainsFunc(d.GetBlocks(), func(block *state.Subscription) bool { return block.Name() == s.Name() })
+		return !slices.ContainsFunc(blocks, func(block *state.Subscription) bool { return block.Name() == s.Name() })
 	})
 	p.Fail(err)
-	p.c.Subscriptions = append(p.c.Subscriptions, d.GetBlocks()...)
+	p.c.Subscriptions = append(p.c.Subscriptions, blocks...)
 	for _, s := range all {
 		switch {
 		case s.GetState() == state.SubscriptionBlocked:

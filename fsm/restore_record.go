@@ -9,6 +9,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/outside"
 )
 
 // revival applies one command.RestoreRecord. It creates each record by the command that creates a new one, so the same
@@ -130,7 +131,7 @@ func (r *revival) reviveProvider(p interface {
 	return true
 }
 
-// reviveKeyManager gives a key manager its old ID, by which APIs and keys name it. Its earlier tokens stay refused,
+// reviveKeyManager gives a key manager its old ID, by which APIs and keys name it. Its earlier tokens are revoked,
 // because nobody could revoke them while it was gone.
 func (r *revival) reviveKeyManager(m *state.KeyManager) bool {
 	id := m.GetId()
@@ -143,8 +144,11 @@ func (r *revival) reviveKeyManager(m *state.KeyManager) bool {
 		return false
 	}
 	next := cloneOf(m)
-	next.Id, next.TokensAfter = id, r.now/1000
+	next.Id = id
 	r.PutKeyManager(m, next)
+	all := &state.Principal{Tenant: m.GetTenant(), Manager: next, Kind: "keymanager", Target: outside.AllTokens, ByAdmin: true}
+	_, err := r.endElsewhere(all, 0, 0)
+	r.Fail(err)
 	for _, t := range r.Tenants() {
 		if m.GetGlobal() || t.GetId() == m.GetTenant() {
 			r.Fail(r.reviewSubscribers(t.GetId()))

@@ -3,6 +3,8 @@ package state
 import (
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/keyraft/keyraft/storage"
 )
 
@@ -18,6 +20,20 @@ func (v *View) Deletion(tenant, kind, id string) (*Deletion, error) {
 func (b *Batch) Deletion(tenant, kind, id string) (*Deletion, error) {
 	d := &Deletion{}
 	return nilIfNotFound(d, b.read(storage.Key(tableDeletions, tenant, kind, id), d))
+}
+
+// DeletedBlocks returns the blocks that a tenant's deletions have taken with them. It reads them all from disk.
+func (v *View) DeletedBlocks(tenant string) (blocks []*Subscription, err error) {
+	prefix := storage.Key(tableDeletions, tenant)
+	err = v.db.Scan(prefix, storage.PrefixEnd(prefix), func(_, value []byte) error {
+		d := &Deletion{}
+		if err := proto.Unmarshal(value, d); err != nil {
+			return err
+		}
+		blocks = append(blocks, d.GetBlocks()...)
+		return nil
+	})
+	return blocks, err
 }
 
 // PutDeletion writes what the deletion of a record leaves, and schedules its expiry.

@@ -23,8 +23,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// Deletion says what a user, a client, an application or an API still had when it was deleted. It tells what ended
-// with the record from what had been withdrawn before, which a backup must not bring back (ADR 18).
+// Deletion says what a user, client, application, API, scope or group still had when it was deleted. It tells what
+// ended with the record from what had been withdrawn before, which a backup must not bring back (ADR 18).
 type Deletion struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Parts         []uint64               `protobuf:"fixed64,1,rep,packed,name=parts,proto3" json:"parts,omitempty"`                  // sorted hashes of its fields and of what belonged to it

@@ -201,6 +201,26 @@ func TestABlockOutlivesANamesakeOfItsAPI(t *testing.T) {
 	}
 }
 
+func TestABlockOutlivesBothItsAPIAndItsApplication(t *testing.T) {
+	t.Parallel()
+	for _, deleted := range [][]string{{"api", "application"}, {"application", "api"}} {
+		for _, restored := range [][]string{{"api", "application"}, {"application", "api"}} {
+			s := newFixture(t)
+			s.create("apis", object{"name": "Shop", "subscription": "open"})
+			app := s.createApp("Shop", nil)
+			backup := s.takeBackup()
+			block := s.subscribe("Shop", object{"application": strings.TrimPrefix(app, apps+"/"), "state": "blocked"})
+			for _, kind := range deleted {
+				s.Await(204, "DELETE", map[string]string{"api": "/admin/v1/apis/Shop", "application": app}[kind], nil)
+			}
+			for _, kind := range restored {
+				s.restoreRecord(backup, kind, "Shop")
+			}
+			assert.Equal(t, "blocked", s.Send("GET", block, nil).JSON["state"], "deleted %v, restored %v", deleted, restored)
+		}
+	}
+}
+
 func TestRevokingADeletedApplicationKeepsItsAPIKeysOut(t *testing.T) {
 	t.Parallel()
 	b := newAPIKeyFixture(t)
@@ -238,6 +258,18 @@ func TestAClientComesBackWithoutTheScopesThatItHadLost(t *testing.T) {
 	s.restoreRecord(backup, "client", "till")
 	s.patch("clients/till", 200, `{"enabled":true}`)
 	assert.Contains(t, client.Expect(400, "POST", "/oauth2/token", "grant_type=client_credentials&scope=pay").Body, "invalid_scope")
+}
+
+func TestAClientComesBackWithoutTheGrantTypesThatItHadLost(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	client := s.createMachine("till", nil)
+	backup := s.takeBackup()
+	s.patch("clients/till", 200, `{"grant_types":["authorization_code"],"redirect_uris":["https://till.example/cb"]}`)
+	s.Await(204, "DELETE", "/admin/v1/clients/till", nil)
+	s.restoreRecord(backup, "client", "till")
+	s.patch("clients/till", 200, `{"enabled":true}`)
+	assert.Contains(t, client.Expect(400, "POST", "/oauth2/token", "grant_type=client_credentials").Body, "unauthorized_client")
 }
 
 func TestADeveloperCannotEnableAnApplication(t *testing.T) {
@@ -327,13 +359,15 @@ func TestADeletedKeyManagerComesBack(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	old := gateway.Request{Token: b.partners["acme"].Token("k1", object{"iat": time.Now().Unix() - 5, "exp": time.Now().Unix() + 300})}
+	untimed := gateway.Request{Token: b.partners["acme"].Token("k1", object{"iat": nil, "exp": time.Now().Unix() + 300})}
 	b.awaitReason("", old)
+	b.awaitReason("", untimed)
 	backup := b.takeBackup()
 	b.Await(204, "DELETE", "/admin/v1/key-managers/acme", nil)
 	b.restoreRecord(backup, "key-manager", "acme")
 	b.patch("key-managers/acme", 200, `{"enabled":true}`)
 	fresh := gateway.Request{Token: b.partners["acme"].Token("k1", object{"iat": time.Now().Unix() + 2, "exp": time.Now().Unix() + 300})}
-	b.expectAtGateways(map[gateway.Reason][]gateway.Request{gateway.LifetimeExceeded: {old}, "": {fresh}})
+	b.expectAtGateways(map[gateway.Reason][]gateway.Request{gateway.Revoked: {old, untimed}, "": {fresh}})
 }
 
 // TestEveryKindOfRecordComesBack compares each record with what it was before its deletion.
