@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/url"
 	"strings"
 	"syscall"
 	"time"
@@ -143,9 +142,6 @@ func (a *api) explainConnError(err error) error {
 		return fmt.Errorf("%s speaks plain HTTP; use http:// in --addr or KEYRAFT_ADDR", a.currentNode())
 	case errors.Is(err, context.DeadlineExceeded), errors.As(err, &timeout) && timeout.Timeout():
 		return fmt.Errorf("%s did not respond in time; try again, or use another node with --addr", a.currentNode())
-	}
-	if wrapped, ok := errors.AsType[*url.Error](err); ok {
-		err = wrapped.Err // the wrapper repeats the method and URL
 	}
 	return fmt.Errorf("cannot reach %s: %w; check --addr or KEYRAFT_ADDR", a.currentNode(), err)
 }

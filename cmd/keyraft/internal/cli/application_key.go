@@ -160,7 +160,7 @@ func newKeySecretCommand(dial dialer) *cobra.Command {
 		}
 		return out.hiding("consumer_secret")(a, answer)
 	}
-	cmd := newCallCommand(dial, "new-secret APPLICATION KEY", "Give a key a new secret", "key new-secret Shop production --keep", show,
+	cmd := newCallCommand(dial, "rotate-secret APPLICATION KEY", "Give a key a new secret", "key rotate-secret Shop production --keep", show,
 		func(_ *cobra.Command, args []string) (_ admin.Operation, err error) {
 			r := applicationRequest("POST", nil, args[0], "keys", args[1], "regenerate-secret")
 			switch {
@@ -181,7 +181,7 @@ func newKeySecretCommand(dial dialer) *cobra.Command {
 			}
 			return r, err
 		})
-	cmd.Example += "\n  keyraft application key new-secret Shop production --leaked --wait gateways"
+	cmd.Example += "\n  keyraft application key rotate-secret Shop production --leaked --wait gateways"
 	out.add(cmd, "secret-out", "client secret")
 	wait.add(cmd)
 	cmd.Flags().BoolVar(&leaked, "leaked", false, "the old secret has leaked: also revoke the tokens that the key has got so far (leaked)")
@@ -219,7 +219,7 @@ func newKeyRevokeCommand(dial dialer) *cobra.Command {
 			return r, err
 		})
 	cmd.Long = `Revoke the tokens that a key has got so far. Its secret still gets new ones; if that has
-leaked, use 'keyraft application key new-secret --leaked'. The exit code is 1 if some tokens
+leaked, use 'keyraft application key rotate-secret --leaked'. The exit code is 1 if some tokens
 could not be ended, or if a gateway does not confirm in time.`
 	wait.add(cmd)
 	return cmd

@@ -165,7 +165,7 @@ func newClientCreateCommand(c console, dial dialer) *cobra.Command {
 		Short: "Register a client; its secret is shown only once",
 		Example: "  keyraft client create --name orders --grant client_credentials --scope \"read write\"\n" +
 			"  keyraft client create --file client.json --secret-out orders.secret\n" +
-			"  keyraft client create --grant authorization_code --redirect-uri https://shop.example/cb --preview",
+			"  keyraft client create --grant authorization_code --redirect-uri https://shop.example/cb --dry-run",
 		Args: requireArgs(),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return runRequest(dial, build, f.secret.chooseView(&out))(cmd, args)

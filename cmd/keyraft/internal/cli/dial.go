@@ -288,7 +288,7 @@ func (a *api) callPatiently(ctx context.Context, r request) (json.RawMessage, er
 		answer, err := a.onlyAt(node).callAtRightNode(ctx, r, key)
 		if refusal, ok := errors.AsType[*apiError](err); ok && refusal.status == http.StatusServiceUnavailable && refusal.retryAfter >= 0 {
 			unavailable = refusal
-		} else if !mayTryElsewhere(r, err) || ctx.Err() != nil {
+		} else if !mayTryElsewhere(err) || ctx.Err() != nil {
 			return answer, err
 		}
 		if a.leaveNode(node); tries%len(a.nodes) != 0 {
@@ -341,9 +341,9 @@ func (a *api) callOnce(ctx context.Context, r request, key string) (json.RawMess
 	if r.ifMatch != "" {
 		req.Header.Set("If-Match", r.ifMatch)
 	}
-	resp, err := a.http.Do(req)
+	resp, err := a.do(req)
 	if err != nil {
-		return nil, a.newConnError(err)
+		return nil, err
 	}
 	if r.etag != nil {
 		*r.etag = resp.Header.Get("ETag")

@@ -33,17 +33,17 @@ func TestDryRunsRefuseWhatTheRealRunWould(t *testing.T) {
 
 	e.line(0, "application create Shop")
 	for _, create := range []string{"client create --id web", "application key create Shop --grant client_credentials"} {
-		e.line(0, create+" --preview").says("would be accepted").wroteNothing()
+		e.line(0, create+" --dry-run").says("would be accepted").wroteNothing()
 		e.line(0, create)
-		e.line(1, create+" --preview")
+		e.line(1, create+" --dry-run")
 		e.line(1, create)
 	}
-	e.line(0, "client update web --scope groups --preview").says("warning: scope: the scope groups releases no claim")
-	e.line(1, "client update web --only-role nobody --preview").says("nobody")
-	e.line(0, "key-manager permit resident --allow nobody --preview --create-missing").says("would create role nobody").wroteNothing()
-	e.line(1, "client update web --redirect-uri http://a.example --token-format odd --preview").says("redirect_uris[0]", "token_format")
-	e.line(1, "key-manager permit resident --allow nobody --preview").wroteNothing()
-	e.line(0, "key-manager permit resident --allow admin --preview").says("loses_access").wroteNothing()
+	e.line(0, "client update web --scope groups --dry-run").says("warning: scope: the scope groups releases no claim")
+	e.line(1, "client update web --only-role nobody --dry-run").says("nobody")
+	e.line(0, "key-manager permit resident --allow nobody --dry-run --create-missing").says("would create role nobody").wroteNothing()
+	e.line(1, "client update web --redirect-uri http://a.example --token-format odd --dry-run").says("redirect_uris[0]", "token_format")
+	e.line(1, "key-manager permit resident --allow nobody --dry-run").wroteNothing()
+	e.line(0, "key-manager permit resident --allow admin --dry-run").says("loses_access").wroteNothing()
 }
 
 func TestDryRunsSendNoChangeAndNoSecretToOtherServers(t *testing.T) {
@@ -53,7 +53,7 @@ func TestDryRunsSendNoChangeAndNoSecretToOtherServers(t *testing.T) {
 	e.line(0, "key-manager create other --type oidc --issuer "+other.URL+
 		strings.ReplaceAll(` --set endpoints={"jwks":"#/keys","token":"#/token","register":"#/register"}`, "#", other.URL))
 	e.line(0, "application create Shop")
-	e.line(0, "application key create Shop --key-manager other --grant client_credentials --preview")
+	e.line(0, "application key create Shop --key-manager other --grant client_credentials --dry-run")
 	e.apply(3, "{kind: TrustedIssuer, name: '"+other.URL+"/ci', spec: {bearer_token: {env: CORP_SECRET}}}", "--dry-run").
 		says("could not check it")
 	for _, r := range other.requests() {

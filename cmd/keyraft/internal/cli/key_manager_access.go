@@ -24,7 +24,7 @@ func newKeyManagerPermitCommand(c console, dial dialer) *cobra.Command {
 		Long: `Set which roles may get keys at a key manager: only the roles in --allow, all except the
 roles in --deny, or everyone with --public. The command first shows who would lose access.
 Existing keys stay valid.`,
-		Example: "  keyraft key-manager permit partner --allow developer,lead --preview\n  keyraft key-manager permit partner --deny contractor --yes\n  keyraft key-manager permit partner --public",
+		Example: "  keyraft key-manager permit partner --allow developer,lead --dry-run\n  keyraft key-manager permit partner --deny contractor --yes\n  keyraft key-manager permit partner --public",
 		Args:    requireArgs("NAME"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			permissions := admin.Permissions{Kind: "public"}
@@ -64,7 +64,7 @@ Existing keys stay valid.`,
 	cmd.Flags().StringSliceVar(&allow, "allow", nil, "allow only these roles (permissions)")
 	cmd.Flags().StringSliceVar(&deny, "deny", nil, "allow all except these roles (permissions)")
 	cmd.Flags().BoolVar(&public, "public", false, "allow everyone")
-	cmd.Flags().BoolVar(&preview, "preview", false, "only show who would lose access")
+	cmd.Flags().BoolVar(&preview, "dry-run", false, "only show who would lose access")
 	prompt.add(cmd)
 	return cmd
 }

@@ -3,8 +3,10 @@ package cli
 import (
 	"context"
 	"errors"
-	"net"
+	"fmt"
 	"net/http"
+	"net/http/httptrace"
+	"net/url"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -90,19 +92,32 @@ func (a *api) leaveNode(failed string) {
 
 // connError means that a node has not answered.
 type connError struct {
-	error        // explains it
-	wasSent bool // the request may have arrived
+	error             // explains it
+	mayHaveActed bool // the request asks for a change, and may have arrived
 }
 
 func (e *connError) Unwrap() error { return e.error }
 
-func (a *api) newConnError(err error) error {
-	op, isOp := errors.AsType[*net.OpError](err)
-	return &connError{a.explainConnError(err), !isOp || op.Op != "dial"}
+// do sends a request. If it gets no answer, the error is a *connError.
+func (a *api) do(req *http.Request) (*http.Response, error) {
+	var wasConnected atomic.Bool
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { wasConnected.Store(true) }}
+	resp, err := a.http.Do(req.WithContext(httptrace.WithClientTrace(req.Context(), trace)))
+	if err == nil {
+		return resp, nil
+	}
+	if wrapped, ok := errors.AsType[*url.Error](err); ok {
+		err = wrapped.Err // the wrapper repeats the method and URL
+	}
+	if !wasConnected.Load() || req.Method == http.MethodGet {
+		return nil, &connError{error: a.explainConnError(err)}
+	}
+	err = fmt.Errorf("%s did not answer (%w), but may have made the change; check that before you try again", a.currentNode(), err)
+	return nil, &connError{err, true}
 }
 
 // mayTryElsewhere reports whether a request that has got no answer can go to another node without taking effect twice.
-func mayTryElsewhere(r request, err error) bool {
+func mayTryElsewhere(err error) bool {
 	failure, ok := errors.AsType[*connError](err)
-	return ok && (!failure.wasSent || r.method == http.MethodGet)
+	return ok && !failure.mayHaveActed
 }

@@ -49,8 +49,15 @@ func (p printer) printJSON(answer json.RawMessage) error {
 	if err := json.Indent(&b, answer, "", "  "); err != nil {
 		return fmt.Errorf("the response is not JSON: %w", err)
 	}
-	b.WriteByte('\n')
-	return p.write(b.String())
+	var text strings.Builder
+	for _, r := range b.String() {
+		if r > '~' && steersTerminal(r) { // JSON allows these in a string
+			_, _ = fmt.Fprintf(&text, `\u%04x`, r)
+		} else {
+			text.WriteRune(r)
+		}
+	}
+	return p.write(text.String() + "\n")
 }
 
 // value prints v as indented JSON.
@@ -242,12 +249,17 @@ func formatGiB(value json.RawMessage) string {
 	return strconv.FormatFloat(bytes/(1<<30), 'f', 1, 64) + " GiB"
 }
 
+// steersTerminal reports whether r is a control character, or changes the direction of the text after it.
+func steersTerminal(r rune) bool {
+	isBidiEmbedding := r >= 0x202a && r <= 0x202e
+	isBidiIsolate := r >= 0x2066 && r <= 0x2069
+	return unicode.IsControl(r) || isBidiEmbedding || isBidiIsolate
+}
+
 // oneLine makes text safe to print on one line by replacing line breaks and other control characters.
 func oneLine(text string) string {
 	return strings.Map(func(r rune) rune {
-		isBidiEmbedding := r >= 0x202a && r <= 0x202e
-		isBidiIsolate := r >= 0x2066 && r <= 0x2069
-		if unicode.IsControl(r) || isBidiEmbedding || isBidiIsolate {
+		if steersTerminal(r) {
 			return ' '
 		}
 		return r

@@ -74,6 +74,12 @@ func TestFormatCellMakesValuesPrintable(t *testing.T) {
 }
 
 // TestTimestampsArePrintedAsDates checks that Unix times appear as dates in tables and unchanged in JSON.
+func TestJSONCannotSteerTheTerminal(t *testing.T) {
+	var out strings.Builder
+	require.NoError(t, printer{w: &out, json: true}.value([]string{"é\u009b\u202e"}))
+	assert.Equal(t, "[\n  \"é\\u009b\\u202e\"\n]\n", out.String())
+}
+
 func TestTimestampsArePrintedAsDates(t *testing.T) {
 	t.Parallel()
 	const answer = `{"created_at":1795566317,"client_secret_expires_at":0,"seen_at":"noon","index":1795566317}`

@@ -13,9 +13,9 @@ import (
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
-// withPreview adds --preview to cmd, which sends the request of build to a dry run instead.
+// withPreview adds --dry-run to cmd, which sends the request of build to a dry run instead.
 func withPreview(cmd *cobra.Command, dial dialer, build requestBuilder) *cobra.Command {
-	onlyPreview := cmd.Flags().Bool("preview", false, "only report problems and warnings; change nothing")
+	onlyPreview := cmd.Flags().Bool("dry-run", false, "only report problems and warnings; change nothing")
 	run := cmd.RunE
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if !*onlyPreview {

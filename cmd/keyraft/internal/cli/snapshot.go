@@ -227,13 +227,10 @@ func (a *api) openStream(ctx context.Context, op admin.Operation, body func(aliv
 	} else {
 		req.Header.Set("Accept", "application/octet-stream, application/problem+json")
 	}
-	resp, err := a.http.Do(req)
+	resp, err := a.do(req) // its error has the cause of ctx
 	if err != nil {
-		if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, context.Canceled) {
-			err = cause
-		}
 		stop()
-		return nil, a.explainConnError(err)
+		return nil, err
 	}
 	if resp.StatusCode/100 != 2 {
 		answer, _ := io.ReadAll(io.LimitReader(resp.Body, 1<<20)) // show as much as could be read

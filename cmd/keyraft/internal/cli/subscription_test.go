@@ -111,15 +111,15 @@ func TestDeveloperRevokesTheTokensOfHerKey(t *testing.T) {
 	dev := root.asUser("dev", "developer", "keyraft:applications")
 	dev.line(0, "application create Shop")
 	dev.line(0, "application key create Shop --grant client_credentials")
-	for _, line := range []string{"revoke", "revoke --wait gateways", "new-secret --leaked", "new-secret --leaked --wait gateways"} {
+	for _, line := range []string{"revoke", "revoke --wait gateways", "rotate-secret --leaked", "rotate-secret --leaked --wait gateways"} {
 		token := dev.object("application key token Shop production")["access_token"].(string)
 		root.line(0, "token introspect "+token)
 		dev.line(0, "application key "+line+" Shop production").says("revoked")
 		root.line(1, "token introspect "+token)
 	}
-	assert.Contains(t, dev.object("application key new-secret Shop production --leaked"), "revocation")
-	dev.line(2, "application key new-secret Shop production --leaked --keep").wroteNothing()
-	dev.line(2, "application key new-secret Shop production --wait gateways").wroteNothing()
+	assert.Contains(t, dev.object("application key rotate-secret Shop production --leaked"), "revocation")
+	dev.line(2, "application key rotate-secret Shop production --leaked --keep").wroteNothing()
+	dev.line(2, "application key rotate-secret Shop production --wait gateways").wroteNothing()
 }
 
 func TestALeakFailsWhileTokensMayBeValid(t *testing.T) {
@@ -129,7 +129,7 @@ func TestALeakFailsWhileTokensMayBeValid(t *testing.T) {
 			"POST /devportal/v1/applications/a1/keys/k1/regenerate-secret": {{200, `{"consumer_secret":"fresh","revocation":` + revocation + `}`, nil}},
 		})
 		for _, format := range []string{"table", "json"} {
-			got := n.runCLI(t, cliCall{args: strings.Fields("application key new-secret a1 k1 --leaked -o " + format)})
+			got := n.runCLI(t, cliCall{args: strings.Fields("application key rotate-secret a1 k1 --leaked -o " + format)})
 			assert.Equal(t, 1, got.code, revocation)
 			assert.Contains(t, got.out, "fresh", revocation)
 		}
