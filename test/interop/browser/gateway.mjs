@@ -12,13 +12,18 @@ export async function startGateway(t, credential) {
   const folder = mkdtempSync(join(tmpdir(), 'keyraft-story-'))
   writeFileSync(join(folder, 'credential'), `${credential}\n`, { mode: 0o600 })
   const gateway = spawn(process.env.KEYRAFT_BIN, ['gateway', '--nodes', address, '--credential-file', 'credential', '--listen', '127.0.0.1:0', '--name', 'edge'], { cwd: folder, stdio: ['ignore', 'pipe', 'inherit'] })
+  // If an earlier hook fails, the one below does not run, and the gateway must neither stay nor keep the test alive.
+  process.once('exit', () => gateway.kill())
   t.after(async () => {
+    gateway.ref()
     const ended = new Promise((resolve) => gateway.once('exit', resolve))
     gateway.kill()
     await ended
     rmSync(folder, { recursive: true })
   })
   const line = await new Promise((resolve) => gateway.stdout.once('data', resolve))
+  gateway.unref()
+  gateway.stdout.unref()
   const { listen } = JSON.parse(String(line).split('\n')[0])
   return async (token, path = '/orders/7', requestID) => {
     const answer = await fetch(`http://${listen}/validate`, { headers: { authorization: `Bearer ${token}`, 'X-Keyraft-Api': 'orders', 'X-Forwarded-Method': 'GET', 'X-Forwarded-Uri': `https://api.example${path}`, ...(requestID && { 'X-Request-Id': requestID }) } })

@@ -212,11 +212,8 @@ const One = ({ id }: { id: string }) => {
 /** Terms changes the purpose and the end of an agent. The page of its client has the other settings. */
 const Terms = ({ id, agent }: { id: string; agent: Agent }) => {
   const t = useText()
-  const end = localTime(agent.expires_at)
-  const form = useForm({ purpose: agent.purpose, expires_at: end })
-  const v = form.values
-  // The input has no seconds, so an unchanged value would move the end earlier.
-  const save = useAct(() => call('patch', '/admin/v1/agents/{id}', { path: { id }, body: { purpose: v.purpose, expires_at: v.expires_at === end ? undefined : secondsOf(v.expires_at) } }), lists)
+  const form = useForm({ purpose: agent.purpose, expires_at: localTime(agent.expires_at) })
+  const save = useAct(() => call('patch', '/admin/v1/agents/{id}', { path: { id }, body: form.patch((v) => ({ ...v, expires_at: secondsOf(v.expires_at) })) }), lists)
   return (
     <Section title={t('agents.terms')}>
       <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>

@@ -571,9 +571,12 @@ const NewSecret = ({ path, several, renewing, onClose }: { path: KeyPath; severa
 /** ChangeKey updates a key. Some key managers answer with a new secret, which goes to `show`. */
 const ChangeKey = ({ id, now, manager, show }: { id: string; now: ApplicationKey; manager: Manager; show: (made: Made) => void }) => {
   const t = useText()
-  const form = useKeyForm(id, { key_manager: now.key_manager, key_type: now.key_type, grant_types: now.grant_types, redirect_uris: now.redirect_uris, scopes: now.scopes, additional_properties: now.additional_properties })
+  const membersOf = (k: ApplicationKey) => ({ key_manager: k.key_manager, key_type: k.key_type, grant_types: k.grant_types, redirect_uris: k.redirect_uris, scopes: k.scopes, additional_properties: k.additional_properties })
+  const form = useKeyForm(id, membersOf(now))
   const save = useAct(async () => {
-    const changed = await call('put', '/devportal/v1/applications/{id}/keys/{key}', { path: { id, key: now.id }, body: keyOf(form.values) })
+    const path = { id, key: now.id }
+    const stored = await call('get', '/devportal/v1/applications/{id}/keys/{key}', { path })
+    const changed = await call('put', '/devportal/v1/applications/{id}/keys/{key}', { path, body: keyOf({ ...membersOf(stored), ...form.patch((v) => v) }) })
     if (changed.consumer_secret) show(changed)
   }, lists)
   return (

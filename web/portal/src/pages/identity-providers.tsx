@@ -86,7 +86,7 @@ const OneProvider = ({ id }: { id: string }) => {
       ]}
       tabs={[
         settingsTab(<EditProvider now={p} exists key={JSON.stringify(p)} />),
-        !saml && { id: 'signals', label: 'tab.signals', content: <Signals of="providers" id={id} now={p} /> },
+        !saml && { id: 'signals', label: 'tab.signals', content: <Signals of="providers" id={id} now={p} key={JSON.stringify([p.signals, p.recheck_after, p.recheck_disables])} /> },
       ]}
     >
       <Check intro={t('providers.check_help')} act={() => call('post', '/admin/v1/identity-providers/{id}/check', { path })} />

@@ -142,7 +142,7 @@ const One = ({ id }: { id: string }) => {
         external && { id: 'connection', label: 'managers.connection', content: form('connection') },
         external && { id: 'tokens', label: 'tab.tokens', content: form('tokens') },
         { id: 'developers', label: 'tab.developers', content: form('developers') },
-        mayChange && { id: 'signals', label: 'tab.signals', content: <>{external && m.issuer && <Signals of="managers" id={id} now={m} />}<NotifyCredential id={id} /></> },
+        mayChange && { id: 'signals', label: 'tab.signals', content: <>{external && m.issuer && <Signals of="managers" id={id} now={m} key={JSON.stringify(m.signals)} />}<NotifyCredential id={id} /></> },
         external && { id: 'comparison', label: 'tab.comparison', content: <>
           {connector?.abilities.includes('scopes') && <RemoteScopes id={id} mayCopy={mayChange} />}
           <Compare id={id} />

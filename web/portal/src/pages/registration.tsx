@@ -103,7 +103,8 @@ const Rules = ({ now }: { now: Policy }) => {
   const t = useText()
   const form = useForm({ ...now, statement_issuers: now.statement_issuers.map(issuerTo), ...Object.fromEntries(numbers.map((name) => [name, now[name] ? String(now[name]) : ''])) as Record<(typeof numbers)[number], string> })
   const v = form.values
-  const save = useAct(() => call('put', '/admin/v1/registration-policy', { body: { ...v, statement_issuers: v.statement_issuers.map(issuerOf), ...Object.fromEntries(numbers.map((name) => [name, numberOf(v[name])])) as Record<(typeof numbers)[number], number> } }), lists)
+  const bodyOf = (of: typeof v) => ({ ...of, statement_issuers: of.statement_issuers.map(issuerOf), ...Object.fromEntries(numbers.map((name) => [name, numberOf(of[name])])) as Record<(typeof numbers)[number], number> })
+  const save = useAct(async () => call('put', '/admin/v1/registration-policy', { body: { ...(await call('get', '/admin/v1/registration-policy')), ...form.patch(bodyOf) } }), lists)
   return (
     <Section title={t('registration.rules')} intro={t('registration.rules_help')}>
       <form onSubmit={(e) => { e.preventDefault(); save.mutate(undefined, { onError: form.setProblem }) }}>

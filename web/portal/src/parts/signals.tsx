@@ -31,13 +31,15 @@ export const Signals = ({ id, of, now }: Props) => {
     issuer: s.issuer ?? '', audience: s.audience ?? '', poll_url: s.poll_url ?? '', logout_audiences: s.logout_audiences ?? [],
     recheck_after: String(now.recheck_after ?? ''), recheck_disables: now.recheck_disables ?? false,
   })
-  const { recheck_after, recheck_disables, ...v } = form.values
-  const pollsByHand = v.delivery === 'poll' && v.audience !== ''
-  const signals = { ...v, ...(v.client_id ? { bearer_token: '' } : { client_secret: '' }), poll_url: pollsByHand ? v.poll_url : '' }
+  const v = form.values
+  const pollsByHand = (of: Pick<typeof v, 'delivery' | 'audience'>) => of.delivery === 'poll' && of.audience !== ''
+  const bodyOf = ({ recheck_after, recheck_disables, ...stream }: typeof v) => ({
+    signals: { ...stream, ...(stream.client_id ? { bearer_token: '' } : { client_secret: '' }), poll_url: pollsByHand(stream) ? stream.poll_url : '' },
+    recheck_after: numberOf(recheck_after), recheck_disables,
+  })
   const save = useAct(async () => {
-    const body = { signals, recheck_after: numberOf(recheck_after), recheck_disables }
-    if (isProvider) await call('patch', '/admin/v1/identity-providers/{id}', { path, body })
-    else await call('patch', '/admin/v1/key-managers/{id}', { path, body: { signals } })
+    if (isProvider) await call('patch', '/admin/v1/identity-providers/{id}', { path, body: form.patch(bodyOf) })
+    else await call('patch', '/admin/v1/key-managers/{id}', { path, body: form.patch(bodyOf) })
   }, [of])
   const secret = (name: 'client_secret' | 'bearer_token') => (
     <PasswordInput label={t(`signals.${name}`)} autoComplete="off" placeholder={s[name] ? t('managers.secret_kept') : ''} {...form.text(name)} />
@@ -51,7 +53,7 @@ export const Signals = ({ id, of, now }: Props) => {
           {isProvider
             ? <DurationInput label={t('signals.recheck')} description={t('signals.recheck_help')} {...form.pick('recheck_after')} />
             : <TagsInput label={t('signals.logout_audiences')} description={t('signals.logout_help')} {...form.pick('logout_audiences')} />}
-          {recheck_after && <Checkbox label={t('signals.disables')} description={t('signals.disables_help')} {...form.flag('recheck_disables')} />}
+          {v.recheck_after && <Checkbox label={t('signals.disables')} description={t('signals.disables_help')} {...form.flag('recheck_disables')} />}
           <NativeSelect label={t('signals.delivery')} {...form.text('delivery')} data={[
             { value: '', label: t('signals.off') }, { value: 'poll', label: t('signals.poll') }, { value: 'push', label: t('signals.push') },
           ]} />
@@ -62,7 +64,7 @@ export const Signals = ({ id, of, now }: Props) => {
               {v.client_id && <TextInput label={t('signals.scope')} placeholder="ssf.read ssf.manage" {...form.text('scope')} />}
               <TextInput label={t('signals.issuer')} type="url" {...form.text('issuer')} />
               <TextInput label={t('signals.audience')} {...form.text('audience')} />
-              {pollsByHand && <TextInput label={t('signals.poll_url')} required {...form.text('poll_url')} />}
+              {pollsByHand(v) && <TextInput label={t('signals.poll_url')} required {...form.text('poll_url')} />}
             </SimpleGrid>
           )}
           {v.delivery === 'push' && status.data && <Copyable label={t('signals.push_url')} value={status.data.push_url} />}
