@@ -149,10 +149,24 @@ func (r *Registry) Update(ctx context.Context, v *state.View, tenant, id string,
 		changed.Approval = c.GetApproval()
 		return r.put(ctx, changed, expect, "")
 	}
-	if err := checkAgentChange(v, old, c); err != nil {
+	if err := cmp.Or(checkAgentChange(v, old, c), checkKeepsItsKey(v, old, c)); err != nil {
 		return nil, err
 	}
 	return r.putWithSecrets(ctx, v, c, draft.SecretChange, expect)
+}
+
+// checkKeepsItsKey refuses to take a client out of the application whose key it is. A sandbox key would count as production.
+func checkKeepsItsKey(v *state.View, old, next *state.Client) error {
+	if !old.BelongsToApplication() || next.GetApplication() == old.GetApplication() {
+		return nil
+	}
+	keys, err := v.ApplicationKeys(old.GetTenant(), old.GetApplication())
+	if slices.ContainsFunc(keys, func(k *state.ApplicationKey) bool {
+		return k.GetKeyManagerId() == 0 && k.GetConsumerKey() == old.GetId()
+	}) {
+		return fieldErrorf("application", "the client is a key of the application %s; keep that value, or delete the key", old.GetApplication())
+	}
+	return err
 }
 
 // putWithSecrets applies a change to the secrets of c, and stores c as put does.

@@ -159,7 +159,9 @@ func (s step) deleteApplication(c *command.DeleteApplication) (command.Result, e
 	if err != nil {
 		return command.Result{}, err
 	}
-	seq = max(seq, s.revokeDeletedApplication(old, keys, c.GetByDeveloper()))
+	if p.ByAdmin { // anybody who knows a client's secret can link it
+		seq = max(seq, s.revokeDeletedApplication(old, keys))
+	}
 	for _, k := range keys {
 		dropped, err := s.dropKey(k)
 		if err != nil {

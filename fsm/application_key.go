@@ -180,9 +180,6 @@ func (s step) revokeApplicationKey(c *command.RevokeApplicationKey) (r command.R
 func (s step) dropKey(k *state.ApplicationKey) (seq uint64, err error) {
 	s.removeKeyRow(k)
 	client, resident := s.residentClient(k)
-	if k.GetMapped() && (resident || k.GetKeyManagerId() != 0) {
-		s.Fail(s.passBlocksOn(k))
-	}
 	switch {
 	case resident && !k.GetMapped():
 		seq = s.dropClient(client)

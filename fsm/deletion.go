@@ -86,7 +86,9 @@ func (s step) describeAPI(api *state.API) *state.Deletion {
 		s.Fail(err)
 		all = append(all, found)
 	}
-	return describeWith(api, all)
+	d := describeWith(api, all)
+	d.Owner = api.GetOwner()
+	return d
 }
 
 func describeWith(record proto.Message, subscriptions []*state.Subscription) *state.Deletion {

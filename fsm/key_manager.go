@@ -289,6 +289,7 @@ func (s step) deleteAPI(c *command.DeleteAPI) (command.Result, error) {
 	}
 	s.noteDeletion(c.GetTenant(), deletedAPI, c.GetName(), s.describeAPI(old))
 	s.DeleteAPI(old)
-	seq := s.emitDeleted(c.GetTenant(), eventAPI, c.GetName()) // first, or an open API would admit whom it has blocked
-	return command.Result{Seq: seq}, s.dropSubscriptionsTo(old)
+	s.emitDeleted(c.GetTenant(), eventAPI, c.GetName()) // first, or an open API would admit whom it has blocked
+	err = s.dropSubscriptionsTo(old)
+	return command.Result{Seq: s.Head()}, err
 }

@@ -200,18 +200,6 @@ func (r *revival) reviveAPI(api *state.API) bool {
 		r.accepts(&command.PutScope{Scope: scope, Expect: r.index}) // adds the fields that PutAPI leaves out
 		r.note(scope, "")
 	}
-	if len(api.GetAudience()) == 0 {
-		return true
-	}
-	end := state.RevocationExpiry(r.now/1000, r.LongestOfClients(api.GetTenant(), state.LongestAccessLifetime))
-	for _, s := range r.c.GetSubscriptions() { // the deletion has ended their tokens only by ending the API
-		for _, isSandbox := range [...]bool{false, true} {
-			if s.Access().Covers(isSandbox) {
-				link := state.SubscriptionLink(s.GetApi(), s.GetHolder(), isSandbox)
-				r.recordRevocation(&state.Event{Tenant: s.GetTenant(), Kind: state.LinkKind, Target: link, ExpiresAt: end})
-			}
-		}
-	}
 	return true
 }
 

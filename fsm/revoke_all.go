@@ -164,26 +164,19 @@ func (s step) endTenantSessions(e *state.Event) {
 	s.PutTenant(next)
 }
 
-// revokeDeletedApplication revokes the tokens of existing clients that were imported into the deleted
-// application a. Those clients are not deleted with it. If a developer deleted a (byDeveloper), only clients
-// whose key has Managed set are affected, because anyone with a client's secret can import it. It returns the
-// last revocation's event number, or 0 if none.
-func (s step) revokeDeletedApplication(a *state.Application, keys []*state.ApplicationKey, byDeveloper bool) (seq uint64) {
+// revokeDeletedApplication revokes the tokens of the clients that were only linked to an application that an administrator
+// deletes. It returns the last revocation's event number, or 0 if none.
+func (s step) revokeDeletedApplication(a *state.Application, keys []*state.ApplicationKey) (seq uint64) {
 	tenant, _ := s.Tenant(a.GetTenant())
 	var lifetime int64
 	for _, k := range keys {
-		client, ok := s.residentClient(k)
-		switch {
-		case !ok || !k.GetMapped():
-		case !byDeveloper:
+		if client, ok := s.residentClient(k); ok && k.GetMapped() {
 			lifetime = max(lifetime, state.LongestLifetime(tenant, client))
 			s.revokeClient(tenant, client) // its tokens from before the link do not name the application
-		case k.GetManaged():
-			seq = s.revokeClient(tenant, client)
 		}
 	}
 	if lifetime == 0 {
-		return seq
+		return 0
 	}
 	return s.recordRevocation(&state.Event{
 		Tenant: a.GetTenant(), Kind: "application", Target: a.GetId(), ExpiresAt: state.RevocationExpiry(s.now/1000, lifetime),

@@ -272,6 +272,7 @@ func (r *rewrite) finishTenant(tenant string) error {
 	if err := errors.Join(r.publishChanges(), r.reviewSubscribers(tenant)); err != nil {
 		return err
 	}
+	r.keepBlocksOfClients(tenant)
 	r.restoreRevocation(window)
 	if err := errors.Join(r.renewAPIKeys(tenant), r.updateSuspensions(tenant), r.disownDeletedClients(tenant, ""), r.disownAPIs(tenant),
 		r.publishChanges(), r.warnOfMCPServers(tenant)); err != nil {

@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/subscription"
 )
 
 // removalMark is the kind of the consumed values that tell what a restore has removed from what somebody has revoked.
@@ -140,6 +141,26 @@ func (r *rewrite) revokeRemovedClients() error {
 		_, err := r.endElsewhere(&state.Principal{Tenant: k.GetTenant(), Keys: []*state.ApplicationKey{k}, IsDeleted: true}, 0, 0)
 		return err
 	})
+}
+
+// keepBlocksOfClients leaves an application's blocks with the clients that the restore takes out of it.
+func (r *rewrite) keepBlocksOfClients(tenant string) {
+	if r.plan.Exact || !r.continues(tenant) {
+		return
+	}
+	rows, err := r.running.FindSubscribers(tenant, "", math.MaxInt32)
+	r.Fail(err)
+	for _, old := range rows {
+		next, err := r.Subscriber(tenant, old.GetName())
+		r.Fail(err)
+		if _, left := subscription.ApplicationIn(old.GetHolder()); left == "" || next.GetHolder() == old.GetHolder() {
+			continue
+		}
+		all, _, err := r.running.FindSubscriptions(tenant, "", old.GetHolder(), state.Query{Limit: math.MaxInt32}, (*state.Subscription).IsBlock)
+		r.Fail(err)
+		manager, id := subscription.ClientIn(old.GetName())
+		r.passBlocksOn(all, state.ClientRef{Tenant: tenant, KeyManager: manager, ID: id})
+	}
 }
 
 // eachRemoved calls fn for each running record of type M that the backup lacks.

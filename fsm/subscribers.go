@@ -83,7 +83,7 @@ func (s step) reviewSubscribers(tenant string) error {
 		clients, errClients := s.ClientsAt(tenant, m.GetId())
 		err = errors.Join(err, errClients)
 		for _, client := range clients {
-			err = errors.Join(err, s.publishClient(client))
+			err = errors.Join(err, s.publishClient(client, true))
 		}
 	}
 	return err
@@ -100,14 +100,14 @@ func (s step) publishChanges() (err error) {
 	changes := s.TakeSubscriberChanges()
 	for _, client := range slices.Compact(changes.Clients) {
 		if s.isLive(client.Tenant) {
-			err = errors.Join(err, s.publishClient(client), s.reviewSubscriptionsOf(client.Tenant, client.Holder()))
+			err = errors.Join(err, s.publishClient(client, true), s.reviewSubscriptionsOf(client.Tenant, client.Holder()))
 		}
 	}
 	for _, app := range changes.Applications {
 		keys, errKeys := s.ApplicationKeys(app.GetTenant(), app.GetId())
 		err = errors.Join(err, errKeys)
 		for _, k := range changes.Keys { // those of a deleted application are gone
-			if k.GetTenant() == app.GetTenant() && k.GetApplication() == app.GetId() && len(app.GetShares()) > 0 {
+			if k.GetTenant() == app.GetTenant() && k.GetApplication() == app.GetId() {
 				keys = append(keys, k)
 			}
 		}
@@ -129,28 +129,37 @@ func (s step) publishChanges() (err error) {
 func (s step) publishKeys(owner string, shares []string, keys ...*state.ApplicationKey) (err error) {
 	for _, tenant := range append(shares, owner) {
 		for _, k := range keys {
-			if k.GetConsumerKey() != "" && s.isLive(tenant) {
-				err = errors.Join(err, s.publishClient(state.ClientRef{Tenant: tenant, KeyManager: k.GetKeyManagerId(), ID: k.GetConsumerKey()}))
+			if k.GetConsumerKey() == "" || !s.isLive(tenant) {
+				continue
 			}
+			stored, errKey := s.ApplicationKey(k.GetTenant(), k.GetApplication(), k.GetId())
+			livesOn := stored != nil || k.GetMapped() || k.GetKeyManagerId() == 0 // of our own, we can see it
+			err = errors.Join(err, errKey, s.publishClient(k.ClientIn(tenant), livesOn))
 		}
 	}
 	return err
 }
 
-// publishClient writes or deletes a client's Subscriber if that has changed, and tells gateways.
-func (s step) publishClient(ref state.ClientRef) error {
+// publishClient writes or deletes a client's Subscriber if that has changed, and tells gateways. livesOn is false for a client
+// that is being deleted at its key manager.
+func (s step) publishClient(ref state.ClientRef, livesOn bool) error {
 	old, errOld := s.Subscriber(ref.Tenant, ref.Holder())
 	next, errNext := s.describeClient(ref)
-	switch err := errors.Join(errOld, errNext); {
-	case err != nil, proto.Equal(old, next):
+	if err := errors.Join(errOld, errNext); err != nil || proto.Equal(old, next) {
 		return err
-	case next != nil:
-		s.PutSubscriber(next)
-		s.emitChanged(ref.Tenant, state.KindSubscriber, next.GetName())
-	default:
+	}
+	if _, left := subscription.ApplicationIn(old.GetHolder()); left != "" && livesOn && old.GetHolder() != next.GetHolder() {
+		all, err := s.SubscriptionsOf(ref.Tenant, old.GetHolder())
+		s.Fail(err)
+		s.passBlocksOn(all, ref)
+	}
+	if next == nil {
 		s.DeleteSubscriber(old)
 		s.emitDeleted(ref.Tenant, state.KindSubscriber, old.GetName())
+		return nil
 	}
+	s.PutSubscriber(next)
+	s.emitChanged(ref.Tenant, state.KindSubscriber, next.GetName())
 	return nil
 }
 
@@ -173,14 +182,17 @@ func (s step) describeClient(ref state.ClientRef) (*state.Subscriber, error) {
 		row.Holder = subscription.OfApplication("", client.GetApplication())
 		return row, nil
 	}
-	if key == nil || app.GetSuspended() && !key.EndsWithSuspension() {
+	if key == nil {
 		return nil, err
 	}
 	row.Holder, row.Sandbox = app.HolderIn(ref.Tenant), key.GetKeyType() == subscription.Sandbox
+	if key.GoesOnWithout(app) { // with its limits, but without the application's subscriptions
+		row.Holder = row.GetName()
+	}
 	if ref.KeyManager == 0 {
 		return row, nil
 	}
-	row.Suspended = app.GetSuspended()
+	row.Suspended = app.GetSuspended() && key.EndsWithSuspension()
 	return row, s.limitScopes(row, app, key)
 }
 
@@ -208,7 +220,8 @@ func (s step) limitScopes(row *state.Subscriber, app *state.Application, key *st
 	owner, _, err := s.findOwner(app)
 	holder := policy.ForKey(&s.View, tenant, policy.Key{
 		Application: app, Owner: owner, Scopes: key.GetCheckedScopes(),
-		IsApproved: app.GetTenant() == row.GetTenant() && (key.GetApprovedBy() != "" || app.GetOwner() == ""),
+		IsApproved: app.GetTenant() == row.GetTenant() && key.GetApprovedBy() != "",
+		HasNoRoles: key.GetByMember() && len(key.GetCheckedScopes()) == 0, // nobody has checked hers
 	})
 	// Its tokens for itself outlive a change of its grant types, so these do not tell that a token is a user's.
 	hasUsers := slices.ContainsFunc(key.GetGrantTypes(), func(grant string) bool { return grant != string(oauth.GrantClientCredentials) })

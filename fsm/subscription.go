@@ -26,7 +26,7 @@ func (s step) requestSubscription(c *command.RequestSubscription) (command.Resul
 		return command.Result{}, err
 	case api == nil, app == nil:
 		return reject(command.NotFound)
-	case old.GetState() == state.SubscriptionBlocked:
+	case old.IsBlock():
 		return reject(command.Disabled)
 	case old.Access().Covers(c.GetSandboxOnly()):
 		return command.Result{Generation: old.GetGeneration()}, nil
@@ -73,7 +73,10 @@ func (s step) putSubscription(c *command.PutSubscription) (command.Result, error
 	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
-	next.SelfMade, next.Role = false, "" // somebody has decided, so it rests on that
+	next.SelfMade, next.Role = next.GetSelfMade() && old.GetSelfMade() && next.Access() == old.Access(), old.GetRole()
+	if !next.GetSelfMade() { // somebody has decided, so it rests on that
+		next.Role = ""
+	}
 	next.WantsProduction = next.GetWantsProduction() && next.GetSandboxOnly()
 	return command.Result{Generation: s.index, Seq: s.storeSubscription(old, next)}, nil
 }
@@ -111,7 +114,7 @@ func (s step) deleteSubscription(c *command.DeleteSubscription) (command.Result,
 	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
-	if c.GetBySubscriber() && old.GetState() == state.SubscriptionBlocked {
+	if c.GetBySubscriber() && old.IsBlock() {
 		return reject(command.Disabled)
 	}
 	s.revokeUncovered(old, nil)
@@ -124,6 +127,9 @@ func (s step) storeSubscription(old, next *state.Subscription) uint64 {
 	next.Generation, next.CreatedAt, next.UpdatedAt = s.index, s.creationTime(old, old != nil), s.now
 	s.PutSubscription(old, next)
 	s.revokeUncovered(old, next)
+	if next.IsBlock() && !old.IsBlock() {
+		s.blockLinkedClients(next)
+	}
 	return s.emitChanged(next.GetTenant(), state.KindSubscription, next.Name())
 }
 
@@ -153,13 +159,16 @@ func (s step) revokeUncovered(old, next *state.Subscription) {
 	}
 }
 
-// dropSubscriptionsTo deletes the subscriptions of a deleted API, so that a later one of its name has none.
+// dropSubscriptionsTo deletes the subscriptions of a deleted API, so that a later one of its name has none, and ends their tokens.
 func (s step) dropSubscriptionsTo(api *state.API) error {
 	holders, err := s.HoldersOf(api.GetTenant(), api.GetName())
 	for _, holder := range holders {
 		old, err := s.Subscription(api.GetTenant(), api.GetName(), holder)
 		if err != nil {
 			return err
+		}
+		if len(api.GetAudience()) > 0 {
+			s.revokeUncovered(old, nil)
 		}
 		s.dropSubscription(old)
 	}
@@ -185,21 +194,42 @@ func (s step) applySubscriptionRole(api *state.API) error {
 	return errors.Join(err, s.reviewRoles(changed))
 }
 
-// passBlocksOn gives a linked client the blocks of the application that it leaves, or a developer could lift them that way.
-func (s step) passBlocksOn(k *state.ApplicationKey) error {
-	all, err := s.SubscriptionsOf(k.GetTenant(), subscription.OfApplication("", k.GetApplication()))
-	holder := subscription.OfClient(k.GetKeyManagerId(), k.GetConsumerKey())
+// passBlocksOn gives a client the blocks among the subscriptions of an application that it leaves. Otherwise, unlinking,
+// unsharing, suspending or deleting the application would lift them.
+func (s step) passBlocksOn(all []*state.Subscription, client state.ClientRef) {
+	tenant, holder := client.Tenant, client.Holder()
 	for _, block := range all {
-		if block.GetState() != state.SubscriptionBlocked || !validIDs(subscription.Name(block.GetApi(), holder)) {
+		if !block.IsBlock() || !validIDs(subscription.Name(block.GetApi(), holder)) {
 			continue
 		}
-		old, err := s.Subscription(k.GetTenant(), block.GetApi(), holder)
-		if err != nil {
-			return err
+		old, errOld := s.Subscription(tenant, block.GetApi(), holder)
+		api, errAPI := s.API(tenant, block.GetApi())
+		exists, errHolder := s.hasHolder(tenant, holder)
+		s.Fail(errors.Join(errOld, errAPI, errHolder))
+		if api != nil && exists && !old.IsBlock() {
+			s.storeSubscription(old, &state.Subscription{Tenant: tenant, Api: block.GetApi(), Holder: holder, State: block.GetState()})
 		}
-		s.storeSubscription(old, &state.Subscription{Tenant: k.GetTenant(), Api: block.GetApi(), Holder: holder, State: block.GetState()})
 	}
-	return err
+}
+
+// blockLinkedClients makes the new block of an application reach what its linked clients have by themselves: their tokens from
+// before the link, and their access while the application is suspended.
+func (s step) blockLinkedClients(block *state.Subscription) {
+	owner, id := subscription.ApplicationIn(block.GetHolder())
+	if id == "" {
+		return
+	}
+	app, errApp := s.Application(cmp.Or(owner, block.GetTenant()), id)
+	keys, errKeys := s.ApplicationKeys(app.GetTenant(), id)
+	s.Fail(errors.Join(errApp, errKeys))
+	for _, k := range keys {
+		switch client := k.ClientIn(block.GetTenant()); {
+		case k.GoesOnWithout(app):
+			s.passBlocksOn([]*state.Subscription{block}, client)
+		case k.GetMapped():
+			s.revokeUncovered(nil, &state.Subscription{Tenant: client.Tenant, Api: block.GetApi(), Holder: client.Holder(), State: block.GetState()})
+		}
+	}
 }
 
 // reviewSubscriptionsOf deletes the subscriptions of a holder that is gone, and reviews the others.
@@ -211,8 +241,14 @@ func (s step) reviewSubscriptionsOf(tenant, holder string) error {
 	if exists, err := s.hasHolder(tenant, holder); exists || err != nil {
 		return errors.Join(err, s.reviewRoles(all))
 	}
+	owner, application := subscription.ApplicationIn(holder)
+	if application != "" && owner == "" && slices.ContainsFunc(all, (*state.Subscription).IsBlock) {
+		for _, id := range s.ClientsAssignedTo(tenant, application) { // without a key, so they go on naming it
+			s.passBlocksOn(all, state.ClientRef{Tenant: tenant, ID: id})
+		}
+	}
 	for _, old := range all {
-		if _, application := subscription.ApplicationIn(holder); application != "" { // its linked clients live on
+		if application != "" { // its linked clients live on
 			s.revokeUncovered(old, nil)
 		}
 		s.dropSubscription(old)

@@ -1,8 +1,11 @@
 package grants
 
 import (
+	"slices"
+
 	"github.com/keyraft/keyraft/grants/claims"
 	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/tokens"
 )
 
 // describeToken returns what claim rules may know of the decided request.
@@ -29,6 +32,9 @@ func (x *tokenRequest) decideClaims() (err error) {
 	x.userinfoClaims = nil // a request can be decided twice
 	if d.Only != FrontID {
 		x.customClaims, err = token.AccessToken(d.Authorization.GetAttributes())
+	}
+	if x.isSandbox { // or a service without a gateway would take it for production
+		x.customClaims = append(slices.Clip(x.customClaims), tokens.Claim{Name: "key_type", JSON: []byte(`"SANDBOX"`)})
 	}
 	if err != nil || !d.isLogin() {
 		return err

@@ -70,10 +70,11 @@ func (p *Pipeline) linkRoles(x *tokenRequest) error {
 	return nil
 }
 
-// linkSubscriptions returns the entries for each API in the token's audience.
+// linkSubscriptions returns the entries for each API in the token's audience, and sets x.isSandbox.
 func (x *tokenRequest) linkSubscriptions() (entries []string, err error) {
 	in, d := &x.in, &x.out
 	tenant := in.Tenant.GetId()
+	x.isSandbox = false // a request can be decided twice
 	if !slices.ContainsFunc(d.Audience, func(audience string) bool { return audience != in.Issuer && in.View.HasAPIWith(tenant, audience) }) {
 		return nil, nil
 	}
@@ -86,6 +87,7 @@ func (x *tokenRequest) linkSubscriptions() (entries []string, err error) {
 	if d.apiKey != nil {
 		caller = &policy.Caller{Holders: []string{subscription.OfApplication("", d.apiKey.GetApplication())}}
 	}
+	x.isSandbox = caller.IsSandbox
 	for _, audience := range d.Audience {
 		in.View.EachAudienceRule(tenant, oauth.NormalizeAudience(audience), func(api *state.AudienceRule) bool {
 			for _, holder := range caller.Holders {

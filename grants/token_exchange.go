@@ -135,10 +135,13 @@ func (g tokenExchange) findForeignKey(in *Input, s *presentedToken, out *Decisio
 	if !ok {
 		return nil, nil
 	}
-	const maxClientID = 255 // no longer one can be a key, or have a subscription
+	const maxClientID = 255
 	_, read := g.readClaims(m, s.external.claims)
-	if read.ClientID == "" || len(read.ClientID) > maxClientID {
+	if read.ClientID == "" {
 		return nil, nil
+	}
+	if len(read.ClientID) > maxClientID { // the new token could not name it, and would escape its blocks
+		return nil, errNotExchangeable("subject", "names a client whose ID has more than 255 bytes")
 	}
 	out.RootClient = subscription.ForeignRootClient(m.GetId(), read.ClientID)
 	key, err := in.View.Subscriber(state.RootClientRef(in.Tenant.GetId(), out.RootClient))

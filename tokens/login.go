@@ -80,7 +80,7 @@ func customOf(payload string) []byte {
 	isWSO2 := all["aut"] != nil
 	maps.DeleteFunc(all, func(name string, _ json.RawMessage) bool {
 		isFromRule := name == "typ" || name == "azp" && !isWSO2
-		return !isFromRule && oauth.ReservedClaim(strings.ToLower(name))
+		return !isFromRule && name != "key_type" && oauth.ReservedClaim(strings.ToLower(name))
 	})
 	var members []Claim
 	for _, name := range slices.Sorted(maps.Keys(all)) {

@@ -488,6 +488,10 @@ func (s *Service) Delete(ctx context.Context, v *state.View, dev *Developer, id 
 		return err
 	case err == nil && app.GetTenant() != dev.Tenant:
 		return s.decideShare(ctx, v, dev, id, state.ShareEnded, expect)
+	case err == nil && !dev.Admin:
+		if err := checkNothingPlacedByAdmin(v, app); err != nil {
+			return err
+		}
 	}
 	err = s.cfg.Propose.Commit(ctx, &command.DeleteApplication{Tenant: dev.Tenant, Id: id, Expect: expect, ByDeveloper: !dev.Admin})
 	if errors.Is(err, command.NotReady) {

@@ -106,7 +106,7 @@ func (s *Service) UpdateKey(ctx context.Context, v *state.View, dev *Developer, 
 	}
 	next := proto.CloneOf(r.key)
 	in.applyTo(next, settings)
-	next.ApprovedBy = approvedBy(ctx, dev)
+	noteAuthor(ctx, dev, r.app, next)
 	next.State = state.KeyPending
 	next.Step = stepUpdate
 	next.Error = ""
@@ -434,7 +434,7 @@ func (s *Service) MapKey(
 	}
 	k := &state.ApplicationKey{Tenant: app.GetTenant(), Application: app.GetId(), Id: name, KeyManager: m.GetName(),
 		KeyManagerId: managerID(m), KeyType: in.KeyType, State: state.KeyCreated, Mapped: true, ConsumerKey: consumerKey}
-	k.ApprovedBy = approvedBy(ctx, dev)
+	noteAuthor(ctx, dev, app, k)
 	if in.Managed {
 		if !isAdminOf(dev, m) {
 			return nil, &Refused{CodeForbidden, "only an administrator can let developers change a mapped client; leave managed out"}
@@ -504,6 +504,9 @@ func (s *Service) DeleteKey(
 	}
 	if err != nil {
 		return nil, err
+	}
+	if !dev.Admin && isLinkedByAdmin(k) {
+		return nil, errPlacedByAdmin(k.GetConsumerKey())
 	}
 	if k.GetState() == state.KeyPending && k.GetStep() == stepRegister {
 		return nil, &Refused{CodeInProgress, "the key is being created; wait until that succeeds or fails"}

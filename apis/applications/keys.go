@@ -208,7 +208,7 @@ func (s *Service) GenerateKey(ctx context.Context, v *state.View, dev *Developer
 	if err != nil {
 		return nil, err
 	}
-	approved := m.GetName() == match.Resident && approvedBy(ctx, dev) != "" &&
+	approved := m.GetName() == match.Resident && dev.Admin &&
 		(authz.HasUserGrant(in.GrantTypes) || len(in.Scopes)+len(settings[fieldResources]) > 0)
 	if approved || slices.ContainsFunc(in.Scopes, func(scope string) bool { return strings.HasPrefix(scope, oauth.OwnScopes) }) {
 		if err := authz.CheckEffectsIn(ctx, dev.Tenant, authz.Register); err != nil {
@@ -326,7 +326,7 @@ func (s *Service) storePendingKey(
 	k.State, k.Step, k.Error, k.Attempts = state.KeyPending, stepRegister, "", k.GetAttempts()+1
 	k.Until = s.cfg.Now().Add(workTimeout).UnixMilli()
 	in.applyTo(k, settings)
-	k.ApprovedBy = approvedBy(ctx, dev)
+	noteAuthor(ctx, dev, app, k)
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	return s.storeKey(ctx, k, old.GetGeneration(), false)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -16,13 +17,38 @@ import (
 	"github.com/keyraft/keyraft/tenants/authz"
 )
 
-// approvedBy returns the administrator's name to record as the approver of a new OAuth client. It returns "" if
-// the caller is not an administrator.
-func approvedBy(ctx context.Context, dev *Developer) string {
-	if !dev.Admin {
-		return ""
+// noteAuthor records in k who has asked for its present settings.
+func noteAuthor(ctx context.Context, dev *Developer, app *state.Application, k *state.ApplicationKey) {
+	k.ApprovedBy, k.ByMember = "", !dev.Admin && dev.Owner != app.GetOwner()
+	if dev.Admin {
+		k.ApprovedBy = cmp.Or(audit.ActorOf(ctx), "administrator")
 	}
-	return cmp.Or(audit.ActorOf(ctx), "administrator")
+}
+
+// errPlacedByAdmin keeps a developer from taking a client out of her application. Its secret would then work without the
+// application's limits, and after she has left.
+func errPlacedByAdmin(client string) error {
+	const text = "an administrator has put the client %q into this application, so ask one to take it out"
+	return &Refused{CodeForbidden, fmt.Sprintf(text, client)}
+}
+
+func isLinkedByAdmin(k *state.ApplicationKey) bool { return k.GetMapped() && k.EndsWithSuspension() }
+
+// checkNothingPlacedByAdmin returns an error if deleting the application would release such a client.
+func checkNothingPlacedByAdmin(v *state.View, app *state.Application) error {
+	keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
+	if at := slices.IndexFunc(keys, isLinkedByAdmin); at >= 0 {
+		return errPlacedByAdmin(keys[at].GetConsumerKey())
+	}
+	for _, id := range v.ClientsAssignedTo(app.GetTenant(), app.GetId()) {
+		isItsKey := func(k *state.ApplicationKey) bool {
+			return k.GetKeyManagerId() == 0 && (k.GetConsumerKey() == id || k.GetConsumerKey() == "") // or is about to be
+		}
+		if err == nil && !slices.ContainsFunc(keys, isItsKey) {
+			return errPlacedByAdmin(id)
+		}
+	}
+	return err
 }
 
 // isAdminOf reports whether the caller administers all clients of a key manager. A global key manager

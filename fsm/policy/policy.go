@@ -25,6 +25,7 @@ type Holder struct {
 	user    *state.User // nil until she has signed in
 
 	keyScopes  []string
+	hasNoRoles bool
 	isApproved bool // an administrator has chosen its scopes
 
 	// These are read from disk when a role is needed.
@@ -50,6 +51,7 @@ type Key struct {
 	Owner       *state.User        // nil unless a user owns it
 	Scopes      []string           // those that may include others
 	IsApproved  bool               // an administrator has chosen them
+	HasNoRoles  bool               // not even those of its owner
 	ForUsers    bool               // it never acts for itself
 }
 
@@ -57,7 +59,7 @@ type Key struct {
 func ForKey(v *state.View, tenant *state.Tenant, k Key) Holder {
 	return Holder{
 		v: v, tenant: tenant, keyScopes: k.Scopes, isApproved: k.IsApproved, forUser: k.ForUsers,
-		hasOwner: true, app: k.Application, owner: k.Owner,
+		hasNoRoles: k.HasNoRoles, hasOwner: true, app: k.Application, owner: k.Owner,
 	}
 }
 

@@ -117,7 +117,8 @@ func (h *Holder) hasRoleFor(name string) (bool, error) {
 	if scope, _ := h.v.Scope(h.tenant.GetId(), name); len(scope.GetRoles()) == 0 {
 		return true, nil
 	}
-	if h.isShared() || h.client != nil && !h.client.HasRolesOfOwner() {
+	lacksOwner := h.client != nil && !h.client.HasRolesOfOwner()
+	if h.isShared() || h.hasNoRoles || lacksOwner {
 		return false, nil
 	}
 	if !h.hasOwner {

@@ -862,7 +862,7 @@ type Subscriber struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Tenant  string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Name    string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`     // the client, in the form of Subscription.holder
-	Holder  string                 `protobuf:"bytes,3,opt,name=holder,proto3" json:"holder,omitempty"` // its application, or the agent at the top of its tree
+	Holder  string                 `protobuf:"bytes,3,opt,name=holder,proto3" json:"holder,omitempty"` // its application, the agent at the top of its tree, or itself while it goes on without its application
 	Sandbox bool                   `protobuf:"varint,4,opt,name=sandbox,proto3" json:"sandbox,omitempty"`
 	// Only for another key manager's client, whose server knows nothing of our rules.
 	Suspended     bool     `protobuf:"varint,5,opt,name=suspended,proto3" json:"suspended,omitempty"` // its application is

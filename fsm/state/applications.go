@@ -106,7 +106,7 @@ func (v *View) IsSuspended(c *Client) bool {
 		return false
 	}
 	row, err := v.Subscriber(ClientRef{Tenant: c.GetTenant(), ID: c.GetId()})
-	return err != nil || row != nil
+	return err != nil || row.GetHolder() != row.GetName()
 }
 
 // ListApplications returns up to limit applications of a tenant, starting after the given ID.
@@ -188,6 +188,29 @@ func (k *ApplicationKey) HasPlaceOf(other *ApplicationKey) bool {
 // only linked may be anybody's, so it goes on by itself.
 func (k *ApplicationKey) EndsWithSuspension() bool {
 	return !k.GetMapped() || k.GetManaged() || k.GetApprovedBy() != ""
+}
+
+// GoesOnWithout reports whether the key's client works by itself at present, because its application app is suspended.
+func (k *ApplicationKey) GoesOnWithout(app *Application) bool {
+	return app.GetSuspended() && !k.EndsWithSuspension()
+}
+
+// ClientIn returns the key's client, as its own tenant or one that the application is shared with knows it.
+func (k *ApplicationKey) ClientIn(tenant string) ClientRef {
+	return ClientRef{Tenant: tenant, KeyManager: k.GetKeyManagerId(), ID: k.GetConsumerKey()}
+}
+
+// ClientsAssignedTo returns the tenant's own clients that name an application, with or without a key. It looks at all clients.
+func (v *View) ClientsAssignedTo(tenant, application string) (ids []string) {
+	const size = 1000
+	for page := v.ListClients(tenant, "", size); len(page) > 0; page = v.ListClients(tenant, page[len(page)-1].GetId(), size) {
+		for _, c := range page {
+			if c.GetApplication() == application && c.GetSharedBy() == "" && c.GetAgent().Parent() == "" {
+				ids = append(ids, c.GetId())
+			}
+		}
+	}
+	return ids
 }
 
 // PendingChanges returns a tenant's client changes not yet sent to external key managers ("" = all tenants).

@@ -298,6 +298,7 @@ type ApplicationKey struct {
 	Mapped       bool                   `protobuf:"varint,7,opt,name=mapped,proto3" json:"mapped,omitempty"`                                   // the client existed before the key and is not deleted with it
 	Managed      bool                   `protobuf:"varint,8,opt,name=managed,proto3" json:"managed,omitempty"`                                 // mapped keys only: an administrator lets the developers change the client
 	ApprovedBy   string                 `protobuf:"bytes,9,opt,name=approved_by,json=approvedBy,proto3" json:"approved_by,omitempty"`          // administrator who requested the current settings; "": a developer did
+	ByMember     bool                   `protobuf:"varint,41,opt,name=by_member,json=byMember,proto3" json:"by_member,omitempty"`              // that developer was not the application's owner, and may lack the owner's roles
 	// Its creation.
 	State    string `protobuf:"bytes,10,opt,name=state,proto3" json:"state,omitempty"`  // pending, created, failed
 	Step     string `protobuf:"bytes,11,opt,name=step,proto3" json:"step,omitempty"`    // the step that is running or has failed
@@ -413,6 +414,13 @@ func (x *ApplicationKey) GetApprovedBy() string {
 		return x.ApprovedBy
 	}
 	return ""
+}
+
+func (x *ApplicationKey) GetByMember() bool {
+	if x != nil {
+		return x.ByMember
+	}
+	return false
 }
 
 func (x *ApplicationKey) GetState() string {
@@ -776,7 +784,7 @@ const file_fsm_state_applications_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value\"@\n" +
 	"\x10ApplicationShare\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x14\n" +
-	"\x05state\x18\x02 \x01(\tR\x05state\"\xc6\x06\n" +
+	"\x05state\x18\x02 \x01(\tR\x05state\"\xe3\x06\n" +
 	"\x0eApplicationKey\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x0e\n" +
@@ -788,7 +796,8 @@ const file_fsm_state_applications_proto_rawDesc = "" +
 	"\x06mapped\x18\a \x01(\bR\x06mapped\x12\x18\n" +
 	"\amanaged\x18\b \x01(\bR\amanaged\x12\x1f\n" +
 	"\vapproved_by\x18\t \x01(\tR\n" +
-	"approvedBy\x12\x14\n" +
+	"approvedBy\x12\x1b\n" +
+	"\tby_member\x18) \x01(\bR\bbyMember\x12\x14\n" +
 	"\x05state\x18\n" +
 	" \x01(\tR\x05state\x12\x12\n" +
 	"\x04step\x18\v \x01(\tR\x04step\x12\x14\n" +

@@ -309,11 +309,11 @@ func (r Rules) heldBackBy(name string) (users []Ref, err error) {
 	if err != nil || api == nil {
 		return nil, err
 	}
-	hasBlock, err := r.v.hasBlockedSubscription(api)
+	block, err := r.v.FindBlock(api.GetTenant(), api.GetName())
 	if err != nil {
 		return nil, err
 	}
-	restricts := !api.IsOpen() || hasBlock
+	restricts := !api.IsOpen() || block != nil
 	isGuarded := func(audience string) bool {
 		return restricts && slices.Contains(api.GetNormalAudience(), oauth.NormalizeAudience(audience))
 	}

@@ -58,6 +58,9 @@ func (s *Subscription) Access() subscription.Access {
 	return subscription.AllKeys
 }
 
+// IsBlock reports whether the subscription, which may be nil, is blocked.
+func (s *Subscription) IsBlock() bool { return s.GetState() == SubscriptionBlocked }
+
 // IsWaiting reports whether the subscription waits for a decision of the API's developer.
 func (s *Subscription) IsWaiting() bool {
 	return s.GetState() == SubscriptionRequested || s.GetState() == SubscriptionActive && s.GetWantsProduction()
@@ -74,10 +77,13 @@ func (v *View) Subscription(tenant, api, holder string) (*Subscription, error) {
 	return nilIfNotFound(rowAt(v, &Subscription{}, tableSubscriptions, tenant, api, holder))
 }
 
-func (v *View) hasBlockedSubscription(api *API) (bool, error) {
-	isBlocked := func(s *Subscription) bool { return s.GetState() == SubscriptionBlocked }
-	found, _, err := v.FindSubscriptions(api.GetTenant(), api.GetName(), "", Query{Limit: 1}, isBlocked)
-	return len(found) > 0, err
+// FindBlock returns one of the blocks at an API, or nil.
+func (v *View) FindBlock(tenant, api string) (*Subscription, error) {
+	found, _, err := v.FindSubscriptions(tenant, api, "", Query{Limit: 1}, (*Subscription).IsBlock)
+	if len(found) == 0 {
+		return nil, err
+	}
+	return found[0], err
 }
 
 // admitsMore reports whether the API a may admit somebody whom b refuses.

@@ -233,6 +233,13 @@ func (q *explainQuery) loadSubscriptions(v *state.View, caller *match.Caller) (e
 		}
 		change.Subscriptions = append(change.Subscriptions, keymanagers.PublishedSubscription(row))
 	}
+	if caller.IsUnnamed() && q.API != "" {
+		block, err := v.FindBlock(q.tenant, q.API)
+		if err != nil {
+			return err
+		}
+		change.Subscriptions = append(change.Subscriptions, keymanagers.PublishedSubscription(block))
+	}
 	q.rules, err = q.rules.WithChange(change)
 	return err
 }

@@ -151,7 +151,7 @@ func (d *decision) applyTo(api *state.API, s *state.Subscription) (err error) {
 	if d.ProductionRequested != nil {
 		s.WantsProduction = s.GetWantsProduction() && *d.ProductionRequested
 	}
-	s.State = cmp.Or(d.State, s.GetState())
+	s.State, s.SelfMade = cmp.Or(d.State, s.GetState()), s.GetSelfMade() && d.State == ""
 	return nil
 }
 

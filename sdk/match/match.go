@@ -110,6 +110,7 @@ const everyone = "*"
 type Table struct {
 	subscribers   index[*Subscriber]   // by tenant and name
 	subscriptions index[*Subscription] // by tenant and name
+	blocks        index[int]           // how many of them are blocked, by tenant and API
 
 	managers index[*Manager]  // by tenant (or global) and name
 	issuers  index[*Manager]  // external key managers, by tenant (or global) and issuer
@@ -249,7 +250,7 @@ func (t *Table) WithChange(c Change) (*Table, error) {
 		apis.put(key{a.Tenant, a.Name}, a)
 	}
 	next.subscribers = withSubscribers(t.subscribers, c.Subscribers)
-	next.subscriptions = withSubscriptions(t.subscriptions, c.Subscriptions)
+	next.subscriptions, next.blocks = t.withSubscriptions(c.Subscriptions)
 	next.managers = managers.done()
 	next.issuers = issuers.done()
 	next.own = own.done()

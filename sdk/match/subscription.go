@@ -73,6 +73,9 @@ type Caller struct {
 // KeyType returns PRODUCTION or SANDBOX.
 func (c *Caller) KeyType() string { return subscription.KeyType(c.IsSandbox) }
 
+// IsUnnamed reports whether the token names no client, so that it could be anybody's.
+func (c *Caller) IsUnnamed() bool { return c.holders[0] == "" }
+
 // FindCaller follows a token of the key manager m to its application, as the tenant knows it. It calls isUser only if
 // that decides about a scope.
 func (t *Table) FindCaller(tenant string, m *Manager, token Token, isUser func() bool) Caller {
@@ -123,6 +126,11 @@ func (t *Table) CheckSubscription(a *API, c *Caller) Verdict {
 	if a.Tenant == "" {
 		return Allowed
 	}
+	if c.IsUnnamed() {
+		if _, hasBlocks := t.blocks.get(key{a.Tenant, a.Name}); hasBlocks {
+			return SubscriptionBlocked
+		}
+	}
 	var buf [192]byte
 	access := subscription.None
 	for _, holder := range c.holders {
@@ -149,16 +157,30 @@ func withSubscribers(old index[*Subscriber], changed []*Subscriber) index[*Subsc
 	return next.done()
 }
 
-func withSubscriptions(old index[*Subscription], changed []*Subscription) index[*Subscription] {
-	next := old.newEditor()
-	for _, s := range changed {
-		if s.Access == subscription.None {
-			next.delete(key{s.Tenant, s.Name})
+func (t *Table) withSubscriptions(changed []*Subscription) (index[*Subscription], index[int]) {
+	all, blocks := t.subscriptions.newEditor(), t.blocks.newEditor()
+	count := func(s *Subscription, more int) {
+		if s == nil || s.Access < subscription.Blocked {
+			return
+		}
+		api, _ := subscription.SplitName(s.Name)
+		if n, _ := blocks.get(key{s.Tenant, api}); n+more > 0 {
+			blocks.put(key{s.Tenant, api}, n+more)
 		} else {
-			next.put(key{s.Tenant, s.Name}, s)
+			blocks.delete(key{s.Tenant, api})
 		}
 	}
-	return next.done()
+	for _, s := range changed {
+		old, _ := all.get(key{s.Tenant, s.Name})
+		count(old, -1)
+		count(s, 1)
+		if s.Access == subscription.None {
+			all.delete(key{s.Tenant, s.Name})
+		} else {
+			all.put(key{s.Tenant, s.Name}, s)
+		}
+	}
+	return all.done(), blocks.done()
 }
 
 // EachSubscriber calls fn for each subscriber in unspecified order, until fn returns false.

@@ -107,20 +107,23 @@ func (d apiDeveloper) checkScope(next *state.Scope) error {
 		return err
 	}
 	old, exists := d.v.Scope(tenant, name)
+	decidesAccess := !exists
 	for _, field := range changedFields(old, next) {
 		isRestriction := field == "roles" || field == "assigned_only"
+		decidesAccess = decidesAccess || isRestriction
 		isFirstOwner := !exists && field == "owner"
 		isAllowed := descriptiveFields[field] || isRestriction || isFirstOwner
 		if !isAllowed {
 			return forbid("an API developer cannot set %s of a scope", field)
 		}
 	}
-	if exists {
+	if !decidesAccess {
 		return nil
 	}
 	t, _ := d.v.Tenant(tenant)
 	isEverybodys := oauth.IsBuiltInScope(name) || d.v.MatchesScopePattern(t, name)
-	if !d.owns(next) || isEverybodys || strings.HasPrefix(name, oauth.OwnScopes) {
+	mayBeHers := d.owns(next) && !isEverybodys && !strings.HasPrefix(name, oauth.OwnScopes)
+	if !exists && !mayBeHers {
 		return forbid("the scope %.100s cannot be yours", name)
 	}
 	return d.eachOtherAPI(tenant, func(other *state.API) error { // it may name the scope of another key manager
@@ -150,7 +153,19 @@ func (d apiDeveloper) checkAPI(c *command.PutAPI) error {
 			return err
 		}
 	}
-	return cmp.Or(d.checkUsedScopes(old, next), d.checkAudiences(old, next), d.checkNeighbours(old, next))
+	return cmp.Or(d.checkName(old, next), d.checkUsedScopes(old, next), d.checkAudiences(old, next), d.checkNeighbours(old, next))
+}
+
+// checkName refuses the name of another's deleted API, whose requests a proxy may still send to its backend.
+func (d apiDeveloper) checkName(old, next *state.API) error {
+	if old != nil {
+		return nil
+	}
+	deleted, err := d.v.Deletion(next.GetTenant(), state.RefAPI, next.GetName())
+	if deleted != nil && !d.owns(deleted) {
+		return forbid("the name %.100s is that of a deleted API that was not yours", next.GetName())
+	}
+	return err
 }
 
 // checkUsedScopes keeps an API from offering another's scope to its subscribers. She may use the administrators' scopes

@@ -108,7 +108,7 @@ func TestDeleteApplicationWithMappedClient(t *testing.T) {
 		managed, active bool
 	}{
 		"developer":     {dev, dev, false, true},
-		"managed":       {&e.Client, dev, true, false},
+		"managed":       {&e.Client, &e.Client, true, false},
 		"administrator": {dev, &e.Client, false, false},
 	} {
 		app := dev.createApp(name)

@@ -347,16 +347,6 @@ func TestAnExchangedTokenKeepsTheLimitsOfAnotherServersKey(t *testing.T) {
 	assert.Equal(t, "invalid_target", gate.Expect(400, "POST", "/oauth2/token", form).Field("error"))
 }
 
-func TestABlockStaysWithAClientThatIsUnlinked(t *testing.T) {
-	t.Parallel()
-	b := newLedgerFixture(t)
-	app := b.createApp("Shop")
-	key := b.linkAtAcme(app, "PRODUCTION", "shop")
-	b.subscribe("ledger", object{"application": path.Base(app), "state": "blocked"})
-	b.Await(204, "DELETE", key, nil)
-	b.expectAtLedger("unlinked", gateway.SubscriptionBlocked, b.getAcmeToken("shop"))
-}
-
 func TestAnAPIDeveloperGetsNoScopeByNamingItFirst(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)

@@ -184,6 +184,10 @@ func (w *world) removeKey() {
 	a := w.pickApplication(anyApplication)
 	c := pick(w, w.clientsOf(a))
 	as, isDeveloper := w.byOwnerOrAdministrator(a, "deletes the key "+c.name+" of "+a.name)
+	if isDeveloper && c.linked { // by an administrator
+		w.attempt(as, "deleteApplicationKey", nil, a.id, c.key)
+		return
+	}
 	w.do(as, "deleteApplicationKey", nil, a.id, c.key)
 	w.deleteKey(c, isDeveloper)
 }
@@ -191,6 +195,10 @@ func (w *world) removeKey() {
 func (w *world) removeApplication() {
 	a := w.pickApplication(anyApplication)
 	as, isDeveloper := w.byOwnerOrAdministrator(a, "deletes "+a.name)
+	if isDeveloper && slices.ContainsFunc(w.clientsOf(a), func(c *client) bool { return c.linked }) {
+		w.attempt(as, "deleteApplication", nil, a.id)
+		return
+	}
 	w.do(as, "deleteApplication", nil, a.id)
 	w.deleteApplication(a, isDeveloper)
 }

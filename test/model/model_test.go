@@ -556,7 +556,10 @@ func (m *model) revokeApplication(a *application, t *tenant) {
 // deleteKey deletes a client that was made for an application. A linked one only leaves the application.
 func (m *model) deleteKey(c *client, byDeveloper bool) {
 	if c.linked {
-		m.passBlocksOn(c)
+		m.passBlocksOn(c, c.app.tenant)
+		if c.manager != nil && c.manager.isGlobal() {
+			m.passBlocksOn(c, c.app.sharedWith)
+		}
 		c.app, c.linked = nil, false
 		return
 	}
@@ -587,6 +590,9 @@ func (m *model) unshare(a *application) {
 			m.end(tokensOf(c, a.sharedWith))
 		} else { // the tenant trusts that server by itself
 			m.doubt(tokensOf(c, a.sharedWith))
+			if c.manager.isGlobal() {
+				m.passBlocksOn(c, a.sharedWith)
+			}
 		}
 	}
 	a.sharedWith = nil

@@ -83,7 +83,8 @@ func (a *api) admitsHolders(isSandbox bool, holders ...holder) bool {
 // admits reports whether a token may call the API, or whether a secret gets a token for it.
 func (a *api) admits(c *credential) bool {
 	if c.manager != nil && c.manager.clientClaim == "" {
-		return a.admitsHolders(false)
+		hasBlock := slices.ContainsFunc(a.subscriptions, func(s *subscription) bool { return s.state == blocked })
+		return !hasBlock && a.admitsHolders(false)
 	}
 	isSandbox, holders := c.client.isSandboxIn(a.tenant), []holder{c.client.holderIn(a.tenant)}
 	if c.root != nil {
@@ -115,6 +116,11 @@ func (m *model) setSubscription(a *api, next subscription) {
 			m.end(ground)
 		default: // a change of the API has locked them out before
 			m.doubt(ground)
+		}
+	}
+	if next.state == blocked && next.app != nil {
+		for _, c := range where(m.clientsOf(next.app), func(c *client) bool { return c.linked }) {
+			m.end(subscriptionOf(holder{client: c}, a, false)) // from before the link
 		}
 	}
 }
@@ -150,10 +156,10 @@ func (m *model) settleSubscriptions() {
 	}
 }
 
-// passBlocksOn gives a linked client the blocks of the application that it leaves.
-func (m *model) passBlocksOn(c *client) {
+// passBlocksOn gives a client the blocks of the application that it leaves in a tenant.
+func (m *model) passBlocksOn(c *client, t *tenant) {
 	for _, a := range m.apis {
-		if a.tenant == c.app.tenant && a.find(holder{app: c.app}).state == blocked {
+		if a.tenant == t && a.find(holder{app: c.app}).state == blocked {
 			m.setSubscription(a, subscription{holder: holder{client: c}, state: blocked})
 		}
 	}

@@ -1,0 +1,213 @@
+package api
+
+import (
+	"path"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/test/testutil/testokta"
+)
+
+// linkOwnClient lets somebody make a new client of Keyraft a key of the application. It returns the client and the key's path.
+func (b *gatewayFixture) linkOwnClient(by *Client, app, id, keyType string) (*Client, string) {
+	b.t.Helper()
+	secret := text(b.create("clients", object{"client_id": id}), "client_secret")
+	link := object{"key_type": keyType, "consumer_key": id, "consumer_secret": secret}
+	return b.AsClient(id, secret), app + "/keys/" + by.Await(201, "POST", app+"/map-keys", link).Field("id")
+}
+
+func (b *gatewayFixture) blockAtLedger(app string) string {
+	b.t.Helper()
+	return b.subscribe("ledger", object{"application": path.Base(app), "state": "blocked"})
+}
+
+func (c *Client) expectBlockAtLedger(what string) {
+	c.t.Helper()
+	refusal := c.Send("POST", "/oauth2/token", newForm("grant_type", "client_credentials", "resource", ledger))
+	assert.Contains(c.t, refusal.Body, "is blocked", what)
+}
+
+func TestABlockStaysWithAClientThatLeavesItsApplication(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	for way, leave := range map[string]func(app, key, backup string){
+		"unlinked": func(_, key, _ string) { b.Await(204, "DELETE", key, nil) },
+		"deleted":  func(app, _, _ string) { b.Await(204, "DELETE", app, nil) },
+		"restored": func(_, _, backup string) { b.restoreBackup(backup, "") },
+	} {
+		backup := b.takeBackup()
+		app := b.createApp(way)
+		key := b.linkAtAcme(app, "PRODUCTION", way)
+		b.blockAtLedger(app)
+		leave(app, key, backup)
+		later := b.partners["acme"].Token("k1", object{"aud": ledger, "azp": way, "iat": b.node.LocalView().Clock()/1000 + 5})
+		b.expectAtLedger(way, gateway.SubscriptionBlocked, later)
+	}
+	app := b.createApp("Shop")
+	assigned := b.createMachine("assigned", object{"application": path.Base(app)})
+	b.blockAtLedger(app)
+	b.Await(204, "DELETE", app, nil)
+	assigned.expectBlockAtLedger("a client without a key")
+}
+
+func TestABlockStaysInATenantThatAnApplicationLeaves(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"global": true})
+	f.addTenant("acme")
+	f.Await(201, "POST", "/t/acme/admin/v1/apis", object{"name": "ledger", "subscription": "open"})
+	for client, leave := range map[string]func(app string){
+		"unlinked": func(app string) { f.Await(204, "DELETE", app+"/keys/k", nil) },
+		"unshared": func(app string) { f.Await(200, "PATCH", app, object{"tenants": []string{}}) },
+	} {
+		app := apps + "/" + f.addKey(&f.Client, "default", client, true)
+		f.Await(200, "PATCH", app, object{"tenants": []string{"acme"}})
+		f.Await(201, "POST", "/t/acme/admin/v1/subscriptions", object{"api": "ledger", "application": path.Base(app), "state": "blocked"})
+		leave(app)
+		assert.Contains(t, f.Await(200, "GET", "/t/acme/admin/v1/subscriptions?state=blocked", nil).Body, `"client_id":"`+client+`"`)
+	}
+}
+
+func TestSuspendingAnApplicationLiftsNoLimitOfALinkedClient(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	developer := b.createDeveloper()
+	early, late := developer.createApp("Early"), developer.createApp("Late")
+	blockedBefore, _ := b.linkOwnClient(developer, early, "early", "PRODUCTION")
+	blockedAfter, _ := b.linkOwnClient(developer, late, "late", "PRODUCTION")
+	sandbox, _ := b.linkOwnClient(developer, late, "sandbox", "SANDBOX")
+	b.blockAtLedger(early)
+	for _, app := range []string{early, late} {
+		b.Await(200, "PATCH", app, object{"enabled": false})
+	}
+	blockedBefore.expectBlockAtLedger("blocked, then suspended")
+	refusal := sandbox.Send("POST", "/oauth2/token", newForm("grant_type", "client_credentials", "resource", ledger))
+	assert.Contains(t, refusal.Body, "has no sandbox")
+	blockedAfter.getLedgerToken()
+	b.blockAtLedger(late)
+	blockedAfter.expectBlockAtLedger("suspended, then blocked")
+}
+
+func TestADeveloperCannotReleaseAClientThatAnAdministratorHasPlaced(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	developer := b.createDeveloper()
+	linked, assigned, own := developer.createApp("Linked"), developer.createApp("Assigned"), developer.createApp("Own")
+	_, key := b.linkOwnClient(&b.Client, linked, "linked", "PRODUCTION")
+	b.createMachine("assigned", object{"application": path.Base(assigned)})
+	for _, at := range []string{key, linked, assigned} {
+		assert.Contains(t, developer.Expect(403, "DELETE", at, nil).Body, "ask one to take it out")
+	}
+	developer.Await(201, "POST", own+"/keys", keyRequest("resident", "PRODUCTION"))
+	b.linkOwnClient(developer, own, "hers", "SANDBOX")
+	assert.Contains(t, b.Expect(400, "PUT", "/admin/v1/clients/hers", object{"client_name": "Hers"}).Body, "is a key of the application")
+	developer.Await(204, "DELETE", own, nil)
+}
+
+func TestABlockEndsTheTokensFromBeforeALink(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	secret := text(b.create("clients", object{"client_id": "shop"}), "client_secret")
+	token, app := b.AsClient("shop", secret).getLedgerToken(), b.createApp("Shop")
+	b.Await(201, "POST", app+"/map-keys", object{"key_type": "PRODUCTION", "consumer_key": "shop", "consumer_secret": secret})
+	assert.False(t, b.isRevoked(token))
+	b.blockAtLedger(app)
+	assert.True(t, b.isRevoked(token))
+}
+
+func TestDeletingAnAPIEndsItsSubscribersTokens(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	shop := b.createMachine("shop", nil)
+	b.subscribe("ledger", object{"client_id": "shop"})
+	token := shop.getLedgerToken()
+	b.Await(204, "DELETE", "/admin/v1/apis/ledger", nil)
+	assert.True(t, b.isRevoked(token))
+}
+
+func TestATokenThatNamesNoClientMayBeTheBlockedOne(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	unnamed := b.partners["acme"].Token("k1", object{"aud": ledger, "azp": nil})
+	b.expectAtLedger("no block", "", unnamed)
+	first, second := b.blockAtLedger(b.createApp("Shop")), b.blockAtLedger(b.createApp("Till"))
+	b.Await(204, "DELETE", first, nil)
+	b.expectAtLedger("one block", gateway.SubscriptionBlocked, unnamed)
+	b.Await(200, "PATCH", second, object{"state": "active"})
+	b.expectAtLedger("lifted", "", unnamed)
+}
+
+func TestASandboxTokenSaysSo(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	b.patch("apis/ledger", 200, `{"sandbox":true}`)
+	app := b.createApp("Shop")
+	for keyType, want := range map[string]any{"SANDBOX": "SANDBOX", "PRODUCTION": nil} {
+		client, _ := b.linkOwnClient(&b.Client, app, "shop-"+keyType, keyType)
+		for _, format := range []string{"jwt", "opaque"} {
+			b.patch("clients/shop-"+keyType, 200, `{"access_token_format":"`+format+`"}`)
+			answer := client.Expect(200, "POST", "/oauth2/introspect", newForm("token", client.getLedgerToken())).JSON
+			assert.Equal(t, []any{true, want}, []any{answer["active"], answer["key_type"]}, "%s %s", keyType, format)
+		}
+	}
+}
+
+func TestOnlyADecisionFreesASubscriptionFromItsRole(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	b.patch("apis/ledger", 200, `{"subscription":"self_service","subscription_role":"boss"}`)
+	ann := text(b.create("users", object{"username": "ann"}), "id")
+	app := b.createApp("Shop", object{"owner": ann})
+	for _, step := range []struct{ patch, want string }{{`{}`, "requested"}, {`{"state":"active"}`, "active"}} {
+		b.patch("users/"+ann, 200, `{"roles":["boss"]}`)
+		id := b.Send("POST", subscriptions, object{"api": "ledger", "application": path.Base(app)}).Field("id")
+		b.patch("subscriptions/"+id, 200, step.patch)
+		b.patch("users/"+ann, 200, `{"roles":[]}`)
+		assert.Equal(t, step.want, b.Expect(200, "GET", "/admin/v1/subscriptions/"+id, nil).Field("state"), step.patch)
+	}
+}
+
+func TestAnAPIDeveloperCannotOpenAnothersAPI(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	kim := b.createAPIDeveloper("kim")
+	kim.Await(201, "POST", "/admin/v1/scopes", object{"name": "pay", "roles": []string{"boss"}})
+	b.patch("apis/ledger", 200, `{"resources":[{"path":"/*","scopes":["pay"]}]}`)
+	kim.Expect(403, "PATCH", "/admin/v1/scopes/pay", object{"roles": []string{}})
+	kim.Expect(200, "PATCH", "/admin/v1/scopes/pay", object{"description": "Pays"})
+
+	b.Await(204, "DELETE", "/admin/v1/apis/ledger", nil)
+	assert.Contains(t, kim.Expect(403, "POST", "/admin/v1/apis", object{"name": "ledger"}).Body, "a deleted API")
+	for range 2 {
+		kim.Await(201, "POST", "/admin/v1/apis", object{"name": "hers"})
+		kim.Await(204, "DELETE", "/admin/v1/apis/hers", nil)
+	}
+}
+
+func TestAMembersKeyWithoutScopesHasNoRestrictedOnes(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	other := testokta.Start(t)
+	b.addOkta("corp", other.URL)
+	b.create("scopes", object{"name": "pay", "roles": []string{"boss"}})
+	b.create("scopes", object{"name": "audit", "assigned_only": true})
+	b.create("groups", object{"name": "team"})
+	b.create("users", object{"username": "ann", "password": phrase, "roles": []string{"developer"}, "groups": []string{"team"}})
+	b.patch("tenants/default", 200, `{"grant_types":["password","client_credentials"]}`)
+	tool := b.createMachine("tool", object{"grant_types": []string{"password"}, "scope": "keyraft:applications", "skip_consent": true})
+	member := b.As("Bearer " + passwordGrant(tool, "ann", "keyraft:applications").Field("access_token"))
+	app := b.createApp("Shop", object{"groups": []string{"team"}})
+	withheldFrom := func(by *Client, keyType string) []string {
+		key := by.Await(201, "POST", app+"/keys", keyRequest("corp", keyType))
+		v := b.node.LocalView()
+		m, _ := v.KeyManager("default", "corp")
+		row, err := v.Subscriber(state.ClientRef{Tenant: "default", KeyManager: m.GetId(), ID: key.Field("consumer_key")})
+		require.NoError(t, err)
+		return row.GetWithheld()
+	}
+	assert.ElementsMatch(t, []string{"audit", "pay"}, withheldFrom(member, "PRODUCTION"))
+	assert.Empty(t, withheldFrom(&b.Client, "SANDBOX"))
+}
