@@ -7617,9 +7617,9 @@ paths:
       tags: [Cluster]
       summary: Rotate a cluster key
       description: |-
-        Values created with earlier versions stay valid until they expire. Use `emergency` if the key has leaked; only
-        `code` and `nonce` support it. For `code`, it invalidates existing codes, cookies, pushed requests and logins in
-        progress. For `nonce`, it invalidates existing nonces.
+        Values created with earlier versions stay valid until they expire. Use `emergency` if a key other than `ca`
+        has leaked. For `code`, it invalidates existing codes, cookies, pushed requests and logins in progress; for `tag`,
+        refresh tokens; for `nonce`, nonces; and for `hash`, cursors and the positions of gateways.
 
         A rotation of `ca` ends all join tokens and goes on in the background. Once the old version is listed as `retired`,
         every node refuses its certificates. The answer is 409 while a rotation is running or a member does not answer.

@@ -14,7 +14,7 @@ import (
 // Names of the secret keys that all nodes share for hashing and encryption.
 const (
 	KeyHash     = "hash"     // hashes stored secrets and opaque tokens
-	KeyTag      = "tag"      // the tag in opaque tokens
+	KeyTag      = "tag"      // the tag in opaque tokens and refresh tokens
 	KeyCode     = "code"     // seals codes, logins in progress and pushed requests
 	KeyNonce    = "nonce"    // DPoP nonces
 	KeyPairwise = "pairwise" // pairwise subjects; it never rotates
@@ -131,10 +131,15 @@ func (k *ClusterKeys) KeyByVersion(v *state.View, name string, version uint32) (
 	return nil, fmt.Errorf("the cluster has no version %d of key %q; what it hashed can't be checked any more", version, name)
 }
 
-// ForEachVersion calls fn for every version of the named key, newest first, until fn returns false. Use it to
-// check values from before a rotation.
+// ForEachVersion calls fn for every version of the named key, newest first, until fn returns false. Use it only
+// where a stored row must confirm the result, because a retired version may have leaked.
 func (k *ClusterKeys) ForEachVersion(v *state.View, name string, fn func(version uint32, key *seal.Key) bool) error {
 	return k.forEachVersion(v, name, true, fn)
+}
+
+// ForEachTrustedVersion is ForEachVersion without the retired versions. Use it where the key alone vouches for a caller's value.
+func (k *ClusterKeys) ForEachTrustedVersion(v *state.View, name string, fn func(version uint32, key *seal.Key) bool) error {
+	return k.forEachVersion(v, name, false, fn)
 }
 
 // forEachVersion calls fn with each decrypted version of the named key, newest first, until fn returns false.

@@ -84,7 +84,7 @@ func (r *RefreshTokens) FamilyID(v *state.View, token string) (string, error) {
 		return "", nil
 	}
 	genuine := false
-	err = r.shared.ForEachVersion(v, KeyTag, func(_ uint32, key *seal.Key) bool {
+	err = r.shared.ForEachTrustedVersion(v, KeyTag, func(_ uint32, key *seal.Key) bool {
 		tag := seal.ComputeTag(key, refreshTagLabel, raw[:refreshBody])
 		genuine = subtle.ConstantTimeCompare(tag[:], raw[refreshBody:refreshSize]) == 1
 		return !genuine

@@ -12,16 +12,14 @@ import (
 )
 
 // RotateShared creates and returns a new version of a symmetric key that all nodes share. Normally, values
-// protected by older versions stay valid. An emergency rotation invalidates existing codes, cookies and
-// nonces at once, but not stored data. Only KeyCode and KeyNonce allow an emergency rotation.
+// protected by older versions stay valid. An emergency rotation invalidates at once what the key alone vouches
+// for, such as codes, cookies and refresh tokens, but not stored data.
 func (j *KeyJob) RotateShared(ctx context.Context, name string, emergency bool) (*state.ClusterKey, error) {
 	switch {
 	case name == KeyPairwise:
 		return nil, oauth.InvalidRequest.With("pairwise never rotates: every user would get another subject at every client").WithField("name")
 	case !slices.Contains(SharedKeys(), name):
 		return nil, oauth.InvalidRequest.With("name must be hash, tag, code, nonce or ca").WithField("name")
-	case emergency && name != KeyCode && name != KeyNonce:
-		return nil, oauth.InvalidRequest.Withf("emergency applies only to code and nonce: the key %s cannot be used to forge anything; rotate it without emergency", name).WithField("emergency")
 	}
 	v, err := j.cfg.View(ctx, state.Linearizable)
 	if err != nil {

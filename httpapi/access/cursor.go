@@ -81,7 +81,7 @@ func (s Cursors) Open(v *state.View, label, text string) (string, error) {
 	}
 	var id string
 	found := false
-	err := s.Shared.ForEachVersion(v, tokens.KeyHash, func(_ uint32, key *seal.Key) bool {
+	err := s.Shared.ForEachTrustedVersion(v, tokens.KeyHash, func(_ uint32, key *seal.Key) bool {
 		id, found = openCursor(key, label, text, s.Now().Unix())
 		return !found
 	})

@@ -56,7 +56,7 @@ func (a *api) openHash(v *state.View, gw *caller, q *pollRequest) (position *com
 	if len(raw) != positionSize+tagSize {
 		return nil, nil
 	}
-	err = a.Shared.ForEachVersion(v, tokens.KeyHash, func(_ uint32, key *seal.Key) bool {
+	err = a.Shared.ForEachTrustedVersion(v, tokens.KeyHash, func(_ uint32, key *seal.Key) bool {
 		tag := positionTag(key, gw, cmp.Or(q.epoch, v.Epoch()), q.since, raw[:positionSize])
 		if subtle.ConstantTimeCompare(tag[:], raw[positionSize:]) == 1 {
 			position = &command.ReportLostHistory{

@@ -10,6 +10,7 @@ import (
 
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testfactor"
+	"github.com/keyraft/keyraft/tokens"
 )
 
 // TestClusterKeysRotate checks that existing values stay valid after each key rotates, and new values use the
@@ -80,9 +81,25 @@ func TestClusterKeysRotate(t *testing.T) {
 	for _, bad := range []string{"pairwise", "gossip", "x"} {
 		s.Await(400, "POST", "/admin/v1/cluster/keys/"+bad+"/rotate", "{}")
 	}
-	s.Await(400, "POST", "/admin/v1/cluster/keys/hash/rotate", `{"emergency":true}`)
+	rotate("hash", `{"emergency":true}`)
+	active(before)
 	s.Await(400, "POST", "/admin/v1/cluster/keys/ca/rotate", `{"emergency":true}`)
 	if got := rotate("ca", ""); got["version"] != 2.0 {
 		t.Errorf("the new CA is %v, want version 2", got)
 	}
+}
+
+func TestRetiredTagKeyForgesNoRefreshToken(t *testing.T) {
+	t.Parallel()
+	s := newDirectoryFixture(t)
+	stolen := s.node.LocalView()
+	s.Await(200, "POST", "/admin/v1/cluster/keys/tag/rotate", `{"emergency":true}`)
+	genuine := text(s.passwordLogin(200, "alice", phrase, "openid offline_access"), "refresh_token")
+	refresh := tokens.NewRefreshTokens(s.node.ClusterKeys)
+	grant, err := refresh.FamilyID(s.node.LocalView(), genuine)
+	require.NoError(t, err)
+	forged, _, err := refresh.AppendToken(nil, stolen, grant, 9)
+	require.NoError(t, err)
+	s.webToken(400, "grant_type", "refresh_token", "refresh_token", string(forged))
+	s.webToken(200, "grant_type", "refresh_token", "refresh_token", genuine)
 }

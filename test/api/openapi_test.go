@@ -545,7 +545,7 @@ func (h *openAPISuite) checkCluster() {
 	h.checkAdmin("POST", "cluster/sealing-keys/reseal?x=1", nil, 400)
 	h.checkAdmin("POST", "cluster/keys/tag/rotate", nil, 200)
 	h.checkAdmin("POST", "cluster/keys/pairwise/rotate", nil, 400)
-	h.checkAdmin("POST", "cluster/keys/hash/rotate", map[string]any{"emergency": true}, 400)
+	h.checkAdmin("POST", "cluster/keys/ca/rotate", map[string]any{"emergency": true}, 400)
 	h.checkAdmin("DELETE", "cluster/members/nobody", nil, 404)
 	h.checkAdmin("DELETE", "cluster/members/second?force=perhaps", nil, 400)
 	h.checkAdmin("DELETE", "cluster/members/second", nil, 204)

@@ -104,7 +104,7 @@ type rotateFlags struct {
 // flagsOfRotations lists the flags that apply to each kind of key.
 var flagsOfRotations = map[string][]string{
 	"signing": {"emergency", "alg", "signer", "wait", "timeout"}, "saml": {"emergency"}, "code": {"emergency"}, "nonce": {"emergency"},
-	"gossip": {"pool"},
+	"hash": {"emergency"}, "tag": {"emergency"}, "gossip": {"pool"},
 }
 
 // emergencyWarnings says what an emergency rotation of each kind ends.
@@ -113,6 +113,8 @@ var emergencyWarnings = map[string]string{
 	"saml":    "SAML applications and providers will reject this tenant until they have its new metadata.",
 	"code":    "All users who are signed in or signing in will have to sign in again.",
 	"nonce":   "Clients with DPoP will have to repeat one request.",
+	"tag":     "All refresh tokens end, so their users will have to sign in again.",
+	"hash":    "Gateways will load all revocations again. Stored secrets stay valid.",
 }
 
 func newKeyRotateCommand(io console, dial dialer) *cobra.Command {
@@ -132,8 +134,8 @@ func newKeyRotateCommand(io console, dial dialer) *cobra.Command {
   ca       the certificates between nodes; it needs every member, and ends all join tokens
   gossip   the gossip among nodes and with gateways
 
-If a signing, saml, code or nonce key has leaked, --emergency ends at once what it has
-protected. For signing, that replaces all keys of the tenant, and its SAML keys too. Verifiers
+If a key other than ca and gossip has leaked, --emergency ends at once what could be forged
+with it. For signing, that replaces all keys of the tenant, and its SAML keys too. Verifiers
 other than gateways keep the old keys until you clear their caches or restart them.
 
 For the sealing key, see 'keyraft operator key reseal'. After a break-in, run
