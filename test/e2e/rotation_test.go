@@ -2,14 +2,15 @@ package e2e
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -154,17 +155,24 @@ func TestRotateAllAfterABreakIn(t *testing.T) {
 	assert.Equal(t, http.StatusUnauthorized, must(g.Validate(t.Context(), stolen))(t).Status)
 	g.assertResult(t, must(nodes[1].IssueToken(w.stepContext(), w.client, ""))(t), http.StatusNoContent, "")
 	assert.Equal(t, "invalid_grant", v.redeem(t, n1, code).Error)
+	assert.Regexp(t, `(?s)key code.*signing.*tenant default.*sessions.*tenant acme.*admin tokens again.*join tokens`, report)
 
-	since := regexp.MustCompile(`--since ([\dTZ:-]+)`).FindStringSubmatch(report)[1]
-	before = listKeys()
-	var again struct {
-		Steps []struct{ Step, Outcome string }
-	}
-	got := w.cli(n1, "", "operator", "key", "rotate-all", "--yes", "--since", since, "--output", "json")
-	require.NoError(t, json.Unmarshal([]byte(got.out), &again), got.err)
-	require.Greater(t, len(again.Steps), 9)
-	for _, step := range again.Steps[1:] {
-		assert.Equal(t, "done before", step.Outcome, step.Step)
-	}
-	assert.Equal(t, before, listKeys())
+	// Somebody goes on making changes until the run has ended.
+	running, stop := context.WithCancel(t.Context())
+	var intruder sync.WaitGroup
+	var other struct{ Token string }
+	api := proc.API{Base: n1.Base, Token: w.admin, HTTP: n1.HTTP}
+	require.NoError(t, api.Write(running, "POST", "/admin/v1/admin-tokens", map[string]string{"name": "other"}, &other))
+	api.Token = other.Token
+	intruder.Go(func() {
+		for i := 0; running.Err() == nil; i++ {
+			_ = api.Call(running, "POST", "/admin/v1/roles", map[string]string{"name": fmt.Sprint("planted-", i)}, nil)
+			time.Sleep(50 * time.Millisecond)
+		}
+	})
+	report = rotateAll(1, "--yes", "--timeout", "30s")
+	stop()
+	intruder.Wait()
+	assert.Contains(t, report, "create role planted-")
+	assert.NotContains(t, report, "rotate cluster key")
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 	"github.com/keyraft/keyraft/sdk/admin"
+	"github.com/keyraft/keyraft/sdk/match"
 )
 
 // settleTimeout limits the wait for a rotation that the leader finishes in the background.
@@ -25,46 +26,42 @@ type fullRotation struct {
 	dryRun   bool
 	tokenOut string
 	timeout  string // for the gateways' confirmation
-	since    int64  // Unix seconds; a key that was created since is not replaced again
 	tenants  []string
+	tokenIDs []string // of the admin tokens that the run has created
 
-	Steps  []stepResult `json:"steps"`
-	Resume string       `json:"resume_with,omitempty"`
-	ToDo   []string     `json:"left_to_you"`
+	Steps  []stepResult       `json:"steps"`
+	Others []admin.AuditEntry `json:"changes_by_others,omitempty"`
+	ToDo   []string           `json:"left_to_you"`
 }
 
 // rotationStep replaces one kind of key.
 type rotationStep struct {
 	name string
-	// isDone reports whether an earlier run has done it. If it is nil, the step runs every time.
-	isDone func(ctx context.Context) (bool, error)
-	run    func(ctx context.Context) error
+	run  func(ctx context.Context) error
 }
 
 type stepResult struct {
 	Step    string `json:"step"`
-	Outcome string `json:"outcome"` // done, done before, planned or failed
+	Outcome string `json:"outcome"` // done, planned or failed
 	Error   string `json:"error,omitempty"`
 }
 
 func newRotateAllCommand(io console, dial dialer) *cobra.Command {
 	var prompt confirmation
-	var since string
 	r := &fullRotation{}
 	cmd := &cobra.Command{
 		Use:   "rotate-all",
 		Short: "Replace every key after a break-in, and list what is left to you",
 		Long: `Replace every key that an intruder on a node may have: the CA, the signing and SAML keys of
-all tenants, the cluster keys and the gossip keys, and with --token-out all admin tokens. If
-the nodes have a new sealing key, it first encrypts everything anew. At the end it lists what
-only you can do.
+all tenants, the cluster keys and the gossip keys, and with --token-out all admin tokens. End
+all sessions, tokens and API keys that Keyraft has issued. If the nodes have a new sealing
+key, it first encrypts everything anew. At the end it lists what only you can do.
 
 First remove the compromised node with 'keyraft operator remove', or it learns the new keys.
 With the setting peers, also take it off that list and replace the join secret, or it joins again.
-Clients will need new tokens, and users must sign in again.
 
-The command is safe to repeat. To go on after an interruption without replacing any key
-twice, give the --since that it prints at the start.`,
+The command fails if anybody else has changed something meanwhile, and lists those changes.
+After a failure or an interruption, repeat it: an old key may have exposed a new one.`,
 		Example: "  keyraft operator key rotate-all --dry-run\n  keyraft operator key rotate-all --token-out admin.token",
 		Args:    requireArgs(),
 		RunE: dial.forCluster().withAPI(func(cmd *cobra.Command, api *api, _ []string) (err error) {
@@ -75,13 +72,6 @@ twice, give the --since that it prints at the start.`,
 			if cmd.Flags().Changed("token-out") && r.tokenOut == "" {
 				return usage.Errorf("--token-out is empty; name the file for the new admin token")
 			}
-			if cmd.Flags().Changed("since") {
-				at, err := time.Parse(time.RFC3339, since)
-				if err != nil {
-					return usage.Errorf("--since needs the time that the interrupted run has printed, such as 2030-01-31T12:00:00Z")
-				}
-				r.since = at.Unix()
-			}
 			return r.runAll(cmd.Context(), func(warning string) error { return prompt.confirm(io, warning) })
 		}),
 	}
@@ -89,8 +79,7 @@ twice, give the --since that it prints at the start.`,
 	fl := cmd.Flags()
 	fl.BoolVar(&r.dryRun, "dry-run", false, "list the steps and what is left to you, and change nothing")
 	fl.StringVar(&r.tokenOut, "token-out", "", "write a new admin token to this `file`, and delete all other admin tokens, also those of tenants")
-	fl.StringVar(&since, "since", "", "go on with the run that began at this `time`: keep the keys that were created since")
-	fl.StringVar(&r.timeout, "timeout", "5s", "how long to wait for the gateways to confirm each tenant's new keys")
+	fl.StringVar(&r.timeout, "timeout", "5s", "how long to wait for the gateways to confirm each step of a tenant")
 	return cmd
 }
 
@@ -103,19 +92,23 @@ func (r *fullRotation) runAll(ctx context.Context, confirm func(warning string) 
 	if err != nil {
 		return err
 	}
+	var start admin.AuditFeed
 	if !r.dryRun {
 		warning := "This replaces all keys of the cluster with the members " + oneLine(strings.Join(members, ", ")) +
-			". None of them may be compromised. Clients will need new tokens, and users must sign in again."
+			". None of them may be compromised. All API keys end, clients will need new tokens, and users must sign in again."
 		if r.tokenOut != "" {
 			warning += " All present admin tokens end."
 		}
 		if err := confirm(warning); err != nil {
 			return err
 		}
-		if err := r.announce(ctx); err != nil {
+		if err := r.sendAs(ctx, admin.ReadClusterAuditFeed(&admin.ReadClusterAuditFeedParams{After: "now"}), &start); err != nil {
 			return err
 		}
 	}
+	steps = append(steps, rotationStep{"check that nobody else has changed anything meanwhile", func(ctx context.Context) error {
+		return r.checkAudit(ctx, start.Position)
+	}})
 	failed := 0
 	for _, step := range steps {
 		result := r.runStep(ctx, step)
@@ -132,7 +125,7 @@ func (r *fullRotation) runAll(ctx context.Context, confirm func(warning string) 
 	if err := r.printRest(ctx); err != nil || failed == 0 {
 		return err
 	}
-	return fmt.Errorf("%d of %d steps have failed; mend the cause, and repeat the command %s", failed, len(steps), r.Resume)
+	return fmt.Errorf("%d of %d steps have failed; mend the cause, and repeat the command", failed, len(steps))
 }
 
 // checkMembers returns the IDs of all members. A stolen node that was only switched off must not stay one.
@@ -148,76 +141,59 @@ func (r *fullRotation) checkMembers(ctx context.Context) (ids []string, err erro
 	return ids, err
 }
 
-// announce says how to resume the run. Keys are dated in whole seconds, so a new run begins with the node's next second.
-func (r *fullRotation) announce(ctx context.Context) error {
-	var status struct {
-		Clock int64 `json:"clock_ms"`
-	}
-	if err := r.sendAs(ctx, admin.ClusterStatus(), &status); err != nil {
-		return err
-	}
-	began := r.since
-	if began == 0 {
-		began = status.Clock/1000 + 1
-		time.Sleep(time.Duration(began*1000-status.Clock) * time.Millisecond)
-	}
-	r.Resume = "with --since " + time.Unix(began, 0).UTC().Format(time.RFC3339)
-	if r.tokenOut != "" {
-		r.Resume += ", and with the admin token in " + r.tokenOut + " once that is written"
-	}
-	r.io.warn("If this is interrupted, repeat it " + r.Resume + ".")
-	return nil
-}
-
 func (r *fullRotation) runStep(ctx context.Context, step rotationStep) stepResult {
-	var isDone bool
-	var err error
-	if r.since != 0 && step.isDone != nil {
-		isDone, err = step.isDone(ctx)
-	}
-	if err == nil && !isDone && !r.dryRun {
-		err = step.run(ctx)
-	}
-	switch {
-	case err != nil:
-		return stepResult{step.name, "failed", err.Error()}
-	case isDone:
-		return stepResult{Step: step.name, Outcome: "done before"}
-	case r.dryRun:
+	if r.dryRun {
 		return stepResult{Step: step.name, Outcome: "planned"}
+	}
+	if err := step.run(ctx); err != nil {
+		return stepResult{step.name, "failed", err.Error()}
 	}
 	return stepResult{Step: step.name, Outcome: "done"}
 }
 
-// plan returns the steps. The first ones shut the intruder out, so that he can neither learn nor undo the later ones.
+// plan returns the steps. A credential goes after those that can create it: the key code gets tokens signed, a signed token
+// creates admin tokens, and those create join tokens. An admin token or a member can get all of them, so these go first and last.
 func (r *fullRotation) plan(ctx context.Context) (steps []rotationStep, err error) {
 	if r.tenants, err = r.listTenants(ctx); err != nil {
 		return nil, err
 	}
-	if r.tokenOut != "" {
-		steps = append(steps, rotationStep{name: "replace all admin tokens", run: r.replaceAdminTokens})
+	replaceAdminTokens := func(title string) {
+		if r.tokenOut != "" {
+			steps = append(steps, rotationStep{title, r.replaceAdminTokens})
+		}
 	}
-	steps = append(steps, rotationStep{name: "encrypt everything with the nodes' first sealing key", run: r.reseal})
-	steps = append(steps, r.clusterKeyStep("replace the cluster CA", "ca", 1, admin.RotateClusterKey("ca", admin.RotateClusterKeyJSONBody{})))
-	for _, tenant := range r.tenants {
-		steps = append(steps, r.signingKeyStep(tenant))
-	}
+	rotateCA := admin.RotateClusterKey("ca", admin.RotateClusterKeyJSONBody{})
+	replaceAdminTokens("replace all admin tokens")
+	steps = append(steps, rotationStep{"encrypt everything with the nodes' first sealing key", r.reseal},
+		r.clusterKeyStep("replace the cluster CA", "ca", 1, rotateCA))
 	for _, name := range []string{"code", "nonce", "hash", "tag"} {
-		body := admin.RotateClusterKeyJSONBody{Emergency: slices.Contains(flagsOfRotations[name], "emergency")}
-		steps = append(steps, r.clusterKeyStep("replace the cluster key "+name, name, 1, admin.RotateClusterKey(name, body)))
+		rotate := admin.RotateClusterKey(name, admin.RotateClusterKeyJSONBody{Emergency: true})
+		steps = append(steps, r.clusterKeyStep("replace the cluster key "+name, name, 1, rotate))
 	}
+	rotate := admin.RotateKey(&admin.RotateKeyParams{Wait: "gateways", Timeout: r.timeout}, admin.RotateKeyRequest{Emergency: new(true)})
+	revoke := admin.CreateRevocation(&admin.CreateRevocationParams{Wait: "gateways", Timeout: r.timeout},
+		admin.RevocationRequest{All: new(true), KeyManager: match.Resident})
+	for _, tenant := range r.tenants {
+		steps = append(steps, r.tenantStep("replace the signing and SAML keys", tenant, rotate),
+			r.tenantStep("end all sessions, tokens and API keys", tenant, revoke))
+	}
+	replaceAdminTokens("replace all admin tokens again")
 	gossip := func(pool string) admin.Operation {
 		return admin.RotateGossipKeys(admin.RotateGossipRequest{Pool: pool})
 	}
-	return append(steps, r.clusterKeyStep("replace the nodes' gossip key", "gossip", 1, gossip("nodes")),
+	return append(steps, r.clusterKeyStep("replace the cluster CA again, which ends all join tokens", "ca", 1, rotateCA),
+		r.clusterKeyStep("replace the nodes' gossip key", "gossip", 1, gossip("nodes")),
 		r.clusterKeyStep("replace the gateways' gossip key", "gateway-gossip", 2, gossip("gateways")), // the previous one stays valid
 	), nil
 }
 
+// listTenants puts the tenant default first, because its tokens may administer the others.
 func (r *fullRotation) listTenants(ctx context.Context) (ids []string, err error) {
 	tenants, err := listAs[struct{ ID, State string }](ctx, r.api, admin.ListTenants(nil))
 	for _, t := range tenants {
-		if t.State != "deleting" {
+		if t.ID == "default" {
+			ids = slices.Insert(ids, 0, t.ID)
+		} else if t.State != "deleting" {
 			ids = append(ids, t.ID)
 		}
 	}
@@ -234,7 +210,7 @@ func (r *fullRotation) replaceAdminTokens(ctx context.Context) error {
 		_, errDelete := r.send(ctx, admin.DeleteOperatorToken(fresh.ID))
 		return errors.Join(err, errDelete)
 	}
-	r.token = newSecret(fresh.Token)
+	r.token, r.tokenIDs = newSecret(fresh.Token), append(r.tokenIDs, fresh.ID)
 	if err := r.deleteTokens(ctx, fresh.ID, admin.ListOperatorTokens(nil), func(id string) admin.Operation {
 		return admin.DeleteOperatorToken(id)
 	}); err != nil {
@@ -275,45 +251,68 @@ func (r *fullRotation) reseal(ctx context.Context) error {
 	return checkResealed(answer)
 }
 
-// signingKeyStep fails unless every gateway confirms. The keys are replaced all the same, so a repetition goes on.
-func (r *fullRotation) signingKeyStep(tenant string) rotationStep {
-	return rotationStep{
-		name: "replace the signing and SAML keys of the tenant " + tenant,
-		isDone: func(ctx context.Context) (bool, error) {
-			keys, err := listAs[datedKey](ctx, r.inTenant(tenant), admin.ListKeys(nil))
-			isOld := func(k datedKey) bool { return k.State != "revoked" && k.CreatedAt < r.since }
-			return len(keys) > 0 && !slices.ContainsFunc(keys, isOld), err
-		},
-		run: func(ctx context.Context) error {
-			rotate := admin.RotateKey(&admin.RotateKeyParams{Wait: "gateways", Timeout: r.timeout}, admin.RotateKeyRequest{Emergency: new(true)})
-			var receipt admin.Revocation
-			if err := r.inTenant(tenant).sendAs(ctx, rotate, &receipt); err != nil || receipt.Complete != nil && *receipt.Complete {
-				return err
-			}
-			return fmt.Errorf("they are replaced, but not every gateway has confirmed it; see 'keyraft token receipt --tenant %s'", tenant)
-		},
-	}
+// tenantStep sends a request that answers with a receipt, and fails unless that is complete.
+func (r *fullRotation) tenantStep(title, tenant string, op admin.Operation) rotationStep {
+	return rotationStep{title + " of the tenant " + tenant, func(ctx context.Context) error {
+		var receipt admin.Revocation
+		if err := r.inTenant(tenant).sendAs(ctx, op, &receipt); err != nil || receipt.Complete != nil && *receipt.Complete {
+			return err
+		}
+		return fmt.Errorf("it is done, but not every gateway has confirmed it; see 'keyraft token receipt --tenant %s'", tenant)
+	}}
 }
 
-// datedKey holds the fields that the lists of all kinds of keys share.
-type datedKey struct {
-	Name, State string
-	CreatedAt   int64 `json:"created_at"`
+// checkAudit fails if the audit logs show a change after the position that is not the run's. The intruder's keys work until
+// their step, and no rotation undoes what he has made with them.
+func (r *fullRotation) checkAudit(ctx context.Context, position string) error {
+	var entries []admin.AuditEntry
+	for page := (admin.AuditFeed{Position: position, More: true}); page.More; {
+		read := admin.ReadClusterAuditFeed(&admin.ReadClusterAuditFeedParams{After: page.Position, Limit: 1000})
+		page = admin.AuditFeed{}
+		if err := r.sendAs(ctx, read, &page); err != nil {
+			return err
+		}
+		if page.Missed > 0 {
+			return errors.New("rows of the audit log have been deleted with their tenant")
+		}
+		entries = append(entries, page.Items...)
+	}
+	if r.Others = findChangesByOthers(entries, r.tokenIDs); len(r.Others) > 0 {
+		return fmt.Errorf("others have made changes (%d); undo those that may be the intruder's", len(r.Others))
+	}
+	return nil
 }
+
+// findChangesByOthers leaves out the rows of the run and of the server itself, and those that give no lasting access.
+func findChangesByOthers(entries []admin.AuditEntry, tokenIDs []string) []admin.AuditEntry {
+	actors := []string{"keyraft"}
+	for _, id := range tokenIDs {
+		actors = append(actors, "token "+id)
+	}
+	// Without a new token, the run is known by its rotations. If somebody else's comes first, the run's own rows fail the check.
+	isRotation := func(e admin.AuditEntry) bool { return e.Row.Action == "rotate" && e.Row.Kind == "cluster key" }
+	if i := slices.IndexFunc(entries, isRotation); i >= 0 && len(tokenIDs) == 0 {
+		actors = append(actors, entries[i].Row.Actor)
+	}
+	return slices.DeleteFunc(entries, func(e admin.AuditEntry) bool {
+		createsOwnToken := e.Row.Action == "create" && e.Row.Kind == "admin token" && slices.Contains(tokenIDs, e.Row.Target)
+		givesNothing := slices.Contains([]string{"accept", "refuse", "lock", "reuse", "revoke"}, e.Row.Action)
+		return createsOwnToken || givesNothing || slices.Contains(actors, e.Row.Actor)
+	})
+}
+
+// keyVersion is one version of a cluster key.
+type keyVersion struct{ Name, State string }
 
 // clusterKeyStep sends rotate the given number of times, and waits until the cluster has finished each rotation.
 func (r *fullRotation) clusterKeyStep(title, name string, times int, rotate admin.Operation) rotationStep {
 	return rotationStep{
 		name: title,
-		isDone: func(ctx context.Context) (bool, error) {
-			versions, err := r.awaitSettled(ctx, name)
-			return len(versions) > times && versions[len(versions)-times].CreatedAt >= r.since, err
-		},
 		run: func(ctx context.Context) error {
-			_, err := r.awaitSettled(ctx, name) // an interrupted run may have begun a rotation
+			err := r.awaitSettled(ctx, name) // an interrupted run may have begun a rotation
 			for i := 0; i < times && err == nil; i++ {
 				if _, err = r.send(ctx, rotate); err == nil {
-					_, err = r.awaitSettled(ctx, name)
+					err = r.awaitSettled(ctx, name)
 				}
 			}
 			return err
@@ -321,22 +320,22 @@ func (r *fullRotation) clusterKeyStep(title, name string, times int, rotate admi
 	}
 }
 
-// awaitSettled returns the versions of a cluster key, oldest first, once no rotation of it is running.
-func (r *fullRotation) awaitSettled(ctx context.Context, name string) ([]datedKey, error) {
-	isUnsettled := func(k datedKey) bool { return k.State == "next" || k.State == "accepted" && name == "ca" }
+// awaitSettled waits until no rotation of a cluster key is running.
+func (r *fullRotation) awaitSettled(ctx context.Context, name string) error {
+	isUnsettled := func(k keyVersion) bool { return k.State == "next" || k.State == "accepted" && name == "ca" }
 	for deadline := time.Now().Add(settleTimeout); time.Now().Before(deadline); {
-		keys, err := listAs[datedKey](ctx, r.api, admin.ListClusterKeys(nil))
-		keys = slices.DeleteFunc(keys, func(k datedKey) bool { return k.Name != name })
+		keys, err := listAs[keyVersion](ctx, r.api, admin.ListClusterKeys(nil))
+		keys = slices.DeleteFunc(keys, func(k keyVersion) bool { return k.Name != name })
 		if err != nil || !slices.ContainsFunc(keys, isUnsettled) {
-			return keys, err
+			return err
 		}
 		select {
 		case <-ctx.Done():
-			return nil, ctx.Err()
+			return ctx.Err()
 		case <-time.After(250 * time.Millisecond):
 		}
 	}
-	return nil, errors.New("the rotation waits for a member; the leader's log names it")
+	return errors.New("the rotation waits for a member; the leader's log names it")
 }
 
 // inTenant returns a client for the paths of a tenant.

@@ -27,7 +27,14 @@ func (r *fullRotation) printRest(ctx context.Context) (err error) {
 	if r.out.json {
 		return r.out.value(r)
 	}
-	text := "\nOnly you can do the rest:\n"
+	text := ""
+	if len(r.Others) > 0 {
+		text = "\nChanges by others during the run:\n"
+	}
+	for _, e := range r.Others {
+		text += "  " + oneLine(fmt.Sprintf("%s: %s %s %s (tenant %s)", e.Row.Actor, e.Row.Action, e.Row.Kind, e.Row.Target, e.Tenant)) + "\n"
+	}
+	text += "\nOnly you can do the rest:\n"
 	for i, task := range r.ToDo {
 		text += fmt.Sprintf("%3d. %s\n", i+1, oneLine(task))
 	}
@@ -45,7 +52,7 @@ func (r *fullRotation) listRest(ctx context.Context) (tasks []string, err error)
 	for _, k := range sealing.Items {
 		if k.State == "active" {
 			tasks = append(tasks, "If the intruder has had the sealing key "+k.ID+", he can read the new keys in any backup. Give the nodes a new one, "+
-				"as 'keyraft operator key reseal --help' says, and run this command again without --since.")
+				"as 'keyraft operator key reseal --help' says, and run this command again.")
 		} else {
 			tasks = append(tasks, "Remove the sealing key "+k.ID+" from every node, once 'keyraft operator key list sealing' shows it as unused.")
 		}
@@ -59,12 +66,17 @@ func (r *fullRotation) listRest(ctx context.Context) (tasks []string, err error)
 		"Restart every verifier that is no gateway, or clear its cache of keys: APIs with their own JWT library, brokers, proxies, "+
 			"other clusters and applications that check ID tokens. Each accepts forged tokens until then. Purge /oauth2/jwks from any CDN "+
 			"first, replace copied keys, and test each with an old and a new token.",
-		"End the refresh tokens, opaque tokens and API keys that the node has seen, with 'keyraft token revoke --all' in each tenant.")
+		"Have developers create new API keys. If the node has seen tokens of other key managers, end them with "+
+			"'keyraft token revoke --all --key-manager NAME'.")
 	named, err := r.listNamedRest(ctx)
 	return append(append(tasks, named...),
 		"Replace what the node had in its settings: the API certificate's key, the join secret, and the credentials for mail, backups and HSMs.",
-		"Rotate the secrets of clients ('keyraft client rotate-secret'), above all with client_secret_jwt. Have users set up their "+
-			"authenticator apps again, and change the passwords that they have typed meanwhile.",
+		"Rotate the secrets of clients ('keyraft client rotate-secret'), above all with client_secret_jwt. Replace initial access "+
+			"tokens and registration access tokens too.",
+		"Have all users change their passwords, because the node had their hashes, and set up their authenticator apps and recovery codes again.",
+		"At other key managers, replace the client secrets and registration access tokens of the applications' keys. At identity "+
+			"providers with recheck_after, revoke the refresh tokens that Keyraft holds for users.",
+		"If clients have pairwise subjects, assume that the intruder can link them to your users. That key cannot be replaced.",
 		"Read 'keyraft audit' for what the intruder has changed, which no rotation undoes. Then take a new backup."), err
 }
 
