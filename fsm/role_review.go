@@ -28,12 +28,14 @@ type roleReview struct {
 	before *state.View // only its roles, groups, scopes and providers are older than the command
 
 	roles    []string // that somebody may have lost
+	groups   []string // that have been deleted or renamed
 	narrowed []string // scopes that fewer roles give now, or that needed none before
 	closed   []string // those of narrowed that any user may have lost
 	scopes   []string // see restrictedScopes
 
 	userLinks  []string
 	isTooMuch  bool // userLinks is incomplete
+	hasLostAny bool // a user has lost a group or an entitlement
 	otherLinks []string
 	losses     []applicationLoss
 	end        int64 // see cachedTokensEnd
@@ -154,8 +156,11 @@ func (r *roleReview) compareRules(c command.Command, app *state.Application) err
 			return err
 		}
 	}
+	if len(r.roles)+len(r.groups) > 0 {
+		r.eachClient(func(c *state.Client) { r.compareClient(c, c) })
+	}
 	if len(r.roles)+len(r.narrowed) == 0 && !changesMaster {
-		return nil
+		return r.compareAllUsers()
 	}
 	return errors.Join(r.compareAllUsers(), r.eachApplication(r.tenant, "", func(app *state.Application) error {
 		owner, err := r.User(r.tenant, app.GetOwner())
@@ -199,6 +204,9 @@ func (r *roleReview) compareGroup(name string) {
 	old, _ := r.before.Group(r.tenant, name)
 	next, _ := r.Group(r.tenant, name)
 	r.roles = without(r.before.RolesGivenBy(old), r.RolesGivenBy(next))
+	if old != nil && next == nil {
+		r.groups = []string{name}
+	}
 }
 
 // compareMappings finds the roles of the rules that have left a role_mapping.
@@ -229,9 +237,9 @@ func (r *roleReview) compareMappings() {
 	}
 }
 
-// compareAllUsers compares the users who may have one of r.roles or r.closed.
+// compareAllUsers compares the users who may have one of r.roles, r.groups or r.closed.
 func (r *roleReview) compareAllUsers() error {
-	names := slices.Clone(r.roles)
+	names := slices.Concat(r.roles, r.groups)
 	if len(r.closed) > 0 {
 		names = []string{r.tenant} // every user names it
 	}
@@ -262,6 +270,9 @@ func (r *roleReview) compareOwner(change state.OwnerChange) error {
 	next, err := r.User(r.tenant, change.Owner)
 	if err != nil {
 		return err
+	}
+	if client, ok := r.Client(r.tenant, change.ClientBefore.GetId()); ok {
+		r.compareClient(change.ClientBefore, client)
 	}
 	if r.before.IsActive(change.Before) && !r.IsActive(next) {
 		err = r.revokeTestTokens(r.tenant, change.Owner, anybody)
@@ -304,12 +315,49 @@ func (r *roleReview) findLostNeeds(old, next *state.User) []state.Need {
 			r.roles = append(r.roles, without([]string{role}, r.roles)...)
 		}
 	}
-	if !isWeaker {
-		return nil
+	var scopes []string
+	if isWeaker {
+		scopes = slices.DeleteFunc(slices.Concat(r.restrictedScopes(), r.closed), func(scope string) bool {
+			return !r.before.HasRoleForScope(r.tenant, old, scope) || r.HasRoleForScope(r.tenant, next, scope)
+		})
 	}
-	return needsOf(roles, slices.DeleteFunc(slices.Concat(r.restrictedScopes(), r.closed), func(scope string) bool {
-		return !r.before.HasRoleForScope(r.tenant, old, scope) || r.HasRoleForScope(r.tenant, next, scope)
-	}))
+	lists := r.findShortenedLists(old, next)
+	r.hasLostAny = r.hasLostAny || len(lists) > 0
+	return needsOf(roles, scopes, lists...)
+}
+
+// findShortenedLists returns the needs for the groups and the entitlements, if one of them is lost.
+func (r *roleReview) findShortenedLists(old, next *state.User) (needs []state.Need) {
+	isLost := func(group string) bool {
+		_, existed := r.before.Group(r.tenant, group)
+		return existed && (slices.Contains(r.groups, group) || !slices.Contains(next.GetGroups(), group))
+	}
+	if slices.ContainsFunc(old.GetGroups(), isLost) {
+		needs = append(needs, state.NeedOfAll(state.ListOfGroups))
+	}
+	if len(without(old.GetEntitlements(), next.GetEntitlements())) > 0 {
+		needs = append(needs, state.NeedOfAll(state.ListOfEntitlements))
+	}
+	return needs
+}
+
+// compareClient notes the links of the tokens that name the roles or the groups of a client, if it has lost one.
+func (r *roleReview) compareClient(old, next *state.Client) {
+	if !old.HasMemberships() {
+		return
+	}
+	had, has := &state.User{Tenant: r.tenant, Roles: old.GetRoles(), Groups: old.GetGroups()}, &state.User{Tenant: r.tenant}
+	if next.HasMemberships() {
+		has.Roles, has.Groups = next.GetRoles(), next.GetGroups()
+	}
+	needs := r.findShortenedLists(had, has)
+	isLost := func(role string) bool {
+		return r.before.HasRole(r.tenant, had, role) && !r.HasRole(r.tenant, has, role)
+	}
+	if slices.ContainsFunc(r.before.RolesOf(had), isLost) {
+		needs = append(needs, state.NeedOfAll(state.ListOfRoles))
+	}
+	r.otherLinks = appendLinks(r.otherLinks, old.GetId(), needs)
 }
 
 func isGranted(v *state.View, u *state.User, role string) bool {
@@ -387,15 +435,20 @@ func (r *roleReview) findClientLinks() (links []string) {
 		return nil
 	}
 	slices.SortStableFunc(r.losses, func(a, b applicationLoss) int { return strings.Compare(a.id, b.id) })
+	r.eachClient(func(c *state.Client) { links = appendLinks(links, c.GetId(), needsOf(nil, r.scopesLostBy(c))) })
+	return links
+}
+
+func (r *roleReview) eachClient(fn func(*state.Client)) {
 	const page = 1000
 	for after := ""; ; {
 		clients := r.ListClients(r.tenant, after, page)
 		for _, c := range clients {
 			after = c.GetId()
-			links = appendLinks(links, c.GetId(), needsOf(nil, r.scopesLostBy(c)))
+			fn(c)
 		}
 		if len(clients) < page {
-			return links
+			return
 		}
 	}
 }
@@ -426,7 +479,7 @@ func (r *roleReview) scopesLostBy(c *state.Client) (lost []string) {
 func (r *roleReview) revokeLinks() {
 	if r.isTooMuch {
 		r.userLinks = []string{state.ManyScopesLink}
-		if len(r.roles) > 0 {
+		if len(r.roles)+len(r.groups) > 0 || r.hasLostAny {
 			r.userLinks = append(r.userLinks, state.RolesLink)
 		}
 		for _, scope := range append(r.scopesGivenBy(r.roles), r.closed...) {
@@ -452,8 +505,8 @@ func (r *roleReview) cachedTokensEnd() int64 {
 	return r.end
 }
 
-// needsOf returns the needs that are unmet without these roles and scopes.
-func needsOf(roles, scopes []string) (needs []state.Need) {
+// needsOf returns the needs that are unmet without these roles and scopes, after the given ones.
+func needsOf(roles, scopes []string, needs ...state.Need) []state.Need {
 	for _, role := range roles {
 		needs = append(needs, state.NeedOfRole(role))
 	}

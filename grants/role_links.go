@@ -6,6 +6,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/grants/claims"
 	"github.com/keyraft/keyraft/internal/limit/bounded"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/subscription"
@@ -32,17 +33,23 @@ type clientScope struct{ client, scope string }
 func (p *Pipeline) linkRoles(x *tokenRequest) error {
 	in, d := &x.in, &x.out
 	var entries []string
+	named := x.findNamedRights()
 	switch {
 	case d.user != nil:
-		entries = x.linkUser(d.user, d.Subject)
+		entries = x.linkUser(d.user, d.Subject, named)
 	case in.assertedUser != nil:
-		entries = x.linkUser(in.assertedUser, state.Workloads)
+		entries = x.linkUser(in.assertedUser, state.Workloads, named)
 	case d.Scope != "" && in.Client.NeedsRolesForItself():
 		scope, err := x.withGivingScopes()
 		if err != nil {
 			return err
 		}
 		entries = p.linkClient(in.Client.GetId(), scope)
+	}
+	for _, l := range named.OfClients {
+		if entry := linkEntry(state.NeedOfAll(l.List).LinkOf(l.Client)); !slices.Contains(entries, entry) {
+			entries = append(slices.Clip(entries), entry)
+		}
 	}
 	subscribed, err := x.linkSubscriptions()
 	if err != nil {
@@ -68,6 +75,16 @@ func (p *Pipeline) linkRoles(x *tokenRequest) error {
 		return errLongChain
 	}
 	return nil
+}
+
+// findNamedRights returns the roles, groups and entitlements that the token's claims name.
+func (x *tokenRequest) findNamedRights() claims.Named {
+	isOnlyForClient := x.out.Authorization == nil && x.out.Subject == x.in.Client.GetId()
+	if x.out.IssuedTokenType == oauth.TypeIDJAG || isOnlyForClient && !x.in.Client.HasMemberships() {
+		return claims.Named{}
+	}
+	token := x.describeToken()
+	return token.NamedRights()
 }
 
 // linkSubscriptions returns the entries for each API in the token's audience.
@@ -135,7 +152,7 @@ func (p *Pipeline) linkClient(holder, scope string) []string {
 }
 
 // linkUser returns the entries of a token whose subject has the roles of user.
-func (x *tokenRequest) linkUser(user *state.User, holder string) (entries []string) {
+func (x *tokenRequest) linkUser(user *state.User, holder string, named claims.Named) (entries []string) {
 	v, tenant := x.in.View, x.in.Tenant.GetId()
 	var scopes []string
 	for item := range strings.FieldsSeq(x.out.Scope) {
@@ -153,16 +170,16 @@ func (x *tokenRequest) linkUser(user *state.User, holder string) (entries []stri
 	if len(entries) > maxListedLinks {
 		entries = []string{linkEntry(state.ManyScopesLink)}
 	}
-	roles := x.findAdmittingRoles(user)
-	if x.out.IssuedTokenType != oauth.TypeIDJAG {
-		token := x.describeToken()
-		roles = append(roles, token.NamedRoles()...)
-	}
+	roles := append(x.findAdmittingRoles(user), named.Roles...)
 	slices.Sort(roles)
 	for _, role := range slices.Compact(roles) {
 		needs = append(needs, state.NeedOfRole(role))
 	}
-	if len(roles) > 0 {
+	slices.Sort(named.Lists)
+	for _, list := range slices.Compact(named.Lists) {
+		needs = append(needs, state.NeedOfAll(list))
+	}
+	if len(roles)+len(named.Lists) > 0 {
 		entries = append(entries, linkEntry(state.RolesLink))
 	}
 	return appendNeeds(entries, holder, needs)

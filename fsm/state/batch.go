@@ -160,9 +160,7 @@ func (b *Batch) PutClient(c *Client) {
 	b.retireSecrets(old, c)
 	b.noteClient(old)
 	b.noteClient(c)
-	if old != nil && old.GetDisabled() != c.GetDisabled() {
-		b.noteOwner(c.GetTenant(), ClientOwner+c.GetId(), nil)
-	}
+	b.noteClientAsOwner(old, c)
 	b.set(key, encode(c), nil)
 	if c.GetUnusedUntil() != 0 {
 		b.queueExpiry(c.GetUnusedUntil(), key)

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -9,7 +10,7 @@ import (
 // An access token names in its origin what it has by a role, so that losing the role ends it (ADR 24). Refresh tokens,
 // ID tokens and sessions have none of these links.
 
-// A Need is something that a token has only as long as its holder has a role.
+// A Need is something that a token has only as long as its holder has a role, a group or an entitlement.
 type Need string
 
 // AnyNeed stands for all needs in a token that has too many to list.
@@ -20,6 +21,16 @@ func NeedOfScope(scope string) Need { return Need("scope " + scope) }
 
 // NeedOfRole returns the need for one role.
 func NeedOfRole(role string) Need { return Need("role " + role) }
+
+// Lists of a user or a client that claims can name.
+const (
+	ListOfRoles        = "roles"
+	ListOfGroups       = "groups"
+	ListOfEntitlements = "entitlements"
+)
+
+// NeedOfAll returns the need to keep every item of a list. One link thus stands for hundreds of groups.
+func NeedOfAll(list string) Need { return Need("all " + list) }
 
 // LinkOf returns the link to what a holder has by this need. The holder is a user's sub, a client's ID, Workloads, or the
 // result of APIKeySubject.
@@ -93,7 +104,8 @@ func (v *View) HasRoleForScope(tenant string, user *User, name string) bool {
 // OwnerChange names a user or a client that was written or deleted, in the form of Application.Owner.
 type OwnerChange struct {
 	Tenant, Owner string
-	Before        *User // nil for a client or a new user
+	Before        *User   // nil for a client or a new user
+	ClientBefore  *Client // nil for a user or a deleted client
 }
 
 // ClientOwner is the prefix of an application's owner that is a client.
@@ -107,5 +119,19 @@ func (b *Batch) TakeOwnerChanges() []OwnerChange {
 }
 
 func (b *Batch) noteOwner(tenant, owner string, before *User) {
-	b.ownerChanges = append(b.ownerChanges, OwnerChange{tenant, owner, before})
+	b.ownerChanges = append(b.ownerChanges, OwnerChange{Tenant: tenant, Owner: owner, Before: before})
+}
+
+// noteClientAsOwner notes a client that is replaced, if its status changes or it may lose a role or a group.
+func (b *Batch) noteClientAsOwner(old, c *Client) {
+	keepsLists := slices.Equal(old.GetRoles(), c.GetRoles()) && slices.Equal(old.GetGroups(), c.GetGroups())
+	mayLose := old.HasMemberships() && (!keepsLists || !c.IsApproved())
+	if old != nil && (mayLose || old.GetDisabled() != c.GetDisabled()) {
+		b.ownerChanges = append(b.ownerChanges, OwnerChange{Tenant: c.GetTenant(), Owner: ClientOwner + c.GetId(), ClientBefore: old})
+	}
+}
+
+// HasMemberships reports whether the client, which may be nil, has roles or groups that claims can name.
+func (c *Client) HasMemberships() bool {
+	return len(c.GetRoles())+len(c.GetGroups()) > 0 && c.IsApproved()
 }

@@ -24,18 +24,55 @@ func readsRoles(source string) bool {
 	return source == sourceRoles || strings.HasPrefix(source, keycloakSources)
 }
 
-// NamedRoles returns the roles of a user or a workload that the claims of the access token name. A role can repeat.
-func (t *Token) NamedRoles() (named []string) {
+// Named holds the rights that the claims of an access token name. An item can repeat.
+type Named struct {
+	Roles []string // of a user or a workload
+	Lists []string // further lists of hers, such as state.ListOfGroups
+	// OfClients holds the lists of the client that gets the token, and of the one that is its subject.
+	OfClients []ClientList
+}
+
+// ClientList names the roles or the groups of a client.
+type ClientList struct{ Client, List string }
+
+// NamedRights returns what the claims of the access token name. A list counts even if a rule filters all of it out.
+func (t *Token) NamedRights() (named Named) {
 	for _, rule := range t.rulesFor(clients.InAccessToken) {
-		if !readsRoles(rule.GetSource()) || t.isWithheld(rule) || t.holderFor(rule) == nil {
+		list, isOfOwnClient := strings.CutPrefix(rule.GetSource(), clients.ClientSource)
+		if readsRoles(list) {
+			list = state.ListOfRoles
+		}
+		if list != state.ListOfRoles && list != state.ListOfGroups && list != state.ListOfEntitlements {
 			continue
 		}
-		for _, role := range t.View.RolesOf(t.User) {
-			probe := *t
-			probe.User = &state.User{Tenant: t.Tenant.GetId(), Roles: []string{role}}
-			if probe.valueOf(rule) != "" {
-				named = append(named, role)
-			}
+		switch holder := t.holderFor(rule); {
+		case !mayHaveAny(holder, list) || t.isWithheld(rule):
+		case isOfOwnClient:
+			named.OfClients = append(named.OfClients, ClientList{t.Client.GetId(), list})
+		case t.Principal == verify.PrincipalClient:
+			named.OfClients = append(named.OfClients, ClientList{t.Subject, list})
+		case list == state.ListOfRoles:
+			named.Roles = t.appendNamedRoles(named.Roles, rule)
+		default:
+			named.Lists = append(named.Lists, list)
+		}
+	}
+	return named
+}
+
+func mayHaveAny(holder *state.User, list string) bool {
+	if list == state.ListOfEntitlements {
+		return len(holder.GetEntitlements()) > 0
+	}
+	return len(holder.GetGroups()) > 0 || list == state.ListOfRoles && len(holder.GetRoles()) > 0
+}
+
+func (t *Token) appendNamedRoles(named []string, rule *state.ClaimRule) []string {
+	for _, role := range t.View.RolesOf(t.User) {
+		probe := *t
+		probe.User = &state.User{Tenant: t.Tenant.GetId(), Roles: []string{role}}
+		if probe.valueOf(rule) != "" {
+			named = append(named, role)
 		}
 	}
 	return named

@@ -140,6 +140,56 @@ func TestTokenRestsOnTheRolesThatAdmitItOrThatItNames(t *testing.T) {
 	}
 }
 
+func TestTokenEndsWithTheListsThatItNames(t *testing.T) {
+	t.Parallel()
+	w := newRoleWorld(t)
+	const client = "/admin/v1/clients/app"
+	ann := w.addUser("ann", scimPassword)
+	group := w.addGroup("staff", ann)
+	app := w.addClient("app", `"scope":"read"`)
+	w.admin.Expect(200, "PATCH", client, `{"grant_types":["password","client_credentials"]}`)
+	patch := func(path, body string) func() { return func() { w.admin.Expect(200, "PATCH", path, body) } }
+	remove := func(path string) func() { return func() { w.admin.Expect(204, "DELETE", path+"?force=true", nil) } }
+	put := func(body string) func() { return func() { w.Expect(200, "PUT", group, body) } }
+	w.admin.register("groups", "desk", "team", "crew")
+	patch("/admin/v1/groups/crew", `{"roles":["boss"]}`)()
+	user := "/admin/v1/users/" + ann
+	for _, c := range []struct {
+		name, source string
+		isOwn        bool
+		give, take   func()
+	}{
+		{"member leaves", "groups", false, put(scimGroup("staff", ann)), put(scimGroup("staff"))},
+		{"group is renamed", "groups", false, put(scimGroup("staff", ann)), put(scimGroup("sales", ann))},
+		{"group is deleted", "groups", false, patch(user, `{"groups":["desk"]}`), remove("/admin/v1/groups/desk")},
+		{"entitlement", "entitlements", false, patch(user, `{"entitlements":["a","b"]}`), patch(user, `{"entitlements":["b"]}`)},
+		{"client's role", "roles", true, patch(client, `{"roles":["other"]}`), patch(client, `{"roles":[]}`)},
+		{"client's role for a user", "client:roles", false, patch(client, `{"roles":["other"]}`), patch(client, `{"roles":[]}`)},
+		{"client's role is deleted", "roles", true, patch(client, `{"roles":["other"]}`), remove("/admin/v1/roles/other")},
+		{"role of a client's group", "roles", true, patch(client, `{"groups":["crew"]}`), patch("/admin/v1/groups/crew", `{"roles":[]}`)},
+		{"client's group", "groups", true, patch(client, `{"groups":["team"]}`), patch(client, `{"groups":["crew"]}`)},
+		{"client's group is deleted", "client:groups", false, patch(client, `{"groups":["team"]}`), remove("/admin/v1/groups/team")},
+	} {
+		issue := func() string {
+			if c.isOwn {
+				return ownToken(app, "read")
+			}
+			return passwordGrant(app, "ann", "read").Field("access_token")
+		}
+		c.give()
+		patch(client, `{"claim_rules":[]}`)()
+		silent := issue()
+		patch(client, `{"claim_rules":[{"claim":"r","source":"`+c.source+`"}]}`)()
+		naming := issue()
+		patch(client, `{"client_name":"`+c.name+`"}`)()
+		require.False(t, w.admin.isRevoked(naming), c.name)
+		c.take()
+		assert.True(t, w.admin.isRevoked(naming), c.name)
+		assert.False(t, w.admin.isRevoked(silent), c.name)
+		assert.False(t, w.admin.isRevoked(issue()), c.name)
+	}
+}
+
 func TestApplicationIsSuspendedUntilSomebodyTakesItOver(t *testing.T) {
 	t.Parallel()
 	w := newRoleWorld(t)
