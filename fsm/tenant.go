@@ -61,6 +61,9 @@ func (s step) putTenant(c *command.PutTenant) (command.Result, error) {
 	// An ID token can be exchanged, so revocations must outlast it too.
 	t.LongestLifetime = max(t.GetLongestLifetime(), set.GetIdTokenLifetime(), old.GetSettings().GetIdTokenLifetime())
 	t.LongestSession = max(old.GetLongestSession(), old.GetSettings().GetSessionLifetime(), set.GetSessionLifetime())
+	if t.IdleBefore = old.GetIdleBefore(); ok && t.SessionIdle() > old.SessionIdle() {
+		t.IdleBefore = max(old.GetIdleBefore(), s.now/1000-old.SessionIdle())
+	}
 	s.trackOutageBound(old, t)
 	s.trackTenantAlg(old, t)
 	if err := s.trackSwitchOver(old, t); err != nil {

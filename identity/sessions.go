@@ -84,7 +84,6 @@ type cookie struct {
 	ID     string `json:"i"`
 	Secret []byte `json:"s"`
 	Used   int64  `json:"u"` // seconds
-	Idle   int64  `json:"l"` // the tenant's limit at that time, so that raising it revives no cookie
 }
 
 // BrowserSession is a browser's session and its user.
@@ -127,8 +126,8 @@ func (s *Sessions) FromCookie(v *state.View, tenant, value string) (BrowserSessi
 		return BrowserSession{}, nil
 	}
 	t, _ := v.Tenant(tenant)
-	idle, limit := now-c.Used, min(c.Idle, t.SessionIdle())
-	if idle > limit {
+	idle, limit := now-c.Used, t.SessionIdle()
+	if idle > limit || c.Used < t.GetIdleBefore() {
 		return BrowserSession{}, nil
 	}
 	row, err := v.Session(tenant, c.ID)
@@ -144,8 +143,8 @@ func (s *Sessions) FromCookie(v *state.View, tenant, value string) (BrowserSessi
 		return BrowserSession{}, err
 	}
 	found := BrowserSession{Session: row, User: owner}
-	if idle > limit/8 || c.Idle != t.SessionIdle() {
-		c.Used, c.Idle = now, t.SessionIdle()
+	if idle > limit/8 {
+		c.Used = now
 		if found.Cookie, err = s.seal(v, c); err != nil {
 			return BrowserSession{}, err
 		}

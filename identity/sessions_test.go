@@ -166,6 +166,13 @@ func TestSessionsFollowTheirTenantsLifetimes(t *testing.T) {
 	signIn()
 	set(5*day, time.Minute)
 	assert.False(t, isSignedInAfter(2*time.Minute), "a lower idle limit applies at once")
+	set(5*day, 3*day)
+	assert.False(t, isSignedInAfter(0), "the earlier limit revives nothing")
+	signIn()
+	set(5*day, time.Minute)
+	set(5*day, day)
+	assert.True(t, isSignedInAfter(time.Hour), "it had not timed out")
+	set(5*day, time.Minute)
 
 	signIn()
 	w.AdvanceClock(2 * time.Minute)

@@ -66,7 +66,6 @@ func (s *Sessions) issueCookie(
 	if err != nil {
 		return BrowserSession{}, fmt.Errorf("read the session back: %w", err)
 	}
-	tenant, _ := v.Tenant(row.GetTenant())
-	value, err := s.seal(v, &cookie{row.GetTenant(), row.GetId(), secret, now, tenant.SessionIdle()})
+	value, err := s.seal(v, &cookie{row.GetTenant(), row.GetId(), secret, now})
 	return BrowserSession{Session: session, User: user, Cookie: value}, err
 }

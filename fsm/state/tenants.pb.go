@@ -37,6 +37,7 @@ type Tenant struct {
 	LongestSession  int64           `protobuf:"varint,15,opt,name=longest_session,json=longestSession,proto3" json:"longest_session,omitempty"`   // seconds: longest session_lifetime that the tenant ever had
 	SessionsAfter   int64           `protobuf:"varint,8,opt,name=sessions_after,json=sessionsAfter,proto3" json:"sessions_after,omitempty"`       // milliseconds: sessions created up to this time are invalid
 	SessionsHead    uint64          `protobuf:"varint,9,opt,name=sessions_head,json=sessionsHead,proto3" json:"sessions_head,omitempty"`          // sessions and approvals with a lower head are invalid
+	IdleBefore      int64           `protobuf:"varint,17,opt,name=idle_before,json=idleBefore,proto3" json:"idle_before,omitempty"`               // seconds: browsers whose last visit was earlier had timed out when the idle limit was raised
 	FormerOutage    *FormerOutage   `protobuf:"bytes,10,opt,name=former_outage,json=formerOutage,proto3" json:"former_outage,omitempty"`
 	SwitchOver      *SwitchOver     `protobuf:"bytes,14,opt,name=switch_over,json=switchOver,proto3" json:"switch_over,omitempty"`
 	KeySet          *KeySetUse      `protobuf:"bytes,16,opt,name=key_set,json=keySet,proto3" json:"key_set,omitempty"`
@@ -143,6 +144,13 @@ func (x *Tenant) GetSessionsAfter() int64 {
 func (x *Tenant) GetSessionsHead() uint64 {
 	if x != nil {
 		return x.SessionsHead
+	}
+	return 0
+}
+
+func (x *Tenant) GetIdleBefore() int64 {
+	if x != nil {
+		return x.IdleBefore
 	}
 	return 0
 }
@@ -1194,7 +1202,7 @@ var File_fsm_state_tenants_proto protoreflect.FileDescriptor
 
 const file_fsm_state_tenants_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/tenants.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\"\xba\x05\n" +
+	"\x17fsm/state/tenants.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\"\xdb\x05\n" +
 	"\x06Tenant\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12!\n" +
 	"\fdisplay_name\x18\x02 \x01(\tR\vdisplayName\x12\x1a\n" +
@@ -1205,7 +1213,9 @@ const file_fsm_state_tenants_proto_rawDesc = "" +
 	"\x10longest_lifetime\x18\a \x01(\x03R\x0flongestLifetime\x12'\n" +
 	"\x0flongest_session\x18\x0f \x01(\x03R\x0elongestSession\x12%\n" +
 	"\x0esessions_after\x18\b \x01(\x03R\rsessionsAfter\x12#\n" +
-	"\rsessions_head\x18\t \x01(\x04R\fsessionsHead\x12C\n" +
+	"\rsessions_head\x18\t \x01(\x04R\fsessionsHead\x12\x1f\n" +
+	"\vidle_before\x18\x11 \x01(\x03R\n" +
+	"idleBefore\x12C\n" +
 	"\rformer_outage\x18\n" +
 	" \x01(\v2\x1e.keyraft.state.v1.FormerOutageR\fformerOutage\x12=\n" +
 	"\vswitch_over\x18\x0e \x01(\v2\x1c.keyraft.state.v1.SwitchOverR\n" +
