@@ -105,6 +105,9 @@ func (a *attribute) resolveInFilter(path parser.AttributePath) ([]*attribute, er
 	if chain == nil || chain[0].name == "password" {
 		return nil, invalidFilter.Withf("%s has no attribute %.100s that can be searched; see /Schemas", a.name, path.String())
 	}
+	if a.name == "members" && chain[0].name != "value" && chain[0].name != "type" { // a removal would silently match nobody
+		return nil, invalidFilter.With("a member can be found only by the id of the user, as in members[value eq ID]")
+	}
 	return chain, nil
 }
 

@@ -99,11 +99,11 @@ func (s groupStore) update(ctx context.Context, id string, change edit) error {
 	c := &command.PutScimGroup{Name: old.GetName(), Expect: old.GetGeneration()}
 	if name := textOf(doc["displayName"]); name != old.GetScim().GetDisplayName() && name != old.GetName() {
 		isNamed, err := s.isNamed(old.GetName())
-		if err := errors.Join(err, s.checkUnused(name)); err != nil {
-			return err
+		if err == nil && !isNamed && len(old.GetRoles()) == 0 { // what an administrator has built on the name must go on working
+			c.NewName, err = name, s.checkUnused(name)
 		}
-		if !isNamed && len(old.GetRoles()) == 0 { // what an administrator has built on the name must go on working
-			c.NewName = name
+		if err != nil {
+			return err
 		}
 	}
 	return s.write(ctx, id, doc, c)

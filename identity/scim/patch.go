@@ -33,47 +33,45 @@ type change struct {
 	value any
 }
 
-// patch returns doc with the operations of body applied. It may modify doc, but not body. deactivates reports whether the
-// operations set active to false. It is also valid beside an error for which isDetail holds.
-func (k *Kind) patch(ctx context.Context, id string, doc, body Object) (_ Object, deactivates bool, _ error) {
+// patch returns doc with the operations of body applied. It may modify doc, but not body. ending is the part of the operations
+// that ends access, or nil. It is also valid beside an error.
+func (k *Kind) patch(ctx context.Context, id string, doc, body Object) (_ Object, ending edit, refusal error) {
 	operations := listOf(memberOf(body, "Operations"))
 	if len(operations) == 0 || len(operations) > maxOperations {
-		return nil, false, invalidSyntax.Withf("Operations must be a list of 1 to %d operations", maxOperations)
+		return nil, nil, invalidSyntax.Withf("Operations must be a list of 1 to %d operations", maxOperations)
 	}
-	var detail error
+	deactivates := false
 	for _, operation := range operations {
-		changes, err := k.parseOperation(objectOf(operation))
-		if errors.Is(err, errNoValue) {
-			detail = cmp.Or(detail, err)
-		} else if err := cmp.Or(ctx.Err(), err); err != nil {
-			return nil, false, err
+		if err := ctx.Err(); err != nil {
+			return nil, nil, err
 		}
+		changes, err := k.parseOperation(objectOf(operation))
+		refusal = cmp.Or(refusal, err)
 		for _, c := range changes {
-			name := k.root.trimURN(c.path)
+			name, namesID := k.root.trimURN(c.path), c.value != nil && c.value != ""
 			switch {
-			case name == "id" && c.value != nil && c.value != id:
-				return nil, false, errOtherID
+			case name == "id" && namesID && c.value != id:
+				return nil, nil, errOtherID
 			case name == "id" && c.op != opRemove: // Okta and authentik repeat it
 				continue
 			}
 			err := c.op.applyAt(k.root, doc, c.path, c.value)
-			if err != nil && (name == "active" || !isDetail(err)) {
-				return nil, false, err
-			}
-			detail = cmp.Or(detail, err)
-			if name == "active" {
+			if refusal = cmp.Or(refusal, err); name == "active" && err == nil {
 				deactivates = doc["active"] == false
 			}
 		}
 	}
-	if detail != nil {
-		return nil, deactivates, detail
+	if k == Groups {
+		ending = keepOnly(doc["members"])
+	} else if deactivates {
+		ending = deactivate
+	}
+	if refusal != nil {
+		return nil, ending, refusal
 	}
 	doc, err := k.normalize(doc)
-	return doc, deactivates, err
+	return doc, ending, err
 }
-
-var errNoValue = invalidValue.With("add and replace need a value")
 
 // errOtherID is for a request that may mean another resource than its URL does.
 var errOtherID = mutability.With("id is read-only, and differs from the one in the URL")
@@ -92,7 +90,7 @@ func (k *Kind) parseOperation(operation Object) ([]change, error) {
 	case !isText:
 		return nil, invalidPath.With("path must be a text")
 	case op != opRemove && !hasValue: // null unassigns
-		return nil, errNoValue
+		return nil, invalidValue.With("add and replace need a value")
 	case path != "" && !strings.EqualFold(path, k.core.ID):
 		return []change{{op, path, value}}, nil
 	case op == opRemove && len(objectOf(value)) == 0:
@@ -141,6 +139,8 @@ func (op verb) applyAt(parent *attribute, doc Object, path string, value any) er
 	isExtension := strings.HasPrefix(lower, "urn:") && !strings.Contains(lower, ":core:")
 	clears := op == opRemove || value == nil || value == ""
 	switch {
+	case parent.misplacesDeactivation(path, value):
+		return errMisplacedActive
 	case isExtension && errors.As(err, new(unknownError)): // as in POST and PUT
 		return nil
 	case err != nil:
@@ -218,7 +218,9 @@ func (op verb) apply(doc Object, chain []*attribute, where *condition, value any
 	default:
 		value, err = a.normalize(value)
 	}
-	assign(doc, a.name, value)
+	if err == nil { // the other operations go on
+		assign(doc, a.name, value)
+	}
 	return err
 }
 
@@ -293,7 +295,7 @@ func (op verb) applyToItem(a *attribute, item Object, rest []*attribute, value a
 		return op.apply(item, rest, nil, value)
 	}
 	value, err := a.normalizeOne(value)
-	if op == opReplace {
+	if op == opReplace && err == nil {
 		clear(item)
 	}
 	maps.Copy(item, objectOf(value))

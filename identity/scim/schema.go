@@ -121,6 +121,9 @@ func (a *attribute) normalize(value any) (any, error) {
 		if a.name == "members" && textOf(objectOf(item)["value"]) == "" {
 			return nil, invalidValue.With("each member needs the id of a user as its value")
 		}
+		if a.name == "members" && strings.EqualFold(textOf(memberOf(objectOf(sent), "operation")), "delete") { // SCIM 1.1
+			return nil, invalidValue.With("a member has no operation; use the op remove")
+		}
 		if item != nil {
 			items = append(items, item)
 		}
@@ -209,31 +212,68 @@ func Decode(body []byte) (Object, error) {
 }
 
 // parseResource reads the body of a POST or PUT. The URL already says what it is, so schemas may be missing or name a
-// draft, but nothing else of SCIM. deactivates reports whether the body sets active to false, also beside an error.
-func (k *Kind) parseResource(body Object) (doc Object, deactivates bool, err error) {
+// draft, but nothing else of SCIM.
+func (k *Kind) parseResource(body Object) (doc Object, err error) {
 	schemas := listOf(memberOf(body, "schemas"))
 	names := func(prefix string) bool {
 		return slices.ContainsFunc(schemas, func(s any) bool { return strings.HasPrefix(strings.ToLower(textOf(s)), strings.ToLower(prefix)) })
 	}
 	if !names(k.core.ID) && (names(corePrefix) || names(messagePrefix)) {
-		return nil, false, invalidSyntax.Withf("schemas must list %s", k.core.ID)
+		return nil, invalidSyntax.Withf("schemas must list %s", k.core.ID)
 	}
 	if body, err = k.flatten(body); err != nil {
-		return nil, false, err
+		return nil, err
 	}
 	for name, value := range body {
-		if active := k.root.child("active"); active != nil && k.root.trimURN(name) == "active" {
-			if value = active.undoVendorForm(value); value == nil && body[name] != nil { // it may be meant as a deactivation
-				return nil, false, errActive
-			}
-			deactivates = deactivates || value == false
+		if k.root.isActive(name) && value != nil && k.root.child("active").undoVendorForm(value) == nil { // it may be meant as a deactivation
+			return nil, errActive
+		}
+		if k.root.misplacesDeactivation(name, value) {
+			return nil, errMisplacedActive
 		}
 	}
-	doc, err = k.normalize(body)
-	return doc, deactivates, err
+	return k.normalize(body)
 }
 
-var errActive = invalidValue.With("active needs a value of the type boolean")
+// findEnding returns the part of a PUT that ends access, or nil. doc is the parsed body, or nil if that was refused.
+func (k *Kind) findEnding(body, doc Object) edit {
+	if k == Groups && doc != nil {
+		return keepOnly(doc["members"])
+	}
+	for _, attributes := range []Object{body, objectOf(memberOf(body, k.core.ID))} {
+		for name, value := range attributes {
+			if k.root.isActive(name) && k.root.child("active").undoVendorForm(value) == false {
+				return deactivate
+			}
+			if k == Groups && k.root.trimURN(name) == "members" && value != nil {
+				if members, err := k.root.child("members").normalize(value); err == nil {
+					return keepOnly(members)
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// isActive reports whether path names the attribute active of a.
+func (a *attribute) isActive(path string) bool {
+	return a.trimURN(path) == "active" && a.child("active") != nil
+}
+
+// misplacesDeactivation reports whether a value sets active to false in the enterprise extension. To ignore that like other
+// unknown attributes would tell the source that she has left.
+func (a *attribute) misplacesDeactivation(path string, value any) bool {
+	if strings.EqualFold(path, enterpriseURN) {
+		path, value = enterpriseURN+":active", memberOf(objectOf(value), "active")
+	}
+	isMisplaced := !a.isActive(path) && a.isActive(trimSchema(strings.ToLower(path), enterpriseURN))
+	return isMisplaced && a.child("active").undoVendorForm(value) == false
+}
+
+var (
+	errActive          = invalidValue.With("active needs a value of the type boolean")
+	errMisplacedActive = invalidPath.With("active belongs to the core schema; send it without the URN of the extension")
+)
 
 // flatten returns the attributes of a resource, some of which may stand below the core schema's URN as if it were an extension.
 func (k *Kind) flatten(sent Object) (Object, error) {

@@ -2,8 +2,8 @@
 // (ADR 32). Package scimapi serves it over HTTP.
 //
 // A resource is handled as decoded JSON, spelled as in its schema. A change is worked out on a copy and then written
-// with one command, so a refused request changes nothing. A deactivation is never refused for the sake of another
-// attribute: it is then carried out alone. Errors for the caller are *oauth.Error, with the scimType of
+// with one command, so a refused request changes nothing. The exception is the end of access: a deactivation, or the
+// removal of members, is carried out alone if the rest is refused. Errors for the caller are *oauth.Error, with the scimType of
 // RFC 7644 §3.12 as their code.
 package scim
 
@@ -12,6 +12,7 @@ import (
 	"errors"
 	"hash/crc32"
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -123,7 +124,7 @@ func (r *Request) Get(k *Kind, id string) (Result, error) {
 func (r *Request) Create(ctx context.Context, k *Kind, body Object) (Result, error) {
 	var id string
 	err := r.retry(ctx, func() error {
-		doc, _, err := k.parseResource(body)
+		doc, err := k.parseResource(body)
 		if err == nil {
 			id, err = r.storeOf(k).create(ctx, doc)
 		}
@@ -137,18 +138,18 @@ func (r *Request) Create(ctx context.Context, k *Kind, body Object) (Result, err
 
 // Replace replaces the attributes of a resource (RFC 7644 §3.5.1). A user stays active or inactive if body says neither.
 func (r *Request) Replace(ctx context.Context, k *Kind, id string, body Object) (Result, error) {
-	return r.change(ctx, k, id, func(current Object) (Object, bool, error) {
-		doc, deactivates, err := k.parseResource(body)
+	return r.change(ctx, k, id, func(current Object) (Object, edit, error) {
+		doc, err := k.parseResource(body)
 		if err == nil && doc["active"] == nil {
 			assign(doc, "active", current["active"])
 		}
-		return doc, deactivates, err
+		return doc, k.findEnding(body, doc), err
 	})
 }
 
 // Patch applies all operations of a PatchOp message, or none (RFC 7644 §3.5.2).
 func (r *Request) Patch(ctx context.Context, k *Kind, id string, body Object) (Result, error) {
-	return r.change(ctx, k, id, func(current Object) (Object, bool, error) { return k.patch(ctx, id, current, body) })
+	return r.change(ctx, k, id, func(current Object) (Object, edit, error) { return k.patch(ctx, id, current, body) })
 }
 
 // Delete deletes a resource (RFC 7644 §3.6).
@@ -156,19 +157,22 @@ func (r *Request) Delete(ctx context.Context, k *Kind, id string) error {
 	return r.inTurn(ctx, id, func() error { return r.storeOf(k).remove(ctx, id) })
 }
 
-// change updates a resource. apply is an edit that also reports whether the request deactivates a user. A source sends
-// its other changes again with every attempt, so one that cannot be stored would keep her access for ever.
-func (r *Request) change(ctx context.Context, k *Kind, id string, apply func(current Object) (Object, bool, error)) (Result, error) {
+// change updates a resource. apply is an edit that also returns the part of the request that ends access, or nil. A source sends
+// its other changes again with every attempt, so one that cannot be stored would keep that access for ever.
+func (r *Request) change(ctx context.Context, k *Kind, id string, apply func(current Object) (Object, edit, error)) (Result, error) {
 	err := r.inTurn(ctx, id, func() error {
-		deactivates := false
-		err := r.storeOf(k).update(ctx, id, func(current Object) (doc Object, err error) {
-			doc, deactivates, err = apply(current)
+		var ending edit
+		refusal := r.storeOf(k).update(ctx, id, func(current Object) (doc Object, err error) {
+			doc, ending, err = apply(current)
 			return doc, err
 		})
-		if deactivates && isDetail(err) {
-			return r.storeOf(k).update(ctx, id, deactivate)
+		if ending == nil || !isRefusal(refusal) {
+			return refusal
 		}
-		return err
+		if err := r.storeOf(k).update(ctx, id, ending); err != nil || k == Users {
+			return err
+		}
+		return refusal // the source must not believe that its new members have joined
 	})
 	if err != nil {
 		return Result{}, err
@@ -181,11 +185,22 @@ func deactivate(doc Object) (Object, error) {
 	return doc, nil
 }
 
-// isDetail reports whether err refuses one attribute of a request that is otherwise understood.
-func isDetail(err error) bool {
-	isRefusedValue := errors.Is(err, invalidValue) || errors.Is(err, uniqueness) || errors.As(err, new(*validation.FieldError))
-	hasNoPlace := errors.As(err, new(unknownError)) || errors.Is(err, noTarget) || errors.Is(err, invalidFilter)
-	return isRefusedValue || hasNoPlace || errors.Is(err, mutability)
+// keepOnly returns an edit that removes all members of a group but the given ones, and adds none.
+func keepOnly(members any) edit {
+	return func(doc Object) (Object, error) {
+		stays := map[string]bool{}
+		for _, member := range listOf(members) {
+			stays[textOf(objectOf(member)["value"])] = true
+		}
+		doc["members"] = slices.DeleteFunc(listOf(doc["members"]), func(member any) bool { return !stays[textOf(objectOf(member)["value"])] })
+		return doc, nil
+	}
+}
+
+// isRefusal reports whether err would meet the same request again.
+func isRefusal(err error) bool {
+	isForCaller := errors.As(err, new(*oauth.Error)) && !errors.Is(err, oauth.TemporarilyUnavailable)
+	return isForCaller || errors.As(err, new(*validation.FieldError)) || errors.Is(err, command.Invalid)
 }
 
 func (r *Request) inTurn(ctx context.Context, id string, write func() error) (err error) {

@@ -219,17 +219,53 @@ func TestSCIMKeepsNoLeaverForADetail(t *testing.T) {
 	assert.Equal(t, "a@x.org", s.account(ann)["email"], "what can be stored comes along")
 	s.change(400, path, `{"op":"add","path":"shoe","value":"x"}`)
 
-	s.change(200, path, scimActivate)
-	for _, unclear := range []string{
-		`{"op":"move","path":"title","value":"x"}`, `{"op":"replace","path":"active","value":"perhaps"}`,
-		`{"op":"replace","value":{"id":"other"}}`, `{"op":"add","path":"emails[type eq","value":"x"}`,
-		`{"op":"add","value":{"shoe":"x","active":true}}`,
+	for _, other := range []string{
+		`{"op":"move","path":"title","value":"x"}`, `{"op":"replace","path":"active","value":"perhaps"}`, `{"op":"add","value":{"id":""}}`,
+		`{"op":"add","path":"emails[type eq work].value","value":"x"}`, `{"op":"add","path":"title[type eq \"x\"]","value":"x"}`,
 	} {
-		s.change(400, path, scimDeactivate, unclear)
+		expectLeaves("PATCH", scimPatch(scimDeactivate, other))
 	}
+	expectLeaves("PUT", scimUser("ann", `"active":false,"title":"a","Title":"b"`))
+
+	s.change(200, path, scimActivate)
+	s.change(400, path, scimDeactivate, `{"op":"replace","value":{"id":"other"}}`)
+	s.change(400, path, scimDeactivate, `{"op":"add","value":{"shoe":"x","active":true}}`)
+	s.change(400, path, `{"op":"replace","path":"`+scimEnterprise+`:active","value":false}`)
+	s.Expect(400, "PUT", path, scimUser("ann", `"`+scimEnterprise+`":{"active":false}`))
 	s.Expect(400, "PUT", path, scimUser("ann", `"active":""`))
 	s.Expect(400, "PUT", path, scimPatch(scimDeactivate))
 	assert.Equal(t, true, s.account(ann)["enabled"])
+}
+
+func TestSCIMKeepsNoMemberForADetail(t *testing.T) {
+	t.Parallel()
+	s := startSCIM(t)
+	s.admin.register("groups", "Treasury")
+	ann, bob, eve := s.addUser("ann"), s.addUser("bob"), s.addUser("eve")
+	group := s.addGroup("Sales", ann, bob)
+	remove, add := `{"op":"remove","path":"members[value eq \"`+ann+`\"]"}`, `{"op":"add","path":"members","value":["`+eve+`"]}`
+	for _, c := range []struct {
+		status       int
+		method, body string
+	}{
+		{409, "PUT", scimGroup("Treasury", bob, eve)},
+		{400, "PUT", scimGroup("", bob, eve)},
+		{409, "PATCH", scimPatch(`{"op":"replace","path":"displayName","value":"Treasury"}`, remove, add)},
+		{400, "PATCH", scimPatch(`{"op":"add","path":"members","value":[{"id":"x"}]}`, remove, add)},
+	} {
+		s.Expect(c.status, c.method, group, c.body)
+		assert.Equal(t, []string{bob}, s.collect(group, "members", "value"), c.body)
+		s.Expect(200, "PUT", group, scimGroup("Sales", ann, bob))
+	}
+	s.Expect(400, "PUT", group, `{}`)
+	s.change(400, group, `{"op":"remove","path":"members[display eq \"ann\"]"}`)
+	s.change(400, group, `{"op":"add","path":"members","value":[{"value":"`+ann+`","operation":"delete"}]}`)
+	assert.Len(t, s.collect(group, "members", "value"), 2)
+
+	s.admin.register("roles", "payer")
+	s.admin.Expect(200, "PATCH", "/admin/v1/groups/Sales", `{"roles":["payer"]}`)
+	s.Expect(200, "PUT", group, scimGroup("Treasury", bob))
+	assert.Equal(t, []any{"Sales"}, s.account(bob)["groups"], "a group with roles keeps its name")
 }
 
 // TestSCIMTakesMessagesWithoutTheirSchema sends a group's update as authentik does (providers/scim/clients/groups.py), and a
