@@ -98,3 +98,30 @@ func TestProviderLoginLastsAsLongAsItsOfflineGrants(t *testing.T) {
 	n.must(&command.DeleteUser{Tenant: "default", Id: "u1"})
 	assert.NotRegexp(t, "provider (login|account)|user at provider", n.dump())
 }
+
+func TestOwnersLatestLoginStaysForRechecks(t *testing.T) {
+	n, _ := newNodeWithUser(t)
+	corp := identityProvider("corp")
+	corp.Id, corp.RecheckAfter = "corp", 900
+	n.must(&command.PutIdentityProvider{Provider: corp})
+	n.must(&command.PutApplication{Application: testApplication("a1")})
+	latest := providerLogin("default", "u1", "l1")
+	latest.Login.IssuedAt++
+	n.must(latest)
+	n.must(providerLogin("default", "u1", "l2"))
+	loginsAfterDays := func() []*state.ProviderLogin {
+		n.passDays(3)
+		logins, err := n.View().ProviderLogins("default", "u1")
+		require.NoError(t, err)
+		return logins
+	}
+	for range 2 {
+		logins := loginsAfterDays()
+		require.Len(t, logins, 1)
+		assert.Equal(t, "l1", logins[0].GetId())
+	}
+	app, _ := n.View().Application("default", "a1")
+	app.Owner = ""
+	n.must(&command.PutApplication{Application: app, Expect: app.GetGeneration()})
+	assert.Empty(t, loginsAfterDays(), "she owns nothing now")
+}

@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/directory"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -184,7 +186,37 @@ func (r *directoryStore) queryUser(
 	person.renamed = func(ctx context.Context, owner *state.User) (bool, error) {
 		return r.isRenamed(ctx, d.Directory, owner)
 	}
-	return r.ProvisionUser(ctx, v, person)
+	user, err := r.ProvisionUser(ctx, v, person)
+	if err != nil {
+		return nil, err
+	}
+	return r.setGone(ctx, user, false)
+}
+
+// setGone adds or lifts the directory's own disabling of a user.
+func (r *directoryStore) setGone(ctx context.Context, user *state.User, isGone bool) (*state.User, error) {
+	author := state.ByProvider + r.row.GetId()
+	if user.IsDisabledBy(author) == isGone {
+		return user, nil
+	}
+	next := proto.CloneOf(user)
+	next.SetDisabledBy(author, isGone)
+	return r.put(ctx, next, user.GetGeneration(), false)
+}
+
+// RecheckAtDirectory updates a user from her directory, if she has one. If that no longer lets her sign in, she is disabled
+// until it does again. An error means that the directory has not told, or that the write has failed.
+func (u *Users) RecheckAtDirectory(ctx context.Context, v *state.View, user *state.User) error {
+	s, ok := v.UserStoreByID(user.GetTenant(), user.GetStore())
+	if !ok || s.GetDisabled() || u.cfg.Directories == nil {
+		return nil
+	}
+	store := &directoryStore{u, s}
+	_, err := store.queryUser(ctx, v, func(d *directory.Directory) (*directory.Entry, error) { return d.ByID(ctx, user.GetStoreUser()) })
+	if errors.Is(err, errUnknownUser) || errors.Is(err, errBadCredentials) {
+		_, err = store.setGone(ctx, user, true)
+	}
+	return err
 }
 
 // isRenamed reports whether the given user was renamed or deleted in the LDAP directory, which frees their

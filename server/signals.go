@@ -2,6 +2,7 @@ package server
 
 import (
 	"context"
+	"errors"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
@@ -28,4 +29,19 @@ func (s *Services) buildSignals() {
 			s.log.Warn("cannot fetch the keys for a logout token or a security event; its sender must try again", "url", url, "err", err)
 		}},
 	}
+}
+
+// RecheckOwners runs federation.Logins.RecheckOwners for every enabled tenant. It is a job of the leader.
+func (s *Services) RecheckOwners(ctx context.Context) error {
+	v, err := s.View(ctx, state.Stale)
+	if err != nil {
+		return err
+	}
+	for _, t := range v.Tenants() {
+		if !t.GetDisabled() {
+			asServer := audit.WithOrigin(ctx, audit.Origin{Tenant: t.GetId(), Actor: "keyraft"})
+			err = errors.Join(err, s.providerLogins.RecheckOwners(asServer, v, t.GetId()))
+		}
+	}
+	return err
 }

@@ -67,7 +67,7 @@ func (b *Batch) expireRow(key []byte, now int64) error {
 	case *Session:
 		b.DeleteSession(r)
 	case *ProviderLogin:
-		b.DeleteProviderLogin(r)
+		return b.expireProviderLogin(r, now)
 	case *Client:
 		return b.expireClient(key, r, now)
 	case *DeviceRequest:

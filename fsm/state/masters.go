@@ -42,7 +42,7 @@ func LinkedAccountID(provider, subject string) string {
 const (
 	ByAdministrator = "administrator"
 	ByScim          = "scim "     // and the ID of the source's user who was deactivated
-	ByProvider      = "provider " // and its ID
+	ByProvider      = "provider " // and the ID of an identity provider or a directory
 )
 
 // IsDisabledBy reports whether this author has disabled the user.

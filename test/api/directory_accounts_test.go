@@ -97,6 +97,34 @@ func TestDirectoryAccountStatusIsShown(t *testing.T) {
 	s.expectSAMLOutcome("the session of an account that has ended", s.askSAML(wiki, ""), "page")
 }
 
+func TestOwnerIsDisabledWhileHerDirectoryRefusesHer(t *testing.T) {
+	testsuite.Join(t, "directories")
+	t.Parallel()
+	d := testpeer.StartLDAP(t, 0)
+	s := newDirectoryFixture(t)
+	s.addOpenLDAP(d)
+	s.passwordLogin(200, "bob", phrase, "openid")
+	app := s.createApp("Orders", object{"owner": s.userID("CORP/bob")})
+	setEnd := func(year string) {
+		d.ApplyLDIF(t, "dn: uid=bob,ou=people,"+testpeer.BaseDN+"\nchangetype: modify\nreplace: pwdEndTime\npwdEndTime: "+year+"0101000000Z\n")
+	}
+	isSuspended := func() bool { return s.Expect(200, "GET", app, nil).JSON["suspended"] == true }
+	assert.NoError(t, s.node.RecheckOwners(t.Context()))
+	assert.False(t, isSuspended())
+
+	setEnd("2020")
+	assert.NoError(t, s.node.RecheckOwners(t.Context()))
+	assert.True(t, isSuspended())
+
+	setEnd("2200")
+	s.passwordLogin(200, "bob", phrase, "openid")
+	assert.False(t, isSuspended())
+
+	s.patch("user-stores/CORP", 200, `{"bind_password":"wrong"}`)
+	assert.Error(t, s.node.RecheckOwners(t.Context()))
+	assert.False(t, isSuspended(), "a directory that does not tell disables nobody")
+}
+
 // TestUserKeepsHundredsOfGroups checks that a user keeps all of 275 groups, and that the limit for roles is reported.
 func TestUserKeepsHundredsOfGroups(t *testing.T) {
 	testsuite.Join(t, "directories")

@@ -411,6 +411,23 @@ func TestRefusedRecheckEndsThePersonOnlyIfSheIsGone(t *testing.T) {
 	f.expectLive(true, offline)
 }
 
+func TestOwnerIsRecheckedWithoutARefresh(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, object{"recheck_after": 1})
+	_, offline := f.loginAtCorp(nil)
+	expectBelongings := f.equip(offline)
+	refuse := func(refusal map[string]string) {
+		f.corp.Change(func(s *testpeer.ProviderState) { s.Refusal = refusal })
+	}
+	refuse(map[string]string{"error": "invalid_client"})
+	testwait.Until(t, "a failure", func() bool { return f.node.RecheckOwners(t.Context()) != nil })
+	expectBelongings(true)
+
+	refuse(map[string]string{"error": "invalid_grant", "error_description": "User disabled"})
+	testwait.Until(t, "a refusal", func() bool { return f.node.RecheckOwners(t.Context()) == nil })
+	expectBelongings(false)
+}
+
 func TestKeyManagersSignalFindsTokensByTheNamesThatTheyHave(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, nil)

@@ -1,0 +1,77 @@
+package federation
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
+)
+
+// maxFailures is how often in a row a directory or provider may fail before a round leaves it alone.
+const maxFailures = 3
+
+// RecheckOwners asks the directories, and the providers with recheck_after, about the tenant's users who own an agent, an API
+// key or an application, and disables those who are gone. A server that does not answer disables nobody.
+func (l *Logins) RecheckOwners(ctx context.Context, v *state.View, tenant string) error {
+	providers := slices.DeleteFunc(slices.Clone(v.IdentityProviders(tenant)), func(p *state.IdentityProvider) bool {
+		return p.GetDisabled() || p.GetRecheckAfter() == 0
+	})
+	if len(providers)+len(v.UserStores(tenant)) == 0 {
+		return nil
+	}
+	owners, err := v.Owners(tenant)
+	if err != nil {
+		return err
+	}
+	// In a fixed order, a few users for whom the server fails would shield all after them.
+	rand.Shuffle(len(owners), func(i, j int) { owners[i], owners[j] = owners[j], owners[i] })
+	var lastErr error
+	failures := map[string]int{}
+	ask := func(server string, question func() error) {
+		if failures[server] == maxFailures {
+			return
+		}
+		if err := question(); err != nil {
+			failures[server]++
+			lastErr = fmt.Errorf("recheck the owners in the tenant %s: %w", tenant, err)
+			return
+		}
+		failures[server] = 0
+	}
+	for _, id := range owners {
+		if v, err = l.cfg.View(ctx, state.Stale); err != nil || ctx.Err() != nil { // a round can take minutes
+			return errors.Join(err, ctx.Err())
+		}
+		user, err := v.User(tenant, id)
+		if err != nil {
+			lastErr = errors.Join(lastErr, ignoreMissing(err))
+			continue
+		}
+		ask(user.GetStore(), func() error { return l.cfg.Users.RecheckAtDirectory(ctx, v, user) })
+		logins, err := v.ProviderLogins(tenant, id)
+		if err != nil {
+			return err
+		}
+		for _, p := range providers {
+			if login := state.LoginToRecheck(logins, p.GetId()); login != nil && !user.GetDisabled() {
+				ask("provider "+p.GetId(), func() error { return l.recheckLogin(ctx, v, login) })
+			}
+		}
+	}
+	return lastErr
+}
+
+// recheckLogin is Recheck without a grant, so a refusal is no error.
+func (l *Logins) recheckLogin(ctx context.Context, v *state.View, login *state.ProviderLogin) error {
+	err := l.Recheck(ctx, v, &state.Authorization{
+		Tenant: login.GetTenant(), User: login.GetUser(), Provider: login.GetProvider(), ProviderLogin: login.GetId(),
+	})
+	if errors.Is(err, oauth.InvalidGrant) {
+		return nil
+	}
+	return err
+}
