@@ -149,7 +149,7 @@ func TestTokenEndsWithTheListsThatItNames(t *testing.T) {
 	app := w.addClient("app", `"scope":"read"`)
 	w.admin.Expect(200, "PATCH", client, `{"grant_types":["password","client_credentials"]}`)
 	patch := func(path, body string) func() { return func() { w.admin.Expect(200, "PATCH", path, body) } }
-	remove := func(path string) func() { return func() { w.admin.Expect(204, "DELETE", path+"?force=true", nil) } }
+	remove := func(path string) func() { return func() { w.admin.Expect(204, "DELETE", path, nil) } }
 	put := func(body string) func() { return func() { w.Expect(200, "PUT", group, body) } }
 	w.admin.register("groups", "desk", "team", "crew")
 	patch("/admin/v1/groups/crew", `{"roles":["boss"]}`)()
@@ -165,7 +165,7 @@ func TestTokenEndsWithTheListsThatItNames(t *testing.T) {
 		{"entitlement", "entitlements", false, patch(user, `{"entitlements":["a","b"]}`), patch(user, `{"entitlements":["b"]}`)},
 		{"client's role", "roles", true, patch(client, `{"roles":["other"]}`), patch(client, `{"roles":[]}`)},
 		{"client's role for a user", "client:roles", false, patch(client, `{"roles":["other"]}`), patch(client, `{"roles":[]}`)},
-		{"client's role is deleted", "roles", true, patch(client, `{"roles":["other"]}`), remove("/admin/v1/roles/other")},
+		{"client's role is deleted", "roles", true, patch(client, `{"roles":["other"]}`), remove("/admin/v1/roles/other?force=true")},
 		{"role of a client's group", "roles", true, patch(client, `{"groups":["crew"]}`), patch("/admin/v1/groups/crew", `{"roles":[]}`)},
 		{"client's group", "groups", true, patch(client, `{"groups":["team"]}`), patch(client, `{"groups":["crew"]}`)},
 		{"client's group is deleted", "client:groups", false, patch(client, `{"groups":["team"]}`), remove("/admin/v1/groups/team")},
