@@ -209,7 +209,7 @@ const Keys = () => {
           {
             head: `!${t('common.actions')}`, end: true, cell: ({ name }) => (
               <Rotation subtle title={t(`cluster.key.${name as Name}`)} text={t(name === 'gateway-gossip' ? 'cluster.key_gateways' : 'cluster.key_help')} changes={lists} act={(emergency) => rotate(name as Name, emergency)}
-                leaked={name === 'code' || name === 'nonce' ? t(`cluster.leaked.${name}`) : undefined} />
+                leaked={name === 'code' || name === 'nonce' || name === 'hash' || name === 'tag' ? t(`cluster.leaked.${name}`) : undefined} />
             ),
           },
         ]} />

@@ -703,6 +703,8 @@ export const de: Record<string, string> = {
   'cluster.key_help': 'Der neue Cluster-Schlüssel gilt sofort. Was mit dem alten gemacht wurde, bleibt bis zu seinem eigenen Ende gut.',
   'cluster.key_gateways': 'Gateways mit Gossip brauchen den neuen Gossip-Schlüssel; er wird gezeigt, wenn ein Gateway registriert wird. Der alte gilt bis zum nächsten Wechsel.',
   'cluster.leaked.code': 'Codes, Cookies und laufende Anmeldungen werden sofort abgelehnt: Alle melden sich neu an, auch Sie. Refresh-Tokens gelten weiter.',
+  'cluster.leaked.hash': 'Gateways laden alle Widerrufe neu. Gespeicherte Secrets gelten weiter.',
+  'cluster.leaked.tag': 'Alle Refresh-Tokens werden sofort abgelehnt, ihre Benutzer melden sich neu an.',
   'cluster.leaked.nonce': 'Frühere Nonces werden sofort abgelehnt. Clients bekommen von selbst neue.',
   'cluster.last_backup': 'Letzte abgelegte Sicherung: {time}, {size}, unter {place}',
   'cluster.no_backup': 'Es ist keine abgelegte Sicherung verzeichnet.',

@@ -702,6 +702,8 @@ export const en = {
   'cluster.key_help': 'The new cluster key is used immediately. Values created with the old one stay valid until they expire.',
   'cluster.key_gateways': 'Gateways that use gossip need the new gossip key; it is shown when a gateway is registered. The old one works until the next rotation.',
   'cluster.leaked.code': 'Existing codes, cookies and unfinished logins become invalid. All users must sign in again, including you. Refresh tokens stay valid.',
+  'cluster.leaked.hash': 'Gateways load all revocations again. Stored secrets stay valid.',
+  'cluster.leaked.tag': 'All refresh tokens become invalid, so their users must sign in again.',
   'cluster.leaked.nonce': 'Existing nonces become invalid. Clients get a new nonce automatically.',
   'cluster.last_backup': 'Last stored backup: {time}, {size}, at {place}',
   'cluster.no_backup': 'No stored backup is on record.',
