@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -212,7 +213,13 @@ func (u *Users) RecheckAtDirectory(ctx context.Context, v *state.View, user *sta
 		return nil
 	}
 	store := &directoryStore{u, s}
-	_, err := store.queryUser(ctx, v, func(d *directory.Directory) (*directory.Entry, error) { return d.ByID(ctx, user.GetStoreUser()) })
+	_, err := store.queryUser(ctx, v, func(d *directory.Directory) (*directory.Entry, error) {
+		entry, err := d.ByID(ctx, user.GetStoreUser())
+		if errors.Is(err, directory.ErrUnknownUser) || errors.Is(err, directory.ErrRefused) {
+			err = cmp.Or(d.CheckFindsUsers(ctx), err)
+		}
+		return entry, err
+	})
 	if errors.Is(err, errUnknownUser) || errors.Is(err, errBadCredentials) {
 		_, err = store.setGone(ctx, user, true)
 	}

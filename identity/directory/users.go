@@ -79,6 +79,17 @@ func (d *Directory) ByID(ctx context.Context, id string) (*Entry, error) {
 	return d.buildEntry(ctx, found)
 }
 
+// CheckFindsUsers returns ErrUnavailable unless the settings find at least one user. A mistyped filter or an empty replica
+// would otherwise look as if everybody had left.
+func (d *Directory) CheckFindsUsers(ctx context.Context) error {
+	filter := "(&" + d.cfg.UserFilter + "(" + d.cfg.Login[0] + "=*)(|(" + strings.Join(d.ids, "=*)(") + "=*)))"
+	hasUser := false
+	if err := d.searchPaged(ctx, d.cfg.UserBase, filter, []string{"1.1"}, 1, func(*ldap.Entry) { hasUser = true }); err != nil || hasUser {
+		return err
+	}
+	return fmt.Errorf("%w: user_base and user_filter find nobody", ErrUnavailable)
+}
+
 // Names holds the permanent ID of a user and every name under which the user can sign in.
 type Names struct {
 	ID     string

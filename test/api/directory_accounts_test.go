@@ -120,6 +120,8 @@ func TestOwnerIsDisabledWhileHerDirectoryRefusesHer(t *testing.T) {
 	s.passwordLogin(200, "bob", phrase, "openid")
 	assert.False(t, isSuspended())
 
+	s.patch("user-stores/CORP", 200, `{"user_filter":"(objectClass=device)"}`)
+	assert.ErrorContains(t, s.node.RecheckOwners(t.Context()), "find nobody")
 	s.patch("user-stores/CORP", 200, `{"bind_password":"wrong"}`)
 	assert.Error(t, s.node.RecheckOwners(t.Context()))
 	assert.False(t, isSuspended(), "a directory that does not tell disables nobody")
