@@ -4810,8 +4810,8 @@ paths:
       tags: [Key managers]
       summary: Delete a key manager
       description: |-
-        If APIs or application keys use the key manager, the server returns 409 and lists them in `used_by`. Set `force`
-        to delete it anyway. The built-in key manager can be disabled but not deleted.
+        If APIs, application keys, or subscriptions or blocks of its clients use the key manager, the server returns 409
+        and lists them in `used_by`. Set `force` to delete it anyway. The built-in key manager can be disabled but not deleted.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
@@ -9812,7 +9812,7 @@ components:
       required: [counts, used_by, whole]
       properties:
         counts: {type: object, additionalProperties: {type: integer}, description: 'Number of objects, by kind'}
-        used_by: {type: array, description: The first ten objects of each kind, items: {type: object, required: [kind, tenant, name], properties: {kind: {type: string, enum: [api, key, scope, client, trusted_issuer, registration_policy]}, tenant: {type: string}, name: {type: string}}}}
+        used_by: {type: array, description: The first ten objects of each kind, items: {type: object, required: [kind, tenant, name], properties: {kind: {type: string, enum: [api, key, subscription, scope, client, trusted_issuer, registration_policy]}, tenant: {type: string}, name: {type: string}}}}
         whole: {type: boolean, description: 'If false, the result may be incomplete. At most 100,000 objects of each kind are scanned'}
     Duration:
       description: Seconds, or a Go duration such as `"10m"`

@@ -2,7 +2,6 @@ package fsm
 
 import (
 	"cmp"
-	"errors"
 	"slices"
 	"strings"
 
@@ -30,7 +29,7 @@ func (s step) endElsewhere(p *state.Principal, issuedBefore, until int64) (seq u
 			return 0, err
 		}
 		seq = max(seq, linked)
-		for _, scope := range e.Scopes(e.Manager.RevocationIssuers()[0]) {
+		for _, scope := range e.Scopes() {
 			seq = max(seq, s.recordRevocation(&state.Event{
 				Tenant: scope.Tenant, Issuer: scope.Issuer, Kind: e.Kind, Target: e.Target,
 				IssuedBefore: s.endingCutoff(&e, scope, issuedBefore), ExpiresAt: end,
@@ -92,7 +91,7 @@ func (s step) liftBlock(c *command.LiftBlock) (r command.Result, err error) {
 	if !ok {
 		return reject(command.NotFound)
 	}
-	scopes := outside.Scopes(m.GetTenant(), c.GetTenant(), m.RevocationIssuers())
+	scopes := outside.Scopes(m.GetTenant(), m.GetGlobal(), c.GetTenant(), m.RevocationIssuers())
 	if m.GetGlobal() && (c.GetOnlyHere() || m.GetTenant() != c.GetTenant()) {
 		scopes = scopes[len(scopes)/2:] // the owner's revocations stay
 	}
@@ -124,60 +123,84 @@ func (s step) liftBlock(c *command.LiftBlock) (r command.Result, err error) {
 
 // keepEndings makes sure that no revoked token comes back when the key manager old, which may be nil, becomes next.
 // If tokens may now live longer, it prolongs the revocations, and notes in next which tokens are too old for that.
-// If next becomes global, it repeats them for the gateways of the other tenants. Those of a dropped issuer move.
+// If next gets an issuer, or begins or ceases to be global, each of its issuers gets the revocations of all.
 func (s step) keepEndings(old, next *state.KeyManager) error {
-	raise := max(next.TokenLifetime()-old.TokenLifetime(), 0)
+	more := max(next.TokenLifetime()-old.TokenLifetime(), 0)
 	next.TokensAfter = old.GetTokensAfter()
-	if forgotten := s.now/1000 - old.TokenLifetime(); old != nil && raise > 0 && forgotten > old.GetCreatedAt()/1000 {
+	if forgotten := s.now/1000 - old.TokenLifetime(); old != nil && more > 0 && forgotten > old.GetCreatedAt()/1000 {
 		next.TokensAfter = max(next.GetTokensAfter(), forgotten)
 	}
-	issuers, spreads := next.RevocationIssuers(), next.GetGlobal() && !old.GetGlobal()
-	for _, issuer := range slices.Compact(slices.Sorted(slices.Values(slices.Concat(issuers, old.AllIssuers())))) {
-		to, more := issuer, raise
-		if !slices.Contains(issuers, issuer) { // its revocations also cover the tokens with another iss, or none
-			to = issuers[0]
-		} else if old == nil || spreads || !slices.Contains(old.RevocationIssuers(), issuer) { // they may be from another record
-			more = next.TokenLifetime()
+	issuers, former := next.RevocationIssuers(), outside.Issuers(next.GetName(), old.AllIssuers())
+	isNew := func(issuer string) bool { return !slices.Contains(former, issuer) }
+	if old == nil || old.GetGlobal() != next.GetGlobal() || slices.ContainsFunc(issuers, isNew) {
+		more = next.TokenLifetime() // they may be from another record
+	}
+	if more == 0 {
+		return nil
+	}
+	owner := next.GetTenant()
+	known := slices.Compact(slices.Sorted(slices.Values(slices.Concat(issuers, former))))
+	var from, to []outside.Scope
+	for _, issuer := range known {
+		from = append(from, outside.Main(owner, false, issuer))
+		if _, isName := outside.NameIn(issuer); !isName || owner == state.GlobalTenant { // a name means nothing in another tenant
+			from = append(from, outside.Main(owner, true, issuer))
 		}
-		if more == 0 && to == issuer {
+	}
+	for _, issuer := range issuers {
+		to = append(to, outside.Main(owner, next.GetGlobal(), issuer))
+	}
+	if err := s.shareRevocations(from, to, more); err != nil || owner != state.GlobalTenant {
+		return err
+	}
+	for _, t := range s.Tenants() {
+		if t.GetId() != owner && !next.GetGlobal() { // its scopes belong to its own records
 			continue
 		}
-		targets := s.scopesOf(next, to)
-		for i, from := range s.scopesOf(next, issuer) {
-			err := errors.Join(s.repeatRevocations(from, targets[i], more), s.repeatRevocations(from.Lifts(), targets[i].Lifts(), more))
-			if err != nil {
-				return err
-			}
+		if err := s.shareRevocations(localScopes(t.GetId(), known), localScopes(t.GetId(), issuers), more); err != nil {
+			return err
 		}
 	}
 	return nil
 }
 
-// scopesOf returns the scopes of all tenants for one of m's issuers.
-func (s step) scopesOf(m *state.KeyManager, issuer string) []outside.Scope {
-	scopes := []outside.Scope{{Tenant: m.GetTenant(), Issuer: issuer}}
-	if m.GetTenant() != state.GlobalTenant {
-		return scopes
-	}
-	for _, t := range s.Tenants() {
-		if t.GetId() == state.GlobalTenant || m.GetGlobal() { // or else that scope belongs to the tenant's own record
-			scopes = append(scopes, outside.Local(t.GetId(), issuer))
-		}
+func localScopes(tenant string, issuers []string) (scopes []outside.Scope) {
+	for _, issuer := range issuers {
+		scopes = append(scopes, outside.Local(tenant, issuer))
 	}
 	return scopes
 }
 
-// repeatRevocations writes the revocations of one scope again in another, or in the same, for more seconds longer.
-func (s step) repeatRevocations(from, to outside.Scope, more int64) error {
-	events, err := s.RevocationsIn(from)
+// shareRevocations gives each scope in to the revocations and lifts of all in from, for more seconds longer.
+func (s step) shareRevocations(from, to []outside.Scope, more int64) error {
+	for _, part := range []func(outside.Scope) outside.Scope{func(same outside.Scope) outside.Scope { return same }, outside.Scope.Lifts} {
+		var all []*state.Event
+		for _, scope := range from {
+			events, err := s.RevocationsIn(part(scope))
+			if err != nil {
+				return err
+			}
+			all = append(all, events...)
+		}
+		s.repeatRevocations(all, part(to[0]), more)
+		merged, err := s.RevocationsIn(part(to[0])) // one for each target, so that the work does not grow with the square
+		if err != nil {
+			return err
+		}
+		for _, scope := range to[1:] {
+			s.repeatRevocations(merged, part(scope), 0)
+		}
+	}
+	return nil
+}
+
+// repeatRevocations writes revocations again in a scope, for more seconds longer.
+func (s step) repeatRevocations(events []*state.Event, to outside.Scope, more int64) {
 	for _, e := range events {
-		if e.Issuer = to.Issuer; e.GetKind() != "token" { // which is kept until its exp
+		e = cloneOf(e)
+		if e.Tenant, e.Issuer = to.Tenant, to.Issuer; e.GetKind() != "token" { // which is kept until its exp
 			e.ExpiresAt = min(e.GetExpiresAt()+more, state.KeptForGood)
-		} else if old, ok := s.Revocation(to.Tenant, to.Issuer, e.GetKind(), e.GetTarget(), e.GetIssuedBefore()); ok && from == to {
-			s.PutRevocation(&old, e) // a merge would keep its number
-			continue
 		}
 		s.mergeRevocation(e)
 	}
-	return err
 }

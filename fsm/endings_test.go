@@ -8,6 +8,8 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/outside"
+	"github.com/keyraft/keyraft/internal/subscription"
 )
 
 const worldIssuer = "https://world.example"
@@ -27,7 +29,8 @@ func (n *testNode) changeWorld(change func(*state.KeyManager)) *state.KeyManager
 
 func (n *testNode) endOfSubject(tenant string) state.Revocation {
 	n.t.Helper()
-	r, ok := n.View().Revocation(tenant, worldIssuer, "subject", "ann", 1)
+	scope := outside.Main(tenant, tenant == "default", worldIssuer)
+	r, ok := n.View().Revocation(scope.Tenant, scope.Issuer, "subject", "ann", 1)
 	require.True(n.t, ok)
 	return r
 }
@@ -78,7 +81,8 @@ func TestCreatedClientEndsWithItsShareAndItsTenant(t *testing.T) {
 		n.must(&command.PutApplicationKey{Key: k})
 	}
 	isEnded := func(tenant, client string) bool {
-		_, revoked := n.View().IsRevoked(tenant, worldIssuer, "client", client, 0, 1)
+		scope := outside.Main(tenant, tenant == "default", worldIssuer)
+		_, revoked := n.View().IsRevoked(scope.Tenant, scope.Issuer, "client", client, 0, 1)
 		return revoked
 	}
 	n.must(&command.DecideShare{Owner: "acme", Application: "a1", Tenant: "beta", State: state.ShareEnded})
@@ -90,4 +94,96 @@ func TestCreatedClientEndsWithItsShareAndItsTenant(t *testing.T) {
 	n.must(&command.EraseTenant{Id: "acme", Limit: 1})
 	assert.True(t, isEnded("default", "created"))
 	assert.False(t, isEnded("default", "linked"))
+}
+
+// isSubjectEnded looks a subject's old tokens up as a gateway does, at the tenant's key manager for an issuer.
+func (n *testNode) isSubjectEnded(tenant, issuer, subject string) bool {
+	n.t.Helper()
+	m, ok := n.View().KeyManagerOf(tenant, issuer)
+	require.True(n.t, ok, issuer)
+	for _, scope := range outside.Scopes(m.GetTenant(), m.GetGlobal(), tenant, m.RevocationIssuers()) {
+		if _, revoked := n.View().IsRevoked(scope.Tenant, scope.Issuer, "subject", subject, 0, 1); revoked {
+			return true
+		}
+	}
+	return false
+}
+
+func (n *testNode) revokeAtWorld(tenant, subject string, onlyHere bool) {
+	n.must(&command.Revoke{Tenant: tenant, Issuer: worldIssuer, TargetKind: "subject", Target: subject, ByAdmin: true, OnlyHere: onlyHere})
+}
+
+func (n *testNode) addIssuer(tenant, name, issuer string) {
+	n.must(&command.PutKeyManager{KeyManager: &state.KeyManager{Tenant: tenant, Name: name, Type: "oidc", Issuer: issuer}})
+}
+
+func TestAnIssuerTakesItsRevocationsToAnotherKeyManager(t *testing.T) {
+	t.Parallel()
+	const second, later = worldIssuer + "/v2", worldIssuer + "/v3"
+	for name, release := range map[string]func(*testNode){
+		"dropped": func(n *testNode) { n.changeWorld(func(m *state.KeyManager) { m.FurtherIssuers = nil }) },
+		"deleted": func(n *testNode) { n.must(&command.DeleteKeyManager{Tenant: "default", Name: "world"}) },
+	} {
+		n := newBootedNode(t)
+		n.changeWorld(func(*state.KeyManager) {})
+		n.revokeAtWorld("default", "ann", false)
+		n.changeWorld(func(m *state.KeyManager) { m.FurtherIssuers = []string{second, later} })
+		release(n)
+		n.addIssuer("default", "second", second)
+		n.addIssuer("default", "later", later)
+		assert.True(t, n.isSubjectEnded("default", second, "ann"), name)
+		assert.True(t, n.isSubjectEnded("default", later, "ann"), name)
+	}
+}
+
+func TestATenantInheritsOnlyTheRevocationsThatCountedThere(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	for _, id := range []string{"acme", "beta"} {
+		n.must(&command.PutTenant{Tenant: &state.Tenant{Id: id}})
+	}
+	n.changeWorld(func(m *state.KeyManager) { m.Global = true })
+	n.revokeAtWorld("default", "everywhere", false)
+	for _, tenant := range []string{"default", "acme", "beta"} {
+		n.revokeAtWorld(tenant, "in-"+tenant, true)
+	}
+	n.changeWorld(func(m *state.KeyManager) { m.Global = false })
+	n.revokeAtWorld("default", "afterwards", false)
+	n.addIssuer("acme", "own", worldIssuer+"/v2")
+	for subject, want := range map[string]bool{
+		"everywhere": true, "in-acme": true, "in-default": false, "in-beta": false, "afterwards": false,
+	} {
+		assert.Equal(t, want, n.isSubjectEnded("acme", worldIssuer+"/v2", subject), subject)
+	}
+	assert.True(t, n.isSubjectEnded("default", worldIssuer, "everywhere"))
+	assert.True(t, n.isSubjectEnded("default", worldIssuer, "in-default"))
+}
+
+func TestARestoredKeyManagerGetsTheRevocationsOfItsIssuer(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
+	n.changeWorld(func(m *state.KeyManager) { m.FurtherIssuers = nil })
+	n.addIssuer("acme", "own", worldIssuer)
+	backup := n.snapshot()
+	n.must(&command.DeleteKeyManager{Tenant: "acme", Name: "own"})
+	n.changeWorld(func(m *state.KeyManager) { m.Global = true })
+	n.revokeAtWorld("default", "ann", false)
+	n.restoreWith(t, backup, nil)
+	for _, tenant := range []string{"default", "acme"} {
+		assert.True(t, n.isSubjectEnded(tenant, worldIssuer, "ann"), tenant)
+	}
+}
+
+func TestABlockOfItsClientIsAUseOfAKeyManager(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	holder := subscription.OfClient(n.changeWorld(func(*state.KeyManager) {}).GetId(), "shop")
+	n.must(&command.PutAPI{Api: closedAPI()})
+	n.must(&command.PutSubscription{
+		Subscription: &state.Subscription{Tenant: "default", Api: "closed", Holder: holder, State: state.SubscriptionBlocked},
+	})
+	n.mustReject(&command.DeleteKeyManager{Tenant: "default", Name: "world"}, command.Conflict)
+	n.must(&command.DeleteSubscription{Tenant: "default", Api: "closed", Holder: holder})
+	n.must(&command.DeleteKeyManager{Tenant: "default", Name: "world"})
 }

@@ -156,7 +156,7 @@ func (s step) issuerTaken(m *state.KeyManager, issuer string) (taken bool) {
 	return taken
 }
 
-// deleteKeyManager removes a key manager. If APIs or applications still refer to it, c.Force is required.
+// deleteKeyManager removes a key manager. If APIs, applications or subscriptions refer to it, c.Force is required.
 // Their leftover references grant no access, because key manager IDs are never reused.
 func (s step) deleteKeyManager(c *command.DeleteKeyManager) (command.Result, error) {
 	if !fitsKey(c.GetTenant(), c.GetName()) {

@@ -3,6 +3,7 @@ package fsm
 import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/outside"
 )
 
 // runAndRecord is runAndReview, and notes which of the command's events end access beyond its tenant.
@@ -42,6 +43,5 @@ func reachesBeyond(tenant string, e *state.Event) bool {
 	if !isRevocationKind(e.GetKind()) {
 		return e.GetTenant() == "" && e.GetKind() == eventKeyManager // a global one may have been disabled
 	}
-	mayBeGlobal := e.GetTenant() == state.GlobalTenant && e.GetIssuer() != ""
-	return e.GetTenant() != tenant || mayBeGlobal
+	return e.GetTenant() != tenant || outside.Scope{Tenant: e.GetTenant(), Issuer: e.GetIssuer()}.IsGlobal()
 }

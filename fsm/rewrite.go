@@ -274,7 +274,7 @@ func (r *rewrite) finishTenant(tenant string) error {
 	}
 	r.restoreRevocation(window)
 	if err := errors.Join(r.renewAPIKeys(tenant), r.updateSuspensions(tenant), r.disownDeletedClients(tenant, ""), r.disownAPIs(tenant),
-		r.publishChanges(), r.warnOfMCPServers(tenant)); err != nil {
+		r.publishChanges()); err != nil {
 		return err
 	}
 	r.keysChanged(tenant)

@@ -275,11 +275,15 @@ func (r *rewrite) keepFetchedKeys(tenant string) {
 	}
 }
 
-// keepEndingsOf is keepEndings for the tenant's key managers, whose tokens may live longer in the backup.
+// keepEndingsOf is keepEndings for the tenant's key managers, which may have other issuers in the backup, or whose
+// tokens may live longer there.
 func (r *rewrite) keepEndingsOf(tenant string) error {
 	for _, m := range r.KeyManagers(tenant) {
 		running, ok := r.running.KeyManager(tenant, m.GetName())
-		if !ok || m.GetTenant() != tenant || running.GetId() != m.GetId() {
+		if !ok || running.GetTenant() != tenant || running.GetId() != m.GetId() {
+			running = nil // the record comes back, and its issuers may have been another's meanwhile
+		}
+		if m.GetTenant() != tenant || running == nil && !r.isKnown {
 			continue
 		}
 		next := cloneOf(m)

@@ -262,18 +262,6 @@ func TestARestoreTakesARemovedTenantFromGateways(t *testing.T) {
 	assert.Equal(t, []string{"default"}, recordOnly(n.View().Gateway("both")).GetTenants())
 }
 
-func TestARestoreWarnsOfASecondMCPServer(t *testing.T) {
-	t.Parallel()
-	n := newBootedNode(t)
-	for _, name := range []string{"live", "old"} {
-		audience := []string{"https://" + name + ".example"}
-		n.must(&command.PutAPI{Api: &state.API{Tenant: "default", Name: name, Kind: state.KindMCP, Audience: audience, NormalAudience: audience}})
-	}
-	backup := n.snapshot()
-	n.must(&command.DeleteAPI{Tenant: "default", Name: "old"})
-	assertWarned(t, n.restoreWith(t, backup, nil), "several MCP servers (live, old)")
-}
-
 func TestARestoreKeepsWhatKeptRecordsName(t *testing.T) {
 	t.Parallel()
 	list := strings.Fields

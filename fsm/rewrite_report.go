@@ -2,11 +2,8 @@ package fsm
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"math"
 	"slices"
-	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -146,24 +143,6 @@ func (r *rewrite) describe(kind, tenant string, record proto.Message) RestoreCha
 
 func (r *rewrite) warn(format string, args ...any) {
 	r.report.Warnings = append(r.report.Warnings, fmt.Sprintf(format, args...))
-}
-
-// warnOfMCPServers warns if a tenant's only MCP server is joined by others. Gateways count disabled ones too.
-func (r *rewrite) warnOfMCPServers(tenant string) error {
-	older, errOlder := r.backup.ListAPIs(tenant, "", math.MaxInt)
-	running, errRunning := r.running.ListAPIs(tenant, "", math.MaxInt)
-	running = slices.DeleteFunc(running, func(a *state.API) bool { return !a.IsMCP() })
-	var names []string
-	for _, a := range slices.Concat(running, older) {
-		if lookUp(r, tenant, a.GetName(), r.API).IsMCP() && !slices.Contains(names, a.GetName()) {
-			names = append(names, a.GetName())
-		}
-	}
-	if len(running) == 1 && len(names) > 1 {
-		r.warn("the restore leaves the tenant %q with several MCP servers (%s), so a gateway that names none refuses all requests; "+
-			"delete those that you do not need, or name one in the gateway's setting upstream", tenant, strings.Join(names, ", "))
-	}
-	return errors.Join(errOlder, errRunning)
 }
 
 // finishReport adds the tables without a merger, and says what the cluster cannot know.

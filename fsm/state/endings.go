@@ -22,7 +22,7 @@ func (m *KeyManager) TokenLifetime() int64 {
 	return cmp.Or(m.GetMaxTokenLifetime(), DefaultForeignLifetime)
 }
 
-// RevocationIssuers returns the issuers under which the key manager's revocations are stored. New ones get the first.
+// RevocationIssuers returns the issuers under which the key manager's revocations are stored.
 func (m *KeyManager) RevocationIssuers() []string {
 	return outside.Issuers(m.GetName(), m.AllIssuers())
 }
@@ -122,13 +122,15 @@ const (
 	GapNoSubject   Gap = "no_subject_claim"
 )
 
-// Scopes returns where the ending's events are stored, for one of its key manager's RevocationIssuers.
-func (e *Ending) Scopes(issuer string) (scopes []outside.Scope) {
-	if e.Tenants == nil {
-		return []outside.Scope{{Tenant: e.Manager.GetTenant(), Issuer: issuer}}
-	}
-	for _, tenant := range e.Tenants {
-		scopes = append(scopes, outside.Local(tenant, issuer))
+// Scopes returns where the ending's events are stored.
+func (e *Ending) Scopes() (scopes []outside.Scope) {
+	for _, issuer := range e.Manager.RevocationIssuers() {
+		if e.Tenants == nil {
+			scopes = append(scopes, outside.Main(e.Manager.GetTenant(), e.Manager.GetGlobal(), issuer))
+		}
+		for _, tenant := range e.Tenants {
+			scopes = append(scopes, outside.Local(tenant, issuer))
+		}
 	}
 	return scopes
 }

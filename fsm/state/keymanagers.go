@@ -134,35 +134,33 @@ func (b *Batch) PutKeyManagerKeys(k *KeyManagerKeys) {
 	b.put(storage.Key(tableKeyManagerKeys, k.GetTenant(), k.GetName()), k)
 }
 
-// Kinds of records that can depend on a key manager (an authorization server): API definitions and
-// application keys (OAuth clients).
+// Kinds of records that can depend on a key manager.
 const (
-	UseAPI = "api"
-	UseKey = "key" // an application key
+	UseAPI          = "api"
+	UseKey          = "key"          // an application key
+	UseSubscription = "subscription" // or a block, of one of its clients
 )
 
 func useKey(id uint64, kind, tenant, target string) []byte {
 	return storage.Key(tableKeyManagerUses, strconv.FormatUint(id, 10), kind, tenant, target)
 }
 
-// UseKeyManager records that an API or application key refers to the key manager id. kind is UseAPI or
-// UseKey, and target identifies that API or key. It ignores the built-in key manager (id 0), which cannot be
-// deleted.
+// UseKeyManager records that target, a record of a kind such as UseAPI, refers to the key manager id. It ignores the
+// built-in key manager (id 0), which cannot be deleted.
 func (b *Batch) UseKeyManager(id uint64, kind, tenant, target string) {
 	if id != 0 {
 		b.set(useKey(id, kind, tenant, target), nil, nil)
 	}
 }
 
-// ReleaseKeyManager records that target no longer uses the key manager with this id. kind says whether target
-// is an API (UseAPI) or an application's OAuth client (UseKey).
+// ReleaseKeyManager reverses UseKeyManager.
 func (b *Batch) ReleaseKeyManager(id uint64, kind, tenant, target string) {
 	if id != 0 {
 		b.delete(useKey(id, kind, tenant, target))
 	}
 }
 
-// KeyManagerUsed reports whether any API or application key refers to the key manager.
+// KeyManagerUsed reports whether any record refers to the key manager.
 func (b *Batch) KeyManagerUsed(id uint64) (used bool, err error) {
 	prefix := storage.Key(tableKeyManagerUses, strconv.FormatUint(id, 10))
 	err = b.w.Scan(prefix, storage.PrefixEnd(prefix), func(_, _ []byte) error {
@@ -172,11 +170,11 @@ func (b *Batch) KeyManagerUsed(id uint64) (used bool, err error) {
 	return used, err
 }
 
-// KeyManagerUse identifies an API or application key that refers to a key manager.
+// KeyManagerUse identifies a record that refers to a key manager.
 type KeyManagerUse struct{ Kind, Tenant, Target string }
 
-// KeyManagerUses returns up to limit APIs (kind UseAPI) or application keys (kind UseKey) that use a key
-// manager. An empty tenant means all tenants.
+// KeyManagerUses returns up to limit records of one kind that use a key manager.
+// An empty tenant means all tenants.
 func (v *View) KeyManagerUses(id uint64, kind, tenant string, limit int) ([]KeyManagerUse, error) {
 	prefix := storage.Key(tableKeyManagerUses, strconv.FormatUint(id, 10), kind)
 	scanPrefix := prefix

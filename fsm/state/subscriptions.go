@@ -192,6 +192,8 @@ func (b *Batch) PutSubscription(old, s *Subscription) {
 	}
 	b.set(storage.Key(tableSubscriptions, s.GetTenant(), s.GetApi(), s.GetHolder()), encode(s), nil)
 	b.set(s.indexKey(s.GetHolder()), nil, nil)
+	manager, _ := subscription.ClientIn(s.GetHolder())
+	b.UseKeyManager(manager, UseSubscription, s.GetTenant(), s.Name())
 	if s.GetRole() != "" {
 		b.set(s.indexKey(heldByRole), nil, nil)
 	}
@@ -201,6 +203,8 @@ func (b *Batch) PutSubscription(old, s *Subscription) {
 func (b *Batch) DeleteSubscription(s *Subscription) {
 	b.delete(storage.Key(tableSubscriptions, s.GetTenant(), s.GetApi(), s.GetHolder()))
 	b.delete(s.indexKey(s.GetHolder()))
+	manager, _ := subscription.ClientIn(s.GetHolder())
+	b.ReleaseKeyManager(manager, UseSubscription, s.GetTenant(), s.Name())
 	if s.GetRole() != "" {
 		b.delete(s.indexKey(heldByRole))
 	}

@@ -322,7 +322,7 @@ var tables = []Table{
 		Restore: RestoreChecked, content: holdsGrants, owner: sharedTable, metric: "opaque_tokens"},
 	{Number: tableAdminTokens, Name: "admin token", Key: "hash:hex", Record: &AdminToken{},
 		Restore: RestoreCustom, content: holdsIdentity, owner: sharedTable},
-	{Number: tableKeyManagerUses, Name: "use of key manager", Key: "key manager id|api or key|tenant|used by",
+	{Number: tableKeyManagerUses, Name: "use of key manager", Key: "key manager id|kind|tenant|used by",
 		Restore: RestoreDerived, content: holdsIndex, owner: sharedTable},
 	{Number: tableKeyManagersByIssuer, Name: "key manager by issuer", Key: "iss|tenant",
 		Restore: RestoreDerived, content: holdsIndex, owner: sharedTable},

@@ -55,8 +55,9 @@ func (a *api) keyManagers(path string) *collection[keyManagerBody] {
 			return &command.PutKeyManager{KeyManager: in.Body.record, Expect: expect}
 		},
 		remove: removeKeyManager,
-		inUse:  "APIs or application keys use this key manager: remove it from them first; to delete it anyway and end those uses, use the option force",
-		uses:   usesOfKeyManager,
+		inUse: "APIs, application keys, or subscriptions or blocks of its clients use this key manager: remove those uses first; " +
+			"to delete it anyway, use the option force; its blocks are then lost, even if you add it again",
+		uses: usesOfKeyManager,
 	}
 }
 

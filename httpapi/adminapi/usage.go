@@ -6,6 +6,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
@@ -49,8 +50,8 @@ func (g *collection[T]) handleUsage(_ *api, r *request) error {
 	return r.writeJSON(fasthttp.StatusOK, u)
 }
 
-// usesOfKeyManager returns the APIs and application keys that use a key manager. If all tenants share the key
-// manager, a tenant sees only its own APIs and keys.
+// usesOfKeyManager returns the APIs, application keys and subscriptions that use a key manager. If all tenants share
+// the key manager, a tenant sees only its own.
 func usesOfKeyManager(r *request, name string) (*usage, error) {
 	u := &usage{Counts: map[string]int{}, UsedBy: []use{}, Whole: true}
 	if name == match.Resident { // every API may use the built-in key manager, and it cannot be deleted
@@ -66,12 +67,17 @@ func usesOfKeyManager(r *request, name string) (*usage, error) {
 	if r.caller.Tenant != "" || m.GetTenant() != r.tenant {
 		owner = r.tenant
 	}
-	for _, kind := range []string{state.UseAPI, state.UseKey} {
+	for _, kind := range []string{state.UseAPI, state.UseKey, state.UseSubscription} {
 		uses, err := r.view.KeyManagerUses(m.GetId(), kind, owner, maxUsageScan)
 		if err != nil {
 			return nil, err
 		}
 		for _, item := range uses {
+			if kind == state.UseSubscription {
+				api, holder := subscription.SplitName(item.Target)
+				_, client := subscription.ClientIn(holder)
+				item.Target = api + "/" + client
+			}
 			u.add(kind, item.Tenant, item.Target)
 		}
 		u.Whole = u.Whole && len(uses) < maxUsageScan

@@ -131,7 +131,7 @@ func (a *api) collectEvents(v *state.View, gw *caller, q *pollRequest) (*wire.De
 		if lacksManagers && e.GetKind() == wire.KindManager && e.GetTarget() == state.ResidentKeyManager {
 			e.Kind, e.Target = keysKind, e.GetTenant() // the issuer says whether it is disabled
 		}
-		if !gw.canSeeEvent(v, e) || q.kinds != "" && !strings.Contains(","+q.kinds+",", ","+e.GetKind()+",") {
+		if !gw.canSeeEvent(e) || q.kinds != "" && !strings.Contains(","+q.kinds+",", ","+e.GetKind()+",") {
 			return true
 		}
 		if len(d.Items) == a.PageItems || size > a.PageBytes {

@@ -403,7 +403,7 @@ func (b *receiptBuilder) dutyOf(record *state.GatewayInstance) duty {
 		}
 	}
 	for _, e := range slices.Concat(b.events, b.reach) {
-		if !gw.canSeeEvent(b.view, e) {
+		if !gw.canSeeEvent(e) {
 			continue
 		}
 		d.concerned, d.seq = true, max(d.seq, e.GetSeq())

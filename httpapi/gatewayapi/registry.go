@@ -88,15 +88,8 @@ func fillSubscriber(l *state.Log, item *wire.Event) error {
 
 // canSeeEvent reports whether the caller may receive e. Every gateway may see events without a tenant and
 // revocations for a global key manager.
-func (w *caller) canSeeEvent(v *state.View, e *state.Event) bool {
-	if e.GetTenant() == "" || w.servesTenant(e.GetTenant()) {
-		return true
-	}
-	if e.GetTenant() != state.GlobalTenant || e.GetIssuer() == "" {
-		return false
-	}
-	m, _ := v.KeyManagerOfRevocation(state.GlobalTenant, outside.LiftedIssuer(e.GetIssuer()))
-	return m.GetGlobal()
+func (w *caller) canSeeEvent(e *state.Event) bool {
+	return e.GetTenant() == "" || w.servesTenant(e.GetTenant()) || outside.Scope{Tenant: e.GetTenant(), Issuer: e.GetIssuer()}.IsGlobal()
 }
 
 // keyManager is one item of GET /gateway/v1/key-managers.

@@ -121,7 +121,7 @@ func (a *api) snapshotEvents(v *state.View, log *state.Log, gw *caller, extraKin
 		hasMore := true
 		err := log.EachAfter(0, func(e *state.Event) bool {
 			ofRegistry := isRegistryKind(e.GetKind()) && strings.Contains(extraKinds, e.GetKind())
-			if !gw.canSeeEvent(v, e) || !ofRegistry && !strings.Contains(kinds, ","+e.GetKind()+",") {
+			if !gw.canSeeEvent(e) || !ofRegistry && !strings.Contains(kinds, ","+e.GetKind()+",") {
 				return true
 			}
 			item := eventOf(e)

@@ -2,10 +2,7 @@
 // writes them, and nodes and gateways look them up (ADR 33).
 package outside
 
-import (
-	"slices"
-	"strings"
-)
+import "strings"
 
 // Targets of the kind keymanager. Each stands for a class of tokens, and none can be the name of a key manager.
 const (
@@ -24,25 +21,42 @@ func SessionsOf(subject string) string { return "of:" + subject }
 const Reserved = "urn:keyraft:"
 
 const (
-	namePrefix  = Reserved + "key-manager:"
-	localPrefix = Reserved + "local:"
-	liftPrefix  = Reserved + "lifted:"
+	namePrefix   = Reserved + "key-manager:"
+	globalPrefix = Reserved + "global:"
+	localPrefix  = Reserved + "local:"
+	liftPrefix   = Reserved + "lifted:"
 
 	globalTenant = "default"
 )
 
-// Issuers returns the issuers under which a key manager's revocations may be stored. New ones get the first, but an
-// administrator may have added an issuer or changed their order since.
+// Issuers returns the issuers under which a key manager's revocations are stored. Each gets all of them, and so keeps
+// them if it moves to another record. A key manager without an issuer gets one that is made from its name.
 func Issuers(name string, issuers []string) []string {
-	return append(slices.Clip(issuers), namePrefix+name)
+	if len(issuers) == 0 {
+		return []string{namePrefix + name}
+	}
+	return issuers
 }
 
 // NameIn returns the name of the key manager, if issuer was made from it.
 func NameIn(issuer string) (name string, ok bool) { return strings.CutPrefix(issuer, namePrefix) }
 
-// Scope is the tenant and the issuer of an event. In the tenant that owns a key manager, an event under one of its
-// issuers counts wherever that key manager is used.
+// Scope is the tenant and the issuer of an event.
 type Scope struct{ Tenant, Issuer string }
+
+// Main returns the scope of a revocation that counts wherever a key manager of owner is used. That of a global key
+// manager is apart from its owner's private ones, because every tenant may read it.
+func Main(owner string, isGlobal bool, issuer string) Scope {
+	if isGlobal {
+		return Scope{globalTenant, globalPrefix + issuer}
+	}
+	return Scope{owner, issuer}
+}
+
+// IsGlobal reports whether s holds the revocations of a global key manager for all tenants, or their lifts.
+func (s Scope) IsGlobal() bool {
+	return s.Tenant == globalTenant && strings.HasPrefix(LiftedIssuer(s.Issuer), globalPrefix)
+}
 
 // Local returns the scope of a revocation at a global key manager that counts only in the tenant.
 func Local(tenant, issuer string) Scope {
@@ -53,10 +67,10 @@ func Local(tenant, issuer string) Scope {
 }
 
 // Scopes returns all scopes that count in the tenant, for a key manager of owner with these Issuers.
-func Scopes(owner, tenant string, issuers []string) []Scope {
+func Scopes(owner string, isGlobal bool, tenant string, issuers []string) []Scope {
 	scopes := make([]Scope, 0, 2*len(issuers))
 	for _, issuer := range issuers {
-		scopes = append(scopes, Scope{owner, issuer})
+		scopes = append(scopes, Main(owner, isGlobal, issuer))
 	}
 	if owner == globalTenant { // it is global, or may have been
 		for _, issuer := range issuers {

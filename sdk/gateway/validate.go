@@ -461,7 +461,7 @@ func (g *Gateway) newEntry(id digest, u *resolvedRequest, c verify.Claims, from 
 // addForeignTargets gives the entry of another issuer's token its targets in every scope that counts in its tenant.
 func (g *Gateway) addForeignTargets(e *entry) {
 	c, m := &e.claims, e.claims.verifier.manager
-	scopes := outside.Scopes(m.Tenant, e.tenant, m.RevocationIssuers())
+	scopes := outside.Scopes(m.Tenant, m.Global, e.tenant, m.RevocationIssuers())
 	c.Issuer, c.statedClient = scopes[0].Issuer, c.StatedClient()
 	verify.ForEachTarget(&c.Claims, func(kind, value string) bool {
 		isName := kind == verify.KindKeyManager && value == m.Name

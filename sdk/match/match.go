@@ -161,8 +161,8 @@ func New(managers []Manager, apis []API) (*Table, error) {
 	return new(Table).WithChange(c)
 }
 
-// RevocationIssuers returns all issuers under which revocations of this third-party key manager's tokens may be
-// stored. New ones get the first.
+// RevocationIssuers returns all issuers under which revocations of this third-party key manager's tokens are
+// stored. The caller must not modify the result.
 func (m *Manager) RevocationIssuers() []string { return outside.Issuers(m.Name, m.Issuers) }
 
 // indexTenant returns the tenant under which the key manager is indexed, or "*" if it is global.

@@ -30,7 +30,7 @@ func keyManagers() resourceKind {
 		columns: []column{
 			{"NAME", "name", nil}, {"TYPE", "type", nil}, {"ENABLED", "enabled", nil}, {"GLOBAL", "global", nil}, {"ISSUER", "issuer", nil},
 		},
-		hasUsage: true, forceHelp: "delete the key manager even if APIs or application keys use it",
+		hasUsage: true, forceHelp: "delete the key manager even if APIs, application keys, subscriptions or blocks use it",
 		warning: "Its tokens are no longer accepted, and application keys at this key manager stop working.",
 		flags: func(cmd *cobra.Command) {
 			cmd.Flags().Bool("enabled", true, "set to false to reject the key manager's tokens (enabled)")

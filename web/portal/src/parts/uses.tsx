@@ -11,13 +11,13 @@ const linked = { api: 'apis', scope: 'scopes', client: 'clients' } as const // k
 export const Uses = ({ of, ask }: { of: readonly string[]; ask: (signal: AbortSignal) => Promise<Usage> }) => {
   const t = useText()
   const found = useQuery({ queryKey: [...of, 'usage'], queryFn: ({ signal }) => ask(signal), retry: false }).data
-  const used = (['api', 'key', 'scope', 'client'] as const).filter((kind) => found?.counts[kind])
+  const used = (['api', 'key', 'subscription', 'scope', 'client'] as const).filter((kind) => found?.counts[kind])
   return (
     <div className="uses" aria-live="polite" data-title={used.length ? t('common.used_by') : undefined}>
       {used.map((kind) => {
         const n = found!.counts[kind]
         const names = found!.used_by.filter((u) => u.kind === kind).map((u) => u.name)
-        const links = kind !== 'key' && refs(linked[kind], names)
+        const links = kind !== 'key' && kind !== 'subscription' && refs(linked[kind], names)
         return <div key={kind}>{t(`common.uses.${kind}`, { n: count(t, n) })}{links && <>: {links}{n > names.length && ' …'}</>}</div>
       })}
     </div>

@@ -105,6 +105,7 @@ export const de: Record<string, string> = {
   'common.optional': 'optional',
   'common.uses.api': 'APIs ({n})',
   'common.uses.key': 'Schlüssel von Anwendungen ({n})',
+  'common.uses.subscription': 'Abonnements und Sperren seiner Clients ({n})',
   'common.uses.scope': 'Scopes, die ihn einschließen ({n})',
   'common.uses.client': 'Clients, die ihn anfragen dürfen ({n})',
   'common.warning': '1 Warnung',

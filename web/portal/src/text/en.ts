@@ -104,6 +104,7 @@ export const en = {
   'common.optional': 'optional',
   'common.uses.api': 'APIs ({n})',
   'common.uses.key': 'Application keys ({n})',
+  'common.uses.subscription': 'Subscriptions and blocks of its clients ({n})',
   'common.uses.scope': 'Scopes that include it ({n})',
   'common.uses.client': 'Clients that may request it ({n})',
   'common.warning': '1 warning',
