@@ -17,10 +17,17 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
-// apiByPath holds the nginx changes from docs/guides/apis/apis.md that select the API by path.
-var apiByPath = []string{
-	"    server {\n        listen", "    map $uri $api_of_path {\n        default                none;\n        \"~^/(?<first>[^/]+)/\"  $first;\n    }\n\n    server {\n        listen",
-	`set               $keyraft_api      "";`, "set $keyraft_api $api_of_path;",
+// selectAPIByPath returns the nginx changes from docs/guides/apis/apis.md, for APIs that are named after their numbers.
+func selectAPIByPath(count int) []string {
+	var paths strings.Builder
+	for i := range count {
+		fmt.Fprintf(&paths, "        ~^/api-%d/ api-%[1]d;\n", i)
+	}
+	const server = "    server {\n        listen"
+	return []string{
+		server, "    map $uri $api_of_path {\n        default \"no\\tAPI\";\n" + paths.String() + "    }\n\n" + server,
+		`set               $keyraft_api      "";`, "set $keyraft_api $api_of_path;",
+	}
 }
 
 // TestKeyManagersBehindNginx runs nginx and the gateway with a thousand APIs and three third-party key
@@ -50,8 +57,9 @@ func TestKeyManagersBehindNginx(t *testing.T) {
 		}
 		w.adminWrite(n, http.MethodPost, "apis", api)
 	}
+	w.adminWrite(n, http.MethodPost, "apis", map[string]any{"name": "unlisted", "subscription": "open"})
 	g, api := w.startGateway("gw1", []*node{n}), newUpstream(t)
-	front := "http://" + w.startNginx(bin, strings.TrimPrefix(g.Base, "http://"), api.Listener.Addr().String(), apiByPath...)
+	front := "http://" + w.startNginx(bin, strings.TrimPrefix(g.Base, "http://"), api.Listener.Addr().String(), selectAPIByPath(1000)...)
 	at := func(i int) string { return fmt.Sprintf("%s/api-%d/orders/5", front, i%1000) }
 	for name, both := range tokens {
 		for _, token := range both {
@@ -70,6 +78,7 @@ func TestKeyManagersBehindNginx(t *testing.T) {
 		{"the same API in other letters", "/%61pi-7/orders/5", tokens["acme"][0], "key_manager_not_at_api"},
 		{"a resource that it has not", "/api-7/admin", tokens["globex"][1], "unknown_resource"},
 		{"no API", "/", tokens["globex"][0], "unknown_api"},
+		{"an API that nginx does not list", "/unlisted/orders/5", tokens["globex"][0], "unknown_api"},
 		{"nobody's format", "/api-8/orders/5", "0123", "malformed"},
 	} {
 		req := must(http.NewRequestWithContext(w.stepContext(), http.MethodGet, front, nil))(t)
