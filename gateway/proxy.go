@@ -45,8 +45,7 @@ const (
 type ProxyConfig struct {
 	// Gateway finds the API of each request, and watches the tokens and API keys of open responses.
 	Gateway *sdk.Gateway
-	// Upstreams maps API names to the URLs of their backends. If the only name is "", the API is the tenant's
-	// only MCP server. A path in the URL replaces the API's context.
+	// Upstreams maps API names to the URLs of their backends. A path in the URL replaces the API's context.
 	Upstreams map[string]*url.URL
 	// Credentials holds the keys of the backends that need one, under the names of Upstreams.
 	Credentials map[string]*Credential
@@ -63,7 +62,7 @@ type ProxyConfig struct {
 type proxy struct {
 	ProxyConfig
 	server    *Server
-	names     []string // of the APIs; empty for the tenant's only MCP server
+	names     []string // of the APIs
 	removed   []string // headers that no backend gets
 	http      *http.Server
 	transport *http.Transport
@@ -77,16 +76,13 @@ type proxy struct {
 }
 
 func newProxy(s *Server, cfg ProxyConfig) (*proxy, error) {
-	lacksName := len(cfg.Upstreams) > 1 && cfg.Upstreams[""] != nil
-	if cfg.Gateway == nil || len(cfg.Upstreams) == 0 || lacksName {
-		return nil, errors.New("gateway: the proxy needs a gateway, and either one upstream or a name for each")
+	if cfg.Gateway == nil || len(cfg.Upstreams) == 0 || cfg.Upstreams[""] != nil {
+		return nil, errors.New("gateway: the proxy needs a gateway, and upstreams with the names of their APIs")
 	}
 	cfg.MaxBody = cmp.Or(cfg.MaxBody, 4<<20)
 	p := &proxy{ProxyConfig: cfg, server: s, buffers: newCopyBuffers(), bodies: &sync.Pool{New: func() any { return new(bytes.Buffer) }}}
 	p.serving, p.cutAll = context.WithCancel(context.Background())
-	if cfg.Upstreams[""] == nil {
-		p.names = slices.Sorted(maps.Keys(cfg.Upstreams))
-	}
+	p.names = slices.Sorted(maps.Keys(cfg.Upstreams))
 	p.removed = slices.Concat(cfg.Gateway.APIKeyHeaders("", ""), []string{
 		s.names[inAuthorization], s.names[inDPoP], s.names[inTenant], s.names[inCertificate],
 		match.HeaderAPIKey, match.HeaderXAPIKey, s.addressHeader(), "X-Real-IP",
@@ -191,16 +187,8 @@ func (p *proxy) findRoute(r *http.Request, sandbox bool) (sdk.Route, error) {
 	return p.Gateway.FindRoute(sdk.Upstreams{Production: p.Upstreams, Sandbox: p.SandboxUpstreams}, r.Host, r.URL.EscapedPath(), sandbox)
 }
 
-// upstreamName returns the name under which the settings list the backends of a route.
-func (p *proxy) upstreamName(route sdk.Route) string {
-	if len(p.names) == 0 {
-		return ""
-	}
-	return route.API.Name
-}
-
 func (p *proxy) goesToSandbox(route sdk.Route, who *sdk.Identity) bool {
-	return who.KeyType == sdk.KeyTypeSandbox && p.SandboxUpstreams[p.upstreamName(route)] != nil
+	return who.KeyType == sdk.KeyTypeSandbox && p.SandboxUpstreams[route.API.Name] != nil
 }
 
 // findSandbox returns the route to the sandbox of the API whose rules the request has passed.
@@ -242,7 +230,7 @@ func (p *proxy) readRequest(r *http.Request, route sdk.Route) *inputs {
 	in.values[inTenant] = ""
 	in.values[inCertificate] = ""
 	if route.API != nil {
-		in.values[inAPI], in.source = route.API.Name, sdk.TokenSource(route.API.Token)
+		in.values[inAPI], in.source = route.API.Name, p.Gateway.TokenSource("", route.API.Name)
 	}
 	if in.source != (sdk.TokenSource{}) {
 		in.takeToken("?"+r.URL.RawQuery, r.Header.Values)
@@ -396,9 +384,9 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 // findCredential returns the key of the caller's backend, or nil.
 func (p *proxy) findCredential(route sdk.Route, who *sdk.Identity) *Credential {
 	if p.goesToSandbox(route, who) {
-		return p.SandboxCredentials[p.upstreamName(route)]
+		return p.SandboxCredentials[route.API.Name]
 	}
-	return p.Credentials[p.upstreamName(route)]
+	return p.Credentials[route.API.Name]
 }
 
 func (p *proxy) writeUpstreamError(w http.ResponseWriter, r *http.Request, in *inputs, route sdk.Route, err error) {

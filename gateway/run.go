@@ -1,7 +1,6 @@
 package gateway
 
 import (
-	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -145,11 +144,7 @@ func warnOfUnknownUpstreams(ctx context.Context, g *sdk.Gateway, names []string,
 		}
 		for _, name := range names {
 			isUnknown := !g.HasAPI(name)
-			switch {
-			case !isUnknown || isReported[name]:
-			case name == "":
-				log.Warn("an upstream without a name needs a tenant with exactly one MCP server; create it, or write --upstream NAME=URL")
-			default:
+			if isUnknown && !isReported[name] {
 				log.Warn("an upstream names an API that does not exist, and gets no requests; create the API, or correct --upstream", "api", name)
 			}
 			isReported[name] = isUnknown
@@ -183,7 +178,7 @@ func loadCredentials(key string, sources map[string]config.UpstreamCredential, l
 	for name, source := range sources {
 		var err error
 		if credentials[name], err = LoadCredential(source.File, source.Header, log); err != nil {
-			problem := fmt.Sprintf("the file for %s is unusable: %v", cmp.Or(name, "the upstream"), err)
+			problem := fmt.Sprintf("the file for %s is unusable: %v", name, err)
 			return nil, config.NewError(key, problem, "name a readable file that holds only the backend's key")
 		}
 	}
@@ -216,7 +211,7 @@ func startListeners(listeners []listener, failed chan<- error, p process.Process
 	}
 	var err error
 	if p.Terminal {
-		text := "The gateway is running."
+		text := "The gateway is listening. It accepts tokens once it has reached a node; /readyz tells when."
 		for _, l := range listeners {
 			text += "\n  " + l.key + ": " + ready[l.key]
 		}

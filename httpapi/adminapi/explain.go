@@ -244,6 +244,9 @@ func (q *explainQuery) checkAPIRules(v *state.View, c *verify.Claims, bound bool
 	if bound {
 		e = e.withDetail("it is bound to a key or a certificate, and is accepted only with proof of possession")
 	}
+	if err := gateway.CheckNames(c.Subject, c.ClientID); err != nil {
+		return q.explainRefusal(gateway.Malformed).withDetail("%s", err)
+	}
 	caller, err := q.findCaller(v, c)
 	if err != nil {
 		return q.explainRefusal(gateway.Unreachable).withDetail("%s", err)

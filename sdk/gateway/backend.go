@@ -3,10 +3,12 @@ package gateway
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/keyraft/keyraft/sdk/match"
 )
@@ -31,6 +33,20 @@ func (i *Identity) Headers() [8]Header {
 		{"X-Keyraft-Principal", i.Principal}, {"X-Keyraft-Actors", i.Actors},
 		{"X-Keyraft-Application", i.Application}, {"X-Keyraft-Key-Type", i.KeyType},
 	}
+}
+
+var errPaddedName = errors.New("the token's subject, client or issuer begins or ends with white space or a control character")
+
+// CheckNames returns an error if a backend could take one of a token's names for another. HTTP drops the white space
+// around a header's value (RFC 9110 §5.5), and many libraries drop more.
+func CheckNames(names ...string) error {
+	isDropped := func(c rune) bool { return unicode.IsSpace(c) || unicode.IsControl(c) }
+	for _, name := range names {
+		if len(strings.TrimFunc(name, isDropped)) != len(name) {
+			return errPaddedName
+		}
+	}
+	return nil
 }
 
 // IsBackendHeader reports whether a backend could take a header for one of the gateway's, in any spelling.

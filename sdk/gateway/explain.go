@@ -146,6 +146,9 @@ func (g *Gateway) decideSafely(ctx context.Context, r *Request) (e *entry, refus
 	}()
 	g.takeBearerKey(r)
 	if r.usesAPIKey() {
+		if refusal := g.checkBesideAPIKey(r); refusal != nil {
+			return nil, refusal
+		}
 		return g.decideAPIKey(r)
 	}
 	return g.decideRequest(ctx, r)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto"
 	"crypto/rand"
+	"maps"
 	"sync"
 	"sync/atomic"
 
@@ -63,6 +64,7 @@ type Gateway struct {
 // Each update atomically replaces the view with one that has a higher gen counter.
 type view struct {
 	gen         uint64
+	managersGen uint64 // the gen with which a key manager or its keys last changed
 	epoch, head uint64
 	hash        string // of the position; see wire.ParamHash
 	set         *revset
@@ -140,7 +142,11 @@ func New(cfg Config) (*Gateway, error) {
 // publishView makes the gateway validate tokens against `next` from now on. The caller must hold g.mu and
 // must already have stored all revocations up to next's position in the event log.
 func (g *Gateway) publishView(next view) {
-	next.gen = g.view.Load().gen + 1
+	old := g.view.Load()
+	next.gen, next.managersGen = old.gen+1, old.managersGen
+	if next.keys != old.keys && !maps.Equal(next.keys.verifiers, old.keys.verifiers) {
+		next.managersGen = next.gen
+	}
 	g.view.Store(&next)
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -365,22 +366,36 @@ func (k *keyring) residentVerifier(tenant string) *verifier {
 	return k.findVerifier([2]string{tenant, match.Resident})
 }
 
-// stillTrusts reports whether a cached token is still trusted after the keyring changed. Its issuer must
-// still be enabled and have the same signing key. It returns false for all third-party tokens, so that they
-// are verified again.
+// findManager returns the key manager that a token belongs to in the tenant, or nil. It also returns the result of
+// parsing the token as a JWT. It is not for Keyraft's opaque tokens.
+func (k *keyring) findManager(tenant, token string) (*match.Manager, *verify.Token, error) {
+	t, err := verify.Parse(token)
+	if err != nil {
+		return k.table.ByForm(tenant, token), nil, err
+	}
+	if m := k.table.ByIssuer(tenant, t.Claims.Issuer); m != nil {
+		return m, t, nil
+	}
+	return k.table.ByClaims(tenant, t.Claims.Raw), t, nil
+}
+
+// stillTrusts reports whether a cached token would be verified now as it was then. It selects the key manager as for a
+// new token, and lets nothing about it differ but Keyraft's other signing keys.
 func (k *keyring) stillTrusts(e *entry) bool {
-	old := e.claims.verifier
-	if !old.manager.Own {
-		return false
+	old, now := e.claims.verifier, k.residentVerifier(e.tenant)
+	isOwnOpaque := strings.HasPrefix(e.token, opaquePrefix)
+	if !isOwnOpaque {
+		m, _, _ := k.findManager(e.tenant, e.token)
+		now = k.verifiers[m]
 	}
-	now := k.residentVerifier(old.manager.Tenant)
-	if now == nil || now.manager.Disabled {
+	switch {
+	case now == old:
+		return true
+	case now == nil || !old.manager.Own || !reflect.DeepEqual(now.manager, old.manager):
 		return false
-	}
-	if e.identity.Opaque { // or else it is a former server's JWT
-		return strings.HasPrefix(e.token, opaquePrefix)
+	case e.identity.Opaque: // or else it is a former server's JWT
+		return isOwnOpaque
 	}
 	key, ok := now.findKey(e.claims.KeyID)
-	sameKey := ok && key.Alg == e.claims.key.Alg && equalKey(key.Public, e.claims.key.Public)
-	return sameKey && slices.Contains(now.manager.Issuers, e.identity.Issuer)
+	return ok && key.Alg == e.claims.key.Alg && equalKey(key.Public, e.claims.key.Public)
 }

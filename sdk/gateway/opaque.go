@@ -118,7 +118,7 @@ func (g *Gateway) introspectAndCache(ctx context.Context, id digest, u *resolved
 	if c.Expires == 0 || now >= c.Expires+g.skew {
 		return nil, newRefusal(Expired).withManager(m)
 	}
-	if c.NotBefore > now+g.skew {
+	if g.isEarly(&c, now) {
 		return nil, newRefusal(NotYetValid).withManager(m)
 	}
 	v := g.view.Load() // loaded after the response, to include newer revocations
@@ -143,6 +143,9 @@ func (g *Gateway) introspectAndCache(ctx context.Context, id digest, u *resolved
 		e.identity.Actors = formatActors(answer.Act)
 	}
 	e.until = until
+	if !v.keys.stillTrusts(e) { // the token has gone to another key manager meanwhile
+		return nil, newRefusal(UnknownIssuer).withManager(m)
+	}
 	if refusal := v.checkEnded(e); refusal != nil {
 		return nil, newRefusal(refusal.Reason).withManager(m)
 	}

@@ -11,8 +11,7 @@ import (
 // is shared and must not be modified.
 type Route = match.Route
 
-// Upstreams maps the names of APIs of the gateway's tenant to their backends. The name "" stands for the tenant's only
-// MCP server.
+// Upstreams maps the names of APIs of the gateway's tenant to their backends.
 type Upstreams struct {
 	Production map[string]*url.URL
 	Sandbox    map[string]*url.URL // for sandbox keys; an API without one serves them in Production
@@ -31,19 +30,7 @@ func (g *Gateway) FindRoute(upstreams Upstreams, host, path string, sandbox bool
 		if sandbox && standby != nil {
 			upstream, standby = standby, upstream
 		}
-		if name != "" {
-			mounts = append(mounts, match.Mount{API: keys.table.API(tenant, name), Upstream: upstream, Standby: standby})
-			continue
-		}
-		switch servers := keys.table.MCPServers(tenant); len(servers) {
-		case 0:
-		case 1:
-			mounts = append(mounts, match.Mount{API: servers[0], Upstream: upstream, Standby: standby})
-		default:
-			refusal := newRefusal(UnknownAPI)
-			refusal.Message = "the tenant has several MCP servers; start the gateway with --upstream NAME=URL"
-			return Route{}, refusal
-		}
+		mounts = append(mounts, match.Mount{API: keys.table.API(tenant, name), Upstream: upstream, Standby: standby})
 	}
 	switch route, verdict := match.FindRoute(mounts, host, path); verdict {
 	case match.Allowed:
@@ -60,16 +47,15 @@ func (g *Gateway) FindRoute(upstreams Upstreams, host, path string, sandbox bool
 	}
 	refusal := newRefusal(UnknownAPI)
 	refusal.Message = "the gateway has no API for this host and path, or several; APIs with the same path need different hosts and upstreams"
+	if slices.ContainsFunc(mounts, func(m match.Mount) bool { return m.LacksContext(len(mounts)) }) {
+		refusal.Message = "the gateway has no API for this path; with several upstreams, each API needs a context, such as /"
+	}
 	return Route{}, refusal
 }
 
-// HasAPI reports whether the gateway knows an API of this name in its tenant. As in FindRoute, "" stands for the
-// tenant's only MCP server. It is safe for concurrent use.
+// HasAPI reports whether the gateway knows an API of this name in its tenant. It is safe for concurrent use.
 func (g *Gateway) HasAPI(name string) bool {
 	keys := g.view.Load().keys
 	tenant, _ := g.resolveTenant(keys, "")
-	if name == "" {
-		return len(keys.table.MCPServers(tenant)) == 1
-	}
 	return keys.table.API(tenant, name) != nil
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/sdk/verify"
 )
 
 const (
@@ -19,14 +20,18 @@ const (
 var errTwoTokens = errors.New("the request has more than one access token; send one")
 
 // TokenSource says where an API takes its access token from, besides Authorization. The zero value adds no place.
-type TokenSource match.TokenSource
+type TokenSource struct {
+	match.TokenSource
+	managers *match.Table // tells the tenant's opaque tokens from a backend's own credentials
+	tenant   string
+}
 
 // TokenSource returns the setting of the named API. tenant may be empty, as in a Request. It is safe for concurrent use.
 func (g *Gateway) TokenSource(tenant, api string) TokenSource {
 	keys := g.view.Load().keys
 	tenant, _ = g.resolveTenant(keys, tenant)
-	if a := keys.table.API(tenant, api); a != nil {
-		return TokenSource(a.Token)
+	if a := keys.table.API(tenant, api); a != nil && a.Token != (match.TokenSource{}) {
+		return TokenSource{a.Token, keys.table, tenant}
 	}
 	return TokenSource{}
 }
@@ -34,6 +39,7 @@ func (g *Gateway) TokenSource(tenant, api string) TokenSource {
 // Find returns a request's token in the form of an Authorization header, which it then replaces. The result is "" if
 // none of the source's places has one. query is the raw query, and values returns all values of a header, as
 // http.Header.Values does. It fails if there are several tokens (RFC 6750 §2), and the error quotes none.
+// Authorization may hold a credential of the backend, but no other token, which would reach the backend unchecked.
 func (s TokenSource) Find(method, query string, values func(name string) []string) (authorization string, err error) {
 	var found []string
 	if s.Header != "" {
@@ -48,10 +54,45 @@ func (s TokenSource) Find(method, query string, values func(name string) []strin
 		return "", nil
 	case len(found) > 1:
 		return "", errTwoTokens
-	case strings.Contains(found[0], " "): // it has its scheme
-		return found[0], nil
 	}
-	return "Bearer " + found[0], nil
+	if authorization = found[0]; !strings.Contains(authorization, " ") { // it has no scheme
+		authorization = "Bearer " + authorization
+	}
+	_, token, _ := strings.Cut(authorization, " ")
+	if slices.ContainsFunc(values("Authorization"), func(value string) bool { return s.holdsOtherToken(value, token) }) {
+		return "", errTwoTokens
+	}
+	return authorization, nil
+}
+
+// holdsOtherToken reports whether a lenient backend could read a JWT, an API key or a key manager's opaque token from
+// an Authorization header. The token that is checked does not count.
+func (s TokenSource) holdsOtherToken(authorization, checked string) bool {
+	words := strings.FieldsFunc(authorization, func(c rune) bool { return c <= ' ' || c > '~' || strings.ContainsRune(`,;"'`, c) })
+	for i, word := range words {
+		if word == checked {
+			continue
+		}
+		_, notJWT := verify.Parse(word)
+		isJWT := notJWT == nil || strings.Contains(word, "eyJ") && strings.Count(word, ".") >= 2 // also in a form that we refuse
+		isOurs := strings.Contains(word, opaquePrefix) || match.LooksLikeAPIKey(word)
+		isScheme := i == 0 && (len(words) > 1 || strings.EqualFold(word, "Bearer"))
+		isForeign := !isScheme && s.managers != nil && s.managers.ByForm(s.tenant, word) != nil
+		if isJWT || isOurs || isForeign {
+			return true
+		}
+	}
+	return false
+}
+
+// checkBesideAPIKey refuses an API key that comes with a token in a form that is not checked, such as another scheme.
+func (g *Gateway) checkBesideAPIKey(r *Request) *Refusal {
+	source := TokenSource{managers: g.view.Load().keys.table}
+	source.tenant, _ = g.resolveTenant(g.view.Load().keys, r.Tenant)
+	if r.Scheme == "" || !source.holdsOtherToken(r.Scheme+" "+r.Token, r.APIKey) {
+		return nil
+	}
+	return newRefusal(BadScheme)
 }
 
 // CutQueryTokens removes TokenParameter from a raw query, and returns its values. The rest keeps its spelling.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 	"unsafe"
@@ -59,11 +60,12 @@ func (g *Gateway) addCaller(refusal *Refusal, e *entry, r *Request) *Refusal {
 // resolvedRequest is a Request with its tenant and API resolved. api is nil if the request names no API.
 type resolvedRequest struct {
 	Request
-	tenant string
-	open   bool // accept tokens of other tenants if no API is named
-	api    *match.API
-	now    time.Time
-	former *verify.Token // the parsed Token, if a former server has signed it
+	tenant  string
+	open    bool // accept tokens of other tenants if no API is named
+	api     *match.API
+	now     time.Time
+	former  *verify.Token // the parsed Token, if a former server has signed it
+	earlier *entry        // of Token, which must be verified again; may be nil
 }
 
 // resolveTenant returns the tenant named by the request, the configuration or the gateway's credential, in
@@ -171,6 +173,7 @@ func (g *Gateway) resolveToken(ctx context.Context, u *resolvedRequest, v *view)
 	}
 	g.counts.misses.Add(1)
 	miss := *u // on the heap, so that a hit allocates nothing
+	miss.earlier = e
 	if strings.HasPrefix(u.Token, opaquePrefix) {
 		if len(u.Token) > maxOpaque || strings.Trim(u.Token, base64URL) != "" {
 			return nil, nil, newRefusal(Malformed)
@@ -233,22 +236,23 @@ func (g *Gateway) recheckEntry(e *entry, v *view, u *resolvedRequest) (refusal *
 		g.cache.removeEntry(e)
 		return newRefusal(Expired), !e.identity.Opaque
 	}
-	if e.claims.NotBefore > seconds+skew || e.claims.IssuedAt > seconds+skew {
+	if g.isEarly(&e.claims.Claims, seconds) {
 		return newRefusal(NotYetValid), true
 	}
-	if e.gen.Load() == v.gen {
+	checked := e.gen.Load()
+	if checked == v.gen {
 		return nil, true
 	}
-	if old := e.claims.verifier; old != nil && v.keys.verifiers[old.manager] != old && !v.keys.stillTrusts(e) {
-		// The key manager has changed or was removed.
-		g.cache.removeEntry(e)
-		return nil, false
-	}
-	if v.keys.findCaller(e) != e.caller { // its identity is out of date
-		g.cache.removeEntry(e)
+	// An entry that is out of date stays until its successor replaces it, which needs to know when the token was first seen.
+	if checked < v.managersGen && !v.keys.stillTrusts(e) || v.keys.findCaller(e) != e.caller {
 		return nil, false
 	}
 	return v.checkEnded(e), true
+}
+
+// isEarly reports whether a token's nbf or iat lies in the future. now is in Unix seconds.
+func (g *Gateway) isEarly(c *verify.Claims, now int64) bool {
+	return max(c.NotBefore, c.IssuedAt) > now+g.skew
 }
 
 // checkEnded refuses a token that is revoked, or that another issuer gave for a tenant which is suspended, deleted or
@@ -320,9 +324,8 @@ func (s *revset) coversTarget(id digest, t *target, c *claims, lifted uint32) bo
 // verify fully validates a JWT or a third-party opaque token and caches the result under id. It returns the
 // cache entry and the view (keys and revocations) that it used, which may be newer than v.
 func (g *Gateway) verify(ctx context.Context, id digest, u *resolvedRequest, v *view) (*entry, *view, *Refusal) {
-	t, err := verify.Parse(u.Token)
+	m, t, err := v.keys.findManager(u.tenant, u.Token)
 	if err != nil { // not a JWT; may be a third-party opaque token
-		m := v.keys.table.ByForm(u.tenant, u.Token)
 		if m == nil {
 			return nil, nil, newRefusal(Malformed).withUnsupportedAlg(err)
 		}
@@ -332,10 +335,6 @@ func (g *Gateway) verify(ctx context.Context, id digest, u *resolvedRequest, v *
 		return g.resolveOpaque(ctx, id, u, m)
 	}
 	c := &t.Claims
-	m := v.keys.table.ByIssuer(u.tenant, c.Issuer)
-	if m == nil {
-		m = v.keys.table.ByClaims(u.tenant, c.Raw)
-	}
 	if verdict := v.keys.table.CheckAccess(m, u.api); verdict != match.Allowed {
 		return nil, nil, newRefusal(Reason(verdict)).withManager(m)
 	}
@@ -348,9 +347,12 @@ func (g *Gateway) verify(ctx context.Context, id digest, u *resolvedRequest, v *
 		return g.resolveFormer(ctx, id, u, t, m)
 	}
 	if reason == UnknownKey && c.KeyID != "" && g.refreshFor(ctx, from, c.KeyID) {
-		v = g.view.Load()
-		if now := v.keys.table.ByIssuer(u.tenant, c.Issuer); now != nil && now.ID == m.ID && now.Own == m.Own {
-			m, from = now, v.keys.verifiers[now]
+		latest := g.view.Load()
+		if now, _, _ := latest.keys.findManager(u.tenant, u.Token); now != nil && now.ID == m.ID && now.Own == m.Own {
+			v, m, from = latest, now, latest.keys.verifiers[now]
+			if verdict := v.keys.table.CheckAccess(m, u.api); verdict != match.Allowed {
+				return nil, nil, newRefusal(Reason(verdict)).withManager(m)
+			}
 			key, reason = from.verifySignature(t)
 		}
 	}
@@ -432,6 +434,9 @@ func reasonOfCheck(err error) Reason {
 func (g *Gateway) newEntry(id digest, u *resolvedRequest, c verify.Claims, from *verifier) *entry {
 	m := from.manager
 	issuer := c.Issuer
+	if !m.Own && !slices.Contains(m.Issuers, issuer) { // a rule has matched the token, whose iss may name anybody
+		issuer = m.RevocationIssuers()[0]
+	}
 	c.KeyManager = m.Name
 	c.Issuer = ownIssuer
 	e := &entry{id: id, token: strings.Clone(u.Token), tenant: u.tenant, claims: claims{Claims: c, verifier: from}}
@@ -444,6 +449,9 @@ func (g *Gateway) newEntry(id digest, u *resolvedRequest, c verify.Claims, from 
 		})
 	} else {
 		e.claims.seenAt, e.claims.seenHead = u.now.Unix(), g.view.Load().head
+		if u.earlier != nil && u.earlier.claims.seenAt != 0 {
+			e.claims.seenAt, e.claims.seenHead = u.earlier.claims.seenAt, u.earlier.claims.seenHead
+		}
 		g.addForeignTargets(e)
 	}
 	e.identity = Identity{
@@ -494,6 +502,11 @@ func (g *Gateway) authorizeRequest(e *entry, v *view, u *resolvedRequest) *Refus
 	// An API of the gateway's own belongs to no tenant, so CheckAccess accepts every tenant's tokens for it.
 	if m.Own && m.Tenant != u.tenant && !u.open {
 		return newRefusal(UnknownIssuer) // the subject belongs to another tenant
+	}
+	if err := CheckNames(e.identity.Issuer, e.identity.Subject, e.identity.ClientID); err != nil {
+		refusal := newRefusal(Malformed)
+		refusal.Message = err.Error()
+		return refusal
 	}
 	if e.caller.IsSuspended {
 		return newRefusal(Revoked)

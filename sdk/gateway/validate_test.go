@@ -369,3 +369,17 @@ func TestNewRefusesInvalidConfig(t *testing.T) {
 		})
 	}
 }
+
+func TestAnIntrospectedTokenFromTheFutureNeverPasses(t *testing.T) {
+	t.Parallel()
+	faketime.RunInProcess(t, func(t *testing.T) {
+		c := newFakeCluster(t, "c1")
+		g, _ := startGateway(t, c.config(c.start()))
+		waitForSync(t, g, c)
+		now := time.Now().Unix()
+		c.mu.Lock()
+		c.opaque["kr1_aaaa"] = map[string]any{"active": true, "client_id": "a", "iat": now + 3600, "exp": now + 7200, "ev": "1.0"}
+		c.mu.Unlock()
+		assertReason(t, g, "kr1_aaaa", gateway.NotYetValid)
+	})
+}

@@ -34,6 +34,12 @@ func (m Mount) context() string { return strings.TrimSuffix(m.API.Context, "/") 
 // HasUnknownPath reports whether neither an API nor the upstream says which of the server's paths are the mount's.
 func (m Mount) HasUnknownPath() bool { return m.API == nil && m.Upstream.Path == "" }
 
+// LacksContext reports whether the API gets no requests in a proxy with so many mounts. Only a context, even if it is
+// "/", keeps the developers of the other APIs from moving theirs onto its paths.
+func (m Mount) LacksContext(mounts int) bool {
+	return mounts > 1 && m.API != nil && m.API.Context == ""
+}
+
 // base returns the escaped path below which the upstream serves the API, without a slash at its end.
 func (m Mount) base() string {
 	if m.Upstream.Path == "" && m.API != nil {
@@ -95,7 +101,7 @@ func FindRoute(mounts []Mount, host, path string) (Route, Verdict) {
 func pickMount(mounts []Mount, host, path string) (best Route, found bool) {
 	bestRank := -1
 	for _, mount := range mounts {
-		if mount.API == nil || !IsBelow(path, mount.context()) {
+		if mount.API == nil || mount.LacksContext(len(mounts)) || !IsBelow(path, mount.context()) {
 			continue
 		}
 		route := Route{Mount: mount}

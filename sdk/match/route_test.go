@@ -24,7 +24,7 @@ func newMount(name, context, upstream string, addresses ...string) Mount {
 func TestHostDecidesOnlyBetweenEqualContexts(t *testing.T) {
 	t.Parallel()
 	mounts := []Mount{
-		newMount("root", "", "http://127.0.0.1:1", "https://root.example"), newMount("admin", "/admin", "http://127.0.0.1:1"),
+		newMount("root", "/", "http://127.0.0.1:1", "https://root.example"), newMount("admin", "/admin", "http://127.0.0.1:1"),
 		newMount("a", "/mcp", "http://localhost:1/a", "https://a.example/mcp"), newMount("b", "/mcp", "http://b/b", "https://b.example/mcp"),
 		newMount("weak", "/twin", "http://c", "https://a.example/twin"), newMount("strong", "/twin",
 			"http://C:80/twin", "https://b.example/twin"),
@@ -72,7 +72,7 @@ func FuzzRoute(f *testing.F) {
 	table, err := New(nil, []API{{Name: "root", Resources: []Resource{{Path: "/*", Public: true}, {Path: "/private/*"}}}})
 	require.NoError(f, err)
 	mounts := []Mount{
-		newMount("root", "", "http://backend", "https://root.example"), newMount("root", "/alias", "http://backend/"),
+		newMount("root", "/", "http://backend", "https://root.example"), newMount("root", "/alias", "http://backend/"),
 		newMount("mcp", "/mcp", "http://backend", "https://mcp.example/mcp"), newMount("shop", "/shop", "http://backend/inner/shop"),
 	}
 	owners := map[string]string{"/": "root", "/private/": "root", "/mcp": "mcp", "/mcp/": "mcp", "/inner/shop": "shop", "/inner/shop/": "shop"}
@@ -158,4 +158,13 @@ func TestAMissingAPIKeepsItsPossiblePathsClosed(t *testing.T) {
 		_, got := FindRoute(mounts, "", target)
 		assert.Equal(t, want, got, target)
 	}
+}
+
+func TestAnAPIWithoutAContextSharesNoProxy(t *testing.T) {
+	t.Parallel()
+	bare := newMount("bare", "", "http://a")
+	_, alone := FindRoute([]Mount{bare}, "", "/pay/1")
+	assert.Equal(t, Allowed, alone)
+	_, shared := FindRoute([]Mount{bare, newMount("hers", "/hers", "http://b")}, "", "/pay/1")
+	assert.Equal(t, UnknownResource, shared, "the other API could move to /pay, and get these requests")
 }

@@ -197,7 +197,7 @@ type Gateway struct {
 	ExtAuthzGRPCListen string `key:"ext_authz_grpc_listen" help:"Address for the gRPC ext_authz requests of Envoy and Istio. If empty, there is no such listener."`
 
 	ProxyListen  string   `key:"proxy_listen" help:"Address on which the gateway serves clients as a reverse proxy. It checks each request, and passes it to an upstream without the token. If empty, there is no such listener."`
-	Upstream     []string `key:"upstream" help:"Backends of the reverse proxy, each as NAME=URL with the name of an API. A single URL without a name serves the tenant's only MCP server. A path in the URL replaces the API's base path."`
+	Upstream     []string `key:"upstream" help:"Backends of the reverse proxy, each as NAME=URL with the name of an API. A path in the URL replaces the API's base path."`
 	ProxyMaxBody Bytes    `key:"proxy_max_body" default:"4MiB" min:"64KiB" max:"1GiB" help:"Largest body of a request that the reverse proxy passes to an MCP server. The proxy holds the body in memory to check it."`
 
 	OutboundProxy   Secret   `key:"outbound_proxy" help:"Forward proxy for HTTPS requests to nodes and upstreams, as http://USER:PASSWORD@HOST:PORT or with https. The default is the variable HTTPS_PROXY, and the value none turns the proxy off."`

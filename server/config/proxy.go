@@ -13,17 +13,18 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// Upstreams returns the URLs of the setting upstream by API name. The name is "" for an item without a name. The
-// error does not quote the items, because a URL may hold a password.
-func (g Gateway) Upstreams() (map[string]*url.URL, error) { return parseUpstreams(g.Upstream) }
+// Upstreams returns the URLs of the setting upstream by API name. The error does not quote the items, because a URL
+// may hold a password.
+func (g Gateway) Upstreams() (map[string]*url.URL, error) { return parseUpstreams(g.Upstream, "") }
 
 // SandboxUpstreams returns the URLs of the setting sandbox_upstream under the names of Upstreams.
 func (g Gateway) SandboxUpstreams() (map[string]*url.URL, error) {
-	all, err := parseUpstreams(g.SandboxUpstream)
 	production, _ := g.Upstreams() // its error is reported on its own
-	if u := all[""]; u != nil && len(production) == 1 {
-		all = map[string]*url.URL{slices.Collect(maps.Keys(production))[0]: u}
+	var only string
+	if len(production) == 1 {
+		only = slices.Collect(maps.Keys(production))[0]
 	}
+	all, err := parseUpstreams(g.SandboxUpstream, only)
 	for name := range all {
 		if production[name] == nil {
 			return nil, errors.New("an item lacks the name of an API from upstream")
@@ -32,20 +33,21 @@ func (g Gateway) SandboxUpstreams() (map[string]*url.URL, error) {
 	return all, err
 }
 
-func parseUpstreams(items []string) (map[string]*url.URL, error) {
+// parseUpstreams gives an item without a name to the API only, and refuses it if that is "".
+func parseUpstreams(items []string, only string) (map[string]*url.URL, error) {
 	all := make(map[string]*url.URL, len(items))
 	for i, item := range items {
 		name, address, named := strings.Cut(item, "=")
 		if !named || strings.Contains(name, "://") {
-			name = ""
+			name = only
 			address = item
 		}
 		u, err := url.Parse(address)
 		switch {
 		case err != nil || !isUpstreamURL(u) || strings.ContainsAny(address, "?#"):
 			return nil, fmt.Errorf("item %d is not an http or https URL without user and query", i+1)
-		case name == "" && len(items) > 1:
-			return nil, fmt.Errorf("item %d names no API, and there are other items", i+1)
+		case name == "":
+			return nil, fmt.Errorf("item %d names no API", i+1)
 		case all[name] != nil:
 			return nil, fmt.Errorf("item %d names the same API as an earlier item", i+1)
 		}

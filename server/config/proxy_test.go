@@ -8,11 +8,12 @@ import (
 
 func TestProxySettingsAreValidated(t *testing.T) {
 	for _, tt := range []struct{ listen, upstream, want string }{
-		{":8080", "http://a:1", ""},
-		{":8080", "http://a:1/x=y", ""},
+		{":8080", "http://a:1", "item 1 names no API"},
+		{":8080", "http://a:1/x=y", "item 1 names no API"},
+		{":8080", "a=http://a:1/x=y", ""},
 		{":8080", "a=http://a:1/mcp,b=https://b", ""},
 		{":8080", "", "is missing although proxy_listen"},
-		{"", "http://a:1", "is missing although upstream"},
+		{"", "a=http://a:1", "is missing although upstream"},
 		{":8080", "a:1", "item 1 is not"},
 		{":8080", "a=http://user:hidden@a", "item 1 is not"},
 		{":8080", "a=http://a,http://b", "item 2 names no API"},
@@ -33,7 +34,7 @@ func TestUpstreamCredentialsAreValidated(t *testing.T) {
 	const two = "a=http://a,b=http://b"
 	for _, tt := range []struct{ upstream, file, header, want string }{
 		{two, "a=f,b=g", "b=X-API-Key", ""},
-		{"http://a", "f", "api-key", ""},
+		{"a=http://a", "f", "api-key", ""},
 		{"a=http://a", "f", "", ""},
 		{two, "hidden", "", "item 1 lacks the name"},
 		{two, "c=hidden", "", "item 1 lacks the name"},

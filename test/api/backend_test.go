@@ -187,7 +187,7 @@ func TestATokenComesFromOtherPlacesOnlyIfTheAPISaysSo(t *testing.T) {
 	f := newMCPFixture(t, "log-level", "debug")
 	doors, token := f.openDoors(t), f.issue("other:use", mcp+"/plain")
 	const version, protocol = "Sec-WebSocket-Version", "Sec-WebSocket-Protocol"
-	inQuery := "/plain/a?b=c&access_token=" + token
+	inQuery, second := "/plain/a?b=c&access_token="+token, f.issue("orders:read", mcp)
 	places := [][]string{
 		{"/plain/a?b=c", "X-Token", token}, {"/plain/a?b=c", "X-Token", "Bearer " + token, "Authorization", "Basic YTpi"},
 		{inQuery, version, "13"}, {"/plain/a?b=c", version, "13", protocol, "chat, bearer, " + token},
@@ -209,6 +209,13 @@ func TestATokenComesFromOtherPlacesOnlyIfTheAPISaysSo(t *testing.T) {
 			}
 		}
 		assert.Equal(t, 200, send("/plain/a", "Authorization", "Bearer "+token).status, name)
+		for other, status := range map[string]int{
+			"Bearer " + token: 200, "Bearer of-the-backend": 200,
+			"Bearer " + second: 401, "Token\t" + second + "=": 401, "Bearer kr1_abc": 401,
+		} {
+			assert.Equal(t, status, send("/plain/a", "X-Token", token, "Authorization", other).status, "%s: beside %.12s", name, other)
+			assert.Equal(t, status, send(inQuery, version, "13", "Authorization", other).status, "%s: beside %.12s", name, other)
+		}
 		assert.Equal(t, 401, send(inQuery).status, "%s: no handshake", name)
 		assert.Equal(t, 401, send(inQuery, version, "13", "X-Token", token).status, "%s: two tokens", name)
 	}

@@ -1,7 +1,11 @@
 package api
 
 import (
+	"strings"
 	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
@@ -102,4 +106,60 @@ func TestEveryNameOfAForeignTokenCounts(t *testing.T) {
 	b.revokeAt("remote", "subject", "ann")
 	b.checkTokens(gateway.Revoked, tokens)
 	b.checkTokens("", map[string]string{"only the response names the client": remote.Token("k1", object{"azp": nil})})
+}
+
+func TestAKeyManagerCannotPoseAsAnother(t *testing.T) {
+	t.Parallel()
+	b := newGatewayFixture(t)
+	acme := b.partners["acme"]
+	b.patch("key-managers/acme", 200, `{"token_handling":[{"order":1,"kind":"jwt","value":{"tid":"7"}}]}`)
+	for _, issuer := range []string{b.partners["globex"].URL + " ", "https://any.example"} {
+		r := gateway.Request{Token: acme.Token("k1", object{"iss": issuer, "tid": "7"})}
+		assert.Equal(t, acme.URL, b.setBackendHeaders(r, "X-Keyraft-Issuer").Get("X-Keyraft-Issuer"))
+	}
+	b.checkTokens(gateway.Malformed, map[string]string{
+		"a padded subject": acme.Token("k1", object{"sub": "admin "}), "a padded client": acme.Token("k1", object{"azp": "\tshop"}),
+	})
+	b.checkTokens("", map[string]string{"a blank inside": acme.Token("k1", object{"sub": "Ann Lee"})})
+}
+
+func TestACachedTokenEndsWhenItsKeyManagerIsHidden(t *testing.T) {
+	t.Parallel()
+	b := newGatewayFixture(t)
+	b.create("tenants", object{"id": "shop"})
+	b.patch("key-managers/acme", 200, `{"global":true}`)
+	cached := gateway.Request{Tenant: "shop", Token: b.partners["acme"].Token("k1", nil)}
+	b.awaitReason("", cached)
+	own := testpeer.NewIssuer(t, "acme", "own_.+").KeyManager(object{"order": 9, "kind": "reference", "value": "own_"})
+	b.forTenant("shop").Await(201, "POST", "/admin/v1/key-managers", own)
+	b.awaitReason(gateway.UnknownIssuer, gateway.Request{Tenant: "shop", Token: b.partners["acme"].Token("k1", object{"sub": " "})})
+	assert.Equal(t, gateway.UnknownIssuer, b.reason(cached))
+}
+
+func TestATokenFromAFastClockStaysRevokedWhenItsKeyManagerChanges(t *testing.T) {
+	t.Parallel()
+	b := newGatewayFixture(t)
+	acme := b.partners["acme"]
+	early := gateway.Request{Token: acme.Token("k1", object{"iat": time.Now().Unix() + 4})}
+	b.awaitReason("", early)
+	b.revokeAt("acme", "subject", "bob")
+	b.patch("key-managers/acme", 200, `{"claim_mappings":[{"remote":"dept","local":"department"}]}`)
+	b.revokeAt("acme", "subject", "ann") // only to wait for the gateway
+	assert.Equal(t, gateway.Revoked, b.reason(early))
+}
+
+func TestNoTokenPassesUncheckedBesideAnother(t *testing.T) {
+	t.Parallel()
+	b := newGatewayFixture(t)
+	b.create("apis", object{"name": "orders", "subscription": "open", "token_header": "X-Token"})
+	b.awaitReason("", gateway.Request{Token: "acme_checked", API: "orders"})
+	jwt := b.partners["acme"].Token("k1", nil)
+	for other, isToken := range map[string]bool{"Bearer globex_other": true, "Token " + jwt: true, "Basic YTpi": false} {
+		header := headerOf([]string{"X-Token", "acme_checked", "Authorization", other})
+		_, err := b.g.TokenSource("", "orders").Find("GET", "", header.Values)
+		assert.Equal(t, isToken, err != nil, "%.12s", other)
+		_, credential, _ := strings.Cut(other, " ")
+		withKey := b.reason(gateway.Request{Scheme: "Token", Token: credential, APIKey: "key", API: "orders"})
+		assert.Equal(t, isToken, withKey == gateway.BadScheme, "%.12s beside an API key", other)
+	}
 }

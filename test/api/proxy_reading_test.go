@@ -39,7 +39,8 @@ func TestProxyPassesOnWhatItHasChecked(t *testing.T) {
 		assert.Equal(t, want, got)
 	})
 	t.Run("the host of an MCP server at another API's path", func(t *testing.T) {
-		f.acme.Await(201, "POST", "/admin/v1/apis", `{"subscription":"open","name":"site","kind":"mcp","audience":"https://root.example"}`)
+		f.acme.Await(201, "POST", "/admin/v1/apis",
+			`{"subscription":"open","name":"site","context":"/","kind":"mcp","audience":"https://root.example"}`)
 		weak := proxy.As("Bearer " + f.issue("other:use", "https://root.example"))
 		testwait.Until(t, "the server", func() bool { return proxy.Send("GET", "/", nil, "Host", "root.example").Status == 401 })
 		expectChallenge(t, "its own path", weak.Send("GET", "/", nil, "Host", "root.example"), 200)
