@@ -3,6 +3,7 @@ package fsm
 import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/outside"
 )
 
 // resetClock sets the cluster time back (ADR 12). It returns Stale unless the cluster time is more than
@@ -46,6 +47,9 @@ func (s step) resetClock(c *command.ResetClock) (command.Result, error) {
 				next := cloneOf(m)
 				next.TokensAfter = to / 1000
 				s.PutKeyManager(m, next)
+				all := &state.Principal{Tenant: t.GetId(), Manager: next, Kind: "keymanager", Target: outside.AllTokens}
+				_, err := s.endElsewhere(all, to/1000, 0) // this also reaches the tokens without iat
+				s.Fail(err)
 				r.Seq = s.keyManagerChanged(next)
 			}
 		}

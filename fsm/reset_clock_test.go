@@ -19,6 +19,8 @@ func TestResetClockEndsWhatTheWrongTimeIssued(t *testing.T) {
 	n.mustReject(&command.ResetClock{To: t0}, command.Stale)
 	n.must(&command.PutUser{User: testUser("u1", "alice")})
 	n.must(revocation("token", "stolen", 0, seconds(600)))
+	const partner = "https://partner.example"
+	n.must(&command.PutKeyManager{KeyManager: &state.KeyManager{Tenant: "default", Name: "partner", Type: "oidc", Issuer: partner}})
 
 	n.now = t0 + ahead
 	n.must(&command.Expire{UpTo: n.now, Limit: 100}) // forgets the revocation of a token that has not expired
@@ -48,6 +50,8 @@ func TestResetClockEndsWhatTheWrongTimeIssued(t *testing.T) {
 	assert.True(t, v.PredatesRestore(n.now), "older assertions must be rejected")
 	_, ok := v.IsRevoked("default", "", "keymanager", "resident", before, seconds(0))
 	assert.True(t, ok, "a token from before the reset is valid, although its revocation may be forgotten")
+	_, ok = v.IsRevoked("default", partner, "keymanager", "*", 0, 0)
+	assert.True(t, ok, "another server's token without iat is valid")
 	assert.Equal(t, v.Head(), v.Counters().Floor, "gateways need not load a snapshot, and keep the wrong cluster time")
 	for line := range strings.Lines(n.dump()) {
 		assert.False(t, strings.HasPrefix(line, "session"), "a row from the wrong time stays: %s", line)

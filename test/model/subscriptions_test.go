@@ -25,6 +25,7 @@ type api struct {
 	policy        string
 	hasSandbox    bool
 	subscriptions []*subscription
+	hasOldBlock   bool // of a deleted key manager's client
 }
 
 // A holder is an application, or a client that has none.
@@ -84,7 +85,7 @@ func (a *api) admitsHolders(isSandbox bool, holders ...holder) bool {
 func (a *api) admits(c *credential) bool {
 	if c.manager != nil && c.manager.clientClaim == "" {
 		hasBlock := slices.ContainsFunc(a.subscriptions, func(s *subscription) bool { return s.state == blocked })
-		return !hasBlock && a.admitsHolders(false)
+		return !hasBlock && !a.hasOldBlock && a.admitsHolders(false)
 	}
 	isSandbox, holders := c.client.isSandboxIn(a.tenant), []holder{c.client.holderIn(a.tenant)}
 	if c.root != nil {
@@ -168,6 +169,10 @@ func (m *model) passBlocksOn(c *client, t *tenant) {
 // forgetClientsOf drops the subscriptions of a deleted key manager's clients, which a namesake must not inherit.
 func (m *model) forgetClientsOf(k *manager) {
 	for _, a := range m.apis {
-		a.subscriptions = where(a.subscriptions, func(s *subscription) bool { return s.client == nil || s.client.manager != k })
+		a.subscriptions = where(a.subscriptions, func(s *subscription) bool {
+			isOld := s.client != nil && s.client.manager == k
+			a.hasOldBlock = a.hasOldBlock || isOld && s.state == blocked
+			return !isOld
+		})
 	}
 }
