@@ -168,6 +168,7 @@ test('records', async (t) => {
     await becomes(async () => (await admin('GET', '/refusals?request_id=from-a-gateway')).items.length > 0, true)
     const body = new URLSearchParams({ grant_type: 'client_credentials', client_id: 'mistyped' })
     const fromNode = (await fetch(`${address}/oauth2/token`, { method: 'POST', body })).headers.get('x-request-id')
+    await ada.go('/clients/till', 'Till') // a form that is being saved would take the focus from the search
     for (const [id, by] of [['from-a-gateway', /^Gateway edge/], [fromNode, /^Node /]]) {
       await window.getByLabel('Search everything').fill(id)
       await window.getByRole('option', { name: id }).click()
