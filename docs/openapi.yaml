@@ -9906,7 +9906,7 @@ components:
         amr: {type: array, items: {type: string}}
         act: {type: object, additionalProperties: true, description: The party that acts for the subject (RFC 8693)}
         authorization_details: {type: array, items: {type: object, additionalProperties: true}}
-        key_type: {type: string, enum: [SANDBOX], description: Marks the token of a sandbox key that is for an API's audience}
+        key_type: {type: string, enum: [SANDBOX], description: Marks the token of a sandbox key}
         ev: {type: string, description: 'The epoch.head of the state that was used to issue the token. Only gateways and operators get `ev`, `gid`, `root`, `root_client`, `derived_from` and `app`'}
         gid: {type: string}
         root: {type: string}

@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/subscription"
 )
 
 // A backup cannot tell a password that ended with its user from one that had been replaced before. So a deletion leaves
@@ -77,6 +78,18 @@ func (s step) describeHolder(record proto.Message, tenant, holder string) *state
 	return describeWith(record, all)
 }
 
+// describeDeletedClient adds the blocks of a client's application, because a backup may not know that it has one.
+func (s step) describeDeletedClient(c *state.Client) *state.Deletion {
+	ref := state.ClientRef{Tenant: c.GetTenant(), ID: c.GetId()}
+	d := s.describeHolder(c, ref.Tenant, ref.Holder())
+	if c.BelongsToApplication() {
+		all, err := s.SubscriptionsOf(ref.Tenant, subscription.OfApplication("", c.GetApplication()))
+		s.Fail(err)
+		d.Blocks = append(d.Blocks, copyBlocks(all, ref)...)
+	}
+	return d
+}
+
 func (s step) describeAPI(api *state.API) *state.Deletion {
 	holders, err := s.HoldersOf(api.GetTenant(), api.GetName())
 	s.Fail(err)
@@ -87,7 +100,15 @@ func (s step) describeAPI(api *state.API) *state.Deletion {
 		all = append(all, found)
 	}
 	d := describeWith(api, all)
-	d.Owner = api.GetOwner()
+	for _, block := range slices.Clone(d.GetBlocks()) {
+		_, keys := s.linkedKeys(api.GetTenant(), block.GetHolder())
+		for _, k := range keys { // they may leave their application before the API comes back
+			d.Blocks = append(d.Blocks, copyBlocks([]*state.Subscription{block}, k.ClientIn(api.GetTenant()))...)
+		}
+	}
+	d.Api = &state.API{
+		Name: api.GetName(), Owner: api.GetOwner(), Context: api.GetContext(), Version: api.GetVersion(), NormalAudience: api.GetNormalAudience(),
+	}
 	return d
 }
 

@@ -173,6 +173,12 @@ func localScopes(tenant string, issuers []string) (scopes []outside.Scope) {
 
 // shareRevocations gives each scope in to the revocations and lifts of all in from, for more seconds longer.
 func (s step) shareRevocations(from, to []outside.Scope, more int64) error {
+	var unlifted []*state.Event
+	for _, scope := range from {
+		events, err := s.RevocationsIn(scope)
+		s.Fail(err)
+		unlifted = append(unlifted, slices.DeleteFunc(events, func(e *state.Event) bool { return s.liftedUntil(scope, e) >= e.GetIssuedBefore() })...)
+	}
 	for _, part := range []func(outside.Scope) outside.Scope{func(same outside.Scope) outside.Scope { return same }, outside.Scope.Lifts} {
 		var all []*state.Event
 		for _, scope := range from {
@@ -191,7 +197,22 @@ func (s step) shareRevocations(from, to []outside.Scope, more int64) error {
 			s.repeatRevocations(merged, part(scope), 0)
 		}
 	}
+	for _, e := range unlifted { // the lift of another scope does not count for it
+		for _, scope := range to {
+			if until := s.liftedUntil(scope, e); until >= e.GetIssuedBefore() {
+				again := cloneOf(e)
+				again.IssuedBefore = until + 1
+				s.repeatRevocations([]*state.Event{again}, scope, more)
+			}
+		}
+	}
 	return nil
+}
+
+// liftedUntil returns the issued_before up to which the revocations of e's target are lifted in a scope, or 0.
+func (s step) liftedUntil(scope outside.Scope, e *state.Event) int64 {
+	lift, _ := s.Revocation(scope.Tenant, scope.Lifts().Issuer, e.GetKind(), e.GetTarget(), 1)
+	return lift.IssuedBefore
 }
 
 // repeatRevocations writes revocations again in a scope, for more seconds longer.

@@ -54,6 +54,25 @@ func TestRaisingTheLifetimeRevivesNoToken(t *testing.T) {
 	}
 }
 
+func TestALiftDoesNotReachTheRevocationsOfAnIssuerThatJoins(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	const joining = "https://joining.example"
+	n.changeWorld(func(*state.KeyManager) {})
+	n.must(&command.PutKeyManager{KeyManager: keyManager("joining")})
+	for _, issuer := range []string{joining, worldIssuer} {
+		n.must(&command.Revoke{Tenant: "default", Issuer: issuer, TargetKind: "subject", Target: "ann", ByAdmin: true})
+		n.now += 5000
+	}
+	n.must(&command.LiftBlock{Tenant: "default", KeyManager: "world", TargetKind: "subject", Target: "ann"})
+	n.must(&command.DeleteKeyManager{Tenant: "default", Name: "joining"})
+	n.changeWorld(func(m *state.KeyManager) { m.FurtherIssuers = []string{joining} })
+	scope := outside.Main("default", false, joining)
+	revoked, _ := n.View().Revocation(scope.Tenant, scope.Issuer, "subject", "ann", 1)
+	lifted, _ := n.View().Revocation(scope.Tenant, scope.Lifts().Issuer, "subject", "ann", 1)
+	assert.Greater(t, revoked.IssuedBefore, lifted.IssuedBefore)
+}
+
 func TestRevocationsAreRepeatedWhenAKeyManagerBecomesGlobal(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)

@@ -30,9 +30,9 @@ func (s step) resetClock(c *command.ResetClock) (command.Result, error) {
 	s.PutCluster(cluster)
 	var r command.Result
 	for _, t := range s.Tenants() {
-		if t.GetSessionsAfter() > to {
+		if t.GetSessionsAfter() > to || t.GetIdleBefore() > to/1000 {
 			t = cloneOf(t)
-			t.SessionsAfter = to
+			t.SessionsAfter, t.IdleBefore = min(t.GetSessionsAfter(), to), 0 // all sessions end anyway
 			s.PutTenant(t)
 		}
 		// s.now is still the wrong time, so the revocation outlives tokens that are dated in the future.

@@ -40,6 +40,13 @@ func TestResetClockEndsWhatTheWrongTimeIssued(t *testing.T) {
 		return session
 	}
 	login("future")
+	tenant, _ := n.View().Tenant("default")
+	for _, idle := range []int64{60, 600} {
+		tenant = cloneOf(tenant)
+		tenant.Settings = &state.TenantSettings{SessionIdleLifetime: idle}
+		n.must(&command.PutTenant{Tenant: tenant, Expect: tenant.GetGeneration()})
+		tenant, _ = n.View().Tenant("default")
+	}
 	before := n.View().Head()
 
 	n.now = t0 + 5000
@@ -52,6 +59,8 @@ func TestResetClockEndsWhatTheWrongTimeIssued(t *testing.T) {
 	assert.True(t, ok, "a token from before the reset is valid, although its revocation may be forgotten")
 	_, ok = v.IsRevoked("default", partner, "keymanager", "*", 0, 0)
 	assert.True(t, ok, "another server's token without iat is valid")
+	tenant, _ = v.Tenant("default")
+	assert.Zero(t, tenant.GetIdleBefore(), "every new session would count as timed out")
 	assert.Equal(t, v.Head(), v.Counters().Floor, "gateways need not load a snapshot, and keep the wrong cluster time")
 	for line := range strings.Lines(n.dump()) {
 		assert.False(t, strings.HasPrefix(line, "session"), "a row from the wrong time stays: %s", line)

@@ -241,6 +241,12 @@ func (p *recordPlan) addSingleClient(c *state.Client) error {
 	if c.GetSharedBy() != "" || c.HasDocument() {
 		return refuseRecord(RecordConflicts, "the client is a copy of another tenant's client or of a document, and comes back from there")
 	}
+	d, err := p.running.Deletion(p.tenant, deletedClient, c.GetId())
+	p.Fail(err)
+	if m := c.ProtoReflect(); d != nil && c.GetApplication() != "" && !isAsDeleted(m, m.Descriptor().Fields().ByName("application"), d) {
+		p.warn("the client had left the application %s, and comes back without it", c.GetApplication())
+		c.Application = ""
+	}
 	older, errOlder := p.backup.ApplicationKeys(p.tenant, c.GetApplication())
 	newer, errNewer := p.running.ApplicationKeys(p.tenant, c.GetApplication())
 	p.Fail(errors.Join(errOlder, errNewer))

@@ -10,6 +10,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/outside"
+	"github.com/keyraft/keyraft/internal/subscription"
 )
 
 // revival applies one command.RestoreRecord. It creates each record by the command that creates a new one, so the same
@@ -38,7 +39,14 @@ func (r *revival) run() command.Result {
 		return command.Result{Reject: r.verdict}
 	}
 	for _, s := range r.c.GetSubscriptions() {
-		r.note(s, r.reviveSubscription(s))
+		if s.GetPassedFrom() == "" {
+			r.note(s, r.reviveSubscription(s))
+		}
+	}
+	for _, s := range r.c.GetSubscriptions() {
+		if s.GetPassedFrom() != "" && validSubscription(s) && r.revivePassedBlock(s) {
+			r.note(s, "")
+		}
 	}
 	return command.Result{Generation: r.count}
 }
@@ -223,6 +231,17 @@ func (r *revival) reviveSubscription(s *state.Subscription) (reason string) {
 	r.storeSubscription(nil, s)
 	r.Fail(r.reviewRoles([]*state.Subscription{s}))
 	return ""
+}
+
+// revivePassedBlock stores a block that a client has from its application, and reports whether it needs that. The application's
+// own block must be back already.
+func (s step) revivePassedBlock(block *state.Subscription) bool {
+	manager, id := subscription.ClientIn(block.GetHolder())
+	s.addBlock(block)
+	s.takeBlocksBack(state.ClientRef{Tenant: block.GetTenant(), KeyManager: manager, ID: id})
+	stored, err := s.Subscription(block.GetTenant(), block.GetApi(), block.GetHolder())
+	s.Fail(err)
+	return stored != nil
 }
 
 // reviveApplication leaves the application's clients and API keys enabled, because its suspension stops them all.

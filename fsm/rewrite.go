@@ -272,7 +272,7 @@ func (r *rewrite) finishTenant(tenant string) error {
 	if err := errors.Join(r.publishChanges(), r.reviewSubscribers(tenant)); err != nil {
 		return err
 	}
-	r.keepBlocksOfClients(tenant)
+	r.keepBlocks(tenant)
 	r.restoreRevocation(window)
 	if err := errors.Join(r.renewAPIKeys(tenant), r.updateSuspensions(tenant), r.disownDeletedClients(tenant, ""), r.disownAPIs(tenant),
 		r.publishChanges()); err != nil {

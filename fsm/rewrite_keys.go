@@ -143,10 +143,24 @@ func (r *rewrite) revokeRemovedClients() error {
 	})
 }
 
-// keepBlocksOfClients leaves an application's blocks with the clients that the restore takes out of it.
-func (r *rewrite) keepBlocksOfClients(tenant string) {
+// keepBlocks gives a record that comes back the blocks that were deleted with it, and leaves an application's blocks with the
+// clients that the restore takes out of it.
+func (r *rewrite) keepBlocks(tenant string) {
 	if r.plan.Exact || !r.continues(tenant) {
 		return
+	}
+	blocks, err := r.running.DeletedBlocks(tenant)
+	r.Fail(err)
+	blocks = slices.DeleteFunc(blocks, func(s *state.Subscription) bool { return !r.lacksSideOf(s) })
+	for _, block := range blocks {
+		if block.GetPassedFrom() == "" {
+			r.addBlock(block)
+		}
+	}
+	for _, block := range blocks {
+		if block.GetPassedFrom() != "" {
+			r.revivePassedBlock(block)
+		}
 	}
 	rows, err := r.running.FindSubscribers(tenant, "", math.MaxInt32)
 	r.Fail(err)
@@ -161,6 +175,21 @@ func (r *rewrite) keepBlocksOfClients(tenant string) {
 		manager, id := subscription.ClientIn(old.GetName())
 		r.passBlocksOn(all, state.ClientRef{Tenant: tenant, KeyManager: manager, ID: id})
 	}
+}
+
+// lacksSideOf reports whether the running cluster lacks the API or the holder of a subscription, or has only a namesake.
+func (r *rewrite) lacksSideOf(s *state.Subscription) bool {
+	tenant := s.GetTenant()
+	if lookUp(r, tenant, s.GetApi(), r.running.API).GetCreatedAt() != lookUp(r, tenant, s.GetApi(), r.backup.API).GetCreatedAt() {
+		return true
+	}
+	if owner, id := subscription.ApplicationIn(s.GetHolder()); id != "" {
+		return lookUp(r, cmp.Or(owner, tenant), id, r.running.Application) == nil
+	}
+	manager, id := subscription.ClientIn(s.GetHolder())
+	older, _ := r.backup.Client(tenant, id)
+	newer, _ := r.running.Client(tenant, id)
+	return manager == 0 && older.GetCreatedAt() != newer.GetCreatedAt()
 }
 
 // eachRemoved calls fn for each running record of type M that the backup lacks.

@@ -53,7 +53,7 @@ func (r *rewrite) mergers() []merger {
 		newMerger(r, r.mergeCredential, r.DeleteCredential, r.PutCredential),
 		newMerger(r, mergeRecord, nil, r.PutConsent),
 		newMerger(r, r.mergeFamily, r.DeleteFamily, func(f *state.RefreshFamily) { r.PutFamily(nil, f) }),
-		newMerger(r, mergeApplication, r.DeleteApplication, func(a *state.Application) { r.PutApplication(nil, a) }),
+		newMerger(r, r.mergeApplication, r.DeleteApplication, func(a *state.Application) { r.PutApplication(nil, a) }),
 		newMerger(r, r.mergeApplicationKey, r.DeleteApplicationKey, func(k *state.ApplicationKey) { r.PutApplicationKey(nil, k) }),
 		newMerger(r, r.mergePendingChange, nil, r.PutPendingChange),
 		newMerger(r, r.mergeClient, func(c *state.Client) { r.DeleteClient(c.GetTenant(), c.GetId()) }, r.PutClient),
@@ -441,20 +441,50 @@ func (r *rewrite) mergeFamily(backup, running *state.RefreshFamily) *state.Refre
 	return running
 }
 
-func mergeApplication(backup, running *state.Application) *state.Application {
+// mergeApplication keeps a newer application whose suspension stops linked clients.
+func (r *rewrite) mergeApplication(backup, running *state.Application) *state.Application {
 	if running == nil {
 		return withoutShares(mergeRecord(backup, nil)).(*state.Application)
+	}
+	if backup == nil && running.GetSuspended() {
+		keys, err := r.running.ApplicationKeys(running.GetTenant(), running.GetId())
+		if r.Fail(err); slices.ContainsFunc(keys, (*state.ApplicationKey).GetMapped) {
+			return withoutShares(running).(*state.Application)
+		}
 	}
 	return mergeRecord(backup, running)
 }
 
 // mergeApplicationKey returns to a deleted application the keys whose clients were deleted with it, and come back disabled.
+// It keeps a newer link whose application and client stay, because that limits the client.
 func (r *rewrite) mergeApplicationKey(backup, running *state.ApplicationKey) *state.ApplicationKey {
 	hasOwnClient := backup != nil && backup.GetKeyManagerId() == 0 && !backup.GetMapped()
 	if hasOwnClient && lookUp(r, backup.GetTenant(), backup.GetApplication(), r.running.Application) == nil {
 		return backup
 	}
+	if backup == nil && running.GetMapped() && lookUp(r, running.GetTenant(), running.GetApplication(), r.Application) != nil {
+		older, _ := r.backup.Client(running.GetTenant(), running.GetConsumerKey())
+		newer, _ := r.running.Client(running.GetTenant(), running.GetConsumerKey())
+		clientStays := running.GetKeyManagerId() != 0 || older != nil && older.GetCreatedAt() == newer.GetCreatedAt()
+		if clientStays && r.hasKeyManager(running) {
+			return running
+		}
+	}
 	return mergeRecord(backup, running)
+}
+
+// losesLink reports whether the restore removes a client's application, or its key in one that stays.
+func (r *rewrite) losesLink(c *state.Client) bool {
+	tenant, id := c.GetTenant(), c.GetApplication()
+	if lookUp(r, tenant, id, r.Application) == nil {
+		return lookUp(r, tenant, id, r.running.Application) != nil
+	}
+	isKeyIn := func(list func(tenant, application string) ([]*state.ApplicationKey, error)) bool {
+		keys, err := list(tenant, id)
+		r.Fail(err)
+		return slices.ContainsFunc(keys, func(k *state.ApplicationKey) bool { return k.GetKeyManagerId() == 0 && k.GetConsumerKey() == c.GetId() })
+	}
+	return !isKeyIn(r.ApplicationKeys) && (isKeyIn(r.backup.ApplicationKeys) || isKeyIn(r.running.ApplicationKeys))
 }
 
 // mergePendingChange keeps what the cluster still owes to key managers, except updates of keys that are gone.
@@ -488,9 +518,7 @@ func (r *rewrite) mergeClient(backup, running *state.Client) *state.Client {
 	if c == nil {
 		return nil
 	}
-	wasKnown := lookUp(r, c.GetTenant(), c.GetApplication(), r.backup.Application) != nil
-	isKnown := lookUp(r, c.GetTenant(), c.GetApplication(), r.running.Application) != nil
-	if isKnown && !wasKnown { // its application goes, and the roles of that one's owner no longer limit it
+	if r.losesLink(c) { // the key's type and the roles of the owner no longer limit it
 		if !c.IsApproved() {
 			c.Approval = &state.Approval{}
 		}

@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/subscription"
 )
 
 // A shared client has a copy in each tenant that it is shared with, with the same ID and secrets. Token
@@ -92,7 +91,7 @@ func (s step) dropClient(c *state.Client) uint64 {
 	for _, tenant := range c.GetSharedWith() {
 		s.endCopy(tenant, c.GetId())
 	}
-	s.noteDeletion(c.GetTenant(), deletedClient, c.GetId(), s.describeHolder(c, c.GetTenant(), subscription.OfClient(0, c.GetId())))
+	s.noteDeletion(c.GetTenant(), deletedClient, c.GetId(), s.describeDeletedClient(c))
 	s.DeleteClient(c.GetTenant(), c.GetId())
 	if c.IsCountedAsRegistered() {
 		s.countRegistered(c.GetTenant(), -1)

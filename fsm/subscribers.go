@@ -160,6 +160,7 @@ func (s step) publishClient(ref state.ClientRef, livesOn bool) error {
 	}
 	s.PutSubscriber(next)
 	s.emitChanged(ref.Tenant, state.KindSubscriber, next.GetName())
+	s.takeBlocksBack(ref)
 	return nil
 }
 
@@ -221,7 +222,7 @@ func (s step) limitScopes(row *state.Subscriber, app *state.Application, key *st
 	holder := policy.ForKey(&s.View, tenant, policy.Key{
 		Application: app, Owner: owner, Scopes: key.GetCheckedScopes(),
 		IsApproved: app.GetTenant() == row.GetTenant() && key.GetApprovedBy() != "",
-		HasNoRoles: key.GetByMember() && len(key.GetCheckedScopes()) == 0, // nobody has checked hers
+		HasNoRoles: key.GetRolesUnchecked(),
 	})
 	// Its tokens for itself outlive a change of its grant types, so these do not tell that a token is a user's.
 	hasUsers := slices.ContainsFunc(key.GetGrantTypes(), func(grant string) bool { return grant != string(oauth.GrantClientCredentials) })

@@ -77,7 +77,7 @@ func (s step) putSubscription(c *command.PutSubscription) (command.Result, error
 	if !next.GetSelfMade() { // somebody has decided, so it rests on that
 		next.Role = ""
 	}
-	next.WantsProduction = next.GetWantsProduction() && next.GetSandboxOnly()
+	next.WantsProduction, next.PassedFrom = next.GetWantsProduction() && next.GetSandboxOnly(), ""
 	return command.Result{Generation: s.index, Seq: s.storeSubscription(old, next)}, nil
 }
 
@@ -118,6 +118,7 @@ func (s step) deleteSubscription(c *command.DeleteSubscription) (command.Result,
 		return reject(command.Disabled)
 	}
 	s.revokeUncovered(old, nil)
+	s.updateLinkedClients(old, nil)
 	return command.Result{Seq: s.dropSubscription(old)}, nil
 }
 
@@ -127,9 +128,7 @@ func (s step) storeSubscription(old, next *state.Subscription) uint64 {
 	next.Generation, next.CreatedAt, next.UpdatedAt = s.index, s.creationTime(old, old != nil), s.now
 	s.PutSubscription(old, next)
 	s.revokeUncovered(old, next)
-	if next.IsBlock() && !old.IsBlock() {
-		s.blockLinkedClients(next)
-	}
+	s.updateLinkedClients(old, next)
 	return s.emitChanged(next.GetTenant(), state.KindSubscription, next.Name())
 }
 
@@ -194,40 +193,86 @@ func (s step) applySubscriptionRole(api *state.API) error {
 	return errors.Join(err, s.reviewRoles(changed))
 }
 
+// copyBlocks returns the blocks among an application's subscriptions as blocks of one of its clients.
+func copyBlocks(all []*state.Subscription, client state.ClientRef) (blocks []*state.Subscription) {
+	for _, s := range all {
+		block := &state.Subscription{
+			Tenant: client.Tenant, Api: s.GetApi(), Holder: client.Holder(), State: state.SubscriptionBlocked, PassedFrom: s.GetHolder(),
+		}
+		if s.IsBlock() && validIDs(block.Name()) {
+			blocks = append(blocks, block)
+		}
+	}
+	return blocks
+}
+
 // passBlocksOn gives a client the blocks among the subscriptions of an application that it leaves. Otherwise, unlinking,
 // unsharing, suspending or deleting the application would lift them.
 func (s step) passBlocksOn(all []*state.Subscription, client state.ClientRef) {
-	tenant, holder := client.Tenant, client.Holder()
+	for _, block := range copyBlocks(all, client) {
+		s.addBlock(block)
+	}
+}
+
+// addBlock stores a block, unless its API or its holder is missing, or the holder is blocked anyway.
+func (s step) addBlock(block *state.Subscription) {
+	old, errOld := s.Subscription(block.GetTenant(), block.GetApi(), block.GetHolder())
+	api, errAPI := s.API(block.GetTenant(), block.GetApi())
+	exists, errHolder := s.hasHolder(block.GetTenant(), block.GetHolder())
+	if s.Fail(errors.Join(errOld, errAPI, errHolder)); api != nil && exists && !old.IsBlock() {
+		s.storeSubscription(old, block)
+	}
+}
+
+// takeBlocksBack deletes the blocks that a client has from its application, where that is blocked itself, so that lifting
+// one block is enough.
+func (s step) takeBlocksBack(client state.ClientRef) {
+	row, errRow := s.Subscriber(client.Tenant, client.Holder())
+	all, errAll := s.SubscriptionsOf(client.Tenant, client.Holder())
+	s.Fail(errors.Join(errRow, errAll))
 	for _, block := range all {
-		if !block.IsBlock() || !validIDs(subscription.Name(block.GetApi(), holder)) {
+		if block.GetPassedFrom() == "" || block.GetPassedFrom() != row.GetHolder() {
 			continue
 		}
-		old, errOld := s.Subscription(tenant, block.GetApi(), holder)
-		api, errAPI := s.API(tenant, block.GetApi())
-		exists, errHolder := s.hasHolder(tenant, holder)
-		s.Fail(errors.Join(errOld, errAPI, errHolder))
-		if api != nil && exists && !old.IsBlock() {
-			s.storeSubscription(old, &state.Subscription{Tenant: tenant, Api: block.GetApi(), Holder: holder, State: block.GetState()})
+		source, err := s.Subscription(client.Tenant, block.GetApi(), row.GetHolder())
+		if s.Fail(err); source.IsBlock() {
+			s.dropSubscription(block)
 		}
 	}
 }
 
-// blockLinkedClients makes the new block of an application reach what its linked clients have by themselves: their tokens from
-// before the link, and their access while the application is suspended.
-func (s step) blockLinkedClients(block *state.Subscription) {
-	owner, id := subscription.ApplicationIn(block.GetHolder())
+// linkedKeys returns the application that is a holder, and its keys whose clients outlive it. Both are nil for a client.
+func (s step) linkedKeys(tenant, holder string) (*state.Application, []*state.ApplicationKey) {
+	owner, id := subscription.ApplicationIn(holder)
 	if id == "" {
+		return nil, nil
+	}
+	app, errApp := s.Application(cmp.Or(owner, tenant), id)
+	keys, errKeys := s.ApplicationKeys(cmp.Or(owner, tenant), id)
+	s.Fail(errors.Join(errApp, errKeys))
+	return app, slices.DeleteFunc(keys, func(k *state.ApplicationKey) bool { return !k.GetMapped() })
+}
+
+// updateLinkedClients makes an application's block, or its end, reach what linked clients have by themselves: their tokens from
+// before the link, and their access while the application is suspended. One of old and next may be nil.
+func (s step) updateLinkedClients(old, next *state.Subscription) {
+	if old.IsBlock() == next.IsBlock() {
 		return
 	}
-	app, errApp := s.Application(cmp.Or(owner, block.GetTenant()), id)
-	keys, errKeys := s.ApplicationKeys(app.GetTenant(), id)
-	s.Fail(errors.Join(errApp, errKeys))
+	changed := cmp.Or(next, old)
+	app, keys := s.linkedKeys(changed.GetTenant(), changed.GetHolder())
 	for _, k := range keys {
-		switch client := k.ClientIn(block.GetTenant()); {
-		case k.GoesOnWithout(app):
-			s.passBlocksOn([]*state.Subscription{block}, client)
-		case k.GetMapped():
-			s.revokeUncovered(nil, &state.Subscription{Tenant: client.Tenant, Api: block.GetApi(), Holder: client.Holder(), State: block.GetState()})
+		client := k.ClientIn(changed.GetTenant())
+		for _, block := range copyBlocks([]*state.Subscription{next}, client) {
+			if k.GoesOnWithout(app) {
+				s.addBlock(block)
+			} else {
+				s.revokeUncovered(nil, block)
+			}
+		}
+		own, err := s.Subscription(client.Tenant, changed.GetApi(), client.Holder())
+		if s.Fail(err); old.IsBlock() && own.GetPassedFrom() == changed.GetHolder() {
+			s.dropSubscription(own)
 		}
 	}
 }

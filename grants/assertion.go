@@ -35,7 +35,8 @@ type assertions struct {
 	ownIssuer    func(v *state.View, tenant string) (string, error)
 	onOpenIssuer func(tenant, issuer string) // optional; see Config.OnOpenIssuer
 
-	checkExternal func(v *state.View, tenant string, claims *verify.Claims, now int64) error // optional; see Config
+	checkExternal func(v *state.View, tenant string, claims *verify.Claims, now int64) error  // optional; see Config
+	readClaims    func(*state.KeyManager, *verify.Claims) (issuer string, read verify.Claims) // optional; see Config.ReadExternal
 }
 
 func newAssertions(cfg *Config) *assertions {
@@ -44,8 +45,8 @@ func newAssertions(cfg *Config) *assertions {
 			Failed: cfg.KeysFailed, Skipped: cfg.KeySkipped, Now: cfg.Now, Archive: cfg.KeyArchive,
 		}},
 		now: cfg.Now, tokenPath: cfg.TokenPath, ownIssuer: cfg.Keys.Issuer, onOpenIssuer: cfg.OnOpenIssuer,
-		checkExternal: cfg.CheckExternal,
-		signatures:    verify.NewSignatureCache(),
+		checkExternal: cfg.CheckExternal, readClaims: cfg.ReadExternal,
+		signatures: verify.NewSignatureCache(),
 	}
 }
 

@@ -49,7 +49,11 @@ func (g jwtBearer) Authorize(ctx context.Context, in *Input, out *Decision) erro
 	if x.claims.IsIDJAG() {
 		return g.authorizeIDJAG(in, x, out)
 	}
-	return x.authorize(in, out, g.subject)
+	key, err := g.assertions.findForeignKey(in, x, out, oauth.InvalidGrant)
+	if err != nil {
+		return err
+	}
+	return x.authorize(in, out, g.subject, key)
 }
 
 func (g jwtBearer) verifyWithoutClient(ctx context.Context, v *state.View, tenant string, form Form) (*assertion, error) {
@@ -57,12 +61,14 @@ func (g jwtBearer) verifyWithoutClient(ctx context.Context, v *state.View, tenan
 }
 
 // authorize sets the subject, scope and expiry limit in out from the verified assertion of a JWT or SAML
-// bearer grant.
-func (x *assertion) authorize(in *Input, out *Decision, subject SubjectFunc) (err error) {
+// bearer grant. key is the result of findForeignKey, or nil.
+func (x *assertion) authorize(in *Input, out *Decision, subject SubjectFunc, key *state.Subscriber) (err error) {
 	if _, err := narrowDetails(in, nil); err != nil { // no user has approved any details
 		return err
 	}
-	if out.Scope, err = x.scopeRequest(in).decide(in.Scope); err != nil {
+	scopes := x.scopeRequest(in)
+	scopes.limitToKey(key)
+	if out.Scope, err = scopes.decide(in.Scope); err != nil {
 		return err
 	}
 	if out.Authorization, err = x.newAuthorization(in, subject); err != nil {

@@ -34,7 +34,7 @@ type tokenRequest struct {
 	in              Input    // what the grant is given
 	out             Decision // what the grant has decided
 	claims          tokens.Claims
-	isSandbox       bool // the token is a sandbox key's, and is for an API's audience
+	isSandbox       bool // the token is a sandbox key's, or was exchanged from one
 	customClaims    []tokens.Claim
 	idClaims        []tokens.Claim       // custom claims of the ID token
 	userinfoClaims  []string             // see tokens.Claims.Userinfo

@@ -91,8 +91,8 @@ func (x *tokenRequest) findNamedRights() claims.Named {
 func (x *tokenRequest) linkSubscriptions() (entries []string, err error) {
 	in, d := &x.in, &x.out
 	tenant := in.Tenant.GetId()
-	x.isSandbox = false // a request can be decided twice
-	if !slices.ContainsFunc(d.Audience, func(audience string) bool { return audience != in.Issuer && in.View.HasAPIWith(tenant, audience) }) {
+	isForAPI := slices.ContainsFunc(d.Audience, func(audience string) bool { return audience != in.Issuer && in.View.HasAPIWith(tenant, audience) })
+	if x.isSandbox = false; !isForAPI && !in.Client.BelongsToApplication() && d.RootClient == "" {
 		return nil, nil
 	}
 	holder := policy.ForClient(in.View, in.Tenant, in.Client)
@@ -104,7 +104,9 @@ func (x *tokenRequest) linkSubscriptions() (entries []string, err error) {
 	if d.apiKey != nil {
 		caller = &policy.Caller{Holders: []string{subscription.OfApplication("", d.apiKey.GetApplication())}}
 	}
-	x.isSandbox = caller.IsSandbox
+	if x.isSandbox = caller.IsSandbox; !isForAPI {
+		return nil, nil
+	}
 	for _, audience := range d.Audience {
 		in.View.EachAudienceRule(tenant, oauth.NormalizeAudience(audience), func(api *state.AudienceRule) bool {
 			for _, holder := range caller.Holders {

@@ -60,7 +60,7 @@ func (g samlBearer) Authorize(ctx context.Context, in *Input, out *Decision) err
 	if err := g.resolveSubject(in, x, oauth.InvalidGrant); err != nil {
 		return err
 	}
-	if err := x.authorize(in, out, g.cfg.Subject); err != nil || x.own == nil {
+	if err := x.authorize(in, out, g.cfg.Subject, nil); err != nil || x.own == nil {
 		return err
 	}
 	continueSession(x.own, out)

@@ -10,7 +10,6 @@ import (
 	"github.com/keyraft/keyraft/identity/issuers"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/outside"
-	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -24,7 +23,6 @@ type tokenExchange struct {
 	tokens     *tokens.Introspector
 	subject    SubjectFunc
 	now        func(*state.View) int64
-	readClaims func(*state.KeyManager, *verify.Claims) (issuer string, read verify.Claims) // may be nil
 }
 
 func (tokenExchange) Type() oauth.GrantType { return oauth.GrantTokenExchange }
@@ -80,7 +78,7 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 	if out.Authorization.Act, err = buildActClaim(in, s, actor); err != nil {
 		return err
 	}
-	key, err := g.findForeignKey(in, s, out)
+	key, err := g.assertions.findForeignKey(in, s.external, out, oauth.InvalidRequest)
 	if err != nil {
 		return err
 	}
@@ -123,32 +121,6 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 		out.head = s.local.Head
 	}
 	return nil
-}
-
-// findForeignKey sets out.RootClient to the client of another key manager's token, so that its subscriptions go on counting.
-// It returns the client's row if that is an application's key, or else nil.
-func (g tokenExchange) findForeignKey(in *Input, s *presentedToken, out *Decision) (*state.Subscriber, error) {
-	if s.external == nil || g.readClaims == nil {
-		return nil, nil
-	}
-	m, ok := in.View.KeyManagerOf(in.Tenant.GetId(), s.external.issuer.GetIssuer())
-	if !ok {
-		return nil, nil
-	}
-	const maxClientID = 255
-	_, read := g.readClaims(m, s.external.claims)
-	if read.ClientID == "" {
-		return nil, nil
-	}
-	if len(read.ClientID) > maxClientID { // the new token could not name it, and would escape its blocks
-		return nil, errNotExchangeable("subject", "names a client whose ID has more than 255 bytes")
-	}
-	out.RootClient = subscription.ForeignRootClient(m.GetId(), read.ClientID)
-	key, err := in.View.Subscriber(state.RootClientRef(in.Tenant.GetId(), out.RootClient))
-	if key.GetSuspended() {
-		return nil, errNotExchangeable("subject", "belongs to a suspended application")
-	}
-	return key, err
 }
 
 func (g tokenExchange) verifyWithoutClient(ctx context.Context, v *state.View, tenant string, form Form) (*assertion, error) {
@@ -429,10 +401,7 @@ func exchangedScope(in *Input, s *presentedToken, user *state.User, key *state.S
 	default:
 		r, parent = new(scopesForUser(in.View, in.Tenant, in.Client, user)), s.local.Scope
 	}
-	if key != nil { // the request checks roles by itself
-		limits := tokens.PublishedSubscriber(key)
-		r.limitTo(func(scope string) bool { return limits.Allows(scope, true) })
-	}
+	r.limitToKey(key)
 	isUnlimited := s.external != nil && parent == ""
 	r.limitTo(func(scope string) bool {
 		return !isUserOnlyScope(scope) && (isUnlimited || coversScope(parent, scope, in))

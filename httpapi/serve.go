@@ -365,6 +365,9 @@ func (s *Server) finishRequest(c *fasthttp.RequestCtx, r *request) {
 		c.Response.Header.SetBytesV("X-Request-Id", r.id[:r.idLen])
 		s.writeInternal(c, r)
 	}
+	if s.polls.Err() != nil { // long polls end a moment before fasthttp knows of the shutdown
+		c.SetConnectionClose()
+	}
 	s.observeResponse(c, r, c.Response.StatusCode(), cause != nil, c.Time())
 	s.endSpan(c, r)
 	c.RemoveUserValue(requestKey{})

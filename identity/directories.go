@@ -212,15 +212,18 @@ func (u *Users) RecheckAtDirectory(ctx context.Context, v *state.View, user *sta
 	if !ok || s.GetDisabled() || u.cfg.Directories == nil {
 		return nil
 	}
-	store := &directoryStore{u, s}
+	store, isIncomplete := &directoryStore{u, s}, false
 	_, err := store.queryUser(ctx, v, func(d *directory.Directory) (*directory.Entry, error) {
 		entry, err := d.ByID(ctx, user.GetStoreUser())
-		if errors.Is(err, directory.ErrUnknownUser) || errors.Is(err, directory.ErrRefused) {
+		if isIncomplete = errors.Is(err, directory.ErrIncomplete); errors.Is(err, directory.ErrUnknownUser) {
 			err = cmp.Or(d.CheckFindsUsers(ctx), err)
 		}
 		return entry, err
 	})
-	if errors.Is(err, errUnknownUser) || errors.Is(err, errBadCredentials) {
+	switch {
+	case isIncomplete: // she is still there
+		return nil
+	case errors.Is(err, errUnknownUser), errors.Is(err, errBadCredentials):
 		_, err = store.setGone(ctx, user, true)
 	}
 	return err

@@ -75,8 +75,24 @@ func (d *Directories) PrepareStore(v *state.View, old, s *state.UserStore, passw
 	if s.GetBindDn() != "" && s.GetBindPassword() == "" {
 		return validation.Errorf("bind_password", "required with bind_dn: a directory treats a bind without a password as anonymous")
 	}
-	_, err = d.newDirectory(v, s)
-	return err
+	if _, err = d.newDirectory(v, s); err != nil || old == nil {
+		return err
+	}
+	return checkKeepsAccounts(v, old, s)
+}
+
+// checkKeepsAccounts refuses another ID attribute for a store that has accounts. All of their people would look like leavers.
+func checkKeepsAccounts(v *state.View, old, next *state.UserStore) error {
+	idsOf := func(s *state.UserStore) *directory.Config {
+		return &directory.Config{Type: s.GetType(), ID: s.GetIdAttribute()}
+	}
+	if directory.SharesIDs(idsOf(old), idsOf(next)) {
+		return nil
+	}
+	return v.EachUserOfStore(old.GetTenant(), old.GetId(), func(*state.User) error {
+		return validation.Errorf("id_attribute", "the store's accounts are tied to the present one, which also follows from type; "+
+			"keep it, or add another user store")
+	})
 }
 
 // isPageURL reports whether s is a short https URL that the login page can link to.

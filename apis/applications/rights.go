@@ -19,7 +19,8 @@ import (
 
 // noteAuthor records in k who has asked for its present settings.
 func noteAuthor(ctx context.Context, dev *Developer, app *state.Application, k *state.ApplicationKey) {
-	k.ApprovedBy, k.ByMember = "", !dev.Admin && dev.Owner != app.GetOwner()
+	isChecked := len(k.GetCheckedScopes()) > 0 && slices.Contains(k.GetGrantTypes(), string(oauth.GrantClientCredentials)) // see checkScopes
+	k.ApprovedBy, k.RolesUnchecked = "", !dev.Admin && dev.Owner != app.GetOwner() && !isChecked
 	if dev.Admin {
 		k.ApprovedBy = cmp.Or(audit.ActorOf(ctx), "administrator")
 	}
@@ -98,6 +99,9 @@ func mayAdopt(
 	}
 	if dev.Admin {
 		return nil
+	}
+	if c.Application != "" { // or she could unlink it
+		return &Refused{CodeForbidden, "the client already names an application; ask an administrator to map it"}
 	}
 	if app.GetDefaultAudience() != "" {
 		return &Refused{CodeForbidden, "the application's default_audience would change the client's tokens; ask an administrator to map it"}

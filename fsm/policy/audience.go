@@ -74,6 +74,9 @@ func (c *Caller) CheckAPI(api string, rule subscription.Rule) error {
 	access := subscription.None
 	for _, holder := range c.Holders {
 		s, err := c.v.Subscription(c.tenant, api, holder)
+		if subscription.IsUnnamed(holder) {
+			s, err = c.v.FindBlock(c.tenant, api)
+		}
 		if err != nil {
 			return err
 		}

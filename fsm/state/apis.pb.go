@@ -742,6 +742,7 @@ type Subscription struct {
 	WantsProduction bool                   `protobuf:"varint,6,opt,name=wants_production,json=wantsProduction,proto3" json:"wants_production,omitempty"` // with sandbox_only: its developer has asked for all keys
 	SelfMade        bool                   `protobuf:"varint,11,opt,name=self_made,json=selfMade,proto3" json:"self_made,omitempty"`                     // nobody has approved it
 	Role            string                 `protobuf:"bytes,7,opt,name=role,proto3" json:"role,omitempty"`                                               // with self_made: it is active while the application's owner has this role
+	PassedFrom      string                 `protobuf:"bytes,12,opt,name=passed_from,json=passedFrom,proto3" json:"passed_from,omitempty"`                // for a client's block: the application, as a holder, from which it has it
 	CreatedAt       int64                  `protobuf:"varint,8,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	UpdatedAt       int64                  `protobuf:"varint,9,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
 	Generation      uint64                 `protobuf:"varint,10,opt,name=generation,proto3" json:"generation,omitempty"`
@@ -831,6 +832,13 @@ func (x *Subscription) GetSelfMade() bool {
 func (x *Subscription) GetRole() string {
 	if x != nil {
 		return x.Role
+	}
+	return ""
+}
+
+func (x *Subscription) GetPassedFrom() string {
+	if x != nil {
+		return x.PassedFrom
 	}
 	return ""
 }
@@ -1047,7 +1055,7 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\tMCPScopes\x12\x1f\n" +
 	"\vserver_wide\x18\x01 \x03(\tR\n" +
 	"serverWide\x12\x10\n" +
-	"\x03all\x18\x02 \x03(\tR\x03all\"\xc3\x02\n" +
+	"\x03all\x18\x02 \x03(\tR\x03all\"\xe4\x02\n" +
 	"\fSubscription\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
 	"\x03api\x18\x02 \x01(\tR\x03api\x12\x16\n" +
@@ -1056,7 +1064,9 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\fsandbox_only\x18\x05 \x01(\bR\vsandboxOnly\x12)\n" +
 	"\x10wants_production\x18\x06 \x01(\bR\x0fwantsProduction\x12\x1b\n" +
 	"\tself_made\x18\v \x01(\bR\bselfMade\x12\x12\n" +
-	"\x04role\x18\a \x01(\tR\x04role\x12\x1d\n" +
+	"\x04role\x18\a \x01(\tR\x04role\x12\x1f\n" +
+	"\vpassed_from\x18\f \x01(\tR\n" +
+	"passedFrom\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\b \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"errors"
 	"fmt"
 
 	"google.golang.org/protobuf/proto"
@@ -31,7 +32,29 @@ func (b *Batch) SetClockBack(ms int64) error {
 		u.SessionsAfter = ms
 		b.PutUser(u, u)
 	}
-	return err
+	return errors.Join(err, b.redateProviderRows(ms))
+}
+
+// redateProviderRows moves back what would delay rechecks, or make a provider's events look outdated.
+func (b *Batch) redateProviderRows(ms int64) error {
+	logins, errLogins := scanRecords[ProviderLogin](b.w.Scan, tableProviderLogins)
+	accounts, errAccounts := scanRecords[ProviderAccount](b.w.Scan, tableProviderAccounts)
+	if err := errors.Join(errLogins, errAccounts); err != nil {
+		return err
+	}
+	for _, l := range logins {
+		if l.GetCheckedAt() > ms || l.GetIssuedAt() > ms/1000 {
+			l.CheckedAt, l.IssuedAt = min(l.GetCheckedAt(), ms), min(l.GetIssuedAt(), ms/1000)
+			b.PutProviderLogin(l)
+		}
+	}
+	for _, a := range accounts {
+		if a.GetKnownAt() > ms/1000 {
+			a.KnownAt = ms / 1000
+			b.ReplaceProviderAccount(nil, a)
+		}
+	}
+	return nil
 }
 
 // RequireSnapshot makes every gateway load a new snapshot of the revocations. It marks all events so far as

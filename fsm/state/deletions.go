@@ -22,14 +22,24 @@ func (b *Batch) Deletion(tenant, kind, id string) (*Deletion, error) {
 	return nilIfNotFound(d, b.read(storage.Key(tableDeletions, tenant, kind, id), d))
 }
 
-// DeletedBlocks returns the blocks that a tenant's deletions have taken with them. It reads them all from disk.
-func (v *View) DeletedBlocks(tenant string) (blocks []*Subscription, err error) {
+// EachDeletion calls fn for what a tenant's deletions of one kind have left, or those of all kinds if it is "". It reads from disk.
+func (v *View) EachDeletion(tenant, kind string, fn func(*Deletion) error) error {
 	prefix := storage.Key(tableDeletions, tenant)
-	err = v.db.Scan(prefix, storage.PrefixEnd(prefix), func(_, value []byte) error {
+	if kind != "" {
+		prefix = storage.AppendString(prefix, kind)
+	}
+	return v.db.Scan(prefix, storage.PrefixEnd(prefix), func(_, value []byte) error {
 		d := &Deletion{}
 		if err := proto.Unmarshal(value, d); err != nil {
 			return err
 		}
+		return fn(d)
+	})
+}
+
+// DeletedBlocks returns the blocks that a tenant's deletions have taken with them. It reads from disk.
+func (v *View) DeletedBlocks(tenant string) (blocks []*Subscription, err error) {
+	err = v.EachDeletion(tenant, "", func(d *Deletion) error {
 		blocks = append(blocks, d.GetBlocks()...)
 		return nil
 	})

@@ -31,7 +31,7 @@ type Deletion struct {
 	Blocks        []*Subscription        `protobuf:"bytes,2,rep,name=blocks,proto3" json:"blocks,omitempty"`                         // which may be newer than any backup
 	Head          uint64                 `protobuf:"varint,3,opt,name=head,proto3" json:"head,omitempty"`                            // of the event log after the deletion
 	ExpiresAt     int64                  `protobuf:"varint,4,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds
-	Owner         string                 `protobuf:"bytes,5,opt,name=owner,proto3" json:"owner,omitempty"`                           // of an API, whose name no other API developer may take
+	Api           *API                   `protobuf:"bytes,5,opt,name=api,proto3" json:"api,omitempty"`                               // only its owner, name, context and audiences, which no other API developer may take
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -94,25 +94,25 @@ func (x *Deletion) GetExpiresAt() int64 {
 	return 0
 }
 
-func (x *Deletion) GetOwner() string {
+func (x *Deletion) GetApi() *API {
 	if x != nil {
-		return x.Owner
+		return x.Api
 	}
-	return ""
+	return nil
 }
 
 var File_fsm_state_deletions_proto protoreflect.FileDescriptor
 
 const file_fsm_state_deletions_proto_rawDesc = "" +
 	"\n" +
-	"\x19fsm/state/deletions.proto\x12\x10keyraft.state.v1\x1a\x14fsm/state/apis.proto\"\xa1\x01\n" +
+	"\x19fsm/state/deletions.proto\x12\x10keyraft.state.v1\x1a\x14fsm/state/apis.proto\"\xb4\x01\n" +
 	"\bDeletion\x12\x14\n" +
 	"\x05parts\x18\x01 \x03(\x06R\x05parts\x126\n" +
 	"\x06blocks\x18\x02 \x03(\v2\x1e.keyraft.state.v1.SubscriptionR\x06blocks\x12\x12\n" +
 	"\x04head\x18\x03 \x01(\x04R\x04head\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\x04 \x01(\x03R\texpiresAt\x12\x14\n" +
-	"\x05owner\x18\x05 \x01(\tR\x05ownerB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	"expires_at\x18\x04 \x01(\x03R\texpiresAt\x12'\n" +
+	"\x03api\x18\x05 \x01(\v2\x15.keyraft.state.v1.APIR\x03apiB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_deletions_proto_rawDescOnce sync.Once
@@ -130,14 +130,16 @@ var file_fsm_state_deletions_proto_msgTypes = make([]protoimpl.MessageInfo, 1)
 var file_fsm_state_deletions_proto_goTypes = []any{
 	(*Deletion)(nil),     // 0: keyraft.state.v1.Deletion
 	(*Subscription)(nil), // 1: keyraft.state.v1.Subscription
+	(*API)(nil),          // 2: keyraft.state.v1.API
 }
 var file_fsm_state_deletions_proto_depIdxs = []int32{
 	1, // 0: keyraft.state.v1.Deletion.blocks:type_name -> keyraft.state.v1.Subscription
-	1, // [1:1] is the sub-list for method output_type
-	1, // [1:1] is the sub-list for method input_type
-	1, // [1:1] is the sub-list for extension type_name
-	1, // [1:1] is the sub-list for extension extendee
-	0, // [0:1] is the sub-list for field type_name
+	2, // 1: keyraft.state.v1.Deletion.api:type_name -> keyraft.state.v1.API
+	2, // [2:2] is the sub-list for method output_type
+	2, // [2:2] is the sub-list for method input_type
+	2, // [2:2] is the sub-list for extension type_name
+	2, // [2:2] is the sub-list for extension extendee
+	0, // [0:2] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_deletions_proto_init() }

@@ -194,7 +194,7 @@ func (a *api) createSubscription(r *request) error {
 func (r *request) checkStandsAlone(holder string) error {
 	manager, id := subscription.ClientIn(holder)
 	row, err := r.view.Subscriber(state.ClientRef{Tenant: r.tenant, KeyManager: manager, ID: id})
-	if row == nil {
+	if row == nil || row.GetHolder() == holder {
 		return err
 	}
 	if _, application := subscription.ApplicationIn(row.GetHolder()); application != "" {
@@ -239,6 +239,9 @@ func (a *api) patchSubscription(r *request) error {
 		next := proto.CloneOf(old)
 		if err := in.applyTo(api, next); err != nil {
 			return err
+		}
+		if old.IsBlock() && !next.IsBlock() && r.checkStandsAlone(old.GetHolder()) != nil { // it would outlive its application's
+			return invalidField("state", "this client has the subscriptions of its application or agent; to lift its own block, delete that")
 		}
 		err = a.commitSubscription(r, fasthttp.StatusOK, &command.PutSubscription{Subscription: next, Expect: cond.Expect}, next)
 		if !errors.Is(err, command.Stale) {

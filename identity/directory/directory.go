@@ -21,6 +21,7 @@ import (
 	"context"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"net"
 	"net/netip"
 	"net/url"
@@ -39,6 +40,8 @@ var (
 	ErrUnknownUser = errors.New("no user in the directory has this name")
 	// ErrRefused means that the password is wrong or the user may not sign in.
 	ErrRefused = errors.New("the directory refuses this login")
+	// ErrIncomplete is an ErrRefused for an entry that lacks an attribute, which may be a fault of the settings.
+	ErrIncomplete = fmt.Errorf("%w", ErrRefused)
 	// ErrMustChange means that the password is right, but the directory demands a new password first.
 	ErrMustChange = errors.New("the password must be changed in the directory first")
 	// ErrTooManyGroups means that the user is in more than MaxGroups groups.

@@ -30,6 +30,13 @@ type preset struct {
 	members       []string // attributes that list a group's members
 }
 
+// SharesIDs reports whether two configurations can read the same permanent ID from an entry. It looks only at Type and ID.
+func SharesIDs(a, b *Config) bool {
+	return slices.ContainsFunc(presetFor(a).ids, func(id string) bool {
+		return slices.ContainsFunc(presetFor(b).ids, func(other string) bool { return strings.EqualFold(id, other) })
+	})
+}
+
 // presetFor returns the default LDAP filters and attribute names for the directory type in cfg, such as
 // Active Directory. cfg.ID and cfg.Member, if set, replace the default user ID and group member attributes.
 func presetFor(cfg *Config) preset {

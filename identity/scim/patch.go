@@ -204,7 +204,10 @@ func (op verb) apply(doc Object, chain []*attribute, where *condition, value any
 	case a.MultiValued() && (where != nil || len(rest) > 0):
 		value, err = op.applyToItems(a, listOf(doc[a.name]), rest, where, value)
 	case a.MultiValued():
-		value, err = op.applyToList(a, listOf(doc[a.name]), value)
+		valid, _ := a.normalize(value)
+		if value, err = op.applyToList(a, listOf(doc[a.name]), value); err != nil && valid != nil {
+			assign(doc, a.name, value) // the valid members decide who is removed all the same
+		}
 	case op == opRemove && isPassedOver:
 		return nil
 	case len(rest) > 0:
@@ -230,7 +233,7 @@ func (op verb) applyToList(a *attribute, items []any, value any) (any, error) {
 		return nil, nil
 	}
 	value, err := a.normalize(value)
-	if err != nil || op == opReplace {
+	if err != nil && value == nil || op == opReplace {
 		return value, err
 	}
 	keyOf := func(item any) string {
@@ -244,14 +247,14 @@ func (op verb) applyToList(a *attribute, items []any, value any) (any, error) {
 		named[keyOf(item)] = true
 	}
 	if op == opRemove { // Entra lists the members to remove
-		return orNil(slices.DeleteFunc(items, func(item any) bool { return named[keyOf(item)] })), nil
+		return orNil(slices.DeleteFunc(items, func(item any) bool { return named[keyOf(item)] })), err
 	}
 	for _, item := range items {
 		delete(named, keyOf(item))
 	}
 	added := slices.DeleteFunc(listOf(value), func(item any) bool { return !named[keyOf(item)] })
 	movePrimary(items, added)
-	return orNil(append(items, added...)), nil
+	return orNil(append(items, added...)), err
 }
 
 // applyToItems returns the new value of a multi-valued attribute of which the path names some items, or the

@@ -107,8 +107,11 @@ func (a *attribute) resolve(path string) (chain []*attribute) {
 }
 
 // normalize checks a value, and returns a copy in the form of RFC 7643 without unknown, read-only and unassigned
-// parts. It returns nil if nothing is left.
+// parts. It returns nil if nothing is left. Beside the error for a group's members, it returns the valid ones.
 func (a *attribute) normalize(value any) (any, error) {
+	if a.name == "members" {
+		return a.normalizeMembers(value)
+	}
 	if !a.MultiValued() {
 		return a.normalizeOne(value)
 	}
@@ -118,12 +121,6 @@ func (a *attribute) normalize(value any) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		if a.name == "members" && textOf(objectOf(item)["value"]) == "" {
-			return nil, invalidValue.With("each member needs the id of a user as its value")
-		}
-		if a.name == "members" && strings.EqualFold(textOf(memberOf(objectOf(sent), "operation")), "delete") { // SCIM 1.1
-			return nil, invalidValue.With("a member has no operation; use the op remove")
-		}
 		if item != nil {
 			items = append(items, item)
 		}
@@ -132,6 +129,24 @@ func (a *attribute) normalize(value any) (any, error) {
 		return nil, invalidValue.Withf("only one value of %s may be primary", a.name)
 	}
 	return orNil(items), nil
+}
+
+func (a *attribute) normalizeMembers(value any) (_ any, refusal error) {
+	var items []any
+	for _, sent := range listOf(value) {
+		item, err := a.normalizeOne(sent)
+		switch {
+		case err != nil:
+		case textOf(objectOf(item)["value"]) == "":
+			err = invalidValue.With("each member needs the id of a user as its value")
+		case strings.EqualFold(textOf(memberOf(objectOf(sent), "operation")), "delete"): // SCIM 1.1
+			err = invalidValue.With("a member has no operation; use the op remove")
+		default:
+			items = append(items, item)
+		}
+		refusal = cmp.Or(refusal, err)
+	}
+	return orNil(items), refusal
 }
 
 func (a *attribute) normalizeOne(value any) (any, error) {
@@ -246,7 +261,7 @@ func (k *Kind) findEnding(body, doc Object) edit {
 				return deactivate
 			}
 			if k == Groups && k.root.trimURN(name) == "members" && value != nil {
-				if members, err := k.root.child("members").normalize(value); err == nil {
+				if members, err := k.root.child("members").normalize(value); err == nil || members != nil {
 					return keepOnly(members)
 				}
 			}

@@ -105,6 +105,16 @@ func ClientIn(holder string) (keyManager uint64, id string) {
 	return keyManager, id
 }
 
+// IsUnnamed reports whether a holder stands for the tokens of another key manager that name no client. They could be anybody's,
+// so any block at an API counts for them.
+func IsUnnamed(holder string) bool {
+	if !strings.HasSuffix(holder, "/") { // the usual case, without the cost of a parser's error
+		return false
+	}
+	keyManager, id := ClientIn(holder)
+	return keyManager != 0 && id == ""
+}
+
 const foreignRootPrefix = "urn:keyraft:client:"
 
 // ForeignRootClient returns the claim root_client for a token that was exchanged from another key manager's.

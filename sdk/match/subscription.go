@@ -73,8 +73,10 @@ type Caller struct {
 // KeyType returns PRODUCTION or SANDBOX.
 func (c *Caller) KeyType() string { return subscription.KeyType(c.IsSandbox) }
 
-// IsUnnamed reports whether the token names no client, so that it could be anybody's.
-func (c *Caller) IsUnnamed() bool { return c.holders[0] == "" }
+// IsUnnamed reports whether the token, or the one that it was issued for, names no client, so that it could be anybody's.
+func (c *Caller) IsUnnamed() bool {
+	return c.holders[0] == "" || c.holders[2] != "" && subscription.IsUnnamed(c.holders[2])
+}
 
 // FindCaller follows a token of the key manager m to its application, as the tenant knows it. It calls isUser only if
 // that decides about a scope.

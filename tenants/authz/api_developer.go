@@ -126,9 +126,10 @@ func (d apiDeveloper) checkScope(next *state.Scope) error {
 	if !exists && !mayBeHers {
 		return forbid("the scope %.100s cannot be yours", name)
 	}
+	given := d.v.WithIncluded(tenant, []string{name})
 	return d.eachOtherAPI(tenant, func(other *state.API) error { // it may name the scope of another key manager
-		if slices.Contains(other.AllScopes(), name) {
-			return forbid("the API %.100s, which is not yours, uses a scope %.100s", other.GetName(), name)
+		if at := slices.IndexFunc(given, func(scope string) bool { return slices.Contains(other.AllScopes(), scope) }); at >= 0 {
+			return forbid("the API %.100s, which is not yours, uses a scope %.100s", other.GetName(), given[at])
 		}
 		return nil
 	})
@@ -153,19 +154,7 @@ func (d apiDeveloper) checkAPI(c *command.PutAPI) error {
 			return err
 		}
 	}
-	return cmp.Or(d.checkName(old, next), d.checkUsedScopes(old, next), d.checkAudiences(old, next), d.checkNeighbours(old, next))
-}
-
-// checkName refuses the name of another's deleted API, whose requests a proxy may still send to its backend.
-func (d apiDeveloper) checkName(old, next *state.API) error {
-	if old != nil {
-		return nil
-	}
-	deleted, err := d.v.Deletion(next.GetTenant(), state.RefAPI, next.GetName())
-	if deleted != nil && !d.owns(deleted) {
-		return forbid("the name %.100s is that of a deleted API that was not yours", next.GetName())
-	}
-	return err
+	return cmp.Or(d.checkUsedScopes(old, next), d.checkAudiences(old, next), d.checkNeighbours(old, next))
 }
 
 // checkUsedScopes keeps an API from offering another's scope to its subscribers. She may use the administrators' scopes
@@ -205,11 +194,12 @@ func (d apiDeveloper) checkAudiences(old, next *state.API) error {
 	return nil
 }
 
-// checkNeighbours refuses an audience or a context by which the API would get another's tokens or requests.
+// checkNeighbours refuses an audience or a context by which the API would get another's tokens or requests. That holds for
+// deleted APIs too, whose services and proxies may still run.
 func (d apiDeveloper) checkNeighbours(old, next *state.API) error {
 	isMoved := next.GetContext() != "" && (old.GetContext() == "" || old.BasePath() != next.BasePath())
 	path := foldPath(next)
-	return d.eachOtherAPI(next.GetTenant(), func(other *state.API) error {
+	check := func(other *state.API) error {
 		for _, audience := range other.GetNormalAudience() {
 			if slices.Contains(next.GetNormalAudience(), audience) && !slices.Contains(old.GetNormalAudience(), audience) {
 				return forbid("the audience %.200s belongs to the API %.100s, which is not yours", audience, other.GetName())
@@ -224,7 +214,13 @@ func (d apiDeveloper) checkNeighbours(old, next *state.API) error {
 			return forbid("the context overlaps with that of the API %.100s, which is not yours", other.GetName())
 		}
 		return nil
-	})
+	}
+	return cmp.Or(d.eachOtherAPI(next.GetTenant(), check), d.v.EachDeletion(next.GetTenant(), state.RefAPI, func(left *state.Deletion) error {
+		if deleted := left.GetApi(); !d.owns(deleted) && check(deleted) != nil {
+			return forbid("the name, audience or context is that of the deleted API %.100s, which was not yours", deleted.GetName())
+		}
+		return nil
+	}))
 }
 
 // foldPath returns an API's base path as the most lenient backend reads it, with a slash at the end.

@@ -79,7 +79,7 @@ func TestSuspendingAnApplicationLiftsNoLimitOfALinkedClient(t *testing.T) {
 	blockedBefore, _ := b.linkOwnClient(developer, early, "early", "PRODUCTION")
 	blockedAfter, _ := b.linkOwnClient(developer, late, "late", "PRODUCTION")
 	sandbox, _ := b.linkOwnClient(developer, late, "sandbox", "SANDBOX")
-	b.blockAtLedger(early)
+	earlyBlock := b.blockAtLedger(early)
 	for _, app := range []string{early, late} {
 		b.Await(200, "PATCH", app, object{"enabled": false})
 	}
@@ -87,8 +87,86 @@ func TestSuspendingAnApplicationLiftsNoLimitOfALinkedClient(t *testing.T) {
 	refusal := sandbox.Send("POST", "/oauth2/token", newForm("grant_type", "client_credentials", "resource", ledger))
 	assert.Contains(t, refusal.Body, "has no sandbox")
 	blockedAfter.getLedgerToken()
-	b.blockAtLedger(late)
+	lateBlock := b.blockAtLedger(late)
 	blockedAfter.expectBlockAtLedger("suspended, then blocked")
+
+	b.Await(200, "PATCH", lateBlock, object{"state": "active"})
+	blockedAfter.getLedgerToken()
+	b.subscribe("ledger", object{"client_id": "late", "state": "blocked"})
+	blockedAfter.expectBlockAtLedger("by its own ID")
+	b.Await(200, "PATCH", early, object{"enabled": true})
+	assert.NotContains(t, b.Await(200, "GET", "/admin/v1/subscriptions", nil).Body, `"client_id":"early"`, "its application's block is enough")
+	blockedBefore.expectBlockAtLedger("resumed")
+	b.Await(200, "PATCH", earlyBlock, object{"state": "active"})
+	blockedBefore.getLedgerToken()
+}
+
+func TestARestoreLiftsNoBlockThatADeletionHasTaken(t *testing.T) {
+	t.Parallel()
+	for way, restore := range map[string]func(b *gatewayFixture, backup string){
+		"whole":  func(b *gatewayFixture, backup string) { b.restoreBackup(backup, "") },
+		"single": func(b *gatewayFixture, backup string) { b.restoreRecord(backup, "api", "ledger") },
+	} {
+		b := newLedgerFixture(t)
+		app := b.createApp("Shop")
+		stays, _ := b.linkOwnClient(&b.Client, app, "stays", "PRODUCTION")
+		key := b.linkAtAcme(app, "PRODUCTION", "leaves")
+		backup := b.takeBackup()
+		b.blockAtLedger(app)
+		b.Await(204, "DELETE", "/admin/v1/apis/ledger", nil)
+		b.Await(204, "DELETE", key, nil)
+		restore(b, backup)
+		b.patch("apis/ledger", 200, `{"enabled":true}`)
+		stays.expectBlockAtLedger(way)
+		b.expectAtLedger(way, gateway.SubscriptionBlocked, b.getAcmeToken("leaves"))
+		assert.NotContains(t, b.Await(200, "GET", "/admin/v1/subscriptions", nil).Body, `"client_id":"stays"`, way)
+	}
+}
+
+func TestARestoreLiftsNoLimitOfAKey(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	app, stopped := b.createApp("Shop"), b.createApp("Stopped")
+	secret := text(b.create("clients", object{"client_id": "linked"}), "client_secret")
+	other := b.createApp("Till")
+	generated := b.Await(201, "POST", other+"/keys", keyRequest("resident", "SANDBOX"))
+	b.linkAtAcme(b.createApp("Earlier"), "PRODUCTION", "earlier")
+	backup := b.takeBackup()
+	b.Await(201, "POST", app+"/map-keys", object{"key_type": "SANDBOX", "consumer_key": "linked", "consumer_secret": secret})
+	b.Await(204, "DELETE", other+"/keys/"+generated.Field("id"), nil)
+	for client, at := range map[string]string{"in-older": stopped, "in-newer": b.createApp("Newer")} {
+		b.linkAtAcme(at, "PRODUCTION", client)
+		b.Await(200, "PATCH", at, object{"enabled": false})
+	}
+	b.restoreBackup(backup, "")
+	refusal := b.AsClient("linked", secret).Send("POST", "/oauth2/token", newForm("grant_type", "client_credentials", "resource", ledger))
+	assert.Contains(t, refusal.Body, "has no sandbox")
+	assert.Empty(t, b.Await(200, "GET", "/admin/v1/clients/"+generated.Field("consumer_key"), nil).Field("application"))
+	for _, client := range []string{"in-older", "in-newer"} {
+		later := b.partners["acme"].Token("k1", object{"aud": ledger, "azp": client, "iat": b.node.LocalView().Clock()/1000 + 5})
+		b.expectAtLedger(client, gateway.Revoked, later)
+	}
+}
+
+func TestABlockCountsForWhatIsIssuedForAnotherServersToken(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	f.create("apis", object{"name": "ledger", "audience": ledger, "subscription": "open"})
+	const bearer = "urn:ietf:params:oauth:grant-type:jwt-bearer"
+	gate := f.createMachine("gate", object{
+		"grant_types": []string{agentExchange, bearer}, "resources": []string{ledger}, "token_exchange_audiences": []string{ledger},
+	})
+	unnamed := agentExchangeForm(f.jwt(object{"azp": nil, "aud": []string{"sts", "other"}}), "subject_token_type", agentJWT, "resource", ledger)
+	exchanged := gate.Await(200, "POST", "/oauth2/token", unnamed).Field("access_token")
+	f.subscribe("ledger", object{"client_id": "shop", "key_manager": "world", "state": "blocked"})
+	assert.Contains(t, gate.Expect(400, "POST", "/oauth2/token", unnamed).Body, "is blocked")
+	f.awaitReason(gateway.SubscriptionBlocked, gateway.Request{Token: exchanged, API: "ledger"})
+
+	f.create("trusted-issuers", object{"issuer": f.world.URL, "jwks_uri": f.world.URL + "/jwks"})
+	for client, status := range map[string]int{"shop": 400, "till": 200} {
+		assertion := f.jwt(object{"azp": client, "aud": f.issuer, "scp": nil})
+		gate.Expect(status, "POST", "/oauth2/token", newForm("grant_type", bearer, "assertion", assertion, "resource", ledger))
+	}
 }
 
 func TestADeveloperCannotReleaseAClientThatAnAdministratorHasPlaced(t *testing.T) {
@@ -97,7 +175,8 @@ func TestADeveloperCannotReleaseAClientThatAnAdministratorHasPlaced(t *testing.T
 	developer := b.createDeveloper()
 	linked, assigned, own := developer.createApp("Linked"), developer.createApp("Assigned"), developer.createApp("Own")
 	_, key := b.linkOwnClient(&b.Client, linked, "linked", "PRODUCTION")
-	b.createMachine("assigned", object{"application": path.Base(assigned)})
+	secret := text(b.create("clients", object{"client_id": "assigned", "application": path.Base(assigned)}), "client_secret")
+	developer.Expect(403, "POST", assigned+"/map-keys", object{"key_type": "SANDBOX", "consumer_key": "assigned", "consumer_secret": secret})
 	for _, at := range []string{key, linked, assigned} {
 		assert.Contains(t, developer.Expect(403, "DELETE", at, nil).Body, "ask one to take it out")
 	}
@@ -149,8 +228,10 @@ func TestASandboxTokenSaysSo(t *testing.T) {
 		client, _ := b.linkOwnClient(&b.Client, app, "shop-"+keyType, keyType)
 		for _, format := range []string{"jwt", "opaque"} {
 			b.patch("clients/shop-"+keyType, 200, `{"access_token_format":"`+format+`"}`)
-			answer := client.Expect(200, "POST", "/oauth2/introspect", newForm("token", client.getLedgerToken())).JSON
-			assert.Equal(t, []any{true, want}, []any{answer["active"], answer["key_type"]}, "%s %s", keyType, format)
+			for _, token := range []string{client.getLedgerToken(), client.askOwnToken()} {
+				answer := client.Expect(200, "POST", "/oauth2/introspect", newForm("token", token)).JSON
+				assert.Equal(t, []any{true, want}, []any{answer["active"], answer["key_type"]}, "%s %s", keyType, format)
+			}
 		}
 	}
 }
@@ -180,7 +261,9 @@ func TestAnAPIDeveloperCannotOpenAnothersAPI(t *testing.T) {
 	kim.Expect(200, "PATCH", "/admin/v1/scopes/pay", object{"description": "Pays"})
 
 	b.Await(204, "DELETE", "/admin/v1/apis/ledger", nil)
-	assert.Contains(t, kim.Expect(403, "POST", "/admin/v1/apis", object{"name": "ledger"}).Body, "a deleted API")
+	for _, api := range []object{{"name": "ledger"}, {"name": "LEDGER"}, {"name": "books", "audience": []string{ledger}}} {
+		assert.Contains(t, kim.Expect(403, "POST", "/admin/v1/apis", api).Body, "the deleted API ledger")
+	}
 	for range 2 {
 		kim.Await(201, "POST", "/admin/v1/apis", object{"name": "hers"})
 		kim.Await(204, "DELETE", "/admin/v1/apis/hers", nil)
@@ -194,20 +277,30 @@ func TestAMembersKeyWithoutScopesHasNoRestrictedOnes(t *testing.T) {
 	b.addOkta("corp", other.URL)
 	b.create("scopes", object{"name": "pay", "roles": []string{"boss"}})
 	b.create("scopes", object{"name": "audit", "assigned_only": true})
+	b.create("apis", object{"name": "bank", "subscription": "open", "resources": []object{{"path": "/*", "scopes": []string{"pay"}}}})
 	b.create("groups", object{"name": "team"})
 	b.create("users", object{"username": "ann", "password": phrase, "roles": []string{"developer"}, "groups": []string{"team"}})
-	b.patch("tenants/default", 200, `{"grant_types":["password","client_credentials"]}`)
+	b.patch("tenants/default", 200, `{"grant_types":["password","client_credentials","authorization_code"]}`)
 	tool := b.createMachine("tool", object{"grant_types": []string{"password"}, "scope": "keyraft:applications", "skip_consent": true})
 	member := b.As("Bearer " + passwordGrant(tool, "ann", "keyraft:applications").Field("access_token"))
 	app := b.createApp("Shop", object{"groups": []string{"team"}})
-	withheldFrom := func(by *Client, keyType string) []string {
-		key := by.Await(201, "POST", app+"/keys", keyRequest("corp", keyType))
+	rowOf := func(key Response) *state.Subscriber {
 		v := b.node.LocalView()
 		m, _ := v.KeyManager("default", "corp")
 		row, err := v.Subscriber(state.ClientRef{Tenant: "default", KeyManager: m.GetId(), ID: key.Field("consumer_key")})
 		require.NoError(t, err)
-		return row.GetWithheld()
+		return row
+	}
+	ids := map[string]string{}
+	withheldFrom := func(by *Client, keyType string) []string {
+		key := by.Await(201, "POST", app+"/keys", keyRequest("corp", keyType))
+		ids[keyType] = key.Field("id")
+		return rowOf(key).GetWithheld()
 	}
 	assert.ElementsMatch(t, []string{"audit", "pay"}, withheldFrom(member, "PRODUCTION"))
 	assert.Empty(t, withheldFrom(&b.Client, "SANDBOX"))
+
+	forUsers := object{"grant_types": []string{"authorization_code"}, "redirect_uris": []string{callback}, "scopes": []string{"pay"}}
+	row := rowOf(member.Await(200, "PUT", app+"/keys/"+ids["PRODUCTION"], forUsers))
+	assert.Equal(t, []string{"pay"}, row.GetForUsers(), "her earlier tokens have no user")
 }

@@ -120,7 +120,11 @@ func TestOwnerIsDisabledWhileHerDirectoryRefusesHer(t *testing.T) {
 	s.passwordLogin(200, "bob", phrase, "openid")
 	assert.False(t, isSuspended())
 
-	s.patch("user-stores/CORP", 200, `{"user_filter":"(objectClass=device)"}`)
+	s.patch("user-stores/CORP", 400, `{"id_attribute":"uid"}`)
+	s.patch("user-stores/CORP", 200, `{"login_attributes":["carLicense"]}`)
+	assert.NoError(t, s.node.RecheckOwners(t.Context()))
+	assert.False(t, isSuspended(), "his entry lacks that attribute")
+	s.patch("user-stores/CORP", 200, `{"login_attributes":null,"user_filter":"(objectClass=device)"}`)
 	assert.ErrorContains(t, s.node.RecheckOwners(t.Context()), "find nobody")
 	s.patch("user-stores/CORP", 200, `{"bind_password":"wrong"}`)
 	assert.Error(t, s.node.RecheckOwners(t.Context()))

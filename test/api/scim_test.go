@@ -536,6 +536,22 @@ func TestSCIMRefusesAMemberWithoutAValue(t *testing.T) {
 	assert.Equal(t, []string{ann}, s.collect(group, "members", "value"))
 }
 
+func TestSCIMRemovesMembersBesideOneWithoutAValue(t *testing.T) {
+	t.Parallel()
+	s := startSCIM(t)
+	ann, bob := s.addUser("ann"), s.addUser("bob")
+	with := func(op, id string) string {
+		return `{"op":"` + op + `","path":"members","value":[{"value":"` + id + `"},{"value":""}]}`
+	}
+	for name, operations := range map[string]string{
+		"replace": with("replace", ann), "remove": with("remove", bob), "refill": `{"op":"remove","path":"members"},` + with("add", ann),
+	} {
+		group := s.addGroup(name, ann, bob)
+		s.change(400, group, operations)
+		assert.Equal(t, []string{ann}, s.collect(group, "members", "value"), name)
+	}
+}
+
 func TestSCIMDropsAPasswordOnlyWithAProvider(t *testing.T) {
 	t.Parallel()
 	const placeholder = `"password":"1mz050nq"`

@@ -75,7 +75,8 @@ func (r *fullRotation) listRest(ctx context.Context) (tasks []string, err error)
 			"tokens and registration access tokens too.",
 		"Have all users change their passwords, because the node had their hashes, and set up their authenticator apps and recovery codes again.",
 		"At other key managers, replace the client secrets and registration access tokens of the applications' keys. At identity "+
-			"providers with recheck_after, revoke the refresh tokens that Keyraft holds for users.",
+			"providers with recheck_after, revoke the refresh tokens that Keyraft holds for users. Turn recheck_disables off first, or "+
+			"they would count as leavers.",
 		"If clients have pairwise subjects, assume that the intruder can link them to your users. That key cannot be replaced.",
 		"Read 'keyraft audit' for what the intruder has changed, which no rotation undoes. Then take a new backup."), err
 }
