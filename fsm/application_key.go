@@ -184,7 +184,7 @@ func (s step) dropKey(k *state.ApplicationKey) (seq uint64, err error) {
 	case resident && !k.GetMapped():
 		seq = s.dropClient(client)
 		return seq, s.reviewKeysOf(client.GetTenant(), state.HeldByOwner(state.ClientOwner+client.GetId()))
-	case resident:
+	case resident && client.GetApplication() == k.GetApplication(): // or else it is a namesake
 		next := cloneOf(client)
 		next.Application = ""
 		next.Generation = s.index

@@ -177,7 +177,8 @@ func (s step) shareRevocations(from, to []outside.Scope, more int64) error {
 	for _, scope := range from {
 		events, err := s.RevocationsIn(scope)
 		s.Fail(err)
-		unlifted = append(unlifted, slices.DeleteFunc(events, func(e *state.Event) bool { return s.liftedUntil(scope, e) >= e.GetIssuedBefore() })...)
+		isLifted := func(e *state.Event) bool { return s.liftedUntil(scope, e) >= e.GetIssuedBefore() }
+		unlifted = append(unlifted, slices.DeleteFunc(events, isLifted)...)
 	}
 	for _, part := range []func(outside.Scope) outside.Scope{func(same outside.Scope) outside.Scope { return same }, outside.Scope.Lifts} {
 		var all []*state.Event

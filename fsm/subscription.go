@@ -292,6 +292,12 @@ func (s step) reviewSubscriptionsOf(tenant, holder string) error {
 			s.passBlocksOn(all, state.ClientRef{Tenant: tenant, ID: id})
 		}
 	}
+	if owner != "" {
+		app, err := s.Application(owner, application)
+		if s.Fail(err); app != nil { // it may be shared again
+			all = slices.DeleteFunc(all, (*state.Subscription).IsBlock)
+		}
+	}
 	for _, old := range all {
 		if application != "" { // its linked clients live on
 			s.revokeUncovered(old, nil)

@@ -1,35 +1,62 @@
 package grants
 
 import (
+	"strings"
+
+	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/subscription"
+	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tokens"
 )
 
 // maxRootClientID limits the ID of another server's client in the claim root_client, in bytes.
 const maxRootClientID = 255
 
-// findForeignKey sets out.RootClient to the client of x if that is another key manager's token, so that its blocks and its key's
-// type go on counting. x may be nil. It returns the client's row if that is an application's key, and refuses with code.
-func (a *assertions) findForeignKey(in *Input, x *assertion, out *Decision, code oauth.Code) (*state.Subscriber, error) {
+// findForeignKey returns the client of x in the form of the claim root_client if x is another key manager's token, and its row if it
+// is an application's key. x may be nil. It refuses with code.
+func (a *assertions) findForeignKey(in *Input, x *assertion, code oauth.Code) (client string, key *state.Subscriber, err error) {
 	if x == nil || a.readClaims == nil {
-		return nil, nil
+		return "", nil, nil
 	}
 	m, ok := in.View.KeyManagerOf(in.Tenant.GetId(), x.issuer.GetIssuer())
 	if !ok {
-		return nil, nil
+		return "", nil, nil
 	}
 	_, read := a.readClaims(m, x.claims)
 	if len(read.ClientID) > maxRootClientID {
-		return nil, code.Withf("the presented token names a client whose ID has more than %d bytes", maxRootClientID)
+		return "", nil, code.Withf("the presented token names a client whose ID has more than %d bytes", maxRootClientID)
 	}
-	out.RootClient = subscription.ForeignRootClient(m.GetId(), read.ClientID) // also if it names none
-	key, err := in.View.Subscriber(state.RootClientRef(in.Tenant.GetId(), out.RootClient))
+	client = subscription.ForeignRootClient(m.GetId(), read.ClientID) // also if it names none
+	key, err = in.View.Subscriber(state.RootClientRef(in.Tenant.GetId(), client))
 	if key.GetSuspended() {
-		return nil, code.With("the presented token belongs to a suspended application")
+		return "", nil, code.With("the presented token belongs to a suspended application")
 	}
-	return key, err
+	return client, key, err
+}
+
+// findCallersBehind returns the clients that a token comes from, but that none of its claims names. Gateways cannot see them.
+func (x *tokenRequest) findCallersBehind() (all []*policy.Caller, err error) {
+	var clients []string
+	if x.out.assertedFor != "" {
+		clients = append(clients, x.out.assertedFor)
+	}
+	for _, entry := range x.out.DerivedFrom {
+		if id, ok := strings.CutPrefix(entry, verify.KindClient+":"); ok {
+			clients = append(clients, id)
+		}
+	}
+	for _, client := range clients {
+		holder := policy.ForClient(x.in.View, x.in.Tenant, nil)
+		holder.RootClient = client
+		caller, err := holder.Caller()
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, caller)
+	}
+	return all, nil
 }
 
 // limitToKey leaves the scopes for which the tokens of an application's key count. key may be nil. r checks roles by itself.

@@ -1,6 +1,8 @@
 package grants
 
 import (
+	"cmp"
+	"errors"
 	"slices"
 	"strings"
 
@@ -87,13 +89,17 @@ func (x *tokenRequest) findNamedRights() claims.Named {
 	return token.NamedRights()
 }
 
-// linkSubscriptions returns the entries for each API in the token's audience, and sets x.isSandbox.
+// linkSubscriptions returns the entries for each API in the token's audience, and sets x.isSandbox. It refuses a token by which a
+// client further back in a chain would get round a block or the sandbox.
 func (x *tokenRequest) linkSubscriptions() (entries []string, err error) {
 	in, d := &x.in, &x.out
 	tenant := in.Tenant.GetId()
-	isForAPI := slices.ContainsFunc(d.Audience, func(audience string) bool { return audience != in.Issuer && in.View.HasAPIWith(tenant, audience) })
-	if x.isSandbox = false; !isForAPI && !in.Client.BelongsToApplication() && d.RootClient == "" {
-		return nil, nil
+	isOfAPI := func(audience string) bool { return audience != in.Issuer && in.View.HasAPIWith(tenant, audience) }
+	isForAPI := slices.ContainsFunc(d.Audience, isOfAPI)
+	behind, err := x.findCallersBehind()
+	standsAlone := !in.Client.BelongsToApplication() && d.RootClient == "" && behind == nil
+	if x.isSandbox = false; err != nil || standsAlone && !isForAPI {
+		return nil, err
 	}
 	holder := policy.ForClient(in.View, in.Tenant, in.Client)
 	holder.RootClient = d.RootClient
@@ -104,6 +110,9 @@ func (x *tokenRequest) linkSubscriptions() (entries []string, err error) {
 	if d.apiKey != nil {
 		caller = &policy.Caller{Holders: []string{subscription.OfApplication("", d.apiKey.GetApplication())}}
 	}
+	if !caller.IsSandbox && slices.ContainsFunc(behind, func(c *policy.Caller) bool { return c.IsSandbox }) {
+		return nil, oauth.InvalidGrant.With("the presented token comes from a sandbox key, so only a sandbox key can get another for it")
+	}
 	if x.isSandbox = caller.IsSandbox; !isForAPI {
 		return nil, nil
 	}
@@ -112,8 +121,19 @@ func (x *tokenRequest) linkSubscriptions() (entries []string, err error) {
 			for _, holder := range caller.Holders {
 				entries = append(entries, linkEntry(state.SubscriptionLink(api.GetApi(), holder, caller.IsSandbox)))
 			}
+			for _, c := range behind {
+				err = cmp.Or(err, c.CheckAPI(api.GetApi(), subscription.Rule{HasSandbox: true})) // only a block counts
+				for _, holder := range c.Holders {
+					entries = append(entries, linkEntry(state.SubscriptionLink(api.GetApi(), holder, false)))
+				}
+			}
 			return true
 		})
+	}
+	if refusal, ok := errors.AsType[*policy.APIRefusal](err); ok {
+		return nil, oauth.InvalidTarget.Withf("the presented token comes from a client that is blocked at the API %.100s", refusal.API)
+	} else if err != nil {
+		return nil, err
 	}
 	if len(entries) > verify.MaxDerivedFrom/2 {
 		return nil, oauth.InvalidTarget.With("the token would be for too many APIs; ask for fewer resources")

@@ -78,8 +78,8 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 	if out.Authorization.Act, err = buildActClaim(in, s, actor); err != nil {
 		return err
 	}
-	key, err := g.assertions.findForeignKey(in, s.external, out, oauth.InvalidRequest)
-	if err != nil {
+	var key *state.Subscriber
+	if out.RootClient, key, err = g.assertions.findForeignKey(in, s.external, oauth.InvalidRequest); err != nil {
 		return err
 	}
 	if out.Scope, err = exchangedScope(in, s, user, key); err != nil {

@@ -19,11 +19,16 @@ import (
 
 // noteAuthor records in k who has asked for its present settings.
 func noteAuthor(ctx context.Context, dev *Developer, app *state.Application, k *state.ApplicationKey) {
-	isChecked := len(k.GetCheckedScopes()) > 0 && slices.Contains(k.GetGrantTypes(), string(oauth.GrantClientCredentials)) // see checkScopes
+	isChecked := len(k.GetCheckedScopes()) > 0 && !isOnlyForUsers(k.GetGrantTypes()) // see checkScopes
 	k.ApprovedBy, k.RolesUnchecked = "", !dev.Admin && dev.Owner != app.GetOwner() && !isChecked
 	if dev.Admin {
 		k.ApprovedBy = cmp.Or(audit.ActorOf(ctx), "administrator")
 	}
+}
+
+// isOnlyForUsers reports whether a key with these grant types never acts for itself. With none, it gets client_credentials.
+func isOnlyForUsers(grantTypes []string) bool {
+	return len(grantTypes) > 0 && !slices.Contains(grantTypes, string(oauth.GrantClientCredentials))
 }
 
 // errPlacedByAdmin keeps a developer from taking a client out of her application. Its secret would then work without the
@@ -132,7 +137,7 @@ const maxScopeItems = 256
 // application's owner, and whoever makes it learns its secret, so she needs them too. app is nil for a new one of hers.
 func checkScopes(v *state.View, dev *Developer, app *state.Application, in *KeyInput) error {
 	tenant, _ := v.Tenant(dev.Tenant)
-	forUsers := len(in.GrantTypes) > 0 && !slices.Contains(in.GrantTypes, string(oauth.GrantClientCredentials))
+	forUsers := isOnlyForUsers(in.GrantTypes)
 	owners := []string{app.GetOwner()}
 	if !dev.Admin && dev.Owner != app.GetOwner() {
 		owners = append(owners, dev.Owner)

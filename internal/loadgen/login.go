@@ -155,6 +155,9 @@ func (l Login) signIn(ctx context.Context) (cookies, query string, err error) {
 	return strings.Join(pairs, "; "), query, nil
 }
 
+// ErrUnavailable means that a page of a login has answered 503, so a user would try again.
+var ErrUnavailable = errors.New("the server is unavailable for the moment")
+
 // fetchPage sends a browser request and returns the response body and Location header.
 func fetchPage(ctx context.Context, browser *http.Client, method, at string, form url.Values) (page []byte, to string, err error) {
 	req, err := http.NewRequestWithContext(ctx, method, at, strings.NewReader(form.Encode()))
@@ -170,6 +173,9 @@ func fetchPage(ctx context.Context, browser *http.Client, method, at string, for
 		return nil, "", err
 	}
 	defer func() { _ = resp.Body.Close() }()
+	if resp.StatusCode == http.StatusServiceUnavailable {
+		return nil, "", ErrUnavailable
+	}
 	page, err = io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes))
 	return page, resp.Header.Get("Location"), err
 }

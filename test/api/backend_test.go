@@ -133,11 +133,11 @@ func TestTheBackendLearnsWhoCallsAtEveryDoor(t *testing.T) {
 	f := newMCPFixture(t, "backend-key-file", keyFile)
 	doors, jwks := f.openDoors(t), f.at(t, "listen").Expect(200, "GET", "/.well-known/jwks.json", nil).Body
 	f.acme.Await(200, "PATCH", "/admin/v1/clients/machine", `{"claim_rules":[{"claim":"org","value":" Müller\n100%"},
-		{"claim":"shop.sizes","value":[1,2]},{"claim":"key_type","value":"chosen"}]}`)
+		{"claim":"shop.sizes","value":[1,2]},{"claim":"application","value":"chosen"}]}`)
 	jwt := "Bearer " + f.issue("other:use", mcp+"/plain")
 	f.acme.Await(200, "PATCH", "/admin/v1/clients/machine", object{"access_token_format": "opaque"})
 	opaque := "Bearer " + f.issue("other:use", mcp+"/plain")
-	f.acme.Await(200, "PATCH", "/admin/v1/apis/plain", `{"claim_headers":["org","shop.sizes","given_name","key_type"],"backend_jwt":true,
+	f.acme.Await(200, "PATCH", "/admin/v1/apis/plain", `{"claim_headers":["org","shop.sizes","given_name","application"],"backend_jwt":true,
 		"resources":[{"path":"/*"},{"path":"/open","public":true}]}`)
 	testwait.Until(t, "the new rules", func() bool { return doors["proxy"]("/plain/open").status == 200 })
 
@@ -156,7 +156,7 @@ func TestTheBackendLearnsWhoCallsAtEveryDoor(t *testing.T) {
 			assert.Equal(t, "[1,2]", got.header.Get("X-Keyraft-Claim-Shop-Sizes"), name)
 			claims := verifyAssertion(t, jwks, got.header.Get("X-Keyraft-Assertion"))
 			assert.Subset(t, claims, object{"aud": "acme/plain", "sub": "machine", "principal": "client", "org": " Müller\n100%"}, name)
-			assert.NotEqual(t, "chosen", claims["key_type"], name)
+			assert.NotEqual(t, "chosen", claims["application"], name)
 			assert.LessOrEqual(t, claims["exp"].(float64)-claims["iat"].(float64), 60.0, name)
 		}
 		anonymous := send("/plain/open", forged...)

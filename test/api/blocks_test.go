@@ -67,8 +67,50 @@ func TestABlockStaysInATenantThatAnApplicationLeaves(t *testing.T) {
 		f.Await(200, "PATCH", app, object{"tenants": []string{"acme"}})
 		f.Await(201, "POST", "/t/acme/admin/v1/subscriptions", object{"api": "ledger", "application": path.Base(app), "state": "blocked"})
 		leave(app)
-		assert.Contains(t, f.Await(200, "GET", "/t/acme/admin/v1/subscriptions?state=blocked", nil).Body, `"client_id":"`+client+`"`)
+		blocks := f.Await(200, "GET", "/t/acme/admin/v1/subscriptions?state=blocked", nil).Body
+		assert.Contains(t, blocks, `"client_id":"`+client+`"`)
+		assert.Contains(t, blocks, `"application":"`+path.Base(app)+`"`, "it may be shared again")
 	}
+}
+
+func TestAClientInTheMiddleOfAChainGetsRoundNoLimit(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	exchanger := func(id, next string) string {
+		return text(b.create("clients", object{
+			"client_id": id, "grant_types": []string{agentExchange}, "resources": []string{next}, "token_exchange_audiences": []string{next},
+			"token_exchange_subjects": []string{"https://" + id + ".example"},
+		}), "client_secret")
+	}
+	middleSecret := exchanger("middle", "https://last.example")
+	middle, last := b.AsClient("middle", middleSecret), b.AsClient("last", exchanger("last", ledger))
+	exchange := func(status int, by *Client, token, resource string) Response {
+		return by.Await(status, "POST", "/oauth2/token", newForm("grant_type", agentExchange, "subject_token", token,
+			"subject_token_type", "urn:ietf:params:oauth:token-type:access_token", "resource", resource))
+	}
+	first := b.createMachine("first", object{"default_audience": "https://middle.example"}).
+		Await(200, "POST", "/oauth2/token", newForm("grant_type", "client_credentials")).Field("access_token")
+	second := exchange(200, middle, first, "https://last.example").Field("access_token")
+	third := exchange(200, last, second, ledger).Field("access_token")
+	block := b.subscribe("ledger", object{"client_id": "middle", "state": "blocked"})
+	assert.True(t, b.isRevoked(third))
+	assert.Contains(t, exchange(400, last, second, ledger).Body, "is blocked")
+
+	b.Await(204, "DELETE", block, nil)
+	link := object{"key_type": "SANDBOX", "consumer_key": "middle", "consumer_secret": middleSecret}
+	b.Await(201, "POST", b.createApp("Shop")+"/map-keys", link)
+	assert.Contains(t, exchange(400, last, second, ledger).Body, "sandbox key")
+}
+
+func TestAStaleKeyLeavesANamesakeInItsApplication(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	_, key := b.linkOwnClient(&b.Client, b.createApp("Shop"), "till", "PRODUCTION")
+	b.Await(204, "DELETE", "/admin/v1/clients/till", nil)
+	other := path.Base(b.createApp("Other"))
+	b.create("clients", object{"client_id": "till", "application": other})
+	b.Await(204, "DELETE", key, nil)
+	assert.Equal(t, other, b.Expect(200, "GET", "/admin/v1/clients/till", nil).Field("application"))
 }
 
 func TestSuspendingAnApplicationLiftsNoLimitOfALinkedClient(t *testing.T) {
@@ -156,7 +198,8 @@ func TestABlockCountsForWhatIsIssuedForAnotherServersToken(t *testing.T) {
 	gate := f.createMachine("gate", object{
 		"grant_types": []string{agentExchange, bearer}, "resources": []string{ledger}, "token_exchange_audiences": []string{ledger},
 	})
-	unnamed := agentExchangeForm(f.jwt(object{"azp": nil, "aud": []string{"sts", "other"}}), "subject_token_type", agentJWT, "resource", ledger)
+	subject := f.jwt(object{"azp": nil, "aud": []string{"sts", "other"}})
+	unnamed := agentExchangeForm(subject, "subject_token_type", agentJWT, "resource", ledger)
 	exchanged := gate.Await(200, "POST", "/oauth2/token", unnamed).Field("access_token")
 	f.subscribe("ledger", object{"client_id": "shop", "key_manager": "world", "state": "blocked"})
 	assert.Contains(t, gate.Expect(400, "POST", "/oauth2/token", unnamed).Body, "is blocked")

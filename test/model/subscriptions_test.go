@@ -25,7 +25,7 @@ type api struct {
 	policy        string
 	hasSandbox    bool
 	subscriptions []*subscription
-	hasOldBlock   bool // of a deleted key manager's client
+	hasOldBlock   bool // of a deleted key manager's client, or of an application that is no longer shared
 }
 
 // A holder is an application, or a client that has none.
@@ -149,6 +149,8 @@ func (m *model) settleSubscriptions() {
 		for _, s := range a.subscriptions {
 			switch {
 			case s.app != nil && !s.app.isIn(a.tenant), s.client != nil && s.client.deleted:
+				wasUnshared := s.app != nil && !s.app.deleted
+				a.hasOldBlock = a.hasOldBlock || wasUnshared && s.state == blocked
 				m.setSubscription(a, subscription{holder: s.holder})
 			case s.byRole && !s.app.owner.pays():
 				m.setSubscription(a, subscription{holder: s.holder, id: s.id, state: requested, sandboxOnly: s.sandboxOnly})

@@ -64,7 +64,7 @@ func listMutants() []mutant {
 		{"delta-gap", "a delta of several events lacks its first event", edit{"httpapi/gatewayapi/delta.go",
 			"d.Epoch, d.Head = l.Epoch, l.Head", "if DEFECT && len(d.Items) > 1 { d.Items = d.Items[1:] }; d.Epoch, d.Head = l.Epoch, l.Head"}},
 		{"cached-decision", "a gateway does not check a cached token against new revocations", edit{"sdk/gateway/validate.go",
-			"if e.gen.Load() == v.gen {", "if e.gen.Load() == v.gen || DEFECT {"}},
+			"if checked == v.gen {", "if checked == v.gen || DEFECT {"}},
 		{"old-node", "a gateway ignores the age of a node's data", edit{"sdk/gateway/sync.go",
 			"s.g.markFresh(r.sender, r.response.sent.minus(r.response.age))", "if DEFECT { r.response.age = 0 }; s.g.markFresh(r.sender, r.response.sent.minus(r.response.age))"}},
 		{"renewed-bound", "a restart begins the outage bound anew", edit{"cluster/outage.go",
