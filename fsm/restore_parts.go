@@ -147,9 +147,9 @@ func (p *recordPlan) addUser(u *state.User) error {
 		p.warn("the SCIM source %q no longer manages the user", u.GetScim().GetSource())
 		leaveSource(u)
 	}
-	if u.GetPassword() != "" && d != nil && !d.Has(partOfFactors(p.c.GetCredentials())) {
-		p.warn("the user comes back without her password, because the backup lacks a second factor that protected it")
-		u.Password = ""
+	if d != nil && !d.Has(partOfFactors(p.c.GetCredentials())) {
+		p.warn("the backup lacks a second factor that protected the user, so she comes back without a password, and must set up a factor again")
+		u.Password, u.SecondFactor = "", true
 	}
 	p.c.User = u
 	return nil

@@ -67,7 +67,7 @@ func RestorableKinds() (kinds []string) {
 // PlanRecordRestore verifies the backup in r, and returns the command that brings one deleted record back from it, with
 // a report of what that command does to q.Now. It changes nothing. The error is a *RecordError if the backup is fine
 // but the record cannot come back. dir is a temporary folder, which is removed afterwards.
-func PlanRecordRestore(r io.Reader, dir string, o storage.Options, q RecordQuery) (*command.RestoreRecord, RestoreReport, error) {
+func PlanRecordRestore(r io.Reader, dir string, o storage.Options, q RecordQuery) (_ *command.RestoreRecord, _ RestoreReport, err error) {
 	in, err := newReader(r)
 	if err == nil {
 		err = checkBackupLevel(in.Header.FeatureLevel, q.Now.Counters().Level)
@@ -79,13 +79,14 @@ func PlanRecordRestore(r io.Reader, dir string, o storage.Options, q RecordQuery
 	if err != nil {
 		return nil, RestoreReport{}, errors.Join(fmt.Errorf("read the backup: %w", err), remove(dir, o))
 	}
+	defer func() { err = errors.Join(err, db.CloseDirty(), remove(dir, o)) }()
 	p := &recordPlan{
 		rewrite: newRewrite(backup, in.Header, RestorePlan{Now: q.Now, Index: q.Now.Index() + 1, Clock: q.Clock}), tenant: q.Tenant,
 		c: &command.RestoreRecord{Tenant: q.Tenant, Epoch: q.Now.Epoch(), ReadHead: q.Now.Head(), BackupTakenAt: in.Header.TakenAt / 1000},
 	}
+	defer p.Close()
 	err = p.run(q)
-	p.Close()
-	return p.c, p.report, errors.Join(err, db.CloseDirty(), remove(dir, o))
+	return p.c, p.report, err
 }
 
 // recordPlan picks from a backup what one record had when it was deleted. Its batch only collects failed reads.

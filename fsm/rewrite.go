@@ -44,7 +44,7 @@ var ErrForeign = errors.New("the backup belongs to another cluster")
 // It writes the snapshot to w. Each table follows its state.RestoreRule, and tokens issued after the backup are
 // revoked. The snapshot may be installed only if nothing was written since p.Now. dir is a temporary folder, which
 // is removed afterwards.
-func RewriteBackup(r io.Reader, w io.Writer, dir string, o storage.Options, p RestorePlan) (RestoreReport, error) {
+func RewriteBackup(r io.Reader, w io.Writer, dir string, o storage.Options, p RestorePlan) (_ RestoreReport, err error) {
 	in, err := newReader(r)
 	if err != nil {
 		return RestoreReport{}, err
@@ -61,12 +61,13 @@ func RewriteBackup(r io.Reader, w io.Writer, dir string, o storage.Options, p Re
 	if err != nil {
 		return RestoreReport{}, errors.Join(fmt.Errorf("read the backup: %w", err), remove(dir, o))
 	}
+	defer func() { err = errors.Join(err, db.CloseDirty(), remove(dir, o)) }() // an open store would block every later restore
 	job := newRewrite(backup, in.Header, p)
+	defer job.Close()
 	if err = job.run(); err == nil {
 		job.report.Size, err = job.writeSnapshot(w, db)
 	}
-	job.Close()
-	return job.report, errors.Join(err, db.CloseDirty(), remove(dir, o))
+	return job.report, err
 }
 
 // checkBackupLevel refuses a backup that some member may not understand. During an upgrade, the leader may

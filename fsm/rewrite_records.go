@@ -508,8 +508,9 @@ func (r *rewrite) mergeClient(backup, running *state.Client) *state.Client {
 		c.Disabled = running.GetDisabled() || backup.GetDisabled()
 	case backup == nil, backup.GetSharedBy() != "" && !r.continues(backup.GetSharedBy()):
 	case running == nil || running.GetCreatedAt() != backup.GetCreatedAt():
-		c = withoutShares(mergeRecord(backup, nil)).(*state.Client)
-		r.dropRetiredSecrets(c)
+		if c = withoutShares(mergeRecord(backup, nil)).(*state.Client); c != nil { // a copy stays deleted
+			r.dropRetiredSecrets(c)
+		}
 	default:
 		c = mergeFields(backup, running)
 		if c.IsApproved() && !backup.IsApproved() && !c.LooksLike(running) { // nobody has approved the older name

@@ -39,7 +39,7 @@ func (a *assertions) findForeignKey(in *Input, x *assertion, code oauth.Code) (c
 // findCallersBehind returns the clients that a token comes from, but that none of its claims names. Gateways cannot see them.
 func (x *tokenRequest) findCallersBehind() (all []*policy.Caller, err error) {
 	var clients []string
-	if x.out.assertedFor != "" {
+	if client := x.out.assertedFor; client != "" && !subscription.IsUnnamed(subscription.OfRootClient(client)) { // most assertions name none
 		clients = append(clients, x.out.assertedFor)
 	}
 	for _, entry := range x.out.DerivedFrom {

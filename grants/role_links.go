@@ -230,7 +230,7 @@ func (x *tokenRequest) findGivingScope(user *state.User, item string) string {
 }
 
 // findAdmittingRoles returns a role of the user for each rule that admits her by one: those of the client, of the agents
-// above it, of an ID-JAG and of a SAML application.
+// above it, and of an ID-JAG.
 func (x *tokenRequest) findAdmittingRoles(user *state.User) (roles []string) {
 	v, tenant, client := x.in.View, x.in.Tenant.GetId(), x.in.Client
 	addFirst := func(required []string) {
@@ -245,11 +245,6 @@ func (x *tokenRequest) findAdmittingRoles(user *state.User) (roles []string) {
 	}
 	if rule := x.out.crossAppRule; !rule.GetAllUsers() {
 		addFirst(rule.GetRoles())
-	}
-	for _, a := range x.in.assertions {
-		if a.own != nil {
-			addFirst(a.own.Roles)
-		}
 	}
 	return roles
 }

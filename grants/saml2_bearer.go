@@ -64,6 +64,10 @@ func (g samlBearer) Authorize(ctx context.Context, in *Input, out *Decision) err
 		return err
 	}
 	continueSession(x.own, out)
+	// The ID token can be exchanged, so the role that has admitted her belongs to the origin of both tokens.
+	if at := slices.IndexFunc(x.own.Roles, func(role string) bool { return in.View.HasRole(in.Tenant.GetId(), x.user, role) }); at >= 0 {
+		out.links = append(out.links, state.NeedOfRole(x.own.Roles[at]).LinkOf(out.Subject), state.RolesLink)
+	}
 	return nil
 }
 

@@ -206,7 +206,7 @@ func TestABlockCountsForWhatIsIssuedForAnotherServersToken(t *testing.T) {
 	f.awaitReason(gateway.SubscriptionBlocked, gateway.Request{Token: exchanged, API: "ledger"})
 
 	f.create("trusted-issuers", object{"issuer": f.world.URL, "jwks_uri": f.world.URL + "/jwks"})
-	for client, status := range map[string]int{"shop": 400, "till": 200} {
+	for client, status := range map[any]int{"shop": 400, "till": 200, nil: 200} {
 		assertion := f.jwt(object{"azp": client, "aud": f.issuer, "scp": nil})
 		gate.Expect(status, "POST", "/oauth2/token", newForm("grant_type", bearer, "assertion", assertion, "resource", ledger))
 	}

@@ -24,6 +24,20 @@ func (c *Client) restoreBackup(backup, query string) (result member.RestoreResul
 	return result
 }
 
+func TestARestoreLeavesOutTheCopyOfAClientThatIsNoLongerShared(t *testing.T) {
+	t.Parallel()
+	root := adminOf(t, apitest.StartDev(t))
+	acme := root.createTenant("acme")
+	app := root.createApp("Shop", object{"tenants": []string{"acme"}})
+	copied := "/admin/v1/clients/" + root.Await(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION")).Field("consumer_key")
+	acme.Expect(200, "GET", copied, nil)
+	backup := root.takeBackup()
+	root.Await(200, "PATCH", app, object{"tenants": []string{}})
+	root.restoreBackup(backup, "")
+	root.Await(200, "GET", copied, nil)
+	root.Await(404, "GET", "/t/acme"+copied, nil)
+}
+
 func TestARestoreGivesNoAccessBack(t *testing.T) {
 	t.Parallel()
 	root := adminOf(t, apitest.StartDev(t))
