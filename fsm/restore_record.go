@@ -221,7 +221,7 @@ func (r *revival) reviveSubscription(s *state.Subscription) (reason string) {
 	switch r.Fail(errors.Join(errAPI, errOld, errHolder)); {
 	case api == nil:
 		return "its API is deleted"
-	case !hasHolder:
+	case !hasHolder && !outlastsHolder(s):
 		return "its application or client is deleted"
 	case old != nil:
 		return "there is a newer one"

@@ -148,8 +148,18 @@ func (s step) publishClient(ref state.ClientRef, livesOn bool) error {
 	if err := errors.Join(errOld, errNext); err != nil || proto.Equal(old, next) {
 		return err
 	}
-	if _, left := subscription.ApplicationIn(old.GetHolder()); left != "" && livesOn && old.GetHolder() != next.GetHolder() {
-		all, err := s.SubscriptionsOf(ref.Tenant, old.GetHolder())
+	left := old.GetHolder()
+	if old == nil && next.GetHolder() == next.GetName() { // it begins in a suspended application, as when that is shared again
+		own, _ := s.Client(ref.Tenant, ref.ID)
+		if ref.KeyManager != 0 {
+			own = nil
+		}
+		app, _, err := s.findKeyOf(ref, own)
+		s.Fail(err)
+		left = app.HolderIn(ref.Tenant)
+	}
+	if _, application := subscription.ApplicationIn(left); application != "" && livesOn && left != next.GetHolder() {
+		all, err := s.SubscriptionsOf(ref.Tenant, left)
 		s.Fail(err)
 		s.passBlocksOn(all, ref)
 	}

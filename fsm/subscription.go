@@ -86,6 +86,12 @@ func validSubscription(s *state.Subscription) bool {
 	return validIDs(s.GetTenant(), s.GetApi(), s.GetHolder(), s.Name()) && slices.Contains(states, s.GetState())
 }
 
+// outlastsHolder reports whether s blocks another tenant's application, which that tenant could restore and share again.
+func outlastsHolder(s *state.Subscription) bool {
+	owner, _ := subscription.ApplicationIn(s.GetHolder())
+	return owner != "" && s.IsBlock()
+}
+
 // hasHolder reports whether an application or client can have subscriptions in the tenant. Nothing tells whether another
 // key manager has a client, and one that is known by its document comes and goes under the same ID.
 func (s step) hasHolder(tenant, holder string) (bool, error) {
@@ -219,7 +225,10 @@ func (s step) addBlock(block *state.Subscription) {
 	old, errOld := s.Subscription(block.GetTenant(), block.GetApi(), block.GetHolder())
 	api, errAPI := s.API(block.GetTenant(), block.GetApi())
 	exists, errHolder := s.hasHolder(block.GetTenant(), block.GetHolder())
-	if s.Fail(errors.Join(errOld, errAPI, errHolder)); api != nil && exists && !old.IsBlock() {
+	if s.Fail(errors.Join(errOld, errAPI, errHolder)); api == nil || old.IsBlock() {
+		return
+	}
+	if exists || outlastsHolder(block) {
 		s.storeSubscription(old, block)
 	}
 }
@@ -292,12 +301,7 @@ func (s step) reviewSubscriptionsOf(tenant, holder string) error {
 			s.passBlocksOn(all, state.ClientRef{Tenant: tenant, ID: id})
 		}
 	}
-	if owner != "" {
-		app, err := s.Application(owner, application)
-		if s.Fail(err); app != nil { // it may be shared again
-			all = slices.DeleteFunc(all, (*state.Subscription).IsBlock)
-		}
-	}
+	all = slices.DeleteFunc(all, outlastsHolder)
 	for _, old := range all {
 		if application != "" { // its linked clients live on
 			s.revokeUncovered(old, nil)

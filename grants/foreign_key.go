@@ -36,18 +36,22 @@ func (a *assertions) findForeignKey(in *Input, x *assertion, code oauth.Code) (c
 	return client, key, err
 }
 
+// noteOutsideClient is findForeignKey for a token whose client only stands behind the new one. Most of these name none.
+func (a *assertions) noteOutsideClient(in *Input, x *assertion, out *Decision, code oauth.Code) (*state.Subscriber, error) {
+	client, key, err := a.findForeignKey(in, x, code)
+	if client != "" && !subscription.IsUnnamed(subscription.OfRootClient(client)) {
+		out.outsideClients = append(out.outsideClients, client)
+	}
+	return key, err
+}
+
 // findCallersBehind returns the clients that a token comes from, but that none of its claims names. Gateways cannot see them.
 func (x *tokenRequest) findCallersBehind() (all []*policy.Caller, err error) {
-	var clients []string
-	if client := x.out.assertedFor; client != "" && !subscription.IsUnnamed(subscription.OfRootClient(client)) { // most assertions name none
-		clients = append(clients, x.out.assertedFor)
-	}
 	for _, entry := range x.out.DerivedFrom {
-		if id, ok := strings.CutPrefix(entry, verify.KindClient+":"); ok {
-			clients = append(clients, id)
+		client, ok := strings.CutPrefix(entry, verify.KindClient+":")
+		if !ok {
+			continue
 		}
-	}
-	for _, client := range clients {
 		holder := policy.ForClient(x.in.View, x.in.Tenant, nil)
 		holder.RootClient = client
 		caller, err := holder.Caller()

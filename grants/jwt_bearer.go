@@ -49,8 +49,8 @@ func (g jwtBearer) Authorize(ctx context.Context, in *Input, out *Decision) erro
 	if x.claims.IsIDJAG() {
 		return g.authorizeIDJAG(in, x, out)
 	}
-	var key *state.Subscriber
-	if out.assertedFor, key, err = g.assertions.findForeignKey(in, x, oauth.InvalidGrant); err != nil {
+	key, err := g.assertions.noteOutsideClient(in, x, out, oauth.InvalidGrant)
+	if err != nil {
 		return err
 	}
 	return x.authorize(in, out, g.subject, key)

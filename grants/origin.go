@@ -49,6 +49,9 @@ func recordOrigin(in *Input, d *Decision) error {
 	for _, parent := range d.parents {
 		next.InheritTargets(parent)
 	}
+	for _, client := range d.outsideClients {
+		next.AddTarget(verify.KindClient, client)
+	}
 	if x := d.outsideActor; x != nil {
 		addPerson(in.View, &next, x.localSubject(), x.user)
 	}

@@ -102,6 +102,9 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 	if actor != nil {
 		out.Until = min(out.Until, actor.expires)
 		out.outsideActor = actor.external
+		if _, err := g.assertions.noteOutsideClient(in, actor.external, out, oauth.InvalidRequest); err != nil {
+			return err
+		}
 	}
 	if s.local != nil {
 		out.Grant, out.Root = s.local.Grant, s.local.Root

@@ -73,6 +73,23 @@ func TestABlockStaysInATenantThatAnApplicationLeaves(t *testing.T) {
 	}
 }
 
+func TestABlockHoldsWhenASuspendedApplicationIsSharedAgain(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	acme, developer := b.createTenant("acme"), b.createDeveloper()
+	acme.Await(201, "POST", "/admin/v1/apis", object{"name": "ledger", "subscription": "open"})
+	app := developer.createApp("Shop")
+	b.linkOwnClient(developer, app, "till", "PRODUCTION")
+	b.Await(200, "PATCH", app, object{"tenants": []string{"acme"}})
+	acme.subscribe("ledger", object{"application": path.Base(app), "state": "blocked"})
+	for _, change := range []object{{"tenants": []string{}}, {"enabled": false}, {"tenants": []string{"acme"}}} {
+		b.Await(200, "PATCH", app, change)
+	}
+	assert.Contains(t, acme.Await(200, "GET", "/admin/v1/subscriptions?state=blocked", nil).Body, `"client_id":"till"`)
+	b.Await(204, "DELETE", app, nil)
+	assert.Contains(t, acme.Await(200, "GET", "/admin/v1/subscriptions?state=blocked", nil).Body, path.Base(app), "it may be restored")
+}
+
 func TestAClientInTheMiddleOfAChainGetsRoundNoLimit(t *testing.T) {
 	t.Parallel()
 	b := newLedgerFixture(t)
@@ -210,6 +227,11 @@ func TestABlockCountsForWhatIsIssuedForAnotherServersToken(t *testing.T) {
 		assertion := f.jwt(object{"azp": client, "aud": f.issuer, "scp": nil})
 		gate.Expect(status, "POST", "/oauth2/token", newForm("grant_type", bearer, "assertion", assertion, "resource", ledger))
 	}
+	forItself := newForm("grant_type", bearer, "assertion", f.jwt(object{"azp": "shop", "aud": f.issuer, "scp": nil}))
+	first := gate.Await(200, "POST", "/oauth2/token", forItself).Field("access_token")
+	next := newForm("grant_type", agentExchange, "subject_token", first, "resource", ledger,
+		"subject_token_type", "urn:ietf:params:oauth:token-type:access_token")
+	assert.Contains(t, gate.Expect(400, "POST", "/oauth2/token", next).Body, "is blocked", "an exchange later")
 }
 
 func TestADeveloperCannotReleaseAClientThatAnAdministratorHasPlaced(t *testing.T) {

@@ -149,8 +149,8 @@ func (m *model) settleSubscriptions() {
 		for _, s := range a.subscriptions {
 			switch {
 			case s.app != nil && !s.app.isIn(a.tenant), s.client != nil && s.client.deleted:
-				wasUnshared := s.app != nil && !s.app.deleted
-				a.hasOldBlock = a.hasOldBlock || wasUnshared && s.state == blocked
+				wasShared := s.app != nil && s.app.tenant != a.tenant
+				a.hasOldBlock = a.hasOldBlock || wasShared && s.state == blocked
 				m.setSubscription(a, subscription{holder: s.holder})
 			case s.byRole && !s.app.owner.pays():
 				m.setSubscription(a, subscription{holder: s.holder, id: s.id, state: requested, sandboxOnly: s.sandboxOnly})
