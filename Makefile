@@ -114,12 +114,13 @@ mutants: ## put known defects back, one at a time, and check that the simulation
 	$(GO) run ./test/sim/simulate -mutants all $(SIM)
 
 # The length of the search. It begins a new round, on a new node and with a new seed, until that time is over.
+# The test program stays out of bin/, where it would start keyraft-signer, for whose pipes its fake clock waits for ever.
 MINUTES ?= 1
 .PHONY: model model-mutants
 model: ## search for MINUTES for a receipt that is not true
-	$(GO) test -vet=off -c -o bin/model.test ./test/model
+	$(GO) test -vet=off -c -o build/model.test ./test/model
 	@end=$$(($$(date +%s) + 60 * $(MINUTES))); while [ $$(date +%s) -lt $$end ]; do \
-		RAPID_SEED=0 RAPID_CHECKS=20 bin/model.test -test.v -test.run '^TestEveryCompleteReceiptIsTrue$$' || exit; done
+		RAPID_SEED=0 RAPID_CHECKS=20 build/model.test -test.v -test.run '^TestEveryCompleteReceiptIsTrue$$' || exit; done
 
 model-mutants: ## put old faults back, one at a time, and check that the search finds each
 	KEYRAFT_SUITE=model-mutants $(GO) test -vet=off -count=1 -timeout 60m -v -run '^TestSearchFindsOldFaults$$' ./test/model

@@ -72,7 +72,7 @@ func (a *api) handleSnapshot(c *fasthttp.RequestCtx, v *state.View, gw *caller) 
 	cluster, _ := v.Cluster()
 	a.streamSnapshot(c, owner, func(to io.Writer) error {
 		defer log.Close()
-		events := a.snapshotEvents(v, log, gw, extraKinds)
+		events := a.snapshotEvents(log, gw, extraKinds)
 		if asJSON {
 			position := wire.Delta{Cluster: cluster.GetId(), Epoch: log.Epoch, Head: log.Head, Hash: hash}
 			return position.WriteJSON(to, events)
@@ -115,7 +115,7 @@ func (s *responseStream) Close() error {
 
 // snapshotEvents iterates over the revocation events in log that the gateway gw may see. The result
 // includes one event with the definition of each key manager, API and API key, if extraKinds lists its kind.
-func (a *api) snapshotEvents(v *state.View, log *state.Log, gw *caller, extraKinds string) iter.Seq2[wire.Event, error] {
+func (a *api) snapshotEvents(log *state.Log, gw *caller, extraKinds string) iter.Seq2[wire.Event, error] {
 	const kinds = "," + revocationKinds + ","
 	return func(yield func(wire.Event, error) bool) {
 		hasMore := true

@@ -214,6 +214,7 @@ func TestABlockCountsForWhatIsIssuedForAnotherServersToken(t *testing.T) {
 	const bearer = "urn:ietf:params:oauth:grant-type:jwt-bearer"
 	gate := f.createMachine("gate", object{
 		"grant_types": []string{agentExchange, bearer}, "resources": []string{ledger}, "token_exchange_audiences": []string{ledger},
+		"skip_consent": true,
 	})
 	subject := f.jwt(object{"azp": nil, "aud": []string{"sts", "other"}})
 	unnamed := agentExchangeForm(subject, "subject_token_type", agentJWT, "resource", ledger)
@@ -222,16 +223,20 @@ func TestABlockCountsForWhatIsIssuedForAnotherServersToken(t *testing.T) {
 	assert.Contains(t, gate.Expect(400, "POST", "/oauth2/token", unnamed).Body, "is blocked")
 	f.awaitReason(gateway.SubscriptionBlocked, gateway.Request{Token: exchanged, API: "ledger"})
 
-	f.create("trusted-issuers", object{"issuer": f.world.URL, "jwks_uri": f.world.URL + "/jwks"})
+	f.create("trusted-issuers", object{"issuer": f.world.URL, "jwks_uri": f.world.URL + "/jwks", "map_to_user": true, "token_exchange": true})
+	of := func(client any) string { return f.jwt(object{"sub": "alice", "azp": client, "aud": f.issuer, "scp": nil}) }
 	for client, status := range map[any]int{"shop": 400, "till": 200, nil: 200} {
-		assertion := f.jwt(object{"azp": client, "aud": f.issuer, "scp": nil})
-		gate.Expect(status, "POST", "/oauth2/token", newForm("grant_type", bearer, "assertion", assertion, "resource", ledger))
+		gate.Expect(status, "POST", "/oauth2/token", newForm("grant_type", bearer, "assertion", of(client), "resource", ledger))
 	}
-	forItself := newForm("grant_type", bearer, "assertion", f.jwt(object{"azp": "shop", "aud": f.issuer, "scp": nil}))
-	first := gate.Await(200, "POST", "/oauth2/token", forItself).Field("access_token")
-	next := newForm("grant_type", agentExchange, "subject_token", first, "resource", ledger,
-		"subject_token_type", "urn:ietf:params:oauth:token-type:access_token")
-	assert.Contains(t, gate.Expect(400, "POST", "/oauth2/token", next).Body, "is blocked", "an exchange later")
+	exchangeAfter := func(client string, more ...string) string {
+		first := gate.Await(200, "POST", "/oauth2/token", newForm("grant_type", bearer, "assertion", of(client))).Field("access_token")
+		more = append(more, "grant_type", agentExchange, "subject_token", first, "resource", ledger,
+			"subject_token_type", "urn:ietf:params:oauth:token-type:access_token")
+		return gate.Send("POST", "/oauth2/token", newForm(more...)).Body
+	}
+	assert.Contains(t, exchangeAfter("till"), "access_token")
+	assert.Contains(t, exchangeAfter("shop"), "is blocked")
+	assert.Contains(t, exchangeAfter("till", "actor_token", of("shop"), "actor_token_type", agentJWT), "is blocked")
 }
 
 func TestADeveloperCannotReleaseAClientThatAnAdministratorHasPlaced(t *testing.T) {
