@@ -214,14 +214,14 @@ func (v *View) addEndingsOfKey(p *Principal, k *ApplicationKey, add func(Ending)
 		}
 	}
 	e := p.endingAt(m, "client", k.GetConsumerKey())
-	here := e.Tenants
-	switch {
-	case p.IsDeleted && !k.GetMapped():
-		e.Tenants, e.IsDeleted = nil, true
-	case isOwn && m.GetGlobal():
-		e.Tenants = slices.Concat(here, p.Shares)
+	if isOwn && m.GetGlobal() {
+		e.Tenants = slices.Concat(e.Tenants, p.Shares)
 	}
-	p.addWithUnnamed(e, here, add)
+	users := e.Tenants // of the application; the tokens that name no client end only there
+	if p.IsDeleted && !k.GetMapped() {
+		e.Tenants, e.IsDeleted = nil, true
+	}
+	p.addWithUnnamed(e, users, add)
 }
 
 // keyManagerOfKey returns the key manager that holds k's client, or nil. The tenant may have hidden a global one since.
