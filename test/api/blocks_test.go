@@ -224,7 +224,9 @@ func TestABlockCountsForWhatIsIssuedForAnotherServersToken(t *testing.T) {
 	f.awaitReason(gateway.SubscriptionBlocked, gateway.Request{Token: exchanged, API: "ledger"})
 
 	f.create("trusted-issuers", object{"issuer": f.world.URL, "jwks_uri": f.world.URL + "/jwks", "map_to_user": true, "token_exchange": true})
-	of := func(client any) string { return f.jwt(object{"sub": "alice", "azp": client, "aud": f.issuer, "scp": nil}) }
+	of := func(client any) string {
+		return f.jwt(object{"sub": "alice", "azp": client, "aud": f.issuer, "scp": nil})
+	}
 	for client, status := range map[any]int{"shop": 400, "till": 200, nil: 200} {
 		gate.Expect(status, "POST", "/oauth2/token", newForm("grant_type", bearer, "assertion", of(client), "resource", ledger))
 	}
