@@ -222,9 +222,15 @@ func (w *world) liftBlock() {
 	target := oneOf(w, object{"client_id": c.id}, object{"subject": subject}, object{"all": true})
 	w.tellChange("administrators lift the block of %v at %s", target, k.name)
 	target["key_manager"] = k.id
-	w.attempt(w.ownerOf(k), "liftRevocation", target)
+	liftAs := func(admin *apitest.Client) {
+		w.attempt(admin, "liftRevocation", target)
+		if target["subject"] != nil { // a signal may have named her by her address
+			w.attempt(admin, "liftRevocation", object{"key_manager": k.id, "subject": subject + "@example.com"})
+		}
+	}
+	liftAs(w.ownerOf(k))
 	for _, t := range k.tenants {
-		w.attempt(w.sites[t].admin, "liftRevocation", target)
+		liftAs(w.sites[t].admin)
 		switch {
 		case target["client_id"] != nil:
 			w.lift(k, tokensOf(c, t), nameAt(k, t, "any client"))
