@@ -54,9 +54,9 @@ func (m *memory) plot() loadgen.Plot {
 func (m *memory) judge() (err error) {
 	for _, line := range m.lines {
 		third := len(line.Y) / 3
-		first, middle, last := median(line.Y[:third]), median(line.Y[third:2*third]), median(line.Y[2*third:])
-		fmt.Printf("%s: %.1f, %.1f and %.1f MiB in the thirds of the run\n", line.Name, first, middle, last)
-		if last > max(first, middle)*(1+maxGrowth) {
+		middle, last := median(line.Y[third:2*third]), median(line.Y[2*third:])
+		fmt.Printf("%s: %.1f MiB in the second third of the run, and %.1f MiB in the last\n", line.Name, middle, last)
+		if last > middle*(1+maxGrowth) {
 			err = errors.Join(err, fmt.Errorf("the memory of the %s keeps growing", line.Name))
 		}
 	}

@@ -127,7 +127,6 @@ func (w *workload) playPerson(ctx context.Context, name string) error {
 	if err := w.apis[0].WriteAdmin(ctx, admin.CreateUser(admin.UserProfile{Username: name, Password: password}), &user); err != nil {
 		return fmt.Errorf("create a user: %w", err)
 	}
-	wasUnavailable := false
 	return repeat(ctx, people*time.Second, func(int) error {
 		restarts := w.restarts.Load()
 		tokens, err := w.signIn(ctx, name)
@@ -135,13 +134,6 @@ func (w *workload) playPerson(ctx context.Context, name string) error {
 			w.counts.add("logins that a restart broke off")
 			return nil
 		}
-		isUnavailable := errors.Is(err, loadgen.ErrUnavailable) || proc.StatusOf(err) == http.StatusServiceUnavailable
-		if isUnavailable && !wasUnavailable { // on a busy machine, a write can time out, or a leader lose its quorum
-			wasUnavailable = true
-			w.counts.add("logins that got a 503")
-			return nil
-		}
-		wasUnavailable = false
 		if err != nil {
 			return err
 		}
