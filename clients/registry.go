@@ -161,9 +161,7 @@ func checkKeepsItsKey(v *state.View, old, next *state.Client) error {
 		return nil
 	}
 	keys, err := v.ApplicationKeys(old.GetTenant(), old.GetApplication())
-	if slices.ContainsFunc(keys, func(k *state.ApplicationKey) bool {
-		return k.GetKeyManagerId() == 0 && k.GetConsumerKey() == old.GetId()
-	}) {
+	if slices.ContainsFunc(keys, func(k *state.ApplicationKey) bool { return k.IsOwnClient(old.GetId()) }) {
 		return fieldErrorf("application", "the client is a key of the application %s; keep that value, or delete the key", old.GetApplication())
 	}
 	return err

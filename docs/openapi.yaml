@@ -8000,6 +8000,7 @@ paths:
         The application's clients in Keyraft are deleted and their tokens are revoked immediately. Clients at
         unreachable key managers are deleted later, and their tokens are rejected in the meantime. If the caller
         administers a tenant that the application is shared with, the request only ends the sharing with that tenant.
+        A developer gets 403 while the application has a client that an administrator has put there.
       x-keyraft-tenanted: true
       security: [{developer: []}]
       parameters:
@@ -8204,7 +8205,7 @@ paths:
       tags: [Applications]
       summary: Delete a key and its client
       description: |-
-        A mapped client is not deleted at its key manager.
+        A mapped client is not deleted at its key manager. If an administrator has mapped it, a developer gets 403.
       x-keyraft-tenanted: true
       security: [{developer: []}]
       parameters:

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -78,4 +79,25 @@ func TestResetClockEndsWhatTheWrongTimeIssued(t *testing.T) {
 	n.must(consumeCode("new"))
 	n.mustReject(&command.ResetClock{To: n.now - 1}, command.Stale)
 	assert.NoError(t, n.View().CheckMemory())
+}
+
+func TestResetClockDelaysNoRecheckAndOutdatesNoSignal(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	n.must(&command.PutUser{User: testUser("u1", "alice")})
+	n.now = t0 + 2*3_600_000
+	put := providerLogin("default", "u1", "l1")
+	put.Login.IssuedAt = n.now / 1000
+	n.must(put)
+
+	n.now = t0 + 5000
+	n.must(&command.ResetClock{To: n.now})
+	login, err := n.View().ProviderLogin("default", "u1", "l1")
+	require.NoError(t, err)
+	assert.Equal(t, n.now, login.GetCheckedAt())
+	assert.Equal(t, n.now/1000, login.GetIssuedAt())
+	accounts, err := n.View().ProviderAccounts("default", "u1", "corp")
+	require.NoError(t, err)
+	require.Len(t, accounts, 1)
+	assert.Equal(t, n.now/1000, accounts[0].GetKnownAt())
 }

@@ -250,7 +250,7 @@ func (p *recordPlan) addSingleClient(c *state.Client) error {
 	older, errOlder := p.backup.ApplicationKeys(p.tenant, c.GetApplication())
 	newer, errNewer := p.running.ApplicationKeys(p.tenant, c.GetApplication())
 	p.Fail(errors.Join(errOlder, errNewer))
-	isItsKey := func(k *state.ApplicationKey) bool { return k.GetKeyManagerId() == 0 && k.GetConsumerKey() == c.GetId() }
+	isItsKey := func(k *state.ApplicationKey) bool { return k.IsOwnClient(c.GetId()) }
 	switch at := slices.IndexFunc(older, isItsKey); {
 	case c.BelongsToApplication() && lookUp(p.rewrite, p.tenant, c.GetApplication(), p.running.Application) == nil:
 		return refuseRecord(RecordConflicts, "the client belongs to the application %s, which is deleted too; restore that first", c.GetApplication())

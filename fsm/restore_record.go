@@ -304,7 +304,7 @@ func (r *revival) reviveClient(c *state.Client) bool {
 	r.revokeClient(tenant, before) // one that has merely expired was never revoked
 	for _, k := range r.c.GetKeys() {
 		switch {
-		case k.GetConsumerKey() != c.GetId() || k.GetKeyManagerId() != 0:
+		case !k.IsOwnClient(c.GetId()):
 		case r.accepts(&command.PutApplicationKey{Key: k}):
 			r.note(k, "")
 		default:

@@ -482,7 +482,7 @@ func (r *rewrite) losesLink(c *state.Client) bool {
 	isKeyIn := func(list func(tenant, application string) ([]*state.ApplicationKey, error)) bool {
 		keys, err := list(tenant, id)
 		r.Fail(err)
-		isItsKey := func(k *state.ApplicationKey) bool { return k.GetKeyManagerId() == 0 && k.GetConsumerKey() == c.GetId() }
+		isItsKey := func(k *state.ApplicationKey) bool { return k.IsOwnClient(c.GetId()) }
 		return slices.ContainsFunc(keys, isItsKey)
 	}
 	return !isKeyIn(r.ApplicationKeys) && (isKeyIn(r.backup.ApplicationKeys) || isKeyIn(r.running.ApplicationKeys))

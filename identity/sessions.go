@@ -48,6 +48,7 @@ type Authentication struct {
 	// Earlier means that the user authenticated at AuthTime (Unix seconds, 0 if unknown), not just now.
 	Earlier            bool
 	AuthTime           int64
+	Ends               int64  // Unix seconds: the session must not last longer; 0: no limit
 	UserAgent, Address string // shown in the user's session list
 	Issuer             string // the tenant's issuer at which the user signed in, if it has several
 	// For an external login: the provider's ID, its subject and session ID, and the subject's name format.

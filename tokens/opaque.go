@@ -14,18 +14,18 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/sdk/match"
 )
 
-// Layout of an opaque access token, with sizes in bytes. A token is opaquePrefix followed by the base64url of
+// Layout of an opaque access token, with sizes in bytes. A token is match.OpaquePrefix followed by the base64url of
 // three parts: the expiry time in minutes, 256 random bits, and a MAC (the tag) over the first two.
 const (
-	opaquePrefix = "kr1_"
 	minuteSize   = 4
 	randomSize   = 32
 	tagSize      = 8
 	bodySize     = minuteSize + randomSize
 	opaqueSize   = bodySize + tagSize
-	opaqueLength = len(opaquePrefix) + (opaqueSize*8+5)/6
+	opaqueLength = len(match.OpaquePrefix) + (opaqueSize*8+5)/6
 
 	// opaqueTagLabel separates the tags of access tokens from the tags of other opaque values.
 	opaqueTagLabel = "opaque access token"
@@ -114,12 +114,12 @@ func appendOpaque(dst []byte, tagKey *seal.Key, minute uint64) []byte {
 }
 
 func encodeOpaque(dst []byte, raw *[opaqueSize]byte) []byte {
-	return base64.RawURLEncoding.AppendEncode(append(dst, opaquePrefix...), raw[:])
+	return base64.RawURLEncoding.AppendEncode(append(dst, match.OpaquePrefix...), raw[:])
 }
 
 // IsOpaque reports whether token has the length and prefix of an opaque access token.
 func IsOpaque(token string) bool {
-	return len(token) == opaqueLength && token[:len(opaquePrefix)] == opaquePrefix
+	return len(token) == opaqueLength && token[:len(match.OpaquePrefix)] == match.OpaquePrefix
 }
 
 // parseOpaque decodes an opaque token, in its canonical encoding only. It does not verify the MAC.
@@ -127,7 +127,7 @@ func parseOpaque(token string) (raw [opaqueSize]byte, ok bool) {
 	if !IsOpaque(token) {
 		return raw, false
 	}
-	text := token[len(opaquePrefix):]
+	text := token[len(match.OpaquePrefix):]
 	for i := range len(text) { // the decoder would skip line breaks
 		if text[i] == '\n' || text[i] == '\r' {
 			return raw, false

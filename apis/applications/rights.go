@@ -47,9 +47,7 @@ func checkNothingPlacedByAdmin(v *state.View, app *state.Application) error {
 		return errPlacedByAdmin(keys[at].GetConsumerKey())
 	}
 	for _, id := range v.ClientsAssignedTo(app.GetTenant(), app.GetId()) {
-		isItsKey := func(k *state.ApplicationKey) bool {
-			return k.GetKeyManagerId() == 0 && (k.GetConsumerKey() == id || k.GetConsumerKey() == "") // or is about to be
-		}
+		isItsKey := func(k *state.ApplicationKey) bool { return k.IsOwnClient(id) || k.IsOwnClient("") } // or is about to be
 		if err == nil && !slices.ContainsFunc(keys, isItsKey) {
 			return errPlacedByAdmin(id)
 		}

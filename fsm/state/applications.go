@@ -184,6 +184,11 @@ func (k *ApplicationKey) HasPlaceOf(other *ApplicationKey) bool {
 	return k.GetKeyManagerId() == other.GetKeyManagerId() && k.GetKeyType() == other.GetKeyType()
 }
 
+// IsOwnClient reports whether the key is the client with this ID at Keyraft itself.
+func (k *ApplicationKey) IsOwnClient(id string) bool {
+	return k.GetKeyManagerId() == 0 && k.GetConsumerKey() == id
+}
+
 // EndsWithSuspension reports whether the key's client stops while its application is suspended. One that a developer has
 // only linked may be anybody's, so it goes on by itself.
 func (k *ApplicationKey) EndsWithSuspension() bool {

@@ -1381,6 +1381,7 @@ type AuthorizationRequest struct {
 	ProviderSubject string `protobuf:"bytes,44,opt,name=provider_subject,json=providerSubject,proto3" json:"provider_subject,omitempty"` // see Session for the three provider_ fields
 	ProviderSession string `protobuf:"bytes,45,opt,name=provider_session,json=providerSession,proto3" json:"provider_session,omitempty"`
 	ProviderName    string `protobuf:"bytes,46,opt,name=provider_name,json=providerName,proto3" json:"provider_name,omitempty"`
+	ProviderEnds    int64  `protobuf:"varint,47,opt,name=provider_ends,json=providerEnds,proto3" json:"provider_ends,omitempty"` // seconds: when the provider wants the session to end; 0: it does not say
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1737,6 +1738,13 @@ func (x *AuthorizationRequest) GetProviderName() string {
 	return ""
 }
 
+func (x *AuthorizationRequest) GetProviderEnds() int64 {
+	if x != nil {
+		return x.ProviderEnds
+	}
+	return 0
+}
+
 // AuthorizationCode is the content of a sealed authorization code. It is stored in no table.
 type AuthorizationCode struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
@@ -2024,8 +2032,7 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"\fbound_claims\x18\x02 \x03(\v2\x1c.keyraft.state.v1.BoundClaimR\vboundClaims\"<\n" +
 	"\fClaimMapping\x12\x16\n" +
 	"\x06remote\x18\x01 \x01(\tR\x06remote\x12\x14\n" +
-	"\x05local\x18\x02 \x01(\tR\x05local\"\xfb\n" +
-	"\n" +
+	"\x05local\x18\x02 \x01(\tR\x05local\"\xa0\v\n" +
 	"\x14AuthorizationRequest\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1b\n" +
@@ -2078,7 +2085,8 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"\x0eprovider_login\x18+ \x01(\tR\rproviderLogin\x12)\n" +
 	"\x10provider_subject\x18, \x01(\tR\x0fproviderSubject\x12)\n" +
 	"\x10provider_session\x18- \x01(\tR\x0fproviderSession\x12#\n" +
-	"\rprovider_name\x18. \x01(\tR\fproviderName\"\xe8\x02\n" +
+	"\rprovider_name\x18. \x01(\tR\fproviderName\x12#\n" +
+	"\rprovider_ends\x18/ \x01(\x03R\fproviderEnds\"\xe8\x02\n" +
 	"\x11AuthorizationCode\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12E\n" +
 	"\rauthorization\x18\x02 \x01(\v2\x1f.keyraft.state.v1.AuthorizationR\rauthorization\x12!\n" +

@@ -295,6 +295,7 @@ func (x *pageRequest) continueLogin(r *state.AuthorizationRequest, user *state.U
 		how.ProviderSession = r.GetProviderSession()
 		how.ProviderName = r.GetProviderName()
 		how.ProviderLogin = r.GetProviderLogin()
+		how.Ends = r.GetProviderEnds()
 	}
 	s, err := x.signIn(user, how)
 	if err != nil {

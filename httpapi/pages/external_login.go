@@ -190,6 +190,7 @@ func (x *pageRequest) finishExternalLogin(cookie string, a *federation.ExternalL
 	r.ProviderSession = a.Session
 	r.ProviderName = a.Name
 	r.ProviderLogin = login
+	r.ProviderEnds = a.Ends
 	if a.AuthTime == 0 && !x.p.Engine.AcceptsAuthTime(x.view, r, 0, false) {
 		x.p.Federation.ReportMissingAuthTime(a)
 	}

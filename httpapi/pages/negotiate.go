@@ -111,6 +111,6 @@ func (x *pageRequest) negotiate(r *state.AuthorizationRequest) error {
 		x.Response.Header.Set(fasthttp.HeaderWWWAuthenticate, "Negotiate "+base64.StdEncoding.EncodeToString(login.Reply))
 	}
 	r.Provider, r.ProviderSubject, r.ProviderSession, r.ProviderName = login.Realm, "", "", ""
-	r.ProviderLogin = ""
+	r.ProviderLogin, r.ProviderEnds = "", 0
 	return x.acceptExternalLogin(r, login.User, identity.AMRWindows, login.AuthTime, false)
 }

@@ -230,6 +230,7 @@ type ExternalLogin struct {
 	Hint     string // sealed logout hint for the browser to store, or ""
 	AuthTime int64  // Unix seconds by the local clock; 0: unknown
 	Fresh    bool   // the user authenticated after this login began
+	Ends     int64  // Unix seconds by the local clock: when the session must end; 0: the provider does not say
 
 	externalID string // permanent ID: Subject, or the value of subject_claim
 	claims     map[string]json.RawMessage
@@ -266,6 +267,11 @@ func (l *Broker) newExternalLogin(p *state.IdentityProvider, k *loginState, clai
 // authTolerance is the allowed rounding error, in seconds, in a provider's authentication time.
 const authTolerance = 2
 
+// toLocalTime converts a time from the clock of a provider, whose message says that it was issued at issuedAt.
+func toLocalTime(at, now, issuedAt int64) int64 {
+	return at + min(max(now-issuedAt, -providerClockSkew), providerClockSkew)
+}
+
 // setAuthTime records when the user authenticated at the provider, and sets a.Fresh if that was during this
 // login. "at" is the reported time. issuedAt is the issue time of the provider's message, used to correct clock
 // skew. Times are Unix seconds. A time in the future is ignored.
@@ -278,8 +284,7 @@ func (a *ExternalLogin) setAuthTime(k *loginState, now, at, issuedAt int64) {
 	case at <= 0 || at > issuedAt+authTolerance:
 		return
 	}
-	behind := min(max(now-issuedAt, -providerClockSkew), providerClockSkew)
-	a.AuthTime = min(at+behind, now)
+	a.AuthTime = min(toLocalTime(at, now, issuedAt), now)
 	if a.AuthTime >= left-authTolerance {
 		a.AuthTime, a.Fresh = max(a.AuthTime, left), true
 	}

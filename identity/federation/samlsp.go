@@ -118,7 +118,11 @@ func (l *Broker) FinishSAMLLogin(ctx context.Context, v *state.View, tenant, val
 	if err != nil {
 		return nil, err
 	}
-	out.setAuthTime(k, l.nowSeconds(v), a.Login.At, a.IssuedAt)
+	now := l.nowSeconds(v)
+	out.setAuthTime(k, now, a.Login.At, a.IssuedAt)
+	if a.Login.Ends != 0 { // SessionNotOnOrAfter (SAML Profiles §4.1.4.3)
+		out.Ends = toLocalTime(a.Login.Ends, now, a.IssuedAt)
+	}
 	out.Session, out.Name = a.Login.Session, a.Subject.Format
 	return out, nil
 }

@@ -383,7 +383,7 @@ func (k *keyring) findManager(tenant, token string) (*match.Manager, *verify.Tok
 // new token, and lets nothing about it differ but Keyraft's other signing keys.
 func (k *keyring) stillTrusts(e *entry) bool {
 	old, now := e.claims.verifier, k.residentVerifier(e.tenant)
-	isOwnOpaque := strings.HasPrefix(e.token, opaquePrefix)
+	isOwnOpaque := strings.HasPrefix(e.token, match.OpaquePrefix)
 	if !isOwnOpaque {
 		m, _, _ := k.findManager(e.tenant, e.token)
 		now = k.verifiers[m]

@@ -75,7 +75,7 @@ func (s TokenSource) holdsOtherToken(authorization, checked string) bool {
 		}
 		_, notJWT := verify.Parse(word)
 		isJWT := notJWT == nil || strings.Contains(word, "eyJ") && strings.Count(word, ".") >= 2 // also in a form that we refuse
-		isOurs := strings.Contains(word, opaquePrefix) || match.LooksLikeAPIKey(word)
+		isOurs := strings.Contains(word, match.OpaquePrefix) || match.LooksLikeAPIKey(word)
 		isScheme := i == 0 && (len(words) > 1 || strings.EqualFold(word, "Bearer"))
 		isForeign := !isScheme && s.managers != nil && s.managers.ByForm(s.tenant, word) != nil
 		if isJWT || isOurs || isForeign {

@@ -15,10 +15,7 @@ import (
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-const (
-	opaquePrefix = "kr1_"
-	maxTargets   = 8 // kinds that a JWT can be revoked by
-)
+const maxTargets = 8 // kinds that a JWT can be revoked by
 
 // Validate checks a token and returns its identity, which is shared and must not be modified. Errors have
 // type *Refusal. It contacts a node only to introspect an uncached token, or to refresh keys for an unknown
@@ -174,7 +171,7 @@ func (g *Gateway) resolveToken(ctx context.Context, u *resolvedRequest, v *view)
 	g.counts.misses.Add(1)
 	miss := *u // on the heap, so that a hit allocates nothing
 	miss.earlier = e
-	if strings.HasPrefix(u.Token, opaquePrefix) {
+	if strings.HasPrefix(u.Token, match.OpaquePrefix) {
 		if len(u.Token) > maxOpaque || strings.Trim(u.Token, base64URL) != "" {
 			return nil, nil, newRefusal(Malformed)
 		}

@@ -12,6 +12,9 @@ import (
 	"strings"
 )
 
+// OpaquePrefix begins every opaque access token of Keyraft's own.
+const OpaquePrefix = "kr1_"
+
 // An API key is APIKeyPrefix, 43 random characters (256 bits) and a checksum of 6 characters. The checksum is
 // the CRC-32 (IEEE) of everything before it. Both parts are numbers in base 62, padded with zeros.
 const (

@@ -331,6 +331,9 @@ func TestAnAPIDeveloperCannotOpenAnothersAPI(t *testing.T) {
 	b.patch("apis/ledger", 200, `{"resources":[{"path":"/*","scopes":["pay"]}]}`)
 	kim.Expect(403, "PATCH", "/admin/v1/scopes/pay", object{"roles": []string{}})
 	kim.Expect(200, "PATCH", "/admin/v1/scopes/pay", object{"description": "Pays"})
+	kim.Await(201, "POST", "/admin/v1/scopes", object{"name": "manage", "roles": []string{"boss"}})
+	b.patch("scopes/manage", 200, `{"includes":["pay"]}`)
+	kim.Expect(403, "PATCH", "/admin/v1/scopes/manage", object{"roles": []string{}})
 
 	b.Await(204, "DELETE", "/admin/v1/apis/ledger", nil)
 	for _, api := range []object{{"name": "ledger"}, {"name": "LEDGER"}, {"name": "books", "audience": []string{ledger}}} {

@@ -297,6 +297,27 @@ func TestSAMLLoginUsesForceAuthnAndAuthnInstant(t *testing.T) {
 	}
 }
 
+func TestASessionEndsWhenItsSAMLProviderSaysSo(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	x := testsaml.New(t, "https://idp.example")
+	s.create("identity-providers", map[string]any{"name": "corp", "kind": "saml", "metadata": x.MetadataAsIDP(t), "provision": true})
+	signIn := func(lasts int64) *testbrowser.Page {
+		s.Browser = s.newBrowser()
+		id := s.Open(t, findLink(t, s.Open(t, authorizePath("prompt", "consent")), "provider=corp")).ExternalURL.Query().Get("RelayState")
+		g := x.NewGrant(s.issuer, id)
+		g.Login.Ends = time.Now().Unix() + lasts
+		return s.SubmitForm(t, s.PostCrossSite(t, "/saml/acs", url.Values{"SAMLResponse": {x.EncodeResponse(t, g)}, "RelayState": {id}}))
+	}
+	for lasts, want := range map[int64]int64{3600: 3600, 48 * 3600: 12 * 3600} {
+		code := callbackParams(t, s.SubmitForm(t, signIn(lasts), "decision", "allow")).Get("code")
+		session, err := s.node.LocalView().Session("default", text(idTokenClaims(t, s.redeem(200, code)), "sid"))
+		require.NoError(t, err)
+		assert.InDelta(t, want, session.GetExpiresAt()-session.GetCreatedAt()/1000, 600)
+	}
+	assert.Equal(t, 400, signIn(-5).Status, "it has ended, though within the clocks' tolerance")
+}
+
 // TestUnverifiedEmailIsWithheldFromSAMLAndWSO2 checks that SAML applications and WSO2 clients never receive an
 // unverified email address. OpenID Connect clients receive it only with email_verified.
 func TestUnverifiedEmailIsWithheldFromSAMLAndWSO2(t *testing.T) {

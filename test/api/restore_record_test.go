@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"os"
+	"path"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -270,6 +271,18 @@ func TestAClientComesBackWithoutTheGrantTypesThatItHadLost(t *testing.T) {
 	s.restoreRecord(backup, "client", "till")
 	s.patch("clients/till", 200, `{"enabled":true}`)
 	assert.Contains(t, client.Expect(400, "POST", "/oauth2/token", "grant_type=client_credentials").Body, "unauthorized_client")
+}
+
+func TestAClientComesBackWithoutTheApplicationThatItHadLeft(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.createMachine("till", object{"application": path.Base(s.createApp("Shop"))})
+	backup := s.takeBackup()
+	s.patch("clients/till", 200, `{"application":null}`)
+	s.Await(204, "DELETE", "/admin/v1/clients/till", nil)
+	_, notes := s.restoreRecord(backup, "client", "till")
+	assert.Contains(t, notes, "comes back without it")
+	assert.NotContains(t, s.Expect(200, "GET", "/admin/v1/clients/till", nil).Body, `"application"`)
 }
 
 func TestADeveloperCannotEnableAnApplication(t *testing.T) {

@@ -134,6 +134,9 @@ func TestRotateAllAfterABreakIn(t *testing.T) {
 	rotateAll := func(code int, flags ...string) string {
 		return w.mustCLI(code, n1, append([]string{"operator", "key", "rotate-all"}, flags...)...)
 	}
+	w.admin = stolen
+	assert.Contains(t, w.cli(n1, "", "operator", "key", "rotate-all").err, "would end the access token that it uses")
+	w.admin = stolenAdmin
 	before := listKeys()
 	assert.Contains(t, rotateAll(0, "--dry-run"), "Restart every verifier that is no gateway")
 	nodes[2].kill()

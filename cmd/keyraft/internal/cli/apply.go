@@ -91,8 +91,7 @@ func (flags *applyFlags) run(cmd *cobra.Command, c console, api *api) error {
 
 // preparePlan compares the folder with the cluster, and returns the plan once it has passed every check.
 func (flags *applyFlags) preparePlan(cmd *cobra.Command, api *api, folder *apply.Folder) (*apply.Plan, error) {
-	token := api.token.plainText()
-	flags.HasAccessToken = strings.Count(token, ".") >= 2 || strings.HasPrefix(token, "kr1_") // a JWT or an opaque token
+	flags.HasAccessToken = api.token.isAccessToken()
 	plan, err := apply.NewPlan(cmd.Context(), api.asCaller(), folder, flags.Options)
 	if err != nil {
 		return nil, err

@@ -26,6 +26,7 @@ import (
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/progress"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 	"github.com/keyraft/keyraft/sdk/admin"
+	"github.com/keyraft/keyraft/sdk/match"
 )
 
 const (
@@ -81,6 +82,11 @@ func (s secret) plainText() string {
 		return ""
 	}
 	return *s.text
+}
+
+// isAccessToken reports whether s has the form of a JWT or an opaque access token, and not that of an admin token.
+func (s secret) isAccessToken() bool {
+	return strings.Count(s.plainText(), ".") >= 2 || strings.HasPrefix(s.plainText(), match.OpaquePrefix)
 }
 
 func (s secret) String() string { return "(hidden)" }

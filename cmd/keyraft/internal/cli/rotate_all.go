@@ -72,7 +72,7 @@ After a failure or an interruption, repeat it: an old key may have exposed a new
 			if cmd.Flags().Changed("token-out") && r.tokenOut == "" {
 				return usage.Errorf("--token-out is empty; name the file for the new admin token")
 			}
-			if text := api.token.plainText(); r.tokenOut == "" && (strings.Contains(text, ".") || strings.HasPrefix(text, "kr1_")) {
+			if r.tokenOut == "" && api.token.isAccessToken() {
 				return usage.Errorf("the run would end the access token that it uses; add --token-out, or use an admin token")
 			}
 			return r.runAll(cmd.Context(), func(warning string) error { return prompt.confirm(io, warning) })
