@@ -101,9 +101,12 @@ func (s step) describeAPI(api *state.API) *state.Deletion {
 	}
 	d := describeWith(api, all)
 	for _, block := range slices.Clone(d.GetBlocks()) {
-		_, keys := s.linkedKeys(api.GetTenant(), block.GetHolder())
-		for _, k := range keys { // they may leave their application before the API comes back
-			d.Blocks = append(d.Blocks, copyBlocks([]*state.Subscription{block}, k.ClientIn(api.GetTenant()))...)
+		isHere, err := s.hasHolder(api.GetTenant(), block.GetHolder())
+		if s.Fail(err); !isHere {
+			continue
+		}
+		for _, client := range s.linkedClients(api.GetTenant(), block.GetHolder()) { // they may leave before the API comes back
+			d.Blocks = append(d.Blocks, copyBlocks([]*state.Subscription{block}, client)...)
 		}
 	}
 	d.Api = &state.API{

@@ -51,10 +51,17 @@ func (s step) putTrustedIssuer(c *command.PutTrustedIssuer) (command.Result, err
 	next.CreatedAt = s.creationTime(old, ok)
 	next.UpdatedAt = s.now
 	s.PutTrustedIssuer(next)
-	if ok && next.GetDisabled() && !old.GetDisabled() {
+	if ok && !old.GetDisabled() && (next.GetDisabled() || takesRolesAway(old, next)) {
 		s.revokeTrustedIssuer(old)
 	}
 	return command.Result{Generation: s.index}, nil
+}
+
+// takesRolesAway reports whether an assertion may give fewer roles by next than by old. Nothing tells who has got them.
+func takesRolesAway(old, next *state.TrustedIssuer) bool {
+	endsSameNames := len(old.GetRoleMapping()) == 0 && len(next.GetRoleMapping()) > 0
+	losesRules := endsSameNames || len(rolesOfLostRules(old.GetRoleMapping(), next.GetRoleMapping())) > 0
+	return old.GetRolesClaim() != "" && (losesRules || old.GetRolesClaim() != next.GetRolesClaim())
 }
 
 // deleteTrustedIssuer removes a trusted issuer, and revokes the tokens that were issued for its tokens.

@@ -200,7 +200,9 @@ func (s step) revokeUntrustedIssuers(old, next *state.KeyManager) error {
 	}
 	isOff := next == nil || next.GetDisabled()
 	endsExchange := isOff || old.AllowsExchange() && !next.AllowsExchange()
-	ended := endsExchange || old.GetGlobal() && !next.GetGlobal()
+	losesRoles := old.RolesClaim() != "" && old.RolesClaim() != next.RolesClaim()
+	endsSharing := old.GetGlobal() && !next.GetGlobal()
+	ended := endsExchange || losesRoles || endsSharing
 	for _, issuer := range old.AllIssuers() {
 		if !ended && slices.Contains(next.AllIssuers(), issuer) {
 			continue

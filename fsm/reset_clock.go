@@ -35,7 +35,11 @@ func (s step) resetClock(c *command.ResetClock) (command.Result, error) {
 			t.SessionsAfter, t.IdleBefore = min(t.GetSessionsAfter(), to), 0 // all sessions end anyway
 			s.PutTenant(t)
 		}
-		// s.now is still the wrong time, so the revocation outlives tokens that are dated in the future.
+		// s.now is still the wrong time, so the revocations outlive tokens that are dated in the future.
+		s.recordRevocation(&state.Event{
+			Tenant: t.GetId(), Kind: state.LinkKind, Target: state.StopAllLink,
+			IssuedBefore: to / 1000, ExpiresAt: state.RevocationExpiry(s.now/1000, state.MaxAssertionLifetime),
+		})
 		r.Seq = s.recordRevocation(&state.Event{
 			Tenant: t.GetId(), Kind: "keymanager", Target: state.ResidentKeyManager,
 			ExpiresAt: state.RevocationExpiry(s.now/1000, s.LongestTenantLifetime(t.GetId())),

@@ -60,6 +60,10 @@ func TestResetClockEndsWhatTheWrongTimeIssued(t *testing.T) {
 	assert.True(t, ok, "a token from before the reset is valid, although its revocation may be forgotten")
 	_, ok = v.IsRevoked("default", partner, "keymanager", "*", 0, 0)
 	assert.True(t, ok, "another server's token without iat is valid")
+	for issuedAt, want := range map[int64]bool{n.now / 1000: true, n.now/1000 + 1: false} {
+		_, ok = v.IsRevoked("default", "", state.LinkKind, state.StopAllLink, 0, issuedAt)
+		assert.Equal(t, want, ok, "an assertion's stop may be forgotten too")
+	}
 	tenant, _ = v.Tenant("default")
 	assert.Zero(t, tenant.GetIdleBefore(), "every new session would count as timed out")
 	assert.Equal(t, v.Head(), v.Counters().Floor, "gateways need not load a snapshot, and keep the wrong cluster time")

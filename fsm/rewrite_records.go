@@ -164,7 +164,7 @@ func (r *rewrite) noteScope(tenant, name string) {
 func (r *rewrite) noteRestrictedScopes() {
 	for _, t := range r.Tenants() {
 		for _, scope := range r.running.Scopes(t.GetId()) {
-			if len(scope.GetRoles()) > 0 || scope.GetAssignedOnly() {
+			if scope.IsRestricted() {
 				r.noteScope(t.GetId(), scope.GetName())
 			}
 		}

@@ -37,11 +37,10 @@ func (s step) updateSubscribers(c command.Command, before *state.View) error {
 
 // movesRoles reports whether c may change who has a role, or which scopes need one, without writing a user.
 func (s step) movesRoles(c command.Command, before *state.View) bool {
-	isRestricted := func(scope *state.Scope) bool { return len(scope.GetRoles()) > 0 || scope.GetAssignedOnly() }
 	concernsScope := func(tenant, name string) bool {
 		old, _ := before.Scope(tenant, name)
 		next, _ := s.Scope(tenant, name)
-		return isRestricted(old) || isRestricted(next) || !slices.Equal(old.GetIncludes(), next.GetIncludes())
+		return old.IsRestricted() || next.IsRestricted() || !slices.Equal(old.GetIncludes(), next.GetIncludes())
 	}
 	concernsGroup := func(tenant, name string) bool {
 		old, _ := before.Group(tenant, name)
@@ -60,7 +59,7 @@ func (s step) movesRoles(c command.Command, before *state.View) bool {
 	case *command.DeleteGroup:
 		return concernsGroup(c.GetTenant(), c.GetName())
 	case *command.PutAPI:
-		return len(c.GetNewRoles()) > 0 || slices.ContainsFunc(c.GetNewScopes(), isRestricted)
+		return len(c.GetNewRoles()) > 0 || slices.ContainsFunc(c.GetNewScopes(), (*state.Scope).IsRestricted)
 	case *command.PutRole:
 		return c.GetExpect() == 0
 	case *command.PutApplication:
@@ -170,6 +169,11 @@ func (s step) publishClient(ref state.ClientRef, livesOn bool) error {
 	}
 	s.PutSubscriber(next)
 	s.emitChanged(ref.Tenant, state.KindSubscriber, next.GetName())
+	if _, joined := subscription.ApplicationIn(next.GetHolder()); joined != "" && next.GetHolder() != old.GetHolder() {
+		all, err := s.SubscriptionsOf(ref.Tenant, next.GetHolder())
+		s.Fail(err)
+		s.endBlockedTokens(all, ref)
+	}
 	s.takeBlocksBack(ref)
 	return nil
 }

@@ -250,39 +250,61 @@ func (s step) takeBlocksBack(client state.ClientRef) {
 	}
 }
 
-// linkedKeys returns the application that is a holder, and its keys whose clients outlive it. Both are nil for a client.
-func (s step) linkedKeys(tenant, holder string) (*state.Application, []*state.ApplicationKey) {
+// linkedClients returns the clients of a holder that can be in the tenant without it: those that were linked or assigned to an
+// application, and another tenant's keys at other key managers.
+func (s step) linkedClients(tenant, holder string) (clients []state.ClientRef) {
 	owner, id := subscription.ApplicationIn(holder)
 	if id == "" {
-		return nil, nil
+		return nil
 	}
-	app, errApp := s.Application(cmp.Or(owner, tenant), id)
-	keys, errKeys := s.ApplicationKeys(cmp.Or(owner, tenant), id)
-	s.Fail(errors.Join(errApp, errKeys))
-	return app, slices.DeleteFunc(keys, func(k *state.ApplicationKey) bool { return !k.GetMapped() })
+	keys, err := s.ApplicationKeys(cmp.Or(owner, tenant), id)
+	s.Fail(err)
+	for _, k := range keys {
+		isLinked := k.GetMapped() || owner != "" && k.GetKeyManagerId() != 0
+		if client, isKnown := s.ClientOfKey(tenant, k); isLinked && isKnown {
+			clients = append(clients, client)
+		}
+	}
+	if owner != "" {
+		return clients
+	}
+	for _, client := range s.ClientsAssignedTo(tenant, id) {
+		if !slices.ContainsFunc(keys, func(k *state.ApplicationKey) bool { return k.IsOwnClient(client) }) {
+			clients = append(clients, state.ClientRef{Tenant: tenant, ID: client})
+		}
+	}
+	return clients
 }
 
 // updateLinkedClients makes an application's block, or its end, reach what linked clients have by themselves: their tokens from
-// before the link, and their access while the application is suspended. One of old and next may be nil.
+// before the link, and their access while they do not count as the application's. One of old and next may be nil.
 func (s step) updateLinkedClients(old, next *state.Subscription) {
 	if old.IsBlock() == next.IsBlock() {
 		return
 	}
 	changed := cmp.Or(next, old)
-	app, keys := s.linkedKeys(changed.GetTenant(), changed.GetHolder())
-	for _, k := range keys {
-		client := k.ClientIn(changed.GetTenant())
-		for _, block := range copyBlocks([]*state.Subscription{next}, client) {
-			if k.GoesOnWithout(app) {
-				s.addBlock(block)
-			} else {
-				s.revokeUncovered(nil, block)
+	for _, client := range s.linkedClients(changed.GetTenant(), changed.GetHolder()) {
+		row, errRow := s.Subscriber(client.Tenant, client.Holder())
+		own, errOwn := s.Subscription(client.Tenant, changed.GetApi(), client.Holder())
+		s.Fail(errors.Join(errRow, errOwn))
+		switch {
+		case old.IsBlock():
+			if own.GetPassedFrom() == changed.GetHolder() {
+				s.dropSubscription(own)
 			}
+		case row.GetHolder() == changed.GetHolder():
+			s.endBlockedTokens([]*state.Subscription{next}, client)
+		default:
+			s.passBlocksOn([]*state.Subscription{next}, client)
 		}
-		own, err := s.Subscription(client.Tenant, changed.GetApi(), client.Holder())
-		if s.Fail(err); old.IsBlock() && own.GetPassedFrom() == changed.GetHolder() {
-			s.dropSubscription(own)
-		}
+	}
+}
+
+// endBlockedTokens ends the tokens that a client has got by itself for the APIs at which its application is blocked. all has the
+// application's subscriptions.
+func (s step) endBlockedTokens(all []*state.Subscription, client state.ClientRef) {
+	for _, block := range copyBlocks(all, client) {
+		s.revokeUncovered(nil, block)
 	}
 }
 

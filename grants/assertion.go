@@ -35,8 +35,8 @@ type assertions struct {
 	ownIssuer    func(v *state.View, tenant string) (string, error)
 	onOpenIssuer func(tenant, issuer string) // optional; see Config.OnOpenIssuer
 
-	checkExternal func(v *state.View, tenant string, claims *verify.Claims, now int64) error  // optional; see Config
-	readClaims    func(*state.KeyManager, *verify.Claims) (issuer string, read verify.Claims) // optional; see Config.ReadExternal
+	checkExternal func(v *state.View, tenant string, claims *verify.Claims, now int64) error // optional; see Config
+	readClaims    claimsReader                                                               // optional
 }
 
 func newAssertions(cfg *Config) *assertions {

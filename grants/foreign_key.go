@@ -14,17 +14,20 @@ import (
 // maxRootClientID limits the ID of another server's client in the claim root_client, in bytes.
 const maxRootClientID = 255
 
+// claimsReader is the type of Config.ReadExternal.
+type claimsReader = func(*state.KeyManager, *verify.Claims) (issuer string, read verify.Claims)
+
 // findForeignKey returns the client of x in the form of the claim root_client if x is another key manager's token, and its row if it
 // is an application's key. x may be nil. It refuses with code.
-func (a *assertions) findForeignKey(in *Input, x *assertion, code oauth.Code) (client string, key *state.Subscriber, err error) {
-	if x == nil || a.readClaims == nil {
+func findForeignKey(readClaims claimsReader, in *Input, x *assertion, code oauth.Code) (client string, key *state.Subscriber, err error) {
+	if x == nil || readClaims == nil {
 		return "", nil, nil
 	}
 	m, ok := in.View.KeyManagerOf(in.Tenant.GetId(), x.issuer.GetIssuer())
 	if !ok {
 		return "", nil, nil
 	}
-	_, read := a.readClaims(m, x.claims)
+	_, read := readClaims(m, x.claims)
 	if len(read.ClientID) > maxRootClientID {
 		return "", nil, code.Withf("the presented token names a client whose ID has more than %d bytes", maxRootClientID)
 	}
@@ -36,13 +39,16 @@ func (a *assertions) findForeignKey(in *Input, x *assertion, code oauth.Code) (c
 	return client, key, err
 }
 
-// noteOutsideClient is findForeignKey for a token whose client only stands behind the new one. Most of these name none.
-func (a *assertions) noteOutsideClient(in *Input, x *assertion, out *Decision, code oauth.Code) (*state.Subscriber, error) {
-	client, key, err := a.findForeignKey(in, x, code)
-	if client != "" && !subscription.IsUnnamed(subscription.OfRootClient(client)) {
+// noteOutsideClient records the client of x as one that stands behind the new token. Most assertions name none.
+func (p *Pipeline) noteOutsideClient(in *Input, x *assertion, out *Decision, code oauth.Code) error {
+	if x.claims == nil || x.isIDJAG() { // the client that an ID-JAG names is ours
+		return nil
+	}
+	client, _, err := findForeignKey(p.cfg.ReadExternal, in, x, code)
+	if client != "" && client != out.RootClient && !subscription.IsUnnamed(subscription.OfRootClient(client)) {
 		out.outsideClients = append(out.outsideClients, client)
 	}
-	return key, err
+	return err
 }
 
 // findCallersBehind returns the clients that a token comes from, but that none of its claims names. Gateways cannot see them.

@@ -104,7 +104,7 @@ type Decision struct {
 	Grant, Root string   // the gid and root claims; if empty, the token gets its own
 	RootClient  string   // client of the root token, if it is another client
 	DerivedFrom []string // see verify.Claims.DerivedFrom; set by recordOrigin
-	// outsideClients names the clients of an assertion or actor token from another key manager, in the form of RootClient.
+	// outsideClients names the other clients whose tokens from other key managers the request presents, in the form of RootClient.
 	outsideClients []string
 
 	// Authorization records who authorized the grant. It is nil if the client acts for itself. The pipeline

@@ -49,7 +49,7 @@ func (g jwtBearer) Authorize(ctx context.Context, in *Input, out *Decision) erro
 	if x.claims.IsIDJAG() {
 		return g.authorizeIDJAG(in, x, out)
 	}
-	key, err := g.assertions.noteOutsideClient(in, x, out, oauth.InvalidGrant)
+	_, key, err := findForeignKey(g.assertions.readClaims, in, x, oauth.InvalidGrant)
 	if err != nil {
 		return err
 	}

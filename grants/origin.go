@@ -118,14 +118,17 @@ func (p *Pipeline) linkOutsiders(ctx context.Context, in *Input, d *Decision, gr
 	var unknown []string // the issuers whose links the state machine revokes only if it is told of them
 	for _, x := range presented {
 		issuer, links := p.buildLinks(in, x)
+		code := oauth.InvalidGrant
+		if grant == oauth.GrantTokenExchange {
+			code = oauth.InvalidRequest
+		} else if !slices.Contains(in.assertions, x) {
+			code = oauth.InvalidClient
+		}
 		if isStopped(in, x, issuer) {
-			code := oauth.InvalidGrant
-			if grant == oauth.GrantTokenExchange {
-				code = oauth.InvalidRequest
-			} else if !slices.Contains(in.assertions, x) {
-				code = oauth.InvalidClient
-			}
 			return code.With("the presented token, or its subject, was stopped; get a new token from its issuer")
+		}
+		if err := p.noteOutsideClient(in, x, d, code); err != nil {
+			return err
 		}
 		d.links = append(d.links, links...)
 		for _, name := range [...]string{x.issuer.GetIssuer(), issuer} {
@@ -183,8 +186,8 @@ func isStopped(in *Input, x *assertion, issuer string) bool {
 		_, revoked := in.View.IsRevoked(in.Tenant.GetId(), "", state.LinkKind, link, 0, issuedAt)
 		return revoked
 	}
-	return isRevoked(state.StopLink(x.localSubject())) ||
-		x.claims != nil && isRevoked(state.SourceLink(issuer, verify.KindToken, x.claims.TokenID()))
+	isEarlier := isRevoked(state.StopLink(x.localSubject())) || isRevoked(state.StopAllLink)
+	return isEarlier || x.claims != nil && isRevoked(state.SourceLink(issuer, verify.KindToken, x.claims.TokenID()))
 }
 
 // recordLinkedIssuers tells the state machine that the tenant links tokens to these issuers. Each node writes

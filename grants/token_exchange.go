@@ -79,7 +79,7 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 		return err
 	}
 	var key *state.Subscriber
-	if out.RootClient, key, err = g.assertions.findForeignKey(in, s.external, oauth.InvalidRequest); err != nil {
+	if out.RootClient, key, err = findForeignKey(g.assertions.readClaims, in, s.external, oauth.InvalidRequest); err != nil {
 		return err
 	}
 	if out.Scope, err = exchangedScope(in, s, user, key); err != nil {
@@ -102,9 +102,6 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 	if actor != nil {
 		out.Until = min(out.Until, actor.expires)
 		out.outsideActor = actor.external
-		if _, err := g.assertions.noteOutsideClient(in, actor.external, out, oauth.InvalidRequest); err != nil {
-			return err
-		}
 	}
 	if s.local != nil {
 		out.Grant, out.Root = s.local.Grant, s.local.Root
@@ -296,11 +293,7 @@ func findExchangeIssuer(v *state.View, tenant, issuer string) []*state.TrustedIs
 	case "pem":
 		out.Certificates, _ = verify.ParsePEM(m.GetCertificates()) // validated when saved; without keys, every token is rejected
 	}
-	for _, c := range m.GetClaimMappings() {
-		if c.GetLocal() == "roles" { // roles give access to registered scopes
-			out.RolesClaim = c.GetRemote()
-		}
-	}
+	out.RolesClaim = m.RolesClaim()
 	return []*state.TrustedIssuer{out}
 }
 

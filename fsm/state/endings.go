@@ -208,10 +208,9 @@ func (v *View) addEndingsOfKey(p *Principal, k *ApplicationKey, add func(Ending)
 		add(Ending{KeyManager: k.GetKeyManager(), Kind: "client", Target: k.GetConsumerKey(), Gap: GapManagerGone})
 		return
 	}
-	if !m.GetGlobal() && m.GetTenant() != p.Tenant { // a shared application, whose server this tenant may trust as well
-		if m, _ = v.KeyManagerOf(p.Tenant, m.GetIssuer()); m == nil || !p.ByAdmin { // the owner's record can claim any issuer
-			return
-		}
+	isOwners := !m.GetGlobal() && m.GetTenant() != p.Tenant
+	if m = v.keyManagerIn(p.Tenant, m); m == nil || isOwners && !p.ByAdmin { // the owner's record can claim any issuer
+		return
 	}
 	e := p.endingAt(m, "client", k.GetConsumerKey())
 	if isOwn && m.GetGlobal() {
@@ -222,6 +221,26 @@ func (v *View) addEndingsOfKey(p *Principal, k *ApplicationKey, add func(Ending)
 		e.Tenants, e.IsDeleted = nil, true
 	}
 	p.addWithUnnamed(e, users, add)
+}
+
+// keyManagerIn returns the record by which a tenant trusts the server m, or nil. m may be that of a shared application's owner.
+func (v *View) keyManagerIn(tenant string, m *KeyManager) *KeyManager {
+	if !m.GetGlobal() && m.GetTenant() != tenant {
+		m, _ = v.KeyManagerOf(tenant, m.GetIssuer())
+	}
+	return m
+}
+
+// ClientOfKey returns k's client as a tenant knows it. It reports false if there is none yet, or if the tenant does not trust its server.
+func (v *View) ClientOfKey(tenant string, k *ApplicationKey) (ClientRef, bool) {
+	client := k.ClientIn(tenant)
+	if m := v.keyManagerOfKey(k); m != nil && client.KeyManager != 0 {
+		if m = v.keyManagerIn(tenant, m); m == nil {
+			return client, false
+		}
+		client.KeyManager = m.GetId()
+	}
+	return client, client.ID != ""
 }
 
 // keyManagerOfKey returns the key manager that holds k's client, or nil. The tenant may have hidden a global one since.

@@ -270,3 +270,13 @@ func (l *Log) API(tenant, name string) (*API, error) {
 func (b *Batch) ListAPINames(tenant string) ([]string, error) {
 	return lastParts(b.w.Scan, tableAPIs, "", math.MaxInt, tenant)
 }
+
+// RolesClaim returns the claim from which a token that is exchanged gets its roles, or "".
+func (m *KeyManager) RolesClaim() (claim string) {
+	for _, c := range m.GetClaimMappings() {
+		if c.GetLocal() == "roles" {
+			claim = c.GetRemote()
+		}
+	}
+	return claim
+}

@@ -124,6 +124,9 @@ func IssuerLink(issuer string) string { return SourceLink(issuer, "issuer", "") 
 // issued_before tells which of the person's tokens from other issuers can no longer be exchanged.
 func StopLink(subject string) string { return SourceLink("", "stop", subject) }
 
+// StopAllLink is the StopLink of everybody.
+const StopAllLink = "stop"
+
 const (
 	// LinkedIssuerKind marks the one-time values that record which key managers a tenant has linked tokens to.
 	// Without such a record, a revocation at the key manager needs no second event.

@@ -257,6 +257,9 @@ func (r Rules) CheckDeletion(target Ref) (err error) {
 	case r.has(target):
 		users, err = r.UsersOf(target)
 		users = append(users, r.denyingMembersOf(target)...)
+		if err == nil && len(users) == 0 {
+			users, err = r.guardedBy(target)
+		}
 	default:
 		return nil
 	}
@@ -273,7 +276,21 @@ func (r Rules) wouldOpen(target Ref) bool {
 	}
 	scope, _ := r.v.Scope(r.tenant, target.Name)
 	tenant, _ := r.v.Tenant(r.tenant)
-	return (len(scope.GetRoles()) > 0 || scope.GetAssignedOnly()) && r.v.AllowsUnregistered(tenant, target.Name)
+	return scope.IsRestricted() && r.v.AllowsUnregistered(tenant, target.Name)
+}
+
+// guardedBy returns the APIs that name target, if that is a restricted scope. Without its record, other key managers alone
+// would decide who gets it.
+func (r Rules) guardedBy(target Ref) (users []Ref, err error) {
+	if scope, _ := r.v.Scope(r.tenant, target.Name); target.Kind != RefScope || !scope.IsRestricted() {
+		return nil, nil
+	}
+	err = r.eachIn(tableAPIs, func(record proto.Message) {
+		if api := record.(*API); slices.Contains(api.AllScopes(), target.Name) {
+			users = append(users, Ref{RefAPI, api.GetName()})
+		}
+	})
+	return users, err
 }
 
 // denyingMembersOf returns the key managers that shut out the members of target, if that is a group.

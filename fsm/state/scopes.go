@@ -251,3 +251,6 @@ func (v *View) RolesOf(u *User) []string {
 	}
 	return all
 }
+
+// IsRestricted reports whether the scope needs a role, or an administrator who assigns it.
+func (s *Scope) IsRestricted() bool { return len(s.GetRoles()) > 0 || s.GetAssignedOnly() }

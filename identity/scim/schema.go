@@ -260,7 +260,7 @@ func (k *Kind) findEnding(body, doc Object) edit {
 			if k.root.isActive(name) && k.root.child("active").undoVendorForm(value) == false {
 				return deactivate
 			}
-			if k == Groups && k.root.trimURN(name) == "members" && value != nil {
+			if k == Groups && k.root.trimURN(name) == "members" {
 				if members, err := k.root.child("members").normalize(value); err == nil || members != nil {
 					return keepOnly(members)
 				}

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 )
@@ -241,6 +242,39 @@ func TestABlockCountsForWhatIsIssuedForAnotherServersToken(t *testing.T) {
 	assert.Contains(t, exchangeAfter("till", "actor_token", of("shop"), "actor_token_type", agentJWT), "is blocked")
 }
 
+func TestABlockCountsForAClientAssertionFromAnotherServer(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	f.create("apis", object{"name": "ledger", "audience": ledger, "subscription": "open"})
+	f.subscribe("ledger", object{"client_id": "shop", "key_manager": "world", "state": "blocked"})
+	f.createMachine("job", object{"resources": []string{ledger}})
+	f.create("trusted-issuers", object{
+		"issuer": f.world.URL, "jwks_uri": f.world.URL + "/jwks", "client_id": "job", "bound_claims": object{"sub": []string{"job"}},
+	})
+	for client, want := range map[string]string{"shop": "is blocked", "till": "access_token"} {
+		assertion := f.jwt(object{"sub": "job", "azp": client, "aud": f.issuer, "scp": nil})
+		form := newForm("grant_type", "client_credentials", "resource", ledger, "client_assertion", assertion,
+			"client_assertion_type", oauth.ClientAssertionJWT)
+		assert.Contains(t, f.As("").Send("POST", "/oauth2/token", form).Body, want)
+	}
+}
+
+func TestABlockReachesASharedKeyAtAServerThatBothTenantsHaveAdded(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	acme := f.createTenant("acme")
+	acme.Await(201, "POST", "/admin/v1/key-managers", f.world.KeyManager(object{"kind": "reference", "value": "world_"}))
+	acme.Await(201, "POST", "/admin/v1/apis", object{"name": "ledger", "subscription": "open"})
+	app := f.addKey(&f.Client, "default", "shop", false)
+	f.Await(200, "PATCH", apps+"/"+app, object{"tenants": []string{"acme"}})
+	call := gateway.Request{Tenant: "acme", API: "ledger", Token: f.jwt(object{"azp": "shop"})}
+	f.awaitReason("", call)
+	block := acme.subscribe("ledger", object{"application": app, "state": "blocked"})
+	f.awaitReason(gateway.SubscriptionBlocked, call)
+	acme.Await(204, "DELETE", block, nil)
+	f.awaitReason("", call)
+}
+
 func TestADeveloperCannotReleaseAClientThatAnAdministratorHasPlaced(t *testing.T) {
 	t.Parallel()
 	b := newLedgerFixture(t)
@@ -265,8 +299,29 @@ func TestABlockEndsTheTokensFromBeforeALink(t *testing.T) {
 	token, app := b.AsClient("shop", secret).getLedgerToken(), b.createApp("Shop")
 	b.Await(201, "POST", app+"/map-keys", object{"key_type": "PRODUCTION", "consumer_key": "shop", "consumer_secret": secret})
 	assert.False(t, b.isRevoked(token))
+	assigned := b.createMachine("assigned", nil).getLedgerToken()
+	b.patch("clients/assigned", 200, `{"application":"`+path.Base(app)+`"}`)
+	late := b.createMachine("late", nil).getLedgerToken()
 	b.blockAtLedger(app)
 	assert.True(t, b.isRevoked(token))
+	assert.True(t, b.isRevoked(assigned))
+	assert.False(t, b.isRevoked(late))
+	b.patch("clients/late", 200, `{"application":"`+path.Base(app)+`"}`)
+	assert.True(t, b.isRevoked(late))
+}
+
+func TestAnAPIComesBackWithTheBlockOfAClientWhoseApplicationHasGoneSince(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	app := b.createApp("Shop")
+	client := b.createMachine("till", object{"application": path.Base(app)})
+	b.blockAtLedger(app)
+	backup := b.takeBackup()
+	b.Await(204, "DELETE", "/admin/v1/apis/ledger", nil)
+	b.Await(204, "DELETE", app, nil)
+	b.restoreRecord(backup, "api", "ledger")
+	b.patch("apis/ledger", 200, `{"enabled":true}`)
+	client.expectBlockAtLedger("assigned")
 }
 
 func TestDeletingAnAPIEndsItsSubscribersTokens(t *testing.T) {
@@ -334,6 +389,10 @@ func TestAnAPIDeveloperCannotOpenAnothersAPI(t *testing.T) {
 	kim.Await(201, "POST", "/admin/v1/scopes", object{"name": "manage", "roles": []string{"boss"}})
 	b.patch("scopes/manage", 200, `{"includes":["pay"]}`)
 	kim.Expect(403, "PATCH", "/admin/v1/scopes/manage", object{"roles": []string{}})
+
+	b.patch("scopes/manage", 200, `{"includes":[]}`)
+	b.patch("apis/ledger", 200, `{"key_managers":["acme"]}`)
+	assert.Contains(t, kim.Expect(409, "DELETE", "/admin/v1/scopes/pay", nil).Body, "ledger")
 
 	b.Await(204, "DELETE", "/admin/v1/apis/ledger", nil)
 	for _, api := range []object{{"name": "ledger"}, {"name": "LEDGER"}, {"name": "books", "audience": []string{ledger}}} {

@@ -267,3 +267,31 @@ func TestALeaverDoesNotSuspendAClientThatSheHasOnlyLinked(t *testing.T) {
 	w.admin.Expect(204, "DELETE", "/admin/v1/users/"+ann, nil)
 	assert.False(t, w.admin.isRevoked(ownToken(w.admin.AsClient("payroll", secret), "read")))
 }
+
+func TestATokenEndsWithTheRolesThatAnotherIssuerGave(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts", "claim_mappings": []object{{"remote": "r", "local": "roles"}}})
+	f.create("roles", object{"name": "payer"})
+	f.create("scopes", object{"name": "pay", "roles": []string{"payer"}})
+	const bearer = "urn:ietf:params:oauth:grant-type:jwt-bearer"
+	gate := f.createMachine("gate", object{"grant_types": []string{agentExchange, bearer}, "scope": "pay"})
+	subject := f.jwt(object{"aud": "sts", "r": []string{"payer"}, "scp": "pay", "scope": "pay"})
+	exchanged := gate.Await(200, "POST", "/oauth2/token", agentExchangeForm(subject, "subject_token_type", agentJWT, "scope", "pay"))
+	f.patch("key-managers/world", 200, `{"claim_mappings":[]}`)
+	assert.True(t, f.isRevoked(exchanged.Field("access_token")))
+
+	f.create("trusted-issuers", object{"name": "jobs", "issuer": f.world.URL, "jwks_uri": f.world.URL + "/jwks", "roles_claim": "r"})
+	const first, second = `{"remote":"payer","local":"payer"}`, `{"remote":"p","local":"payer"}`
+	for _, step := range []struct {
+		change string
+		ends   bool
+	}{
+		{`{"role_mapping":[` + first + `]}`, true}, {`{"role_mapping":[` + first + `,` + second + `]}`, false},
+		{`{"role_mapping":[` + first + `]}`, true}, {`{"roles_claim":"roles"}`, true},
+	} {
+		assertion := f.jwt(object{"aud": f.issuer, "r": []string{"payer"}, "scp": nil})
+		token := gate.Await(200, "POST", "/oauth2/token", newForm("grant_type", bearer, "assertion", assertion, "scope", "pay"))
+		f.patch("trusted-issuers/jobs", 200, step.change)
+		assert.Equal(t, step.ends, f.isRevoked(token.Field("access_token")), step.change)
+	}
+}

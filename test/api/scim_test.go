@@ -257,6 +257,9 @@ func TestSCIMKeepsNoMemberForADetail(t *testing.T) {
 		assert.Equal(t, []string{bob}, s.collect(group, "members", "value"), c.body)
 		s.Expect(200, "PUT", group, scimGroup("Sales", ann, bob))
 	}
+	s.Expect(400, "PUT", group, `{"displayName":"","members":null}`)
+	assert.Empty(t, s.collect(group, "members", "value"))
+	s.Expect(200, "PUT", group, scimGroup("Sales", ann, bob))
 	s.Expect(400, "PUT", group, `{}`)
 	s.change(400, group, `{"op":"remove","path":"members[display eq \"ann\"]"}`)
 	s.change(400, group, `{"op":"add","path":"members","value":[{"value":"`+ann+`","operation":"delete"}]}`)

@@ -116,6 +116,9 @@ func (w *world) linkClient() {
 	body := object{"key_manager": managerID(k), "key_type": keyType, "consumer_key": c.id, "consumer_secret": secret}
 	c.key = w.do(w.here().admin, "mapApplicationKey", body, a.id).Field("id")
 	c.app, c.keyType, c.linked = a, keyType, true
+	for _, api := range where(w.apis, func(api *api) bool { return api.find(holder{app: a}).state == blocked }) {
+		w.end(subscriptionOf(holder{client: c}, api, false)) // from before the link
+	}
 }
 
 func (w *world) pickOwnKey() *client {

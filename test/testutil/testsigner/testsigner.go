@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -13,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // PIN is the user PIN of every token.
@@ -87,6 +89,18 @@ func (d *Device) SignalLatest(signal string) {
 	pid, err := strconv.Atoi(pids[len(pids)-1])
 	d.check(err)
 	d.run("sh", "-c", fmt.Sprintf("kill -%s %d || true", signal, pid)) // on a busy machine, a timeout may have ended it
+	if signal == "STOP" {
+		testwait.Until(d.t, "all its threads have stopped", func() bool { return !hasRunningThread(pid) })
+	}
+}
+
+// hasRunningThread reports false also if the process is gone, or if the system has no /proc.
+func hasRunningThread(pid int) bool {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid))
+	return slices.ContainsFunc(threads, func(file string) bool {
+		status, err := os.ReadFile(file)
+		return err == nil && !strings.Contains(string(status), "(stopped)") && !strings.Contains(string(status), "(zombie)")
+	})
 }
 
 // ReadEnviron returns the environment that Program got at its last start.
