@@ -372,7 +372,7 @@ func listFacts(claims map[string]any) map[string]bool {
 	}
 	for name, value := range claims {
 		switch name {
-		case "iss", "iat", "exp", "nbf", "jti", "sid", "at_hash", "auth_time":
+		case "iss", "iat", "exp", "nbf", "jti", "sid", "at_hash", "auth_time", "derived_from": // about the token, not its subject
 		case "scope":
 			for scope := range strings.FieldsSeq(value.(string)) {
 				walk(`"scope" `, scope)
