@@ -111,6 +111,7 @@ func (s step) describeAPI(api *state.API) *state.Deletion {
 	}
 	d.Api = &state.API{
 		Name: api.GetName(), Owner: api.GetOwner(), Context: api.GetContext(), Version: api.GetVersion(), NormalAudience: api.GetNormalAudience(),
+		Scopes: api.AllScopes(),
 	}
 	return d
 }

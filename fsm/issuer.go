@@ -54,14 +54,18 @@ func (s step) putTrustedIssuer(c *command.PutTrustedIssuer) (command.Result, err
 	if ok && !old.GetDisabled() && (next.GetDisabled() || takesRolesAway(old, next)) {
 		s.revokeTrustedIssuer(old)
 	}
-	return command.Result{Generation: s.index}, nil
+	var err error
+	if m, _ := s.KeyManagerOf(next.GetTenant(), next.GetIssuer()); !ok && m.AllowsExchange() && m.RolesClaim() != "" {
+		err = s.revokeIssuerLink(next.GetIssuer(), next.GetTenant()) // its rules take the place of the key manager's
+	}
+	return command.Result{Generation: s.index}, err
 }
 
 // takesRolesAway reports whether an assertion may give fewer roles by next than by old. Nothing tells who has got them.
 func takesRolesAway(old, next *state.TrustedIssuer) bool {
-	endsSameNames := len(old.GetRoleMapping()) == 0 && len(next.GetRoleMapping()) > 0
-	losesRules := endsSameNames || len(rolesOfLostRules(old.GetRoleMapping(), next.GetRoleMapping())) > 0
-	return old.GetRolesClaim() != "" && (losesRules || old.GetRolesClaim() != next.GetRolesClaim())
+	isSame := func(a, b *state.ClaimMapping) bool { return proto.Equal(a, b) }
+	keepsRules := slices.EqualFunc(old.GetRoleMapping(), next.GetRoleMapping(), isSame) // even a new one can displace another
+	return old.GetRolesClaim() != "" && (!keepsRules || old.GetRolesClaim() != next.GetRolesClaim())
 }
 
 // deleteTrustedIssuer removes a trusted issuer, and revokes the tokens that were issued for its tokens.

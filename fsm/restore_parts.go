@@ -301,7 +301,7 @@ func (p *recordPlan) addAPI(api *state.API) error {
 		p.warn("the API's keys stay revoked; applications must create new ones")
 	}
 	for _, scope := range p.backup.Scopes(p.tenant) {
-		if _, exists := p.running.Scope(p.tenant, scope.GetName()); !exists && api.NamesScope(scope.GetName()) {
+		if _, exists := p.running.Scope(p.tenant, scope.GetName()); !exists && slices.Contains(api.AllScopes(), scope.GetName()) {
 			p.c.Scopes = append(p.c.Scopes, scope)
 		}
 	}

@@ -225,21 +225,16 @@ func (r *roleReview) compareMappings() {
 		if !r.IsActive(&state.User{Tenant: r.tenant, Store: store}) { // all tokens of its users have ended
 			continue
 		}
-		r.roles = append(r.roles, rolesOfLostRules(r.before.RoleMappingOf(r.tenant, store), r.RoleMappingOf(r.tenant, store))...)
-	}
-}
-
-// rolesOfLostRules returns the roles of the rules of a role_mapping that are in old, but not in next.
-func rolesOfLostRules(old, next []*state.ClaimMapping) (roles []string) {
-	for _, rule := range old {
-		isSame := func(m *state.ClaimMapping) bool {
-			return m.GetLocal() == rule.GetLocal() && m.GetRemote() == rule.GetRemote()
-		}
-		if !slices.ContainsFunc(next, isSame) {
-			roles = append(roles, rule.GetLocal())
+		rules := r.RoleMappingOf(r.tenant, store)
+		for _, old := range r.before.RoleMappingOf(r.tenant, store) {
+			isSame := func(m *state.ClaimMapping) bool {
+				return m.GetLocal() == old.GetLocal() && m.GetRemote() == old.GetRemote()
+			}
+			if !slices.ContainsFunc(rules, isSame) {
+				r.roles = append(r.roles, old.GetLocal())
+			}
 		}
 	}
-	return roles
 }
 
 // compareAllUsers compares the users who may have one of r.roles, r.groups or r.closed.

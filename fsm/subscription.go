@@ -279,7 +279,7 @@ func (s step) linkedClients(tenant, holder string) (clients []state.ClientRef) {
 // updateLinkedClients makes an application's block, or its end, reach what linked clients have by themselves: their tokens from
 // before the link, and their access while they do not count as the application's. One of old and next may be nil.
 func (s step) updateLinkedClients(old, next *state.Subscription) {
-	if old.IsBlock() == next.IsBlock() {
+	if !old.IsBlock() && !next.IsBlock() {
 		return
 	}
 	changed := cmp.Or(next, old)
@@ -288,7 +288,7 @@ func (s step) updateLinkedClients(old, next *state.Subscription) {
 		own, errOwn := s.Subscription(client.Tenant, changed.GetApi(), client.Holder())
 		s.Fail(errors.Join(errRow, errOwn))
 		switch {
-		case old.IsBlock():
+		case !next.IsBlock():
 			if own.GetPassedFrom() == changed.GetHolder() {
 				s.dropSubscription(own)
 			}

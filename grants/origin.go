@@ -88,8 +88,7 @@ func findOrigin(in *Input, d *Decision) (origin state.Origin, err error) {
 			return origin, cmp.Or[error](err, errUserDenied.Because("the identity provider has ended the login"))
 		}
 	}
-	// offline_access lets a grant outlive its session, but only a refresh token makes such a grant.
-	if !d.Offline || !slices.Contains(in.Client.GetGrantTypes(), string(oauth.GrantRefreshToken)) {
+	if !d.outlivesSession(in.Client) {
 		origin.Session = a.GetSession()
 	}
 	// Even if the client needs no consent, a user who withdraws hers expects its access to end.

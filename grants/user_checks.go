@@ -82,8 +82,7 @@ func (p *Pipeline) checkAuthorization(
 	if err := downgradeOffline(v, tenant, client, user, d); err != nil {
 		return err
 	}
-	// An offline grant outlives its session, but the session must still be active when the code is redeemed.
-	if err := p.checkSession(v, user, a, d.Offline && d.Rotated != nil); err != nil {
+	if err := p.checkSession(v, client, user, d); err != nil {
 		return err
 	}
 	// Drop the scopes that the client or the user has lost since the grant.
@@ -160,10 +159,11 @@ func checkAssertingIssuer(tenant *state.Tenant, d *Decision, seen *command.Decid
 	return nil
 }
 
-// checkSession returns an error if the login session behind grant a has ended. It skips the check if the
-// grant has no session, or if offline is set, as it is when refreshing an offline_access grant.
-func (p *Pipeline) checkSession(v *state.View, user *state.User, a *state.Authorization, offline bool) error {
-	if a.GetSession() == "" || offline {
+// checkSession returns an error if the login session behind a grant has ended, and lets the new tokens expire with it, since
+// no logout finds an expired session. An offline grant needs its session only when the code is redeemed.
+func (p *Pipeline) checkSession(v *state.View, client *state.Client, user *state.User, d *Decision) error {
+	a := d.Authorization
+	if a.GetSession() == "" || d.Offline && d.Rotated != nil {
 		return nil
 	}
 	session, err := v.Session(a.GetTenant(), a.GetSession())
@@ -175,7 +175,15 @@ func (p *Pipeline) checkSession(v *state.View, user *state.User, a *state.Author
 	if a.GetProvider() == "" { // an ID token names only the session
 		a.Provider = session.GetIdentityProvider()
 	}
+	if !d.outlivesSession(client) {
+		d.Until = d.limitExpiry(session.GetExpiresAt())
+	}
 	return err
+}
+
+// outlivesSession reports whether the grant has offline_access, which counts only with a refresh token.
+func (d *Decision) outlivesSession(client *state.Client) bool {
+	return d.Offline && slices.Contains(client.GetGrantTypes(), string(oauth.GrantRefreshToken))
 }
 
 // checkConsent verifies that the user's stored consent still covers the granted scope. First-party clients

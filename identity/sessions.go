@@ -48,7 +48,7 @@ type Authentication struct {
 	// Earlier means that the user authenticated at AuthTime (Unix seconds, 0 if unknown), not just now.
 	Earlier            bool
 	AuthTime           int64
-	Ends               int64  // Unix seconds: the session must not last longer; 0: no limit
+	Ends               int64  // Unix seconds: a new session must not last longer; 0: no limit
 	UserAgent, Address string // shown in the user's session list
 	Issuer             string // the tenant's issuer at which the user signed in, if it has several
 	// For an external login: the provider's ID, its subject and session ID, and the subject's name format.
@@ -68,6 +68,9 @@ func (a *Authentication) authTime(now int64) int64 {
 // unchanged.
 func (a *Authentication) recordProvider(row *state.Session) {
 	if a.Provider != "" {
+		if row.GetProviderSubject() != "" && row.GetProviderLogin() == "" { // a ProviderLogin remembers its sessions by itself
+			row.EarlierLogins = row.LoginsAtProviders()
+		}
 		row.IdentityProvider = a.Provider
 		row.ProviderSubject = a.ProviderSubject
 		row.ProviderSession = a.ProviderSession
@@ -101,6 +104,9 @@ func (s *Sessions) Start(ctx context.Context, v *state.View, tenant string, user
 	t, _ := v.Tenant(tenant)
 	row := &state.Session{Tenant: tenant, Id: randomID(), User: user.GetId(), ExpiresAt: now + t.SessionLifetime()}
 	row.LoginIssuer = a.Issuer
+	if a.Ends != 0 {
+		row.ExpiresAt = min(row.GetExpiresAt(), a.Ends)
+	}
 	return s.storeLogin(ctx, v, "start a session", row, user, a, now)
 }
 

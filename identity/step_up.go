@@ -1,11 +1,9 @@
 package identity
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
-	"math"
 
 	"google.golang.org/protobuf/proto"
 
@@ -40,7 +38,6 @@ func (s *Sessions) storeLogin(
 	row.Amr = a.AMR
 	row.UserAgent = a.UserAgent
 	row.Address = a.Address
-	row.ExpiresAt = min(row.GetExpiresAt(), cmp.Or(a.Ends, math.MaxInt64))
 	a.recordProvider(row)
 	result, err := s.cfg.Propose(ctx, &command.PutSession{Session: row, Expect: row.GetGeneration(), UserGeneration: user.GetGeneration()})
 	if err != nil {
@@ -51,7 +48,7 @@ func (s *Sessions) storeLogin(
 	case command.Stale, command.NotFound, command.Disabled:
 		return BrowserSession{}, oauth.InvalidGrant.With("the user was changed during the login; sign in again").ShownAs("refusal.user_changed")
 	case command.AlreadyExpired:
-		return BrowserSession{}, oauth.InvalidGrant.With("the session at the provider has ended; sign in again").ShownAs("refusal.login_expired")
+		return BrowserSession{}, oauth.InvalidGrant.With("the session has ended; sign in again").ShownAs("refusal.login_expired")
 	default:
 		return BrowserSession{}, fmt.Errorf("%s: %w", action, result.Reject)
 	}

@@ -31,7 +31,7 @@ type Deletion struct {
 	Blocks        []*Subscription        `protobuf:"bytes,2,rep,name=blocks,proto3" json:"blocks,omitempty"`                         // which may be newer than any backup
 	Head          uint64                 `protobuf:"varint,3,opt,name=head,proto3" json:"head,omitempty"`                            // of the event log after the deletion
 	ExpiresAt     int64                  `protobuf:"varint,4,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds
-	Api           *API                   `protobuf:"bytes,5,opt,name=api,proto3" json:"api,omitempty"`                               // only its owner, name, context and audiences, which no other API developer may take
+	Api           *API                   `protobuf:"bytes,5,opt,name=api,proto3" json:"api,omitempty"`                               // only its owner, name, context, audiences and scopes, which other API developers leave alone
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

@@ -701,9 +701,10 @@ type Session struct {
 	ProviderSession  string `protobuf:"bytes,16,opt,name=provider_session,json=providerSession,proto3" json:"provider_session,omitempty"`    // the session at the provider: sid or SAML SessionIndex
 	ProviderName     string `protobuf:"bytes,17,opt,name=provider_name,json=providerName,proto3" json:"provider_name,omitempty"`             // format of provider_subject
 	// The state machine sets the rest.
-	Head          uint64 `protobuf:"varint,18,opt,name=head,proto3" json:"head,omitempty"`                            // head of the event log at the start; a revocation with a later seq applies
-	CreatedAt     int64  `protobuf:"varint,19,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"` // milliseconds
-	Generation    uint64 `protobuf:"varint,20,opt,name=generation,proto3" json:"generation,omitempty"`
+	Head          uint64       `protobuf:"varint,18,opt,name=head,proto3" json:"head,omitempty"`                            // head of the event log at the start; a revocation with a later seq applies
+	CreatedAt     int64        `protobuf:"varint,19,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"` // milliseconds
+	Generation    uint64       `protobuf:"varint,20,opt,name=generation,proto3" json:"generation,omitempty"`
+	EarlierLogins []*SAMLLogin `protobuf:"bytes,21,rep,name=earlier_logins,json=earlierLogins,proto3" json:"earlier_logins,omitempty"` // that the session was started or renewed by, newest last
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -878,6 +879,74 @@ func (x *Session) GetGeneration() uint64 {
 	return 0
 }
 
+func (x *Session) GetEarlierLogins() []*SAMLLogin {
+	if x != nil {
+		return x.EarlierLogins
+	}
+	return nil
+}
+
+// SAMLLogin is what a SAML provider's logout request names.
+type SAMLLogin struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Provider      string                 `protobuf:"bytes,1,opt,name=provider,proto3" json:"provider,omitempty"` // its id
+	Subject       string                 `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`   // NameID
+	Session       string                 `protobuf:"bytes,3,opt,name=session,proto3" json:"session,omitempty"`   // SessionIndex; "": any
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *SAMLLogin) Reset() {
+	*x = SAMLLogin{}
+	mi := &file_fsm_state_identity_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *SAMLLogin) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*SAMLLogin) ProtoMessage() {}
+
+func (x *SAMLLogin) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_identity_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use SAMLLogin.ProtoReflect.Descriptor instead.
+func (*SAMLLogin) Descriptor() ([]byte, []int) {
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *SAMLLogin) GetProvider() string {
+	if x != nil {
+		return x.Provider
+	}
+	return ""
+}
+
+func (x *SAMLLogin) GetSubject() string {
+	if x != nil {
+		return x.Subject
+	}
+	return ""
+}
+
+func (x *SAMLLogin) GetSession() string {
+	if x != nil {
+		return x.Session
+	}
+	return ""
+}
+
 // SessionApplication is a SAML service provider that a session signed in to, with the user's NameID there. The
 // logout request uses the same NameID.
 type SessionApplication struct {
@@ -891,7 +960,7 @@ type SessionApplication struct {
 
 func (x *SessionApplication) Reset() {
 	*x = SessionApplication{}
-	mi := &file_fsm_state_identity_proto_msgTypes[6]
+	mi := &file_fsm_state_identity_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -903,7 +972,7 @@ func (x *SessionApplication) String() string {
 func (*SessionApplication) ProtoMessage() {}
 
 func (x *SessionApplication) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_identity_proto_msgTypes[6]
+	mi := &file_fsm_state_identity_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -916,7 +985,7 @@ func (x *SessionApplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionApplication.ProtoReflect.Descriptor instead.
 func (*SessionApplication) Descriptor() ([]byte, []int) {
-	return file_fsm_state_identity_proto_rawDescGZIP(), []int{6}
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SessionApplication) GetEntityId() string {
@@ -958,7 +1027,7 @@ type Consent struct {
 
 func (x *Consent) Reset() {
 	*x = Consent{}
-	mi := &file_fsm_state_identity_proto_msgTypes[7]
+	mi := &file_fsm_state_identity_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -970,7 +1039,7 @@ func (x *Consent) String() string {
 func (*Consent) ProtoMessage() {}
 
 func (x *Consent) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_identity_proto_msgTypes[7]
+	mi := &file_fsm_state_identity_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -983,7 +1052,7 @@ func (x *Consent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Consent.ProtoReflect.Descriptor instead.
 func (*Consent) Descriptor() ([]byte, []int) {
-	return file_fsm_state_identity_proto_rawDescGZIP(), []int{7}
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Consent) GetTenant() string {
@@ -1064,7 +1133,7 @@ type Role struct {
 
 func (x *Role) Reset() {
 	*x = Role{}
-	mi := &file_fsm_state_identity_proto_msgTypes[8]
+	mi := &file_fsm_state_identity_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1076,7 +1145,7 @@ func (x *Role) String() string {
 func (*Role) ProtoMessage() {}
 
 func (x *Role) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_identity_proto_msgTypes[8]
+	mi := &file_fsm_state_identity_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1089,7 +1158,7 @@ func (x *Role) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Role.ProtoReflect.Descriptor instead.
 func (*Role) Descriptor() ([]byte, []int) {
-	return file_fsm_state_identity_proto_rawDescGZIP(), []int{8}
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Role) GetTenant() string {
@@ -1150,7 +1219,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_fsm_state_identity_proto_msgTypes[9]
+	mi := &file_fsm_state_identity_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1162,7 +1231,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_identity_proto_msgTypes[9]
+	mi := &file_fsm_state_identity_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1175,7 +1244,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_fsm_state_identity_proto_rawDescGZIP(), []int{9}
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Group) GetTenant() string {
@@ -1249,7 +1318,7 @@ type Scope struct {
 
 func (x *Scope) Reset() {
 	*x = Scope{}
-	mi := &file_fsm_state_identity_proto_msgTypes[10]
+	mi := &file_fsm_state_identity_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1261,7 +1330,7 @@ func (x *Scope) String() string {
 func (*Scope) ProtoMessage() {}
 
 func (x *Scope) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_identity_proto_msgTypes[10]
+	mi := &file_fsm_state_identity_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1274,7 +1343,7 @@ func (x *Scope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scope.ProtoReflect.Descriptor instead.
 func (*Scope) Descriptor() ([]byte, []int) {
-	return file_fsm_state_identity_proto_rawDescGZIP(), []int{10}
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Scope) GetTenant() string {
@@ -1390,7 +1459,7 @@ type ClaimRule struct {
 
 func (x *ClaimRule) Reset() {
 	*x = ClaimRule{}
-	mi := &file_fsm_state_identity_proto_msgTypes[11]
+	mi := &file_fsm_state_identity_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1402,7 +1471,7 @@ func (x *ClaimRule) String() string {
 func (*ClaimRule) ProtoMessage() {}
 
 func (x *ClaimRule) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_identity_proto_msgTypes[11]
+	mi := &file_fsm_state_identity_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1415,7 +1484,7 @@ func (x *ClaimRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimRule.ProtoReflect.Descriptor instead.
 func (*ClaimRule) Descriptor() ([]byte, []int) {
-	return file_fsm_state_identity_proto_rawDescGZIP(), []int{11}
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *ClaimRule) GetClaim() string {
@@ -1596,7 +1665,7 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"created_at\x18\v \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\f \x01(\x04R\n" +
-	"generation\"\x85\x05\n" +
+	"generation\"\xc9\x05\n" +
 	"\aSession\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x12\n" +
@@ -1623,7 +1692,12 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"created_at\x18\x13 \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x14 \x01(\x04R\n" +
-	"generation\"]\n" +
+	"generation\x12B\n" +
+	"\x0eearlier_logins\x18\x15 \x03(\v2\x1b.keyraft.state.v1.SAMLLoginR\rearlierLogins\"[\n" +
+	"\tSAMLLogin\x12\x1a\n" +
+	"\bprovider\x18\x01 \x01(\tR\bprovider\x12\x18\n" +
+	"\asubject\x18\x02 \x01(\tR\asubject\x12\x18\n" +
+	"\asession\x18\x03 \x01(\tR\asession\"]\n" +
 	"\x12SessionApplication\x12\x1b\n" +
 	"\tentity_id\x18\x01 \x01(\tR\bentityId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -1710,7 +1784,7 @@ func file_fsm_state_identity_proto_rawDescGZIP() []byte {
 	return file_fsm_state_identity_proto_rawDescData
 }
 
-var file_fsm_state_identity_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
+var file_fsm_state_identity_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
 var file_fsm_state_identity_proto_goTypes = []any{
 	(*Attribute)(nil),          // 0: keyraft.state.v1.Attribute
 	(*User)(nil),               // 1: keyraft.state.v1.User
@@ -1718,27 +1792,29 @@ var file_fsm_state_identity_proto_goTypes = []any{
 	(*Attempts)(nil),           // 3: keyraft.state.v1.Attempts
 	(*Credential)(nil),         // 4: keyraft.state.v1.Credential
 	(*Session)(nil),            // 5: keyraft.state.v1.Session
-	(*SessionApplication)(nil), // 6: keyraft.state.v1.SessionApplication
-	(*Consent)(nil),            // 7: keyraft.state.v1.Consent
-	(*Role)(nil),               // 8: keyraft.state.v1.Role
-	(*Group)(nil),              // 9: keyraft.state.v1.Group
-	(*Scope)(nil),              // 10: keyraft.state.v1.Scope
-	(*ClaimRule)(nil),          // 11: keyraft.state.v1.ClaimRule
-	(*ScimUser)(nil),           // 12: keyraft.state.v1.ScimUser
-	(*ScimGroup)(nil),          // 13: keyraft.state.v1.ScimGroup
+	(*SAMLLogin)(nil),          // 6: keyraft.state.v1.SAMLLogin
+	(*SessionApplication)(nil), // 7: keyraft.state.v1.SessionApplication
+	(*Consent)(nil),            // 8: keyraft.state.v1.Consent
+	(*Role)(nil),               // 9: keyraft.state.v1.Role
+	(*Group)(nil),              // 10: keyraft.state.v1.Group
+	(*Scope)(nil),              // 11: keyraft.state.v1.Scope
+	(*ClaimRule)(nil),          // 12: keyraft.state.v1.ClaimRule
+	(*ScimUser)(nil),           // 13: keyraft.state.v1.ScimUser
+	(*ScimGroup)(nil),          // 14: keyraft.state.v1.ScimGroup
 }
 var file_fsm_state_identity_proto_depIdxs = []int32{
 	0,  // 0: keyraft.state.v1.User.attributes:type_name -> keyraft.state.v1.Attribute
 	2,  // 1: keyraft.state.v1.User.mapped_by:type_name -> keyraft.state.v1.MappingRule
-	12, // 2: keyraft.state.v1.User.scim:type_name -> keyraft.state.v1.ScimUser
-	6,  // 3: keyraft.state.v1.Session.applications:type_name -> keyraft.state.v1.SessionApplication
-	13, // 4: keyraft.state.v1.Group.scim:type_name -> keyraft.state.v1.ScimGroup
-	11, // 5: keyraft.state.v1.Scope.claim_rules:type_name -> keyraft.state.v1.ClaimRule
-	6,  // [6:6] is the sub-list for method output_type
-	6,  // [6:6] is the sub-list for method input_type
-	6,  // [6:6] is the sub-list for extension type_name
-	6,  // [6:6] is the sub-list for extension extendee
-	0,  // [0:6] is the sub-list for field type_name
+	13, // 2: keyraft.state.v1.User.scim:type_name -> keyraft.state.v1.ScimUser
+	7,  // 3: keyraft.state.v1.Session.applications:type_name -> keyraft.state.v1.SessionApplication
+	6,  // 4: keyraft.state.v1.Session.earlier_logins:type_name -> keyraft.state.v1.SAMLLogin
+	14, // 5: keyraft.state.v1.Group.scim:type_name -> keyraft.state.v1.ScimGroup
+	12, // 6: keyraft.state.v1.Scope.claim_rules:type_name -> keyraft.state.v1.ClaimRule
+	7,  // [7:7] is the sub-list for method output_type
+	7,  // [7:7] is the sub-list for method input_type
+	7,  // [7:7] is the sub-list for extension type_name
+	7,  // [7:7] is the sub-list for extension extendee
+	0,  // [0:7] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_identity_proto_init() }
@@ -1747,14 +1823,14 @@ func file_fsm_state_identity_proto_init() {
 		return
 	}
 	file_fsm_state_scim_proto_init()
-	file_fsm_state_identity_proto_msgTypes[11].OneofWrappers = []any{}
+	file_fsm_state_identity_proto_msgTypes[12].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_identity_proto_rawDesc), len(file_fsm_state_identity_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   12,
+			NumMessages:   13,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

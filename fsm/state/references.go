@@ -83,9 +83,6 @@ func (a *API) references() []reference {
 	return all
 }
 
-// NamesScope reports whether the API needs a scope of the tenant with this name.
-func (a *API) NamesScope(name string) bool { return refersTo(a.references(), Ref{RefScope, name}) }
-
 func mappedRoles(mapping []*ClaimMapping) reference {
 	roles := make([]string, len(mapping))
 	for i, m := range mapping {

@@ -85,16 +85,26 @@ func browserOf(cookie string) string {
 
 // currentSession returns this browser's session and user. Both are nil if nobody is signed in. It renews the
 // cookie if needed.
+//
+// The answer stays the same until x.view changes. If the session could end between two calls, a second factor would borrow
+// the first one from it, and then start a new session that knows nothing of the provider.
 func (x *pageRequest) currentSession() (authorize.CurrentLogin, error) {
+	if x.loginView == x.view {
+		return x.login, nil
+	}
 	cookie := x.readCookie(sessionCookie)
 	if cookie == "" {
 		return authorize.CurrentLogin{}, nil
 	}
 	s, err := x.p.Sessions.FromCookie(x.view, x.tenant, cookie)
-	if err == nil && s.Cookie != "" {
+	if err != nil {
+		return authorize.CurrentLogin{}, err
+	}
+	if s.Cookie != "" {
 		x.setCookie(sessionCookie, s.Cookie)
 	}
-	return authorize.CurrentLogin{Session: s.Session, User: s.User}, err
+	x.login, x.loginView = authorize.CurrentLogin{Session: s.Session, User: s.User}, x.view
+	return x.login, nil
 }
 
 // sameOrigin reports whether a form was posted from this server's origin, according to Sec-Fetch-Site and

@@ -104,9 +104,11 @@ func (l *Broker) ParseLogoutRequest(
 		return e, nil
 	}
 	e.Matches = func(s *state.Session) bool {
-		return s.GetIdentityProvider() == provider.GetId() && s.GetProviderSubject() == r.Subject.Value &&
-			s.GetAuthTime() <= r.IssuedAt+providerClockSkew &&
-			(len(r.Sessions) == 0 || slices.Contains(r.Sessions, s.GetProviderSession()))
+		isNamed := func(l *state.SAMLLogin) bool {
+			hasIndex := len(r.Sessions) == 0 || l.GetSession() == "" || slices.Contains(r.Sessions, l.GetSession())
+			return l.GetProvider() == provider.GetId() && l.GetSubject() == r.Subject.Value && hasIndex
+		}
+		return s.GetAuthTime() <= r.IssuedAt+providerClockSkew && slices.ContainsFunc(s.LoginsAtProviders(), isNamed)
 	}
 	e.Here = s != nil && e.Matches(s)
 	e.User, err = l.userBySubject(v, provider, r.Subject.Value)

@@ -3,6 +3,7 @@ package authz
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -127,9 +128,9 @@ func (d apiDeveloper) checkScope(next *state.Scope) error {
 		return forbid("the scope %.100s cannot be yours", name)
 	}
 	given := d.v.WithIncluded(tenant, []string{name})
-	return d.eachOtherAPI(tenant, func(other *state.API) error { // it may name the scope of another key manager
+	return d.eachOtherAPI(tenant, func(other *state.API, which string) error { // it may name the scope of another key manager
 		if at := slices.IndexFunc(given, func(scope string) bool { return slices.Contains(other.AllScopes(), scope) }); at >= 0 {
-			return forbid("the API %.100s, which is not yours, uses a scope %.100s", other.GetName(), given[at])
+			return forbid("the scope %.100s is used by %s, which is not yours", given[at], which)
 		}
 		return nil
 	})
@@ -194,33 +195,27 @@ func (d apiDeveloper) checkAudiences(old, next *state.API) error {
 	return nil
 }
 
-// checkNeighbours refuses an audience or a context by which the API would get another's tokens or requests. That holds for
-// deleted APIs too, whose services and proxies may still run.
+// checkNeighbours refuses an audience or a context by which the API would get another's tokens or requests.
 func (d apiDeveloper) checkNeighbours(old, next *state.API) error {
 	isMoved := next.GetContext() != "" && (old.GetContext() == "" || old.BasePath() != next.BasePath())
 	path := foldPath(next)
-	check := func(other *state.API) error {
+	check := func(other *state.API, which string) error {
 		for _, audience := range other.GetNormalAudience() {
 			if slices.Contains(next.GetNormalAudience(), audience) && !slices.Contains(old.GetNormalAudience(), audience) {
-				return forbid("the audience %.200s belongs to the API %.100s, which is not yours", audience, other.GetName())
+				return forbid("the audience %.200s belongs to %s, which is not yours", audience, which)
 			}
 		}
 		if old == nil && strings.EqualFold(other.GetName(), next.GetName()) { // proxies take the name from a path
-			return forbid("the name is too close to that of the API %.100s, which is not yours", other.GetName())
+			return forbid("the name is too close to that of %s, which is not yours", which)
 		}
 		otherPath := foldPath(other)
 		overlaps := strings.HasPrefix(path, otherPath) || strings.HasPrefix(otherPath, path)
 		if isMoved && other.GetContext() != "" && overlaps {
-			return forbid("the context overlaps with that of the API %.100s, which is not yours", other.GetName())
+			return forbid("the context overlaps with that of %s, which is not yours", which)
 		}
 		return nil
 	}
-	return cmp.Or(d.eachOtherAPI(next.GetTenant(), check), d.v.EachDeletion(next.GetTenant(), state.RefAPI, func(left *state.Deletion) error {
-		if deleted := left.GetApi(); !d.owns(deleted) && check(deleted) != nil {
-			return forbid("the name, audience or context is that of the deleted API %.100s, which was not yours", deleted.GetName())
-		}
-		return nil
-	}))
+	return d.eachOtherAPI(next.GetTenant(), check)
 }
 
 // foldPath returns an API's base path as the most lenient backend reads it, with a slash at the end.
@@ -232,17 +227,26 @@ func foldPath(api *state.API) string {
 	return strings.ToLower(path) + "/"
 }
 
-func (d apiDeveloper) eachOtherAPI(tenant string, check func(*state.API) error) error {
+// eachOtherAPI calls check with each API that is not hers, and with the words for it. Deleted ones count, because their
+// services and proxies may still run, and a restore may bring them back.
+func (d apiDeveloper) eachOtherAPI(tenant string, check func(api *state.API, which string) error) error {
+	visit := func(api *state.API, kind string) error {
+		if d.owns(api) {
+			return nil
+		}
+		return check(api, fmt.Sprintf("the %s %.100s", kind, api.GetName()))
+	}
 	const pageSize = 500
 	for after := ""; ; {
 		page, err := d.v.ListAPIs(tenant, after, pageSize)
 		for _, api := range page {
-			if after = api.GetName(); !d.owns(api) {
-				err = cmp.Or(err, check(api))
-			}
+			after, err = api.GetName(), cmp.Or(err, visit(api, "API"))
 		}
-		if err != nil || len(page) < pageSize {
+		if err != nil {
 			return err
+		}
+		if len(page) < pageSize {
+			return d.v.EachDeletion(tenant, state.RefAPI, func(left *state.Deletion) error { return visit(left.GetApi(), "deleted API") })
 		}
 	}
 }

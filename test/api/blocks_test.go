@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/gateway"
@@ -271,6 +272,13 @@ func TestABlockReachesASharedKeyAtAServerThatBothTenantsHaveAdded(t *testing.T) 
 	f.awaitReason("", call)
 	block := acme.subscribe("ledger", object{"application": app, "state": "blocked"})
 	f.awaitReason(gateway.SubscriptionBlocked, call)
+	m, _ := f.node.LocalView().KeyManager("default", "world")
+	f.commit(&command.PutApplicationKey{Key: &state.ApplicationKey{
+		Tenant: "default", Application: app, Id: "later", KeyManager: "world", KeyManagerId: m.GetId(), KeyType: "SANDBOX",
+		State: state.KeyCreated, ConsumerKey: "till",
+	}})
+	acme.Await(200, "PATCH", block, object{"state": "blocked"})
+	f.awaitReason(gateway.SubscriptionBlocked, gateway.Request{Tenant: "acme", API: "ledger", Token: f.jwt(object{"azp": "till"})})
 	acme.Await(204, "DELETE", block, nil)
 	f.awaitReason("", call)
 }
@@ -395,6 +403,7 @@ func TestAnAPIDeveloperCannotOpenAnothersAPI(t *testing.T) {
 	assert.Contains(t, kim.Expect(409, "DELETE", "/admin/v1/scopes/pay", nil).Body, "ledger")
 
 	b.Await(204, "DELETE", "/admin/v1/apis/ledger", nil)
+	assert.Contains(t, kim.Expect(403, "PATCH", "/admin/v1/scopes/pay", object{"roles": []string{}}).Body, "the deleted API ledger")
 	for _, api := range []object{{"name": "ledger"}, {"name": "LEDGER"}, {"name": "books", "audience": []string{ledger}}} {
 		assert.Contains(t, kim.Expect(403, "POST", "/admin/v1/apis", api).Body, "the deleted API ledger")
 	}

@@ -309,11 +309,12 @@ func TestASessionEndsWhenItsSAMLProviderSaysSo(t *testing.T) {
 		g.Login.Ends = time.Now().Unix() + lasts
 		return s.SubmitForm(t, s.PostCrossSite(t, "/saml/acs", url.Values{"SAMLResponse": {x.EncodeResponse(t, g)}, "RelayState": {id}}))
 	}
-	for lasts, want := range map[int64]int64{3600: 3600, 48 * 3600: 12 * 3600} {
-		code := callbackParams(t, s.SubmitForm(t, signIn(lasts), "decision", "allow")).Get("code")
-		session, err := s.node.LocalView().Session("default", text(idTokenClaims(t, s.redeem(200, code)), "sid"))
+	for lasts, want := range map[int64]int64{1800: 1800, 48 * 3600: 12 * 3600} {
+		tokens := s.redeem(200, callbackParams(t, s.SubmitForm(t, signIn(lasts), "decision", "allow")).Get("code"))
+		session, err := s.node.LocalView().Session("default", text(idTokenClaims(t, tokens), "sid"))
 		require.NoError(t, err)
 		assert.InDelta(t, want, session.GetExpiresAt()-session.GetCreatedAt()/1000, 600)
+		assert.LessOrEqual(t, jwtClaims(t, tokens["access_token"])["exp"], float64(session.GetExpiresAt()), "no logout could reach it")
 	}
 	assert.Equal(t, 400, signIn(-5).Status, "it has ended, though within the clocks' tolerance")
 }

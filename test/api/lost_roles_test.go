@@ -276,18 +276,20 @@ func TestATokenEndsWithTheRolesThatAnotherIssuerGave(t *testing.T) {
 	const bearer = "urn:ietf:params:oauth:grant-type:jwt-bearer"
 	gate := f.createMachine("gate", object{"grant_types": []string{agentExchange, bearer}, "scope": "pay"})
 	subject := f.jwt(object{"aud": "sts", "r": []string{"payer"}, "scp": "pay", "scope": "pay"})
-	exchanged := gate.Await(200, "POST", "/oauth2/token", agentExchangeForm(subject, "subject_token_type", agentJWT, "scope", "pay"))
+	exchange := agentExchangeForm(subject, "subject_token_type", agentJWT, "scope", "pay")
+	exchanged := gate.Await(200, "POST", "/oauth2/token", exchange).Field("access_token")
 	f.patch("key-managers/world", 200, `{"claim_mappings":[]}`)
-	assert.True(t, f.isRevoked(exchanged.Field("access_token")))
+	assert.True(t, f.isRevoked(exchanged))
 
+	f.patch("key-managers/world", 200, `{"claim_mappings":[{"remote":"r","local":"roles"}]}`)
+	exchanged = gate.Await(200, "POST", "/oauth2/token", exchange).Field("access_token")
 	f.create("trusted-issuers", object{"name": "jobs", "issuer": f.world.URL, "jwks_uri": f.world.URL + "/jwks", "roles_claim": "r"})
-	const first, second = `{"remote":"payer","local":"payer"}`, `{"remote":"p","local":"payer"}`
+	assert.True(t, f.isRevoked(exchanged), "the trusted issuer's rules count now")
 	for _, step := range []struct {
 		change string
 		ends   bool
 	}{
-		{`{"role_mapping":[` + first + `]}`, true}, {`{"role_mapping":[` + first + `,` + second + `]}`, false},
-		{`{"role_mapping":[` + first + `]}`, true}, {`{"roles_claim":"roles"}`, true},
+		{`{"role_mapping":[{"remote":"payer","local":"payer"}]}`, true}, {`{"one_time":false}`, false}, {`{"roles_claim":"roles"}`, true},
 	} {
 		assertion := f.jwt(object{"aud": f.issuer, "r": []string{"payer"}, "scp": nil})
 		token := gate.Await(200, "POST", "/oauth2/token", newForm("grant_type", bearer, "assertion", assertion, "scope", "pay"))

@@ -368,6 +368,19 @@ func TestADeletedAPIComesBack(t *testing.T) {
 	b.Expect(404, "GET", ended, nil)
 }
 
+func TestAnAPIForOtherKeyManagersComesBackWithItsScopes(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	b.patch("tenants/default", 200, `{"settings":{"refuse_unknown_scopes":true}}`)
+	b.create("scopes", object{"name": "pay", "roles": []string{"boss"}})
+	b.patch("apis/ledger", 200, `{"key_managers":["acme"],"scopes":["pay"]}`)
+	backup := b.takeBackup()
+	b.Await(204, "DELETE", "/admin/v1/apis/ledger", nil)
+	b.Await(204, "DELETE", "/admin/v1/scopes/pay", nil)
+	b.restoreRecord(backup, "api", "ledger")
+	assert.Contains(t, b.Expect(200, "GET", "/admin/v1/scopes/pay", nil).Body, "boss")
+}
+
 func TestADeletedKeyManagerComesBack(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)

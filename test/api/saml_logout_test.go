@@ -182,16 +182,16 @@ func TestAProviderOfSAMLEndsLogins(t *testing.T) {
 		})
 	}
 	s.addServiceProvider(corp, true) // some servers are both
-	arrive := func() {
+	arrive := func(index string) {
 		t.Helper()
 		at := s.Open(t, findLink(t, s.Open(t, authorizePath("prompt", "login")), "provider=corp"))
 		if at.ExternalURL == nil {
 			t.Fatalf("no redirect to the provider: %d %s", at.Status, at.Text)
 		}
 		id := at.ExternalURL.Query().Get("RelayState")
-		p := s.SubmitForm(t, s.PostCrossSite(t, "/saml/acs", url.Values{
-			"SAMLResponse": {corp.EncodeResponse(t, corp.NewGrant(s.issuer, id))}, "RelayState": {id},
-		}))
+		g := corp.NewGrant(s.issuer, id)
+		g.Login.Session = index
+		p := s.SubmitForm(t, s.PostCrossSite(t, "/saml/acs", url.Values{"SAMLResponse": {corp.EncodeResponse(t, g)}, "RelayState": {id}}))
 		require.Contains(t, p.Text, "corp/ada", "%d", p.Status)
 	}
 	signedIn := func() bool {
@@ -206,7 +206,7 @@ func TestAProviderOfSAMLEndsLogins(t *testing.T) {
 		require.NoError(t, err)
 		return s.newBrowser().Open(t, to) // no cookie
 	}
-	arrive()
+	arrive("s")
 	ada := saml.Name{Value: "ada"}
 	end(evil, &saml.LogoutRequest{Subject: ada})
 	end(corp, &saml.LogoutRequest{Subject: saml.Name{Value: "bob"}})
@@ -219,7 +219,12 @@ func TestAProviderOfSAMLEndsLogins(t *testing.T) {
 	assert.Contains(t, responseIn(t, p), "status:Success")
 	assert.False(t, signedIn(), "the login goes on after the provider has ended it")
 
-	arrive()
+	arrive("first")
+	arrive("second")
+	end(corp, &saml.LogoutRequest{Subject: ada, Session: "first"})
+	assert.False(t, signedIn(), "a second login has hidden the first")
+
+	arrive("s")
 	p = s.SubmitForm(t, s.Open(t, "/oauth2/logout"), "confirm", "yes")
 	r, relay := s.findLogoutRequest(p, corp)
 	require.NotNil(t, r, "no logout request for the provider in\n%s", p.Text)
