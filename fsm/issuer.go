@@ -51,7 +51,7 @@ func (s step) putTrustedIssuer(c *command.PutTrustedIssuer) (command.Result, err
 	next.CreatedAt = s.creationTime(old, ok)
 	next.UpdatedAt = s.now
 	s.PutTrustedIssuer(next)
-	if ok && !old.GetDisabled() && (next.GetDisabled() || takesRolesAway(old, next)) {
+	if wasTrusted := ok && !old.GetDisabled(); wasTrusted && (next.GetDisabled() || takesRolesAway(old, next)) {
 		s.revokeTrustedIssuer(old)
 	}
 	var err error

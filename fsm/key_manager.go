@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -95,7 +96,7 @@ func (s step) putKeyManager(c *command.PutKeyManager) (command.Result, error) {
 			return reject(command.Conflict)
 		}
 	}
-	if err := s.revokeUntrustedIssuers(old, next); err != nil {
+	if err := cmp.Or(s.revokeUntrustedIssuers(old, next), s.revokeHiddenIssuers(next)); err != nil {
 		return command.Result{}, err
 	}
 	if err := s.keepEndings(old, next); err != nil {

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"errors"
 	"math"
 	"slices"
 
@@ -189,6 +190,16 @@ func (s step) revokeLink(tenants []string, issuer, link string, until int64) (se
 // revokeIssuerLink revokes the tenants' tokens that were exchanged from any token of issuer.
 func (s step) revokeIssuerLink(issuer string, tenants ...string) error {
 	_, err := s.revokeLink(tenants, issuer, state.IssuerLink(issuer), state.KeptForGood)
+	return err
+}
+
+// revokeHiddenIssuers revokes the tokens that a tenant has exchanged from the global key manager which its new record next hides.
+func (s step) revokeHiddenIssuers(next *state.KeyManager) (err error) {
+	if hidden, ok := s.KeyManager(next.GetTenant(), next.GetName()); ok && hidden.GetTenant() != next.GetTenant() {
+		for _, issuer := range hidden.AllIssuers() {
+			err = errors.Join(err, s.revokeIssuerLink(issuer, next.GetTenant()))
+		}
+	}
 	return err
 }
 

@@ -75,11 +75,14 @@ func (s step) reviewSubscribers(tenant string) error {
 	}
 	byRole, err := s.SubscriptionsByRole(tenant)
 	err = errors.Join(err, s.reviewRoles(byRole))
-	for _, m := range s.KeyManagers(tenant) {
-		if m.GetName() == state.ResidentKeyManager {
-			continue
+	var managers []uint64
+	for _, m := range slices.Concat(s.KeyManagers(tenant), s.KeyManagers(state.GlobalTenant)) { // one that is out of sight may come back
+		if m.GetName() != state.ResidentKeyManager && !slices.Contains(managers, m.GetId()) {
+			managers = append(managers, m.GetId())
 		}
-		clients, errClients := s.ClientsAt(tenant, m.GetId())
+	}
+	for _, manager := range managers {
+		clients, errClients := s.ClientsAt(tenant, manager)
 		err = errors.Join(err, errClients)
 		for _, client := range clients {
 			err = errors.Join(err, s.publishClient(client, true))

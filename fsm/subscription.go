@@ -283,6 +283,10 @@ func (s step) updateLinkedClients(old, next *state.Subscription) {
 		return
 	}
 	changed := cmp.Or(next, old)
+	isHere, err := s.hasHolder(changed.GetTenant(), changed.GetHolder())
+	if s.Fail(err); !isHere && next.IsBlock() { // a share has ended, so the application's keys are no longer this tenant's business
+		return
+	}
 	for _, client := range s.linkedClients(changed.GetTenant(), changed.GetHolder()) {
 		row, errRow := s.Subscriber(client.Tenant, client.Holder())
 		own, errOwn := s.Subscription(client.Tenant, changed.GetApi(), client.Holder())

@@ -95,6 +95,9 @@ type BrowserSession struct {
 	Session *state.Session
 	User    *state.User
 	Cookie  string // the new cookie value to set, or "" to keep the current cookie
+
+	// Idle is set instead of the rest if the browser has stayed away for too long. It may only end that session.
+	Idle *state.Session
 }
 
 // Start creates a session for a user who has just authenticated, and returns it with its cookie value. It
@@ -132,11 +135,6 @@ func (s *Sessions) FromCookie(v *state.View, tenant, value string) (BrowserSessi
 	if json.Unmarshal(plain, c) != nil || c.Tenant != tenant {
 		return BrowserSession{}, nil
 	}
-	t, _ := v.Tenant(tenant)
-	idle, limit := now-c.Used, t.SessionIdle()
-	if idle > limit || c.Used < t.GetIdleBefore() {
-		return BrowserSession{}, nil
-	}
 	row, err := v.Session(tenant, c.ID)
 	if err != nil {
 		return BrowserSession{}, s.ignoreNotFound(err)
@@ -148,6 +146,11 @@ func (s *Sessions) FromCookie(v *state.View, tenant, value string) (BrowserSessi
 	owner, err := s.findActiveOwner(v, row)
 	if err != nil || owner == nil {
 		return BrowserSession{}, err
+	}
+	t, _ := v.Tenant(tenant)
+	idle, limit := now-c.Used, t.SessionIdle()
+	if idle > limit || c.Used < t.GetIdleBefore() {
+		return BrowserSession{Idle: row}, nil
 	}
 	found := BrowserSession{Session: row, User: owner}
 	if idle > limit/8 {

@@ -1381,7 +1381,8 @@ type AuthorizationRequest struct {
 	ProviderSubject string `protobuf:"bytes,44,opt,name=provider_subject,json=providerSubject,proto3" json:"provider_subject,omitempty"` // see Session for the three provider_ fields
 	ProviderSession string `protobuf:"bytes,45,opt,name=provider_session,json=providerSession,proto3" json:"provider_session,omitempty"`
 	ProviderName    string `protobuf:"bytes,46,opt,name=provider_name,json=providerName,proto3" json:"provider_name,omitempty"`
-	ProviderEnds    int64  `protobuf:"varint,47,opt,name=provider_ends,json=providerEnds,proto3" json:"provider_ends,omitempty"` // seconds: when the provider wants the session to end; 0: it does not say
+	ProviderEnds    int64  `protobuf:"varint,47,opt,name=provider_ends,json=providerEnds,proto3" json:"provider_ends,omitempty"`            // seconds: when the provider wants the session to end; 0: it does not say
+	FirstFactorHead uint64 `protobuf:"varint,48,opt,name=first_factor_head,json=firstFactorHead,proto3" json:"first_factor_head,omitempty"` // head of the event log at the time of the first factor
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1745,6 +1746,13 @@ func (x *AuthorizationRequest) GetProviderEnds() int64 {
 	return 0
 }
 
+func (x *AuthorizationRequest) GetFirstFactorHead() uint64 {
+	if x != nil {
+		return x.FirstFactorHead
+	}
+	return 0
+}
+
 // AuthorizationCode is the content of a sealed authorization code. It is stored in no table.
 type AuthorizationCode struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
@@ -2032,7 +2040,7 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"\fbound_claims\x18\x02 \x03(\v2\x1c.keyraft.state.v1.BoundClaimR\vboundClaims\"<\n" +
 	"\fClaimMapping\x12\x16\n" +
 	"\x06remote\x18\x01 \x01(\tR\x06remote\x12\x14\n" +
-	"\x05local\x18\x02 \x01(\tR\x05local\"\xa0\v\n" +
+	"\x05local\x18\x02 \x01(\tR\x05local\"\xcc\v\n" +
 	"\x14AuthorizationRequest\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1b\n" +
@@ -2086,7 +2094,8 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"\x10provider_subject\x18, \x01(\tR\x0fproviderSubject\x12)\n" +
 	"\x10provider_session\x18- \x01(\tR\x0fproviderSession\x12#\n" +
 	"\rprovider_name\x18. \x01(\tR\fproviderName\x12#\n" +
-	"\rprovider_ends\x18/ \x01(\x03R\fproviderEnds\"\xe8\x02\n" +
+	"\rprovider_ends\x18/ \x01(\x03R\fproviderEnds\x12*\n" +
+	"\x11first_factor_head\x180 \x01(\x04R\x0ffirstFactorHead\"\xe8\x02\n" +
 	"\x11AuthorizationCode\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12E\n" +
 	"\rauthorization\x18\x02 \x01(\v2\x1f.keyraft.state.v1.AuthorizationR\rauthorization\x12!\n" +

@@ -98,6 +98,10 @@ func (v *View) HaveLoginsEnded(user *User, head uint64) bool {
 // ProviderLink returns the link to an identity provider, a directory or a realm.
 func ProviderLink(id string) string { return SourceLink("", "provider", id) }
 
+// LogoutLink returns the target under which a SAML provider's logout of a subject is recorded. No token carries it. It ends the
+// logins that still wait for a second factor.
+func LogoutLink(provider, subject string) string { return SourceLink(provider, "logout", subject) }
+
 // ServiceProviderLink returns the link of the tokens that were issued for the assertions of a SAML application.
 func ServiceProviderLink(entity string) string { return SourceLink("", "service provider", entity) }
 

@@ -11,16 +11,25 @@ const FirstFactorLifetime = 600
 
 // RecordFirstFactor records in the authorization request r that the user passed the first login factor. No
 // session is created until the second factor passes. The browser holds r only in encrypted form, so it cannot
-// forge this record.
+// forge this record. If r has one already, only amr changes, so that no later step makes the proof last longer.
 func (e *Engine) RecordFirstFactor(v *state.View, r *state.AuthorizationRequest, user *state.User, amr []string) {
-	r.User = user.GetId()
+	if len(r.GetAmr()) == 0 {
+		r.User, r.AuthenticatedAt = user.GetId(), e.nowUnix(v)
+		r.SessionsAfter, r.FirstFactorHead = v.SessionsAfter(user), v.Head()
+	}
 	r.Amr = amr
-	r.AuthenticatedAt = e.nowUnix(v)
-	r.SessionsAfter = v.SessionsAfter(user)
+}
+
+// ForgetFirstFactor removes from r a first factor and all that says where it came from. Call it before another proof takes
+// its place, or one user's proof could go on with the provider of another's.
+func ForgetFirstFactor(r *state.AuthorizationRequest) {
+	r.Amr, r.Vouched, r.ProvedAt = nil, false, 0
+	r.Provider, r.ProviderLogin, r.ProviderEnds = "", "", 0
+	r.ProviderSubject, r.ProviderSession, r.ProviderName = "", "", ""
 }
 
 // FirstFactorUser returns the user who passed the first factor in this request. It returns nil if there is
-// none, the user may no longer sign in, or too much time has passed.
+// none, the user may no longer sign in, her provider has ended the login, or too much time has passed.
 func (e *Engine) FirstFactorUser(v *state.View, r *state.AuthorizationRequest) (*state.User, error) {
 	if len(r.GetAmr()) == 0 || r.GetEpoch() != v.Epoch() || e.nowUnix(v)-r.GetAuthenticatedAt() >= FirstFactorLifetime {
 		return nil, nil
@@ -33,6 +42,12 @@ func (e *Engine) FirstFactorUser(v *state.View, r *state.AuthorizationRequest) (
 		return nil, err
 	}
 	if user.GetDisabled() || v.SessionsAfter(user) != r.GetSessionsAfter() { // the user's logins were revoked since
+		return nil, nil
+	}
+	logout := state.LogoutLink(r.GetProvider(), r.GetProviderSubject())
+	_, hasSignedOut := v.IsRevoked(r.GetTenant(), "", state.LinkKind, logout, r.GetFirstFactorHead(), r.GetAuthenticatedAt())
+	origin := &state.Origin{Store: v.MasterOf(user), Provider: r.GetProvider()}
+	if hasSignedOut || v.HasEnded(r.GetTenant(), origin, r.GetFirstFactorHead()) {
 		return nil, nil
 	}
 	return user, nil

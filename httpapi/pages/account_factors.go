@@ -293,7 +293,12 @@ func (p *pages) changePassword(x *pageRequest, login authorize.CurrentLogin) err
 	if err := x.renewView(); err != nil {
 		return err
 	}
-	how := identity.Authentication{AMR: login.Session.GetAmr(), ACR: login.Session.GetAcr()}
+	how := identity.Authentication{AMR: slices.Clone(login.Session.GetAmr()), ACR: login.Session.GetAcr()}
+	for i, method := range how.AMR {
+		if method == identity.AMRExternal || method == identity.AMRWindows { // the new session rests on the password alone
+			how.AMR[i] = identity.AMRPassword
+		}
+	}
 	if login.User.GetPassword() == "" { // no password was checked, so keep the old auth time
 		how.Earlier, how.AuthTime = true, login.Session.GetAuthTime()
 	}

@@ -242,6 +242,7 @@ func (p *pages) handleLogin(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
+	authorize.ForgetFirstFactor(r)
 	return x.continueLogin(r, user, []string{identity.AMRPassword})
 }
 
@@ -272,7 +273,6 @@ func (x *pageRequest) wrongPasswordKey(first, again string) string {
 // continueLogin continues a flow after the user has authenticated with the methods in amr. It starts a
 // session only after any required second factor and password change.
 func (x *pageRequest) continueLogin(r *state.AuthorizationRequest, user *state.User, amr []string) error {
-	r.Vouched = r.GetVouched() && (slices.Contains(amr, identity.AMRExternal) || slices.Contains(amr, identity.AMRWindows))
 	needed, err := x.needsSecondFactor(r, user, amr)
 	if err != nil {
 		return err
@@ -285,17 +285,12 @@ func (x *pageRequest) continueLogin(r *state.AuthorizationRequest, user *state.U
 	if slices.Contains(amr, identity.AMRFactors) {
 		acr = authorize.ACRFactors
 	}
-	how := identity.Authentication{AMR: amr, ACR: acr}
+	how := identity.Authentication{
+		AMR: amr, ACR: acr, Provider: r.GetProvider(), ProviderLogin: r.GetProviderLogin(), Ends: r.GetProviderEnds(),
+		ProviderSubject: r.GetProviderSubject(), ProviderSession: r.GetProviderSession(), ProviderName: r.GetProviderName(),
+	}
 	if r.GetVouched() && !slices.Contains(amr, identity.AMRFactors) { // with a local second factor, the auth time is now
 		how.Earlier, how.AuthTime = true, r.GetProvedAt()
-	}
-	if slices.Contains(amr, identity.AMRExternal) || slices.Contains(amr, identity.AMRWindows) {
-		how.Provider = r.GetProvider()
-		how.ProviderSubject = r.GetProviderSubject()
-		how.ProviderSession = r.GetProviderSession()
-		how.ProviderName = r.GetProviderName()
-		how.ProviderLogin = r.GetProviderLogin()
-		how.Ends = r.GetProviderEnds()
 	}
 	s, err := x.signIn(user, how)
 	if err != nil {
@@ -340,8 +335,8 @@ func (x *pageRequest) signIn(user *state.User, a identity.Authentication) (*stat
 	} else {
 		a.Issuer = tokens.LoginIssuer(x.view, x.tenant)
 		s, err = x.p.Sessions.Start(x.ctx, x.view, x.tenant, user, a)
-		if err == nil && old.Session != nil {
-			err = x.p.Sessions.EndSession(x.ctx, x.tenant, old.Session.GetId())
+		if other := cmp.Or(old.Session, x.login.Idle); err == nil && other != nil && other.GetUser() != user.GetId() {
+			err = x.p.Sessions.EndSession(x.ctx, x.tenant, other.GetId())
 		}
 	}
 	if err != nil {

@@ -1,6 +1,7 @@
 package pages
 
 import (
+	"cmp"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants/authorize"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -89,22 +91,23 @@ func browserOf(cookie string) string {
 // The answer stays the same until x.view changes. If the session could end between two calls, a second factor would borrow
 // the first one from it, and then start a new session that knows nothing of the provider.
 func (x *pageRequest) currentSession() (authorize.CurrentLogin, error) {
-	if x.loginView == x.view {
-		return x.login, nil
+	if cookie := x.readCookie(sessionCookie); cookie != "" && x.loginView != x.view {
+		s, err := x.p.Sessions.FromCookie(x.view, x.tenant, cookie)
+		if err != nil {
+			return authorize.CurrentLogin{}, err
+		}
+		if s.Cookie != "" {
+			x.setCookie(sessionCookie, s.Cookie)
+		}
+		x.login, x.loginView = s, x.view
 	}
-	cookie := x.readCookie(sessionCookie)
-	if cookie == "" {
-		return authorize.CurrentLogin{}, nil
-	}
-	s, err := x.p.Sessions.FromCookie(x.view, x.tenant, cookie)
-	if err != nil {
-		return authorize.CurrentLogin{}, err
-	}
-	if s.Cookie != "" {
-		x.setCookie(sessionCookie, s.Cookie)
-	}
-	x.login, x.loginView = authorize.CurrentLogin{Session: s.Session, User: s.User}, x.view
-	return x.login, nil
+	return authorize.CurrentLogin{Session: x.login.Session, User: x.login.User}, nil
+}
+
+// sessionToEnd returns this browser's session, or nil. An idle one counts, because its tokens go on.
+func (x *pageRequest) sessionToEnd() (*state.Session, error) {
+	login, err := x.currentSession()
+	return cmp.Or(login.Session, x.login.Idle), err
 }
 
 // sameOrigin reports whether a form was posted from this server's origin, according to Sec-Fetch-Site and

@@ -185,6 +185,7 @@ func (x *pageRequest) finishExternalLogin(cookie string, a *federation.ExternalL
 		a.Hint = "" // without a hint, the provider asks the user to confirm logout
 	}
 	x.setCookie(hintCookie, a.Hint)
+	authorize.ForgetFirstFactor(r)
 	r.Provider = a.Provider.GetId()
 	r.ProviderSubject = a.Subject
 	r.ProviderSession = a.Session

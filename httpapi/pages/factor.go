@@ -147,6 +147,7 @@ func (x *pageRequest) requireFactorStep(r *state.AuthorizationRequest) (partialL
 	if step != authorize.Factor || login.User == nil {
 		return partialLogin{}, cmp.Or(x.showNextStep(r, login, ""), errResponded)
 	}
+	authorize.ForgetFirstFactor(r)
 	return partialLogin{login.User, login.Session.GetAmr()}, nil
 }
 
@@ -267,5 +268,6 @@ func (p *pages) passkeyLogin(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
+	authorize.ForgetFirstFactor(r)
 	return x.continueLogin(r, user, addFactorAMR(nil, amrPasskey))
 }

@@ -16,11 +16,10 @@ import (
 // once if id_token_hint or the portal's ticket matches it. Otherwise it asks for confirmation, so a crafted
 // link cannot sign users out. A request without the session cookie ends no session.
 func (p *pages) handleLogout(x *pageRequest) error {
-	login, err := x.currentSession()
+	s, err := x.sessionToEnd()
 	if err != nil {
 		return err
 	}
-	s := login.Session
 	params, err := x.parseLogoutParams(s)
 	if err != nil {
 		return err

@@ -110,7 +110,7 @@ func (x *pageRequest) negotiate(r *state.AuthorizationRequest) error {
 	if login.Reply != nil { // RFC 4559 §5
 		x.Response.Header.Set(fasthttp.HeaderWWWAuthenticate, "Negotiate "+base64.StdEncoding.EncodeToString(login.Reply))
 	}
-	r.Provider, r.ProviderSubject, r.ProviderSession, r.ProviderName = login.Realm, "", "", ""
-	r.ProviderLogin, r.ProviderEnds = "", 0
+	authorize.ForgetFirstFactor(r)
+	r.Provider = login.Realm
 	return x.acceptExternalLogin(r, login.User, identity.AMRWindows, login.AuthTime, false)
 }

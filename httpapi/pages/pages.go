@@ -139,7 +139,7 @@ type pageRequest struct {
 
 	passwordChangeURL string // the login page links to this address; set after a directory demanded a new password
 
-	login     authorize.CurrentLogin // what currentSession has found in loginView
+	login     identity.BrowserSession // what currentSession has found in loginView
 	loginView *state.View
 
 	enrolled     *state.User // has just set up a first second factor, and gets recovery codes before the next step

@@ -186,13 +186,15 @@ func (p *pages) samlLogout(x *pageRequest) error {
 	case x.form.Get("SAMLResponse") != "":
 		return x.finishProviderLogout(x.form.Get("RelayState"))
 	}
-	login, err := x.currentSession()
+	s, err := x.sessionToEnd()
 	if err != nil {
 		return err
 	}
-	s := login.Session
 	e, err := p.Federation.ParseLogoutRequest(x.ctx, x.view, x.tenant, x.samlMessage(), s)
 	if err != nil {
+		return err
+	}
+	if err := p.Federation.EndWaitingLogins(x.ctx, e); err != nil {
 		return err
 	}
 	notified := true

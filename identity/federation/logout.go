@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -45,6 +46,19 @@ type LogoutRequest struct {
 	// may arrive in a frame, without cookies.
 	User    *state.User
 	Matches func(*state.Session) bool
+
+	waiting *command.Revoke // ends her logins that have no session yet
+}
+
+// maxWait is the longest that a login waits for a second factor, with a margin, in seconds.
+const maxWait = 900
+
+// EndWaitingLogins ends the logins that a provider's logout request is about, but that have not got as far as a session.
+func (l *Broker) EndWaitingLogins(ctx context.Context, e *LogoutRequest) error {
+	if e.waiting == nil {
+		return nil
+	}
+	return l.cfg.Propose.Commit(ctx, e.waiting)
 }
 
 // ParseLogoutRequest verifies a signed SAML LogoutRequest from an application or provider. An application's
@@ -109,6 +123,10 @@ func (l *Broker) ParseLogoutRequest(
 			return l.GetProvider() == provider.GetId() && l.GetSubject() == r.Subject.Value && hasIndex
 		}
 		return s.GetAuthTime() <= r.IssuedAt+providerClockSkew && slices.ContainsFunc(s.LoginsAtProviders(), isNamed)
+	}
+	e.waiting = &command.Revoke{
+		Tenant: tenant, TargetKind: state.LinkKind, Target: state.LogoutLink(provider.GetId(), r.Subject.Value),
+		IssuedBefore: r.IssuedAt + providerClockSkew, ExpiresAt: now + maxWait,
 	}
 	e.Here = s != nil && e.Matches(s)
 	e.User, err = l.userBySubject(v, provider, r.Subject.Value)

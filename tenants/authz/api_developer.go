@@ -37,7 +37,7 @@ func checkAPIDeveloper(v *state.View, owner string, c command.Command) (isCovere
 	case *command.PutScope:
 		return true, d.checkScope(c.GetScope())
 	case *command.DeleteScope:
-		return true, d.checkOwnsScope(c.GetTenant(), c.GetName())
+		return true, cmp.Or(d.checkOwnsScope(c.GetTenant(), c.GetName()), d.checkGuardsNoOtherAPI(c.GetTenant(), c.GetName()))
 	case *command.PutOwnership:
 		return d.checkOwnership(c.GetOwnership().GetTenant(), c.GetOwnership().GetName())
 	case *command.DeleteOwnership:
@@ -127,6 +127,11 @@ func (d apiDeveloper) checkScope(next *state.Scope) error {
 	if !exists && !mayBeHers {
 		return forbid("the scope %.100s cannot be yours", name)
 	}
+	return d.checkGuardsNoOtherAPI(tenant, name)
+}
+
+// checkGuardsNoOtherAPI refuses a scope that another's API names, or that includes such a scope.
+func (d apiDeveloper) checkGuardsNoOtherAPI(tenant, name string) error {
 	given := d.v.WithIncluded(tenant, []string{name})
 	return d.eachOtherAPI(tenant, func(other *state.API, which string) error { // it may name the scope of another key manager
 		if at := slices.IndexFunc(given, func(scope string) bool { return slices.Contains(other.AllScopes(), scope) }); at >= 0 {

@@ -137,6 +137,19 @@ func TestSessionNeedsTheSecondFactor(t *testing.T) {
 	assert.Equal(t, "access_denied", cancelled.Get("error"), "cancelled")
 }
 
+func TestALogoutEndsAnIdleSession(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	expectAccountPage(t, s.openAccount(s.Browser))
+	sessions := "/admin/v1/users/" + s.userID("alice") + "/sessions"
+	s.patch("tenants/default", 200, `{"settings":{"session_idle_lifetime":1}}`)
+	time.Sleep(2 * time.Second) // a visit would keep it from going idle
+	s.Open(t, "/account").FormTo(t, "/login")
+	assert.Len(t, s.Await(200, "GET", sessions, nil).JSON["items"], 1)
+	s.SubmitForm(t, s.Open(t, "/oauth2/logout"), "confirm", "yes")
+	assert.Empty(t, s.Await(200, "GET", sessions, nil).JSON["items"])
+}
+
 // TestWrongCodesLockTheSecondFactor checks that wrong codes lock the second factor across all login attempts. A
 // correct password does not lift the lock.
 func TestWrongCodesLockTheSecondFactor(t *testing.T) {

@@ -400,10 +400,11 @@ func TestAnAPIDeveloperCannotOpenAnothersAPI(t *testing.T) {
 
 	b.patch("scopes/manage", 200, `{"includes":[]}`)
 	b.patch("apis/ledger", 200, `{"key_managers":["acme"]}`)
-	assert.Contains(t, kim.Expect(409, "DELETE", "/admin/v1/scopes/pay", nil).Body, "ledger")
+	assert.Contains(t, b.Expect(409, "DELETE", "/admin/v1/scopes/pay", nil).Body, "ledger")
 
 	b.Await(204, "DELETE", "/admin/v1/apis/ledger", nil)
 	assert.Contains(t, kim.Expect(403, "PATCH", "/admin/v1/scopes/pay", object{"roles": []string{}}).Body, "the deleted API ledger")
+	kim.Expect(403, "DELETE", "/admin/v1/scopes/pay", nil)
 	for _, api := range []object{{"name": "ledger"}, {"name": "LEDGER"}, {"name": "books", "audience": []string{ledger}}} {
 		assert.Contains(t, kim.Expect(403, "POST", "/admin/v1/apis", api).Body, "the deleted API ledger")
 	}

@@ -237,6 +237,37 @@ func TestNoReceiptIsCompleteWhileASuspensionMissesTokens(t *testing.T) {
 	assert.Contains(t, receipt.Body, "no_client_claim")
 }
 
+func TestAKeyManagerThatIsGlobalAgainBringsNoAccessBack(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"global": true})
+	acme := f.addTenant("acme")
+	revoked := f.addKey(acme, "acme", "shop", false)
+	f.addKey(acme, "acme", "till", false)
+	token := f.jwt(object{"azp": "shop"})
+	f.patch("key-managers/world", 200, `{"global":false}`)
+	assert.Equal(t, true, revokeAndWait(acme, object{"application": revoked})["complete"])
+	acme.Await(201, "POST", "/admin/v1/scopes", object{"name": "pay", "assigned_only": true})
+	f.patch("key-managers/world", 200, `{"global":true}`)
+	f.expectIn("acme", gateway.Revoked, token, "its application was revoked meanwhile")
+	m, _ := f.node.LocalView().KeyManager("acme", "world")
+	till, err := f.node.LocalView().Subscriber(state.ClientRef{Tenant: "acme", KeyManager: m.GetId(), ID: "till"})
+	require.NoError(t, err)
+	assert.Equal(t, []string{"pay"}, till.GetWithheld())
+}
+
+func TestATenantThatHidesAGlobalKeyManagerExchangesNoneOfItsTokens(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"global": true, "token_type": "both", "alias": "sts"})
+	acme := f.addTenant("acme")
+	created := acme.Await(201, "POST", "/admin/v1/clients", object{"client_id": "gate", "grant_types": []string{agentExchange}})
+	exchange := agentExchangeForm(f.jwt(object{"aud": "sts", "scp": nil}), "subject_token_type", agentJWT)
+	gate := f.AsClient("gate", created.Field("client_secret"))
+	token := gate.Await(200, "POST", "/t/acme/oauth2/token", exchange).Field("access_token")
+	acme.Await(201, "POST", "/admin/v1/key-managers", testpeer.NewIssuer(t, "world", "none").KeyManager(nil))
+	gate.Expect(400, "POST", "/t/acme/oauth2/token", exchange)
+	f.awaitReason(gateway.Revoked, gateway.Request{Tenant: "acme", Token: token})
+}
+
 func TestReceiptNamesWhatCannotBeEnded(t *testing.T) {
 	t.Parallel()
 	f := newEndingFixture(t, object{"subject_claim": "none"})

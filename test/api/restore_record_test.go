@@ -373,7 +373,7 @@ func TestAnAPIForOtherKeyManagersComesBackWithItsScopes(t *testing.T) {
 	b := newLedgerFixture(t)
 	b.patch("tenants/default", 200, `{"settings":{"refuse_unknown_scopes":true}}`)
 	b.create("scopes", object{"name": "pay", "roles": []string{"boss"}})
-	b.patch("apis/ledger", 200, `{"key_managers":["acme"],"scopes":["pay"]}`)
+	b.patch("apis/ledger", 200, `{"key_managers":["acme"],"resources":[{"path":"/*","scopes":["pay"]}]}`)
 	backup := b.takeBackup()
 	b.Await(204, "DELETE", "/admin/v1/apis/ledger", nil)
 	b.Await(204, "DELETE", "/admin/v1/scopes/pay", nil)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
+	"github.com/keyraft/keyraft/test/testutil/testfactor"
 	"github.com/keyraft/keyraft/test/testutil/testsaml"
 )
 
@@ -172,6 +173,63 @@ func TestSingleLogout(t *testing.T) {
 
 // TestAProviderOfSAMLEndsLogins checks that a provider's logout works in a frame without cookies and ends
 // only the matching login. A provider that supports only POST gets its logout request by form.
+// waitingLogin is a tenant in which ada, who has an authenticator, signs in at one of two SAML providers.
+type waitingLogin struct {
+	*fixture
+	providers map[string]*testsaml.Server
+	secret    string
+}
+
+func newWaitingLogin(t *testing.T) *waitingLogin {
+	w := &waitingLogin{fixture: newFixture(t), providers: map[string]*testsaml.Server{}}
+	for _, name := range []string{"corp", "other"} {
+		w.providers[name] = testsaml.New(t, "https://"+name+".example")
+		w.create("identity-providers", object{"name": name, "kind": "saml", "metadata": w.providers[name].MetadataAsIDP(t), "provision": true})
+	}
+	w.arrive(findLink(t, w.Open(t, "/account"), "provider=corp"), "corp", 0)
+	p := w.Open(t, "/account/authenticator")
+	w.secret = totpSecret(t, p)
+	expectAccountPage(t, w.SubmitTo(t, p, "/account/authenticator", "code", testfactor.CodeAt(t, w.secret, time.Now())))
+	w.Browser = w.newBrowser()
+	return w
+}
+
+// arrive follows a link to a provider, and comes back with a login that is age seconds old.
+func (w *waitingLogin) arrive(link, provider string, age int64) *testbrowser.Page {
+	id, x := w.Open(w.t, link).ExternalURL.Query().Get("RelayState"), w.providers[provider]
+	g := x.NewGrant(w.issuer, id)
+	g.Login.At -= age
+	return w.SubmitForm(w.t, w.PostCrossSite(w.t, "/saml/acs", url.Values{"SAMLResponse": {x.EncodeResponse(w.t, g)}, "RelayState": {id}}))
+}
+
+func TestALoginThatWaitsForASecondFactorEndsWithItsProvider(t *testing.T) {
+	t.Parallel()
+	for name, end := range map[string]func(w *waitingLogin, flow url.Values){
+		"nothing": func(*waitingLogin, url.Values) {},
+		"a logout": func(w *waitingLogin, _ url.Values) {
+			corp := w.providers["corp"]
+			m := &saml.LogoutRequest{ID: "_1", Issuer: corp.ID, Subject: saml.Name{Value: "ada"}, Now: time.Now().Unix()}
+			to, err := corp.RedirectURL("/saml/slo", "SAMLRequest", m, "r")
+			require.NoError(t, err)
+			w.newBrowser().Open(t, to)
+		},
+		"a disabled provider": func(w *waitingLogin, _ url.Values) {
+			w.patch("identity-providers/corp", 200, `{"enabled":false}`)
+			w.patch("identity-providers/corp", 200, `{"enabled":true}`)
+		},
+		"a refused login at another": func(w *waitingLogin, flow url.Values) {
+			p := w.arrive("/login/provider?provider=other&flow="+url.QueryEscape(flow.Get("flow")), "other", 3600)
+			flow["flow"] = p.FormTo(t, "/login").Values["flow"]
+		},
+	} {
+		w := newWaitingLogin(t)
+		p := w.arrive(findLink(t, w.Open(t, authorizePath("max_age", "300")), "provider=corp"), "corp", 0)
+		end(w, p.FormTo(t, "/factor").Values)
+		w.SubmitTo(t, p, "/factor", "code", testfactor.CodeAt(t, w.secret, time.Now().Add(30*time.Second)))
+		assert.Equal(t, name == "nothing", w.Cookies["keyraft-session"] != "", name)
+	}
+}
+
 func TestAProviderOfSAMLEndsLogins(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
