@@ -263,7 +263,7 @@ func TestATenantThatHidesAGlobalKeyManagerExchangesNoneOfItsTokens(t *testing.T)
 	exchange := agentExchangeForm(f.jwt(object{"aud": "sts", "scp": nil}), "subject_token_type", agentJWT)
 	gate := f.AsClient("gate", created.Field("client_secret"))
 	token := gate.Await(200, "POST", "/t/acme/oauth2/token", exchange).Field("access_token")
-	acme.Await(201, "POST", "/admin/v1/key-managers", testpeer.NewIssuer(t, "world", "none").KeyManager(nil))
+	acme.Await(201, "POST", "/admin/v1/key-managers", testpeer.NewIssuer(t, "world", "none").KeyManager(object{"kind": "reference", "value": "own_"}))
 	gate.Expect(400, "POST", "/t/acme/oauth2/token", exchange)
 	f.awaitReason(gateway.Revoked, gateway.Request{Tenant: "acme", Token: token})
 }
