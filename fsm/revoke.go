@@ -29,7 +29,7 @@ func (s step) revokeTarget(c *command.Revoke) (command.Result, error) {
 		return reject(command.AlreadyExpired)
 	}
 	before := c.GetIssuedBefore()
-	if isSignalled {
+	if c.GetSignalled() {
 		before = min(before, s.now/1000+signalSkew)
 	} else if before != 0 {
 		before = min(before, max(s.now/1000, 1)) // never in the future, and never 0, which means all

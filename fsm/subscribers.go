@@ -76,7 +76,7 @@ func (s step) reviewSubscribers(tenant string) error {
 	byRole, err := s.SubscriptionsByRole(tenant)
 	err = errors.Join(err, s.reviewRoles(byRole))
 	var managers []uint64
-	for _, m := range slices.Concat(s.KeyManagers(tenant), s.KeyManagers(state.GlobalTenant)) { // one that is out of sight may come back
+	for _, m := range slices.Concat(s.KeyManagers(tenant), s.KeyManagers(state.GlobalTenant)) { // a hidden one may come back
 		if m.GetName() != state.ResidentKeyManager && !slices.Contains(managers, m.GetId()) {
 			managers = append(managers, m.GetId())
 		}

@@ -54,6 +54,8 @@ type Authentication struct {
 	// For an external login: the provider's ID, its subject and session ID, and the subject's name format.
 	Provider, ProviderSubject, ProviderSession, ProviderName string
 	ProviderLogin                                            string // ID of the state.ProviderLogin
+
+	Assertion *state.AssertionTime // of a SAML provider
 }
 
 // authTime returns when the user authenticated, never later than now.

@@ -39,7 +39,8 @@ func (s *Sessions) storeLogin(
 	row.UserAgent = a.UserAgent
 	row.Address = a.Address
 	a.recordProvider(row)
-	result, err := s.cfg.Propose(ctx, &command.PutSession{Session: row, Expect: row.GetGeneration(), UserGeneration: user.GetGeneration()})
+	put := &command.PutSession{Session: row, Expect: row.GetGeneration(), UserGeneration: user.GetGeneration(), Assertion: a.Assertion}
+	result, err := s.cfg.Propose(ctx, put)
 	if err != nil {
 		return BrowserSession{}, fmt.Errorf("%s: %w", action, err)
 	}

@@ -137,8 +137,12 @@ func (s *Service) do(ctx context.Context, v *state.View, e *state.PendingChange)
 // sendDeletion deletes k's client. secretWorked is its keymanagers.Client.SecretWorked, before and after the call.
 func (s *Service) sendDeletion(ctx context.Context, v *state.View, k *state.ApplicationKey, secretWorked *bool) error {
 	_, connector, err := s.connectorFor(v, k)
-	if errors.Is(err, errNoManager) { // the key manager was deleted
-		return nil
+	if errors.Is(err, errNoManager) {
+		hidden := v.KeyManagerOfKey(k)
+		if hidden == nil { // it was deleted
+			return nil
+		}
+		connector, err = s.cfg.Registry.ConnectorFor(v, hidden)
 	}
 	if err != nil {
 		return err

@@ -170,7 +170,7 @@ func (v *View) Endings(p *Principal) (all []Ending) {
 
 func (p *Principal) endingAt(m *KeyManager, kind, target string) Ending {
 	e := Ending{KeyManager: m.GetName(), Manager: m, Kind: kind, Target: target}
-	if m.GetGlobal() || m.GetTenant() != p.Tenant { // it is global, or has been
+	if m.GetGlobal() {
 		e.Tenants = []string{p.Tenant}
 	}
 	return e
@@ -203,18 +203,17 @@ func (v *View) addEndingsOfKey(p *Principal, k *ApplicationKey, add func(Ending)
 	if !isElsewhere || !isOwn && !p.ByAdmin {
 		return
 	}
-	m := v.keyManagerOfKey(k)
+	m := v.KeyManagerOfKey(k)
 	if m == nil {
 		add(Ending{KeyManager: k.GetKeyManager(), Kind: "client", Target: k.GetConsumerKey(), Gap: GapManagerGone})
 		return
 	}
-	if isForeignTo(p.Tenant, k, m) { // this tenant may trust the same server
-		if m, _ = v.KeyManagerOf(p.Tenant, m.GetIssuer()); m == nil || !p.ByAdmin { // the owner's record can claim any issuer
-			return
-		}
+	isOwners := !m.GetGlobal() && m.GetTenant() != p.Tenant
+	if m = v.keyManagerIn(p.Tenant, m); m == nil || isOwners && !p.ByAdmin { // the owner's record can claim any issuer
+		return
 	}
 	e := p.endingAt(m, "client", k.GetConsumerKey())
-	if isOwn && e.Tenants != nil {
+	if isOwn && m.GetGlobal() {
 		e.Tenants = slices.Concat(e.Tenants, p.Shares)
 	}
 	users := e.Tenants // of the application; the tokens that name no client end only there
@@ -224,16 +223,19 @@ func (v *View) addEndingsOfKey(p *Principal, k *ApplicationKey, add func(Ending)
 	p.addWithUnnamed(e, users, add)
 }
 
-// isForeignTo reports whether k is a key that another tenant shares, at a key manager m which only that tenant has.
-func isForeignTo(tenant string, k *ApplicationKey, m *KeyManager) bool {
-	return !m.GetGlobal() && m.GetTenant() == k.GetTenant() && m.GetTenant() != tenant
+// keyManagerIn returns the record by which a tenant trusts the server m, or nil. m may be that of a shared application's owner.
+func (v *View) keyManagerIn(tenant string, m *KeyManager) *KeyManager {
+	if !m.GetGlobal() && m.GetTenant() != tenant {
+		m, _ = v.KeyManagerOf(tenant, m.GetIssuer())
+	}
+	return m
 }
 
 // ClientOfKey returns k's client as a tenant knows it. It reports false if there is none yet, or if the tenant does not trust its server.
 func (v *View) ClientOfKey(tenant string, k *ApplicationKey) (ClientRef, bool) {
 	client := k.ClientIn(tenant)
-	if m := v.keyManagerOfKey(k); client.KeyManager != 0 && isForeignTo(tenant, k, m) {
-		if m, _ = v.KeyManagerOf(tenant, m.GetIssuer()); m == nil {
+	if m := v.KeyManagerOfKey(k); m != nil && client.KeyManager != 0 {
+		if m = v.keyManagerIn(tenant, m); m == nil {
 			return client, false
 		}
 		client.KeyManager = m.GetId()
@@ -241,10 +243,12 @@ func (v *View) ClientOfKey(tenant string, k *ApplicationKey) (ClientRef, bool) {
 	return client, client.ID != ""
 }
 
-// keyManagerOfKey returns the key manager that holds k's client, or nil. A global one may be hidden by now, or no longer global.
-func (v *View) keyManagerOfKey(k *ApplicationKey) *KeyManager {
+// KeyManagerOfKey returns the key manager that holds k's client, or nil. The tenant may have hidden a global one since.
+func (v *View) KeyManagerOfKey(k *ApplicationKey) *KeyManager {
 	for _, owner := range [...]string{k.GetTenant(), GlobalTenant} {
-		if m, ok := v.KeyManager(owner, k.GetKeyManager()); ok && m.GetId() == k.GetKeyManagerId() {
+		m, ok := v.KeyManager(owner, k.GetKeyManager())
+		isUsable := owner == k.GetTenant() || m.GetGlobal()
+		if ok && m.GetId() == k.GetKeyManagerId() && isUsable {
 			return m
 		}
 	}

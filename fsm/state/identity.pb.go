@@ -886,6 +886,59 @@ func (x *Session) GetEarlierLogins() []*SAMLLogin {
 	return nil
 }
 
+// AssertionTime tells whether a SAML provider's logout came after one of its assertions.
+type AssertionTime struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	IssuedAt      int64                  `protobuf:"varint,1,opt,name=issued_at,json=issuedAt,proto3" json:"issued_at,omitempty"` // seconds by the provider's clock
+	Head          uint64                 `protobuf:"varint,2,opt,name=head,proto3" json:"head,omitempty"`                         // of the event log when it arrived
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AssertionTime) Reset() {
+	*x = AssertionTime{}
+	mi := &file_fsm_state_identity_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AssertionTime) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AssertionTime) ProtoMessage() {}
+
+func (x *AssertionTime) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_identity_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AssertionTime.ProtoReflect.Descriptor instead.
+func (*AssertionTime) Descriptor() ([]byte, []int) {
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *AssertionTime) GetIssuedAt() int64 {
+	if x != nil {
+		return x.IssuedAt
+	}
+	return 0
+}
+
+func (x *AssertionTime) GetHead() uint64 {
+	if x != nil {
+		return x.Head
+	}
+	return 0
+}
+
 // SAMLLogin is what a SAML provider's logout request names.
 type SAMLLogin struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -898,7 +951,7 @@ type SAMLLogin struct {
 
 func (x *SAMLLogin) Reset() {
 	*x = SAMLLogin{}
-	mi := &file_fsm_state_identity_proto_msgTypes[6]
+	mi := &file_fsm_state_identity_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -910,7 +963,7 @@ func (x *SAMLLogin) String() string {
 func (*SAMLLogin) ProtoMessage() {}
 
 func (x *SAMLLogin) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_identity_proto_msgTypes[6]
+	mi := &file_fsm_state_identity_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -923,7 +976,7 @@ func (x *SAMLLogin) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SAMLLogin.ProtoReflect.Descriptor instead.
 func (*SAMLLogin) Descriptor() ([]byte, []int) {
-	return file_fsm_state_identity_proto_rawDescGZIP(), []int{6}
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SAMLLogin) GetProvider() string {
@@ -960,7 +1013,7 @@ type SessionApplication struct {
 
 func (x *SessionApplication) Reset() {
 	*x = SessionApplication{}
-	mi := &file_fsm_state_identity_proto_msgTypes[7]
+	mi := &file_fsm_state_identity_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -972,7 +1025,7 @@ func (x *SessionApplication) String() string {
 func (*SessionApplication) ProtoMessage() {}
 
 func (x *SessionApplication) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_identity_proto_msgTypes[7]
+	mi := &file_fsm_state_identity_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -985,7 +1038,7 @@ func (x *SessionApplication) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SessionApplication.ProtoReflect.Descriptor instead.
 func (*SessionApplication) Descriptor() ([]byte, []int) {
-	return file_fsm_state_identity_proto_rawDescGZIP(), []int{7}
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *SessionApplication) GetEntityId() string {
@@ -1027,7 +1080,7 @@ type Consent struct {
 
 func (x *Consent) Reset() {
 	*x = Consent{}
-	mi := &file_fsm_state_identity_proto_msgTypes[8]
+	mi := &file_fsm_state_identity_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1039,7 +1092,7 @@ func (x *Consent) String() string {
 func (*Consent) ProtoMessage() {}
 
 func (x *Consent) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_identity_proto_msgTypes[8]
+	mi := &file_fsm_state_identity_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1052,7 +1105,7 @@ func (x *Consent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Consent.ProtoReflect.Descriptor instead.
 func (*Consent) Descriptor() ([]byte, []int) {
-	return file_fsm_state_identity_proto_rawDescGZIP(), []int{8}
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Consent) GetTenant() string {
@@ -1133,7 +1186,7 @@ type Role struct {
 
 func (x *Role) Reset() {
 	*x = Role{}
-	mi := &file_fsm_state_identity_proto_msgTypes[9]
+	mi := &file_fsm_state_identity_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1145,7 +1198,7 @@ func (x *Role) String() string {
 func (*Role) ProtoMessage() {}
 
 func (x *Role) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_identity_proto_msgTypes[9]
+	mi := &file_fsm_state_identity_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1158,7 +1211,7 @@ func (x *Role) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Role.ProtoReflect.Descriptor instead.
 func (*Role) Descriptor() ([]byte, []int) {
-	return file_fsm_state_identity_proto_rawDescGZIP(), []int{9}
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Role) GetTenant() string {
@@ -1219,7 +1272,7 @@ type Group struct {
 
 func (x *Group) Reset() {
 	*x = Group{}
-	mi := &file_fsm_state_identity_proto_msgTypes[10]
+	mi := &file_fsm_state_identity_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1231,7 +1284,7 @@ func (x *Group) String() string {
 func (*Group) ProtoMessage() {}
 
 func (x *Group) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_identity_proto_msgTypes[10]
+	mi := &file_fsm_state_identity_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1244,7 +1297,7 @@ func (x *Group) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Group.ProtoReflect.Descriptor instead.
 func (*Group) Descriptor() ([]byte, []int) {
-	return file_fsm_state_identity_proto_rawDescGZIP(), []int{10}
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Group) GetTenant() string {
@@ -1318,7 +1371,7 @@ type Scope struct {
 
 func (x *Scope) Reset() {
 	*x = Scope{}
-	mi := &file_fsm_state_identity_proto_msgTypes[11]
+	mi := &file_fsm_state_identity_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1330,7 +1383,7 @@ func (x *Scope) String() string {
 func (*Scope) ProtoMessage() {}
 
 func (x *Scope) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_identity_proto_msgTypes[11]
+	mi := &file_fsm_state_identity_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1343,7 +1396,7 @@ func (x *Scope) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Scope.ProtoReflect.Descriptor instead.
 func (*Scope) Descriptor() ([]byte, []int) {
-	return file_fsm_state_identity_proto_rawDescGZIP(), []int{11}
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Scope) GetTenant() string {
@@ -1459,7 +1512,7 @@ type ClaimRule struct {
 
 func (x *ClaimRule) Reset() {
 	*x = ClaimRule{}
-	mi := &file_fsm_state_identity_proto_msgTypes[12]
+	mi := &file_fsm_state_identity_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1471,7 +1524,7 @@ func (x *ClaimRule) String() string {
 func (*ClaimRule) ProtoMessage() {}
 
 func (x *ClaimRule) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_identity_proto_msgTypes[12]
+	mi := &file_fsm_state_identity_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1484,7 +1537,7 @@ func (x *ClaimRule) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClaimRule.ProtoReflect.Descriptor instead.
 func (*ClaimRule) Descriptor() ([]byte, []int) {
-	return file_fsm_state_identity_proto_rawDescGZIP(), []int{12}
+	return file_fsm_state_identity_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ClaimRule) GetClaim() string {
@@ -1693,7 +1746,10 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x14 \x01(\x04R\n" +
 	"generation\x12B\n" +
-	"\x0eearlier_logins\x18\x15 \x03(\v2\x1b.keyraft.state.v1.SAMLLoginR\rearlierLogins\"[\n" +
+	"\x0eearlier_logins\x18\x15 \x03(\v2\x1b.keyraft.state.v1.SAMLLoginR\rearlierLogins\"@\n" +
+	"\rAssertionTime\x12\x1b\n" +
+	"\tissued_at\x18\x01 \x01(\x03R\bissuedAt\x12\x12\n" +
+	"\x04head\x18\x02 \x01(\x04R\x04head\"[\n" +
 	"\tSAMLLogin\x12\x1a\n" +
 	"\bprovider\x18\x01 \x01(\tR\bprovider\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x18\n" +
@@ -1784,7 +1840,7 @@ func file_fsm_state_identity_proto_rawDescGZIP() []byte {
 	return file_fsm_state_identity_proto_rawDescData
 }
 
-var file_fsm_state_identity_proto_msgTypes = make([]protoimpl.MessageInfo, 13)
+var file_fsm_state_identity_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_fsm_state_identity_proto_goTypes = []any{
 	(*Attribute)(nil),          // 0: keyraft.state.v1.Attribute
 	(*User)(nil),               // 1: keyraft.state.v1.User
@@ -1792,24 +1848,25 @@ var file_fsm_state_identity_proto_goTypes = []any{
 	(*Attempts)(nil),           // 3: keyraft.state.v1.Attempts
 	(*Credential)(nil),         // 4: keyraft.state.v1.Credential
 	(*Session)(nil),            // 5: keyraft.state.v1.Session
-	(*SAMLLogin)(nil),          // 6: keyraft.state.v1.SAMLLogin
-	(*SessionApplication)(nil), // 7: keyraft.state.v1.SessionApplication
-	(*Consent)(nil),            // 8: keyraft.state.v1.Consent
-	(*Role)(nil),               // 9: keyraft.state.v1.Role
-	(*Group)(nil),              // 10: keyraft.state.v1.Group
-	(*Scope)(nil),              // 11: keyraft.state.v1.Scope
-	(*ClaimRule)(nil),          // 12: keyraft.state.v1.ClaimRule
-	(*ScimUser)(nil),           // 13: keyraft.state.v1.ScimUser
-	(*ScimGroup)(nil),          // 14: keyraft.state.v1.ScimGroup
+	(*AssertionTime)(nil),      // 6: keyraft.state.v1.AssertionTime
+	(*SAMLLogin)(nil),          // 7: keyraft.state.v1.SAMLLogin
+	(*SessionApplication)(nil), // 8: keyraft.state.v1.SessionApplication
+	(*Consent)(nil),            // 9: keyraft.state.v1.Consent
+	(*Role)(nil),               // 10: keyraft.state.v1.Role
+	(*Group)(nil),              // 11: keyraft.state.v1.Group
+	(*Scope)(nil),              // 12: keyraft.state.v1.Scope
+	(*ClaimRule)(nil),          // 13: keyraft.state.v1.ClaimRule
+	(*ScimUser)(nil),           // 14: keyraft.state.v1.ScimUser
+	(*ScimGroup)(nil),          // 15: keyraft.state.v1.ScimGroup
 }
 var file_fsm_state_identity_proto_depIdxs = []int32{
 	0,  // 0: keyraft.state.v1.User.attributes:type_name -> keyraft.state.v1.Attribute
 	2,  // 1: keyraft.state.v1.User.mapped_by:type_name -> keyraft.state.v1.MappingRule
-	13, // 2: keyraft.state.v1.User.scim:type_name -> keyraft.state.v1.ScimUser
-	7,  // 3: keyraft.state.v1.Session.applications:type_name -> keyraft.state.v1.SessionApplication
-	6,  // 4: keyraft.state.v1.Session.earlier_logins:type_name -> keyraft.state.v1.SAMLLogin
-	14, // 5: keyraft.state.v1.Group.scim:type_name -> keyraft.state.v1.ScimGroup
-	12, // 6: keyraft.state.v1.Scope.claim_rules:type_name -> keyraft.state.v1.ClaimRule
+	14, // 2: keyraft.state.v1.User.scim:type_name -> keyraft.state.v1.ScimUser
+	8,  // 3: keyraft.state.v1.Session.applications:type_name -> keyraft.state.v1.SessionApplication
+	7,  // 4: keyraft.state.v1.Session.earlier_logins:type_name -> keyraft.state.v1.SAMLLogin
+	15, // 5: keyraft.state.v1.Group.scim:type_name -> keyraft.state.v1.ScimGroup
+	13, // 6: keyraft.state.v1.Scope.claim_rules:type_name -> keyraft.state.v1.ClaimRule
 	7,  // [7:7] is the sub-list for method output_type
 	7,  // [7:7] is the sub-list for method input_type
 	7,  // [7:7] is the sub-list for extension type_name
@@ -1823,14 +1880,14 @@ func file_fsm_state_identity_proto_init() {
 		return
 	}
 	file_fsm_state_scim_proto_init()
-	file_fsm_state_identity_proto_msgTypes[12].OneofWrappers = []any{}
+	file_fsm_state_identity_proto_msgTypes[13].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_identity_proto_rawDesc), len(file_fsm_state_identity_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   13,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

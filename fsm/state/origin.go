@@ -98,9 +98,17 @@ func (v *View) HaveLoginsEnded(user *User, head uint64) bool {
 // ProviderLink returns the link to an identity provider, a directory or a realm.
 func ProviderLink(id string) string { return SourceLink("", "provider", id) }
 
-// LogoutLink returns the target under which a SAML provider's logout of a subject is recorded. No token carries it. It ends the
-// logins that still wait for a second factor.
+// LogoutLink returns the target under which a SAML provider's logout of a subject is recorded. No token carries it. Its
+// issued_before is the time of the logout by the provider's clock.
 func LogoutLink(provider, subject string) string { return SourceLink(provider, "logout", subject) }
+
+// HasSignedOut reports whether a SAML provider has sent a logout of the subject since an assertion, which may be nil
+// (SAML Core §3.7.3.1). Within one second, the order of their arrival decides.
+func (v *View) HasSignedOut(tenant, provider, subject string, a *AssertionTime) bool {
+	logout, ok := v.Revocation(tenant, "", LinkKind, LogoutLink(provider, subject), 1)
+	cameLater := logout.IssuedBefore > a.GetIssuedAt() || logout.IssuedBefore == a.GetIssuedAt() && logout.Seq > a.GetHead()
+	return ok && a != nil && cameLater
+}
 
 // ServiceProviderLink returns the link of the tokens that were issued for the assertions of a SAML application.
 func ServiceProviderLink(entity string) string { return SourceLink("", "service provider", entity) }

@@ -144,6 +144,23 @@ func TestFirstFactorIsValidForTenMinutes(t *testing.T) {
 	assert.False(t, first(), "a disabled user goes on")
 }
 
+func TestFirstFactorEndsWithTheLoginAtItsProvider(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	r := w.svc.Engine.NewPageRequest(w.FSM.View(), "default", "/account", -1)
+	isThere := func() bool { return must(w.svc.Engine.FirstFactorUser(w.FSM.View(), r))(t) != nil }
+	w.MustPropose(t, &command.PutProviderLogin{Login: &state.ProviderLogin{Tenant: "default", User: "u1", Id: "l1", Provider: "corp", Subject: "a"}})
+	r.ProviderLogin, r.ProviderEnds = "l1", w.Now().Unix()+60
+	w.svc.Engine.RecordFirstFactor(w.FSM.View(), r, w.who.User, []string{"ext"})
+	assert.True(t, isThere())
+	w.AdvanceClock(time.Minute)
+	assert.False(t, isThere(), "its session has expired")
+	r.ProviderEnds = 0
+	assert.True(t, isThere())
+	w.MustPropose(t, &command.EndProviderLogin{Tenant: "default", User: "u1", Id: "l1"})
+	assert.False(t, isThere(), "she has signed out there")
+}
+
 func TestAForcedLoginForAPageIsAskedForOnce(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

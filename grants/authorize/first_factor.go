@@ -24,7 +24,7 @@ func (e *Engine) RecordFirstFactor(v *state.View, r *state.AuthorizationRequest,
 // its place, or one user's proof could go on with the provider of another's.
 func ForgetFirstFactor(r *state.AuthorizationRequest) {
 	r.Amr, r.Vouched, r.ProvedAt = nil, false, 0
-	r.Provider, r.ProviderLogin, r.ProviderEnds = "", "", 0
+	r.Provider, r.ProviderLogin, r.ProviderEnds, r.Assertion = "", "", 0, nil
 	r.ProviderSubject, r.ProviderSession, r.ProviderName = "", "", ""
 }
 
@@ -44,13 +44,26 @@ func (e *Engine) FirstFactorUser(v *state.View, r *state.AuthorizationRequest) (
 	if user.GetDisabled() || v.SessionsAfter(user) != r.GetSessionsAfter() { // the user's logins were revoked since
 		return nil, nil
 	}
-	logout := state.LogoutLink(r.GetProvider(), r.GetProviderSubject())
-	_, hasSignedOut := v.IsRevoked(r.GetTenant(), "", state.LinkKind, logout, r.GetFirstFactorHead(), r.GetAuthenticatedAt())
-	origin := &state.Origin{Store: v.MasterOf(user), Provider: r.GetProvider()}
-	if hasSignedOut || v.HasEnded(r.GetTenant(), origin, r.GetFirstFactorHead()) {
-		return nil, nil
+	if hasEnded, err := e.hasEndedAtSource(v, r, user); hasEnded || err != nil {
+		return nil, err
 	}
 	return user, nil
+}
+
+// hasEndedAtSource reports whether the provider, directory or realm no longer stands behind the first factor. The state machine
+// would refuse the session too, but by then the user may have enrolled a passkey.
+func (e *Engine) hasEndedAtSource(v *state.View, r *state.AuthorizationRequest, user *state.User) (bool, error) {
+	tenant, origin := r.GetTenant(), &state.Origin{Store: v.MasterOf(user), Provider: r.GetProvider()}
+	switch {
+	case v.HasEnded(tenant, origin, r.GetFirstFactorHead()),
+		v.HasSignedOut(tenant, r.GetProvider(), r.GetProviderSubject(), r.GetAssertion()),
+		r.GetProviderEnds() != 0 && r.GetProviderEnds() <= e.nowUnix(v):
+		return true, nil
+	case r.GetProviderLogin() == "":
+		return false, nil
+	}
+	login, err := v.ProviderLogin(tenant, user.GetId(), r.GetProviderLogin())
+	return login == nil || login.GetSignedOut(), err
 }
 
 // IsFirstFactorRecent reports whether the user passed the first login factor of r recently. It is false only

@@ -3,7 +3,9 @@ package adminapi
 import (
 	"cmp"
 	"encoding/json"
+	"math"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -96,6 +98,11 @@ func (a *api) checkKeyManager(r *request, name string, in *keyManagerBody) error
 			return invalidField("global", "create a global key manager in the tenant %s; it is then available to all tenants", state.GlobalTenant)
 		}
 	}
+	if old.GetGlobal() && !in.Global {
+		if err := checkUnusedElsewhere(r.view, old); err != nil {
+			return err
+		}
+	}
 	m, err := in.keyManager(r.tenant, name)
 	if err != nil {
 		return err
@@ -111,6 +118,32 @@ func (a *api) checkKeyManager(r *request, name string, in *keyManagerBody) error
 	}
 	in.record = m
 	return a.checkKeyManagerLockout(r, old, m)
+}
+
+// checkUnusedElsewhere keeps a key manager global while another tenant has keys, APIs or subscriptions at it. That tenant could
+// no longer end their access, and it would be back when the key manager is.
+func checkUnusedElsewhere(v *state.View, m *state.KeyManager) error {
+	for _, kind := range []string{state.UseKey, state.UseAPI, state.UseSubscription} {
+		uses, err := v.KeyManagerUses(m.GetId(), kind, "", math.MaxInt)
+		if err != nil {
+			return err
+		}
+		for _, use := range uses {
+			tenants := []string{use.Tenant}
+			if id, _, _ := strings.Cut(use.Target, "/"); kind == state.UseKey {
+				app, err := v.Application(use.Tenant, id)
+				if err != nil {
+					return err
+				}
+				tenants = append(tenants, app.ActiveShares()...)
+			}
+			if at := slices.IndexFunc(tenants, func(id string) bool { return id != m.GetTenant() }); at >= 0 {
+				const text = "the tenant %s has keys, APIs or subscriptions at this key manager; remove them first, or disable it"
+				return conflictError("in_use", "global", text, tenants[at])
+			}
+		}
+	}
+	return nil
 }
 
 // mayChangeGlobal returns a 403 error if m is a global key manager that belongs to another tenant.

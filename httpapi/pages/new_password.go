@@ -90,7 +90,7 @@ func (p *pages) newPassword(x *pageRequest) error {
 		return err
 	}
 	if needed || !identity.MustChange(user, amr) { // posting this form must not skip a step
-		return x.continueLogin(r, user, amr)
+		return x.resumeFlow(r)
 	}
 	next := x.form.Get("new")
 	if next != x.form.Get("again") {

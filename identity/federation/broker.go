@@ -232,6 +232,8 @@ type ExternalLogin struct {
 	Fresh    bool   // the user authenticated after this login began
 	Ends     int64  // Unix seconds by the local clock: when the session must end; 0: the provider does not say
 
+	Assertion *state.AssertionTime // for SAML
+
 	externalID string // permanent ID: Subject, or the value of subject_claim
 	claims     map[string]json.RawMessage
 	verified   bool           // the provider has verified the email claim

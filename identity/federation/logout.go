@@ -50,8 +50,8 @@ type LogoutRequest struct {
 	waiting *command.Revoke // ends her logins that have no session yet
 }
 
-// maxWait is the longest that a login waits for a second factor, with a margin, in seconds.
-const maxWait = 900
+// maxWait is the longest that a login takes at the provider and then waits for a second factor, with a margin, in seconds.
+const maxWait = providerTimeout + 900
 
 // EndWaitingLogins ends the logins that a provider's logout request is about, but that have not got as far as a session.
 func (l *Broker) EndWaitingLogins(ctx context.Context, e *LogoutRequest) error {
@@ -126,7 +126,7 @@ func (l *Broker) ParseLogoutRequest(
 	}
 	e.waiting = &command.Revoke{
 		Tenant: tenant, TargetKind: state.LinkKind, Target: state.LogoutLink(provider.GetId(), r.Subject.Value),
-		IssuedBefore: r.IssuedAt + providerClockSkew, ExpiresAt: now + maxWait,
+		IssuedBefore: r.IssuedAt, Signalled: true, ExpiresAt: now + maxWait,
 	}
 	e.Here = s != nil && e.Matches(s)
 	e.User, err = l.userBySubject(v, provider, r.Subject.Value)

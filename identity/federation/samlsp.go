@@ -124,6 +124,7 @@ func (l *Broker) FinishSAMLLogin(ctx context.Context, v *state.View, tenant, val
 		out.Ends = toLocalTime(a.Login.Ends, now, a.IssuedAt)
 	}
 	out.Session, out.Name = a.Login.Session, a.Subject.Format
+	out.Assertion = &state.AssertionTime{IssuedAt: a.IssuedAt, Head: v.Head()}
 	return out, nil
 }
 

@@ -237,22 +237,32 @@ func TestNoReceiptIsCompleteWhileASuspensionMissesTokens(t *testing.T) {
 	assert.Contains(t, receipt.Body, "no_client_claim")
 }
 
-func TestAKeyManagerThatIsGlobalAgainBringsNoAccessBack(t *testing.T) {
+func TestAKeyManagerStaysGlobalWhileAnotherTenantHasAKeyAtIt(t *testing.T) {
 	t.Parallel()
 	f := newEndingFixture(t, object{"global": true})
 	acme := f.addTenant("acme")
-	revoked := f.addKey(acme, "acme", "shop", false)
-	f.addKey(acme, "acme", "till", false)
-	token := f.jwt(object{"azp": "shop"})
+	own := apps + "/" + f.addKey(acme, "acme", "shop", true)
+	f.patch("key-managers/world", 409, `{"global":false}`)
+	acme.Await(204, "DELETE", own, nil)
+	shared := apps + "/" + f.addKey(&f.Client, "default", "till", true)
+	f.Await(200, "PATCH", shared, object{"tenants": []string{"acme"}})
+	f.patch("key-managers/world", 409, `{"global":false}`)
+	f.Await(200, "PATCH", shared, object{"tenants": []string{}})
 	f.patch("key-managers/world", 200, `{"global":false}`)
-	assert.Equal(t, true, revokeAndWait(acme, object{"application": revoked})["complete"])
-	acme.Await(201, "POST", "/admin/v1/scopes", object{"name": "pay", "assigned_only": true})
-	f.patch("key-managers/world", 200, `{"global":true}`)
-	f.expectIn("acme", gateway.Revoked, token, "its application was revoked meanwhile")
+}
+
+func TestTheKeysAtAHiddenKeyManagerStayInHand(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"global": true})
+	acme := f.addTenant("acme")
+	app := apps + "/" + f.addKey(acme, "acme", "till", false)
 	m, _ := f.node.LocalView().KeyManager("acme", "world")
+	acme.Await(201, "POST", "/admin/v1/key-managers", testpeer.NewIssuer(t, "world", "none").KeyManager(object{"kind": "reference", "value": "own_"}))
+	acme.Await(201, "POST", "/admin/v1/scopes", object{"name": "pay", "assigned_only": true})
 	till, err := f.node.LocalView().Subscriber(state.ClientRef{Tenant: "acme", KeyManager: m.GetId(), ID: "till"})
 	require.NoError(t, err)
 	assert.Equal(t, []string{"pay"}, till.GetWithheld())
+	acme.Await(202, "DELETE", app+"/keys/k", nil) // the server has no endpoint for that, so the deletion is still owed
 }
 
 func TestATenantThatHidesAGlobalKeyManagerExchangesNoneOfItsTokens(t *testing.T) {

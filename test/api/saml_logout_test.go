@@ -202,17 +202,31 @@ func (w *waitingLogin) arrive(link, provider string, age int64) *testbrowser.Pag
 	return w.SubmitForm(w.t, w.PostCrossSite(w.t, "/saml/acs", url.Values{"SAMLResponse": {x.EncodeResponse(w.t, g)}, "RelayState": {id}}))
 }
 
+func (w *waitingLogin) signOutAtCorp(at int64) {
+	corp := w.providers["corp"]
+	m := &saml.LogoutRequest{ID: "_1", Issuer: corp.ID, Subject: saml.Name{Value: "ada"}, Now: at}
+	to, err := corp.RedirectURL("/saml/slo", "SAMLRequest", m, "r")
+	require.NoError(w.t, err)
+	w.newBrowser().Open(w.t, to)
+}
+
+func TestAnAssertionFromBeforeALogoutStartsNoSession(t *testing.T) {
+	t.Parallel()
+	corp := testsaml.New(t, "https://corp.example")
+	w := &waitingLogin{fixture: newFixture(t), providers: map[string]*testsaml.Server{"corp": corp}}
+	w.create("identity-providers", object{"name": "corp", "kind": "saml", "metadata": corp.MetadataAsIDP(t), "provision": true})
+	id := w.Open(t, findLink(t, w.Open(t, "/account"), "provider=corp")).ExternalURL.Query().Get("RelayState")
+	held := corp.EncodeResponse(t, corp.NewGrant(w.issuer, id))
+	w.signOutAtCorp(time.Now().Unix() + 1)
+	w.SubmitForm(t, w.PostCrossSite(t, "/saml/acs", url.Values{"SAMLResponse": {held}, "RelayState": {id}}))
+	assert.Empty(t, w.Cookies["keyraft-session"])
+}
+
 func TestALoginThatWaitsForASecondFactorEndsWithItsProvider(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(w *waitingLogin, flow url.Values){
-		"nothing": func(*waitingLogin, url.Values) {},
-		"a logout": func(w *waitingLogin, _ url.Values) {
-			corp := w.providers["corp"]
-			m := &saml.LogoutRequest{ID: "_1", Issuer: corp.ID, Subject: saml.Name{Value: "ada"}, Now: time.Now().Unix()}
-			to, err := corp.RedirectURL("/saml/slo", "SAMLRequest", m, "r")
-			require.NoError(t, err)
-			w.newBrowser().Open(t, to)
-		},
+		"nothing":  func(*waitingLogin, url.Values) {},
+		"a logout": func(w *waitingLogin, _ url.Values) { w.signOutAtCorp(time.Now().Unix()) },
 		"a disabled provider": func(w *waitingLogin, _ url.Values) {
 			w.patch("identity-providers/corp", 200, `{"enabled":false}`)
 			w.patch("identity-providers/corp", 200, `{"enabled":true}`)
