@@ -251,13 +251,19 @@ func TestAKeyManagerStaysGlobalWhileAnotherTenantHasAKeyAtIt(t *testing.T) {
 	f.patch("key-managers/world", 200, `{"global":false}`)
 }
 
+// hideWorldIn gives a tenant a key manager of its own with the global one's name.
+func (f *endingFixture) hideWorldIn(tenant string) {
+	own := testpeer.NewIssuer(f.t, "world", "none").KeyManager(object{"kind": "reference", "value": "own_"})
+	f.Await(201, "POST", "/t/"+tenant+"/admin/v1/key-managers", own)
+}
+
 func TestTheKeysAtAHiddenKeyManagerStayInHand(t *testing.T) {
 	t.Parallel()
 	f := newEndingFixture(t, object{"global": true})
 	acme := f.addTenant("acme")
 	app := apps + "/" + f.addKey(acme, "acme", "till", false)
 	m, _ := f.node.LocalView().KeyManager("acme", "world")
-	acme.Await(201, "POST", "/admin/v1/key-managers", testpeer.NewIssuer(t, "world", "none").KeyManager(object{"kind": "reference", "value": "own_"}))
+	f.hideWorldIn("acme")
 	acme.Await(201, "POST", "/admin/v1/scopes", object{"name": "pay", "assigned_only": true})
 	till, err := f.node.LocalView().Subscriber(state.ClientRef{Tenant: "acme", KeyManager: m.GetId(), ID: "till"})
 	require.NoError(t, err)
@@ -273,7 +279,7 @@ func TestATenantThatHidesAGlobalKeyManagerExchangesNoneOfItsTokens(t *testing.T)
 	exchange := agentExchangeForm(f.jwt(object{"aud": "sts", "scp": nil}), "subject_token_type", agentJWT)
 	gate := f.AsClient("gate", created.Field("client_secret"))
 	token := gate.Await(200, "POST", "/t/acme/oauth2/token", exchange).Field("access_token")
-	acme.Await(201, "POST", "/admin/v1/key-managers", testpeer.NewIssuer(t, "world", "none").KeyManager(object{"kind": "reference", "value": "own_"}))
+	f.hideWorldIn("acme")
 	gate.Expect(400, "POST", "/t/acme/oauth2/token", exchange)
 	f.awaitReason(gateway.Revoked, gateway.Request{Tenant: "acme", Token: token})
 }
