@@ -196,8 +196,9 @@ test('keys that all nodes share are rotated; one that leaked ends all sessions, 
     await row(name).getByRole('cell', { name: before + 1, exact: true }).waitFor()
   }
   for (const name of ['hash', 'gossip', 'gateway-gossip']) await rotate(name)
-  await row('hash').getByRole('button', { name: 'Rotate now' }).click()
-  assert.equal(await window.getByLabel('It has leaked').count(), 0) // who has it can do nothing with it
+  await row('gossip').getByRole('button', { name: 'Rotate now' }).click()
+  await window.getByRole('dialog').getByRole('button', { name: 'Rotate now' }).waitFor()
+  assert.equal(await window.getByLabel('It has leaked').count(), 0) // it has no emergency rotation
   await window.keyboard.press('Escape')
   await window.getByRole('dialog').waitFor({ state: 'detached' })
   await rotate('nonce', true)

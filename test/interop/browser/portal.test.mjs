@@ -474,6 +474,7 @@ test('an application is shared with a group of one’s own and gets attributes; 
   await theirs.getByLabel('Name of attribute 1').fill('')
   await theirs.getByLabel('Value of attribute 1').fill('')
   assert.deepEqual((await save(theirs)).attributes, { team: 'blue' })
+  await theirs.getByText('Saved.').waitFor() // the form begins anew
   await theirs.getByRole('combobox', { name: 'Shared with groups' }).press('Backspace')
   assert.equal((await save(theirs)).groups, undefined)
   await heading(theirs, 'Applications') // who leaves it so sees it no more
@@ -648,7 +649,7 @@ test('what a key manager was not told of is tried again or forgotten; one that i
   const dialog = window.getByRole('dialog')
   await dialog.getByLabel('Type slow to confirm').fill('slow')
   await dialog.getByRole('button', { name: 'Delete' }).click()
-  await dialog.getByText('application keys use this key manager').waitFor()
+  await dialog.getByText('of its clients use this key manager').waitFor()
   assert.equal(await dialog.getByText('?force').count(), 0)
   await dialog.getByRole('button', { name: 'Delete although it is in use' }).click()
   await heading(window, 'Key managers')
