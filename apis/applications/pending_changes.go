@@ -138,11 +138,11 @@ func (s *Service) do(ctx context.Context, v *state.View, e *state.PendingChange)
 func (s *Service) sendDeletion(ctx context.Context, v *state.View, k *state.ApplicationKey, secretWorked *bool) error {
 	_, connector, err := s.connectorFor(v, k)
 	if errors.Is(err, errNoManager) {
-		hidden := v.KeyManagerOfKey(k)
-		if hidden == nil { // it was deleted
+		m, ok := v.KeyManager(state.GlobalTenant, k.GetKeyManager()) // it may be only hidden, or no longer global
+		if !ok || m.GetId() != k.GetKeyManagerId() {
 			return nil
 		}
-		connector, err = s.cfg.Registry.ConnectorFor(v, hidden)
+		connector, err = s.cfg.Registry.ConnectorFor(v, m)
 	}
 	if err != nil {
 		return err

@@ -203,7 +203,7 @@ func (v *View) addEndingsOfKey(p *Principal, k *ApplicationKey, add func(Ending)
 	if !isElsewhere || !isOwn && !p.ByAdmin {
 		return
 	}
-	m := v.KeyManagerOfKey(k)
+	m := v.keyManagerOfKey(k)
 	if m == nil {
 		add(Ending{KeyManager: k.GetKeyManager(), Kind: "client", Target: k.GetConsumerKey(), Gap: GapManagerGone})
 		return
@@ -234,7 +234,7 @@ func (v *View) keyManagerIn(tenant string, m *KeyManager) *KeyManager {
 // ClientOfKey returns k's client as a tenant knows it. It reports false if there is none yet, or if the tenant does not trust its server.
 func (v *View) ClientOfKey(tenant string, k *ApplicationKey) (ClientRef, bool) {
 	client := k.ClientIn(tenant)
-	if m := v.KeyManagerOfKey(k); m != nil && client.KeyManager != 0 {
+	if m := v.keyManagerOfKey(k); m != nil && client.KeyManager != 0 {
 		if m = v.keyManagerIn(tenant, m); m == nil {
 			return client, false
 		}
@@ -243,8 +243,8 @@ func (v *View) ClientOfKey(tenant string, k *ApplicationKey) (ClientRef, bool) {
 	return client, client.ID != ""
 }
 
-// KeyManagerOfKey returns the key manager that holds k's client, or nil. The tenant may have hidden a global one since.
-func (v *View) KeyManagerOfKey(k *ApplicationKey) *KeyManager {
+// keyManagerOfKey returns the key manager that holds k's client, or nil. The tenant may have hidden a global one since.
+func (v *View) keyManagerOfKey(k *ApplicationKey) *KeyManager {
 	for _, owner := range [...]string{k.GetTenant(), GlobalTenant} {
 		m, ok := v.KeyManager(owner, k.GetKeyManager())
 		isUsable := owner == k.GetTenant() || m.GetGlobal()

@@ -103,10 +103,10 @@ func ProviderLink(id string) string { return SourceLink("", "provider", id) }
 func LogoutLink(provider, subject string) string { return SourceLink(provider, "logout", subject) }
 
 // HasSignedOut reports whether a SAML provider has sent a logout of the subject since an assertion, which may be nil
-// (SAML Core §3.7.3.1). Within one second, the order of their arrival decides.
+// (SAML Core §3.7.3.1). One that arrives after it may be dated up to a minute earlier, since the provider's machines can differ.
 func (v *View) HasSignedOut(tenant, provider, subject string, a *AssertionTime) bool {
 	logout, ok := v.Revocation(tenant, "", LinkKind, LogoutLink(provider, subject), 1)
-	cameLater := logout.IssuedBefore > a.GetIssuedAt() || logout.IssuedBefore == a.GetIssuedAt() && logout.Seq > a.GetHead()
+	cameLater := logout.IssuedBefore > a.GetIssuedAt() || logout.Seq > a.GetHead() && logout.IssuedBefore+60 >= a.GetIssuedAt()
 	return ok && a != nil && cameLater
 }
 

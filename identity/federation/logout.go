@@ -119,10 +119,15 @@ func (l *Broker) ParseLogoutRequest(
 	}
 	e.Matches = func(s *state.Session) bool {
 		isNamed := func(l *state.SAMLLogin) bool {
-			hasIndex := len(r.Sessions) == 0 || l.GetSession() == "" || slices.Contains(r.Sessions, l.GetSession())
-			return l.GetProvider() == provider.GetId() && l.GetSubject() == r.Subject.Value && hasIndex
+			if l.GetProvider() != provider.GetId() || l.GetSubject() != r.Subject.Value {
+				return false
+			}
+			if len(r.Sessions) == 0 || l.GetSession() == "" { // so only its time keeps a replay from ending a later login
+				return s.GetAuthTime() <= r.IssuedAt+providerClockSkew
+			}
+			return slices.Contains(r.Sessions, l.GetSession())
 		}
-		return s.GetAuthTime() <= r.IssuedAt+providerClockSkew && slices.ContainsFunc(s.LoginsAtProviders(), isNamed)
+		return slices.ContainsFunc(s.LoginsAtProviders(), isNamed)
 	}
 	e.waiting = &command.Revoke{
 		Tenant: tenant, TargetKind: state.LinkKind, Target: state.LogoutLink(provider.GetId(), r.Subject.Value),

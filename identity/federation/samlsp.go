@@ -125,6 +125,9 @@ func (l *Broker) FinishSAMLLogin(ctx context.Context, v *state.View, tenant, val
 	}
 	out.Session, out.Name = a.Login.Session, a.Subject.Format
 	out.Assertion = &state.AssertionTime{IssuedAt: a.IssuedAt, Head: v.Head()}
+	if v.HasSignedOut(tenant, p.GetId(), out.Subject, out.Assertion) { // before its roles and profile count
+		return nil, errLoginState
+	}
 	return out, nil
 }
 

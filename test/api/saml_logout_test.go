@@ -220,13 +220,14 @@ func TestAnAssertionFromBeforeALogoutStartsNoSession(t *testing.T) {
 	w.signOutAtCorp(time.Now().Unix() + 1)
 	w.SubmitForm(t, w.PostCrossSite(t, "/saml/acs", url.Values{"SAMLResponse": {held}, "RelayState": {id}}))
 	assert.Empty(t, w.Cookies["keyraft-session"])
+	assert.NotContains(t, w.Await(200, "GET", "/admin/v1/users", nil).Body, "corp/ada")
 }
 
 func TestALoginThatWaitsForASecondFactorEndsWithItsProvider(t *testing.T) {
 	t.Parallel()
 	for name, end := range map[string]func(w *waitingLogin, flow url.Values){
 		"nothing":  func(*waitingLogin, url.Values) {},
-		"a logout": func(w *waitingLogin, _ url.Values) { w.signOutAtCorp(time.Now().Unix()) },
+		"a logout": func(w *waitingLogin, _ url.Values) { w.signOutAtCorp(time.Now().Unix() - 3) },
 		"a disabled provider": func(w *waitingLogin, _ url.Values) {
 			w.patch("identity-providers/corp", 200, `{"enabled":false}`)
 			w.patch("identity-providers/corp", 200, `{"enabled":true}`)
@@ -285,7 +286,7 @@ func TestAProviderOfSAMLEndsLogins(t *testing.T) {
 	end(corp, &saml.LogoutRequest{Subject: ada, Session: "another"})
 	end(corp, &saml.LogoutRequest{Subject: ada, Now: time.Now().Unix() - 200}) // issued before this login
 	require.True(t, signedIn(), "a logout that is not about it has ended the session")
-	p := end(corp, &saml.LogoutRequest{Subject: ada, Session: "s"})
+	p := end(corp, &saml.LogoutRequest{Subject: ada, Session: "s", Now: time.Now().Unix() - 90}) // its clock is behind
 	require.NotEmpty(t, p.Forms, "the provider is answered %d %s", p.Status, p.Text)
 	assert.Equal(t, corp.ID+"/slo", p.Forms[0].Action)
 	assert.Contains(t, responseIn(t, p), "status:Success")
