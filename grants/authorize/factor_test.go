@@ -149,7 +149,8 @@ func TestFirstFactorEndsWithTheLoginAtItsProvider(t *testing.T) {
 	w := newTestEnv(t)
 	r := w.svc.Engine.NewPageRequest(w.FSM.View(), "default", "/account", -1)
 	isThere := func() bool { return must(w.svc.Engine.FirstFactorUser(w.FSM.View(), r))(t) != nil }
-	w.MustPropose(t, &command.PutProviderLogin{Login: &state.ProviderLogin{Tenant: "default", User: "u1", Id: "l1", Provider: "corp", Subject: "a"}})
+	login := &state.ProviderLogin{Tenant: "default", User: "u1", Id: "l1", Provider: "corp", Subject: "a"}
+	w.MustPropose(t, &command.PutProviderLogin{Login: login})
 	r.ProviderLogin, r.ProviderEnds = "l1", w.Now().Unix()+60
 	w.svc.Engine.RecordFirstFactor(w.FSM.View(), r, w.who.User, []string{"ext"})
 	assert.True(t, isThere())
