@@ -57,8 +57,7 @@ func (s step) putSession(c *command.PutSession) (command.Result, error) {
 		return reject(command.NotFound)
 	case tenant.GetDisabled() || user.GetDisabled() || s.hasEnded(user, next.GetIdentityProvider()):
 		return reject(command.Disabled)
-	case user.GetGeneration() != c.GetUserGeneration(),
-		s.HasSignedOut(next.GetTenant(), next.GetIdentityProvider(), next.GetProviderSubject(), c.GetAssertion()):
+	case user.GetGeneration() != c.GetUserGeneration(), s.HasSignedOut(next.GetTenant(), c.GetPending()):
 		return reject(command.Stale)
 	case c.GetExpect() == 0 && old != nil:
 		return reject(command.Exists)

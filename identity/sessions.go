@@ -55,7 +55,7 @@ type Authentication struct {
 	Provider, ProviderSubject, ProviderSession, ProviderName string
 	ProviderLogin                                            string // ID of the state.ProviderLogin
 
-	Assertion *state.AssertionTime // of a SAML provider
+	Pending *state.PendingLogin // of a login at a provider
 }
 
 // authTime returns when the user authenticated, never later than now.

@@ -39,7 +39,7 @@ func (s *Sessions) storeLogin(
 	row.UserAgent = a.UserAgent
 	row.Address = a.Address
 	a.recordProvider(row)
-	put := &command.PutSession{Session: row, Expect: row.GetGeneration(), UserGeneration: user.GetGeneration(), Assertion: a.Assertion}
+	put := &command.PutSession{Session: row, Expect: row.GetGeneration(), UserGeneration: user.GetGeneration(), Pending: a.Pending}
 	result, err := s.cfg.Propose(ctx, put)
 	if err != nil {
 		return BrowserSession{}, fmt.Errorf("%s: %w", action, err)

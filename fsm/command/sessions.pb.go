@@ -30,7 +30,7 @@ type PutSession struct {
 	Session        *state.Session         `protobuf:"bytes,1,opt,name=session,proto3" json:"session,omitempty"`
 	Expect         uint64                 `protobuf:"varint,2,opt,name=expect,proto3" json:"expect,omitempty"`                                       // generation of the session to replace; 0: create
 	UserGeneration uint64                 `protobuf:"varint,3,opt,name=user_generation,json=userGeneration,proto3" json:"user_generation,omitempty"` // generation of the user who authenticated
-	Assertion      *state.AssertionTime   `protobuf:"bytes,4,opt,name=assertion,proto3" json:"assertion,omitempty"`                                  // of a SAML login that starts or renews the session
+	Pending        *state.PendingLogin    `protobuf:"bytes,4,opt,name=pending,proto3" json:"pending,omitempty"`                                      // the login at a provider that starts or renews the session
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -86,9 +86,9 @@ func (x *PutSession) GetUserGeneration() uint64 {
 	return 0
 }
 
-func (x *PutSession) GetAssertion() *state.AssertionTime {
+func (x *PutSession) GetPending() *state.PendingLogin {
 	if x != nil {
-		return x.Assertion
+		return x.Pending
 	}
 	return nil
 }
@@ -585,13 +585,13 @@ var File_fsm_command_sessions_proto protoreflect.FileDescriptor
 
 const file_fsm_command_sessions_proto_rawDesc = "" +
 	"\n" +
-	"\x1afsm/command/sessions.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x18fsm/state/identity.proto\"\xc7\x01\n" +
+	"\x1afsm/command/sessions.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x18fsm/state/identity.proto\"\xc2\x01\n" +
 	"\n" +
 	"PutSession\x123\n" +
 	"\asession\x18\x01 \x01(\v2\x19.keyraft.state.v1.SessionR\asession\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x12'\n" +
-	"\x0fuser_generation\x18\x03 \x01(\x04R\x0euserGeneration\x12=\n" +
-	"\tassertion\x18\x04 \x01(\v2\x1f.keyraft.state.v1.AssertionTimeR\tassertion:\x04\x88\xb5\x183\":\n" +
+	"\x0fuser_generation\x18\x03 \x01(\x04R\x0euserGeneration\x128\n" +
+	"\apending\x18\x04 \x01(\v2\x1e.keyraft.state.v1.PendingLoginR\apending:\x04\x88\xb5\x183\":\n" +
 	"\n" +
 	"EndSession\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
@@ -655,14 +655,14 @@ var file_fsm_command_sessions_proto_goTypes = []any{
 	(*DeleteCredential)(nil),         // 6: keyraft.command.v1.DeleteCredential
 	(*UseCredential)(nil),            // 7: keyraft.command.v1.UseCredential
 	(*state.Session)(nil),            // 8: keyraft.state.v1.Session
-	(*state.AssertionTime)(nil),      // 9: keyraft.state.v1.AssertionTime
+	(*state.PendingLogin)(nil),       // 9: keyraft.state.v1.PendingLogin
 	(*state.SessionApplication)(nil), // 10: keyraft.state.v1.SessionApplication
 	(*state.Consent)(nil),            // 11: keyraft.state.v1.Consent
 	(*state.Credential)(nil),         // 12: keyraft.state.v1.Credential
 }
 var file_fsm_command_sessions_proto_depIdxs = []int32{
 	8,  // 0: keyraft.command.v1.PutSession.session:type_name -> keyraft.state.v1.Session
-	9,  // 1: keyraft.command.v1.PutSession.assertion:type_name -> keyraft.state.v1.AssertionTime
+	9,  // 1: keyraft.command.v1.PutSession.pending:type_name -> keyraft.state.v1.PendingLogin
 	10, // 2: keyraft.command.v1.JoinSession.application:type_name -> keyraft.state.v1.SessionApplication
 	11, // 3: keyraft.command.v1.PutConsent.consent:type_name -> keyraft.state.v1.Consent
 	12, // 4: keyraft.command.v1.PutCredential.credential:type_name -> keyraft.state.v1.Credential

@@ -1376,14 +1376,14 @@ type AuthorizationRequest struct {
 	Shown           []byte   `protobuf:"bytes,40,opt,name=shown,proto3" json:"shown,omitempty"`                                             // digest of the approval page's content and of the user who saw it
 	ConsentedAt     int64    `protobuf:"varint,41,opt,name=consented_at,json=consentedAt,proto3" json:"consented_at,omitempty"`             // milliseconds: when the user consented in this flow; 0: not yet
 	// A login at a provider.
-	Provider        string         `protobuf:"bytes,42,opt,name=provider,proto3" json:"provider,omitempty"`                                      // id of the identity provider that authenticated the user in this flow
-	ProviderLogin   string         `protobuf:"bytes,43,opt,name=provider_login,json=providerLogin,proto3" json:"provider_login,omitempty"`       // id of the ProviderLogin
-	ProviderSubject string         `protobuf:"bytes,44,opt,name=provider_subject,json=providerSubject,proto3" json:"provider_subject,omitempty"` // see Session for the three provider_ fields
-	ProviderSession string         `protobuf:"bytes,45,opt,name=provider_session,json=providerSession,proto3" json:"provider_session,omitempty"`
-	ProviderName    string         `protobuf:"bytes,46,opt,name=provider_name,json=providerName,proto3" json:"provider_name,omitempty"`
-	ProviderEnds    int64          `protobuf:"varint,47,opt,name=provider_ends,json=providerEnds,proto3" json:"provider_ends,omitempty"`            // seconds: when the provider wants the session to end; 0: it does not say
-	Assertion       *AssertionTime `protobuf:"bytes,49,opt,name=assertion,proto3" json:"assertion,omitempty"`                                       // for SAML
-	FirstFactorHead uint64         `protobuf:"varint,48,opt,name=first_factor_head,json=firstFactorHead,proto3" json:"first_factor_head,omitempty"` // head of the event log at the time of the first factor
+	Provider        string        `protobuf:"bytes,42,opt,name=provider,proto3" json:"provider,omitempty"`                                      // id of the identity provider that authenticated the user in this flow
+	ProviderLogin   string        `protobuf:"bytes,43,opt,name=provider_login,json=providerLogin,proto3" json:"provider_login,omitempty"`       // id of the ProviderLogin
+	ProviderSubject string        `protobuf:"bytes,44,opt,name=provider_subject,json=providerSubject,proto3" json:"provider_subject,omitempty"` // see Session for the three provider_ fields
+	ProviderSession string        `protobuf:"bytes,45,opt,name=provider_session,json=providerSession,proto3" json:"provider_session,omitempty"`
+	ProviderName    string        `protobuf:"bytes,46,opt,name=provider_name,json=providerName,proto3" json:"provider_name,omitempty"`
+	ProviderEnds    int64         `protobuf:"varint,47,opt,name=provider_ends,json=providerEnds,proto3" json:"provider_ends,omitempty"` // seconds: when the provider wants the session to end; 0: it does not say
+	Pending         *PendingLogin `protobuf:"bytes,49,opt,name=pending,proto3" json:"pending,omitempty"`
+	FirstFactorHead uint64        `protobuf:"varint,48,opt,name=first_factor_head,json=firstFactorHead,proto3" json:"first_factor_head,omitempty"` // head of the event log at the time of the first factor
 	unknownFields   protoimpl.UnknownFields
 	sizeCache       protoimpl.SizeCache
 }
@@ -1747,9 +1747,9 @@ func (x *AuthorizationRequest) GetProviderEnds() int64 {
 	return 0
 }
 
-func (x *AuthorizationRequest) GetAssertion() *AssertionTime {
+func (x *AuthorizationRequest) GetPending() *PendingLogin {
 	if x != nil {
-		return x.Assertion
+		return x.Pending
 	}
 	return nil
 }
@@ -2048,7 +2048,7 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"\fbound_claims\x18\x02 \x03(\v2\x1c.keyraft.state.v1.BoundClaimR\vboundClaims\"<\n" +
 	"\fClaimMapping\x12\x16\n" +
 	"\x06remote\x18\x01 \x01(\tR\x06remote\x12\x14\n" +
-	"\x05local\x18\x02 \x01(\tR\x05local\"\x8b\f\n" +
+	"\x05local\x18\x02 \x01(\tR\x05local\"\x86\f\n" +
 	"\x14AuthorizationRequest\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1b\n" +
@@ -2102,8 +2102,8 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"\x10provider_subject\x18, \x01(\tR\x0fproviderSubject\x12)\n" +
 	"\x10provider_session\x18- \x01(\tR\x0fproviderSession\x12#\n" +
 	"\rprovider_name\x18. \x01(\tR\fproviderName\x12#\n" +
-	"\rprovider_ends\x18/ \x01(\x03R\fproviderEnds\x12=\n" +
-	"\tassertion\x181 \x01(\v2\x1f.keyraft.state.v1.AssertionTimeR\tassertion\x12*\n" +
+	"\rprovider_ends\x18/ \x01(\x03R\fproviderEnds\x128\n" +
+	"\apending\x181 \x01(\v2\x1e.keyraft.state.v1.PendingLoginR\apending\x12*\n" +
 	"\x11first_factor_head\x180 \x01(\x04R\x0ffirstFactorHead\"\xe8\x02\n" +
 	"\x11AuthorizationCode\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12E\n" +
@@ -2147,7 +2147,7 @@ var file_fsm_state_grants_proto_goTypes = []any{
 	(*Client)(nil),               // 11: keyraft.state.v1.Client
 	(*ServerTLS)(nil),            // 12: keyraft.state.v1.ServerTLS
 	(*BoundClaim)(nil),           // 13: keyraft.state.v1.BoundClaim
-	(*AssertionTime)(nil),        // 14: keyraft.state.v1.AssertionTime
+	(*PendingLogin)(nil),         // 14: keyraft.state.v1.PendingLogin
 }
 var file_fsm_state_grants_proto_depIdxs = []int32{
 	10, // 0: keyraft.state.v1.Authorization.attributes:type_name -> keyraft.state.v1.Attribute
@@ -2162,7 +2162,7 @@ var file_fsm_state_grants_proto_depIdxs = []int32{
 	6,  // 9: keyraft.state.v1.TrustedIssuer.client_mapping:type_name -> keyraft.state.v1.ClientRule
 	13, // 10: keyraft.state.v1.ClientRule.bound_claims:type_name -> keyraft.state.v1.BoundClaim
 	11, // 11: keyraft.state.v1.AuthorizationRequest.unstored_client:type_name -> keyraft.state.v1.Client
-	14, // 12: keyraft.state.v1.AuthorizationRequest.assertion:type_name -> keyraft.state.v1.AssertionTime
+	14, // 12: keyraft.state.v1.AuthorizationRequest.pending:type_name -> keyraft.state.v1.PendingLogin
 	0,  // 13: keyraft.state.v1.AuthorizationCode.authorization:type_name -> keyraft.state.v1.Authorization
 	14, // [14:14] is the sub-list for method output_type
 	14, // [14:14] is the sub-list for method input_type

@@ -886,29 +886,30 @@ func (x *Session) GetEarlierLogins() []*SAMLLogin {
 	return nil
 }
 
-// AssertionTime tells whether a SAML provider's logout came after one of its assertions.
-type AssertionTime struct {
+// PendingLogin says which logouts end a login at a provider that has no session here yet.
+type PendingLogin struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	IssuedAt      int64                  `protobuf:"varint,1,opt,name=issued_at,json=issuedAt,proto3" json:"issued_at,omitempty"` // seconds by the provider's clock
-	Head          uint64                 `protobuf:"varint,2,opt,name=head,proto3" json:"head,omitempty"`                         // of the event log when it arrived
+	Links         []string               `protobuf:"bytes,1,rep,name=links,proto3" json:"links,omitempty"`                        // the LogoutLink of each of its names
+	Head          uint64                 `protobuf:"varint,2,opt,name=head,proto3" json:"head,omitempty"`                         // of the event log when it began
+	IssuedAt      int64                  `protobuf:"varint,3,opt,name=issued_at,json=issuedAt,proto3" json:"issued_at,omitempty"` // seconds by the provider's clock; an earlier logout spares it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
-func (x *AssertionTime) Reset() {
-	*x = AssertionTime{}
+func (x *PendingLogin) Reset() {
+	*x = PendingLogin{}
 	mi := &file_fsm_state_identity_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
 
-func (x *AssertionTime) String() string {
+func (x *PendingLogin) String() string {
 	return protoimpl.X.MessageStringOf(x)
 }
 
-func (*AssertionTime) ProtoMessage() {}
+func (*PendingLogin) ProtoMessage() {}
 
-func (x *AssertionTime) ProtoReflect() protoreflect.Message {
+func (x *PendingLogin) ProtoReflect() protoreflect.Message {
 	mi := &file_fsm_state_identity_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
@@ -920,21 +921,28 @@ func (x *AssertionTime) ProtoReflect() protoreflect.Message {
 	return mi.MessageOf(x)
 }
 
-// Deprecated: Use AssertionTime.ProtoReflect.Descriptor instead.
-func (*AssertionTime) Descriptor() ([]byte, []int) {
+// Deprecated: Use PendingLogin.ProtoReflect.Descriptor instead.
+func (*PendingLogin) Descriptor() ([]byte, []int) {
 	return file_fsm_state_identity_proto_rawDescGZIP(), []int{6}
 }
 
-func (x *AssertionTime) GetIssuedAt() int64 {
+func (x *PendingLogin) GetLinks() []string {
 	if x != nil {
-		return x.IssuedAt
+		return x.Links
+	}
+	return nil
+}
+
+func (x *PendingLogin) GetHead() uint64 {
+	if x != nil {
+		return x.Head
 	}
 	return 0
 }
 
-func (x *AssertionTime) GetHead() uint64 {
+func (x *PendingLogin) GetIssuedAt() int64 {
 	if x != nil {
-		return x.Head
+		return x.IssuedAt
 	}
 	return 0
 }
@@ -1746,10 +1754,11 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\n" +
 	"generation\x18\x14 \x01(\x04R\n" +
 	"generation\x12B\n" +
-	"\x0eearlier_logins\x18\x15 \x03(\v2\x1b.keyraft.state.v1.SAMLLoginR\rearlierLogins\"@\n" +
-	"\rAssertionTime\x12\x1b\n" +
-	"\tissued_at\x18\x01 \x01(\x03R\bissuedAt\x12\x12\n" +
-	"\x04head\x18\x02 \x01(\x04R\x04head\"[\n" +
+	"\x0eearlier_logins\x18\x15 \x03(\v2\x1b.keyraft.state.v1.SAMLLoginR\rearlierLogins\"U\n" +
+	"\fPendingLogin\x12\x14\n" +
+	"\x05links\x18\x01 \x03(\tR\x05links\x12\x12\n" +
+	"\x04head\x18\x02 \x01(\x04R\x04head\x12\x1b\n" +
+	"\tissued_at\x18\x03 \x01(\x03R\bissuedAt\"[\n" +
 	"\tSAMLLogin\x12\x1a\n" +
 	"\bprovider\x18\x01 \x01(\tR\bprovider\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x18\n" +
@@ -1848,7 +1857,7 @@ var file_fsm_state_identity_proto_goTypes = []any{
 	(*Attempts)(nil),           // 3: keyraft.state.v1.Attempts
 	(*Credential)(nil),         // 4: keyraft.state.v1.Credential
 	(*Session)(nil),            // 5: keyraft.state.v1.Session
-	(*AssertionTime)(nil),      // 6: keyraft.state.v1.AssertionTime
+	(*PendingLogin)(nil),       // 6: keyraft.state.v1.PendingLogin
 	(*SAMLLogin)(nil),          // 7: keyraft.state.v1.SAMLLogin
 	(*SessionApplication)(nil), // 8: keyraft.state.v1.SessionApplication
 	(*Consent)(nil),            // 9: keyraft.state.v1.Consent

@@ -98,16 +98,18 @@ func (v *View) HaveLoginsEnded(user *User, head uint64) bool {
 // ProviderLink returns the link to an identity provider, a directory or a realm.
 func ProviderLink(id string) string { return SourceLink("", "provider", id) }
 
-// LogoutLink returns the target under which a SAML provider's logout of a subject is recorded. No token carries it. Its
-// issued_before is the time of the logout by the provider's clock.
-func LogoutLink(provider, subject string) string { return SourceLink(provider, "logout", subject) }
+// LogoutLink returns the target under which a provider's logout is recorded for the logins that are under way. kind is
+// NameSubject, NameSession or NameEmail. No token carries it.
+func LogoutLink(provider, kind, name string) string {
+	return SourceLink(provider, "logout of "+kind, name)
+}
 
-// HasSignedOut reports whether a SAML provider has sent a logout of the subject since an assertion, which may be nil
-// (SAML Core §3.7.3.1). One that arrives after it may be dated up to a minute earlier, since the provider's machines can differ.
-func (v *View) HasSignedOut(tenant, provider, subject string, a *AssertionTime) bool {
-	logout, ok := v.Revocation(tenant, "", LinkKind, LogoutLink(provider, subject), 1)
-	cameLater := logout.IssuedBefore > a.GetIssuedAt() || logout.Seq > a.GetHead() && logout.IssuedBefore+60 >= a.GetIssuedAt()
-	return ok && a != nil && cameLater
+// HasSignedOut reports whether the provider has sent a logout since a login began (SAML Core §3.7.3.1). l may be nil.
+func (v *View) HasSignedOut(tenant string, l *PendingLogin) bool {
+	return slices.ContainsFunc(l.GetLinks(), func(link string) bool {
+		_, revoked := v.IsRevoked(tenant, "", LinkKind, link, l.GetHead(), l.GetIssuedAt())
+		return revoked
+	})
 }
 
 // ServiceProviderLink returns the link of the tokens that were issued for the assertions of a SAML application.

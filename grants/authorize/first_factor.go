@@ -24,7 +24,7 @@ func (e *Engine) RecordFirstFactor(v *state.View, r *state.AuthorizationRequest,
 // its place, or one user's proof could go on with the provider of another's.
 func ForgetFirstFactor(r *state.AuthorizationRequest) {
 	r.Amr, r.Vouched, r.ProvedAt = nil, false, 0
-	r.Provider, r.ProviderLogin, r.ProviderEnds, r.Assertion = "", "", 0, nil
+	r.Provider, r.ProviderLogin, r.ProviderEnds, r.Pending = "", "", 0, nil
 	r.ProviderSubject, r.ProviderSession, r.ProviderName = "", "", ""
 }
 
@@ -56,7 +56,7 @@ func (e *Engine) hasEndedAtSource(v *state.View, r *state.AuthorizationRequest, 
 	tenant, origin := r.GetTenant(), &state.Origin{Store: v.MasterOf(user), Provider: r.GetProvider()}
 	switch {
 	case v.HasEnded(tenant, origin, r.GetFirstFactorHead()),
-		v.HasSignedOut(tenant, r.GetProvider(), r.GetProviderSubject(), r.GetAssertion()),
+		v.HasSignedOut(tenant, r.GetPending()),
 		r.GetProviderEnds() != 0 && r.GetProviderEnds() <= e.nowUnix(v):
 		return true, nil
 	case r.GetProviderLogin() == "":

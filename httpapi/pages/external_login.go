@@ -192,7 +192,7 @@ func (x *pageRequest) finishExternalLogin(cookie string, a *federation.ExternalL
 	r.ProviderName = a.Name
 	r.ProviderLogin = login
 	r.ProviderEnds = a.Ends
-	r.Assertion = a.Assertion
+	r.Pending = a.Pending
 	if a.AuthTime == 0 && !x.p.Engine.AcceptsAuthTime(x.view, r, 0, false) {
 		x.p.Federation.ReportMissingAuthTime(a)
 	}

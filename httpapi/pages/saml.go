@@ -194,7 +194,7 @@ func (p *pages) samlLogout(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(p.Federation.EndWaitingLogins(x.ctx, e), x.renewView()); err != nil { // to see every session that was in time
+	if err := cmp.Or(p.Federation.EndPendingLogins(x.ctx, e), x.renewView()); err != nil { // to see every session that was in time
 		return err
 	}
 	notified := true

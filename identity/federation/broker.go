@@ -145,6 +145,7 @@ type loginState struct {
 	Flow     string `json:"f"`           // the flow to resume afterwards, sealed separately
 	Link     string `json:"l,omitempty"` // see LoginOptions.Link
 	Ends     int64  `json:"e"`
+	Head     uint64 `json:"h,omitempty"` // of the event log at the start
 
 	provider *state.IdentityProvider // set by openLoginState; not sealed
 }
@@ -161,6 +162,7 @@ func (l *Broker) BeginLogin(ctx context.Context, v *state.View, tenant, provider
 	}
 	k := &loginState{
 		Tenant: tenant, Provider: p.GetId(), ID: "_" + randomToken(), Flow: flow, Link: opts.Link, Ends: l.nowSeconds(v) + providerTimeout,
+		Head: v.Head(),
 	}
 	begin := l.beginOIDCLogin
 	if p.GetKind() == KindSAML {
@@ -232,7 +234,7 @@ type ExternalLogin struct {
 	Fresh    bool   // the user authenticated after this login began
 	Ends     int64  // Unix seconds by the local clock: when the session must end; 0: the provider does not say
 
-	Assertion *state.AssertionTime // for SAML
+	Pending *state.PendingLogin
 
 	externalID string // permanent ID: Subject, or the value of subject_claim
 	claims     map[string]json.RawMessage

@@ -98,7 +98,12 @@ func (l *Logins) welcomeBack(ctx context.Context, v *state.View, a *ExternalLogi
 
 // Apply carries out a signal of the provider p. One that names nobody here is no error. After a failure, a second
 // call does the rest. v must be linearizable.
-func (l *Logins) Apply(ctx context.Context, v *state.View, p *state.IdentityProvider, s Signal) error {
+func (l *Logins) Apply(ctx context.Context, v *state.View, p *state.IdentityProvider, s Signal) (err error) {
+	if s.Effect != EnableAccount {
+		if v, err = l.recordLogout(ctx, p, s); err != nil {
+			return err
+		}
+	}
 	accounts, err := l.findAccounts(v, p, s)
 	if err == nil && len(accounts) == 0 && s.Email != "" { // its other names may be ones that no ID token has
 		accounts, err = l.findAccounts(v, p, Signal{Email: s.Email})

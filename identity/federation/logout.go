@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -47,18 +46,21 @@ type LogoutRequest struct {
 	User    *state.User
 	Matches func(*state.Session) bool
 
-	waiting *command.Revoke // ends her logins that have no session yet
+	provider *state.IdentityProvider
+	signal   Signal
 }
 
-// maxWait is the longest that a login takes at the provider and then waits for a second factor, with a margin, in seconds.
-const maxWait = providerTimeout + 900
-
-// EndWaitingLogins ends the logins that a provider's logout request is about, but that have not got as far as a session.
-func (l *Broker) EndWaitingLogins(ctx context.Context, e *LogoutRequest) error {
-	if e.waiting == nil {
+// EndPendingLogins ends the logins that a provider's logout request is about, but that have no session yet. It sets e.User
+// afterwards, because her first login may just have created her.
+func (l *Broker) EndPendingLogins(ctx context.Context, e *LogoutRequest) error {
+	if e.provider == nil {
 		return nil
 	}
-	return l.cfg.Propose.Commit(ctx, e.waiting)
+	v, err := l.recordLogout(ctx, e.provider, e.signal)
+	if err == nil {
+		e.User, err = l.userBySubject(v, e.provider, e.signal.Subject)
+	}
+	return err
 }
 
 // ParseLogoutRequest verifies a signed SAML LogoutRequest from an application or provider. An application's
@@ -129,13 +131,9 @@ func (l *Broker) ParseLogoutRequest(
 		}
 		return slices.ContainsFunc(s.LoginsAtProviders(), isNamed)
 	}
-	e.waiting = &command.Revoke{
-		Tenant: tenant, TargetKind: state.LinkKind, Target: state.LogoutLink(provider.GetId(), r.Subject.Value),
-		IssuedBefore: r.IssuedAt, Signalled: true, ExpiresAt: now + maxWait,
-	}
+	e.provider, e.signal = provider, Signal{Subject: r.Subject.Value, At: r.IssuedAt}
 	e.Here = s != nil && e.Matches(s)
-	e.User, err = l.userBySubject(v, provider, r.Subject.Value)
-	return e, err
+	return e, nil
 }
 
 // matchesSession reports whether the SAML LogoutRequest r refers to session s. Its NameID, and its

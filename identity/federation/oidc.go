@@ -197,7 +197,7 @@ func (l *Broker) FinishOIDCLogin(ctx context.Context, v *state.View, tenant, val
 	if out.Hint, err = l.cfg.Seal(v, hintLabel(p), []byte(issued.ID)); err != nil {
 		return nil, err
 	}
-	return out, nil
+	return l.checkNotSignedOut(v, k, out, out.issuedAt)
 }
 
 // tokenResponse is the response of a provider's token endpoint.

@@ -124,11 +124,7 @@ func (l *Broker) FinishSAMLLogin(ctx context.Context, v *state.View, tenant, val
 		out.Ends = toLocalTime(a.Login.Ends, now, a.IssuedAt)
 	}
 	out.Session, out.Name = a.Login.Session, a.Subject.Format
-	out.Assertion = &state.AssertionTime{IssuedAt: a.IssuedAt, Head: v.Head()}
-	if v.HasSignedOut(tenant, p.GetId(), out.Subject, out.Assertion) { // before its roles and profile count
-		return nil, errLoginState
-	}
-	return out, nil
+	return l.checkNotSignedOut(v, k, out, a.IssuedAt-providerClockSkew) // the logout may come from another of its machines
 }
 
 func (l *Broker) open(

@@ -206,6 +206,9 @@ func WrapCommand(ctx context.Context, view func() *state.View, c command.Command
 // isRoutine reports whether c needs no audit row. That applies to steps of authentication, and to steps of a
 // tenant deletion that was audited when it began.
 func isRoutine(c command.Command) bool {
+	if r, ok := c.(*command.Revoke); ok && r.GetSignalled() && r.GetIssuer() == "" { // it ends only logins that are under way
+		return true
+	}
 	switch c.(type) {
 	case *command.RecordAttempt, *command.Consume, *command.ClaimSubject, *command.UseCredential, *command.PutSession, *command.EraseTenant,
 		*command.NoteKeySetUse:

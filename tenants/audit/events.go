@@ -142,7 +142,8 @@ func (r *Events) ObserveCommand(
 		e.Target = "client " + c.GetAuthorization().GetClientId()
 		e.Actor = cmp.Or(e.Actor, e.Target)
 	case *command.Revoke:
-		if origin.Actor != "" && !origin.Counted || result.Reject != command.Accepted {
+		hasRow := origin.Actor != "" && !origin.Counted
+		if hasRow || isRoutine(c) || result.Reject != command.Accepted {
 			return
 		}
 		e.Tenant = c.GetTenant()

@@ -217,7 +217,7 @@ func TestAnAssertionFromBeforeALogoutStartsNoSession(t *testing.T) {
 	w.create("identity-providers", object{"name": "corp", "kind": "saml", "metadata": corp.MetadataAsIDP(t), "provision": true})
 	id := w.Open(t, findLink(t, w.Open(t, "/account"), "provider=corp")).ExternalURL.Query().Get("RelayState")
 	held := corp.EncodeResponse(t, corp.NewGrant(w.issuer, id))
-	w.signOutAtCorp(time.Now().Unix() + 1)
+	w.signOutAtCorp(time.Now().Unix() - 3)
 	w.SubmitForm(t, w.PostCrossSite(t, "/saml/acs", url.Values{"SAMLResponse": {held}, "RelayState": {id}}))
 	assert.Empty(t, w.Cookies["keyraft-session"])
 	assert.NotContains(t, w.Await(200, "GET", "/admin/v1/users", nil).Body, "corp/ada")

@@ -155,6 +155,19 @@ func TestLogoutTokenWithSidAloneEndsThatSession(t *testing.T) {
 	f.expectLive(true, other)
 }
 
+func TestALogoutEndsALoginThatIsUnderWay(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, nil)
+	for sid, hasSession := range map[string]bool{"ended": false, "other": true} {
+		f.Browser = f.newBrowser()
+		asked := f.Open(t, findLink(t, f.Open(t, authorizePath()), "provider=corp")).ExternalURL.Query()
+		callback := f.corp.Authorize(asked, object{"sid": sid})
+		f.sendLogout(200, f.logoutToken("k1", object{"sid": "ended"}))
+		f.Open(t, callback)
+		assert.Equal(t, hasSession, f.Cookies["keyraft-session"] != "", sid)
+	}
+}
+
 func TestReplayedAndLateSignalsSpareLaterLogins(t *testing.T) {
 	t.Parallel()
 	f, now := newSignalFixture(t, nil), time.Now().Unix()
