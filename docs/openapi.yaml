@@ -12230,6 +12230,7 @@ components:
         shares: {description: 'Read-only. An update may repeat the value that a GET returns'}
         suspended: {description: 'Read-only. An update may repeat the value that a GET returns'}
         owner_name: {description: 'Read-only. An update may repeat the value that a GET returns'}
+        own: {description: 'Read-only. An update may repeat the value that a GET returns'}
         owner_tenant: {description: 'Read-only. An update may repeat the value that a GET returns'}
         share: {description: 'Read-only. An update may repeat the value that a GET returns'}
         offer: {description: 'Read-only. An update may repeat the value that a GET returns'}
@@ -12262,6 +12263,7 @@ components:
         shares: {type: array, items: {type: object, required: [tenant, state], properties: {tenant: {type: string}, state: {type: string, enum: [offered, active, ended]}}}}
         owner: {type: string, description: 'A user ID, or `client ` followed by a client ID. Omitted if the administrators own the application'}
         owner_name: {type: string, description: User name of the owner}
+        own: {type: boolean, description: 'The caller is the owner. Only the owner and administrators can rename an application'}
         enabled: {type: boolean, description: 'False if an administrator has disabled it, or if it has come back from a backup'}
         suspended: {type: boolean, description: 'It is disabled, or has no enabled owner and no group, so its clients get no tokens. Set `enabled`, `owner` or `groups`'}
         access_token_format: {type: string, enum: [jwt, opaque], description: Default token format for the application's keys at the built-in key manager}
@@ -12275,6 +12277,7 @@ components:
             scopes: {type: array, items: {type: string}}
             grant_types: {type: array, items: {type: string}}
             redirect_uris: {type: array, items: {type: string}}
+            waiting_keys: {type: array, items: {type: string}, description: 'Clients at global key managers that are new, or have new scopes. What is new counts only once you accept'}
         created_at: {type: integer, format: int64}
         updated_at: {type: integer, format: int64}
         generation: {type: integer, format: int64, description: The version number in the ETag}

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"errors"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -122,7 +123,23 @@ func (s step) storeApplication(old, next *state.Application) (command.Result, er
 	for i, client := range shared {
 		seq = max(seq, s.shareClient(client, next.GetId(), among[i], accepted))
 	}
-	return command.Result{Generation: s.index, Seq: seq}, nil
+	return command.Result{Generation: s.index, Seq: seq}, s.acceptGlobalKeys(next, accepted...)
+}
+
+// acceptGlobalKeys lets the application's keys at global key managers count in the tenants, as they are now.
+func (s step) acceptGlobalKeys(a *state.Application, tenants ...string) error {
+	if len(tenants) == 0 {
+		return nil
+	}
+	offer, err := state.OfferOf(s, a)
+	for _, old := range offer.Keys {
+		next := cloneOf(old)
+		for _, tenant := range tenants {
+			next.Accept(tenant)
+		}
+		s.PutApplicationKey(old, next)
+	}
+	return err
 }
 
 // residentClient returns the OAuth client that k refers to, if it exists and Keyraft itself hosts it.
@@ -198,7 +215,7 @@ func (s step) decideShare(c *command.DecideShare) (command.Result, error) {
 		return reject(command.NotReady) // the owner must offer an ended share again
 	}
 	if c.GetExpect() != 0 && old.GetShares()[i].GetState() != state.ShareEnded {
-		if _, generation, err := state.OfferOf(s, old); err != nil || generation != c.GetExpect() {
+		if offer, err := state.OfferOf(s, old); err != nil || offer.Generation != c.GetExpect() {
 			return command.Result{Reject: command.Stale}, err
 		}
 	}
@@ -209,7 +226,7 @@ func (s step) decideShare(c *command.DecideShare) (command.Result, error) {
 	if !isStored || c.GetState() != state.ShareActive {
 		return r, err
 	}
-	return r, s.acceptChanges(next, c.GetTenant())
+	return r, errors.Join(s.acceptChanges(next, c.GetTenant()), s.acceptGlobalKeys(next, c.GetTenant()))
 }
 
 // putPendingChange records the result of an attempt to send a queued client change to an external server.

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"errors"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -70,6 +71,12 @@ func (s step) putApplicationKey(c *command.PutApplicationKey) (command.Result, e
 		next.ClientName = old.GetClientName()
 		next.KeyType = old.GetKeyType()
 		next.KeyManager, next.KeyManagerId = old.GetKeyManager(), old.GetKeyManagerId()
+	}
+	next.Accepted = slices.Clone(old.GetAccepted())
+	if c.GetAccepted() && s.IsAtGlobalManager(next) {
+		for _, tenant := range application.ActiveShares() {
+			next.Accept(tenant)
+		}
 	}
 	s.PutApplicationKey(old, next)
 	s.setPendingUpdate(next, c.GetOwed())

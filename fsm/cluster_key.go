@@ -30,17 +30,23 @@ func (s step) rotateClusterKey(c *command.RotateClusterKey) (command.Result, err
 	if len(versions) >= maxKeyVersions {
 		return reject(command.NotReady)
 	}
-	for _, old := range versions {
-		if c.GetRetireOld() && old.GetStatus() != state.ClusterKeyRetired {
-			old = cloneOf(old)
-			old.Status = state.ClusterKeyRetired
-			s.PutClusterKey(old)
-		}
+	if c.GetRetireOld() {
+		s.setStatus(versions, state.ClusterKeyRetired)
 	}
 	s.PutClusterKey(&state.ClusterKey{
 		Name: k.GetName(), Version: k.GetVersion(), Sealed: k.GetSealed(), Status: state.ClusterKeyActive, CreatedAt: s.now,
 	})
 	return command.Result{Generation: s.index}, nil
+}
+
+func (s step) setStatus(keys []*state.ClusterKey, status string) {
+	for _, k := range keys {
+		if k.GetStatus() != status {
+			k = cloneOf(k)
+			k.Status = status
+			s.PutClusterKey(k)
+		}
+	}
 }
 
 // resealKeys replaces sealed values. It keeps generations and writes no event, because the keys stay the same. A key

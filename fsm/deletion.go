@@ -82,6 +82,10 @@ func (s step) describeHolder(record proto.Message, tenant, holder string) *state
 func (s step) describeDeletedClient(c *state.Client) *state.Deletion {
 	ref := state.ClientRef{Tenant: c.GetTenant(), ID: c.GetId()}
 	d := s.describeHolder(c, ref.Tenant, ref.Holder())
+	row, err := s.Subscriber(ref.Tenant, ref.Holder())
+	if s.Fail(err); row.GetSandbox() {
+		d.Parts = append(d.Parts, partOfSandbox)
+	}
 	if c.BelongsToApplication() {
 		all, err := s.SubscriptionsOf(ref.Tenant, subscription.OfApplication("", c.GetApplication()))
 		s.Fail(err)
@@ -155,6 +159,9 @@ func partOf(record proto.Message) uint64 {
 	}
 	return hashPart(record.ProtoReflect().Descriptor().Name(), firstText(record, "id"))
 }
+
+// partOfSandbox says that a client was a sandbox key.
+var partOfSandbox = hashPart("sandbox")
 
 // partOfFactors stands for the number of a user's second factors.
 func partOfFactors(credentials []*state.Credential) uint64 {

@@ -105,6 +105,11 @@ func (s step) redeemGrant(c *command.Redeem) (command.Result, error) {
 	if live, err := s.hasLiveSession(a, f.GetOffline()); err != nil || !live {
 		return command.Result{Reject: command.Stale}, err
 	}
+	if a.GetSector() != "" { // the loss of a role has ended only the tokens of those subjects that were on record
+		if _, hasLost := s.IsRevoked(a.GetTenant(), "", state.LinkKind, state.AnyNeed.LinkOf(a.GetUser()), c.GetDecided().GetHead(), 0); hasLost {
+			return reject(command.Stale)
+		}
+	}
 	if f != nil && s.hasExpired(f.GetExpiresAt()) {
 		return reject(command.AlreadyExpired)
 	}

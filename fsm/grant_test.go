@@ -187,3 +187,14 @@ func TestAFamilyLengthensItsClientsRevocations(t *testing.T) {
 	c, _ := n.View().Client("default", "app")
 	assert.GreaterOrEqual(t, c.GetLongestLifetime(), int64(90*86_400-1))
 }
+
+func TestAPairwiseGrantIsDecidedAgainIfItsUserHasLostARoleMeanwhile(t *testing.T) {
+	t.Parallel()
+	n, redeem := newNodeWithCode(t)
+	redeem.Authorization.User, redeem.Authorization.Sector, redeem.Authorization.Subject = "u1", "app.example", "pairwise"
+	redeem.Decided.Head = n.View().Head()
+	n.must(revocation(state.LinkKind, state.AnyNeed.LinkOf("u1"), 0, seconds(600)))
+	n.mustReject(redeem, command.Stale)
+	redeem.Decided.Head = n.View().Head()
+	n.must(redeem)
+}

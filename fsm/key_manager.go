@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bytes"
 	"cmp"
 	"slices"
 
@@ -119,16 +120,22 @@ func (s step) putKeyManager(c *command.PutKeyManager) (command.Result, error) {
 	if next.GetName() == state.ResidentKeyManager {
 		next.Id = 0 // the built-in key manager has ID 0, with or without a row
 	}
-	if old != nil && keySource(old) != keySource(next) {
+	if old != nil && !keepsKeySource(old, next) {
 		s.DeleteKeyManagerKeys(old) // keys from the old source are no longer trusted
 	}
 	s.PutKeyManager(old, next)
 	return command.Result{Generation: s.index, Seq: seq}, nil
 }
 
-// keySource returns the settings that determine where a key manager's signing keys come from.
-func keySource(m *state.KeyManager) [3]string {
-	return [3]string{m.GetCertificatesKind(), m.GetCertificates(), m.GetEndpoints().GetJwks()}
+// keepsKeySource reports whether next would accept the signing keys that were fetched with the settings of old.
+func keepsKeySource(old, next *state.KeyManager) bool {
+	source := func(m *state.KeyManager) [3]string {
+		return [3]string{m.GetCertificatesKind(), m.GetCertificates(), m.GetEndpoints().GetJwks()}
+	}
+	isGone := func(ca []byte) bool {
+		return !slices.ContainsFunc(next.GetTls().GetCaCertificates(), func(kept []byte) bool { return bytes.Equal(kept, ca) })
+	}
+	return source(old) == source(next) && !slices.ContainsFunc(old.GetTls().GetCaCertificates(), isGone)
 }
 
 // ownKeyManager returns the tenant's own key manager with this name, or nil. It ignores inherited global key
@@ -182,7 +189,7 @@ func (s step) deleteKeyManager(c *command.DeleteKeyManager) (command.Result, err
 }
 
 // putKeyManagerKeys stores the fetched signing keys of a key manager. It returns Stale if the key manager was
-// recreated since the fetch.
+// changed since the fetch began.
 func (s step) putKeyManagerKeys(c *command.PutKeyManagerKeys) (command.Result, error) {
 	next := c.GetKeys()
 	if !fitsKey(next.GetTenant(), next.GetName()) || len(next.GetJwks()) > maxKeyManagerKeys {
@@ -192,7 +199,7 @@ func (s step) putKeyManagerKeys(c *command.PutKeyManagerKeys) (command.Result, e
 	switch {
 	case m == nil:
 		return reject(command.NotFound)
-	case m.GetId() != next.GetId():
+	case m.GetId() != next.GetId(), c.GetExpect() != 0 && c.GetExpect() != m.GetGeneration():
 		return reject(command.Stale)
 	}
 	next.FetchedAt = s.now

@@ -194,3 +194,19 @@ func TestInvalidKeyManagersAreRejected(t *testing.T) {
 	elsewhere.Tenant = "nowhere"
 	n.mustReject(&command.PutKeyManager{KeyManager: elsewhere}, command.NotFound)
 }
+
+func TestKeysThatWereFetchedWithOlderSettingsAreRefused(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	first := n.must(&command.PutKeyManager{KeyManager: keyManager("corp")}).Generation
+	m := keyManager("corp")
+	m.Certificates, m.Tls = "https://new.example/keys", &state.ServerTLS{CaCertificates: [][]byte{{1}}}
+	second := n.must(&command.PutKeyManager{KeyManager: cloneOf(m), Expect: first}).Generation
+	keys := &state.KeyManagerKeys{Tenant: "default", Name: "corp", Id: first, Jwks: []byte(`{"keys":[]}`)}
+	n.mustReject(&command.PutKeyManagerKeys{Keys: keys, Expect: first}, command.Stale)
+	n.must(&command.PutKeyManagerKeys{Keys: keys, Expect: second})
+	m.Tls = nil
+	n.must(&command.PutKeyManager{KeyManager: m, Expect: second})
+	_, hasKeys := n.View().KeyManagerKeys("default", "corp")
+	assert.False(t, hasKeys, "the CA that vouched for them is gone")
+}

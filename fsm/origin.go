@@ -68,12 +68,9 @@ func (s step) hasEnded(user *state.User, signedInWith string) bool {
 // old if next is disabled, or is another provider under the same name.
 func (s step) providerReplaced(old, next provider) (r command.Result, err error) {
 	r.Generation = s.index
-	switch {
-	case old.GetId() == "" || old.GetDisabled():
-	case old.GetId() != next.GetId():
-		r.Seq, err = s.revokeProvider(old, state.LongestAccessLifetime)
-	case next.GetDisabled(): // sessions and refresh tokens must stay ended when it is enabled again
-		r.Seq, err = s.revokeProvider(old, longestOfLogins)
+	wasEnabled := old.GetId() != "" && !old.GetDisabled()
+	if wasEnabled && (old.GetId() != next.GetId() || next.GetDisabled()) {
+		r.Seq, err = s.revokeProvider(old)
 	}
 	return r, err
 }
@@ -83,8 +80,7 @@ func longestOfLogins(t *state.Tenant, c *state.Client) int64 {
 	return max(state.LongestLifetime(t, c), state.LongestAccessLifetime(t, c), t.LongestSessionLifetime())
 }
 
-// deleteProvider is deleteRecord for a provider, and ends what came from it. Sessions and refresh tokens need no
-// event, because only a restore uses its ID again.
+// deleteProvider is deleteRecord for a provider, and ends what came from it.
 func deleteProvider[P provider](s step, tenant, name string, expect uint64,
 	get func(tenant, name string) (P, bool), remove func(tenant, name string)) (command.Result, error) {
 	if !fitsKey(tenant, name) {
@@ -93,14 +89,14 @@ func deleteProvider[P provider](s step, tenant, name string, expect uint64,
 	old, _ := get(tenant, name)
 	r, err := deleteRecord(tenant, name, expect, get, remove)
 	if err == nil && r.Reject == command.Accepted {
-		r.Seq, err = s.revokeProvider(old, state.LongestAccessLifetime)
+		r.Seq, err = s.revokeProvider(old)
 	}
 	return r, err
 }
 
 // revokeProvider ends everything that came from p, which is disabled or deleted by now: the tokens and sessions
-// of its users, their agents and their API keys. lifetime says how long the event must last for a client.
-func (s step) revokeProvider(p provider, lifetime func(*state.Tenant, *state.Client) int64) (uint64, error) {
+// of its users, their agents and their API keys. They stay ended if p is enabled again or restored.
+func (s step) revokeProvider(p provider) (uint64, error) {
 	tenant := p.GetTenant()
 	if err := s.stopOrphanedAgents(tenant); err != nil {
 		return 0, err
@@ -115,7 +111,7 @@ func (s step) revokeProvider(p provider, lifetime func(*state.Tenant, *state.Cli
 	}
 	return s.recordRevocation(&state.Event{
 		Tenant: tenant, Kind: state.LinkKind, Target: state.ProviderLink(p.GetId()),
-		ExpiresAt: state.RevocationExpiry(s.now/1000, s.LongestOfClients(tenant, lifetime)),
+		ExpiresAt: state.RevocationExpiry(s.now/1000, s.LongestOfClients(tenant, longestOfLogins)),
 	}), nil
 }
 

@@ -44,6 +44,7 @@ func (s step) resetClock(c *command.ResetClock) (command.Result, error) {
 			Tenant: t.GetId(), Kind: "keymanager", Target: state.ResidentKeyManager,
 			ExpiresAt: state.RevocationExpiry(s.now/1000, s.LongestTenantLifetime(t.GetId())),
 		})
+		s.Fail(s.startReview(t.GetId())) // API keys would outlast that revocation
 	}
 	for _, t := range s.Tenants() {
 		for _, m := range s.KeyManagers(t.GetId()) {

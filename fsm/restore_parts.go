@@ -34,6 +34,10 @@ func (p *recordPlan) narrow(kind, id string, record proto.Message) *state.Deleti
 		switch {
 		case isAsDeleted(m, f, d):
 		case narrowField(m, f, d):
+			if hasLostAll := !m.Has(f) && d.Has(partOfField(f)); hasLostAll && allowsMoreIfEmpty(f) {
+				p.Fail(refuseRecord(RecordConflicts, "the %s %q had other %s when it was deleted than any in the backup; "+
+					"use a newer backup, or create it anew", kind, id, f.Name()))
+			}
 			narrowed = append(narrowed, string(f.Name()))
 		default:
 			others = append(others, string(f.Name()))
@@ -102,6 +106,10 @@ func narrowField(m protoreflect.Message, f protoreflect.FieldDescriptor, d *stat
 	}
 	m.Set(f, kept)
 	return true
+}
+
+func allowsMoreIfEmpty(f protoreflect.FieldDescriptor) bool {
+	return ruleOf(f) == takeOverlap && !strings.HasSuffix(string(f.Name()), "redirect_uris")
 }
 
 // provesIdentity reports whether a field vouches for its user or client, or lets somebody pass for them.
@@ -251,7 +259,10 @@ func (p *recordPlan) addSingleClient(c *state.Client) error {
 	newer, errNewer := p.running.ApplicationKeys(p.tenant, c.GetApplication())
 	p.Fail(errors.Join(errOlder, errNewer))
 	isItsKey := func(k *state.ApplicationKey) bool { return k.IsOwnClient(c.GetId()) }
+	isItsSandboxKey := func(k *state.ApplicationKey) bool { return isItsKey(k) && k.GetKeyType() == subscription.Sandbox }
 	switch at := slices.IndexFunc(older, isItsKey); {
+	case d != nil && d.Has(partOfSandbox) && !slices.ContainsFunc(slices.Concat(older, newer), isItsSandboxKey):
+		return refuseRecord(RecordConflicts, "the client became a sandbox key after the backup; use a newer backup, or create it anew")
 	case c.BelongsToApplication() && lookUp(p.rewrite, p.tenant, c.GetApplication(), p.running.Application) == nil:
 		return refuseRecord(RecordConflicts, "the client belongs to the application %s, which is deleted too; restore that first", c.GetApplication())
 	case at < 0 || slices.ContainsFunc(newer, isItsKey):

@@ -85,11 +85,11 @@ func (r *revival) reviveRecord() bool {
 	case c.ServiceProvider != nil:
 		return r.create(c.ServiceProvider, &command.PutServiceProvider{Provider: c.ServiceProvider})
 	case c.IdentityProvider != nil:
-		return r.reviveProvider(c.IdentityProvider, &command.PutIdentityProvider{Provider: c.IdentityProvider})
+		return r.create(c.IdentityProvider, &command.PutIdentityProvider{Provider: c.IdentityProvider})
 	case c.UserStore != nil:
-		return r.reviveProvider(c.UserStore, &command.PutUserStore{Store: c.UserStore})
+		return r.create(c.UserStore, &command.PutUserStore{Store: c.UserStore})
 	case c.KerberosRealm != nil:
-		return r.reviveProvider(c.KerberosRealm, &command.PutKerberosRealm{Realm: c.KerberosRealm})
+		return r.create(c.KerberosRealm, &command.PutKerberosRealm{Realm: c.KerberosRealm})
 	case len(c.Scopes) == 1:
 		return r.create(c.Scopes[0], &command.PutScope{Scope: c.Scopes[0]})
 	case len(c.Clients) == 1:
@@ -122,21 +122,6 @@ func (r *revival) note(record proto.Message, reason string) {
 		r.count++
 	}
 	r.report(record, reason)
-}
-
-// reviveProvider ends the sessions and refresh tokens that came from a provider, as disabling it does. Its deletion has
-// relied on the ID never being used again.
-func (r *revival) reviveProvider(p interface {
-	provider
-	proto.Message
-}, put command.Command,
-) bool {
-	if !r.create(p, put) {
-		return false
-	}
-	_, err := r.revokeProvider(p, longestOfLogins)
-	r.Fail(err)
-	return true
 }
 
 // reviveKeyManager gives a key manager its old ID, by which APIs and keys name it. Its earlier tokens are revoked,

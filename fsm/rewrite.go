@@ -247,17 +247,20 @@ func (r *rewrite) finishTenant(tenant string) error {
 		// Also revoke tokens from the second of the backup, because iat has no milliseconds.
 		DecidedAfter: r.header.Head, IssuedAfter: max(r.header.TakenAt/1000-1, 1),
 	}
+	mayHaveLeaked := !r.continues(tenant) && (r.isKnown || r.hasRevokedSigningKey(tenant))
+	if mayHaveLeaked { // no rotation has reached its keys while it was gone; the leader makes new ones
+		for _, k := range r.SigningKeys(tenant) {
+			r.DeleteSigningKey(tenant, k.GetId())
+		}
+		r.setStatus(r.ClusterKeys(state.SAMLKeyPrefix+tenant), statusRevoked)
+	}
 	switch {
-	case r.continues(tenant):
+	case !mayHaveLeaked:
 	case r.undoesRemoval(tenant, "") && !r.hasRevokedSigningKey(tenant):
 		// While the tenant was gone, it missed the revocations of shared clients and global key managers.
 		window.DecidedAfter = 0
 		window.IssuedAfter = 1
-	case r.isKnown, r.hasRevokedSigningKey(tenant):
-		// Which keys and tokens were revoked was erased with the tenant. The leader makes new keys.
-		for _, k := range r.SigningKeys(tenant) {
-			r.DeleteSigningKey(tenant, k.GetId())
-		}
+	default: // which tokens were revoked was erased with the tenant
 		if _, err := r.revokeAll(&state.Event{Tenant: tenant, Kind: "keymanager", Target: state.ResidentKeyManager, ExpiresAt: end}); err != nil {
 			return err
 		}
@@ -337,6 +340,10 @@ func (r *rewrite) keepCluster() error {
 		switch k.GetName() {
 		case "ca", "gossip", "gateway-gossip":
 			continue
+		}
+		hasLeaked := k.GetStatus() == state.ClusterKeyRetired || k.GetStatus() == statusRevoked
+		if hasLeaked && r.isKnown && !r.isOwnPast { // the other history has not seen the emergency
+			r.setStatus(r.backup.ClusterKeys(k.GetName()), k.GetStatus())
 		}
 		if !r.isOwnPast {
 			// Version numbers of two clusters collide. Renumber this cluster's keys as the newest, because

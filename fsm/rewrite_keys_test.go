@@ -55,6 +55,21 @@ func TestABackupOfADivergedHistoryNeedsAnExactRestore(t *testing.T) {
 	}
 }
 
+func TestABackupOfADivergedHistoryRevivesNoRetiredClusterKey(t *testing.T) {
+	t.Parallel()
+	source := newFilledNode(t)
+	monday := source.snapshot()
+	source.must(&command.PutClient{Client: client("later")})
+	n := newOtherCluster(t, "c2")
+	n.restoreWith(t, monday, exactly)
+	version := uint32(len(n.View().ClusterKeys("hash")) + 1)
+	n.must(&command.RotateClusterKey{RetireOld: true, Key: &state.ClusterKey{Name: "hash", Version: version, Sealed: []byte("new")}})
+	n.restoreWith(t, source.snapshot(), exactly)
+	for _, k := range n.View().ClusterKeys("hash") {
+		assert.Equal(t, string(k.GetSealed()) != "new", k.GetStatus() == state.ClusterKeyRetired, k.GetVersion())
+	}
+}
+
 func TestAnUnknownClustersBackupRevivesNoSigningKey(t *testing.T) {
 	t.Parallel()
 	n := newOtherCluster(t, "c3")
@@ -89,9 +104,7 @@ func TestTheSafetyBackupReturnsOnlyKeysThatTheRestoreRemoved(t *testing.T) {
 		n.must(revocation(c.kind, c.target, 0, seconds(600)))
 		n.passDays(c.days)
 		report := n.restoreWith(t, safety, exactly)
-		if _, got := n.View().SigningKey("acme", "k1"); got != (c.days < 7) {
-			t.Errorf("%v: the tenant has its signing key: %v, want %v", c, got, !got)
-		}
+		assert.Empty(t, n.View().SigningKeys("acme"), "no rotation could reach them meanwhile")
 		if !c.returns {
 			assertListed(t, report, "api key newer deleted")
 			continue

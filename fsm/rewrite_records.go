@@ -269,7 +269,7 @@ func (r *rewrite) keepFetchedKeys(tenant string) {
 		}
 		r.DeleteKeyManagerKeys(m)
 		running, _ := r.running.KeyManager(tenant, m.GetName())
-		if keys, ok := r.running.KeyManagerKeys(tenant, m.GetName()); ok && keys.GetId() == m.GetId() && keySource(running) == keySource(m) {
+		if keys, ok := r.running.KeyManagerKeys(tenant, m.GetName()); ok && keys.GetId() == m.GetId() && keepsKeySource(running, m) {
 			r.PutKeyManagerKeys(keys)
 		}
 	}
@@ -465,7 +465,8 @@ func (r *rewrite) mergeApplicationKey(backup, running *state.ApplicationKey) *st
 	if backup == nil && running.GetMapped() && lookUp(r, running.GetTenant(), running.GetApplication(), r.Application) != nil {
 		older, _ := r.backup.Client(running.GetTenant(), running.GetConsumerKey())
 		newer, _ := r.running.Client(running.GetTenant(), running.GetConsumerKey())
-		clientStays := running.GetKeyManagerId() != 0 || older != nil && older.GetCreatedAt() == newer.GetCreatedAt()
+		isSame := newer == nil || older.GetCreatedAt() == newer.GetCreatedAt() // a deleted one comes back
+		clientStays := running.GetKeyManagerId() != 0 || older != nil && isSame
 		if clientStays && r.hasKeyManager(running) {
 			return running
 		}

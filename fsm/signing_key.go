@@ -161,11 +161,7 @@ func (s step) replaceKeys(c *command.ReplaceKeys) (command.Result, error) {
 		}
 	}
 	// The rows stay, so that no version is used again and a restore cannot bring a key back.
-	for _, old := range s.ClusterKeys(state.SAMLKeyPrefix + tenant) {
-		old = cloneOf(old)
-		old.Status = statusRevoked
-		s.PutClusterKey(old)
-	}
+	s.setStatus(s.ClusterKeys(state.SAMLKeyPrefix+tenant), statusRevoked)
 	if k := c.GetSamlKey(); k != nil {
 		k.Status = statusActive
 		k.CreatedAt = max(k.GetCreatedAt(), s.now)

@@ -210,7 +210,8 @@ func (s step) describeClient(ref state.ClientRef) (*state.Subscriber, error) {
 	if ref.KeyManager == 0 {
 		return row, nil
 	}
-	row.Suspended = app.GetSuspended() && key.EndsWithSuspension()
+	isUnaccepted := app.GetTenant() != ref.Tenant && key.AcceptedIn(ref.Tenant) == nil
+	row.Suspended = isUnaccepted || app.GetSuspended() && key.EndsWithSuspension()
 	return row, s.limitScopes(row, app, key)
 }
 
@@ -244,8 +245,8 @@ func (s step) limitScopes(row *state.Subscriber, app *state.Application, key *st
 	// Its tokens for itself outlive a change of its grant types, so these do not tell that a token is a user's.
 	hasUsers := slices.ContainsFunc(key.GetGrantTypes(), func(grant string) bool { return grant != string(oauth.GrantClientCredentials) })
 	var names []string
-	if row.Limited = len(key.GetCheckedScopes()) > 0; row.GetLimited() {
-		names = s.WithIncluded(row.GetTenant(), key.GetCheckedScopes())
+	if names, row.Limited = key.ScopesIn(row.GetTenant()); row.GetLimited() {
+		names = s.WithIncluded(row.GetTenant(), names)
 	} else {
 		for _, scope := range s.Scopes(row.GetTenant()) {
 			names = append(names, scope.GetName())

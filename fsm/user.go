@@ -76,11 +76,7 @@ func (s step) putUser(c *command.PutUser) (command.Result, error) {
 		s.endFormerTokensOf(old, 0)
 		r.Seq = s.revokeSubjects(next.GetTenant(), subjects, until)
 	}
-	if next.GetDisabled() {
-		s.MarkScimLeaver(next)
-	} else {
-		s.UnmarkScimLeaver(next)
-	}
+	s.UpdateScimLeaver(old, next, next.GetDisabled())
 	s.PutUser(old, next)
 	return r, nil
 }
@@ -109,7 +105,7 @@ func (s step) deleteUser(c *command.DeleteUser) (command.Result, error) {
 		return command.Result{}, err
 	}
 	s.noteDeletion(c.GetTenant(), deletedUser, c.GetId(), s.describeUser(old))
-	s.MarkScimLeaver(old)
+	s.UpdateScimLeaver(old, old, true)
 	s.DeleteUser(old, subjects[1:])
 	if err := s.DeleteProviderRecords(c.GetTenant(), c.GetId()); err != nil {
 		return command.Result{}, err

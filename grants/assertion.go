@@ -35,8 +35,9 @@ type assertions struct {
 	ownIssuer    func(v *state.View, tenant string) (string, error)
 	onOpenIssuer func(tenant, issuer string) // optional; see Config.OnOpenIssuer
 
-	checkExternal func(v *state.View, tenant string, claims *verify.Claims, now int64) error // optional; see Config
-	readClaims    claimsReader                                                               // optional
+	checkExternal      func(v *state.View, tenant string, claims *verify.Claims, now int64) error // optional; see Config
+	introspectExternal func(ctx context.Context, v *state.View, tenant string, m *state.KeyManager, token string) (*verify.Claims, error)
+	readClaims         claimsReader // optional
 }
 
 func newAssertions(cfg *Config) *assertions {
@@ -45,7 +46,7 @@ func newAssertions(cfg *Config) *assertions {
 			Failed: cfg.KeysFailed, Skipped: cfg.KeySkipped, Now: cfg.Now, Archive: cfg.KeyArchive,
 		}},
 		now: cfg.Now, tokenPath: cfg.TokenPath, ownIssuer: cfg.Keys.Issuer, onOpenIssuer: cfg.OnOpenIssuer,
-		checkExternal: cfg.CheckExternal, readClaims: cfg.ReadExternal,
+		checkExternal: cfg.CheckExternal, readClaims: cfg.ReadExternal, introspectExternal: cfg.IntrospectExternal,
 		signatures: verify.NewSignatureCache(),
 	}
 }
@@ -58,6 +59,8 @@ type assertion struct {
 	issuedAt int64                      // Unix seconds; 0 if unknown
 	expires  int64                      // Unix seconds
 	use      OneTime                    // zero if the assertion may be used again
+
+	introspected *verify.Claims // what its key manager has said of it, if that was asked
 
 	candidates []*state.TrustedIssuer // the records among which issuer was found
 	text       string                 // the JWT, if it has named the request's client

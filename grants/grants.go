@@ -227,6 +227,9 @@ type Config struct {
 	Introspector *tokens.Introspector
 	// CheckExternal, if set, refuses a token of one of the tenant's key managers that is revoked or lives too long.
 	CheckExternal func(v *state.View, tenant string, claims *verify.Claims, now int64) error
+	// IntrospectExternal asks a key manager whose JWTs are introspected about one, and returns its mapped claims. It returns nil if
+	// the token is not active or is revoked, and an error if there was no answer. Without it, such a token cannot be exchanged.
+	IntrospectExternal func(ctx context.Context, v *state.View, tenant string, m *state.KeyManager, token string) (*verify.Claims, error)
 	// ReadExternal, if set, returns the revocation issuer and the mapped claims of a key manager's token.
 	ReadExternal func(m *state.KeyManager, claims *verify.Claims) (issuer string, read verify.Claims)
 	// Activity, if set, remembers the latest tokens of agents.

@@ -96,8 +96,8 @@ func (f refreshForm) Get(name string) string {
 
 func (refreshForm) All(string) []string { return nil }
 
-// readRefreshToken validates a refresh token as the refresh grant does. It does not rotate the token or restart
-// its idle lifetime.
+// readRefreshToken validates a refresh token as the refresh grant does, and issueIDJAG makes that grant's remaining checks.
+// Neither rotates the token or restarts its idle lifetime.
 func (g idJAGExchange) readRefreshToken(ctx context.Context, in *Input, text string, out *Decision) error {
 	if err := checkAllowed(in.Tenant, in.Client, oauth.GrantRefreshToken); err != nil {
 		return err
@@ -112,16 +112,11 @@ func (g idJAGExchange) readRefreshToken(ctx context.Context, in *Input, text str
 	if err != nil {
 		return err
 	}
-	// The refresh grant leaves these two checks to its write.
-	f := out.Rotated.family
-	if string(out.Rotated.hash[:]) != string(f.GetHash()) || g.cfg.nowUnix(in.View) >= f.GetExpiresAt() {
-		return errNotExchangeable("subject", "was replaced or has expired")
-	}
 	if out.Authorization.GetUser() == "" || !hasScope(out.Scope, "openid") {
 		return oauth.InvalidRequest.With("the refresh token is not from a login with the scope openid; sign the user in with that scope")
 	}
 	out.Scope = "openid" // the client and the user's consent must still have it
-	out.Until = f.GetExpiresAt()
+	out.Until = out.Rotated.family.GetExpiresAt()
 	return nil
 }
 
@@ -129,6 +124,15 @@ func (g idJAGExchange) readRefreshToken(ctx context.Context, in *Input, text str
 // pipeline's last steps, after checkAuthorization has accepted the user's login.
 func (p *Pipeline) issueIDJAG(ctx context.Context, x *tokenRequest, out *Response) error {
 	in, d := &x.in, &x.out
+	if r := d.Rotated; r != nil {
+		err := p.checkPresentedRefreshToken(ctx, x)
+		isReplaced := err == nil && string(r.hash[:]) != string(r.family.GetHash()) // only a refresh may be repeated
+		if isReplaced || errors.Is(err, oauth.InvalidGrant) {
+			return errNotExchangeable("subject", "was replaced or has expired, or its login has ended")
+		} else if err != nil {
+			return err
+		}
+	}
 	access, err := decideCrossAppAccess(in, d.user)
 	if err != nil {
 		return err

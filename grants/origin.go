@@ -148,7 +148,7 @@ func (p *Pipeline) buildLinks(in *Input, x *assertion) (issuer string, links []s
 	}
 	read := verify.Claims{JTI: x.claims.TokenID()} // only a key manager has revocations of clients and subjects
 	if m, ok := in.View.KeyManagerOf(in.Tenant.GetId(), issuer); ok && p.cfg.ReadExternal != nil {
-		issuer, read = p.cfg.ReadExternal(m, x.claims)
+		issuer, read = x.readBy(p.cfg.ReadExternal, m)
 	}
 	verify.ForEachTarget(&read, func(kind, target string) bool {
 		switch kind {

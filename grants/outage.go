@@ -1,6 +1,7 @@
 package grants
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -37,9 +38,15 @@ func (p *Pipeline) confineDecision(ctx context.Context, x *tokenRequest) error {
 	if needsRotation || isDelegation || client.GetAccessTokenFormat() == formatOpaque {
 		return outage.Forgo(ctx)
 	}
-	if x.in.inOutage {
-		d.Until = d.limitExpiry(p.cfg.Now().Unix() + state.OutageLifetime)
+	if !x.in.inOutage {
+		return nil
 	}
+	if a := d.Authorization; a.GetSector() != "" { // revoking a user finds only her pairwise subjects that are on record
+		if isKnown, err := x.in.View.IsSubject(x.in.Tenant.GetId(), a.GetSubject()); err != nil || !isKnown {
+			return cmp.Or(err, outage.Forgo(ctx))
+		}
+	}
+	d.Until = d.limitExpiry(p.cfg.Now().Unix() + state.OutageLifetime)
 	return nil
 }
 

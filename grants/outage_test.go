@@ -84,6 +84,24 @@ func TestOutageModeGivesNoSubjectThatAnotherIssuerCouldClaim(t *testing.T) {
 	assert.ErrorIs(t, err, command.ErrUnavailable)
 }
 
+func TestOutageModeGivesNoPairwiseSubjectThatIsNotOnRecord(t *testing.T) {
+	t.Parallel()
+	for _, isOnRecord := range []bool{false, true} {
+		w := newAssertionEnv(t)
+		w.createClient("pair", func(r *clients.Registration) { r.SubjectType = "pairwise" })
+		request := func() error {
+			_, err := w.requestToken("pair", jwtBearer, "assertion", w.signAssertion())
+			return err
+		}
+		if isOnRecord {
+			assert.NoError(t, request())
+		}
+		w.allowOutages()
+		w.setCutOff(true)
+		assert.Equal(t, isOnRecord, request() == nil)
+	}
+}
+
 func TestOutageModeExchangesNoTokenOfItsOwn(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

@@ -58,11 +58,7 @@ func (p *Pipeline) prepareGrant(ctx context.Context, x *tokenRequest, out *Respo
 		}
 	}
 	if d.Rotated != nil {
-		// In outage mode, the provider's next refresh token could not be stored.
-		if err := p.checkRefreshToken(ctx, x.in.View, x); err != nil || x.in.inOutage || d.Authorization.GetProvider() == "" {
-			return err
-		}
-		return p.cfg.Recheck(ctx, x.in.View, d.Authorization)
+		return p.checkPresentedRefreshToken(ctx, x)
 	}
 	if d.Grant == "" && d.SubjectClient == "" { // a client's own token has its jti as gid
 		d.Grant = tokens.NewGrantID()
@@ -77,6 +73,16 @@ func (p *Pipeline) prepareGrant(ctx context.Context, x *tokenRequest, out *Respo
 		return err
 	}
 	return p.refuseUsedValue(ctx, x)
+}
+
+// checkPresentedRefreshToken notices the reuse of a refresh token, and asks its user's provider if that is due.
+func (p *Pipeline) checkPresentedRefreshToken(ctx context.Context, x *tokenRequest) error {
+	a := x.out.Authorization
+	// In outage mode, the provider's next refresh token could not be stored.
+	if err := p.checkRefreshToken(ctx, x.in.View, x); err != nil || x.in.inOutage || a.GetProvider() == "" {
+		return err
+	}
+	return p.cfg.Recheck(ctx, x.in.View, a)
 }
 
 // commitGrant stores the effects of a token request. It marks the code or assertion as used and stores the new

@@ -47,6 +47,9 @@ func (p *Pipeline) linkRoles(x *tokenRequest) error {
 			return err
 		}
 		entries = p.linkClient(in.Client.GetId(), scope)
+		for giver := range strings.FieldsSeq(scope[len(d.Scope):]) {
+			entries = append(entries, linkEntry(state.ScopeLink(giver)))
+		}
 	}
 	for _, l := range named.OfClients {
 		if entry := linkEntry(state.NeedOfAll(l.List).LinkOf(l.Client)); !slices.Contains(entries, entry) {
@@ -141,7 +144,7 @@ func (x *tokenRequest) linkSubscriptions() (entries []string, err error) {
 	return entries, nil
 }
 
-// withGivingScopes returns the scope of a client's own token, and those by whose roles it has included ones.
+// withGivingScopes returns the scope of a client's own token, followed by those by whose roles it has included ones.
 func (x *tokenRequest) withGivingScopes() (string, error) {
 	all, holder := x.out.Scope, policy.ForClient(x.in.View, x.in.Tenant, x.in.Client)
 	for name := range strings.SplitSeq(x.out.Scope, " ") {

@@ -255,6 +255,9 @@ func (g tokenExchange) readExternal(ctx context.Context, in *Input, role, text s
 	if !x.issuer.GetTokenExchange() {
 		return nil, oauth.InvalidRequest.Withf("the issuer of %s_token is not trusted for token exchange; ask the tenant's administrator", role)
 	}
+	if err := g.askKeyManager(ctx, in, role, text, x); err != nil {
+		return nil, err
+	}
 	act, err := jsonField(x.claims.Raw, "act")
 	if err != nil {
 		return nil, errNotExchangeable(role, "has a malformed act claim")
@@ -263,6 +266,24 @@ func (g tokenExchange) readExternal(ctx context.Context, in *Input, role, text s
 		subject: x.subject, issuer: x.issuer.RecordName(), raw: x.claims.Raw, act: act, expires: x.claims.Expires, external: x,
 		client: x.client,
 	}, nil
+}
+
+// askKeyManager introspects the JWT in text if the tenant accepts it by a key manager that does not go by signatures alone.
+func (g tokenExchange) askKeyManager(ctx context.Context, in *Input, role, text string, x *assertion) (err error) {
+	tenant, issuer := in.Tenant.GetId(), x.issuer.GetIssuer()
+	m, _ := in.View.KeyManagerOf(tenant, issuer)
+	if !m.GetIntrospect() || in.View.TrustedIssuersOf(tenant, issuer) != nil {
+		return nil
+	}
+	if g.assertions.introspectExternal != nil {
+		if x.introspected, err = g.assertions.introspectExternal(ctx, in.View, tenant, m, text); err != nil {
+			return oauth.TemporarilyUnavailable.Withf("the key manager of %s_token cannot be asked about it; try again", role).WithRetryAfter(1)
+		}
+	}
+	if x.introspected == nil {
+		return errNotExchangeable(role, "is not active at its key manager, or was revoked")
+	}
+	return nil
 }
 
 // findExchangeIssuer looks up an issuer that the tenant trusts, for a token exchange. It searches the trusted

@@ -20,7 +20,7 @@ import (
 func (p *Pipeline) checkAuthorization(
 	ctx context.Context, v *state.View, tenant *state.Tenant, client *state.Client, d *Decision, seen *command.Decided,
 ) error {
-	*seen = command.Decided{Client: client.GetGeneration(), Tenant: tenant.GetGeneration()}
+	*seen = command.Decided{Client: client.GetGeneration(), Tenant: tenant.GetGeneration(), Head: v.Head()}
 	a := d.Authorization
 	if a == nil {
 		return nil

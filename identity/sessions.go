@@ -70,8 +70,10 @@ func (a *Authentication) authTime(now int64) int64 {
 // unchanged.
 func (a *Authentication) recordProvider(row *state.Session) {
 	if a.Provider != "" {
-		if row.GetProviderSubject() != "" && row.GetProviderLogin() == "" { // a ProviderLogin remembers its sessions by itself
-			row.EarlierLogins = row.LoginsAtProviders()
+		if a.ProviderSubject != "" && a.ProviderLogin == "" { // a ProviderLogin remembers its sessions by itself
+			row.AddSAMLLogin(&state.SAMLLogin{
+				Provider: a.Provider, Subject: a.ProviderSubject, Session: a.ProviderSession, IssuedAt: a.Pending.GetIssuedAt(),
+			})
 		}
 		row.IdentityProvider = a.Provider
 		row.ProviderSubject = a.ProviderSubject

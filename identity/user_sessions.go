@@ -59,28 +59,6 @@ func (s *Sessions) IsActive(v *state.View, row *state.Session, user *state.User)
 	return row.GetExpiresAt() > s.nowSeconds(v) && !v.HasSessionEnded(row, user)
 }
 
-// EndMatching ends the user's active sessions that satisfy the predicate.
-func (s *Sessions) EndMatching(ctx context.Context, v *state.View, user *state.User, which func(*state.Session) bool) error {
-	for after := ""; ; {
-		page, err := s.ListActive(v, user, after, MaxSessions)
-		if err != nil {
-			return err
-		}
-		for _, row := range page.Sessions {
-			if !which(row) {
-				continue
-			}
-			if err := s.EndSession(ctx, user.GetTenant(), row.GetId()); err != nil {
-				return err
-			}
-		}
-		if page.Next == "" {
-			return nil
-		}
-		after = page.Next
-	}
-}
-
 // EndOthers ends all of the user's sessions except the session with the given ID, which may be empty.
 func (s *Sessions) EndOthers(ctx context.Context, v *state.View, user *state.User, keep string) error {
 	for after := ""; ; {

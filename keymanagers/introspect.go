@@ -48,6 +48,7 @@ func (r *Registry) IntrospectToken(
 			delete(info.Claims, name)
 		}
 	}
+	keepRestrictions(info.Claims, token)
 	text, err := json.Marshal(info.Claims)
 	if err != nil {
 		return nil, false, fmt.Errorf("%w: %w", ErrBadResponse, err)
@@ -90,6 +91,21 @@ func (r *Registry) IntrospectToken(
 		return nil, false, nil
 	}
 	return claims, true, nil
+}
+
+// keepRestrictions adds to an introspection response what limits the token, but the server has not repeated.
+func keepRestrictions(response map[string]any, token string) {
+	var own map[string]json.RawMessage
+	if jwt, err := verify.Parse(token); err == nil && json.Unmarshal([]byte(jwt.Claims.Raw), &own) == nil {
+		for _, name := range [...]string{"aud", "cnf", "exp", "nbf", "iat"} {
+			if response[name] == nil && own[name] != nil {
+				response[name] = own[name]
+			}
+		}
+	}
+	if kind, _ := response["token_type"].(string); strings.EqualFold(kind, "dpop") && response["cnf"] == nil {
+		response["cnf"] = map[string]any{"jkt": "unknown"} // no proof fits it
+	}
 }
 
 // isWrongKind reports whether a JWT that passed introspection is not an access token but, say, an ID token.

@@ -197,11 +197,11 @@ func (k *Keys) syncKeySet(ctx context.Context, v *state.View, managers []*state.
 			continue
 		}
 		record := &state.KeyManagerKeys{Tenant: m.GetTenant(), Name: m.GetName(), Id: m.GetId(), Jwks: keys}
-		result, err := k.cfg.Propose(ctx, &command.PutKeyManagerKeys{Keys: record})
+		result, err := k.cfg.Propose(ctx, &command.PutKeyManagerKeys{Keys: record, Expect: m.GetGeneration()})
 		if err == nil {
 			err = result.Err()
 		}
-		if err != nil && !errors.Is(err, command.Stale) && !errors.Is(err, command.NotFound) { // it was deleted meanwhile
+		if err != nil && !errors.Is(err, command.Stale) && !errors.Is(err, command.NotFound) { // it was changed or deleted meanwhile
 			return err
 		}
 	}
@@ -257,7 +257,9 @@ func (k *Keys) download(ctx context.Context, v *state.View, m *state.KeyManager,
 // compare two results without seeing changes in order or in unused fields. It logs each unusable key once.
 func (k *Keys) reduceKeySet(url string, s *keySet, document []byte) ([]byte, error) {
 	set, err := verify.ReadJWKS(document)
-	if err != nil {
+	if errors.Is(err, verify.ErrNoKey) { // that is an answer: the server has withdrawn its keys
+		k.cfg.Log.Warn("the key set of a key manager has no usable key, so its JWTs are refused", "url", url)
+	} else if err != nil {
 		return nil, err
 	}
 	s.skips = cmp.Or(s.skips, new(verify.SkipReporter))

@@ -24,7 +24,7 @@ import (
 )
 
 // TestLastKeysStayWhileTheServerFails checks that new keys are loaded, and that the last keys stay in use while the
-// server returns none.
+// server returns no key set. One without usable keys withdraws them.
 func TestLastKeysStayWhileTheServerFails(t *testing.T) {
 	t.Parallel()
 	publishes := func(id string) http.HandlerFunc {
@@ -72,9 +72,8 @@ func TestLastKeysStayWhileTheServerFails(t *testing.T) {
 		"a redirect": func(w http.ResponseWriter, r *http.Request) {
 			http.Redirect(w, r, "http://169.254.169.254/", http.StatusFound)
 		},
-		"wrong JSON":    respondJSON(`{"keys":[`),
-		"no key set":    respondJSON(`{"error":"maintenance"}`),
-		"a private key": respondJSON(`{"keys":[{"kty":"oct","k":"c2VjcmV0","alg":"HS256","kid":"k1"}]}`),
+		"wrong JSON": respondJSON(`{"keys":[`),
+		"no key set": respondJSON(`{"error":"maintenance"}`),
 		"an endless one": func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Content-Type", "application/json")
 			for r.Context().Err() == nil {
@@ -89,6 +88,12 @@ func TestLastKeysStayWhileTheServerFails(t *testing.T) {
 	}
 	current.Store(publishes("k2"))
 	assert.NoError(t, look("k2"), "rotated")
+	for _, withdrawn := range []string{`{"keys":[]}`, `{"keys":[{"kty":"oct","k":"c2VjcmV0","alg":"HS256","kid":"k1"}]}`} {
+		current.Store(publishes("k2"))
+		require.NoError(t, look("k2"))
+		current.Store(respondJSON(withdrawn))
+		assert.NoError(t, look(`"keys":[]`), withdrawn)
+	}
 }
 
 func respondJSON(body string) http.HandlerFunc {

@@ -1,6 +1,7 @@
 package keymanagers
 
 import (
+	"context"
 	"errors"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -22,6 +23,21 @@ func (r *Registry) CheckToken(v *state.View, tenant string, claims *verify.Claim
 		return errRevoked
 	}
 	return LifetimeOf(m).Check(claims, now)
+}
+
+// FindActive introspects a token at the external key manager m, and returns its claims. It returns nil if the token is not active,
+// or is revoked in the tenant by a name that the answer gives.
+func (r *Registry) FindActive(
+	ctx context.Context, v *state.View, tenant string, m *state.KeyManager, token string,
+) (*verify.Claims, error) {
+	claims, active, err := r.IntrospectToken(ctx, v, m, token)
+	if !active {
+		return nil, err
+	}
+	if _, found := FindRevocation(v, tenant, m, claims); found {
+		return nil, nil
+	}
+	return claims, nil
 }
 
 // LifetimeOf returns the limits of an external key manager's tokens.

@@ -348,6 +348,9 @@ func (s *Services) buildGrants() error {
 		CheckExternal: func(v *state.View, tenant string, claims *verify.Claims, now int64) error {
 			return s.managers.CheckToken(v, tenant, claims, now) // buildKeyManagers runs later
 		},
+		IntrospectExternal: func(ctx context.Context, v *state.View, tenant string, m *state.KeyManager, token string) (*verify.Claims, error) {
+			return s.managers.FindActive(ctx, v, tenant, m, token)
+		},
 		ReadExternal: func(m *state.KeyManager, claims *verify.Claims) (string, verify.Claims) {
 			return s.managers.ReadTargets(m, claims)
 		},

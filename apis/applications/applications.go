@@ -144,8 +144,11 @@ func (d *Developer) userID() string {
 	return d.Owner
 }
 
+// Owns reports whether the developer is the application's owner, and not only in one of its groups.
+func (d *Developer) Owns(a *state.Application) bool { return d.Owner != "" && d.Owner == a.GetOwner() }
+
 func (d *Developer) canAccess(a *state.Application) bool {
-	return d.Admin || d.Owner != "" && d.Owner == a.GetOwner() ||
+	return d.Admin || d.Owns(a) ||
 		slices.ContainsFunc(a.GetGroups(), func(g string) bool { return slices.Contains(d.Groups, g) })
 }
 
@@ -377,6 +380,10 @@ func (s *Service) applyInput(v *state.View, dev *Developer, old, app *state.Appl
 		if !slices.Contains(old.GetGroups(), g) && !dev.Admin && !slices.Contains(dev.Groups, g) {
 			return validation.Errorf("groups", "you can share it with groups that you are in; ask an administrator for others")
 		}
+	}
+	// Files and commands subscribe an application by its name.
+	if mayRename := old == nil || dev.Admin || dev.Owns(old); !mayRename && in.Name != old.GetName() {
+		return &Refused{CodeForbidden, "only its owner or an administrator can rename an application"}
 	}
 	if in.Owner != "" && in.Owner != app.GetOwner() {
 		if !dev.Admin {

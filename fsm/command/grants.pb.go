@@ -33,6 +33,7 @@ type Decided struct {
 	User          uint64                 `protobuf:"varint,3,opt,name=user,proto3" json:"user,omitempty"`       // 0: the grant has no stored user
 	Issuer        uint64                 `protobuf:"varint,4,opt,name=issuer,proto3" json:"issuer,omitempty"`   // 0: no trusted issuer
 	Consent       uint64                 `protobuf:"varint,5,opt,name=consent,proto3" json:"consent,omitempty"` // 0: no consent was required
+	Head          uint64                 `protobuf:"varint,6,opt,name=head,proto3" json:"head,omitempty"`       // of the event log
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -98,6 +99,13 @@ func (x *Decided) GetIssuer() uint64 {
 func (x *Decided) GetConsent() uint64 {
 	if x != nil {
 		return x.Consent
+	}
+	return 0
+}
+
+func (x *Decided) GetHead() uint64 {
+	if x != nil {
+		return x.Head
 	}
 	return 0
 }
@@ -450,13 +458,14 @@ var File_fsm_command_grants_proto protoreflect.FileDescriptor
 
 const file_fsm_command_grants_proto_rawDesc = "" +
 	"\n" +
-	"\x18fsm/command/grants.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x16fsm/state/grants.proto\"\x7f\n" +
+	"\x18fsm/command/grants.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x16fsm/state/grants.proto\"\x93\x01\n" +
 	"\aDecided\x12\x16\n" +
 	"\x06client\x18\x01 \x01(\x04R\x06client\x12\x16\n" +
 	"\x06tenant\x18\x02 \x01(\x04R\x06tenant\x12\x12\n" +
 	"\x04user\x18\x03 \x01(\x04R\x04user\x12\x16\n" +
 	"\x06issuer\x18\x04 \x01(\x04R\x06issuer\x12\x18\n" +
-	"\aconsent\x18\x05 \x01(\x04R\aconsent\"\xd1\x02\n" +
+	"\aconsent\x18\x05 \x01(\x04R\aconsent\x12\x12\n" +
+	"\x04head\x18\x06 \x01(\x04R\x04head\"\xd1\x02\n" +
 	"\x06Redeem\x12\x1d\n" +
 	"\n" +
 	"value_kind\x18\x01 \x01(\tR\tvalueKind\x12\x19\n" +

@@ -152,6 +152,7 @@ func (x *DeleteKeyManager) GetForce() bool {
 type PutKeyManagerKeys struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Keys          *state.KeyManagerKeys  `protobuf:"bytes,1,opt,name=keys,proto3" json:"keys,omitempty"`
+	Expect        uint64                 `protobuf:"varint,2,opt,name=expect,proto3" json:"expect,omitempty"` // generation of the key manager whose settings the keys were fetched with; 0: any
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -191,6 +192,13 @@ func (x *PutKeyManagerKeys) GetKeys() *state.KeyManagerKeys {
 		return x.Keys
 	}
 	return nil
+}
+
+func (x *PutKeyManagerKeys) GetExpect() uint64 {
+	if x != nil {
+		return x.Expect
+	}
+	return 0
 }
 
 // PutAPI creates an API if expect is 0. Otherwise it replaces the record, which must have the generation expect.
@@ -414,9 +422,10 @@ const file_fsm_command_keymanagers_proto_rawDesc = "" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
 	"\x06expect\x18\x03 \x01(\x04R\x06expect\x12\x14\n" +
-	"\x05force\x18\x04 \x01(\bR\x05force:\x04\x88\xb5\x18]\"O\n" +
+	"\x05force\x18\x04 \x01(\bR\x05force:\x04\x88\xb5\x18]\"g\n" +
 	"\x11PutKeyManagerKeys\x124\n" +
-	"\x04keys\x18\x01 \x01(\v2 .keyraft.state.v1.KeyManagerKeysR\x04keys:\x04\x88\xb5\x18^\"\xa4\x01\n" +
+	"\x04keys\x18\x01 \x01(\v2 .keyraft.state.v1.KeyManagerKeysR\x04keys\x12\x16\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18^\"\xa4\x01\n" +
 	"\x06PutAPI\x12'\n" +
 	"\x03api\x18\x01 \x01(\v2\x15.keyraft.state.v1.APIR\x03api\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x126\n" +

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"slices"
 	"strconv"
 	"strings"
 
@@ -373,19 +374,68 @@ func (v *View) KeysAt(manager uint64, tenant string, limit int) ([]KeyRef, error
 type OfferReader interface {
 	ApplicationKeys(tenant, application string) ([]*ApplicationKey, error)
 	Client(tenant, id string) (*Client, bool)
+	IsAtGlobalManager(k *ApplicationKey) bool
 }
 
-// OfferOf returns the OAuth clients that another tenant receives if it accepts the application a, which was
-// offered to it for sharing. generation is a version number that increases when the application or one of
-// these clients is changed, or a client is added.
-func OfferOf(r OfferReader, a *Application) (clients []*Client, generation uint64, err error) {
-	keys, err := r.ApplicationKeys(a.GetTenant(), a.GetId())
-	generation = a.GetGeneration()
-	for _, k := range keys {
-		if c, ok := r.Client(a.GetTenant(), k.GetConsumerKey()); ok && k.GetKeyManagerId() == 0 {
-			clients = append(clients, c)
-			generation = max(generation, k.GetGeneration(), c.GetGeneration())
+// IsAtGlobalManager reports whether k is a client at a key manager that all tenants have.
+func (v *View) IsAtGlobalManager(k *ApplicationKey) bool {
+	m, _ := v.KeyManager(GlobalTenant, k.GetKeyManager())
+	return m.GetGlobal() && m.GetId() == k.GetKeyManagerId() && k.GetConsumerKey() != ""
+}
+
+// AcceptedIn returns what another tenant has accepted of a key at a global key manager, or nil if it does not know that client.
+func (k *ApplicationKey) AcceptedIn(tenant string) *AcceptedKey {
+	for _, a := range k.GetAccepted() {
+		if a.GetTenant() == tenant && a.GetConsumerKey() == k.GetConsumerKey() {
+			return a
 		}
 	}
-	return clients, generation, err
+	return nil
+}
+
+// Accept notes that another tenant accepts the key as it is now.
+func (k *ApplicationKey) Accept(tenant string) {
+	k.Accepted = slices.DeleteFunc(k.Accepted, func(a *AcceptedKey) bool { return a.GetTenant() == tenant })
+	k.Accepted = append(k.Accepted, &AcceptedKey{Tenant: tenant, ConsumerKey: k.GetConsumerKey(), Scopes: k.GetCheckedScopes()})
+}
+
+// ScopesIn returns the key's checked scopes, as far as another tenant has accepted them. Without isLimited, the key names none.
+func (k *ApplicationKey) ScopesIn(tenant string) (scopes []string, isLimited bool) {
+	asked, accepted := k.GetCheckedScopes(), k.AcceptedIn(tenant).GetScopes()
+	switch {
+	case len(accepted) == 0:
+		return asked, len(asked) > 0
+	case len(asked) == 0:
+		return accepted, true
+	}
+	return slices.DeleteFunc(slices.Clone(asked), func(scope string) bool { return !slices.Contains(accepted, scope) }), true
+}
+
+// WaitsIn reports whether a key at a global key manager, or some of its scopes, do not count in another tenant until that accepts them.
+func (k *ApplicationKey) WaitsIn(tenant string) bool {
+	scopes, _ := k.ScopesIn(tenant)
+	return k.AcceptedIn(tenant) == nil || len(scopes) != len(k.GetCheckedScopes())
+}
+
+// Offer is what another tenant receives if it accepts an application.
+type Offer struct {
+	Clients    []*Client         // at the built-in key manager
+	Keys       []*ApplicationKey // at global key managers
+	Generation uint64            // increases when the application or one of these changes, or one is added
+}
+
+// OfferOf returns the present offer of the application a.
+func OfferOf(r OfferReader, a *Application) (Offer, error) {
+	keys, err := r.ApplicationKeys(a.GetTenant(), a.GetId())
+	offer := Offer{Generation: a.GetGeneration()}
+	for _, k := range keys {
+		if c, ok := r.Client(a.GetTenant(), k.GetConsumerKey()); ok && k.GetKeyManagerId() == 0 {
+			offer.Clients = append(offer.Clients, c)
+			offer.Generation = max(offer.Generation, k.GetGeneration(), c.GetGeneration())
+		} else if r.IsAtGlobalManager(k) {
+			offer.Keys = append(offer.Keys, k)
+			offer.Generation = max(offer.Generation, k.GetGeneration())
+		}
+	}
+	return offer, err
 }

@@ -316,6 +316,7 @@ type ApplicationKey struct {
 	Sealed          string              `protobuf:"bytes,22,opt,name=sealed,proto3" json:"sealed,omitempty"`                                             // sealed data that the connector needs for later calls
 	SecretExpiresAt int64               `protobuf:"varint,23,opt,name=secret_expires_at,json=secretExpiresAt,proto3" json:"secret_expires_at,omitempty"` // seconds; 0: never
 	CheckedScopes   []string            `protobuf:"bytes,40,rep,name=checked_scopes,json=checkedScopes,proto3" json:"checked_scopes,omitempty"`          // that were asked for here and allowed, whatever the server has made of them
+	Accepted        []*AcceptedKey      `protobuf:"bytes,42,rep,name=accepted,proto3" json:"accepted,omitempty"`                                         // at a global key manager only; set by the state machine
 	CreatedAt       int64               `protobuf:"varint,24,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	UpdatedAt       int64               `protobuf:"varint,25,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
 	Generation      uint64              `protobuf:"varint,26,opt,name=generation,proto3" json:"generation,omitempty"`
@@ -528,6 +529,13 @@ func (x *ApplicationKey) GetCheckedScopes() []string {
 	return nil
 }
 
+func (x *ApplicationKey) GetAccepted() []*AcceptedKey {
+	if x != nil {
+		return x.Accepted
+	}
+	return nil
+}
+
 func (x *ApplicationKey) GetCreatedAt() int64 {
 	if x != nil {
 		return x.CreatedAt
@@ -549,6 +557,67 @@ func (x *ApplicationKey) GetGeneration() uint64 {
 	return 0
 }
 
+// AcceptedKey is what a key was when another tenant last accepted its application.
+type AcceptedKey struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	ConsumerKey   string                 `protobuf:"bytes,2,opt,name=consumer_key,json=consumerKey,proto3" json:"consumer_key,omitempty"`
+	Scopes        []string               `protobuf:"bytes,3,rep,name=scopes,proto3" json:"scopes,omitempty"` // its checked_scopes
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AcceptedKey) Reset() {
+	*x = AcceptedKey{}
+	mi := &file_fsm_state_applications_proto_msgTypes[4]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AcceptedKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AcceptedKey) ProtoMessage() {}
+
+func (x *AcceptedKey) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_applications_proto_msgTypes[4]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AcceptedKey.ProtoReflect.Descriptor instead.
+func (*AcceptedKey) Descriptor() ([]byte, []int) {
+	return file_fsm_state_applications_proto_rawDescGZIP(), []int{4}
+}
+
+func (x *AcceptedKey) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *AcceptedKey) GetConsumerKey() string {
+	if x != nil {
+		return x.ConsumerKey
+	}
+	return ""
+}
+
+func (x *AcceptedKey) GetScopes() []string {
+	if x != nil {
+		return x.Scopes
+	}
+	return nil
+}
+
 // TestToken is a token that a user has got from another key manager to try a key. It ends with her.
 type TestToken struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -563,7 +632,7 @@ type TestToken struct {
 
 func (x *TestToken) Reset() {
 	*x = TestToken{}
-	mi := &file_fsm_state_applications_proto_msgTypes[4]
+	mi := &file_fsm_state_applications_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -575,7 +644,7 @@ func (x *TestToken) String() string {
 func (*TestToken) ProtoMessage() {}
 
 func (x *TestToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_applications_proto_msgTypes[4]
+	mi := &file_fsm_state_applications_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -588,7 +657,7 @@ func (x *TestToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TestToken.ProtoReflect.Descriptor instead.
 func (*TestToken) Descriptor() ([]byte, []int) {
-	return file_fsm_state_applications_proto_rawDescGZIP(), []int{4}
+	return file_fsm_state_applications_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *TestToken) GetTenant() string {
@@ -646,7 +715,7 @@ type PendingChange struct {
 
 func (x *PendingChange) Reset() {
 	*x = PendingChange{}
-	mi := &file_fsm_state_applications_proto_msgTypes[5]
+	mi := &file_fsm_state_applications_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -658,7 +727,7 @@ func (x *PendingChange) String() string {
 func (*PendingChange) ProtoMessage() {}
 
 func (x *PendingChange) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_applications_proto_msgTypes[5]
+	mi := &file_fsm_state_applications_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -671,7 +740,7 @@ func (x *PendingChange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PendingChange.ProtoReflect.Descriptor instead.
 func (*PendingChange) Descriptor() ([]byte, []int) {
-	return file_fsm_state_applications_proto_rawDescGZIP(), []int{5}
+	return file_fsm_state_applications_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PendingChange) GetTenant() string {
@@ -784,7 +853,7 @@ const file_fsm_state_applications_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value\"@\n" +
 	"\x10ApplicationShare\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x14\n" +
-	"\x05state\x18\x02 \x01(\tR\x05state\"\xef\x06\n" +
+	"\x05state\x18\x02 \x01(\tR\x05state\"\xaa\a\n" +
 	"\x0eApplicationKey\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x0e\n" +
@@ -815,14 +884,19 @@ const file_fsm_state_applications_proto_rawDesc = "" +
 	"\bsettings\x18\x15 \x03(\v2\".keyraft.state.v1.ConnectorSettingR\bsettings\x12\x16\n" +
 	"\x06sealed\x18\x16 \x01(\tR\x06sealed\x12*\n" +
 	"\x11secret_expires_at\x18\x17 \x01(\x03R\x0fsecretExpiresAt\x12%\n" +
-	"\x0echecked_scopes\x18( \x03(\tR\rcheckedScopes\x12\x1d\n" +
+	"\x0echecked_scopes\x18( \x03(\tR\rcheckedScopes\x129\n" +
+	"\baccepted\x18* \x03(\v2\x1d.keyraft.state.v1.AcceptedKeyR\baccepted\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\x18 \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +
 	"updated_at\x18\x19 \x01(\x03R\tupdatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x1a \x01(\x04R\n" +
-	"generation\"\x86\x01\n" +
+	"generation\"`\n" +
+	"\vAcceptedKey\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12!\n" +
+	"\fconsumer_key\x18\x02 \x01(\tR\vconsumerKey\x12\x16\n" +
+	"\x06scopes\x18\x03 \x03(\tR\x06scopes\"\x86\x01\n" +
 	"\tTestToken\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x16\n" +
@@ -859,26 +933,28 @@ func file_fsm_state_applications_proto_rawDescGZIP() []byte {
 	return file_fsm_state_applications_proto_rawDescData
 }
 
-var file_fsm_state_applications_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_fsm_state_applications_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_fsm_state_applications_proto_goTypes = []any{
 	(*Application)(nil),          // 0: keyraft.state.v1.Application
 	(*ApplicationAttribute)(nil), // 1: keyraft.state.v1.ApplicationAttribute
 	(*ApplicationShare)(nil),     // 2: keyraft.state.v1.ApplicationShare
 	(*ApplicationKey)(nil),       // 3: keyraft.state.v1.ApplicationKey
-	(*TestToken)(nil),            // 4: keyraft.state.v1.TestToken
-	(*PendingChange)(nil),        // 5: keyraft.state.v1.PendingChange
-	(*ConnectorSetting)(nil),     // 6: keyraft.state.v1.ConnectorSetting
+	(*AcceptedKey)(nil),          // 4: keyraft.state.v1.AcceptedKey
+	(*TestToken)(nil),            // 5: keyraft.state.v1.TestToken
+	(*PendingChange)(nil),        // 6: keyraft.state.v1.PendingChange
+	(*ConnectorSetting)(nil),     // 7: keyraft.state.v1.ConnectorSetting
 }
 var file_fsm_state_applications_proto_depIdxs = []int32{
 	1, // 0: keyraft.state.v1.Application.attributes:type_name -> keyraft.state.v1.ApplicationAttribute
 	2, // 1: keyraft.state.v1.Application.shares:type_name -> keyraft.state.v1.ApplicationShare
-	6, // 2: keyraft.state.v1.ApplicationKey.settings:type_name -> keyraft.state.v1.ConnectorSetting
-	3, // 3: keyraft.state.v1.PendingChange.key:type_name -> keyraft.state.v1.ApplicationKey
-	4, // [4:4] is the sub-list for method output_type
-	4, // [4:4] is the sub-list for method input_type
-	4, // [4:4] is the sub-list for extension type_name
-	4, // [4:4] is the sub-list for extension extendee
-	0, // [0:4] is the sub-list for field type_name
+	7, // 2: keyraft.state.v1.ApplicationKey.settings:type_name -> keyraft.state.v1.ConnectorSetting
+	4, // 3: keyraft.state.v1.ApplicationKey.accepted:type_name -> keyraft.state.v1.AcceptedKey
+	3, // 4: keyraft.state.v1.PendingChange.key:type_name -> keyraft.state.v1.ApplicationKey
+	5, // [5:5] is the sub-list for method output_type
+	5, // [5:5] is the sub-list for method input_type
+	5, // [5:5] is the sub-list for extension type_name
+	5, // [5:5] is the sub-list for extension extendee
+	0, // [0:5] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_applications_proto_init() }
@@ -893,7 +969,7 @@ func file_fsm_state_applications_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_applications_proto_rawDesc), len(file_fsm_state_applications_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

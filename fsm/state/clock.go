@@ -14,7 +14,7 @@ import (
 // lowers each user's session cutoff to ms. It reads every user.
 func (b *Batch) SetClockBack(ms int64) error {
 	b.counters.Clock = ms
-	for _, table := range [...]byte{tableSessions, tableSessionsByUser, tableSessionClients, tableAttempts} {
+	for _, table := range [...]byte{tableSessions, tableSessionsByUser, tableSessionsAtProvider, tableSessionClients, tableAttempts} {
 		b.deleteRange([]byte{table}, storage.PrefixEnd([]byte{table}))
 	}
 	var ahead []*User

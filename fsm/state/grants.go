@@ -282,18 +282,3 @@ func (b *Batch) readString(key []byte) (string, error) {
 	}
 	return strings.Clone(string(raw)), err
 }
-
-// LoginsAtProviders returns the earlier logins of a session and its latest one, each provider and subject once. Where these had
-// several indexes, the result has none, so that the list stays short and a logout of any of them ends the session.
-func (s *Session) LoginsAtProviders() []*SAMLLogin {
-	latest := &SAMLLogin{Provider: s.GetIdentityProvider(), Subject: s.GetProviderSubject(), Session: s.GetProviderSession()}
-	var all []*SAMLLogin
-	for _, l := range s.GetEarlierLogins() {
-		if l.GetProvider() != latest.GetProvider() || l.GetSubject() != latest.GetSubject() {
-			all = append(all, l)
-		} else if l.GetSession() != latest.GetSession() {
-			latest.Session = ""
-		}
-	}
-	return append(all, latest)
-}

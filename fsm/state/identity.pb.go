@@ -704,7 +704,7 @@ type Session struct {
 	Head          uint64       `protobuf:"varint,18,opt,name=head,proto3" json:"head,omitempty"`                            // head of the event log at the start; a revocation with a later seq applies
 	CreatedAt     int64        `protobuf:"varint,19,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"` // milliseconds
 	Generation    uint64       `protobuf:"varint,20,opt,name=generation,proto3" json:"generation,omitempty"`
-	EarlierLogins []*SAMLLogin `protobuf:"bytes,21,rep,name=earlier_logins,json=earlierLogins,proto3" json:"earlier_logins,omitempty"` // that the session was started or renewed by, newest last
+	SamlLogins    []*SAMLLogin `protobuf:"bytes,21,rep,name=saml_logins,json=samlLogins,proto3" json:"saml_logins,omitempty"` // that have started or renewed the session; one for each provider and subject
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -879,9 +879,9 @@ func (x *Session) GetGeneration() uint64 {
 	return 0
 }
 
-func (x *Session) GetEarlierLogins() []*SAMLLogin {
+func (x *Session) GetSamlLogins() []*SAMLLogin {
 	if x != nil {
-		return x.EarlierLogins
+		return x.SamlLogins
 	}
 	return nil
 }
@@ -950,9 +950,10 @@ func (x *PendingLogin) GetIssuedAt() int64 {
 // SAMLLogin is what a SAML provider's logout request names.
 type SAMLLogin struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Provider      string                 `protobuf:"bytes,1,opt,name=provider,proto3" json:"provider,omitempty"` // its id
-	Subject       string                 `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`   // NameID
-	Session       string                 `protobuf:"bytes,3,opt,name=session,proto3" json:"session,omitempty"`   // SessionIndex; "": any
+	Provider      string                 `protobuf:"bytes,1,opt,name=provider,proto3" json:"provider,omitempty"`                  // its id
+	Subject       string                 `protobuf:"bytes,2,opt,name=subject,proto3" json:"subject,omitempty"`                    // NameID
+	Session       string                 `protobuf:"bytes,3,opt,name=session,proto3" json:"session,omitempty"`                    // SessionIndex; "": any
+	IssuedAt      int64                  `protobuf:"varint,4,opt,name=issued_at,json=issuedAt,proto3" json:"issued_at,omitempty"` // seconds by the provider's clock; an earlier logout without an index spares it
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1006,6 +1007,13 @@ func (x *SAMLLogin) GetSession() string {
 		return x.Session
 	}
 	return ""
+}
+
+func (x *SAMLLogin) GetIssuedAt() int64 {
+	if x != nil {
+		return x.IssuedAt
+	}
+	return 0
 }
 
 // SessionApplication is a SAML service provider that a session signed in to, with the user's NameID there. The
@@ -1726,7 +1734,7 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"created_at\x18\v \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\f \x01(\x04R\n" +
-	"generation\"\xc9\x05\n" +
+	"generation\"\xc3\x05\n" +
 	"\aSession\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x12\n" +
@@ -1753,16 +1761,18 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"created_at\x18\x13 \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x14 \x01(\x04R\n" +
-	"generation\x12B\n" +
-	"\x0eearlier_logins\x18\x15 \x03(\v2\x1b.keyraft.state.v1.SAMLLoginR\rearlierLogins\"U\n" +
+	"generation\x12<\n" +
+	"\vsaml_logins\x18\x15 \x03(\v2\x1b.keyraft.state.v1.SAMLLoginR\n" +
+	"samlLogins\"U\n" +
 	"\fPendingLogin\x12\x14\n" +
 	"\x05links\x18\x01 \x03(\tR\x05links\x12\x12\n" +
 	"\x04head\x18\x02 \x01(\x04R\x04head\x12\x1b\n" +
-	"\tissued_at\x18\x03 \x01(\x03R\bissuedAt\"[\n" +
+	"\tissued_at\x18\x03 \x01(\x03R\bissuedAt\"x\n" +
 	"\tSAMLLogin\x12\x1a\n" +
 	"\bprovider\x18\x01 \x01(\tR\bprovider\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x18\n" +
-	"\asession\x18\x03 \x01(\tR\asession\"]\n" +
+	"\asession\x18\x03 \x01(\tR\asession\x12\x1b\n" +
+	"\tissued_at\x18\x04 \x01(\x03R\bissuedAt\"]\n" +
 	"\x12SessionApplication\x12\x1b\n" +
 	"\tentity_id\x18\x01 \x01(\tR\bentityId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
@@ -1873,7 +1883,7 @@ var file_fsm_state_identity_proto_depIdxs = []int32{
 	2,  // 1: keyraft.state.v1.User.mapped_by:type_name -> keyraft.state.v1.MappingRule
 	14, // 2: keyraft.state.v1.User.scim:type_name -> keyraft.state.v1.ScimUser
 	8,  // 3: keyraft.state.v1.Session.applications:type_name -> keyraft.state.v1.SessionApplication
-	7,  // 4: keyraft.state.v1.Session.earlier_logins:type_name -> keyraft.state.v1.SAMLLogin
+	7,  // 4: keyraft.state.v1.Session.saml_logins:type_name -> keyraft.state.v1.SAMLLogin
 	15, // 5: keyraft.state.v1.Group.scim:type_name -> keyraft.state.v1.ScimGroup
 	13, // 6: keyraft.state.v1.Scope.claim_rules:type_name -> keyraft.state.v1.ClaimRule
 	7,  // [7:7] is the sub-list for method output_type

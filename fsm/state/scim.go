@@ -121,19 +121,25 @@ func (v *View) ScimLeaver(tenant, source, hash string) (*ScimLeaver, error) {
 	return nilIfNotFound(rowAt(v, &ScimLeaver{}, tableScimLeavers, tenant, source, hash))
 }
 
-// MarkScimLeaver marks all that a source's user is known as. It does nothing for other users.
-func (b *Batch) MarkScimLeaver(u *User) {
-	isHeld := slices.ContainsFunc(u.GetDisabledBy(), func(author string) bool { return author != ByScim+u.GetId() })
-	for _, hash := range u.GetScim().GetKnownAs() {
-		mark := &ScimLeaver{Held: isHeld, Person: u.GetScim().GetKnownAs()[0]}
-		b.set(storage.Key(tableScimLeavers, u.GetTenant(), u.GetScim().GetSource(), hash), encode(mark), nil)
-	}
+// IsHeld reports whether somebody other than her source has disabled a user, who may be nil.
+func (u *User) IsHeld() bool {
+	return slices.ContainsFunc(u.GetDisabledBy(), func(author string) bool { return author != ByScim+u.GetId() })
 }
 
-// UnmarkScimLeaver undoes MarkScimLeaver.
-func (b *Batch) UnmarkScimLeaver(u *User) {
+// UpdateScimLeaver marks all that a source's user is known as if she has left, and otherwise removes the marks. It does nothing
+// for other users. old is her former record, or nil. A hold that is another record's stays.
+func (b *Batch) UpdateScimLeaver(old, u *User, hasLeft bool) {
 	for _, hash := range u.GetScim().GetKnownAs() {
-		b.delete(storage.Key(tableScimLeavers, u.GetTenant(), u.GetScim().GetSource(), hash))
+		key, mark := storage.Key(tableScimLeavers, u.GetTenant(), u.GetScim().GetSource(), hash), &ScimLeaver{}
+		_, err := nilIfNotFound(mark, b.read(key, mark))
+		b.Fail(err)
+		switch {
+		case mark.GetHeld() && !old.IsHeld() && !u.IsHeld():
+		case hasLeft:
+			b.set(key, encode(&ScimLeaver{Held: u.IsHeld(), Person: u.GetScim().GetKnownAs()[0]}), nil)
+		default:
+			b.delete(key)
+		}
 	}
 }
 

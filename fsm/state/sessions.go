@@ -101,12 +101,18 @@ func (b *Batch) PutSession(old, s *Session) {
 	if old == nil {
 		b.set(storage.Key(tableSessionsByUser, s.GetTenant(), s.GetUser(), s.GetId()), nil, nil)
 	}
+	for _, l := range s.GetSamlLogins() { // none ever leaves the list
+		b.set(s.keyAtProvider(l), nil, nil)
+	}
 }
 
-// DeleteSession removes a session, its index and the list of its clients.
+// DeleteSession removes a session, its indexes and the list of its clients.
 func (b *Batch) DeleteSession(s *Session) {
 	b.delete(storage.Key(tableSessions, s.GetTenant(), s.GetId()))
 	b.delete(storage.Key(tableSessionsByUser, s.GetTenant(), s.GetUser(), s.GetId()))
+	for _, l := range s.GetSamlLogins() {
+		b.delete(s.keyAtProvider(l))
+	}
 	clients := storage.Key(tableSessionClients, s.GetTenant(), s.GetId())
 	b.deleteRange(clients, storage.PrefixEnd(clients))
 }
@@ -207,4 +213,28 @@ func (b *Batch) DeleteCredentialsAndConsents(tenant, user string) error {
 	consents := storage.Key(tableConsents, tenant, user)
 	b.deleteRange(consents, storage.PrefixEnd(consents))
 	return nil
+}
+
+// AddSAMLLogin notes a login that starts or renews the session. If its provider and subject have had another index, the entry
+// has none, so that the list stays short and a logout of either ends the session.
+func (s *Session) AddSAMLLogin(l *SAMLLogin) {
+	for _, old := range s.GetSamlLogins() {
+		if old.GetProvider() == l.GetProvider() && old.GetSubject() == l.GetSubject() {
+			old.IssuedAt = min(old.GetIssuedAt(), l.GetIssuedAt())
+			if old.GetSession() != l.GetSession() {
+				old.Session = ""
+			}
+			return
+		}
+	}
+	s.SamlLogins = append(s.SamlLogins, l)
+}
+
+// SessionsAtProvider returns the IDs of the sessions that a SAML provider has started or renewed for a NameID.
+func (v *View) SessionsAtProvider(tenant, provider, subject string) ([]string, error) {
+	return v.lastParts(tableSessionsAtProvider, "", math.MaxInt, tenant, SourceLink(provider, NameSubject, subject))
+}
+
+func (s *Session) keyAtProvider(l *SAMLLogin) []byte {
+	return storage.Key(tableSessionsAtProvider, s.GetTenant(), SourceLink(l.GetProvider(), NameSubject, l.GetSubject()), s.GetId())
 }

@@ -102,9 +102,10 @@ const (
 	tableSubscriptionsByHolder byte = 0x59
 	tableTestTokens            byte = 0x5a
 	tableDeletions             byte = 0x5b
+	tableSessionsAtProvider    byte = 0x5c
 
 	// lastTable is the highest table number.
-	lastTable = tableDeletions
+	lastTable = tableSessionsAtProvider
 )
 
 // Bounds of the two ranges of table numbers whose rows are held in memory as well as on disk.
@@ -184,6 +185,8 @@ var tables = []Table{
 	{Number: tableSessions, Name: "session", Key: "tenant|sid", Record: &Session{},
 		Restore: RestoreChecked, content: holdsGrants, owner: perTenant, expiry: expiryInSeconds, metric: "sessions"},
 	{Number: tableSessionsByUser, Name: "session by user", Key: "tenant|user id|sid",
+		Restore: RestoreDerived, content: holdsIndex, owner: perTenant},
+	{Number: tableSessionsAtProvider, Name: "session at provider", Key: "tenant|hash of name|sid",
 		Restore: RestoreDerived, content: holdsIndex, owner: perTenant},
 	{Number: tableSessionClients, Name: "client of session", Key: "tenant|sid|client id",
 		Restore: RestoreDerived, content: holdsIndex, owner: perTenant, metric: "session_clients"},

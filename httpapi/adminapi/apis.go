@@ -192,6 +192,10 @@ func checkAPI(r *request, name string, in *apiBody) error {
 		if sample.Check() != nil || strings.ContainsAny(unversioned, "{}*") {
 			return invalidField("context", "the path below which the API is served, such as /orders or /orders/{version}")
 		}
+		filled := &match.Resource{Path: strings.ReplaceAll(in.Context, "{version}", cmp.Or(in.Version, "v"))}
+		if filled.Check() != nil || strings.ContainsAny(filled.Path, "{}*") {
+			return invalidField("version", "the context contains it, so it must be fit for a path, such as v1 or 1.0.0")
+		}
 	}
 	if err := checkList("audience", in.Audience); err != nil {
 		return err

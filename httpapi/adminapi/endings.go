@@ -2,8 +2,12 @@ package adminapi
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"slices"
+	"strings"
 	"time"
+	"unicode"
 
 	"github.com/valyala/fasthttp"
 
@@ -32,6 +36,9 @@ func (r *request) principalAt(t *tokens.Target) (*state.Principal, error) {
 	p := &state.Principal{Tenant: r.tenant, Manager: m, ByAdmin: true, OnlyHere: r.caller.Tenant != ""}
 	switch {
 	case t.Token != "":
+		if err := r.checkTokenOf(m, t.Token); err != nil {
+			return nil, err
+		}
 		p.Kind, p.Target = verify.KindToken, wire.TokenTarget(t.Token)
 	case t.ClientID != "":
 		p.Kind, p.Target = verify.KindClient, t.ClientID
@@ -43,6 +50,37 @@ func (r *request) principalAt(t *tokens.Target) (*state.Principal, error) {
 		return nil, invalidField("key_manager", "with another key manager, give token, client_id, subject or all")
 	}
 	return p, nil
+}
+
+// checkTokenOf refuses a text that is plainly no token of m, because revoking it there would end nothing.
+func (r *request) checkTokenOf(m *state.KeyManager, token string) error {
+	if strings.ContainsFunc(token, unicode.IsSpace) {
+		return invalidField("token", "give the token alone, without a scheme such as Bearer or any white space")
+	}
+	belongsElsewhere := strings.HasPrefix(token, match.OpaquePrefix)
+	if jwt, err := verify.Parse(token); err == nil && !slices.Contains(m.AllIssuers(), jwt.Claims.Issuer) {
+		_, isKnown := r.view.KeyManagerOf(r.tenant, jwt.Claims.Issuer)
+		_, isOwn := tokens.TenantOf(r.view, jwt.Claims.Issuer)
+		belongsElsewhere = isKnown || isOwn || len(m.GetTokenHandling()) == 0
+	}
+	if belongsElsewhere {
+		return invalidField("key_manager", "the token is not one of this key manager's; have it explained to see whose it is")
+	}
+	return nil
+}
+
+// findTokenID returns the jti that m has for an opaque token, or "" if it tells none in time.
+func (a *api) findTokenID(ctx context.Context, v *state.View, m *state.KeyManager, token string) string {
+	if _, err := verify.Parse(token); token == "" || err == nil {
+		return ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	var told struct{ JTI string }
+	if claims, active, _ := a.KeyManagers.IntrospectToken(ctx, v, m, token); active {
+		_ = json.Unmarshal([]byte(claims.Raw), &told) // IntrospectToken has written it
+	}
+	return told.JTI
 }
 
 // revokeAtManager makes gateways and nodes refuse tokens of another key manager, even if its server takes them.
@@ -57,10 +95,18 @@ func (a *api) revokeAtManager(ctx context.Context, r *request, t *tokens.Target)
 		}
 	}
 	done.Endings = access.DescribeEndings(r.view.Endings(p))
-	done.Revoked, err = a.commitStop(ctx, &command.Revoke{
-		Tenant: p.Tenant, Issuer: p.Manager.RevocationIssuers()[0], TargetKind: p.Kind, Target: p.Target,
-		IssuedBefore: t.IssuedBefore, ExpiresAt: tokenExpiry(t.Token, a.Now()), ByAdmin: true, OnlyHere: p.OnlyHere,
-	})
+	revoke := func(ctx context.Context, target string) (tokens.Revoked, error) {
+		return a.commitStop(ctx, &command.Revoke{
+			Tenant: p.Tenant, Issuer: p.Manager.RevocationIssuers()[0], TargetKind: p.Kind, Target: target,
+			IssuedBefore: t.IssuedBefore, ExpiresAt: tokenExpiry(t.Token, a.Now()), ByAdmin: true, OnlyHere: p.OnlyHere,
+		})
+	}
+	if id := a.findTokenID(ctx, r.view, p.Manager, t.Token); id != "" { // the server may take the token in other spellings too
+		if _, err := revoke(command.WithoutKey(ctx), id); err != nil && !errors.Is(err, command.Invalid) {
+			return done, err
+		}
+	}
+	done.Revoked, err = revoke(ctx, p.Target)
 	return done, err
 }
 

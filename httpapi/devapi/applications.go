@@ -64,6 +64,7 @@ type applicationLine struct {
 	ID string `json:"id"`
 	application
 	OwnerName  string      `json:"owner_name,omitempty"` // the owner's username, for display
+	Own        bool        `json:"own,omitempty"`        // the caller is its owner
 	Suspended  bool        `json:"suspended,omitempty"`  // it is disabled, or has no enabled owner and no group
 	Shares     []shareLine `json:"shares,omitempty"`
 	Tenant     string      `json:"owner_tenant,omitempty"` // set if another tenant shares the application
@@ -80,28 +81,37 @@ type offer struct {
 	Scopes       []string `json:"scopes,omitempty"`
 	GrantTypes   []string `json:"grant_types,omitempty"`
 	RedirectURIs []string `json:"redirect_uris,omitempty"`
+	WaitingKeys  []string `json:"waiting_keys,omitempty"` // clients at global key managers that are new, or have new scopes
 }
 
 // offerOf returns the scopes, grant types and redirect URIs of an application that another tenant offers to
 // share. The second result is the offer's version, which is compared with the If-Match header.
 func (r *request) offerOf(a *state.Application) (*offer, uint64) {
-	clients, generation, err := state.OfferOf(r.view, a)
+	all, err := state.OfferOf(r.view, a)
 	if err != nil {
 		return nil, 1 // never the generation of an offer, so If-Match fails
 	}
-	union := func(list func(*state.Client) []string) (all []string) {
-		for _, c := range clients {
-			all = append(all, list(c)...)
-		}
-		slices.Sort(all)
-		return slices.Compact(all)
+	o := &offer{}
+	add := func(scopes, grantTypes, redirectURIs []string) {
+		o.Scopes = append(o.Scopes, scopes...)
+		o.GrantTypes = append(o.GrantTypes, grantTypes...)
+		o.RedirectURIs = append(o.RedirectURIs, redirectURIs...)
 	}
-	neverShared := func(scope string) bool { return strings.HasPrefix(scope, oauth.OwnScopes) }
-	return &offer{
-		Scopes:       slices.DeleteFunc(union((*state.Client).GetScopes), neverShared),
-		GrantTypes:   union((*state.Client).GetGrantTypes),
-		RedirectURIs: union((*state.Client).GetRedirectUris),
-	}, generation
+	for _, c := range all.Clients {
+		add(c.GetScopes(), c.GetGrantTypes(), c.GetRedirectUris())
+	}
+	for _, k := range all.Keys {
+		add(k.GetCheckedScopes(), k.GetGrantTypes(), k.GetRedirectUris())
+		if k.WaitsIn(r.developer.Tenant) {
+			o.WaitingKeys = append(o.WaitingKeys, k.GetConsumerKey())
+		}
+	}
+	o.Scopes = slices.DeleteFunc(o.Scopes, func(scope string) bool { return strings.HasPrefix(scope, oauth.OwnScopes) })
+	for _, list := range []*[]string{&o.Scopes, &o.GrantTypes, &o.RedirectURIs} {
+		slices.Sort(*list)
+		*list = slices.Compact(*list)
+	}
+	return o, all.Generation
 }
 
 func (r *request) applicationLineOf(a *state.Application) applicationLine {
@@ -121,7 +131,7 @@ func (r *request) applicationLineOf(a *state.Application) applicationLine {
 		}
 		return l
 	}
-	l.Owner = a.GetOwner()
+	l.Owner, l.Own = a.GetOwner(), r.developer.Owns(a)
 	l.Enabled = new(!a.GetDisabled())
 	l.Groups = a.GetGroups()
 	l.Format = a.GetAccessTokenFormat()

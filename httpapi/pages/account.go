@@ -2,6 +2,7 @@ package pages
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"crypto/subtle"
 	"encoding/base64"
@@ -162,12 +163,17 @@ func (x *pageRequest) requireUserForm(page string, maxAge int64) (authorize.Curr
 		return login, oauth.AccessDenied.With("this form belongs to another login; open the page again").
 			ShownAs("refusal.other_login_form").WithStatus(fasthttp.StatusForbidden)
 	}
-	origin := x.auditOrigin("user " + login.User.GetUsername())
-	origin.ActorID = login.User.GetId()
-	x.ctx = audit.WithOrigin(x.ctx, origin)
+	x.ctx = x.asUser(login.User)
 	// If maxAge is set, requireUser has just checked that the login is recent.
 	x.ctx = authz.WithPrincipal(x.ctx, authz.Principal{Power: authz.Protocol, Tenant: x.tenant, Person: true, Recent: maxAge != anyAge})
 	return login, nil
+}
+
+// asUser returns a context in which the audit log names the user as the actor.
+func (x *pageRequest) asUser(user *state.User) context.Context {
+	origin := x.auditOrigin("user " + user.GetUsername())
+	origin.ActorID = user.GetId()
+	return audit.WithOrigin(x.ctx, origin)
 }
 
 // auditOrigin describes this request and its actor for the audit log.

@@ -321,8 +321,8 @@ func (x *pageRequest) showLoginStep(r *state.AuthorizationRequest, user *state.U
 	return x.renderLogin(r, errKey)
 }
 
-// signIn starts a session for a user who has just authenticated, or updates their session in this browser. If
-// another user was signed in there, that user's session ends. The old cookie always becomes invalid.
+// signIn starts a session for a user who has just authenticated, or updates their session in this browser. Any
+// other session there ends, also an idle one. The old cookie always becomes invalid.
 // Afterwards, x.view includes the session.
 func (x *pageRequest) signIn(user *state.User, a identity.Authentication) (*state.Session, error) {
 	a.UserAgent, a.Address = truncateString(string(x.UserAgent()), 200), httpapi.ClientIP(x.RequestCtx)
@@ -336,7 +336,7 @@ func (x *pageRequest) signIn(user *state.User, a identity.Authentication) (*stat
 	} else {
 		a.Issuer = tokens.LoginIssuer(x.view, x.tenant)
 		s, err = x.p.Sessions.Start(x.ctx, x.view, x.tenant, user, a)
-		if other := cmp.Or(old.Session, x.login.Idle); err == nil && other != nil && other.GetUser() != user.GetId() {
+		if other := cmp.Or(old.Session, x.login.Idle); err == nil && other != nil { // no later logout would reach its tokens
 			err = x.p.Sessions.EndSession(x.ctx, x.tenant, other.GetId())
 		}
 	}

@@ -227,12 +227,13 @@ func (p *pages) setUp(x *pageRequest) error {
 	method, value := amrCode, x.form.Get("enrolment")
 	if answer := x.form.Get("answer"); answer != "" {
 		method = amrPasskey
-		if err = p.Factors.Register(x.ctx, x.view, user, x.browserID(), x.form.Get("ceremony"), answer, "", true); isAuthFailure(err) {
+		err = p.Factors.Register(x.asUser(user), x.view, user, x.browserID(), x.form.Get("ceremony"), answer, "", true)
+		if isAuthFailure(err) {
 			x.noteRefusal(err)
 			return x.renderFactor(r, user, "passkey.wrong")
 		}
 	} else {
-		err = p.Factors.ConfirmTOTP(x.ctx, x.view, user, x.browserID(), value, x.form.Get("code"), true)
+		err = p.Factors.ConfirmTOTP(x.asUser(user), x.view, user, x.browserID(), value, x.form.Get("code"), true)
 	}
 	switch {
 	case errors.Is(err, oauth.InvalidGrant):

@@ -105,6 +105,9 @@ func (x *pageRequest) signOut(s *state.Session, e logoutPlan) (err error) {
 		}
 	}
 	x.setCookie(sessionCookie, "")
+	if s != nil && !x.isInFrame() { // whoever comes next must not go on with a login that she has left half done
+		x.setCookie(flowCookie, "")
+	}
 	if x.isInFrame() { // our page cannot be shown in the initiator's frame
 		isComplete = isComplete && len(m.LogoutMessages) == 0
 		m.Frames, m.LogoutMessages = nil, nil

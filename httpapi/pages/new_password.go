@@ -96,7 +96,7 @@ func (p *pages) newPassword(x *pageRequest) error {
 	if next != x.form.Get("again") {
 		return x.renderNewPassword(r, user, "password.differ")
 	}
-	changed, err := p.Users.ChangePassword(x.ctx, x.view, user, next)
+	changed, err := p.Users.ChangePassword(x.asUser(user), x.view, user, next)
 	if text := passwordErrorKey(err); text != "" {
 		return x.renderNewPassword(r, user, text)
 	}

@@ -194,17 +194,18 @@ func (p *pages) samlLogout(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(p.Federation.EndPendingLogins(x.ctx, e), x.renewView()); err != nil { // to see every session that was in time
+	named, err := p.Federation.FindSessions(x.ctx, e)
+	if err != nil {
 		return err
 	}
 	notified := true
-	if e.User != nil {
-		others := func(o *state.Session) bool {
-			ends := o.GetId() != s.GetId() && e.Matches(o)
-			notified = notified && (!ends || len(o.GetApplications()) == 0) // only that session's browser can notify its applications
-			return ends
+	for _, other := range named {
+		if other.GetId() == s.GetId() {
+			e.Here = true
+			continue
 		}
-		if err := p.Sessions.EndMatching(x.ctx, x.view, e.User, others); err != nil {
+		notified = notified && len(other.GetApplications()) == 0 // only that session's browser can notify its applications
+		if err := p.Sessions.EndSession(x.ctx, x.tenant, other.GetId()); err != nil {
 			return err
 		}
 	}

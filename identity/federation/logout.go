@@ -41,26 +41,50 @@ type LogoutRequest struct {
 	By     string      // the sender's entity ID
 	Answer *SSORequest // where to respond afterwards; nil for no response
 	Here   bool        // this browser's session must end
-	// For a request from a provider: the user, and a filter for their sessions in any browser. The request
-	// may arrive in a frame, without cookies.
-	User    *state.User
-	Matches func(*state.Session) bool
 
-	provider *state.IdentityProvider
-	signal   Signal
+	providers []*state.IdentityProvider // the sender's records, if it is one
+	request   *saml.Request
 }
 
-// EndPendingLogins ends the logins that a provider's logout request is about, but that have no session yet. It sets e.User
-// afterwards, because her first login may just have created her.
-func (l *Broker) EndPendingLogins(ctx context.Context, e *LogoutRequest) error {
-	if e.provider == nil {
-		return nil
+// FindSessions ends the logins that a provider's logout request is about, but that have no session yet. It then returns the sessions
+// that must end, in any browser, because the request may arrive in a frame without cookies.
+func (l *Broker) FindSessions(ctx context.Context, e *LogoutRequest) (found []*state.Session, err error) {
+	subject := e.request.Subject.Value
+	for _, p := range e.providers {
+		v, err := l.recordLogout(ctx, p, Signal{Subject: subject, At: e.request.IssuedAt})
+		if err != nil {
+			return nil, err
+		}
+		ids, err := v.SessionsAtProvider(p.GetTenant(), p.GetId(), subject)
+		if err != nil {
+			return nil, err
+		}
+		for _, id := range ids {
+			s, err := v.Session(p.GetTenant(), id)
+			if ignoreMissing(err) != nil {
+				return nil, err
+			}
+			if err == nil && e.names(s) {
+				found = append(found, s)
+			}
+		}
 	}
-	v, err := l.recordLogout(ctx, e.provider, e.signal)
-	if err == nil {
-		e.User, err = l.userBySubject(v, e.provider, e.signal.Subject)
-	}
-	return err
+	return found, nil
+}
+
+// names reports whether a provider's request is about a login of the session s, which may be nil.
+func (e *LogoutRequest) names(s *state.Session) bool {
+	r := e.request
+	return slices.ContainsFunc(s.GetSamlLogins(), func(l *state.SAMLLogin) bool {
+		isAtSender := slices.ContainsFunc(e.providers, func(p *state.IdentityProvider) bool { return p.GetId() == l.GetProvider() })
+		if !isAtSender || l.GetSubject() != r.Subject.Value {
+			return false
+		}
+		if len(r.Sessions) == 0 || l.GetSession() == "" { // so only its time keeps a replay from ending a later login
+			return l.GetIssuedAt() <= r.IssuedAt
+		}
+		return slices.Contains(r.Sessions, l.GetSession())
+	})
 }
 
 // ParseLogoutRequest verifies a signed SAML LogoutRequest from an application or provider. An application's
@@ -70,7 +94,7 @@ func (l *Broker) ParseLogoutRequest(
 ) (*LogoutRequest, error) {
 	now := l.nowSeconds(v)
 	var endpoints []saml.Endpoint
-	var provider *state.IdentityProvider
+	var providers []*state.IdentityProvider
 	r, err := m.verifyRequest(func(issuer string) (*signingPolicy, error) {
 		var keys [][]byte
 		app, unknown := findServiceProvider(v, tenant, issuer, now)
@@ -85,11 +109,11 @@ func (l *Broker) ParseLogoutRequest(
 			if err != nil {
 				return nil, l.unavailableError(p, err)
 			}
-			provider = p
+			providers = append(providers, p)
 			keys = slices.Concat(keys, e.IDP.Signing)
 			endpoints = e.IDP.SLO
 		}
-		if provider == nil && unknown != nil {
+		if providers == nil && unknown != nil {
 			return nil, unknown
 		}
 		return &signingPolicy{certificates: keys, required: true}, nil
@@ -104,36 +128,35 @@ func (l *Broker) ParseLogoutRequest(
 	if !r.Logout || r.Destination != "" && r.Destination != oauth.EndpointURL(ownIssuer, LogoutPath) {
 		return nil, errNoLogout
 	}
-	e := &LogoutRequest{By: r.Issuer, Here: s != nil, Answer: answerTo(r, endpoints)}
+	if err := l.decryptSubject(v, tenant, r); err != nil {
+		return nil, err
+	}
+	e := &LogoutRequest{By: r.Issuer, Answer: answerTo(r, endpoints), providers: providers, request: r}
 	if e.Answer != nil {
 		e.Answer.Tenant = tenant
 		e.Answer.Relay = m.Relay
 		e.Answer.At = now
 	}
-	if s != nil && matchesSession(s, r) {
-		return e, nil
+	e.Here = matchesSession(s, r) || e.names(s)
+	if s != nil && !e.Here && providers == nil {
+		return nil, errNoLogout
 	}
-	if provider == nil {
-		if s != nil {
-			return nil, errNoLogout
-		}
-		return e, nil
-	}
-	e.Matches = func(s *state.Session) bool {
-		isNamed := func(l *state.SAMLLogin) bool {
-			if l.GetProvider() != provider.GetId() || l.GetSubject() != r.Subject.Value {
-				return false
-			}
-			if len(r.Sessions) == 0 || l.GetSession() == "" { // so only its time keeps a replay from ending a later login
-				return s.GetAuthTime() <= r.IssuedAt+providerClockSkew
-			}
-			return slices.Contains(r.Sessions, l.GetSession())
-		}
-		return slices.ContainsFunc(s.LoginsAtProviders(), isNamed)
-	}
-	e.provider, e.signal = provider, Signal{Subject: r.Subject.Value, At: r.IssuedAt}
-	e.Here = s != nil && e.Matches(s)
 	return e, nil
+}
+
+// decryptSubject reads the EncryptedID of a verified logout request, if it has one.
+func (l *Broker) decryptSubject(v *state.View, tenant string, r *saml.Request) error {
+	if r.Subject.Value != "" {
+		return nil
+	}
+	private, err := l.cfg.Keys.DecryptionKeys(v, tenant)
+	if err != nil {
+		return err
+	}
+	if err := r.DecryptSubject(&saml.Decrypter{Keys: private}); err != nil {
+		return oauth.InvalidRequest.Withf("the logout request's EncryptedID is not accepted: %s", err)
+	}
+	return nil
 }
 
 // matchesSession reports whether the SAML LogoutRequest r refers to session s. Its NameID, and its
@@ -185,16 +208,4 @@ func postFields(name string, data []byte, relay string) [][2]string {
 		form = append(form, [2]string{"RelayState", relay})
 	}
 	return form
-}
-
-// userBySubject returns the linked or provisioned user for a provider's subject, or nil.
-func (l *Broker) userBySubject(v *state.View, p *state.IdentityProvider, subject string) (*state.User, error) {
-	if p.GetSubjectClaim() != "" { // users are identified by another claim
-		return nil, nil
-	}
-	user, err := l.linkedUser(v, p, subject)
-	if err == nil && user == nil {
-		user, err = l.cfg.Users.FindProvisioned(v, p.GetTenant(), p.GetId(), subject)
-	}
-	return user, err
 }

@@ -191,13 +191,16 @@ func (l *Broker) FinishOIDCLogin(ctx context.Context, v *state.View, tenant, val
 	if err != nil {
 		return nil, err
 	}
-	out.setAuthTime(k, l.nowSeconds(v), secondsOf(claims["auth_time"]), secondsOf(claims["iat"]))
+	now, authTime, issuedAt := l.nowSeconds(v), secondsOf(claims["auth_time"]), secondsOf(claims["iat"])
+	out.setAuthTime(k, now, authTime, issuedAt)
 	out.Session = textOf(claims["sid"])
-	out.issued, out.issuedAt = issued, secondsOf(claims["iat"])
+	// Whoever holds the code chooses iat, so the login counts from the earliest time at which the code can have been made.
+	began := issuedAt - max(now-(k.Ends-providerTimeout)-1, 0)
+	out.issued, out.issuedAt = issued, min(issuedAt, max(began, authTime))
 	if out.Hint, err = l.cfg.Seal(v, hintLabel(p), []byte(issued.ID)); err != nil {
 		return nil, err
 	}
-	return l.checkNotSignedOut(v, k, out, out.issuedAt)
+	return l.checkNotSignedOut(ctx, k, out, out.issuedAt)
 }
 
 // tokenResponse is the response of a provider's token endpoint.

@@ -19,30 +19,55 @@ func (l *Broker) recordLogout(ctx context.Context, p *state.IdentityProvider, s 
 	if err != nil {
 		return nil, err
 	}
-	c := &command.Revoke{Tenant: p.GetTenant(), TargetKind: state.LinkKind, Signalled: true, ExpiresAt: l.nowSeconds(v) + maxWait}
-	switch {
-	case s.Session != "":
-		c.Target, c.IssuedBefore = state.LogoutLink(p.GetId(), state.NameSession, s.Session), s.At+providerClockSkew
-	case s.Subject != "":
-		c.Target, c.IssuedBefore = state.LogoutLink(p.GetId(), state.NameSubject, s.Subject), s.At
-	default:
-		c.Target, c.IssuedBefore = state.LogoutLink(p.GetId(), state.NameEmail, strings.ToLower(s.Email)), s.At
+	record := func(link string, issuedBefore int64) {
+		if err == nil {
+			err = l.cfg.Propose.Commit(ctx, &command.Revoke{
+				Tenant: p.GetTenant(), TargetKind: state.LinkKind, Target: link, IssuedBefore: issuedBefore,
+				Signalled: true, ExpiresAt: l.nowSeconds(v) + maxWait,
+			})
+		}
 	}
-	if err := l.cfg.Propose.Commit(ctx, c); err != nil {
+	if s.Session != "" {
+		record(state.LogoutLink(p.GetId(), state.NameSession, s.Session), s.At+providerClockSkew)
+	}
+	for _, link := range personLinks(p.GetId(), s.Subject, s.Email, s.Session != "") {
+		record(link, s.At)
+	}
+	if err != nil {
 		return nil, err
 	}
 	return l.cfg.View(ctx, state.Local)
 }
 
+// personLinks returns a link for each name of a person. With onlyWithoutSession, they stand for those of her logins that name no
+// session, which a logout of any session may be about; see Signal.covers.
+func personLinks(provider, subject, email string, onlyWithoutSession bool) (links []string) {
+	for _, name := range [...][2]string{{state.NameSubject, subject}, {state.NameEmail, strings.ToLower(email)}} {
+		if onlyWithoutSession {
+			name[0] += " without session"
+		}
+		if name[1] != "" {
+			links = append(links, state.LogoutLink(provider, name[0], name[1]))
+		}
+	}
+	return links
+}
+
 // checkNotSignedOut sets a.Pending and returns a, unless the provider has ended the login since it began. Its roles and profile
 // must not count then. issuedAt is its time by the provider's clock, in Unix seconds.
-func (l *Broker) checkNotSignedOut(v *state.View, k *loginState, a *ExternalLogin, issuedAt int64) (*ExternalLogin, error) {
-	id := a.Provider.GetId()
-	a.Pending = &state.PendingLogin{Head: k.Head, IssuedAt: issuedAt, Links: []string{
-		state.LogoutLink(id, state.NameSubject, a.Subject),
-		state.LogoutLink(id, state.NameSession, a.Session),
-		state.LogoutLink(id, state.NameEmail, strings.ToLower(l.mapUser(a).Email)),
-	}}
+func (l *Broker) checkNotSignedOut(ctx context.Context, k *loginState, a *ExternalLogin, issuedAt int64) (*ExternalLogin, error) {
+	id, email := a.Provider.GetId(), l.mapUser(a).Email
+	links := personLinks(id, a.Subject, email, false)
+	if a.Session != "" {
+		links = append(links, state.LogoutLink(id, state.NameSession, a.Session))
+	} else {
+		links = append(links, personLinks(id, a.Subject, email, true)...)
+	}
+	a.Pending = &state.PendingLogin{Head: k.Head, IssuedAt: issuedAt, Links: links}
+	v, err := l.cfg.View(ctx, state.Linearizable) // the provider may have taken long to answer
+	if err != nil {
+		return nil, err
+	}
 	if v.HasSignedOut(k.Tenant, a.Pending) {
 		return nil, errLoginState
 	}

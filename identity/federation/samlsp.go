@@ -124,7 +124,7 @@ func (l *Broker) FinishSAMLLogin(ctx context.Context, v *state.View, tenant, val
 		out.Ends = toLocalTime(a.Login.Ends, now, a.IssuedAt)
 	}
 	out.Session, out.Name = a.Login.Session, a.Subject.Format
-	return l.checkNotSignedOut(v, k, out, a.IssuedAt-providerClockSkew) // the logout may come from another of its machines
+	return l.checkNotSignedOut(ctx, k, out, a.IssuedAt-providerClockSkew) // the logout may come from another of its machines
 }
 
 func (l *Broker) open(

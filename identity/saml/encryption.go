@@ -56,7 +56,7 @@ func hasUndeclaredPrefix(e *etree.Element) bool {
 	return e.Space != "" && e.NamespaceURI() == "" || slices.ContainsFunc(e.ChildElements(), hasUndeclaredPrefix)
 }
 
-// decrypt returns the plain text of an EncryptedAssertion, which is still untrusted.
+// decrypt returns the plain text of an EncryptedAssertion or an EncryptedID, which is still untrusted.
 func (d *Decrypter) decrypt(e *etree.Element) ([]byte, error) {
 	if d == nil || len(d.Keys) == 0 {
 		return nil, errors.New("it is encrypted, and this server has published no key for that; send it in clear over TLS")

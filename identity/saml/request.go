@@ -110,17 +110,38 @@ func (r *Request) readContext(root *etree.Element) error {
 }
 
 func (r *Request) readLogout(root *etree.Element) (err error) {
-	id := findChild(root, nsAssertion, "NameID")
-	value, isPlain := elementText(id)
-	if id == nil || !isPlain || value == "" {
-		return errors.New("the LogoutRequest has no NameID")
+	if findChild(root, nsAssertion, "EncryptedID") == nil {
+		if err := r.readSubject(findChild(root, nsAssertion, "NameID")); err != nil {
+			return err
+		}
 	}
-	r.Subject = Name{Value: value, Format: attr(id, "Format"), Qualifier: attr(id, "NameQualifier"), SPQualifier: attr(id, "SPNameQualifier")}
 	for _, c := range findChildren(root, nsProtocol, "SessionIndex") {
 		r.Sessions = append(r.Sessions, trimmedText(c))
 	}
 	r.Ends, err = parseTime(root, "NotOnOrAfter")
 	return err
+}
+
+func (r *Request) readSubject(id *etree.Element) error {
+	value, isPlain := elementText(id)
+	if id == nil || !isPlain || value == "" {
+		return errors.New("the LogoutRequest has no NameID")
+	}
+	r.Subject = Name{Value: value, Format: attr(id, "Format"), Qualifier: attr(id, "NameQualifier"), SPQualifier: attr(id, "SPNameQualifier")}
+	return nil
+}
+
+// DecryptSubject sets the Subject of a logout request that has an EncryptedID (SAML Core §2.2.4). Verify the request first.
+func (r *Request) DecryptSubject(d *Decrypter) error {
+	plain, err := d.decrypt(findChild(r.root, nsAssertion, "EncryptedID"))
+	if err != nil {
+		return err
+	}
+	id, err := parse(plain, parseLimits{maxSize: MaxMessage})
+	if err != nil || id.Tag != "NameID" { // its prefix may be declared outside of it
+		return errors.New("it does not contain a NameID")
+	}
+	return r.readSubject(id)
 }
 
 // IsSigned reports whether the request contains an XML signature.

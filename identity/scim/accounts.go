@@ -97,12 +97,16 @@ func (s userStore) knownAs(old *state.User, doc Object) ([]string, error) {
 }
 
 // takesHeldIdentity reports whether a user gets the userName or externalId of one whom an administrator has disabled.
-// old may be nil.
-func (s userStore) takesHeldIdentity(old, next *state.ScimUser) (bool, error) {
+// An older record that has them already counts when the source activates it again.
+func (s userStore) takesHeldIdentity(old *state.User, next *state.ScimUser, isActive bool) (bool, error) {
+	hadBefore := old.GetScim().GetKnownAs()
+	if isActive && old.GetDisabled() && !old.IsHeld() {
+		hadBefore = nil
+	}
 	name, subject := next.GetUserName(), next.GetExternalId()
 	for _, hash := range []string{identity.KnownByName(name), identity.KnownBySubject(name), identity.KnownBySubject(subject)} {
 		mark, err := s.View.ScimLeaver(s.Source.GetTenant(), s.Source.GetName(), hash)
-		if err != nil || mark.GetHeld() && !slices.Contains(old.GetKnownAs(), hash) {
+		if err != nil || mark.GetHeld() && !slices.Contains(hadBefore, hash) {
 			return true, err
 		}
 	}

@@ -152,7 +152,7 @@ func (s userStore) write(ctx context.Context, old *state.User, doc Object) (*sta
 	if next.Scim, err = s.describe(old, doc); err != nil {
 		return nil, err
 	}
-	if isHeld, err := s.takesHeldIdentity(old.GetScim(), next.GetScim()); err != nil {
+	if isHeld, err := s.takesHeldIdentity(old, next.GetScim(), doc["active"] != false); err != nil {
 		return nil, err
 	} else if isHeld {
 		next.SetDisabledBy(state.ByAdministrator, true)

@@ -78,7 +78,7 @@ func FindRoute(mounts []Mount, host, path string) (Route, Verdict) {
 		if other.API == route.API && other.base() == base {
 			continue
 		}
-		if other.API != nil {
+		if other.API != nil && isDeeper(other.context(), context) {
 			contexts = append(contexts, other.context())
 		}
 		if !isSameServer(other.Upstream, route.Upstream) {
@@ -90,9 +90,13 @@ func FindRoute(mounts []Mount, host, path string) (Route, Verdict) {
 		if other.API != nil && other.context() == context && other.base() == base {
 			return Route{}, UnknownResource
 		}
-		bases = append(bases, other.base())
+		// An API's developer chooses its context, and so must not reach the paths that the operator has given to another.
+		isTaken := other.API != route.API && other.Upstream.Path != "" && route.Upstream.Path == ""
+		if isTaken || isDeeper(other.base(), base) {
+			bases = append(bases, other.base())
+		}
 	}
-	if !staysWithin(path, context, contexts) || !staysWithin(route.UpstreamPath, base, bases) {
+	if !avoids(path, contexts) || !avoids(route.UpstreamPath, bases) {
 		return Route{}, AmbiguousPath
 	}
 	return route, Allowed
@@ -122,19 +126,18 @@ func pickMount(mounts []Mount, host, path string) (best Route, found bool) {
 	return best, found
 }
 
-// staysWithin reports whether no reading of a path below base leaves it by a dot segment, or lies below one of
-// the others that is longer.
-func staysWithin(path, base string, others []string) bool {
+func isDeeper(path, other string) bool { return strings.Count(path, "/") > strings.Count(other, "/") }
+
+// avoids reports whether no reading of a path has a dot segment, or lies below one of the others.
+func avoids(path string, others []string) bool {
 	plain, isClean := cleanPath(path)
 	readings := []string{plain}
 	if !isClean {
 		readings = listReadings(path)
 	}
 	for _, reading := range readings {
-		isCloser := func(other string) bool {
-			return strings.Count(other, "/") > strings.Count(base, "/") && IsBelow(foldCase(reading), foldCase(decodeAll(other)))
-		}
-		if hasDotSegment(reading) || slices.ContainsFunc(others, isCloser) {
+		isAbove := func(other string) bool { return IsBelow(foldCase(reading), foldCase(decodeAll(other))) }
+		if hasDotSegment(reading) || slices.ContainsFunc(others, isAbove) {
 			return false
 		}
 	}

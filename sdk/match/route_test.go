@@ -45,6 +45,15 @@ func TestHostDecidesOnlyBetweenEqualContexts(t *testing.T) {
 	}
 }
 
+func TestAContextReachesNoPathThatAnotherUpstreamNames(t *testing.T) {
+	t.Parallel()
+	for context, want := range map[string]Verdict{"/v2": AmbiguousPath, "/V2/accounts": AmbiguousPath, "/v20": Allowed} {
+		mounts := []Mount{newMount("bank", "/bank", "http://backend/v2"), newMount("mine", context, "http://backend")}
+		_, verdict := FindRoute(mounts, "", context+"/7")
+		assert.Equal(t, want, verdict, context)
+	}
+}
+
 func TestPathThatNamesAHostIsAmbiguous(t *testing.T) {
 	t.Parallel()
 	table, err := New(nil, []API{{Name: "bare"}, {Name: "open", Resources: []Resource{{Path: "/*", Public: true}}}})
@@ -72,8 +81,8 @@ func FuzzRoute(f *testing.F) {
 	table, err := New(nil, []API{{Name: "root", Resources: []Resource{{Path: "/*", Public: true}, {Path: "/private/*"}}}})
 	require.NoError(f, err)
 	mounts := []Mount{
-		newMount("root", "/", "http://backend", "https://root.example"), newMount("root", "/alias", "http://backend/"),
-		newMount("mcp", "/mcp", "http://backend", "https://mcp.example/mcp"), newMount("shop", "/shop", "http://backend/inner/shop"),
+		newMount("root", "/", "http://backend/", "https://root.example"), newMount("root", "/alias", "http://backend/"),
+		newMount("mcp", "/mcp", "http://backend/mcp", "https://mcp.example/mcp"), newMount("shop", "/shop", "http://backend/inner/shop"),
 	}
 	owners := map[string]string{"/": "root", "/private/": "root", "/mcp": "mcp", "/mcp/": "mcp", "/inner/shop": "shop", "/inner/shop/": "shop"}
 	router := http.NewServeMux()

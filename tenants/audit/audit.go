@@ -184,6 +184,9 @@ func escapeControls(line []byte) []byte {
 // frequent that they are logged only as totals.
 func WrapCommand(ctx context.Context, view func() *state.View, c command.Command) (command.Command, error) {
 	origin, ok := ctx.Value(originKey{}).(Origin)
+	if _, addsCredential := c.(*command.PutCredential); addsCredential && !ok { // it gives lasting access
+		origin, ok = Origin{Actor: "login"}, true
+	}
 	if !ok || origin.Counted || isRoutine(c) {
 		return c, nil
 	}

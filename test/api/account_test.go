@@ -150,6 +150,35 @@ func TestALogoutEndsAnIdleSession(t *testing.T) {
 	assert.Empty(t, s.Await(200, "GET", sessions, nil).JSON["items"])
 }
 
+func TestANewLoginEndsTheBrowsersIdleSession(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	token := text(s.redeem(200, s.giveConsent(s.Browser, s.signIn(s.Open(t, authorizePath()))).Get("code")), "access_token")
+	s.patch("tenants/default", 200, `{"settings":{"session_idle_lifetime":1}}`)
+	time.Sleep(2 * time.Second)
+	s.signIn(s.Open(t, "/account"))
+	assert.True(t, s.isRevoked(token))
+}
+
+func TestALogoutEndsTheBrowsersUnfinishedLogins(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	left := s.signIn(s.Open(t, authorizePath("acr_values", "urn:keyraft:acr:2fa")))
+	expectAccountPage(t, s.openAccount(s.Browser))
+	s.SubmitForm(t, s.Open(t, "/oauth2/logout"), "confirm", "yes")
+	s.SubmitTo(t, left, "/factor/setup", "code", testfactor.CodeAt(t, totpSecret(t, left), time.Now()))
+	assert.Empty(t, s.Cookies["keyraft-session"])
+}
+
+func TestAFactorThatIsSetUpAtALoginIsAudited(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	p := s.signIn(s.Open(t, authorizePath("acr_values", "urn:keyraft:acr:2fa")))
+	s.SubmitTo(t, p, "/factor/setup", "code", testfactor.CodeAt(t, totpSecret(t, p), time.Now()))
+	rows := s.Await(200, "GET", "/admin/v1/audit?"+newForm("actor", "user alice", "kind", "credential").Encode(), nil)
+	assert.NotEmpty(t, rows.JSON["items"])
+}
+
 // TestWrongCodesLockTheSecondFactor checks that wrong codes lock the second factor across all login attempts. A
 // correct password does not lift the lock.
 func TestWrongCodesLockTheSecondFactor(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 func TestOnlyUsersReachAResourceForUsers(t *testing.T) {
@@ -74,4 +75,12 @@ func TestAClaimRuleReadsTheApplication(t *testing.T) {
 	assert.Equal(t, "Shop", claims["app_name"])
 	assert.NotContains(t, claims, "none")
 	assert.NotContains(t, jwtClaims(t, s.createMachine("alone", object{}).askOwnToken()), "app_name")
+}
+
+func TestAVersionInTheContextMustBeFitForAPath(t *testing.T) {
+	t.Parallel()
+	admin := adminOf(t, apitest.StartDev(t))
+	for version, status := range map[string]int{"bank;x": 400, "bank%3Bx": 400, "..": 400, "*": 400, "1.0.0": 201} {
+		admin.Expect(status, "POST", "/admin/v1/apis", object{"name": "mine", "context": "/{version}", "version": version})
+	}
 }

@@ -68,6 +68,9 @@ func TestDevelopersSeeOwnAndGroupApplications(t *testing.T) {
 	bobby.expectJSON(200, "GET", app+"/keys/"+text(key, "id"), nil)
 	bobby.expectJSON(200, "POST", app+"/keys/"+text(key, "id")+"/regenerate-secret", nil) // roles restrict only new keys
 	assert.Len(t, bobby.expectJSON(200, "GET", apps, nil)["items"].([]any), 1)
+	bobby.expectJSON(403, "PATCH", app, object{"name": "Partner"})
+	assert.Nil(t, bobby.expectJSON(200, "GET", app, nil)["own"])
+	assert.Equal(t, true, alice.expectJSON(200, "PATCH", app, object{"name": "Sales"})["own"])
 	left := bobby.expectJSON(200, "PATCH", app, map[string]any{"groups": []string{}})
 	assert.Equal(t, "alice", text(left, "owner_name"), "bob ends the sharing that he sees it by, and is told %v", left)
 	bobby.expectJSON(404, "GET", app, nil)

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -249,6 +250,86 @@ func TestAKeyManagerStaysGlobalWhileAnotherTenantHasAKeyAtIt(t *testing.T) {
 	f.patch("key-managers/world", 409, `{"global":false}`)
 	f.Await(200, "PATCH", shared, object{"tenants": []string{}})
 	f.patch("key-managers/world", 200, `{"global":false}`)
+}
+
+func TestASharedApplicationsNewKeyAtAGlobalKeyManagerWaitsToBeAccepted(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"global": true})
+	acme := f.addTenant("acme")
+	app := f.createApp("Till", object{"tenants": []string{"acme"}})
+	m, _ := f.node.LocalView().KeyManager("default", "world")
+	putKey := func(scopes ...string) {
+		key := &state.ApplicationKey{
+			Tenant: "default", Application: app[len(apps)+1:], Id: "k", KeyManager: "world", KeyManagerId: m.GetId(), KeyType: "PRODUCTION",
+			State: state.KeyCreated, ConsumerKey: "shop", CheckedScopes: scopes,
+		}
+		old, _ := f.node.LocalView().ApplicationKey("default", key.GetApplication(), "k")
+		f.commit(&command.PutApplicationKey{Key: key, Expect: old.GetGeneration()})
+	}
+	expectScopes := func(want ...string) {
+		t.Helper()
+		row, err := f.node.LocalView().Subscriber(state.ClientRef{Tenant: "acme", KeyManager: m.GetId(), ID: "shop"})
+		require.NoError(t, err)
+		assert.Equal(t, want, row.GetScopes())
+	}
+	putKey("read")
+	f.expectIn("acme", gateway.Revoked, f.jwt(nil), "a new key")
+	assert.Contains(t, acme.Await(200, "GET", app, nil).Body, `"waiting_keys":["shop"]`)
+	assert.NotContains(t, acme.Await(200, "POST", app+"/accept", nil).Body, "waiting_keys")
+	f.expectIn("acme", "", f.jwt(nil), "an accepted key")
+	for _, scopes := range [][]string{{"read", "write"}, nil} {
+		putKey(scopes...)
+		expectScopes("read")
+	}
+	putKey("read", "write")
+	acme.Await(200, "POST", app+"/accept", nil)
+	expectScopes("read", "write")
+}
+
+func TestAnExchangeAsksAKeyManagerWhoseJWTsAreIntrospected(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	f.patch("key-managers/world", 200, `{"self_validate_jwt":false}`)
+	gate := f.AsClient("gate", text(f.create("clients", object{"client_id": "gate", "grant_types": []string{agentExchange}}), "client_secret"))
+	exchange := func(status int, answer object) string {
+		jwt := f.jwt(object{"aud": "sts", "scp": nil, "sub": "123"})
+		f.answers.Store(jwt, answer)
+		return gate.Await(status, "POST", "/oauth2/token", agentExchangeForm(jwt, "subject_token_type", agentJWT)).Field("access_token")
+	}
+	exchange(400, object{"active": false})
+	token := exchange(200, object{"active": true, "username": "ann", "token_type": "Bearer"})
+	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "ann"})
+	assert.True(t, f.isRevoked(token))
+}
+
+func TestAnIntrospectedTokenKeepsItsOwnLimits(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	f.patch("key-managers/world", 200, `{"self_validate_jwt":false}`)
+	for want, claims := range map[gateway.Reason]object{
+		"":                       nil,
+		gateway.Bound:            {"cnf": object{"jkt": strings.Repeat("A", 43)}},
+		gateway.LifetimeExceeded: {"exp": time.Now().Unix() + 90*86_400},
+	} {
+		jwt := f.jwt(claims)
+		f.answers.Store(jwt, object{"active": true, "scope": "read"})
+		f.awaitReason(want, gateway.Request{Token: jwt})
+	}
+	f.awaitReason(gateway.Bound, gateway.Request{Token: f.opaque("a", object{"token_type": "DPoP"})})
+}
+
+func TestRevokingOneTokenEndsThatTokenOrFails(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	stranger := testpeer.NewIssuer(t, "other", "none")
+	f.create("key-managers", stranger.KeyManager(object{"kind": "reference", "value": "other_"}))
+	for _, text := range []string{"Bearer " + f.jwt(nil), f.jwt(nil) + "\n", stranger.Token("k1", nil), "kr1_abc"} {
+		f.Expect(400, "POST", "/admin/v1/revocations", object{"key_manager": "world", "token": text})
+	}
+	token, padded := f.opaque("a", object{"jti": "1", "scope": "read"}), f.opaque("a=", object{"jti": "1", "scope": "read"})
+	f.expect("", padded, "before the revocation")
+	revokeAndWait(&f.Client, object{"key_manager": "world", "token": token})
+	f.expect(gateway.Revoked, padded, "another spelling")
 }
 
 // hideWorldIn gives a tenant a key manager of its own with the global one's name.

@@ -253,9 +253,12 @@ func TestAClientComesBackWithoutTheScopesThatItHadLost(t *testing.T) {
 	s.create("scopes", object{"name": "pay"})
 	s.create("scopes", object{"name": "look"})
 	client := s.createMachine("till", object{"scope": "pay"})
+	older := s.takeBackup()
+	s.patch("clients/till", 200, `{"scope":"pay look"}`)
 	backup := s.takeBackup()
 	s.patch("clients/till", 200, `{"scope":"look"}`)
 	s.Await(204, "DELETE", "/admin/v1/clients/till", nil)
+	s.askToRestore(409, older, "client", "till") // without any scope, it would get those of OpenID Connect
 	s.restoreRecord(backup, "client", "till")
 	s.patch("clients/till", 200, `{"enabled":true}`)
 	assert.Contains(t, client.Expect(400, "POST", "/oauth2/token", "grant_type=client_credentials&scope=pay").Body, "invalid_scope")

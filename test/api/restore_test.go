@@ -3,6 +3,7 @@ package api
 import (
 	"encoding/json"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -93,6 +94,10 @@ func TestADeletedTenantComesBackSuspendedWithNewKeys(t *testing.T) {
 	job := root.AsClient("job", secret)
 	form := url.Values{"grant_type": {"client_credentials"}}
 	old := job.Await(200, "POST", "/t/acme/oauth2/token", form).Field("access_token")
+	samlKey := func() string {
+		return regexp.MustCompile(`X509Certificate>[^<]+`).FindString(root.Await(200, "GET", "/t/acme/saml/metadata", nil).Body)
+	}
+	oldSAMLKey := samlKey()
 	backup := root.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
 	root.Send("DELETE", "/admin/v1/tenants/acme?force=true", nil)
 	testwait.Until(t, "the tenant to be erased", func() bool { return root.Send("GET", "/admin/v1/tenants/acme", nil).Status == 404 })
@@ -102,6 +107,7 @@ func TestADeletedTenantComesBackSuspendedWithNewKeys(t *testing.T) {
 	root.Expect(200, "POST", "/admin/v1/tenants/acme/resume", nil)
 	header, _, _ := strings.Cut(job.Await(200, "POST", "/t/acme/oauth2/token", form).Field("access_token"), ".")
 	assert.False(t, strings.HasPrefix(old, header), "the backup's key signs, want a new one")
+	assert.NotEqual(t, oldSAMLKey, samlKey())
 }
 
 func TestKeepRefreshKeepsOnlyTheCurrentToken(t *testing.T) {

@@ -171,8 +171,6 @@ func TestSingleLogout(t *testing.T) {
 	assert.NotEmpty(t, findLink(t, page, "https://app.example/bye"), page.Text)
 }
 
-// TestAProviderOfSAMLEndsLogins checks that a provider's logout works in a frame without cookies and ends
-// only the matching login. A provider that supports only POST gets its logout request by form.
 // waitingLogin is a tenant in which ada, who has an authenticator, signs in at one of two SAML providers.
 type waitingLogin struct {
 	*fixture
@@ -245,6 +243,25 @@ func TestALoginThatWaitsForASecondFactorEndsWithItsProvider(t *testing.T) {
 	}
 }
 
+func TestASAMLLogoutFindsSessionsByTheNameIDAlone(t *testing.T) {
+	t.Parallel()
+	corp := testsaml.New(t, "https://corp.example")
+	w := &waitingLogin{fixture: newFixture(t), providers: map[string]*testsaml.Server{"corp": corp, "second": corp}}
+	browsers := map[string]*testbrowser.Browser{}
+	for name := range w.providers {
+		w.create("identity-providers", object{"name": name, "kind": "saml", "metadata": corp.MetadataAsIDP(t), "provision": true})
+		w.Browser = w.newBrowser()
+		expectAccountPage(t, w.arrive(findLink(t, w.Open(t, "/account"), "provider="+name), name, 0))
+		browsers[name] = w.Browser
+	}
+	w.signOutAtCorp(time.Now().Unix())
+	for name, b := range browsers {
+		assert.Contains(t, b.Open(t, "/account").Text, `name="password"`, name)
+	}
+}
+
+// TestAProviderOfSAMLEndsLogins checks that a provider's logout works in a frame without cookies and ends
+// only the matching login. A provider that supports only POST gets its logout request by form.
 func TestAProviderOfSAMLEndsLogins(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)

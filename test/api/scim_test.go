@@ -441,6 +441,28 @@ func TestSCIMCannotUndoAnAdministratorsDisabling(t *testing.T) {
 	}
 }
 
+func TestSCIMCannotLiftAHoldByAnOlderRecord(t *testing.T) {
+	t.Parallel()
+	for name, comeBack := range map[string]func(s scimClient, older string) string{
+		"purged": func(s scimClient, older string) string {
+			s.Expect(204, "DELETE", "/Users/"+older, nil)
+			return s.addUser("bob", `"externalId":"7"`)
+		},
+		"activated": func(s scimClient, older string) string {
+			s.change(200, "/Users/"+older, scimActivate)
+			return older
+		},
+	} {
+		s := startSCIM(t)
+		older := s.addUser("bob", `"externalId":"7"`)
+		s.Expect(200, "PUT", "/Users/"+older, scimUser("gone-bob", `"active":false`, `"externalId":"7"`))
+		newer := s.addUser("bob", `"externalId":"7"`)
+		s.admin.Expect(200, "PATCH", "/admin/v1/users/"+newer, `{"enabled":false}`)
+		s.Expect(204, "DELETE", "/Users/"+newer, nil)
+		assert.Equal(t, false, s.account(comeBack(s, older))["enabled"], name)
+	}
+}
+
 func TestSCIMEmptiesAGroupThatARuleNeeds(t *testing.T) {
 	t.Parallel()
 	s := startSCIM(t)

@@ -168,6 +168,37 @@ func TestALogoutEndsALoginThatIsUnderWay(t *testing.T) {
 	}
 }
 
+func TestASignalEndsALoginUnderWayByAnyOfItsNames(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, nil)
+	for name, send := range map[string]func(){
+		"a session that the login does not name": func() { f.sendLogout(200, f.logoutToken("k1", object{"sub": "bob", "sid": "s"})) },
+		"an unknown ID and the address": func() {
+			aliases := []object{{"format": "opaque", "id": "7"}, {"format": "email", "email": "bob@corp.example"}}
+			f.pushEvent(202, f.event("k1", sessionRevoked, object{"sub_id": object{"format": "aliases", "identifiers": aliases}}))
+		},
+	} {
+		f.Browser = f.newBrowser()
+		asked := f.Open(t, findLink(t, f.Open(t, authorizePath()), "provider=corp")).ExternalURL.Query()
+		send()
+		now := time.Now().Unix() // the code is redeemed after the signal
+		f.Open(t, f.corp.Authorize(asked, object{"sid": nil, "email": "bob@corp.example", "email_verified": true, "auth_time": now - 600}))
+		assert.Empty(t, f.Cookies["keyraft-session"], name)
+	}
+}
+
+func TestAnIDJAGForARefreshTokenAsksTheProviderToo(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, object{"recheck_after": 1})
+	f.patch("clients/web", 200, apitest.ToJSON(object{"grant_types": []string{"authorization_code", "refresh_token", agentExchange}}))
+	f.create("cross-app-rules", object{"name": "chat", "client_id": "web", "all_users": true, "audience": chatServer, "resources": []string{chatAPI}})
+	_, offline := f.loginAtCorp(nil)
+	web, form := f.AsClient("web", f.secret), idJAGForm(text(offline, "refresh_token"))
+	web.Await(200, "POST", "/oauth2/token", form)
+	f.corp.Change(func(s *testpeer.ProviderState) { s.Refusal = map[string]string{"error": "invalid_grant"} })
+	web.Await(400, "POST", "/oauth2/token", form)
+}
+
 func TestReplayedAndLateSignalsSpareLaterLogins(t *testing.T) {
 	t.Parallel()
 	f, now := newSignalFixture(t, nil), time.Now().Unix()

@@ -46,8 +46,8 @@ func (c *cluster) listApplications(ctx context.Context, tenant string) ([]object
 	if err != nil {
 		return nil, err
 	}
-	if !isAdmin { // a developer sees only the applications that she manages
-		for _, app := range all {
+	for _, app := range all {
+		if !isAdmin && app["own"] == true {
 			delete(app, "owner")
 		}
 	}

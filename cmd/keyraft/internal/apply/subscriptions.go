@@ -188,7 +188,8 @@ func (p *Plan) checkSubscriptions(context.Context, *Folder) error {
 			s.Action = Release
 			s.addNote("it stays, because the files describe it as %s", other.target)
 		case s.Action == Delete && state == "blocked":
-			s.addNote("this lifts its block")
+			s.Action = Release
+			s.addNote("it stays, because it is blocked; delete it by hand to lift the block")
 		case s.doc != nil && s.doc.spec["state"] == nil && state != "active":
 			s.addNote("it is %s, and stays so until the API's developer makes it active", state)
 		}
@@ -220,6 +221,9 @@ func (e *Export) readSubscriptions(ctx context.Context, tenant string) ([]object
 			// ID would outlast the role on which a subscription rests.
 			raw[lacksApplication] = name == "" && (isAdmin || raw["role"] != nil)
 			raw["application"] = cmp.Or(name, textOf(raw, "application"))
+		}
+		if raw["state"] == "active" { // or else the file would lift a later block
+			delete(raw, "state")
 		}
 		raw[k.key] = nameSubscription(raw)
 	}

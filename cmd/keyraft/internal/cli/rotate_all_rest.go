@@ -78,7 +78,8 @@ func (r *fullRotation) listRest(ctx context.Context) (tasks []string, err error)
 			"providers with recheck_after, revoke the refresh tokens that Keyraft holds for users. Turn recheck_disables off first, or "+
 			"they would count as leavers.",
 		"If clients have pairwise subjects, assume that the intruder can link them to your users. That key cannot be replaced.",
-		"Read 'keyraft audit' for what the intruder has changed, which no rotation undoes. Then take a new backup."), err
+		"Read 'keyraft audit' for what the intruder has changed, which no rotation undoes. Look for new passkeys and linked "+
+			"accounts too, because they outlast a new password. Then take a new backup."), err
 }
 
 // listNamedRest returns the tasks that concern particular records, if the cluster has any.

@@ -302,7 +302,7 @@ var generatedID = regexp.MustCompile(`^a[a-z2-7]{16}$`)
 // whether text is the ID of another one, and it counts as an ID if it looks like one.
 func (a *api) addSubscribers(ctx context.Context, text string, own []namedRecord, ownErr error) ([]namedRecord, error) {
 	if ownErr != nil && !isForbidden(ownErr) || generatedID.MatchString(text) {
-		return own, ownErr
+		return nil, ownErr
 	}
 	name, byID := strings.TrimPrefix(text, "@"), map[string]namedRecord{}
 	err := a.eachItem(ctx, admin.ListSubscriptions(&admin.ListSubscriptionsParams{Search: name}), 0, func(item json.RawMessage) bool {

@@ -126,7 +126,8 @@ const Theirs = ({ a }: { a: Application }) => {
     <RecordPage
       title={a.name} intro={a.description} back={back} state={<State on={isActive} yes={t('apps.share.active')} no={t(`apps.share.${a.share ?? 'offered'}`)} />}
       actions={<>
-        {isActive ? <RevokeThese of={{ application: a.id }} /> : <Button loading={accept.isPending} onClick={() => accept.mutate()}>{t('apps.accept')}</Button>}
+        {(!isActive || a.offer?.waiting_keys) && <Button loading={accept.isPending} onClick={() => accept.mutate()}>{t('apps.accept')}</Button>}
+        {isActive && <RevokeThese of={{ application: a.id }} />}
         {a.share !== 'ended' && (
           <Danger label={t(isActive ? 'apps.end_share' : 'apps.decline')} title={a.name} text={t('apps.leave_help')} changes={lists}
             act={() => call('delete', '/devportal/v1/applications/{id}', { path })} />
@@ -139,6 +140,7 @@ const Theirs = ({ a }: { a: Application }) => {
       facts={[
         [t('tenants.id'), a.id], [t('apps.owner'), <Owner of={a} />], [t('clients.scope'), a.offer?.scopes?.join(', ')],
         [t('clients.grants'), a.offer?.grant_types?.join(', ')], [t('clients.redirects'), a.offer?.redirect_uris?.join(', ')],
+        [t('apps.waiting_keys'), a.offer?.waiting_keys?.join(', ')],
       ]}
     />
   )
