@@ -12277,7 +12277,8 @@ components:
             scopes: {type: array, items: {type: string}}
             grant_types: {type: array, items: {type: string}}
             redirect_uris: {type: array, items: {type: string}}
-            waiting_keys: {type: array, items: {type: string}, description: 'Clients at global key managers that are new, or have new scopes. What is new counts only once you accept'}
+            waiting_keys: {type: array, items: {type: string}, description: 'Clients at global key managers that are new, or ask for more. What is new counts only once you accept'}
+            any_scope: {type: boolean, description: 'A client at a global key manager names no scopes, so it may have any that needs no role or approval'}
         created_at: {type: integer, format: int64}
         updated_at: {type: integer, format: int64}
         generation: {type: integer, format: int64, description: The version number in the ETag}

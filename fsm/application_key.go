@@ -73,7 +73,7 @@ func (s step) putApplicationKey(c *command.PutApplicationKey) (command.Result, e
 		next.KeyManager, next.KeyManagerId = old.GetKeyManager(), old.GetKeyManagerId()
 	}
 	next.Accepted = slices.Clone(old.GetAccepted())
-	if c.GetAccepted() && s.IsAtGlobalManager(next) {
+	if c.GetAccepted() && s.IsAtGlobalManager(next) && old.GetConsumerKey() != next.GetConsumerKey() {
 		for _, tenant := range application.ActiveShares() {
 			next.Accept(tenant)
 		}

@@ -135,7 +135,8 @@ func keepsKeySource(old, next *state.KeyManager) bool {
 	isGone := func(ca []byte) bool {
 		return !slices.ContainsFunc(next.GetTls().GetCaCertificates(), func(kept []byte) bool { return bytes.Equal(kept, ca) })
 	}
-	return source(old) == source(next) && !slices.ContainsFunc(old.GetTls().GetCaCertificates(), isGone)
+	dropsSystemCAs := len(old.GetTls().GetCaCertificates()) == 0 && len(next.GetTls().GetCaCertificates()) > 0
+	return source(old) == source(next) && !dropsSystemCAs && !slices.ContainsFunc(old.GetTls().GetCaCertificates(), isGone)
 }
 
 // ownKeyManager returns the tenant's own key manager with this name, or nil. It ignores inherited global key

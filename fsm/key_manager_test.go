@@ -202,7 +202,8 @@ func TestKeysThatWereFetchedWithOlderSettingsAreRefused(t *testing.T) {
 	m := keyManager("corp")
 	m.Certificates, m.Tls = "https://new.example/keys", &state.ServerTLS{CaCertificates: [][]byte{{1}}}
 	second := n.must(&command.PutKeyManager{KeyManager: cloneOf(m), Expect: first}).Generation
-	keys := &state.KeyManagerKeys{Tenant: "default", Name: "corp", Id: first, Jwks: []byte(`{"keys":[]}`)}
+	stored, _ := n.View().KeyManager("default", "corp")
+	keys := &state.KeyManagerKeys{Tenant: "default", Name: "corp", Id: stored.GetId(), Jwks: []byte(`{"keys":[]}`)}
 	n.mustReject(&command.PutKeyManagerKeys{Keys: keys, Expect: first}, command.Stale)
 	n.must(&command.PutKeyManagerKeys{Keys: keys, Expect: second})
 	m.Tls = nil

@@ -65,7 +65,7 @@ func TestEventsLastAsLongAsTheirTokens(t *testing.T) {
 			corp := identityProvider("corp")
 			n.must(&command.PutIdentityProvider{Provider: corp})
 			n.must(&command.DeleteIdentityProvider{Tenant: "default", Name: "corp"})
-			n.expectEventLife("grant", state.ProviderLink(corp.GetId()), tt.want)
+			n.expectEventLife("grant", state.ProviderLink(corp.GetId()), 30*86_400) // a restore may bring it back
 
 			paused := identityProvider("paused")
 			expect := n.must(&command.PutIdentityProvider{Provider: paused}).Generation

@@ -30,11 +30,10 @@ func (s step) resetClock(c *command.ResetClock) (command.Result, error) {
 	s.PutCluster(cluster)
 	var r command.Result
 	for _, t := range s.Tenants() {
-		if t.GetSessionsAfter() > to || t.GetIdleBefore() > to/1000 {
-			t = cloneOf(t)
-			t.SessionsAfter, t.IdleBefore = min(t.GetSessionsAfter(), to), 0 // all sessions end anyway
-			s.PutTenant(t)
-		}
+		t = cloneOf(t)
+		t.SessionsAfter, t.IdleBefore = min(t.GetSessionsAfter(), to), 0 // all sessions end anyway
+		t.SessionsHead = s.sessionsHead(t.GetSessionsHead(), 0)
+		s.PutTenant(t)
 		// s.now is still the wrong time, so the revocations outlive tokens that are dated in the future.
 		s.recordRevocation(&state.Event{
 			Tenant: t.GetId(), Kind: state.LinkKind, Target: state.StopAllLink,

@@ -220,11 +220,7 @@ func (p *recordPlan) addAPIKeys(d *state.Deletion, a *state.Application) {
 	tenant, _ := p.running.Tenant(p.tenant)
 	for _, k := range keys {
 		revocation, isKnown := p.running.Revocation(p.tenant, "", revokedAPIKey, k.GetId(), 0)
-		owner, maker := lookUp(p.rewrite, p.tenant, a.GetOwner(), p.running.User), lookUp(p.rewrite, p.tenant, k.GetMaker(), p.running.User)
-		lastEnding := max(revocation.Seq, owner.GetSessionsHead(), maker.GetSessionsHead(), p.findLastRevocation("application", a.GetId()))
-		if id, isClient := strings.CutPrefix(a.GetOwner(), state.ClientOwner); isClient {
-			lastEnding = max(lastEnding, p.findLastRevocation("client", id))
-		}
+		lastEnding := max(revocation.Seq, p.findLastEnding(a, k))
 		switch {
 		case !p.hadAtDeletion(d, k):
 		case d == nil || !isKnown:
@@ -235,13 +231,6 @@ func (p *recordPlan) addAPIKeys(d *state.Deletion, a *state.Application) {
 			p.c.ApiKeys = append(p.c.ApiKeys, k)
 		}
 	}
-}
-
-// findLastRevocation returns the sequence number of a target's latest revocation, or 0.
-func (p *recordPlan) findLastRevocation(kind, target string) uint64 {
-	ofAll, _ := p.running.Revocation(p.tenant, "", kind, target, 0)
-	ofEarlier, _ := p.running.Revocation(p.tenant, "", kind, target, 1)
-	return max(ofAll.Seq, ofEarlier.Seq)
 }
 
 // addSingleClient adds a client with its key. Without the key, a sandbox client would count as production.

@@ -37,7 +37,7 @@ func (s step) revokeAll(e *state.Event) (seq uint64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if err := s.outlastUndo(e); err != nil {
+	if err := s.outlastRestore(e); err != nil {
 		return 0, err
 	}
 	seq = s.recordRevocation(e)

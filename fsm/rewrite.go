@@ -247,20 +247,12 @@ func (r *rewrite) finishTenant(tenant string) error {
 		// Also revoke tokens from the second of the backup, because iat has no milliseconds.
 		DecidedAfter: r.header.Head, IssuedAfter: max(r.header.TakenAt/1000-1, 1),
 	}
-	mayHaveLeaked := !r.continues(tenant) && (r.isKnown || r.hasRevokedSigningKey(tenant))
-	if mayHaveLeaked { // no rotation has reached its keys while it was gone; the leader makes new ones
+	if !r.continues(tenant) && (r.isKnown || r.hasRevokedSigningKey(tenant)) {
+		// No rotation or revocation could reach the tenant while it was gone. The leader makes new keys.
 		for _, k := range r.SigningKeys(tenant) {
 			r.DeleteSigningKey(tenant, k.GetId())
 		}
 		r.setStatus(r.ClusterKeys(state.SAMLKeyPrefix+tenant), statusRevoked)
-	}
-	switch {
-	case !mayHaveLeaked:
-	case r.undoesRemoval(tenant, "") && !r.hasRevokedSigningKey(tenant):
-		// While the tenant was gone, it missed the revocations of shared clients and global key managers.
-		window.DecidedAfter = 0
-		window.IssuedAfter = 1
-	default: // which tokens were revoked was erased with the tenant
 		if _, err := r.revokeAll(&state.Event{Tenant: tenant, Kind: "keymanager", Target: state.ResidentKeyManager, ExpiresAt: end}); err != nil {
 			return err
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -15,8 +16,8 @@ import (
 // removalMark is the kind of the consumed values that tell what a restore has removed from what somebody has revoked.
 const removalMark = "removed by restore"
 
-// removalID names an API key, or with key "" a tenant, that the restore which began epoch has removed. head is that
-// of the replaced state, so a backup that lacks any of its revocations does not match.
+// removalID names an API key that the restore which began epoch has removed. head is that of the replaced
+// state, so a backup that lacks any of its revocations does not match.
 func removalID(epoch, head uint64, tenant, key string) string {
 	return fmt.Sprintf("%d/%d/%s/%s", epoch, head, tenant, key)
 }
@@ -28,16 +29,11 @@ func anyRemovalID(epoch uint64, tenant string) string { return fmt.Sprintf("%d/%
 // No later revocation of such a key expires before then.
 func undoDeadline(c *state.Cluster) int64 { return c.GetRestoredAt()/1000 + state.APIKeyRetention }
 
-// markRemovedKeys records the tenants and API keys that the cluster loses only because the backup lacks them.
+// markRemovedKeys records the API keys that the cluster loses only because the backup lacks them.
 func (r *rewrite) markRemovedKeys() error {
 	cluster, _ := r.Cluster()
 	mark := func(id string) {
 		r.PutConsumed(state.GlobalTenant, removalMark, id, &state.Consumed{ExpiresAt: undoDeadline(cluster)})
-	}
-	for _, t := range r.running.Tenants() {
-		if t.GetDeletion() == nil && !r.continues(t.GetId()) {
-			mark(removalID(r.Epoch(), r.running.Head(), t.GetId(), ""))
-		}
 	}
 	return eachRemoved(r, func(k *state.APIKey) error {
 		mark(removalID(r.Epoch(), r.running.Head(), k.GetTenant(), k.GetId()))
@@ -46,9 +42,14 @@ func (r *rewrite) markRemovedKeys() error {
 	})
 }
 
-// outlastUndo prolongs the revocation of an application or a tenant while a safety backup can return API keys
-// that it may cover.
-func (s step) outlastUndo(e *state.Event) error {
+// outlastRestore prolongs the revocation of an application or a tenant while a restore can return API keys that it may cover.
+func (s step) outlastRestore(e *state.Event) error {
+	if e.GetKind() == "application" {
+		d, err := s.Deletion(e.GetTenant(), deletedApplication, e.GetTarget())
+		if s.Fail(err); d != nil {
+			e.ExpiresAt = max(e.GetExpiresAt(), s.now/1000+state.APIKeyRetention)
+		}
+	}
 	cluster, _ := s.Cluster()
 	coversKeys := e.GetKind() == "application" || e.GetKind() == "keymanager"
 	if !coversKeys || s.now/1000 >= undoDeadline(cluster) {
@@ -61,8 +62,7 @@ func (s step) outlastUndo(e *state.Event) error {
 	return err
 }
 
-// undoesRemoval reports whether this is an exact restore of the state from which the last restore removed an API
-// key, or with key "" a tenant.
+// undoesRemoval reports whether this is an exact restore of the state from which the last restore removed an API key.
 func (r *rewrite) undoesRemoval(tenant, key string) bool {
 	cluster, _ := r.running.Cluster()
 	if !r.plan.Exact || r.header.Cluster != cluster.GetId() || r.now/1000 >= undoDeadline(cluster) {
@@ -99,7 +99,9 @@ func (r *rewrite) dropRevokedAPIKeys(tenant string) error {
 		revocation, _ := r.Revocation(tenant, "", revokedAPIKey, id, 0)
 		revoked := revocation.Seq > k.GetHead() // an earlier one is from before the key came back with its application
 		if !revoked && r.isKnown {
-			revoked = lookUp(r, tenant, id, r.running.APIKey) == nil && !r.undoesRemoval(tenant, id)
+			app := lookUp(r, tenant, k.GetApplication(), r.Application)
+			mayReturn := r.undoesRemoval(tenant, id) && r.findLastEnding(app, k) <= r.header.Head
+			revoked = lookUp(r, tenant, id, r.running.APIKey) == nil && !mayReturn
 		}
 		if !revoked {
 			kept = append(kept, id)
@@ -108,6 +110,28 @@ func (r *rewrite) dropRevokedAPIKeys(tenant string) error {
 		}
 	}
 	return r.reviewKeys(tenant, kept)
+}
+
+// findLastEnding returns the number of the running cluster's latest event that would have ended k, an API key of app, had the
+// cluster had that key.
+func (r *rewrite) findLastEnding(app *state.Application, k *state.APIKey) uint64 {
+	id := k.GetTenant()
+	latest := func(kind, target string) uint64 {
+		ofAll, _ := r.running.Revocation(id, "", kind, target, 0)
+		ofEarlier, _ := r.running.Revocation(id, "", kind, target, 1)
+		return max(ofAll.Seq, ofEarlier.Seq)
+	}
+	tenant, _ := r.running.Tenant(id)
+	last := max(tenant.GetSessionsHead(), latest("application", k.GetApplication()))
+	if client, isClient := strings.CutPrefix(app.GetOwner(), state.ClientOwner); isClient {
+		last = max(last, latest("client", client))
+	}
+	for _, person := range [...]string{app.GetOwner(), k.GetMaker()} {
+		if user := lookUp(r, id, person, r.running.User); user != nil {
+			last = max(last, user.GetSessionsHead(), latest(state.LinkKind, state.ProviderLink(r.running.MasterOf(user))))
+		}
+	}
+	return last
 }
 
 // renewAPIKeys moves the API keys that a safety backup has returned past the revocations of the restores, which

@@ -141,7 +141,8 @@ func (r *roleReview) compareRules(c command.Command, app *state.Application) err
 		r.compareScope(c.GetScope().GetName())
 	case *command.DeleteScope:
 		r.compareScope(c.GetName())
-		if old, _ := r.before.Scope(r.tenant, c.GetName()); len(old.GetRoles()) > 0 { // no later loss of a role would find its tokens
+		old, _ := r.before.Scope(r.tenant, c.GetName())
+		if len(old.GetRoles())+len(old.GetIncludes()) > 0 { // no later loss of a role would find its tokens
 			r.otherLinks = append(r.otherLinks, state.ScopeLink(c.GetName()), state.ManyScopesLink)
 		}
 	case *command.DeleteRole:

@@ -32,7 +32,9 @@ func fillTables(n *testNode) {
 	user := testUser("u1", "alice")
 	user.EmailKey = "alice@example.com"
 	alice := n.must(&command.PutUser{User: user}).Generation
-	n.must(&command.PutSession{Session: testSession("of-u1", "cookie"), UserGeneration: alice})
+	session := testSession("of-u1", "cookie")
+	session.AddSAMLLogin(&state.SAMLLogin{Provider: "p1", Subject: "alice"})
+	n.must(&command.PutSession{Session: session, UserGeneration: alice})
 	n.must(&command.PutConsent{Consent: testConsent("read")})
 	n.must(&command.PutCredential{Credential: testCredential("u1", "p1", "passkey")})
 	n.must(attemptCommand("u1", false))

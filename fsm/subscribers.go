@@ -11,7 +11,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/subscription"
 )
 
@@ -204,14 +203,14 @@ func (s step) describeClient(ref state.ClientRef) (*state.Subscriber, error) {
 		return nil, err
 	}
 	row.Holder, row.Sandbox = app.HolderIn(ref.Tenant), key.GetKeyType() == subscription.Sandbox
-	if key.GoesOnWithout(app) { // with its limits, but without the application's subscriptions
+	isUnaccepted := ref.KeyManager != 0 && app.GetTenant() != ref.Tenant && key.AcceptedIn(ref.Tenant) == nil
+	if isUnaccepted || key.GoesOnWithout(app) { // with its limits, but without the application's subscriptions
 		row.Holder = row.GetName()
 	}
 	if ref.KeyManager == 0 {
 		return row, nil
 	}
-	isUnaccepted := app.GetTenant() != ref.Tenant && key.AcceptedIn(ref.Tenant) == nil
-	row.Suspended = isUnaccepted || app.GetSuspended() && key.EndsWithSuspension()
+	row.Suspended = app.GetSuspended() && key.EndsWithSuspension()
 	return row, s.limitScopes(row, app, key)
 }
 
@@ -237,15 +236,15 @@ func (s step) findKeyOf(ref state.ClientRef, own *state.Client) (*state.Applicat
 func (s step) limitScopes(row *state.Subscriber, app *state.Application, key *state.ApplicationKey) error {
 	tenant, _ := s.Tenant(row.GetTenant())
 	owner, _, err := s.findOwner(app)
+	names, isLimited := key.ScopesIn(row.GetTenant())
 	holder := policy.ForKey(&s.View, tenant, policy.Key{
-		Application: app, Owner: owner, Scopes: key.GetCheckedScopes(),
+		Application: app, Owner: owner, Scopes: names,
 		IsApproved: app.GetTenant() == row.GetTenant() && key.GetApprovedBy() != "",
 		HasNoRoles: key.GetRolesUnchecked(),
 	})
 	// Its tokens for itself outlive a change of its grant types, so these do not tell that a token is a user's.
-	hasUsers := slices.ContainsFunc(key.GetGrantTypes(), func(grant string) bool { return grant != string(oauth.GrantClientCredentials) })
-	var names []string
-	if names, row.Limited = key.ScopesIn(row.GetTenant()); row.GetLimited() {
+	hasUsers := key.HasUsersIn(row.GetTenant())
+	if row.Limited = isLimited; isLimited {
 		names = s.WithIncluded(row.GetTenant(), names)
 	} else {
 		for _, scope := range s.Scopes(row.GetTenant()) {

@@ -35,7 +35,7 @@ func (s step) updateSuspension(app *state.Application, tokensEnd func() int64) (
 	// A developer can delete a client that owns an application, and can take its last group away.
 	p.ByAdmin = app.GetDisabled() || !strings.HasPrefix(app.GetOwner(), state.ClientOwner) && app.GetGeneration() != s.index
 	e := &state.Event{Tenant: app.GetTenant(), Kind: "application", Target: app.GetId(), ExpiresAt: tokensEnd() + state.RevocationGrace}
-	err = errors.Join(err, s.revokeKeys(p, 0), s.outlastUndo(e))
+	err = errors.Join(err, s.revokeKeys(p, 0), s.outlastRestore(e))
 	s.recordRevocation(e)
 	return true, errors.Join(err, s.endAPIKeys(e))
 }

@@ -125,6 +125,7 @@ func (g idJAGExchange) readRefreshToken(ctx context.Context, in *Input, text str
 func (p *Pipeline) issueIDJAG(ctx context.Context, x *tokenRequest, out *Response) error {
 	in, d := &x.in, &x.out
 	if r := d.Rotated; r != nil {
+		x.arrivedAt = max(p.cfg.Now().UnixMilli(), in.View.Clock())
 		err := p.checkPresentedRefreshToken(ctx, x)
 		isReplaced := err == nil && string(r.hash[:]) != string(r.family.GetHash()) // only a refresh may be repeated
 		if isReplaced || errors.Is(err, oauth.InvalidGrant) {

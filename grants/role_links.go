@@ -42,12 +42,18 @@ func (p *Pipeline) linkRoles(x *tokenRequest) error {
 	case in.assertedUser != nil:
 		entries = x.linkUser(in.assertedUser, state.Workloads, named)
 	case d.Scope != "" && in.Client.NeedsRolesForItself():
-		scope, err := x.withGivingScopes()
+		givers, err := x.findGivingScopes()
 		if err != nil {
 			return err
 		}
+		scope := d.Scope
+		for _, giver := range givers {
+			if !hasScope(scope, giver) {
+				scope += " " + giver
+			}
+		}
 		entries = p.linkClient(in.Client.GetId(), scope)
-		for giver := range strings.FieldsSeq(scope[len(d.Scope):]) {
+		for _, giver := range givers {
 			entries = append(entries, linkEntry(state.ScopeLink(giver)))
 		}
 	}
@@ -144,22 +150,22 @@ func (x *tokenRequest) linkSubscriptions() (entries []string, err error) {
 	return entries, nil
 }
 
-// withGivingScopes returns the scope of a client's own token, followed by those by whose roles it has included ones.
-func (x *tokenRequest) withGivingScopes() (string, error) {
-	all, holder := x.out.Scope, policy.ForClient(x.in.View, x.in.Tenant, x.in.Client)
+// findGivingScopes returns the scopes by whose roles a client's own token has included ones.
+func (x *tokenRequest) findGivingScopes() (givers []string, err error) {
+	holder := policy.ForClient(x.in.View, x.in.Tenant, x.in.Client)
 	for name := range strings.SplitSeq(x.out.Scope, " ") {
 		if scope, _ := x.in.View.Scope(x.in.Tenant.GetId(), name); len(scope.GetRoles()) == 0 {
 			continue
 		}
 		giver, err := holder.GivingScope(name)
 		if err != nil {
-			return "", err
+			return nil, err
 		}
-		if !hasScope(all, giver) {
-			all += " " + giver
+		if giver != name && !slices.Contains(givers, giver) {
+			givers = append(givers, giver)
 		}
 	}
-	return all, nil
+	return givers, nil
 }
 
 // linkClient returns the entries of a token without a user. It names every scope, since each may come to need a role. The

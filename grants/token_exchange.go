@@ -42,6 +42,10 @@ type presentedToken struct {
 	local     *tokens.TokenInfo // nil for external tokens
 	external  *assertion        // nil for this server's tokens
 	isIDToken bool              // an ID token carries the scope of its login
+
+	// Of an external token; see readScope.
+	scope       string
+	isUnlimited bool
 }
 
 // Authorize validates a token exchange request. It returns invalid_request for an invalid subject or actor
@@ -262,10 +266,37 @@ func (g tokenExchange) readExternal(ctx context.Context, in *Input, role, text s
 	if err != nil {
 		return nil, errNotExchangeable(role, "has a malformed act claim")
 	}
-	return &presentedToken{
+	t := &presentedToken{
 		subject: x.subject, issuer: x.issuer.RecordName(), raw: x.claims.Raw, act: act, expires: x.claims.Expires, external: x,
 		client: x.client,
-	}, nil
+	}
+	if x.introspected != nil && x.introspected.Expires != 0 {
+		t.expires = min(t.expires, x.introspected.Expires)
+	}
+	if t.expires <= g.now(in.View) {
+		return nil, errNotExchangeable(role, "has expired")
+	}
+	t.scope, t.isUnlimited = g.readScope(in, x)
+	return t, nil
+}
+
+// readScope returns the scopes of a third party's token, as a gateway would read them. isUnlimited means that it has no
+// claim for them, like an ID token or a workload's JWT.
+func (g tokenExchange) readScope(in *Input, x *assertion) (scope string, isUnlimited bool) {
+	m, isManager := in.View.KeyManagerOf(in.Tenant.GetId(), x.issuer.GetIssuer())
+	if isManager && g.assertions.readClaims != nil {
+		_, read := x.readBy(g.assertions.readClaims, m)
+		scope = read.Scope
+	} else if scope = x.claims.Scope; scope == "" {
+		read := *x.claims
+		_, _ = (&verify.ClaimMapping{Scope: "scp"}).Apply(&read) // a claim of another form grants nothing
+		scope = read.Scope
+	}
+	isPresent := func(name string) bool {
+		value := oauth.FindClaim(x.fields, name)
+		return value != nil && string(value) != "null"
+	}
+	return scope, scope == "" && !slices.ContainsFunc([]string{"scope", "scp", m.GetScopesClaim()}, isPresent)
 }
 
 // askKeyManager introspects the JWT in text if the tenant accepts it by a key manager that does not go by signatures alone.
@@ -283,7 +314,7 @@ func (g tokenExchange) askKeyManager(ctx context.Context, in *Input, role, text 
 	if x.introspected == nil {
 		return errNotExchangeable(role, "is not active at its key manager, or was revoked")
 	}
-	return nil
+	return checkPossession(x.introspected.Bound, x.introspected.JKT, x.introspected.X5T, in, oauth.InvalidRequest)
 }
 
 // findExchangeIssuer looks up an issuer that the tenant trusts, for a token exchange. It searches the trusted
@@ -415,16 +446,15 @@ func exchangedScope(in *Input, s *presentedToken, user *state.User, key *state.S
 	var parent string
 	switch {
 	case s.external != nil:
-		r, parent = s.external.scopeRequest(in), s.external.claims.Scope
+		r, parent = s.external.scopeRequest(in), s.scope
 	case user == nil:
 		r, parent = new(scopesForClient(in)), s.local.Scope
 	default:
 		r, parent = new(scopesForUser(in.View, in.Tenant, in.Client, user)), s.local.Scope
 	}
 	r.limitToKey(key)
-	isUnlimited := s.external != nil && parent == ""
 	r.limitTo(func(scope string) bool {
-		return !isUserOnlyScope(scope) && (isUnlimited || coversScope(parent, scope, in))
+		return !isUserOnlyScope(scope) && (s.isUnlimited || coversScope(parent, scope, in))
 	})
 	return r.decide(in.Scope)
 }

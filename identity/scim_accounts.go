@@ -77,12 +77,12 @@ func FindSCIMUsers(v *state.View, source *state.ScimSource, term string) (users 
 // source knows decides, so that a leaver takes no colleague along who has the same address.
 func HasLeft(v *state.View, source *state.ScimSource, knownAs []string) (bool, error) {
 	for _, hash := range knownAs {
-		users, err := FindSCIMUsers(v, source, hash)
-		var mark *state.ScimLeaver
-		if err == nil && len(users) == 0 {
-			mark, err = v.ScimLeaver(source.GetTenant(), source.GetName(), hash)
+		mark, err := v.ScimLeaver(source.GetTenant(), source.GetName(), hash)
+		if err != nil || mark.GetHeld() { // whatever other records the source has for her
+			return true, err
 		}
-		if mark != nil { // the source may have provisioned her again, without knowing this subject or name
+		users, err := FindSCIMUsers(v, source, hash)
+		if mark != nil && err == nil && len(users) == 0 { // the source may have provisioned her again, without knowing this subject or name
 			users, err = FindSCIMUsers(v, source, mark.GetPerson())
 		}
 		if err != nil || len(users) > 0 || mark != nil {

@@ -1,7 +1,9 @@
 package keymanagers
 
 import (
+	"cmp"
 	"context"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/anybase64"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
@@ -36,6 +39,9 @@ func (r *Registry) IntrospectToken(
 	server, ok := connector.(Introspector)
 	if !ok {
 		return nil, false, ErrNoIntrospection
+	}
+	if isRespelledJWT(token) { // the server might take it, while its own claims and its revocation would not count
+		return nil, false, nil
 	}
 	info, err := server.IntrospectToken(ctx, token)
 	if err != nil || !info.Active {
@@ -73,6 +79,9 @@ func (r *Registry) IntrospectToken(
 	claims.AddName(verify.KindSubject, toldSubject)
 	claims.AddName(verify.KindToken, toldID)
 	claims.AddName(verify.KindToken, wire.OpaqueTarget(token))
+	for _, padding := range [...]string{"", "=", "=="} { // many decoders of base64 take each
+		claims.AddName(verify.KindToken, wire.OpaqueTarget(strings.TrimRight(token, "=")+padding))
+	}
 	// Spring calls its refresh tokens active, and says no more of them than their client and their times.
 	tokenType, _ := info.Claims["token_type"].(string)
 	if tokenType != "" && !slices.Contains(accessTokenTypes, strings.ToLower(tokenType)) {
@@ -86,11 +95,29 @@ func (r *Registry) IntrospectToken(
 		}
 		_, _ = reading.Apply(&jwt.Claims) // the server has accepted the token, so only its names matter
 		claims.AddNamesOf(&jwt.Claims)
+		isGuessed := info.Claims["client_id"] == nil && slices.Contains(claims.Audience, claims.ClientID)
+		if claims.ClientID == "" || isGuessed { // or else a sandbox key would count as production
+			claims.ClientID = cmp.Or(jwt.Claims.ClientID, claims.ClientID)
+		}
 	}
 	if !showsAccess {
 		return nil, false, nil
 	}
 	return claims, true, nil
+}
+
+// isRespelledJWT reports whether token is a JWT only to a lenient decoder of base64.
+func isRespelledJWT(token string) bool {
+	parts := strings.Split(token, ".")
+	for i, part := range parts {
+		if plain, err := anybase64.Decode(strings.TrimRight(part, "=")); err == nil {
+			parts[i] = base64.RawURLEncoding.EncodeToString(plain)
+		}
+	}
+	strict := strings.Join(parts, ".")
+	_, errAsIs := verify.Parse(token)
+	_, errStrict := verify.Parse(strict)
+	return errAsIs != nil && errStrict == nil
 }
 
 // keepRestrictions adds to an introspection response what limits the token, but the server has not repeated.

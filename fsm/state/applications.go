@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/storage"
 )
@@ -396,7 +397,18 @@ func (k *ApplicationKey) AcceptedIn(tenant string) *AcceptedKey {
 // Accept notes that another tenant accepts the key as it is now.
 func (k *ApplicationKey) Accept(tenant string) {
 	k.Accepted = slices.DeleteFunc(k.Accepted, func(a *AcceptedKey) bool { return a.GetTenant() == tenant })
-	k.Accepted = append(k.Accepted, &AcceptedKey{Tenant: tenant, ConsumerKey: k.GetConsumerKey(), Scopes: k.GetCheckedScopes()})
+	k.Accepted = append(k.Accepted, &AcceptedKey{
+		Tenant: tenant, ConsumerKey: k.GetConsumerKey(), Scopes: k.GetCheckedScopes(), HasUsers: k.hasUsers(),
+	})
+}
+
+func (k *ApplicationKey) hasUsers() bool {
+	return slices.ContainsFunc(k.GetGrantTypes(), func(grant string) bool { return grant != string(oauth.GrantClientCredentials) })
+}
+
+// HasUsersIn reports whether the key can get tokens for users, and the tenant is its own or has accepted that.
+func (k *ApplicationKey) HasUsersIn(tenant string) bool {
+	return k.hasUsers() && (tenant == k.GetTenant() || k.AcceptedIn(tenant).GetHasUsers())
 }
 
 // ScopesIn returns the key's checked scopes, as far as another tenant has accepted them. Without isLimited, the key names none.
@@ -411,10 +423,10 @@ func (k *ApplicationKey) ScopesIn(tenant string) (scopes []string, isLimited boo
 	return slices.DeleteFunc(slices.Clone(asked), func(scope string) bool { return !slices.Contains(accepted, scope) }), true
 }
 
-// WaitsIn reports whether a key at a global key manager, or some of its scopes, do not count in another tenant until that accepts them.
+// WaitsIn reports whether a key at a global key manager, or a change of it, does not count in another tenant until that accepts it.
 func (k *ApplicationKey) WaitsIn(tenant string) bool {
 	scopes, _ := k.ScopesIn(tenant)
-	return k.AcceptedIn(tenant) == nil || len(scopes) != len(k.GetCheckedScopes())
+	return k.AcceptedIn(tenant) == nil || len(scopes) != len(k.GetCheckedScopes()) || k.HasUsersIn(tenant) != k.hasUsers()
 }
 
 // Offer is what another tenant receives if it accepts an application.

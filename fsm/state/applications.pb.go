@@ -562,7 +562,8 @@ type AcceptedKey struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	ConsumerKey   string                 `protobuf:"bytes,2,opt,name=consumer_key,json=consumerKey,proto3" json:"consumer_key,omitempty"`
-	Scopes        []string               `protobuf:"bytes,3,rep,name=scopes,proto3" json:"scopes,omitempty"` // its checked_scopes
+	Scopes        []string               `protobuf:"bytes,3,rep,name=scopes,proto3" json:"scopes,omitempty"`                      // its checked_scopes
+	HasUsers      bool                   `protobuf:"varint,4,opt,name=has_users,json=hasUsers,proto3" json:"has_users,omitempty"` // it had a grant type other than client_credentials
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -616,6 +617,13 @@ func (x *AcceptedKey) GetScopes() []string {
 		return x.Scopes
 	}
 	return nil
+}
+
+func (x *AcceptedKey) GetHasUsers() bool {
+	if x != nil {
+		return x.HasUsers
+	}
+	return false
 }
 
 // TestToken is a token that a user has got from another key manager to try a key. It ends with her.
@@ -892,11 +900,12 @@ const file_fsm_state_applications_proto_rawDesc = "" +
 	"updated_at\x18\x19 \x01(\x03R\tupdatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\x1a \x01(\x04R\n" +
-	"generation\"`\n" +
+	"generation\"}\n" +
 	"\vAcceptedKey\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12!\n" +
 	"\fconsumer_key\x18\x02 \x01(\tR\vconsumerKey\x12\x16\n" +
-	"\x06scopes\x18\x03 \x03(\tR\x06scopes\"\x86\x01\n" +
+	"\x06scopes\x18\x03 \x03(\tR\x06scopes\x12\x1b\n" +
+	"\thas_users\x18\x04 \x01(\bR\bhasUsers\"\x86\x01\n" +
 	"\tTestToken\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x16\n" +

@@ -1,10 +1,11 @@
 package adminapi
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
-	"slices"
+	"regexp"
 	"strings"
 	"time"
 	"unicode"
@@ -36,9 +37,6 @@ func (r *request) principalAt(t *tokens.Target) (*state.Principal, error) {
 	p := &state.Principal{Tenant: r.tenant, Manager: m, ByAdmin: true, OnlyHere: r.caller.Tenant != ""}
 	switch {
 	case t.Token != "":
-		if err := r.checkTokenOf(m, t.Token); err != nil {
-			return nil, err
-		}
 		p.Kind, p.Target = verify.KindToken, wire.TokenTarget(t.Token)
 	case t.ClientID != "":
 		p.Kind, p.Target = verify.KindClient, t.ClientID
@@ -52,28 +50,32 @@ func (r *request) principalAt(t *tokens.Target) (*state.Principal, error) {
 	return p, nil
 }
 
-// checkTokenOf refuses a text that is plainly no token of m, because revoking it there would end nothing.
-func (r *request) checkTokenOf(m *state.KeyManager, token string) error {
+// ownSecret matches the beginning of every opaque value that Keyraft issues.
+var ownSecret = regexp.MustCompile(`^kr(1|[a-z]1|[ir])_`)
+
+// checkTokenOf refuses a text that is plainly no token of m, because revoking it there would end nothing. isOpaque means that
+// gateways would ask m about it.
+func (a *api) checkTokenOf(r *request, m *state.KeyManager, token string) (isOpaque bool, err error) {
 	if strings.ContainsFunc(token, unicode.IsSpace) {
-		return invalidField("token", "give the token alone, without a scheme such as Bearer or any white space")
+		return false, invalidField("token", "give the token alone, without a scheme such as Bearer or any white space")
 	}
-	belongsElsewhere := strings.HasPrefix(token, match.OpaquePrefix)
-	if jwt, err := verify.Parse(token); err == nil && !slices.Contains(m.AllIssuers(), jwt.Claims.Issuer) {
-		_, isKnown := r.view.KeyManagerOf(r.tenant, jwt.Claims.Issuer)
-		_, isOwn := tokens.TenantOf(r.view, jwt.Claims.Issuer)
-		belongsElsewhere = isKnown || isOwn || len(m.GetTokenHandling()) == 0
+	q := new(explainQuery)
+	if err := a.rulesFor(r, q); err != nil {
+		return false, err
 	}
-	if belongsElsewhere {
-		return invalidField("key_manager", "the token is not one of this key manager's; have it explained to see whose it is")
+	owner := q.rules.ByForm(r.tenant, token)
+	jwt, err := verify.Parse(token)
+	if err == nil {
+		owner = cmp.Or(q.rules.ByIssuer(r.tenant, jwt.Claims.Issuer), q.rules.ByClaims(r.tenant, jwt.Claims.Raw))
 	}
-	return nil
+	if ownSecret.MatchString(token) || owner != nil && owner.Name != m.GetName() {
+		return false, invalidField("key_manager", "the token is not one of this key manager's; have it explained to see whose it is")
+	}
+	return err != nil && owner != nil, nil
 }
 
 // findTokenID returns the jti that m has for an opaque token, or "" if it tells none in time.
 func (a *api) findTokenID(ctx context.Context, v *state.View, m *state.KeyManager, token string) string {
-	if _, err := verify.Parse(token); token == "" || err == nil {
-		return ""
-	}
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	var told struct{ JTI string }
@@ -101,7 +103,17 @@ func (a *api) revokeAtManager(ctx context.Context, r *request, t *tokens.Target)
 			IssuedBefore: t.IssuedBefore, ExpiresAt: tokenExpiry(t.Token, a.Now()), ByAdmin: true, OnlyHere: p.OnlyHere,
 		})
 	}
-	if id := a.findTokenID(ctx, r.view, p.Manager, t.Token); id != "" { // the server may take the token in other spellings too
+	var id string
+	if t.Token != "" {
+		isOpaque, err := a.checkTokenOf(r, p.Manager, t.Token)
+		if err != nil {
+			return done, err
+		}
+		if isOpaque { // the server may take it in other spellings too
+			id = a.findTokenID(ctx, r.view, p.Manager, t.Token)
+		}
+	}
+	if id != "" {
 		if _, err := revoke(command.WithoutKey(ctx), id); err != nil && !errors.Is(err, command.Invalid) {
 			return done, err
 		}

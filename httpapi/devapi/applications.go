@@ -81,7 +81,8 @@ type offer struct {
 	Scopes       []string `json:"scopes,omitempty"`
 	GrantTypes   []string `json:"grant_types,omitempty"`
 	RedirectURIs []string `json:"redirect_uris,omitempty"`
-	WaitingKeys  []string `json:"waiting_keys,omitempty"` // clients at global key managers that are new, or have new scopes
+	WaitingKeys  []string `json:"waiting_keys,omitempty"` // clients at global key managers that are new, or ask for more
+	AnyScope     bool     `json:"any_scope,omitempty"`    // a client at a global key manager names no scopes, so all that are open count
 }
 
 // offerOf returns the scopes, grant types and redirect URIs of an application that another tenant offers to
@@ -102,6 +103,7 @@ func (r *request) offerOf(a *state.Application) (*offer, uint64) {
 	}
 	for _, k := range all.Keys {
 		add(k.GetCheckedScopes(), k.GetGrantTypes(), k.GetRedirectUris())
+		o.AnyScope = o.AnyScope || len(k.GetCheckedScopes()) == 0
 		if k.WaitsIn(r.developer.Tenant) {
 			o.WaitingKeys = append(o.WaitingKeys, k.GetConsumerKey())
 		}

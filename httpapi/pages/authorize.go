@@ -321,6 +321,9 @@ func (x *pageRequest) showLoginStep(r *state.AuthorizationRequest, user *state.U
 	return x.renderLogin(r, errKey)
 }
 
+// maxSAMLLogins limits the NameIDs of one session. A transient one is new at each login.
+const maxSAMLLogins = 16
+
 // signIn starts a session for a user who has just authenticated, or updates their session in this browser. Any
 // other session there ends, also an idle one. The old cookie always becomes invalid.
 // Afterwards, x.view includes the session.
@@ -331,7 +334,7 @@ func (x *pageRequest) signIn(user *state.User, a identity.Authentication) (*stat
 		return nil, err
 	}
 	var s identity.BrowserSession
-	if old.Session != nil && old.User.GetId() == user.GetId() {
+	if old.Session != nil && old.User.GetId() == user.GetId() && len(old.Session.GetSamlLogins()) < maxSAMLLogins {
 		s, err = x.p.Sessions.StepUp(x.ctx, x.view, old.Session, user, a)
 	} else {
 		a.Issuer = tokens.LoginIssuer(x.view, x.tenant)

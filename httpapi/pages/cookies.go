@@ -32,7 +32,7 @@ const (
 // cookieName returns the full name of a cookie. With HTTPS it has a security prefix; plain HTTP is
 // for development only. A tenant suffix keeps the logins of tenants on one host apart.
 func (x *pageRequest) cookieName(cookie string) string {
-	if cookie != flowCookie && x.tenant != "default" {
+	if x.tenant != "default" {
 		cookie += "-" + x.tenant
 	}
 	return httpapi.CookieScopeOf(x.RequestCtx, x.secure).Prefix + cookie

@@ -46,12 +46,12 @@ type Signal struct {
 // at an OpenID provider and returns its ID too.
 func (l *Logins) Admit(ctx context.Context, v *state.View, a *ExternalLogin) (user *state.User, id string, err error) {
 	p := a.Provider
+	if max(len(a.Subject), len(a.Session), len(a.Name)) > maxSubject {
+		return nil, "", l.rejectResponse(p, fmt.Errorf("its name for the user or the session is longer than %d bytes", maxSubject))
+	}
 	if p.GetKind() != KindOIDC {
 		user, err = l.ResolveUser(ctx, v, a)
 		return user, "", err
-	}
-	if max(len(a.Subject), len(a.Session)) > maxSubject {
-		return nil, "", l.rejectResponse(p, fmt.Errorf("its sub or sid is longer than %d bytes", maxSubject))
 	}
 	if v, err = l.welcomeBack(ctx, v, a); err != nil {
 		return nil, "", err

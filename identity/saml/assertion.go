@@ -103,14 +103,21 @@ func checkElementOrder(e *etree.Element) error {
 	return nil
 }
 
-func (a *Assertion) readSubject(e *etree.Element) error {
-	subject := orEmpty(findChild(e, nsAssertion, "Subject"))
-	id := findChild(subject, nsAssertion, "NameID")
+// readName reads a NameID, which may be nil.
+func readName(id *etree.Element) (Name, error) {
 	value, isPlain := elementText(id)
 	if !isPlain {
-		return errors.New("the NameID of the assertion is not plain text")
+		return Name{}, errors.New("the NameID is not plain text")
 	}
-	a.Subject = Name{Value: value, Format: attr(id, "Format"), Qualifier: attr(id, "NameQualifier"), SPQualifier: attr(id, "SPNameQualifier")}
+	return Name{Value: value, Format: attr(id, "Format"), Qualifier: attr(id, "NameQualifier"), SPQualifier: attr(id, "SPNameQualifier")}, nil
+}
+
+func (a *Assertion) readSubject(e *etree.Element) error {
+	subject := orEmpty(findChild(e, nsAssertion, "Subject"))
+	var err error
+	if a.Subject, err = readName(findChild(subject, nsAssertion, "NameID")); err != nil {
+		return err
+	}
 	for _, c := range findChildren(subject, nsAssertion, "SubjectConfirmation") {
 		if attr(c, "Method") != bearer {
 			continue

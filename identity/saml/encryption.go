@@ -52,6 +52,19 @@ func (d *Decrypter) decryptAssertion(e, received *etree.Element) (*etree.Element
 	return assertion, nil
 }
 
+// decryptName returns the NameID in an EncryptedID (SAML Core §2.2.4), which a verified signature must cover.
+func (d *Decrypter) decryptName(e *etree.Element) (*etree.Element, error) {
+	plain, err := d.decrypt(e)
+	if err != nil {
+		return nil, err
+	}
+	id, err := parse(plain, parseLimits{maxSize: MaxMessage})
+	if err != nil || id.Tag != "NameID" { // its prefix may be declared outside of it
+		return nil, errors.New("the EncryptedID does not contain a NameID")
+	}
+	return id, nil
+}
+
 func hasUndeclaredPrefix(e *etree.Element) bool {
 	return e.Space != "" && e.NamespaceURI() == "" || slices.ContainsFunc(e.ChildElements(), hasUndeclaredPrefix)
 }

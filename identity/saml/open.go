@@ -140,6 +140,15 @@ func (m *Message) Open(keys []crypto.PublicKey) (*Opened, error) {
 	if out.Assertion, err = readAssertion(assertion); err != nil {
 		return nil, err
 	}
+	if sealed := findChild(orEmpty(findChild(assertion, nsAssertion, "Subject")), nsAssertion, "EncryptedID"); sealed != nil {
+		id, err := m.decrypt.decryptName(sealed)
+		if err != nil {
+			return nil, fmt.Errorf("its NameID cannot be read: %w", err)
+		}
+		if out.Assertion.Subject, err = readName(id); err != nil {
+			return nil, err
+		}
+	}
 	// A key is valid only for the issuer that it is registered for.
 	if frame := trimmedText(findChild(m.root, nsAssertion, "Issuer")); out.Assertion.Issuer != m.Issuer || frame != "" && frame != m.Issuer {
 		return nil, errors.New("the response and its assertion have different issuers")

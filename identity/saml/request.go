@@ -122,24 +122,18 @@ func (r *Request) readLogout(root *etree.Element) (err error) {
 	return err
 }
 
-func (r *Request) readSubject(id *etree.Element) error {
-	value, isPlain := elementText(id)
-	if id == nil || !isPlain || value == "" {
+func (r *Request) readSubject(id *etree.Element) (err error) {
+	if r.Subject, err = readName(id); r.Subject.Value == "" {
 		return errors.New("the LogoutRequest has no NameID")
 	}
-	r.Subject = Name{Value: value, Format: attr(id, "Format"), Qualifier: attr(id, "NameQualifier"), SPQualifier: attr(id, "SPNameQualifier")}
-	return nil
+	return err
 }
 
-// DecryptSubject sets the Subject of a logout request that has an EncryptedID (SAML Core §2.2.4). Verify the request first.
+// DecryptSubject sets the Subject of a logout request that has an EncryptedID. Verify the request first.
 func (r *Request) DecryptSubject(d *Decrypter) error {
-	plain, err := d.decrypt(findChild(r.root, nsAssertion, "EncryptedID"))
+	id, err := d.decryptName(findChild(r.root, nsAssertion, "EncryptedID"))
 	if err != nil {
 		return err
-	}
-	id, err := parse(plain, parseLimits{maxSize: MaxMessage})
-	if err != nil || id.Tag != "NameID" { // its prefix may be declared outside of it
-		return errors.New("it does not contain a NameID")
 	}
 	return r.readSubject(id)
 }

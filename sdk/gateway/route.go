@@ -37,6 +37,7 @@ func (g *Gateway) FindRoute(upstreams Upstreams, host, path string, sandbox bool
 		return route, nil
 	case match.AmbiguousPath:
 		refusal := newRefusal(AmbiguousPath)
+		refusal.Message += ", and check that no other --upstream of its backend covers it"
 		if slices.ContainsFunc(mounts, match.Mount.HasUnknownPath) {
 			refusal.Message = "the path could belong to another API; an --upstream names an API that does not exist, so create it or correct the flag"
 		}

@@ -266,24 +266,24 @@ func TestASharedApplicationsNewKeyAtAGlobalKeyManagerWaitsToBeAccepted(t *testin
 		old, _ := f.node.LocalView().ApplicationKey("default", key.GetApplication(), "k")
 		f.commit(&command.PutApplicationKey{Key: key, Expect: old.GetGeneration()})
 	}
-	expectScopes := func(want ...string) {
-		t.Helper()
+	findRow := func() *state.Subscriber {
 		row, err := f.node.LocalView().Subscriber(state.ClientRef{Tenant: "acme", KeyManager: m.GetId(), ID: "shop"})
 		require.NoError(t, err)
-		assert.Equal(t, want, row.GetScopes())
+		return row
 	}
 	putKey("read")
-	f.expectIn("acme", gateway.Revoked, f.jwt(nil), "a new key")
+	assert.Equal(t, findRow().GetName(), findRow().GetHolder(), "it stands for itself")
 	assert.Contains(t, acme.Await(200, "GET", app, nil).Body, `"waiting_keys":["shop"]`)
 	assert.NotContains(t, acme.Await(200, "POST", app+"/accept", nil).Body, "waiting_keys")
-	f.expectIn("acme", "", f.jwt(nil), "an accepted key")
+	assert.Contains(t, findRow().GetHolder(), app[len(apps)+1:])
 	for _, scopes := range [][]string{{"read", "write"}, nil} {
 		putKey(scopes...)
-		expectScopes("read")
+		assert.Equal(t, []string{"read"}, findRow().GetScopes())
 	}
+	assert.Contains(t, acme.Await(200, "GET", app, nil).Body, `"any_scope":true`)
 	putKey("read", "write")
 	acme.Await(200, "POST", app+"/accept", nil)
-	expectScopes("read", "write")
+	assert.Equal(t, []string{"read", "write"}, findRow().GetScopes())
 }
 
 func TestAnExchangeAsksAKeyManagerWhoseJWTsAreIntrospected(t *testing.T) {
@@ -297,9 +297,26 @@ func TestAnExchangeAsksAKeyManagerWhoseJWTsAreIntrospected(t *testing.T) {
 		return gate.Await(status, "POST", "/oauth2/token", agentExchangeForm(jwt, "subject_token_type", agentJWT)).Field("access_token")
 	}
 	exchange(400, object{"active": false})
+	exchange(400, object{"active": true, "token_type": "DPoP"})
+	exchange(400, object{"active": true, "token_type": "Bearer", "exp": time.Now().Unix() - 600})
 	token := exchange(200, object{"active": true, "username": "ann", "token_type": "Bearer"})
 	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "ann"})
 	assert.True(t, f.isRevoked(token))
+}
+
+func TestAnExchangeGivesNoScopeThatTheTokenLacks(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts", "scopes_claim": "permissions"})
+	f.create("scopes", object{"name": "write"})
+	gate := f.AsClient("gate", text(f.create("clients", object{
+		"client_id": "gate", "grant_types": []string{agentExchange}, "scope": "read write",
+	}), "client_secret"))
+	for claims, want := range map[string]string{`{"permissions":["read"]}`: "read", `{"permissions":[]}`: "", `{}`: "read write"} {
+		all := object{"aud": "sts", "scp": nil}
+		require.NoError(t, json.Unmarshal([]byte(claims), &all))
+		got := gate.Await(200, "POST", "/oauth2/token", agentExchangeForm(f.jwt(all), "subject_token_type", agentJWT))
+		assert.Equal(t, want, got.Field("scope"), claims)
+	}
 }
 
 func TestAnIntrospectedTokenKeepsItsOwnLimits(t *testing.T) {
@@ -315,6 +332,11 @@ func TestAnIntrospectedTokenKeepsItsOwnLimits(t *testing.T) {
 		f.answers.Store(jwt, object{"active": true, "scope": "read"})
 		f.awaitReason(want, gateway.Request{Token: jwt})
 	}
+	jwt := f.jwt(object{"azp": "till"})
+	f.answers.Store(jwt, object{"active": true, "scope": "read"})
+	identity, refusal := f.g.Validate(t.Context(), gateway.Request{Token: jwt})
+	require.NoError(t, refusal)
+	assert.Equal(t, "till", identity.ClientID)
 	f.awaitReason(gateway.Bound, gateway.Request{Token: f.opaque("a", object{"token_type": "DPoP"})})
 }
 
@@ -323,13 +345,15 @@ func TestRevokingOneTokenEndsThatTokenOrFails(t *testing.T) {
 	f := newEndingFixture(t, nil)
 	stranger := testpeer.NewIssuer(t, "other", "none")
 	f.create("key-managers", stranger.KeyManager(object{"kind": "reference", "value": "other_"}))
-	for _, text := range []string{"Bearer " + f.jwt(nil), f.jwt(nil) + "\n", stranger.Token("k1", nil), "kr1_abc"} {
+	for _, text := range []string{"Bearer " + f.jwt(nil), f.jwt(nil) + "\n", stranger.Token("k1", nil), "other_a", "kr1_a", "krr1_a"} {
 		f.Expect(400, "POST", "/admin/v1/revocations", object{"key_manager": "world", "token": text})
 	}
-	token, padded := f.opaque("a", object{"jti": "1", "scope": "read"}), f.opaque("a=", object{"jti": "1", "scope": "read"})
+	token, padded := f.opaque("a", object{"jti": "1", "scope": "read"}), f.opaque("a=", object{"scope": "read"})
+	upper := f.opaque("A", object{"jti": "1", "scope": "read"})
 	f.expect("", padded, "before the revocation")
 	revokeAndWait(&f.Client, object{"key_manager": "world", "token": token})
-	f.expect(gateway.Revoked, padded, "another spelling")
+	f.expect(gateway.Revoked, padded, "with padding")
+	f.expect(gateway.Revoked, upper, "another spelling")
 }
 
 // hideWorldIn gives a tenant a key manager of its own with the global one's name.

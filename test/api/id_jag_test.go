@@ -334,6 +334,19 @@ func checkIDJAGRefresh(s idJAGProvider, login jsonObject) {
 	expectTokenError(s.web(), "a revoked refresh token", "invalid_request", idJAGForm(offline))
 }
 
+func TestAnIDJAGRequestNoticesTheReuseOfARefreshToken(t *testing.T) {
+	t.Parallel()
+	s := newIDJAGProvider(t)
+	s.patch("clients/web", 200, `{"refresh_grace":0}`)
+	refresh := func(status int, token string) string {
+		return text(s.webToken(status, "grant_type", "refresh_token", "refresh_token", token), "refresh_token")
+	}
+	first := text(s.redeem(200, s.signInAs(s.Browser, "alice")), "refresh_token")
+	latest := refresh(200, refresh(200, first))
+	expectTokenError(s.web(), "a replaced refresh token", "invalid_request", idJAGForm(first))
+	refresh(400, latest)
+}
+
 // TestIDJAGBetweenTenants runs both halves in one cluster, up to a gateway. Revoking the user or stopping
 // the agent at the provider ends the other tenant's tokens.
 func TestIDJAGBetweenTenants(t *testing.T) {

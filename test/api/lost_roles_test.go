@@ -96,7 +96,7 @@ func TestLosingARoleEndsOnlyTheTokensThatRestOnIt(t *testing.T) {
 	}
 }
 
-func TestDeletingAScopeWithRolesEndsTheTokensThatItGave(t *testing.T) {
+func TestDeletingAScopeEndsTheTokensThatItGave(t *testing.T) {
 	t.Parallel()
 	w := newRoleWorld(t)
 	w.admin.Expect(201, "POST", "/admin/v1/scopes", `{"name":"all","roles":["other"],"includes":["pay"]}`)
@@ -104,6 +104,7 @@ func TestDeletingAScopeWithRolesEndsTheTokensThatItGave(t *testing.T) {
 	w.addPerson("ann", `"roles":["other"]`)
 	paying, reading := passwordGrant(client, "ann", "pay").Field("access_token"), passwordGrant(client, "ann", "read").Field("access_token")
 	w.admin.Expect(200, "PATCH", "/admin/v1/clients/wide", `{"scope":"read"}`)
+	w.admin.Expect(200, "PATCH", "/admin/v1/scopes/all", `{"roles":[]}`)
 	w.admin.Expect(204, "DELETE", "/admin/v1/scopes/all", nil)
 	assert.True(t, w.admin.isRevoked(paying))
 	assert.False(t, w.admin.isRevoked(reading))

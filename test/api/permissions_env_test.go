@@ -273,12 +273,12 @@ func (w *permissionEnv) createSession(tenant, user string) string {
 	plain := []byte(apitest.ToJSON(map[string]any{"t": tenant, "i": session.GetId(), "s": secret, "u": now, "l": 3600}))
 	cookie, err := tokens.NewSealer(w.node.ClusterKeys, tokens.KeyCode).Seal(view, "session cookie", plain)
 	require.NoError(w.t, err)
-	name := "keyraft-session"
+	var suffix string
 	if tenant != tokens.DefaultTenant {
-		name += "-" + tenant
+		suffix = "-" + tenant
 	}
 	// Forms belong to a browser, which this cookie names.
-	return "keyraft-flow=" + strings.Repeat("f", 43) + "; " + name + "=" + cookie
+	return "keyraft-flow" + suffix + "=" + strings.Repeat("f", 43) + "; keyraft-session" + suffix + "=" + cookie
 }
 
 func (w *permissionEnv) propose(c command.Command) {

@@ -234,6 +234,20 @@ func TestRevokingADeletedApplicationKeepsItsAPIKeysOut(t *testing.T) {
 	assert.Equal(t, []string{"api key: deleted", "application: disabled"}, changes)
 }
 
+func TestDisablingItsOwnersProviderKeepsADeletedApplicationsAPIKeysOut(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, nil)
+	grant, _ := f.loginAtCorp(nil)
+	app := f.createApp("Shop", object{"owner": subjectOf(t, grant)})
+	f.Await(201, "POST", app+"/api-keys", object{"api": "orders"})
+	backup := f.takeBackup()
+	f.Await(204, "DELETE", app, nil)
+	f.patch(corpProvider, 200, `{"enabled":false}`)
+	f.patch(corpProvider, 200, `{"enabled":true}`)
+	changes, _ := f.restoreRecord(backup, "application", strings.TrimPrefix(app, apps+"/"))
+	assert.Contains(t, changes, "api key: deleted")
+}
+
 func TestAFormerOwnerGetsNothingBack(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)

@@ -191,12 +191,14 @@ func TestAnIDJAGForARefreshTokenAsksTheProviderToo(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, object{"recheck_after": 1})
 	f.patch("clients/web", 200, apitest.ToJSON(object{"grant_types": []string{"authorization_code", "refresh_token", agentExchange}}))
-	f.create("cross-app-rules", object{"name": "chat", "client_id": "web", "all_users": true, "audience": chatServer, "resources": []string{chatAPI}})
+	f.create("cross-app-rules", object{
+		"name": "chat", "client_id": "web", "all_users": true, "audience": chatServer, "resources": []string{chatAPI},
+	})
 	_, offline := f.loginAtCorp(nil)
 	web, form := f.AsClient("web", f.secret), idJAGForm(text(offline, "refresh_token"))
 	web.Await(200, "POST", "/oauth2/token", form)
 	f.corp.Change(func(s *testpeer.ProviderState) { s.Refusal = map[string]string{"error": "invalid_grant"} })
-	web.Await(400, "POST", "/oauth2/token", form)
+	testwait.Until(t, "a refusal", func() bool { return web.Send("POST", "/oauth2/token", form).Status == 400 })
 }
 
 func TestReplayedAndLateSignalsSpareLaterLogins(t *testing.T) {

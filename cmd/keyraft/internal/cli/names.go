@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -233,7 +234,7 @@ func (r resolver) resolve(kind namedKind, parent, text string) (string, error) {
 	if kind == kindApplication && !isID && looksAtSubscribers(r.cmd) {
 		found, err = a.addSubscribers(r.cmd.Context(), text, found, err)
 	}
-	canDoWithout := !isExplicit && (r.isOptional || isRefusedOrUnreachable(err))
+	canDoWithout := !isExplicit && (r.isOptional || isRefusedOrUnreachable(err)) && !errors.Is(err, errNameLikeID)
 	switch {
 	case err != nil && canDoWithout:
 		return text, nil

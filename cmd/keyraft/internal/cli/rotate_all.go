@@ -91,10 +91,6 @@ func (r *fullRotation) runAll(ctx context.Context, confirm func(warning string) 
 	if err != nil {
 		return err
 	}
-	steps, err := r.plan(ctx)
-	if err != nil {
-		return err
-	}
 	var start admin.AuditFeed
 	if !r.dryRun {
 		warning := "This replaces all keys of the cluster with the members " + oneLine(strings.Join(members, ", ")) +
@@ -108,6 +104,10 @@ func (r *fullRotation) runAll(ctx context.Context, confirm func(warning string) 
 		if err := r.sendAs(ctx, admin.ReadClusterAuditFeed(&admin.ReadClusterAuditFeedParams{After: "now"}), &start); err != nil {
 			return err
 		}
+	}
+	steps, err := r.plan(ctx) // after start, so that a new tenant is either planned or noticed
+	if err != nil {
+		return err
 	}
 	steps = append(steps, rotationStep{"check that nobody else has changed anything meanwhile", func(ctx context.Context) error {
 		return r.checkAudit(ctx, start.Position)

@@ -138,7 +138,8 @@ const Theirs = ({ a }: { a: Application }) => {
         <Failure error={accept.error} />
       </>}
       facts={[
-        [t('tenants.id'), a.id], [t('apps.owner'), <Owner of={a} />], [t('clients.scope'), a.offer?.scopes?.join(', ')],
+        [t('tenants.id'), a.id], [t('apps.owner'), <Owner of={a} />],
+        [t('clients.scope'), [...a.offer?.scopes ?? [], ...a.offer?.any_scope ? [t('apps.any_scope')] : []].join(', ') || undefined],
         [t('clients.grants'), a.offer?.grant_types?.join(', ')], [t('clients.redirects'), a.offer?.redirect_uris?.join(', ')],
         [t('apps.waiting_keys'), a.offer?.waiting_keys?.join(', ')],
       ]}

@@ -473,6 +473,7 @@ export const de: Record<string, string> = {
   'apps.offered_help': 'Wenn Sie annehmen, bekommt die Anwendung auch Tokens dieses Mandanten. Das lässt sich jederzeit beenden.',
   'apps.accept': 'Annehmen',
   'apps.leave_help': 'Dieser Mandant gibt der Anwendung keine Tokens mehr. Der Besitzer behält sie.',
+  'apps.any_scope': 'jeder Scope, der keine Rolle braucht',
   'apps.waiting_keys': 'Schlüssel, die auf Annahme warten',
   'apps.accepted_help': 'Die Anwendung bekommt auch Tokens dieses Mandanten.',
   'apps.decline': 'Ablehnen',

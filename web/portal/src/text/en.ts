@@ -472,6 +472,7 @@ export const en = {
   'apps.offered_help': 'If you accept, the application can also get tokens from this tenant. You can stop this at any time.',
   'apps.accept': 'Accept application',
   'apps.leave_help': 'This tenant stops issuing tokens to the application. The owner keeps the application.',
+  'apps.any_scope': 'any scope that needs no role',
   'apps.waiting_keys': 'Keys that wait for you to accept',
   'apps.accepted_help': 'The application can also get tokens from this tenant.',
   'apps.decline': 'Decline',
