@@ -111,7 +111,7 @@ func (s step) revokeProvider(p provider) (uint64, error) {
 	}
 	return s.recordRevocation(&state.Event{
 		Tenant: tenant, Kind: state.LinkKind, Target: state.ProviderLink(p.GetId()),
-		ExpiresAt: state.RevocationExpiry(s.now/1000, s.LongestOfClients(tenant, longestOfLogins)),
+		ExpiresAt: state.RevocationExpiry(s.now/1000, max(s.LongestOfClients(tenant, longestOfLogins), state.APIKeyRetention)),
 	}), nil
 }
 

@@ -112,23 +112,33 @@ func (r *rewrite) dropRevokedAPIKeys(tenant string) error {
 	return r.reviewKeys(tenant, kept)
 }
 
-// findLastEnding returns the number of the running cluster's latest event that would have ended k, an API key of app, had the
+// findLastEnding returns the number of the running cluster's latest event that may have ended k, an API key of app, had the
 // cluster had that key.
 func (r *rewrite) findLastEnding(app *state.Application, k *state.APIKey) uint64 {
 	id := k.GetTenant()
-	latest := func(kind, target string) uint64 {
+	if client, isClient := strings.CutPrefix(app.GetOwner(), state.ClientOwner); isClient {
+		older, _ := r.backup.Client(id, client)
+		if newer, _ := r.running.Client(id, client); newer.GetGeneration() != older.GetGeneration() {
+			return math.MaxUint64 // nothing tells any longer whether it was disabled meanwhile
+		}
+	}
+	revoked := func(kind, target string) uint64 {
 		ofAll, _ := r.running.Revocation(id, "", kind, target, 0)
 		ofEarlier, _ := r.running.Revocation(id, "", kind, target, 1)
 		return max(ofAll.Seq, ofEarlier.Seq)
 	}
-	tenant, _ := r.running.Tenant(id)
-	last := max(tenant.GetSessionsHead(), latest("application", k.GetApplication()))
-	if client, isClient := strings.CutPrefix(app.GetOwner(), state.ClientOwner); isClient {
-		last = max(last, latest("client", client))
+	deleted := func(kind, name string) uint64 {
+		d, err := r.running.Deletion(id, kind, name)
+		r.Fail(err)
+		return d.GetHead()
 	}
+	tenant, _ := r.running.Tenant(id)
+	last := max(tenant.GetSessionsHead(), revoked("application", k.GetApplication()),
+		deleted(deletedApplication, k.GetApplication()), deleted(deletedAPI, k.GetApi()))
 	for _, person := range [...]string{app.GetOwner(), k.GetMaker()} {
-		if user := lookUp(r, id, person, r.running.User); user != nil {
-			last = max(last, user.GetSessionsHead(), latest(state.LinkKind, state.ProviderLink(r.running.MasterOf(user))))
+		if user := cmp.Or(lookUp(r, id, person, r.running.User), lookUp(r, id, person, r.backup.User)); user != nil {
+			ofProvider := revoked(state.LinkKind, state.ProviderLink(r.running.MasterOf(user)))
+			last = max(last, user.GetSessionsHead(), ofProvider, deleted(deletedUser, person))
 		}
 	}
 	return last

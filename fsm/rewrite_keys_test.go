@@ -120,6 +120,22 @@ func TestTheSafetyBackupReturnsOnlyKeysThatTheRestoreRemoved(t *testing.T) {
 	}
 }
 
+func TestTheSafetyBackupReturnsNoKeyOfWhatWasDeletedMeanwhile(t *testing.T) {
+	t.Parallel()
+	for _, deletion := range []command.Command{
+		&command.DeleteApplication{Tenant: "default", Id: "a1"}, &command.DeleteUser{Tenant: "default", Id: "u1"},
+		&command.DeleteAPI{Tenant: "default", Name: openAPI().GetName()},
+	} {
+		n := newNodeForAPIKeys(t)
+		backup := n.snapshot()
+		n.must(putAPIKeyCommand("newer"))
+		safety := n.snapshot()
+		n.restoreWith(t, backup, nil)
+		n.must(deletion)
+		assertListed(t, n.restoreWith(t, safety, exactly), "api key newer deleted")
+	}
+}
+
 func TestARestoreRevokesTheExternalClientOfARemovedKey(t *testing.T) {
 	t.Parallel()
 	n := newFilledNode(t)

@@ -139,10 +139,11 @@ func (r *roleReview) compareRules(c command.Command, app *state.Application) err
 		}
 	case *command.PutScope:
 		r.compareScope(c.GetScope().GetName())
+		r.compareIncludes(c.GetScope().GetName())
 	case *command.DeleteScope:
 		r.compareScope(c.GetName())
-		old, _ := r.before.Scope(r.tenant, c.GetName())
-		if len(old.GetRoles())+len(old.GetIncludes()) > 0 { // no later loss of a role would find its tokens
+		r.compareIncludes(c.GetName())
+		if old, _ := r.before.Scope(r.tenant, c.GetName()); len(old.GetRoles()) > 0 { // no later loss of a role would find its tokens
 			r.otherLinks = append(r.otherLinks, state.ScopeLink(c.GetName()), state.ManyScopesLink)
 		}
 	case *command.DeleteRole:
@@ -195,6 +196,19 @@ func (r *roleReview) compareScope(name string) {
 				r.closed = append(r.closed, name)
 			}
 			r.otherLinks = appendLinks(r.otherLinks, state.Workloads, needsOf(nil, []string{name}))
+		}
+	}
+}
+
+// compareIncludes ends the tokens of the scopes that cease to include one with roles, because the scope name was changed.
+func (r *roleReview) compareIncludes(name string) {
+	if old, _ := r.before.Scope(r.tenant, name); len(old.GetIncludes()) == 0 {
+		return
+	}
+	for _, scope := range r.before.Scopes(r.tenant) {
+		wide := []string{scope.GetName()}
+		if overlaps(without(r.before.WithIncluded(r.tenant, wide), r.WithIncluded(r.tenant, wide)), r.restrictedScopes()) {
+			r.otherLinks = append(r.otherLinks, state.ScopeLink(scope.GetName()), state.ManyScopesLink)
 		}
 	}
 }

@@ -296,7 +296,9 @@ func (g tokenExchange) readScope(in *Input, x *assertion) (scope string, isUnlim
 		value := oauth.FindClaim(x.fields, name)
 		return value != nil && string(value) != "null"
 	}
-	return scope, scope == "" && !slices.ContainsFunc([]string{"scope", "scp", m.GetScopesClaim()}, isPresent)
+	// A server may leave out an empty list.
+	shouldHaveClaim := x.introspected != nil || m.GetScopesClaim() != "" && x.claims.Kind() != verify.IDToken
+	return scope, scope == "" && !shouldHaveClaim && !isPresent("scope") && !isPresent("scp")
 }
 
 // askKeyManager introspects the JWT in text if the tenant accepts it by a key manager that does not go by signatures alone.

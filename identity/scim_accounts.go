@@ -76,9 +76,9 @@ func FindSCIMUsers(v *state.View, source *state.ScimSource, term string) (users 
 // HasLeft reports whether a person is a disabled or deleted user of the source. The first entry of knownAs that the
 // source knows decides, so that a leaver takes no colleague along who has the same address.
 func HasLeft(v *state.View, source *state.ScimSource, knownAs []string) (bool, error) {
-	for _, hash := range knownAs {
+	for i, hash := range knownAs {
 		mark, err := v.ScimLeaver(source.GetTenant(), source.GetName(), hash)
-		if err != nil || mark.GetHeld() { // whatever other records the source has for her
+		if err != nil || i == 0 && mark.GetHeld() { // whatever other records the source has with her subject
 			return true, err
 		}
 		users, err := FindSCIMUsers(v, source, hash)

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -40,7 +41,7 @@ func (r *Registry) IntrospectToken(
 	if !ok {
 		return nil, false, ErrNoIntrospection
 	}
-	if isRespelledJWT(token) { // the server might take it, while its own claims and its revocation would not count
+	if IsBrokenJWT(token) { // the server might take it, while its own claims and its revocation would not count
 		return nil, false, nil
 	}
 	info, err := server.IntrospectToken(ctx, token)
@@ -106,19 +107,24 @@ func (r *Registry) IntrospectToken(
 	return claims, true, nil
 }
 
-// isRespelledJWT reports whether token is a JWT only to a lenient decoder of base64.
-func isRespelledJWT(token string) bool {
-	parts := strings.Split(token, ".")
-	for i, part := range parts {
-		if plain, err := anybase64.Decode(strings.TrimRight(part, "=")); err == nil {
-			parts[i] = base64.RawURLEncoding.EncodeToString(plain)
-		}
+// IsBrokenJWT reports whether token is no JWT, but has the header and the claims of one for a decoder that skips what is not base64.
+func IsBrokenJWT(token string) bool {
+	parts := strings.SplitN(token, ".", 3)
+	if _, err := verify.Parse(token); err == nil || len(parts) < 2 {
+		return false
 	}
-	strict := strings.Join(parts, ".")
-	_, errAsIs := verify.Parse(token)
-	_, errStrict := verify.Parse(strict)
-	return errAsIs != nil && errStrict == nil
+	for i, part := range parts[:2] {
+		plain, err := anybase64.Decode(notBase64.ReplaceAllString(part, ""))
+		if err != nil {
+			return false
+		}
+		parts[i] = base64.RawURLEncoding.EncodeToString(plain)
+	}
+	_, err := verify.Parse(parts[0] + "." + parts[1] + ".AAAA")
+	return err == nil
 }
+
+var notBase64 = regexp.MustCompile(`[^\w+/-]`)
 
 // keepRestrictions adds to an introspection response what limits the token, but the server has not repeated.
 func keepRestrictions(response map[string]any, token string) {

@@ -78,6 +78,8 @@ func FindRevocation(v *state.View, tenant string, m *state.KeyManager, claims *v
 func (r *Registry) ReadTargets(m *state.KeyManager, claims *verify.Claims) (issuer string, read verify.Claims) {
 	published := PublishedManager(m, nil, r.ClaimsOf)
 	read = *claims
-	_, _ = published.BuildRules().Claims.Apply(&read) // with a malformed claim, the token's other names still count
+	if _, err := published.BuildRules().Claims.Apply(&read); err != nil { // with a malformed claim, only the token's names count
+		read.Scope = ""
+	}
 	return m.RevocationIssuers()[0], read
 }

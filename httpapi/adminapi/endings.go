@@ -17,6 +17,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/outside"
+	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -51,13 +52,13 @@ func (r *request) principalAt(t *tokens.Target) (*state.Principal, error) {
 }
 
 // ownSecret matches the beginning of every opaque value that Keyraft issues.
-var ownSecret = regexp.MustCompile(`^kr(1|[a-z]1|[ir])_`)
+var ownSecret = regexp.MustCompile(`^kr([bdjknr]?1|[ir])_`)
 
 // checkTokenOf refuses a text that is plainly no token of m, because revoking it there would end nothing. isOpaque means that
 // gateways would ask m about it.
 func (a *api) checkTokenOf(r *request, m *state.KeyManager, token string) (isOpaque bool, err error) {
-	if strings.ContainsFunc(token, unicode.IsSpace) {
-		return false, invalidField("token", "give the token alone, without a scheme such as Bearer or any white space")
+	if strings.ContainsFunc(token, unicode.IsSpace) || keymanagers.IsBrokenJWT(token) {
+		return false, invalidField("token", "give the whole token and nothing else, without a scheme such as Bearer, quotes or white space")
 	}
 	q := new(explainQuery)
 	if err := a.rulesFor(r, q); err != nil {
@@ -68,7 +69,8 @@ func (a *api) checkTokenOf(r *request, m *state.KeyManager, token string) (isOpa
 	if err == nil {
 		owner = cmp.Or(q.rules.ByIssuer(r.tenant, jwt.Claims.Issuer), q.rules.ByClaims(r.tenant, jwt.Claims.Raw))
 	}
-	if ownSecret.MatchString(token) || owner != nil && owner.Name != m.GetName() {
+	isAnothers := owner != nil && owner.Name != m.GetName() || owner == nil && err == nil
+	if isAnothers || ownSecret.MatchString(token) {
 		return false, invalidField("key_manager", "the token is not one of this key manager's; have it explained to see whose it is")
 	}
 	return err != nil && owner != nil, nil

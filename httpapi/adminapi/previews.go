@@ -163,6 +163,9 @@ func (a *api) previewRevocation(r *request) error {
 	x := a.newImpact(r, maxPreviewScan)
 	if namesOtherManager(t) {
 		p, err := r.principalAt(t)
+		if err == nil && t.Token != "" {
+			_, err = a.checkTokenOf(r, p.Manager, t.Token)
+		}
 		if err != nil {
 			return err
 		}

@@ -321,7 +321,7 @@ func (x *pageRequest) showLoginStep(r *state.AuthorizationRequest, user *state.U
 	return x.renderLogin(r, errKey)
 }
 
-// maxSAMLLogins limits the NameIDs of one session. A transient one is new at each login.
+// maxSAMLLogins limits the NameIDs of one session. A transient one is new at each login. The next login starts a new session.
 const maxSAMLLogins = 16
 
 // signIn starts a session for a user who has just authenticated, or updates their session in this browser. Any
@@ -334,7 +334,9 @@ func (x *pageRequest) signIn(user *state.User, a identity.Authentication) (*stat
 		return nil, err
 	}
 	var s identity.BrowserSession
-	if old.Session != nil && old.User.GetId() == user.GetId() && len(old.Session.GetSamlLogins()) < maxSAMLLogins {
+	// A step that rests on the session's own login must stay in that session, or it would lose the login's origin.
+	isFull := a.ProviderSubject != "" && len(old.Session.GetSamlLogins()) >= maxSAMLLogins
+	if old.Session != nil && old.User.GetId() == user.GetId() && !isFull {
 		s, err = x.p.Sessions.StepUp(x.ctx, x.view, old.Session, user, a)
 	} else {
 		a.Issuer = tokens.LoginIssuer(x.view, x.tenant)

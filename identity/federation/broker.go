@@ -240,7 +240,8 @@ type ExternalLogin struct {
 	claims     map[string]json.RawMessage
 	verified   bool           // the provider has verified the email claim
 	issued     *tokenResponse // of an OpenID provider
-	issuedAt   int64          // iat of its ID token
+	issuedAt   int64          // from when the login counts, in Unix seconds by the provider's clock
+	vouchedAt  int64          // the ID token's iat
 }
 
 // ErrDenied means that the user returned from the provider without signing in.

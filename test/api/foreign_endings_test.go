@@ -311,7 +311,7 @@ func TestAnExchangeGivesNoScopeThatTheTokenLacks(t *testing.T) {
 	gate := f.AsClient("gate", text(f.create("clients", object{
 		"client_id": "gate", "grant_types": []string{agentExchange}, "scope": "read write",
 	}), "client_secret"))
-	for claims, want := range map[string]string{`{"permissions":["read"]}`: "read", `{"permissions":[]}`: "", `{}`: "read write"} {
+	for claims, want := range map[string]string{`{"permissions":["read"]}`: "read", `{"permissions":[]}`: "", `{}`: ""} {
 		all := object{"aud": "sts", "scp": nil}
 		require.NoError(t, json.Unmarshal([]byte(claims), &all))
 		got := gate.Await(200, "POST", "/oauth2/token", agentExchangeForm(f.jwt(all), "subject_token_type", agentJWT))
@@ -345,8 +345,12 @@ func TestRevokingOneTokenEndsThatTokenOrFails(t *testing.T) {
 	f := newEndingFixture(t, nil)
 	stranger := testpeer.NewIssuer(t, "other", "none")
 	f.create("key-managers", stranger.KeyManager(object{"kind": "reference", "value": "other_"}))
-	for _, text := range []string{"Bearer " + f.jwt(nil), f.jwt(nil) + "\n", stranger.Token("k1", nil), "other_a", "kr1_a", "krr1_a"} {
+	for _, text := range []string{
+		"Bearer " + f.jwt(nil), f.jwt(nil) + "\n", `"` + f.jwt(nil) + `"`, f.jwt(nil) + ",",
+		stranger.Token("k1", nil), f.jwt(object{"iss": "https://unknown.example"}), "other_a", "kr1_a", "krr1_a",
+	} {
 		f.Expect(400, "POST", "/admin/v1/revocations", object{"key_manager": "world", "token": text})
+		f.Expect(400, "POST", "/admin/v1/revocations/preview", object{"key_manager": "world", "token": text})
 	}
 	token, padded := f.opaque("a", object{"jti": "1", "scope": "read"}), f.opaque("a=", object{"scope": "read"})
 	upper := f.opaque("A", object{"jti": "1", "scope": "read"})

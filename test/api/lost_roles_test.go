@@ -96,7 +96,7 @@ func TestLosingARoleEndsOnlyTheTokensThatRestOnIt(t *testing.T) {
 	}
 }
 
-func TestDeletingAScopeEndsTheTokensThatItGave(t *testing.T) {
+func TestAScopeThatCeasesToIncludeAnotherEndsTheTokensThatItGave(t *testing.T) {
 	t.Parallel()
 	w := newRoleWorld(t)
 	w.admin.Expect(201, "POST", "/admin/v1/scopes", `{"name":"all","roles":["other"],"includes":["pay"]}`)
@@ -105,7 +105,8 @@ func TestDeletingAScopeEndsTheTokensThatItGave(t *testing.T) {
 	paying, reading := passwordGrant(client, "ann", "pay").Field("access_token"), passwordGrant(client, "ann", "read").Field("access_token")
 	w.admin.Expect(200, "PATCH", "/admin/v1/clients/wide", `{"scope":"read"}`)
 	w.admin.Expect(200, "PATCH", "/admin/v1/scopes/all", `{"roles":[]}`)
-	w.admin.Expect(204, "DELETE", "/admin/v1/scopes/all", nil)
+	assert.False(t, w.admin.isRevoked(paying), "everybody may have it now")
+	w.admin.Expect(200, "PATCH", "/admin/v1/scopes/all", `{"includes":[]}`)
 	assert.True(t, w.admin.isRevoked(paying))
 	assert.False(t, w.admin.isRevoked(reading))
 }

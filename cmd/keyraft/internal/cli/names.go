@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -232,9 +231,12 @@ func (r resolver) resolve(kind namedKind, parent, text string) (string, error) {
 	name, isExplicit := strings.CutPrefix(text, "@")
 	found, isID, err := r.findNamed(a, kind, parent, text)
 	if kind == kindApplication && !isID && looksAtSubscribers(r.cmd) {
+		if len(found) > 0 && generatedID.MatchString(text) {
+			r.cmd.PrintErrf("note: %s counts as an ID; for the application with this name, write @%[1]s\n", text)
+		}
 		found, err = a.addSubscribers(r.cmd.Context(), text, found, err)
 	}
-	canDoWithout := !isExplicit && (r.isOptional || isRefusedOrUnreachable(err)) && !errors.Is(err, errNameLikeID)
+	canDoWithout := !isExplicit && (r.isOptional || isRefusedOrUnreachable(err))
 	switch {
 	case err != nil && canDoWithout:
 		return text, nil

@@ -297,15 +297,10 @@ func looksAtSubscribers(cmd *cobra.Command) bool {
 // generatedID matches the ID of an application.
 var generatedID = regexp.MustCompile(`^a[a-z2-7]{16}$`)
 
-var errNameLikeID = errors.New("the application looks like an ID, but is also the name of one; write @ before it if you mean the name")
-
 // addSubscribers adds the subscribers with the name in text to own, which are the caller's applications of that name, unless
 // looking for those has failed with ownErr. An API developer sees the applications of others only there. So she cannot see
 // whether text is the ID of another one, and it counts as an ID if it looks like one.
 func (a *api) addSubscribers(ctx context.Context, text string, own []namedRecord, ownErr error) ([]namedRecord, error) {
-	if generatedID.MatchString(text) && len(own) > 0 {
-		return nil, errNameLikeID
-	}
 	if ownErr != nil && !isForbidden(ownErr) || generatedID.MatchString(text) {
 		return nil, ownErr
 	}

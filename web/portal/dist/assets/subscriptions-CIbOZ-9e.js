@@ -1,1 +1,0 @@
-import{t as e}from"./decisions-WXgyF8ZA.js";import{b as t,kn as n,lt as r}from"./index-Bm19yW3j.js";var i=n(),a=()=>{let n=r();return i.jsx(t,{title:n(`subs.title`),intro:n(`subs.intro`),children:i.jsx(e,{})})};export{a as default};
