@@ -27,7 +27,7 @@ func (s step) rotateClusterKey(c *command.RotateClusterKey) (command.Result, err
 	if k.GetVersion() != versions[len(versions)-1].GetVersion()+1 {
 		return reject(command.Exists)
 	}
-	if len(versions) >= maxKeyVersions {
+	if len(versions) >= maxKeyVersions && !c.GetRetireOld() { // an intruder must not be able to block an emergency
 		return reject(command.NotReady)
 	}
 	if c.GetRetireOld() {

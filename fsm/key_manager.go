@@ -97,7 +97,7 @@ func (s step) putKeyManager(c *command.PutKeyManager) (command.Result, error) {
 			return reject(command.Conflict)
 		}
 	}
-	if err := cmp.Or(s.revokeUntrustedIssuers(old, next), s.revokeHiddenIssuers(next)); err != nil {
+	if err := cmp.Or(s.revokeUntrustedIssuers(old, next), s.revokeGainedIssuers(old, next), s.revokeHiddenIssuers(next)); err != nil {
 		return command.Result{}, err
 	}
 	if err := s.keepEndings(old, next); err != nil {

@@ -199,6 +199,15 @@ func (s step) revokeHiddenIssuers(next *state.KeyManager) (err error) {
 	return err
 }
 
+// revokeGainedIssuers revokes the tokens that were exchanged from an issuer before it became one of the key manager next.
+// They are linked to no client or subject, so its revocations would miss them. old may be nil.
+func (s step) revokeGainedIssuers(old, next *state.KeyManager) (err error) {
+	for _, issuer := range without(next.AllIssuers(), old.AllIssuers()) {
+		err = errors.Join(err, s.revokeIssuerLink(issuer, s.tenantsUsing(next)...))
+	}
+	return err
+}
+
 // revokeUntrustedIssuers revokes the tokens that were exchanged from the key manager old, as far as its new
 // record next no longer allows that exchange. next is nil for a deletion, and old is nil for a creation.
 func (s step) revokeUntrustedIssuers(old, next *state.KeyManager) error {
@@ -209,7 +218,8 @@ func (s step) revokeUntrustedIssuers(old, next *state.KeyManager) error {
 	endsExchange := isOff || old.AllowsExchange() && !next.AllowsExchange()
 	losesRoles := old.RolesClaim() != "" && old.RolesClaim() != next.RolesClaim()
 	endsSharing := old.GetGlobal() && !next.GetGlobal()
-	ended := endsExchange || losesRoles || endsSharing
+	renamesUsers := old.GetSubjectClaim() != next.GetSubjectClaim() // the tokens are linked to the old names
+	ended := cmp.Or(endsExchange, losesRoles, endsSharing, renamesUsers)
 	for _, issuer := range old.AllIssuers() {
 		if !ended && slices.Contains(next.AllIssuers(), issuer) {
 			continue

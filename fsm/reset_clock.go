@@ -59,8 +59,31 @@ func (s step) resetClock(c *command.ResetClock) (command.Result, error) {
 		}
 	}
 	s.redateSigningKeys(to)
+	s.endMisdatedAdminTokens(to)
 	s.RequireSnapshot() // a gateway remembers the cluster time of its last snapshot
 	return r, nil
+}
+
+// endMisdatedAdminTokens deletes the admin tokens whose expiry was set by a clock that was ahead of now (Unix milliseconds).
+func (s step) endMisdatedAdminTokens(now int64) {
+	type entry struct {
+		hash  [32]byte
+		token *state.AdminToken
+	}
+	var misdated []entry
+	s.AdminTokens(func(hash [32]byte, t *state.AdminToken) {
+		if t.GetExpiresAt() != 0 && t.GetCreatedAt() > now {
+			misdated = append(misdated, entry{hash, t})
+		}
+	})
+	for _, e := range misdated {
+		if e.token.GetTenant() == "" {
+			s.DeleteAdminToken(e.hash)
+			continue
+		}
+		_, err := s.DeleteTenantToken(e.token.GetTenant(), e.token.GetId())
+		s.Fail(err)
+	}
 }
 
 // redateSigningKeys moves the dates of signing keys back to now (Unix milliseconds). A key that is dated in

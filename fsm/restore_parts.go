@@ -226,7 +226,7 @@ func (p *recordPlan) addAPIKeys(d *state.Deletion, a *state.Application) {
 		case d == nil || !isKnown:
 			p.leaveOut(k, "an API key comes back only within a week of the deletion")
 		case lastEnding > d.GetHead() || k.GetCreatedAt() <= tenant.GetSessionsAfter():
-			p.leaveOut(k, "it was revoked, or its owner's access was, after the deletion")
+			p.leaveOut(k, "it was revoked, or its owner's access was ended or changed")
 		default:
 			p.c.ApiKeys = append(p.c.ApiKeys, k)
 		}

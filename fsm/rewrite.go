@@ -129,6 +129,9 @@ func (r *rewrite) run() error {
 		return errors.New("this cluster was restored from another backup, and its state does not descend from this one, so the two cannot be merged; " +
 			"restore it with the option exact, and first with the option dry_run to see which withdrawn access that gives back")
 	}
+	if ahead := r.backup.Clock() - max(r.plan.Clock, r.running.Clock()); ahead > maxStep {
+		r.warn("the backup's time is %d seconds ahead, so no node will serve until then, or until you reset the clock", ahead/1000)
+	}
 	r.SetClock(r.now + 1) // what is created next must be younger than the restore, even while the cluster time stands still
 	r.SetEpoch(max(r.backup.Epoch(), r.running.Epoch()) + 1)
 	r.SkipTo(max(r.backup.Head(), r.running.Head(), r.plan.Head) + HeadMargin)

@@ -151,3 +151,16 @@ func TestARestoreRevokesTheExternalClientOfARemovedKey(t *testing.T) {
 		}
 	}
 }
+
+func TestAnEmergencyRotationIgnoresTheLimitOfVersions(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	rotation := func(version uint32, isEmergency bool) command.Command {
+		return &command.RotateClusterKey{RetireOld: isEmergency, Key: &state.ClusterKey{Name: "hash", Version: version, Sealed: []byte("k")}}
+	}
+	for version := uint32(2); version <= maxKeyVersions; version++ {
+		n.must(rotation(version, false))
+	}
+	n.mustReject(rotation(maxKeyVersions+1, false), command.NotReady)
+	n.must(rotation(maxKeyVersions+1, true))
+}

@@ -200,16 +200,30 @@ func (r *roleReview) compareScope(name string) {
 	}
 }
 
-// compareIncludes ends the tokens of the scopes that cease to include one with roles, because the scope name was changed.
+// compareIncludes ends the tokens that have a scope only because another included it, until the scope name was changed.
 func (r *roleReview) compareIncludes(name string) {
-	if old, _ := r.before.Scope(r.tenant, name); len(old.GetIncludes()) == 0 {
+	old, _ := r.before.Scope(r.tenant, name)
+	next, _ := r.Scope(r.tenant, name)
+	if len(without(old.GetIncludes(), next.GetIncludes())) == 0 {
 		return
 	}
 	for _, scope := range r.before.Scopes(r.tenant) {
-		wide := []string{scope.GetName()}
-		if overlaps(without(r.before.WithIncluded(r.tenant, wide), r.WithIncluded(r.tenant, wide)), r.restrictedScopes()) {
+		if wide := []string{scope.GetName()}; len(r.findDroppedScopes(wide, wide)) > 0 {
 			r.otherLinks = append(r.otherLinks, state.ScopeLink(scope.GetName()), state.ManyScopesLink)
 		}
+	}
+	r.eachClient(func(c *state.Client) { r.compareClientScopes(c, c) })
+}
+
+// findDroppedScopes returns what the list of scopes old gave before the command, and next does not give after it.
+func (r *roleReview) findDroppedScopes(old, next []string) []string {
+	return without(r.before.WithIncluded(r.tenant, old), r.WithIncluded(r.tenant, next))
+}
+
+// compareClientScopes ends a client's own tokens that have a scope which it has given up, because scopesLostBy would not find them.
+func (r *roleReview) compareClientScopes(old, next *state.Client) {
+	if old.NeedsRolesForItself() {
+		r.otherLinks = appendLinks(r.otherLinks, old.GetId(), needsOf(nil, r.findDroppedScopes(old.GetScopes(), next.GetScopes())))
 	}
 }
 
@@ -291,6 +305,7 @@ func (r *roleReview) compareOwner(change state.OwnerChange) error {
 	}
 	if client, ok := r.Client(r.tenant, change.ClientBefore.GetId()); ok {
 		r.compareClient(change.ClientBefore, client)
+		r.compareClientScopes(change.ClientBefore, client)
 	}
 	if r.before.IsActive(change.Before) && !r.IsActive(next) {
 		err = r.revokeTestTokens(r.tenant, change.Owner, anybody)
@@ -488,7 +503,8 @@ func (r *roleReview) scopesLostBy(c *state.Client) (lost []string) {
 	tenant, _ := r.Tenant(r.tenant)
 	return slices.DeleteFunc(lost, func(scope string) bool {
 		_, wasRegistered := r.before.Scope(r.tenant, scope)
-		couldHave := slices.Contains(c.GetScopes(), scope) || !wasRegistered && r.MatchesScopePattern(tenant, scope)
+		couldHave := slices.Contains(r.before.WithIncluded(r.tenant, c.GetScopes()), scope) ||
+			!wasRegistered && r.MatchesScopePattern(tenant, scope)
 		return slices.Contains(r.narrowed, scope) && !couldHave
 	})
 }

@@ -15,14 +15,14 @@ import (
 const maxRootClientID = 255
 
 // claimsReader is the type of Config.ReadExternal.
-type claimsReader = func(*state.KeyManager, *verify.Claims) (issuer string, read verify.Claims)
+type claimsReader = func(*state.KeyManager, *verify.Claims) verify.Claims
 
-// readBy returns the claims of a token of m as a gateway would see them, and the issuer under which it is revoked.
-func (x *assertion) readBy(readClaims claimsReader, m *state.KeyManager) (issuer string, read verify.Claims) {
-	if issuer, read = readClaims(m, x.claims); x.introspected != nil {
-		read = *x.introspected
+// readBy returns the claims of a token of m as a gateway would see them.
+func (x *assertion) readBy(readClaims claimsReader, m *state.KeyManager) verify.Claims {
+	if x.introspected != nil {
+		return *x.introspected
 	}
-	return issuer, read
+	return readClaims(m, x.claims)
 }
 
 // findForeignKey returns the client of x in the form of the claim root_client if x is another key manager's token, and its row if it
@@ -35,7 +35,7 @@ func findForeignKey(readClaims claimsReader, in *Input, x *assertion, code oauth
 	if !ok {
 		return "", nil, nil
 	}
-	_, read := x.readBy(readClaims, m)
+	read := x.readBy(readClaims, m)
 	if len(read.ClientID) > maxRootClientID {
 		return "", nil, code.Withf("the presented token names a client whose ID has more than %d bytes", maxRootClientID)
 	}

@@ -230,8 +230,8 @@ type Config struct {
 	// IntrospectExternal asks a key manager whose JWTs are introspected about one, and returns its mapped claims. It returns nil if
 	// the token is not active or is revoked, and an error if there was no answer. Without it, such a token cannot be exchanged.
 	IntrospectExternal func(ctx context.Context, v *state.View, tenant string, m *state.KeyManager, token string) (*verify.Claims, error)
-	// ReadExternal, if set, returns the revocation issuer and the mapped claims of a key manager's token.
-	ReadExternal func(m *state.KeyManager, claims *verify.Claims) (issuer string, read verify.Claims)
+	// ReadExternal, if set, returns the mapped claims of a key manager's token.
+	ReadExternal func(m *state.KeyManager, claims *verify.Claims) verify.Claims
 	// Activity, if set, remembers the latest tokens of agents.
 	Activity *Activity
 	// IssuerAccess downloads the key sets and SAML metadata of trusted issuers. If nil, only stored keys work.

@@ -116,7 +116,7 @@ func (p *Pipeline) linkOutsiders(ctx context.Context, in *Input, d *Decision, gr
 	}
 	var unknown []string // the issuers whose links the state machine revokes only if it is told of them
 	for _, x := range presented {
-		issuer, links := p.buildLinks(in, x)
+		issuer, links := x.issuer.GetIssuer(), p.buildLinks(in, x)
 		code := oauth.InvalidGrant
 		if grant == oauth.GrantTokenExchange {
 			code = oauth.InvalidRequest
@@ -130,25 +130,23 @@ func (p *Pipeline) linkOutsiders(ctx context.Context, in *Input, d *Decision, gr
 			return err
 		}
 		d.links = append(d.links, links...)
-		for _, name := range [...]string{x.issuer.GetIssuer(), issuer} {
-			if !in.View.HasTrustedIssuer(in.Tenant.GetId(), name) {
-				unknown = append(unknown, name)
-			}
+		if !in.View.HasTrustedIssuer(in.Tenant.GetId(), issuer) {
+			unknown = append(unknown, issuer)
 		}
 	}
 	return p.recordLinkedIssuers(ctx, in, slices.Compact(unknown))
 }
 
-// buildLinks returns the links for a third party's token, and the issuer under which the token is revoked.
-func (p *Pipeline) buildLinks(in *Input, x *assertion) (issuer string, links []string) {
-	issuer = x.issuer.GetIssuer()
+// buildLinks returns the links for a third party's token. They name its own issuer, which no change of a key manager moves.
+func (p *Pipeline) buildLinks(in *Input, x *assertion) (links []string) {
+	issuer := x.issuer.GetIssuer()
 	links = []string{state.IssuerLink(x.issuer.RecordName())}
 	if x.claims == nil { // a SAML assertion
-		return issuer, links
+		return links
 	}
 	read := verify.Claims{JTI: x.claims.TokenID()} // only a key manager has revocations of clients and subjects
 	if m, ok := in.View.KeyManagerOf(in.Tenant.GetId(), issuer); ok && p.cfg.ReadExternal != nil {
-		issuer, read = x.readBy(p.cfg.ReadExternal, m)
+		read = x.readBy(p.cfg.ReadExternal, m)
 	}
 	verify.ForEachTarget(&read, func(kind, target string) bool {
 		switch kind {
@@ -161,7 +159,7 @@ func (p *Pipeline) buildLinks(in *Input, x *assertion) (issuer string, links []s
 		}
 		return true
 	})
-	return issuer, links
+	return links
 }
 
 // localSubject returns the name under which the tenant revokes the assertion's subject.

@@ -1,6 +1,7 @@
 package grants
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -285,8 +286,7 @@ func (g tokenExchange) readExternal(ctx context.Context, in *Input, role, text s
 func (g tokenExchange) readScope(in *Input, x *assertion) (scope string, isUnlimited bool) {
 	m, isManager := in.View.KeyManagerOf(in.Tenant.GetId(), x.issuer.GetIssuer())
 	if isManager && g.assertions.readClaims != nil {
-		_, read := x.readBy(g.assertions.readClaims, m)
-		scope = read.Scope
+		scope = x.readBy(g.assertions.readClaims, m).Scope
 	} else if scope = x.claims.Scope; scope == "" {
 		read := *x.claims
 		_, _ = (&verify.ClaimMapping{Scope: "scp"}).Apply(&read) // a claim of another form grants nothing
@@ -296,9 +296,9 @@ func (g tokenExchange) readScope(in *Input, x *assertion) (scope string, isUnlim
 		value := oauth.FindClaim(x.fields, name)
 		return value != nil && string(value) != "null"
 	}
-	// A server may leave out an empty list.
-	shouldHaveClaim := x.introspected != nil || m.GetScopesClaim() != "" && x.claims.Kind() != verify.IDToken
-	return scope, scope == "" && !shouldHaveClaim && !isPresent("scope") && !isPresent("scp")
+	usual := []string{"scope", "scp"}
+	shouldHaveClaim := x.introspected != nil || !slices.Contains(usual, cmp.Or(m.GetScopesClaim(), "scope")) // it may omit an empty list
+	return scope, scope == "" && !shouldHaveClaim && !slices.ContainsFunc(usual, isPresent)
 }
 
 // askKeyManager introspects the JWT in text if the tenant accepts it by a key manager that does not go by signatures alone.

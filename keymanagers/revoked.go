@@ -3,9 +3,12 @@ package keymanagers
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/outside"
+	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
@@ -16,13 +19,36 @@ var errRevoked = errors.New("it was revoked; get a new token from its issuer")
 func (r *Registry) CheckToken(v *state.View, tenant string, claims *verify.Claims, now int64) error {
 	m, ok := v.KeyManagerOf(tenant, claims.Issuer)
 	if !ok {
-		return nil
+		return r.checkNotOwnedByRule(v, tenant, claims)
 	}
-	_, read := r.ReadTargets(m, claims)
+	read := r.ReadTargets(m, claims)
 	if _, found := FindRevocation(v, tenant, m, &read); found || v.IsSuspendedAt(tenant, m.GetId(), read.ClientID) {
 		return errRevoked
 	}
 	return LifetimeOf(m).Check(claims, now)
+}
+
+// checkNotOwnedByRule refuses a JWT that gateways give to a key manager by its token handling alone. That one's revocations
+// could not find the tokens that were issued for it.
+func (r *Registry) checkNotOwnedByRule(v *state.View, tenant string, claims *verify.Claims) error {
+	var ruled match.Change
+	for _, m := range v.KeyManagers(tenant) {
+		if slices.ContainsFunc(m.GetTokenHandling(), func(h *state.TokenHandling) bool { return h.GetKind() == HandlingJWT }) {
+			form := PublishedManager(m, nil, r.ClaimsOf)
+			ruled.Managers = append(ruled.Managers, form.BuildRules().Match)
+		}
+	}
+	if ruled.Managers == nil {
+		return nil
+	}
+	table, err := new(match.Table).WithChange(ruled)
+	if err != nil {
+		return err
+	}
+	if m := table.ByClaims(tenant, claims.Raw); m != nil {
+		return fmt.Errorf("a rule gives it to the key manager %s; ask the tenant's administrator to add its issuer there", m.Name)
+	}
+	return nil
 }
 
 // FindActive introspects a token at the external key manager m, and returns its claims. It returns nil if the token is not active,
@@ -73,13 +99,12 @@ func FindRevocation(v *state.View, tenant string, m *state.KeyManager, claims *v
 	return r, found
 }
 
-// ReadTargets applies the claim mappings of the key manager m to one of its JWTs, as a gateway does. It also
-// returns the issuer under which revocations of that JWT are stored.
-func (r *Registry) ReadTargets(m *state.KeyManager, claims *verify.Claims) (issuer string, read verify.Claims) {
+// ReadTargets applies the claim mappings of the key manager m to one of its JWTs, as a gateway does.
+func (r *Registry) ReadTargets(m *state.KeyManager, claims *verify.Claims) verify.Claims {
 	published := PublishedManager(m, nil, r.ClaimsOf)
-	read = *claims
+	read := *claims
 	if _, err := published.BuildRules().Claims.Apply(&read); err != nil { // with a malformed claim, only the token's names count
 		read.Scope = ""
 	}
-	return m.RevocationIssuers()[0], read
+	return read
 }

@@ -351,7 +351,7 @@ func (s *Services) buildGrants() error {
 		IntrospectExternal: func(ctx context.Context, v *state.View, tenant string, m *state.KeyManager, token string) (*verify.Claims, error) {
 			return s.managers.FindActive(ctx, v, tenant, m, token)
 		},
-		ReadExternal: func(m *state.KeyManager, claims *verify.Claims) (string, verify.Claims) {
+		ReadExternal: func(m *state.KeyManager, claims *verify.Claims) verify.Claims {
 			return s.managers.ReadTargets(m, claims)
 		},
 		Activity: &s.activity, Issued: s.Traffic.CountToken,

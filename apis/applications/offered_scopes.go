@@ -12,7 +12,7 @@ import (
 )
 
 // checkOffered returns a *validation.FieldError unless some record offers each registered scope to the developer (ADR 25).
-// Scopes with roles are left to checkScopes and the token endpoint. Administrators may give any scope.
+// Scopes that roles protect are left to checkScopes and the token endpoint. Administrators may give any scope.
 func checkOffered(v *state.View, dev *Developer, app *state.Application, manager uint64, isSandbox bool, scopes []string) error {
 	if dev.Admin {
 		return nil
@@ -23,7 +23,8 @@ func checkOffered(v *state.View, dev *Developer, app *state.Application, manager
 		switch scope, isRegistered := v.Scope(dev.Tenant, name); {
 		case scope.GetAssignedOnly():
 			return errAssignedOnly(name)
-		case !isRegistered, len(scope.GetRoles()) > 0, isAboutUser(scope):
+		case !isRegistered, v.RolesProtect(dev.Tenant, name), isAboutUser(scope):
+		case slices.ContainsFunc(scope.GetRoles(), func(role string) bool { return slices.Contains(dev.Roles, role) }):
 		case !slices.Contains(tenant.GetSettings().GetRegistration().GetScopes(), name):
 			missing = append(missing, name)
 		}

@@ -122,10 +122,12 @@ func (b *Batch) noteOwner(tenant, owner string, before *User) {
 	b.ownerChanges = append(b.ownerChanges, OwnerChange{Tenant: tenant, Owner: owner, Before: before})
 }
 
-// noteClientAsOwner notes a client that is replaced, if its status changes or it may lose a role or a group.
+// noteClientAsOwner notes a client that is replaced, if its status changes or it may lose a role, a group or a scope.
 func (b *Batch) noteClientAsOwner(old, c *Client) {
 	keepsLists := slices.Equal(old.GetRoles(), c.GetRoles()) && slices.Equal(old.GetGroups(), c.GetGroups())
 	mayLose := old.HasMemberships() && (!keepsLists || !c.IsApproved())
+	isDropped := func(scope string) bool { return !slices.Contains(c.GetScopes(), scope) }
+	mayLose = mayLose || old.NeedsRolesForItself() && slices.ContainsFunc(old.GetScopes(), isDropped)
 	if old != nil && (mayLose || old.GetDisabled() != c.GetDisabled()) {
 		b.ownerChanges = append(b.ownerChanges, OwnerChange{Tenant: c.GetTenant(), Owner: ClientOwner + c.GetId(), ClientBefore: old})
 	}
@@ -134,4 +136,12 @@ func (b *Batch) noteClientAsOwner(old, c *Client) {
 // HasMemberships reports whether the client, which may be nil, has roles or groups that claims can name.
 func (c *Client) HasMemberships() bool {
 	return len(c.GetRoles())+len(c.GetGroups()) > 0 && c.IsApproved()
+}
+
+// RolesProtect reports whether a scope gives nothing without a role: it has roles, and so has each scope that it includes.
+func (v *View) RolesProtect(tenant, name string) bool {
+	return !slices.ContainsFunc(v.WithIncluded(tenant, []string{name}), func(given string) bool {
+		scope, _ := v.Scope(tenant, given)
+		return len(scope.GetRoles()) == 0
+	})
 }

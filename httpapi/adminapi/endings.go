@@ -69,8 +69,8 @@ func (a *api) checkTokenOf(r *request, m *state.KeyManager, token string) (isOpa
 	if err == nil {
 		owner = cmp.Or(q.rules.ByIssuer(r.tenant, jwt.Claims.Issuer), q.rules.ByClaims(r.tenant, jwt.Claims.Raw))
 	}
-	isAnothers := owner != nil && owner.Name != m.GetName() || owner == nil && err == nil
-	if isAnothers || ownSecret.MatchString(token) {
+	mayBeItsOwn := owner == nil && err != nil // an opaque one may be revoked before a rule takes it
+	if isItsOwn := owner != nil && owner.Name == m.GetName(); !isItsOwn && !mayBeItsOwn || ownSecret.MatchString(token) {
 		return false, invalidField("key_manager", "the token is not one of this key manager's; have it explained to see whose it is")
 	}
 	return err != nil && owner != nil, nil

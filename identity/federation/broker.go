@@ -241,7 +241,6 @@ type ExternalLogin struct {
 	verified   bool           // the provider has verified the email claim
 	issued     *tokenResponse // of an OpenID provider
 	issuedAt   int64          // from when the login counts, in Unix seconds by the provider's clock
-	vouchedAt  int64          // the ID token's iat
 }
 
 // ErrDenied means that the user returned from the provider without signing in.

@@ -89,7 +89,7 @@ func (l *Logins) welcomeBack(ctx context.Context, v *state.View, a *ExternalLogi
 	if err != nil || i < 0 {
 		return v, err
 	}
-	back := &command.SwitchProviderAccount{At: a.vouchedAt, UntilLogin: true}
+	back := &command.SwitchProviderAccount{At: a.issuedAt, UntilLogin: true}
 	if err := l.switchAccount(l.AsProvider(ctx, a.Provider), v, accounts[i], back); err != nil {
 		return nil, err
 	}

@@ -197,7 +197,6 @@ func (l *Broker) FinishOIDCLogin(ctx context.Context, v *state.View, tenant, val
 	// Whoever holds the code chooses iat, so the login counts from the earliest time at which the code can have been made.
 	began := issuedAt - (now - (k.Ends - providerTimeout)) - 1 // the two clocks' seconds do not begin together
 	out.issued, out.issuedAt = issued, min(issuedAt, max(began, authTime))
-	out.vouchedAt = issuedAt
 	if out.Hint, err = l.cfg.Seal(v, hintLabel(p), []byte(issued.ID)); err != nil {
 		return nil, err
 	}

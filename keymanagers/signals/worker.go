@@ -241,12 +241,18 @@ func (w *worker) poll(ctx context.Context) (failure error) {
 	if !s.isHeard() || !s.wants(w.stream) {
 		return nil
 	}
-	verified := map[string]*message{}
-	for id := range got.Sets {
-		m, err := w.verifyEvents(ctx, v, s, get[string](got.Sets, id), arrivedAt)
+	// A refused event must leave the transmitter's queue, or enough of them would hide all later ones.
+	succeeded := func(id string, err error) bool {
 		if refusal, ok := errors.AsType[*RefusedError](err); ok {
 			w.answers.SetErrs[id], w.stream.LastRefusal = refusal.Body(), shorten(refusal)
-		} else if failure = cmp.Or(failure, err); err == nil {
+		} else {
+			failure = cmp.Or(failure, err)
+		}
+		return err == nil
+	}
+	verified := map[string]*message{}
+	for id := range got.Sets {
+		if m, err := w.verifyEvents(ctx, v, s, get[string](got.Sets, id), arrivedAt); succeeded(id, err) {
 			verified[id] = m
 		}
 	}
@@ -256,8 +262,7 @@ func (w *worker) poll(ctx context.Context) (failure error) {
 			if enables != slices.ContainsFunc(m.signals, func(s federation.Signal) bool { return s.Effect == federation.EnableAccount }) {
 				continue
 			}
-			err := w.apply(ctx, s, m)
-			if failure = cmp.Or(failure, err); err == nil {
+			if succeeded(id, w.apply(ctx, s, m)) {
 				w.answers.Ack = append(w.answers.Ack, id)
 			}
 		}

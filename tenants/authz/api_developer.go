@@ -173,7 +173,7 @@ func (d apiDeveloper) checkUsedScopes(old, next *state.API) error {
 	}
 	for _, name := range next.AllScopes() {
 		scope, isRegistered := d.v.Scope(next.GetTenant(), name)
-		isProtected := scope.GetOwner() == "" && len(scope.GetRoles()) > 0
+		isProtected := scope.GetOwner() == "" && d.v.RolesProtect(next.GetTenant(), name)
 		isShared := isProtected || slices.Contains(tenant.GetSettings().GetRegistration().GetScopes(), name)
 		isHers := d.owns(scope) || slices.Contains(used, name)
 		if isRegistered && !isShared && !isHers {

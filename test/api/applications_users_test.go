@@ -1,11 +1,13 @@
 package api
 
 import (
+	"maps"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 
 	"github.com/keyraft/keyraft/test/testutil/testokta"
+	"github.com/keyraft/keyraft/test/testutil/testproof"
 )
 
 // TestDevelopersSeeOwnAndGroupApplications checks that users see their own and their groups' applications. Roles control
@@ -56,6 +58,8 @@ func TestDevelopersSeeOwnAndGroupApplications(t *testing.T) {
 		alice.expectJSON(400, "POST", app+"/keys", ask)
 	}
 	ask["grant_types"], ask["redirect_uris"] = []string{"authorization_code"}, []string{"https://app.example/cb"}
+	s.create("scopes", object{"name": "wide", "roles": []string{"boss"}, "includes": []string{"read"}})
+	alice.expectJSON(400, "POST", app+"/keys", testproof.WithChanges(maps.Clone(ask), object{"scopes": []string{"wide"}}))
 	alice.expectJSON(201, "POST", app+"/keys", ask)
 
 	bobby.expectJSON(403, "PATCH", own, map[string]any{"owner": text(users[0].(map[string]any), "id")})

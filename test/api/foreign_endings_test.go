@@ -304,6 +304,19 @@ func TestAnExchangeAsksAKeyManagerWhoseJWTsAreIntrospected(t *testing.T) {
 	assert.True(t, f.isRevoked(token))
 }
 
+func TestAnExchangedTokenStaysLinkedWhenItsKeyManagerMovesToAnotherIssuer(t *testing.T) {
+	t.Parallel()
+	const next = "https://next.example"
+	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts", "further_issuers": []string{next}})
+	gate := f.AsClient("gate", text(f.create("clients", object{"client_id": "gate", "grant_types": []string{agentExchange}}), "client_secret"))
+	jwt := f.jwt(object{"iss": next, "aud": "sts", "scp": nil})
+	token := gate.Await(200, "POST", "/oauth2/token", agentExchangeForm(jwt, "subject_token_type", agentJWT)).Field("access_token")
+	f.patch("key-managers/world", 200, `{"issuer":"`+next+`","further_issuers":[]}`)
+	assert.False(t, f.isRevoked(token))
+	revokeAndWait(&f.Client, object{"key_manager": "world", "token": jwt})
+	assert.True(t, f.isRevoked(token))
+}
+
 func TestAnExchangeGivesNoScopeThatTheTokenLacks(t *testing.T) {
 	t.Parallel()
 	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts", "scopes_claim": "permissions"})

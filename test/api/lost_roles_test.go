@@ -111,6 +111,21 @@ func TestAScopeThatCeasesToIncludeAnotherEndsTheTokensThatItGave(t *testing.T) {
 	assert.False(t, w.admin.isRevoked(reading))
 }
 
+func TestAKeysOwnTokenEndsWithAScopeThatItsKeyDoesNotList(t *testing.T) {
+	t.Parallel()
+	w := newRoleWorld(t)
+	w.admin.Expect(200, "PATCH", "/admin/v1/scopes/read", `{"includes":["later"]}`)
+	_, key, owned := w.addApplication(map[string]any{"owner": w.addPerson("ann", `"roles":["payer"]`)})
+	paying, included, kept := ownToken(owned, "pay"), ownToken(owned, "later"), ownToken(owned, "read")
+	w.admin.Expect(200, "PUT", key, `{"grant_types":["client_credentials"],"scopes":["read"]}`)
+	assert.True(t, w.admin.isRevoked(paying))
+	assert.False(t, w.admin.isRevoked(included))
+	w.admin.Expect(200, "PATCH", "/admin/v1/scopes/read", `{"roles":["payer"]}`)
+	w.admin.Expect(200, "PATCH", "/admin/v1/scopes/later", `{"roles":["boss"]}`)
+	assert.True(t, w.admin.isRevoked(included))
+	assert.False(t, w.admin.isRevoked(kept))
+}
+
 func TestScopeThatGainsARoleEndsItsTokens(t *testing.T) {
 	t.Parallel()
 	w := newRoleWorld(t)

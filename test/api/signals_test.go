@@ -437,7 +437,7 @@ func TestRefusedRecheckEndsThePersonOnlyIfSheIsGone(t *testing.T) {
 		{disables: true, signedOut: true},
 	} {
 		f.patch(corpProvider, 200, apitest.ToJSON(object{"recheck_disables": c.disables}))
-		online, offline := f.loginAtCorp(nil)
+		online, offline := f.loginAtCorp(object{"auth_time": time.Now().Unix()})
 		expectBelongings := f.equip(offline)
 		if c.signedOut {
 			f.sendLogout(200, f.logoutToken("k1", object{"sub": "bob"}))
@@ -450,7 +450,7 @@ func TestRefusedRecheckEndsThePersonOnlyIfSheIsGone(t *testing.T) {
 		expectBelongings(!c.isGone)
 	}
 
-	_, offline := f.loginAtCorp(nil)
+	_, offline := f.loginAtCorp(object{"auth_time": time.Now().Unix()})
 	refuse(map[string]string{"error": "invalid_client"})
 	testwait.Until(t, "a failure", func() bool { return f.refreshStatus(offline) == 503 })
 	refuse(nil)
