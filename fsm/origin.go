@@ -189,21 +189,40 @@ func (s step) revokeIssuerLink(issuer string, tenants ...string) error {
 	return err
 }
 
-// revokeHiddenIssuers revokes the tokens that a tenant has exchanged from the global key manager which its new record next hides.
-func (s step) revokeHiddenIssuers(next *state.KeyManager) (err error) {
-	if hidden, ok := s.KeyManager(next.GetTenant(), next.GetName()); ok && hidden.GetTenant() != next.GetTenant() {
-		for _, issuer := range hidden.AllIssuers() {
-			err = errors.Join(err, s.revokeIssuerLink(issuer, next.GetTenant()))
+// revokeExchangedFrom is revokeIssuerLink for an issuer of a key manager. It also covers the trusted issuers that have that
+// iss under a name of their own.
+func (s step) revokeExchangedFrom(issuer string, tenants ...string) error {
+	err := s.revokeIssuerLink(issuer, tenants...)
+	for _, tenant := range tenants {
+		for _, record := range s.TrustedIssuersOf(tenant, issuer) {
+			if record.RecordName() != issuer {
+				_, errLink := s.revokeLink([]string{tenant}, issuer, state.IssuerLink(record.RecordName()), state.KeptForGood)
+				err = errors.Join(err, errLink)
+			}
 		}
 	}
 	return err
 }
 
-// revokeGainedIssuers revokes the tokens that were exchanged from an issuer before it became one of the key manager next.
-// They are linked to no client or subject, so its revocations would miss them. old may be nil.
+// revokeHiddenIssuers revokes the tokens that a tenant has exchanged from the global key manager which its new record next hides.
+func (s step) revokeHiddenIssuers(next *state.KeyManager) (err error) {
+	if hidden, ok := s.KeyManager(next.GetTenant(), next.GetName()); ok && hidden.GetTenant() != next.GetTenant() {
+		for _, issuer := range hidden.AllIssuers() {
+			err = errors.Join(err, s.revokeExchangedFrom(issuer, next.GetTenant()))
+		}
+	}
+	return err
+}
+
+// revokeGainedIssuers revokes the tokens that were exchanged from an issuer before a tenant knew it as one of the key
+// manager next. They are linked to no client or subject, so its revocations would miss them. old may be nil.
 func (s step) revokeGainedIssuers(old, next *state.KeyManager) (err error) {
-	for _, issuer := range without(next.AllIssuers(), old.AllIssuers()) {
-		err = errors.Join(err, s.revokeIssuerLink(issuer, s.tenantsUsing(next)...))
+	for _, issuer := range next.AllIssuers() {
+		tenants := s.tenantsUsing(next)
+		if slices.Contains(old.AllIssuers(), issuer) {
+			tenants = slices.DeleteFunc(tenants, func(tenant string) bool { return old.GetGlobal() || tenant == old.GetTenant() })
+		}
+		err = errors.Join(err, s.revokeExchangedFrom(issuer, tenants...))
 	}
 	return err
 }
@@ -211,20 +230,20 @@ func (s step) revokeGainedIssuers(old, next *state.KeyManager) (err error) {
 // revokeUntrustedIssuers revokes the tokens that were exchanged from the key manager old, as far as its new
 // record next no longer allows that exchange. next is nil for a deletion, and old is nil for a creation.
 func (s step) revokeUntrustedIssuers(old, next *state.KeyManager) error {
-	if old == nil || old.GetDisabled() {
+	renamesUsers := cmp.Or(old.GetSubjectClaim(), "sub") != cmp.Or(next.GetSubjectClaim(), "sub") // tokens are linked to the old names
+	if old == nil || old.GetDisabled() && !renamesUsers {
 		return nil
 	}
 	isOff := next == nil || next.GetDisabled()
 	endsExchange := isOff || old.AllowsExchange() && !next.AllowsExchange()
 	losesRoles := old.RolesClaim() != "" && old.RolesClaim() != next.RolesClaim()
 	endsSharing := old.GetGlobal() && !next.GetGlobal()
-	renamesUsers := old.GetSubjectClaim() != next.GetSubjectClaim() // the tokens are linked to the old names
 	ended := cmp.Or(endsExchange, losesRoles, endsSharing, renamesUsers)
 	for _, issuer := range old.AllIssuers() {
 		if !ended && slices.Contains(next.AllIssuers(), issuer) {
 			continue
 		}
-		if err := s.revokeIssuerLink(issuer, s.tenantsUsing(old)...); err != nil {
+		if err := s.revokeExchangedFrom(issuer, s.tenantsUsing(old)...); err != nil {
 			return err
 		}
 	}

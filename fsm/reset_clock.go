@@ -59,24 +59,24 @@ func (s step) resetClock(c *command.ResetClock) (command.Result, error) {
 		}
 	}
 	s.redateSigningKeys(to)
-	s.endMisdatedAdminTokens(to)
+	s.endExpiringAdminTokens()
 	s.RequireSnapshot() // a gateway remembers the cluster time of its last snapshot
 	return r, nil
 }
 
-// endMisdatedAdminTokens deletes the admin tokens whose expiry was set by a clock that was ahead of now (Unix milliseconds).
-func (s step) endMisdatedAdminTokens(now int64) {
+// endExpiringAdminTokens deletes the admin tokens that have an expiry, because nothing tells which of them the wrong clock has set.
+func (s step) endExpiringAdminTokens() {
 	type entry struct {
 		hash  [32]byte
 		token *state.AdminToken
 	}
-	var misdated []entry
+	var expiring []entry
 	s.AdminTokens(func(hash [32]byte, t *state.AdminToken) {
-		if t.GetExpiresAt() != 0 && t.GetCreatedAt() > now {
-			misdated = append(misdated, entry{hash, t})
+		if t.GetExpiresAt() != 0 {
+			expiring = append(expiring, entry{hash, t})
 		}
 	})
-	for _, e := range misdated {
+	for _, e := range expiring {
 		if e.token.GetTenant() == "" {
 			s.DeleteAdminToken(e.hash)
 			continue

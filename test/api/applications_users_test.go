@@ -58,7 +58,8 @@ func TestDevelopersSeeOwnAndGroupApplications(t *testing.T) {
 		alice.expectJSON(400, "POST", app+"/keys", ask)
 	}
 	ask["grant_types"], ask["redirect_uris"] = []string{"authorization_code"}, []string{"https://app.example/cb"}
-	s.create("scopes", object{"name": "wide", "roles": []string{"boss"}, "includes": []string{"read"}})
+	s.create("scopes", object{"name": "narrow"})
+	s.create("scopes", object{"name": "wide", "roles": []string{"boss"}, "includes": []string{"narrow"}})
 	alice.expectJSON(400, "POST", app+"/keys", testproof.WithChanges(maps.Clone(ask), object{"scopes": []string{"wide"}}))
 	alice.expectJSON(201, "POST", app+"/keys", ask)
 

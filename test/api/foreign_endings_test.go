@@ -311,7 +311,7 @@ func TestAnExchangedTokenStaysLinkedWhenItsKeyManagerMovesToAnotherIssuer(t *tes
 	gate := f.AsClient("gate", text(f.create("clients", object{"client_id": "gate", "grant_types": []string{agentExchange}}), "client_secret"))
 	jwt := f.jwt(object{"iss": next, "aud": "sts", "scp": nil})
 	token := gate.Await(200, "POST", "/oauth2/token", agentExchangeForm(jwt, "subject_token_type", agentJWT)).Field("access_token")
-	f.patch("key-managers/world", 200, `{"issuer":"`+next+`","further_issuers":[]}`)
+	f.patch("key-managers/world", 200, `{"issuer":"`+next+`","further_issuers":[],"connection":{"client_secret":"s3cret"}}`)
 	assert.False(t, f.isRevoked(token))
 	revokeAndWait(&f.Client, object{"key_manager": "world", "token": jwt})
 	assert.True(t, f.isRevoked(token))
