@@ -205,8 +205,12 @@ func (a *api) explainToken(r *request, q *explainQuery) (explanation, error) {
 // findCaller loads the subscribers that a gateway would look up for the token, and follows them as it does.
 func (q *explainQuery) findCaller(v *state.View, c *verify.Claims) (match.Caller, error) {
 	var change match.Change
-	client := state.ClientRef{Tenant: q.tenant, KeyManager: q.manager.ID, ID: c.ClientID}
-	for _, ref := range []state.ClientRef{client, state.RootClientRef(q.tenant, c.RootClient)} {
+	token := gateway.TokenOf(c)
+	refs := []state.ClientRef{{Tenant: q.tenant, KeyManager: q.manager.ID, ID: c.ClientID}}
+	for _, client := range append([]string{c.RootClient}, token.Behind...) {
+		refs = append(refs, state.RootClientRef(q.tenant, client))
+	}
+	for _, ref := range refs {
 		row, err := v.Subscriber(ref)
 		if err != nil {
 			return match.Caller{}, err
@@ -218,7 +222,7 @@ func (q *explainQuery) findCaller(v *state.View, c *verify.Claims) (match.Caller
 		return match.Caller{}, err
 	}
 	isUser := func() bool { return gateway.StandsForUser(c, q.manager.Own) }
-	caller := rules.FindCaller(q.tenant, q.manager, gateway.TokenOf(c), isUser)
+	caller := rules.FindCaller(q.tenant, q.manager, token, isUser)
 	return caller, q.loadSubscriptions(v, &caller)
 }
 

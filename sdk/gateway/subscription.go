@@ -22,6 +22,11 @@ const (
 // TokenOf returns those claims of a valid token that decide who calls with it.
 func TokenOf(c *verify.Claims) match.Token {
 	token := match.Token{ClientID: c.ClientID, Scope: c.Scope, RootClient: c.RootClient}
+	for _, source := range c.DerivedFrom {
+		if client, ok := strings.CutPrefix(source, verify.KindClient+":"); ok {
+			token.Behind = append(token.Behind, client)
+		}
+	}
 	const prefix = verify.KindAPIKey + ":"
 	// A shared client's ID could look like such a subject, but its tokens derive from no key.
 	if application, ok := strings.CutPrefix(c.Subject, prefix); ok {

@@ -56,8 +56,9 @@ type Token struct {
 	ClientID, Scope string
 
 	// These count only for the built-in key manager.
-	RootClient string // the client whose token was exchanged for this one
-	APIKeyOf   string // the application whose API key was exchanged for it
+	RootClient string   // the client whose token was exchanged for this one
+	Behind     []string // the other clients that it comes from, in the form of RootClient
+	APIKeyOf   string   // the application whose API key was exchanged for it
 }
 
 // Caller says who calls with a token or an API key. Equal values mean the same.
@@ -68,6 +69,7 @@ type Caller struct {
 	Scope       string // the token's scopes that count
 
 	holders [4]string // whose subscriptions count; the rest is empty
+	behind  string    // of whom only a block counts, each followed by a NUL byte
 }
 
 // KeyType returns PRODUCTION or SANDBOX.
@@ -81,6 +83,21 @@ func (c *Caller) IsUnnamed() bool {
 // FindCaller follows a token of the key manager m to its application, as the tenant knows it. It calls isUser only if
 // that decides about a scope.
 func (t *Table) FindCaller(tenant string, m *Manager, token Token, isUser func() bool) Caller {
+	c := t.findHolders(tenant, m, token, isUser)
+	if !m.Own {
+		return c
+	}
+	for _, client := range token.Behind {
+		name := subscription.OfRootClient(client)
+		c.behind += name + "\x00"
+		if s, ok := t.subscribers.get(key{tenant, name}); ok {
+			c.behind += s.Holder + "\x00"
+		}
+	}
+	return c
+}
+
+func (t *Table) findHolders(tenant string, m *Manager, token Token, isUser func() bool) Caller {
 	if m.Own && token.APIKeyOf != "" {
 		return callerOfKey(token.APIKeyOf, token.Scope, false)
 	}
@@ -114,7 +131,7 @@ func callerOfKey(application, scope string, isSandbox bool) Caller {
 
 // SubscriptionNames returns the names of the subscriptions to an API that CheckSubscription would look for.
 func (c *Caller) SubscriptionNames(api string) (names []string) {
-	for _, holder := range c.holders {
+	for _, holder := range slices.Concat(c.holders[:], strings.Split(c.behind, "\x00")) {
 		if holder != "" {
 			names = append(names, subscription.Name(api, holder))
 		}
@@ -133,18 +150,29 @@ func (t *Table) CheckSubscription(a *API, c *Caller) Verdict {
 			return SubscriptionBlocked
 		}
 	}
-	var buf [192]byte
-	access := subscription.None
-	for _, holder := range c.holders {
-		if holder == "" {
-			continue
-		}
-		name := subscription.AppendName(buf[:0], a.Name, holder)
-		if s, ok := t.subscriptions.get(key{a.Tenant, unsafe.String(unsafe.SliceData(name), len(name))}); ok {
-			access = max(access, min(s.Access, subscription.Blocked))
+	for holder := range strings.SplitSeq(c.behind, "\x00") {
+		if t.findAccess(a, holder) == subscription.Blocked {
+			return SubscriptionBlocked
 		}
 	}
+	access := subscription.None
+	for _, holder := range c.holders {
+		access = max(access, t.findAccess(a, holder))
+	}
 	return Verdict(a.Subscription.Decide(access, c.IsSandbox))
+}
+
+// findAccess returns what the subscription of a holder, which may be "", gives at an API.
+func (t *Table) findAccess(a *API, holder string) Access {
+	if holder == "" {
+		return subscription.None
+	}
+	var buf [192]byte
+	name := subscription.AppendName(buf[:0], a.Name, holder)
+	if s, ok := t.subscriptions.get(key{a.Tenant, unsafe.String(unsafe.SliceData(name), len(name))}); ok {
+		return min(s.Access, subscription.Blocked)
+	}
+	return subscription.None
 }
 
 func withSubscribers(old index[*Subscriber], changed []*Subscriber) index[*Subscriber] {

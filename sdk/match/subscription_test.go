@@ -14,6 +14,7 @@ func newSubscriptionTable(t *testing.T) *Table {
 		Subscribers: []*Subscriber{
 			{Tenant: "t", Name: "0/live", Holder: "app/shop"},
 			{Tenant: "t", Name: "0/test", Holder: "app/shop", Sandbox: true},
+			{Tenant: "t", Name: "0/rogue", Holder: "app/rogue"},
 			{Tenant: "t", Name: "0/early", Holder: "app/trial"},
 			{Tenant: "t", Name: "0/shared", Holder: "app/other/shop"},
 			{Tenant: "other", Name: "0/foreign", Holder: "app/shop"},
@@ -23,6 +24,7 @@ func newSubscriptionTable(t *testing.T) *Table {
 		Subscriptions: []*Subscription{
 			{Tenant: "t", Name: "ledger\tapp/shop", Access: subscription.AllKeys},
 			{Tenant: "t", Name: "ledger\tapp/trial", Access: subscription.SandboxKeys},
+			{Tenant: "t", Name: "ledger\tapp/rogue", Access: subscription.Blocked},
 			{Tenant: "t", Name: "ledger\t0/alone", Access: subscription.AllKeys},
 			{Tenant: "t", Name: "ledger\t0/banned", Access: subscription.Blocked},
 		},
@@ -60,6 +62,10 @@ func TestSubscriptionsAreCheckedWithoutAllocating(t *testing.T) {
 		{withSandbox, own, Token{ClientID: "test"}, Allowed},
 		{open, own, Token{ClientID: "anybody"}, Allowed},
 		{open, own, Token{ClientID: "banned"}, SubscriptionBlocked},
+		{open, own, Token{ClientID: "live", Behind: []string{"alone", "banned"}}, SubscriptionBlocked},
+		{open, own, Token{ClientID: "live", Behind: []string{"rogue"}}, SubscriptionBlocked},
+		{closed, own, Token{ClientID: "next", Behind: []string{"live"}}, NotSubscribed},
+		{open, other, Token{ClientID: "free", Behind: []string{"banned"}}, Allowed},
 	} {
 		var got Verdict
 		caller := table.FindCaller("t", c.manager, c.token, nil)
