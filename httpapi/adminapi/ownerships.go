@@ -95,7 +95,7 @@ func (a *api) listOwnerships(r *request) error {
 	}, ownershipRowOf)
 }
 
-func checkOwnership(_ *request, name string, in *ownershipBody) error {
+func checkOwnership(r *request, name string, in *ownershipBody) error {
 	kind, object, _ := strings.Cut(name, "/")
 	hasBothParts := kind != "" && object != ""
 	switch {
@@ -103,6 +103,8 @@ func checkOwnership(_ *request, name string, in *ownershipBody) error {
 		return invalidField("name", "the kind and the name of an object are needed, as in Client/shop")
 	case in.Owner == "" || len(in.Owner) > maxOwnerLength || strings.ContainsFunc(in.Owner, unicode.IsControl):
 		return invalidField("owner", "1 to %d bytes of UTF-8 without control characters are needed", maxOwnerLength)
+	case in.ObjectCreatedAt > toSeconds(r.view.Clock())+1: // it would claim an object that somebody creates later
+		return invalidField("object_created_at", "the object's created_at is needed, which is not in the future")
 	case len(in.Marks) > maxMarks || slices.ContainsFunc(in.Marks, func(mark string) bool { return len(mark) > maxMarkLength }):
 		return invalidField("marks", "at most %d values of up to %d bytes each", maxMarks, maxMarkLength)
 	}

@@ -39,7 +39,9 @@ func checkAPIDeveloper(v *state.View, owner string, c command.Command) (isCovere
 	case *command.DeleteScope:
 		return true, cmp.Or(d.checkOwnsScope(c.GetTenant(), c.GetName()), d.checkGuardsNoOtherAPI(c.GetTenant(), c.GetName()))
 	case *command.PutOwnership:
-		return d.checkOwnership(c.GetOwnership().GetTenant(), c.GetOwnership().GetName())
+		tenant, record := c.GetOwnership().GetTenant(), c.GetOwnership().GetName()
+		isCovered, err := d.checkOwnership(tenant, record)
+		return isCovered, cmp.Or(err, d.checkObjectExists(tenant, record))
 	case *command.DeleteOwnership:
 		return d.checkOwnership(c.GetTenant(), c.GetName())
 	}
@@ -91,6 +93,23 @@ func (d apiDeveloper) checkOwnership(tenant, record string) (isCovered bool, err
 		return true, d.checkOwnsAPI(tenant, SubscribedAPI(name))
 	}
 	return false, nil
+}
+
+// checkObjectExists refuses an ownership record for a missing API or scope, which somebody else may create later.
+func (d apiDeveloper) checkObjectExists(tenant, record string) error {
+	kind, name, _ := strings.Cut(record, "/")
+	if kind == "Subscription" {
+		name = SubscribedAPI(name)
+	}
+	api, err := d.findAPI(tenant, name)
+	exists := api != nil
+	if kind == "Scope" {
+		_, exists = d.v.Scope(tenant, name)
+	}
+	if err != nil || exists {
+		return err
+	}
+	return forbid("there is no %.100s, so it is not yours", name)
 }
 
 // SubscribedAPI returns the API in the name that "keyraft apply" gives a subscription. It is the first segment, escaped as

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"path"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -384,4 +385,16 @@ func TestAClientInheritsNothingFromADeletedOneWithItsID(t *testing.T) {
 	}
 	s.Await(200, "PATCH", "/admin/v1/apis/shipping", object{"owner": "client pipeline"})
 	second.Await(200, "PATCH", "/admin/v1/apis/shipping", object{"description": "mine"})
+}
+
+func TestAnAPIDeveloperCannotClaimWhatDoesNotExistYet(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	dev := s.createAPIDeveloper("dora")
+	for _, name := range []string{"API/ledger", "Scope/ledger", "Subscription/ledger/app"} {
+		dev.Expect(403, "POST", "/admin/v1/ownerships", object{"name": name, "owner": "platform"})
+	}
+	dev.Expect(201, "POST", "/admin/v1/apis", object{"name": "ledger", "context": "/ledger", "version": "v1"})
+	dev.Expect(400, "POST", "/admin/v1/ownerships", object{"name": "API/ledger", "owner": "x", "object_created_at": time.Now().Unix() + 60})
+	dev.Expect(201, "POST", "/admin/v1/ownerships", object{"name": "API/ledger", "owner": "platform"})
 }
