@@ -324,6 +324,9 @@ func (x *pageRequest) showLoginStep(r *state.AuthorizationRequest, user *state.U
 // maxSAMLLogins limits the NameIDs of one session. A transient one is new at each login. The next login starts a new session.
 const maxSAMLLogins = 16
 
+// sessionEndTolerance covers the rounding by which a provider's one end of a session differs between logins, in seconds.
+const sessionEndTolerance = 5
+
 // signIn starts a session for a user who has just authenticated, or updates their session in this browser. Any
 // other session there ends, also an idle one. The old cookie always becomes invalid.
 // Afterwards, x.view includes the session.
@@ -336,7 +339,8 @@ func (x *pageRequest) signIn(user *state.User, a identity.Authentication) (*stat
 	var s identity.BrowserSession
 	// A step that rests on the session's own login must stay in that session, or it would lose the login's origin.
 	isFull := a.ProviderSubject != "" && len(old.Session.GetSamlLogins()) >= maxSAMLLogins
-	if old.Session != nil && old.User.GetId() == user.GetId() && !isFull {
+	endsSooner := a.Ends != 0 && a.Ends+sessionEndTolerance < old.Session.GetExpiresAt() // its tokens would outlive a shortened one
+	if old.Session != nil && old.User.GetId() == user.GetId() && !cmp.Or(isFull, endsSooner) {
 		s, err = x.p.Sessions.StepUp(x.ctx, x.view, old.Session, user, a)
 	} else {
 		a.Issuer = tokens.LoginIssuer(x.view, x.tenant)

@@ -84,6 +84,9 @@ func (x *pageRequest) finishConnect(a *federation.ExternalLogin) error {
 	if login.Session == nil {
 		return oauth.InvalidRequest.With("you have signed out meanwhile; sign in, and connect the account again").ShownAs("refusal.signed_out_connect")
 	}
+	if login, err = x.requireUser(AccountPath, anyAge); err != nil { // she may have got a second factor meanwhile
+		return err
+	}
 	if err := x.p.Federation.LinkAccount(x.ctx, x.view, login.User, a); err != nil {
 		return err
 	}

@@ -35,6 +35,7 @@ func (p *pages) handleLogout(x *pageRequest) error {
 		return errBackendLogout // the logged-out page would tell the caller that the session has ended
 	}
 	if s == nil && params.returnURL != "" && !params.approved {
+		x.endUnfinishedLogins()
 		// An automatic redirect would be an open redirector (RFC 9700 §4.11.2).
 		return x.renderLoggedOut(&loggedOutPage{Label: "logged_out.back", Back: params.returnURL, Stay: true})
 	}
@@ -105,9 +106,7 @@ func (x *pageRequest) signOut(s *state.Session, e logoutPlan) (err error) {
 		}
 	}
 	x.setCookie(sessionCookie, "")
-	if s != nil && !x.isInFrame() { // whoever comes next must not go on with a login that she has left half done
-		x.setCookie(flowCookie, "")
-	}
+	x.endUnfinishedLogins()
 	if x.isInFrame() { // our page cannot be shown in the initiator's frame
 		isComplete = isComplete && len(m.LogoutMessages) == 0
 		m.Frames, m.LogoutMessages = nil, nil
@@ -139,6 +138,14 @@ func (x *pageRequest) signOut(s *state.Session, e logoutPlan) (err error) {
 		return nil
 	}
 	return x.renderLoggedOut(m)
+}
+
+// endUnfinishedLogins keeps whoever comes next from going on with a login that was left half done. A frame may be loaded
+// during that very login.
+func (x *pageRequest) endUnfinishedLogins() {
+	if !x.isInFrame() {
+		x.setCookie(flowCookie, "")
+	}
 }
 
 // isInFrame reports whether the request comes from an iframe.

@@ -200,6 +200,10 @@ func (l *Logins) disableIfGone(ctx context.Context, p *state.IdentityProvider, l
 	if !saysGone && (!p.GetRecheckDisables() || hasHarmlessCause(login, account, now)) {
 		return nil
 	}
+	// The provider's clock may be ahead of ours, so only their order tells which logins began too early to enable her again.
+	if v, err = l.recordLogout(ctx, p, Signal{Subject: account.GetSubject()}); err != nil {
+		return err
+	}
 	disable := &command.SwitchProviderAccount{Disabled: true, UntilLogin: true, At: max(now, account.GetKnownAt())}
 	return l.switchAccount(ctx, v, account, disable)
 }

@@ -162,12 +162,21 @@ func TestANewLoginEndsTheBrowsersIdleSession(t *testing.T) {
 
 func TestALogoutEndsTheBrowsersUnfinishedLogins(t *testing.T) {
 	t.Parallel()
-	s := newFixture(t)
-	left := s.signIn(s.Open(t, authorizePath("acr_values", "urn:keyraft:acr:2fa")))
-	expectAccountPage(t, s.openAccount(s.Browser))
-	s.SubmitForm(t, s.Open(t, "/oauth2/logout"), "confirm", "yes")
-	s.SubmitTo(t, left, "/factor/setup", "code", testfactor.CodeAt(t, totpSecret(t, left), time.Now()))
-	assert.Empty(t, s.Cookies["keyraft-session"])
+	for name, c := range map[string]struct{ hasSession, signsOut bool }{
+		"with a session": {true, true}, "without one": {false, true}, "no logout": {false, false},
+	} {
+		s := newFixture(t)
+		left := s.signIn(s.Open(t, authorizePath("acr_values", "urn:keyraft:acr:2fa")))
+		delete(s.Cookies, "keyraft-session")
+		if c.hasSession {
+			expectAccountPage(t, s.openAccount(s.Browser))
+			s.SubmitForm(t, s.Open(t, "/oauth2/logout"), "confirm", "yes")
+		} else if c.signsOut {
+			s.Open(t, "/oauth2/logout")
+		}
+		s.SubmitTo(t, left, "/factor/setup", "code", testfactor.CodeAt(t, totpSecret(t, left), time.Now()))
+		assert.Equal(t, c.signsOut, s.Cookies["keyraft-session"] == "", name)
+	}
 }
 
 func TestAFactorThatIsSetUpAtALoginIsAudited(t *testing.T) {

@@ -243,6 +243,27 @@ func TestALoginThatWaitsForASecondFactorEndsWithItsProvider(t *testing.T) {
 	}
 }
 
+func TestASecondSAMLLoginThatEndsSoonerReplacesTheSession(t *testing.T) {
+	t.Parallel()
+	s, corp := newFixture(t), testsaml.New(t, "https://corp.example")
+	s.create("identity-providers", object{"name": "corp", "kind": "saml", "metadata": corp.MetadataAsIDP(t), "provision": true})
+	now := time.Now().Unix()
+	signIn := func(ends int64) string {
+		link := findLink(t, s.Open(t, authorizePath("prompt", "login")), "provider=corp")
+		id := s.Open(t, link).ExternalURL.Query().Get("RelayState")
+		g := corp.NewGrant(s.issuer, id)
+		g.Login.Ends = ends
+		s.SubmitForm(t, s.PostCrossSite(t, "/saml/acs", url.Values{"SAMLResponse": {corp.EncodeResponse(t, g)}, "RelayState": {id}}))
+		page := s.SubmitForm(t, s.Open(t, authorizePath("prompt", "consent")), "decision", "allow")
+		return text(s.redeem(200, callbackParams(t, page).Get("code")), "access_token")
+	}
+	first := signIn(now + 7200)
+	signIn(now + 7200)
+	assert.False(t, s.isRevoked(first))
+	assert.InDelta(t, now+600, jwtClaims(t, signIn(now+600))["exp"], 5)
+	assert.True(t, s.isRevoked(first))
+}
+
 func TestASAMLLogoutFindsSessionsByTheNameIDAlone(t *testing.T) {
 	t.Parallel()
 	corp := testsaml.New(t, "https://corp.example")

@@ -457,6 +457,23 @@ func TestRefusedRecheckEndsThePersonOnlyIfSheIsGone(t *testing.T) {
 	f.expectLive(true, offline)
 }
 
+func TestALoginFromBeforeARecheckDoesNotEnableItsUserAgain(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, object{"recheck_after": 1})
+	_, offline := f.loginAtCorp(nil)
+	f.Browser = f.newBrowser()
+	asked := f.Open(t, findLink(t, f.Open(t, authorizePath()), "provider=corp")).ExternalURL.Query()
+	f.corp.Change(func(s *testpeer.ProviderState) {
+		s.Refusal = map[string]string{"error": "invalid_grant", "error_description": "User disabled"}
+	})
+	testwait.Until(t, "a refusal", func() bool { return f.refreshStatus(offline) == 400 })
+	f.corp.Change(func(s *testpeer.ProviderState) { s.Refusal = nil })
+	ahead := time.Now().Unix() + 30
+	f.Open(t, f.corp.Authorize(asked, object{"iat": ahead, "auth_time": ahead}))
+	assert.Empty(t, f.Cookies["keyraft-session"])
+	f.loginAtCorp(object{"iat": ahead, "auth_time": ahead})
+}
+
 func TestOwnerIsRecheckedWithoutARefresh(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, object{"recheck_after": 1})
