@@ -18,6 +18,8 @@ type Workload struct {
 	Expires int64         // exp of the JWT, in Unix seconds
 	Issuer  *state.TrustedIssuer
 	Claims  *verify.Claims
+	// Introspected is what the JWT's key manager has said of it. It is nil unless that was asked.
+	Introspected *verify.Claims
 	// Use marks the JWT as used. It is nil if the JWT may be used again.
 	Use *command.Consume
 }
@@ -26,9 +28,9 @@ type Workload struct {
 type WorkloadVerifier interface {
 	// IsTrusted reports whether the unverified JWT names a trusted issuer whose tokens belong to clients.
 	IsTrusted(v *state.View, tenant string, t *verify.Token) bool
-	// VerifyWorkload verifies the JWT and finds its client. clientID is the client that the request names, or
+	// VerifyWorkload verifies the JWT and finds its client. r.ID is the client that the request names, or
 	// "". It returns invalid_client, or temporarily_unavailable if the issuer's keys cannot be fetched.
-	VerifyWorkload(ctx context.Context, v *state.View, tenant, clientID string, t *verify.Token) (*Workload, error)
+	VerifyWorkload(ctx context.Context, v *state.View, r *Request, t *verify.Token) (*Workload, error)
 }
 
 // AcceptWorkloads lets the JWTs that w verifies authenticate clients. Call it before the first request.
@@ -61,7 +63,7 @@ func (a *Authenticator) authenticateWorkload(
 }
 
 func (a *Authenticator) verifyWorkload(ctx context.Context, v *state.View, r *Request, t *verify.Token) (Authenticated, error) {
-	w, err := a.workloads.VerifyWorkload(ctx, v, r.Tenant, r.ID, t)
+	w, err := a.workloads.VerifyWorkload(ctx, v, r, t)
 	if err != nil {
 		return Authenticated{}, err
 	}

@@ -100,6 +100,7 @@ func (s step) putKeyManager(c *command.PutKeyManager) (command.Result, error) {
 	if err := cmp.Or(s.revokeUntrustedIssuers(old, next), s.revokeGainedIssuers(old, next), s.revokeHiddenIssuers(next)); err != nil {
 		return command.Result{}, err
 	}
+	s.revokeRuledIssuers(old, next)
 	if err := s.keepEndings(old, next); err != nil {
 		return command.Result{}, err
 	}

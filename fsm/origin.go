@@ -227,18 +227,51 @@ func (s step) revokeGainedIssuers(old, next *state.KeyManager) (err error) {
 	return err
 }
 
+// revokeRuledIssuers revokes the tokens that were exchanged from trusted issuers, if the key manager next has a new rule by
+// which their JWTs may now be its own. Its revocations would miss them. old may be nil.
+func (s step) revokeRuledIssuers(old, next *state.KeyManager) {
+	isNewRule := func(h *state.TokenHandling) bool {
+		isSame := func(was *state.TokenHandling) bool {
+			return was.GetKind() == h.GetKind() && was.GetValue() == h.GetValue()
+		}
+		return h.GetKind() == "jwt" && (old.GetGlobal() != next.GetGlobal() || !slices.ContainsFunc(old.GetTokenHandling(), isSame))
+	}
+	if !slices.ContainsFunc(next.GetTokenHandling(), isNewRule) {
+		return
+	}
+	for _, t := range s.Tenants() {
+		if !next.GetGlobal() && t.GetId() != next.GetTenant() {
+			continue
+		}
+		for _, i := range s.TrustedIssuers(t.GetId()) {
+			if _, hasManager := s.KeyManagerOf(t.GetId(), i.GetIssuer()); !hasManager {
+				s.revokeTrustedIssuer(i)
+			}
+		}
+	}
+}
+
+// readsTokensAlike reports whether two records of a key manager find the same client, user and scopes in a token. What was
+// exchanged from that token is linked to these, and limited by them.
+func readsTokensAlike(a, b *state.KeyManager) bool {
+	claims := func(m *state.KeyManager) [4]string {
+		return [4]string{m.GetType(), m.GetConsumerKeyClaim(), cmp.Or(m.GetSubjectClaim(), "sub"), m.GetScopesClaim()}
+	}
+	return claims(a) == claims(b) && a.GetIntrospect() == b.GetIntrospect()
+}
+
 // revokeUntrustedIssuers revokes the tokens that were exchanged from the key manager old, as far as its new
 // record next no longer allows that exchange. next is nil for a deletion, and old is nil for a creation.
 func (s step) revokeUntrustedIssuers(old, next *state.KeyManager) error {
-	renamesUsers := cmp.Or(old.GetSubjectClaim(), "sub") != cmp.Or(next.GetSubjectClaim(), "sub") // tokens are linked to the old names
-	if old == nil || old.GetDisabled() && !renamesUsers {
+	readsOtherwise := !readsTokensAlike(old, next)
+	if old == nil || old.GetDisabled() && !readsOtherwise {
 		return nil
 	}
 	isOff := next == nil || next.GetDisabled()
 	endsExchange := isOff || old.AllowsExchange() && !next.AllowsExchange()
 	losesRoles := old.RolesClaim() != "" && old.RolesClaim() != next.RolesClaim()
 	endsSharing := old.GetGlobal() && !next.GetGlobal()
-	ended := cmp.Or(endsExchange, losesRoles, endsSharing, renamesUsers)
+	ended := cmp.Or(endsExchange, losesRoles, endsSharing, readsOtherwise)
 	for _, issuer := range old.AllIssuers() {
 		if !ended && slices.Contains(next.AllIssuers(), issuer) {
 			continue

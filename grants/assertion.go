@@ -123,7 +123,35 @@ func (a *assertions) read(ctx context.Context, in *Input, text string, use jwtUs
 	if err := checkPossession(x.claims.Bound, x.claims.JKT, x.claims.X5T, in, use.code); err != nil {
 		return nil, err
 	}
-	return x, a.resolveSubject(in, x, use.code)
+	if err := a.resolveSubject(in, x, use.code); err != nil {
+		return nil, err
+	}
+	if err := a.askKeyManager(ctx, in.View, in.Tenant.GetId(), text, x, use.code); err != nil || x.introspected == nil {
+		return x, err
+	}
+	return x, checkPossession(x.introspected.Bound, x.introspected.JKT, x.introspected.X5T, in, use.code)
+}
+
+// askKeyManager introspects the JWT in text if its issuer is a key manager that does not go by signatures alone. Such a server
+// answers only for access tokens, so a trusted issuer's other JWTs pass without that.
+func (a *assertions) askKeyManager(ctx context.Context, v *state.View, tenant, text string, x *assertion, code oauth.Code) (err error) {
+	issuer := x.issuer.GetIssuer()
+	m, _ := v.KeyManagerOf(tenant, issuer)
+	if !m.GetIntrospect() || v.HasTrustedIssuer(tenant, issuer) && x.claims.Kind() != verify.AccessToken {
+		return nil
+	}
+	if a.introspectExternal != nil {
+		if x.introspected, err = a.introspectExternal(ctx, v, tenant, m, text); err != nil {
+			return oauth.TemporarilyUnavailable.With("the presented token's key manager cannot be asked about it; try again").WithRetryAfter(1)
+		}
+	}
+	if x.introspected != nil && x.introspected.Expires != 0 {
+		x.expires = min(x.expires, x.introspected.Expires)
+	}
+	if x.introspected == nil || x.expires <= max(a.now().Unix(), v.Clock()/1000) {
+		return code.With("it is not active at its key manager, or was revoked; get a new token from its issuer")
+	}
+	return nil
 }
 
 // verifyOnce parses a JWT and calls verifyJWT, unless the request has done so against the same records to find

@@ -108,7 +108,7 @@ func (p *Pipeline) linkOutsiders(ctx context.Context, in *Input, d *Decision, gr
 	presented := in.assertions
 	if w := in.workload; w != nil {
 		presented = append(slices.Clip(presented),
-			&assertion{issuer: w.Issuer, claims: w.Claims, issuedAt: w.Claims.IssuedAt, expires: w.Expires})
+			&assertion{issuer: w.Issuer, claims: w.Claims, introspected: w.Introspected, issuedAt: w.Claims.IssuedAt, expires: w.Expires})
 		d.Until = d.limitExpiry(w.Expires) // the revocation of an issuer lasts only as long as its tokens
 	}
 	if len(presented) == 0 {

@@ -260,22 +260,13 @@ func (g tokenExchange) readExternal(ctx context.Context, in *Input, role, text s
 	if !x.issuer.GetTokenExchange() {
 		return nil, oauth.InvalidRequest.Withf("the issuer of %s_token is not trusted for token exchange; ask the tenant's administrator", role)
 	}
-	if err := g.askKeyManager(ctx, in, role, text, x); err != nil {
-		return nil, err
-	}
 	act, err := jsonField(x.claims.Raw, "act")
 	if err != nil {
 		return nil, errNotExchangeable(role, "has a malformed act claim")
 	}
 	t := &presentedToken{
-		subject: x.subject, issuer: x.issuer.RecordName(), raw: x.claims.Raw, act: act, expires: x.claims.Expires, external: x,
+		subject: x.subject, issuer: x.issuer.RecordName(), raw: x.claims.Raw, act: act, expires: x.expires, external: x,
 		client: x.client,
-	}
-	if x.introspected != nil && x.introspected.Expires != 0 {
-		t.expires = min(t.expires, x.introspected.Expires)
-	}
-	if t.expires <= g.now(in.View) {
-		return nil, errNotExchangeable(role, "has expired")
 	}
 	t.scope, t.isUnlimited = g.readScope(in, x)
 	return t, nil
@@ -299,24 +290,6 @@ func (g tokenExchange) readScope(in *Input, x *assertion) (scope string, isUnlim
 	usual := []string{"scope", "scp"}
 	shouldHaveClaim := x.introspected != nil || !slices.Contains(usual, cmp.Or(m.GetScopesClaim(), "scope")) // it may omit an empty list
 	return scope, scope == "" && !shouldHaveClaim && !slices.ContainsFunc(usual, isPresent)
-}
-
-// askKeyManager introspects the JWT in text if the tenant accepts it by a key manager that does not go by signatures alone.
-func (g tokenExchange) askKeyManager(ctx context.Context, in *Input, role, text string, x *assertion) (err error) {
-	tenant, issuer := in.Tenant.GetId(), x.issuer.GetIssuer()
-	m, _ := in.View.KeyManagerOf(tenant, issuer)
-	if !m.GetIntrospect() || in.View.TrustedIssuersOf(tenant, issuer) != nil {
-		return nil
-	}
-	if g.assertions.introspectExternal != nil {
-		if x.introspected, err = g.assertions.introspectExternal(ctx, in.View, tenant, m, text); err != nil {
-			return oauth.TemporarilyUnavailable.Withf("the key manager of %s_token cannot be asked about it; try again", role).WithRetryAfter(1)
-		}
-	}
-	if x.introspected == nil {
-		return errNotExchangeable(role, "is not active at its key manager, or was revoked")
-	}
-	return checkPossession(x.introspected.Bound, x.introspected.JKT, x.introspected.X5T, in, oauth.InvalidRequest)
 }
 
 // findExchangeIssuer looks up an issuer that the tenant trusts, for a token exchange. It searches the trusted

@@ -205,13 +205,14 @@ func (*assertions) IsTrusted(v *state.View, tenant string, t *verify.Token) bool
 }
 
 // VerifyWorkload authenticates a client by a JWT from a trusted issuer, such as a Kubernetes service account
-// token. It returns the client that the JWT is assigned to, which must have the ID clientID unless that is
+// token. It returns the client that the JWT is assigned to, which must have the ID r.ID unless that is
 // empty. It implements clients.WorkloadVerifier.
-func (a *assertions) VerifyWorkload(
-	ctx context.Context, v *state.View, tenant, clientID string, t *verify.Token,
-) (*clients.Workload, error) {
+func (a *assertions) VerifyWorkload(ctx context.Context, v *state.View, r *clients.Request, t *verify.Token) (*clients.Workload, error) {
 	const code = oauth.InvalidClient
-	x, err := a.verifyJWT(ctx, v, tenant, t, asClientAssertion)
+	x, err := a.verifyJWT(ctx, v, r.Tenant, t, asClientAssertion)
+	if err == nil {
+		err = a.askKeyManager(ctx, v, r.Tenant, r.Assertion, x, code)
+	}
 	switch {
 	case err != nil:
 		return nil, err
@@ -219,19 +220,21 @@ func (a *assertions) VerifyWorkload(
 		return nil, errOpenIssuer(code)
 	case x.issuer.GetMapToUser():
 		return nil, code.With("its issuer's tokens stand for users (map_to_user), and a user's token authenticates no client")
-	case t.Claims.Bound:
+	case t.Claims.Bound || x.introspected != nil && x.introspected.Bound:
 		return nil, code.With("it is bound to a key (cnf), and client authentication cannot check that key; present it as a grant")
 	}
-	client, err := x.findOwner(v, clientID)
+	client, err := x.findOwner(v, r.ID)
 	if err != nil {
 		return nil, err
 	}
 	if client == nil {
 		return nil, errNotOwned
 	}
-	w := &clients.Workload{Client: client, Scopes: x.issuer.GetScopes(), Expires: x.expires, Issuer: x.issuer, Claims: x.claims}
+	w := &clients.Workload{
+		Client: client, Scopes: x.issuer.GetScopes(), Expires: x.expires, Issuer: x.issuer, Claims: x.claims, Introspected: x.introspected,
+	}
 	if x.use.Kind != "" {
-		w.Use = &command.Consume{Tenant: tenant, ValueKind: x.use.Kind, Id: x.use.ID, ExpiresAt: x.use.ExpiresAt}
+		w.Use = &command.Consume{Tenant: r.Tenant, ValueKind: x.use.Kind, Id: x.use.ID, ExpiresAt: x.use.ExpiresAt}
 	}
 	return w, nil
 }

@@ -1,6 +1,7 @@
 package keymanagers
 
 import (
+	"cmp"
 	"fmt"
 	"net/url"
 	"slices"
@@ -358,6 +359,10 @@ func claimName(name string) bool {
 }
 
 func (r *Registry) checkClaims(_ *state.View, _, m *state.KeyManager) error {
+	// Reads show the vendor's defaults, and sending those back must not look like a change.
+	vendor, _ := r.Vendor(m.GetType())
+	client, scopes := vendor.ClaimNames()
+	m.ConsumerKeyClaim, m.ScopesClaim = cmp.Or(m.GetConsumerKeyClaim(), client), cmp.Or(m.GetScopesClaim(), scopes)
 	for field, name := range map[string]string{
 		"consumer_key_claim": m.GetConsumerKeyClaim(), "subject_claim": m.GetSubjectClaim(), "scopes_claim": m.GetScopesClaim(),
 	} {

@@ -54,10 +54,13 @@ func (r *request) principalAt(t *tokens.Target) (*state.Principal, error) {
 // ownSecret matches the beginning of every opaque value that Keyraft issues.
 var ownSecret = regexp.MustCompile(`^kr([bdjknr]?1|[ir])_`)
 
+// pastedAround matches what comes with a token that is copied from JSON, a form or a command.
+var pastedAround = regexp.MustCompile("[\"'`]|token=|[,;]$")
+
 // checkTokenOf refuses a text that is plainly no token of m, because revoking it there would end nothing. isOpaque means that
-// gateways would ask m about it.
+// it is no JWT.
 func (a *api) checkTokenOf(r *request, m *state.KeyManager, token string) (isOpaque bool, err error) {
-	if strings.ContainsFunc(token, unicode.IsSpace) || keymanagers.IsBrokenJWT(token) {
+	if strings.ContainsFunc(token, unicode.IsSpace) || pastedAround.MatchString(token) || keymanagers.IsBrokenJWT(token) {
 		return false, invalidField("token", "give the whole token and nothing else, without a scheme such as Bearer, quotes or white space")
 	}
 	q := new(explainQuery)
@@ -73,18 +76,19 @@ func (a *api) checkTokenOf(r *request, m *state.KeyManager, token string) (isOpa
 	if isItsOwn := owner != nil && owner.Name == m.GetName(); !isItsOwn && !mayBeItsOwn || ownSecret.MatchString(token) {
 		return false, invalidField("key_manager", "the token is not one of this key manager's; have it explained to see whose it is")
 	}
-	return err != nil && owner != nil, nil
+	return err != nil, nil
 }
 
-// findTokenID returns the jti that m has for an opaque token, or "" if it tells none in time.
-func (a *api) findTokenID(ctx context.Context, v *state.View, m *state.KeyManager, token string) string {
+// findTokenID returns the jti that m has for an opaque token, if any. isActive is false unless m says so in time.
+func (a *api) findTokenID(ctx context.Context, v *state.View, m *state.KeyManager, token string) (id string, isActive bool) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	var told struct{ JTI string }
-	if claims, active, _ := a.KeyManagers.IntrospectToken(ctx, v, m, token); active {
+	claims, isActive, _ := a.KeyManagers.IntrospectToken(ctx, v, m, token)
+	if isActive {
 		_ = json.Unmarshal([]byte(claims.Raw), &told) // IntrospectToken has written it
 	}
-	return told.JTI
+	return told.JTI, isActive
 }
 
 // revokeAtManager makes gateways and nodes refuse tokens of another key manager, even if its server takes them.
@@ -112,7 +116,10 @@ func (a *api) revokeAtManager(ctx context.Context, r *request, t *tokens.Target)
 			return done, err
 		}
 		if isOpaque { // the server may take it in other spellings too
-			id = a.findTokenID(ctx, r.view, p.Manager, t.Token)
+			var isActive bool
+			if id, isActive = a.findTokenID(ctx, r.view, p.Manager, t.Token); !isActive {
+				done.Warnings = append(done.Warnings, p.Manager.GetName()+" has not confirmed that this is an active token, so check that you have copied it exactly")
+			}
 		}
 	}
 	if id != "" {

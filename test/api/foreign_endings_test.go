@@ -304,6 +304,56 @@ func TestAnExchangeAsksAKeyManagerWhoseJWTsAreIntrospected(t *testing.T) {
 	assert.True(t, f.isRevoked(token))
 }
 
+func TestATrustedIssuersAccessTokenIsIntrospectedAtItsKeyManager(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	f.patch("key-managers/world", 200, `{"self_validate_jwt":false}`)
+	f.trustWorld(f.world.URL)
+	gate := f.addExchanger()
+	exchange := func(status int, jwt string) {
+		gate.Await(status, "POST", "/oauth2/token", agentExchangeForm(jwt, "subject_token_type", agentJWT))
+	}
+	jwt := f.jwt(object{"aud": "sts", "scope": "read"})
+	exchange(400, jwt)
+	f.answers.Store(jwt, object{"active": true, "scope": "read"})
+	exchange(200, jwt)
+}
+
+// trustWorld adds a trusted issuer with world's keys, whose tokens for the audience sts can be exchanged.
+func (f *endingFixture) trustWorld(issuer string) {
+	f.create("trusted-issuers", object{
+		"issuer": issuer, "jwks_uri": f.world.URL + "/jwks", "audiences": []string{"sts"}, "token_exchange": true,
+	})
+}
+
+func (f *endingFixture) addExchanger() *Client {
+	made := f.create("clients", object{"client_id": "gate", "grant_types": []string{agentExchange}, "scope": "read"})
+	return f.AsClient("gate", text(made, "client_secret"))
+}
+
+func TestExchangedTokensEndWhenTheirSourceIsReadOtherwise(t *testing.T) {
+	t.Parallel()
+	const other = "https://other.example"
+	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	f.trustWorld(other)
+	gate := f.addExchanger()
+	for _, c := range []struct {
+		issuer, patch string
+		ends          bool
+	}{
+		{f.world.URL, `{"description":"new"}`, false},
+		{f.world.URL, `{"consumer_key_claim":"app"}`, true},
+		{f.world.URL, `{"scopes_claim":"permissions"}`, true},
+		{other, `{"subject_claim":"email"}`, false},
+		{other, `{"token_handling":[{"kind":"jwt","value":"{\"realm\":\"world\"}"}]}`, true},
+	} {
+		form := agentExchangeForm(f.jwt(object{"iss": c.issuer, "aud": "sts", "scp": nil}), "subject_token_type", agentJWT)
+		token := gate.Await(200, "POST", "/oauth2/token", form).Field("access_token")
+		f.patch("key-managers/world", 200, c.patch)
+		assert.Equal(t, c.ends, f.isRevoked(token), c.patch)
+	}
+}
+
 func TestAnExchangedTokenStaysLinkedWhenItsKeyManagerMovesToAnotherIssuer(t *testing.T) {
 	t.Parallel()
 	const next = "https://next.example"
@@ -324,6 +374,10 @@ func TestAnExchangeGivesNoScopeThatTheTokenLacks(t *testing.T) {
 	gate := f.AsClient("gate", text(f.create("clients", object{
 		"client_id": "gate", "grant_types": []string{agentExchange}, "scope": "read write",
 	}), "client_secret"))
+	f.trustWorld("https://other.example")
+	jwt := f.jwt(object{"iss": "https://other.example", "aud": "sts", "scp": []string{"read"}})
+	form := agentExchangeForm(jwt, "subject_token_type", agentJWT)
+	assert.Equal(t, "read", gate.Await(200, "POST", "/oauth2/token", form).Field("scope"))
 	for claims, want := range map[string]string{`{"permissions":["read"]}`: "read", `{"permissions":[]}`: "", `{}`: ""} {
 		all := object{"aud": "sts", "scp": nil}
 		require.NoError(t, json.Unmarshal([]byte(claims), &all))
@@ -361,6 +415,7 @@ func TestRevokingOneTokenEndsThatTokenOrFails(t *testing.T) {
 	for _, text := range []string{
 		"Bearer " + f.jwt(nil), f.jwt(nil) + "\n", `"` + f.jwt(nil) + `"`, f.jwt(nil) + ",",
 		stranger.Token("k1", nil), f.jwt(object{"iss": "https://unknown.example"}), "other_a", "kr1_a", "krr1_a",
+		`"world_a"`, "access_token=world_a", "world_a,",
 	} {
 		f.Expect(400, "POST", "/admin/v1/revocations", object{"key_manager": "world", "token": text})
 		f.Expect(400, "POST", "/admin/v1/revocations/preview", object{"key_manager": "world", "token": text})
@@ -368,7 +423,8 @@ func TestRevokingOneTokenEndsThatTokenOrFails(t *testing.T) {
 	token, padded := f.opaque("a", object{"jti": "1", "scope": "read"}), f.opaque("a=", object{"scope": "read"})
 	upper := f.opaque("A", object{"jti": "1", "scope": "read"})
 	f.expect("", padded, "before the revocation")
-	revokeAndWait(&f.Client, object{"key_manager": "world", "token": token})
+	assert.Empty(t, revokeAndWait(&f.Client, object{"key_manager": "world", "token": token})["warnings"])
+	assert.NotEmpty(t, revokeAndWait(&f.Client, object{"key_manager": "world", "token": "orld_a"})["warnings"])
 	f.expect(gateway.Revoked, padded, "with padding")
 	f.expect(gateway.Revoked, upper, "another spelling")
 }
