@@ -44,6 +44,9 @@ func (s step) resetClock(c *command.ResetClock) (command.Result, error) {
 			ExpiresAt: state.RevocationExpiry(s.now/1000, s.LongestTenantLifetime(t.GetId())),
 		})
 		s.Fail(s.startReview(t.GetId())) // API keys would outlast that revocation
+		for _, token := range s.InitialAccessTokens(t.GetId()) {
+			s.DeleteInitialAccessToken(t.GetId(), token.GetId())
+		}
 	}
 	for _, t := range s.Tenants() {
 		for _, m := range s.KeyManagers(t.GetId()) {
@@ -60,6 +63,7 @@ func (s step) resetClock(c *command.ResetClock) (command.Result, error) {
 	}
 	s.redateSigningKeys(to)
 	s.endExpiringAdminTokens()
+	s.DeleteJoinTokens()
 	s.RequireSnapshot() // a gateway remembers the cluster time of its last snapshot
 	return r, nil
 }

@@ -85,6 +85,21 @@ func TestResetClockEndsWhatTheWrongTimeIssued(t *testing.T) {
 	assert.NoError(t, n.View().CheckMemory())
 }
 
+func TestResetClockDeletesTheCredentialsThatMayLastTooLong(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	n.now = t0 + 7_200_000
+	initial := initialToken(1)
+	initial.Token.ExpiresAt = n.now/1000 + 600
+	n.must(initial)
+	n.must(&command.PutJoinToken{Hash: digest("join"), Token: &state.JoinToken{ExpiresAt: n.now + 600_000}})
+	n.now = t0 + 5000
+	n.must(&command.ResetClock{To: n.now})
+	_, canJoin := n.View().JoinToken([32]byte(digest("join")))
+	assert.False(t, canJoin)
+	assert.Empty(t, n.View().InitialAccessTokens("default"))
+}
+
 func TestResetClockDelaysNoRecheckAndOutdatesNoSignal(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)

@@ -227,6 +227,9 @@ func (b *Batch) PutJoinToken(hash [32]byte, t *JoinToken) {
 	b.queueExpiry(wholeSeconds(t.GetExpiresAt()), key)
 }
 
+// DeleteJoinTokens deletes all join tokens.
+func (b *Batch) DeleteJoinTokens() { b.deleteTable(tableJoinTokens) }
+
 // PutGateway writes a gateway and indexes its credential. old is the previous record, or nil.
 func (b *Batch) PutGateway(old, g *Gateway) {
 	b.retireCredential(old, g)
