@@ -7535,8 +7535,9 @@ paths:
       tags: [Cluster]
       summary: Set the cluster time back
       description: >-
-        Sets the cluster time back to the time on which a majority of the voters agrees. All tokens and sessions of
-        every tenant end. The response is 409 `clock_right` if the cluster time is not ahead, and nothing changes.
+        Sets the cluster time back to the time on which a majority of the voters agrees. All tokens, API keys and
+        sessions of every tenant end, and so do join tokens, initial access tokens and the admin tokens that have an
+        expiry. The response is 409 `clock_right` if the cluster time is not ahead, and nothing changes.
         This call works while the nodes reject other requests because the cluster time is ahead.
       security: [{adminToken: []}]
       parameters:
@@ -12220,7 +12221,7 @@ components:
         name: {type: string, minLength: 1, maxLength: 100}
         description: {type: string, maxLength: 512}
         attributes: {type: object, additionalProperties: {type: string}}
-        groups: {type: array, description: Groups whose members have the same rights as the owner, items: {type: string}}
+        groups: {type: array, description: Groups whose members manage its keys and subscriptions, items: {type: string}}
         tenants: {type: array, description: Tenants that the application is shared with. Their issuers sign tokens for its clients, items: {type: string}}
         owner: {type: string, description: 'User ID of the new owner. Only administrators can set it. If omitted, the owner does not change'}
         enabled: {type: boolean, description: 'False suspends the application, which ends its tokens and API keys. Only administrators can change it. If omitted, it does not change'}

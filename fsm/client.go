@@ -112,6 +112,10 @@ func (s step) updateLifetimes(tenant *state.Tenant, old, next *state.Client) {
 	next.LongestAccessLifetime = state.LongestAccessLifetime(tenant, old)
 	next.LongestAccessLifetime = state.LongestAccessLifetime(tenant, next)
 	next.LongestLifetime = max(next.GetLongestLifetime(), next.GetLongestAccessLifetime()) // it counts ID tokens
+	next.UnlinkedUntil = old.GetUnlinkedUntil()
+	if old != nil && !old.NeedsRolesForItself() && next.NeedsRolesForItself() {
+		next.UnlinkedUntil = state.RevocationExpiry(s.now/1000, next.GetLongestAccessLifetime())
+	}
 }
 
 // deleteClient removes a client and revokes its tokens.

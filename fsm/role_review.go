@@ -31,12 +31,14 @@ type roleReview struct {
 	groups   []string // that have been deleted or renamed
 	narrowed []string // scopes that fewer roles give now, or that needed none before
 	closed   []string // those of narrowed that any user may have lost
+	changed  []string // scopes that some client may no longer get for itself
 	scopes   []string // see restrictedScopes
 
 	userLinks  []string
 	isTooMuch  bool // userLinks is incomplete
 	hasLostAny bool // a user has lost a group or an entitlement
 	otherLinks []string
+	unlinked   []string // clients that lose all their own tokens
 	losses     []applicationLoss
 	end        int64 // see cachedTokensEnd
 }
@@ -143,9 +145,6 @@ func (r *roleReview) compareRules(c command.Command, app *state.Application) err
 	case *command.DeleteScope:
 		r.compareScope(c.GetName())
 		r.compareIncludes(c.GetName())
-		if old, _ := r.before.Scope(r.tenant, c.GetName()); len(old.GetRoles()) > 0 { // no later loss of a role would find its tokens
-			r.otherLinks = append(r.otherLinks, state.ScopeLink(c.GetName()), state.ManyScopesLink)
-		}
 	case *command.DeleteRole:
 		r.compareDeletedRole(c.GetName())
 	case *command.PutGroup:
@@ -164,6 +163,9 @@ func (r *roleReview) compareRules(c command.Command, app *state.Application) err
 	if len(r.roles)+len(r.groups) > 0 {
 		r.eachClient(func(c *state.Client) { r.compareClient(c, c) })
 	}
+	if len(r.changed) > 0 {
+		r.eachClient(r.compareWithChangedScopes)
+	}
 	if len(r.roles)+len(r.narrowed) == 0 && !changesMaster {
 		return r.compareAllUsers()
 	}
@@ -174,6 +176,7 @@ func (r *roleReview) compareRules(c command.Command, app *state.Application) err
 }
 
 func (r *roleReview) compareScope(name string) {
+	r.compareRestrictions(name)
 	names := []string{name}
 	if all := state.ScopesOfAdministrators(); name == all[0] {
 		names = all
@@ -200,6 +203,23 @@ func (r *roleReview) compareScope(name string) {
 	}
 }
 
+// compareRestrictions adds a scope to r.changed if it decides otherwise now. Users' tokens with it end if it is closed in a way
+// that no later loss of a role would find.
+func (r *roleReview) compareRestrictions(name string) {
+	old, existed := r.before.Scope(r.tenant, name)
+	next, exists := r.Scope(r.tenant, name)
+	tenant, _ := r.Tenant(r.tenant)
+	isClosed := next.GetAssignedOnly() && !old.GetAssignedOnly()
+	isGone := !exists && (len(old.GetRoles()) > 0 || !r.KnowsScope(tenant, name))
+	if existed && (isClosed || isGone) {
+		r.otherLinks = append(r.otherLinks, state.ScopeLink(name), state.ManyScopesLink)
+	}
+	keepsLists := slices.Equal(old.GetRoles(), next.GetRoles()) && slices.Equal(old.GetIncludes(), next.GetIncludes())
+	if isClosed || existed != exists || !keepsLists {
+		r.changed = append(r.changed, name)
+	}
+}
+
 // compareIncludes ends the tokens that have a scope only because another included it, until the scope name was changed.
 func (r *roleReview) compareIncludes(name string) {
 	old, _ := r.before.Scope(r.tenant, name)
@@ -212,19 +232,11 @@ func (r *roleReview) compareIncludes(name string) {
 			r.otherLinks = append(r.otherLinks, state.ScopeLink(scope.GetName()), state.ManyScopesLink)
 		}
 	}
-	r.eachClient(func(c *state.Client) { r.compareClientScopes(c, c) })
 }
 
 // findDroppedScopes returns what the list of scopes old gave before the command, and next does not give after it.
 func (r *roleReview) findDroppedScopes(old, next []string) []string {
 	return without(r.before.WithIncluded(r.tenant, old), r.WithIncluded(r.tenant, next))
-}
-
-// compareClientScopes ends a client's own tokens that have a scope which it has given up, because scopesLostBy would not find them.
-func (r *roleReview) compareClientScopes(old, next *state.Client) {
-	if old.NeedsRolesForItself() {
-		r.otherLinks = appendLinks(r.otherLinks, old.GetId(), needsOf(nil, r.findDroppedScopes(old.GetScopes(), next.GetScopes())))
-	}
 }
 
 func (r *roleReview) compareDeletedRole(name string) {
@@ -305,7 +317,7 @@ func (r *roleReview) compareOwner(change state.OwnerChange) error {
 	}
 	if client, ok := r.Client(r.tenant, change.ClientBefore.GetId()); ok {
 		r.compareClient(change.ClientBefore, client)
-		r.compareClientScopes(change.ClientBefore, client)
+		r.compareOwnScopes(change.ClientBefore, client, r.before.WithIncluded(r.tenant, change.ClientBefore.GetScopes()))
 	}
 	if r.before.IsActive(change.Before) && !r.IsActive(next) {
 		err = r.revokeTestTokens(r.tenant, change.Owner, anybody)
@@ -462,53 +474,6 @@ func hasByOwner(v *state.View, app *state.Application, owner *state.User, name s
 	return v.IsActive(owner) && v.HasRoleForScope(app.GetTenant(), owner, name)
 }
 
-// findClientLinks returns the links to the scopes that clients have lost for themselves.
-func (r *roleReview) findClientLinks() (links []string) {
-	if len(r.losses)+len(r.narrowed) == 0 {
-		return nil
-	}
-	slices.SortStableFunc(r.losses, func(a, b applicationLoss) int { return strings.Compare(a.id, b.id) })
-	r.eachClient(func(c *state.Client) { links = appendLinks(links, c.GetId(), needsOf(nil, r.scopesLostBy(c))) })
-	return links
-}
-
-func (r *roleReview) eachClient(fn func(*state.Client)) {
-	const page = 1000
-	for after := ""; ; {
-		clients := r.ListClients(r.tenant, after, page)
-		for _, c := range clients {
-			after = c.GetId()
-			fn(c)
-		}
-		if len(clients) < page {
-			return
-		}
-	}
-}
-
-// scopesLostBy needs r.losses to be sorted.
-func (r *roleReview) scopesLostBy(c *state.Client) (lost []string) {
-	switch {
-	case !c.NeedsRolesForItself():
-		return nil
-	case !c.HasRolesOfOwner():
-		lost = slices.Clone(r.narrowed)
-	default:
-		i, _ := slices.BinarySearchFunc(r.losses, c.GetApplication(), func(l applicationLoss, id string) int { return strings.Compare(l.id, id) })
-		for ; i < len(r.losses) && r.losses[i].id == c.GetApplication(); i++ {
-			lost = append(lost, r.losses[i].scopes...)
-		}
-	}
-	// A new rule concerns all clients of the tenant, of which few can have the scope.
-	tenant, _ := r.Tenant(r.tenant)
-	return slices.DeleteFunc(lost, func(scope string) bool {
-		_, wasRegistered := r.before.Scope(r.tenant, scope)
-		couldHave := slices.Contains(r.before.WithIncluded(r.tenant, c.GetScopes()), scope) ||
-			!wasRegistered && r.MatchesScopePattern(tenant, scope)
-		return slices.Contains(r.narrowed, scope) && !couldHave
-	})
-}
-
 // revokeLinks records a revocation for each link that the review has found.
 func (r *roleReview) revokeLinks() {
 	if r.isTooMuch {
@@ -520,7 +485,10 @@ func (r *roleReview) revokeLinks() {
 			r.userLinks = append(r.userLinks, state.ScopeLink(scope))
 		}
 	}
-	links := slices.Concat(r.userLinks, r.otherLinks, r.findClientLinks())
+	if len(r.losses) > 0 {
+		r.passLossesOn()
+	}
+	links := slices.Concat(r.userLinks, r.otherLinks)
 	if len(links) == 0 {
 		return
 	}
@@ -528,6 +496,9 @@ func (r *roleReview) revokeLinks() {
 	slices.Sort(links)
 	for _, link := range slices.Compact(links) {
 		r.recordRevocation(&state.Event{Tenant: r.tenant, Kind: state.LinkKind, Target: link, ExpiresAt: end})
+	}
+	for _, client := range slices.Compact(r.unlinked) { // a client is the subject of its own tokens only
+		r.recordRevocation(&state.Event{Tenant: r.tenant, Kind: "subject", Target: client, ExpiresAt: end})
 	}
 }
 

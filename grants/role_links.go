@@ -42,20 +42,7 @@ func (p *Pipeline) linkRoles(x *tokenRequest) error {
 	case in.assertedUser != nil:
 		entries = x.linkUser(in.assertedUser, state.Workloads, named)
 	case d.Scope != "" && in.Client.NeedsRolesForItself():
-		givers, err := x.findGivingScopes()
-		if err != nil {
-			return err
-		}
-		scope := d.Scope
-		for _, giver := range givers {
-			if !hasScope(scope, giver) {
-				scope += " " + giver
-			}
-		}
-		entries = p.linkClient(in.Client.GetId(), scope)
-		for _, giver := range givers {
-			entries = append(entries, linkEntry(state.ScopeLink(giver)))
-		}
+		entries = p.linkClient(in.Client.GetId(), d.Scope)
 	}
 	for _, l := range named.OfClients {
 		if entry := linkEntry(state.NeedOfAll(l.List).LinkOf(l.Client)); !slices.Contains(entries, entry) {
@@ -148,24 +135,6 @@ func (x *tokenRequest) linkSubscriptions() (entries []string, err error) {
 		return nil, oauth.InvalidTarget.With("the token would be for too many APIs; ask for fewer resources")
 	}
 	return entries, nil
-}
-
-// findGivingScopes returns the scopes by whose roles a client's own token has included ones.
-func (x *tokenRequest) findGivingScopes() (givers []string, err error) {
-	holder := policy.ForClient(x.in.View, x.in.Tenant, x.in.Client)
-	for name := range strings.SplitSeq(x.out.Scope, " ") {
-		if scope, _ := x.in.View.Scope(x.in.Tenant.GetId(), name); len(scope.GetRoles()) == 0 {
-			continue
-		}
-		giver, err := holder.GivingScope(name)
-		if err != nil {
-			return nil, err
-		}
-		if giver != name && !slices.Contains(givers, giver) {
-			givers = append(givers, giver)
-		}
-	}
-	return givers, nil
 }
 
 // linkClient returns the entries of a token without a user. It names every scope, since each may come to need a role. The

@@ -45,6 +45,12 @@ func ForClient(v *state.View, tenant *state.Tenant, client *state.Client) Holder
 	return Holder{v: v, tenant: tenant, client: client, isApproved: client.IsApproved()}
 }
 
+// SetOwner spares h the reads of its client's application and of the user who owns that. Each may be nil. The state machine
+// must call it, because those reads do not see the writes of its batch.
+func (h *Holder) SetOwner(app *state.Application, owner *state.User) {
+	h.app, h.owner, h.hasOwner = app, owner, true
+}
+
 // Key describes an API key, or an application's client at any key manager, which need not exist yet.
 type Key struct {
 	Application *state.Application // nil: one of the administrators

@@ -36,7 +36,7 @@ func (h *Holder) CheckScope(name string) error {
 	case !h.forUser && NeedsUser(name):
 		return ErrNeedsUser
 	}
-	if _, err := h.GivingScope(name); err != nil {
+	if err := h.checkRoles(name); err != nil {
 		return err
 	}
 	if h.Limit != nil && !h.Limit(name) {
@@ -87,24 +87,23 @@ func (h *Holder) lacksApproval(name string) bool {
 	return scope.GetAssignedOnly()
 }
 
-// GivingScope returns the scope by whose roles the holder has name: name itself, or else one of the holder's that includes
-// it. The error is ErrNeedsRole if there is none, or else a failed read.
-func (h *Holder) GivingScope(name string) (string, error) {
+// checkRoles returns ErrNeedsRole unless the holder has a role for name, or for one of its scopes that includes name.
+func (h *Holder) checkRoles(name string) error {
 	if ok, err := h.hasRoleFor(name); ok || err != nil {
-		return name, err
+		return err
 	}
 	if isOwn(name) { // no other scope's role may stand for an administrator's
-		return "", ErrNeedsRole
+		return ErrNeedsRole
 	}
 	for _, wide := range slices.Concat(h.scopes(), h.Offer) {
 		if wide == name || !h.v.ScopeImplies(h.tenant.GetId(), wide, name) || h.lacksApproval(wide) {
 			continue
 		}
 		if ok, err := h.hasRoleFor(wide); ok || err != nil {
-			return wide, err
+			return err
 		}
 	}
-	return "", ErrNeedsRole
+	return ErrNeedsRole
 }
 
 func (h *Holder) hasRoleFor(name string) (bool, error) {

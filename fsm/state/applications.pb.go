@@ -33,7 +33,7 @@ type Application struct {
 	Description       string                  `protobuf:"bytes,4,opt,name=description,proto3" json:"description,omitempty"`
 	Attributes        []*ApplicationAttribute `protobuf:"bytes,5,rep,name=attributes,proto3" json:"attributes,omitempty"`                                          // sorted by name
 	Owner             string                  `protobuf:"bytes,6,opt,name=owner,proto3" json:"owner,omitempty"`                                                    // user id, or "client " and an id; "": the tenant's administrators
-	Groups            []string                `protobuf:"bytes,7,rep,name=groups,proto3" json:"groups,omitempty"`                                                  // members of these groups have the owner's permissions
+	Groups            []string                `protobuf:"bytes,7,rep,name=groups,proto3" json:"groups,omitempty"`                                                  // members of these groups manage its keys and subscriptions
 	Shares            []*ApplicationShare     `protobuf:"bytes,8,rep,name=shares,proto3" json:"shares,omitempty"`                                                  // sorted by tenant
 	AccessTokenFormat string                  `protobuf:"bytes,9,opt,name=access_token_format,json=accessTokenFormat,proto3" json:"access_token_format,omitempty"` // default for its keys at the built-in key manager
 	DefaultAudience   string                  `protobuf:"bytes,10,opt,name=default_audience,json=defaultAudience,proto3" json:"default_audience,omitempty"`        // aud of its clients' tokens if a request names none

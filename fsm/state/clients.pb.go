@@ -147,6 +147,7 @@ type Client struct {
 	// The state machine sets the rest.
 	LongestLifetime       int64        `protobuf:"varint,107,opt,name=longest_lifetime,json=longestLifetime,proto3" json:"longest_lifetime,omitempty"`                     // seconds: longest token lifetime that the client ever had
 	LongestAccessLifetime int64        `protobuf:"varint,108,opt,name=longest_access_lifetime,json=longestAccessLifetime,proto3" json:"longest_access_lifetime,omitempty"` // the same without refresh tokens
+	UnlinkedUntil         int64        `protobuf:"varint,113,opt,name=unlinked_until,json=unlinkedUntil,proto3" json:"unlinked_until,omitempty"`                           // seconds: its own tokens may be from before they named their scopes
 	CreatedAt             int64        `protobuf:"varint,109,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	UpdatedAt             int64        `protobuf:"varint,110,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
 	Generation            uint64       `protobuf:"varint,111,opt,name=generation,proto3" json:"generation,omitempty"` // grows with every change (ETag)
@@ -941,6 +942,13 @@ func (x *Client) GetLongestAccessLifetime() int64 {
 	return 0
 }
 
+func (x *Client) GetUnlinkedUntil() int64 {
+	if x != nil {
+		return x.UnlinkedUntil
+	}
+	return 0
+}
+
 func (x *Client) GetCreatedAt() int64 {
 	if x != nil {
 		return x.CreatedAt
@@ -1526,7 +1534,7 @@ var File_fsm_state_clients_proto protoreflect.FileDescriptor
 
 const file_fsm_state_clients_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/clients.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\"\x84+\n" +
+	"\x17fsm/state/clients.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\"\xb1+\n" +
 	"\x06Client\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\x90\xb5\x18\x01R\x06tenant\x12\x14\n" +
 	"\x02id\x18\x02 \x01(\tB\x04\x90\xb5\x18\x01R\x02id\x12\x18\n" +
@@ -1651,7 +1659,8 @@ const file_fsm_state_clients_proto_rawDesc = "" +
 	"\x12exchange_audiences\x18i \x03(\tB\x04\x90\xb5\x18\x04R\x11exchangeAudiences\x12;\n" +
 	"\x16exchange_impersonation\x18j \x01(\bB\x04\x90\xb5\x18\x04R\x15exchangeImpersonation\x12/\n" +
 	"\x10longest_lifetime\x18k \x01(\x03B\x04\x90\xb5\x18\x01R\x0flongestLifetime\x12<\n" +
-	"\x17longest_access_lifetime\x18l \x01(\x03B\x04\x90\xb5\x18\x01R\x15longestAccessLifetime\x12#\n" +
+	"\x17longest_access_lifetime\x18l \x01(\x03B\x04\x90\xb5\x18\x01R\x15longestAccessLifetime\x12+\n" +
+	"\x0eunlinked_until\x18q \x01(\x03B\x04\x90\xb5\x18\x01R\runlinkedUntil\x12#\n" +
 	"\n" +
 	"created_at\x18m \x01(\x03B\x04\x90\xb5\x18\x01R\tcreatedAt\x12#\n" +
 	"\n" +

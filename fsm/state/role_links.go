@@ -127,7 +127,9 @@ func (b *Batch) noteClientAsOwner(old, c *Client) {
 	keepsLists := slices.Equal(old.GetRoles(), c.GetRoles()) && slices.Equal(old.GetGroups(), c.GetGroups())
 	mayLose := old.HasMemberships() && (!keepsLists || !c.IsApproved())
 	isDropped := func(scope string) bool { return !slices.Contains(c.GetScopes(), scope) }
-	mayLose = mayLose || old.NeedsRolesForItself() && slices.ContainsFunc(old.GetScopes(), isDropped)
+	keepsStanding := old.GetApplication() == c.GetApplication() && old.IsApproved() == c.IsApproved()
+	dropsScope := old.NeedsRolesForItself() && slices.ContainsFunc(old.GetScopes(), isDropped)
+	mayLose = mayLose || !keepsStanding || dropsScope
 	if old != nil && (mayLose || old.GetDisabled() != c.GetDisabled()) {
 		b.ownerChanges = append(b.ownerChanges, OwnerChange{Tenant: c.GetTenant(), Owner: ClientOwner + c.GetId(), ClientBefore: old})
 	}

@@ -115,15 +115,60 @@ func TestAKeysOwnTokenEndsWithAScopeThatItsKeyDoesNotList(t *testing.T) {
 	t.Parallel()
 	w := newRoleWorld(t)
 	w.admin.Expect(200, "PATCH", "/admin/v1/scopes/read", `{"includes":["later"]}`)
-	_, key, owned := w.addApplication(map[string]any{"owner": w.addPerson("ann", `"roles":["payer"]`)})
+	ann := w.addPerson("ann", `"roles":["payer"]`)
+	_, key, owned := w.addApplication(map[string]any{"owner": ann})
 	paying, included, kept := ownToken(owned, "pay"), ownToken(owned, "later"), ownToken(owned, "read")
 	w.admin.Expect(200, "PUT", key, `{"grant_types":["client_credentials"],"scopes":["read"]}`)
 	assert.True(t, w.admin.isRevoked(paying))
 	assert.False(t, w.admin.isRevoked(included))
 	w.admin.Expect(200, "PATCH", "/admin/v1/scopes/read", `{"roles":["payer"]}`)
 	w.admin.Expect(200, "PATCH", "/admin/v1/scopes/later", `{"roles":["boss"]}`)
+	assert.False(t, w.admin.isRevoked(included), "read still gives it")
+	w.admin.Expect(200, "PATCH", "/admin/v1/users/"+ann, `{"roles":[]}`)
 	assert.True(t, w.admin.isRevoked(included))
-	assert.False(t, w.admin.isRevoked(kept))
+	assert.True(t, w.admin.isRevoked(kept))
+}
+
+func TestAScopeThatIsClosedOrDeletedEndsItsTokens(t *testing.T) {
+	t.Parallel()
+	for name, closeScope := range map[string]func(admin *Client){
+		"assigned only": func(admin *Client) { admin.Expect(200, "PATCH", "/admin/v1/scopes/later", `{"assigned_only":true}`) },
+		"deleted": func(admin *Client) {
+			admin.Expect(200, "PATCH", "/admin/v1/apis/shop", `{"resources":[{"method":"GET","path":"/*","scopes":["read"]}]}`)
+			admin.Expect(204, "DELETE", "/admin/v1/scopes/later", nil)
+		},
+	} {
+		w := newRoleWorld(t)
+		w.admin.Expect(200, "PATCH", "/admin/v1/tenants/default", `{"settings":{"refuse_unknown_scopes":true}}`)
+		w.addPerson("ann", `"roles":[]`)
+		w.admin.Expect(201, "POST", "/admin/v1/apis",
+			`{"name":"shop","context":"/shop","subscription":"open","resources":[{"method":"GET","path":"/*","scopes":["read","later"]}]}`)
+		dev := w.admin.createDeveloper()
+		owned := dev.As(keyAuth(dev.expectJSON(201, "POST", dev.createApp("Mine")+"/keys",
+			`{"key_manager":"resident","key_type":"PRODUCTION","grant_types":["client_credentials"],"scopes":["read","later"]}`)))
+		ended, kept := []string{ownToken(owned, "later"), passwordGrant(w.client, "ann", "later").Field("access_token")}, ownToken(owned, "read")
+		closeScope(w.admin)
+		for i, token := range ended {
+			assert.True(t, w.admin.isRevoked(token), "%s: %d", name, i)
+		}
+		assert.False(t, w.admin.isRevoked(kept), name)
+	}
+}
+
+func TestATokenFromBeforeItsClientWasLinkedEndsWithTheOwnersRole(t *testing.T) {
+	t.Parallel()
+	w := newRoleWorld(t)
+	made := w.admin.Expect(201, "POST", "/admin/v1/clients",
+		`{"client_id":"old","skip_consent":true,"grant_types":["client_credentials","password"],"scope":"pay"}`)
+	client, ann := w.admin.AsClient("old", made.Field("client_secret")), w.addPerson("ann", `"roles":["payer"]`)
+	w.addPerson("bob", `"roles":["boss"]`)
+	own, ofBob := ownToken(client, "pay"), passwordGrant(client, "bob", "pay").Field("access_token")
+	w.admin.expectJSON(201, "POST", w.admin.createApp("Orders", map[string]any{"owner": ann})+"/map-keys",
+		object{"key_type": "PRODUCTION", "consumer_key": "old", "consumer_secret": made.Field("client_secret")})
+	assert.False(t, w.admin.isRevoked(own))
+	w.admin.Expect(200, "PATCH", "/admin/v1/users/"+ann, `{"roles":[]}`)
+	assert.True(t, w.admin.isRevoked(own))
+	assert.False(t, w.admin.isRevoked(ofBob))
 }
 
 func TestScopeThatGainsARoleEndsItsTokens(t *testing.T) {

@@ -33,7 +33,7 @@ func TestAdminScopeNeedsApproval(t *testing.T) {
 	admin := root.As("Bearer " + client.Expect(200, "POST", "/oauth2/token", form).Field("access_token"))
 	admin.Expect(200, "GET", "/admin/v1/users", nil)
 	root.Expect(200, "PATCH", "/admin/v1/clients/"+id, `{"approved":false}`)
-	admin.Expect(403, "GET", "/admin/v1/users", nil)
+	admin.Expect(401, "GET", "/admin/v1/users", nil)
 }
 
 // TestDisabledOwnerLendsNoRole checks that an application loses its owner's roles while the owner is disabled.
