@@ -156,10 +156,10 @@ func (p *Pipeline) linkClient(holder, scope string) []string {
 // linkUser returns the entries of a token whose subject has the roles of user.
 func (x *tokenRequest) linkUser(user *state.User, holder string, named claims.Named) (entries []string) {
 	v, tenant := x.in.View, x.in.Tenant.GetId()
-	var scopes []string
+	scopes := strings.Fields(x.out.Scope)
 	for item := range strings.FieldsSeq(x.out.Scope) {
-		if item = x.findGivingScope(user, item); !slices.Contains(scopes, item) {
-			scopes = append(scopes, item)
+		if !v.HasRoleForScope(tenant, user, item) {
+			scopes = x.appendGivingScopes(scopes, user, item)
 		}
 	}
 	var needs []state.Need
@@ -187,24 +187,22 @@ func (x *tokenRequest) linkUser(user *state.User, holder string, named claims.Na
 	return appendNeeds(entries, holder, needs)
 }
 
-// findGivingScope returns the scope by which the user has item: item itself, or else one that includes it.
-func (x *tokenRequest) findGivingScope(user *state.User, item string) string {
+// appendGivingScopes adds the scopes that include item and for which the user has a role, so that the token ends with any of them.
+func (x *tokenRequest) appendGivingScopes(scopes []string, user *state.User, item string) []string {
 	v, tenant := x.in.View, x.in.Tenant.GetId()
-	if v.HasRoleForScope(tenant, user, item) {
-		return item
-	}
-	gives := func(wide string) bool {
-		return v.ScopeImplies(tenant, wide, item) && v.HasRoleForScope(tenant, user, wide)
-	}
-	if i := slices.IndexFunc(x.in.Client.GetScopes(), gives); i >= 0 {
-		return x.in.Client.GetScopes()[i]
-	}
-	for _, scope := range v.Scopes(tenant) { // an MCP server has offered it
-		if gives(scope.GetName()) {
-			return scope.GetName()
+	candidates := x.in.Client.GetScopes()
+	if holder := policy.ForUser(v, x.in.Tenant, x.in.Client, user); holder.CheckScope(item) != nil { // an MCP server has offered it
+		candidates = nil
+		for _, scope := range v.Scopes(tenant) {
+			candidates = append(candidates, scope.GetName())
 		}
 	}
-	return item
+	for _, wide := range candidates {
+		if v.ScopeImplies(tenant, wide, item) && v.HasRoleForScope(tenant, user, wide) && !slices.Contains(scopes, wide) {
+			scopes = append(scopes, wide)
+		}
+	}
+	return scopes
 }
 
 // findAdmittingRoles returns a role of the user for each rule that admits her by one: those of the client, of the agents

@@ -111,6 +111,20 @@ func TestAScopeThatCeasesToIncludeAnotherEndsTheTokensThatItGave(t *testing.T) {
 	assert.False(t, w.admin.isRevoked(reading))
 }
 
+func TestATokenWithAnIncludedScopeEndsWithThatScopeAndWithEachGiver(t *testing.T) {
+	t.Parallel()
+	w := newRoleWorld(t)
+	w.admin.Expect(201, "POST", "/admin/v1/scopes", `{"name":"open","assigned_only":true,"includes":["pay"]}`)
+	w.admin.Expect(201, "POST", "/admin/v1/scopes", `{"name":"all","roles":["other"],"includes":["pay"]}`)
+	client, ann := w.addClient("wide", `"scope":"open all"`), w.addPerson("ann", `"roles":["other"]`)
+	first := passwordGrant(client, "ann", "pay").Field("access_token")
+	w.admin.Expect(200, "PATCH", "/admin/v1/users/"+ann, `{"roles":[]}`)
+	assert.True(t, w.admin.isRevoked(first))
+	second := passwordGrant(client, "ann", "pay").Field("access_token")
+	w.admin.Expect(200, "PATCH", "/admin/v1/scopes/pay", `{"assigned_only":true}`)
+	assert.True(t, w.admin.isRevoked(second))
+}
+
 func TestAKeysOwnTokenEndsWithAScopeThatItsKeyDoesNotList(t *testing.T) {
 	t.Parallel()
 	w := newRoleWorld(t)
