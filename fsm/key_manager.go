@@ -101,6 +101,7 @@ func (s step) putKeyManager(c *command.PutKeyManager) (command.Result, error) {
 		return command.Result{}, err
 	}
 	s.revokeRuledIssuers(old, next)
+	s.stopLeftIssuers(old, next)
 	if err := s.keepEndings(old, next); err != nil {
 		return command.Result{}, err
 	}
@@ -186,6 +187,7 @@ func (s step) deleteKeyManager(c *command.DeleteKeyManager) (command.Result, err
 	if err := s.revokeUntrustedIssuers(old, nil); err != nil {
 		return command.Result{}, err
 	}
+	s.stopLeftIssuers(old, nil)
 	s.DeleteKeyManager(old)
 	return command.Result{Seq: s.emitDeleted(eventTenantOf(old), eventKeyManager, old.GetName())}, nil
 }

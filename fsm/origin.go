@@ -251,6 +251,25 @@ func (s step) revokeRuledIssuers(old, next *state.KeyManager) {
 	}
 }
 
+// stopLeftIssuers keeps the JWTs so far from being exchanged where their issuer ceases to belong to the key manager old, which may
+// be nil. A trusted issuer could otherwise bring back those that were revoked there. next is nil for a deletion.
+func (s step) stopLeftIssuers(old, next *state.KeyManager) {
+	for _, issuer := range old.AllIssuers() {
+		isKept := slices.Contains(next.AllIssuers(), issuer)
+		for _, t := range s.Tenants() {
+			isOwner := t.GetId() == old.GetTenant()
+			hadIt := isOwner || old.GetGlobal() && s.HasTrustedIssuer(t.GetId(), issuer)
+			hasIt := isKept && (isOwner || next.GetGlobal())
+			if hadIt && !hasIt {
+				s.recordRevocation(&state.Event{
+					Tenant: t.GetId(), Kind: state.LinkKind, Target: state.StopIssuerLink(issuer),
+					IssuedBefore: max(s.now/1000, 1), ExpiresAt: state.RevocationExpiry(s.now/1000, state.MaxAssertionLifetime),
+				})
+			}
+		}
+	}
+}
+
 // readsTokensAlike reports whether two records of a key manager find the same client, user and scopes in a token. What was
 // exchanged from that token is linked to these, and limited by them.
 func readsTokensAlike(a, b *state.KeyManager) bool {

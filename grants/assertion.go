@@ -77,7 +77,8 @@ type assertion struct {
 	mappedClaims []*state.Attribute
 	roles        []string // roles from the issuer, for a subject that is not a local user
 
-	offer *mcpOffer // further scopes for the client; set only for an ID-JAG
+	limit func(scope string) bool // set if it is a key manager's token with scopes of its own
+	offer *mcpOffer               // further scopes for the client; set only for an ID-JAG
 }
 
 // grantKind returns the token type that a JWT declares, and whether the JWT may be used as an authorization
@@ -133,11 +134,11 @@ func (a *assertions) read(ctx context.Context, in *Input, text string, use jwtUs
 }
 
 // askKeyManager introspects the JWT in text if its issuer is a key manager that does not go by signatures alone. Such a server
-// answers only for access tokens, so a trusted issuer's other JWTs pass without that.
+// answers only for access tokens, so a trusted issuer's JWTs that no gateway takes for one pass without that.
 func (a *assertions) askKeyManager(ctx context.Context, v *state.View, tenant, text string, x *assertion, code oauth.Code) (err error) {
 	issuer := x.issuer.GetIssuer()
 	m, _ := v.KeyManagerOf(tenant, issuer)
-	if !m.GetIntrospect() || v.HasTrustedIssuer(tenant, issuer) && x.claims.Kind() != verify.AccessToken {
+	if !m.GetIntrospect() || v.HasTrustedIssuer(tenant, issuer) && !x.mayBeAccessToken() {
 		return nil
 	}
 	if a.introspectExternal != nil {
@@ -152,6 +153,12 @@ func (a *assertions) askKeyManager(ctx context.Context, v *state.View, tenant, t
 		return code.With("it is not active at its key manager, or was revoked; get a new token from its issuer")
 	}
 	return nil
+}
+
+// mayBeAccessToken reports whether a gateway would take the JWT for an access token, if its issuer is a key manager.
+func (x *assertion) mayBeAccessToken() bool {
+	kind := x.claims.Kind()
+	return kind == verify.AccessToken || kind == verify.Unknown
 }
 
 // verifyOnce parses a JWT and calls verifyJWT, unless the request has done so against the same records to find

@@ -49,9 +49,14 @@ func (g jwtBearer) Authorize(ctx context.Context, in *Input, out *Decision) erro
 	if x.claims.IsIDJAG() {
 		return g.authorizeIDJAG(in, x, out)
 	}
-	_, key, err := findForeignKey(g.assertions.readClaims, in, x, oauth.InvalidGrant)
+	foreign, key, err := findForeignKey(g.assertions.readClaims, in, x, oauth.InvalidGrant)
 	if err != nil {
 		return err
+	}
+	if foreign != "" && x.mayBeAccessToken() { // or else this grant would give more for it than an exchange
+		if scope, isUnlimited := g.assertions.readScope(in, x); !isUnlimited {
+			x.limit = func(name string) bool { return hasScope(scope, name) }
+		}
 	}
 	return x.authorize(in, out, g.subject, key)
 }
@@ -68,6 +73,9 @@ func (x *assertion) authorize(in *Input, out *Decision, subject SubjectFunc, key
 	}
 	scopes := x.scopeRequest(in)
 	scopes.limitToKey(key)
+	if x.limit != nil {
+		scopes.limitTo(x.limit)
+	}
 	if out.Scope, err = scopes.decide(in.Scope); err != nil {
 		return err
 	}

@@ -183,7 +183,9 @@ func isStopped(in *Input, x *assertion, issuer string) bool {
 		_, revoked := in.View.IsRevoked(in.Tenant.GetId(), "", state.LinkKind, link, 0, issuedAt)
 		return revoked
 	}
-	isEarlier := isRevoked(state.StopLink(x.localSubject())) || isRevoked(state.StopAllLink)
+	_, hasManager := in.View.KeyManagerOf(in.Tenant.GetId(), issuer) // which has the issuer's revocations
+	hasLeft := !hasManager && isRevoked(state.StopIssuerLink(issuer))
+	isEarlier := hasLeft || isRevoked(state.StopLink(x.localSubject())) || isRevoked(state.StopAllLink)
 	return isEarlier || x.claims != nil && isRevoked(state.SourceLink(issuer, verify.KindToken, x.claims.TokenID()))
 }
 

@@ -268,16 +268,16 @@ func (g tokenExchange) readExternal(ctx context.Context, in *Input, role, text s
 		subject: x.subject, issuer: x.issuer.RecordName(), raw: x.claims.Raw, act: act, expires: x.expires, external: x,
 		client: x.client,
 	}
-	t.scope, t.isUnlimited = g.readScope(in, x)
+	t.scope, t.isUnlimited = g.assertions.readScope(in, x)
 	return t, nil
 }
 
 // readScope returns the scopes of a third party's token, as a gateway would read them. isUnlimited means that it has no
 // claim for them, like an ID token or a workload's JWT.
-func (g tokenExchange) readScope(in *Input, x *assertion) (scope string, isUnlimited bool) {
+func (a *assertions) readScope(in *Input, x *assertion) (scope string, isUnlimited bool) {
 	m, isManager := in.View.KeyManagerOf(in.Tenant.GetId(), x.issuer.GetIssuer())
-	if isManager && g.assertions.readClaims != nil {
-		scope = x.readBy(g.assertions.readClaims, m).Scope
+	if isManager && a.readClaims != nil {
+		scope = x.readBy(a.readClaims, m).Scope
 	} else if scope = x.claims.Scope; scope == "" {
 		read := *x.claims
 		_, _ = (&verify.ClaimMapping{Scope: "scp"}).Apply(&read) // a claim of another form grants nothing

@@ -138,6 +138,9 @@ func IssuerLink(issuer string) string { return SourceLink(issuer, "issuer", "") 
 // issued_before tells which of the person's tokens from other issuers can no longer be exchanged.
 func StopLink(subject string) string { return SourceLink("", "stop", subject) }
 
+// StopIssuerLink is StopLink for all JWTs with this iss.
+func StopIssuerLink(issuer string) string { return SourceLink(issuer, "stop", "") }
+
 // StopAllLink is the StopLink of everybody.
 const StopAllLink = "stop"
 

@@ -313,10 +313,28 @@ func TestATrustedIssuersAccessTokenIsIntrospectedAtItsKeyManager(t *testing.T) {
 	exchange := func(status int, jwt string) {
 		gate.Await(status, "POST", "/oauth2/token", agentExchangeForm(jwt, "subject_token_type", agentJWT))
 	}
-	jwt := f.jwt(object{"aud": "sts", "scope": "read"})
-	exchange(400, jwt)
-	f.answers.Store(jwt, object{"active": true, "scope": "read"})
-	exchange(200, jwt)
+	for _, scope := range []any{"read", nil} {
+		jwt := f.jwt(object{"aud": "sts", "scp": scope})
+		exchange(400, jwt)
+		f.answers.Store(jwt, object{"active": true, "scope": "read"})
+		exchange(200, jwt)
+	}
+}
+
+func TestATrustedIssuerGivesNoMoreForAKeyManagersToken(t *testing.T) {
+	t.Parallel()
+	const grant = "urn:ietf:params:oauth:grant-type:jwt-bearer"
+	f := newEndingFixture(t, nil)
+	f.trustWorld(f.world.URL)
+	f.create("scopes", object{"name": "write"})
+	made := f.create("clients", object{"client_id": "gate", "grant_types": []string{grant}, "scope": "read write"})
+	gate, jwt := f.AsClient("gate", text(made, "client_secret")), f.jwt(object{"aud": "sts", "scp": "read", "sub": "ann"})
+	form := newForm("grant_type", grant, "assertion", jwt, "scope", "read")
+	assert.Equal(t, "read", gate.Await(200, "POST", "/oauth2/token", form).Field("scope"))
+	gate.Expect(400, "POST", "/oauth2/token", newForm("grant_type", grant, "assertion", jwt, "scope", "write"))
+	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "ann"})
+	f.Expect(204, "DELETE", "/admin/v1/key-managers/world", nil)
+	gate.Expect(400, "POST", "/oauth2/token", form)
 }
 
 // trustWorld adds a trusted issuer with world's keys, whose tokens for the audience sts can be exchanged.
