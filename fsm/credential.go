@@ -104,6 +104,7 @@ func (s step) putCredential(c *command.PutCredential) (command.Result, error) {
 	return command.Result{Generation: s.index}, nil
 }
 
+// deleteCredential removes a credential. A linked account is a way to sign in like a password, so the user's logins end with it.
 func (s step) deleteCredential(c *command.DeleteCredential) (command.Result, error) {
 	old, err := s.findCredential(c.GetTenant(), c.GetUser(), c.GetId())
 	if err != nil {
@@ -112,8 +113,17 @@ func (s step) deleteCredential(c *command.DeleteCredential) (command.Result, err
 	if old == nil {
 		return reject(command.NotFound)
 	}
+	user, err := s.User(old.GetTenant(), old.GetUser())
+	if err != nil || c.GetUserGeneration() != 0 && c.GetUserGeneration() != user.GetGeneration() {
+		return command.Result{Reject: command.Stale}, err
+	}
 	s.DeleteCredential(old)
-	return command.Result{Generation: s.index}, nil
+	r := command.Result{Generation: s.index}
+	if old.GetKind() == state.KindExternal {
+		end := s.tokensEnd(old.GetTenant()) + state.RevocationGrace
+		r.Seq, err = s.revokeAll(&state.Event{Tenant: old.GetTenant(), Kind: "subject", Target: old.GetUser(), ExpiresAt: end})
+	}
+	return r, err
 }
 
 func (s step) findCredential(tenant, user, id string) (*state.Credential, error) {

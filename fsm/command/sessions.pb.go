@@ -419,12 +419,13 @@ func (x *PutCredential) GetUserGeneration() uint64 {
 
 // DeleteCredential deletes a user's credential.
 type DeleteCredential struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	User          string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
-	Id            string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	Tenant         string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	User           string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
+	Id             string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
+	UserGeneration uint64                 `protobuf:"varint,4,opt,name=user_generation,json=userGeneration,proto3" json:"user_generation,omitempty"` // unless it is 0, the command is Stale if the user has changed
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
 }
 
 func (x *DeleteCredential) Reset() {
@@ -476,6 +477,13 @@ func (x *DeleteCredential) GetId() string {
 		return x.Id
 	}
 	return ""
+}
+
+func (x *DeleteCredential) GetUserGeneration() uint64 {
+	if x != nil {
+		return x.UserGeneration
+	}
+	return 0
 }
 
 // UseCredential records one use of a credential and rejects replays across all nodes. A TOTP step must be above the
@@ -617,11 +625,12 @@ const file_fsm_command_sessions_proto_rawDesc = "" +
 	"\tchallenge\x18\x03 \x01(\tR\tchallenge\x12*\n" +
 	"\x11challenge_ends_at\x18\x04 \x01(\x03R\x0fchallengeEndsAt\x12\x14\n" +
 	"\x05first\x18\x05 \x01(\bR\x05first\x12'\n" +
-	"\x0fuser_generation\x18\x06 \x01(\x04R\x0euserGeneration:\x04\x88\xb5\x188\"T\n" +
+	"\x0fuser_generation\x18\x06 \x01(\x04R\x0euserGeneration:\x04\x88\xb5\x188\"}\n" +
 	"\x10DeleteCredential\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x0e\n" +
-	"\x02id\x18\x03 \x01(\tR\x02id:\x04\x88\xb5\x189\"\xe9\x01\n" +
+	"\x02id\x18\x03 \x01(\tR\x02id\x12'\n" +
+	"\x0fuser_generation\x18\x04 \x01(\x04R\x0euserGeneration:\x04\x88\xb5\x189\"\xe9\x01\n" +
 	"\rUseCredential\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x0e\n" +

@@ -200,5 +200,8 @@ func (a *api) deleteCredential(r *request) error {
 	if errors.Is(err, command.NotFound) || errors.Is(err, command.Invalid) {
 		return notFound("the user has no such credential")
 	}
+	if err == nil {
+		err = a.Users.NotifyEndedSessions(r.ctx, u)
+	}
 	return r.writeNoContent(err)
 }

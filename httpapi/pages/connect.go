@@ -2,6 +2,7 @@ package pages
 
 import (
 	"crypto/subtle"
+	"errors"
 	"net/url"
 
 	"github.com/valyala/fasthttp"
@@ -93,10 +94,25 @@ func (x *pageRequest) finishConnect(a *federation.ExternalLogin) error {
 	return x.redirectToAccount()
 }
 
-// handleDisconnect handles POST /account/connect, which unlinks an external account.
+// handleDisconnect handles POST /account/connect, which unlinks an external account. That ends the user's logins. This browser
+// gets a new session, unless its login came from a provider.
 func (p *pages) handleDisconnect(x *pageRequest, login authorize.CurrentLogin) error {
-	if err := p.Federation.UnlinkAccount(x.ctx, x.view, login.User, x.form.Get("remove")); err != nil {
+	generation, err := p.Federation.UnlinkAccount(x.ctx, x.view, login.User, x.form.Get("remove"))
+	if err != nil {
 		return err
+	}
+	if err := errors.Join(p.Users.NotifyEndedSessions(x.ctx, login.User), x.renewView()); err != nil {
+		return err
+	}
+	user, err := x.view.User(x.tenant, login.User.GetId())
+	if err != nil {
+		return err
+	}
+	if s := login.Session; user.GetGeneration() == generation && s.GetIdentityProvider() == "" {
+		how := identity.Authentication{AMR: s.GetAmr(), ACR: s.GetAcr(), Earlier: true, AuthTime: s.GetAuthTime()}
+		if _, err := x.signIn(user, how); err != nil {
+			return err
+		}
 	}
 	return x.redirectToAccount()
 }

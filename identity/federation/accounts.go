@@ -186,20 +186,22 @@ func (l *Broker) LinkedAccounts(v *state.View, user *state.User) ([]*state.Crede
 	return slices.DeleteFunc(all, func(c *state.Credential) bool { return c.GetKind() != state.KindExternal }), err
 }
 
-// UnlinkAccount removes one of the user's linked external accounts.
-func (l *Broker) UnlinkAccount(ctx context.Context, v *state.View, user *state.User, id string) error {
+// UnlinkAccount removes one of the user's linked external accounts, which ends her logins. It returns her generation after
+// that, or 0 if she has no such account or has been changed meanwhile.
+func (l *Broker) UnlinkAccount(ctx context.Context, v *state.View, user *state.User, id string) (generation uint64, err error) {
 	if identity.NeedsExternalLogin(v, user) {
-		return errMaster
+		return 0, errMaster
 	}
 	all, err := l.LinkedAccounts(v, user)
 	if err != nil || !slices.ContainsFunc(all, func(c *state.Credential) bool { return c.GetId() == id }) {
-		return err
+		return 0, err
 	}
-	result, err := l.cfg.Propose(ctx, &command.DeleteCredential{Tenant: user.GetTenant(), User: user.GetId(), Id: id})
-	if err == nil && result.Reject != command.NotFound {
+	unlink := &command.DeleteCredential{Tenant: user.GetTenant(), User: user.GetId(), Id: id, UserGeneration: user.GetGeneration()}
+	result, err := l.cfg.Propose(ctx, unlink)
+	if err == nil && result.Reject != command.NotFound && result.Reject != command.Stale {
 		err = result.Err()
 	}
-	return err
+	return result.Generation, err
 }
 
 // claimAliases maps standard claims to their common SAML attribute names (eduPerson, X.500, WS-Federation),
