@@ -179,6 +179,9 @@ func (r *Registry) putWithSecrets(
 	if err != nil {
 		return nil, err
 	}
+	if change.Keep != nil && *change.Keep <= 0 { // the secret has leaked, and this token came with it and can get a new one
+		c.RegistrationToken = nil
+	}
 	return r.put(ctx, c, expect, secret)
 }
 

@@ -236,3 +236,15 @@ func TestProvidersUserCannotBypassTheProvider(t *testing.T) {
 	got := apitest.ToJSON(p.getUser("corp/ada")["roles"])
 	assert.Equal(t, "null", got, "after the provider removed the group, the roles are %s", got)
 }
+
+func TestEndingALeakedSecretEndsTheRegistrationToken(t *testing.T) {
+	t.Parallel()
+	root := adminOf(t, apitest.StartDev(t))
+	root.Expect(200, "PUT", "/admin/v1/registration-policy", `{"open":true}`)
+	made := root.As("").Expect(201, "POST", "/oauth2/register", object{"redirect_uris": []string{callback}})
+	id, thief := made.Field("client_id"), root.As("Bearer "+made.Field("registration_access_token"))
+	root.Expect(200, "POST", "/admin/v1/clients/"+id+"/secret", nil)
+	thief.Expect(200, "GET", "/oauth2/register/"+id, nil)
+	root.Expect(200, "POST", "/admin/v1/clients/"+id+"/secret", `{"keep":"0"}`)
+	thief.Expect(401, "GET", "/oauth2/register/"+id, nil)
+}
