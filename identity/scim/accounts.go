@@ -118,7 +118,7 @@ func (s userStore) takesHeldIdentity(old *state.User, next *state.ScimUser, isAc
 func (s userStore) updateOtherAccounts(ctx context.Context, u *state.User) error {
 	accounts, err := s.findOtherAccounts(u)
 	for _, account := range accounts {
-		isDue := account.GetScim() == nil && account.IsDisabledBy(state.ByScim+u.GetId()) != u.GetDisabled()
+		isDue := account.GetScim().GetSource() != u.GetScim().GetSource() && account.IsDisabledBy(state.ByScim+u.GetId()) != u.GetDisabled()
 		mayChange := u.GetDisabled() || !s.View.IsAdministrator(account)
 		if err == nil && isDue && mayChange {
 			err = s.cfg.Users.DeactivateWith(ctx, account, u.GetId(), u.GetDisabled())

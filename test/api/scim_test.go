@@ -550,6 +550,18 @@ func TestSCIMEndsEveryAccountOfALeaver(t *testing.T) {
 	assert.False(t, p.refuses(map[string]any{"oid": "newcomer"}))
 }
 
+func TestSCIMEndsALeaversAccountThatAnotherSourceManages(t *testing.T) {
+	t.Parallel()
+	s, p := startSCIMWithProvider(t)
+	page, _ := p.followButton(p.Open(t, authorizePath()), map[string]any{"sub": "sann"})
+	earlier := s.admin.As("Bearer " + p.redeem(200, p.obtainCode(page))["access_token"].(string))
+	newSCIMClient(s.admin, "old", `"identity_provider":"corp"`).addUser("ann", `"externalId":"sann"`)
+	path := "/Users/" + s.addUser("ann2", `"externalId":"sann"`)
+	earlier.Expect(200, "GET", "/oauth2/userinfo", nil)
+	s.change(200, path, scimDeactivate)
+	earlier.Expect(401, "GET", "/oauth2/userinfo", nil)
+}
+
 func TestSCIMRefusesAMemberWithoutAValue(t *testing.T) {
 	t.Parallel()
 	s := startSCIM(t)
