@@ -187,7 +187,7 @@ func (l *Broker) LinkedAccounts(v *state.View, user *state.User) ([]*state.Crede
 }
 
 // UnlinkAccount removes one of the user's linked external accounts, which ends her logins. It returns her generation after
-// that, or 0 if she has no such account or has been changed meanwhile.
+// that, or 0 if she has no such account.
 func (l *Broker) UnlinkAccount(ctx context.Context, v *state.View, user *state.User, id string) (generation uint64, err error) {
 	if identity.NeedsExternalLogin(v, user) {
 		return 0, errMaster
@@ -198,10 +198,13 @@ func (l *Broker) UnlinkAccount(ctx context.Context, v *state.View, user *state.U
 	}
 	unlink := &command.DeleteCredential{Tenant: user.GetTenant(), User: user.GetId(), Id: id, UserGeneration: user.GetGeneration()}
 	result, err := l.cfg.Propose(ctx, unlink)
-	if err == nil && result.Reject != command.NotFound && result.Reject != command.Stale {
-		err = result.Err()
+	switch {
+	case err != nil, result.Reject == command.NotFound:
+		return 0, err
+	case result.Reject == command.Stale:
+		return 0, oauth.InvalidGrant.With("your account was changed just now, so the link is still there; remove it again").ShownAs("refusal.user_changed")
 	}
-	return result.Generation, err
+	return result.Generation, result.Err()
 }
 
 // claimAliases maps standard claims to their common SAML attribute names (eduPerson, X.500, WS-Federation),
