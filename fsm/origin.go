@@ -8,6 +8,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/outside"
 )
 
 // This file ends the parts of an origin (state.Origin): sessions, consents, providers and other issuers. Each
@@ -230,42 +231,60 @@ func (s step) revokeGainedIssuers(old, next *state.KeyManager) (err error) {
 // revokeRuledIssuers revokes the tokens that were exchanged from trusted issuers, if the key manager next has a new rule by
 // which their JWTs may now be its own. Its revocations would miss them. old may be nil.
 func (s step) revokeRuledIssuers(old, next *state.KeyManager) {
-	isNewRule := func(h *state.TokenHandling) bool {
-		isSame := func(was *state.TokenHandling) bool {
-			return was.GetKind() == h.GetKind() && was.GetValue() == h.GetValue()
-		}
-		return h.GetKind() == "jwt" && (old.GetGlobal() != next.GetGlobal() || !slices.ContainsFunc(old.GetTokenHandling(), isSame))
-	}
-	if !slices.ContainsFunc(next.GetTokenHandling(), isNewRule) {
-		return
-	}
 	for _, t := range s.Tenants() {
-		if !next.GetGlobal() && t.GetId() != next.GetTenant() {
-			continue
-		}
-		for _, i := range s.TrustedIssuers(t.GetId()) {
-			if _, hasManager := s.KeyManagerOf(t.GetId(), i.GetIssuer()); !hasManager {
+		if hasOtherJWTRule(asSeenBy(t, next), asSeenBy(t, old)) {
+			for _, i := range s.trustedIssuersWithoutManager(t.GetId()) {
 				s.revokeTrustedIssuer(i)
 			}
 		}
 	}
 }
 
-// stopLeftIssuers keeps the JWTs so far from being exchanged where their issuer ceases to belong to the key manager old, which may
-// be nil. A trusted issuer could otherwise bring back those that were revoked there. next is nil for a deletion.
+// asSeenBy returns m if it counts in the tenant, and otherwise nil.
+func asSeenBy(t *state.Tenant, m *state.KeyManager) *state.KeyManager {
+	if m.GetGlobal() || m.GetTenant() == t.GetId() {
+		return m
+	}
+	return nil
+}
+
+// hasOtherJWTRule reports whether m takes JWTs of unknown issuers by a rule that than lacks. Each may be nil.
+func hasOtherJWTRule(m, than *state.KeyManager) bool {
+	return slices.ContainsFunc(m.GetTokenHandling(), func(h *state.TokenHandling) bool {
+		isSame := func(o *state.TokenHandling) bool { return o.GetKind() == h.GetKind() && o.GetValue() == h.GetValue() }
+		return h.GetKind() == "jwt" && !slices.ContainsFunc(than.GetTokenHandling(), isSame)
+	})
+}
+
+func (s step) trustedIssuersWithoutManager(tenant string) []*state.TrustedIssuer {
+	return slices.DeleteFunc(s.TrustedIssuers(tenant), func(i *state.TrustedIssuer) bool {
+		_, hasManager := s.KeyManagerOf(tenant, i.GetIssuer())
+		return hasManager
+	})
+}
+
+// stopLeftIssuers refuses the JWTs so far wherever they cease to belong to the key manager old, unless it has no revocations there.
+// A trusted issuer could otherwise bring back the revoked ones. old is nil for a creation, and next for a deletion.
 func (s step) stopLeftIssuers(old, next *state.KeyManager) {
-	for _, issuer := range old.AllIssuers() {
-		isKept := slices.Contains(next.AllIssuers(), issuer)
-		for _, t := range s.Tenants() {
-			isOwner := t.GetId() == old.GetTenant()
-			hadIt := isOwner || old.GetGlobal() && s.HasTrustedIssuer(t.GetId(), issuer)
-			hasIt := isKept && (isOwner || next.GetGlobal())
-			if hadIt && !hasIt {
-				s.recordRevocation(&state.Event{
-					Tenant: t.GetId(), Kind: state.LinkKind, Target: state.StopIssuerLink(issuer),
-					IssuedBefore: max(s.now/1000, 1), ExpiresAt: state.RevocationExpiry(s.now/1000, state.MaxAssertionLifetime),
-				})
+	for _, t := range s.Tenants() {
+		was, is := asSeenBy(t, old), asSeenBy(t, next)
+		left := without(was.AllIssuers(), is.AllIssuers())
+		if hasOtherJWTRule(was, is) {
+			for _, i := range s.trustedIssuersWithoutManager(t.GetId()) {
+				left = append(left, i.GetIssuer())
 			}
+		}
+		if len(left) == 0 {
+			continue
+		}
+		if !slices.ContainsFunc(outside.Scopes(old.GetTenant(), old.GetGlobal(), t.GetId(), old.RevocationIssuers()), s.HasRevocationsIn) {
+			continue
+		}
+		for _, issuer := range left {
+			s.recordRevocation(&state.Event{
+				Tenant: t.GetId(), Kind: state.LinkKind, Target: state.StopIssuerLink(issuer),
+				IssuedBefore: max(s.now/1000, 1), ExpiresAt: state.RevocationExpiry(s.now/1000, state.MaxAssertionLifetime),
+			})
 		}
 	}
 }

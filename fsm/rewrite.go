@@ -245,6 +245,11 @@ func (r *rewrite) finishTenant(tenant string) error {
 	if err := r.keepEndingsOf(tenant); err != nil {
 		return err
 	}
+	for _, m := range r.running.KeyManagers(tenant) {
+		if m.GetTenant() == tenant {
+			r.stopLeftIssuers(m, r.ownKeyManager(tenant, m.GetName()))
+		}
+	}
 	window := &state.Event{
 		Tenant: tenant, Kind: "keymanager", Target: state.ResidentKeyManager, ExpiresAt: end,
 		// Also revoke tokens from the second of the backup, because iat has no milliseconds.

@@ -134,7 +134,7 @@ func (a *assertions) read(ctx context.Context, in *Input, text string, use jwtUs
 }
 
 // askKeyManager introspects the JWT in text if its issuer is a key manager that does not go by signatures alone. Such a server
-// answers only for access tokens, so a trusted issuer's JWTs that no gateway takes for one pass without that.
+// answers only for access tokens, so a trusted issuer's JWTs that declare another type pass without that.
 func (a *assertions) askKeyManager(ctx context.Context, v *state.View, tenant, text string, x *assertion, code oauth.Code) (err error) {
 	issuer := x.issuer.GetIssuer()
 	m, _ := v.KeyManagerOf(tenant, issuer)
@@ -155,9 +155,9 @@ func (a *assertions) askKeyManager(ctx context.Context, v *state.View, tenant, t
 	return nil
 }
 
-// mayBeAccessToken reports whether a gateway would take the JWT for an access token, if its issuer is a key manager.
+// mayBeAccessToken reports whether a gateway might take the JWT for an access token, if its issuer is a key manager.
 func (x *assertion) mayBeAccessToken() bool {
-	kind := x.claims.Kind()
+	kind := x.claims.StatedKind()
 	return kind == verify.AccessToken || kind == verify.Unknown
 }
 

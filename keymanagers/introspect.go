@@ -13,6 +13,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/anybase64"
+	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
@@ -99,6 +100,9 @@ func (r *Registry) IntrospectToken(
 		isGuessed := info.Claims["client_id"] == nil && slices.Contains(claims.Audience, claims.ClientID)
 		if claims.ClientID == "" || isGuessed { // or else a sandbox key would count as production
 			claims.ClientID = cmp.Or(jwt.Claims.ClientID, claims.ClientID)
+		}
+		if claims.ClientID == "" { // even if the JWT looks like an ID token, whose audience would be its client
+			claims.AddName(verify.KindKeyManager, outside.NoClient)
 		}
 	}
 	if !showsAccess {

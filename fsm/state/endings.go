@@ -41,6 +41,15 @@ func (v *View) RevocationsIn(scope outside.Scope) (all []*Event, err error) {
 	return all, err
 }
 
+// HasRevocationsIn reports whether a scope has a stored revocation.
+func (v *View) HasRevocationsIn(scope outside.Scope) (found bool) {
+	v.largeTables.scanPrefix(storage.Key(tableRevocations, scope.Tenant, scope.Issuer), func(string) bool {
+		found = true
+		return false
+	})
+	return found
+}
+
 // Principal says whose tokens a tenant ends at other key managers: those of an application's Keys, those that Kind
 // and Target select at one Manager, or with the kind "keymanager" and no Manager, all that the tenant accepts.
 type Principal struct {

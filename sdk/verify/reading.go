@@ -69,14 +69,11 @@ func (r *ClaimMapping) Apply(c *Claims) (subject string, err error) {
 		c.ClientID = c.Audience[0]
 		c.AddName(KindKeyManager, guessedClient)
 	}
-	r.addNames(c, all)
-	if err != nil {
-		return "", err
+	if err == nil && r.Scope != "" && r.Scope != "scope" {
+		c.Scope, err = scopesOf(oauth.FindClaim(all, r.Scope))
 	}
-	if r.Scope != "" && r.Scope != "scope" {
-		if c.Scope, err = scopesOf(oauth.FindClaim(all, r.Scope)); err != nil {
-			return "", err
-		}
+	if r.addNames(c, all); err != nil {
+		return "", err
 	}
 	// An ID token may list roles too. They must not make it look like an access token.
 	if (r.Further.NeedsClient || len(r.Further.Scope) > 0) && c.Kind() != IDToken {
@@ -166,12 +163,16 @@ func (r *ClaimMapping) addNames(c *Claims, all map[string]json.RawMessage) {
 	if c.ClientID != "" && c.StatedClient() == "" { // the audience may be an API, and then a client's own token names it in sub
 		add(KindClient, "sub")
 	}
-	if c.ClientID == "" && len(c.Audience) > 0 && c.Kind() == IDToken { // OpenID Connect Core §2
+	isNamedByAudience := c.ClientID == "" && len(c.Audience) > 0 && c.Kind() == IDToken // OpenID Connect Core §2
+	if isNamedByAudience {
 		for _, client := range c.Audience {
 			c.AddName(KindClient, client)
 		}
 	}
 	c.addClasses()
+	if isNamedByAudience && c.Scope != "" { // it passes for an access token, so its audience may be an API
+		c.AddName(KindKeyManager, outside.NoClient)
+	}
 }
 
 // addClasses adds the targets that stand for what the token does not name. It replaces earlier ones.

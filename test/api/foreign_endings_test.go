@@ -313,8 +313,9 @@ func TestATrustedIssuersAccessTokenIsIntrospectedAtItsKeyManager(t *testing.T) {
 	exchange := func(status int, jwt string) {
 		gate.Await(status, "POST", "/oauth2/token", agentExchangeForm(jwt, "subject_token_type", agentJWT))
 	}
-	for _, scope := range []any{"read", nil} {
-		jwt := f.jwt(object{"aud": "sts", "scp": scope})
+	for _, claims := range []object{{"scp": "read"}, {"scp": nil}, {"scp": nil, "azp": nil, "email": "ann@example.com"}} {
+		claims["aud"] = "sts"
+		jwt := f.jwt(claims)
 		exchange(400, jwt)
 		f.answers.Store(jwt, object{"active": true, "scope": "read"})
 		exchange(200, jwt)
@@ -332,9 +333,45 @@ func TestATrustedIssuerGivesNoMoreForAKeyManagersToken(t *testing.T) {
 	form := newForm("grant_type", grant, "assertion", jwt, "scope", "read")
 	assert.Equal(t, "read", gate.Await(200, "POST", "/oauth2/token", form).Field("scope"))
 	gate.Expect(400, "POST", "/oauth2/token", newForm("grant_type", grant, "assertion", jwt, "scope", "write"))
-	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "ann"})
-	f.Expect(204, "DELETE", "/admin/v1/key-managers/world", nil)
-	gate.Expect(400, "POST", "/oauth2/token", form)
+}
+
+func TestATrustedIssuerBringsNoRevokedJWTBack(t *testing.T) {
+	t.Parallel()
+	const other = "https://other.example"
+	deleteWorld := func(f *endingFixture, _ string) { f.Expect(204, "DELETE", "/admin/v1/key-managers/world", nil) }
+	for name, c := range map[string]struct {
+		takeOver string // by which world gets the JWTs of other
+		remove   func(f *endingFixture, backup string)
+	}{
+		"issuer, deleted": {`{"further_issuers":["` + other + `"]}`, deleteWorld},
+		"rule, deleted":   {`{"token_handling":[{"kind":"jwt","value":"{\"realm\":\"world\"}"}]}`, deleteWorld},
+		"restored": {`{"further_issuers":["` + other + `"]}`, func(f *endingFixture, backup string) {
+			f.restoreBackup(backup, "?exact=true")
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newEndingFixture(t, nil)
+			f.trustWorld(other)
+			gate, backup := f.addExchanger(), f.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
+			jwt := f.jwt(object{"iss": other, "aud": "sts", "sub": "ann", "realm": "world"})
+			form := agentExchangeForm(jwt, "subject_token_type", agentJWT)
+			gate.Await(200, "POST", "/oauth2/token", form)
+			f.patch("key-managers/world", 200, c.takeOver)
+			revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "ann"})
+			c.remove(f, backup)
+			assert.Contains(t, gate.Await(400, "POST", "/oauth2/token", form).Body, "was stopped")
+		})
+	}
+}
+
+func TestATokenWithScopesDoesNotNameItsClientByAnAPI(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"scopes_claim": "permissions"})
+	jwt := f.jwt(object{"scp": nil, "azp": nil, "permissions": []string{"read"}, "email": "ann@example.com", "aud": "https://api.example"})
+	f.expect("", jwt, "before the revocation")
+	revokeAndWait(&f.Client, object{"key_manager": "world", "client_id": "shop"})
+	f.expect(gateway.Revoked, jwt, "it may be that client's")
 }
 
 // trustWorld adds a trusted issuer with world's keys, whose tokens for the audience sts can be exchanged.
