@@ -41,7 +41,7 @@ func (s step) noteDeletion(tenant, kind, id string, d *state.Deletion) {
 	d.Blocks = limitBlocks(append(d.Blocks, earlier.GetBlocks()...))
 	d.Parts = d.Parts[:min(len(d.Parts), maxParts)]
 	slices.Sort(d.Parts)
-	d.Head, d.ExpiresAt = s.Head(), s.now/1000+state.DeletionRetention
+	d.Head, d.Epoch, d.ExpiresAt = s.Head(), s.Epoch(), s.now/1000+state.DeletionRetention
 	s.PutDeletion(tenant, kind, id, d)
 }
 

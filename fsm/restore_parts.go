@@ -225,6 +225,8 @@ func (p *recordPlan) addAPIKeys(d *state.Deletion, a *state.Application) {
 		case !p.hadAtDeletion(d, k):
 		case d == nil || !isKnown:
 			p.leaveOut(k, "an API key comes back only within a week of the deletion")
+		case d.GetEpoch() != p.running.Epoch(): // the records that tell what has ended it may have been set back
+			p.leaveOut(k, "a whole backup was restored after the deletion")
 		case lastEnding > d.GetHead() || k.GetCreatedAt() <= tenant.GetSessionsAfter():
 			p.leaveOut(k, "it was revoked, or its owner's access was ended or changed")
 		default:

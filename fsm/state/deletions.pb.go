@@ -30,6 +30,7 @@ type Deletion struct {
 	Parts         []uint64               `protobuf:"fixed64,1,rep,packed,name=parts,proto3" json:"parts,omitempty"`                  // sorted hashes of its fields and of what belonged to it
 	Blocks        []*Subscription        `protobuf:"bytes,2,rep,name=blocks,proto3" json:"blocks,omitempty"`                         // which may be newer than any backup
 	Head          uint64                 `protobuf:"varint,3,opt,name=head,proto3" json:"head,omitempty"`                            // of the event log after the deletion
+	Epoch         uint64                 `protobuf:"varint,6,opt,name=epoch,proto3" json:"epoch,omitempty"`                          // in which it was deleted
 	ExpiresAt     int64                  `protobuf:"varint,4,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds
 	Api           *API                   `protobuf:"bytes,5,opt,name=api,proto3" json:"api,omitempty"`                               // only its owner, name, context, audiences and scopes, which other API developers leave alone
 	unknownFields protoimpl.UnknownFields
@@ -87,6 +88,13 @@ func (x *Deletion) GetHead() uint64 {
 	return 0
 }
 
+func (x *Deletion) GetEpoch() uint64 {
+	if x != nil {
+		return x.Epoch
+	}
+	return 0
+}
+
 func (x *Deletion) GetExpiresAt() int64 {
 	if x != nil {
 		return x.ExpiresAt
@@ -105,11 +113,12 @@ var File_fsm_state_deletions_proto protoreflect.FileDescriptor
 
 const file_fsm_state_deletions_proto_rawDesc = "" +
 	"\n" +
-	"\x19fsm/state/deletions.proto\x12\x10keyraft.state.v1\x1a\x14fsm/state/apis.proto\"\xb4\x01\n" +
+	"\x19fsm/state/deletions.proto\x12\x10keyraft.state.v1\x1a\x14fsm/state/apis.proto\"\xca\x01\n" +
 	"\bDeletion\x12\x14\n" +
 	"\x05parts\x18\x01 \x03(\x06R\x05parts\x126\n" +
 	"\x06blocks\x18\x02 \x03(\v2\x1e.keyraft.state.v1.SubscriptionR\x06blocks\x12\x12\n" +
-	"\x04head\x18\x03 \x01(\x04R\x04head\x12\x1d\n" +
+	"\x04head\x18\x03 \x01(\x04R\x04head\x12\x14\n" +
+	"\x05epoch\x18\x06 \x01(\x04R\x05epoch\x12\x1d\n" +
 	"\n" +
 	"expires_at\x18\x04 \x01(\x03R\texpiresAt\x12'\n" +
 	"\x03api\x18\x05 \x01(\v2\x15.keyraft.state.v1.APIR\x03apiB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"

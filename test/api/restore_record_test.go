@@ -234,6 +234,19 @@ func TestRevokingADeletedApplicationKeepsItsAPIKeysOut(t *testing.T) {
 	assert.Equal(t, []string{"api key: deleted", "application: disabled"}, changes)
 }
 
+func TestAWholeRestoreKeepsADeletedApplicationsAPIKeysOut(t *testing.T) {
+	t.Parallel()
+	b := newAPIKeyFixture(t)
+	b.newKey(&b.Client, b.app, object{"api": "orders"})
+	before := b.takeBackup()
+	b.Await(204, "DELETE", b.app, nil)
+	after := b.takeBackup()
+	b.Await(200, "POST", "/admin/v1/revocations", object{"all": true})
+	b.restoreBackup(after, "?exact=true")
+	changes, _ := b.restoreRecord(before, "application", strings.TrimPrefix(b.app, apps+"/"))
+	assert.Equal(t, []string{"api key: deleted", "application: disabled"}, changes)
+}
+
 func TestDisablingItsOwnersProviderKeepsADeletedApplicationsAPIKeysOut(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, nil)
