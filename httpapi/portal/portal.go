@@ -17,6 +17,7 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/clients"
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi"
@@ -31,6 +32,7 @@ const Path = "/portal"
 // Deps holds the services and files that the portal uses. All fields but SignedIn are required.
 type Deps struct {
 	View     state.ViewFunc
+	Propose  command.Propose
 	Pipeline *grants.Pipeline
 	Clients  *clients.Registry
 	Keys     *tokens.SigningKeys
@@ -58,7 +60,7 @@ type Portal struct {
 
 // New validates d, loads the built assets and returns the Portal.
 func New(d Deps) (*Portal, error) {
-	if validation.AnyNil(d.View, d.Pipeline, d.Clients, d.Keys, d.Sealer, d.Revoker, d.Now, d.Operator, d.Origins, d.Files, d.OpenAPI) {
+	if validation.AnyNil(d.View, d.Propose, d.Pipeline, d.Clients, d.Keys, d.Sealer, d.Revoker, d.Now, d.Operator, d.Origins, d.Files, d.OpenAPI) {
 		return nil, errors.New("portal: every field of Deps is required")
 	}
 	files, err := loadFiles(d.Files)

@@ -2,6 +2,7 @@ package portal
 
 import (
 	"cmp"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi"
@@ -32,6 +34,9 @@ const (
 	maxSessionParts = 4
 )
 
+// endedSessionKind labels the IDs of operators' ended sessions among the used one-time values.
+const endedSessionKind = "portal session"
+
 // Header marks requests from the portal. Other sites cannot send it, because the server never allows a
 // cross-origin request with cookies.
 const Header = httpapi.PortalHeader
@@ -42,7 +47,7 @@ type session struct {
 	Refresh  string `json:"r,omitempty"`
 	Ends     int64  `json:"e,omitempty"` // expiry of the access token in Unix seconds
 	Scope    string `json:"s,omitempty"`
-	Operator bool   `json:"o,omitempty"` // signed in with an admin token
+	Operator string `json:"o,omitempty"` // a random ID, if she has signed in with an admin token
 	Since    int64  `json:"b"`           // sign-in time in Unix seconds
 	Until    int64  `json:"u"`           // session expiry in Unix seconds, extended by use
 }
@@ -101,6 +106,11 @@ func (p *Portal) sessionOf(c *fasthttp.RequestCtx, v *state.View) (*session, err
 	s := &session{}
 	if json.Unmarshal(plain, s) != nil || p.Now().Unix() >= s.Until {
 		return nil, nil //nolint:nilerr // a malformed cookie means no session
+	}
+	if s.Operator != "" {
+		if hasEnded, err := v.IsConsumed(tenant, endedSessionKind, s.Operator); hasEnded || err != nil {
+			return nil, err
+		}
 	}
 	return s, nil
 }
@@ -171,8 +181,8 @@ func (p *Portal) writeSession(c *fasthttp.RequestCtx, v *state.View, s *session)
 }
 
 func (p *Portal) describeSession(c *fasthttp.RequestCtx, v *state.View, s *session) (sessionInfo, error) {
-	w := sessionInfo{SignedIn: true, Tenant: httpapi.TenantID(c), Scopes: strings.Fields(s.Scope), Operator: s.Operator}
-	if s.Operator {
+	w := sessionInfo{SignedIn: true, Tenant: httpapi.TenantID(c), Scopes: strings.Fields(s.Scope), Operator: s.Operator != ""}
+	if w.Operator {
 		token, err := p.Operator(v, s.Access)
 		if err != nil {
 			return sessionInfo{}, err
@@ -213,7 +223,7 @@ func (p *Portal) renewSession(c *fasthttp.RequestCtx, v *state.View) error {
 	if err != nil {
 		return err
 	}
-	if s != nil && s.Operator {
+	if s != nil && s.Operator != "" {
 		return p.writeSession(c, v, s)
 	}
 	if s != nil && s.Refresh != "" {
@@ -257,7 +267,7 @@ func (p *Portal) signInWithToken(c *fasthttp.RequestCtx, v *state.View) error {
 	if err != nil {
 		return err
 	}
-	s := &session{Access: strings.TrimSpace(in.Token), Operator: true}
+	s := &session{Access: strings.TrimSpace(in.Token), Operator: rand.Text()}
 	if err := p.saveSession(c, v, tenant, issuer, s); err != nil {
 		return err
 	}
@@ -286,7 +296,14 @@ func (p *Portal) endSession(c *fasthttp.RequestCtx, v *state.View) error {
 	answer := struct {
 		Logout string `json:"logout,omitempty"`
 	}{}
-	if s != nil && !s.Operator {
+	switch {
+	case s == nil:
+	case s.Operator != "": // her admin token stays valid, so a copy of the cookie would too
+		end := &command.Consume{Tenant: tenant, ValueKind: endedSessionKind, Id: s.Operator, ExpiresAt: s.Since + sessionLifetime}
+		if _, err := p.Propose(httpapi.Context(c), end); err != nil { // a rejection means that it has ended already
+			return err
+		}
+	default:
 		if answer.Logout, err = p.logoutURL(v, tenant, issuer, s); err != nil {
 			return err
 		}

@@ -3,6 +3,7 @@ package api
 import (
 	"encoding/base64"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/url"
 	"regexp"
@@ -366,4 +367,17 @@ func TestOnlyDefaultTenantAdministratorsBecomeOperators(t *testing.T) {
 	watch(401)
 	s.Await(200, "PATCH", "/admin/v1/users/"+s.userID("alice"), `{"roles":["admin"],"enabled":false}`)
 	watch(401) // nobody signs in as her, so nobody watches
+}
+
+func TestSigningOutEndsACopyOfAnOperatorsCookie(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	own, thief := s.newBrowser(), s.newBrowser()
+	sendAsPortal(t, own, "POST", "/portal/session/token", `{"token":"`+s.node.AdminToken()+`"}`)
+	maps.Copy(thief.Cookies, own.Cookies)
+	status, _ := sendAsPortal(t, thief, "GET", "/admin/v1/users", "")
+	assert.Equal(t, 200, status)
+	sendAsPortal(t, own, "POST", "/portal/session/end", "")
+	status, _ = sendAsPortal(t, thief, "GET", "/admin/v1/users", "")
+	assert.Equal(t, 401, status)
 }
