@@ -179,9 +179,6 @@ func (r *Registry) putWithSecrets(
 	if err != nil {
 		return nil, err
 	}
-	if change.Keep != nil && *change.Keep <= 0 { // the secret has leaked, and this token came with it and can get a new one
-		c.RegistrationToken = nil
-	}
 	return r.put(ctx, c, expect, secret)
 }
 
@@ -254,6 +251,7 @@ func (r *Registry) DropSecret(ctx context.Context, v *state.View, tenant, id, se
 	case len(c.GetSecrets()) == 0:
 		return fmt.Errorf("this is the last secret of the client; create another one first: %w", command.Conflict)
 	}
+	c.RegistrationToken = nil // as for SecretChange.Keep
 	_, err = r.put(ctx, c, expect, "")
 	return err
 }
