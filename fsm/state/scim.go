@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"google.golang.org/protobuf/proto"
 
@@ -121,9 +122,9 @@ func (v *View) ScimLeaver(tenant, source, hash string) (*ScimLeaver, error) {
 	return nilIfNotFound(rowAt(v, &ScimLeaver{}, tableScimLeavers, tenant, source, hash))
 }
 
-// IsHeld reports whether somebody other than her source has disabled a user, who may be nil.
+// IsHeld reports whether somebody other than a SCIM source has disabled a user, who may be nil.
 func (u *User) IsHeld() bool {
-	return slices.ContainsFunc(u.GetDisabledBy(), func(author string) bool { return author != ByScim+u.GetId() })
+	return slices.ContainsFunc(u.GetDisabledBy(), func(author string) bool { return !strings.HasPrefix(author, ByScim) })
 }
 
 // UpdateScimLeaver marks all that a source's user is known as if she has left, and otherwise removes the marks. It does nothing

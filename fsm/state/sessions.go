@@ -1,6 +1,7 @@
 package state
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math"
@@ -237,4 +238,21 @@ func (v *View) SessionsAtProvider(tenant, provider, subject string) ([]string, e
 
 func (s *Session) keyAtProvider(l *SAMLLogin) []byte {
 	return storage.Key(tableSessionsAtProvider, s.GetTenant(), SourceLink(l.GetProvider(), NameSubject, l.GetSubject()), s.GetId())
+}
+
+// EachLinkedAccount calls fn for the credentials that link the tenant's users to a provider, and may do so for others. It reads
+// all credentials of the tenant.
+func (v *View) EachLinkedAccount(tenant, provider string, fn func(*Credential)) error {
+	id := []byte(provider)
+	return v.db.ScanPrefix(storage.Key(tableCredentials, tenant), func(_, value []byte) error {
+		if !bytes.Contains(value, id) { // much cheaper than decoding
+			return nil
+		}
+		c := &Credential{}
+		if err := proto.Unmarshal(value, c); err != nil {
+			return fmt.Errorf("credential: %w: the store is damaged", err)
+		}
+		fn(c)
+		return nil
+	})
 }

@@ -110,6 +110,18 @@ func (l *Broker) byEmail(v *state.View, a *ExternalLogin, person *identity.Exter
 type linkedAccount struct {
 	Provider string `json:"provider"`
 	Subject  string `json:"subject"`
+	// KnownAs is identity.ExternalUser.KnownAs at the time of linking.
+	KnownAs []string `json:"known_as"`
+}
+
+// EachLink calls fn with the subject of each account that is linked at the provider p, and with what its person is known as.
+func (l *Broker) EachLink(v *state.View, p *state.IdentityProvider, fn func(subject string, knownAs []string)) error {
+	return v.EachLinkedAccount(p.GetTenant(), p.GetId(), func(c *state.Credential) {
+		var link linkedAccount
+		if c.GetKind() == state.KindExternal && json.Unmarshal(c.GetPublic(), &link) == nil && link.Provider == p.GetId() {
+			fn(link.Subject, link.KnownAs)
+		}
+	})
 }
 
 // LinkedSubjects returns the subjects that the user has at external identity providers.
@@ -160,7 +172,7 @@ func (l *Broker) LinkAccount(ctx context.Context, v *state.View, user *state.Use
 
 func (l *Broker) storeLink(ctx context.Context, user *state.User, a *ExternalLogin) error {
 	p := a.Provider
-	account, err := json.Marshal(linkedAccount{Provider: p.GetId(), Subject: a.externalID})
+	account, err := json.Marshal(linkedAccount{Provider: p.GetId(), Subject: a.externalID, KnownAs: l.mapUser(a).KnownAs()})
 	if err != nil {
 		return err
 	}

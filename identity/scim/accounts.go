@@ -136,27 +136,32 @@ func (s userStore) findOtherAccounts(u *state.User) (accounts []*state.User, err
 	if p == nil {
 		return nil, nil
 	}
-	subjects := []string{u.GetScim().GetExternalId(), u.GetScim().GetUserName()}
+	candidates := map[string][]string{} // what each subject is known as
 	isHers := func(hash string) bool { return slices.Contains(u.GetScim().GetKnownAs(), hash) }
-	err = s.View.EachUserOfStore(u.GetTenant(), p.GetId(), func(account *state.User) error {
-		if account.IsDisabledBy(state.ByScim+u.GetId()) || slices.ContainsFunc(identity.AccountKnownAs(account), isHers) {
-			accounts = append(accounts, account)
+	errCreated := s.View.EachUserOfStore(u.GetTenant(), p.GetId(), func(account *state.User) error {
+		if knownAs := identity.AccountKnownAs(account); account.IsDisabledBy(state.ByScim+u.GetId()) || slices.ContainsFunc(knownAs, isHers) {
+			candidates[account.GetStoreUser()] = knownAs
 		}
 		return nil
 	})
-	if err != nil {
+	errLinked := s.cfg.Broker.EachLink(s.View, p, func(subject string, knownAs []string) {
+		if slices.ContainsFunc(knownAs, isHers) {
+			candidates[subject] = knownAs
+		}
+	})
+	if err := errors.Join(errCreated, errLinked); err != nil {
 		return nil, err
 	}
-	for _, account := range accounts {
-		left, err := identity.HasLeft(s.View, s.Source, identity.AccountKnownAs(account))
+	subjects := []string{u.GetScim().GetExternalId(), u.GetScim().GetUserName()}
+	for subject, knownAs := range candidates {
+		left, err := identity.HasLeft(s.View, s.Source, knownAs)
 		if err != nil {
 			return nil, err
 		}
 		if left || !u.GetDisabled() {
-			subjects = append(subjects, account.GetStoreUser())
+			subjects = append(subjects, subject)
 		}
 	}
-	accounts = nil
 	for _, subject := range slices.Compact(slices.Sorted(slices.Values(subjects))) {
 		found, err := s.cfg.Broker.AccountsOf(s.View, p, subject)
 		if err != nil {

@@ -562,6 +562,20 @@ func TestSCIMEndsALeaversAccountThatAnotherSourceManages(t *testing.T) {
 	earlier.Expect(401, "GET", "/oauth2/userinfo", nil)
 }
 
+func TestSCIMEndsALinkedAccountByWhatItsPersonIsKnownAs(t *testing.T) {
+	t.Parallel()
+	s, p := startSCIMWithProvider(t)
+	p.patch("identity-providers/corp", 200, `{"link_email":true}`)
+	local := p.create("users", object{"username": "ann@x.org", "email": "ann@x.org", "email_verified": true})
+	page, _ := p.followButton(p.Open(t, authorizePath()), map[string]any{"sub": "sann", "email": "ann@x.org", "email_verified": true})
+	got := p.redeem(200, p.obtainCode(page))
+	require.Equal(t, local["id"], subjectOf(t, got))
+	path := "/Users/" + s.addUser("ann", `"externalId":"17"`, `"emails":[{"value":"ann@x.org"}]`)
+	assert.False(t, s.admin.isRevoked(text(got, "access_token")))
+	s.change(200, path, scimDeactivate)
+	assert.True(t, s.admin.isRevoked(text(got, "access_token")))
+}
+
 func TestSCIMRefusesAMemberWithoutAValue(t *testing.T) {
 	t.Parallel()
 	s := startSCIM(t)
