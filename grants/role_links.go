@@ -104,6 +104,7 @@ func (x *tokenRequest) linkSubscriptions() (entries []string, err error) {
 		return nil, err
 	}
 	if d.apiKey != nil {
+		behind = append(behind, caller)
 		caller = &policy.Caller{Holders: []string{subscription.OfApplication("", d.apiKey.GetApplication())}}
 	}
 	if !caller.IsSandbox && slices.ContainsFunc(behind, func(c *policy.Caller) bool { return c.IsSandbox }) {
@@ -127,7 +128,7 @@ func (x *tokenRequest) linkSubscriptions() (entries []string, err error) {
 		})
 	}
 	if refusal, ok := errors.AsType[*policy.APIRefusal](err); ok {
-		return nil, oauth.InvalidTarget.Withf("the presented token comes from a client that is blocked at the API %.100s", refusal.API)
+		return nil, oauth.InvalidTarget.Withf("a client behind the new token is blocked at the API %.100s", refusal.API)
 	} else if err != nil {
 		return nil, err
 	}

@@ -87,6 +87,9 @@ func (t *Table) FindCaller(tenant string, m *Manager, token Token, isUser func()
 	if !m.Own {
 		return c
 	}
+	if token.APIKeyOf != "" {
+		token.Behind = append(slices.Clip(token.Behind), token.ClientID)
+	}
 	for _, client := range token.Behind {
 		name := subscription.OfRootClient(client)
 		c.behind += name + "\x00"

@@ -48,6 +48,7 @@ func TestSubscriptionsAreCheckedWithoutAllocating(t *testing.T) {
 		{closed, own, Token{ClientID: "alone"}, Allowed},
 		{closed, own, Token{ClientID: "next", RootClient: "live"}, Allowed},
 		{closed, own, Token{ClientID: "proxy", APIKeyOf: "shop"}, Allowed},
+		{closed, own, Token{ClientID: "banned", APIKeyOf: "shop"}, SubscriptionBlocked},
 		{closed, own, Token{ClientID: "early"}, NotSubscribed},
 		{closed, own, Token{ClientID: "shared"}, NotSubscribed},
 		{closed, own, Token{ClientID: "foreign"}, NotSubscribed},

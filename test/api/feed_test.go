@@ -118,6 +118,11 @@ func TestTokenForAnAPIKeyIsLimitedByItAndEndsWithIt(t *testing.T) {
 	for _, bad := range []string{"x", match.FormatAPIKey([32]byte{}), local.APIKey} {
 		service.expectRefusal("invalid_request", "/oauth2/token", form(bad))
 	}
+	blocked := newClient(stock)
+	earlier := blocked.Await(200, "POST", "/oauth2/token", form(key.APIKey)).Field("access_token")
+	b.create("subscriptions", object{"api": "stock", "client_id": jwtClaims(t, earlier)["client_id"], "state": "blocked"})
+	assert.True(t, b.isRevoked(earlier))
+	blocked.expectRefusal("invalid_target", "/oauth2/token", form(key.APIKey))
 	b.Await(200, "PATCH", "/admin/v1/apis/stock", object{"api_keys": false})
 	service.expectRefusal("invalid_request", "/oauth2/token", form(key.APIKey))
 	b.Await(200, "PATCH", "/admin/v1/apis/stock", object{"api_keys": true})
