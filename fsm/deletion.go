@@ -3,6 +3,7 @@ package fsm
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -33,16 +34,50 @@ const (
 	maxBlockBytes = 512 << 10
 )
 
-// noteDeletion stores what a record had when it was deleted. It keeps the blocks of an earlier record with that ID, which
-// may be the one that comes back.
+// noteDeletion stores what a record had when it was deleted.
 func (s step) noteDeletion(tenant, kind, id string, d *state.Deletion) {
+	d.Head, d.Epoch = s.Head(), s.Epoch()
+	s.storeDeletion(tenant, kind, id, d)
+}
+
+// storeDeletion keeps the blocks and the head of an earlier record with that ID, which may be the one that comes back.
+func (s step) storeDeletion(tenant, kind, id string, d *state.Deletion) {
 	earlier, err := s.Deletion(tenant, kind, id)
 	s.Fail(err)
 	d.Blocks = limitBlocks(append(d.Blocks, earlier.GetBlocks()...))
 	d.Parts = d.Parts[:min(len(d.Parts), maxParts)]
 	slices.Sort(d.Parts)
-	d.Head, d.Epoch, d.ExpiresAt = s.Head(), s.Epoch(), s.now/1000+state.DeletionRetention
+	d.Head, d.ExpiresAt = max(d.GetHead(), earlier.GetHead()), s.now/1000+state.DeletionRetention
 	s.PutDeletion(tenant, kind, id, d)
+}
+
+// noteRemovals is noteDeletion for the records that are newer than the backup of a whole restore, since each could come back
+// from another backup. It sets no head, because an undo returns their API keys.
+func (r *rewrite) noteRemovals() error {
+	running := step{Batch: state.NewBatch(r.running)}
+	defer running.Close()
+	note := func(tenant, kind, id string, d *state.Deletion) error {
+		if d.Epoch = running.Epoch(); r.continues(tenant) {
+			r.storeDeletion(tenant, kind, id, d)
+		}
+		return nil
+	}
+	return errors.Join(
+		eachRemoved(r, func(u *state.User) error { return note(u.GetTenant(), deletedUser, u.GetId(), running.describeUser(u)) }),
+		eachRemoved(r, func(c *state.Client) error {
+			return note(c.GetTenant(), deletedClient, c.GetId(), running.describeDeletedClient(c))
+		}),
+		eachRemoved(r, func(a *state.API) error { return note(a.GetTenant(), deletedAPI, a.GetName(), running.describeAPI(a)) }),
+		eachRemoved(r, func(s *state.Scope) error {
+			return note(s.GetTenant(), deletedScope, s.GetName(), describeWith(s, nil))
+		}),
+		eachRemoved(r, func(g *state.Group) error {
+			return note(g.GetTenant(), deletedGroup, g.GetName(), describeWith(g, nil))
+		}),
+		eachRemoved(r, func(a *state.Application) error {
+			keys, err := running.ApplicationKeys(a.GetTenant(), a.GetId())
+			return errors.Join(err, note(a.GetTenant(), deletedApplication, a.GetId(), running.describeApplication(a, keys)))
+		}))
 }
 
 func (s step) describeUser(u *state.User) *state.Deletion {

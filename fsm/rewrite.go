@@ -163,6 +163,9 @@ func (r *rewrite) run() error {
 				return fmt.Errorf("merge the table %q: %w", m.table.Name, err)
 			}
 		}
+		if err := r.noteRemovals(); err != nil {
+			return err
+		}
 	}
 	for _, t := range r.Tenants() {
 		if err := r.finishTenant(t.GetId()); err != nil {

@@ -291,6 +291,20 @@ func TestAClientComesBackWithoutTheScopesThatItHadLost(t *testing.T) {
 	assert.Contains(t, client.Expect(400, "POST", "/oauth2/token", "grant_type=client_credentials&scope=pay").Body, "invalid_scope")
 }
 
+func TestARecordThatAWholeRestoreRemovedComesBackWithoutWhatItHadLost(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("scopes", object{"name": "pay"})
+	without := s.takeBackup()
+	client := s.createMachine("till", object{"scope": "pay read"})
+	with := s.takeBackup()
+	s.patch("clients/till", 200, `{"scope":"read"}`)
+	s.restoreBackup(without, "")
+	s.restoreRecord(with, "client", "till")
+	s.patch("clients/till", 200, `{"enabled":true}`)
+	assert.Equal(t, "read", client.Expect(200, "POST", "/oauth2/token", "grant_type=client_credentials").Field("scope"))
+}
+
 func TestAClientComesBackWithoutTheGrantTypesThatItHadLost(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
