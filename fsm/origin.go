@@ -266,6 +266,18 @@ func (s step) trustedIssuersWithoutManager(tenant string) []*state.TrustedIssuer
 // stopLeftIssuers refuses the JWTs so far wherever they cease to belong to the key manager old, unless it has no revocations there.
 // A trusted issuer could otherwise bring back the revoked ones. old is nil for a creation, and next for a deletion.
 func (s step) stopLeftIssuers(old, next *state.KeyManager) {
+	stop := func(tenant, link string) {
+		s.recordRevocation(&state.Event{
+			Tenant: tenant, Kind: state.LinkKind, Target: link,
+			IssuedBefore: max(s.now/1000, 1), ExpiresAt: state.RevocationExpiry(s.now/1000, state.MaxAssertionLifetime),
+		})
+	}
+	for _, issuer := range old.AllIssuers() {
+		staysGlobal := next.GetGlobal() && slices.Contains(next.AllIssuers(), issuer)
+		if old.GetGlobal() && !staysGlobal && s.HasRevocationsIn(outside.Main(old.GetTenant(), true, issuer)) {
+			stop(state.GlobalTenant, state.StopGlobalIssuerLink(issuer))
+		}
+	}
 	for _, t := range s.Tenants() {
 		was, is := asSeenBy(t, old), asSeenBy(t, next)
 		left := without(was.AllIssuers(), is.AllIssuers())
@@ -281,10 +293,7 @@ func (s step) stopLeftIssuers(old, next *state.KeyManager) {
 			continue
 		}
 		for _, issuer := range left {
-			s.recordRevocation(&state.Event{
-				Tenant: t.GetId(), Kind: state.LinkKind, Target: state.StopIssuerLink(issuer),
-				IssuedBefore: max(s.now/1000, 1), ExpiresAt: state.RevocationExpiry(s.now/1000, state.MaxAssertionLifetime),
-			})
+			stop(t.GetId(), state.StopIssuerLink(issuer))
 		}
 	}
 }

@@ -184,7 +184,8 @@ func isStopped(in *Input, x *assertion, issuer string) bool {
 		return revoked
 	}
 	_, hasManager := in.View.KeyManagerOf(in.Tenant.GetId(), issuer) // which has the issuer's revocations
-	hasLeft := !hasManager && isRevoked(state.StopIssuerLink(issuer))
+	_, hasLeftAll := in.View.IsRevoked(state.GlobalTenant, "", state.LinkKind, state.StopGlobalIssuerLink(issuer), 0, issuedAt)
+	hasLeft := !hasManager && (hasLeftAll || isRevoked(state.StopIssuerLink(issuer)))
 	isEarlier := hasLeft || isRevoked(state.StopLink(x.localSubject())) || isRevoked(state.StopAllLink)
 	return isEarlier || x.claims != nil && isRevoked(state.SourceLink(issuer, verify.KindToken, x.claims.TokenID()))
 }

@@ -141,6 +141,9 @@ func StopLink(subject string) string { return SourceLink("", "stop", subject) }
 // StopIssuerLink is StopLink for all JWTs with this iss.
 func StopIssuerLink(issuer string) string { return SourceLink(issuer, "stop", "") }
 
+// StopGlobalIssuerLink is a StopIssuerLink in GlobalTenant that counts in all tenants, also in later ones.
+func StopGlobalIssuerLink(issuer string) string { return SourceLink(issuer, "global stop", "") }
+
 // StopAllLink is the StopLink of everybody.
 const StopAllLink = "stop"
 
