@@ -60,7 +60,8 @@ type Portal struct {
 
 // New validates d, loads the built assets and returns the Portal.
 func New(d Deps) (*Portal, error) {
-	if validation.AnyNil(d.View, d.Propose, d.Pipeline, d.Clients, d.Keys, d.Sealer, d.Revoker, d.Now, d.Operator, d.Origins, d.Files, d.OpenAPI) {
+	if validation.AnyNil(d.View, d.Propose, d.Pipeline, d.Clients, d.Keys, d.Sealer, d.Revoker, d.Now, d.Operator, d.Origins, d.Files,
+		d.OpenAPI) {
 		return nil, errors.New("portal: every field of Deps is required")
 	}
 	files, err := loadFiles(d.Files)

@@ -34,7 +34,8 @@ const (
 	maxSessionParts = 4
 )
 
-// endedSessionKind labels the IDs of operators' ended sessions among the used one-time values.
+// endedSessionKind labels the IDs of operators' ended sessions among the used one-time values. They are stored in the
+// tenant that cannot be deleted, because her admin token outlives any other.
 const endedSessionKind = "portal session"
 
 // Header marks requests from the portal. Other sites cannot send it, because the server never allows a
@@ -108,7 +109,7 @@ func (p *Portal) sessionOf(c *fasthttp.RequestCtx, v *state.View) (*session, err
 		return nil, nil //nolint:nilerr // a malformed cookie means no session
 	}
 	if s.Operator != "" {
-		if hasEnded, err := v.IsConsumed(tenant, endedSessionKind, s.Operator); hasEnded || err != nil {
+		if hasEnded, err := v.IsConsumed(state.GlobalTenant, endedSessionKind, s.Operator); hasEnded || err != nil {
 			return nil, err
 		}
 	}
@@ -299,7 +300,7 @@ func (p *Portal) endSession(c *fasthttp.RequestCtx, v *state.View) error {
 	switch {
 	case s == nil:
 	case s.Operator != "": // her admin token stays valid, so a copy of the cookie would too
-		end := &command.Consume{Tenant: tenant, ValueKind: endedSessionKind, Id: s.Operator, ExpiresAt: s.Since + sessionLifetime}
+		end := &command.Consume{Tenant: state.GlobalTenant, ValueKind: endedSessionKind, Id: s.Operator, ExpiresAt: s.Since + sessionLifetime}
 		if _, err := p.Propose(httpapi.Context(c), end); err != nil { // a rejection means that it has ended already
 			return err
 		}
