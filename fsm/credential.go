@@ -34,7 +34,7 @@ func validCredential(m *state.Credential) bool {
 }
 
 // putCredential adds a credential to a user. A passkey ID may belong to only one user per tenant (WebAuthn L2
-// §7.1 step 22).
+// §7.1 step 22). A linked account that replaces itself only gets new details.
 func (s step) putCredential(c *command.PutCredential) (command.Result, error) {
 	next := c.GetCredential()
 	if !validCredential(next) || !fitsKey(c.GetReplaces()) {
@@ -69,6 +69,10 @@ func (s step) putCredential(c *command.PutCredential) (command.Result, error) {
 	var replaced *state.Credential
 	for _, m := range have {
 		switch {
+		case m.GetId() == next.GetId() && m.GetId() == c.GetReplaces() && m.GetKind() == state.KindExternal:
+			m.Public, m.Generation = next.GetPublic(), s.index
+			s.PutCredential(m)
+			return command.Result{Generation: s.index}, nil
 		case m.GetId() == next.GetId():
 			return reject(command.Exists)
 		case m.GetId() == c.GetReplaces():

@@ -35,13 +35,15 @@ func (l *Broker) ResolveUser(ctx context.Context, v *state.View, a *ExternalLogi
 
 func (l *Broker) resolveAccount(ctx context.Context, v *state.View, a *ExternalLogin, provision bool) (*state.User, error) {
 	p := a.Provider
-	if user, err := l.linkedUser(v, p, a.externalID); err != nil || user != nil && maySignInAt(v, user, p) {
-		return user, err
+	if user, err := l.linkedUser(v, p, a.externalID); err != nil {
+		return nil, err
+	} else if user != nil && maySignInAt(v, user, p) {
+		return user, l.updateLink(ctx, v, user, a)
 	}
 	person := l.mapUser(a)
 	if user, err := l.byEmail(v, a, person); err != nil || user != nil {
 		if err == nil {
-			err = l.storeLink(ctx, user, a)
+			err = l.storeLink(ctx, user, a, "")
 		}
 		return user, err
 	}
@@ -110,7 +112,7 @@ func (l *Broker) byEmail(v *state.View, a *ExternalLogin, person *identity.Exter
 type linkedAccount struct {
 	Provider string `json:"provider"`
 	Subject  string `json:"subject"`
-	// KnownAs is identity.ExternalUser.KnownAs at the time of linking.
+	// KnownAs is identity.ExternalUser.KnownAs at her latest login.
 	KnownAs []string `json:"known_as"`
 }
 
@@ -160,7 +162,7 @@ func (l *Broker) LinkAccount(ctx context.Context, v *state.View, user *state.Use
 		}
 		return oauth.AccessDenied.With("the provider did not ask you to sign in again, or did not confirm it; sign out there, and connect the account again").ShownAs("refusal.provider_old_login")
 	}
-	err := l.storeLink(ctx, user, a)
+	err := l.storeLink(ctx, user, a, "")
 	switch {
 	case errors.Is(err, command.Conflict):
 		return oauth.InvalidRequest.With("that account is connected to another account here; remove it there first").ShownAs("refusal.connected_elsewhere")
@@ -170,7 +172,22 @@ func (l *Broker) LinkAccount(ctx context.Context, v *state.View, user *state.Use
 	return err
 }
 
-func (l *Broker) storeLink(ctx context.Context, user *state.User, a *ExternalLogin) error {
+// updateLink records the name and the address that a login through a link has now, by which a SCIM source finds the link.
+func (l *Broker) updateLink(ctx context.Context, v *state.View, user *state.User, a *ExternalLogin) error {
+	c, err := v.Credential(user.GetTenant(), user.GetId(), state.LinkedAccountID(a.Provider.GetId(), a.externalID))
+	if errors.Is(err, state.ErrNotFound) {
+		return errLoginState
+	}
+	var link linkedAccount
+	isCurrent := json.Unmarshal(c.GetPublic(), &link) == nil && slices.Equal(link.KnownAs, l.mapUser(a).KnownAs())
+	if err != nil || isCurrent || user.GetDisabled() {
+		return err
+	}
+	return l.storeLink(ctx, user, a, c.GetId())
+}
+
+// storeLink links the account of a to the user. replaces is the link's ID if it must exist already, and otherwise "".
+func (l *Broker) storeLink(ctx context.Context, user *state.User, a *ExternalLogin, replaces string) error {
 	p := a.Provider
 	account, err := json.Marshal(linkedAccount{Provider: p.GetId(), Subject: a.externalID, KnownAs: l.mapUser(a).KnownAs()})
 	if err != nil {
@@ -179,7 +196,7 @@ func (l *Broker) storeLink(ctx context.Context, user *state.User, a *ExternalLog
 	result, err := l.cfg.Propose(ctx, &command.PutCredential{Credential: &state.Credential{
 		Tenant: user.GetTenant(), User: user.GetId(), Id: state.LinkedAccountID(p.GetId(), a.externalID), Kind: state.KindExternal,
 		Name: p.GetName(), Public: account,
-	}, UserGeneration: user.GetGeneration()})
+	}, Replaces: replaces, UserGeneration: user.GetGeneration()})
 	if err == nil && result.Reject == command.Stale { // the names that led to her may have changed
 		return errLoginState
 	}

@@ -31,5 +31,5 @@ func (l *Broker) CheckImportedLink(v *state.View, tenant, key string, link Impor
 // ImportLink lets the user sign in with the account that has the subject at the provider p. A repeated call
 // changes nothing.
 func (l *Broker) ImportLink(ctx context.Context, user *state.User, p *state.IdentityProvider, subject string) error {
-	return l.storeLink(ctx, user, &ExternalLogin{Provider: p, externalID: subject})
+	return l.storeLink(ctx, user, &ExternalLogin{Provider: p, externalID: subject}, "")
 }

@@ -32,12 +32,12 @@ func (l *Broker) resolveWithSCIM(ctx context.Context, a *ExternalLogin, sources 
 	switch {
 	case err != nil:
 	case user != nil:
-		err = l.storeLink(ctx, user, a)
+		err = l.storeLink(ctx, user, a, "")
 	default:
 		isAdopted := slices.ContainsFunc(accounts, func(u *state.User) bool { return u.GetScim() != nil })
 		user, err = l.resolveAccount(ctx, v, a, isAdopted || a.Provider.GetProvision())
 	}
-	if err == nil && len(accounts) == 0 { // a deactivation in the meantime could not see the new account
+	if err == nil { // a deactivation in the meantime could not see a new account, or a link's new names
 		_, err = l.refuseLeaver(ctx, person, sources)
 	}
 	return user, err
