@@ -51,32 +51,46 @@ func (s step) storeDeletion(tenant, kind, id string, d *state.Deletion) {
 	s.PutDeletion(tenant, kind, id, d)
 }
 
-// noteRemovals is noteDeletion for the records that are newer than the backup of a whole restore, since each could come back
-// from another backup. It sets no head, because an undo returns their API keys.
+// noteRemovals is noteDeletion for the records that a whole restore removes, since each could come back from another backup.
+// It sets no head, because an undo returns their API keys.
 func (r *rewrite) noteRemovals() error {
-	running := step{Batch: state.NewBatch(r.running)}
-	defer running.Close()
-	note := func(tenant, kind, id string, d *state.Deletion) error {
-		if d.Epoch = running.Epoch(); r.continues(tenant) {
+	was := step{Batch: state.NewBatch(r.running)}
+	defer was.Close()
+	note := func(stays bool, tenant, kind, id string, d *state.Deletion) {
+		if d.Epoch = was.Epoch(); !stays && r.continues(tenant) {
 			r.storeDeletion(tenant, kind, id, d)
 		}
-		return nil
 	}
 	return errors.Join(
-		eachRemoved(r, func(u *state.User) error { return note(u.GetTenant(), deletedUser, u.GetId(), running.describeUser(u)) }),
+		eachRemoved(r, func(u *state.User) error {
+			kept, err := r.User(u.GetTenant(), u.GetId())
+			note(kept != nil, u.GetTenant(), deletedUser, u.GetId(), was.describeUser(u))
+			return err
+		}),
 		eachRemoved(r, func(c *state.Client) error {
-			return note(c.GetTenant(), deletedClient, c.GetId(), running.describeDeletedClient(c))
-		}),
-		eachRemoved(r, func(a *state.API) error { return note(a.GetTenant(), deletedAPI, a.GetName(), running.describeAPI(a)) }),
-		eachRemoved(r, func(s *state.Scope) error {
-			return note(s.GetTenant(), deletedScope, s.GetName(), describeWith(s, nil))
-		}),
-		eachRemoved(r, func(g *state.Group) error {
-			return note(g.GetTenant(), deletedGroup, g.GetName(), describeWith(g, nil))
+			note(r.isClient(c.GetTenant(), c.GetId()), c.GetTenant(), deletedClient, c.GetId(), was.describeDeletedClient(c))
+			return nil
 		}),
 		eachRemoved(r, func(a *state.Application) error {
-			keys, err := running.ApplicationKeys(a.GetTenant(), a.GetId())
-			return errors.Join(err, note(a.GetTenant(), deletedApplication, a.GetId(), running.describeApplication(a, keys)))
+			kept, errKept := r.Application(a.GetTenant(), a.GetId())
+			keys, errKeys := was.ApplicationKeys(a.GetTenant(), a.GetId())
+			note(kept != nil, a.GetTenant(), deletedApplication, a.GetId(), was.describeApplication(a, keys))
+			return errors.Join(errKept, errKeys)
+		}),
+		eachRemoved(r, func(a *state.API) error {
+			kept, err := r.API(a.GetTenant(), a.GetName())
+			note(kept != nil, a.GetTenant(), deletedAPI, a.GetName(), was.describeAPI(a))
+			return err
+		}),
+		eachRemoved(r, func(s *state.Scope) error {
+			_, stays := r.Scope(s.GetTenant(), s.GetName())
+			note(stays, s.GetTenant(), deletedScope, s.GetName(), describeWith(s, nil))
+			return nil
+		}),
+		eachRemoved(r, func(g *state.Group) error {
+			_, stays := r.Group(g.GetTenant(), g.GetName())
+			note(stays, g.GetTenant(), deletedGroup, g.GetName(), describeWith(g, nil))
+			return nil
 		}))
 }
 

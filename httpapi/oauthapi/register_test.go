@@ -287,9 +287,9 @@ func TestTheClientManagesItself(t *testing.T) {
 	assert.Nil(t, changed.json["client_secret"])
 	assert.Nil(t, changed.json["client_name"])
 	n.sendMetadata(t, "GET", c.path, c.token, "").expectStatus(t, 401, "invalid_token") // it has rotated
-	_, err := n.svc.Clients.RotateSecret(context.Background(), n.view(), "default", c.id, 0, 0)
+	_, err := n.svc.Clients.RotateSecret(context.Background(), n.view(), "default", c.id, time.Nanosecond, 0)
 	require.NoError(t, err)
-	n.sendMetadata(t, "GET", c.path, next, "").expectStatus(t, 200, "") // independent of the client secret
+	n.sendMetadata(t, "GET", c.path, next, "").expectStatus(t, 200, "") // only a rotation without any overlap ends it
 	n.sendMetadata(t, "PUT", c.path, next, put(`,"client_secret":"`+c.secret+`"`)).expectStatus(t, 400, "invalid_client_metadata")
 	before := n.view().Head()
 	resp := n.sendMetadata(t, "DELETE", c.path, next, "")

@@ -516,3 +516,16 @@ func TestRefusalsOfASingleRestore(t *testing.T) {
 		node.forTenant("acme").AsClient("shop", secret).Await(200, "POST", "/oauth2/token", "grant_type=client_credentials")
 	}
 }
+
+func TestAnAPIThatAWholeRestoreKeepsDoesNotCountAsDeleted(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.createMachine("till", nil)
+	backup := s.takeBackup()
+	s.create("apis", object{"name": "ledger", "context": "/ledger", "subscription": "open"})
+	block := s.create("subscriptions", object{"api": "ledger", "client_id": "till", "state": "blocked"})
+	s.restoreBackup(backup, "")
+	s.Await(204, "DELETE", "/admin/v1/subscriptions/"+text(block, "id"), nil)
+	s.restoreBackup(backup, "")
+	assert.Empty(t, s.Await(200, "GET", "/admin/v1/subscriptions?api=ledger", nil).JSON["items"])
+}
