@@ -261,8 +261,8 @@ func (s step) linkedClients(tenant, holder string) (clients []state.ClientRef) {
 	s.Fail(err)
 	for _, k := range keys {
 		isLinked := k.GetMapped() || owner != "" && k.GetKeyManagerId() != 0
-		if client, isKnown := s.ClientOfKey(tenant, k); isLinked && isKnown {
-			clients = append(clients, client)
+		if isLinked {
+			clients = append(clients, s.ClientsOfKey(tenant, k)...)
 		}
 	}
 	if owner != "" {

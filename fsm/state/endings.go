@@ -218,9 +218,17 @@ func (v *View) addEndingsOfKey(p *Principal, k *ApplicationKey, add func(Ending)
 		return
 	}
 	isOwners := !m.GetGlobal() && m.GetTenant() != p.Tenant
-	if m = v.keyManagerIn(p.Tenant, m); m == nil || isOwners && !p.ByAdmin { // the owner's record can claim any issuer
+	if isOwners && !p.ByAdmin { // the owner's record can claim any issuer
 		return
 	}
+	for _, m := range v.keyManagersIn(p.Tenant, m) {
+		p.addEndingsAt(m, k, add)
+	}
+}
+
+// addEndingsAt adds the endings of a key at one record of its server.
+func (p *Principal) addEndingsAt(m *KeyManager, k *ApplicationKey, add func(Ending)) {
+	isOwn := !k.GetMapped() || k.GetManaged()
 	e := p.endingAt(m, "client", k.GetConsumerKey())
 	if isOwn && m.GetGlobal() {
 		e.Tenants = slices.Concat(e.Tenants, p.Shares)
@@ -232,24 +240,33 @@ func (v *View) addEndingsOfKey(p *Principal, k *ApplicationKey, add func(Ending)
 	p.addWithUnnamed(e, users, add)
 }
 
-// keyManagerIn returns the record by which a tenant trusts the server m, or nil. m may be that of a shared application's owner.
-func (v *View) keyManagerIn(tenant string, m *KeyManager) *KeyManager {
-	if !m.GetGlobal() && m.GetTenant() != tenant {
-		m, _ = v.KeyManagerOf(tenant, m.GetIssuer())
+// keyManagersIn returns the records by which a tenant trusts the server m, which may be that of a shared application's owner.
+// Without an issuer, any record that has none either may be for that server.
+func (v *View) keyManagersIn(tenant string, m *KeyManager) []*KeyManager {
+	if m.GetGlobal() || m.GetTenant() == tenant {
+		return []*KeyManager{m}
 	}
-	return m
+	return slices.DeleteFunc(v.otherKeyManagers(tenant), func(other *KeyManager) bool {
+		isShared := func(issuer string) bool { return slices.Contains(m.AllIssuers(), issuer) }
+		return !slices.ContainsFunc(other.AllIssuers(), isShared) && m.GetIssuer()+other.GetIssuer() != ""
+	})
 }
 
-// ClientOfKey returns k's client as a tenant knows it. It reports false if there is none yet, or if the tenant does not trust its server.
-func (v *View) ClientOfKey(tenant string, k *ApplicationKey) (ClientRef, bool) {
-	client := k.ClientIn(tenant)
-	if m := v.keyManagerOfKey(k); m != nil && client.KeyManager != 0 {
-		if m = v.keyManagerIn(tenant, m); m == nil {
-			return client, false
-		}
-		client.KeyManager = m.GetId()
+// ClientsOfKey returns k's client as a tenant knows it, once for each record by which it trusts that server. It returns none if k
+// has no client yet.
+func (v *View) ClientsOfKey(tenant string, k *ApplicationKey) (clients []ClientRef) {
+	client, m := k.ClientIn(tenant), v.keyManagerOfKey(k)
+	switch {
+	case client.ID == "":
+		return nil
+	case m == nil || client.KeyManager == 0:
+		return []ClientRef{client}
 	}
-	return client, client.ID != ""
+	for _, record := range v.keyManagersIn(tenant, m) {
+		client.KeyManager = record.GetId()
+		clients = append(clients, client)
+	}
+	return clients
 }
 
 // keyManagerOfKey returns the key manager that holds k's client, or nil. The tenant may have hidden a global one since.

@@ -11,6 +11,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testokta"
 )
 
@@ -263,6 +264,9 @@ func TestABlockCountsForAClientAssertionFromAnotherServer(t *testing.T) {
 func TestABlockReachesASharedKeyAtAServerThatBothTenantsHaveAdded(t *testing.T) {
 	t.Parallel()
 	f := newEndingFixture(t, nil)
+	f.patch("key-managers/world", 200, apitest.ToJSON(object{ // acme knows the server only by what is a further issuer here
+		"issuer": "https://v2.example", "further_issuers": []string{f.world.URL}, "connection": object{"client_secret": "s3cret"},
+	}))
 	acme := f.createTenant("acme")
 	acme.Await(201, "POST", "/admin/v1/key-managers", f.world.KeyManager(object{"kind": "reference", "value": "world_"}))
 	acme.Await(201, "POST", "/admin/v1/apis", object{"name": "ledger", "subscription": "open"})
