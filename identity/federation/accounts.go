@@ -1,6 +1,7 @@
 package federation
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -112,7 +113,7 @@ func (l *Broker) byEmail(v *state.View, a *ExternalLogin, person *identity.Exter
 type linkedAccount struct {
 	Provider string `json:"provider"`
 	Subject  string `json:"subject"`
-	// KnownAs is identity.ExternalUser.KnownAs at her latest login.
+	// KnownAs is identity.ExternalUser.KnownAs at her latest login, followed by the entries of earlier ones.
 	KnownAs []string `json:"known_as"`
 }
 
@@ -172,24 +173,33 @@ func (l *Broker) LinkAccount(ctx context.Context, v *state.View, user *state.Use
 	return err
 }
 
-// updateLink records the name and the address that a login through a link has now, by which a SCIM source finds the link.
+// updateLink adds the name and the address that a login through a link has now, by which a SCIM source finds the link.
 func (l *Broker) updateLink(ctx context.Context, v *state.View, user *state.User, a *ExternalLogin) error {
 	c, err := v.Credential(user.GetTenant(), user.GetId(), state.LinkedAccountID(a.Provider.GetId(), a.externalID))
 	if errors.Is(err, state.ErrNotFound) {
 		return errLoginState
 	}
 	var link linkedAccount
-	isCurrent := json.Unmarshal(c.GetPublic(), &link) == nil && slices.Equal(link.KnownAs, l.mapUser(a).KnownAs())
-	if err != nil || isCurrent || user.GetDisabled() {
+	if err = cmp.Or(err, json.Unmarshal(c.GetPublic(), &link)); err != nil || user.GetDisabled() {
 		return err
 	}
-	return l.storeLink(ctx, user, a, c.GetId())
+	current := l.mapUser(a).KnownAs()
+	earlier := slices.DeleteFunc(slices.Clone(link.KnownAs), func(hash string) bool { return slices.Contains(current, hash) })
+	earlier = earlier[max(len(earlier)-maxEarlierNames, 0):] // the oldest stay, or she could shed them by renaming herself
+	if slices.Equal(link.KnownAs, slices.Concat(current, earlier)) {
+		return nil
+	}
+	return l.storeLink(ctx, user, a, c.GetId(), earlier...)
 }
 
+// maxEarlierNames limits the entries of linkedAccount.KnownAs that are not from the latest login.
+const maxEarlierNames = 24
+
 // storeLink links the account of a to the user. replaces is the link's ID if it must exist already, and otherwise "".
-func (l *Broker) storeLink(ctx context.Context, user *state.User, a *ExternalLogin, replaces string) error {
+func (l *Broker) storeLink(ctx context.Context, user *state.User, a *ExternalLogin, replaces string, earlierNames ...string) error {
 	p := a.Provider
-	account, err := json.Marshal(linkedAccount{Provider: p.GetId(), Subject: a.externalID, KnownAs: l.mapUser(a).KnownAs()})
+	knownAs := slices.Concat(l.mapUser(a).KnownAs(), earlierNames)
+	account, err := json.Marshal(linkedAccount{Provider: p.GetId(), Subject: a.externalID, KnownAs: knownAs})
 	if err != nil {
 		return err
 	}

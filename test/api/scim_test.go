@@ -573,6 +573,8 @@ func TestSCIMEndsALinkedAccountByWhatItsPersonIsKnownAs(t *testing.T) {
 	got := p.redeem(200, p.obtainCode(page))
 	require.Equal(t, local["id"], subjectOf(t, got))
 	path := "/Users/" + s.addUser("ann", `"externalId":"17"`, `"emails":[{"value":"new@x.org"}]`)
+	s.Expect(200, "PUT", path, scimUser("ann", `"externalId":"17"`, `"emails":[{"value":"at-hr@x.org"}]`))
+	p.login(map[string]any{"sub": "sann", "email": "private@y.org"})
 	assert.False(t, s.admin.isRevoked(text(got, "access_token")))
 	s.change(200, path, scimDeactivate)
 	assert.True(t, s.admin.isRevoked(text(got, "access_token")))
