@@ -9,6 +9,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/internal/subscription"
 )
 
@@ -160,4 +161,15 @@ func TestATestTokenOfAnotherKeyManagerEndsWithItsUser(t *testing.T) {
 	_, isRevoked := n.View().Revocation("default", "https://okta.example", "token", "j7", 0)
 	assert.True(t, isRevoked)
 	n.mustReject(testTokenCommand("u1"), command.Disabled)
+}
+
+func TestATestTokenOfAGlobalKeyManagerEndsInAllTenants(t *testing.T) {
+	t.Parallel()
+	n, put := newNodeWithAPI(t, "", ""), testTokenCommand("u1")
+	put.Token.Issuer = "https://world.example"
+	world := &state.KeyManager{Tenant: "default", Name: "world", Type: "oidc", Issuer: put.GetToken().GetIssuer(), Global: true}
+	n.must(&command.PutKeyManager{KeyManager: world})
+	n.must(put)
+	n.must(&command.DeleteUser{Tenant: "default", Id: "u1"})
+	assert.True(t, n.View().HasRevocationsIn(outside.Main("default", true, world.GetIssuer())))
 }

@@ -41,7 +41,8 @@ func (s step) revokeTestTokens(tenant, user string, sparesActive bool) error {
 			continue
 		}
 		s.DeleteTestToken(t)
-		p := s.principalOf(&command.Revoke{Tenant: tenant, Issuer: t.GetIssuer(), TargetKind: "token", Target: t.GetTarget(), OnlyHere: true})
+		p := s.principalOf(&command.Revoke{Tenant: tenant, Issuer: t.GetIssuer(), TargetKind: "token", Target: t.GetTarget()})
+		p.Tenant = p.Manager.GetTenant() // a global key manager's token also works where its application is shared
 		if _, err := s.endElsewhere(p, 0, t.GetExpiresAt()); err != nil {
 			return err
 		}
