@@ -84,7 +84,9 @@ func (s userStore) knownAs(old *state.User, doc Object) ([]string, error) {
 	for _, email := range listOf(doc["emails"]) {
 		all = append(all, identity.KnownByAddress(textOf(objectOf(email)["value"])))
 	}
-	all = append(all, old.GetScim().GetKnownAs()...) // her accounts may be from before a rename
+	if doc["active"] == false { // Entra renames a user as it deactivates her
+		all = append(all, old.GetScim().GetKnownAs()...)
+	}
 	var distinct []string
 	for _, hash := range all {
 		if len(distinct) < maxKnownAs && !slices.Contains(distinct, hash) {

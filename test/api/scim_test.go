@@ -573,11 +573,21 @@ func TestSCIMEndsALinkedAccountByWhatItsPersonIsKnownAs(t *testing.T) {
 	got := p.redeem(200, p.obtainCode(page))
 	require.Equal(t, local["id"], subjectOf(t, got))
 	path := "/Users/" + s.addUser("ann", `"externalId":"17"`, `"emails":[{"value":"new@x.org"}]`)
-	s.Expect(200, "PUT", path, scimUser("ann", `"externalId":"17"`, `"emails":[{"value":"at-hr@x.org"}]`))
 	p.login(map[string]any{"sub": "sann", "email": "private@y.org"})
 	assert.False(t, s.admin.isRevoked(text(got, "access_token")))
 	s.change(200, path, scimDeactivate)
 	assert.True(t, s.admin.isRevoked(text(got, "access_token")))
+}
+
+func TestAColleaguesFormerAddressDoesNotKeepALeaver(t *testing.T) {
+	t.Parallel()
+	s, p := startSCIMWithProvider(t)
+	const desk = `"emails":[{"value":"desk@x.org"}]`
+	s.Expect(200, "PUT", "/Users/"+s.addUser("ann", `"externalId":"1"`, desk), scimUser("ann", `"externalId":"1"`))
+	bob, claims := "/Users/"+s.addUser("bob", `"externalId":"2"`, desk), map[string]any{"sub": "sbob", "email": "desk@x.org"}
+	p.login(claims)
+	s.change(200, bob, scimDeactivate)
+	assert.True(t, p.refuses(claims))
 }
 
 func TestSCIMRefusesAMemberWithoutAValue(t *testing.T) {
