@@ -28,7 +28,7 @@ func decision(next string, isSandboxOnly bool, expect uint64) *command.PutSubscr
 
 func testTokenCommand(user string) *command.RecordTestToken {
 	return &command.RecordTestToken{
-		Token: &state.TestToken{Tenant: "default", User: user, Target: "j7", Issuer: "https://okta.example", ExpiresAt: seconds(600)},
+		Token: &state.TestToken{Tenant: "default", User: user, Target: "j7", Issuers: []string{"https://okta.example"}, ExpiresAt: seconds(600)},
 	}
 }
 
@@ -163,13 +163,17 @@ func TestATestTokenOfAnotherKeyManagerEndsWithItsUser(t *testing.T) {
 	n.mustReject(testTokenCommand("u1"), command.Disabled)
 }
 
-func TestATestTokenOfAGlobalKeyManagerEndsInAllTenants(t *testing.T) {
+func TestATestTokenEndsInAllTenantsOnlyIfAGlobalKeyManagerIssuedIt(t *testing.T) {
 	t.Parallel()
-	n, put := newNodeWithAPI(t, "", ""), testTokenCommand("u1")
-	put.Token.Issuer = "https://world.example"
-	world := &state.KeyManager{Tenant: "default", Name: "world", Type: "oidc", Issuer: put.GetToken().GetIssuer(), Global: true}
-	n.must(&command.PutKeyManager{KeyManager: world})
-	n.must(put)
-	n.must(&command.DeleteUser{Tenant: "default", Id: "u1"})
-	assert.True(t, n.View().HasRevocationsIn(outside.Main("default", true, world.GetIssuer())))
+	const issuer = "https://world.example"
+	for _, isGlobal := range []bool{true, false} {
+		n, put := newNodeWithAPI(t, "", ""), testTokenCommand("u1")
+		put.Token.Issuers, put.Token.Global = []string{"https://former.example", issuer}, isGlobal
+		n.must(put)
+		world := &state.KeyManager{Tenant: "default", Name: "world", Type: "oidc", Issuer: issuer, Global: true}
+		n.must(&command.PutKeyManager{KeyManager: world})
+		n.must(&command.DeleteUser{Tenant: "default", Id: "u1"})
+		assert.True(t, n.View().HasRevocationsIn(outside.Local("default", issuer)))
+		assert.Equal(t, isGlobal, n.View().HasRevocationsIn(outside.Main("default", true, issuer)))
+	}
 }

@@ -9,7 +9,8 @@ import (
 
 func (s step) recordTestToken(c *command.RecordTestToken) (command.Result, error) {
 	t := c.GetToken()
-	if !validIDs(t.GetTenant(), t.GetUser(), t.GetTarget(), t.GetIssuer()) || t.GetExpiresAt() > state.KeptForGood {
+	hasIssuers := len(t.GetIssuers()) > 0 && validNames(t.GetIssuers())
+	if !validIDs(t.GetTenant(), t.GetUser(), t.GetTarget()) || !hasIssuers || t.GetExpiresAt() > state.KeptForGood {
 		return reject(command.Invalid)
 	}
 	if s.hasExpired(t.GetExpiresAt()) {
@@ -41,11 +42,18 @@ func (s step) revokeTestTokens(tenant, user string, sparesActive bool) error {
 			continue
 		}
 		s.DeleteTestToken(t)
-		p := s.principalOf(&command.Revoke{Tenant: tenant, Issuer: t.GetIssuer(), TargetKind: "token", Target: t.GetTarget()})
-		p.Tenant = p.Manager.GetTenant() // a global key manager's token also works where its application is shared
-		if _, err := s.endElsewhere(p, 0, t.GetExpiresAt()); err != nil {
-			return err
+		s.revokeTestToken(t, tenant, true)
+		if t.GetGlobal() { // it also works where its application is shared
+			s.revokeTestToken(t, state.GlobalTenant, false)
 		}
 	}
 	return err
+}
+
+func (s step) revokeTestToken(t *state.TestToken, tenant string, onlyHere bool) {
+	for _, issuer := range t.GetIssuers() {
+		p := s.principalOf(&command.Revoke{Tenant: tenant, Issuer: issuer, TargetKind: "token", Target: t.GetTarget(), OnlyHere: onlyHere})
+		_, err := s.endElsewhere(p, 0, t.GetExpiresAt())
+		s.Fail(err)
+	}
 }

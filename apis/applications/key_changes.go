@@ -382,7 +382,8 @@ func (s *Service) Token(
 		return token, nil
 	}
 	_, err = s.proposeWithNewKey(ctx, &command.RecordTestToken{Token: &state.TestToken{
-		Tenant: dev.Tenant, User: client.Tester, Target: wire.TokenTarget(token.AccessToken.Reveal()), Issuer: r.manager.RevocationIssuers()[0],
+		Tenant: dev.Tenant, User: client.Tester, Target: wire.TokenTarget(token.AccessToken.Reveal()),
+		Issuers: r.manager.RevocationIssuers(), Global: r.manager.GetGlobal(),
 		ExpiresAt: state.RevocationExpiry(s.cfg.Now().Unix(), max(int64(token.ExpiresIn.Seconds()), r.manager.TokenLifetime())),
 	}})
 	if err != nil {

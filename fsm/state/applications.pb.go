@@ -632,8 +632,9 @@ type TestToken struct {
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	User          string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
 	Target        string                 `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`                         // by which it is revoked
-	Issuer        string                 `protobuf:"bytes,4,opt,name=issuer,proto3" json:"issuer,omitempty"`                         // under which its key manager's revocations are stored
+	Issuers       []string               `protobuf:"bytes,4,rep,name=issuers,proto3" json:"issuers,omitempty"`                       // under which its key manager's revocations were stored
 	ExpiresAt     int64                  `protobuf:"varint,5,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds
+	Global        bool                   `protobuf:"varint,6,opt,name=global,proto3" json:"global,omitempty"`                        // its key manager was
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -689,11 +690,11 @@ func (x *TestToken) GetTarget() string {
 	return ""
 }
 
-func (x *TestToken) GetIssuer() string {
+func (x *TestToken) GetIssuers() []string {
 	if x != nil {
-		return x.Issuer
+		return x.Issuers
 	}
-	return ""
+	return nil
 }
 
 func (x *TestToken) GetExpiresAt() int64 {
@@ -701,6 +702,13 @@ func (x *TestToken) GetExpiresAt() int64 {
 		return x.ExpiresAt
 	}
 	return 0
+}
+
+func (x *TestToken) GetGlobal() bool {
+	if x != nil {
+		return x.Global
+	}
+	return false
 }
 
 // PendingChange is a deletion or an update of a client that must still be sent to its key manager.
@@ -905,14 +913,15 @@ const file_fsm_state_applications_proto_rawDesc = "" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12!\n" +
 	"\fconsumer_key\x18\x02 \x01(\tR\vconsumerKey\x12\x16\n" +
 	"\x06scopes\x18\x03 \x03(\tR\x06scopes\x12\x1b\n" +
-	"\thas_users\x18\x04 \x01(\bR\bhasUsers\"\x86\x01\n" +
+	"\thas_users\x18\x04 \x01(\bR\bhasUsers\"\xa0\x01\n" +
 	"\tTestToken\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x16\n" +
-	"\x06target\x18\x03 \x01(\tR\x06target\x12\x16\n" +
-	"\x06issuer\x18\x04 \x01(\tR\x06issuer\x12\x1d\n" +
+	"\x06target\x18\x03 \x01(\tR\x06target\x12\x18\n" +
+	"\aissuers\x18\x04 \x03(\tR\aissuers\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\x05 \x01(\x03R\texpiresAt\"\xd1\x02\n" +
+	"expires_at\x18\x05 \x01(\x03R\texpiresAt\x12\x16\n" +
+	"\x06global\x18\x06 \x01(\bR\x06global\"\xd1\x02\n" +
 	"\rPendingChange\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x15\n" +
