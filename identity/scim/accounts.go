@@ -84,7 +84,7 @@ func (s userStore) knownAs(old *state.User, doc Object) ([]string, error) {
 	for _, email := range listOf(doc["emails"]) {
 		all = append(all, identity.KnownByAddress(textOf(objectOf(email)["value"])))
 	}
-	if doc["active"] == false { // Entra renames a user as it deactivates her
+	if doc["active"] == false || old.IsHeld() { // Entra renames a user as it deactivates her, and a hold must find its marks again
 		all = append(all, old.GetScim().GetKnownAs()...)
 	}
 	var distinct []string
