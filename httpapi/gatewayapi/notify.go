@@ -50,7 +50,7 @@ func (a *api) handleNotify(c *fasthttp.RequestCtx, v *state.View, manager *state
 	}
 	r.Tenant = manager.GetTenant()
 	if manager.GetName() != match.Resident {
-		r.Issuer = manager.RevocationIssuers()[0]
+		r.Issuer, r.Signalled = manager.RevocationIssuers()[0], true // its clock may be ahead
 	} else if r.GetTargetKind() != verify.KindToken {
 		r.ExpiresAt = a.TokensEnd(v, r.GetTenant())
 	}
@@ -97,10 +97,11 @@ func (a *api) withNotifier(serve func(*fasthttp.RequestCtx, *state.View, *state.
 
 var errReadOnly = httpapi.NewProblem(fasthttp.StatusForbidden, "forbidden", "", "a gateway's credential is read-only; create a notify credential for the key manager")
 
-// findNotifier returns the key manager that reports revocations with this credential, or nil.
+// findNotifier returns the key manager that reports revocations with this credential, or nil. Reports count even while
+// its tenant is suspended, because the tokens would be valid again afterwards.
 func (a *api) findNotifier(v *state.View, credential string) (*state.KeyManager, error) {
 	m := access.NotifyKeyManager(v, credential)
-	if t, _ := v.Tenant(m.GetTenant()); m == nil || t.GetDisabled() || len(m.GetNotifyCredential()) == 0 {
+	if t, _ := v.Tenant(m.GetTenant()); m == nil || t.GetDeletion() != nil || len(m.GetNotifyCredential()) == 0 {
 		return nil, nil //nolint:nilnil // as it says
 	}
 	matches := 0
@@ -152,7 +153,7 @@ func (n *notice) toRevocation(now time.Time) (*command.Revoke, error) {
 	if r.GetTarget() == "" || !ok {
 		return nil, badRequest("type", "a %s needs consumerKey or entityId, and revocationTime, in milliseconds", n.Type)
 	}
-	r.IssuedBefore = min(at, now.Unix())
+	r.IssuedBefore = at // the state machine limits it
 	return r, nil
 }
 

@@ -578,3 +578,19 @@ func TestTokensThatLiveTooLongAreRefused(t *testing.T) {
 	gate.Expect(200, "POST", "/oauth2/token", form)
 	f.patch("key-managers/world", 400, `{"max_token_lifetime":0}`)
 }
+
+func TestAKeyManagersReportCountsInASuspendedTenantAndByItsOwnClock(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"global": true})
+	acme, own := f.addTenant("acme"), testpeer.NewIssuer(t, "own", "none")
+	acme.Await(201, "POST", "/admin/v1/key-managers", own.KeyManager(object{"kind": "reference", "value": "own_"}))
+	server := f.As("Bearer " + acme.Await(201, "POST", "/admin/v1/key-managers/own/notify-credential", nil).Field("credential"))
+	ahead := time.Now().Add(20 * time.Second)
+	call := gateway.Request{Tenant: "acme", Token: own.Token("k1", object{"azp": "shop", "iat": ahead.Unix()})}
+	f.awaitReason("", call)
+	f.patch("tenants/acme", 200, `{"enabled":false}`)
+	server.Await(200, "POST", "/internal/data/v1/notify",
+		object{"type": "consumer_app_revocation_event", "consumerKey": "shop", "revocationTime": ahead.UnixMilli()})
+	f.patch("tenants/acme", 200, `{"enabled":true}`)
+	f.awaitReason(gateway.Revoked, call)
+}
