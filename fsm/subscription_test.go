@@ -177,3 +177,13 @@ func TestATestTokenEndsInAllTenantsOnlyIfAGlobalKeyManagerIssuedIt(t *testing.T)
 		assert.Equal(t, isGlobal, n.View().HasRevocationsIn(outside.Main("default", true, issuer)))
 	}
 }
+
+func TestATestTokenFollowsItsKeyManager(t *testing.T) {
+	t.Parallel()
+	n, put := newNodeWithAPI(t, "", ""), testTokenCommand("u1")
+	world := &state.KeyManager{Tenant: "default", Name: "world", Type: "oidc", Issuer: "https://new.example", Global: true}
+	put.Token.KeyManager, put.Token.KeyManagerId = "world", n.must(&command.PutKeyManager{KeyManager: world}).Seq
+	n.must(put)
+	n.must(&command.DeleteUser{Tenant: "default", Id: "u1"})
+	assert.True(t, n.View().HasRevocationsIn(outside.Main("default", true, "https://new.example")))
+}

@@ -42,6 +42,9 @@ func (s step) revokeTestTokens(tenant, user string, sparesActive bool) error {
 			continue
 		}
 		s.DeleteTestToken(t)
+		if m := s.FindKeyManager(tenant, t.GetKeyManager(), t.GetKeyManagerId()); m != nil { // it may have been changed since
+			t.Issuers, t.Global = append(t.Issuers, without(m.RevocationIssuers(), t.GetIssuers())...), t.GetGlobal() || m.GetGlobal()
+		}
 		s.revokeTestToken(t, tenant, true)
 		if t.GetGlobal() { // it also works where its application is shared
 			s.revokeTestToken(t, state.GlobalTenant, false)

@@ -383,7 +383,7 @@ func (s *Service) Token(
 	}
 	_, err = s.proposeWithNewKey(ctx, &command.RecordTestToken{Token: &state.TestToken{
 		Tenant: dev.Tenant, User: client.Tester, Target: wire.TokenTarget(token.AccessToken.Reveal()),
-		Issuers: r.manager.RevocationIssuers(), Global: r.manager.GetGlobal(),
+		KeyManager: r.manager.GetName(), KeyManagerId: r.manager.GetId(), Issuers: r.manager.RevocationIssuers(), Global: r.manager.GetGlobal(),
 		ExpiresAt: state.RevocationExpiry(s.cfg.Now().Unix(), max(int64(token.ExpiresIn.Seconds()), r.manager.TokenLifetime())),
 	}})
 	if err != nil {

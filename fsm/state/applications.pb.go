@@ -635,6 +635,8 @@ type TestToken struct {
 	Issuers       []string               `protobuf:"bytes,4,rep,name=issuers,proto3" json:"issuers,omitempty"`                       // under which its key manager's revocations were stored
 	ExpiresAt     int64                  `protobuf:"varint,5,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds
 	Global        bool                   `protobuf:"varint,6,opt,name=global,proto3" json:"global,omitempty"`                        // its key manager was
+	KeyManager    string                 `protobuf:"bytes,7,opt,name=key_manager,json=keyManager,proto3" json:"key_manager,omitempty"`
+	KeyManagerId  uint64                 `protobuf:"varint,8,opt,name=key_manager_id,json=keyManagerId,proto3" json:"key_manager_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -709,6 +711,20 @@ func (x *TestToken) GetGlobal() bool {
 		return x.Global
 	}
 	return false
+}
+
+func (x *TestToken) GetKeyManager() string {
+	if x != nil {
+		return x.KeyManager
+	}
+	return ""
+}
+
+func (x *TestToken) GetKeyManagerId() uint64 {
+	if x != nil {
+		return x.KeyManagerId
+	}
+	return 0
 }
 
 // PendingChange is a deletion or an update of a client that must still be sent to its key manager.
@@ -913,7 +929,7 @@ const file_fsm_state_applications_proto_rawDesc = "" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12!\n" +
 	"\fconsumer_key\x18\x02 \x01(\tR\vconsumerKey\x12\x16\n" +
 	"\x06scopes\x18\x03 \x03(\tR\x06scopes\x12\x1b\n" +
-	"\thas_users\x18\x04 \x01(\bR\bhasUsers\"\xa0\x01\n" +
+	"\thas_users\x18\x04 \x01(\bR\bhasUsers\"\xe7\x01\n" +
 	"\tTestToken\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x16\n" +
@@ -921,7 +937,10 @@ const file_fsm_state_applications_proto_rawDesc = "" +
 	"\aissuers\x18\x04 \x03(\tR\aissuers\x12\x1d\n" +
 	"\n" +
 	"expires_at\x18\x05 \x01(\x03R\texpiresAt\x12\x16\n" +
-	"\x06global\x18\x06 \x01(\bR\x06global\"\xd1\x02\n" +
+	"\x06global\x18\x06 \x01(\bR\x06global\x12\x1f\n" +
+	"\vkey_manager\x18\a \x01(\tR\n" +
+	"keyManager\x12$\n" +
+	"\x0ekey_manager_id\x18\b \x01(\x04R\fkeyManagerId\"\xd1\x02\n" +
 	"\rPendingChange\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x15\n" +

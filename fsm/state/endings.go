@@ -269,16 +269,21 @@ func (v *View) ClientsOfKey(tenant string, k *ApplicationKey) (clients []ClientR
 	return clients
 }
 
-// keyManagerOfKey returns the key manager that holds k's client, or nil. The tenant may have hidden a global one since.
-func (v *View) keyManagerOfKey(k *ApplicationKey) *KeyManager {
-	for _, owner := range [...]string{k.GetTenant(), GlobalTenant} {
-		m, ok := v.KeyManager(owner, k.GetKeyManager())
-		isUsable := owner == k.GetTenant() || m.GetGlobal()
-		if ok && m.GetId() == k.GetKeyManagerId() && isUsable {
+// FindKeyManager returns the key manager with this name and ID that a tenant uses, or nil. The tenant may have hidden a global one.
+func (v *View) FindKeyManager(tenant, name string, id uint64) *KeyManager {
+	for _, owner := range [...]string{tenant, GlobalTenant} {
+		m, ok := v.KeyManager(owner, name)
+		isUsable := owner == tenant || m.GetGlobal()
+		if ok && m.GetId() == id && isUsable {
 			return m
 		}
 	}
 	return nil
+}
+
+// keyManagerOfKey returns the key manager that holds k's client, or nil.
+func (v *View) keyManagerOfKey(k *ApplicationKey) *KeyManager {
+	return v.FindKeyManager(k.GetTenant(), k.GetKeyManager(), k.GetKeyManagerId())
 }
 
 // otherKeyManagers returns the tenant's key managers but the built-in one. It includes those that are disabled or
