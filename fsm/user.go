@@ -77,6 +77,9 @@ func (s step) putUser(c *command.PutUser) (command.Result, error) {
 		r.Seq = s.revokeSubjects(next.GetTenant(), subjects, until)
 	}
 	s.UpdateScimLeaver(old, next, next.GetDisabled())
+	if scim := next.GetScim(); scim.GetFormerNames() > 0 && !next.GetDisabled() { // or she would vouch for whoever has them next
+		scim.KnownAs, scim.FormerNames = scim.KnownAs[:max(len(scim.KnownAs)-int(scim.GetFormerNames()), 0)], 0
+	}
 	s.PutUser(old, next)
 	return r, nil
 }

@@ -155,10 +155,11 @@ type ScimUser struct {
 	UserName      string                 `protobuf:"bytes,2,opt,name=user_name,json=userName,proto3" json:"user_name,omitempty"`
 	Key           string                 `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"` // user_name in canonical form; unique within the source
 	ExternalId    string                 `protobuf:"bytes,4,opt,name=external_id,json=externalId,proto3" json:"external_id,omitempty"`
-	Document      []byte                 `protobuf:"bytes,5,opt,name=document,proto3" json:"document,omitempty"`              // all attributes but the password, as JSON
-	KnownAs       []string               `protobuf:"bytes,6,rep,name=known_as,json=knownAs,proto3" json:"known_as,omitempty"` // hashes of the person's subjects, names and addresses, the most lasting first
-	Adopted       bool                   `protobuf:"varint,7,opt,name=adopted,proto3" json:"adopted,omitempty"`               // the source did not create the account
-	Provider      string                 `protobuf:"bytes,8,opt,name=provider,proto3" json:"provider,omitempty"`              // name of the identity provider that is her master; set by the state machine
+	Document      []byte                 `protobuf:"bytes,5,opt,name=document,proto3" json:"document,omitempty"`                           // all attributes but the password, as JSON
+	KnownAs       []string               `protobuf:"bytes,6,rep,name=known_as,json=knownAs,proto3" json:"known_as,omitempty"`              // hashes of the person's subjects, names and addresses, the most lasting first
+	Adopted       bool                   `protobuf:"varint,7,opt,name=adopted,proto3" json:"adopted,omitempty"`                            // the source did not create the account
+	Provider      string                 `protobuf:"bytes,8,opt,name=provider,proto3" json:"provider,omitempty"`                           // name of the identity provider that is her master; set by the state machine
+	FormerNames   uint32                 `protobuf:"varint,9,opt,name=former_names,json=formerNames,proto3" json:"former_names,omitempty"` // how many at the end of known_as are from before a rename, and stay only while she is disabled
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -247,6 +248,13 @@ func (x *ScimUser) GetProvider() string {
 		return x.Provider
 	}
 	return ""
+}
+
+func (x *ScimUser) GetFormerNames() uint32 {
+	if x != nil {
+		return x.FormerNames
+	}
+	return 0
 }
 
 // ScimGroup is what a source has said about a group.
@@ -402,7 +410,7 @@ const file_fsm_state_scim_proto_rawDesc = "" +
 	" \x01(\x03R\tcreatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18\v \x01(\x04R\n" +
-	"generation\"\xdf\x01\n" +
+	"generation\"\x82\x02\n" +
 	"\bScimUser\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x1b\n" +
 	"\tuser_name\x18\x02 \x01(\tR\buserName\x12\x10\n" +
@@ -412,7 +420,8 @@ const file_fsm_state_scim_proto_rawDesc = "" +
 	"\bdocument\x18\x05 \x01(\fR\bdocument\x12\x19\n" +
 	"\bknown_as\x18\x06 \x03(\tR\aknownAs\x12\x18\n" +
 	"\aadopted\x18\a \x01(\bR\aadopted\x12\x1a\n" +
-	"\bprovider\x18\b \x01(\tR\bprovider\"\x96\x01\n" +
+	"\bprovider\x18\b \x01(\tR\bprovider\x12!\n" +
+	"\fformer_names\x18\t \x01(\rR\vformerNames\"\x96\x01\n" +
 	"\tScimGroup\x12\x16\n" +
 	"\x06source\x18\x01 \x01(\tR\x06source\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12!\n" +

@@ -73,8 +73,8 @@ func (s userStore) needsOtherName(u *state.User, name string) bool {
 	return err != nil || isTaken && s.findAtProvider(name) != nil
 }
 
-// knownAs returns the hashes by which a login or an account can be recognised as this person's.
-func (s userStore) knownAs(old *state.User, doc Object) ([]string, error) {
+// knownAs returns the hashes by which a login or an account can be recognised as this person's, and ScimUser.FormerNames.
+func (s userStore) knownAs(old *state.User, doc Object) (distinct []string, former uint32, err error) {
 	name := textOf(doc["userName"])
 	subjects, err := s.cfg.Broker.SubjectsAt(s.View, old, s.provider().GetId())
 	all := []string{identity.KnownBySubject(cmp.Or(textOf(doc["externalId"]), name)), identity.KnownByName(name)}
@@ -84,16 +84,19 @@ func (s userStore) knownAs(old *state.User, doc Object) ([]string, error) {
 	for _, email := range listOf(doc["emails"]) {
 		all = append(all, identity.KnownByAddress(textOf(objectOf(email)["value"])))
 	}
-	if doc["active"] == false || old.IsHeld() { // Entra renames a user as it deactivates her, and a hold must find its marks again
-		all = append(all, old.GetScim().GetKnownAs()...)
-	}
-	var distinct []string
-	for _, hash := range all {
-		if len(distinct) < maxKnownAs && !slices.Contains(distinct, hash) {
-			distinct = append(distinct, hash)
+	add := func(hashes []string) {
+		for _, hash := range hashes {
+			if len(distinct) < maxKnownAs && !slices.Contains(distinct, hash) {
+				distinct = append(distinct, hash)
+			}
 		}
 	}
-	return distinct, err
+	add(all)
+	current := len(distinct)
+	if doc["active"] == false || old.IsHeld() { // Entra renames a user as it deactivates her, and a hold must find its marks again
+		add(old.GetScim().GetKnownAs())
+	}
+	return distinct, uint32(len(distinct) - current), err
 }
 
 // takesHeldIdentity reports whether a user gets the userName or externalId of one whom an administrator has disabled.

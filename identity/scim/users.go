@@ -223,7 +223,7 @@ func (s userStore) describe(old *state.User, doc Object) (*state.ScimUser, error
 		Adopted:  old.GetScim().GetAdopted() || old.GetId() != "" && old.GetScim() == nil,
 		Provider: old.GetScim().GetProvider(),
 	}
-	u.KnownAs, err = s.knownAs(old, doc)
+	u.KnownAs, u.FormerNames, err = s.knownAs(old, doc)
 	return u, err
 }
 

@@ -583,7 +583,10 @@ func TestAColleaguesFormerAddressDoesNotKeepALeaver(t *testing.T) {
 	t.Parallel()
 	s, p := startSCIMWithProvider(t)
 	const desk = `"emails":[{"value":"desk@x.org"}]`
-	s.Expect(200, "PUT", "/Users/"+s.addUser("ann", `"externalId":"1"`, desk), scimUser("ann", `"externalId":"1"`))
+	ann := s.addUser("ann", `"externalId":"1"`, desk)
+	s.admin.Expect(200, "PATCH", "/admin/v1/users/"+ann, `{"enabled":false}`)
+	s.Expect(200, "PUT", "/Users/"+ann, scimUser("ann", `"externalId":"1"`))
+	s.admin.Expect(200, "PATCH", "/admin/v1/users/"+ann, `{"enabled":true}`)
 	bob, claims := "/Users/"+s.addUser("bob", `"externalId":"2"`, desk), map[string]any{"sub": "sbob", "email": "desk@x.org"}
 	p.login(claims)
 	s.change(200, bob, scimDeactivate)
