@@ -91,6 +91,12 @@ func (x *pageRequest) finishConnect(a *federation.ExternalLogin) error {
 	if err := x.p.Federation.LinkAccount(x.ctx, x.view, login.User, a); err != nil {
 		return err
 	}
+	if err := x.renewView(); err != nil {
+		return err
+	}
+	if _, _, err := x.p.Federation.Admit(x.ctx, x.view, a); err != nil { // records the names by which the provider's events find her
+		return err
+	}
 	return x.redirectToAccount()
 }
 

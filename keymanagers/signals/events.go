@@ -116,9 +116,7 @@ func readEvents(c *verify.Claims, issuers []string) (*message, error) {
 		if err := m.add(s); err != nil {
 			return nil, err
 		}
-		for _, address := range furtherAddresses(subject, s.Email) {
-			m.signals = append(m.signals, federation.Signal{Effect: s.Effect, Email: address, Session: s.Session, At: s.At})
-		}
+		m.signals = append(m.signals, signalsForAliases(subject, s, issuers)...)
 		if s.Session != "" && formatOf(subject) == "opaque" { // nothing tells whether the ID is a session's or a user's
 			m.signals = append(m.signals, federation.Signal{Effect: effects[name], Subject: s.Session, At: s.At})
 		}
@@ -155,23 +153,29 @@ func readSubject(subject members, isAboutSession bool, issuers []string) (s fede
 	return s
 }
 
-// furtherAddresses returns the addresses among a subject's aliases beside first, which is "" if an exact name has won.
-func furtherAddresses(subject members, first string) (addresses []string) {
+// signalsForAliases repeats the signal first for the further addresses and opaque IDs among its subject's aliases, unless an exact
+// name has won.
+func signalsForAliases(subject members, first federation.Signal, issuers []string) (signals []federation.Signal) {
 	const limit = 16
 	if user := get[members](subject, "user"); user != nil {
 		subject = user
 	}
-	if first == "" || formatOf(subject) != "aliases" {
+	if formatOf(subject) != "aliases" {
 		return nil
 	}
 	for _, alias := range get[[]members](subject, "identifiers") {
-		address := get[string](alias, "email")
-		isFurther := formatOf(alias) == "email" && address != "" && address != first
-		if isFurther && len(address) <= maxName && len(addresses) < limit {
-			addresses = append(addresses, address)
+		s := first
+		s.Subject, s.Email = readIdentifier(alias, issuers)
+		name := s.Subject + s.Email
+		isFurther := name != "" && name != first.Subject && name != first.Email
+		switch {
+		case s.Subject != "" && formatOf(alias) != "opaque":
+			return nil
+		case isFurther && len(name) <= maxName && len(signals) < limit:
+			signals = append(signals, s)
 		}
 	}
-	return addresses
+	return signals
 }
 
 func formatOf(identifier members) string {

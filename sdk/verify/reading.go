@@ -158,6 +158,11 @@ func (r *ClaimMapping) addNames(c *Claims, all map[string]json.RawMessage) {
 	if verifiedAddress(all) {
 		c.AddName(KindSubject, strings.ToLower(textOf(all["email"])))
 	}
+	for _, name := range [...]string{"sub", "username", r.Subject} {
+		if address := textOf(oauth.FindClaim(all, name)); strings.Contains(address, "@") { // events spell addresses as they like
+			c.AddName(KindSubject, strings.ToLower(address))
+		}
+	}
 	add(KindSession, "sid")
 	add(KindClient, append(r.clientClaims(), "azp")...)
 	if c.ClientID != "" && c.StatedClient() == "" { // the audience may be an API, and then a client's own token names it in sub

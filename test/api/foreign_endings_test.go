@@ -594,3 +594,19 @@ func TestAKeyManagersReportCountsInASuspendedTenantAndByItsOwnClock(t *testing.T
 	f.patch("tenants/acme", 200, `{"enabled":true}`)
 	f.awaitReason(gateway.Revoked, call)
 }
+
+// WSO2's own JWT validator compares the entityId of a revocation event with the claim entity_id.
+func TestARevocationFindsASubjectByItsOtherNames(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{
+		"type": "wso2is7", "connection": object{"Username": "admin", "Password": "s3cret"}, "token_handling": nil, "endpoints": object{
+			"register": "https://is.example:9443/api/identity/oauth2/dcr/v1.1/register", "token": "https://is.example:9443/oauth2/token",
+		},
+	})
+	for name, claims := range map[string]object{"17": {"sub": "ann", "entity_id": "17"}, "bob@x.org": {"sub": "Bob@X.org"}} {
+		jwt := f.jwt(claims)
+		f.expect("", jwt, "before the revocation")
+		revokeAndWait(&f.Client, object{"key_manager": "world", "subject": name})
+		f.expect(gateway.Revoked, jwt, name)
+	}
+}

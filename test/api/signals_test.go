@@ -201,6 +201,17 @@ func TestAnIDJAGForARefreshTokenAsksTheProviderToo(t *testing.T) {
 	testwait.Until(t, "a refusal", func() bool { return web.Send("POST", "/oauth2/token", form).Status == 400 })
 }
 
+func TestAnEventFindsAnAccountThatWasOnlyConnected(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, object{"subject_claim": "oid"})
+	expectAccountPage(t, f.openAccount(f.Browser))
+	asked := f.Open(t, findLink(t, f.Open(t, "/account/connect?provider=corp"), "token=")).ExternalURL.Query()
+	expectAccountPage(t, f.Open(t, f.corp.Authorize(asked, object{"oid": "17", "auth_time": time.Now().Unix()})))
+	aliases := []object{{"format": "opaque", "id": "unknown"}, {"format": "opaque", "id": "bob"}}
+	f.pushEvent(202, f.event("k1", accountDisabled, object{"sub_id": object{"format": "aliases", "identifiers": aliases}}))
+	assert.Equal(t, false, f.Await(200, "GET", "/admin/v1/users/"+f.userID("alice"), nil).JSON["enabled"])
+}
+
 func TestReplayedAndLateSignalsSpareLaterLogins(t *testing.T) {
 	t.Parallel()
 	f, now := newSignalFixture(t, nil), time.Now().Unix()

@@ -16,8 +16,9 @@ import (
 // Vendor5 returns the name, settings and constructor of the WSO2 Identity Server 5 and 6 connector.
 func Vendor5() keymanagers.Vendor {
 	return keymanagers.Vendor{
-		Type:        "wso2is",
-		DisplayName: "WSO2 Identity Server 5 and 6",
+		Type:          "wso2is",
+		DisplayName:   "WSO2 Identity Server 5 and 6",
+		FurtherClaims: keymanagers.FurtherClaims{Subject: []string{"entity_id"}}, // by which its notifier names a user or a client
 		Connection: []keymanagers.Field{
 			{Name: "Username", Label: "User", Kind: "text", Required: true, Help: "An administrator of the tenant, as admin or admin@example.com"},
 			passwordField(),
