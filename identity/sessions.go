@@ -100,7 +100,7 @@ type BrowserSession struct {
 	User    *state.User
 	Cookie  string // the new cookie value to set, or "" to keep the current cookie
 
-	// Idle is set instead of the rest if the browser has stayed away for too long. It may only end that session.
+	// Idle is set instead of the rest if the browser has stayed away for too long, or a restore came in between. It may only end that session.
 	Idle *state.Session
 }
 
@@ -148,12 +148,16 @@ func (s *Sessions) FromCookie(v *state.View, tenant, value string) (BrowserSessi
 		return BrowserSession{}, err
 	}
 	owner, err := s.findActiveOwner(v, row)
-	if err != nil || owner == nil {
+	if err != nil {
 		return BrowserSession{}, err
 	}
 	t, _ := v.Tenant(tenant)
 	idle, limit := now-c.Used, t.SessionIdle()
-	if idle > limit || c.Used < t.GetIdleBefore() {
+	mayHaveTokens := v.PredatesRestore(row.GetCreatedAt()) && now < row.GetExpiresAt() // a restore spares its access tokens
+	if owner == nil && !mayHaveTokens {
+		return BrowserSession{}, nil
+	}
+	if owner == nil || idle > limit || c.Used < t.GetIdleBefore() {
 		return BrowserSession{Idle: row}, nil
 	}
 	found := BrowserSession{Session: row, User: owner}
