@@ -198,7 +198,8 @@ func (s step) applyRules(k *state.APIKey, app *state.Application, owner *state.U
 	k.Owner = app.GetOwner()
 	k.Suspended = !tenant.AllowsAPIKeys() || app.GetDisabled()
 	k.Withheld = nil
-	holder := policy.ForKey(&s.View, tenant, policy.Key{Application: app, Owner: owner, IsApproved: app.GetOwner() == ""})
+	isAdministrators := app.GetOwner() == "" && k.GetMaker() == ""
+	holder := policy.ForKey(&s.View, tenant, policy.Key{Application: app, Owner: owner, IsApproved: isAdministrators})
 	for _, scope := range k.GetScopes() {
 		if holder.CheckScope(scope) != nil {
 			k.Withheld = append(k.Withheld, scope)

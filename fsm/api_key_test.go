@@ -133,3 +133,18 @@ func TestARestoreBringsNoRevokedAPIKeyBack(t *testing.T) {
 	assert.Nil(t, n.apiKey("leaked"), "after the restore")
 	assert.NotNil(t, n.apiKey("kept"), "after the restore")
 }
+
+func TestOnlyAnAdministratorsAPIKeyKeepsAScopeThatBecomesAssignedOnly(t *testing.T) {
+	t.Parallel()
+	n, app := newNodeForAPIKeys(t), testApplication("a2")
+	app.Name, app.Owner = "Unowned", ""
+	n.must(&command.PutApplication{Application: app})
+	for id, maker := range map[string]string{"admin": "", "member": "u1"} {
+		put := putAPIKeyCommand(id, "pay")
+		put.Key.Application, put.Key.Maker = "a2", maker
+		n.must(put)
+	}
+	n.must(&command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "pay", AssignedOnly: true}})
+	assert.Empty(t, n.apiKey("admin").GetWithheld())
+	assert.Equal(t, []string{"pay"}, n.apiKey("member").GetWithheld())
+}

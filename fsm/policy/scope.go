@@ -51,13 +51,13 @@ func NeedsUser(scope string) bool {
 }
 
 func (h *Holder) isRegisteredFor(name string) bool {
-	scopes := h.scopes()
+	scopes, isChild := h.scopes(), len(h.client.GetAgent().GetAncestors()) > 0
 	switch {
 	case h.client == nil, slices.Contains(scopes, name), slices.Contains(h.Offer, name):
 		return true
 	case len(scopes) == 0 && h.forUser && oauth.IsStandardScope(name): // OpenID Connect Core §5.4, §11
 		return true
-	case isOwn(name) && !h.isApproved: // it must not reach Keyraft's APIs through another scope
+	case isOwn(name) && (!h.isApproved || isChild): // it must not reach Keyraft's APIs through another scope
 		return false
 	}
 	includesName := func(wide string) bool { return h.v.ScopeImplies(h.tenant.GetId(), wide, name) }
