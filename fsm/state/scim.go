@@ -128,16 +128,20 @@ func (u *User) IsHeld() bool {
 }
 
 // UpdateScimLeaver marks all that a source's user is known as if she has left, and otherwise removes the marks. It does nothing
-// for other users. old is her former record, or nil. A hold that is another record's stays.
+// for other users. old is her former record, or nil. A hold that is another record's stays, and so does another's
+// mark on a name that was once hers.
 func (b *Batch) UpdateScimLeaver(old, u *User, hasLeft bool) {
-	for _, hash := range u.GetScim().GetKnownAs() {
+	all := u.GetScim().GetKnownAs()
+	for i, hash := range all {
+		isFormer := i >= len(all)-int(u.GetScim().GetFormerNames())
 		key, mark := storage.Key(tableScimLeavers, u.GetTenant(), u.GetScim().GetSource(), hash), &ScimLeaver{}
 		_, err := nilIfNotFound(mark, b.read(key, mark))
 		b.Fail(err)
 		switch {
 		case mark.GetHeld() && !old.IsHeld() && !u.IsHeld():
+		case isFormer && mark.GetPerson() != "" && !slices.Contains(all, mark.GetPerson()):
 		case hasLeft:
-			b.set(key, encode(&ScimLeaver{Held: u.IsHeld(), Person: u.GetScim().GetKnownAs()[0]}), nil)
+			b.set(key, encode(&ScimLeaver{Held: u.IsHeld(), Person: all[0]}), nil)
 		default:
 			b.delete(key)
 		}

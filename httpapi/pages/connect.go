@@ -94,7 +94,8 @@ func (x *pageRequest) finishConnect(a *federation.ExternalLogin) error {
 	if err := x.renewView(); err != nil {
 		return err
 	}
-	if _, _, err := x.p.Federation.Admit(x.ctx, x.view, a); err != nil { // records the names by which the provider's events find her
+	// This records the names by which the provider's events find her. A SCIM leaver's account opens nothing, so it needs none.
+	if _, _, err := x.p.Federation.Admit(x.ctx, x.view, a); err != nil && !errors.Is(err, federation.ErrUnknown) {
 		return err
 	}
 	return x.redirectToAccount()

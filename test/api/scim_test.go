@@ -593,6 +593,16 @@ func TestAColleaguesFormerAddressDoesNotKeepALeaver(t *testing.T) {
 	assert.True(t, p.refuses(claims))
 }
 
+func TestEnablingAColleagueDoesNotAdmitALeaverWhoHadHerFormerName(t *testing.T) {
+	t.Parallel()
+	s, p := startSCIMWithProvider(t)
+	first := s.addUser("ann", `"externalId":"1"`)
+	s.Expect(200, "PUT", "/Users/"+first, scimUser("renamed", `"externalId":"1"`, `"active":false`))
+	s.Expect(204, "DELETE", "/Users/"+s.addUser("ann", `"externalId":"2"`), nil)
+	s.admin.Expect(200, "PATCH", "/admin/v1/users/"+first, `{"enabled":true}`)
+	assert.True(t, p.refuses(map[string]any{"sub": "sann", "preferred_username": "ann"}))
+}
+
 func TestSCIMRefusesAMemberWithoutAValue(t *testing.T) {
 	t.Parallel()
 	s := startSCIM(t)
