@@ -143,21 +143,20 @@ func (s *Sessions) FromCookie(v *state.View, tenant, value string) (BrowserSessi
 	if err != nil {
 		return BrowserSession{}, s.ignoreNotFound(err)
 	}
+	if v.PredatesRestore(row.GetCreatedAt()) && now < row.GetExpiresAt() { // its access tokens go on, and its secret may be an older one
+		return BrowserSession{Idle: row}, nil
+	}
 	genuine, err := s.matchesSecret(v, row, c.Secret)
 	if err != nil || !genuine {
 		return BrowserSession{}, err
 	}
 	owner, err := s.findActiveOwner(v, row)
-	if err != nil {
+	if err != nil || owner == nil {
 		return BrowserSession{}, err
 	}
 	t, _ := v.Tenant(tenant)
 	idle, limit := now-c.Used, t.SessionIdle()
-	mayHaveTokens := v.PredatesRestore(row.GetCreatedAt()) && now < row.GetExpiresAt() // a restore spares its access tokens
-	if owner == nil && !mayHaveTokens {
-		return BrowserSession{}, nil
-	}
-	if owner == nil || idle > limit || c.Used < t.GetIdleBefore() {
+	if idle > limit || c.Used < t.GetIdleBefore() {
 		return BrowserSession{Idle: row}, nil
 	}
 	found := BrowserSession{Session: row, User: owner}
