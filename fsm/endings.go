@@ -105,6 +105,17 @@ func (s step) liftBlock(c *command.LiftBlock) (r command.Result, err error) {
 			targets = append(targets, [2]string{kind, name}, [2]string{state.SessionKind, outside.SessionsOf(name)})
 		}
 	}
+	isRevoked := func(scope outside.Scope) bool {
+		return slices.ContainsFunc(targets, func(t [2]string) bool {
+			_, hasEarlier := s.Revocation(scope.Tenant, scope.Issuer, t[0], t[1], 1)
+			_, isDeleted := s.Revocation(scope.Tenant, scope.Issuer, t[0], t[1], 0)
+			isNamed := t[0] != "keymanager" || kind == "keymanager"
+			return isNamed && (hasEarlier || isDeleted)
+		})
+	}
+	if !slices.ContainsFunc(scopes, isRevoked) { // a typing error must not lift the block of the tokens that name nobody
+		return reject(command.NotFound)
+	}
 	for _, scope := range scopes {
 		for _, t := range targets {
 			if block, ok := s.Revocation(scope.Tenant, scope.Issuer, t[0], t[1], 1); ok {

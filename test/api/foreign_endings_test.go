@@ -549,6 +549,7 @@ func TestBlockOfTokensWithoutTimeCanBeLifted(t *testing.T) {
 	for range 2 {
 		assert.Contains(t, apitest.ToJSON(revokeAndWait(&f.Client, target)["warnings"]), "later ones are blocked too")
 		expectAll(gateway.Revoked)
+		f.Expect(404, "POST", "/admin/v1/revocations/lift", object{"key_manager": "world", "client_id": "never-revoked"})
 		f.Expect(200, "POST", "/admin/v1/revocations/lift", target)
 		expectAll("")
 		f.expect(gateway.Revoked, dated, "a token with iat")
