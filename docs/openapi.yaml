@@ -10450,7 +10450,7 @@ components:
         type: {type: string, enum: [token_revocation, consumer_app_revocation_event, subject_entity_revocation_event]}
         tenantDomain: {type: string}
         accessToken: {type: string, description: 'jti of a JWT, or the opaque token'}
-        tokenType: {type: string}
+        tokenType: {type: string, description: '`JWT` if `accessToken` is a jti. With any other value, it must be the whole token'}
         expiryTime: {type: integer, format: int64, description: 'In milliseconds, like `revocationTime`'}
         consumerKey: {type: string}
         entityId: {type: string}

@@ -3,7 +3,6 @@ package fsm
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -101,16 +100,17 @@ func (s step) liftBlock(c *command.LiftBlock) (r command.Result, err error) {
 		targets = append(targets, [2]string{"keymanager", outside.NoClient})
 	case "subject":
 		targets = append(targets, [2]string{"keymanager", outside.Nobody})
-		for _, name := range slices.Compact([]string{target, strings.ToLower(target)}) { // an address is matched in lower case
+		for _, name := range state.SpellingsOfSubject(target) {
 			targets = append(targets, [2]string{kind, name}, [2]string{state.SessionKind, outside.SessionsOf(name)})
 		}
 	}
 	isRevoked := func(scope outside.Scope) bool {
 		return slices.ContainsFunc(targets, func(t [2]string) bool {
-			_, hasEarlier := s.Revocation(scope.Tenant, scope.Issuer, t[0], t[1], 1)
+			block, _ := s.Revocation(scope.Tenant, scope.Issuer, t[0], t[1], 1)
+			lift, _ := s.Revocation(scope.Tenant, scope.Lifts().Issuer, t[0], t[1], 1)
 			_, isDeleted := s.Revocation(scope.Tenant, scope.Issuer, t[0], t[1], 0)
 			isNamed := t[0] != "keymanager" || kind == "keymanager"
-			return isNamed && (hasEarlier || isDeleted)
+			return isNamed && (block.IssuedBefore > lift.IssuedBefore || isDeleted)
 		})
 	}
 	if !slices.ContainsFunc(scopes, isRevoked) { // a typing error must not lift the block of the tokens that name nobody

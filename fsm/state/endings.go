@@ -162,8 +162,11 @@ func (v *View) Endings(p *Principal) (all []Ending) {
 		if p.Manager.GetTenant() == p.Tenant && !p.OnlyHere { // its owner
 			e.Tenants = nil
 		}
-		p.addWithUnnamed(e, e.Tenants, add)
-		if e.Target = strings.ToLower(p.Target); p.Kind == "subject" && strings.Contains(p.Target, "@") { // as tokens' addresses are
+		targets := []string{p.Target}
+		if p.Kind == "subject" {
+			targets = SpellingsOfSubject(p.Target)
+		}
+		for _, e.Target = range targets {
 			p.addWithUnnamed(e, e.Tenants, add)
 		}
 	case p.Kind == "keymanager":
@@ -175,6 +178,14 @@ func (v *View) Endings(p *Principal) (all []Ending) {
 		v.addEndingsOfKey(p, k, add)
 	}
 	return all
+}
+
+// SpellingsOfSubject returns the targets that stand for another server's subject. An address also counts in lower case.
+func SpellingsOfSubject(subject string) []string {
+	if !strings.Contains(subject, "@") {
+		return []string{subject}
+	}
+	return slices.Compact([]string{subject, strings.ToLower(subject)})
 }
 
 func (p *Principal) endingAt(m *KeyManager, kind, target string) Ending {

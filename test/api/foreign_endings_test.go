@@ -551,9 +551,21 @@ func TestBlockOfTokensWithoutTimeCanBeLifted(t *testing.T) {
 		expectAll(gateway.Revoked)
 		f.Expect(404, "POST", "/admin/v1/revocations/lift", object{"key_manager": "world", "client_id": "never-revoked"})
 		f.Expect(200, "POST", "/admin/v1/revocations/lift", target)
+		f.Expect(404, "POST", "/admin/v1/revocations/lift", target)
 		expectAll("")
 		f.expect(gateway.Revoked, dated, "a token with iat")
 	}
+}
+
+func TestALiftSparesASubjectThatDiffersInCase(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	for _, subject := range []string{"bob", "BOB"} {
+		revokeAndWait(&f.Client, object{"key_manager": "world", "subject": subject})
+	}
+	f.Expect(200, "POST", "/admin/v1/revocations/lift", object{"key_manager": "world", "subject": "BOB"})
+	f.expect("", f.jwt(object{"sub": "BOB", "iat": nil}), "the lifted one")
+	f.expect(gateway.Revoked, f.jwt(object{"sub": "bob", "iat": nil}), "the other")
 }
 
 func TestTokensThatLiveTooLongAreRefused(t *testing.T) {
