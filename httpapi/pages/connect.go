@@ -94,7 +94,7 @@ func (x *pageRequest) finishConnect(a *federation.ExternalLogin) error {
 	if err := x.renewView(); err != nil {
 		return err
 	}
-	// This records the names by which the provider's events find her. A SCIM leaver's account opens nothing, so it needs none.
+	// This records the names by which the provider's events find her. If a SCIM source has just deactivated her, it has found the link.
 	if _, _, err := x.p.Federation.Admit(x.ctx, x.view, a); err != nil && !errors.Is(err, federation.ErrUnknown) {
 		return err
 	}

@@ -23,15 +23,20 @@ var ErrUnknown = errors.New("the provider authenticated a user who has no accoun
 // account. It links by email only if both sides verified the address, to prevent account takeover. It returns
 // ErrUnknown if there is no account and provisioning is off, or if a SCIM source says that the person has left.
 func (l *Broker) ResolveUser(ctx context.Context, v *state.View, a *ExternalLogin) (*state.User, error) {
-	sources, err := v.ScimSources(a.Provider.GetTenant())
+	sources, err := sourcesOf(v, a.Provider)
 	if err != nil {
 		return nil, err
 	}
-	sources = slices.DeleteFunc(sources, func(s *state.ScimSource) bool { return s.GetIdentityProvider() != a.Provider.GetName() })
 	if len(sources) > 0 {
 		return l.resolveWithSCIM(ctx, a, sources)
 	}
 	return l.resolveAccount(ctx, v, a, a.Provider.GetProvision())
+}
+
+// sourcesOf returns the SCIM sources whose users sign in at p.
+func sourcesOf(v *state.View, p *state.IdentityProvider) ([]*state.ScimSource, error) {
+	sources, err := v.ScimSources(p.GetTenant())
+	return slices.DeleteFunc(sources, func(s *state.ScimSource) bool { return s.GetIdentityProvider() != p.GetName() }), err
 }
 
 func (l *Broker) resolveAccount(ctx context.Context, v *state.View, a *ExternalLogin, provision bool) (*state.User, error) {
@@ -163,8 +168,16 @@ func (l *Broker) LinkAccount(ctx context.Context, v *state.View, user *state.Use
 		}
 		return oauth.AccessDenied.With("the provider did not ask you to sign in again, or did not confirm it; sign out there, and connect the account again").ShownAs("refusal.provider_old_login")
 	}
-	err := l.storeLink(ctx, user, a, "")
+	sources, err := sourcesOf(v, a.Provider)
+	if err == nil {
+		_, err = l.refuseLeaver(ctx, l.mapUser(a), sources)
+	}
+	if err == nil {
+		err = l.storeLink(ctx, user, a, "")
+	}
 	switch {
+	case errors.Is(err, errLeft):
+		return oauth.AccessDenied.With("that account is deactivated, so it cannot be connected").ShownAs("refusal.user_denied")
 	case errors.Is(err, command.Conflict):
 		return oauth.InvalidRequest.With("that account is connected to another account here; remove it there first").ShownAs("refusal.connected_elsewhere")
 	case errors.Is(err, command.NotReady):

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -601,6 +602,17 @@ func TestEnablingAColleagueDoesNotAdmitALeaverWhoHadHerFormerName(t *testing.T) 
 	s.Expect(204, "DELETE", "/Users/"+s.addUser("ann", `"externalId":"2"`), nil)
 	s.admin.Expect(200, "PATCH", "/admin/v1/users/"+first, `{"enabled":true}`)
 	assert.True(t, p.refuses(map[string]any{"sub": "sann", "preferred_username": "ann"}))
+}
+
+func TestALeaversAccountCannotBeConnected(t *testing.T) {
+	t.Parallel()
+	s, p := startSCIMWithProvider(t)
+	s.addUser("eve", `"externalId":"eve"`, `"active":false`)
+	expectAccountPage(t, p.openAccount(p.Browser))
+	leaves := p.Open(t, findLink(t, p.Open(t, "/account/connect?provider=corp"), "token="))
+	page, _ := p.respond(leaves, map[string]any{"sub": "eve", "auth_time": time.Now().Unix()})
+	assert.Contains(t, page.Text, "may not sign in")
+	assert.Empty(t, p.Await(200, "GET", "/admin/v1/users/"+p.userID("alice")+"/credentials", nil).JSON["items"])
 }
 
 func TestSCIMRefusesAMemberWithoutAValue(t *testing.T) {
