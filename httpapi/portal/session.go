@@ -100,7 +100,7 @@ func (p *Portal) sessionOf(c *fasthttp.RequestCtx, v *state.View) (*session, err
 	if value == "" {
 		return nil, nil
 	}
-	plain, err := p.Sealer.Open(v, labelOfSessions(v, tenant), value)
+	plain, err := p.Sealer.Open(v, sessionLabel+sessionContext(v, tenant), value)
 	if err != nil || plain == nil {
 		return nil, err
 	}
@@ -116,10 +116,10 @@ func (p *Portal) sessionOf(c *fasthttp.RequestCtx, v *state.View) (*session, err
 	return s, nil
 }
 
-// labelOfSessions changes with each restore and each reset of the clock, which thus end all sessions.
-func labelOfSessions(v *state.View, tenant string) string {
+// sessionContext follows sessionLabel. It changes with each restore and each reset of the clock, which thus end all sessions.
+func sessionContext(v *state.View, tenant string) string {
 	cluster, _ := v.Cluster()
-	return sessionLabel + tenant + "\x00" + strconv.FormatInt(cluster.GetRestoredAt(), 10)
+	return tenant + "\x00" + strconv.FormatInt(cluster.GetRestoredAt(), 10)
 }
 
 // saveSession extends the session's idle timeout and stores it in the encrypted cookie.
@@ -131,7 +131,7 @@ func (p *Portal) saveSession(c *fasthttp.RequestCtx, v *state.View, tenant, issu
 	if err != nil {
 		return err
 	}
-	sealed, err := p.Sealer.Seal(v, labelOfSessions(v, tenant), plain)
+	sealed, err := p.Sealer.Seal(v, sessionLabel+sessionContext(v, tenant), plain)
 	if err != nil {
 		return err
 	}
