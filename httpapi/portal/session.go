@@ -116,10 +116,11 @@ func (p *Portal) sessionOf(c *fasthttp.RequestCtx, v *state.View) (*session, err
 	return s, nil
 }
 
-// sessionContext follows sessionLabel. It changes with each restore and each reset of the clock, which thus end all sessions.
+// sessionContext follows sessionLabel. It changes with each reset of the clock, which thus ends all sessions: the records of ended
+// ones may have expired too early. A restore keeps those records.
 func sessionContext(v *state.View, tenant string) string {
-	cluster, _ := v.Cluster()
-	return tenant + "\x00" + strconv.FormatInt(cluster.GetRestoredAt(), 10)
+	reset, _ := v.Revocation(state.GlobalTenant, "", state.LinkKind, state.StopAllLink, 1)
+	return tenant + "\x00" + strconv.FormatInt(reset.IssuedBefore, 10)
 }
 
 // saveSession extends the session's idle timeout and stores it in the encrypted cookie.

@@ -27,7 +27,10 @@ func (h *openAPISuite) checkClockReset() {
 	isActive := func(token string) bool {
 		return strings.Contains(client.Expect(200, "POST", "/oauth2/introspect", "token="+token).Body, `"active":true`)
 	}
-	old := issue()
+	old, browser := issue(), admin.As("")
+	signIn := browser.Expect(200, "POST", "/portal/session/token", object{"token": own.node.AdminToken()}, "X-Keyraft-Portal", "1")
+	cookie, _, _ := strings.Cut(signIn.Header.Get("Set-Cookie"), ";")
+	browser.Expect(200, "GET", "/admin/v1/clients", nil, "X-Keyraft-Portal", "1", "Cookie", cookie)
 	own.checkAdmin("POST", "cluster/reset-clock", nil, 409)
 
 	// A node accepts steps of less than a minute at once. The ten steps leave eight minutes for this test.
@@ -51,6 +54,7 @@ func (h *openAPISuite) checkClockReset() {
 
 	own.checkAdmin("POST", "cluster/reset-clock", nil, 200)
 	admin.Expect(200, "GET", "/readyz", nil)
+	browser.Expect(401, "GET", "/admin/v1/clients", nil, "X-Keyraft-Portal", "1", "Cookie", cookie)
 	before, after := isActive(old), isActive(issue())
 	assert.False(h.t, before, "a token from before the reset is active")
 	assert.True(h.t, after, "a token from before the reset is active")
