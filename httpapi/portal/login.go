@@ -185,32 +185,28 @@ func (f form) All(name string) []string { return f[name] }
 // they are allowed to have.
 var scopes = []string{oauth.ScopeAdmin, oauth.ScopeApplications, oauth.ScopeAPIs, oauth.ScopeCluster}
 
-// ensureClient creates the tenant's portal client, or updates it if the issuer or the scopes have changed.
+// ensureClient creates the tenant's portal client, or points it to the issuer. Its other settings are the administrator's.
 // The client has no secret, because every node and backup would have to hold it. Instead, PKCE and a cookie
 // bind the authorization code to the browser.
 func (p *Portal) ensureClient(ctx context.Context, v *state.View, tenant, issuer string) error {
 	callback := oauth.EndpointURL(issuer, Path) + "/callback"
-	scope := strings.Join(scopes, " ")
 	old, ok := v.Client(tenant, oauth.PortalClient)
-	isCurrent := ok && slices.Equal(old.GetRedirectUris(), []string{callback}) && slices.Equal(old.GetScopes(), scopes)
-	if isCurrent && !old.GetDisabled() {
-		return nil
-	}
-	reg := &clients.Registration{
-		ClientID: oauth.PortalClient, ClientName: "Keyraft portal", AuthMethod: string(oauth.AuthNone), SkipConsent: true,
-		AccessTokenFormat: "jwt", GrantTypes: []string{string(oauth.GrantAuthorizationCode), string(oauth.GrantRefreshToken)},
-		ResponseTypes: []string{"code"}, RedirectURIs: []string{callback}, Scope: scope, OnlyRoles: old.GetOnlyRoles(),
-		Author: clients.Author{Name: "keyraft"},
-	}
 	var err error
 	switch {
 	case !ok:
-		_, err = p.Clients.Create(ctx, v, tenant, reg)
+		_, err = p.Clients.Create(ctx, v, tenant, &clients.Registration{
+			ClientID: oauth.PortalClient, ClientName: "Keyraft portal", AuthMethod: string(oauth.AuthNone), SkipConsent: true,
+			AccessTokenFormat: "jwt", GrantTypes: []string{string(oauth.GrantAuthorizationCode), string(oauth.GrantRefreshToken)},
+			ResponseTypes: []string{"code"}, RedirectURIs: []string{callback}, Scope: strings.Join(scopes, " "),
+			Author: clients.Author{Name: "keyraft"},
+		})
 	case old.GetDisabled():
 		return oauth.AccessDenied.Withf("the portal is turned off here: its client %s is disabled", oauth.PortalClient).
 			ShownAs("refusal.portal_off").WithStatus(fasthttp.StatusForbidden)
-	default:
-		_, err = p.Clients.Update(ctx, v, tenant, oauth.PortalClient, reg, old.GetGeneration())
+	case !slices.Equal(old.GetRedirectUris(), []string{callback}):
+		reg := clients.FromClient(old).Registration
+		reg.RedirectURIs = []string{callback}
+		_, err = p.Clients.Update(ctx, v, tenant, oauth.PortalClient, &reg, old.GetGeneration())
 	}
 	if errors.Is(err, command.Exists) || errors.Is(err, command.Stale) {
 		return nil // another node was quicker

@@ -383,3 +383,19 @@ func TestSigningOutEndsACopyOfAnOperatorsCookie(t *testing.T) {
 	status, _ = sendAsPortal(t, thief, "GET", "/admin/v1/users", "")
 	assert.Equal(t, 401, status)
 }
+
+func TestPortalLoginKeepsWhatAnAdministratorSetForItsClient(t *testing.T) {
+	t.Parallel()
+	const client = "/admin/v1/clients/keyraft-portal"
+	s := newFixture(t)
+	s.signInToPortal(s.Browser)
+	s.Await(200, "PATCH", client,
+		`{"scope":"keyraft:applications","access_token_lifetime":120,"redirect_uris":["https://old.example.com/portal/callback"]}`)
+
+	s.signInToPortal(s.newBrowser())
+
+	got := s.Await(200, "GET", client, nil).JSON
+	assert.Equal(t, "keyraft:applications", got["scope"])
+	assert.EqualValues(t, 120, got["access_token_lifetime"])
+	assert.Equal(t, []any{s.node.URL + "/portal/callback"}, got["redirect_uris"])
+}
