@@ -3490,6 +3490,7 @@ paths:
       description: |-
         The previous secret stays valid until the next rotation, or for the duration `keep`, which may be 0. Any older
         secret is removed. A secret that the request chooses is not shown, and sending the current one rotates nothing.
+        With 0, a client that registered itself also loses its registration access token, and only an administrator can change it then.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
@@ -7619,8 +7620,8 @@ paths:
       summary: Rotate a cluster key
       description: |-
         Values created with earlier versions stay valid until they expire. Use `emergency` if a key other than `ca`
-        has leaked. For `code`, it invalidates existing codes, cookies, pushed requests and logins in progress; for `tag`,
-        refresh tokens; for `nonce`, nonces; and for `hash`, cursors and the positions of gateways.
+        has leaked. For `code` and `tag`, it ends all sessions, tokens and API keys that Keyraft has issued, in every tenant;
+        for `nonce`, nonces; and for `hash`, cursors and the positions of gateways.
 
         A rotation of `ca` ends all join tokens and goes on in the background. Once the old version is listed as `retired`,
         every node refuses its certificates. The answer is 409 while a rotation is running or a member does not answer.
@@ -8373,6 +8374,7 @@ paths:
       operationId: deleteApplicationSecret
       tags: [Applications]
       summary: Revoke one of a key's secrets
+      description: If the key's client has registered itself at Keyraft, its registration access token ends too.
       x-keyraft-tenanted: true
       security: [{developer: []}]
       parameters:
@@ -10597,7 +10599,7 @@ components:
         client_secret_sha256: &secret-sha256 {type: string, pattern: '^[0-9A-Fa-f]{64}$', writeOnly: true, description: Alternative to client_secret if the other server stored only an unsalted SHA-256 hash. Does not work with client_secret_jwt}
         client_secret_hash: &secret-hash {type: string, maxLength: 256, writeOnly: true, description: Alternative to client_secret if the other server stored a bcrypt or PBKDF2 hash. The first use of the secret replaces the hash. Does not work with client_secret_jwt}
         client_secret_expires_at: &secret-end {oneOf: [{type: number}, {type: string}], description: 'The end of the current secret, in Unix seconds or as an RFC 3339 time. 0 means never. If omitted, a secret keeps its end, and a new one has none'}
-        previous_secret_keep: &secret-keep {oneOf: [{type: integer}, {type: string}], writeOnly: true, description: 'The duration from now for which the previous secret stays valid at most. 0 ends it now'}
+        previous_secret_keep: &secret-keep {oneOf: [{type: integer}, {type: string}], writeOnly: true, description: 'The duration from now for which the previous secret stays valid at most. 0 ends it now, and also the registration access token, which could get a new secret'}
         previous_secret_valid: {description: 'Read-only. An update may repeat the value that a GET returns'}
         previous_secret_expires_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
         client_id_issued_at: {description: 'Read-only. An update may repeat the value that a GET returns'}

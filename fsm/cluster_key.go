@@ -36,7 +36,25 @@ func (s step) rotateClusterKey(c *command.RotateClusterKey) (command.Result, err
 	s.PutClusterKey(&state.ClusterKey{
 		Name: k.GetName(), Version: k.GetVersion(), Sealed: k.GetSealed(), Status: state.ClusterKeyActive, CreatedAt: s.now,
 	})
+	// Nothing tells the tokens of a forged grant from others, and no logout would reach those of a retired cookie or refresh token.
+	if c.GetRetireOld() && (k.GetName() == state.TagKey || k.GetName() == state.CodeKey) {
+		for _, t := range s.Tenants() {
+			s.Fail(s.revokeOwnTokens(t))
+		}
+	}
 	return command.Result{Generation: s.index}, nil
+}
+
+// revokeOwnTokens ends all sessions, tokens and API keys that Keyraft has issued in a tenant.
+func (s step) revokeOwnTokens(t *state.Tenant) error {
+	if t.GetDeletion() != nil {
+		return nil
+	}
+	_, err := s.revokeAll(&state.Event{
+		Tenant: t.GetId(), Kind: "keymanager", Target: state.ResidentKeyManager,
+		ExpiresAt: state.RevocationExpiry(s.now/1000, s.LongestTenantLifetime(t.GetId())),
+	})
+	return err
 }
 
 func (s step) setStatus(keys []*state.ClusterKey, status string) {

@@ -13,11 +13,11 @@ import (
 
 // Names of the secret keys that all nodes share for hashing and encryption.
 const (
-	KeyHash     = "hash"     // hashes stored secrets and opaque tokens
-	KeyTag      = "tag"      // the tag in opaque tokens and refresh tokens
-	KeyCode     = "code"     // seals codes, logins in progress and pushed requests
-	KeyNonce    = "nonce"    // DPoP nonces
-	KeyPairwise = "pairwise" // pairwise subjects; it never rotates
+	KeyHash     = "hash"        // hashes stored secrets and opaque tokens
+	KeyTag      = state.TagKey  // the tag in opaque tokens and refresh tokens
+	KeyCode     = state.CodeKey // seals codes, logins in progress and pushed requests
+	KeyNonce    = "nonce"       // DPoP nonces
+	KeyPairwise = "pairwise"    // pairwise subjects; it never rotates
 )
 
 // SharedKeys returns the names of the symmetric keys that all nodes share, such as the secret-hashing key.

@@ -13,7 +13,7 @@ import (
 
 // RotateShared creates and returns a new version of a symmetric key that all nodes share. Normally, values
 // protected by older versions stay valid. An emergency rotation invalidates at once what the key alone vouches
-// for, such as codes, cookies and refresh tokens, but not stored data.
+// for, but not stored data. For KeyCode and KeyTag, it also ends the sessions, tokens and API keys of all tenants.
 func (j *KeyJob) RotateShared(ctx context.Context, name string, emergency bool) (*state.ClusterKey, error) {
 	switch {
 	case name == KeyPairwise:

@@ -10,3 +10,9 @@ const (
 	ClusterKeyNext     = "next"     // a gossip key or CA that has not reached every node yet
 	ClusterKeyRetiring = "retiring" // a CA that some node may still trust
 )
+
+// The cluster keys with which a thief can forge a grant: a refresh token with the first, a code with the second.
+const (
+	TagKey  = "tag"
+	CodeKey = "code"
+)

@@ -14,7 +14,7 @@ import (
 )
 
 // TestClusterKeysRotate checks that existing values stay valid after each key rotates, and new values use the
-// new key. An emergency rotation invalidates codes and cookies, but stored sealed values stay readable.
+// new key. An emergency rotation invalidates codes, cookies and tokens, but stored sealed values stay readable.
 func TestClusterKeysRotate(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
@@ -61,7 +61,7 @@ func TestClusterKeysRotate(t *testing.T) {
 	assert.Nil(t, loginPage.ExternalURL, "the old session must have ended")
 	require.NotEmpty(t, loginPage.Forms)
 	assert.Equal(t, "/login", loginPage.Forms[0].Action)
-	s.webToken(200, "grant_type", "refresh_token", "refresh_token", refresh)
+	s.webToken(400, "grant_type", "refresh_token", "refresh_token", refresh)
 	b := s.newBrowser()
 	p := b.SubmitForm(t, b.Open(t, authorizePath()), "username", "alice", "password", phrase)
 	s.redeem(200,
@@ -81,6 +81,7 @@ func TestClusterKeysRotate(t *testing.T) {
 	for _, bad := range []string{"pairwise", "gossip", "x"} {
 		s.Await(400, "POST", "/admin/v1/cluster/keys/"+bad+"/rotate", "{}")
 	}
+	before = row()
 	rotate("hash", `{"emergency":true}`)
 	active(before)
 	s.Await(400, "POST", "/admin/v1/cluster/keys/ca/rotate", `{"emergency":true}`)
@@ -102,4 +103,28 @@ func TestRetiredTagKeyForgesNoRefreshToken(t *testing.T) {
 	require.NoError(t, err)
 	s.webToken(400, "grant_type", "refresh_token", "refresh_token", string(forged))
 	s.webToken(200, "grant_type", "refresh_token", "refresh_token", genuine)
+}
+
+func TestEmergencyRotationEndsWhatAForgeryMayHaveBought(t *testing.T) {
+	t.Parallel()
+	for name, endsTokens := range map[string]bool{"code": true, "tag": true, "hash": false, "nonce": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newDirectoryFixture(t)
+			s.Await(201, "POST", "/admin/v1/tenants", `{"id":"acme"}`)
+			jobs := s.Await(201, "POST", "/t/acme/admin/v1/clients", `{"client_id":"jobs","grant_types":["client_credentials"]}`).JSON
+			asJobs := s.AsClient("jobs", text(jobs, "client_secret"))
+			ofAcme := asJobs.Await(200, "POST", "/t/acme/oauth2/token", "grant_type=client_credentials").JSON
+			ofAlice := s.passwordLogin(200, "alice", phrase, "openid offline_access")
+			isAccepted := func(below string, answer map[string]any) any {
+				return s.Await(200, "POST", below+"/admin/v1/explain", map[string]any{"token": answer["access_token"]}).JSON["accepted"]
+			}
+
+			s.Await(200, "POST", "/admin/v1/cluster/keys/"+name+"/rotate", `{"emergency":true}`)
+
+			assert.Equal(t, !endsTokens, isAccepted("", ofAlice), "a user's token")
+			assert.Equal(t, !endsTokens, isAccepted("/t/acme", ofAcme), "a token of another tenant")
+			assert.Equal(t, true, isAccepted("", s.passwordLogin(200, "alice", phrase, "openid")), "a later token")
+		})
+	}
 }

@@ -111,9 +111,9 @@ var flagsOfRotations = map[string][]string{
 var emergencyWarnings = map[string]string{
 	"signing": "Nodes and gateways will refuse every token that any key of the tenant signed. Other verifiers keep the old keys until you clear their caches. Clients need new tokens, and SAML partners the new metadata.",
 	"saml":    "SAML applications and providers will reject this tenant until they have its new metadata.",
-	"code":    "All users who are signed in or signing in will have to sign in again.",
+	"code":    "All sessions, tokens and API keys that Keyraft has issued will end, in every tenant.",
 	"nonce":   "Clients with DPoP will have to repeat one request.",
-	"tag":     "All refresh tokens end, so their users will have to sign in again.",
+	"tag":     "All sessions, tokens and API keys that Keyraft has issued will end, in every tenant.",
 	"hash":    "Gateways will load all revocations again. Stored secrets stay valid.",
 }
 
@@ -136,7 +136,8 @@ func newKeyRotateCommand(io console, dial dialer) *cobra.Command {
 
 If a key other than ca and gossip has leaked, --emergency ends at once what could be forged
 with it. For signing, that replaces all keys of the tenant, and its SAML keys too. Verifiers
-other than gateways keep the old keys until you clear their caches or restart them.
+other than gateways keep the old keys until you clear their caches or restart them. For code
+and tag, it ends all sessions, tokens and API keys, in every tenant.
 
 For the sealing key, see 'keyraft operator key reseal'. After a break-in, run
 'keyraft operator key rotate-all'.`,
