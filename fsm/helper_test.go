@@ -2,12 +2,14 @@ package fsm
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"flag"
 	"fmt"
 	"io"
 	"log/slog"
+	"os"
 	"strconv"
 	"strings"
 	"sync"
@@ -24,8 +26,8 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// 40 checks are enough for these tests and fast under -race. Use -rapid.checks=5000 for a longer search.
-	if err := flag.Set("rapid.checks", "40"); err != nil {
+	// 40 checks are enough for these tests and fast under -race. Set RAPID_CHECKS for a longer search.
+	if err := flag.Set("rapid.checks", cmp.Or(os.Getenv("RAPID_CHECKS"), "40")); err != nil {
 		panic(err)
 	}
 	goleak.VerifyTestMain(m)
