@@ -599,24 +599,17 @@ func checkSeqs(rt *rapid.T, results []command.Result, head uint64) {
 	}
 }
 
-// checkKeys checks that each tenant and algorithm has exactly one active key and at most one next key,
-// unless an emergency rotation has revoked all its keys.
+// checkKeys checks that each tenant and algorithm has at most one active key and one next key. An algorithm has no
+// active key while its first one is being published, or after its last use.
 func checkKeys(rt *rapid.T, v *state.View) {
 	count := map[string]int{}
 	for _, k := range v.SigningKeys("") {
-		if k.GetStatus() == statusRevoked {
-			continue
+		if k.GetStatus() == statusActive || k.GetStatus() == statusNext {
+			count[k.GetTenant()+" "+k.GetAlg()+" "+k.GetStatus()]++
 		}
-		count[k.GetTenant()+" "+k.GetAlg()+" "+k.GetStatus()]++
-		count[k.GetTenant()+" "+k.GetAlg()+" "+statusActive] += 0
 	}
 	for name, n := range count {
-		switch {
-		case strings.HasSuffix(name, statusActive):
-			require.Equal(rt, 1, n, "signing keys that are %s", name)
-		case strings.HasSuffix(name, statusNext):
-			require.LessOrEqual(rt, n, 1, "signing keys that are %s", name)
-		}
+		require.Equal(rt, 1, n, "signing keys that are %s", name)
 	}
 }
 
