@@ -168,7 +168,8 @@ func TestImportKeycloakExport(t *testing.T) {
 		expectFields(t, o, "users/"+ids["ann"], `"clerk","default-roles-shop","manager","offline_access","orders/read","orders/write"`,
 			`"office":"Oslo"`, `"locale":"de"`)
 		expectFields(t, o, "users/"+ids["root"], `"roles":["shop/admin"]`, `"groups":["owners"]`)
-		expectFields(t, o, "groups", `"name":"staff/sales","roles":["clerk","orders/read"]`, `!"admin"`)
+		expectFields(t, o, "groups",
+			`"name":"staff/sales","description":"(from the Keycloak realm shop)","roles":["clerk","orders/read"]`, `!"admin"`)
 		expectFields(t, o, "users/"+ids["new"], `"must_change_password":true`, `"second_factor":true`)
 		expectFields(t, o, "users/"+ids["odd"], `"has_password":false`, `"second_factor":true`)
 		expectFields(t, o, "users/"+ids["fed"]+"/credentials", "external", "corp")

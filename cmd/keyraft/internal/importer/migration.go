@@ -199,13 +199,13 @@ func (m *Migration) fillInLifetimes(ctx context.Context, wanted map[string]int64
 	return actual, nil
 }
 
-// NamedRecord holds the fields of a tenant's role or scope that a migration looks at.
+// NamedRecord holds the fields of a tenant's role, group or scope that a migration looks at.
 type NamedRecord struct {
 	Name, Description string
 	Includes          []string
 }
 
-// ListRecords returns the tenant's roles or scopes by name.
+// ListRecords returns the tenant's roles, groups or scopes by name.
 func (m *Migration) ListRecords(ctx context.Context, kind string) (map[string]NamedRecord, error) {
 	all := map[string]NamedRecord{}
 	req := admin.Request{Method: http.MethodGet, Path: collectionOf(kind), Query: url.Values{"limit": {"1000"}}}

@@ -47,6 +47,7 @@ type converter struct {
 	hasNamesakes bool
 	// sessionLifetime is the tenant's, in seconds, or 0 if it is not known.
 	sessionLifetime int64
+	tenantGroups    map[string]importer.NamedRecord
 
 	roles                     map[roleRef]*importer.Row
 	groups, scopes, providers map[string]*importer.Row // by path, name and alias
@@ -86,6 +87,9 @@ func (r *Realm) Migrate(ctx context.Context, m *importer.Migration) error {
 	k.checkRealm()
 	roles, err := k.convertRoles(ctx)
 	if err != nil {
+		return err
+	}
+	if k.tenantGroups, err = m.ListRecords(ctx, importer.KindGroup); err != nil {
 		return err
 	}
 	steps := map[string]func() []*importer.Row{
@@ -268,14 +272,17 @@ func (k *converter) isBuiltinRole(ref roleRef) bool {
 	return ref.name == "uma_authorization" || ref.name == k.realm.DefaultRole.Name || ref.name == offlineAccess
 }
 
+// mark ends the description of an imported role or group. It tells those of an earlier run from the tenant's own.
+func (k *converter) mark() string { return "(from the Keycloak realm " + k.realm.Realm + ")" }
+
 // convertRoles names the realm's roles. A role gets the realm's name as a prefix if its own name already gives
-// rights in the tenant. A mark in the description tells the roles of an earlier run from the tenant's own.
+// rights in the tenant.
 func (k *converter) convertRoles(ctx context.Context) (rows []*importer.Row, err error) {
 	existing, err := k.ListRecords(ctx, importer.KindRole)
 	if err != nil {
 		return nil, err
 	}
-	mark := "(from the Keycloak realm " + k.realm.Realm + ")"
+	mark := k.mark()
 	isTaken := func(name string) (bool, error) {
 		role, exists := existing[name]
 		scope, err := k.AdminScopeOfRole(ctx, name)
@@ -350,7 +357,12 @@ func (k *converter) convertGroups() (rows []*importer.Row) {
 	for _, path := range slices.Sorted(maps.Keys(k.groupRoles)) {
 		r := &importer.Row{Name: strings.TrimPrefix(path, "/")}
 		roles := k.nameRoles(k.groupRoles[path])
-		r.Body = map[string]any{"name": r.Name, "roles": roles}
+		r.Body = map[string]any{"name": r.Name, "roles": roles, "description": k.mark()}
+		// Equal roles prove nothing, because applications and cross-app rules name groups too.
+		if own, exists := k.tenantGroups[r.Name]; exists && !strings.HasSuffix(own.Description, k.mark()) {
+			r.Result = importer.ResultDiffers
+			r.NoteGap("its members, because a group of this name already exists with its own rights", "add them by hand where you intend that")
+		}
 		r.AccountFor(k.lineages[path][0].Rest, "the member", harmlessInGroup)
 		k.groups[path] = r
 		rows = append(rows, r)
