@@ -242,7 +242,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		a.apiKeyEndpoints(), a.subscriptionEndpoints(),
 	} {
 		for _, e := range group {
-			routes = append(routes, a.buildRoute(e))
+			routes = append(routes, a.buildRoute(a.withOnce(e)))
 		}
 	}
 	return httpapi.SetDefaultPower(authz.Read, routes), nil

@@ -34,8 +34,10 @@ type apiError struct {
 
 func (e *apiError) Error() string { return e.text }
 
-// Unwrap lets admin.StatusOf find the status.
-func (e *apiError) Unwrap() error { return &admin.Error{StatusCode: e.status} }
+// Unwrap lets other packages find the status, the code and the field.
+func (e *apiError) Unwrap() error {
+	return &admin.Error{StatusCode: e.status, Problem: admin.Problem{Code: e.code, Field: e.field}}
+}
 
 // codeOf returns the code of the server's refusal, or "" for any other error.
 func codeOf(err error) string {

@@ -26,7 +26,7 @@ func newImportCommand(dial dialer) *cobra.Command {
 func newImportWSO2Command(dial dialer) *cobra.Command {
 	var converter wso2.Converter
 	var clients, users string
-	var scopes []string
+	var scopes, recreate []string
 	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "wso2",
@@ -54,7 +54,7 @@ is 1 if a row differs or was refused.`,
 			if err != nil {
 				return err
 			}
-			run, end, err := newImporter(cmd.Context(), api, dryRun)
+			run, end, err := newImporter(cmd.Context(), api, dryRun, recreate)
 			if err != nil {
 				return err
 			}
@@ -77,6 +77,7 @@ is 1 if a row differs or was refused.`,
 	f.StringVar(&converter.Hash, "password-hash", "sha256", "hash format of UM_USER_PASSWORD: sha256, sha512, or pbkdf2-sha256,i=ITERATIONS (or pbkdf2-sha512)")
 	f.BoolVar(&converter.SkipConsent, "skip-consent", false, "treat the clients as first-party: do not ask users for consent")
 	f.BoolVar(&dryRun, "dry-run", false, "report the adjustments without importing anything")
+	addRecreateFlag(cmd, &recreate)
 	return cmd
 }
 
@@ -140,9 +141,17 @@ the existing one or was refused.`,
 }
 
 // migrationFlags holds the flags that all migrations have.
-type migrationFlags struct{ dry, newSecrets bool }
+type migrationFlags struct {
+	dry, newSecrets bool
+	recreate        []string
+}
+
+func addRecreateFlag(cmd *cobra.Command, names *[]string) {
+	cmd.Flags().StringSliceVar(names, "recreate", nil, "names of records to import again although they were deleted here, or * for all")
+}
 
 func (f *migrationFlags) add(cmd *cobra.Command) {
+	addRecreateFlag(cmd, &f.recreate)
 	cmd.Flags().BoolVar(&f.dry, "dry-run", false, "report what would happen and what cannot come along; change nothing")
 	cmd.Flags().BoolVar(&f.newSecrets, "new-secrets", false, "also import clients whose secret cannot come along; each needs 'keyraft client rotate-secret' afterwards")
 }
@@ -153,7 +162,7 @@ func (f *migrationFlags) run(cmd *cobra.Command, dial dialer, work func(context.
 	if err != nil {
 		return err
 	}
-	base, end, err := newImporter(cmd.Context(), api, f.dry)
+	base, end, err := newImporter(cmd.Context(), api, f.dry, f.recreate)
 	if err != nil {
 		return err
 	}
@@ -167,7 +176,7 @@ func (f *migrationFlags) run(cmd *cobra.Command, dial dialer, work func(context.
 	return cmp.Or(err, printReport(api.out, report, printGaps))
 }
 
-func newImporter(ctx context.Context, a *api, dryRun bool) (_ *importer.Importer, end func(), err error) {
+func newImporter(ctx context.Context, a *api, dryRun bool, recreate []string) (_ *importer.Importer, end func(), err error) {
 	end = func() {}
 	if dryRun {
 		if a, end, err = a.startDryRun(ctx); err != nil {
@@ -180,5 +189,7 @@ func newImporter(ctx context.Context, a *api, dryRun bool) (_ *importer.Importer
 	if i := strings.LastIndex(base, "/t/"); i >= 0 {
 		tenant = base[i+len("/t/"):]
 	}
-	return &importer.Importer{Send: quietAPI.send, StartProgress: a.io.startProgress, Tenant: tenant, DryRun: dryRun}, end, nil
+	return &importer.Importer{
+		Send: quietAPI.send, StartProgress: a.io.startProgress, Tenant: tenant, DryRun: dryRun, Recreate: recreate,
+	}, end, nil
 }

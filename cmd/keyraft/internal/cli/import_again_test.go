@@ -20,3 +20,34 @@ func TestImportedUsersJoinNoGroupOfTheTenant(t *testing.T) {
 		expectFields(t, o, "users?username="+name, `"groups":["theirs"]`)
 	}
 }
+
+func TestASecondImportBringsNoDeletedRecordBack(t *testing.T) {
+	t.Parallel()
+	for server, args := range map[string][]string{
+		"keycloak": {writeTempCSV(t, `{"realm":"shop","enabled":true,
+			"clients":[{"clientId":"job","secret":"`+wso2Secret+`","serviceAccountsEnabled":true,"standardFlowEnabled":false}],
+			"users":[{"id":"c88e1944-a795-4045-9564-af4676e8519f","username":"ann","enabled":true}]}`)},
+		"hydra": {writeTempCSV(t, `[{"client_id":"job","client_secret":"`+wso2Secret+`","grant_types":["client_credentials"]}]`)},
+		"wso2": {
+			"--clients", writeTempCSV(t, wso2Apps+"job,"+wso2Secret+",Job,,client_credentials,0,0,ACTIVE,"+commonTimes+",,\n"),
+			"--users", writeTempCSV(t, wso2Users+"ann,"+wso2Digest+","+wso2Salt+",false,-1234,,,\n"),
+		},
+	} {
+		t.Run(server, func(t *testing.T) {
+			o, args := apitest.StartDev(t).Admin(t), append([]string{server}, args...)
+			job := o.As(apitest.BasicAuth("job", wso2Secret))
+			runMigration(t, o, 0, args...)
+			runMigration(t, o, 0, args...)
+			o.Expect(204, "DELETE", "/admin/v1/clients/job", nil)
+			for _, user := range o.Expect(200, "GET", "/admin/v1/users?username=ann", nil).JSON["items"].([]any) {
+				o.Expect(204, "DELETE", "/admin/v1/users/"+user.(map[string]any)["id"].(string), nil)
+			}
+			assert.Contains(t, apitest.ToJSON(runMigration(t, o, 1, args...)), "--recreate")
+			job.Expect(401, "POST", "/oauth2/token", "grant_type=client_credentials")
+			expectFields(t, o, "users", `!"ann"`)
+
+			runMigration(t, o, 0, append(args, "--recreate", "job", "--recreate", "ann")...)
+			job.Await(200, "POST", "/oauth2/token", "grant_type=client_credentials")
+		})
+	}
+}

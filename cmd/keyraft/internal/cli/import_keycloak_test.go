@@ -190,7 +190,7 @@ func TestImportKeycloakExport(t *testing.T) {
 	t.Run("a second run changes nothing and revives no session", func(t *testing.T) {
 		o.Expect(204, "DELETE", "/admin/v1/users/"+ids["eve"], nil)
 		o.Expect(200, "PATCH", "/admin/v1/users/"+ids["bob"], `{"enabled":false}`)
-		again := runMigration(t, o, 1, "keycloak", filepath.Join(folder, "shop-realm.json"))
+		again := runMigration(t, o, 1, "keycloak", filepath.Join(folder, "shop-realm.json"), "--recreate", "eve")
 		want := strings.Replace(strings.ReplaceAll(want, "created", "exists"), "user:map[exists:11", "user:map[created:1 differs:1 exists:9", 1)
 		assert.Equal(t, want, fmt.Sprint(again.Count), "a second run")
 		expectFields(t, o, "users/"+ids["bob"], `"enabled":false`)

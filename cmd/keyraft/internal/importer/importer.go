@@ -64,8 +64,9 @@ type Importer struct {
 	// Send returns the body of a 2xx response. For any other status, its error wraps an *admin.Error.
 	Send          func(context.Context, admin.Operation) (json.RawMessage, error)
 	StartProgress func(what string, totalBytes int64) *progress.Line
-	Tenant        string // the ID of the tenant that Send addresses
-	DryRun        bool   // only for the report: Send decides where the records go
+	Tenant        string   // the ID of the tenant that Send addresses
+	DryRun        bool     // only for the report: Send decides where the records go
+	Recreate      []string // names of records to create although an earlier import has; "*" stands for all
 
 	migration       *Migration // if set, it stores the rows
 	done            atomic.Int64
@@ -207,7 +208,7 @@ func (m *Importer) createRecord(ctx context.Context, r *Row) error {
 			switch err := m.ensureRole(ctx, role); {
 			case err == nil:
 				kept = append(kept, role)
-			case isRowError(err):
+			case isRowError(err), errors.Is(err, errDeleted):
 				r.NoteChange("the role %s was left out: %v", role, err)
 			default:
 				return err
@@ -227,7 +228,7 @@ func (m *Importer) createRecord(ctx context.Context, r *Row) error {
 			return nil
 		}
 	}
-	answer, err := m.Send(ctx, NewCreation(r.Kind, r.Body))
+	answer, err := m.createOnce(ctx, r)
 	var client admin.ClientWithSecret
 	_ = json.Unmarshal(answer, &client) // other responses report no scopes
 	for _, name := range client.UnknownScopes {
@@ -236,6 +237,9 @@ func (m *Importer) createRecord(ctx context.Context, r *Row) error {
 	switch {
 	case admin.StatusOf(err) == http.StatusConflict:
 		return m.compare(ctx, r, err)
+	case errors.Is(err, errDeleted):
+		r.MarkRefused("%v; %s", err, fixDeleted)
+		return nil
 	case isRowError(err):
 		r.MarkRefused("%v", err)
 		return nil
@@ -281,7 +285,8 @@ func (m *Importer) ensureRole(ctx context.Context, name string) error {
 	if _, ok := m.knownRoles.Load(name); ok {
 		return nil
 	}
-	_, err := m.Send(ctx, admin.CreateRole(admin.RoleMembers{Name: name, Description: "came with users of another server"}))
+	body := map[string]any{"name": name, "description": "came with users of another server"}
+	_, err := m.createOnce(ctx, &Row{Kind: KindRole, Name: name, Body: body})
 	if admin.StatusOf(err) == http.StatusConflict {
 		err = nil // the role already exists
 	}

@@ -3,6 +3,7 @@ package importer
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -132,17 +133,25 @@ func (m *Migration) storeRow(ctx context.Context, r *Row) error {
 	if r.Kind == KindClient && (err == nil || isRowError(err)) { // the preview explains an ID that no path can hold
 		err = m.fitClient(ctx, r, existing != nil)
 	}
+	if err == nil && r.Result == "" && existing == nil {
+		_, err = m.createOnce(ctx, r)
+	}
+	if admin.StatusOf(err) == http.StatusConflict { // the answer to a first attempt may have been lost
+		if existing, _ = m.findRecord(ctx, r); existing != nil {
+			err = nil
+		}
+	}
 	switch {
-	case err != nil || r.Result != "":
-	case existing != nil:
+	case errors.Is(err, errDeleted):
+		r.Refuse(err.Error(), fixDeleted)
+		return nil
+	case err == nil && r.Result == "" && existing != nil:
 		var differs []string
 		differs, err = r.listDifferences(existing)
 		if r.Result = ResultExists; len(differs) > 0 {
 			r.Result = ResultDiffers
-			r.Gaps = []Gap{{describeDifferences(differs), "change it here by hand, or delete it here and import again"}}
+			r.Gaps = []Gap{{describeDifferences(differs), "change it here by hand, or delete it here and import with --recreate NAME"}}
 		}
-	default:
-		_, err = m.Send(ctx, NewCreation(r.Kind, r.Body))
 	}
 	if isRowError(err) {
 		r.Refuse(err.Error(), FixSource)

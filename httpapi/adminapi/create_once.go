@@ -1,0 +1,56 @@
+package adminapi
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+const (
+	// onceParam holds the caller's name for a record that it must not create a second time.
+	onceParam = "once"
+	// createdKind marks the one-time values that stand for these names.
+	createdKind = "created"
+)
+
+// importedPaths lists the collections in which imports create records.
+var importedPaths = []string{
+	clientsPath, usersPath, "/admin/v1/roles", "/admin/v1/groups", "/admin/v1/scopes", "/admin/v1/identity-providers",
+}
+
+// withOnce adds onceParam to an endpoint by which imports create records. The name outlasts the record, so that an old export
+// undoes no deletion (ADR 43).
+func (a *api) withOnce(e endpoint) endpoint {
+	if e.method != "POST" || !slices.Contains(importedPaths, e.path) {
+		return e
+	}
+	create := e.serve
+	e.query = append(slices.Clip(e.query), onceParam)
+	e.serve = func(r *request) error {
+		name := r.query.Get(onceParam)
+		if name == "" {
+			return create(r)
+		}
+		if !r.caller.IsAdmin() {
+			return invalidField(onceParam, "only an administrator can import records")
+		}
+		id := state.SourceLink("", e.path, name)
+		switch wasCreated, err := r.view.IsConsumed(r.tenant, createdKind, id); {
+		case err != nil:
+			return err
+		case wasCreated:
+			return conflictError("exists", onceParam, "this record has been created before")
+		}
+		if err := create(r); err != nil {
+			return err
+		}
+		note := &command.Consume{Tenant: r.tenant, ValueKind: createdKind, Id: id, ExpiresAt: toSeconds(r.view.Clock()) + state.Never}
+		if err := a.Propose.Commit(command.WithoutKey(r.ctx), note); !errors.Is(err, command.AlreadyUsed) {
+			return err
+		}
+		return nil
+	}
+	return e
+}
