@@ -23,6 +23,8 @@ const (
 
 	// allSessions is Keycloak's session ID for all sessions of a user.
 	allSessions = "ALL"
+	// maxSignals limits the writes that one message causes.
+	maxSignals = 256
 )
 
 // effects lists the events that a stream asks for. Others are acknowledged, and change nothing.
@@ -66,6 +68,9 @@ func (m *message) add(s federation.Signal) error {
 	if longest := max(len(s.Subject), len(s.Email), len(s.Session)); longest == 0 || longest > maxName {
 		return errNoSubject
 	}
+	if len(m.signals) == maxSignals {
+		return oauth.InvalidRequest.Withf("it names more than %d users or sessions; send several events", maxSignals)
+	}
 	m.signals = append(m.signals, s)
 	return nil
 }
@@ -105,20 +110,21 @@ func readEvents(c *verify.Claims, issuers []string) (*message, error) {
 		if subject == nil {
 			subject = get[members](event, "subject") // as in the drafts
 		}
-		s := readSubject(subject, name == sessionRevoked, issuers)
+		named := readSubject(subject, name == sessionRevoked, issuers)
 		if subject == nil {
-			s.Subject = c.Subject
+			named = []federation.Signal{{Subject: c.Subject}}
 		}
-		s.Effect, s.At = effects[name], timeOf(event, c.IssuedAt)
-		if s.Session != "" {
-			s.Effect = federation.EndSessions // an ordinary logout causes this event too
+		if len(named) == 0 {
+			return nil, errNoSubject
 		}
-		if err := m.add(s); err != nil {
-			return nil, err
-		}
-		m.signals = append(m.signals, signalsForAliases(subject, s, issuers)...)
-		if s.Session != "" && formatOf(subject) == "opaque" { // nothing tells whether the ID is a session's or a user's
-			m.signals = append(m.signals, federation.Signal{Effect: effects[name], Subject: s.Session, At: s.At})
+		for _, s := range named {
+			s.Effect, s.At = effects[name], timeOf(event, c.IssuedAt)
+			if s.Session != "" {
+				s.Effect = federation.EndSessions // an ordinary logout causes this event too
+			}
+			if err := m.add(s); err != nil {
+				return nil, err
+			}
 		}
 	}
 	return m, nil
@@ -136,46 +142,59 @@ func timeOf(event members, issuedAt int64) int64 {
 	return int64(at)
 }
 
-// readSubject returns the names in a simple or complex subject. It reads a session only if the event is about one.
-func readSubject(subject members, isAboutSession bool, issuers []string) (s federation.Signal) {
+// readSubject returns a signal, with only its names, for each user and session in a simple or complex subject. It reads sessions
+// only if the event is about one.
+func readSubject(subject members, isAboutSession bool, issuers []string) (signals []federation.Signal) {
 	user, session := get[members](subject, "user"), get[members](subject, "session")
-	switch {
-	case user != nil || session != nil:
-	case isAboutSession && formatOf(subject) == "opaque":
-		session = subject
-	default:
-		user = subject
+	if user == nil && session == nil {
+		simple := readIdentifier(subject, issuers)
+		if isAboutSession { // nothing tells whether an opaque ID is a session's or a user's
+			signals = inSessions(nil, simple.opaque)
+		}
+		return append(signals, simple.asUsers()...)
 	}
-	s.Subject, s.Email = readIdentifier(user, issuers)
-	if id, _ := readIdentifier(session, issuers); isAboutSession && id != allSessions {
-		s.Session = id
+	users, ofSession := readIdentifier(user, issuers).asUsers(), readIdentifier(session, issuers)
+	sessions := slices.Concat(ofSession.exact, ofSession.opaque)
+	if !isAboutSession || len(sessions) == 0 || slices.Contains(sessions, allSessions) {
+		return users
 	}
-	return s
+	return inSessions(users, sessions)
 }
 
-// signalsForAliases repeats the signal first for the further addresses and opaque IDs among its subject's aliases, unless an exact
-// name has won.
-func signalsForAliases(subject members, first federation.Signal, issuers []string) (signals []federation.Signal) {
-	const limit = 16
-	if user := get[members](subject, "user"); user != nil {
-		subject = user
+// inSessions returns a signal for each of the sessions with each of the users, if there are any.
+func inSessions(users []federation.Signal, sessions []string) (signals []federation.Signal) {
+	if len(users) == 0 {
+		users = []federation.Signal{{}}
 	}
-	if formatOf(subject) != "aliases" {
-		return nil
-	}
-	for _, alias := range get[[]members](subject, "identifiers") {
-		s := first
-		s.Subject, s.Email = readIdentifier(alias, issuers)
-		name := s.Subject + s.Email
-		isFurther := name != "" && name != first.Subject && name != first.Email
-		switch {
-		case s.Subject != "" && formatOf(alias) != "opaque":
-			return nil
-		case isFurther && len(name) <= maxName && len(signals) < limit:
+	for _, s := range users {
+		for _, id := range sessions {
+			s.Session = id
 			signals = append(signals, s)
 		}
 	}
 	return signals
+}
+
+// names holds the names in a subject identifier, by their format.
+type names struct{ exact, opaque, addresses []string }
+
+// asUsers returns a signal for each name. Exact names win, since somebody else may have had an address. For the same reason, the
+// first address shares the signal of an opaque ID, where a provider's counts only if that ID is unknown.
+func (n names) asUsers() (users []federation.Signal) {
+	ids, addresses := n.opaque, n.addresses
+	if len(n.exact) > 0 {
+		ids, addresses = n.exact, nil
+	}
+	for _, id := range ids {
+		users = append(users, federation.Signal{Subject: id})
+	}
+	if len(ids) > 0 && len(addresses) > 0 {
+		users[0].Email, addresses = addresses[0], addresses[1:]
+	}
+	for _, address := range addresses {
+		users = append(users, federation.Signal{Email: address})
+	}
+	return users
 }
 
 func formatOf(identifier members) string {
@@ -183,22 +202,27 @@ func formatOf(identifier members) string {
 }
 
 // readIdentifier returns the names in a subject identifier (RFC 9493 §3.2). It ignores those of other issuers.
-func readIdentifier(identifier members, issuers []string) (id, email string) {
+func readIdentifier(identifier members, issuers []string) (n names) {
 	aliases := []members{identifier}
 	if formatOf(identifier) == "aliases" {
 		aliases = get[[]members](identifier, "identifiers")
 	}
+	add := func(list *[]string, name string) {
+		if name != "" && len(name) <= maxName {
+			*list = append(*list, name)
+		}
+	}
 	for _, alias := range aliases {
 		switch formatOf(alias) {
 		case "iss_sub", "iss-sub":
-			if sub := get[string](alias, "sub"); sub != "" && hasIssuer(issuers, get[string](alias, "iss")) {
-				return sub, "" // it is exact, while somebody else may have had the address
+			if hasIssuer(issuers, get[string](alias, "iss")) {
+				add(&n.exact, get[string](alias, "sub"))
 			}
 		case "opaque":
-			id = cmp.Or(id, get[string](alias, "id"))
+			add(&n.opaque, get[string](alias, "id"))
 		case "email":
-			email = cmp.Or(email, get[string](alias, "email"))
+			add(&n.addresses, get[string](alias, "email"))
 		}
 	}
-	return id, email
+	return n
 }

@@ -246,6 +246,26 @@ func TestEventFindsItsUserByWhicheverNameIsKnown(t *testing.T) {
 	}
 }
 
+func TestAnEventCountsForEachOfItsAliases(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, nil)
+	aliases := func(all ...object) object { return object{"format": "aliases", "identifiers": all} }
+	exact := func(name string) object { return object{"format": "iss_sub", "iss": f.corp.URL, "sub": name} }
+	opaque := func(id string) object { return object{"format": "opaque", "id": id} }
+	bystander, _ := f.loginAtCorp(object{"sub": "eve", "sid": "other"})
+	for name, subject := range map[string]object{
+		"a": aliases(exact("unknown"), exact("a")),
+		"b": {"user": exact("b"), "session": aliases(opaque("unknown"), opaque("sid of b"))},
+		"c": {"session": aliases(exact("unknown"), opaque("sid of c"))},
+		"d": aliases(opaque("unknown"), opaque("sid of d")),
+	} {
+		online, _ := f.loginAtCorp(object{"sub": name, "sid": "sid of " + name})
+		f.pushEvent(202, f.event("k1", sessionRevoked, object{"sub_id": subject}))
+		assert.False(t, f.accepts(gateway.Request{Token: text(online, "access_token")}), name)
+	}
+	f.expectLive(true, bystander)
+}
+
 func TestForgedSignalsAreRefused(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, nil)
