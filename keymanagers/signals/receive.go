@@ -24,6 +24,11 @@ import (
 const (
 	// maxAge is how late a signal may arrive, in seconds.
 	maxAge = 30 * 86_400
+	// clockSkew is how far a sender's clock may be ahead, in seconds, for its times to count as they are.
+	clockSkew = 60
+	// maxLead is how far a token that is sent to us may be dated ahead, in seconds. A polled one has maxAge instead, since it
+	// comes straight from its issuer.
+	maxLead = 300
 	// anyAudience in logout_audiences stands for all clients of a key manager.
 	anyAudience = "*"
 )
@@ -55,6 +60,7 @@ var (
 	errNoKeys    = oauth.TemporarilyUnavailable.With("the sender's keys cannot be fetched now; send the token again later").WithRetryAfter(5)
 	errNoStream  = oauth.TemporarilyUnavailable.With("the stream is not set up yet; send the token again later").WithRetryAfter(5)
 	errNoUsers   = refuse(oauth.InvalidRequest.With("it has no effect, because this key manager's tokens name no user; name a session, or set its subject_claim"))
+	errAhead     = refuse(oauth.InvalidRequest.With("an event from the future enables no account; compare the clocks"))
 	errSignature = &RefusedError{"invalid_key", oauth.InvalidRequest.With("the token is not signed with any key that its issuer publishes")}
 )
 
@@ -64,7 +70,7 @@ func (r *Receiver) ReceiveLogout(ctx context.Context, v *state.View, s *Source, 
 	if !s.isHeard() || s.manager != nil && len(s.settings.GetLogoutAudiences()) == 0 {
 		return refuse(oauth.InvalidRequest.With("no logout tokens are expected here; compare the name, and for a key manager set signals.logout_audiences"))
 	}
-	want := expectation{source: s, issuers: s.issuers, audiences: s.settings.GetLogoutAudiences(), arrivedAt: r.Now()}
+	want := expectation{source: s, issuers: s.issuers, audiences: s.settings.GetLogoutAudiences(), arrivedAt: r.Now(), lead: maxLead}
 	if s.provider != nil {
 		want.audiences = []string{s.provider.GetClientId()}
 	}
@@ -97,7 +103,10 @@ func (r *Receiver) verifyEvents(ctx context.Context, v *state.View, s *Source, t
 	if err != nil {
 		return nil, err
 	}
-	want := expectation{source: s, audiences: stream.GetAudiences(), keysURL: stream.GetJwksUri(), arrivedAt: arrivedAt}
+	want := expectation{source: s, audiences: stream.GetAudiences(), keysURL: stream.GetJwksUri(), arrivedAt: arrivedAt, lead: maxLead}
+	if s.settings.GetDelivery() != Push {
+		want.lead = maxAge
+	}
 	want.issuers = append(slices.Clip(s.issuers), s.transmitter(s.settings))
 	if given := s.settings.GetAudience(); given != "" {
 		want.audiences = []string{given}
@@ -158,6 +167,7 @@ type expectation struct {
 	takesAny  bool   // audience
 	keysURL   string // "": the keys of the source's other tokens
 	arrivedAt time.Time
+	lead      int64 // how far it may be dated ahead, in seconds
 }
 
 func (r *Receiver) verifyToken(ctx context.Context, v *state.View, want expectation, text string) (*verify.Claims, error) {
@@ -180,6 +190,8 @@ func (r *Receiver) verifyToken(ctx context.Context, v *state.View, want expectat
 	}
 	end := claims.IssuedAt + maxAge // an event has no exp
 	t.Claims.Expires = min(cmp.Or(claims.Expires, end), end)
+	t.Claims.IssuedAt -= want.lead - clockSkew
+	t.Claims.NotBefore -= want.lead - clockSkew
 	if err := t.Check(verify.Expect{Now: max(r.Now().Unix(), v.Clock()/1000)}); err != nil {
 		return nil, refuse(oauth.InvalidRequest.Withf("the token is not accepted: %s", err))
 	}
@@ -247,7 +259,15 @@ func (r *Receiver) apply(ctx context.Context, s *Source, m *message) error {
 	if isReplay, err := v.IsConsumed(s.tenant, state.SignalKind, id); isReplay || err != nil {
 		return err
 	}
+	// A time in the future would outrank all events until then. So an ending counts as of now, and nobody is enabled.
+	latest := max(r.Now().Unix(), v.Clock()/1000) + clockSkew
+	var refusal error
 	for _, signal := range m.signals {
+		if signal.At > latest && signal.Effect == federation.EnableAccount {
+			refusal = errAhead
+			continue
+		}
+		signal.At = min(signal.At, latest)
 		if s.provider != nil {
 			err = r.Logins.Apply(r.Logins.AsProvider(ctx, s.provider), v, s.provider, signal)
 		} else {
@@ -257,7 +277,7 @@ func (r *Receiver) apply(ctx context.Context, s *Source, m *message) error {
 			return err
 		}
 	}
-	if err := checkEffect(s, m); err != nil { // only now, since some tokens may name a user after all
+	if err := cmp.Or(refusal, checkEffect(s, m)); err != nil { // only now, since some tokens may name a user after all
 		return err
 	}
 	return r.Propose.Commit(ctx, &command.RecordSignal{

@@ -266,6 +266,27 @@ func TestAnEventCountsForEachOfItsAliases(t *testing.T) {
 	f.expectLive(true, bystander)
 }
 
+func TestASignalFromTheFutureEndsAccessButGivesNone(t *testing.T) {
+	t.Parallel()
+	f, now := newSignalFixture(t, object{"signals": streamBy("poll")}), time.Now().Unix()
+	online, offline := f.loginAtCorp(nil)
+	poll := func(name string) (isEnabled bool) {
+		event := f.event("k1", name, object{"iat": now + 3600, "nbf": now + 3600})
+		f.corp.Change(func(s *testpeer.ProviderState) { s.Queue[name] = event })
+		testwait.Until(t, "an answer", func() bool { return f.corp.State().Queue[name] == "" })
+		return f.Await(200, "GET", "/admin/v1/users/"+subjectOf(t, online), nil).JSON["enabled"] == true
+	}
+	other, _ := f.loginAtCorp(object{"sub": "eve"})
+	f.awaitStream(corpProvider, "enabled")
+	assert.False(t, poll(accountDisabled))
+	f.expectLive(false, offline)
+	assert.False(t, poll(accountEnabled))
+
+	f.expectLive(true, other)
+	f.sendLogout(200, f.logoutToken("k1", object{"sub": "eve", "iat": now + 300, "exp": now + 600}))
+	f.expectLive(false, other)
+}
+
 func TestForgedSignalsAreRefused(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, nil)
