@@ -108,6 +108,9 @@ func (l *Logins) Apply(ctx context.Context, v *state.View, p *state.IdentityProv
 	if err == nil && len(accounts) == 0 && s.Email != "" { // its other names may be ones that no ID token has
 		accounts, err = l.findAccounts(v, p, Signal{Email: s.Email})
 	}
+	if err == nil {
+		accounts, err = l.addOtherAccounts(v, p, accounts)
+	}
 	if err != nil {
 		return err
 	}
@@ -124,6 +127,34 @@ func (l *Logins) Apply(ctx context.Context, v *state.View, p *state.IdentityProv
 		}
 	}
 	return nil
+}
+
+// addOtherAccounts adds the accounts that the same people have at p as other users here. Only the one that she has last signed in
+// with knows a person's present address.
+func (l *Logins) addOtherAccounts(
+	v *state.View, p *state.IdentityProvider, all []*state.ProviderAccount,
+) ([]*state.ProviderAccount, error) {
+	for _, a := range slices.Clone(all) {
+		others, errSubject := l.findAccounts(v, p, Signal{Subject: a.GetSubject()})
+		users, errID := l.AccountsOf(v, p, a.GetExternalId())
+		if err := errors.Join(errSubject, errID); err != nil {
+			return nil, err
+		}
+		for _, user := range users {
+			others = append(others, &state.ProviderAccount{
+				Tenant: p.GetTenant(), User: user.GetId(), Provider: p.GetId(), Subject: a.GetSubject(), ExternalId: a.GetExternalId(),
+			})
+		}
+		for _, other := range others {
+			isSame := func(b *state.ProviderAccount) bool {
+				return b.GetUser() == other.GetUser() && b.GetSubject() == other.GetSubject()
+			}
+			if !slices.ContainsFunc(all, isSame) {
+				all = append(all, other)
+			}
+		}
+	}
+	return all, nil
 }
 
 // findAccounts returns the accounts at p that s may be about.

@@ -287,6 +287,20 @@ func TestASignalFromTheFutureEndsAccessButGivesNone(t *testing.T) {
 	f.expectLive(false, other)
 }
 
+func TestAnEventByANewAddressFindsEveryAccountOfItsPerson(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, object{"link_email": true})
+	_, first := f.loginAtCorp(object{"email": "old@corp.example", "email_verified": true})
+	_, bystander := f.loginAtCorp(object{"sub": "eve", "email": "old@corp.example"})
+	f.create("users", object{"username": "new@corp.example", "email": "new@corp.example", "email_verified": true})
+	_, second := f.loginAtCorp(object{"email": "new@corp.example", "email_verified": true})
+	require.NotEqual(t, subjectOf(t, first), subjectOf(t, second))
+	f.pushEvent(202, f.event("k1", accountDisabled, object{"sub_id": object{"format": "email", "email": "new@corp.example"}}))
+	f.expectLive(false, first)
+	f.expectLive(false, second)
+	f.expectLive(true, bystander)
+}
+
 func TestForgedSignalsAreRefused(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, nil)
