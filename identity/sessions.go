@@ -66,6 +66,13 @@ func (a *Authentication) authTime(now int64) int64 {
 	return now
 }
 
+// NoNameID is the name format of a SAML login whose assertion has no NameID. Its subject is the value of subject_claim. The
+// provider's logout may call her anything, so such a login is also known by NameOfIndex.
+const NoNameID = "no NameID"
+
+// NameOfIndex returns the name that stands for a SessionIndex. No NameID equals it, as XML cannot hold its first character.
+func NameOfIndex(index string) string { return "\x00" + index }
+
 // recordProvider copies the external provider's details to the session. A local authentication leaves them
 // unchanged.
 func (a *Authentication) recordProvider(row *state.Session) {
@@ -74,6 +81,9 @@ func (a *Authentication) recordProvider(row *state.Session) {
 			row.AddSAMLLogin(&state.SAMLLogin{
 				Provider: a.Provider, Subject: a.ProviderSubject, Session: a.ProviderSession, IssuedAt: a.Pending.GetIssuedAt(),
 			})
+		}
+		if a.ProviderName == NoNameID && a.ProviderSession != "" {
+			row.AddSAMLLogin(&state.SAMLLogin{Provider: a.Provider, Subject: NameOfIndex(a.ProviderSession), Session: a.ProviderSession})
 		}
 		row.IdentityProvider = a.Provider
 		row.ProviderSubject = a.ProviderSubject

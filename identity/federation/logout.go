@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
@@ -49,27 +50,47 @@ type LogoutRequest struct {
 // FindSessions ends the logins that a provider's logout request is about, but that have no session yet. It then returns the sessions
 // that must end, in any browser, because the request may arrive in a frame without cookies.
 func (l *Broker) FindSessions(ctx context.Context, e *LogoutRequest) (found []*state.Session, err error) {
-	subject := e.request.Subject.Value
 	for _, p := range e.providers {
-		v, err := l.recordLogout(ctx, p, Signal{Subject: subject, At: e.request.IssuedAt})
-		if err != nil {
-			return nil, err
-		}
-		ids, err := v.SessionsAtProvider(p.GetTenant(), p.GetId(), subject)
-		if err != nil {
-			return nil, err
-		}
-		for _, id := range ids {
-			s, err := v.Session(p.GetTenant(), id)
-			if ignoreMissing(err) != nil {
+		for _, subject := range e.subjects() {
+			if found, err = l.appendSessions(ctx, found, e, p, subject); err != nil {
 				return nil, err
-			}
-			if err == nil && e.names(s) {
-				found = append(found, s)
 			}
 		}
 	}
 	return found, nil
+}
+
+// appendSessions is FindSessions for one provider and subject.
+func (l *Broker) appendSessions(
+	ctx context.Context, found []*state.Session, e *LogoutRequest, p *state.IdentityProvider, subject string,
+) ([]*state.Session, error) {
+	v, err := l.recordLogout(ctx, p, Signal{Subject: subject, At: e.request.IssuedAt})
+	if err != nil {
+		return nil, err
+	}
+	ids, err := v.SessionsAtProvider(p.GetTenant(), p.GetId(), subject)
+	for _, id := range ids {
+		s, err := v.Session(p.GetTenant(), id)
+		if ignoreMissing(err) != nil {
+			return nil, err
+		}
+		isListed := slices.ContainsFunc(found, func(other *state.Session) bool { return other.GetId() == id })
+		if err == nil && e.names(s) && !isListed {
+			found = append(found, s)
+		}
+	}
+	return found, err
+}
+
+// subjects returns the names under which the logins that a provider's request is about may be recorded.
+func (e *LogoutRequest) subjects() []string {
+	all := []string{e.request.Subject.Value}
+	for _, index := range e.request.Sessions {
+		if index != "" {
+			all = append(all, identity.NameOfIndex(index))
+		}
+	}
+	return all
 }
 
 // names reports whether a provider's request is about a login of the session s, which may be nil.
@@ -77,7 +98,7 @@ func (e *LogoutRequest) names(s *state.Session) bool {
 	r := e.request
 	return slices.ContainsFunc(s.GetSamlLogins(), func(l *state.SAMLLogin) bool {
 		isAtSender := slices.ContainsFunc(e.providers, func(p *state.IdentityProvider) bool { return p.GetId() == l.GetProvider() })
-		if !isAtSender || l.GetSubject() != r.Subject.Value {
+		if !isAtSender || !slices.Contains(e.subjects(), l.GetSubject()) {
 			return false
 		}
 		if len(r.Sessions) == 0 || l.GetSession() == "" { // so only its time keeps a replay from ending a later login

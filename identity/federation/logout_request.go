@@ -11,6 +11,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -176,7 +177,7 @@ func (l *Broker) BeginProviderLogout(ctx context.Context, v *state.View, s *stat
 }
 
 func (l *Broker) endSAML(ctx context.Context, v *state.View, p *state.IdentityProvider, s *state.Session, id, _ string) (*Redirect, error) {
-	if s.GetProviderSubject() == "" {
+	if s.GetProviderName() == identity.NoNameID {
 		return nil, nil //nolint:nilnil // a LogoutRequest needs a NameID, and the provider sent none
 	}
 	e, err := l.loadMetadata(ctx, p, freshDocument)

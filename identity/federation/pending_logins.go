@@ -6,6 +6,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity"
 )
 
 // A logout ends the sessions that it finds. This file makes it end the logins that are still under way too.
@@ -62,6 +63,9 @@ func (l *Broker) checkNotSignedOut(ctx context.Context, k *loginState, a *Extern
 		links = append(links, state.LogoutLink(id, state.NameSession, a.Session))
 	} else {
 		links = append(links, personLinks(id, a.Subject, email, true)...)
+	}
+	if a.Name == identity.NoNameID {
+		links = append(links, personLinks(id, identity.NameOfIndex(a.Session), "", false)...)
 	}
 	a.Pending = &state.PendingLogin{Head: k.Head, IssuedAt: issuedAt, Links: links}
 	v, err := l.cfg.View(ctx, state.Linearizable) // the provider may have taken long to answer

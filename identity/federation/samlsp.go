@@ -8,6 +8,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -124,6 +125,9 @@ func (l *Broker) FinishSAMLLogin(ctx context.Context, v *state.View, tenant, val
 		out.Ends = toLocalTime(a.Login.Ends, now, a.IssuedAt)
 	}
 	out.Session, out.Name = a.Login.Session, a.Subject.Format
+	if a.Subject.Value == "" {
+		out.Subject, out.Name = out.externalID, identity.NoNameID
+	}
 	return l.checkNotSignedOut(ctx, k, out, a.IssuedAt-providerClockSkew) // the logout may come from another of its machines
 }
 

@@ -348,3 +348,42 @@ func TestAProviderOfSAMLEndsLogins(t *testing.T) {
 	}))
 	assert.Contains(t, resultPage.Text, "You can close this window", "back from there: %d", resultPage.Status)
 }
+
+func TestASAMLLogoutEndsALoginWithoutANameID(t *testing.T) {
+	t.Parallel()
+	s, corp := newFixture(t), testsaml.New(t, "https://corp.example")
+	s.create("identity-providers", object{
+		"name": "corp", "kind": "saml", "metadata": corp.MetadataAsIDP(t), "provision": true, "subject_claim": "employee",
+	})
+	begin := func() (finish func()) {
+		s.Browser = s.newBrowser()
+		id := s.Open(t, findLink(t, s.Open(t, "/account"), "provider=corp")).ExternalURL.Query().Get("RelayState")
+		g := corp.NewGrant(s.issuer, id)
+		g.Subject, g.Login.Session = saml.Name{}, "s"
+		g.Attributes = []saml.Attribute{{Name: "employee", Values: []string{"e17"}}}
+		form := url.Values{"SAMLResponse": {corp.EncodeResponse(t, g)}, "RelayState": {id}}
+		return func() { s.SubmitForm(t, s.PostCrossSite(t, "/saml/acs", form)) }
+	}
+	signOut := func(name, index string) {
+		m := &saml.LogoutRequest{ID: "_1", Issuer: corp.ID, Subject: saml.Name{Value: name}, Session: index, Now: time.Now().Unix()}
+		to, err := corp.RedirectURL("/saml/slo", "SAMLRequest", m, "r")
+		require.NoError(t, err)
+		s.newBrowser().Open(t, to)
+	}
+	for name, index := range map[string]string{"e17": "", "unknown": "s"} {
+		begin()()
+		signOut("e18", "")
+		signOut("e17", "other")
+		expectAccountPage(t, s.Open(t, "/account"))
+		signOut(name, index)
+		assert.True(t, asksPassword(s.Open(t, "/account")), name)
+
+		finish := begin()
+		signOut(name, index)
+		finish()
+		assert.True(t, asksPassword(s.Open(t, "/account")), "%s, while the login is under way", name)
+	}
+	begin()()
+	page := s.SubmitForm(t, s.Open(t, "/oauth2/logout"), "confirm", "yes")
+	assert.NotContains(t, page.Text, "SAMLRequest", "the provider knows no NameID of this login")
+}
