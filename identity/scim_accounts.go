@@ -75,22 +75,34 @@ func FindSCIMUsers(v *state.View, source *state.ScimSource, term string) (users 
 
 // HasLeft reports whether a person is a disabled or deleted user of the source. The first entry of knownAs that the
 // source knows decides, so that a leaver takes no colleague along who has the same address.
+// Unless that is her subject, she has also left with the user to whom she is tied.
 func HasLeft(v *state.View, source *state.ScimSource, knownAs []string) (bool, error) {
-	for i, hash := range knownAs {
-		mark, err := v.ScimLeaver(source.GetTenant(), source.GetName(), hash)
-		if err != nil || i == 0 && mark.GetHeld() { // whatever other records the source has with her subject
-			return true, err
-		}
-		users, err := FindSCIMUsers(v, source, hash)
-		if mark != nil && err == nil && len(users) == 0 { // the source may have provisioned her again, without knowing this subject or name
-			users, err = FindSCIMUsers(v, source, mark.GetPerson())
-		}
-		if err != nil || len(users) > 0 || mark != nil {
-			return !slices.ContainsFunc(users, func(u *state.User) bool { return !u.GetDisabled() }), err
+	mark, err := v.ScimLeaver(source.GetTenant(), source.GetName(), knownAs[0])
+	if err != nil || mark.GetHeld() { // whatever other records the source has with her subject
+		return true, err
+	}
+	for _, hash := range slices.Insert(slices.Clone(knownAs), 1, TieOf(knownAs)) {
+		users, hasLeft, err := lookUpSCIMUsers(v, source, hash)
+		if isKnown := len(users) > 0 && !IsTie(hash); err != nil || hasLeft || isKnown {
+			return hasLeft, err
 		}
 	}
 	return false, nil
 }
+
+// lookUpSCIMUsers returns the users whom an entry of ScimUser.KnownAs stands for, and whether it stands only for leavers.
+func lookUpSCIMUsers(v *state.View, source *state.ScimSource, hash string) (users []*state.User, hasLeft bool, err error) {
+	mark, err := v.ScimLeaver(source.GetTenant(), source.GetName(), hash)
+	if err == nil {
+		users, err = FindSCIMUsers(v, source, hash)
+	}
+	if mark != nil && err == nil && len(users) == 0 { // the source may have provisioned her again, without knowing this subject or name
+		users, err = FindSCIMUsers(v, source, mark.GetPerson())
+	}
+	return users, (len(users) > 0 || mark != nil) && !slices.ContainsFunc(users, isEnabled), err
+}
+
+func isEnabled(u *state.User) bool { return !u.GetDisabled() }
 
 // StoreFromSCIM writes base with the profile p. base is a stored user with her new SCIM fields, or a new user without a
 // generation. p.Enabled adds or lifts only the source's own disabling, and nil leaves that as it is. It returns a

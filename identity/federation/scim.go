@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
 )
@@ -25,6 +26,9 @@ func (l *Broker) resolveWithSCIM(ctx context.Context, a *ExternalLogin, sources 
 	accounts, err := l.AccountsOf(v, a.Provider, a.externalID)
 	var user *state.User
 	for _, source := range sources {
+		if err == nil && len(accounts) > 0 {
+			err = l.tieIfRenamed(ctx, v, source, accounts[0], person)
+		}
 		if err == nil && len(accounts) == 0 && user == nil {
 			user, err = l.findSCIMUser(v, source, person)
 		}
@@ -41,6 +45,27 @@ func (l *Broker) resolveWithSCIM(ctx context.Context, a *ExternalLogin, sources 
 		_, err = l.refuseLeaver(ctx, person, sources)
 	}
 	return user, err
+}
+
+// tieIfRenamed keeps an account within the reach of a source, before a login gives it the names of person.
+func (l *Broker) tieIfRenamed(
+	ctx context.Context, v *state.View, source *state.ScimSource, account *state.User, person *identity.ExternalUser,
+) error {
+	if account.GetScim().GetSource() == source.GetName() {
+		return nil
+	}
+	before := linkedAccount{KnownAs: identity.AccountKnownAs(account)}
+	c, err := v.Credential(account.GetTenant(), account.GetId(), state.LinkedAccountID(person.Store, person.ID))
+	if err == nil {
+		err = json.Unmarshal(c.GetPublic(), &before)
+	}
+	if ignoreMissing(err) == nil {
+		err = l.cfg.Users.TieIfRenamed(ctx, v, source, before.KnownAs, person.KnownAs())
+	}
+	if errors.Is(err, command.Stale) || errors.Is(err, command.NotFound) {
+		return errLoginState
+	}
+	return err
 }
 
 // refuseLeaver returns the latest state, or errLeft if one of the sources no longer has the person.

@@ -15,9 +15,6 @@ import (
 // This file ties a source's users to the accounts that existed before them, or that logins create. Giving access
 // needs a sure match, while a likely one is enough to end it.
 
-// maxKnownAs is the state machine's limit for ScimUser.KnownAs.
-const maxKnownAs = 100
-
 // provider returns the identity provider at which the source's users sign in, or nil.
 func (s userStore) provider() *state.IdentityProvider {
 	p, _ := s.View.IdentityProvider(s.Source.GetTenant(), s.Source.GetIdentityProvider())
@@ -86,17 +83,67 @@ func (s userStore) knownAs(old *state.User, doc Object) (distinct []string, form
 	}
 	add := func(hashes []string) {
 		for _, hash := range hashes {
-			if len(distinct) < maxKnownAs && !slices.Contains(distinct, hash) {
+			if len(distinct) < identity.MaxKnownAs && !slices.Contains(distinct, hash) {
 				distinct = append(distinct, hash)
 			}
 		}
 	}
-	add(all)
+	ties, errTies := s.tiesOf(old, all)
+	add(slices.Concat(all, ties))
 	current := len(distinct)
 	if doc["active"] == false || old.IsHeld() { // Entra renames a user as it deactivates her, and a hold must find its marks again
 		add(old.GetScim().GetKnownAs())
 	}
-	return distinct, uint32(len(distinct) - current), err
+	return distinct, uint32(len(distinct) - current), errors.Join(err, errTies)
+}
+
+// tiesOf returns the ties of a user who is known by the hashes in names from now on: those that she has, and one for each account
+// that has matched her by another hash.
+func (s userStore) tiesOf(old *state.User, names []string) (ties []string, err error) {
+	var dropped []string
+	for _, hash := range old.GetScim().GetKnownAs() {
+		if identity.IsTie(hash) {
+			ties = append(ties, hash)
+		} else if !slices.Contains(names, hash) {
+			dropped = append(dropped, hash)
+		}
+	}
+	if len(dropped) == 0 || s.provider() == nil {
+		return ties, nil
+	}
+	people, err := s.findPeople(old, dropped)
+	for _, knownAs := range people {
+		match, by, err := identity.MatchUntied(s.View, s.Source, knownAs)
+		if err != nil {
+			return nil, err
+		}
+		if match.GetId() == old.GetId() && slices.Contains(dropped, by) {
+			ties = append(ties, identity.TieOf(knownAs))
+		}
+	}
+	return ties, err
+}
+
+// findPeople returns what the provider's subjects are known as, for those with one of the hashes, or with an account that was
+// disabled together with u. It reads all users of the tenant.
+func (s userStore) findPeople(u *state.User, hashes []string) (map[string][]string, error) {
+	people := map[string][]string{}
+	isListed := func(hash string) bool { return slices.Contains(hashes, hash) }
+	matches := func(knownAs []string) bool {
+		return slices.ContainsFunc(knownAs, isListed) || isListed(identity.TieOf(knownAs))
+	}
+	errCreated := s.View.EachUserOfStore(u.GetTenant(), s.provider().GetId(), func(account *state.User) error {
+		if knownAs := identity.AccountKnownAs(account); account.IsDisabledBy(state.ByScim+u.GetId()) || matches(knownAs) {
+			people[account.GetStoreUser()] = knownAs
+		}
+		return nil
+	})
+	errLinked := s.cfg.Broker.EachLink(s.View, s.provider(), func(subject string, knownAs []string) {
+		if matches(knownAs) {
+			people[subject] = knownAs
+		}
+	})
+	return people, errors.Join(errCreated, errLinked)
 }
 
 // takesHeldIdentity reports whether a user gets the userName or externalId of one whom an administrator has disabled.
@@ -139,20 +186,8 @@ func (s userStore) findOtherAccounts(u *state.User) (accounts []*state.User, err
 	if p == nil {
 		return nil, nil
 	}
-	candidates := map[string][]string{} // what each subject is known as
-	isHers := func(hash string) bool { return slices.Contains(u.GetScim().GetKnownAs(), hash) }
-	errCreated := s.View.EachUserOfStore(u.GetTenant(), p.GetId(), func(account *state.User) error {
-		if knownAs := identity.AccountKnownAs(account); account.IsDisabledBy(state.ByScim+u.GetId()) || slices.ContainsFunc(knownAs, isHers) {
-			candidates[account.GetStoreUser()] = knownAs
-		}
-		return nil
-	})
-	errLinked := s.cfg.Broker.EachLink(s.View, p, func(subject string, knownAs []string) {
-		if slices.ContainsFunc(knownAs, isHers) {
-			candidates[subject] = knownAs
-		}
-	})
-	if err := errors.Join(errCreated, errLinked); err != nil {
+	candidates, err := s.findPeople(u, u.GetScim().GetKnownAs())
+	if err != nil {
 		return nil, err
 	}
 	subjects := []string{u.GetScim().GetExternalId(), u.GetScim().GetUserName()}
