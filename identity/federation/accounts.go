@@ -177,7 +177,7 @@ func (l *Broker) LinkAccount(ctx context.Context, v *state.View, user *state.Use
 	}
 	switch {
 	case errors.Is(err, errLeft):
-		return oauth.AccessDenied.With("that account is deactivated, so it cannot be connected").ShownAs("refusal.user_denied")
+		return oauth.AccessDenied.With("that account is deactivated, so it cannot be connected").ShownAs("refusal.connect_deactivated")
 	case errors.Is(err, command.Conflict):
 		return oauth.InvalidRequest.With("that account is connected to another account here; remove it there first").ShownAs("refusal.connected_elsewhere")
 	case errors.Is(err, command.NotReady):
@@ -254,7 +254,7 @@ func (l *Broker) UnlinkAccount(ctx context.Context, v *state.View, user *state.U
 	case err != nil, result.Reject == command.NotFound:
 		return 0, err
 	case result.Reject == command.Stale:
-		return 0, oauth.InvalidGrant.With("your account was changed just now, so the link is still there; remove it again").ShownAs("refusal.user_changed")
+		return 0, oauth.InvalidGrant.With("your account was changed just now, so the link is still there; remove it again").ShownAs("refusal.still_connected")
 	}
 	return result.Generation, result.Err()
 }

@@ -563,6 +563,32 @@ func TestSCIMEndsALeaversAccountThatAnotherSourceManages(t *testing.T) {
 	earlier.Expect(401, "GET", "/oauth2/userinfo", nil)
 }
 
+func TestEachOfTwoSourcesLiftsOnlyItsOwnDisabling(t *testing.T) {
+	t.Parallel()
+	s, p := startSCIMWithProvider(t)
+	other, claims := newSCIMClient(s.admin, "other", `"identity_provider":"corp"`), object{"sub": "sann"}
+	id := p.login(claims)["sub"].(string)
+	paths := map[scimClient]string{s: "/Users/" + s.addUser("ann", `"externalId":"sann"`)}
+	paths[other] = "/Users/" + other.addUser("ann2", `"externalId":"sann"`)
+	send := func(operation string, sources ...scimClient) (isEnabled bool) {
+		for _, source := range sources {
+			source.change(200, paths[source], operation)
+		}
+		return s.account(id)["enabled"] == true
+	}
+	for _, order := range [][2]scimClient{{s, other}, {other, s}} {
+		assert.False(t, send(scimDeactivate, s, other))
+		assert.False(t, send(scimActivate, order[0]))
+		assert.True(t, p.refuses(claims))
+		assert.True(t, send(scimActivate, order[1]))
+		assert.False(t, p.refuses(claims))
+	}
+	s.admin.Expect(200, "PATCH", "/admin/v1/users/"+id, `{"enabled":false}`)
+	send(scimDeactivate, s, other)
+	assert.False(t, send(scimActivate, s, other), "an administrator has disabled her")
+	assert.True(t, p.refuses(claims))
+}
+
 func TestSCIMEndsALinkedAccountByWhatItsPersonIsKnownAs(t *testing.T) {
 	t.Parallel()
 	s, p := startSCIMWithProvider(t)
@@ -611,7 +637,8 @@ func TestALeaversAccountCannotBeConnected(t *testing.T) {
 	expectAccountPage(t, p.openAccount(p.Browser))
 	leaves := p.Open(t, findLink(t, p.Open(t, "/account/connect?provider=corp"), "token="))
 	page, _ := p.respond(leaves, map[string]any{"sub": "eve", "auth_time": time.Now().Unix()})
-	assert.Contains(t, page.Text, "may not sign in")
+	assert.Contains(t, page.Text, "cannot be connected")
+	assert.NotContains(t, page.Text, "may not sign in")
 	assert.Empty(t, p.Await(200, "GET", "/admin/v1/users/"+p.userID("alice")+"/credentials", nil).JSON["items"])
 }
 
