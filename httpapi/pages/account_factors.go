@@ -299,8 +299,9 @@ func (p *pages) changePassword(x *pageRequest, login authorize.CurrentLogin) err
 			how.AMR[i] = identity.AMRPassword
 		}
 	}
-	if login.User.GetPassword() == "" { // no password was checked, so keep the old auth time
+	if login.User.GetPassword() == "" { // no password was checked, so keep the old times
 		how.Earlier, how.AuthTime = true, login.Session.GetAuthTime()
+		how.Ends = login.Session.GetExpiresAt()
 	}
 	if _, err := x.signIn(changed, how); err != nil {
 		return err

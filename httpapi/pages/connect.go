@@ -102,7 +102,7 @@ func (x *pageRequest) finishConnect(a *federation.ExternalLogin) error {
 }
 
 // handleDisconnect handles POST /account/connect, which unlinks an external account. That ends the user's logins. This browser
-// gets a new session, unless its login came from a provider.
+// gets a new session for the rest of its time, unless its login came from a provider.
 func (p *pages) handleDisconnect(x *pageRequest, login authorize.CurrentLogin) error {
 	generation, err := p.Federation.UnlinkAccount(x.ctx, x.view, login.User, x.form.Get("remove"))
 	if err != nil {
@@ -116,7 +116,7 @@ func (p *pages) handleDisconnect(x *pageRequest, login authorize.CurrentLogin) e
 		return err
 	}
 	if s := login.Session; user.GetGeneration() == generation && s.GetIdentityProvider() == "" {
-		how := identity.Authentication{AMR: s.GetAmr(), ACR: s.GetAcr(), Earlier: true, AuthTime: s.GetAuthTime()}
+		how := identity.Authentication{AMR: s.GetAmr(), ACR: s.GetAcr(), Earlier: true, AuthTime: s.GetAuthTime(), Ends: s.GetExpiresAt()}
 		if _, err := x.signIn(user, how); err != nil {
 			return err
 		}
