@@ -266,7 +266,7 @@ func (e *PasswordChangeError) Unwrap() error {
 var errUserDenied = oauth.InvalidGrant.With("the user may not sign in now, or the login has ended; start again").ShownAs("refusal.user_denied")
 
 // RefreshUser returns the user with current data and roles from their user store. It returns invalid_grant if
-// the user is disabled or deleted there, and temporarily_unavailable if the store is down.
+// the user is disabled or deleted there, which disables her here too, and temporarily_unavailable if the store is down.
 func (u *Users) RefreshUser(ctx context.Context, v *state.View, user *state.User) (*state.User, error) {
 	if user.GetStore() == "" {
 		return user, nil
@@ -286,6 +286,9 @@ func (u *Users) RefreshUser(ctx context.Context, v *state.View, user *state.User
 	now, err := (&directoryStore{u, s}).queryUser(ctx, v, byID)
 	switch {
 	case errors.Is(err, errUnknownUser) || errors.Is(err, errBadCredentials):
+		if err := u.RecheckAtDirectory(ctx, v, user); err != nil {
+			u.cfg.Log.Warn("cannot disable a user whom her directory refuses", "tenant", user.GetTenant(), "user", user.GetUsername(), "err", err)
+		}
 		return nil, errUserDenied.Because("the directory no longer lets the user sign in")
 	case errors.Is(err, ErrTooManyGroups):
 		return nil, err

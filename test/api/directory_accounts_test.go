@@ -97,6 +97,27 @@ func TestDirectoryAccountStatusIsShown(t *testing.T) {
 	s.expectSAMLOutcome("the session of an account that has ended", s.askSAML(wiki, ""), "page")
 }
 
+func TestARefusalOfTheDirectoryEndsAccessTokensToo(t *testing.T) {
+	testsuite.Join(t, "directories")
+	t.Parallel()
+	d := testpeer.StartLDAP(t, 0)
+	s := newDirectoryFixture(t)
+	s.addOpenLDAP(d)
+	setEnd := func(year string) {
+		d.ApplyLDIF(t, "dn: uid=bob,ou=people,"+testpeer.BaseDN+"\nchangetype: modify\nreplace: pwdEndTime\npwdEndTime: "+year+"0101000000Z\n")
+	}
+	bob, carol := s.passwordLogin(200, "bob", phrase, "openid offline_access"), s.passwordLogin(200, "carol", phrase, "openid offline_access")
+	setEnd("2020")
+	s.webToken(400, "grant_type", "refresh_token", "refresh_token", text(bob, "refresh_token"))
+	assert.True(t, s.isRevoked(text(bob, "access_token")))
+	setEnd("2200")
+	s.passwordLogin(200, "bob", phrase, "openid")
+
+	s.patch("user-stores/CORP", 200, `{"user_filter":"(objectClass=device)"}`)
+	s.webToken(400, "grant_type", "refresh_token", "refresh_token", text(carol, "refresh_token"))
+	assert.False(t, s.isRevoked(text(carol, "access_token")), "a filter that finds nobody is a mistake")
+}
+
 func TestOwnerIsDisabledWhileHerDirectoryRefusesHer(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
