@@ -4165,7 +4165,10 @@ paths:
     delete:
       operationId: deleteUserCredential
       tags: [Users]
-      summary: Remove a second factor (removing the last factor also removes the recovery codes)
+      summary: Remove a second factor or a linked account
+      description: |-
+        Removing the last second factor also removes the recovery codes. Removing a linked account ends all of the user's
+        sessions and tokens.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:

@@ -7841,7 +7841,7 @@ func ListUserCredentials(id string, params *ListUserCredentialsParams) Call[Cred
 	return Call[CredentialList]{req}
 }
 
-// DeleteUserCredential is DELETE /admin/v1/users/{id}/credentials/{credential}: Remove a second factor (removing the last factor also removes the recovery codes).
+// DeleteUserCredential is DELETE /admin/v1/users/{id}/credentials/{credential}: Remove a second factor or a linked account.
 func DeleteUserCredential(id string, credential string) Call[struct{}] {
 	segment0 := url.PathEscape(id)
 	segment1 := url.PathEscape(credential)
