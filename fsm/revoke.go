@@ -52,7 +52,22 @@ func (s step) revokeTarget(c *command.Revoke) (command.Result, error) {
 	seq, err := s.revokeAll(&state.Event{
 		Tenant: c.GetTenant(), Kind: c.GetTargetKind(), Target: c.GetTarget(), IssuedBefore: before, ExpiresAt: c.GetExpiresAt(),
 	})
+	if c.GetByAdmin() && c.GetTargetKind() == "token" {
+		seq = max(seq, s.revokeOutsideID(c.GetTenant(), c.GetTarget(), before))
+	}
 	return command.Result{Seq: seq}, err
+}
+
+// revokeOutsideID ends, in the tenant, the token with this jti of each key manager and trusted issuer, and what was exchanged
+// from it. It returns the last event's number, or 0.
+func (s step) revokeOutsideID(tenant, id string, issuedBefore int64) uint64 {
+	seq, err := s.endElsewhere(&state.Principal{Tenant: tenant, Kind: "token", Target: id, ByAdmin: true}, issuedBefore, state.KeptForGood)
+	s.Fail(err)
+	for _, i := range s.trustedIssuersWithoutManager(tenant) {
+		seq, err = s.revokeLink([]string{tenant}, i.GetIssuer(), state.SourceLink(i.GetIssuer(), "token", id), state.KeptForGood)
+		s.Fail(err)
+	}
+	return seq
 }
 
 // principalOf returns whom a revocation of another issuer's tokens ends.

@@ -48,7 +48,7 @@ func (r *Revoker) RevokeToken(ctx context.Context, v *state.View, client *state.
 	if h.claims.ClientID != client.GetId() {
 		return errOtherClient
 	}
-	_, err = r.proposeRevocation(ctx, h.tenant, verify.KindToken, h.claims.JTI, 0, h.claims.Expires+state.RevocationGrace)
+	_, err = r.proposeRevocation(ctx, h.revocation(0))
 	return err
 }
 
@@ -156,11 +156,11 @@ func (r *Revoker) RevokeTarget(ctx context.Context, v *state.View, tenant string
 	if h == nil || h.tenant != tenant {
 		return Revoked{}, oauth.InvalidRequest.With("it is not a live access token of this tenant, so there is nothing to revoke").WithField("token")
 	}
-	return r.proposeRevocation(ctx, tenant, kind, h.claims.JTI, t.IssuedBefore, h.claims.Expires+state.RevocationGrace)
+	return r.proposeRevocation(ctx, h.revocation(t.IssuedBefore))
 }
 
-// RevokeTree revokes the access token with the given jti and every token that was derived from it. One event
-// covers them all (ADR 2). JWTs are not stored, so it cannot check that the token exists.
+// RevokeTree revokes the access token with the given jti, whoever has issued it, and every token that was derived from it
+// (ADR 2). JWTs are not stored, so it cannot check that the token exists.
 func (r *Revoker) RevokeTree(ctx context.Context, v *state.View, tenant, id string) (Revoked, error) {
 	if err := (&Target{Root: id}).Check(); err != nil {
 		return Revoked{}, err
@@ -182,7 +182,9 @@ func (r *Revoker) revokeAll(ctx context.Context, v *state.View, tenant, kind, ta
 	}
 	for n := range maxExtensions {
 		end := state.RevocationExpiry(nowUnix(r.now, v), longest)
-		if done, err = r.proposeRevocation(withDerivedKey(ctx, n), tenant, kind, target, before, end); err != nil {
+		c := &command.Revoke{Tenant: tenant, TargetKind: kind, Target: target, IssuedBefore: before, ExpiresAt: end}
+		c.ByAdmin = kind == verify.KindToken // a bare jti does not say who has issued it
+		if done, err = r.proposeRevocation(withDerivedKey(ctx, n), c); err != nil {
 			return Revoked{}, err
 		}
 		now, err := r.view(ctx, state.Stale) // includes the revocation just committed
@@ -293,8 +295,15 @@ func (t *Target) kindAndValue() (kind, target string, err error) {
 	return kind, target, nil
 }
 
-func (r *Revoker) proposeRevocation(ctx context.Context, tenant, kind, target string, issuedBefore, expiresAt int64) (Revoked, error) {
-	c := &command.Revoke{Tenant: tenant, TargetKind: kind, Target: target, IssuedBefore: issuedBefore, ExpiresAt: expiresAt}
+func (h *ownToken) revocation(issuedBefore int64) *command.Revoke {
+	return &command.Revoke{
+		Tenant: h.tenant, TargetKind: verify.KindToken, Target: h.claims.JTI,
+		IssuedBefore: issuedBefore, ExpiresAt: h.claims.Expires + state.RevocationGrace,
+	}
+}
+
+func (r *Revoker) proposeRevocation(ctx context.Context, c *command.Revoke) (Revoked, error) {
+	kind := c.GetTargetKind()
 	result, err := r.propose(ctx, c)
 	if err == nil && result.Reject == command.EpochChanged {
 		result, err = r.propose(ctx, c) // safe to retry: the command does not depend on rows from before the restore

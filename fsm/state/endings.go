@@ -50,8 +50,8 @@ func (v *View) HasRevocationsIn(scope outside.Scope) (found bool) {
 	return found
 }
 
-// Principal says whose tokens a tenant ends at other key managers: those of an application's Keys, those that Kind
-// and Target select at one Manager, or with the kind "keymanager" and no Manager, all that the tenant accepts.
+// Principal says whose tokens a tenant ends at other key managers: those of an application's Keys, or those that Kind
+// and Target select at Manager. Without Manager they count at each, and the kind "keymanager" then needs no Target.
 type Principal struct {
 	Tenant string
 
@@ -169,9 +169,9 @@ func (v *View) Endings(p *Principal) (all []Ending) {
 		for _, e.Target = range targets {
 			p.addWithUnnamed(e, e.Tenants, add)
 		}
-	case p.Kind == "keymanager":
+	case p.Kind != "":
 		for _, m := range v.otherKeyManagers(p.Tenant) {
-			all = append(all, p.endingAt(m, p.Kind, outside.AllTokens))
+			all = append(all, p.endingAt(m, p.Kind, cmp.Or(p.Target, outside.AllTokens)))
 		}
 	}
 	for _, k := range p.Keys {

@@ -1,0 +1,33 @@
+package api
+
+import (
+	"testing"
+
+	"github.com/keyraft/keyraft/sdk/gateway"
+)
+
+func TestStoppingATreeByItsIDReachesAnotherServersToken(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	f.trustWorld(otherIssuer)
+	gate := f.addExchanger()
+	for _, path := range []string{"stops", "revocations"} {
+		for _, issuer := range []string{f.world.URL, otherIssuer} {
+			id := path + issuer
+			jwt := f.jwt(object{"iss": issuer, "aud": "sts", "jti": id})
+			token, kept := gate.exchangeJWT(200, jwt), gate.exchangeJWT(200, f.jwt(object{"iss": issuer, "aud": "sts"}))
+			f.Expect(200, "POST", "/admin/v1/"+path, object{"root": id})
+			f.expect(gateway.Revoked, token, id)
+			f.expect("", kept, "another tree")
+			gate.exchangeJWT(400, jwt)
+		}
+		f.expect(gateway.Revoked, f.jwt(object{"jti": path + f.world.URL}), "the token itself")
+	}
+}
+
+const otherIssuer = "https://other.example"
+
+func (c *Client) exchangeJWT(status int, jwt string) string {
+	c.t.Helper()
+	return c.Expect(status, "POST", "/oauth2/token", agentExchangeForm(jwt, "subject_token_type", agentJWT)).Field("access_token")
+}
