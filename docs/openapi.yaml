@@ -11409,7 +11409,7 @@ components:
         kind: {type: string, enum: [token, client, subject, all, no_client, nobody], description: '`no_client` stands for the tokens that name no client, and `nobody` for those that name no subject either'}
         target: {type: string}
         all_tenants: {type: boolean, description: It counts in every tenant that uses this global key manager}
-        reason: {type: string, enum: [key_manager_gone, no_client_claim, no_subject_claim], description: Why the tokens stay valid}
+        reason: {type: string, enum: [key_manager_gone, no_client_claim, no_subject_claim, token_unconfirmed], description: Why the tokens stay valid}
         detail: {type: string, description: What to do about that}
     Revocation:
       type: object

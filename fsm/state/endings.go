@@ -129,6 +129,7 @@ const (
 	GapManagerGone Gap = "key_manager_gone" // its server may be trusted again under another record
 	GapNoClient    Gap = "no_client_claim"
 	GapNoSubject   Gap = "no_subject_claim"
+	GapUnconfirmed Gap = "token_unconfirmed" // the text is revoked, but may not be the token that was meant
 )
 
 // Scopes returns where the ending's events are stored.

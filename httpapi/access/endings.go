@@ -32,6 +32,7 @@ var (
 		state.GapManagerGone: "the key manager of this key is gone; if you trust its server under another record, revoke the client there; then delete the key",
 		state.GapNoClient:    "its tokens name no client; revoke all tokens of the key manager, or set its consumer_key_claim",
 		state.GapNoSubject:   "its tokens name no user; revoke their client or all tokens of the key manager, or set its subject_claim",
+		state.GapUnconfirmed: "this exact text is refused, but its server does not confirm it as a token; if you meant another, revoke that",
 	}
 )
 

@@ -102,7 +102,8 @@ func (a *api) revokeAtManager(ctx context.Context, r *request, t *tokens.Target)
 			return done, err
 		}
 	}
-	done.Endings = access.DescribeEndings(r.view.Endings(p))
+	endings := r.view.Endings(p)
+	done.Endings = access.DescribeEndings(endings)
 	revoke := func(ctx context.Context, target string) (tokens.Revoked, error) {
 		return a.commitStop(ctx, &command.Revoke{
 			Tenant: p.Tenant, Issuer: p.Manager.RevocationIssuers()[0], TargetKind: p.Kind, Target: target,
@@ -118,6 +119,8 @@ func (a *api) revokeAtManager(ctx context.Context, r *request, t *tokens.Target)
 		if isOpaque { // the server may take it in other spellings too
 			var isActive bool
 			if id, isActive = a.findTokenID(ctx, r.view, p.Manager, t.Token); !isActive {
+				endings[0].Gap = state.GapUnconfirmed
+				done.Endings = access.DescribeEndings(endings)
 				done.Warnings = append(done.Warnings, p.Manager.GetName()+" has not confirmed that this is an active token, so check that you have copied it exactly")
 			}
 		}

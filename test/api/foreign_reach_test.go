@@ -3,6 +3,8 @@ package api
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/sdk/gateway"
 )
 
@@ -30,4 +32,15 @@ const otherIssuer = "https://other.example"
 func (c *Client) exchangeJWT(status int, jwt string) string {
 	c.t.Helper()
 	return c.Expect(status, "POST", "/oauth2/token", agentExchangeForm(jwt, "subject_token_type", agentJWT)).Field("access_token")
+}
+
+func TestNoReceiptIsCompleteForATokenThatItsServerDoesNotKnow(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	token := f.opaque("abc", object{"scope": "read"})
+	got := revokeAndWait(&f.Client, object{"key_manager": "world", "token": "world_ab"})
+	assert.Equal(t, false, got["complete"])
+	assert.Empty(t, got["ended"])
+	f.expect(gateway.Revoked, f.opaque("ab", object{"scope": "read"}), "the text is revoked all the same")
+	assert.Equal(t, true, revokeAndWait(&f.Client, object{"key_manager": "world", "token": token})["complete"])
 }

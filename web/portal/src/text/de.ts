@@ -602,6 +602,7 @@ export const de: Record<string, string> = {
   'revoke.all_tenants': 'Das gilt in allen Mandanten.',
   'revoke.not_ended': 'Nicht beendet bei {what}',
   'revoke.gap.key_manager_gone': 'Diesen Key-Manager gibt es nicht mehr. Wenn Sie seinem Server unter anderem Namen vertrauen, widerrufen Sie den Client dort. Löschen Sie dann den Schlüssel.',
+  'revoke.gap.token_unconfirmed': 'Genau dieser Text wird abgelehnt, aber sein Server bestätigt ihn nicht als Token. Prüfen Sie, ob Sie ihn genau kopiert haben.',
   'revoke.gap.no_client_claim': 'Seine Tokens nennen keinen Client. Legen Sie den Claim für die Client-ID fest, oder widerrufen Sie alle seine Tokens.',
   'revoke.gap.no_subject_claim': 'Seine Tokens nennen keinen Benutzer. Legen Sie den Claim für das Subject fest, oder widerrufen Sie ihren Client.',
   'revoke.some_stay': 'Einige Tokens anderer Key-Manager bleiben gültig.',

@@ -601,6 +601,7 @@ export const en = {
   'revoke.all_tenants': 'This counts in all tenants.',
   'revoke.not_ended': 'Not ended at {what}',
   'revoke.gap.key_manager_gone': 'This key manager is gone. If you trust its server under another name, revoke the client there. Then delete the key.',
+  'revoke.gap.token_unconfirmed': 'This exact text is refused, but its server does not confirm it as a token. Check that you have copied it exactly.',
   'revoke.gap.no_client_claim': 'Its tokens name no client. Set its client ID claim, or revoke all its tokens.',
   'revoke.gap.no_subject_claim': 'Its tokens name no user. Set its subject claim, or revoke their client.',
   'revoke.some_stay': 'Some tokens of other key managers stay valid.',
