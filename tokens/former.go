@@ -11,6 +11,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
@@ -92,6 +93,7 @@ func (h *ownToken) placeFormer(v *state.View, original *verify.Claims) error {
 	c := &h.claims
 	client, _ := v.Client(h.tenant, c.ClientID)
 	c.Application = client.GetApplication()
+	c.AddName(verify.KindToken, outside.Hashed(c.JTI)) // for the notices of its server
 	addLink := func(link string) { c.AddTarget(state.LinkKind, link) }
 	if !match.NamesRecipient(c.Audience, c.ClientID) {
 		c.Audience = append(slices.Clip(c.Audience), c.Issuer)

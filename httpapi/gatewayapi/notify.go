@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/valyala/fasthttp"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -60,6 +61,13 @@ func (a *api) handleNotify(c *fasthttp.RequestCtx, v *state.View, manager *state
 		Address: httpapi.ClientIP(c), Request: httpapi.RequestID(c), Counted: true,
 	})
 	err = a.Propose.Commit(ctx, r)
+	// WSO2's opaque tokens look like its jtis, so what is called a jti may be either.
+	mayBeOpaque := r.GetTargetKind() == verify.KindToken && r.GetTarget() == n.AccessToken && len(manager.GetTokenHandling()) > 0
+	if err == nil && mayBeOpaque {
+		r = proto.CloneOf(r)
+		r.Target = wire.OpaqueTarget(n.AccessToken)
+		err = a.Propose.Commit(command.WithoutKey(ctx), r)
+	}
 	return a.writeNotifyResult(c, err)
 }
 

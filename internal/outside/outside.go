@@ -2,7 +2,11 @@
 // writes them, and nodes and gateways look them up (ADR 33).
 package outside
 
-import "strings"
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"strings"
+)
 
 // Targets of the kind keymanager. Each stands for a class of tokens, and none can be the name of a key manager.
 const (
@@ -16,6 +20,12 @@ const NoClaim = "none"
 
 // SessionsOf returns the target of the kind session that stands for a subject's tokens without sid.
 func SessionsOf(subject string) string { return "of:" + subject }
+
+// Hashed returns the name for a text that may be a secret, and so must not be stored.
+func Hashed(text string) string {
+	sum := sha256.Sum256([]byte(text))
+	return "sha256-" + base64.RawURLEncoding.EncodeToString(sum[:])
+}
 
 // Reserved begins the issuers that Keyraft makes up. No key manager may have one.
 const Reserved = "urn:keyraft:"

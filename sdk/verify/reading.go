@@ -63,6 +63,9 @@ func (r *ClaimMapping) Apply(c *Claims) (subject string, err error) {
 	if err := json.Unmarshal([]byte(c.Raw), &all); err != nil {
 		return "", fmt.Errorf("%w: payload: not an object", ErrMalformed)
 	}
+	if c.JTI != "" { // a notice may have passed it off as an opaque token
+		c.AddName(KindToken, outside.Hashed(c.JTI))
+	}
 	c.JTI = c.TokenID()
 	c.ClientID, err = r.readClientID(all)
 	if err == nil && c.ClientID == "" && r.guessesClient(c) {

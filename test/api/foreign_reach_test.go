@@ -2,6 +2,7 @@ package api
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 
@@ -43,4 +44,23 @@ func TestNoReceiptIsCompleteForATokenThatItsServerDoesNotKnow(t *testing.T) {
 	assert.Empty(t, got["ended"])
 	f.expect(gateway.Revoked, f.opaque("ab", object{"scope": "read"}), "the text is revoked all the same")
 	assert.Equal(t, true, revokeAndWait(&f.Client, object{"key_manager": "world", "token": token})["complete"])
+}
+
+func TestANoticeEndsItsTokenWhateverTypeItNames(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	server, gate := f.As("Bearer "+text(f.create("key-managers/world/notify-credential", nil), "credential")), f.addExchanger()
+	for _, kind := range []string{"JWT", "Default", ""} {
+		jwt, opaque := f.jwt(object{"jti": "id" + kind, "aud": "sts"}), f.opaque("a"+kind, object{"scope": "read"})
+		exchanged := gate.exchangeJWT(200, jwt)
+		for sent, token := range map[string]string{"id" + kind: jwt, opaque: opaque} {
+			f.expect("", token, sent)
+			server.Expect(200, "POST", "/internal/data/v1/notify", object{
+				"type": "token_revocation", "accessToken": sent, "tokenType": kind, "expiryTime": time.Now().Add(time.Hour).UnixMilli(),
+			})
+			f.expect(gateway.Revoked, token, sent)
+		}
+		f.expect(gateway.Revoked, exchanged, "exchanged from id"+kind)
+	}
+	assert.NotContains(t, f.Expect(200, "GET", "/gateway/v1/revocations?since=0", nil).Body, "world_aDefault")
 }

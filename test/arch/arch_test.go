@@ -36,7 +36,7 @@ var allowedImports = map[string][]string{
 	"sdk/gateway": {"sdk/gateway/wire", "sdk/verify", "sdk/match", "internal/crypto/clientcert", "internal/oauth", "internal/outside",
 		"internal/subscription"},
 	"sdk/gateway/gossip": {"sdk/gateway", "internal/net/gossip", "internal/net/member"},
-	"sdk/gateway/wire":   {"sdk/match", "sdk/verify"},
+	"sdk/gateway/wire":   {"sdk/match", "sdk/verify", "internal/outside"},
 	"sdk/match":          {"internal/oauth", "internal/outside", "internal/subscription"},
 	"sdk/verify":         {"internal/net/fetchcache", "internal/oauth", "internal/limit/fairshare", "internal/outside"},
 

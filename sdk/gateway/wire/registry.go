@@ -2,10 +2,9 @@ package wire
 
 import (
 	"bytes"
-	"crypto/sha256"
-	"encoding/base64"
 	"encoding/json"
 
+	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
@@ -96,6 +95,5 @@ func TokenTarget(token string) string {
 // OpaqueTarget returns the revocation target for a third-party token that is no JWT. The target is a SHA-256
 // hash, so the token is never stored.
 func OpaqueTarget(token string) string {
-	sum := sha256.Sum256([]byte(token))
-	return "sha256-" + base64.RawURLEncoding.EncodeToString(sum[:])
+	return outside.Hashed(token)
 }
