@@ -133,9 +133,17 @@ func (s step) liftBlock(c *command.LiftBlock) (r command.Result, err error) {
 }
 
 // keepEndings makes sure that no revoked token comes back when the key manager old, which may be nil, becomes next.
-// If tokens may now live longer, it prolongs the revocations, and notes in next which tokens are too old for that.
-// If next gets an issuer, or begins or ceases to be global, each of its issuers gets the revocations of all.
 func (s step) keepEndings(old, next *state.KeyManager) error {
+	err := s.spreadRevocations(old, next)
+	if takesFurtherTokens(old, next) {
+		s.inheritRevocations(next, outside.AnyIssuer)
+	}
+	return err
+}
+
+// spreadRevocations prolongs the revocations if tokens may now live longer, and notes in next which tokens are too old for that.
+// If next gets an issuer, or begins or ceases to be global, each of its issuers gets the revocations of all.
+func (s step) spreadRevocations(old, next *state.KeyManager) error {
 	more := max(next.TokenLifetime()-old.TokenLifetime(), 0)
 	next.TokensAfter = old.GetTokensAfter()
 	if forgotten := s.now/1000 - old.TokenLifetime(); old != nil && more > 0 && forgotten > old.GetCreatedAt()/1000 {

@@ -28,6 +28,7 @@ func (s step) revokeAll(e *state.Event) (seq uint64, err error) {
 	case "keymanager":
 		if e.GetTarget() == outside.AllTokens {
 			e.Target = state.ResidentKeyManager
+			s.revokeAnyIssuer(e.GetTenant(), e.GetIssuedBefore())
 			_, err = s.endElsewhere(&state.Principal{Tenant: e.GetTenant(), Kind: e.GetKind(), ByAdmin: true}, e.GetIssuedBefore(), 0)
 		}
 		s.endTenantSessions(e)

@@ -183,10 +183,16 @@ func isStopped(in *Input, x *assertion, issuer string) bool {
 		_, revoked := in.View.IsRevoked(in.Tenant.GetId(), "", state.LinkKind, link, 0, issuedAt)
 		return revoked
 	}
-	_, hasManager := in.View.KeyManagerOf(in.Tenant.GetId(), issuer) // which has the issuer's revocations
-	_, hasLeftAll := in.View.IsRevoked(state.GlobalTenant, "", state.LinkKind, state.StopGlobalIssuerLink(issuer), 0, issuedAt)
-	hasLeft := !hasManager && (hasLeftAll || isRevoked(state.StopIssuerLink(issuer)))
-	isEarlier := hasLeft || isRevoked(state.StopLink(x.localSubject())) || isRevoked(state.StopAllLink)
+	isIssuerStopped := func(name string) bool {
+		_, inAllTenants := in.View.IsRevoked(state.GlobalTenant, "", state.LinkKind, state.StopGlobalIssuerLink(name), 0, issuedAt)
+		return inAllTenants || isRevoked(state.StopIssuerLink(name))
+	}
+	var hasManager bool // whose revocations count in place of its issuer's stops
+	if x.claims != nil {
+		_, hasManager = in.View.KeyManagerOf(in.Tenant.GetId(), x.claims.Issuer)
+	}
+	hasStop := !hasManager && (isIssuerStopped(issuer) || isIssuerStopped(outside.AnyIssuer))
+	isEarlier := hasStop || isRevoked(state.StopLink(x.localSubject())) || isRevoked(state.StopAllLink)
 	return isEarlier || x.claims != nil && isRevoked(state.SourceLink(issuer, verify.KindToken, x.claims.TokenID()))
 }
 

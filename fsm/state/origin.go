@@ -138,7 +138,7 @@ func IssuerLink(issuer string) string { return SourceLink(issuer, "issuer", "") 
 // issued_before tells which of the person's tokens from other issuers can no longer be exchanged.
 func StopLink(subject string) string { return SourceLink("", "stop", subject) }
 
-// StopIssuerLink is StopLink for all JWTs with this iss.
+// StopIssuerLink is StopLink for all assertions of this issuer, which may be outside.AnyIssuer.
 func StopIssuerLink(issuer string) string { return SourceLink(issuer, "stop", "") }
 
 // StopGlobalIssuerLink is a StopIssuerLink in GlobalTenant that counts in all tenants, also in later ones.

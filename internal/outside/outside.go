@@ -5,6 +5,7 @@ package outside
 import (
 	"crypto/sha256"
 	"encoding/base64"
+	"slices"
 	"strings"
 )
 
@@ -29,6 +30,10 @@ func Hashed(text string) string {
 
 // Reserved begins the issuers that Keyraft makes up. No key manager may have one.
 const Reserved = "urn:keyraft:"
+
+// AnyIssuer holds the revocations that may concern an issuer which no record names yet. No token is looked up under it. A key
+// manager gets a copy when it begins to take further tokens.
+const AnyIssuer = Reserved + "any"
 
 const (
 	namePrefix   = Reserved + "key-manager:"
@@ -88,6 +93,16 @@ func Scopes(owner string, isGlobal bool, tenant string, issuers []string) []Scop
 		}
 	}
 	return scopes
+}
+
+// TenantScopes returns where a tenant's own revocations of an issuer are, whichever record has had it.
+func TenantScopes(tenant, issuer string) []Scope {
+	return slices.Compact([]Scope{{tenant, issuer}, Local(tenant, issuer)})
+}
+
+// IssuerScopes is TenantScopes with the revocations for all tenants.
+func IssuerScopes(tenant, issuer string) []Scope {
+	return append(TenantScopes(tenant, issuer), Main(globalTenant, true, issuer))
 }
 
 // Lifts returns the scope of the events that lift the revocations in s. A token without iat counts as issued just

@@ -189,7 +189,11 @@ func endings() []ending {
 			w.deleteAndRestore("service-provider", pathName(w.wiki.ID))
 		}},
 		{"revoke the application", "application", func(w *world) { w.revoke("application", w.app) }},
-		{"revoke the tenant", "tenant", func(w *world) { w.revoke("all", true) }},
+		{"revoke the tenant", "tenant", func(w *world) {
+			w.revoke("all", true)
+			second := w.node.LocalView().Clock() / 1000
+			testwait.Until(w.t, "a new assertion has a later iat", func() bool { return time.Now().Unix() > second })
+		}},
 		{"revoke the users", "user", func(w *world) { w.each(w.users, func(id string) { w.revoke("subject", id) }) }},
 		{"end the users' logins", "user", func(w *world) { w.each(w.users, func(id string) { w.remove("users/" + id + "/logins") }) }},
 		{"stop the users", "user agent", func(w *world) {

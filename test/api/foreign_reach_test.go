@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/gateway"
 )
 
@@ -63,4 +64,61 @@ func TestANoticeEndsItsTokenWhateverTypeItNames(t *testing.T) {
 		f.expect(gateway.Revoked, exchanged, "exchanged from id"+kind)
 	}
 	assert.NotContains(t, f.Expect(200, "GET", "/gateway/v1/revocations?since=0", nil).Body, "world_aDefault")
+}
+
+// addWorldAs adds another key manager with world's keys, and waits until the gateway has them.
+func (f *endingFixture) addWorldAs(name, issuer string, isGlobal bool) {
+	f.t.Helper()
+	f.create("key-managers", object{
+		"name": name, "type": "oidc", "issuer": issuer, "global": isGlobal,
+		"certificates": object{"kind": "jwks", "value": f.world.URL + "/jwks"},
+	})
+	f.awaitReason("", gateway.Request{Token: f.jwt(object{"iss": issuer, "iat": time.Now().Unix() + 30})})
+}
+
+func TestRevokingAllReachesAServerThatIsAddedLater(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"global": true})
+	acme := f.addTenant("acme")
+	f.addTenant("beta")
+	deleted, absent := f.jwt(nil), f.jwt(object{"iss": otherIssuer})
+	f.Expect(204, "DELETE", "/admin/v1/key-managers/world", nil)
+	revokeAndWait(acme, object{"all": true})
+	revokeAndWait(&f.Client, object{"all": true})
+	f.addWorldAs("world", f.world.URL, true)
+	f.addWorldAs("other", otherIssuer, false)
+	f.expectIn("acme", gateway.Revoked, deleted, "a global key manager")
+	f.expectIn("beta", "", deleted, "a tenant that has revoked nothing")
+	f.expect(gateway.Revoked, absent, "the tenant's own key manager")
+
+	undated := f.jwt(object{"iss": otherIssuer, "iat": nil})
+	f.expect(gateway.Revoked, undated, "without iat")
+	f.Expect(200, "POST", "/admin/v1/revocations/lift", object{"key_manager": "other", "all": true})
+	f.patch("key-managers/other", 200, `{"further_issuers":["https://third.example"]}`)
+	f.expect("", undated, "a lift outlasts a change")
+}
+
+// addIDJAGClient returns a client, and a function that signs ID-JAGs of otherIssuer for it.
+func (f *endingFixture) addIDJAGClient() (*Client, func(subject string, ahead int64) string) {
+	f.trustWorld(otherIssuer)
+	made := f.create("clients", object{"client_id": "editor", "grant_types": []oauth.GrantType{oauth.GrantJWTBearer}})
+	return f.AsClient("editor", text(made, "client_secret")), func(subject string, ahead int64) string {
+		return f.jwt(object{
+			"typ": oauth.TypIDJAG, "iss": otherIssuer, "sub": subject, "aud": f.issuer, "client_id": "editor", "iat": time.Now().Unix() + ahead,
+		})
+	}
+}
+
+func TestRevokingAllRefusesEarlierAssertions(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	editor, sign := f.addIDJAGClient()
+	gate, jag, jwt := f.addExchanger(), sign("ann", 0), f.jwt(object{"iss": otherIssuer, "aud": "sts"})
+	revokeAndWait(&f.Client, object{"all": true, "key_manager": "resident"})
+	editor.Expect(200, "POST", "/oauth2/token", assertionForm(jag))
+	gate.exchangeJWT(200, jwt)
+	revokeAndWait(&f.Client, object{"all": true})
+	editor.Expect(400, "POST", "/oauth2/token", assertionForm(jag))
+	gate.exchangeJWT(400, jwt)
+	editor.Expect(200, "POST", "/oauth2/token", assertionForm(sign("ann", 5)))
 }

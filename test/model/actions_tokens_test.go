@@ -177,6 +177,7 @@ func (w *world) crossTenants() {
 	w.do(a.admin, "createCrossAppRule", object{
 		"name": "b", "client_id": "web", "audience": b.anybody.BaseURL, "scopes": []string{"read"}, "all_users": true,
 	})
+	w.nextSecond() // a revocation covers the ID-JAGs of its whole second
 	assertion := w.do(w.as(grant.client, grant.tenant), "token", form(
 		"grant_type", exchangeGrant, "requested_token_type", tokenType+"id-jag", "audience", b.anybody.BaseURL, "scope", "read",
 		"subject_token_type", tokenType+"refresh_token", "subject_token", grant.text,
