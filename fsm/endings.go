@@ -138,6 +138,10 @@ func (s step) keepEndings(old, next *state.KeyManager) error {
 	if takesFurtherTokens(old, next) {
 		s.inheritRevocations(next, outside.AnyIssuer)
 	}
+	if server := next.EndpointIssuer(); server != "" && (server != old.EndpointIssuer() || takesFurtherTokens(old, next)) {
+		s.inheritRevocations(next, server)
+	}
+	s.leaveRevocations(old, next)
 	return err
 }
 
@@ -172,11 +176,19 @@ func (s step) spreadRevocations(old, next *state.KeyManager) error {
 	if err := s.shareRevocations(from, to, more); err != nil || owner != state.GlobalTenant {
 		return err
 	}
-	for _, t := range s.Tenants() {
-		if t.GetId() != owner && !next.GetGlobal() { // its scopes belong to its own records
-			continue
+	parked := []string{outside.RecordIssuer(old.GetId())}
+	tenants := s.tenantsSeeing(next)
+	if old.GetGlobal() {
+		tenants = s.tenantsSeeing(old)
+	} else {
+		known = append(known, parked...)
+	}
+	for _, tenant := range tenants {
+		kept := issuers
+		if tenant != owner && !next.GetGlobal() { // from now on, these issuers belong to the tenant's own records
+			kept = parked
 		}
-		if err := s.shareRevocations(localScopes(t.GetId(), known), localScopes(t.GetId(), issuers), more); err != nil {
+		if err := s.shareRevocations(localScopes(tenant, known), localScopes(tenant, kept), more); err != nil {
 			return err
 		}
 	}

@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/outside"
@@ -46,6 +47,47 @@ func (s step) inheritRevocations(m *state.KeyManager, from string) {
 		s.copyRevocations(outside.Main(owner, true, issuer), more, outside.Main(owner, true, from))
 		for _, tenant := range s.tenantsSeeing(m) {
 			s.copyRevocations(outside.Local(tenant, issuer), more, outside.TenantScopes(tenant, from)...)
+		}
+	}
+}
+
+// leaveRevocations stores the revocations that next has so far under its HandoverIssuers, unless old has done so for long enough.
+func (s step) leaveRevocations(old, next *state.KeyManager) {
+	issuers := next.HandoverIssuers()
+	if !takesFurtherTokens(old, next) && next.TokenLifetime() <= old.TokenLifetime() {
+		issuers = without(issuers, old.HandoverIssuers())
+	}
+	owner, own := next.GetTenant(), next.RevocationIssuers()[0]
+	for _, issuer := range issuers {
+		s.copyRevocations(outside.Main(owner, next.GetGlobal(), issuer), 0, outside.Main(owner, next.GetGlobal(), own))
+		if owner != state.GlobalTenant {
+			continue
+		}
+		for _, tenant := range s.tenantsSeeing(next) {
+			s.copyRevocations(outside.Local(tenant, issuer), 0, outside.Local(tenant, own))
+		}
+	}
+}
+
+// stopLeftIssuers refuses the JWTs so far wherever they cease to belong to the key manager old, unless it has no revocations there.
+// A trusted issuer cannot inherit those, as it does not know in which claims to look. old is nil for a creation, and next for a deletion.
+func (s step) stopLeftIssuers(old, next *state.KeyManager) {
+	if old.GetGlobal() && !next.GetGlobal() {
+		next = nil
+	}
+	left := without(old.AllIssuers(), next.AllIssuers())
+	if hasOtherJWTRule(old, next) {
+		left = append(left, outside.AnyIssuer)
+	}
+	for _, issuer := range left {
+		if old.GetGlobal() && s.HasRevocationsIn(outside.Main(old.GetTenant(), true, issuer)) {
+			s.stopAssertions(state.GlobalTenant, state.StopGlobalIssuerLink(issuer), 0)
+			continue
+		}
+		for _, tenant := range s.tenantsSeeing(old) {
+			if slices.ContainsFunc(outside.Scopes(old.GetTenant(), old.GetGlobal(), tenant, old.RevocationIssuers()), s.HasRevocationsIn) {
+				s.stopAssertions(tenant, state.StopIssuerLink(issuer), 0)
+			}
 		}
 	}
 }

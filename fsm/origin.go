@@ -8,7 +8,6 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/internal/outside"
 )
 
 // This file ends the parts of an origin (state.Origin): sessions, consents, providers and other issuers. Each
@@ -231,9 +230,9 @@ func (s step) revokeGainedIssuers(old, next *state.KeyManager) (err error) {
 // revokeRuledIssuers revokes the tokens that were exchanged from trusted issuers, if the key manager next has a new rule by
 // which their JWTs may now be its own. Its revocations would miss them. old may be nil.
 func (s step) revokeRuledIssuers(old, next *state.KeyManager) {
-	for _, t := range s.Tenants() {
-		if hasOtherJWTRule(asSeenBy(t, next), asSeenBy(t, old)) {
-			for _, i := range s.trustedIssuersWithoutManager(t.GetId()) {
+	for _, tenant := range s.tenantsSeeing(next) {
+		if hasOtherJWTRule(next, asSeenBy(tenant, old)) {
+			for _, i := range s.trustedIssuersWithoutManager(tenant) {
 				s.revokeTrustedIssuer(i)
 			}
 		}
@@ -241,8 +240,8 @@ func (s step) revokeRuledIssuers(old, next *state.KeyManager) {
 }
 
 // asSeenBy returns m if it counts in the tenant, and otherwise nil.
-func asSeenBy(t *state.Tenant, m *state.KeyManager) *state.KeyManager {
-	if m.GetGlobal() || m.GetTenant() == t.GetId() {
+func asSeenBy(tenant string, m *state.KeyManager) *state.KeyManager {
+	if m.GetGlobal() || m.GetTenant() == tenant {
 		return m
 	}
 	return nil
@@ -261,41 +260,6 @@ func (s step) trustedIssuersWithoutManager(tenant string) []*state.TrustedIssuer
 		_, hasManager := s.KeyManagerOf(tenant, i.GetIssuer())
 		return hasManager
 	})
-}
-
-// stopLeftIssuers refuses the JWTs so far wherever they cease to belong to the key manager old, unless it has no revocations there.
-// A trusted issuer could otherwise bring back the revoked ones. old is nil for a creation, and next for a deletion.
-func (s step) stopLeftIssuers(old, next *state.KeyManager) {
-	stop := func(tenant, link string) {
-		s.recordRevocation(&state.Event{
-			Tenant: tenant, Kind: state.LinkKind, Target: link,
-			IssuedBefore: max(s.now/1000, 1), ExpiresAt: state.RevocationExpiry(s.now/1000, state.MaxAssertionLifetime),
-		})
-	}
-	for _, issuer := range old.AllIssuers() {
-		staysGlobal := next.GetGlobal() && slices.Contains(next.AllIssuers(), issuer)
-		if old.GetGlobal() && !staysGlobal && s.HasRevocationsIn(outside.Main(old.GetTenant(), true, issuer)) {
-			stop(state.GlobalTenant, state.StopGlobalIssuerLink(issuer))
-		}
-	}
-	for _, t := range s.Tenants() {
-		was, is := asSeenBy(t, old), asSeenBy(t, next)
-		left := without(was.AllIssuers(), is.AllIssuers())
-		if hasOtherJWTRule(was, is) {
-			for _, i := range s.trustedIssuersWithoutManager(t.GetId()) {
-				left = append(left, i.GetIssuer())
-			}
-		}
-		if len(left) == 0 {
-			continue
-		}
-		if !slices.ContainsFunc(outside.Scopes(old.GetTenant(), old.GetGlobal(), t.GetId(), old.RevocationIssuers()), s.HasRevocationsIn) {
-			continue
-		}
-		for _, issuer := range left {
-			stop(t.GetId(), state.StopIssuerLink(issuer))
-		}
-	}
 }
 
 // readsTokensAlike reports whether two records of a key manager find the same client, user and scopes in a token. What was

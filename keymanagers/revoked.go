@@ -80,7 +80,7 @@ type Revocation struct {
 // FindRevocation returns a revocation that covers, in the tenant, a token of the external key manager m. m's claim
 // mapping must have read the claims.
 func FindRevocation(v *state.View, tenant string, m *state.KeyManager, claims *verify.Claims) (r Revocation, found bool) {
-	scopes := outside.Scopes(m.GetTenant(), m.GetGlobal(), tenant, m.RevocationIssuers())
+	scopes := outside.TokenScopes(m.GetTenant(), m.GetGlobal(), tenant, m.RevocationIssuers(), claims.Issuer)
 	verify.ForEachTarget(claims, func(kind, target string) bool {
 		for _, scope := range scopes {
 			issuedAt := claims.IssuedAt

@@ -27,6 +27,23 @@ func (m *KeyManager) RevocationIssuers() []string {
 	return outside.Issuers(m.GetName(), m.AllIssuers())
 }
 
+// HandoverIssuers returns where the key manager's revocations are also stored, for a later record that gets the tokens which none
+// of its issuers identifies.
+func (m *KeyManager) HandoverIssuers() (issuers []string) {
+	if slices.ContainsFunc(m.GetTokenHandling(), func(h *TokenHandling) bool { return h.GetKind() == "jwt" }) {
+		issuers = append(issuers, outside.AnyIssuer)
+	}
+	if m.GetIssuer() == "" && m.EndpointIssuer() != "" {
+		issuers = append(issuers, m.EndpointIssuer())
+	}
+	return issuers
+}
+
+// EndpointIssuer returns what identifies the key manager's server in place of an issuer, or "".
+func (m *KeyManager) EndpointIssuer() string {
+	return outside.EndpointIssuer(m.GetEndpoints().GetIntrospect())
+}
+
 // KeyManagerOfRevocation is KeyManagerOf for any of the RevocationIssuers.
 func (v *View) KeyManagerOfRevocation(tenant, issuer string) (*KeyManager, bool) {
 	if name, ok := outside.NameIn(issuer); ok {
@@ -134,7 +151,7 @@ const (
 
 // Scopes returns where the ending's events are stored.
 func (e *Ending) Scopes() (scopes []outside.Scope) {
-	for _, issuer := range e.Manager.RevocationIssuers() {
+	for _, issuer := range slices.Concat(e.Manager.RevocationIssuers(), e.Manager.HandoverIssuers()) {
 		if e.Tenants == nil {
 			scopes = append(scopes, outside.Main(e.Manager.GetTenant(), e.Manager.GetGlobal(), issuer))
 		}

@@ -6,6 +6,7 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -34,6 +35,17 @@ const Reserved = "urn:keyraft:"
 // AnyIssuer holds the revocations that may concern an issuer which no record names yet. No token is looked up under it. A key
 // manager gets a copy when it begins to take further tokens.
 const AnyIssuer = Reserved + "any"
+
+// EndpointIssuer is like AnyIssuer for the server with this introspection endpoint. It returns "" if there is none.
+func EndpointIssuer(url string) string {
+	if url == "" {
+		return ""
+	}
+	return Reserved + "endpoint:" + Hashed(strings.ToLower(strings.TrimRight(url, "/")))
+}
+
+// RecordIssuer holds the tenants' own revocations at the key manager with this ID while it is not global.
+func RecordIssuer(id uint64) string { return Reserved + "record:" + strconv.FormatUint(id, 10) }
 
 const (
 	namePrefix   = Reserved + "key-manager:"
@@ -93,6 +105,15 @@ func Scopes(owner string, isGlobal bool, tenant string, issuers []string) []Scop
 		}
 	}
 	return scopes
+}
+
+// TokenScopes is Scopes for one token. If a rule has matched it, its iss may have revocations from another record.
+func TokenScopes(owner string, isGlobal bool, tenant string, issuers []string, iss string) []Scope {
+	scopes := Scopes(owner, isGlobal, tenant, issuers)
+	if iss == "" || slices.Contains(issuers, iss) {
+		return scopes
+	}
+	return append(scopes, IssuerScopes(tenant, iss)...)
 }
 
 // TenantScopes returns where a tenant's own revocations of an issuer are, whichever record has had it.

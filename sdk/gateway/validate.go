@@ -430,7 +430,7 @@ func reasonOfCheck(err error) Reason {
 // newEntry builds a cache entry. It copies the token, because the caller's string may alias a request buffer.
 func (g *Gateway) newEntry(id digest, u *resolvedRequest, c verify.Claims, from *verifier) *entry {
 	m := from.manager
-	issuer := c.Issuer
+	issuer, stated := c.Issuer, c.Issuer
 	if !m.Own && !slices.Contains(m.Issuers, issuer) { // a rule has matched the token, whose iss may name anybody
 		issuer = m.RevocationIssuers()[0]
 	}
@@ -449,7 +449,7 @@ func (g *Gateway) newEntry(id digest, u *resolvedRequest, c verify.Claims, from 
 		if u.earlier != nil && u.earlier.claims.seenAt != 0 {
 			e.claims.seenAt, e.claims.seenHead = u.earlier.claims.seenAt, u.earlier.claims.seenHead
 		}
-		g.addForeignTargets(e)
+		g.addForeignTargets(e, stated)
 	}
 	e.identity = Identity{
 		Tenant: m.Tenant, KeyManager: m.Name, Issuer: issuer,
@@ -464,9 +464,9 @@ func (g *Gateway) newEntry(id digest, u *resolvedRequest, c verify.Claims, from 
 }
 
 // addForeignTargets gives the entry of another issuer's token its targets in every scope that counts in its tenant.
-func (g *Gateway) addForeignTargets(e *entry) {
+func (g *Gateway) addForeignTargets(e *entry, iss string) {
 	c, m := &e.claims, e.claims.verifier.manager
-	scopes := outside.Scopes(m.Tenant, m.Global, e.tenant, m.RevocationIssuers())
+	scopes := outside.TokenScopes(m.Tenant, m.Global, e.tenant, m.RevocationIssuers(), iss)
 	c.Issuer, c.statedClient = scopes[0].Issuer, c.StatedClient()
 	verify.ForEachTarget(&c.Claims, func(kind, value string) bool {
 		isName := kind == verify.KindKeyManager && value == m.Name

@@ -8,6 +8,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/test/testutil/testpeer"
 )
 
 func TestStoppingATreeByItsIDReachesAnotherServersToken(t *testing.T) {
@@ -121,4 +122,95 @@ func TestRevokingAllRefusesEarlierAssertions(t *testing.T) {
 	editor.Expect(400, "POST", "/oauth2/token", assertionForm(jag))
 	gate.exchangeJWT(400, jwt)
 	editor.Expect(200, "POST", "/oauth2/token", assertionForm(sign("ann", 5)))
+}
+
+const realmRule = `{"token_handling":[{"kind":"jwt","value":{"realm":"world"}}]}`
+
+func TestRevocationsFollowARulesTokensToAnotherRecord(t *testing.T) {
+	t.Parallel()
+	for name, handOver := range map[string]func(f *endingFixture){
+		"by their issuer": func(f *endingFixture) { f.addWorldAs("next", otherIssuer, false) },
+		"by the same rule": func(f *endingFixture) {
+			f.Expect(204, "DELETE", "/admin/v1/key-managers/world", nil)
+			f.patch("key-managers/third", 200, realmRule)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			for _, isGlobal := range []bool{false, true} {
+				f := newEndingFixture(t, object{"global": isGlobal})
+				f.addWorldAs("third", "https://third.example", false)
+				sign := func(subject string) string {
+					return f.jwt(object{"iss": otherIssuer, "realm": "world", "sub": subject})
+				}
+				ann, bea, carl, namesake := sign("ann"), sign("bea"), sign("carl"), f.jwt(object{"iss": "https://third.example", "sub": "bea"})
+				f.revokeAt("world", "subject", "ann")
+				f.patch("key-managers/world", 200, realmRule)
+				f.revokeAt("world", "subject", "bea")
+				f.patch("key-managers/third", 200, `{"max_token_lifetime":"2000h"}`)
+				f.expect("", namesake, "at a key manager that has taken nothing over")
+				handOver(f)
+				f.expect(gateway.Revoked, ann, "revoked before the rule")
+				f.expect(gateway.Revoked, bea, "revoked under the rule")
+				f.expect("", carl, "never revoked")
+			}
+		})
+	}
+}
+
+func TestARuleBringsNoRevokedJWTOfAnIssuerBack(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	f.patch("key-managers/world", 200, realmRule)
+	f.addWorldAs("other", otherIssuer, true)
+	ann, bob := f.jwt(object{"iss": otherIssuer, "realm": "world", "sub": "ann"}), f.jwt(object{"iss": otherIssuer, "realm": "world"})
+	f.revokeAt("other", "subject", "ann")
+	f.Expect(204, "DELETE", "/admin/v1/key-managers/other", nil)
+	f.expect(gateway.Revoked, ann, "revoked")
+	f.expect("", bob, "never revoked")
+}
+
+func TestAnIssuerThatIsTrustedLaterBringsNoJWTOfARuleBack(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	f.patch("key-managers/world", 200, realmRule)
+	gate, jwt := f.addExchanger(), f.jwt(object{"iss": otherIssuer, "realm": "world", "aud": "sts"})
+	f.revokeAt("world", "subject", "bob")
+	f.Expect(204, "DELETE", "/admin/v1/key-managers/world", nil)
+	f.trustWorld(otherIssuer)
+	gate.exchangeJWT(400, jwt)
+	gate.exchangeJWT(200, f.jwt(object{"iss": otherIssuer, "aud": "sts", "iat": time.Now().Unix() + 5}))
+}
+
+func TestATenantsRevocationsWaitForAKeyManagerToBeGlobalAgain(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"global": true})
+	token := f.opaque("a", object{"sub": "ann", "iat": time.Now().Unix()})
+	revokeAndWait(f.addTenant("acme"), object{"key_manager": "world", "subject": "ann"})
+	f.patch("key-managers/world", 200, `{"global":false}`)
+	f.patch("key-managers/world", 200, `{"issuer":"https://moved.example","connection":{"client_secret":"s3cret"}}`)
+	f.patch("key-managers/world", 200, `{"global":true}`)
+	f.expectIn("acme", gateway.Revoked, token, "where it was revoked")
+	f.expect("", token, "elsewhere")
+}
+
+// withoutIssuer returns a key manager that only introspects the tokens of p that begin with its name.
+func withoutIssuer(name string, p *testpeer.Issuer) object {
+	body := p.KeyManager(object{"kind": "reference", "value": name + "_"})
+	body["name"], body["self_validate_jwt"] = name, false
+	delete(body, "issuer")
+	return body
+}
+
+func TestAServerWithoutAnIssuerKeepsItsRevocationsUnderAnotherName(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	body := withoutIssuer("first", testpeer.NewIssuer(t, "first", ".+"))
+	f.create("key-managers", body)
+	f.revokeAt("first", "token", "first_a")
+	f.Expect(204, "DELETE", "/admin/v1/key-managers/first", nil)
+	body["name"] = "second"
+	f.create("key-managers", body)
+	f.expect(gateway.Revoked, "first_a", "revoked")
+	f.expect("", "first_b", "never revoked")
 }
