@@ -155,6 +155,9 @@ func (g *Gateway) installSnapshot(at snapshotInfo, set *revset, newWindows []ver
 // make a revoked token valid.
 func (g *Gateway) sweepExpired() {
 	g.cache.sweep()
+	if at := g.freshAt.Load(); at != nil && g.cfg.Clock.isWithin(*at, g.cfg.Clock.Now(), g.cfg.MaxStaleness) {
+		g.early.sweep(g.view.Load(), g.sweepCutoff()-int64(g.cfg.MaxStaleness.Seconds()))
+	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	cutoff := g.sweepCutoff()

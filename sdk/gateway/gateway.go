@@ -53,6 +53,7 @@ type Gateway struct {
 	seeds   atomic.Pointer[[]string] // gossip addresses reported by the nodes
 	refresh refresher
 	flights flights
+	early   earlyTokens
 
 	keyUsage   keyUsage
 	refused    refusals.Outbox

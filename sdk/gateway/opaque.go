@@ -149,7 +149,7 @@ func (g *Gateway) introspectAndCache(ctx context.Context, id digest, u *resolved
 	if refusal := v.checkEnded(e); refusal != nil {
 		return nil, newRefusal(refusal.Reason).withManager(m)
 	}
-	g.cache.put(e)
+	g.remember(e)
 	return e, nil
 }
 

@@ -1,6 +1,7 @@
 package gateway
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -170,7 +171,7 @@ func (g *Gateway) resolveToken(ctx context.Context, u *resolvedRequest, v *view)
 	}
 	g.counts.misses.Add(1)
 	miss := *u // on the heap, so that a hit allocates nothing
-	miss.earlier = e
+	miss.earlier = cmp.Or(g.early.find(id, u.tenant), e)
 	if strings.HasPrefix(u.Token, match.OpaquePrefix) {
 		if len(u.Token) > maxOpaque || strings.Trim(u.Token, base64URL) != "" {
 			return nil, nil, newRefusal(Malformed)
@@ -367,7 +368,7 @@ func (g *Gateway) verify(ctx context.Context, id digest, u *resolvedRequest, v *
 	e.identity.Subject, e.claims.key = subject, key
 	e.setCaller(v.keys.findCaller(e))
 	refusal := v.checkEnded(e)
-	g.cache.put(e) // even if it is revoked, so that rejecting it again is cheap
+	g.remember(e) // even if it is revoked, so that rejecting it again is cheap
 	return e, v, refusal
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 func TestStoppingATreeByItsIDReachesAnotherServersToken(t *testing.T) {
@@ -213,4 +214,22 @@ func TestAServerWithoutAnIssuerKeepsItsRevocationsUnderAnotherName(t *testing.T)
 	f.create("key-managers", body)
 	f.expect(gateway.Revoked, "first_a", "revoked")
 	f.expect("", "first_b", "never revoked")
+}
+
+func TestATokenFromAFastClockStaysRevokedWhenItLeavesTheCache(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	f.close()
+	f.foreignTTL = time.Second
+	f.startGateway()
+	ahead := time.Now().Unix() + 50
+	early := gateway.Request{Token: f.opaque("early", object{"sub": "ann", "iat": ahead, "exp": ahead + 600})}
+	f.awaitReason("", early)
+	seenAt := time.Now()
+	f.revokeAt("world", "subject", "ann")
+	testwait.Until(t, "the cached answer is too old", func() bool { return time.Since(seenAt) > f.foreignTTL })
+	for range 3 {
+		assert.Equal(t, gateway.Revoked, f.reason(early))
+	}
+	f.expect("", f.opaque("later", object{"sub": "ann", "iat": ahead + 1}), "a later token")
 }

@@ -23,6 +23,7 @@ import (
 type gatewayFixture struct {
 	*fixture
 	audience         []string // of the gateway
+	foreignTTL       time.Duration
 	g                *gateway.Gateway
 	close            func()
 	credential, file string
@@ -52,7 +53,7 @@ func (b *gatewayFixture) startGateway() {
 	var err error
 	b.g, err = gateway.New(gateway.Config{
 		Nodes: []string{b.node.URL}, Credential: func(context.Context) (string, error) { return b.credential, nil },
-		CacheFile: b.file, Audience: b.audience,
+		CacheFile: b.file, Audience: b.audience, ForeignTTL: b.foreignTTL,
 	})
 	require.NoError(b.t, err)
 	ctx, cancel := context.WithCancel(context.Background())
