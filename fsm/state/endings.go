@@ -270,15 +270,22 @@ func (p *Principal) addEndingsAt(m *KeyManager, k *ApplicationKey, add func(Endi
 }
 
 // keyManagersIn returns the records by which a tenant trusts the server m, which may be that of a shared application's owner.
-// Without an issuer, any record that has none either may be for that server.
 func (v *View) keyManagersIn(tenant string, m *KeyManager) []*KeyManager {
 	if m.GetGlobal() || m.GetTenant() == tenant {
 		return []*KeyManager{m}
 	}
-	return slices.DeleteFunc(v.otherKeyManagers(tenant), func(other *KeyManager) bool {
-		isShared := func(issuer string) bool { return slices.Contains(m.AllIssuers(), issuer) }
-		return !slices.ContainsFunc(other.AllIssuers(), isShared) && m.GetIssuer()+other.GetIssuer() != ""
-	})
+	return slices.DeleteFunc(v.otherKeyManagers(tenant), func(other *KeyManager) bool { return !m.mayShareServer(other) })
+}
+
+// mayShareServer compares the issuers of two records, or failing those their introspection endpoints. A plugin may have neither.
+func (m *KeyManager) mayShareServer(other *KeyManager) bool {
+	switch {
+	case m.GetIssuer() != "" && other.GetIssuer() != "":
+		return slices.ContainsFunc(other.AllIssuers(), func(issuer string) bool { return slices.Contains(m.AllIssuers(), issuer) })
+	case m.EndpointIssuer() != "" && other.EndpointIssuer() != "":
+		return m.EndpointIssuer() == other.EndpointIssuer()
+	}
+	return m.GetIssuer() == other.GetIssuer()
 }
 
 // ClientsOfKey returns k's client as a tenant knows it, once for each record by which it trusts that server. It returns none if k

@@ -233,3 +233,20 @@ func TestATokenFromAFastClockStaysRevokedWhenItLeavesTheCache(t *testing.T) {
 	}
 	f.expect("", f.opaque("later", object{"sub": "ann", "iat": ahead + 1}), "a later token")
 }
+
+func TestASharedKeyEndsOnlyAtItsOwnServerIfNoneHasAnIssuer(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	same, other := testpeer.NewIssuer(t, "same", ".+"), testpeer.NewIssuer(t, "other", ".+")
+	f.Expect(204, "DELETE", "/admin/v1/key-managers/world", nil)
+	f.create("key-managers", withoutIssuer("world", same))
+	acme := f.createTenant("acme")
+	acme.Await(201, "POST", "/admin/v1/key-managers", withoutIssuer("same", same))
+	acme.Await(201, "POST", "/admin/v1/key-managers", withoutIssuer("other", other))
+	app := f.addKey(&f.Client, "default", "shop", false)
+	f.Await(200, "PATCH", apps+"/"+app, object{"tenants": []string{"acme"}})
+	f.awaitReason("", gateway.Request{Tenant: "acme", Token: "same_a"})
+	revokeAndWait(acme, object{"application": app})
+	f.expectIn("acme", gateway.Revoked, "same_a", "the key's server")
+	f.expectIn("acme", "", "other_a", "a namesake at another server")
+}
