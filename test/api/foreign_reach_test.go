@@ -250,3 +250,66 @@ func TestASharedKeyEndsOnlyAtItsOwnServerIfNoneHasAnIssuer(t *testing.T) {
 	f.expectIn("acme", gateway.Revoked, "same_a", "the key's server")
 	f.expectIn("acme", "", "other_a", "a namesake at another server")
 }
+
+func TestAGlobalKeyManagerIsAskedAboutATenantsAssertions(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"global": true})
+	acme := f.addTenant("acme")
+	f.patch("key-managers/world", 200, `{"self_validate_jwt":false}`)
+	acme.Await(201, "POST", "/admin/v1/clients",
+		object{"client_id": "job", "grant_types": []oauth.GrantType{oauth.GrantJWTBearer, oauth.GrantClientCredentials}})
+	acme.Await(201, "POST", "/admin/v1/trusted-issuers",
+		object{"issuer": f.world.URL, "jwks_uri": f.world.URL + "/jwks", "audiences": []string{"sts"}, "client_id": "job"})
+	for by, admin := range map[string]*Client{"tenant": acme, "operator": &f.Client} {
+		for _, refusal := range []string{"invalid_grant", "invalid_client"} {
+			jwt, user := f.jwt(object{"aud": "sts", "scp": nil}), by+"-"+refusal
+			form := assertionForm(jwt)
+			if refusal == "invalid_client" {
+				form = newForm("grant_type", "client_credentials", "client_assertion", jwt, "client_assertion_type", oauth.ClientAssertionJWT)
+			}
+			ask := func(field string) string { return f.As("").Send("POST", "/t/acme/oauth2/token", form).Field(field) }
+			assert.Equal(t, refusal, ask("error"), "not active")
+			f.answers.Store(jwt, object{"active": true, "token_type": "Bearer", "username": user})
+			token := ask("access_token")
+			f.expectIn("acme", "", token, user)
+			revokeAndWait(admin, object{"key_manager": "world", "subject": user})
+			f.expectIn("acme", gateway.Revoked, token, user)
+			assert.Equal(t, refusal, ask("error"), "revoked by a name that only the answer has")
+		}
+	}
+}
+
+func TestATenantsExchangedTokensEndWhenAGlobalKeyManagerIsReadOtherwise(t *testing.T) {
+	t.Parallel()
+	for _, tokenType := range []string{"both", "direct"} {
+		f := newEndingFixture(t, object{"global": true, "token_type": tokenType, "alias": "sts"})
+		acme := f.addTenant("acme")
+		trusted := []string{otherIssuer}
+		if tokenType == "direct" {
+			trusted = append(trusted, f.world.URL)
+		}
+		for _, issuer := range trusted {
+			acme.Await(201, "POST", "/admin/v1/trusted-issuers",
+				object{"issuer": issuer, "jwks_uri": f.world.URL + "/jwks", "audiences": []string{"sts"}, "token_exchange": true})
+		}
+		made := acme.Await(201, "POST", "/admin/v1/clients", object{"client_id": "gate", "grant_types": []string{agentExchange}})
+		gate := f.AsClient("gate", made.Field("client_secret"))
+		for _, c := range []struct {
+			issuer, patch string
+			want          gateway.Reason
+		}{
+			{f.world.URL, `{"description":"new"}`, ""},
+			{f.world.URL, `{"consumer_key_claim":"app"}`, gateway.Revoked},
+			{f.world.URL, `{"scopes_claim":"permissions"}`, gateway.Revoked},
+			{f.world.URL, `{"subject_claim":"uid"}`, gateway.Revoked},
+			{f.world.URL, `{"self_validate_jwt":false}`, gateway.Revoked},
+			{otherIssuer, `{"subject_claim":"email"}`, ""},
+			{otherIssuer, realmRule, gateway.Revoked},
+		} {
+			form := agentExchangeForm(f.jwt(object{"iss": c.issuer, "aud": "sts", "scp": nil, "uid": "u7"}), "subject_token_type", agentJWT)
+			token := gate.Await(200, "POST", "/t/acme/oauth2/token", form).Field("access_token")
+			f.patch("key-managers/world", 200, c.patch)
+			f.expectIn("acme", c.want, token, tokenType+c.patch)
+		}
+	}
+}
