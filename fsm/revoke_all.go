@@ -46,10 +46,17 @@ func (s step) revokeAll(e *state.Event) (seq uint64, err error) {
 }
 
 // revokeUser ends the sessions of the user whose sub is e.Target, and revokes the tokens issued under that
-// user's other (pairwise) sub values. It does nothing if there is no such user.
+// user's other (pairwise) sub values. For another issuer's subject, it refuses her ID-JAGs so far.
 func (s step) revokeUser(e *state.Event) error {
 	user, err := s.UserBySubject(e.GetTenant(), e.GetTarget())
-	if err != nil || user == nil {
+	if err != nil {
+		return err
+	}
+	if user == nil {
+		issuer, err := s.IssuerOfSubject(e.GetTenant(), e.GetTarget())
+		if issuer != "" {
+			s.stopAssertions(e.GetTenant(), state.StopIDJAGLink(e.GetTarget()), e.GetIssuedBefore())
+		}
 		return err
 	}
 	subjects, err := s.subjectsOf(e.GetTenant(), user.GetId())

@@ -313,3 +313,15 @@ func TestATenantsExchangedTokensEndWhenAGlobalKeyManagerIsReadOtherwise(t *testi
 		}
 	}
 }
+
+func TestRevokingASubjectWithoutAnAccountRefusesHerEarlierIDJAGs(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	editor, sign := f.addIDJAGClient()
+	ann, bea := sign("ann", 0), sign("bea", 0)
+	editor.Expect(200, "POST", "/oauth2/token", assertionForm(ann))
+	revokeAndWait(&f.Client, object{"subject": "ann"})
+	editor.Expect(400, "POST", "/oauth2/token", assertionForm(ann))
+	editor.Expect(200, "POST", "/oauth2/token", assertionForm(bea))
+	editor.Expect(200, "POST", "/oauth2/token", assertionForm(sign("ann", 5)))
+}
