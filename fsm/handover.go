@@ -10,7 +10,7 @@ import (
 
 // This file keeps tokens revoked that come to a key manager or a trusted issuer only after their revocation (ADR 33).
 
-// revokeAnyIssuer ends the tokens of all servers that are not the tenant's key managers at present, up to issuedBefore (Unix
+// revokeAnyIssuer ends all ID-JAGs, and the tokens of the servers that become the tenant's key managers later, up to issuedBefore (Unix
 // seconds), or up to now if that is 0.
 func (s step) revokeAnyIssuer(tenant string, issuedBefore int64) {
 	scope, cutoff := outside.Local(tenant, outside.AnyIssuer), cmp.Or(issuedBefore, max(s.now/1000, 1))
@@ -18,7 +18,7 @@ func (s step) revokeAnyIssuer(tenant string, issuedBefore int64) {
 		Tenant: scope.Tenant, Issuer: scope.Issuer, Kind: "keymanager", Target: outside.AllTokens,
 		IssuedBefore: cutoff, ExpiresAt: state.KeptForGood,
 	})
-	s.stopAssertions(tenant, state.StopIssuerLink(outside.AnyIssuer), cutoff)
+	s.stopAssertions(tenant, state.StopIDJAGLink(""), cutoff)
 }
 
 // stopAssertions refuses the assertions that link stands for, up to issuedBefore (Unix seconds), or up to now if that is 0.

@@ -138,7 +138,7 @@ func IssuerLink(issuer string) string { return SourceLink(issuer, "issuer", "") 
 // issued_before tells which of the person's tokens from other issuers can no longer be exchanged.
 func StopLink(subject string) string { return SourceLink("", "stop", subject) }
 
-// StopIDJAGLink is StopLink for the ID-JAGs of a subject who has no account.
+// StopIDJAGLink is StopLink for the ID-JAGs of a subject who has no account, or with "" for those of everybody.
 func StopIDJAGLink(subject string) string { return SourceLink("", "id-jag stop", subject) }
 
 // StopIssuerLink is StopLink for all assertions of this issuer, which may be outside.AnyIssuer.

@@ -111,7 +111,7 @@ func (f *endingFixture) addIDJAGClient() (*Client, func(subject string, ahead in
 	}
 }
 
-func TestRevokingAllRefusesEarlierAssertions(t *testing.T) {
+func TestRevokingAllRefusesEarlierIDJAGs(t *testing.T) {
 	t.Parallel()
 	f := newEndingFixture(t, nil)
 	editor, sign := f.addIDJAGClient()
@@ -121,7 +121,7 @@ func TestRevokingAllRefusesEarlierAssertions(t *testing.T) {
 	gate.exchangeJWT(200, jwt)
 	revokeAndWait(&f.Client, object{"all": true})
 	editor.Expect(400, "POST", "/oauth2/token", assertionForm(jag))
-	gate.exchangeJWT(400, jwt)
+	gate.exchangeJWT(200, jwt) // a workload cannot choose when its JWT is renewed
 	editor.Expect(200, "POST", "/oauth2/token", assertionForm(sign("ann", 5)))
 }
 
