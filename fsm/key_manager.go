@@ -3,6 +3,7 @@ package fsm
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -246,6 +247,7 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 	if next.GetSubscription() == state.SelfService && isRoleNew {
 		err = s.applySubscriptionRole(next)
 	}
+	err = errors.Join(err, s.followAudiences(old, next))
 	return command.Result{Generation: s.index, Seq: s.emitChanged(next.GetTenant(), eventAPI, next.GetName())}, err
 }
 
@@ -302,6 +304,6 @@ func (s step) deleteAPI(c *command.DeleteAPI) (command.Result, error) {
 	s.noteDeletion(c.GetTenant(), deletedAPI, c.GetName(), s.describeAPI(old))
 	s.DeleteAPI(old)
 	s.emitDeleted(c.GetTenant(), eventAPI, c.GetName()) // first, or an open API would admit whom it has blocked
-	err = s.dropSubscriptionsTo(old)
+	err = errors.Join(s.followAudiences(old, nil), s.dropSubscriptionsTo(old))
 	return command.Result{Seq: s.Head()}, err
 }

@@ -149,31 +149,65 @@ func (s step) revokeUncovered(old, next *state.Subscription) {
 	record := cmp.Or(next, old)
 	api, err := s.API(record.GetTenant(), record.GetApi())
 	s.Fail(err)
+	s.revokeUncoveredFor(api.GetNormalAudience(), api.Rule(), old, next)
+}
+
+// revokeUncoveredFor is revokeUncovered for these audiences, under this rule.
+func (s step) revokeUncoveredFor(audiences []string, rule subscription.Rule, old, next *state.Subscription) {
+	if len(audiences) == 0 {
+		return
+	}
+	changed := cmp.Or(next, old)
 	var end int64
 	// The tokens may be from before the API's last change, so its present rule tells only who keeps them.
 	for _, isSandbox := range [...]bool{false, true} {
 		mayHaveTokens := old.Access().Covers(isSandbox) || next.Access() == subscription.Blocked && old.Access() != subscription.Blocked
-		if !mayHaveTokens || api.Rule().Decide(next.Access(), isSandbox) == subscription.Admitted || next.Access().Covers(isSandbox) {
+		if !mayHaveTokens || rule.Decide(next.Access(), isSandbox) == subscription.Admitted || next.Access().Covers(isSandbox) {
 			continue
 		}
 		if end == 0 {
-			end = state.RevocationExpiry(s.now/1000, s.LongestOfClients(record.GetTenant(), state.LongestAccessLifetime))
+			end = state.RevocationExpiry(s.now/1000, s.LongestOfClients(changed.GetTenant(), state.LongestAccessLifetime))
 		}
-		link := state.SubscriptionLink(record.GetApi(), record.GetHolder(), isSandbox)
-		s.recordRevocation(&state.Event{Tenant: record.GetTenant(), Kind: state.LinkKind, Target: link, ExpiresAt: end})
+		for _, audience := range audiences {
+			link := state.SubscriptionLink(audience, changed.GetHolder(), isSandbox)
+			s.recordRevocation(&state.Event{Tenant: changed.GetTenant(), Kind: state.LinkKind, Target: link, ExpiresAt: end})
+		}
 	}
 }
 
-// dropSubscriptionsTo deletes the subscriptions of a deleted API, so that a later one of its name has none, and ends their tokens.
+// followAudiences makes an API's blocks reach the tokens for the audiences that it gains. Its subscribers lose their tokens for
+// those that no API has any longer, since no later block would reach them. next is stored already, or nil after a deletion.
+func (s step) followAudiences(old, next *state.API) error {
+	tenant, gained := old.GetTenant(), next.AudiencesBeyond(old)
+	lost := slices.DeleteFunc(old.AudiencesBeyond(next), func(audience string) bool { return s.HasAPIWith(tenant, audience) })
+	if old == nil || len(gained)+len(lost) == 0 {
+		return nil
+	}
+	holders, err := s.HoldersOf(tenant, old.GetName())
+	for _, holder := range holders {
+		found, err := s.Subscription(tenant, old.GetName(), holder)
+		if err != nil {
+			return err
+		}
+		s.revokeUncoveredFor(lost, subscription.Rule{Required: true}, found, nil)
+		if !found.IsBlock() || len(gained) == 0 {
+			continue
+		}
+		s.revokeUncovered(nil, found)
+		for _, client := range s.linkedClients(tenant, holder) {
+			s.endBlockedTokens([]*state.Subscription{found}, client)
+		}
+	}
+	return err
+}
+
+// dropSubscriptionsTo deletes the subscriptions of a deleted API, so that a later one of its name has none.
 func (s step) dropSubscriptionsTo(api *state.API) error {
 	holders, err := s.HoldersOf(api.GetTenant(), api.GetName())
 	for _, holder := range holders {
 		old, err := s.Subscription(api.GetTenant(), api.GetName(), holder)
 		if err != nil {
 			return err
-		}
-		if len(api.GetAudience()) > 0 {
-			s.revokeUncovered(old, nil)
 		}
 		s.dropSubscription(old)
 	}

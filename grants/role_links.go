@@ -85,16 +85,15 @@ func (x *tokenRequest) findNamedRights() claims.Named {
 	return token.NamedRights()
 }
 
-// linkSubscriptions returns the entries for each API in the token's audience, and sets x.isSandbox. It refuses a token by which a
+// linkSubscriptions returns the entries for each of the token's audiences, and sets x.isSandbox. It refuses a token by which a
 // client further back in a chain would get round a block or the sandbox.
 func (x *tokenRequest) linkSubscriptions() (entries []string, err error) {
 	in, d := &x.in, &x.out
 	tenant := in.Tenant.GetId()
-	isOfAPI := func(audience string) bool { return audience != in.Issuer && in.View.HasAPIWith(tenant, audience) }
-	isForAPI := slices.ContainsFunc(d.Audience, isOfAPI)
+	isForService := slices.ContainsFunc(d.Audience, func(audience string) bool { return audience != in.Issuer })
 	behind, err := x.findCallersBehind()
 	standsAlone := !in.Client.BelongsToApplication() && d.RootClient == "" && behind == nil
-	if x.isSandbox = false; err != nil || standsAlone && !isForAPI {
+	if x.isSandbox = false; err != nil || standsAlone && !isForService {
 		return nil, err
 	}
 	holder := policy.ForClient(in.View, in.Tenant, in.Client)
@@ -110,22 +109,23 @@ func (x *tokenRequest) linkSubscriptions() (entries []string, err error) {
 	if !caller.IsSandbox && slices.ContainsFunc(behind, func(c *policy.Caller) bool { return c.IsSandbox }) {
 		return nil, oauth.InvalidGrant.With("the presented token comes from a sandbox key, so only a sandbox key can get another for it")
 	}
-	if x.isSandbox = caller.IsSandbox; !isForAPI {
+	if x.isSandbox = caller.IsSandbox; !isForService {
 		return nil, nil
 	}
 	for _, audience := range d.Audience {
-		in.View.EachAudienceRule(tenant, oauth.NormalizeAudience(audience), func(api *state.AudienceRule) bool {
-			for _, holder := range caller.Holders {
-				entries = append(entries, linkEntry(state.SubscriptionLink(api.GetApi(), holder, caller.IsSandbox)))
+		audience = oauth.NormalizeAudience(audience)
+		for _, holder := range caller.Holders {
+			entries = append(entries, linkEntry(state.SubscriptionLink(audience, holder, caller.IsSandbox)))
+		}
+		for _, c := range behind {
+			for _, holder := range c.Holders {
+				entries = append(entries, linkEntry(state.SubscriptionLink(audience, holder, false)))
 			}
-			for _, c := range behind {
+			in.View.EachAudienceRule(tenant, audience, func(api *state.AudienceRule) bool {
 				err = cmp.Or(err, c.CheckAPI(api.GetApi(), subscription.Rule{HasSandbox: true})) // only a block counts
-				for _, holder := range c.Holders {
-					entries = append(entries, linkEntry(state.SubscriptionLink(api.GetApi(), holder, false)))
-				}
-			}
-			return true
-		})
+				return true
+			})
+		}
 	}
 	if refusal, ok := errors.AsType[*policy.APIRefusal](err); ok {
 		return nil, oauth.InvalidTarget.Withf("a client behind the new token is blocked at the API %.100s", refusal.API)

@@ -271,7 +271,7 @@ func TestExchangesWithoutActorAreLimited(t *testing.T) {
 			break
 		}
 	}
-	assert.Equal(t, 64, count) // the signing key takes one entry
+	assert.Equal(t, 63, count) // the signing key and the audience take one entry each
 }
 
 // TestActorChainDepthIsLimited checks that the depth of the act claim is limited.

@@ -76,6 +76,11 @@ func deletionOf(tenant, kind, name string) RuleChange {
 // Check returns a *state.MissingError or a *state.InUseError if the change would break a reference among the
 // rules of its tenant. Any other error is a failed read.
 func (c RuleChange) Check(rules state.Rules) error {
+	if api, ok := c.written.(*state.API); ok {
+		if err := rules.CheckAudiences(api); err != nil {
+			return err
+		}
+	}
 	if c.written != nil {
 		return rules.CheckWrite(c.written, c.newScopes...)
 	}

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"strings"
@@ -18,6 +19,8 @@ const (
 	RefGroup  = "group"
 	RefAPI    = "api"
 	RefIssuer = "trusted_issuer"
+
+	RefAudience = "audience" // of the API with that name
 )
 
 // Ref identifies a record within a tenant.
@@ -243,7 +246,7 @@ func (r Rules) CheckDeletion(target Ref) (err error) {
 	var users []Ref
 	switch {
 	case target.Kind == RefAPI:
-		users, err = r.heldBackBy(target.Name)
+		users, err = r.heldBackBy(target.Name, nil)
 	case target.Kind == RefIssuer && r.has(target):
 		// A key manager with the same issuer would exchange its tokens without its rules.
 		record, _ := r.v.TrustedIssuer(r.tenant, target.Name)
@@ -306,9 +309,32 @@ func (r Rules) denyingMembersOf(target Ref) (users []Ref) {
 	return users
 }
 
-// heldBackBy returns the records that would allow more without an API: the APIs that would get its paths, and
-// whatever else has the audience that it restricts.
-func (r Rules) heldBackBy(name string) (users []Ref, err error) {
+// CheckAudiences returns an *InUseError if next takes an audience off a stored API, and somebody would gain access by that.
+// Any other error is a failed read.
+func (r Rules) CheckAudiences(next *API) error {
+	if len(next.GetName()) > math.MaxUint16 { // it fits no key
+		return nil
+	}
+	stored, err := scanRecords[API](r.scan, tableAPIs, r.tenant, next.GetName())
+	if err != nil || len(cmp.Or(stored...).AudiencesBeyond(next)) == 0 {
+		return err
+	}
+	users, err := r.heldBackBy(next.GetName(), next)
+	if err != nil || len(users) == 0 {
+		return err
+	}
+	return &InUseError{Ref{RefAudience, next.GetName()}, r.tenant, users[:min(len(users), maxReported)]}
+}
+
+// AudiencesBeyond returns the normalized audiences of a that other lacks. Both may be nil.
+func (a *API) AudiencesBeyond(other *API) []string {
+	isCommon := func(audience string) bool { return slices.Contains(other.GetNormalAudience(), audience) }
+	return slices.DeleteFunc(slices.Clone(a.GetNormalAudience()), isCommon)
+}
+
+// heldBackBy returns the records that would allow more if an API became next: whatever else has an audience that it ceases to
+// restrict. If next is nil, the API is deleted, so the APIs that would get its paths count too.
+func (r Rules) heldBackBy(name string, next *API) (users []Ref, err error) {
 	var api *API
 	var others []*API
 	err = r.eachIn(tableAPIs, func(record proto.Message) {
@@ -323,19 +349,20 @@ func (r Rules) heldBackBy(name string) (users []Ref, err error) {
 	if err != nil || api == nil {
 		return nil, err
 	}
-	block, err := r.v.FindBlock(api.GetTenant(), api.GetName())
+	subscriptions, err := r.subscriptionsTo(api)
 	if err != nil {
 		return nil, err
 	}
-	restricts := !api.IsOpen() || block != nil
+	lost := api.AudiencesBeyond(next)
+	restricts := !api.IsOpen() || slices.ContainsFunc(subscriptions, (*Subscription).IsBlock)
 	isGuarded := func(audience string) bool {
-		return restricts && slices.Contains(api.GetNormalAudience(), oauth.NormalizeAudience(audience))
+		return restricts && slices.Contains(lost, oauth.NormalizeAudience(audience))
 	}
 	for _, other := range others {
-		encloses := other.GetContext() != "" && strings.HasPrefix(api.BasePath(), other.BasePath()+"/")
+		encloses := next == nil && other.GetContext() != "" && strings.HasPrefix(api.BasePath(), other.BasePath()+"/")
 		isWider := false
 		if slices.ContainsFunc(other.GetAudience(), isGuarded) {
-			if isWider, err = r.v.admitsMore(other, api); err != nil {
+			if isWider, err = r.admitsMore(other, api); err != nil {
 				return nil, err
 			}
 		}

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"errors"
 	"math"
 	"slices"
@@ -66,10 +67,10 @@ func (s *Subscription) IsWaiting() bool {
 	return s.GetState() == SubscriptionRequested || s.GetState() == SubscriptionActive && s.GetWantsProduction()
 }
 
-// SubscriptionLink returns the link of the tokens that a holder's keys of one type have for an API's audience. It lets the
-// end of a subscription reach the services that verify tokens by themselves.
-func SubscriptionLink(api, holder string, isSandbox bool) string {
-	return SourceLink("", subscription.KeyType(isSandbox), subscription.Name(api, holder))
+// SubscriptionLink returns the link of the tokens that a holder's keys of one type have for a normalized audience. It lets the
+// end of a subscription reach the services that verify tokens by themselves. It names no API, since one may get the audience later.
+func SubscriptionLink(audience, holder string, isSandbox bool) string {
+	return SourceLink(audience, subscription.KeyType(isSandbox), holder)
 }
 
 // Subscription returns a holder's subscription to an API, or nil.
@@ -86,22 +87,28 @@ func (v *View) FindBlock(tenant, api string) (*Subscription, error) {
 	return found[0], err
 }
 
+// subscriptionsTo returns all subscriptions to an API.
+func (r Rules) subscriptionsTo(api *API) ([]*Subscription, error) {
+	return scanRecords[Subscription](r.scan, tableSubscriptions, r.tenant, api.GetName())
+}
+
 // admitsMore reports whether the API a may admit somebody whom b refuses.
-func (v *View) admitsMore(a, b *API) (bool, error) {
+func (r Rules) admitsMore(a, b *API) (bool, error) {
 	if a.IsOpen() {
 		return true, nil
 	}
-	var errRead error
+	all, err := r.subscriptionsTo(a)
 	isRefusedByB := func(s *Subscription) bool {
-		atB, err := v.Subscription(b.GetTenant(), b.GetName(), s.GetHolder())
-		errRead = errors.Join(errRead, err)
+		found, errRead := scanRecords[Subscription](r.scan, tableSubscriptions, r.tenant, b.GetName(), s.GetHolder())
+		err = errors.Join(err, errRead)
+		atB := cmp.Or(found...)
 		return slices.ContainsFunc([]bool{false, true}, func(isSandbox bool) bool {
 			isAdmitted := a.Rule().Decide(s.Access(), isSandbox) == subscription.Admitted
 			return isAdmitted && b.Rule().Decide(atB.Access(), isSandbox) != subscription.Admitted
 		})
 	}
-	found, _, err := v.FindSubscriptions(a.GetTenant(), a.GetName(), "", Query{Limit: 1}, isRefusedByB)
-	return len(found) > 0, errors.Join(err, errRead)
+	isWider := slices.ContainsFunc(all, isRefusedByB)
+	return isWider, err
 }
 
 // FindSubscriptions returns up to q.Limit subscriptions that keep accepts, ordered by API and holder. api and holder

@@ -32,6 +32,8 @@ func ExplainUse(e *state.InUseError) string {
 		return "this scope needs no registration, so deleting it would only lift its restriction; if you intend that, remove its roles and assigned_only first"
 	case e.Kind == state.RefAPI:
 		return fmt.Sprintf("without this API, its audience or its paths would be open through %s; disable the API instead, or first change the audience or context that they share", listRefs(e.UsedBy))
+	case e.Kind == state.RefAudience:
+		return fmt.Sprintf("an audience that this API gives up would be open through %s; keep it beside the new ones until you have removed it there", listRefs(e.UsedBy))
 	case e.Kind == state.RefIssuer:
 		return fmt.Sprintf("without these rules, %s would exchange all tokens of the issuer; disable the issuer instead, or first set that token_type to direct", listRefs(e.UsedBy))
 	case e.Kind == state.RefRole:

@@ -1,0 +1,44 @@
+package api
+
+import (
+	"path"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+)
+
+func TestABlockEndsTheTokensFromBeforeTheAPIHadItsAudience(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	b.patch("apis/ledger", 200, `{"audience":[]}`)
+	tokens, app := map[string]string{}, b.createApp("Shop")
+	for _, id := range []string{"early", "assigned", "late", "honest"} {
+		tokens[id] = b.createMachine(id, object{"resources": []string{ledger}}).getLedgerToken()
+	}
+	b.patch("clients/assigned", 200, `{"application":"`+path.Base(app)+`"}`)
+	b.blockAtLedger(app)
+	b.subscribe("ledger", object{"client_id": "early", "state": "blocked"})
+	b.patch("apis/ledger", 200, `{"audience":["`+ledger+`/"]}`)
+	b.subscribe("ledger", object{"client_id": "late", "state": "blocked"})
+	for id, token := range tokens {
+		assert.Equal(t, id != "honest", b.isRevoked(token), id)
+	}
+}
+
+func TestAnAudienceStaysWithItsAPIWhileAClientListsIt(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	shop := b.createMachine("shop", object{"resources": []string{ledger}})
+	token := b.createMachine("till", nil).getLedgerToken()
+	b.subscribe("ledger", object{"client_id": "till"})
+	b.subscribe("ledger", object{"client_id": "shop", "state": "blocked"})
+	b.patch("apis/ledger", 200, `{"audience":["books","`+ledger+`"]}`)
+	assert.False(t, b.isRevoked(token))
+	refusal := b.Expect(409, "PATCH", "/admin/v1/apis/ledger", `{"audience":["books"]}`)
+	assert.Contains(t, refusal.Body, `"name":"shop"`)
+	shop.expectBlockAtLedger("after the refusal")
+
+	b.patch("clients/shop", 200, `{"resources":[]}`)
+	b.patch("apis/ledger", 200, `{"audience":["books"]}`)
+	assert.True(t, b.isRevoked(token), "no later block could reach it")
+}
