@@ -41,12 +41,12 @@ func (s step) putAPIKey(c *command.PutAPIKey) (command.Result, error) {
 		return reject(command.NotFound)
 	}
 	owner, active, errOwner := s.findOwner(app)
-	hasMaker, errMaker := s.hasActiveMaker(k)
+	maker, hasMaker, errMaker := s.findMaker(k, app)
 	subscribed, errSubscribed := s.Subscription(k.GetTenant(), api.GetName(), app.HolderIn(k.GetTenant()))
 	if err := errors.Join(errOwner, errMaker, errSubscribed); err != nil {
 		return command.Result{}, err
 	}
-	s.applyRules(k, app, owner)
+	s.applyRules(k, app, owner, maker)
 	acceptsKeys := active && api.AcceptsOwnTokens() && !api.GetKeysOff()
 	isSubscribed := api.Rule().Decide(subscribed.Access(), k.GetSandbox()) == subscription.Admitted
 	isAdmitted := isSubscribed && !k.GetSuspended() && len(k.GetWithheld()) == 0
@@ -74,7 +74,7 @@ func (s step) putAPIKey(c *command.PutAPIKey) (command.Result, error) {
 func validAPIKey(k *state.APIKey) bool {
 	validSizes := len(k.GetId()) <= maxID && len(k.GetHash()) == sha256.Size
 	validLimits := validLifetimes(k.GetLifetime()) && validLists(k.GetScopes(), k.GetNetworks())
-	return validSizes && validLimits && fitsKey(k.GetApplication(), k.GetApi(), k.GetReplaces(), k.GetMaker())
+	return validSizes && validLimits && fitsKey(k.GetApplication(), k.GetApi(), k.GetReplaces(), k.GetMaker(), k.GetOwner())
 }
 
 // hasNoRoomFor reports whether the application or the tenant of k has reached its limit of API keys.

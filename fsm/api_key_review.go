@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"strings"
@@ -40,12 +41,6 @@ func (s step) runAndReview(c command.Command) (command.Result, error) {
 		r.Seq = s.Head()
 	}
 	switch c := c.(type) {
-	case *command.PutApplication:
-		err = s.reviewKeysOf(c.GetApplication().GetTenant(), state.HeldByApplication(c.GetApplication().GetId()))
-	case *command.PutUser:
-		err = s.reviewKeysOf(c.GetUser().GetTenant(), state.HeldByOwner(c.GetUser().GetId()))
-	case *command.DeleteUser:
-		err = s.reviewKeysOf(c.GetTenant(), state.HeldByOwner(c.GetId()))
 	case *command.PutClient:
 		if c.GetClient().GetDisabled() {
 			err = s.reviewKeysOf(c.GetClient().GetTenant(), state.HeldByOwner(state.ClientOwner+c.GetClient().GetId()))
@@ -159,7 +154,7 @@ func (s step) reviewKeys(tenant string, ids []string) error {
 func (s step) reviewKey(k *state.APIKey, api *state.API) error {
 	app, errApp := s.Application(k.GetTenant(), k.GetApplication())
 	owner, active, errOwner := s.findOwner(app)
-	hasMaker, errMaker := s.hasActiveMaker(k)
+	maker, hasMaker, errMaker := s.findMaker(k, app)
 	if err := errors.Join(errApp, errOwner, errMaker); err != nil {
 		return err
 	}
@@ -169,20 +164,27 @@ func (s step) reviewKey(k *state.APIKey, api *state.API) error {
 		return s.revokeAPIKey(k)
 	}
 	next := cloneOf(k)
-	s.applyRules(next, app, owner)
+	s.applyRules(next, app, owner, maker)
 	if next.GetOwner() == k.GetOwner() && next.GetSuspended() == k.GetSuspended() && slices.Equal(next.GetWithheld(), k.GetWithheld()) {
 		return nil
 	}
 	return s.PutAPIKey(k, next)
 }
 
-// hasActiveMaker reports false if the member of a group who made the key is disabled or deleted, or her master is.
-func (s step) hasActiveMaker(k *state.APIKey) (bool, error) {
-	if k.GetMaker() == "" {
-		return true, nil
+// findMaker returns the member of a group who holds the key, or nil if the application's owner does. A key stays with its holder
+// through a handover, since she knows it. isHeld is false if she no longer has the application.
+func (s step) findMaker(k *state.APIKey, app *state.Application) (maker *state.User, isHeld bool, err error) {
+	id := cmp.Or(k.GetMaker(), k.GetOwner())
+	if id == "" || id == app.GetOwner() {
+		return nil, true, nil
 	}
-	maker, err := s.User(k.GetTenant(), k.GetMaker())
-	return s.IsActive(maker), err
+	maker, err = s.User(k.GetTenant(), id)
+	return maker, s.hasApplication(maker, app), err
+}
+
+// hasApplication reports whether a user may keep her API keys and test tokens of an application. Both may be nil.
+func (s step) hasApplication(u *state.User, app *state.Application) bool {
+	return s.IsActive(u) && app.BelongsTo(u.GetId(), u.GetGroups())
 }
 
 // isRevokedWith reports whether a revocation of the key's application or tenant covers the key.
@@ -193,9 +195,9 @@ func (s step) isRevokedWith(k *state.APIKey, kind, target string) bool {
 }
 
 // applyRules sets the fields of k that follow from the current rules.
-func (s step) applyRules(k *state.APIKey, app *state.Application, owner *state.User) {
+func (s step) applyRules(k *state.APIKey, app *state.Application, owner, maker *state.User) {
 	tenant, _ := s.Tenant(k.GetTenant())
-	k.Owner = app.GetOwner()
+	k.Owner, k.Maker = app.GetOwner(), maker.GetId()
 	k.Suspended = !tenant.AllowsAPIKeys() || app.GetDisabled()
 	k.Withheld = nil
 	isAdministrators := app.GetOwner() == "" && k.GetMaker() == ""

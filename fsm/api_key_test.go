@@ -137,9 +137,12 @@ func TestARestoreBringsNoRevokedAPIKeyBack(t *testing.T) {
 func TestOnlyAnAdministratorsAPIKeyKeepsAScopeThatBecomesAssignedOnly(t *testing.T) {
 	t.Parallel()
 	n, app := newNodeForAPIKeys(t), testApplication("a2")
-	app.Name, app.Owner = "Unowned", ""
+	app.Name, app.Owner, app.Groups = "Unowned", "", []string{"team"}
+	member := testUser("u2", "bob")
+	member.Groups = app.GetGroups()
+	n.must(&command.PutUser{User: member})
 	n.must(&command.PutApplication{Application: app})
-	for id, maker := range map[string]string{"admin": "", "member": "u1"} {
+	for id, maker := range map[string]string{"admin": "", "member": "u2"} {
 		put := putAPIKeyCommand(id, "pay")
 		put.Key.Application, put.Key.Maker = "a2", maker
 		n.must(put)

@@ -306,7 +306,7 @@ func (r *revival) reviveAPIKey(a *state.Application, k *state.APIKey) (reason st
 	same, errSame := r.APIKey(k.GetTenant(), k.GetId())
 	api, errAPI := r.API(k.GetTenant(), k.GetApi())
 	owner, hasOwner, errOwner := r.findOwner(a)
-	hasMaker, errMaker := r.hasActiveMaker(k)
+	maker, hasMaker, errMaker := r.findMaker(k, a)
 	isFull, errFull := r.hasNoRoomFor(k)
 	tenant, _ := r.Tenant(k.GetTenant())
 	revocation, _ := r.Revocation(k.GetTenant(), "", revokedAPIKey, k.GetId(), 0)
@@ -318,11 +318,11 @@ func (r *revival) reviveAPIKey(a *state.Application, k *state.APIKey) (reason st
 	case api == nil || api.GetKeyBinding() != k.GetBinding():
 		return "its API was deleted"
 	case !hasOwner || !hasMaker:
-		return "its owner is disabled or deleted"
+		return "its owner is disabled or deleted, or has left the application"
 	case same != nil || isFull:
 		return "the tenant has no room for it"
 	}
-	r.applyRules(k, a, owner)
+	r.applyRules(k, a, owner, maker)
 	k.Head = r.Head() // the revocations so far go on covering the tokens that were exchanged for it
 	r.Fail(r.PutAPIKey(nil, k))
 	return ""

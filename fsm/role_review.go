@@ -319,8 +319,8 @@ func (r *roleReview) compareOwner(change state.OwnerChange) error {
 		r.compareClient(change.ClientBefore, client)
 		r.compareOwnScopes(change.ClientBefore, client, r.before.WithIncluded(r.tenant, change.ClientBefore.GetScopes()))
 	}
-	if r.before.IsActive(change.Before) && !r.IsActive(next) {
-		err = r.revokeTestTokens(r.tenant, change.Owner, anybody)
+	if change.Before != nil {
+		err = errors.Join(r.revokeTestTokens(r.tenant, change.Owner, onlyLeavers), r.reviewKeysOf(r.tenant, state.HeldByOwner(change.Owner)))
 	}
 	return errors.Join(err, r.compareUser(change.Before, next),
 		r.eachApplication(r.tenant, state.HeldByOwner(change.Owner), func(app *state.Application) error {
@@ -436,7 +436,11 @@ func (r *roleReview) compareHandover(old *state.Application, id string) error {
 	if err := errors.Join(errApp, errOwner); err != nil || next == nil {
 		return err
 	}
-	return r.compareApplication(old, next, owner)
+	err := errors.Join(r.compareApplication(old, next, owner), r.reviewKeysOf(r.tenant, state.HeldByApplication(id)))
+	if len(without(old.HolderKeys(), next.HolderKeys())) > 0 {
+		err = errors.Join(err, r.revokeTestTokens(r.tenant, "", onlyLeavers))
+	}
+	return err
 }
 
 // compareApplication suspends or resumes the stored application next, and notes the scopes that it has lost. old and

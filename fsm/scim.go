@@ -145,9 +145,6 @@ func (s step) setMembership(tenant, source, group string, ids []string, isMember
 		}
 		next.Generation, next.UpdatedAt = s.index, s.now
 		s.PutUser(old, next)
-		if err := s.reviewKeysOf(tenant, state.HeldByOwner(id)); err != nil {
-			return err
-		}
 	}
 	return nil
 }

@@ -72,14 +72,15 @@ func (s step) updateSuspensions(tenant string) error {
 // unshareWithGroup takes a deleted group off its applications.
 func (s step) unshareWithGroup(tenant, group string) error {
 	r := &roleReview{step: s, tenant: tenant}
-	return s.eachApplication(tenant, state.HeldByGroup(group), func(app *state.Application) error {
+	err := s.eachApplication(tenant, state.HeldByGroup(group), func(app *state.Application) error {
 		next := cloneOf(app)
 		next.Groups = slices.DeleteFunc(next.Groups, func(name string) bool { return name == group })
 		next.Generation, next.UpdatedAt = s.index, s.now
 		s.PutApplication(app, next)
 		_, err := s.updateSuspension(next, r.cachedTokensEnd)
-		return err
+		return errors.Join(err, s.reviewKeysOf(tenant, state.HeldByApplication(app.GetId())))
 	})
+	return errors.Join(err, s.revokeTestTokens(tenant, "", onlyLeavers))
 }
 
 // disown treats an application as if its owner had been deleted.

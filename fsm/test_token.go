@@ -1,27 +1,38 @@
 package fsm
 
 import (
+	"errors"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// Keyraft's own test tokens name their user in their origin. Another key manager's cannot, so they are stored.
+// Test tokens are stored, so that they end when their user leaves the tenant or the application.
 
 func (s step) recordTestToken(c *command.RecordTestToken) (command.Result, error) {
 	t := c.GetToken()
-	hasIssuers := len(t.GetIssuers()) > 0 && validNames(t.GetIssuers())
-	if !validIDs(t.GetTenant(), t.GetUser(), t.GetTarget()) || !hasIssuers || t.GetExpiresAt() > state.KeptForGood {
+	hasValidNames := validNames(t.GetIssuers()) && fitsKey(t.GetApplication())
+	if !validIDs(t.GetTenant(), t.GetUser(), t.GetTarget()) || !hasValidNames || t.GetExpiresAt() > state.KeptForGood {
 		return reject(command.Invalid)
 	}
 	if s.hasExpired(t.GetExpiresAt()) {
 		return reject(command.AlreadyExpired)
 	}
-	user, err := s.User(t.GetTenant(), t.GetUser())
-	if err != nil || !s.IsActive(user) {
+	if isHeld, err := s.isTestTokenHeld(t); err != nil || !isHeld {
 		return command.Result{Reject: command.Disabled}, err
 	}
 	s.PutTestToken(t)
 	return command.Result{}, nil
+}
+
+// isTestTokenHeld reports whether the token's user is active, and still has its application.
+func (s step) isTestTokenHeld(t *state.TestToken) (bool, error) {
+	user, err := s.User(t.GetTenant(), t.GetUser())
+	if t.GetApplication() == "" {
+		return s.IsActive(user), err
+	}
+	app, errApp := s.Application(t.GetTenant(), t.GetApplication())
+	return s.hasApplication(user, app), errors.Join(err, errApp)
 }
 
 // Whose test tokens revokeTestTokens revokes.
@@ -31,17 +42,21 @@ const (
 )
 
 // revokeTestTokens revokes the test tokens of a user, or of all in the tenant if user is "".
-func (s step) revokeTestTokens(tenant, user string, sparesActive bool) error {
+func (s step) revokeTestTokens(tenant, user string, sparesHeld bool) error {
 	all, err := s.TestTokens(tenant, user)
 	for _, t := range all {
-		u, err := s.User(tenant, t.GetUser())
+		isHeld, err := s.isTestTokenHeld(t)
 		if err != nil {
 			return err
 		}
-		if sparesActive && s.IsActive(u) {
+		if sparesHeld && isHeld {
 			continue
 		}
 		s.DeleteTestToken(t)
+		if len(t.GetIssuers()) == 0 {
+			s.recordRevocation(&state.Event{Tenant: tenant, Kind: state.LinkKind, Target: t.GetTarget(), ExpiresAt: t.GetExpiresAt()})
+			continue
+		}
 		if m := s.FindKeyManager(tenant, t.GetKeyManager(), t.GetKeyManagerId()); m != nil { // it may have been changed since
 			t.Issuers, t.Global = append(t.Issuers, without(m.RevocationIssuers(), t.GetIssuers())...), t.GetGlobal() || m.GetGlobal()
 		}

@@ -57,6 +57,7 @@ func recordOrigin(in *Input, d *Decision) error {
 	}
 	if in.maker != nil {
 		addPerson(in.View, &next, in.maker.GetId(), in.maker)
+		next.AddTarget(state.LinkKind, state.TesterLink(in.maker.GetId(), in.Client.GetId()))
 	}
 	for kind, target := range origin.Targets {
 		next.AddTarget(kind, target)

@@ -158,7 +158,7 @@ func (s *APIKeys) buildRecord(v *state.View, dev *Developer, application string,
 	scopes, err := applicant.chooseScopes(api, in)
 	key := &state.APIKey{
 		Tenant: dev.Tenant, Application: application, Api: in.API, Name: in.Name, Scopes: scopes, Networks: networks, Lifetime: in.Lifetime,
-		Sandbox: in.KeyType == Sandbox,
+		Sandbox: in.KeyType == Sandbox, Owner: applicant.app.GetOwner(),
 	}
 	if !dev.Admin && dev.Owner != applicant.app.GetOwner() {
 		key.Maker = dev.userID()

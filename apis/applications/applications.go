@@ -148,8 +148,7 @@ func (d *Developer) userID() string {
 func (d *Developer) Owns(a *state.Application) bool { return d.Owner != "" && d.Owner == a.GetOwner() }
 
 func (d *Developer) canAccess(a *state.Application) bool {
-	return d.Admin || d.Owns(a) ||
-		slices.ContainsFunc(a.GetGroups(), func(g string) bool { return slices.Contains(d.Groups, g) })
+	return d.Admin || a.BelongsTo(d.Owner, d.Groups)
 }
 
 // SharedWith returns the tenants to which app is offered or with which it is shared. Only developers of the

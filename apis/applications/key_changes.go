@@ -378,18 +378,32 @@ func (s *Service) Token(
 	if err != nil {
 		return keymanagers.Token{}, &KeyError{r.manager.GetName(), nil, err}
 	}
-	if r.key.GetKeyManagerId() == 0 || client.Tester == "" {
+	if client.Tester == "" {
 		return token, nil
 	}
-	_, err = s.proposeWithNewKey(ctx, &command.RecordTestToken{Token: &state.TestToken{
-		Tenant: dev.Tenant, User: client.Tester, Target: wire.TokenTarget(token.AccessToken.Reveal()),
-		KeyManager: r.manager.GetName(), KeyManagerId: r.manager.GetId(), Issuers: r.manager.RevocationIssuers(), Global: r.manager.GetGlobal(),
-		ExpiresAt: state.RevocationExpiry(s.cfg.Now().Unix(), max(int64(token.ExpiresIn.Seconds()), r.manager.TokenLifetime())),
-	}})
-	if err != nil {
+	if _, err := s.proposeWithNewKey(ctx, &command.RecordTestToken{Token: s.describeTestToken(v, dev, r, token)}); err != nil {
 		return keymanagers.Token{}, err
 	}
 	return token, nil
+}
+
+// describeTestToken returns the record by which a user's test token ends when she leaves.
+func (s *Service) describeTestToken(v *state.View, dev *Developer, r readyKey, token keymanagers.Token) *state.TestToken {
+	t := &state.TestToken{Tenant: dev.Tenant, User: dev.userID()}
+	if r.app.BelongsTo(dev.Owner, dev.Groups) {
+		t.Application = r.app.GetId()
+	}
+	lifetime := r.manager.TokenLifetime()
+	if r.key.GetKeyManagerId() == 0 { // one record stands for her earlier tokens too
+		tenant, _ := v.Tenant(dev.Tenant)
+		client, _ := v.Client(dev.Tenant, r.key.GetConsumerKey())
+		t.Target, lifetime = state.TesterLink(t.GetUser(), r.key.GetConsumerKey()), state.LongestAccessLifetime(tenant, client)
+	} else {
+		t.Target, t.Issuers = wire.TokenTarget(token.AccessToken.Reveal()), r.manager.RevocationIssuers()
+		t.KeyManager, t.KeyManagerId, t.Global = r.manager.GetName(), r.manager.GetId(), r.manager.GetGlobal()
+	}
+	t.ExpiresAt = state.RevocationExpiry(s.cfg.Now().Unix(), max(int64(token.ExpiresIn.Seconds()), lifetime))
+	return t
 }
 
 // MapKey links an OAuth client that already exists at a key manager to an application, and returns the link

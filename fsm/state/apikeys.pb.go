@@ -37,10 +37,10 @@ type APIKey struct {
 	Networks    []string               `protobuf:"bytes,9,rep,name=networks,proto3" json:"networks,omitempty"`   // CIDR; empty: every address
 	Lifetime    int64                  `protobuf:"varint,10,opt,name=lifetime,proto3" json:"lifetime,omitempty"` // seconds; 0: the key never expires
 	Replaces    string                 `protobuf:"bytes,11,opt,name=replaces,proto3" json:"replaces,omitempty"`  // id of the key that was revoked when this key was created
-	Maker       string                 `protobuf:"bytes,12,opt,name=maker,proto3" json:"maker,omitempty"`        // id of the user who made it as a member of a group; it ends with her too
+	Maker       string                 `protobuf:"bytes,12,opt,name=maker,proto3" json:"maker,omitempty"`        // id of the user who holds it as a member of a group; "": the owner holds it
 	Sandbox     bool                   `protobuf:"varint,21,opt,name=sandbox,proto3" json:"sandbox,omitempty"`
 	// The state machine sets the fields below.
-	Owner         string   `protobuf:"bytes,13,opt,name=owner,proto3" json:"owner,omitempty"`          // of the application
+	Owner         string   `protobuf:"bytes,13,opt,name=owner,proto3" json:"owner,omitempty"`          // of the application; in a new key, the one that its request has seen
 	Binding       uint64   `protobuf:"varint,14,opt,name=binding,proto3" json:"binding,omitempty"`     // the API's key_binding
 	Withheld      []string `protobuf:"bytes,15,rep,name=withheld,proto3" json:"withheld,omitempty"`    // scopes that the application may not have at present
 	Suspended     bool     `protobuf:"varint,16,opt,name=suspended,proto3" json:"suspended,omitempty"` // the tenant allows no API keys at present, or the application is disabled

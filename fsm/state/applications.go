@@ -54,6 +54,12 @@ func (a *Application) HolderKeys() []string {
 	return out
 }
 
+// BelongsTo reports whether somebody with this ID and these groups is the application's owner, or a member of one of its groups.
+func (a *Application) BelongsTo(id string, groups []string) bool {
+	isMember := slices.ContainsFunc(a.GetGroups(), func(group string) bool { return slices.Contains(groups, group) })
+	return isMember || id != "" && id == a.GetOwner()
+}
+
 // ActiveShares returns the tenants that have accepted a share of the application.
 func (a *Application) ActiveShares() []string {
 	var out []string

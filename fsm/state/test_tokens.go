@@ -2,6 +2,9 @@ package state
 
 import "github.com/keyraft/keyraft/storage"
 
+// TesterLink returns the link of the test tokens that Keyraft has issued to a user for a client.
+func TesterLink(user, client string) string { return SourceLink("", "test of "+user, client) }
+
 func (t *TestToken) key() []byte {
 	return storage.Key(tableTestTokens, t.GetTenant(), t.GetUser(), t.GetTarget())
 }

@@ -130,7 +130,8 @@ func (w *world) tryKey() {
 	u := pick(w, where([]*user{c.app.owner}, (*user).enabled))
 	w.tell("%s gets a test token for %s", u.name, c.name)
 	got := w.do(w.asDeveloper(u), "tryApplicationKey", object{"scopes": strings.Fields(scopeFor(c.mayPay && u.pays()))}, c.app.id, c.key)
-	w.keepToken(&credential{client: c, grounds: []string{workOf(u)}, perhaps: []string{loginsOf(u), sessionsOf(u)}}, got, u)
+	token := &credential{client: c, app: c.app, keeper: u, grounds: []string{workOf(u)}, perhaps: []string{loginsOf(u), sessionsOf(u)}}
+	w.keepToken(token, got, u)
 }
 
 func (w *world) regenerateSecret() {
@@ -162,7 +163,8 @@ func (w *world) addAPIKey() {
 }
 
 func (w *world) keepAPIKey(a *application, got apitest.Response, pays bool) {
-	c := w.issue(&credential{kind: apiKey, tenant: w.in, app: a, pays: pays, grounds: []string{keysOf(a), apiOf(w.in)}}, never)
+	grounds := []string{keysOf(a), apiOf(w.in), workOf(a.owner)}
+	c := w.issue(&credential{kind: apiKey, tenant: w.in, app: a, keeper: a.owner, pays: pays, grounds: grounds}, never)
 	c.text, c.id = got.Field("key"), got.Field("id")
 	w.note("\tThat is %s.", c.name)
 }

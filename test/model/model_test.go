@@ -83,6 +83,11 @@ func (a *application) suspended() bool {
 	return exists && !a.hasGroup && !a.owner.enabled()
 }
 
+func (a *application) belongsTo(u *user) bool {
+	isMember := a.hasGroup && u.group == a.tenant.staff
+	return u.enabled() && (a.owner == u || isMember)
+}
+
 type client struct {
 	name, id string
 	tenant   *tenant  // nil for a key manager's client that no application has
@@ -149,6 +154,7 @@ type credential struct {
 	audience *api
 	pays     bool  // it has the scope pay
 	payer    *user // whose role gives that
+	keeper   *user // of an API key or a test token, which ends when she loses app
 
 	grounds []string // it ends with each of them
 	unnamed []string // the grounds that a gateway cannot see in a foreign token
@@ -359,6 +365,11 @@ func (m *model) settle(vouched bool) {
 			m.revokeApplication(a, a.tenant)
 		}
 		a.wasSuspended = a.suspended()
+	}
+	for _, c := range m.credentials {
+		if c.keeper != nil && c.endedWith == "" && !c.app.belongsTo(c.keeper) {
+			m.end(c.name)
+		}
 	}
 	m.settleSubscriptions()
 	for c, ground := range m.unmatched {

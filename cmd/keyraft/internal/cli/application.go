@@ -70,7 +70,7 @@ type applicationFlags struct {
 func (f *applicationFlags) add(cmd *cobra.Command) {
 	fl := cmd.Flags()
 	fl.StringVar(&f.description, "description", "", "description of the application (description)")
-	fl.StringVar(&f.owner, "owner", "", "name or ID of the new owner; administrators only (owner)")
+	fl.StringVar(&f.owner, "owner", "", "name or ID of the new owner, which ends the former one's API keys; administrators only (owner)")
 	fl.BoolVar(&f.enabled, "enabled", true, "set to false to end its tokens and API keys, and to stop its clients; administrators only (enabled)")
 	fl.StringSliceVar(&f.groups, "group", nil, "groups whose members manage its keys and subscriptions (groups)")
 	fl.StringSliceVar(&f.tenants, "share-with", nil, "other tenants that also issue tokens for the application's clients; each must accept the share unless the cluster operator creates it (tenants)")
