@@ -202,6 +202,10 @@ func (s step) describeClient(ref state.ClientRef) (*state.Subscriber, error) {
 	if key == nil {
 		return nil, err
 	}
+	if owner, _ := s.Tenant(app.GetTenant()); owner.GetDisabled() && app.GetTenant() != ref.Tenant {
+		app = cloneOf(app)
+		app.Suspended = true
+	}
 	row.Holder, row.Sandbox = app.HolderIn(ref.Tenant), key.GetKeyType() == subscription.Sandbox
 	isUnaccepted := ref.KeyManager != 0 && app.GetTenant() != ref.Tenant && key.AcceptedIn(ref.Tenant) == nil
 	if isUnaccepted || key.GoesOnWithout(app) { // with its limits, but without the application's subscriptions

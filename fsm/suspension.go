@@ -40,6 +40,43 @@ func (s step) updateSuspension(app *state.Application, tokensEnd func() int64) (
 	return true, errors.Join(err, s.endAPIKeys(e))
 }
 
+// followSuspension carries a tenant's suspension, or its end, to those that have its applications or take its ID-JAGs. Their
+// tokens cannot pause with it, so they end.
+func (s step) followSuspension(old, next *state.Tenant) error {
+	if old.GetDisabled() == next.GetDisabled() {
+		return nil
+	}
+	if next.GetDisabled() {
+		s.revokeAtReceivers(next.GetId(), "keymanager", state.ResidentKeyManager)
+	}
+	return s.eachApplication(next.GetId(), "", func(app *state.Application) error {
+		if len(app.ActiveShares()) == 0 {
+			return nil
+		}
+		if s.NoteApplication(app); !next.GetDisabled() {
+			return nil
+		}
+		return s.revokeWhereShared(app)
+	})
+}
+
+// revokeWhereShared ends an application's tokens in all tenants but its own.
+func (s step) revokeWhereShared(app *state.Application) error {
+	keys, err := s.ApplicationKeys(app.GetTenant(), app.GetId())
+	for _, k := range keys {
+		if client, ok := s.residentClient(k); ok {
+			s.revokeCopies(client, 0)
+		}
+	}
+	for _, tenant := range app.ActiveShares() {
+		if s.isLive(tenant) {
+			_, errEnd := s.endElsewhere(&state.Principal{Tenant: tenant, Keys: keys}, 0, 0)
+			err = errors.Join(err, errEnd)
+		}
+	}
+	return err
+}
+
 // eachApplication calls fn for the applications of a holder, or for all of the tenant if holder is "".
 func (s step) eachApplication(tenant, holder string, fn func(*state.Application) error) (err error) {
 	var ids []string

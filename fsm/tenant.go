@@ -70,8 +70,8 @@ func (s step) putTenant(c *command.PutTenant) (command.Result, error) {
 		return command.Result{}, err
 	}
 	s.PutTenant(t)
-	if t.GetDisabled() && !old.GetDisabled() {
-		s.revokeAtReceivers(t.GetId(), "keymanager", state.ResidentKeyManager)
+	if err := s.followSuspension(old, t); err != nil {
+		return command.Result{}, err
 	}
 	moved := !slices.Equal(old.GetHosts(), t.GetHosts())
 	if moved {
@@ -128,12 +128,12 @@ func (s step) deleteTenant(c *command.DeleteTenant) (command.Result, error) {
 	}
 	next := cloneOf(old)
 	next.Disabled, next.Generation = true, s.index
-	s.revokeAtReceivers(c.GetId(), "keymanager", state.ResidentKeyManager)
 	next.Deletion = &state.TenantDeletion{
 		BeganAt: s.now, TokensEnd: max(c.GetTokensEnd(), state.RevocationExpiry(s.now/1000, state.DefaultLifetime)), Abandoned: c.GetAbandon(),
 	}
 	s.PutTenant(next)
-	return command.Result{Generation: s.index, Seq: s.tenantChanged(c.GetId())}, nil
+	err := s.followSuspension(old, next)
+	return command.Result{Generation: s.index, Seq: s.tenantChanged(c.GetId())}, err
 }
 
 // eraseTenant removes some rows of a tenant that is being deleted, and the tenant itself

@@ -36,7 +36,7 @@ func checkAllowed(tenant *state.Tenant, client *state.Client, grant oauth.GrantT
 // CheckSuspension refuses the clients of a suspended application.
 func CheckSuspension(v *state.View, client *state.Client) error {
 	if v.IsSuspended(client) {
-		return oauth.InvalidClient.With("the client's application is suspended, because it is disabled or its owner has left; ask an administrator to enable it, or to give it a new owner or a group")
+		return oauth.InvalidClient.With("the client's application is suspended, because it or the tenant that shares it is disabled, or its owner has left; ask an administrator to enable it, or to give it a new owner or a group")
 	}
 	return nil
 }

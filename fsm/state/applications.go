@@ -104,10 +104,13 @@ func (c *Client) HasRolesOfOwner() bool {
 	return c.GetSharedBy() == "" && c.GetApplication() != "" && !isStranger
 }
 
-// IsSuspended reports whether the client belongs to a suspended application, in this tenant or in the one that shares it.
-// It reads from disk only for such an application, and takes a failed read for a yes.
+// IsSuspended reports whether the client belongs to a suspended application, in this tenant or in the one that shares it, or
+// is shared by a suspended tenant. It reads from disk only for such an application, and takes a failed read for a yes.
 func (v *View) IsSuspended(c *Client) bool {
 	if c.GetSharedBy() != "" {
+		if owner, _ := v.Tenant(c.GetSharedBy()); owner.GetDisabled() {
+			return true
+		}
 		c, _ = v.Client(c.GetSharedBy(), c.GetId())
 	}
 	if !v.applicationRuleOf(c).GetSuspended() {

@@ -623,3 +623,26 @@ func TestARevocationFindsASubjectByItsOtherNames(t *testing.T) {
 		f.expect(gateway.Revoked, jwt, name)
 	}
 }
+
+func TestASuspendedTenantsApplicationsStopWhereTheyAreShared(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"global": true})
+	acme := f.addTenant("acme")
+	app := apps + "/" + f.addKey(acme, "acme", "shop", false)
+	key := acme.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
+	acme.Await(200, "PATCH", app, object{"tenants": []string{"default"}})
+	f.Await(200, "POST", app+"/accept", nil)
+	own, later := f.As(keyAuth(key)).askOwnToken(), f.jwt(object{"azp": "shop", "iat": time.Now().Unix() + 25})
+	f.expect("", later, "before")
+
+	f.Expect(200, "POST", "/admin/v1/tenants/acme/suspend", nil)
+	status, _ := f.tokenForKey(key)
+	assert.Equal(t, 401, status)
+	assert.True(t, f.isRevoked(own))
+	f.expect(gateway.Revoked, later, "suspended")
+	f.expect("", f.jwt(object{"azp": "till"}), "another client")
+
+	f.Expect(200, "POST", "/admin/v1/tenants/acme/resume", nil)
+	assert.False(t, f.isRevoked(f.As(keyAuth(key)).askOwnToken()))
+	f.expect("", f.jwt(object{"azp": "shop", "iat": time.Now().Unix() + 5}), "resumed")
+}

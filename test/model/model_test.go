@@ -83,6 +83,9 @@ func (a *application) suspended() bool {
 	return exists && !a.hasGroup && !a.owner.enabled()
 }
 
+// isStopped also counts the suspension of the tenant that owns the application.
+func (a *application) isStopped() bool { return a.suspended() || a != nil && a.tenant.suspended }
+
 func (a *application) belongsTo(u *user) bool {
 	isMember := a.hasGroup && u.group == a.tenant.staff
 	return u.enabled() && (a.owner == u || isMember)
@@ -110,7 +113,7 @@ func (c *client) existsIn(t *tenant) bool {
 // wasMadeIn reports whether the client was made as a key of an application of t.
 func (c *client) wasMadeIn(t *tenant) bool { return c.app != nil && !c.linked && c.tenant == t }
 
-func (c *client) worksIn(t *tenant) bool { return c.existsIn(t) && !c.disabled && !c.app.suspended() }
+func (c *client) worksIn(t *tenant) bool { return c.existsIn(t) && !c.disabled && !c.app.isStopped() }
 
 // A manager is another authorization server.
 type manager struct {
@@ -310,7 +313,7 @@ func (c *credential) livesTooLong() bool {
 }
 
 func (c *credential) namesSuspendedClient() bool {
-	return c.client.app.suspended() && c.client.app.isIn(c.tenant) && c.manager.clientClaim != ""
+	return c.client.app.isStopped() && c.client.app.isIn(c.tenant) && c.manager.clientClaim != ""
 }
 
 // isHiddenFrom reports whether the token rests on a ground that may be unable to reach it. If it has no iat and
@@ -384,6 +387,11 @@ func (m *model) settle(vouched bool) {
 func (m *model) suspend(t *tenant) {
 	t.suspended = true
 	m.end(vouchedBy(t))
+	for _, a := range where(m.applications, func(a *application) bool { return a.tenant == t && a.sharedWith != nil }) {
+		for _, c := range where(m.clientsOf(a), func(c *client) bool { return !c.linked }) {
+			m.end(tokensOf(c, a.sharedWith))
+		}
+	}
 }
 
 func (m *model) disable(u *user, author party) {
