@@ -203,7 +203,8 @@ func (s step) applyRules(k *state.APIKey, app *state.Application, owner, maker *
 	isAdministrators := app.GetOwner() == "" && k.GetMaker() == ""
 	holder := policy.ForKey(&s.View, tenant, policy.Key{Application: app, Owner: owner, IsApproved: isAdministrators})
 	for _, scope := range k.GetScopes() {
-		if holder.CheckScope(scope) != nil {
+		exceedsMaker := maker != nil && !s.HasRoleForScope(k.GetTenant(), maker, scope)
+		if exceedsMaker || holder.CheckScope(scope) != nil {
 			k.Withheld = append(k.Withheld, scope)
 		}
 	}

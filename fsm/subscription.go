@@ -34,8 +34,12 @@ func (s step) requestSubscription(c *command.RequestSubscription) (command.Resul
 	next := &state.Subscription{
 		Tenant: tenant, Api: c.GetApi(), Holder: holder, State: state.SubscriptionRequested, SandboxOnly: c.GetSandboxOnly(),
 	}
+	// An application without an owner has no roles, so an administrator's request counts as the decision.
+	isDecided := app.GetOwner() == "" && !c.GetByDeveloper()
 	// An open API grants nothing, or whoever had asked would stay in when it is closed.
 	switch {
+	case api.GetSubscription() == state.SelfService && isDecided:
+		next.State = state.SubscriptionActive
 	case api.GetSubscription() == state.SelfService && hasRole:
 		next.State, next.SelfMade, next.Role = state.SubscriptionActive, true, api.GetSubscriptionRole()
 	case old.GetState() == state.SubscriptionActive:
@@ -45,10 +49,9 @@ func (s step) requestSubscription(c *command.RequestSubscription) (command.Resul
 	return command.Result{Generation: s.index, Seq: s.storeSubscription(old, next)}, nil
 }
 
-// ownerHasRole reports whether an application, which may be nil, has a role by its owner. Everybody has the role "", and
-// an application of the administrators has all.
+// ownerHasRole reports whether an application, which may be nil, has a role by its owner. Everybody has the role "".
 func (s step) ownerHasRole(app *state.Application, role string) (bool, error) {
-	if role == "" || app.GetOwner() == "" {
+	if role == "" {
 		return true, nil
 	}
 	owner, isActive, err := s.findOwner(app)

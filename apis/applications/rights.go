@@ -136,6 +136,7 @@ const maxScopeItems = 256
 func checkScopes(v *state.View, dev *Developer, app *state.Application, in *KeyInput) error {
 	tenant, _ := v.Tenant(dev.Tenant)
 	forUsers := isOnlyForUsers(in.GrantTypes)
+	lacksOwner := app != nil && app.GetOwner() == "" && !dev.Admin
 	owners := []string{app.GetOwner()}
 	if !dev.Admin && dev.Owner != app.GetOwner() {
 		owners = append(owners, dev.Owner)
@@ -146,12 +147,17 @@ func checkScopes(v *state.View, dev *Developer, app *state.Application, in *KeyI
 			return err
 		}
 		key := policy.Key{Application: &state.Application{Tenant: dev.Tenant, Owner: id}, Owner: owner, IsApproved: true, ForUsers: forUsers}
+		key.HasNoRoles = lacksOwner
 		holder := policy.ForKey(v, tenant, key)
 		for _, name := range v.WithIncluded(dev.Tenant, in.Scopes) {
 			if strings.HasPrefix(name, oauth.OwnScopes) && !dev.Admin {
 				return errAssignedOnly(name)
 			}
-			if errors.Is(holder.CheckScope(name), policy.ErrNeedsRole) {
+			lacksRole := errors.Is(holder.CheckScope(name), policy.ErrNeedsRole)
+			if lacksRole && lacksOwner {
+				return validation.Errorf("scopes", "%s requires a role, and the application has no owner whose roles could count; ask an administrator to give it one, or to set this key up", name)
+			}
+			if lacksRole {
 				return validation.Errorf("scopes", "%s requires that you and the application's owner have one of its roles, because the client would get it by client_credentials without a user; remove the scope or that grant, or ask an administrator for the role", name)
 			}
 		}

@@ -141,7 +141,7 @@ func (s *Service) Subscribe(
 	if err != nil {
 		return out, result, err
 	}
-	c := &command.RequestSubscription{Tenant: dev.Tenant, Api: name, Application: app.GetId()}
+	c := &command.RequestSubscription{Tenant: dev.Tenant, Api: name, Application: app.GetId(), ByDeveloper: !dev.Admin}
 	if c.SandboxOnly, err = ParseKeys(api, keys); err != nil {
 		return out, result, err
 	}

@@ -32,6 +32,7 @@ type RequestSubscription struct {
 	Api           string                 `protobuf:"bytes,2,opt,name=api,proto3" json:"api,omitempty"`
 	Application   string                 `protobuf:"bytes,3,opt,name=application,proto3" json:"application,omitempty"`
 	SandboxOnly   bool                   `protobuf:"varint,4,opt,name=sandbox_only,json=sandboxOnly,proto3" json:"sandbox_only,omitempty"`
+	ByDeveloper   bool                   `protobuf:"varint,5,opt,name=by_developer,json=byDeveloper,proto3" json:"by_developer,omitempty"` // and not by an administrator
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -90,6 +91,13 @@ func (x *RequestSubscription) GetApplication() string {
 func (x *RequestSubscription) GetSandboxOnly() bool {
 	if x != nil {
 		return x.SandboxOnly
+	}
+	return false
+}
+
+func (x *RequestSubscription) GetByDeveloper() bool {
+	if x != nil {
+		return x.ByDeveloper
 	}
 	return false
 }
@@ -229,12 +237,13 @@ var File_fsm_command_subscriptions_proto protoreflect.FileDescriptor
 
 const file_fsm_command_subscriptions_proto_rawDesc = "" +
 	"\n" +
-	"\x1ffsm/command/subscriptions.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x14fsm/state/apis.proto\"\x8a\x01\n" +
+	"\x1ffsm/command/subscriptions.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x14fsm/state/apis.proto\"\xad\x01\n" +
 	"\x13RequestSubscription\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
 	"\x03api\x18\x02 \x01(\tR\x03api\x12 \n" +
 	"\vapplication\x18\x03 \x01(\tR\vapplication\x12!\n" +
-	"\fsandbox_only\x18\x04 \x01(\bR\vsandboxOnly:\x04\x88\xb5\x18x\"s\n" +
+	"\fsandbox_only\x18\x04 \x01(\bR\vsandboxOnly\x12!\n" +
+	"\fby_developer\x18\x05 \x01(\bR\vbyDeveloper:\x04\x88\xb5\x18x\"s\n" +
 	"\x0fPutSubscription\x12B\n" +
 	"\fsubscription\x18\x01 \x01(\v2\x1e.keyraft.state.v1.SubscriptionR\fsubscription\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18y\"\x99\x01\n" +

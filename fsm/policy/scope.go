@@ -127,7 +127,7 @@ func (h *Holder) hasRoleFor(name string) (bool, error) {
 		}
 		h.hasOwner = true
 	}
-	isAdministrators := h.app.GetOwner() == ""
+	isAdministrators := h.app.GetOwner() == "" && h.isApproved // a member of its group is no administrator
 	return isAdministrators || h.v.IsActive(h.owner) && h.v.HasRoleForScope(h.tenant.GetId(), h.owner, name), nil
 }
 

@@ -180,7 +180,7 @@ func (w *world) revokeAPIKey() {
 		w.do(as, "revokeAPIKey", nil, c.app.id, c.id)
 	default:
 		as, _ := w.byOwnerOrAdministrator(c.app, "regenerates "+c.name)
-		w.keepAPIKey(c.app, w.do(as, "regenerateAPIKey", nil, c.app.id, c.id), c.pays)
+		w.keepAPIKey(c.app, w.do(as, "regenerateAPIKey", nil, c.app.id, c.id), c.mayPay())
 	}
 	w.end(c.name)
 }

@@ -656,7 +656,7 @@ func (c *credential) mayPay() bool {
 	case refreshToken:
 		return c.pays && c.user.pays()
 	case apiKey:
-		return c.pays && c.app.owner.pays()
+		return c.pays && c.app.owner.pays() && c.keeper.pays()
 	}
 	return c.pays
 }
