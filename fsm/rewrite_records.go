@@ -308,6 +308,8 @@ func mergeAPI(backup, running *state.API) *state.API {
 // mergeSubscription keeps a newer block, and a block whose API may come back. It gives no newer access.
 func mergeSubscription(backup, running *state.Subscription) *state.Subscription {
 	if last := cmp.Or(running, backup); last.GetState() == state.SubscriptionBlocked {
+		last = cloneOf(last)
+		last.OwnState = running.GetOwnState() // what was deleted with the block stays so
 		return last
 	}
 	return mergeRecord(backup, running)

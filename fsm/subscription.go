@@ -80,7 +80,7 @@ func (s step) putSubscription(c *command.PutSubscription) (command.Result, error
 	if !next.GetSelfMade() { // somebody has decided, so it rests on that
 		next.Role = ""
 	}
-	next.WantsProduction, next.PassedFrom = next.GetWantsProduction() && next.GetSandboxOnly(), ""
+	next.WantsProduction, next.PassedFrom, next.OwnState = next.GetWantsProduction() && next.GetSandboxOnly(), "", ""
 	return command.Result{Generation: s.index, Seq: s.storeSubscription(old, next)}, nil
 }
 
@@ -265,12 +265,27 @@ func (s step) addBlock(block *state.Subscription) {
 	if s.Fail(errors.Join(errOld, errAPI, errHolder)); api == nil || old.IsBlock() {
 		return
 	}
+	if block.GetPassedFrom() != "" {
+		block = cloneOf(block)
+		block.OwnState, block.SandboxOnly = old.GetState(), old.GetSandboxOnly()
+	}
 	if exists || outlastsHolder(block) {
 		s.storeSubscription(old, block)
 	}
 }
 
-// takeBlocksBack deletes the blocks that a client has from its application, where that is blocked itself, so that lifting
+// liftPassedBlock leaves a client with the subscription that it had before its application's block, if any.
+func (s step) liftPassedBlock(block *state.Subscription) {
+	if block.GetOwnState() == "" {
+		s.dropSubscription(block)
+		return
+	}
+	own := cloneOf(block)
+	own.State, own.OwnState, own.PassedFrom = block.GetOwnState(), "", ""
+	s.storeSubscription(block, own)
+}
+
+// takeBlocksBack lifts the blocks that a client has from its application, where that is blocked itself, so that lifting
 // one block is enough.
 func (s step) takeBlocksBack(client state.ClientRef) {
 	row, errRow := s.Subscriber(client.Tenant, client.Holder())
@@ -282,7 +297,7 @@ func (s step) takeBlocksBack(client state.ClientRef) {
 		}
 		source, err := s.Subscription(client.Tenant, block.GetApi(), row.GetHolder())
 		if s.Fail(err); source.IsBlock() {
-			s.dropSubscription(block)
+			s.liftPassedBlock(block)
 		}
 	}
 }
@@ -331,7 +346,7 @@ func (s step) updateLinkedClients(old, next *state.Subscription) {
 		switch {
 		case !next.IsBlock():
 			if own.GetPassedFrom() == changed.GetHolder() {
-				s.dropSubscription(own)
+				s.liftPassedBlock(own)
 			}
 		case row.GetHolder() == changed.GetHolder():
 			s.endBlockedTokens([]*state.Subscription{next}, client)

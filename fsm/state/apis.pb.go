@@ -743,6 +743,7 @@ type Subscription struct {
 	SelfMade        bool                   `protobuf:"varint,11,opt,name=self_made,json=selfMade,proto3" json:"self_made,omitempty"`                     // nobody has approved it
 	Role            string                 `protobuf:"bytes,7,opt,name=role,proto3" json:"role,omitempty"`                                               // with self_made: it is active while the application's owner has this role
 	PassedFrom      string                 `protobuf:"bytes,12,opt,name=passed_from,json=passedFrom,proto3" json:"passed_from,omitempty"`                // for a client's block: the application, as a holder, from which it has it
+	OwnState        string                 `protobuf:"bytes,13,opt,name=own_state,json=ownState,proto3" json:"own_state,omitempty"`                      // with passed_from: the state of the client's own subscription, which returns after the block
 	CreatedAt       int64                  `protobuf:"varint,8,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	UpdatedAt       int64                  `protobuf:"varint,9,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
 	Generation      uint64                 `protobuf:"varint,10,opt,name=generation,proto3" json:"generation,omitempty"`
@@ -839,6 +840,13 @@ func (x *Subscription) GetRole() string {
 func (x *Subscription) GetPassedFrom() string {
 	if x != nil {
 		return x.PassedFrom
+	}
+	return ""
+}
+
+func (x *Subscription) GetOwnState() string {
+	if x != nil {
+		return x.OwnState
 	}
 	return ""
 }
@@ -1055,7 +1063,7 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\tMCPScopes\x12\x1f\n" +
 	"\vserver_wide\x18\x01 \x03(\tR\n" +
 	"serverWide\x12\x10\n" +
-	"\x03all\x18\x02 \x03(\tR\x03all\"\xe4\x02\n" +
+	"\x03all\x18\x02 \x03(\tR\x03all\"\x81\x03\n" +
 	"\fSubscription\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
 	"\x03api\x18\x02 \x01(\tR\x03api\x12\x16\n" +
@@ -1066,7 +1074,8 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\tself_made\x18\v \x01(\bR\bselfMade\x12\x12\n" +
 	"\x04role\x18\a \x01(\tR\x04role\x12\x1f\n" +
 	"\vpassed_from\x18\f \x01(\tR\n" +
-	"passedFrom\x12\x1d\n" +
+	"passedFrom\x12\x1b\n" +
+	"\town_state\x18\r \x01(\tR\bownState\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\b \x01(\x03R\tcreatedAt\x12\x1d\n" +
 	"\n" +

@@ -452,3 +452,22 @@ func TestAMembersKeyWithoutScopesHasNoRestrictedOnes(t *testing.T) {
 	row := rowOf(member.Await(200, "PUT", app+"/keys/"+ids["PRODUCTION"], forUsers))
 	assert.Equal(t, []string{"pay"}, row.GetForUsers(), "her earlier tokens have no user")
 }
+
+func TestAClientGetsItsOwnSubscriptionBackAfterItsApplicationsBlock(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	b.closeLedger()
+	developer := b.createDeveloper()
+	for way, isResumed := range map[string]bool{"suspended": false, "resumed": true} {
+		app, secret := developer.createApp(way), text(b.create("clients", object{"client_id": way}), "client_secret")
+		b.subscribe("ledger", object{"client_id": way})
+		developer.Await(201, "POST", app+"/map-keys", object{"key_type": "PRODUCTION", "consumer_key": way, "consumer_secret": secret})
+		block := b.blockAtLedger(app)
+		b.Await(200, "PATCH", app, object{"enabled": false})
+		b.Await(200, "PATCH", app, object{"enabled": isResumed})
+		b.AsClient(way, secret).expectBlockAtLedger(way)
+		b.Await(204, "DELETE", block, nil)
+		got := b.AsClient(way, secret).Expect(200, "POST", "/oauth2/token", newForm("grant_type", "client_credentials", "resource", ledger))
+		b.expectAtLedger(way, "", got.Field("access_token"))
+	}
+}
