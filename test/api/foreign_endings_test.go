@@ -646,3 +646,30 @@ func TestASuspendedTenantsApplicationsStopWhereTheyAreShared(t *testing.T) {
 	assert.False(t, f.isRevoked(f.As(keyAuth(key)).askOwnToken()))
 	f.expect("", f.jwt(object{"azp": "shop", "iat": time.Now().Unix() + 5}), "resumed")
 }
+
+func TestASharedKeyHasItsLimitsBeforeItIsAccepted(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"global": true})
+	acme := f.addTenant("acme")
+	app := f.createApp("Till", object{"tenants": []string{"acme"}})
+	m, _ := f.node.LocalView().KeyManager("default", "world")
+	for _, keyType := range []string{"PRODUCTION", "SANDBOX"} {
+		f.commit(&command.PutApplicationKey{Key: &state.ApplicationKey{
+			Tenant: "default", Application: app[len(apps)+1:], Id: keyType, KeyManager: "world", KeyManagerId: m.GetId(), KeyType: keyType,
+			State: state.KeyCreated, ConsumerKey: keyType, CheckedScopes: []string{"read"},
+		}})
+	}
+	assert.Contains(t, acme.Await(200, "GET", app, nil).Body, `"waiting_keys":["SANDBOX","PRODUCTION"]`)
+	for _, name := range []string{"write", "read"} {
+		rules := []object{{"path": "/*", "scopes": []string{name}}}
+		api := object{"name": name, "subscription": "open", "key_managers": []string{"world"}, "resources": rules}
+		acme.Await(201, "POST", "/admin/v1/apis", api)
+	}
+	call := func(client, api string) gateway.Request {
+		token := f.jwt(object{"azp": client, "scp": []string{"read", "write"}})
+		return gateway.Request{Tenant: "acme", API: api, Token: token, Method: "GET", URL: "/"}
+	}
+	f.awaitReason("", call("PRODUCTION", "read"))
+	f.awaitReason(gateway.InsufficientScope, call("PRODUCTION", "write"))
+	f.awaitReason(gateway.NoSandbox, call("SANDBOX", "read"))
+}
