@@ -47,7 +47,7 @@ func (s step) putAPIKey(c *command.PutAPIKey) (command.Result, error) {
 		return command.Result{}, err
 	}
 	s.applyRules(k, app, owner, maker)
-	acceptsKeys := active && api.AcceptsOwnTokens() && !api.GetKeysOff()
+	acceptsKeys := active && api.TakesKeys()
 	isSubscribed := api.Rule().Decide(subscribed.Access(), k.GetSandbox()) == subscription.Admitted
 	isAdmitted := isSubscribed && !k.GetSuspended() && len(k.GetWithheld()) == 0
 	if !acceptsKeys || !hasMaker || !isAdmitted {
@@ -100,6 +100,12 @@ func (s step) revokeAPIKey(k *state.APIKey) error {
 		Tenant: k.GetTenant(), Kind: revokedAPIKey, Target: k.GetId(), ExpiresAt: s.now/1000 + state.APIKeyRetention,
 	})
 	return s.DeleteAPIKey(k)
+}
+
+// revokeTokensOfKeys ends the tokens with this link, which were exchanged from API keys.
+func (s step) revokeTokensOfKeys(tenant, link string) {
+	end := state.RevocationExpiry(s.now/1000, state.APIKeyTokenLife)
+	s.recordRevocation(&state.Event{Tenant: tenant, Kind: state.LinkKind, Target: link, ExpiresAt: end})
 }
 
 // endAPIKeys deletes the API keys that the recorded revocation e covers. Gateways refuse these keys as soon as

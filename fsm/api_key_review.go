@@ -168,6 +168,9 @@ func (s step) reviewKey(k *state.APIKey, api *state.API) error {
 	if next.GetOwner() == k.GetOwner() && next.GetSuspended() == k.GetSuspended() && slices.Equal(next.GetWithheld(), k.GetWithheld()) {
 		return nil
 	}
+	if next.GetSuspended() && !k.GetSuspended() || len(without(next.GetWithheld(), k.GetWithheld())) > 0 {
+		s.revokeTokensOfKeys(k.GetTenant(), k.Link())
+	}
 	return s.PutAPIKey(k, next)
 }
 

@@ -243,6 +243,9 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 	next.UpdatedAt = s.now
 	next.KeyBinding = old.GetKeyBinding()
 	s.PutAPI(old, next)
+	if old.GetKeyBinding() != 0 && old.TakesKeys() && !next.TakesKeys() {
+		s.revokeTokensOfKeys(old.GetTenant(), old.KeysLink())
+	}
 	isRoleNew := old.GetSubscription() != state.SelfService || old.GetSubscriptionRole() != next.GetSubscriptionRole()
 	if next.GetSubscription() == state.SelfService && isRoleNew {
 		err = s.applySubscriptionRole(next)

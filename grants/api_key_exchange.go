@@ -15,11 +15,7 @@ import (
 	"github.com/keyraft/keyraft/tokens"
 )
 
-const (
-	typeAPIKey = "urn:keyraft:params:oauth:token-type:api-key"
-	// apiKeyTokenLife is short, in seconds, because a key that is only suspended revokes nothing.
-	apiKeyTokenLife = 300
-)
+const typeAPIKey = "urn:keyraft:params:oauth:token-type:api-key"
 
 // exchangeAPIKey decides the exchange of an API key for an access token, with which a service can take keys although
 // it verifies only JWTs. The token is for the key's API, has at most its scopes, and is revoked with it.
@@ -54,8 +50,9 @@ func exchangeAPIKey(in *Input, now int64, out *Decision) error {
 		return err
 	}
 	out.Authorization = &state.Authorization{Subject: out.Subject}
-	out.Until = min(now+apiKeyTokenLife, cmp.Or(key.GetExpiresAt(), now+apiKeyTokenLife))
+	out.Until = min(now+state.APIKeyTokenLife, cmp.Or(key.GetExpiresAt(), now+state.APIKeyTokenLife))
 	out.parents = []*verify.Claims{&parent.Claims}
+	out.links = append(out.links, key.Link(), api.KeysLink())
 	out.skipsConsent, out.apiKey = true, key
 	if out.Audience, err = exchangedAudience(in, s); err != nil {
 		return err
@@ -114,8 +111,7 @@ func findActiveAPIKey(in *Input, now int64) (*state.APIKey, *state.API, error) {
 		return nil, nil, err
 	}
 	isSubscribed := api.Rule().Decide(subscribed.Access(), key.GetSandbox()) == subscription.Admitted
-	takesKeys := !api.GetDisabled() && !api.GetKeysOff() && api.AcceptsOwnTokens()
-	isAdmitted := isSubscribed && takesKeys && !key.GetSuspended()
+	isAdmitted := isSubscribed && api.TakesKeys() && !key.GetSuspended()
 	if hasExpired || isRevoked || !isAdmitted {
 		return nil, nil, inactive
 	}

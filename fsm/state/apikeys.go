@@ -21,6 +21,8 @@ const (
 	MaxAPIKeysOfTenant      = 200_000
 	// APIKeyRetention is how many seconds an expired key and the revocation of a key stay in the store.
 	APIKeyRetention = 7 * 24 * 3600
+	// APIKeyTokenLife is how many seconds a token lasts that was exchanged from an API key.
+	APIKeyTokenLife = 300
 )
 
 // HeldByApplication returns the index key that lists the API keys of an application. HeldByOwner returns the
@@ -73,6 +75,15 @@ func (t *Tenant) AllowsAPIKeys() bool {
 	grants := t.GetSettings().GetGrantTypes()
 	return !t.GetSettings().GetDpopBound() && (len(grants) == 0 || slices.Contains(grants, "client_credentials"))
 }
+
+// TakesKeys reports whether the API accepts API keys at present.
+func (a *API) TakesKeys() bool { return a.AcceptsOwnTokens() && !a.GetKeysOff() }
+
+// KeysLink returns the link of the tokens that were exchanged from any of the API's keys.
+func (a *API) KeysLink() string { return SourceLink("", "keys of API", a.GetName()) }
+
+// Link returns the link of the tokens that were exchanged from the key, by which they can end without it.
+func (k *APIKey) Link() string { return SourceLink("", "API key", k.GetId()) }
 
 // GrantedScopes returns the scopes that the key has at present.
 func (k *APIKey) GrantedScopes() []string {

@@ -354,3 +354,24 @@ func TestWhoGetsTheHashesOfAPIKeys(t *testing.T) {
 		assert.Equal(t, c.gets, loaded, "%s gets the key in a poll", c.name)
 	}
 }
+
+func TestATokenForAnAPIKeyEndsWhenTheKeyIsSuspended(t *testing.T) {
+	t.Parallel()
+	b := newAPIKeyFixture(t)
+	b.create("apis", object{"name": "stock", "subscription": "open", "audience": []string{"urn:stock"}})
+	service := b.createMachine("service", object{"grant_types": []string{agentExchange}, "token_exchange_subjects": []string{"urn:stock"}})
+	_, key := b.newKey(&b.Client, b.app, object{"api": "stock"})
+	form := agentExchangeForm(key.APIKey, "subject_token_type", "urn:keyraft:params:oauth:token-type:api-key")
+	for _, change := range []struct{ path, off, on string }{
+		{"apis/stock", `{"api_keys":false}`, `{"api_keys":true}`},
+		{"apis/stock", `{"enabled":false}`, `{"enabled":true}`},
+		{"tenants/default", `{"grant_types":["authorization_code"]}`, `{"grant_types":null}`},
+	} {
+		token := service.Await(200, "POST", "/oauth2/token", form).Field("access_token")
+		b.patch(change.path, 200, change.on)
+		assert.False(t, b.isRevoked(token), change.on)
+		b.patch(change.path, 200, change.off)
+		b.patch(change.path, 200, change.on)
+		assert.True(t, b.isRevoked(token), change.off)
+	}
+}
