@@ -26,6 +26,9 @@ info:
     **Read-only members.** A `PUT` or `PATCH` may send back the response of a `GET`. Read-only members such as
     `created_at` are ignored if they are unchanged. A changed read-only member gets 400.
 
+    **Imports.** An administrator may add `?once=NAME` to the creation of a user, client, role, group, scope or identity
+    provider. After one success, that name gets 409 `exists` in that collection, even if the record has been deleted.
+
     **Units.** Timestamps are seconds since 1970 UTC and durations are seconds, unless the field name ends in `_ms`.
 servers:
   - url: /
