@@ -177,6 +177,16 @@ func (r *rewrite) revokeRemovedClients() error {
 	})
 }
 
+// mergeSubscription keeps a newer block, and a block whose API may come back. It gives no newer access.
+func mergeSubscription(backup, running *state.Subscription) *state.Subscription {
+	if last := cmp.Or(running, backup); last.GetState() == state.SubscriptionBlocked {
+		last = cloneOf(last)
+		last.OwnState = running.GetOwnState() // what was deleted with the block stays so
+		return last
+	}
+	return mergeRecord(backup, running)
+}
+
 // keepBlocks gives a record that comes back the blocks that were deleted with it, and leaves an application's blocks with the
 // clients that the restore takes out of it.
 func (r *rewrite) keepBlocks(tenant string) {

@@ -305,16 +305,6 @@ func mergeAPI(backup, running *state.API) *state.API {
 	return mergeRecord(backup, running)
 }
 
-// mergeSubscription keeps a newer block, and a block whose API may come back. It gives no newer access.
-func mergeSubscription(backup, running *state.Subscription) *state.Subscription {
-	if last := cmp.Or(running, backup); last.GetState() == state.SubscriptionBlocked {
-		last = cloneOf(last)
-		last.OwnState = running.GetOwnState() // what was deleted with the block stays so
-		return last
-	}
-	return mergeRecord(backup, running)
-}
-
 // mergeIssuer keeps a newer trusted issuer if a key manager would otherwise accept its tokens without its rules.
 func (r *rewrite) mergeIssuer(backup, running *state.TrustedIssuer) *state.TrustedIssuer {
 	if m, _ := r.KeyManagerOf(running.GetTenant(), running.GetIssuer()); backup == nil && m.AllowsExchange() {
