@@ -179,10 +179,9 @@ func (s step) revokeUncoveredFor(audiences []string, rule subscription.Rule, old
 }
 
 // followAudiences makes an API's blocks reach the tokens for the audiences that it gains. Its subscribers lose their tokens for
-// those that no API has any longer, since no later block would reach them. next is stored already, or nil after a deletion.
+// those that it gives up, since no later block would reach them. next is stored already, or nil after a deletion.
 func (s step) followAudiences(old, next *state.API) error {
-	tenant, gained := old.GetTenant(), next.AudiencesBeyond(old)
-	lost := slices.DeleteFunc(old.AudiencesBeyond(next), func(audience string) bool { return s.HasAPIWith(tenant, audience) })
+	tenant, gained, lost := old.GetTenant(), next.AudiencesBeyond(old), old.AudiencesBeyond(next)
 	if old == nil || len(gained)+len(lost) == 0 {
 		return nil
 	}

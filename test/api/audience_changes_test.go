@@ -42,3 +42,16 @@ func TestAnAudienceStaysWithItsAPIWhileAClientListsIt(t *testing.T) {
 	b.patch("apis/ledger", 200, `{"audience":["books"]}`)
 	assert.True(t, b.isRevoked(token), "no later block could reach it")
 }
+
+func TestASubscribersTokenEndsWithItsAPIAlthoughAnotherHasTheAudience(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	b.closeLedger()
+	till := b.createMachine("till", nil)
+	b.subscribe("ledger", object{"client_id": "till"})
+	token := till.getLedgerToken()
+	b.create("apis", object{"name": "books", "subscription": "approval", "audience": []string{ledger}})
+	assert.False(t, b.isRevoked(token))
+	b.Await(204, "DELETE", "/admin/v1/apis/ledger", nil)
+	assert.True(t, b.isRevoked(token))
+}
