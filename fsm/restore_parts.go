@@ -84,13 +84,13 @@ func narrowField(m protoreflect.Message, f protoreflect.FieldDescriptor, d *stat
 	case ruleOf(f) == takeEither, name == "second_factor", name == "must_change_password":
 		m.Set(f, protoreflect.ValueOfBool(true))
 		return d.Has(partOfField(f))
+	case name == "owner": // or she could use it before anybody has checked it; an application without one has all roles
+		m.Set(f, protoreflect.ValueOfString(formerOwner+cmp.Or(m.Get(f).String(), "administrators")))
+		return true
 	case !m.Has(f):
 		return false
 	case ruleOf(f) == takeBoth, provesIdentity(name):
 		m.Clear(f)
-		return true
-	case name == "owner": // or she could use it, and enable an API, before anybody has checked it
-		m.Set(f, protoreflect.ValueOfString(formerOwner+m.Get(f).String()))
 		return true
 	case !listsRights(f):
 		return false
