@@ -84,15 +84,20 @@ func (w *world) createKey(a *application, k *manager, keyType string) {
 	c.id, c.key = got.Field("consumer_key"), got.Field("id")
 	w.clients = append(w.clients, c)
 	w.note("\tThe key is %s, with the ID %s.", c.name, c.id)
+	w.acceptNewKey(a)
 	if k != nil {
 		w.mint(c)
 		return
 	}
 	w.addSecret(c, got.Field("consumer_secret"))
+	w.getTokenOf(c)
+}
+
+// acceptNewKey lets a new key count in the tenant that its application is shared with.
+func (w *world) acceptNewKey(a *application) {
 	if a.sharedWith != nil {
 		w.do(w.sites[a.sharedWith].admin, "acceptApplication", nil, a.id)
 	}
-	w.getTokenOf(c)
 }
 
 func (w *world) linkClient() {
@@ -116,6 +121,7 @@ func (w *world) linkClient() {
 	body := object{"key_manager": managerID(k), "key_type": keyType, "consumer_key": c.id, "consumer_secret": secret}
 	c.key = w.do(w.here().admin, "mapApplicationKey", body, a.id).Field("id")
 	c.app, c.keyType, c.linked = a, keyType, true
+	w.acceptNewKey(a)
 	for _, api := range where(w.apis, func(api *api) bool { return api.find(holder{app: a}).state == blocked }) {
 		w.end(subscriptionOf(holder{client: c}, api, false)) // from before the link
 	}
