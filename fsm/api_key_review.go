@@ -37,18 +37,9 @@ func (s step) runAndReview(c command.Command) (command.Result, error) {
 	if err := s.updateSubscribers(c, before); err != nil {
 		return r, err
 	}
-	if r.Seq != 0 && s.Head() > head { // its receipt must cover these events too
-		r.Seq = s.Head()
-	}
 	switch c := c.(type) {
-	case *command.PutClient:
-		if c.GetClient().GetDisabled() {
-			err = s.reviewKeysOf(c.GetClient().GetTenant(), state.HeldByOwner(state.ClientOwner+c.GetClient().GetId()))
-		}
 	case *command.PutAgent:
 		err = s.reviewKeysOf(c.GetClient().GetTenant(), state.HeldByOwner(state.ClientOwner+c.GetClient().GetId()))
-	case *command.DeleteClient:
-		err = s.reviewKeysOf(c.GetTenant(), state.HeldByOwner(state.ClientOwner+c.GetId()))
 	case *command.PutTenant:
 		err = s.startReview(c.GetTenant().GetId())
 	case *command.DeleteTenant:
@@ -58,6 +49,9 @@ func (s step) runAndReview(c command.Command) (command.Result, error) {
 		*command.PutIdentityProvider, *command.DeleteIdentityProvider, *command.PutUserStore, *command.DeleteUserStore,
 		*command.PutKerberosRealm, *command.DeleteKerberosRealm: // the last three kinds of record map roles
 		err = s.startReview(tenantOf(c))
+	}
+	if r.Seq != 0 && s.Head() > head { // its receipt must cover these events too
+		r.Seq = s.Head()
 	}
 	return r, err
 }
@@ -182,12 +176,7 @@ func (s step) findMaker(k *state.APIKey, app *state.Application) (maker *state.U
 		return nil, true, nil
 	}
 	maker, err = s.User(k.GetTenant(), id)
-	return maker, s.hasApplication(maker, app), err
-}
-
-// hasApplication reports whether a user may keep her API keys and test tokens of an application. Both may be nil.
-func (s step) hasApplication(u *state.User, app *state.Application) bool {
-	return s.IsActive(u) && app.BelongsTo(u.GetId(), u.GetGroups())
+	return maker, s.IsActive(maker) && app.BelongsTo(id, maker.GetGroups()), err
 }
 
 // isRevokedWith reports whether a revocation of the key's application or tenant covers the key.

@@ -319,7 +319,7 @@ func (r *roleReview) compareOwner(change state.OwnerChange) error {
 		r.compareClient(change.ClientBefore, client)
 		r.compareOwnScopes(change.ClientBefore, client, r.before.WithIncluded(r.tenant, change.ClientBefore.GetScopes()))
 	}
-	if change.Before != nil {
+	if change.Before != nil || strings.HasPrefix(change.Owner, state.ClientOwner) {
 		err = errors.Join(r.revokeTestTokens(r.tenant, change.Owner, onlyLeavers), r.reviewKeysOf(r.tenant, state.HeldByOwner(change.Owner)))
 	}
 	return errors.Join(err, r.compareUser(change.Before, next),

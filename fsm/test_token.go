@@ -25,14 +25,14 @@ func (s step) recordTestToken(c *command.RecordTestToken) (command.Result, error
 	return command.Result{}, nil
 }
 
-// isTestTokenHeld reports whether the token's user is active, and still has its application.
+// isTestTokenHeld reports whether the token's user or program is active, and still has its application.
 func (s step) isTestTokenHeld(t *state.TestToken) (bool, error) {
-	user, err := s.User(t.GetTenant(), t.GetUser())
+	user, isActive, err := s.findOwner(&state.Application{Tenant: t.GetTenant(), Owner: t.GetUser()})
 	if t.GetApplication() == "" {
-		return s.IsActive(user), err
+		return isActive, err
 	}
 	app, errApp := s.Application(t.GetTenant(), t.GetApplication())
-	return s.hasApplication(user, app), errors.Join(err, errApp)
+	return isActive && app.BelongsTo(t.GetUser(), user.GetGroups()), errors.Join(err, errApp)
 }
 
 // Whose test tokens revokeTestTokens revokes.

@@ -31,7 +31,7 @@ var errLongChain = oauth.InvalidRequest.With("the chain of token exchanges is to
 // (ADR 2). Every grant passes here, after checkAuthorization. It returns invalid_grant if a part of the origin
 // has ended since the presented grant was made.
 func recordOrigin(in *Input, d *Decision) error {
-	if d.Authorization == nil && d.links == nil && in.maker == nil {
+	if d.Authorization == nil && d.links == nil && in.tester.id == "" {
 		return nil
 	}
 	origin, err := findOrigin(in, d)
@@ -55,9 +55,11 @@ func recordOrigin(in *Input, d *Decision) error {
 	if x := d.outsideActor; x != nil {
 		addPerson(in.View, &next, x.localSubject(), x.user)
 	}
-	if in.maker != nil {
-		addPerson(in.View, &next, in.maker.GetId(), in.maker)
-		next.AddTarget(state.LinkKind, state.TesterLink(in.maker.GetId(), in.Client.GetId()))
+	if user := in.tester.user; user != nil {
+		addPerson(in.View, &next, user.GetId(), user)
+	}
+	if in.tester.id != "" {
+		next.AddTarget(state.LinkKind, state.TesterLink(in.tester.id, in.Client.GetId()))
 	}
 	for kind, target := range origin.Targets {
 		next.AddTarget(kind, target)

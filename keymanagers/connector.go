@@ -130,7 +130,7 @@ type Client struct {
 	ApprovedBy string
 	Mapped     bool
 	Resource   string // the API that a test token is for (RFC 8707), or ""
-	Tester     string // ID of the user who asks for a test token, or ""
+	Tester     string // who asks for a test token, named as an application's owner is, or ""
 
 	// Management holds the data needed to change the client later, such as an RFC 7592 token and URI or an
 	// object ID. It is stored sealed and passed back unchanged. Create, Read and Update may return new data.

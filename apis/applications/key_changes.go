@@ -373,7 +373,7 @@ func (s *Service) Token(
 		return keymanagers.Token{}, &Refused{CodeNotSupported, fmt.Sprintf("the secret of this client is not known here, so no test token is available; use the token endpoint %s", tokenEndpointOf(r.manager))}
 	}
 	client := clientOf(r.app.GetName(), r.key, secrets)
-	client.Tester = dev.userID()
+	client.Tester = dev.Owner
 	token, err := issuer.Token(ctx, client, scopes)
 	if err != nil {
 		return keymanagers.Token{}, &KeyError{r.manager.GetName(), nil, err}
@@ -389,7 +389,7 @@ func (s *Service) Token(
 
 // describeTestToken returns the record by which a user's test token ends when she leaves.
 func (s *Service) describeTestToken(v *state.View, dev *Developer, r readyKey, token keymanagers.Token) *state.TestToken {
-	t := &state.TestToken{Tenant: dev.Tenant, User: dev.userID()}
+	t := &state.TestToken{Tenant: dev.Tenant, User: dev.Owner}
 	if r.app.BelongsTo(dev.Owner, dev.Groups) {
 		t.Application = r.app.GetId()
 	}

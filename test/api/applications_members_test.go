@@ -81,3 +81,23 @@ func TestAPIKeysAndTestTokensEndWhenTheirHolderLosesTheApplication(t *testing.T)
 	b.Await(200, "PATCH", app, object{"owner": ownerID})
 	ends("a former owner's leaving the group", ofHeir, func() { b.patch("users/"+heirID, 200, `{"groups":[]}`) })
 }
+
+func TestAProgramsTestTokenEndsWhenItLosesTheApplication(t *testing.T) {
+	t.Parallel()
+	b := newTeamFixture(t)
+	_, heir := b.addBoss("heir")
+	for name, end := range map[string]func(app string){
+		"replaced": func(app string) { b.Await(200, "PATCH", app, object{"owner": heir}) },
+		"disabled": func(string) { b.patch("clients/disabled", 200, `{"enabled":false}`) },
+		"deleted":  func(string) { b.Await(204, "DELETE", "/admin/v1/clients/deleted", nil) },
+	} {
+		program := b.As("Bearer " + ownToken(b.createMachine(name, object{"scope": "keyraft:applications"}), "keyraft:applications"))
+		app := program.createApp(name)
+		b.Await(200, "PATCH", app, object{"groups": []string{"team"}}) // so that the application goes on
+		key := app + "/keys/" + program.Await(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION")).Field("id")
+		token := program.Await(200, "POST", key+"/token", object{}).Field("access_token")
+		assert.False(t, b.isRevoked(token), name)
+		end(app)
+		assert.True(t, b.isRevoked(token), name)
+	}
+}
