@@ -222,15 +222,19 @@ func (w *world) liftBlock() {
 	target := oneOf(w, object{"client_id": c.id}, object{"subject": subject}, object{"all": true})
 	w.tellChange("administrators lift the block of %v at %s", target, k.name)
 	target["key_manager"] = k.id
-	liftAs := func(admin *apitest.Client) {
-		w.attempt(admin, "liftRevocation", target)
+	liftAs := func(admin *apitest.Client) (wasRevoked bool) {
+		wasRevoked = w.attempt(admin, "liftRevocation", target).Status == 200
 		if target["subject"] != nil { // a signal may have named her by her address
 			w.attempt(admin, "liftRevocation", object{"key_manager": k.id, "subject": subject + "@example.com"})
 		}
+		return wasRevoked
 	}
-	liftAs(w.ownerOf(k))
+	isLiftedForAll := !k.isGlobal() || liftAs(w.ownerOf(k))
 	for _, t := range k.tenants {
-		liftAs(w.sites[t].admin)
+		var staying []string
+		if !liftAs(w.sites[t].admin) || !isLiftedForAll { // a name that was not revoked frees no token that names nobody
+			staying = where(k.blocked, func(g string) bool { return g == nameAt(k, t, "any client") || g == nameAt(k, t, "any subject") })
+		}
 		switch {
 		case target["client_id"] != nil:
 			w.lift(k, tokensOf(c, t), nameAt(k, t, "any client"))
@@ -242,6 +246,7 @@ func (w *world) liftBlock() {
 		default:
 			w.lift(k, allOf(t), nameAt(k, t, "everybody"))
 		}
+		k.blocked = append(k.blocked, staying...)
 	}
 	w.mint(c)
 }
