@@ -90,10 +90,13 @@ func (s step) liftBlock(c *command.LiftBlock) (r command.Result, err error) {
 	if !ok {
 		return reject(command.NotFound)
 	}
-	scopes := outside.Scopes(m.GetTenant(), m.GetGlobal(), c.GetTenant(), m.RevocationIssuers())
-	if m.GetGlobal() && (c.GetOnlyHere() || m.GetTenant() != c.GetTenant()) {
-		scopes = scopes[len(scopes)/2:] // the owner's revocations stay
+	scopesOf := func(issuers []string) []outside.Scope {
+		if m.GetGlobal() && (c.GetOnlyHere() || m.GetTenant() != c.GetTenant()) {
+			return localScopes(c.GetTenant(), issuers) // the owner's revocations stay
+		}
+		return outside.Scopes(m.GetTenant(), m.GetGlobal(), c.GetTenant(), issuers)
 	}
+	scopes := scopesOf(m.RevocationIssuers())
 	targets := [][2]string{{kind, target}}
 	switch kind {
 	case "client":
@@ -116,7 +119,7 @@ func (s step) liftBlock(c *command.LiftBlock) (r command.Result, err error) {
 	if !slices.ContainsFunc(scopes, isRevoked) { // a typing error must not lift the block of the tokens that name nobody
 		return reject(command.NotFound)
 	}
-	for _, scope := range scopes {
+	for _, scope := range slices.Concat(scopesOf(m.HandoverIssuers()), scopes) {
 		for _, t := range targets {
 			if block, ok := s.Revocation(scope.Tenant, scope.Issuer, t[0], t[1], 1); ok {
 				r.Seq = s.recordRevocation(&state.Event{
@@ -133,8 +136,8 @@ func (s step) liftBlock(c *command.LiftBlock) (r command.Result, err error) {
 }
 
 // keepEndings makes sure that no revoked token comes back when the key manager old, which may be nil, becomes next.
-func (s step) keepEndings(old, next *state.KeyManager) error {
-	err := s.spreadRevocations(old, next)
+func (s step) keepEndings(old, next *state.KeyManager) {
+	s.spreadRevocations(old, next)
 	if takesFurtherTokens(old, next) {
 		s.inheritRevocations(next, outside.AnyIssuer)
 	}
@@ -142,12 +145,11 @@ func (s step) keepEndings(old, next *state.KeyManager) error {
 		s.inheritRevocations(next, server)
 	}
 	s.leaveRevocations(old, next)
-	return err
 }
 
 // spreadRevocations prolongs the revocations if tokens may now live longer, and notes in next which tokens are too old for that.
 // If next gets an issuer, or begins or ceases to be global, each of its issuers gets the revocations of all.
-func (s step) spreadRevocations(old, next *state.KeyManager) error {
+func (s step) spreadRevocations(old, next *state.KeyManager) {
 	more := max(next.TokenLifetime()-old.TokenLifetime(), 0)
 	next.TokensAfter = old.GetTokensAfter()
 	if forgotten := s.now/1000 - old.TokenLifetime(); old != nil && more > 0 && forgotten > old.GetCreatedAt()/1000 {
@@ -159,7 +161,7 @@ func (s step) spreadRevocations(old, next *state.KeyManager) error {
 		more = next.TokenLifetime() // they may be from another record
 	}
 	if more == 0 {
-		return nil
+		return
 	}
 	owner := next.GetTenant()
 	known := slices.Compact(slices.Sorted(slices.Values(slices.Concat(issuers, former))))
@@ -173,8 +175,9 @@ func (s step) spreadRevocations(old, next *state.KeyManager) error {
 	for _, issuer := range issuers {
 		to = append(to, outside.Main(owner, next.GetGlobal(), issuer))
 	}
-	if err := s.shareRevocations(from, to, more); err != nil || owner != state.GlobalTenant {
-		return err
+	s.shareRevocations(from, to, more)
+	if owner != state.GlobalTenant {
+		return
 	}
 	parked := []string{outside.RecordIssuer(old.GetId())}
 	tenants := s.tenantsSeeing(next)
@@ -188,11 +191,8 @@ func (s step) spreadRevocations(old, next *state.KeyManager) error {
 		if tenant != owner && !next.GetGlobal() { // from now on, these issuers belong to the tenant's own records
 			kept = parked
 		}
-		if err := s.shareRevocations(localScopes(tenant, known), localScopes(tenant, kept), more); err != nil {
-			return err
-		}
+		s.shareRevocations(localScopes(tenant, known), localScopes(tenant, kept), more)
 	}
-	return nil
 }
 
 func localScopes(tenant string, issuers []string) (scopes []outside.Scope) {
@@ -202,58 +202,10 @@ func localScopes(tenant string, issuers []string) (scopes []outside.Scope) {
 	return scopes
 }
 
-// shareRevocations gives each scope in to the revocations and lifts of all in from, for more seconds longer.
-func (s step) shareRevocations(from, to []outside.Scope, more int64) error {
-	var unlifted []*state.Event
-	for _, scope := range from {
-		events, err := s.RevocationsIn(scope)
-		s.Fail(err)
-		isLifted := func(e *state.Event) bool { return s.liftedUntil(scope, e) >= e.GetIssuedBefore() }
-		unlifted = append(unlifted, slices.DeleteFunc(events, isLifted)...)
-	}
-	for _, part := range []func(outside.Scope) outside.Scope{func(same outside.Scope) outside.Scope { return same }, outside.Scope.Lifts} {
-		var all []*state.Event
-		for _, scope := range from {
-			events, err := s.RevocationsIn(part(scope))
-			if err != nil {
-				return err
-			}
-			all = append(all, events...)
-		}
-		s.repeatRevocations(all, part(to[0]), more)
-		merged, err := s.RevocationsIn(part(to[0])) // one for each target, so that the work does not grow with the square
-		if err != nil {
-			return err
-		}
-		for _, scope := range to[1:] {
-			s.repeatRevocations(merged, part(scope), 0)
-		}
-	}
-	for _, e := range unlifted { // the lift of another scope does not count for it
-		for _, scope := range to {
-			if until := s.liftedUntil(scope, e); until >= e.GetIssuedBefore() {
-				again := cloneOf(e)
-				again.IssuedBefore = until + 1
-				s.repeatRevocations([]*state.Event{again}, scope, more)
-			}
-		}
-	}
-	return nil
-}
-
-// liftedUntil returns the issued_before up to which the revocations of e's target are lifted in a scope, or 0.
-func (s step) liftedUntil(scope outside.Scope, e *state.Event) int64 {
-	lift, _ := s.Revocation(scope.Tenant, scope.Lifts().Issuer, e.GetKind(), e.GetTarget(), 1)
-	return lift.IssuedBefore
-}
-
-// repeatRevocations writes revocations again in a scope, for more seconds longer.
-func (s step) repeatRevocations(events []*state.Event, to outside.Scope, more int64) {
-	for _, e := range events {
-		e = cloneOf(e)
-		if e.Tenant, e.Issuer = to.Tenant, to.Issuer; e.GetKind() != "token" { // which is kept until its exp
-			e.ExpiresAt = min(e.GetExpiresAt()+more, state.KeptForGood)
-		}
-		s.mergeRevocation(e)
+// shareRevocations gives each scope in to the revocations of all in from, for more seconds longer.
+func (s step) shareRevocations(from, to []outside.Scope, more int64) {
+	s.copyRevocations(to[0], more, from...)
+	for _, scope := range to[1:] { // from the merged ones, so that the work does not grow with the square
+		s.copyRevocations(scope, 0, to[0])
 	}
 }

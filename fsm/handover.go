@@ -92,13 +92,51 @@ func (s step) stopLeftIssuers(old, next *state.KeyManager) {
 	}
 }
 
-// copyRevocations repeats the revocations of some scopes in another, for more seconds longer. Each scope keeps its own lifts.
+// copyRevocations repeats the revocations of some scopes in another, with their lifts and for more seconds longer.
 func (s step) copyRevocations(to outside.Scope, more int64, from ...outside.Scope) {
-	for _, scope := range from {
+	var all []*state.Event
+	var isLifted []bool
+	for _, scope := range from { // read first, as to may be among them
 		events, err := s.RevocationsIn(scope)
 		s.Fail(err)
-		s.repeatRevocations(events, to, more)
+		mayBeUnrelated := slices.Contains(outside.IssuerScopes(scope.Tenant, outside.AnyIssuer), scope)
+		for _, e := range events {
+			wouldBlockServer := mayBeUnrelated && e.GetKind() == "keymanager"
+			all, isLifted = append(all, e), append(isLifted, wouldBlockServer || s.cutoffIn(scope.Lifts(), e) >= e.GetIssuedBefore())
+		}
 	}
+	for i, e := range all {
+		e = cloneOf(e)
+		if e.GetKind() != "token" { // which is kept until its exp
+			e.ExpiresAt = min(e.GetExpiresAt()+more, state.KeptForGood)
+		}
+		s.repeatRevocation(e, to, isLifted[i])
+	}
+}
+
+// repeatRevocation merges e into a scope. Tokens without iat stay blocked if either e or that scope has blocked them.
+func (s step) repeatRevocation(e *state.Event, to outside.Scope, isLifted bool) {
+	e.Tenant, e.Issuer = to.Tenant, to.Issuer
+	if e.GetIssuedBefore() == 0 { // no lift applies
+		s.mergeRevocation(e)
+		return
+	}
+	blockedUntil, liftedUntil := s.cutoffIn(to, e), s.cutoffIn(to.Lifts(), e)
+	if !isLifted {
+		e.IssuedBefore = max(e.GetIssuedBefore(), liftedUntil+1)
+	}
+	s.mergeRevocation(e)
+	if isLifted && blockedUntil <= liftedUntil {
+		lift := cloneOf(e)
+		lift.Issuer = to.Lifts().Issuer
+		s.mergeRevocation(lift)
+	}
+}
+
+// cutoffIn returns the issued_before that a scope has for e's target, or 0.
+func (s step) cutoffIn(scope outside.Scope, e *state.Event) int64 {
+	found, _ := s.Revocation(scope.Tenant, scope.Issuer, e.GetKind(), e.GetTarget(), 1)
+	return found.IssuedBefore
 }
 
 // tenantsSeeing returns the tenants in which m counts.

@@ -103,9 +103,7 @@ func (s step) putKeyManager(c *command.PutKeyManager) (command.Result, error) {
 	}
 	s.revokeRuledIssuers(old, next)
 	s.stopLeftIssuers(old, next)
-	if err := s.keepEndings(old, next); err != nil {
-		return command.Result{}, err
-	}
+	s.keepEndings(old, next)
 	if old != nil && old.GetGlobal() != next.GetGlobal() {
 		s.emitDeleted(eventTenantOf(old), eventKeyManager, old.GetName())
 	}

@@ -245,9 +245,7 @@ func (r *rewrite) finishTenant(tenant string) error {
 	if r.isRelated {
 		r.keepFetchedKeys(tenant)
 	}
-	if err := r.keepEndingsOf(tenant); err != nil {
-		return err
-	}
+	r.keepEndingsOf(tenant)
 	for _, m := range r.running.KeyManagers(tenant) {
 		if m.GetTenant() == tenant {
 			r.stopLeftIssuers(m, r.ownKeyManager(tenant, m.GetName()))

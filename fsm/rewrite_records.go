@@ -277,7 +277,7 @@ func (r *rewrite) keepFetchedKeys(tenant string) {
 
 // keepEndingsOf is keepEndings for the tenant's key managers, which may have other issuers in the backup, or whose
 // tokens may live longer there.
-func (r *rewrite) keepEndingsOf(tenant string) error {
+func (r *rewrite) keepEndingsOf(tenant string) {
 	for _, m := range r.KeyManagers(tenant) {
 		running, ok := r.running.KeyManager(tenant, m.GetName())
 		if !ok || running.GetTenant() != tenant || running.GetId() != m.GetId() {
@@ -287,14 +287,11 @@ func (r *rewrite) keepEndingsOf(tenant string) error {
 			continue
 		}
 		next := cloneOf(m)
-		if err := r.keepEndings(running, next); err != nil {
-			return err
-		}
+		r.keepEndings(running, next)
 		if next.GetTokensAfter() > m.GetTokensAfter() {
 			r.PutKeyManager(m, next)
 		}
 	}
-	return nil
 }
 
 // mergeAPI keeps every newer API, because its paths and audiences could otherwise fall under another API's weaker rules.

@@ -94,7 +94,10 @@ func TestRevokingAllReachesAServerThatIsAddedLater(t *testing.T) {
 	f.expect(gateway.Revoked, absent, "the tenant's own key manager")
 
 	undated := f.jwt(object{"iss": otherIssuer, "iat": nil})
-	f.expect(gateway.Revoked, undated, "without iat")
+	f.expect("", undated, "without iat, or the new server would not work")
+	revokeAndWait(&f.Client, object{"all": true})
+	f.patch("key-managers/other", 200, `{"further_issuers":["https://second.example"]}`)
+	f.expect(gateway.Revoked, undated, "its own block outlasts a change")
 	f.Expect(200, "POST", "/admin/v1/revocations/lift", object{"key_manager": "other", "all": true})
 	f.patch("key-managers/other", 200, `{"further_issuers":["https://third.example"]}`)
 	f.expect("", undated, "a lift outlasts a change")
@@ -324,4 +327,19 @@ func TestRevokingASubjectWithoutAnAccountRefusesHerEarlierIDJAGs(t *testing.T) {
 	editor.Expect(400, "POST", "/oauth2/token", assertionForm(ann))
 	editor.Expect(200, "POST", "/oauth2/token", assertionForm(bea))
 	editor.Expect(200, "POST", "/oauth2/token", assertionForm(sign("ann", 5)))
+}
+
+func TestOnlyItsOwnLiftEndsAnInheritedBlock(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	f.addWorldAs("next", "https://next.example", false)
+	f.patch("key-managers/world", 200, realmRule)
+	f.revokeAt("world", "subject", "ann")
+	for manager, subject := range map[string]string{"next": "ann", "world": "bea"} {
+		f.revokeAt(manager, "subject", subject)
+		f.Expect(200, "POST", "/admin/v1/revocations/lift", object{"key_manager": manager, "subject": subject})
+	}
+	f.patch("key-managers/next", 200, `{"further_issuers":["`+otherIssuer+`"]}`)
+	f.expect(gateway.Revoked, f.jwt(object{"iss": otherIssuer, "sub": "ann", "iat": nil}), "lifted for a namesake")
+	f.expect("", f.jwt(object{"iss": otherIssuer, "sub": "bea", "iat": nil}), "lifted where it was revoked")
 }
