@@ -141,7 +141,12 @@ func (s step) keepEndings(old, next *state.KeyManager) {
 	if takesFurtherTokens(old, next) {
 		s.inheritRevocations(next, outside.AnyIssuer)
 	}
-	if server := next.EndpointIssuer(); server != "" && (server != old.EndpointIssuer() || takesFurtherTokens(old, next)) {
+	server := next.EndpointIssuer()
+	isSameRule := func(a, b *state.TokenHandling) bool {
+		return a.GetKind() == b.GetKind() && a.GetValue() == b.GetValue()
+	}
+	takesTheSame := server == old.EndpointIssuer() && slices.EqualFunc(old.GetTokenHandling(), next.GetTokenHandling(), isSameRule)
+	if slices.Contains(next.HandoverIssuers(), server) && (!takesTheSame || takesFurtherTokens(old, next)) {
 		s.inheritRevocations(next, server)
 	}
 	s.leaveRevocations(old, next)

@@ -33,7 +33,8 @@ func (m *KeyManager) HandoverIssuers() (issuers []string) {
 	if slices.ContainsFunc(m.GetTokenHandling(), func(h *TokenHandling) bool { return h.GetKind() == "jwt" }) {
 		issuers = append(issuers, outside.AnyIssuer)
 	}
-	if m.GetIssuer() == "" && m.EndpointIssuer() != "" {
+	takesOpaque := slices.ContainsFunc(m.GetTokenHandling(), func(h *TokenHandling) bool { return h.GetKind() != "jwt" })
+	if (takesOpaque || m.GetIssuer() == "") && m.EndpointIssuer() != "" {
 		issuers = append(issuers, m.EndpointIssuer())
 	}
 	return issuers
@@ -151,7 +152,7 @@ const (
 
 // Scopes returns where the ending's events are stored.
 func (e *Ending) Scopes() (scopes []outside.Scope) {
-	for _, issuer := range slices.Concat(e.Manager.RevocationIssuers(), e.Manager.HandoverIssuers()) {
+	for _, issuer := range slices.Concat(e.Manager.HandoverIssuers(), e.Manager.RevocationIssuers()) {
 		if e.Tenants == nil {
 			scopes = append(scopes, outside.Main(e.Manager.GetTenant(), e.Manager.GetGlobal(), issuer))
 		}

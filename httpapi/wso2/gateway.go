@@ -144,7 +144,7 @@ func WriteRevoked(to io.Writer, v *state.View, tenants map[string]bool, now int6
 		_, err := fmt.Fprintf(out, `%s"%s":[`, before, list.name)
 		comma := ""
 		if walk := v.EachRevocation(list.kind, func(e *state.Event) {
-			isPlain := e.GetIssuedAfter() == 0 && outside.LiftedIssuer(e.GetIssuer()) == e.GetIssuer()
+			isPlain := e.GetIssuedAfter() == 0 && outside.LiftedIssuer(e.GetIssuer()) == e.GetIssuer() && !outside.IsHandover(e.GetIssuer())
 			if err != nil || !isPlain || !tenants[e.GetTenant()] {
 				return
 			}

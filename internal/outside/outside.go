@@ -41,7 +41,13 @@ func EndpointIssuer(url string) string {
 	if url == "" {
 		return ""
 	}
-	return Reserved + "endpoint:" + Hashed(strings.ToLower(strings.TrimRight(url, "/")))
+	return serverPrefix + Hashed(strings.ToLower(strings.TrimRight(url, "/")))
+}
+
+// IsHandover reports whether the issuer of an event stands for AnyIssuer or an EndpointIssuer.
+func IsHandover(issuer string) bool {
+	issuer = strings.TrimPrefix(strings.TrimPrefix(issuer, globalPrefix), localPrefix)
+	return issuer == AnyIssuer || strings.HasPrefix(issuer, serverPrefix)
 }
 
 // RecordIssuer holds the tenants' own revocations at the key manager with this ID while it is not global.
@@ -49,6 +55,7 @@ func RecordIssuer(id uint64) string { return Reserved + "record:" + strconv.Form
 
 const (
 	namePrefix   = Reserved + "key-manager:"
+	serverPrefix = Reserved + "endpoint:"
 	globalPrefix = Reserved + "global:"
 	localPrefix  = Reserved + "local:"
 	liftPrefix   = Reserved + "lifted:"

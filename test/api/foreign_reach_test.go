@@ -343,3 +343,25 @@ func TestOnlyItsOwnLiftEndsAnInheritedBlock(t *testing.T) {
 	f.expect(gateway.Revoked, f.jwt(object{"iss": otherIssuer, "sub": "ann", "iat": nil}), "lifted for a namesake")
 	f.expect("", f.jwt(object{"iss": otherIssuer, "sub": "bea", "iat": nil}), "lifted where it was revoked")
 }
+
+func TestOpaqueTokensStayRevokedAtEveryRecordOfTheirServer(t *testing.T) {
+	t.Parallel()
+	f, server := newEndingFixture(t, nil), testpeer.NewIssuer(t, "first", ".+")
+	f.create("key-managers", withoutIssuer("existing", server))
+	body := withoutIssuer("first", server)
+	for i, issuer := range []string{server.URL, otherIssuer, ""} {
+		body["issuer"] = issuer
+		f.create("key-managers", body)
+		if i == 0 {
+			f.revokeAt("first", "token", "first_a")
+			revokeAndWait(&f.Client, object{"key_manager": "first", "all": true, "issued_before": 1000})
+			f.Expect(200, "POST", "/admin/v1/revocations/lift", object{"key_manager": "first", "all": true})
+		}
+		f.expect(gateway.Revoked, "first_a", "with the issuer "+issuer)
+		f.expect("", "first_b", "never revoked")
+		f.Expect(204, "DELETE", "/admin/v1/key-managers/first", nil)
+	}
+	f.patch("key-managers/existing", 200, `{"token_handling":[{"kind":"reference","value":"first_"}]}`)
+	f.expect(gateway.Revoked, "first_a", "its prefix has moved")
+	f.expect("", "first_b", "never revoked")
+}
