@@ -54,7 +54,7 @@ func (s step) revokeUser(e *state.Event) error {
 	}
 	if user == nil {
 		issuer, err := s.IssuerOfSubject(e.GetTenant(), e.GetTarget())
-		if issuer != "" {
+		if issuer != "" || len(s.TrustedIssuers(e.GetTenant())) > 0 { // she may not have presented one yet
 			s.stopAssertions(e.GetTenant(), state.StopIDJAGLink(e.GetTarget()), e.GetIssuedBefore())
 		}
 		return err

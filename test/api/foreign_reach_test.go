@@ -327,6 +327,11 @@ func TestRevokingASubjectWithoutAnAccountRefusesHerEarlierIDJAGs(t *testing.T) {
 	editor.Expect(400, "POST", "/oauth2/token", assertionForm(ann))
 	editor.Expect(200, "POST", "/oauth2/token", assertionForm(bea))
 	editor.Expect(200, "POST", "/oauth2/token", assertionForm(sign("ann", 5)))
+
+	unseen := sign("carl", 0)
+	f.Expect(200, "POST", "/admin/v1/revocations?force=true", object{"subject": "carl"})
+	editor.Expect(400, "POST", "/oauth2/token", assertionForm(unseen))
+	editor.Expect(200, "POST", "/oauth2/token", assertionForm(sign("carl", 1)))
 }
 
 func TestOnlyItsOwnLiftEndsAnInheritedBlock(t *testing.T) {
