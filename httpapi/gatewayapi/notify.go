@@ -42,6 +42,11 @@ func (a *api) handleNotify(c *fasthttp.RequestCtx, v *state.View, manager *state
 	if err := d.Decode(n); err != nil || d.More() {
 		return badRequest("", "the body must be one JSON object, as WSO2's notifiers send it")
 	}
+	for _, h := range manager.GetTokenHandling() {
+		if h.GetKind() == match.Reference && strings.HasPrefix(n.AccessToken, h.GetValue()) {
+			n.TokenType = "" // an opaque token must not be published as a jti
+		}
+	}
 	r, err := n.toRevocation(a.Now())
 	if r == nil || err != nil { // an expired token needs no revocation
 		return a.writeNotifyResult(c, err)

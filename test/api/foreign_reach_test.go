@@ -65,7 +65,9 @@ func TestANoticeEndsItsTokenWhateverTypeItNames(t *testing.T) {
 		}
 		f.expect(gateway.Revoked, exchanged, "exchanged from id"+kind)
 	}
-	assert.NotContains(t, f.Expect(200, "GET", "/gateway/v1/revocations?since=0", nil).Body, "world_aDefault")
+	feed := f.Expect(200, "GET", "/gateway/v1/revocations?since=0", nil).Body
+	assert.NotContains(t, feed, "world_a")
+	assert.Contains(t, feed, `"idJWT"`)
 }
 
 // addWorldAs adds another key manager with world's keys, and waits until the gateway has them.
