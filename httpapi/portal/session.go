@@ -315,8 +315,8 @@ func (p *Portal) endSession(c *fasthttp.RequestCtx, v *state.View) error {
 		if answer.Logout, err = p.logoutURL(v, tenant, issuer, s); err != nil {
 			return err
 		}
-		if client, ok := v.Client(tenant, oauth.PortalClient); ok && s.Refresh != "" {
-			if err := p.Revoker.RevokeToken(signOutContext(c, v, s), v, client, s.Refresh); err != nil {
+		if client, ok := v.Client(tenant, oauth.PortalClient); ok {
+			if err := p.Revoker.RevokeToken(signOutContext(c, v, s), v, client, cmp.Or(s.Refresh, s.Access)); err != nil {
 				return err
 			}
 		}

@@ -399,3 +399,18 @@ func TestPortalLoginKeepsWhatAnAdministratorSetForItsClient(t *testing.T) {
 	assert.EqualValues(t, 120, got["access_token_lifetime"])
 	assert.Equal(t, []any{s.node.URL + "/portal/callback"}, got["redirect_uris"])
 }
+
+func TestPortalSignOutEndsASessionWithoutARefreshToken(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.signInToPortal(s.Browser)
+	s.Await(200, "PATCH", "/admin/v1/clients/keyraft-portal", `{"grant_types":["authorization_code"]}`)
+	s.Open(t, "/portal/login")
+	thief := s.newBrowser()
+	maps.Copy(thief.Cookies, s.Cookies)
+	status, _ := sendAsPortal(t, thief, "GET", "/admin/v1/users", "")
+	assert.Equal(t, 403, status, "signed in, but no administrator")
+	sendAsPortal(t, s.Browser, "POST", "/portal/session/end", "")
+	status, _ = sendAsPortal(t, thief, "GET", "/admin/v1/users", "")
+	assert.Equal(t, 401, status)
+}
