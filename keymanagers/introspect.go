@@ -134,7 +134,7 @@ var notBase64 = regexp.MustCompile(`[^\w+/-]`)
 func keepRestrictions(response map[string]any, token string) {
 	var own map[string]json.RawMessage
 	if jwt, err := verify.Parse(token); err == nil && json.Unmarshal([]byte(jwt.Claims.Raw), &own) == nil {
-		for _, name := range [...]string{"aud", "cnf", "exp", "nbf", "iat"} {
+		for _, name := range [...]string{"iss", "aud", "cnf", "exp", "nbf", "iat"} {
 			if response[name] == nil && own[name] != nil {
 				response[name] = own[name]
 			}

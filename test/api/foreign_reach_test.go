@@ -174,6 +174,14 @@ func TestARuleBringsNoRevokedJWTOfAnIssuerBack(t *testing.T) {
 	f.Expect(204, "DELETE", "/admin/v1/key-managers/other", nil)
 	f.expect(gateway.Revoked, ann, "revoked")
 	f.expect("", bob, "never revoked")
+
+	f.patch("key-managers/world", 200, `{"self_validate_jwt":false}`)
+	f.close()
+	f.startGateway()
+	for token, want := range map[string]gateway.Reason{ann: gateway.Revoked, bob: ""} {
+		f.answers.Store(token, object{"active": true, "token_type": "Bearer"})
+		f.expect(want, token, "introspected, with no iss in the answer")
+	}
 }
 
 func TestAnIssuerThatIsTrustedLaterBringsNoJWTOfARuleBack(t *testing.T) {
