@@ -13,16 +13,12 @@ import (
 // revokeAnyIssuer ends all ID-JAGs, and the tokens of the servers that become the tenant's key managers later, up to issuedBefore (Unix
 // seconds), or up to now if that is 0.
 func (s step) revokeAnyIssuer(tenant string, issuedBefore int64) {
-	s.revokeAtLaterManagers(tenant, "keymanager", outside.AllTokens, cmp.Or(issuedBefore, max(s.now/1000, 1)))
-	s.stopAssertions(tenant, state.StopIDJAGLink(""), issuedBefore)
-}
-
-// revokeAtLaterManagers stores a revocation for the servers that become the tenant's key managers later.
-func (s step) revokeAtLaterManagers(tenant, kind, target string, issuedBefore int64) {
-	scope := outside.Local(tenant, outside.AnyIssuer)
+	scope, cutoff := outside.Local(tenant, outside.AnyIssuer), cmp.Or(issuedBefore, max(s.now/1000, 1))
 	s.mergeRevocation(&state.Event{
-		Tenant: scope.Tenant, Issuer: scope.Issuer, Kind: kind, Target: target, IssuedBefore: issuedBefore, ExpiresAt: state.KeptForGood,
+		Tenant: scope.Tenant, Issuer: scope.Issuer, Kind: "keymanager", Target: outside.AllTokens,
+		IssuedBefore: cutoff, ExpiresAt: state.KeptForGood,
 	})
+	s.stopAssertions(tenant, state.StopIDJAGLink(""), cutoff)
 }
 
 // stopAssertions refuses the assertions that link stands for, up to issuedBefore (Unix seconds), or up to now if that is 0.

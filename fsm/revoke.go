@@ -49,20 +49,18 @@ func (s step) revokeTarget(c *command.Revoke) (command.Result, error) {
 			s.keysChanged(c.GetTenant())
 		}
 	}
-	var elsewhere uint64
-	if c.GetByAdmin() && c.GetTargetKind() == "token" {
-		elsewhere = s.revokeOutsideID(c.GetTenant(), c.GetTarget(), before)
-	}
 	seq, err := s.revokeAll(&state.Event{
 		Tenant: c.GetTenant(), Kind: c.GetTargetKind(), Target: c.GetTarget(), IssuedBefore: before, ExpiresAt: c.GetExpiresAt(),
 	})
-	return command.Result{Seq: max(seq, elsewhere)}, err
+	if c.GetByAdmin() && c.GetTargetKind() == "token" {
+		seq = max(seq, s.revokeOutsideID(c.GetTenant(), c.GetTarget(), before))
+	}
+	return command.Result{Seq: seq}, err
 }
 
 // revokeOutsideID ends, in the tenant, the token with this jti of each key manager and trusted issuer, and what was exchanged
 // from it. It returns the last event's number, or 0.
 func (s step) revokeOutsideID(tenant, id string, issuedBefore int64) uint64 {
-	s.revokeAtLaterManagers(tenant, "token", id, issuedBefore)
 	seq, err := s.endElsewhere(&state.Principal{Tenant: tenant, Kind: "token", Target: id, ByAdmin: true}, issuedBefore, state.KeptForGood)
 	s.Fail(err)
 	for _, i := range s.trustedIssuersWithoutManager(tenant) {

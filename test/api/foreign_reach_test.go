@@ -380,13 +380,3 @@ func TestOpaqueTokensStayRevokedAtEveryRecordOfTheirServer(t *testing.T) {
 	f.expect(gateway.Revoked, "first_a", "its prefix has moved")
 	f.expect("", "first_b", "never revoked")
 }
-
-func TestRevokingATreeReachesAServerThatIsAddedLater(t *testing.T) {
-	t.Parallel()
-	f := newEndingFixture(t, nil)
-	f.Expect(204, "DELETE", "/admin/v1/key-managers/world", nil)
-	revokeAndWait(&f.Client, object{"root": "j1"})
-	f.addWorldAs("world", f.world.URL, false)
-	f.expect(gateway.Revoked, f.jwt(object{"jti": "j1"}), "revoked")
-	f.expect("", f.jwt(object{"jti": "j2"}), "never revoked")
-}

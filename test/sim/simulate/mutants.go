@@ -60,7 +60,7 @@ func listMutants() []mutant {
 		{"restore-enables", "a restore enables a client that was disabled since the backup", edit{"fsm/rewrite_records.go",
 			"if r.plan.Exact ||", "if DEFECT || r.plan.Exact ||"}},
 		{"same-number", "two revocations in a row report the same number", edit{"fsm/revoke.go",
-			"return command.Result{Seq: max(seq, elsewhere)}", "if DEFECT { seq -= seq % 2 }; return command.Result{Seq: max(seq, elsewhere)}"}},
+			"}\n\treturn command.Result{Seq: seq}, err", "}\n\tif DEFECT { seq -= seq % 2 }; return command.Result{Seq: seq}, err"}},
 		{"delta-gap", "a delta of several events lacks its first event", edit{"httpapi/gatewayapi/delta.go",
 			"d.Epoch, d.Head = l.Epoch, l.Head", "if DEFECT && len(d.Items) > 1 { d.Items = d.Items[1:] }; d.Epoch, d.Head = l.Epoch, l.Head"}},
 		{"cached-decision", "a gateway does not check a cached token against new revocations", edit{"sdk/gateway/validate.go",
