@@ -48,7 +48,7 @@ func (p *Pipeline) checkAuthorization(
 	if err != nil {
 		return err
 	}
-	if user.GetStore() != "" && !user.GetDisabled() {
+	if user.GetStore() != "" { // even if she is disabled, since her directory may accept her again
 		if user, err = p.cfg.RefreshUser(ctx, v, user); err != nil {
 			return err
 		}

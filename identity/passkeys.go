@@ -252,10 +252,16 @@ func (f *Factors) FinishLogin(ctx context.Context, v *state.View, tenant, browse
 	if NeedsExternalLogin(v, user) {
 		return nil, errPasskey.Because("the user must sign in at the identity provider")
 	}
+	if user, err = f.cfg.Users.RefreshUser(ctx, v, user); err != nil {
+		return nil, err
+	}
+	if user.GetDisabled() {
+		return nil, errPasskey.Because("the user is disabled")
+	}
 	return user, f.usePasskey(ctx, user, key, c)
 }
 
-// passkeyOwner returns the owner of a passkey, or nil if the passkey is unknown or the user is disabled.
+// passkeyOwner returns the owner of a passkey, or nil if the passkey is unknown.
 func (f *Factors) passkeyOwner(v *state.View, tenant string, rawID []byte) (*webAuthnUser, error) {
 	id, err := v.UserByPasskey(tenant, passkeyID(rawID))
 	if err != nil {
@@ -270,9 +276,6 @@ func (f *Factors) passkeyOwner(v *state.View, tenant string, rawID []byte) (*web
 			return nil, nil
 		}
 		return nil, err
-	}
-	if user.GetDisabled() {
-		return nil, nil
 	}
 	return f.loadWebAuthnUser(v, user)
 }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -30,6 +31,9 @@ const (
 	maxSkew = 5 * time.Minute
 )
 
+// lockoutAttribute matches the attributes that directories set after wrong passwords.
+var lockoutAttribute = regexp.MustCompile(`(?i)pwdAccountLockedTime|lockoutTime|accountUnlockTime`)
+
 // Check tests each server and the searches that a login needs, and returns a report. name is an optional user
 // to look up. It does not use pooled connections.
 func (d *Directory) Check(ctx context.Context, name string) []Step {
@@ -52,6 +56,12 @@ func (d *Directory) Check(ctx context.Context, name string) []Step {
 	probe.servers = []*server{{url: s.url, address: s.address, name: s.name, tls: s.tls, startTLS: s.startTLS}}
 	defer probe.Close()
 	out = append(out, probe.checkUsers(ctx))
+	if attribute := lockoutAttribute.FindString(d.cfg.UserFilter); attribute != "" {
+		out = append(out, Step{
+			"user_filter", true, "if it hides locked accounts, a stranger's wrong passwords can end a user's tokens, agents and API keys",
+			fmt.Sprintf("take %s out of user_filter; a locked account gets no password login anyway", attribute),
+		})
+	}
 	if d.cfg.GroupBase != "" {
 		out = append(out, probe.checkGroups(ctx))
 	}

@@ -41,10 +41,15 @@ func sourcesOf(v *state.View, p *state.IdentityProvider) ([]*state.ScimSource, e
 
 func (l *Broker) resolveAccount(ctx context.Context, v *state.View, a *ExternalLogin, provision bool) (*state.User, error) {
 	p := a.Provider
-	if user, err := l.linkedUser(v, p, a.externalID); err != nil {
+	linked, err := l.linkedUser(v, p, a.externalID)
+	if err != nil {
 		return nil, err
-	} else if user != nil && maySignInAt(v, user, p) {
-		return user, l.updateLink(ctx, v, user, a)
+	}
+	if linked != nil && maySignInAt(v, linked, p) {
+		if linked, err = l.cfg.Users.RefreshUser(ctx, v, linked); err != nil {
+			return nil, err
+		}
+		return linked, l.updateLink(ctx, v, linked, a)
 	}
 	person := l.mapUser(a)
 	if user, err := l.byEmail(v, a, person); err != nil || user != nil {

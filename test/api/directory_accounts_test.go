@@ -7,9 +7,11 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/keyraft/keyraft/test/testutil/testfactor"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testsaml"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
@@ -280,4 +282,37 @@ func TestTicketsAtEveryLoginPage(t *testing.T) {
 	} {
 		assert.Contains(t, visit(row.path), row.want, "%s lacks %q", row.name, row.want)
 	}
+}
+
+func TestALoginWithoutAPasswordAsksTheDirectoryToo(t *testing.T) {
+	testsuite.Join(t, "directories")
+	t.Parallel()
+	d := testpeer.StartLDAP(t, 0)
+	p, s, key := newFakeProvider(t, nil), newFixture(t, namedIssuer), &testfactor.Authenticator{Origin: namedIssuer}
+	for _, f := range []*fixture{p.fixture, s} {
+		f.addOpenLDAP(d)
+		expectAccountPage(t, f.SubmitForm(t, f.Open(t, "/account"), "username", "bob", "password", phrase))
+	}
+	p.respond(p.Open(t, findLink(t, p.Open(t, "/account/connect?provider=corp"), "token=")), object{"sub": "b", "auth_time": time.Now().Unix()})
+	page := s.Open(t, "/account/passkey")
+	s.SubmitTo(t, page, "/account/passkey", "answer", key.Create(t, page.FormTo(t, "/account/passkey").Data["options"]))
+	for _, year := range []string{"2200", "2020", "2200"} {
+		d.ApplyLDIF(t, "dn: uid=bob,ou=people,"+testpeer.BaseDN+"\nchangetype: modify\nreplace: pwdEndTime\npwdEndTime: "+year+"0101000000Z\n")
+		p.Browser, s.Browser = p.newBrowser(), s.newBrowser()
+		p.followButton(p.Open(t, "/account"), object{"sub": "b", "auth_time": time.Now().Unix()})
+		assert.Equal(t, year == "2020", asksPassword(p.Open(t, "/account")), "a linked account, %s", year)
+		page = s.Open(t, "/account")
+		s.SubmitTo(t, page, "/passkey", "answer", key.Get(t, page.FormTo(t, "/passkey").Data["options"]))
+		assert.Equal(t, year == "2020", asksPassword(s.Open(t, "/account")), "a passkey, %s", year)
+	}
+}
+
+func TestTheCheckWarnsOfAFilterThatHidesLockedUsers(t *testing.T) {
+	testsuite.Join(t, "directories")
+	t.Parallel()
+	s := newFixture(t)
+	s.addOpenLDAP(testpeer.StartLDAP(t, 0))
+	assert.NotContains(t, s.Send("POST", "/admin/v1/user-stores/CORP/check", `{}`).Body, "wrong passwords")
+	s.patch("user-stores/CORP", 200, `{"user_filter":"(&(objectClass=person)(!(pwdaccountlockedtime=*)))"}`)
+	assert.Contains(t, s.Send("POST", "/admin/v1/user-stores/CORP/check", `{}`).Body, "wrong passwords")
 }
