@@ -19,9 +19,12 @@ import (
 // ErrUnknown means that an externally authenticated user has no local account and provisioning is off.
 var ErrUnknown = errors.New("the provider authenticated a user who has no account here")
 
+var errDisabled = fmt.Errorf("%w: an account of this subject is disabled", ErrUnknown)
+
 // ResolveUser returns the local account for an external login: a linked account, or else a provisioned
 // account. It links by email only if both sides verified the address, to prevent account takeover. It returns
-// ErrUnknown if there is no account and provisioning is off, or if a SCIM source says that the person has left.
+// ErrUnknown if there is no account and provisioning is off, if any of her accounts is disabled, or if a SCIM source says
+// that she has left.
 func (l *Broker) ResolveUser(ctx context.Context, v *state.View, a *ExternalLogin) (*state.User, error) {
 	sources, err := sourcesOf(v, a.Provider)
 	if err != nil {
@@ -41,14 +44,18 @@ func sourcesOf(v *state.View, p *state.IdentityProvider) ([]*state.ScimSource, e
 
 func (l *Broker) resolveAccount(ctx context.Context, v *state.View, a *ExternalLogin, provision bool) (*state.User, error) {
 	p := a.Provider
-	linked, err := l.linkedUser(v, p, a.externalID)
-	if err != nil {
-		return nil, err
+	linked, errLinked := l.linkedUser(v, p, a.externalID)
+	created, errCreated := l.cfg.Users.FindProvisioned(v, p.GetTenant(), p.GetId(), a.externalID)
+	err, followsLink := cmp.Or(errLinked, errCreated), linked != nil && maySignInAt(v, linked, p)
+	if err == nil && followsLink {
+		linked, err = l.cfg.Users.RefreshUser(ctx, v, linked)
 	}
-	if linked != nil && maySignInAt(v, linked, p) {
-		if linked, err = l.cfg.Users.RefreshUser(ctx, v, linked); err != nil {
-			return nil, err
-		}
+	switch {
+	case err != nil:
+		return nil, err
+	case linked.GetDisabled() || created.GetDisabled():
+		return nil, errDisabled
+	case followsLink:
 		return linked, l.updateLink(ctx, v, linked, a)
 	}
 	person := l.mapUser(a)
@@ -198,7 +205,7 @@ func (l *Broker) updateLink(ctx context.Context, v *state.View, user *state.User
 		return errLoginState
 	}
 	var link linkedAccount
-	if err = cmp.Or(err, json.Unmarshal(c.GetPublic(), &link)); err != nil || user.GetDisabled() {
+	if err = cmp.Or(err, json.Unmarshal(c.GetPublic(), &link)); err != nil {
 		return err
 	}
 	current := l.mapUser(a).KnownAs()

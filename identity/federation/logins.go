@@ -85,13 +85,15 @@ func (l *Logins) Admit(ctx context.Context, v *state.View, a *ExternalLogin) (us
 // that shows the change.
 func (l *Logins) welcomeBack(ctx context.Context, v *state.View, a *ExternalLogin) (*state.View, error) {
 	accounts, err := l.findAccounts(v, a.Provider, Signal{Subject: a.Subject})
-	i := slices.IndexFunc(accounts, (*state.ProviderAccount).GetUntilLogin)
-	if err != nil || i < 0 {
+	accounts = slices.DeleteFunc(accounts, func(account *state.ProviderAccount) bool { return !account.GetUntilLogin() })
+	if err != nil || len(accounts) == 0 {
 		return v, err
 	}
-	back := &command.SwitchProviderAccount{At: a.issuedAt, UntilLogin: true}
-	if err := l.switchAccount(l.AsProvider(ctx, a.Provider), v, accounts[i], back); err != nil {
-		return nil, err
+	for _, account := range accounts {
+		back := &command.SwitchProviderAccount{At: a.issuedAt, UntilLogin: true}
+		if err := l.switchAccount(l.AsProvider(ctx, a.Provider), v, account, back); err != nil {
+			return nil, err
+		}
 	}
 	return l.cfg.View(ctx, state.Linearizable)
 }
