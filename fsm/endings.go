@@ -41,7 +41,7 @@ func (s step) endElsewhere(p *state.Principal, issuedBefore, until int64) (seq u
 // endingExpiry returns when the events of e may be deleted. Nothing bounds the life of a token without iat, so what
 // an administrator ends stays ended for good. Signals and developers could fill the memory that way.
 func (s step) endingExpiry(p *state.Principal, e *state.Ending, until int64) int64 {
-	end := state.RevocationExpiry(s.now/1000+signalSkew, e.Manager.TokenLifetime())
+	end := state.RevocationExpiry(s.now/1000+state.MaxSignalLead, e.Manager.TokenLifetime())
 	switch {
 	case e.IsDeleted:
 		return end + deletionTime

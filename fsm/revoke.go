@@ -30,7 +30,7 @@ func (s step) revokeTarget(c *command.Revoke) (command.Result, error) {
 	}
 	before := c.GetIssuedBefore()
 	if c.GetSignalled() {
-		before = min(before, s.now/1000+signalSkew)
+		before = min(before, s.now/1000+state.MaxSignalLead)
 	} else if before != 0 {
 		before = min(before, max(s.now/1000, 1)) // never in the future, and never 0, which means all
 	}

@@ -16,9 +16,7 @@ const (
 	// loginMargin is how long a provider login is kept beyond its sessions, in seconds.
 	loginMargin = 12 * 3600
 	// claimTime is how long a node has a provider's refresh token to itself, in milliseconds.
-	claimTime = 30_000
-	// signalSkew is how far the clock of an issuer that revokes its own tokens may be ahead, in seconds.
-	signalSkew       = 60
+	claimTime        = 30_000
 	maxLoginSessions = 16
 	maxSignalRecord  = 64 << 10 // bytes
 )

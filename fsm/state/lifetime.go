@@ -17,6 +17,8 @@ const (
 	// has expired. It allows for clocks that differ by up to a minute in either direction.
 	// Gateways rely on half of it (wire.RevocationRetention).
 	RevocationGrace = 120
+	// MaxSignalLead is how far the clock of an issuer that ends its own tokens or logins may be ahead.
+	MaxSignalLead = 300
 	// DefaultAssertionLifetime and MaxAssertionLifetime limit how long a trusted issuer's token may be valid. A
 	// token that is issued for it ends with it.
 	DefaultAssertionLifetime = 3600

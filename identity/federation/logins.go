@@ -110,6 +110,9 @@ func (l *Logins) Apply(ctx context.Context, v *state.View, p *state.IdentityProv
 	if err == nil && len(accounts) == 0 && s.Email != "" { // its other names may be ones that no ID token has
 		accounts, err = l.findAccounts(v, p, Signal{Email: s.Email})
 	}
+	if s.Effect == EnableAccount {
+		accounts = slices.DeleteFunc(accounts, func(a *state.ProviderAccount) bool { return !s.isSurelyAbout(v, a) })
+	}
 	if err == nil {
 		accounts, err = l.addOtherAccounts(v, p, accounts)
 	}
@@ -129,6 +132,15 @@ func (l *Logins) Apply(ctx context.Context, v *state.View, p *state.IdentityProv
 		}
 	}
 	return nil
+}
+
+// isSurelyAbout reports whether s names an account by more than an address that anybody could have claimed.
+func (s Signal) isSurelyAbout(v *state.View, a *state.ProviderAccount) bool {
+	if s.Email == "" || s.Subject == a.GetSubject() || strings.EqualFold(s.Email, a.GetExternalId()) {
+		return true
+	}
+	user, _ := v.User(a.GetTenant(), a.GetUser())
+	return user.GetEmailVerified() && strings.EqualFold(s.Email, user.GetEmail())
 }
 
 // addOtherAccounts adds the accounts that the same people have at p as other users here. Only the one that she has last signed in

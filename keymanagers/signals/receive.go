@@ -24,11 +24,11 @@ import (
 const (
 	// maxAge is how late a signal may arrive, in seconds.
 	maxAge = 30 * 86_400
-	// clockSkew is how far a sender's clock may be ahead, in seconds, for its times to count as they are.
+	// clockSkew is the lead that verify.Token.Check allows by itself, in seconds.
 	clockSkew = 60
 	// maxLead is how far a token that is sent to us may be dated ahead, in seconds. A polled one has maxAge instead, since it
 	// comes straight from its issuer.
-	maxLead = 300
+	maxLead = state.MaxSignalLead
 	// anyAudience in logout_audiences stands for all clients of a key manager.
 	anyAudience = "*"
 )
@@ -259,8 +259,8 @@ func (r *Receiver) apply(ctx context.Context, s *Source, m *message) error {
 	if isReplay, err := v.IsConsumed(s.tenant, state.SignalKind, id); isReplay || err != nil {
 		return err
 	}
-	// A time in the future would outrank all events until then. So an ending counts as of now, and nobody is enabled.
-	latest := max(r.Now().Unix(), v.Clock()/1000) + clockSkew
+	// A time beyond maxLead would outrank all events until then. So an ending counts as of that limit, and nobody is enabled.
+	latest := max(r.Now().Unix(), v.Clock()/1000) + maxLead
 	var refusal error
 	for _, signal := range m.signals {
 		if signal.At > latest && signal.Effect == federation.EnableAccount {
@@ -277,12 +277,13 @@ func (r *Receiver) apply(ctx context.Context, s *Source, m *message) error {
 			return err
 		}
 	}
-	if err := cmp.Or(refusal, checkEffect(s, m)); err != nil { // only now, since some tokens may name a user after all
+	if err := checkEffect(s, m); err != nil { // only now, since some tokens may name a user after all
 		return err
 	}
-	return r.Propose.Commit(ctx, &command.RecordSignal{
+	err = r.Propose.Commit(ctx, &command.RecordSignal{
 		Tenant: s.tenant, Id: id, ExpiresAt: m.keepUntil + state.RevocationGrace, Source: m.stream, Verifies: m.verifies,
 	})
+	return cmp.Or(err, refusal) // recorded all the same, or a replay could outrank a later ending
 }
 
 // revokeTokens revokes a key manager's tokens from up to the time of its signal, and those exchanged from them.

@@ -361,7 +361,7 @@ func TestDisabledAccountLosesAgentsAndAPIKeys(t *testing.T) {
 	for name, subject := range map[string]object{
 		"ada": {"format": "iss_sub", "iss": f.corp.URL, "sub": "ada"}, "bob": {"format": "email", "email": "Bob@corp.example"},
 	} {
-		_, offline := f.loginAtCorp(object{"sub": name, "oid": "id of " + name, "email": name + "@corp.example"})
+		_, offline := f.loginAtCorp(object{"sub": name, "oid": "id of " + name, "email": name + "@corp.example", "email_verified": true})
 		expectBelongings, user := f.equip(offline), "users/"+subjectOf(t, offline)
 		send := func(event string) (isEnabled bool) {
 			f.pushEvent(202, f.event("k1", event, object{"sub_id": subject}))
@@ -485,6 +485,10 @@ func TestKeyManagersLogoutEndsItsTokensAndThoseExchanged(t *testing.T) {
 	logout(200, object{"sub": "bob", "aud": "shop", "iat": now + 30}) // its clock is ahead
 	assert.False(t, f.accepts(token("s2", now+30)))
 	assert.True(t, f.accepts(token("s3", now+31)))
+	logout(200, object{"sub": "bob", "aud": "shop", "iat": now + 290, "exp": now + 600})
+	// A gateway refuses such a token for its date at first, so only the record shows what it will do later.
+	ended, _ := f.node.LocalView().Revocation("default", f.corp.URL, "subject", "bob", now+290)
+	assert.Equal(t, now+290, ended.IssuedBefore)
 }
 
 func TestRefusedRecheckEndsThePersonOnlyIfSheIsGone(t *testing.T) {
@@ -586,4 +590,27 @@ func TestKeyManagersSignalFindsTokensByTheNamesThatTheyHave(t *testing.T) {
 	assert.True(t, f.accepts(unverified))
 	f.patch("key-managers/corp", 200, `{"subject_claim":"none"}`)
 	disable(400)
+}
+
+func TestSignalsOfAFastClockKeepTheirOrder(t *testing.T) {
+	t.Parallel()
+	f, now := newSignalFixture(t, nil), time.Now().Unix()
+	grant, _ := f.loginAtCorp(nil)
+	f.pushEvent(202, f.event("k1", accountDisabled, object{"iat": now + 290}))
+	for _, lead := range []int64{289, 291} {
+		f.pushEvent(202, f.event("k1", accountEnabled, object{"iat": now + lead}))
+		assert.Equal(t, lead > 290, f.Await(200, "GET", "/admin/v1/users/"+subjectOf(t, grant), nil).JSON["enabled"])
+	}
+}
+
+func TestAnAddressEnablesOnlyThoseWhoHaveVerifiedIt(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, nil)
+	bob, _ := f.loginAtCorp(object{"email": "bob@corp.example", "email_verified": true})
+	eve, _ := f.loginAtCorp(object{"sub": "eve", "email": "bob@corp.example", "email_verified": false})
+	for _, name := range []string{accountDisabled, accountEnabled} {
+		f.pushEvent(202, f.event("k1", name, object{"sub_id": object{"format": "email", "email": "bob@corp.example"}}))
+		assert.Equal(t, name == accountEnabled, f.Await(200, "GET", "/admin/v1/users/"+subjectOf(t, bob), nil).JSON["enabled"])
+		assert.Equal(t, false, f.Await(200, "GET", "/admin/v1/users/"+subjectOf(t, eve), nil).JSON["enabled"])
+	}
 }
