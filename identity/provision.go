@@ -24,6 +24,7 @@ type ExternalUser struct {
 	Tenant, Store string // the store's id
 	ID            string // the user's permanent ID in that store
 	Username      string // with the store's domain
+	OwnName       string // her user name at an identity provider, which need not be valid here
 	Email         string
 	EmailVerified bool
 	Name          string

@@ -40,10 +40,21 @@ func hashAlias(text string) string {
 func (p *ExternalUser) KnownAs() []string {
 	_, name, _ := strings.Cut(p.Username, "/")
 	all := []string{KnownBySubject(p.ID), KnownByName(name)}
+	if p.OwnName != "" && p.OwnName != name {
+		all = slices.Insert(all, 1, KnownByName(p.OwnName))
+	}
 	if p.Email != "" {
 		all = append(all, KnownByName(p.Email), KnownByAddress(p.Email))
 	}
 	return all
+}
+
+// VerifiedAs is KnownAs without what she may have chosen freely, so that a colleague's name does not hide her own address.
+func (p *ExternalUser) VerifiedAs() []string {
+	if !p.EmailVerified {
+		return []string{KnownBySubject(p.ID)}
+	}
+	return []string{KnownBySubject(p.ID), KnownByName(p.Email), KnownByAddress(p.Email)}
 }
 
 // AccountKnownAs is ExternalUser.KnownAs for the account that a login has created.
@@ -75,15 +86,19 @@ func FindSCIMUsers(v *state.View, source *state.ScimSource, term string) (users 
 
 // HasLeft reports whether a person is a disabled or deleted user of the source. The first entry of knownAs that the
 // source knows decides, so that a leaver takes no colleague along who has the same address.
-// Unless that is her subject, she has also left with the user to whom she is tied.
+// Unless that is her subject, she has also left with any user to whom she is tied.
 func HasLeft(v *state.View, source *state.ScimSource, knownAs []string) (bool, error) {
 	mark, err := v.ScimLeaver(source.GetTenant(), source.GetName(), knownAs[0])
 	if err != nil || mark.GetHeld() { // whatever other records the source has with her subject
 		return true, err
 	}
-	for _, hash := range slices.Insert(slices.Clone(knownAs), 1, TieOf(knownAs)) {
+	for i, hash := range knownAs {
 		users, hasLeft, err := lookUpSCIMUsers(v, source, hash)
-		if isKnown := len(users) > 0 && !IsTie(hash); err != nil || hasLeft || isKnown {
+		isKnown := hasLeft || len(users) > 0
+		if err == nil && i == 0 && !isKnown {
+			hasLeft, err = isTiedToLeaver(v, source, TieOf(knownAs))
+		}
+		if err != nil || hasLeft || isKnown {
 			return hasLeft, err
 		}
 	}

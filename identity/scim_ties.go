@@ -2,6 +2,7 @@ package identity
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -10,27 +11,56 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// A rename must not hide a person from her SCIM source. So before either side drops the name by which an account matches a user
-// of the source, its subject is tied to that user, once and for good. A tie only ever ends access, since the match may be wrong.
+// A rename must not hide a person from her SCIM source. So her subject is tied for good to each user of the source whom one of her
+// logins matches. A tie only ever ends access, since the match may be wrong.
 
 // MaxKnownAs is the state machine's limit for ScimUser.KnownAs.
 const MaxKnownAs = 100
 
-const tiePrefix = "tie "
+// ErrTooManyTies means that a login matches a user who has no room for its tie.
+var ErrTooManyTies = errors.New("too many subjects have matched the same user of a SCIM source; give her the subject as her externalId")
 
 // TieOf returns the entry of ScimUser.KnownAs that ties a person to that user. knownAs is her ExternalUser.KnownAs.
-func TieOf(knownAs []string) string { return tiePrefix + knownAs[0] }
+func TieOf(knownAs []string) string { return state.ScimTie + knownAs[0] }
 
 // IsTie reports whether an entry of ScimUser.KnownAs is a tie.
-func IsTie(entry string) bool { return strings.HasPrefix(entry, tiePrefix) }
+func IsTie(entry string) bool { return strings.HasPrefix(entry, state.ScimTie) }
 
-// MatchUntied returns the one user of the source whom a person matches, and the entry of knownAs that decides it. The user is nil
-// if there is none, or the person is tied already.
-func MatchUntied(v *state.View, source *state.ScimSource, knownAs []string) (user *state.User, by string, err error) {
-	hasTie := func(u *state.User) bool { return slices.Contains(u.GetScim().GetKnownAs(), TieOf(knownAs)) }
-	if users, hasLeft, err := lookUpSCIMUsers(v, source, TieOf(knownAs)); err != nil || hasLeft || slices.ContainsFunc(users, hasTie) {
-		return nil, "", err
+// isTiedToLeaver reports whether any user with the tie has left, and has not been provisioned again.
+func isTiedToLeaver(v *state.View, source *state.ScimSource, tie string) (bool, error) {
+	mark, errMark := v.ScimLeaver(source.GetTenant(), source.GetName(), tie)
+	tied, errTied := FindSCIMUsers(v, source, tie)
+	var people []string
+	if mark != nil {
+		people = append(people, mark.GetPerson())
 	}
+	for _, user := range tied {
+		people = append(people, user.GetScim().GetKnownAs()[0])
+	}
+	for _, person := range people {
+		if users, err := FindSCIMUsers(v, source, person); err != nil || !slices.ContainsFunc(users, isEnabled) {
+			return true, err
+		}
+	}
+	return false, errors.Join(errMark, errTied)
+}
+
+// MatchUntied is matchUser for the stored names of a person who may have signed in before the source had her present record.
+// It finds nobody if she is tied to an enabled user, because those names may have gone to somebody else since.
+func MatchUntied(v *state.View, source *state.ScimSource, knownAs []string) (user *state.User, by string, err error) {
+	mark, errMark := v.ScimLeaver(source.GetTenant(), source.GetName(), TieOf(knownAs))
+	tied, errTied := FindSCIMUsers(v, source, TieOf(knownAs))
+	switch err := errors.Join(errMark, errTied); {
+	case err != nil, mark == nil && len(tied) > 0:
+		return nil, "", err
+	case mark != nil: // the tie of a leaver passes to her next record
+		knownAs = []string{mark.GetPerson()}
+	}
+	return matchUser(v, source, knownAs)
+}
+
+// matchUser returns the one user of the source whom a person matches, or nil, and the entry of knownAs that decides it.
+func matchUser(v *state.View, source *state.ScimSource, knownAs []string) (user *state.User, by string, err error) {
 	for _, hash := range knownAs {
 		users, err := FindSCIMUsers(v, source, hash)
 		if slices.ContainsFunc(users, isEnabled) { // a leaver keeps her names when others take them
@@ -46,19 +76,30 @@ func MatchUntied(v *state.View, source *state.ScimSource, knownAs []string) (use
 	return nil, "", nil
 }
 
-// TieIfRenamed ties a person to the user of the source whom she has matched before, unless she still does. It returns
-// command.Stale after a concurrent change.
-func (u *Users) TieIfRenamed(ctx context.Context, v *state.View, source *state.ScimSource, before, now []string) error {
-	user, _, err := MatchUntied(v, source, before)
-	if user == nil || len(user.GetScim().GetKnownAs()) == MaxKnownAs {
+// TieLogin ties a person to the users of the source whom she matches. before is what her account was known as until this
+// login. It returns ErrTooManyTies, or command.Stale after a concurrent change.
+func (u *Users) TieLogin(ctx context.Context, v *state.View, source *state.ScimSource, person *ExternalUser, before []string) error {
+	earlier, _, errEarlier := MatchUntied(v, source, before)
+	named, _, errNamed := matchUser(v, source, person.KnownAs())
+	verified, _, errVerified := matchUser(v, source, person.VerifiedAs())
+	if err := errors.Join(errEarlier, errNamed, errVerified); err != nil {
 		return err
 	}
-	if still, _, err := MatchUntied(v, source, now); err != nil || still.GetId() == user.GetId() {
-		return err
+	tie, isDone := TieOf(before), map[string]bool{}
+	for _, user := range []*state.User{earlier, named, verified} {
+		if user == nil || isDone[user.GetId()] || slices.Contains(user.GetScim().GetKnownAs(), tie) {
+			continue
+		}
+		if len(user.GetScim().GetKnownAs()) == MaxKnownAs {
+			return ErrTooManyTies
+		}
+		isDone[user.GetId()] = true
+		next := proto.CloneOf(user)
+		scim := next.GetScim()
+		scim.KnownAs = slices.Insert(scim.GetKnownAs(), len(scim.GetKnownAs())-int(scim.GetFormerNames()), tie)
+		if _, err := u.put(ctx, next, user.GetGeneration(), false); err != nil {
+			return err
+		}
 	}
-	next := proto.CloneOf(user)
-	scim := next.GetScim()
-	scim.KnownAs = slices.Insert(scim.GetKnownAs(), len(scim.GetKnownAs())-int(scim.GetFormerNames()), TieOf(before))
-	_, err = u.put(ctx, next, user.GetGeneration(), false)
-	return err
+	return nil
 }

@@ -23,6 +23,9 @@ const (
 // ScimMemberOf and the hashes in ScimUser.KnownAs.
 const ScimEverybody = "*"
 
+// ScimTie begins an entry of ScimUser.KnownAs that ties a provider's subject to the user. Several users may have the same.
+const ScimTie = "tie "
+
 // ScimNamed returns the index term of the user with this ScimUser.Key.
 func ScimNamed(key string) string { return "name " + key }
 
@@ -129,17 +132,17 @@ func (u *User) IsHeld() bool {
 
 // UpdateScimLeaver marks all that a source's user is known as if she has left, and otherwise removes the marks. It does nothing
 // for other users. old is her former record, or nil. A hold that is another record's stays, and so does another's
-// mark on a name that was once hers.
+// mark on a name that was once hers, or on a tie.
 func (b *Batch) UpdateScimLeaver(old, u *User, hasLeft bool) {
 	all := u.GetScim().GetKnownAs()
 	for i, hash := range all {
-		isFormer := i >= len(all)-int(u.GetScim().GetFormerNames())
+		isShared := i >= len(all)-int(u.GetScim().GetFormerNames()) || strings.HasPrefix(hash, ScimTie)
 		key, mark := storage.Key(tableScimLeavers, u.GetTenant(), u.GetScim().GetSource(), hash), &ScimLeaver{}
 		_, err := nilIfNotFound(mark, b.read(key, mark))
 		b.Fail(err)
 		switch {
 		case mark.GetHeld() && !old.IsHeld() && !u.IsHeld():
-		case isFormer && mark.GetPerson() != "" && !slices.Contains(all, mark.GetPerson()):
+		case isShared && mark.GetPerson() != "" && !slices.Contains(all, mark.GetPerson()):
 		case hasLeft:
 			b.set(key, encode(&ScimLeaver{Held: u.IsHeld(), Person: all[0]}), nil)
 		default:

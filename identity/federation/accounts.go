@@ -325,6 +325,7 @@ func (l *Broker) mapUser(a *ExternalLogin) *identity.ExternalUser {
 	if !a.mayIdentify(source) {
 		username = ""
 	}
+	out.OwnName = username
 	address := ""
 	if out.EmailVerified {
 		address = out.Email

@@ -26,11 +26,11 @@ func (l *Broker) resolveWithSCIM(ctx context.Context, a *ExternalLogin, sources 
 	accounts, err := l.AccountsOf(v, a.Provider, a.externalID)
 	var user *state.User
 	for _, source := range sources {
-		if err == nil && len(accounts) > 0 {
-			err = l.tieIfRenamed(ctx, v, source, accounts[0], person)
-		}
 		if err == nil && len(accounts) == 0 && user == nil {
 			user, err = l.findSCIMUser(v, source, person)
+		}
+		if err == nil {
+			err = l.tieLogin(ctx, v, source, cmp.Or(user, cmp.Or(accounts...)), person)
 		}
 	}
 	switch {
@@ -47,20 +47,26 @@ func (l *Broker) resolveWithSCIM(ctx context.Context, a *ExternalLogin, sources 
 	return user, err
 }
 
-// tieIfRenamed keeps an account within the reach of a source, before a login gives it the names of person.
-func (l *Broker) tieIfRenamed(
+// tieLogin keeps a person within the reach of a source, before a login renames her account, which may be nil.
+func (l *Broker) tieLogin(
 	ctx context.Context, v *state.View, source *state.ScimSource, account *state.User, person *identity.ExternalUser,
 ) error {
 	if account.GetScim().GetSource() == source.GetName() {
 		return nil
 	}
-	before := linkedAccount{KnownAs: identity.AccountKnownAs(account)}
-	c, err := v.Credential(account.GetTenant(), account.GetId(), state.LinkedAccountID(person.Store, person.ID))
+	before := linkedAccount{KnownAs: person.KnownAs()}
+	if account.GetStore() == person.Store {
+		before.KnownAs = identity.AccountKnownAs(account)
+	}
+	c, err := v.Credential(person.Tenant, account.GetId(), state.LinkedAccountID(person.Store, person.ID))
 	if err == nil {
 		err = json.Unmarshal(c.GetPublic(), &before)
 	}
 	if ignoreMissing(err) == nil {
-		err = l.cfg.Users.TieIfRenamed(ctx, v, source, before.KnownAs, person.KnownAs())
+		err = l.cfg.Users.TieLogin(ctx, v, source, person, before.KnownAs)
+	}
+	if errors.Is(err, identity.ErrTooManyTies) {
+		return fmt.Errorf("%w: %w", ErrUnknown, err)
 	}
 	if errors.Is(err, command.Stale) || errors.Is(err, command.NotFound) {
 		return errLoginState
@@ -75,8 +81,10 @@ func (l *Broker) refuseLeaver(ctx context.Context, person *identity.ExternalUser
 		return nil, err
 	}
 	for _, source := range sources {
-		if left, err := identity.HasLeft(v, source, person.KnownAs()); err != nil || left {
-			return nil, cmp.Or(err, errLeft)
+		for _, knownAs := range [][]string{person.KnownAs(), person.VerifiedAs()} {
+			if left, err := identity.HasLeft(v, source, knownAs); err != nil || left {
+				return nil, cmp.Or(err, errLeft)
+			}
 		}
 	}
 	return v, nil

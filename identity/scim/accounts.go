@@ -129,8 +129,12 @@ func (s userStore) tiesOf(old *state.User, names []string) (ties []string, err e
 func (s userStore) findPeople(u *state.User, hashes []string) (map[string][]string, error) {
 	people := map[string][]string{}
 	isListed := func(hash string) bool { return slices.Contains(hashes, hash) }
+	var errMarks error
 	matches := func(knownAs []string) bool {
-		return slices.ContainsFunc(knownAs, isListed) || isListed(identity.TieOf(knownAs))
+		tie := identity.TieOf(knownAs)
+		mark, err := s.View.ScimLeaver(u.GetTenant(), s.Source.GetName(), tie) // it may be tied to an earlier record of hers
+		errMarks = cmp.Or(errMarks, err)
+		return slices.ContainsFunc(knownAs, isListed) || isListed(tie) || isListed(mark.GetPerson())
 	}
 	errCreated := s.View.EachUserOfStore(u.GetTenant(), s.provider().GetId(), func(account *state.User) error {
 		if knownAs := identity.AccountKnownAs(account); account.IsDisabledBy(state.ByScim+u.GetId()) || matches(knownAs) {
@@ -143,7 +147,7 @@ func (s userStore) findPeople(u *state.User, hashes []string) (map[string][]stri
 			people[subject] = knownAs
 		}
 	})
-	return people, errors.Join(errCreated, errLinked)
+	return people, errors.Join(errCreated, errLinked, errMarks)
 }
 
 // takesHeldIdentity reports whether a user gets the userName or externalId of one whom an administrator has disabled.
@@ -180,6 +184,15 @@ func (s userStore) updateOtherAccounts(ctx context.Context, u *state.User) error
 	return err
 }
 
+// hasLeft is identity.HasLeft for what a subject is known as, and for the verified address of the account that it has created.
+func (s userStore) hasLeft(subject string, knownAs []string) (bool, error) {
+	account, err := s.cfg.Users.FindProvisioned(s.View, s.Source.GetTenant(), s.provider().GetId(), subject)
+	person := &identity.ExternalUser{ID: subject, Email: account.GetEmail(), EmailVerified: account.GetEmailVerified()}
+	byName, errName := identity.HasLeft(s.View, s.Source, knownAs)
+	byAddress, errAddress := identity.HasLeft(s.View, s.Source, person.VerifiedAs())
+	return byName || byAddress, errors.Join(err, errName, errAddress)
+}
+
 // findOtherAccounts returns the accounts to which the person's logins at the provider lead, or have led.
 func (s userStore) findOtherAccounts(u *state.User) (accounts []*state.User, err error) {
 	p := s.provider()
@@ -192,7 +205,7 @@ func (s userStore) findOtherAccounts(u *state.User) (accounts []*state.User, err
 	}
 	subjects := []string{u.GetScim().GetExternalId(), u.GetScim().GetUserName()}
 	for subject, knownAs := range candidates {
-		left, err := identity.HasLeft(s.View, s.Source, knownAs)
+		left, err := s.hasLeft(subject, knownAs)
 		if err != nil {
 			return nil, err
 		}

@@ -9,8 +9,13 @@ import (
 // tokenAs signs in at the provider with a new browser, and returns an access token.
 func (p *fakeProvider) tokenAs(subject, name string) string {
 	p.t.Helper()
+	return p.tokenWith(object{"sub": subject, "preferred_username": name})
+}
+
+func (p *fakeProvider) tokenWith(claims object) string {
+	p.t.Helper()
 	p.Browser = p.newBrowser()
-	page, _ := p.followButton(p.Open(p.t, authorizePath("prompt", "consent")), object{"sub": subject, "preferred_username": name})
+	page, _ := p.followButton(p.Open(p.t, authorizePath("prompt", "consent")), claims)
 	return text(p.redeem(200, p.obtainCode(page)), "access_token")
 }
 
@@ -59,4 +64,65 @@ func TestATieToAColleagueKeepsNoLeaver(t *testing.T) {
 	token := p.tokenAs("s2", "eve")
 	s.change(200, "/Users/"+eve, scimDeactivate)
 	assert.True(t, s.admin.isRevoked(token))
+}
+
+func TestSCIMFindsALeaverWhoHasMatchedHerUser(t *testing.T) {
+	t.Parallel()
+	s, p := startSCIMWithProvider(t)
+	boss := "/Users/" + s.addUser("boss", `"emails":[{"value":"boss@x.org"}]`)
+	bossToken := p.tokenAs("sboss", "boss")
+	add := func(name string) string {
+		return "/Users/" + s.addUser(name, `"externalId":"x`+name+`"`, `"emails":[{"value":"`+name[:2]+`@x.org"}]`)
+	}
+	expectEnds := func(path, token, why string) {
+		assert.False(t, s.admin.isRevoked(token), why)
+		s.change(200, path, scimDeactivate)
+		assert.True(t, s.admin.isRevoked(token), why)
+	}
+	asBoss := func(name string) object {
+		return object{"sub": "s" + name, "preferred_username": "boss", "email": name + "@x.org", "email_verified": true}
+	}
+
+	path := add("al")
+	p.tokenAs("sal", "boss")
+	p.tokenAs("sal", "al")
+	token := p.tokenAs("sal", "other")
+	expectEnds(path, token, "a colleague's name came first")
+	s.Expect(204, "DELETE", path, nil)
+	s.change(200, boss, `{"op":"add","path":"title","value":"x"}`)
+	s.admin.Expect(204, "DELETE", "/admin/v1/users/"+p.userID("corp/other"), nil)
+	assert.True(t, p.refuses(object{"sub": "sal"}), "the colleague's tie does not lift hers")
+
+	path = add("bo2")
+	p.tokenWith(object{"sub": "sbo", "email": "boss@x.org"})
+	token = p.tokenAs("sbo", "bo2")
+	s.change(200, path, `{"op":"replace","path":"userName","value":"bo.lee"}`)
+	expectEnds(path, token, "a colleague's address came first")
+
+	path = add("cy")
+	p.tokenWith(asBoss("cy"))
+	expectEnds(path, p.tokenAs("scy", "boss"), "her address with a colleague's name")
+	token = p.tokenWith(asBoss("di"))
+	expectEnds(add("di"), token, "the same, before the source had her")
+	s.Expect(204, "DELETE", add("ed"), nil)
+	assert.True(t, p.refuses(asBoss("ed")), "the same, after she has left")
+
+	path = add("fay")
+	p.tokenAs("sfay", "fay")
+	p.tokenAs("sfay", "fay.lee")
+	s.Expect(204, "DELETE", path, nil)
+	path = add("fay")
+	p.patch("users/"+p.userID("corp/fay.lee"), 200, `{"enabled":true}`)
+	expectEnds(path, p.tokenAs("sfay", "fay.lee"), "she was hired again")
+
+	expectEnds(add("Ann Lee"), p.tokenAs("sann", "Ann Lee"), "no account can have her name")
+
+	path, token = add("gil"), p.tokenWith(object{"sub": "sgil", "preferred_username": "g", "email": "gi@x.org"})
+	p.patch("users/"+p.userID("corp/g"), 200, `{"email":"other@x.org"}`)
+	expectEnds(path, token, "an administrator has changed her address")
+
+	add("hal")
+	token = p.tokenWith(object{"sub": "shal", "preferred_username": "hal", "email": "boss@x.org"})
+	expectEnds(boss, bossToken, "the colleague")
+	assert.False(t, s.admin.isRevoked(token), "an unverified address beside her own name")
 }
