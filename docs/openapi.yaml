@@ -27,7 +27,8 @@ info:
     `created_at` are ignored if they are unchanged. A changed read-only member gets 400.
 
     **Imports.** An administrator may add `?once=NAME` to the creation of a user, client, role, group, scope or identity
-    provider. After one success, that name gets 409 `exists` in that collection, even if the record has been deleted.
+    provider. Once the record has been created or found to exist, that name gets 409 `exists` in that collection, even
+    after a deletion.
 
     **Units.** Timestamps are seconds since 1970 UTC and durations are seconds, unless the field name ends in `_ms`.
 servers:

@@ -6,6 +6,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/httpapi"
 )
 
 const (
@@ -43,14 +44,16 @@ func (a *api) withOnce(e endpoint) endpoint {
 		case wasCreated:
 			return conflictError("exists", onceParam, "this record has been created before")
 		}
-		if err := create(r); err != nil {
-			return err
+		// A record that exists gets its mark too: it may have been made by hand, or just before a crash.
+		refusal := create(r)
+		if problem, _ := httpapi.AsProblem(refusal); refusal != nil && problem.Code != "exists" {
+			return refusal
 		}
 		note := &command.Consume{Tenant: r.tenant, ValueKind: createdKind, Id: id, ExpiresAt: toSeconds(r.view.Clock()) + state.Never}
-		if err := a.Propose.Commit(command.WithoutKey(r.ctx), note); !errors.Is(err, command.AlreadyUsed) {
+		if err := a.Propose.Commit(command.WithoutKey(r.ctx), note); err != nil && !errors.Is(err, command.AlreadyUsed) {
 			return err
 		}
-		return nil
+		return refusal
 	}
 	return e
 }

@@ -51,3 +51,25 @@ func TestASecondImportBringsNoDeletedRecordBack(t *testing.T) {
 		})
 	}
 }
+
+func TestAnImportRemembersTheRecordsThatItFinds(t *testing.T) {
+	t.Parallel()
+	o := apitest.StartDev(t).Admin(t)
+	client := `{"client_id":"job","client_secret":"` + wso2Secret + `","grant_types":["client_credentials"]}`
+	o.Expect(201, "POST", "/admin/v1/clients", client)
+	file := writeTempCSV(t, "["+client+"]")
+	assert.Contains(t, apitest.ToJSON(runMigration(t, o, 1, "hydra", file).Count), `"differs":1`)
+	o.Expect(204, "DELETE", "/admin/v1/clients/job", nil)
+	runMigration(t, o, 1, "hydra", file)
+	o.As(apitest.BasicAuth("job", wso2Secret)).Expect(401, "POST", "/oauth2/token", "grant_type=client_credentials")
+}
+
+func TestAnotherSpellingBringsNoDeletedUserBack(t *testing.T) {
+	t.Parallel()
+	o, rest := apitest.StartDev(t).Admin(t), ","+wso2Digest+","+wso2Salt+",false,-1234,,,\n"
+	runMigration(t, o, 0, "wso2", "--users", writeTempCSV(t, wso2Users+"Ann"+rest))
+	ann := o.Expect(200, "GET", "/admin/v1/users?username=ann", nil).JSON["items"].([]any)[0].(map[string]any)
+	o.Expect(204, "DELETE", "/admin/v1/users/"+ann["id"].(string), nil)
+	runMigration(t, o, 1, "wso2", "--users", writeTempCSV(t, wso2Users+"ann"+rest))
+	expectFields(t, o, "users", `!"ann"`)
+}

@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"slices"
 
+	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
@@ -22,6 +23,9 @@ const fixDeleted = "take it out of the export, or import with --recreate NAME to
 func (m *Importer) createOnce(ctx context.Context, r *Row) (json.RawMessage, error) {
 	imported, _ := r.Body["imported"].(map[string]any)
 	id, _ := imported["id"].(string) // it outlasts a new name at the other server
+	if id == "" && r.Kind == KindUser {
+		id, _ = identity.FoldName(r.Name) // the server refuses an invalid name
+	}
 	creation := NewCreation(r.Kind, r.Body)
 	// A hash fits into a URL, and keeps people's names out of logs.
 	creation.Query = url.Values{"once": {fmt.Sprintf("%x", sha256.Sum256([]byte(cmp.Or(id, r.Name))))}}

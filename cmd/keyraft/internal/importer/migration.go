@@ -133,10 +133,10 @@ func (m *Migration) storeRow(ctx context.Context, r *Row) error {
 	if r.Kind == KindClient && (err == nil || isRowError(err)) { // the preview explains an ID that no path can hold
 		err = m.fitClient(ctx, r, existing != nil)
 	}
-	if err == nil && r.Result == "" && existing == nil {
+	if err == nil && r.Result == "" { // even if it exists, so that the server remembers it
 		_, err = m.createOnce(ctx, r)
 	}
-	if admin.StatusOf(err) == http.StatusConflict { // the answer to a first attempt may have been lost
+	if isRowError(err) { // it may exist by now, since the answer to a first attempt may have been lost
 		if existing, _ = m.findRecord(ctx, r); existing != nil {
 			err = nil
 		}
