@@ -45,13 +45,14 @@ type LogoutRequest struct {
 
 	providers []*state.IdentityProvider // the sender's records, if it is one
 	request   *saml.Request
+	subjects  []string // see findSubjects
 }
 
 // FindSessions ends the logins that a provider's logout request is about, but that have no session yet. It then returns the sessions
 // that must end, in any browser, because the request may arrive in a frame without cookies.
 func (l *Broker) FindSessions(ctx context.Context, e *LogoutRequest) (found []*state.Session, err error) {
 	for _, p := range e.providers {
-		for _, subject := range e.subjects() {
+		for _, subject := range e.subjects {
 			if found, err = l.appendSessions(ctx, found, e, p, subject); err != nil {
 				return nil, err
 			}
@@ -82,15 +83,21 @@ func (l *Broker) appendSessions(
 	return found, err
 }
 
-// subjects returns the names under which the logins that a provider's request is about may be recorded.
-func (e *LogoutRequest) subjects() []string {
+// findSubjects returns the names under which the logins that a provider's request is about may be recorded. Several people may
+// have the same SessionIndex, so it counts alone only if the NameID names nobody here.
+func (l *Broker) findSubjects(v *state.View, e *LogoutRequest) ([]string, error) {
 	all := []string{e.request.Subject.Value}
+	for _, p := range e.providers {
+		if accounts, err := l.AccountsOf(v, p, all[0]); err != nil || len(accounts) > 0 {
+			return all, err
+		}
+	}
 	for _, index := range e.request.Sessions {
 		if index != "" {
 			all = append(all, identity.NameOfIndex(index))
 		}
 	}
-	return all
+	return all, nil
 }
 
 // names reports whether a provider's request is about a login of the session s, which may be nil.
@@ -98,7 +105,7 @@ func (e *LogoutRequest) names(s *state.Session) bool {
 	r := e.request
 	return slices.ContainsFunc(s.GetSamlLogins(), func(l *state.SAMLLogin) bool {
 		isAtSender := slices.ContainsFunc(e.providers, func(p *state.IdentityProvider) bool { return p.GetId() == l.GetProvider() })
-		if !isAtSender || !slices.Contains(e.subjects(), l.GetSubject()) {
+		if !isAtSender || !slices.Contains(e.subjects, l.GetSubject()) {
 			return false
 		}
 		if len(r.Sessions) == 0 || l.GetSession() == "" { // so only its time keeps a replay from ending a later login
@@ -157,6 +164,9 @@ func (l *Broker) ParseLogoutRequest(
 		e.Answer.Tenant = tenant
 		e.Answer.Relay = m.Relay
 		e.Answer.At = now
+	}
+	if e.subjects, err = l.findSubjects(v, e); err != nil {
+		return nil, err
 	}
 	e.Here = matchesSession(s, r) || e.names(s)
 	if s != nil && !e.Here && providers == nil {

@@ -355,12 +355,13 @@ func TestASAMLLogoutEndsALoginWithoutANameID(t *testing.T) {
 	s.create("identity-providers", object{
 		"name": "corp", "kind": "saml", "metadata": corp.MetadataAsIDP(t), "provision": true, "subject_claim": "employee",
 	})
+	employee := "e16"
 	begin := func() (finish func()) {
 		s.Browser = s.newBrowser()
 		id := s.Open(t, findLink(t, s.Open(t, "/account"), "provider=corp")).ExternalURL.Query().Get("RelayState")
 		g := corp.NewGrant(s.issuer, id)
 		g.Subject, g.Login.Session = saml.Name{}, "s"
-		g.Attributes = []saml.Attribute{{Name: "employee", Values: []string{"e17"}}}
+		g.Attributes = []saml.Attribute{{Name: "employee", Values: []string{employee}}}
 		form := url.Values{"SAMLResponse": {corp.EncodeResponse(t, g)}, "RelayState": {id}}
 		return func() { s.SubmitForm(t, s.PostCrossSite(t, "/saml/acs", form)) }
 	}
@@ -370,8 +371,11 @@ func TestASAMLLogoutEndsALoginWithoutANameID(t *testing.T) {
 		require.NoError(t, err)
 		s.newBrowser().Open(t, to)
 	}
+	begin()()
+	employee = "e17"
 	for name, index := range map[string]string{"e17": "", "unknown": "s"} {
 		begin()()
+		signOut("e16", "s") // a colleague with the same index
 		signOut("e18", "")
 		signOut("e17", "other")
 		expectAccountPage(t, s.Open(t, "/account"))
