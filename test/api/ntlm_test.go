@@ -106,6 +106,10 @@ func TestActiveDirectory(t *testing.T) {
 	s.webToken(400, "grant_type", "kerberos", "kerberos_realm", d.Realm, "kerberos_token", d.Token(t), "scope", "openid")
 	s.webToken(400, "grant_type", "password", "username", d.Name+`\alice`, "password", phrase, "scope", "openid")
 	s.webToken(400, "grant_type", "refresh_token", "refresh_token", refresh)
+	s.As("Bearer "+text(got, "access_token")).Expect(401, "GET", "/oauth2/userinfo", nil)
+	d.RunTool(t, "user", "enable", "alice")
+	back := testpeer.NewNTLMClient(t, d.Name, "alice", phrase)
+	got = ask(200, back.AuthenticateMessage(t, s.ntlmChallenge(back.NegotiateMessage(t))))
 
 	// A recreated account is a different user, and the old ticket does not apply to it.
 	ticket := func(status int) {
