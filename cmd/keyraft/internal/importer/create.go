@@ -14,7 +14,7 @@ import (
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
-var errDeleted = errors.New("it was imported before, and has been deleted or renamed here")
+var errDeleted = errors.New("an earlier import created or found it, and it has been deleted or renamed here")
 
 // fixDeleted is the advice for errDeleted.
 const fixDeleted = "take it out of the export, or import with --recreate NAME to give it its access back"
