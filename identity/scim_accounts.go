@@ -25,6 +25,12 @@ func SCIMKey(userName string) string {
 // because they outlast the user.
 func KnownBySubject(subject string) string { return hashAlias("subject " + subject) }
 
+// KnownByRecord returns the first entry of ScimUser.KnownAs, by which a later record counts as a leaver's return. It takes both
+// names, because several people may have one externalId, and a userName may pass to a newcomer.
+func KnownByRecord(externalID, userName string) string {
+	return hashAlias("record " + KnownByName(userName) + externalID)
+}
+
 // KnownByName returns the entry of ScimUser.KnownAs for a user name.
 func KnownByName(name string) string { return hashAlias("name " + SCIMKey(name)) }
 
@@ -54,7 +60,7 @@ func (p *ExternalUser) VerifiedAs() []string {
 	if !p.EmailVerified {
 		return []string{KnownBySubject(p.ID)}
 	}
-	return []string{KnownBySubject(p.ID), KnownByName(p.Email), KnownByAddress(p.Email)}
+	return []string{KnownBySubject(p.ID), KnownByAddress(p.Email), KnownByName(p.Email)}
 }
 
 // AccountKnownAs is ExternalUser.KnownAs for the account that a login has created.

@@ -135,6 +135,7 @@ func (u *User) IsHeld() bool {
 // mark on a name that was once hers, or on a tie.
 func (b *Batch) UpdateScimLeaver(old, u *User, hasLeft bool) {
 	all := u.GetScim().GetKnownAs()
+	hers := slices.Concat(all, old.GetScim().GetKnownAs())
 	for i, hash := range all {
 		isShared := i >= len(all)-int(u.GetScim().GetFormerNames()) || strings.HasPrefix(hash, ScimTie)
 		key, mark := storage.Key(tableScimLeavers, u.GetTenant(), u.GetScim().GetSource(), hash), &ScimLeaver{}
@@ -142,7 +143,7 @@ func (b *Batch) UpdateScimLeaver(old, u *User, hasLeft bool) {
 		b.Fail(err)
 		switch {
 		case mark.GetHeld() && !old.IsHeld() && !u.IsHeld():
-		case isShared && mark.GetPerson() != "" && !slices.Contains(all, mark.GetPerson()):
+		case isShared && mark.GetPerson() != "" && !slices.Contains(hers, mark.GetPerson()):
 		case hasLeft:
 			b.set(key, encode(&ScimLeaver{Held: u.IsHeld(), Person: all[0]}), nil)
 		default:

@@ -182,7 +182,7 @@ func (l *Broker) LinkAccount(ctx context.Context, v *state.View, user *state.Use
 	}
 	sources, err := sourcesOf(v, a.Provider)
 	if err == nil {
-		_, err = l.refuseLeaver(ctx, l.mapUser(a), sources)
+		_, err = l.refuseLeaver(ctx, a, sources)
 	}
 	if err == nil {
 		err = l.storeLink(ctx, user, a, "")

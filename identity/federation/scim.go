@@ -19,7 +19,7 @@ var errLeft = fmt.Errorf("%w: the user of a SCIM source with this subject, name 
 // resolveWithSCIM is ResolveUser for a provider whose users the sources provision (ADR 32).
 func (l *Broker) resolveWithSCIM(ctx context.Context, a *ExternalLogin, sources []*state.ScimSource) (*state.User, error) {
 	person := l.mapUser(a)
-	v, err := l.refuseLeaver(ctx, person, sources)
+	v, err := l.refuseLeaver(ctx, a, sources)
 	if err != nil {
 		return nil, err
 	}
@@ -42,7 +42,7 @@ func (l *Broker) resolveWithSCIM(ctx context.Context, a *ExternalLogin, sources 
 		user, err = l.resolveAccount(ctx, v, a, isAdopted || a.Provider.GetProvision())
 	}
 	if err == nil { // a deactivation in the meantime could not see a new account, or a link's new names
-		_, err = l.refuseLeaver(ctx, person, sources)
+		_, err = l.refuseLeaver(ctx, a, sources)
 	}
 	return user, err
 }
@@ -75,13 +75,21 @@ func (l *Broker) tieLogin(
 }
 
 // refuseLeaver returns the latest state, or errLeft if one of the sources no longer has the person.
-func (l *Broker) refuseLeaver(ctx context.Context, person *identity.ExternalUser, sources []*state.ScimSource) (*state.View, error) {
+func (l *Broker) refuseLeaver(ctx context.Context, a *ExternalLogin, sources []*state.ScimSource) (*state.View, error) {
 	v, err := l.cfg.View(ctx, state.Linearizable)
 	if err != nil {
 		return nil, err
 	}
+	linked, err := l.linkedUser(v, a.Provider, a.externalID)
+	if err != nil {
+		return nil, err
+	}
+	person := l.mapUser(a)
 	for _, source := range sources {
 		for _, knownAs := range [][]string{person.KnownAs(), person.VerifiedAs()} {
+			if linked.GetScim().GetSource() == source.GetName() { // the source knows who she is, so no name needs to tell
+				knownAs = knownAs[:1]
+			}
 			if left, err := identity.HasLeft(v, source, knownAs); err != nil || left {
 				return nil, cmp.Or(err, errLeft)
 			}

@@ -72,9 +72,9 @@ func (s userStore) needsOtherName(u *state.User, name string) bool {
 
 // knownAs returns the hashes by which a login or an account can be recognised as this person's, and ScimUser.FormerNames.
 func (s userStore) knownAs(old *state.User, doc Object) (distinct []string, former uint32, err error) {
-	name := textOf(doc["userName"])
+	name, external := textOf(doc["userName"]), textOf(doc["externalId"])
 	subjects, err := s.cfg.Broker.SubjectsAt(s.View, old, s.provider().GetId())
-	all := []string{identity.KnownBySubject(cmp.Or(textOf(doc["externalId"]), name)), identity.KnownByName(name)}
+	all := []string{identity.KnownByRecord(external, name), identity.KnownBySubject(cmp.Or(external, name)), identity.KnownByName(name)}
 	for _, subject := range append(subjects, name) {
 		all = append(all, identity.KnownBySubject(subject))
 	}

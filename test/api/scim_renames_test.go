@@ -126,3 +126,41 @@ func TestSCIMFindsALeaverWhoHasMatchedHerUser(t *testing.T) {
 	expectEnds(boss, bossToken, "the colleague")
 	assert.False(t, s.admin.isRevoked(token), "an unverified address beside her own name")
 }
+
+func TestAColleagueWithTheSameExternalIDKeepsNoLeaver(t *testing.T) {
+	t.Parallel()
+	s, p := startSCIMWithProvider(t)
+	s.addUser("john@b.org", `"externalId":"john"`)
+	leaver := "/Users/" + s.addUser("john@a.org", `"externalId":"john"`)
+	p.tokenAs("sa", "john@a.org")
+	token, colleaguesToken := p.tokenAs("sa", "other"), p.tokenAs("sb", "john@b.org")
+	s.change(200, leaver, scimDeactivate)
+	assert.True(t, s.admin.isRevoked(token))
+	assert.False(t, s.admin.isRevoked(colleaguesToken))
+
+	s.Expect(204, "DELETE", "/Users/"+s.addUser("john@c.org", `"externalId":"john"`), nil)
+	assert.True(t, p.refuses(object{"sub": "sc", "preferred_username": "john@c.org"}), "he was deleted before his first login")
+}
+
+func TestALeaverReturnsWithHerRecordUnderNewNames(t *testing.T) {
+	t.Parallel()
+	s, p := startSCIMWithProvider(t)
+	ann := "/Users/" + s.addUser("ann", `"externalId":"1"`)
+	p.tokenAs("s1", "ann")
+	s.change(200, ann, scimDeactivate)
+	s.Expect(200, "PUT", ann, scimUser("ann.lee", `"externalId":"2"`, `"active":true`))
+	assert.False(t, p.refuses(object{"sub": "s1", "preferred_username": "ann.lee"}))
+}
+
+func TestALeaverNamedAfterASharedAddressTakesNoColleagueAlong(t *testing.T) {
+	t.Parallel()
+	s, p := startSCIMWithProvider(t)
+	const shared = `"emails":[{"value":"shop@x.org"}]`
+	leaver := "/Users/" + s.addUser("shop@x.org", `"externalId":"1"`, shared)
+	s.addUser("clerk", `"externalId":"2"`, shared)
+	claims := object{"sub": "s2", "preferred_username": "clerk", "email": "shop@x.org", "email_verified": true}
+	token := p.tokenWith(claims)
+	s.change(200, leaver, scimDeactivate)
+	assert.False(t, s.admin.isRevoked(token))
+	assert.False(t, p.refuses(claims))
+}
