@@ -135,7 +135,7 @@ func keepRestrictions(response map[string]any, token string) {
 	var own map[string]json.RawMessage
 	if jwt, err := verify.Parse(token); err == nil && json.Unmarshal([]byte(jwt.Claims.Raw), &own) == nil {
 		for _, name := range [...]string{"iss", "aud", "cnf", "exp", "nbf", "iat"} {
-			if response[name] == nil && own[name] != nil {
+			if own[name] != nil && (response[name] == nil || name == "iss") { // its own issuer may have revocations
 				response[name] = own[name]
 			}
 		}

@@ -281,6 +281,8 @@ func (v *View) keyManagersIn(tenant string, m *KeyManager) []*KeyManager {
 // mayShareServer compares the issuers of two records, or failing those their introspection endpoints. A plugin may have neither.
 func (m *KeyManager) mayShareServer(other *KeyManager) bool {
 	switch {
+	case slices.Contains(other.HandoverIssuers(), m.EndpointIssuer()): // it takes opaque tokens there, which have no issuer
+		return true
 	case m.GetIssuer() != "" && other.GetIssuer() != "":
 		return slices.ContainsFunc(other.AllIssuers(), func(issuer string) bool { return slices.Contains(m.AllIssuers(), issuer) })
 	case m.EndpointIssuer() != "" && other.EndpointIssuer() != "":

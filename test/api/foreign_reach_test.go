@@ -182,6 +182,9 @@ func TestARuleBringsNoRevokedJWTOfAnIssuerBack(t *testing.T) {
 		f.answers.Store(token, object{"active": true, "token_type": "Bearer"})
 		f.expect(want, token, "introspected, with no iss in the answer")
 	}
+	again := f.jwt(object{"iss": otherIssuer, "realm": "world", "sub": "ann", "iat": time.Now().Unix() - 600})
+	f.answers.Store(again, object{"active": true, "token_type": "Bearer", "iss": f.world.URL})
+	f.expect(gateway.Revoked, again, "introspected, with another iss in the answer")
 }
 
 func TestAnIssuerThatIsTrustedLaterBringsNoJWTOfARuleBack(t *testing.T) {
@@ -264,6 +267,21 @@ func TestASharedKeyEndsOnlyAtItsOwnServerIfNoneHasAnIssuer(t *testing.T) {
 	f.expectIn("acme", "", "other_a", "a namesake at another server")
 }
 
+func TestASharedKeysOpaqueTokensEndWhicheverIssuerATenantGivesTheirServer(t *testing.T) {
+	t.Parallel()
+	f, server := newEndingFixture(t, nil), testpeer.NewIssuer(t, "same", ".+")
+	f.Expect(204, "DELETE", "/admin/v1/key-managers/world", nil)
+	acme, owners, receivers := f.createTenant("acme"), withoutIssuer("world", server), withoutIssuer("same", server)
+	owners["issuer"], receivers["issuer"] = server.URL, otherIssuer
+	f.create("key-managers", owners)
+	acme.Await(201, "POST", "/admin/v1/key-managers", receivers)
+	app := f.addKey(&f.Client, "default", "shop", false)
+	f.Await(200, "PATCH", apps+"/"+app, object{"tenants": []string{"acme"}})
+	f.awaitReason("", gateway.Request{Tenant: "acme", Token: "same_a"})
+	revokeAndWait(acme, object{"application": app})
+	f.expectIn("acme", gateway.Revoked, "same_a", "after the revocation")
+}
+
 func TestAGlobalKeyManagerIsAskedAboutATenantsAssertions(t *testing.T) {
 	t.Parallel()
 	f := newEndingFixture(t, object{"global": true})
@@ -342,6 +360,10 @@ func TestRevokingASubjectWithoutAnAccountRefusesHerEarlierIDJAGs(t *testing.T) {
 	f.Expect(200, "POST", "/admin/v1/revocations?force=true", object{"subject": "carl"})
 	editor.Expect(400, "POST", "/oauth2/token", assertionForm(unseen))
 	editor.Expect(200, "POST", "/oauth2/token", assertionForm(sign("carl", 1)))
+
+	unseen = sign("dan", 0)
+	f.Expect(200, "POST", "/admin/v1/revocations?force=true", object{"subject": otherIssuer + "#dan"})
+	editor.Expect(400, "POST", "/oauth2/token", assertionForm(unseen))
 }
 
 func TestOnlyItsOwnLiftEndsAnInheritedBlock(t *testing.T) {
