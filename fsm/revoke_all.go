@@ -10,7 +10,7 @@ import (
 const maxSharedScan = 10_000
 
 // revokeAll records the revocation e and also revokes what belongs to its target. For a user, that is their
-// sessions and their other subject identifiers. For a client, it is the client's copies in other tenants. For
+// sessions and their other subject identifiers. For a client, it is its test tokens and its copies in other tenants. For
 // an application, it is the application's clients. For a whole tenant, it is the tenant's sessions. revokeAll
 // returns the sequence number of e. It also deletes the API keys that e covers.
 //
@@ -22,6 +22,7 @@ func (s step) revokeAll(e *state.Event) (seq uint64, err error) {
 	case "client":
 		if client, ok := s.Client(e.GetTenant(), e.GetTarget()); ok {
 			s.revokeCopies(client, e.GetIssuedBefore())
+			err = s.revokeTestTokens(e.GetTenant(), state.ClientOwner+client.GetId(), anybody)
 		}
 	case "application":
 		err = s.revokeApplicationClients(e)
