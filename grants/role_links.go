@@ -59,6 +59,9 @@ func (p *Pipeline) linkRoles(x *tokenRequest) error {
 	if d.apiKey != nil {
 		entries = slices.Concat(entries, p.linkClient(d.Subject, d.Scope))
 	}
+	if len(entries) > verify.MaxDerivedFrom {
+		return oauth.InvalidTarget.With("the token would be for too many APIs; ask for fewer resources")
+	}
 	if len(d.DerivedFrom) == 0 {
 		d.accessOrigin = entries
 		return nil
@@ -131,9 +134,6 @@ func (x *tokenRequest) linkSubscriptions() (entries []string, err error) {
 		return nil, oauth.InvalidTarget.Withf("a client behind the new token is blocked at the API %.100s", refusal.API)
 	} else if err != nil {
 		return nil, err
-	}
-	if len(entries) > verify.MaxDerivedFrom/2 {
-		return nil, oauth.InvalidTarget.With("the token would be for too many APIs; ask for fewer resources")
 	}
 	return entries, nil
 }
