@@ -132,6 +132,9 @@ func (a *api) serve(e *endpoint, c *fasthttp.RequestCtx) error {
 		return err
 	}
 	for name := range c.QueryArgs().All() {
+		if len(e.query) == 0 {
+			return access.InvalidField("query", "this call takes no query parameter")
+		}
 		if !slices.Contains(e.query, string(name)) {
 			return access.InvalidField("query", "this call accepts only the parameters: %s", strings.Join(e.query, ", "))
 		}
