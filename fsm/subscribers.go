@@ -162,6 +162,7 @@ func (s step) publishClient(ref state.ClientRef, livesOn bool) error {
 	if _, application := subscription.ApplicationIn(left); application != "" && livesOn && left != next.GetHolder() {
 		all, err := s.SubscriptionsOf(ref.Tenant, left)
 		s.Fail(err)
+		s.endSubscribedTokens(all, ref)
 		s.passBlocksOn(all, ref)
 	}
 	if next == nil {

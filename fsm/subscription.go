@@ -256,6 +256,18 @@ func (s step) passBlocksOn(all []*state.Subscription, client state.ClientRef) {
 	}
 }
 
+// endSubscribedTokens revokes the tokens that a client has only by the subscriptions of an application that it leaves.
+func (s step) endSubscribedTokens(all []*state.Subscription, client state.ClientRef) {
+	for _, lost := range all {
+		lost = cloneOf(lost)
+		if lost.Holder = client.Holder(); lost.GetState() == state.SubscriptionActive {
+			own, err := s.Subscription(client.Tenant, lost.GetApi(), client.Holder())
+			s.Fail(err)
+			s.revokeUncovered(lost, own)
+		}
+	}
+}
+
 // addBlock stores a block, unless its API or its holder is missing, or the holder is blocked anyway.
 func (s step) addBlock(block *state.Subscription) {
 	old, errOld := s.Subscription(block.GetTenant(), block.GetApi(), block.GetHolder())

@@ -55,3 +55,20 @@ func TestASubscribersTokenEndsWithItsAPIAlthoughAnotherHasTheAudience(t *testing
 	b.Await(204, "DELETE", "/admin/v1/apis/ledger", nil)
 	assert.True(t, b.isRevoked(token))
 }
+
+func TestAnUnlinkedClientLosesTheTokensThatItHadByItsApplication(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	b.closeLedger()
+	for id, hasOwnSubscription := range map[string]bool{"shop": false, "till": true} {
+		app, secret := b.createApp(id), text(b.create("clients", object{"client_id": id}), "client_secret")
+		if hasOwnSubscription {
+			b.subscribe("ledger", object{"client_id": id})
+		}
+		b.subscribe("ledger", object{"application": path.Base(app)})
+		key := b.Await(201, "POST", app+"/map-keys", object{"key_type": "PRODUCTION", "consumer_key": id, "consumer_secret": secret})
+		token := b.AsClient(id, secret).getLedgerToken()
+		b.Await(204, "DELETE", app+"/keys/"+key.Field("id"), nil)
+		assert.Equal(t, !hasOwnSubscription, b.isRevoked(token), id)
+	}
+}

@@ -165,6 +165,10 @@ func (m *model) passBlocksOn(c *client, t *tenant) {
 		if a.tenant == t && a.find(holder{app: c.app}).state == blocked {
 			m.setSubscription(a, subscription{holder: holder{client: c}, state: blocked})
 		}
+		for _, token := range m.credentials { // it may have got them by the application's subscription
+			isForAPI := token.client == c && token.audience == a && a.tenant == t
+			token.inDoubt = token.inDoubt || isForAPI && a.find(holder{app: c.app}).state == active
+		}
 	}
 }
 
