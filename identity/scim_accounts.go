@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/google/uuid"
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -25,9 +26,12 @@ func SCIMKey(userName string) string {
 // because they outlast the user.
 func KnownBySubject(subject string) string { return hashAlias("subject " + subject) }
 
-// KnownByRecord returns the first entry of ScimUser.KnownAs, by which a later record counts as a leaver's return. It takes both
-// names, because several people may have one externalId, and a userName may pass to a newcomer.
+// KnownByRecord returns the first entry of ScimUser.KnownAs, by which a later record counts as a leaver's return. A UUID is
+// enough for that. Any other externalId may be a nickname that several people have, so the userName must be the same too.
 func KnownByRecord(externalID, userName string) string {
+	if uuid.Validate(externalID) == nil {
+		userName = ""
+	}
 	return hashAlias("record " + KnownByName(userName) + externalID)
 }
 

@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -45,10 +46,17 @@ func isTiedToLeaver(v *state.View, source *state.ScimSource, tie string) (bool, 
 	return false, errors.Join(errMark, errTied)
 }
 
+// FindEarlierRecord returns the mark of a leaver whom a person's subject was tied or linked to, or nil.
+func FindEarlierRecord(v *state.View, source *state.ScimSource, knownAs []string) (*state.ScimLeaver, error) {
+	tied, errTied := v.ScimLeaver(source.GetTenant(), source.GetName(), TieOf(knownAs))
+	linked, errLinked := v.ScimLeaver(source.GetTenant(), source.GetName(), knownAs[0])
+	return cmp.Or(tied, linked), errors.Join(errTied, errLinked)
+}
+
 // MatchUntied is matchUser for the stored names of a person who may have signed in before the source had her present record.
 // It finds nobody if she is tied to an enabled user, because those names may have gone to somebody else since.
 func MatchUntied(v *state.View, source *state.ScimSource, knownAs []string) (user *state.User, by string, err error) {
-	mark, errMark := v.ScimLeaver(source.GetTenant(), source.GetName(), TieOf(knownAs))
+	mark, errMark := FindEarlierRecord(v, source, knownAs)
 	tied, errTied := FindSCIMUsers(v, source, TieOf(knownAs))
 	switch err := errors.Join(errMark, errTied); {
 	case err != nil, mark == nil && len(tied) > 0:

@@ -140,8 +140,8 @@ func (s Signal) isSurelyAbout(v *state.View, a *state.ProviderAccount) bool {
 		return true
 	}
 	user, _ := v.User(a.GetTenant(), a.GetUser())
-	isFromSource := slices.Contains(user.GetScim().GetKnownAs(), identity.KnownByAddress(s.Email))
-	return isFromSource || user.GetEmailVerified() && strings.EqualFold(s.Email, user.GetEmail())
+	isFromSource := user.GetScim() != nil && !user.GetScim().GetAdopted()
+	return (isFromSource || user.GetEmailVerified()) && strings.EqualFold(s.Email, user.GetEmail())
 }
 
 // addOtherAccounts adds the accounts that the same people have at p as other users here. Only the one that she has last signed in

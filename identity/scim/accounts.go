@@ -91,7 +91,7 @@ func (s userStore) knownAs(old *state.User, doc Object) (distinct []string, form
 	ties, errTies := s.tiesOf(old, all)
 	add(slices.Concat(all, ties))
 	current := len(distinct)
-	if doc["active"] == false || old.IsHeld() { // Entra renames a user as it deactivates her, and a hold must find its marks again
+	if doc["active"] == false || old.GetDisabled() { // Entra renames a user as it deactivates her, and her return must find her marks
 		add(old.GetScim().GetKnownAs())
 	}
 	return distinct, uint32(len(distinct) - current), errors.Join(err, errTies)
@@ -132,7 +132,7 @@ func (s userStore) findPeople(u *state.User, hashes []string) (map[string][]stri
 	var errMarks error
 	matches := func(knownAs []string) bool {
 		tie := identity.TieOf(knownAs)
-		mark, err := s.View.ScimLeaver(u.GetTenant(), s.Source.GetName(), tie) // it may be tied to an earlier record of hers
+		mark, err := identity.FindEarlierRecord(s.View, s.Source, knownAs)
 		errMarks = cmp.Or(errMarks, err)
 		return slices.ContainsFunc(knownAs, isListed) || isListed(tie) || isListed(mark.GetPerson())
 	}

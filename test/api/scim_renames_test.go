@@ -164,3 +164,39 @@ func TestALeaverNamedAfterASharedAddressTakesNoColleagueAlong(t *testing.T) {
 	assert.False(t, s.admin.isRevoked(token))
 	assert.False(t, p.refuses(claims))
 }
+
+func startSCIMByUserName(t *testing.T) (scimClient, *fakeProvider) {
+	p := newFakeProvider(t, nil)
+	return newSCIMClient(&p.fixture.Client, "hr", `"identity_provider":"corp","link_username":true`), p
+}
+
+func TestAUserWhoWasRenamedAsSheLeftCanReturn(t *testing.T) {
+	t.Parallel()
+	s, p := startSCIMByUserName(t)
+	leave := func(name, externalID string) (path string) {
+		path = "/Users/" + s.addUser(name, externalID)
+		p.tokenAs("s"+name, name)
+		s.Expect(200, "PUT", path, scimUser("gone"+name, externalID, `"active":false`))
+		assert.True(t, p.refuses(object{"sub": "s" + name, "preferred_username": name}))
+		return path
+	}
+	const nickname, objectID = `"externalId":"a"`, `"externalId":"7f9c1d52-3a0e-4b6f-9d21-5c8e4a7b0f13"`
+	s.Expect(200, "PUT", leave("ann", nickname), scimUser("ann", nickname, `"active":true`))
+	assert.False(t, p.refuses(object{"sub": "sann", "preferred_username": "ann"}), "with her record")
+
+	s.Expect(204, "DELETE", leave("bea", objectID), nil)
+	s.addUser("bea", objectID)
+	assert.False(t, p.refuses(object{"sub": "sbea", "preferred_username": "bea"}), "with a new record")
+}
+
+func TestSCIMFindsARehiredLeaverUnderAnyName(t *testing.T) {
+	t.Parallel()
+	s, p := startSCIMByUserName(t)
+	ann := "/Users/" + s.addUser("ann", `"externalId":"1"`)
+	p.tokenAs("s1", "ann")
+	s.Expect(204, "DELETE", ann, nil)
+	ann = "/Users/" + s.addUser("ann", `"externalId":"1"`)
+	token := p.tokenAs("s1", "other")
+	s.change(200, ann, scimDeactivate)
+	assert.True(t, s.admin.isRevoked(token))
+}
