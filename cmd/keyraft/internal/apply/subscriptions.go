@@ -188,7 +188,7 @@ func (p *Plan) checkSubscriptions(context.Context, *Folder) error {
 			s.Action = Release
 			s.addNote("it stays, because the files describe it as %s", other.target)
 		case s.Action == Delete && state == "blocked":
-			s.Action = Release
+			s.Action = Keep // and not Release, as it may become active again
 			s.addNote("it stays, because it is blocked; delete it by hand to lift the block")
 		case s.doc != nil && s.doc.spec["state"] == nil && state != "active":
 			s.addNote("it is %s, and stays so until the API's developer makes it active", state)

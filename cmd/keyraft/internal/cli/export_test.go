@@ -167,3 +167,13 @@ func TestExportWithStoppedAgent(t *testing.T) {
 	expectFields(t, empty.Client, "cross-app-rules", "!of-bot", "of-jobs")
 	expectFields(t, empty.Client, "trusted-issuers", "items", "!ci.example")
 }
+
+func TestAnExportUndoesNoLaterStop(t *testing.T) {
+	t.Parallel()
+	e := startWatchedNode(t).newEnv(t)
+	e.apply(0, "{kind: Client, name: till}")
+	dir := t.TempDir()
+	e.run(0, "export", "--dir", dir)
+	e.Expect(200, "PATCH", "/admin/v1/clients/till", `{"enabled":false}`)
+	e.run(0, "apply", "-f", dir).wroteNothing()
+}
