@@ -2,24 +2,31 @@
 # tools/fuzz.sh SECONDS PACKAGE... runs each fuzz function of the packages, and lists those that fail.
 set -euo pipefail
 go=${GO:-go} seconds=$1
-log=$(mktemp)
-trap 'rm "$log"' EXIT
+scratch=$(mktemp -d) cache=$($go env GOCACHE)/fuzz
+trap 'rm -r "$scratch"' EXIT
 
+# fuzz PACKAGE FUNCTION runs in the package's folder.
 # Go 1.26 sometimes reports the end of -fuzztime as a failure, without an input. Such a run is repeated.
 fuzz() {
 	for _ in 1 2 3; do
-		$go test -vet=off -run '^$' -fuzz "^$2\$" -fuzztime "${seconds}s" -fuzzminimizetime 1x "$1" | tee "$log" && return
-		grep -qx '    context deadline exceeded' "$log" || break
+		"$scratch/test" -test.run '^$' -test.fuzz "^$2\$" -test.fuzztime "${seconds}s" -test.fuzzminimizetime 1x \
+			-test.fuzzcachedir "$cache/$1" | tee "$scratch/log" && return
+		grep -qx '    context deadline exceeded' "$scratch/log" || break
 	done
 	return 1
 }
 
-functions=$($go test -vet=off -list '^Fuzz' "${@:2}" | awk '/^Fuzz/ { names[n++] = $1 } /^ok/ { for (i = 0; i < n; i++) print $2 ":" names[i]; n = 0 }')
+packages=$($go list -f '{{.ImportPath}} {{.Dir}}' "${@:2}")
 failed=()
-for function in $functions; do
-	echo "$function"
-	fuzz "${function%:*}" "${function#*:}" || failed+=("$function")
-done
+while read -r -u 3 package folder; do
+	grep -qs '^func Fuzz' "$folder"/*_test.go || continue
+	$go test -vet=off -fuzz . -c -o "$scratch/test" "$package" # "go test -fuzz" would link it anew for each function
+	functions=$(cd "$folder" && "$scratch/test" -test.list '^Fuzz')
+	for function in $functions; do
+		echo "$package:$function"
+		(cd "$folder" && fuzz "$package" "$function") || failed+=("$package:$function")
+	done
+done 3<<<"$packages"
 if [ ${#failed[@]} -gt 0 ]; then
 	printf 'failed: %s\n' "${failed[@]}" >&2
 	exit 1
