@@ -22,7 +22,7 @@ func (s step) revokeAll(e *state.Event) (seq uint64, err error) {
 	case "client":
 		if client, ok := s.Client(e.GetTenant(), e.GetTarget()); ok {
 			s.revokeCopies(client, e.GetIssuedBefore())
-			err = s.revokeTestTokens(e.GetTenant(), state.ClientOwner+client.GetId(), anybody)
+			s.revokeTestTokensOfProgram(e.GetTenant(), e.GetTarget())
 		}
 	case "application":
 		err = s.revokeApplicationClients(e)
@@ -54,6 +54,7 @@ func (s step) revokeUser(e *state.Event) error {
 		return err
 	}
 	if user == nil {
+		s.revokeTestTokensOfProgram(e.GetTenant(), e.GetTarget()) // a client is the subject of its own tokens
 		issuer, err := s.IssuerOfSubject(e.GetTenant(), e.GetTarget())
 		if issuer != "" || len(s.TrustedIssuers(e.GetTenant())) > 0 { // she may not have presented one yet
 			s.stopAssertions(e.GetTenant(), state.StopIDJAGLink(e.GetTarget()), e.GetIssuedBefore())

@@ -68,6 +68,13 @@ func (s step) revokeTestTokens(tenant, user string, sparesHeld bool) error {
 	return err
 }
 
+// revokeTestTokensOfProgram revokes the test tokens that a client has got as a developer.
+func (s step) revokeTestTokensOfProgram(tenant, client string) {
+	if owner := state.ClientOwner + client; fitsKey(owner) {
+		s.Fail(s.revokeTestTokens(tenant, owner, anybody))
+	}
+}
+
 func (s step) revokeTestToken(t *state.TestToken, tenant string, onlyHere bool) {
 	for _, issuer := range t.GetIssuers() {
 		p := s.principalOf(&command.Revoke{Tenant: tenant, Issuer: issuer, TargetKind: "token", Target: t.GetTarget(), OnlyHere: onlyHere})

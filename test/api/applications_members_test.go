@@ -90,6 +90,7 @@ func TestAProgramsTestTokenEndsWhenItLosesTheApplication(t *testing.T) {
 		"replaced": func(app string) { b.Await(200, "PATCH", app, object{"owner": heir}) },
 		"disabled": func(string) { b.patch("clients/disabled", 200, `{"enabled":false}`) },
 		"revoked":  func(string) { revokeAndWait(&b.Client, object{"client_id": "revoked"}) },
+		"subject":  func(string) { revokeAndWait(&b.Client, object{"subject": "subject"}) },
 		"deleted":  func(string) { b.Await(204, "DELETE", "/admin/v1/clients/deleted", nil) },
 	} {
 		program := b.As("Bearer " + ownToken(b.createMachine(name, object{"scope": "keyraft:applications"}), "keyraft:applications"))
