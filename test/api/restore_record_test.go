@@ -116,6 +116,7 @@ func TestADeletedApplicationComesBack(t *testing.T) {
 	b.Await(200, "DELETE", b.app+"/api-keys/"+revokedID+"?wait=gateways&timeout=30", nil)
 	b.askToRestore(409, backup, "application", "Shop")
 	b.Await(204, "DELETE", b.app, nil)
+	b.awaitPendingChanges(0) // or that row could go while the rows are watched
 	later := b.createMachine("later", nil)
 	laterToken := gateway.Request{Token: later.askOwnToken()}
 
