@@ -116,21 +116,23 @@ func (g *guide) checkDirectory(c directoryChecks) {
 		require.Error(t, err)
 		assert.Contains(t, out, "must be changed")
 	})
-	g.check("disabled user gets no tokens", func(t *testing.T) {
-		refresh := func() tokenResponse {
-			return request(t, url.Values{"grant_type": {"refresh_token"}, "refresh_token": {alice.Refresh}})
-		}
-		alice = refresh()
-		require.NotEmpty(t, alice.Access, "a refresh before the change: %s", alice.Description)
-		c.disableAlice()
-		assert.Empty(t, refresh().Access, "a disabled user gets a token")
-		assert.Empty(t, signIn(t, "alice", testpeer.UserPassword).Access, "a disabled user gets a token")
-	})
 	g.check("revoked token refused", func(t *testing.T) {
 		before := send(t, "GET", g.node.URL+"/oauth2/userinfo", alice.Access).status
 		g.runScript("keyraft user end-logins --yes @" + c.store + "/alice")
 		after := send(t, "GET", g.node.URL+"/oauth2/userinfo", alice.Access).status
 		assert.Equal(t, http.StatusOK, before)
 		assert.Equal(t, http.StatusUnauthorized, after)
+	})
+	g.check("disabled user gets no tokens", func(t *testing.T) {
+		refresh := func() tokenResponse {
+			return request(t, url.Values{"grant_type": {"refresh_token"}, "refresh_token": {alice.Refresh}})
+		}
+		alice = signIn(t, "alice", testpeer.UserPassword)
+		alice = refresh()
+		require.NotEmpty(t, alice.Access, "a refresh before the change: %s", alice.Description)
+		c.disableAlice()
+		assert.Empty(t, refresh().Access, "a disabled user gets a token")
+		assert.Equal(t, http.StatusUnauthorized, send(t, "GET", g.node.URL+"/oauth2/userinfo", alice.Access).status, "her earlier token")
+		assert.Empty(t, signIn(t, "alice", testpeer.UserPassword).Access, "a disabled user gets a token")
 	})
 }
