@@ -163,11 +163,10 @@ func (u *Users) StoreFromSCIM(ctx context.Context, v *state.View, base *state.Us
 
 // DeactivateWith disables an account together with the SCIM user whose ID is given, or lifts that. It returns command.Stale
 // after a concurrent change.
-func (u *Users) DeactivateWith(ctx context.Context, account *state.User, id string, isDisabled bool) error {
+func (u *Users) DeactivateWith(ctx context.Context, account *state.User, id string, isDisabled bool) (*state.User, error) {
 	row := proto.CloneOf(account)
 	row.SetDisabledBy(state.ByScim+id, isDisabled)
-	_, err := u.put(ctx, row, account.GetGeneration(), false)
-	return err
+	return u.put(ctx, row, account.GetGeneration(), false)
 }
 
 // DomainsOf returns the names of a tenant's directories, realms and identity providers. Each, with a slash, begins the names

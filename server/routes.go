@@ -145,7 +145,7 @@ func (s *Services) AdminDeps(operations adminapi.Cluster, origins func(*state.Vi
 		ResetPath: pages.ResetPath, Mail: s.Mail, Traffic: s.Traffic,
 		AgentActivity: s.collectActivity, Federation: s.broker, Directories: s.directories, Realms: s.realms, NTLM: s.ntlm,
 		OutboundURL: s.outbound.Check, IssuerAccess: s.issuerAccess, KeyManagers: s.managers,
-		Applications: s.apps, RefreshKeys: s.managerKeys.RequestRefresh, Signals: s.signals,
+		Applications: s.apps, RefreshKeys: s.managerKeys.RequestRefresh, Signals: s.signals, SCIM: s.newSCIM(),
 		Gateways: adminapi.Gateways{Instances: s.pollers.AllInstances, Receipt: s.pollers.AwaitReceipt},
 	}
 }
@@ -170,9 +170,12 @@ func (s *Services) developerDeps() devapi.Deps {
 
 func (s *Services) scimDeps() scimapi.Deps {
 	return scimapi.Deps{
-		View: s.View, Shared: s.ClusterKeys, Issuer: s.SigningKeys.Issuer, Receipt: s.pollers.AwaitReceipt,
-		Service: scim.New(scim.Config{View: s.View, Propose: s.Propose, Users: s.Users, Broker: s.broker}),
+		View: s.View, Shared: s.ClusterKeys, Issuer: s.SigningKeys.Issuer, Receipt: s.pollers.AwaitReceipt, Service: s.newSCIM(),
 	}
+}
+
+func (s *Services) newSCIM() *scim.Service {
+	return scim.New(scim.Config{View: s.View, Propose: s.Propose, Users: s.Users, Broker: s.broker})
 }
 
 func (s *Services) gatewayDeps() gatewayapi.Deps {

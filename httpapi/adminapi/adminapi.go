@@ -47,6 +47,7 @@ import (
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/identity/accountmail"
 	"github.com/keyraft/keyraft/identity/federation"
+	"github.com/keyraft/keyraft/identity/scim"
 	"github.com/keyraft/keyraft/identity/issuers"
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/internal/validation"
@@ -70,6 +71,7 @@ type Deps struct {
 	// Applications manages developer applications and their pending changes at key managers.
 	Applications *applications.Service
 	Users        *identity.Users
+	SCIM         *scim.Service
 	// Directories queries the user directories whose users may sign in.
 	Directories *identity.Directories
 	Realms      *identity.Realms
@@ -181,8 +183,8 @@ func (d *Deps) check() error {
 		d.Proofs, d.Now, d.Users, d.Sessions, d.Consents, d.Factors, d.Resets) || d.ResetPath == "":
 		return errors.New("adminapi: Deps needs View, Propose, Clients, Revoker, Introspector, Signing, Shared, Proofs, Now, Users, Sessions, Consents, Factors, Resets and ResetPath")
 	case validation.AnyNil(d.OutboundURL, d.IssuerAccess, d.KeyManagers, d.Applications, d.Directories, d.Federation, d.Realms, d.NTLM,
-		d.Signals):
-		return errors.New("adminapi: Deps needs OutboundURL, IssuerAccess, KeyManagers, Applications, Directories, Outside, Realms and NTLM")
+		d.Signals, d.SCIM):
+		return errors.New("adminapi: Deps needs OutboundURL, IssuerAccess, KeyManagers, Applications, Directories, Federation, Realms, NTLM, Signals and SCIM")
 	case d.Mail == nil || d.Traffic == nil:
 		return errors.New("adminapi: Deps needs Mail and Traffic")
 	case d.Backups == nil || d.DryRuns == nil || d.Origins == nil:

@@ -289,6 +289,9 @@ func (a *api) changeUser(r *request, change func(*state.User) (*identity.Profile
 			return err
 		}
 		changed, err := a.Users.Update(r.ctx, r.view, r.tenant, u.GetId(), p, cond.Expect)
+		if err == nil && (u.GetDisabled() || changed.GetDisabled()) {
+			err = a.SCIM.UpdateOtherAccounts(r.ctx, changed)
+		}
 		switch {
 		case err == nil:
 			return a.writeUser(r, fasthttp.StatusOK, changed)
@@ -314,6 +317,11 @@ func (a *api) deleteUser(r *request) error {
 		if err := a.checkUserLockout(r, u, &state.User{Disabled: true}); err != nil {
 			return err
 		}
+		if u.GetScim() != nil {
+			if expect, err = a.deactivateEverywhere(r, u); err != nil {
+				return err
+			}
+		}
 	} else if !command.HasKey(r.ctx) {
 		return err
 	}
@@ -322,6 +330,16 @@ func (a *api) deleteUser(r *request) error {
 		return errChanged
 	}
 	return httpapi.NoContentOr(r.RequestCtx, err)
+}
+
+// deactivateEverywhere disables a SCIM user and her other accounts, which nothing would find if her deletion were interrupted.
+// It returns her new generation.
+func (a *api) deactivateEverywhere(r *request, u *state.User) (uint64, error) {
+	u, err := a.Users.DeactivateWith(command.WithoutKey(r.ctx), u, u.GetId(), true)
+	if err != nil {
+		return 0, err
+	}
+	return u.GetGeneration(), a.SCIM.UpdateOtherAccounts(r.ctx, u)
 }
 
 // endLogins ends every session, refresh token and access token of a user.

@@ -167,6 +167,26 @@ func (s userStore) takesHeldIdentity(old *state.User, next *state.ScimUser, isAc
 	return false, nil
 }
 
+// UpdateOtherAccounts makes a person's other accounts follow u, whom an administrator has disabled or enabled. It does nothing
+// unless u is from a source.
+func (s *Service) UpdateOtherAccounts(ctx context.Context, u *state.User) error {
+	if u.GetScim() == nil {
+		return nil
+	}
+	v, err := s.cfg.View(ctx, state.Stale) // this node has applied the change
+	if err != nil {
+		return err
+	}
+	source, err := v.ScimSource(u.GetTenant(), u.GetScim().GetSource())
+	if errors.Is(err, state.ErrNotFound) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	store := userStore{&Request{Service: s, View: v, Source: source}}
+	return store.retry(ctx, func() error { return store.updateOtherAccounts(command.WithoutKey(ctx), u) })
+}
+
 // updateOtherAccounts disables the person's other accounts together with u, or enables those again. It runs after u is
 // written: a login that it misses then finds that she has left.
 func (s userStore) updateOtherAccounts(ctx context.Context, u *state.User) error {
@@ -175,7 +195,7 @@ func (s userStore) updateOtherAccounts(ctx context.Context, u *state.User) error
 		isDue := account.GetScim().GetSource() != u.GetScim().GetSource() && account.IsDisabledBy(state.ByScim+u.GetId()) != u.GetDisabled()
 		mayChange := u.GetDisabled() || !s.View.IsAdministrator(account)
 		if err == nil && isDue && mayChange {
-			err = s.cfg.Users.DeactivateWith(ctx, account, u.GetId(), u.GetDisabled())
+			_, err = s.cfg.Users.DeactivateWith(ctx, account, u.GetId(), u.GetDisabled())
 		}
 	}
 	if errors.Is(err, command.NotFound) {

@@ -200,3 +200,20 @@ func TestSCIMFindsARehiredLeaverUnderAnyName(t *testing.T) {
 	s.change(200, ann, scimDeactivate)
 	assert.True(t, s.admin.isRevoked(token))
 }
+
+func TestAnAdministratorEndsALeaversOtherAccountsToo(t *testing.T) {
+	t.Parallel()
+	s, p := startSCIMWithProvider(t)
+	ann := "/admin/v1/users/" + s.addUser("ann", `"externalId":"1"`)
+	s.addUser("bob", `"externalId":"2"`)
+	token, bobs := p.tokenAs("s1", "ann"), p.tokenAs("s2", "bob")
+	s.admin.Expect(200, "PATCH", ann, `{"enabled":false}`)
+	assert.True(t, s.admin.isRevoked(token), "disabled")
+
+	s.admin.Expect(200, "PATCH", ann, `{"enabled":true}`)
+	token = p.tokenAs("s1", "ann")
+	assert.False(t, s.admin.isRevoked(token), "enabled")
+	s.admin.Expect(204, "DELETE", ann, nil)
+	assert.True(t, s.admin.isRevoked(token), "deleted")
+	assert.False(t, s.admin.isRevoked(bobs))
+}
