@@ -137,7 +137,7 @@ func newKeyRotateCommand(io console, dial dialer) *cobra.Command {
 If a key other than ca and gossip has leaked, --emergency ends at once what could be forged
 with it. For signing, that replaces all keys of the tenant, and its SAML keys too. Verifiers
 other than gateways keep the old keys until you clear their caches or restart them. For code
-and tag, it ends all sessions, tokens and API keys, in every tenant.
+and tag, it ends the sessions, tokens and API keys of every tenant. Admin tokens stay valid.
 
 For the sealing key, see 'keyraft operator key reseal'. After a break-in, run
 'keyraft operator key rotate-all'.`,
