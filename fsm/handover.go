@@ -101,8 +101,11 @@ func (s step) copyRevocations(to outside.Scope, more int64, from ...outside.Scop
 		s.Fail(err)
 		mayBeUnrelated := slices.Contains(outside.IssuerScopes(scope.Tenant, outside.AnyIssuer), scope)
 		for _, e := range events {
-			wouldBlockServer := mayBeUnrelated && e.GetKind() == "keymanager"
-			all, isLifted = append(all, e), append(isLifted, wouldBlockServer || s.cutoffIn(scope.Lifts(), e) >= e.GetIssuedBefore())
+			lifts := s.cutoffIn(scope.Lifts(), e) >= e.GetIssuedBefore()
+			if mayBeUnrelated { // a lift may be for a namesake, but no whole server must be blocked
+				lifts = e.GetKind() == "keymanager"
+			}
+			all, isLifted = append(all, e), append(isLifted, lifts)
 		}
 	}
 	for i, e := range all {

@@ -11,7 +11,7 @@ import (
 
 func (s step) recordTestToken(c *command.RecordTestToken) (command.Result, error) {
 	t := c.GetToken()
-	hasValidNames := validNames(t.GetIssuers()) && fitsKey(t.GetApplication())
+	hasValidNames := validNames(t.GetIssuers()) && fitsKey(t.GetApplication(), t.GetTokenId())
 	if !validIDs(t.GetTenant(), t.GetUser(), t.GetTarget()) || !hasValidNames || t.GetExpiresAt() > state.KeptForGood {
 		return reject(command.Invalid)
 	}
@@ -77,8 +77,10 @@ func (s step) revokeTestTokensOfProgram(tenant, client string) {
 
 func (s step) revokeTestToken(t *state.TestToken, tenant string, onlyHere bool) {
 	for _, issuer := range t.GetIssuers() {
-		p := s.principalOf(&command.Revoke{Tenant: tenant, Issuer: issuer, TargetKind: "token", Target: t.GetTarget(), OnlyHere: onlyHere})
-		_, err := s.endElsewhere(p, 0, t.GetExpiresAt())
-		s.Fail(err)
+		for _, target := range without([]string{t.GetTarget(), t.GetTokenId()}, []string{""}) {
+			p := s.principalOf(&command.Revoke{Tenant: tenant, Issuer: issuer, TargetKind: "token", Target: target, OnlyHere: onlyHere})
+			_, err := s.endElsewhere(p, 0, t.GetExpiresAt())
+			s.Fail(err)
+		}
 	}
 }

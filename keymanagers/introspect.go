@@ -10,6 +10,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/anybase64"
@@ -109,6 +110,18 @@ func (r *Registry) IntrospectToken(
 		return nil, false, nil
 	}
 	return claims, true, nil
+}
+
+// FindTokenID returns the jti that m has for an opaque token, if any. isActive is false unless m says so within a second.
+func (r *Registry) FindTokenID(ctx context.Context, v *state.View, m *state.KeyManager, token string) (id string, isActive bool) {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	var told struct{ JTI string }
+	claims, isActive, _ := r.IntrospectToken(ctx, v, m, token)
+	if isActive {
+		_ = json.Unmarshal([]byte(claims.Raw), &told) // IntrospectToken has written it
+	}
+	return told.JTI, isActive
 }
 
 // IsBrokenJWT reports whether token is no JWT, but has the header and the claims of one for a decoder that skips what is not base64.

@@ -381,14 +381,16 @@ func (s *Service) Token(
 	if client.Tester == "" {
 		return token, nil
 	}
-	if _, err := s.proposeWithNewKey(ctx, &command.RecordTestToken{Token: s.describeTestToken(v, dev, r, token)}); err != nil {
+	if _, err := s.proposeWithNewKey(ctx, &command.RecordTestToken{Token: s.describeTestToken(ctx, v, dev, r, token)}); err != nil {
 		return keymanagers.Token{}, err
 	}
 	return token, nil
 }
 
 // describeTestToken returns the record by which a user's test token ends when she leaves.
-func (s *Service) describeTestToken(v *state.View, dev *Developer, r readyKey, token keymanagers.Token) *state.TestToken {
+func (s *Service) describeTestToken(
+	ctx context.Context, v *state.View, dev *Developer, r readyKey, token keymanagers.Token,
+) *state.TestToken {
 	t := &state.TestToken{Tenant: dev.Tenant, User: dev.Owner}
 	if r.app.BelongsTo(dev.Owner, dev.Groups) {
 		t.Application = r.app.GetId()
@@ -401,6 +403,9 @@ func (s *Service) describeTestToken(v *state.View, dev *Developer, r readyKey, t
 	} else {
 		t.Target, t.Issuers = wire.TokenTarget(token.AccessToken.Reveal()), r.manager.RevocationIssuers()
 		t.KeyManager, t.KeyManagerId, t.Global = r.manager.GetName(), r.manager.GetId(), r.manager.GetGlobal()
+		if text := token.AccessToken.Reveal(); t.GetTarget() == wire.OpaqueTarget(text) { // its server may take other spellings too
+			t.TokenId, _ = s.cfg.Registry.FindTokenID(ctx, v, r.manager, text)
+		}
 	}
 	t.ExpiresAt = state.RevocationExpiry(s.cfg.Now().Unix(), max(int64(token.ExpiresIn.Seconds()), lifetime))
 	return t

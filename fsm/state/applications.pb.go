@@ -626,18 +626,19 @@ func (x *AcceptedKey) GetHasUsers() bool {
 	return false
 }
 
-// TestToken is a token that a user has got to try a key. It ends with her.
+// TestToken is a token that a user or a program has got to try a key. It ends with its holder.
 type TestToken struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	User          string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
+	User          string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`                             // the holder, in the form of Application.owner
 	Target        string                 `protobuf:"bytes,3,opt,name=target,proto3" json:"target,omitempty"`                         // by which it is revoked; a TesterLink if Keyraft has issued it
 	Issuers       []string               `protobuf:"bytes,4,rep,name=issuers,proto3" json:"issuers,omitempty"`                       // under which its key manager's revocations were stored; empty: it is Keyraft's
 	ExpiresAt     int64                  `protobuf:"varint,5,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds
 	Global        bool                   `protobuf:"varint,6,opt,name=global,proto3" json:"global,omitempty"`                        // its key manager was
 	KeyManager    string                 `protobuf:"bytes,7,opt,name=key_manager,json=keyManager,proto3" json:"key_manager,omitempty"`
 	KeyManagerId  uint64                 `protobuf:"varint,8,opt,name=key_manager_id,json=keyManagerId,proto3" json:"key_manager_id,omitempty"`
-	Application   string                 `protobuf:"bytes,9,opt,name=application,proto3" json:"application,omitempty"` // if she has it as its owner or a member, and not only as an administrator
+	Application   string                 `protobuf:"bytes,9,opt,name=application,proto3" json:"application,omitempty"`         // if the holder is its owner or a member, and not only an administrator
+	TokenId       string                 `protobuf:"bytes,10,opt,name=token_id,json=tokenId,proto3" json:"token_id,omitempty"` // the jti that its server has for an opaque token, if any
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -731,6 +732,13 @@ func (x *TestToken) GetKeyManagerId() uint64 {
 func (x *TestToken) GetApplication() string {
 	if x != nil {
 		return x.Application
+	}
+	return ""
+}
+
+func (x *TestToken) GetTokenId() string {
+	if x != nil {
+		return x.TokenId
 	}
 	return ""
 }
@@ -937,7 +945,7 @@ const file_fsm_state_applications_proto_rawDesc = "" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12!\n" +
 	"\fconsumer_key\x18\x02 \x01(\tR\vconsumerKey\x12\x16\n" +
 	"\x06scopes\x18\x03 \x03(\tR\x06scopes\x12\x1b\n" +
-	"\thas_users\x18\x04 \x01(\bR\bhasUsers\"\x89\x02\n" +
+	"\thas_users\x18\x04 \x01(\bR\bhasUsers\"\xa4\x02\n" +
 	"\tTestToken\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x16\n" +
@@ -949,7 +957,9 @@ const file_fsm_state_applications_proto_rawDesc = "" +
 	"\vkey_manager\x18\a \x01(\tR\n" +
 	"keyManager\x12$\n" +
 	"\x0ekey_manager_id\x18\b \x01(\x04R\fkeyManagerId\x12 \n" +
-	"\vapplication\x18\t \x01(\tR\vapplication\"\xd1\x02\n" +
+	"\vapplication\x18\t \x01(\tR\vapplication\x12\x19\n" +
+	"\btoken_id\x18\n" +
+	" \x01(\tR\atokenId\"\xd1\x02\n" +
 	"\rPendingChange\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x15\n" +

@@ -73,3 +73,18 @@ func (v *View) IsQualifiedSubject(tenant, subject string) bool {
 		return strings.HasPrefix(subject, v.QualifiedSubject(tenant, issuer, ""))
 	})
 }
+
+// SubjectInTokens returns the plain name for a QualifiedSubject whose issuer has only that. It returns any other name as it is.
+func (v *View) SubjectInTokens(tenant, name string) (string, error) {
+	if owner, err := v.IssuerOfSubject(tenant, name); owner != "" || err != nil {
+		return name, err
+	}
+	for _, issuer := range v.OutsideIssuers(tenant) {
+		if plain, ok := strings.CutPrefix(name, issuer+"#"); ok {
+			if owner, err := v.IssuerOfSubject(tenant, plain); err != nil || owner != "" && v.ShareSubjects(tenant, owner, issuer) {
+				return plain, err
+			}
+		}
+	}
+	return name, nil
+}

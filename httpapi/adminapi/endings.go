@@ -3,7 +3,6 @@ package adminapi
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"regexp"
 	"strings"
@@ -79,18 +78,6 @@ func (a *api) checkTokenOf(r *request, m *state.KeyManager, token string) (isOpa
 	return err != nil, nil
 }
 
-// findTokenID returns the jti that m has for an opaque token, if any. isActive is false unless m says so in time.
-func (a *api) findTokenID(ctx context.Context, v *state.View, m *state.KeyManager, token string) (id string, isActive bool) {
-	ctx, cancel := context.WithTimeout(ctx, time.Second)
-	defer cancel()
-	var told struct{ JTI string }
-	claims, isActive, _ := a.KeyManagers.IntrospectToken(ctx, v, m, token)
-	if isActive {
-		_ = json.Unmarshal([]byte(claims.Raw), &told) // IntrospectToken has written it
-	}
-	return told.JTI, isActive
-}
-
 // revokeAtManager makes gateways and nodes refuse tokens of another key manager, even if its server takes them.
 func (a *api) revokeAtManager(ctx context.Context, r *request, t *tokens.Target) (done revokeResponse, err error) {
 	p, err := r.principalAt(t)
@@ -118,7 +105,7 @@ func (a *api) revokeAtManager(ctx context.Context, r *request, t *tokens.Target)
 		}
 		if isOpaque { // the server may take it in other spellings too
 			var isActive bool
-			if id, isActive = a.findTokenID(ctx, r.view, p.Manager, t.Token); !isActive {
+			if id, isActive = a.KeyManagers.FindTokenID(ctx, r.view, p.Manager, t.Token); !isActive {
 				endings[0].Gap = state.GapUnconfirmed
 				done.Endings = access.DescribeEndings(endings)
 				done.Warnings = append(done.Warnings, p.Manager.GetName()+" has not confirmed that this is an active token, so check that you have copied it exactly")

@@ -51,6 +51,11 @@ func (a *api) resolveTarget(r *request, t *tokens.Target, force bool) (*resolved
 	case t.Application != "":
 		return n, a.findApplication(r, n, t)
 	case t.Subject != "":
+		subject, err := r.view.SubjectInTokens(r.tenant, t.Subject)
+		if err != nil || subject != t.Subject {
+			n.targets[0].Subject, n.subjects = subject, 1
+			return n, err
+		}
 		return n, a.findSubject(r, n, t, force)
 	case t.Session != "":
 		return n, r.findSession(n, t)

@@ -1,6 +1,9 @@
 package api
 
 import (
+	"encoding/json"
+	"net/http"
+	"net/http/httptest"
 	"testing"
 	"time"
 
@@ -8,6 +11,7 @@ import (
 
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -378,7 +382,10 @@ func TestOnlyItsOwnLiftEndsAnInheritedBlock(t *testing.T) {
 	}
 	f.patch("key-managers/next", 200, `{"further_issuers":["`+otherIssuer+`"]}`)
 	f.expect(gateway.Revoked, f.jwt(object{"iss": otherIssuer, "sub": "ann", "iat": nil}), "lifted for a namesake")
-	f.expect("", f.jwt(object{"iss": otherIssuer, "sub": "bea", "iat": nil}), "lifted where it was revoked")
+	bea := f.jwt(object{"iss": otherIssuer, "sub": "bea", "iat": nil})
+	f.expect(gateway.Revoked, bea, "lifted at one of the key managers that may have had her")
+	f.Expect(200, "POST", "/admin/v1/revocations/lift", object{"key_manager": "next", "subject": "bea"})
+	f.expect("", bea, "lifted here")
 }
 
 func TestOpaqueTokensStayRevokedAtEveryRecordOfTheirServer(t *testing.T) {
@@ -401,4 +408,43 @@ func TestOpaqueTokensStayRevokedAtEveryRecordOfTheirServer(t *testing.T) {
 	f.patch("key-managers/existing", 200, `{"token_handling":[{"kind":"reference","value":"first_"}]}`)
 	f.expect(gateway.Revoked, "first_a", "its prefix has moved")
 	f.expect("", "first_b", "never revoked")
+}
+
+func TestAQualifiedSubjectMeansHerPlainNameToo(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	editor, sign := f.addIDJAGClient()
+	token := editor.Expect(200, "POST", "/oauth2/token", assertionForm(sign("ann", 0))).Field("access_token")
+	f.Expect(200, "POST", "/admin/v1/revocations?force=true", object{"subject": f.world.URL + "#ann"})
+	f.expect("", token, "a namesake at another issuer")
+	f.Expect(200, "POST", "/admin/v1/revocations?force=true", object{"subject": otherIssuer + "#ann"})
+	f.expect(gateway.Revoked, token, "her own issuer")
+}
+
+func TestAnOpaqueTestTokenEndsInEverySpelling(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	tokens := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		if _, secret, _ := r.BasicAuth(); secret != "s" {
+			w.WriteHeader(http.StatusUnauthorized)
+			_ = json.NewEncoder(w).Encode(object{"error": "invalid_client"})
+			return
+		}
+		_ = json.NewEncoder(w).Encode(object{
+			"access_token": f.opaque("abc", object{"jti": "1", "client_id": "shop", "scope": "read"}), "token_type": "Bearer",
+		})
+	}))
+	t.Cleanup(tokens.Close)
+	f.patch("key-managers/world", 200, `{"endpoints":{"token":"`+tokens.URL+`"},"connection":{"client_secret":"s"}}`)
+	program := f.create("clients", object{"client_id": "ci", "grant_types": []string{"client_credentials"}, "scope": "keyraft:applications"})
+	developer := f.As("Bearer " + ownToken(f.As(apitest.BasicAuth("ci", text(program, "client_secret"))), "keyraft:applications"))
+	app := developer.createApp("Shop")
+	key := developer.Expect(201, "POST", app+"/map-keys", object{
+		"key_manager": "world", "key_type": "PRODUCTION", "consumer_key": "shop", "consumer_secret": "s",
+	}).Field("id")
+	developer.Expect(200, "POST", app+"/keys/"+key+"/token", nil)
+	revokeAndWait(&f.Client, object{"client_id": "ci"})
+	f.expect(gateway.Revoked, f.opaque("ABC", object{"jti": "1", "client_id": "shop", "scope": "read"}), "in capitals")
+	f.expect("", f.opaque("other", object{"jti": "2", "client_id": "shop", "scope": "read"}), "another token")
 }
