@@ -125,6 +125,10 @@ func (s step) putKeyManager(c *command.PutKeyManager) (command.Result, error) {
 		s.DeleteKeyManagerKeys(old) // keys from the old source are no longer trusted
 	}
 	s.PutKeyManager(old, next)
+	s.noteFormerIssuers(old, next)
+	if s.succeedFormerIssuers(old, next); s.Head() > seq { // so that no gateway has the issuer before its blocks
+		seq = s.keyManagerChanged(next)
+	}
 	return command.Result{Generation: s.index, Seq: seq}, nil
 }
 
@@ -187,6 +191,7 @@ func (s step) deleteKeyManager(c *command.DeleteKeyManager) (command.Result, err
 		return command.Result{}, err
 	}
 	s.stopLeftIssuers(old, nil)
+	s.noteFormerIssuers(old, nil)
 	s.DeleteKeyManager(old)
 	return command.Result{Seq: s.emitDeleted(eventTenantOf(old), eventKeyManager, old.GetName())}, nil
 }

@@ -245,12 +245,13 @@ func (r *rewrite) finishTenant(tenant string) error {
 	if r.isRelated {
 		r.keepFetchedKeys(tenant)
 	}
-	r.keepEndingsOf(tenant)
 	for _, m := range r.running.KeyManagers(tenant) {
 		if m.GetTenant() == tenant {
+			r.noteFormerIssuers(m, r.ownKeyManager(tenant, m.GetName()))
 			r.stopLeftIssuers(m, r.ownKeyManager(tenant, m.GetName()))
 		}
 	}
+	r.keepEndingsOf(tenant)
 	window := &state.Event{
 		Tenant: tenant, Kind: "keymanager", Target: state.ResidentKeyManager, ExpiresAt: end,
 		// Also revoke tokens from the second of the backup, because iat has no milliseconds.

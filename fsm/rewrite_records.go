@@ -288,6 +288,7 @@ func (r *rewrite) keepEndingsOf(tenant string) {
 		}
 		next := cloneOf(m)
 		r.keepEndings(running, next)
+		r.succeedFormerIssuers(running, next)
 		if next.GetTokensAfter() > m.GetTokensAfter() {
 			r.PutKeyManager(m, next)
 		}

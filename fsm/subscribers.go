@@ -87,6 +87,11 @@ func (s step) reviewSubscribers(tenant string) error {
 			err = errors.Join(err, s.publishClient(client, true))
 		}
 	}
+	for _, f := range s.FormerIssuers(tenant) {
+		if m := s.Successor(f); m != nil {
+			err = errors.Join(err, s.publishFormerClients(f, m.GetId()))
+		}
+	}
 	return err
 }
 
@@ -136,6 +141,9 @@ func (s step) publishKeys(owner string, shares []string, keys ...*state.Applicat
 			stored, errKey := s.ApplicationKey(k.GetTenant(), k.GetApplication(), k.GetId())
 			livesOn := stored != nil || k.GetMapped() || k.GetKeyManagerId() == 0 // of our own, we can see it
 			err = errors.Join(err, errKey, s.publishClient(k.ClientIn(tenant), livesOn))
+			for _, client := range s.ClientsAtSuccessors(tenant, k) {
+				err = errors.Join(err, s.publishClient(client, true))
+			}
 		}
 	}
 	return err
@@ -146,6 +154,10 @@ func (s step) publishKeys(owner string, shares []string, keys ...*state.Applicat
 func (s step) publishClient(ref state.ClientRef, livesOn bool) error {
 	old, errOld := s.Subscriber(ref.Tenant, ref.Holder())
 	next, errNext := s.describeClient(ref)
+	if s.isSuspendedAtFormerIssuer(ref) {
+		next = cmp.Or(next, &state.Subscriber{Tenant: ref.Tenant, Name: ref.Holder(), Holder: ref.Holder()})
+		next.Suspended = true
+	}
 	if err := errors.Join(errOld, errNext); err != nil || proto.Equal(old, next) {
 		return err
 	}

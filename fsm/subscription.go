@@ -314,7 +314,7 @@ func (s step) takeBlocksBack(client state.ClientRef) {
 }
 
 // linkedClients returns the clients of a holder that can be in the tenant without it: those that were linked or assigned to an
-// application, and another tenant's keys at other key managers.
+// application, another tenant's keys at other key managers, and keys whose issuer has passed to another key manager.
 func (s step) linkedClients(tenant, holder string) (clients []state.ClientRef) {
 	owner, id := subscription.ApplicationIn(holder)
 	if id == "" {
@@ -327,6 +327,7 @@ func (s step) linkedClients(tenant, holder string) (clients []state.ClientRef) {
 		if isLinked {
 			clients = append(clients, s.ClientsOfKey(tenant, k)...)
 		}
+		clients = append(clients, s.ClientsAtSuccessors(tenant, k)...)
 	}
 	if owner != "" {
 		return clients

@@ -242,9 +242,16 @@ func (v *View) addEndingsOfKey(p *Principal, k *ApplicationKey, add func(Ending)
 	if !isElsewhere || !isOwn && !p.ByAdmin {
 		return
 	}
-	m := v.keyManagerOfKey(k)
+	m, successors := v.keyManagerOfKey(k), v.successorsOf(p.Tenant, k)
+	for _, successor := range successors { // the client may be linked anew there, so its later tokens stay
+		lacksIt := func(tenant string) bool { return !slices.Contains(v.successorsOf(tenant, k), successor) }
+		there := Principal{Tenant: p.Tenant, ByAdmin: p.ByAdmin, Shares: slices.DeleteFunc(slices.Clone(p.Shares), lacksIt)}
+		there.addEndingsAt(successor, k, add)
+	}
 	if m == nil {
-		add(Ending{KeyManager: k.GetKeyManager(), Kind: "client", Target: k.GetConsumerKey(), Gap: GapManagerGone})
+		if successors == nil {
+			add(Ending{KeyManager: k.GetKeyManager(), Kind: "client", Target: k.GetConsumerKey(), Gap: GapManagerGone})
+		}
 		return
 	}
 	isOwners := !m.GetGlobal() && m.GetTenant() != p.Tenant

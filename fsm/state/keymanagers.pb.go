@@ -669,6 +669,75 @@ func (x *FieldConstraint) GetValues() []string {
 	return nil
 }
 
+// FormerIssuer is an issuer that a key manager has had in a tenant, and whose clients may still be blocked or suspended there.
+type FormerIssuer struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Issuer        string                 `protobuf:"bytes,2,opt,name=issuer,proto3" json:"issuer,omitempty"`
+	KeyManagerId  uint64                 `protobuf:"varint,3,opt,name=key_manager_id,json=keyManagerId,proto3" json:"key_manager_id,omitempty"`
+	LeftAt        int64                  `protobuf:"varint,4,opt,name=left_at,json=leftAt,proto3" json:"left_at,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FormerIssuer) Reset() {
+	*x = FormerIssuer{}
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FormerIssuer) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FormerIssuer) ProtoMessage() {}
+
+func (x *FormerIssuer) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FormerIssuer.ProtoReflect.Descriptor instead.
+func (*FormerIssuer) Descriptor() ([]byte, []int) {
+	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *FormerIssuer) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *FormerIssuer) GetIssuer() string {
+	if x != nil {
+		return x.Issuer
+	}
+	return ""
+}
+
+func (x *FormerIssuer) GetKeyManagerId() uint64 {
+	if x != nil {
+		return x.KeyManagerId
+	}
+	return 0
+}
+
+func (x *FormerIssuer) GetLeftAt() int64 {
+	if x != nil {
+		return x.LeftAt
+	}
+	return 0
+}
+
 // KeyManagerKeys holds the public keys of a key manager, as last fetched by the leader.
 type KeyManagerKeys struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -683,7 +752,7 @@ type KeyManagerKeys struct {
 
 func (x *KeyManagerKeys) Reset() {
 	*x = KeyManagerKeys{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[5]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -695,7 +764,7 @@ func (x *KeyManagerKeys) String() string {
 func (*KeyManagerKeys) ProtoMessage() {}
 
 func (x *KeyManagerKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[5]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -708,7 +777,7 @@ func (x *KeyManagerKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyManagerKeys.ProtoReflect.Descriptor instead.
 func (*KeyManagerKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{5}
+	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *KeyManagerKeys) GetTenant() string {
@@ -829,7 +898,12 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\x0fFieldConstraint\x12\x14\n" +
 	"\x05field\x18\x01 \x01(\tR\x05field\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +
-	"\x06values\x18\x03 \x03(\tR\x06values\"\x7f\n" +
+	"\x06values\x18\x03 \x03(\tR\x06values\"}\n" +
+	"\fFormerIssuer\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
+	"\x06issuer\x18\x02 \x01(\tR\x06issuer\x12$\n" +
+	"\x0ekey_manager_id\x18\x03 \x01(\x04R\fkeyManagerId\x12\x17\n" +
+	"\aleft_at\x18\x04 \x01(\x03R\x06leftAt\"\x7f\n" +
 	"\x0eKeyManagerKeys\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
@@ -850,26 +924,27 @@ func file_fsm_state_keymanagers_proto_rawDescGZIP() []byte {
 	return file_fsm_state_keymanagers_proto_rawDescData
 }
 
-var file_fsm_state_keymanagers_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_fsm_state_keymanagers_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
 var file_fsm_state_keymanagers_proto_goTypes = []any{
 	(*KeyManager)(nil),          // 0: keyraft.state.v1.KeyManager
 	(*KeyManagerEndpoints)(nil), // 1: keyraft.state.v1.KeyManagerEndpoints
 	(*TokenHandling)(nil),       // 2: keyraft.state.v1.TokenHandling
 	(*ConnectorSetting)(nil),    // 3: keyraft.state.v1.ConnectorSetting
 	(*FieldConstraint)(nil),     // 4: keyraft.state.v1.FieldConstraint
-	(*KeyManagerKeys)(nil),      // 5: keyraft.state.v1.KeyManagerKeys
-	(*ServerTLS)(nil),           // 6: keyraft.state.v1.ServerTLS
-	(*ClaimMapping)(nil),        // 7: keyraft.state.v1.ClaimMapping
-	(*Signals)(nil),             // 8: keyraft.state.v1.Signals
+	(*FormerIssuer)(nil),        // 5: keyraft.state.v1.FormerIssuer
+	(*KeyManagerKeys)(nil),      // 6: keyraft.state.v1.KeyManagerKeys
+	(*ServerTLS)(nil),           // 7: keyraft.state.v1.ServerTLS
+	(*ClaimMapping)(nil),        // 8: keyraft.state.v1.ClaimMapping
+	(*Signals)(nil),             // 9: keyraft.state.v1.Signals
 }
 var file_fsm_state_keymanagers_proto_depIdxs = []int32{
 	1, // 0: keyraft.state.v1.KeyManager.endpoints:type_name -> keyraft.state.v1.KeyManagerEndpoints
 	3, // 1: keyraft.state.v1.KeyManager.connection:type_name -> keyraft.state.v1.ConnectorSetting
-	6, // 2: keyraft.state.v1.KeyManager.tls:type_name -> keyraft.state.v1.ServerTLS
+	7, // 2: keyraft.state.v1.KeyManager.tls:type_name -> keyraft.state.v1.ServerTLS
 	2, // 3: keyraft.state.v1.KeyManager.token_handling:type_name -> keyraft.state.v1.TokenHandling
-	7, // 4: keyraft.state.v1.KeyManager.claim_mappings:type_name -> keyraft.state.v1.ClaimMapping
+	8, // 4: keyraft.state.v1.KeyManager.claim_mappings:type_name -> keyraft.state.v1.ClaimMapping
 	4, // 5: keyraft.state.v1.KeyManager.constraints:type_name -> keyraft.state.v1.FieldConstraint
-	8, // 6: keyraft.state.v1.KeyManager.signals:type_name -> keyraft.state.v1.Signals
+	9, // 6: keyraft.state.v1.KeyManager.signals:type_name -> keyraft.state.v1.Signals
 	7, // [7:7] is the sub-list for method output_type
 	7, // [7:7] is the sub-list for method input_type
 	7, // [7:7] is the sub-list for extension type_name
@@ -891,7 +966,7 @@ func file_fsm_state_keymanagers_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_keymanagers_proto_rawDesc), len(file_fsm_state_keymanagers_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   6,
+			NumMessages:   7,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -8,7 +8,7 @@ import (
 )
 
 // The table numbers. A number is the first byte of a row's key and is never reused. Tables
-// 0x01 to 0x0b and 0x40 to 0x4f are also held in memory.
+// 0x01 to 0x0b and 0x40 to 0x50 are also held in memory.
 const (
 	tableMeta                  byte = 0x00 // value: fixed binary
 	tableCluster               byte = 0x01
@@ -90,7 +90,7 @@ const (
 	tableIdentityProviders     byte = 0x4d
 	tableServiceProviders      byte = 0x4e
 	tableAudienceRules         byte = 0x4f
-	tableLastUses              byte = 0x50
+	tableFormerIssuers         byte = 0x50
 	tableScimSources           byte = 0x51
 	tableScimUsers             byte = 0x52
 	tableScimLeavers           byte = 0x53
@@ -103,9 +103,10 @@ const (
 	tableTestTokens            byte = 0x5a
 	tableDeletions             byte = 0x5b
 	tableSessionsAtProvider    byte = 0x5c
+	tableLastUses              byte = 0x5d
 
 	// lastTable is the highest table number.
-	lastTable = tableSessionsAtProvider
+	lastTable = tableLastUses
 )
 
 // Bounds of the two ranges of table numbers whose rows are held in memory as well as on disk.
@@ -113,7 +114,7 @@ const (
 	firstInMemory  = tableCluster
 	lastInMemory   = tableRevocations
 	firstInMemory2 = 0x40
-	lastInMemory2  = 0x4f
+	lastInMemory2  = 0x50
 )
 
 func inMemory(key []byte) bool {
@@ -272,6 +273,8 @@ var tables = []Table{
 		Restore: RestoreMerged, content: holdsConfig, owner: perTenantLate, resource: "key_managers"},
 	{Number: tableKeyManagerKeys, Name: "key manager's keys", Key: "tenant|name", Record: &KeyManagerKeys{},
 		Restore: RestoreCustom, content: holdsConfig, owner: perTenant},
+	{Number: tableFormerIssuers, Name: "former issuer", Key: "tenant|iss|key manager id", Record: &FormerIssuer{},
+		Restore: RestoreBoth, content: holdsHistory, owner: perTenant},
 	{Number: tableAudit, Name: "audit row", Key: "tenant|seq:uint", Record: &AuditRow{},
 		Restore: RestoreRunning, content: holdsHistory, owner: perTenant},
 	{Number: tableAuditIndex, Name: "audit index", Key: "tenant|first seq of block:uint|term:raw", Record: &AuditTerm{},

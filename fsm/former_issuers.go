@@ -1,0 +1,101 @@
+package fsm
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/subscription"
+)
+
+// When an issuer passes to another key manager, what shuts its clients out goes with it, and what lets them in does not (ADR 33).
+
+// issuersIn returns the issuers that m, which may be nil, has in a tenant.
+func issuersIn(tenant string, m *state.KeyManager) []string {
+	if m.GetId() == 0 || m.GetTenant() != tenant && !m.GetGlobal() {
+		return nil
+	}
+	return m.RevocationIssuers()
+}
+
+// noteFormerIssuers records the issuers that a key manager gives up. next is nil if it is gone.
+func (s step) noteFormerIssuers(old, next *state.KeyManager) {
+	if old.GetId() != next.GetId() {
+		next = nil
+	}
+	for _, tenant := range s.tenantsSeeing(old) {
+		for _, issuer := range without(issuersIn(tenant, old), issuersIn(tenant, next)) {
+			s.PutFormerIssuer(&state.FormerIssuer{Tenant: tenant, Issuer: issuer, KeyManagerId: old.GetId(), LeftAt: s.now})
+		}
+		for _, f := range s.FormerIssuers(tenant) {
+			isUsed, err := s.KeyManagerUsed(f.GetKeyManagerId())
+			if s.Fail(err); !isUsed {
+				s.DeleteFormerIssuer(f)
+			}
+		}
+	}
+}
+
+// succeedFormerIssuers brings the blocks and suspensions at the stored key manager next in line with its issuers. old may be nil.
+func (s step) succeedFormerIssuers(old, next *state.KeyManager) {
+	for _, tenant := range s.tenantsSeeing(next) {
+		for _, f := range s.FormerIssuers(tenant) {
+			had, has := slices.Contains(issuersIn(tenant, old), f.GetIssuer()), slices.Contains(issuersIn(tenant, next), f.GetIssuer())
+			if had == has || f.GetKeyManagerId() == next.GetId() {
+				continue
+			}
+			if has {
+				s.Fail(s.inheritBlocks(f, next.GetId()))
+			}
+			s.Fail(s.publishFormerClients(f, next.GetId()))
+		}
+	}
+}
+
+// inheritBlocks repeats at the key manager with this ID the blocks of a former issuer's clients, and of their applications.
+func (s step) inheritBlocks(f *state.FormerIssuer, successor uint64) error {
+	own, errOwn := s.SubscriptionsAt(f.GetTenant(), f.GetKeyManagerId())
+	for _, block := range own {
+		if block.IsBlock() {
+			_, id := subscription.ClientIn(block.GetHolder())
+			block = cloneOf(block)
+			block.Holder = subscription.OfClient(successor, id)
+			s.addBlock(block)
+		}
+	}
+	clients, err := s.ClientsAt(f.GetTenant(), f.GetKeyManagerId())
+	for _, client := range clients {
+		app, key, errKey := s.findKeyOf(client, nil)
+		if s.Fail(errKey); f.HadKey(key) {
+			all, err := s.SubscriptionsOf(f.GetTenant(), app.HolderIn(f.GetTenant()))
+			s.Fail(err)
+			client.KeyManager = successor
+			s.passBlocksOn(all, client)
+		}
+	}
+	return errors.Join(errOwn, err)
+}
+
+// publishFormerClients publishes a former issuer's keys as clients of the key manager with this ID.
+func (s step) publishFormerClients(f *state.FormerIssuer, manager uint64) error {
+	clients, err := s.ClientsAt(f.GetTenant(), f.GetKeyManagerId())
+	for _, client := range clients {
+		client.KeyManager = manager
+		err = errors.Join(err, s.publishClient(client, true))
+	}
+	return err
+}
+
+// isSuspendedAtFormerIssuer reports whether a client is the key of a suspended application at an earlier key manager of its issuer.
+func (s step) isSuspendedAtFormerIssuer(client state.ClientRef) bool {
+	return client.KeyManager != 0 && slices.ContainsFunc(s.FormerIssuers(client.Tenant), func(f *state.FormerIssuer) bool {
+		if s.Successor(f).GetId() != client.KeyManager {
+			return false
+		}
+		former := state.ClientRef{Tenant: client.Tenant, KeyManager: f.GetKeyManagerId(), ID: client.ID}
+		_, key, errKey := s.findKeyOf(former, nil)
+		row, errRow := s.describeClient(former)
+		s.Fail(errors.Join(errKey, errRow))
+		return f.HadKey(key) && row.GetSuspended()
+	})
+}

@@ -1,0 +1,81 @@
+package api
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/keyraft/keyraft/sdk/gateway"
+)
+
+func TestBlocksAndSuspensionsFollowAnIssuerToItsNextKeyManager(t *testing.T) {
+	t.Parallel()
+	for name, leave := range map[string]func(*endingFixture){
+		"deleted": func(f *endingFixture) { f.Expect(204, "DELETE", "/admin/v1/key-managers/world?force=true", nil) },
+		"changed": func(f *endingFixture) {
+			f.patch("key-managers/world", 200, `{"issuer":"`+otherIssuer+`","connection":{"client_secret":"s"}}`)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newEndingFixture(t, object{"global": name == "changed"})
+			f.create("apis", object{"name": "open", "audience": []string{"urn:open"}, "subscription": "open"})
+			f.create("apis", object{"name": "closed", "audience": []string{"urn:closed"}, "subscription": "approval"})
+			expect := func(want gateway.Reason, api, client string) {
+				t.Helper()
+				f.expect("", f.jwt(nil), "another client")
+				token := f.jwt(object{"azp": client, "aud": "urn:" + api, "iat": time.Now().Unix() + 30})
+				assert.Equal(t, want, f.reason(gateway.Request{API: api, Token: token}), "%s at %s", client, api)
+			}
+			block := func(holder object) string {
+				holder["api"], holder["state"] = "open", "blocked"
+				return "/admin/v1/subscriptions/" + text(f.create("subscriptions", holder), "id")
+			}
+			add := func(client string) string { return f.addKey(&f.Client, "default", client, false) }
+			suspended, later := add("suspended"), add("later")
+			f.Expect(200, "PATCH", apps+"/"+suspended, object{"enabled": false})
+			f.create("subscriptions", object{"api": "closed", "application": later})
+			ofApplication := block(object{"application": add("blocked")})
+			block(object{"key_manager": "world", "client_id": "alone"})
+
+			leave(f)
+			f.addWorldAs("next", f.world.URL, false)
+			expect(gateway.Revoked, "open", "suspended")
+			expect("subscription_blocked", "open", "blocked")
+			expect("subscription_blocked", "open", "alone")
+			expect("", "open", "later")
+			expect("not_subscribed", "closed", "later")
+
+			token := f.jwt(object{"azp": "later"})
+			assert.Equal(t, true, revokeAndWait(&f.Client, object{"application": later})["complete"])
+			f.expect(gateway.Revoked, token, "revoked after the move")
+			block(object{"application": later})
+			expect("subscription_blocked", "open", "later")
+			f.Expect(200, "PATCH", apps+"/"+later, object{"enabled": false})
+			expect(gateway.Revoked, "open", "later")
+
+			f.Expect(200, "PATCH", apps+"/"+suspended, object{"enabled": true})
+			f.Expect(204, "DELETE", ofApplication, nil)
+			expect("", "open", "suspended")
+			expect("", "open", "blocked")
+
+			f.Expect(204, "DELETE", "/admin/v1/key-managers/next?force=true", nil)
+			f.addWorldAs("third", f.world.URL, false)
+			expect(gateway.Revoked, "open", "later")
+			expect("subscription_blocked", "open", "alone")
+			expect("", "open", "blocked")
+		})
+	}
+}
+
+func TestALaterKeyDoesNotReachItsNamesakeAtAFormerIssuer(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	f.addKey(&f.Client, "default", "earlier", false)
+	f.patch("key-managers/world", 200, `{"issuer":"`+otherIssuer+`","connection":{"client_secret":"s"}}`)
+	f.addWorldAs("next", f.world.URL, false)
+	token := f.jwt(object{"azp": "shop"})
+	f.Expect(200, "PATCH", apps+"/"+f.addKey(&f.Client, "default", "shop", false), object{"enabled": false})
+	f.expect("", token, "another server's client")
+}
