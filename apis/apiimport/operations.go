@@ -103,7 +103,7 @@ type template struct {
 	path          string
 	isNarrower    bool   // it may miss requests that the document's path matches
 	isWider       bool   // it matches requests that the document's path does not
-	mayBeBare     bool   // the document's last parameter may stand for no segment at all
+	bare          string // the document's path without its last parameter, if that may be left out
 	isConstrained bool   // a parameter has lost the pattern that limits its values
 	meant         string // a path for all requests that the document's path may stand for
 }
@@ -116,10 +116,13 @@ var (
 	queryVariables = regexp.MustCompile(`(\{[?&][^{}]*\}|[?&][^=&{}]+=\{[^{}]+\})+$`)
 	restVariable   = regexp.MustCompile(`/\{(\w+\+|\*\*?\w+|\w+=\*\*|\w+\.\.\.)\}$`)
 	namedSegments  = regexp.MustCompile(`\{[\w.]+=((?:[\w.-]+|\*)(?:/(?:[\w.-]+|\*))*)\}`)
-	oddVariable    = regexp.MustCompile(`\{[^{}]*(?:[^\pL\pN_.{}-]|\.\.)(?:[^{}]|\{[^{}]*\})*\}`)
-	variableRun    = regexp.MustCompile(`(\{[^{}]+\})(\{[^{}]+\})+`)
-	notRouted      = regexp.MustCompile(`\?.*|;[^/]*`)
-	slashes        = regexp.MustCompile(`//+`)
+	// Google's {name=operations} looks like ASP.NET's default value.
+	defaultValue = regexp.MustCompile(`\{(\w+)=[\w.-]+\}`)
+	optionalTail = regexp.MustCompile(`(/\{[^{}]+\?\}|/:\w+\?|\{[/.][^{}]+\}|\[/[^\[\]]+\]|/\{(\*\*?\w+|\w+=\*\*|\w+\.\.\.)\})$`)
+	oddVariable  = regexp.MustCompile(`\{[^{}]*(?:[^\pL\pN_.{}-]|\.\.)(?:[^{}]|\{[^{}]*\})*\}`)
+	variableRun  = regexp.MustCompile(`(\{[^{}]+\})(\{[^{}]+\})+`)
+	notRouted    = regexp.MustCompile(`\?.*|;[^/]*`)
+	slashes      = regexp.MustCompile(`//+`)
 )
 
 func (c *converter) convertPath(at value, path string) (t template) {
@@ -127,13 +130,21 @@ func (c *converter) convertPath(at value, path string) (t template) {
 		at.fail("a path must begin with / and have at most 1000 bytes")
 		return t
 	}
-	path = strings.ReplaceAll(queryVariables.ReplaceAllString(path, ""), "{.", ".{")
+	path = defaultValue.ReplaceAllStringFunc(queryVariables.ReplaceAllString(path, ""), func(variable string) string {
+		if strings.HasPrefix(variable, "{name=") || strings.HasPrefix(variable, "{parent=") {
+			return variable
+		}
+		return defaultValue.ReplaceAllString(variable, "{$1?}")
+	})
+	if optionalTail.MatchString(path) {
+		t.bare = cmp.Or(optionalTail.ReplaceAllString(path, ""), "/")
+	}
+	path = strings.ReplaceAll(path, "{.", ".{")
 	path = namedSegments.ReplaceAllStringFunc(path, func(variable string) string {
 		return strings.ReplaceAll(namedSegments.FindStringSubmatch(variable)[1], "*", "{id}")
 	})
 	rest := ""
 	if restVariable.MatchString(path) {
-		t.mayBeBare = !strings.HasSuffix(path, "+}")
 		path, rest = restVariable.ReplaceAllString(path, ""), restSegments
 	} else if c.isWSO2 && strings.HasSuffix(path, "/*") {
 		path, rest = strings.TrimSuffix(path, "/*"), "/*"
@@ -220,15 +231,14 @@ func (c *converter) combineOperations() {
 // it to that operation and others do not, so neither its rule nor that of a wider path is safe.
 func (c *converter) closeBarePaths(known map[string]int) {
 	for _, o := range c.operations {
-		if !o.mayBeBare || o.public {
-			continue
-		}
-		path := cmp.Or(strings.TrimSuffix(o.path, restSegments), "/")
-		_, hasMethod := known[keyOf(o.method, path)]
-		if _, hasAny := known[keyOf("", path)]; !hasMethod && !hasAny {
-			o.at.note("this path is closed without its last parameter; to open it, list it in the document")
-			known[keyOf(o.method, path)] = len(c.Resources)
-			c.Resources = append(c.Resources, match.Resource{Method: o.method, Path: path, Closed: true})
+		for t := o.template; t.bare != "" && !o.public && o.at.spend(1+len(t.bare)/16); {
+			t = c.convertPath(o.at, t.bare)
+			_, hasMethod := known[keyOf(o.method, t.path)]
+			if _, hasAny := known[keyOf("", t.path)]; !hasMethod && !hasAny {
+				o.at.note("this path is closed without its last parameter; to open it, list it in the document")
+				known[keyOf(o.method, t.path)] = len(c.Resources)
+				c.Resources = append(c.Resources, match.Resource{Method: o.method, Path: t.path, Closed: true})
+			}
 		}
 	}
 }
