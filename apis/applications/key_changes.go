@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -103,6 +104,10 @@ func (s *Service) UpdateKey(ctx context.Context, v *state.View, dev *Developer, 
 	settings, err := s.check(v, dev, r.app, r.manager, in)
 	if err != nil {
 		return nil, err
+	}
+	hadScopes := len(r.key.GetScopes())+len(r.key.GetCheckedScopes()) > 0
+	if r.key.GetKeyManagerId() != 0 && hadScopes && len(in.checked) == 0 {
+		return nil, validation.Errorf("scopes", "without any, the key manager would keep the present ones; name at least one, or delete the key")
 	}
 	next := proto.CloneOf(r.key)
 	in.applyTo(next, settings)
@@ -461,7 +466,8 @@ func (s *Service) MapKey(
 		}
 		k.Managed = true
 	}
-	if secret == "" && !isAdminOf(dev, m) {
+	isBlank := strings.TrimSpace(secret.Reveal()) == "" // some servers take that for a public client's
+	if isBlank && !isAdminOf(dev, m) {
 		return nil, validation.Errorf("consumer_secret", "the client's own secret is needed; an administrator of the key manager may leave it out")
 	}
 	found, err := confirmClient(ctx, connector, client, isAdminOf(dev, m))

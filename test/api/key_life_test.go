@@ -391,3 +391,21 @@ func TestKeyManagerSettingsThatCannotWorkAreRefused(t *testing.T) {
 		assert.Equal(t, field, f.Expect(400, "PATCH", corpManager, patch).Field("field"), patch)
 	}
 }
+
+func TestAKeyAtAnotherServerKeepsItsLastScope(t *testing.T) {
+	t.Parallel()
+	f := newHabitFixture(t, habits{})
+	key, _ := f.createKey()
+	assert.Equal(t, "scopes", f.Expect(400, "PUT", key, object{"scopes": []string{}}).Field("field"))
+	f.Expect(200, "PUT", key, object{"grant_types": []string{"client_credentials"}})
+}
+
+func TestABlankSecretLinksNoClient(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	developer := f.As("Bearer " + ownToken(f.createMachine("ci", object{"scope": "keyraft:applications"}), "keyraft:applications"))
+	refusal := developer.Expect(400, "POST", developer.createApp("Shop")+"/map-keys", object{
+		"key_manager": "world", "key_type": "SANDBOX", "consumer_key": "shop", "consumer_secret": " ",
+	})
+	assert.Contains(t, refusal.Body, "own secret is needed")
+}
