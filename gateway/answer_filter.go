@@ -32,13 +32,13 @@ var (
 	limitHeader = regexp.MustCompile(`^(Retry-After(-Ms)?|X-Should-Retry|Date|((X|Anthropic)-)?Rate-?[Ll]imit(-[A-Z][a-z]{1,11}){1,4})$`)
 )
 
-// contentHeaders lists the headers without which a successful body cannot be used.
+// contentHeaders lists the headers without which a successful body cannot be used safely.
 var contentHeaders = map[string]bool{
 	"Content-Type": true, "Content-Length": true, "Content-Encoding": true, "Content-Language": true, "Content-Range": true,
 	"Content-Disposition": true, "Accept-Ranges": true, "Etag": true, "Last-Modified": true, "Cache-Control": true, "Expires": true,
 	"Vary": true, "Allow": true, "X-Accel-Buffering": true, "X-Content-Type-Options": true, "Mcp-Session-Id": true,
 	"Mcp-Protocol-Version": true, "Connection": true, "Upgrade": true, "Sec-Websocket-Accept": true, "Sec-Websocket-Protocol": true,
-	"Sec-Websocket-Extensions": true, "Access-Control-Expose-Headers": true,
+	"Sec-Websocket-Extensions": true, "Access-Control-Expose-Headers": true, "Content-Security-Policy": true, "X-Frame-Options": true,
 }
 
 // answerFilter decides what a caller gets of the answer to a request that has carried a backend's key.

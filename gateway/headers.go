@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -60,7 +62,7 @@ type inputs struct {
 	proxy    net.Addr // for log messages
 	values   [inputCount]string
 	seen     [inputCount]bool
-	override string // the method from a method override header
+	override string // the method from a method override header, or from _method in the query
 	problem  string // why the request is ambiguous; empty if it is not
 	mcp      *sdk.MCPRequest
 
@@ -104,11 +106,7 @@ func readHeader[Text string | []byte](s *Server, in *inputs, name, value Text) {
 	}
 	noteAPIKey(&in.keys, name, value)
 	if isOverrideHeader(name) && len(value) > 0 {
-		method := string(value)
-		if in.override != "" && !strings.EqualFold(in.override, method) || strings.Contains(method, ",") {
-			in.problem = "two headers ask for different methods; let the proxy drop X-HTTP-Method-Override"
-		}
-		in.override = method
+		in.noteOverride(string(value))
 		return
 	}
 	for i := range len(name) {
@@ -122,6 +120,27 @@ func readHeader[Text string | []byte](s *Server, in *inputs, name, value Text) {
 	}
 	if n := len(match.ClaimHeaderPrefix); len(name) > n && equalName(name[:n], match.ClaimHeaderPrefix) {
 		in.claimHeaders = append(in.claimHeaders, string(name))
+	}
+}
+
+func (in *inputs) noteOverride(method string) {
+	if in.override != "" && !strings.EqualFold(in.override, method) || strings.Contains(method, ",") {
+		in.problem = "the request asks for several methods; let the proxy drop X-HTTP-Method-Override and _method"
+	}
+	in.override = method
+}
+
+// overrideParameter matches the name _method as PHP and Express read it.
+var overrideParameter = regexp.MustCompile(`^[ _.]+method(\W|$)`)
+
+// readQuery notes a method override in the raw query of the request.
+func (in *inputs) readQuery(query string) {
+	for pair := range strings.FieldsFuncSeq(query, func(r rune) bool { return r == '&' || r == ';' }) {
+		name, value, _ := strings.Cut(pair, "=")
+		if name, _ = url.QueryUnescape(name); value != "" && overrideParameter.MatchString(name) {
+			method, _ := url.QueryUnescape(value)
+			in.noteOverride(cmp.Or(method, value))
+		}
 	}
 }
 
@@ -178,6 +197,9 @@ func (s *Server) isAlias(name string) bool {
 // buildRequest converts the header values that a proxy sent into a sdk.Request. problem is "" for a valid
 // request. Otherwise it says what is wrong, such as two tokens in the Authorization header.
 func (s *Server) buildRequest(in *inputs) (r sdk.Request, problem string) {
+	if _, query, hasQuery := strings.Cut(in.values[inURI], "?"); hasQuery {
+		in.readQuery(query)
+	}
 	if in.problem != "" {
 		return r, in.problem
 	}

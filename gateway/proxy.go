@@ -21,7 +21,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/net/http/httpguts"
+
 	"github.com/keyraft/keyraft/internal/net/listen"
+	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/tracing"
 	sdk "github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/match"
@@ -213,9 +216,16 @@ func (p *proxy) readRequest(r *http.Request, route sdk.Route) *inputs {
 		in.trace = context.WithoutCancel(r.Context())
 	}
 	for name, values := range r.Header {
+		isForBackend := match.IsMCPHeader(name) || name == "Origin" || name == "Access-Control-Request-Method"
+		if isForBackend && httpguts.HeaderValuesContainsToken(r.Header["Connection"], name) { // so it never gets there
+			continue
+		}
 		for _, value := range values {
 			readHeader(p.server, in, name, value)
 		}
+	}
+	if route.API != nil && route.Origin == "" && in.values[inDPoP] != "" { // the caller chooses Host
+		route.Origin, _ = oauth.SplitAddress(route.API.Address)
 	}
 	scheme, host, registered := strings.Cut(route.Origin, "://")
 	if !registered {
@@ -226,6 +236,10 @@ func (p *proxy) readRequest(r *http.Request, route sdk.Route) *inputs {
 		host = strings.ToLower(r.Host)
 	}
 	in.setTarget(r.Method, scheme, host, r.URL.EscapedPath())
+	in.readQuery(r.URL.RawQuery)
+	if r.ContentLength != 0 { // it is no preflight
+		in.values[inRequestMethod] = ""
+	}
 	in.values[inAPI] = ""
 	in.values[inTenant] = ""
 	in.values[inCertificate] = ""

@@ -24,10 +24,10 @@ const (
 )
 
 // sseSession identifies a stream. Only the caller who has opened it can use its endpoint.
-type sseSession struct{ id, api, path, issuer, subject string }
+type sseSession struct{ id, api, path, issuer, subject, client, keyType string }
 
 func newSSESession(id string, route sdk.Route, who *sdk.Identity) sseSession {
-	return sseSession{id, route.API.Name, route.Path, who.Issuer, who.Subject}
+	return sseSession{id, route.API.Name, route.Path, who.Issuer, who.Subject, who.ClientID, who.KeyType}
 }
 
 // sseEndpoints holds the upstream's *url.URL for each open sseSession.

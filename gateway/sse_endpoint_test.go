@@ -8,6 +8,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	sdk "github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/sdk/match"
 )
 
 func replaceEndpoint(t *testing.T, stream string) string {
@@ -44,4 +47,14 @@ func FuzzEndpointStream(f *testing.F) {
 			assert.Equal(t, stream, got)
 		}
 	})
+}
+
+func TestASessionBelongsToOneClientAndKeyType(t *testing.T) {
+	t.Parallel()
+	route := sdk.Route{Mount: match.Mount{API: &match.API{Name: "shop"}}}
+	of := func(client, keyType string) sseSession {
+		return newSSESession("1", route, &sdk.Identity{Subject: "ann", ClientID: client, KeyType: keyType})
+	}
+	assert.NotEqual(t, of("desk", "PRODUCTION"), of("other", "PRODUCTION"))
+	assert.NotEqual(t, of("desk", "PRODUCTION"), of("desk", "SANDBOX"))
 }

@@ -99,6 +99,7 @@ func publishedOperations(a *state.API) wire.API {
 	}
 	out.Keys = match.APIKeyRule{Binding: a.GetKeyBinding(), Off: a.GetKeysOff(), Header: a.GetKeyHeader()}
 	out.Token = match.TokenSource{Header: a.GetTokenHeader(), WebSocket: a.GetWebsocketToken()}
+	out.Address = a.GetAddress()
 	out.Backend = match.Backend{Claims: a.GetClaimHeaders(), JWT: a.GetBackendJwt()}
 	if !a.GetEveryKeyManager() {
 		out.KeyManagers = wire.KeyManagers{}

@@ -237,7 +237,7 @@ func (q *explainQuery) loadSubscriptions(v *state.View, caller *match.Caller) (e
 		}
 		change.Subscriptions = append(change.Subscriptions, keymanagers.PublishedSubscription(row))
 	}
-	if caller.IsUnnamed() && q.API != "" {
+	if q.api != nil && caller.IsUnnamedAt(q.api) {
 		block, err := v.FindBlock(q.tenant, q.API)
 		if err != nil {
 			return err

@@ -66,6 +66,7 @@ type Manager struct {
 type API struct {
 	Tenant      string // "" for a gateway's own API, which accepts any tenant's built-in key manager
 	Name        string
+	Address     string // the URL at which clients call it, if known
 	Disabled    bool
 	Unsupported bool       // it is disabled because it requires a feature that the gateway lacks
 	KeyManagers []string   // names; empty: all

@@ -137,3 +137,14 @@ func FuzzReadings(f *testing.F) {
 		}
 	})
 }
+
+func TestNoPreflightReachesAPathThatIsClosedToAll(t *testing.T) {
+	t.Parallel()
+	api := apiWith(t, []match.Resource{
+		{Path: "/*"}, {Path: "/internal/*", Closed: true}, {Method: "GET", Path: "/internal/status"},
+		{Method: "OPTIONS", Path: "/dav", Closed: true}, {Method: "DELETE", Path: "/orders", Closed: true},
+	}...)
+	for path, want := range map[string]bool{"/internal/keys": false, "/internal/status": true, "/dav": false, "/orders": true} {
+		assert.Equal(t, want, api.AllowsPreflight(match.Request{Method: "OPTIONS", URL: path}), path)
+	}
+}

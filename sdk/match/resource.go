@@ -231,13 +231,13 @@ type caller struct {
 
 // mayUse reports whether the caller may access the API resource r. Anyone may access a public resource.
 // Others need a token with one of r's scopes or sets, if r lists any. A CORS preflight needs no token, unless r is
-// for the method OPTIONS.
+// closed, or for the method OPTIONS.
 func (c caller) mayUse(r *Resource) bool {
 	switch {
 	case r.Public && !r.Closed:
 		return true
 	case c.preflight:
-		return r.Method != "OPTIONS" // a rule that names OPTIONS applies to preflights too
+		return !r.Closed && r.Method != "OPTIONS" // a rule that names OPTIONS applies to preflights too
 	case c.anonymous, r.Closed, r.UsersOnly && !c.user:
 		return false
 	case len(r.ScopeSets) > 0 && !slices.ContainsFunc(r.ScopeSets, c.hasAll):
@@ -261,6 +261,8 @@ func (c caller) countMissing(set []string) (count int) {
 // (RFC 6750 §3), so it gets the one of which the caller lacks least.
 func (c caller) refuseAt(r *Resource) (needs []string, v Verdict) {
 	switch {
+	case c.preflight && r.Method != "OPTIONS": // another method may be open
+		return nil, UnknownResource
 	case r.Closed:
 		return nil, closedResource
 	case r.UsersOnly && !c.user:

@@ -54,11 +54,14 @@ func (s *Subscriber) Allows(scope string, isUser bool) bool {
 // Token holds the claims of a valid token that decide about its Caller.
 type Token struct {
 	ClientID, Scope string
+	IsGuessed       bool // ClientID is merely its only audience
+	// Behind holds the other clients that it comes from, in the form of RootClient. At another key manager, these are the other
+	// names of its client.
+	Behind []string
 
 	// These count only for the built-in key manager.
-	RootClient string   // the client whose token was exchanged for this one
-	Behind     []string // the other clients that it comes from, in the form of RootClient
-	APIKeyOf   string   // the application whose API key was exchanged for it
+	RootClient string // the client whose token was exchanged for this one
+	APIKeyOf   string // the application whose API key was exchanged for it
 }
 
 // Caller says who calls with a token or an API key. Equal values mean the same.
@@ -70,28 +73,38 @@ type Caller struct {
 
 	holders [4]string // whose subscriptions count; the rest is empty
 	behind  string    // of whom only a block counts, each followed by a NUL byte
+	guess   string    // the audience that was taken for its client
 }
 
 // KeyType returns PRODUCTION or SANDBOX.
 func (c *Caller) KeyType() string { return subscription.KeyType(c.IsSandbox) }
 
-// IsUnnamed reports whether the token, or the one that it was issued for, names no client, so that it could be anybody's.
-func (c *Caller) IsUnnamed() bool {
-	return c.holders[0] == "" || c.holders[2] != "" && subscription.IsUnnamed(c.holders[2])
+// IsUnnamedAt reports whether the token, or the one that it was issued for, names no client, so that it could be anybody's.
+func (c *Caller) IsUnnamedAt(a *API) bool {
+	hasUnnamedRoot := c.holders[2] != "" && subscription.IsUnnamed(c.holders[2])
+	return c.holders[0] == "" || hasUnnamedRoot || c.isMistakenFor(a)
+}
+
+// isMistakenFor reports whether the audience that was taken for the client is that of the API.
+func (c *Caller) isMistakenFor(a *API) bool {
+	return c.guess != "" && slices.Contains(a.Audience, c.guess)
 }
 
 // FindCaller follows a token of the key manager m to its application, as the tenant knows it. It calls isUser only if
 // that decides about a scope.
 func (t *Table) FindCaller(tenant string, m *Manager, token Token, isUser func() bool) Caller {
 	c := t.findHolders(tenant, m, token, isUser)
-	if !m.Own {
-		return c
+	if token.IsGuessed {
+		c.guess = token.ClientID
 	}
-	if token.APIKeyOf != "" {
+	if m.Own && token.APIKeyOf != "" {
 		token.Behind = append(slices.Clip(token.Behind), token.ClientID)
 	}
 	for _, client := range token.Behind {
 		name := subscription.OfRootClient(client)
+		if !m.Own {
+			name = subscription.OfClient(m.ID, client)
+		}
 		c.behind += name + "\x00"
 		if s, ok := t.subscribers.get(key{tenant, name}); ok {
 			c.behind += s.Holder + "\x00"
@@ -148,7 +161,7 @@ func (t *Table) CheckSubscription(a *API, c *Caller) Verdict {
 	if a.Tenant == "" {
 		return Allowed
 	}
-	if c.IsUnnamed() {
+	if c.IsUnnamedAt(a) {
 		if _, hasBlocks := t.blocks.get(key{a.Tenant, a.Name}); hasBlocks {
 			return SubscriptionBlocked
 		}
@@ -160,7 +173,9 @@ func (t *Table) CheckSubscription(a *API, c *Caller) Verdict {
 	}
 	access := subscription.None
 	for _, holder := range c.holders {
-		access = max(access, t.findAccess(a, holder))
+		if !c.isMistakenFor(a) {
+			access = max(access, t.findAccess(a, holder))
+		}
 	}
 	return Verdict(a.Subscription.Decide(access, c.IsSandbox))
 }

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -17,6 +18,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/test/testutil/testproof"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
@@ -105,6 +107,10 @@ func TestOnlyItsUpstreamSeesACredential(t *testing.T) {
 	assert.NotContains(t, received(key, "TRACE", models), "hidden")
 	assert.NotContains(t, received(key, "POST", models, "X-HTTP-Method-Override", "trace"), "hidden")
 	assert.NotContains(t, received("", "OPTIONS", models, "Origin", "https://a.example", "Access-Control-Request-Method", "GET"), "hidden")
+	assert.NotContains(t, received(key, "POST", models+"?_method=TRACE"), "hidden")
+	preflight := []string{"Origin", "https://a.example", "Access-Control-Request-Method", "GET"}
+	assert.Equal(t, 401, proxy.As("").Send("OPTIONS", models, `{}`, preflight...).Status, "a preflight has no body")
+	assert.Equal(t, 401, proxy.As("").Send("OPTIONS", models, nil, append(preflight, "Connection", "origin")...).Status)
 
 	for _, content := range []string{"Basic hidden-2", "", "hidden\nlines"} {
 		write(content)
@@ -175,4 +181,24 @@ func TestMessagesReachTheEndpointOfAnSSEServer(t *testing.T) {
 	testwait.Until(t, "the endpoint ends with its stream", func() bool {
 		return owner.Send("POST", endpoint, listTools, "Host", mcpHost).Status == 404
 	})
+}
+
+func TestTheProxyChecksAProofAgainstTheAPIsAddress(t *testing.T) {
+	t.Parallel()
+	f, key := newMCPFixture(t), testproof.New(t)
+	proof := func(url string, more object) string {
+		return key.SignProof(t, testproof.WithChanges(testproof.NewClaims("POST", url, time.Now().Unix()), more))
+	}
+	tokenURL := f.acme.BaseURL + "/oauth2/token"
+	nonce := f.machine.Send("POST", "/oauth2/token", "grant_type=client_credentials", "DPoP", proof(tokenURL, nil)).Header.Get("DPoP-Nonce")
+	bound := f.issue("other:use", mcp+"/plain", "DPoP", proof(tokenURL, object{"nonce": nonce}))
+	call := func(scheme, host string) int {
+		signed := proof(scheme+host+"/plain", object{"ath": testproof.Hash(bound)})
+		return f.at(t, "proxy_listen").As("DPoP "+bound).Send("POST", "/plain", nil, "Host", host, "DPoP", signed).Status
+	}
+	assert.Equal(t, 200, call("http://", "other.example"), "without an address")
+	f.acme.Expect(200, "PATCH", "/admin/v1/apis/plain", object{"address": "https://api.example/plain"})
+	f.acme.Expect(200, "GET", "/admin/v1/receipt?timeout=30s", nil)
+	assert.Equal(t, 200, call("https://", "api.example"))
+	assert.Equal(t, 401, call("http://", "other.example"))
 }

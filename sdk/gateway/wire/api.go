@@ -16,6 +16,7 @@ type API struct {
 	Name    string `json:"name"`
 	Version string `json:"version,omitempty"`
 	Context string `json:"context,omitempty"`
+	Address string `json:"address,omitempty"`
 	Enabled bool   `json:"enabled"`
 	// Requires names the features without which the API must not be served; see UsedFeatures.
 	Requires []string `json:"requires,omitempty"`

@@ -53,6 +53,7 @@ func (a *API) BuildRules() *match.API {
 	acceptsNobody := a.KeyManagers != nil && len(a.KeyManagers) == 0
 	out := &match.API{
 		Tenant: a.Tenant, Name: a.Name, Context: a.Context, Version: a.Version, Token: a.Token, Backend: a.Backend,
+		Address:  a.Address,
 		Disabled: !a.Enabled || acceptsNobody || unsupported, Unsupported: unsupported,
 		KeyManagers: a.KeyManagers, IDs: a.KeyManagerIDs, Audience: a.Audience, Keys: a.Keys, Subscription: a.Subscription,
 	}
@@ -78,6 +79,7 @@ func (a *API) BuildRules() *match.API {
 func DescribeAPI(a *match.API) API {
 	out := API{
 		Tenant: a.Tenant, Name: a.Name, Context: a.Context, Enabled: !a.Disabled, Version: a.Version, Token: a.Token, Backend: a.Backend,
+		Address:     a.Address,
 		KeyManagers: a.KeyManagers, KeyManagerIDs: a.IDs, Audience: a.Audience, Keys: a.Keys, Subscription: a.Subscription,
 	}
 	for _, r := range a.Resources {
