@@ -56,12 +56,14 @@ func (s step) outlastSwitchOver(e *state.Event) {
 // endFormerTokensOf ends the tokens of a former server that may be the user's, but do not name her ID: those that
 // name nobody who is known here, and those with her name, which may go to somebody else.
 func (s step) endFormerTokensOf(user *state.User, issuedBefore int64) {
-	t, _ := s.Tenant(user.GetTenant())
-	end := state.RevocationExpiry(t.GetSwitchOver().GetUntil(), 0)
-	if end <= s.now/1000 {
-		return
-	}
-	for _, link := range []string{state.FormerNameLink(""), state.FormerNameLink(user.GetKey())} {
-		s.mergeRevocation(&state.Event{Tenant: user.GetTenant(), Kind: state.LinkKind, Target: link, IssuedBefore: issuedBefore, ExpiresAt: end})
+	s.endFormerName(user.GetTenant(), "", issuedBefore)
+	s.endFormerName(user.GetTenant(), user.GetKey(), issuedBefore)
+}
+
+func (s step) endFormerName(tenant, name string, issuedBefore int64) {
+	t, _ := s.Tenant(tenant)
+	if end := state.RevocationExpiry(t.GetSwitchOver().GetUntil(), 0); end > s.now/1000 {
+		link := state.FormerNameLink(name)
+		s.mergeRevocation(&state.Event{Tenant: tenant, Kind: state.LinkKind, Target: link, IssuedBefore: issuedBefore, ExpiresAt: end})
 	}
 }

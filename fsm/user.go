@@ -69,6 +69,9 @@ func (s step) putUser(c *command.PutUser) (command.Result, error) {
 	if changesHands && until == 0 { // the caller could not know
 		until = s.tokensEnd(next.GetTenant())
 	}
+	if old != nil && old.GetKey() != next.GetKey() {
+		s.endFormerName(old.GetTenant(), old.GetKey(), 0)
+	}
 	disables := next.GetDisabled() && !old.GetDisabled()
 	if endsLogins := c.GetEndLogins() || disables || changesHands; old != nil && endsLogins {
 		next.SessionsAfter = s.sessionsEnd(old.GetSessionsAfter(), 0)

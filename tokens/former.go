@@ -128,10 +128,18 @@ func (h *ownToken) placeFormer(v *state.View, original *verify.Claims) error {
 	} else if master != "" {
 		addLink(state.ProviderLink(master))
 	}
+	c.Scope = limitToRoles(v, user, c.Scope)
 	c.AddName(verify.KindSubject, user.GetId()) // sub stays as APIs know it
 	addLink(state.ConsentLink(user.GetId(), c.ClientID))
 	addLink(state.AnyNeed.LinkOf(user.GetId()))
 	return nil
+}
+
+// limitToRoles removes the scopes for which the user lacks a role, as she may have lost that before the switch-over.
+func limitToRoles(v *state.View, user *state.User, scope string) string {
+	lacksRole := func(name string) bool { return !v.HasRoleForScope(user.GetTenant(), user, name) }
+	given := v.WithIncluded(user.GetTenant(), slices.DeleteFunc(strings.Fields(scope), lacksRole))
+	return strings.Join(slices.DeleteFunc(strings.Fields(scope), func(name string) bool { return !slices.Contains(given, name) }), " ")
 }
 
 // findFormerUser returns the user with the ID subject, or else with one of the two names, or nil. WSO2 may put the user

@@ -83,6 +83,7 @@ func TestAFormerServersTokensEndWithTheirKeyUserOrClient(t *testing.T) {
 		"key":    func(s *switchOver) { s.Expect(200, "PATCH", defaultTenant, `{"former_keys":null}`) },
 		"user":   func(s *switchOver) { s.Expect(204, "DELETE", "/admin/v1/users/"+s.userID("alice"), nil) },
 		"client": func(s *switchOver) { s.Expect(204, "DELETE", "/admin/v1/clients/shop", nil) },
+		"name":   func(s *switchOver) { s.patchUser("alice", object{"username": "alicia"}) },
 		"date": func(s *switchOver) {
 			until := time.Now().Add(5 * time.Second)
 			s.setFormerKeys(until)
@@ -118,4 +119,18 @@ func TestAFormerKeyOpensNothingElse(t *testing.T) {
 	} {
 		s.Expect(400, "PATCH", defaultTenant, bad)
 	}
+}
+
+func TestAFormerTokenHasOnlyTheScopesThatItsUsersRolesGive(t *testing.T) {
+	t.Parallel()
+	s := &switchOver{gatewayFixture: newGatewayFixture(t), key: testproof.New(t)}
+	s.api = s.createMachine("api", object{"introspection": "any"})
+	s.createMachine("shop", object{"scope": "read"})
+	s.register("roles", "payer")
+	s.create("scopes", object{"name": "pay", "roles": []string{"payer"}})
+	s.setFormerKeys(time.Now().Add(time.Hour))
+	form := "token=" + s.formerToken(object{"scope": "read pay"})
+	assert.Equal(t, "read", s.api.Expect(200, "POST", "/oauth2/introspect", form).Field("scope"))
+	s.patchUser("alice", object{"roles": []string{"payer"}})
+	assert.Equal(t, "read pay", s.api.Expect(200, "POST", "/oauth2/introspect", form).Field("scope"))
 }
