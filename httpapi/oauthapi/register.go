@@ -14,6 +14,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/validation"
+	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -83,7 +84,13 @@ func (h *register) create(c *fasthttp.RequestCtx, v *state.View) error {
 	if err != nil {
 		return err
 	}
-	client, err := h.registry.Register(httpapi.Context(c), v, httpapi.TenantID(c), token, members)
+	ctx := httpapi.Context(c)
+	if token != "" { // with open registration, anybody could flood the log
+		ctx = audit.WithOrigin(ctx, audit.Origin{
+			Tenant: httpapi.TenantID(c), Actor: "initial access token", Address: httpapi.ClientIP(c), Request: httpapi.RequestID(c),
+		})
+	}
+	client, err := h.registry.Register(ctx, v, httpapi.TenantID(c), token, members)
 	if err != nil {
 		return registrationError(err)
 	}

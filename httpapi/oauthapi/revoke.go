@@ -9,6 +9,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi/wso2"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/match"
+	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -41,6 +42,9 @@ func (h *revoke) serve(c *fasthttp.RequestCtx, v *state.View) error {
 	}
 	if match.LooksLikeAPIKey(token) { // a 200 would wrongly say that the key no longer works
 		return oauth.UnsupportedTokenType.With("this is an API key; revoke it among its application's API keys")
+	}
+	if t, err := verify.Parse(token); err == nil && t.Claims.IsIDJAG() {
+		return oauth.UnsupportedTokenType.With("this is an ID-JAG; revoke the grant that it comes from, or stop it where it is presented")
 	}
 	if err := h.clients.ConsumeAssertion(httpapi.Context(c), &auth); err != nil {
 		return err

@@ -188,3 +188,13 @@ func TestAuditOfThreeNodes(t *testing.T) {
 	_, err := audit.Verify(strings.NewReader(logs[2]))
 	assert.NoError(t, err)
 }
+
+func TestAnInvitedClientsRegistrationIsAudited(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	token := text(f.create("initial-access-tokens", object{}), "token")
+	made := f.As("Bearer "+token).Expect(201, "POST", "/oauth2/register", `{"redirect_uris":["https://app.example/cb"]}`)
+	rows := f.Expect(200, "GET", "/admin/v1/audit?action=register", nil).Body
+	assert.Contains(t, rows, made.Field("client_id"))
+	assert.NotContains(t, rows, made.Field("client_secret"))
+}

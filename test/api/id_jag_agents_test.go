@@ -32,6 +32,7 @@ func checkIDJAGsOfAgents(s idJAGProvider, acme *Client, edge *gatewayFixture) {
 		})
 		login := agent.Await(200, "POST", "/oauth2/token", codeForm(s.signInAs(browser, "alice", "client_id", id, "scope", "openid")))
 		jag := agent.Await(200, "POST", "/oauth2/token", idJAGForm(login.Field("id_token"), "audience", acme.BaseURL)).Field("access_token")
+		agent.Expect(400, "POST", "/oauth2/revoke", "token="+jag) // a 200 would say that it has ended
 		expectMembers(s.t, id+": the ID-JAG", jwtClaims(s.t, jag), jsonObject{"act": jsonObject{"sub": id}, "exp": end})
 		last, _ := s.Await(200, "GET", "/admin/v1/agents/"+id, nil).JSON["last_token"].(map[string]any)
 		expectMembers(s.t, id+": the last token", last, jsonObject{"id": jwtClaims(s.t, jag)["jti"], "audience": []string{acme.BaseURL}})
