@@ -169,6 +169,19 @@ func (s step) describeAPI(api *state.API) *state.Deletion {
 	return d
 }
 
+// noteLeftPlace keeps other API developers from the context and the audiences that an API gives up, as after its deletion.
+// old may be nil.
+func (s step) noteLeftPlace(old, next *state.API) {
+	left := &state.API{Name: old.GetName(), Owner: next.GetOwner(), NormalAudience: old.AudiencesBeyond(next)}
+	if old.BasePath() != next.BasePath() {
+		left.Context, left.Version = old.GetContext(), old.GetVersion()
+	}
+	if left.GetContext() != "" || len(left.GetNormalAudience()) > 0 {
+		id := fmt.Sprint(hashPart(left.GetName(), left.BasePath(), left.GetNormalAudience()))
+		s.storeDeletion(old.GetTenant(), state.LeftByAPI, id, &state.Deletion{Api: left})
+	}
+}
+
 func describeWith(record proto.Message, subscriptions []*state.Subscription) *state.Deletion {
 	d := &state.Deletion{Parts: partsOfFields(record)}
 	for _, s := range subscriptions {

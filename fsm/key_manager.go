@@ -246,6 +246,7 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 	next.UpdatedAt = s.now
 	next.KeyBinding = old.GetKeyBinding()
 	s.PutAPI(old, next)
+	s.noteLeftPlace(old, next)
 	if old.GetKeyBinding() != 0 && old.TakesKeys() && !next.TakesKeys() {
 		s.revokeTokensOfKeys(old.GetTenant(), old.KeysLink())
 	}

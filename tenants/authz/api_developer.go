@@ -239,7 +239,13 @@ func (d apiDeveloper) checkNeighbours(old, next *state.API) error {
 		}
 		return nil
 	}
-	return d.eachOtherAPI(next.GetTenant(), check)
+	checkLeft := func(left *state.Deletion) error {
+		if api := left.GetApi(); !d.owns(api) && api.GetName() != next.GetName() {
+			return check(api, fmt.Sprintf("an earlier version of the API %.100s", api.GetName()))
+		}
+		return nil
+	}
+	return cmp.Or(d.eachOtherAPI(next.GetTenant(), check), d.v.EachDeletion(next.GetTenant(), state.LeftByAPI, checkLeft))
 }
 
 // foldPath returns an API's base path as the most lenient backend reads it, with a slash at the end.

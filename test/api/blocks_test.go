@@ -471,3 +471,16 @@ func TestAClientGetsItsOwnSubscriptionBackAfterItsApplicationsBlock(t *testing.T
 		b.expectAtLedger(way, "", got.Field("access_token"))
 	}
 }
+
+func TestAnAPIDeveloperTakesNothingThatAnotherAPIHasLeft(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	kim := b.createAPIDeveloper("kim")
+	b.create("apis", object{"name": "pay", "context": "/pay/{version}", "version": "v1", "audience": []string{"urn:pay"}})
+	b.patch("apis/pay", 200, `{"version":"v2","audience":["urn:payments"]}`)
+	kim.Expect(403, "POST", "/admin/v1/apis", object{"name": "hers", "context": "/pay/v1/x"})
+	kim.Expect(403, "POST", "/admin/v1/apis", object{"name": "hers", "audience": []string{"urn:pay"}})
+
+	b.patch("apis/pay", 200, `{"owner":"`+b.userID("kim")+`"}`)
+	kim.Expect(200, "PATCH", "/admin/v1/apis/pay", object{"version": "v1"})
+}
