@@ -198,9 +198,7 @@ func (d *Documents) applyDocument(ctx context.Context, stored Found, req httpcac
 	if d.changed.Add(d.registry.cfg.Now(), req.Tenant, req.URL) > maxChangesPerClient {
 		return Found{}, errDocumentBusy
 	}
-	// Without this revocation, a stolen refresh token would work as soon as the client no longer needs its key.
-	isWeaker := old.GetAuthMethod() != string(oauth.AuthNone) && next.GetAuthMethod() == string(oauth.AuthNone)
-	if err := d.putClient(ctx, &command.PutDocumentClient{Client: next, Expect: old.GetGeneration(), Revoke: isWeaker}); err != nil {
+	if err := d.putClient(ctx, &command.PutDocumentClient{Client: next, Expect: old.GetGeneration()}); err != nil {
 		return Found{}, err
 	}
 	if stored, err = d.admitLatest(ctx, req.Tenant, req.URL); err == nil && stored.Client == nil {

@@ -1,6 +1,7 @@
 package clients
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -179,6 +180,11 @@ func (r *Registry) putWithSecrets(
 	if err != nil {
 		return nil, err
 	}
+	old, _ := v.Client(c.GetTenant(), c.GetId())
+	keepsSecret := currentSecret(old).GetId() == currentSecret(c).GetId() && change.Keep == nil
+	if !keepsSecret || !bytes.Equal(old.GetJwks(), c.GetJwks()) || old.GetJwksUri() != c.GetJwksUri() {
+		c.RegistrationToken = nil // it is stored beside them, and its thief could put in his own
+	}
 	return r.put(ctx, c, expect, secret)
 }
 
@@ -251,7 +257,7 @@ func (r *Registry) DropSecret(ctx context.Context, v *state.View, tenant, id, se
 	case len(c.GetSecrets()) == 0:
 		return fmt.Errorf("this is the last secret of the client; create another one first: %w", command.Conflict)
 	}
-	c.RegistrationToken = nil // as for SecretChange.Keep
+	c.RegistrationToken = nil // as in putWithSecrets
 	_, err = r.put(ctx, c, expect, "")
 	return err
 }

@@ -64,9 +64,6 @@ func (r *Registry) changeSecrets(v *state.View, m generator, c *state.Client, ch
 	if err := change.check(c, c.GetAuthMethod(), r.nowUnix(v)); err != nil {
 		return "", err
 	}
-	if change.Keep != nil && *change.Keep <= 0 {
-		c.RegistrationToken = nil
-	}
 	if !hasSecret(c.GetAuthMethod()) {
 		c.Secrets = nil
 		return "", nil

@@ -98,11 +98,19 @@ func (s step) storeClient(c *command.PutClient) (command.Result, error) {
 	s.trackClientAlgs(tenant, old, next)
 	s.PutClient(next)
 	r := command.Result{Generation: s.index}
-	if next.GetDisabled() && ok && !old.GetDisabled() {
+	if endsTokens(old, next) {
 		r.Seq = s.revokeClient(tenant, next)
 	}
 	r.Seq = max(r.Seq, s.syncCopies(old, next, application, nil))
 	return r, nil
+}
+
+// endsTokens reports whether a change disables a client, or makes it public, so that a stolen refresh token would need no secret.
+// old may be nil.
+func endsTokens(old, next *state.Client) bool {
+	becomesPublic := next.GetAuthMethod() == "none" && old.GetAuthMethod() != "none"
+	becomesDisabled := next.GetDisabled() && !old.GetDisabled()
+	return old != nil && (becomesPublic || becomesDisabled)
 }
 
 // updateLifetimes records in next how long the client's tokens can live, also those from earlier settings. old is

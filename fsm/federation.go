@@ -4,6 +4,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
 )
 
 const (
@@ -68,7 +69,7 @@ func (s step) putServiceProvider(c *command.PutServiceProvider) (command.Result,
 	next.CreatedAt = s.creationTime(old, ok)
 	next.UpdatedAt = s.now
 	s.PutServiceProvider(next)
-	if ok && next.GetDisabled() && !old.GetDisabled() {
+	if wasEnabled := ok && !old.GetDisabled(); wasEnabled && (next.GetDisabled() || state.AllowsLess(old.GetRoles(), next.GetRoles())) {
 		s.revokeServiceProvider(next.GetTenant(), next.GetEntityId())
 	}
 	return command.Result{Generation: s.index}, nil

@@ -51,7 +51,7 @@ func (s step) putTrustedIssuer(c *command.PutTrustedIssuer) (command.Result, err
 	next.CreatedAt = s.creationTime(old, ok)
 	next.UpdatedAt = s.now
 	s.PutTrustedIssuer(next)
-	if wasTrusted := ok && !old.GetDisabled(); wasTrusted && (next.GetDisabled() || takesRolesAway(old, next)) {
+	if wasTrusted := ok && !old.GetDisabled(); wasTrusted && (admitsLess(old, next) || takesRolesAway(old, next)) {
 		s.revokeTrustedIssuer(old)
 	}
 	var err error
@@ -59,6 +59,17 @@ func (s step) putTrustedIssuer(c *command.PutTrustedIssuer) (command.Result, err
 		err = s.revokeIssuerLink(next.GetIssuer(), next.GetTenant()) // its rules take the place of the key manager's
 	}
 	return command.Result{Generation: s.index}, err
+}
+
+// admitsLess reports whether next may refuse a workload, a client or a scope that old has admitted.
+func admitsLess(old, next *state.TrustedIssuer) bool {
+	isNew := func(b *state.BoundClaim) bool {
+		return !slices.ContainsFunc(old.GetBoundClaims(), func(was *state.BoundClaim) bool {
+			return was.GetName() == b.GetName() && !state.AllowsLess(was.GetPatterns(), b.GetPatterns())
+		})
+	}
+	hasShorterList := state.AllowsLess(old.GetClients(), next.GetClients()) || state.AllowsLess(old.GetScopes(), next.GetScopes())
+	return next.GetDisabled() || hasShorterList || slices.ContainsFunc(next.GetBoundClaims(), isNew)
 }
 
 // takesRolesAway reports whether an assertion may give fewer roles by next than by old. Nothing tells who has got them.

@@ -27,7 +27,7 @@ func (s step) revokeSession(session *state.Session) (uint64, error) {
 
 // revokeConsent revokes the tokens that came from a consent, and returns the last sequence number. The client
 // may have known the user by any of her subjects.
-func (s step) revokeConsent(c *state.Consent) (seq uint64, err error) {
+func (s step) revokeConsent(c *command.DeleteConsent) (seq uint64, err error) {
 	subjects, err := s.subjectsOf(c.GetTenant(), c.GetUser())
 	for _, subject := range subjects {
 		seq = s.recordRevocation(&state.Event{

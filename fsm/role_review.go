@@ -317,6 +317,7 @@ func (r *roleReview) compareOwner(change state.OwnerChange) error {
 	}
 	if client, ok := r.Client(r.tenant, change.ClientBefore.GetId()); ok {
 		r.compareClient(change.ClientBefore, client)
+		r.compareAdmission(change.ClientBefore, client)
 		r.compareOwnScopes(change.ClientBefore, client, r.before.WithIncluded(r.tenant, change.ClientBefore.GetScopes()))
 	}
 	if change.Before != nil || strings.HasPrefix(change.Owner, state.ClientOwner) {
@@ -403,6 +404,18 @@ func (r *roleReview) compareClient(old, next *state.Client) {
 		needs = append(needs, state.NeedOfAll(state.ListOfRoles))
 	}
 	r.otherLinks = appendLinks(r.otherLinks, old.GetId(), needs)
+}
+
+// compareAdmission ends the users' access tokens of a client that admits fewer roles, and those of the agents below it.
+func (r *roleReview) compareAdmission(old, next *state.Client) {
+	if !state.AllowsLess(old.GetOnlyRoles(), next.GetOnlyRoles()) {
+		return
+	}
+	r.eachClient(func(c *state.Client) {
+		if c.GetId() == next.GetId() || slices.Contains(c.GetAgent().GetAncestors(), next.GetId()) {
+			r.otherLinks = append(r.otherLinks, state.AdmissionLink(c.GetId()))
+		}
+	})
 }
 
 func isGranted(v *state.View, u *state.User, role string) bool {

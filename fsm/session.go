@@ -189,10 +189,10 @@ func (s step) deleteConsent(c *command.DeleteConsent) (command.Result, error) {
 		return command.Result{}, err
 	}
 	var r command.Result
+	if r.Seq, err = s.revokeConsent(c); err != nil {
+		return command.Result{}, err
+	}
 	if old != nil {
-		if r.Seq, err = s.revokeConsent(old); err != nil {
-			return command.Result{}, err
-		}
 		s.DeleteConsent(c.GetTenant(), c.GetUser(), c.GetClientId())
 	}
 	for _, id := range c.GetFamilies() {

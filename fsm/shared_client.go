@@ -42,7 +42,7 @@ func (s step) shareClient(c *state.Client, application string, tenants, accepted
 
 // syncCopies creates or updates the copy of client c in each tenant that c is shared with. `before` is c's
 // previous version. A new copy gets scopes and redirect URIs only if its tenant is listed in accepted. If a
-// copy becomes disabled, its tokens are revoked. seq is the last such revocation's event number, or 0.
+// copy becomes disabled or public, its tokens are revoked. seq is the last such revocation's event number, or 0.
 func (s step) syncCopies(before, c *state.Client, application string, accepted []string) (seq uint64) {
 	for _, id := range c.GetSharedWith() {
 		tenant, ok := s.Tenant(id)
@@ -63,7 +63,7 @@ func (s step) syncCopies(before, c *state.Client, application string, accepted [
 		s.updateLifetimes(tenant, old, next)
 		s.trackClientAlgs(tenant, old, next)
 		s.PutClient(next)
-		if next.GetDisabled() && !old.GetDisabled() && old != nil {
+		if endsTokens(old, next) {
 			seq = max(seq, s.revokeClient(tenant, next))
 		}
 	}

@@ -254,9 +254,10 @@ func (s step) limitScopes(row *state.Subscriber, app *state.Application, key *st
 	tenant, _ := s.Tenant(row.GetTenant())
 	owner, _, err := s.findOwner(app)
 	names, isLimited := key.ScopesIn(row.GetTenant())
+	hasChosenScopes := isLimited || key.GetMapped() // an approval of a key without scopes assigns none
 	holder := policy.ForKey(&s.View, tenant, policy.Key{
 		Application: app, Owner: owner, Scopes: names,
-		IsApproved: app.GetTenant() == row.GetTenant() && key.GetApprovedBy() != "",
+		IsApproved: app.GetTenant() == row.GetTenant() && key.GetApprovedBy() != "" && hasChosenScopes,
 		HasNoRoles: key.GetRolesUnchecked(),
 	})
 	// Its tokens for itself outlive a change of its grant types, so these do not tell that a token is a user's.

@@ -3,7 +3,6 @@ package grants
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -95,12 +94,7 @@ func findOrigin(in *Input, d *Decision) (origin state.Origin, err error) {
 		origin.Session = a.GetSession()
 	}
 	// Even if the client needs no consent, a user who withdraws hers expects its access to end.
-	switch _, err := in.View.Consent(in.Tenant.GetId(), a.GetUser(), in.Client.GetId()); {
-	case err == nil:
-		origin.Consent = state.ConsentLink(d.Subject, in.Client.GetId())
-	case !errors.Is(err, state.ErrNotFound):
-		return origin, err
-	}
+	origin.Consent = state.ConsentLink(d.Subject, in.Client.GetId())
 	return origin, nil
 }
 

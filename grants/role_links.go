@@ -173,6 +173,7 @@ func (x *tokenRequest) linkUser(user *state.User, holder string, named claims.Na
 	if len(entries) > maxListedLinks {
 		entries = []string{linkEntry(state.ManyScopesLink)}
 	}
+	entries = append(entries, linkEntry(state.AdmissionLink(x.in.Client.GetId())))
 	roles := append(x.findAdmittingRoles(user), named.Roles...)
 	slices.Sort(roles)
 	for _, role := range slices.Compact(roles) {

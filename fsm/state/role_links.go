@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -56,6 +57,15 @@ func ScopeLink(scope string) string {
 		return SourceLink("", "scope", scope)
 	}
 	return "s." + scope
+}
+
+// AdmissionLink returns the link of the access tokens that a client has for users and workloads, whom its only_roles has let in.
+func AdmissionLink(client string) string { return SourceLink("", "admission", client) }
+
+// AllowsLess reports whether the list next refuses something that old has allowed. An empty list allows everything.
+func AllowsLess(old, next []string) bool {
+	isDropped := func(item string) bool { return !slices.Contains(next, item) }
+	return len(next) > 0 && (len(old) == 0 || slices.ContainsFunc(old, isDropped))
 }
 
 // RolesForScope returns the roles of which a user needs one to get a scope, unless another scope includes it. The caller
@@ -122,14 +132,14 @@ func (b *Batch) noteOwner(tenant, owner string, before *User) {
 	b.ownerChanges = append(b.ownerChanges, OwnerChange{Tenant: tenant, Owner: owner, Before: before})
 }
 
-// noteClientAsOwner notes a client that is replaced, if its status changes or it may lose a role, a group or a scope.
+// noteClientAsOwner notes a client that is replaced, if its status changes or it may lose a role, a group, a scope or users.
 func (b *Batch) noteClientAsOwner(old, c *Client) {
 	keepsLists := slices.Equal(old.GetRoles(), c.GetRoles()) && slices.Equal(old.GetGroups(), c.GetGroups())
 	mayLose := old.HasMemberships() && (!keepsLists || !c.IsApproved())
 	isDropped := func(scope string) bool { return !slices.Contains(c.GetScopes(), scope) }
 	keepsStanding := old.GetApplication() == c.GetApplication() && old.IsApproved() == c.IsApproved()
 	dropsScope := old.NeedsRolesForItself() && slices.ContainsFunc(old.GetScopes(), isDropped)
-	mayLose = mayLose || !keepsStanding || dropsScope
+	mayLose = cmp.Or(mayLose, !keepsStanding, dropsScope, AllowsLess(old.GetOnlyRoles(), c.GetOnlyRoles()))
 	if old != nil && (mayLose || old.GetDisabled() != c.GetDisabled()) {
 		b.ownerChanges = append(b.ownerChanges, OwnerChange{Tenant: c.GetTenant(), Owner: ClientOwner + c.GetId(), ClientBefore: old})
 	}

@@ -328,16 +328,15 @@ func (e *Engine) FinishRequest(ctx context.Context, v *state.View, r *state.Auth
 }
 
 // issueCodeAndTokens creates the code and tokens that response_type requests, and returns them as name/value
-// pairs for the response. The code and the tokens get separate grant IDs, so revoking one does not affect the
-// other.
+// pairs for the response. They are one grant, so they end together (RFC 7009 §2.1).
 func (e *Engine) issueCodeAndTokens(
 	ctx context.Context, v *state.View, r *state.AuthorizationRequest, client *state.Client, a *state.Authorization,
 ) ([][2]string, error) {
 	var params [][2]string
 	code := ""
+	a.Grant = tokens.NewGrantID()
 	if hasResponseType(r, "code") {
 		codeAuth := proto.CloneOf(a)
-		codeAuth.Grant = tokens.NewGrantID()
 		codeAuth.LoginIssuer = tokens.LoginIssuer(v, r.GetTenant())
 		c := &state.AuthorizationCode{
 			Id: codeAuth.Grant, ExpiresAt: e.nowUnix(v) + grants.CodeLifetime, ClientCreatedAt: client.GetCreatedAt(),
@@ -365,7 +364,7 @@ func (e *Engine) issueCodeAndTokens(
 	if tokenKinds == 0 {
 		return params, nil
 	}
-	a.Grant, a.Jkt = tokens.NewGrantID(), ""
+	a.Jkt = ""
 	out := &grants.Response{}
 	if err := e.cfg.Pipeline.IssueImplicit(ctx, v, a, tokenKinds, code, r.GetState(), out); err != nil {
 		return nil, err

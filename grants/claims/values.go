@@ -37,7 +37,7 @@ type ClientList struct{ Client, List string }
 
 // NamedRights returns what the claims of the access token name. A list counts even if a rule filters all of it out.
 func (t *Token) NamedRights() (named Named) {
-	for _, rule := range t.rulesFor(clients.InAccessToken) {
+	for _, rule := range append(t.rulesFor(clients.InAccessToken), t.rulesFor(clients.InAudience)...) {
 		list, isOfOwnClient := strings.CutPrefix(rule.GetSource(), clients.ClientSource)
 		if readsRoles(list) {
 			list = state.ListOfRoles

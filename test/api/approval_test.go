@@ -440,3 +440,19 @@ func TestOperatorsDecideForAllTenants(t *testing.T) {
 	status, _ = acme.tokenForKey(key)
 	assert.Equal(t, 200, status, "after acme has accepted it")
 }
+
+func TestReplacingAClientsCredentialsEndsItsRegistrationToken(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	for patch, status := range map[string]int{
+		`{"client_name":"Shop"}`:                           200,
+		`{"jwks_uri":"https://app.example/keys"}`:          401,
+		`{"client_secret":"q7Vt2LxN9cRk4WzB8mYd3HsF6jPa"}`: 401,
+	} {
+		invited := f.As("Bearer " + text(f.create("initial-access-tokens", object{}), "token"))
+		made := invited.Expect(201, "POST", "/oauth2/register", `{"redirect_uris":["https://app.example/cb"]}`)
+		f.patch("clients/"+made.Field("client_id"), 200, patch)
+		own := f.As("Bearer " + made.Field("registration_access_token"))
+		assert.Equal(t, status, own.Send("GET", "/oauth2/register/"+made.Field("client_id"), nil).Status, patch)
+	}
+}

@@ -114,3 +114,16 @@ func (p *relyingParty) checkFrontChannelIDToken(q, params url.Values, alone bool
 	assert.Equal(p.t, c["email"] == "bob@example.com", alone, "%v", c)
 	return c["sub"]
 }
+
+func TestTheBrowsersTokenEndsWithTheGrantOfItsCode(t *testing.T) {
+	t.Parallel()
+	p := newRelyingParty(t)
+	p.redirect = "https://party.example/callback"
+	p.registerByAdmin(object{"grant_types": []string{"authorization_code", "implicit"}, "response_types": []string{"code", "code token"}})
+	p.requestTokens(200, p.codeForm(p.runFlow(p.authParams()).Get("code")))
+	params, _ := p.authResponse(p.completeLogin(p.openAuthorize(p.authParams("response_type", "code token"))))
+	p.requestTokens(200, p.codeForm(params.Get("code")))
+	assert.False(t, p.isRevoked(params.Get("access_token")))
+	p.requestTokens(400, p.codeForm(params.Get("code")))
+	assert.True(t, p.isRevoked(params.Get("access_token")))
+}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
@@ -8,10 +9,11 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -437,8 +439,7 @@ func TestAnOpaqueTestTokenEndsInEverySpelling(t *testing.T) {
 	}))
 	t.Cleanup(tokens.Close)
 	f.patch("key-managers/world", 200, `{"endpoints":{"token":"`+tokens.URL+`"},"connection":{"client_secret":"s"}}`)
-	program := f.create("clients", object{"client_id": "ci", "grant_types": []string{"client_credentials"}, "scope": "keyraft:applications"})
-	developer := f.As("Bearer " + ownToken(f.As(apitest.BasicAuth("ci", text(program, "client_secret"))), "keyraft:applications"))
+	developer := f.As("Bearer " + ownToken(f.createMachine("ci", object{"scope": "keyraft:applications"}), "keyraft:applications"))
 	app := developer.createApp("Shop")
 	key := developer.Expect(201, "POST", app+"/map-keys", object{
 		"key_manager": "world", "key_type": "PRODUCTION", "consumer_key": "shop", "consumer_secret": "s",
@@ -447,4 +448,65 @@ func TestAnOpaqueTestTokenEndsInEverySpelling(t *testing.T) {
 	revokeAndWait(&f.Client, object{"client_id": "ci"})
 	f.expect(gateway.Revoked, f.opaque("ABC", object{"jti": "1", "client_id": "shop", "scope": "read"}), "in capitals")
 	f.expect("", f.opaque("other", object{"jti": "2", "client_id": "shop", "scope": "read"}), "another token")
+}
+
+func TestAnIssuerThatAdmitsLessEndsItsTokens(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	f.trustWorld(otherIssuer)
+	gate := f.addExchanger()
+	for _, step := range []struct {
+		patch string
+		want  gateway.Reason
+	}{
+		{`{"bound_claims":{"sub":["ann"]}}`, gateway.Revoked},
+		{`{"bound_claims":{"sub":["ann","bob"]}}`, ""},
+		{`{"bound_claims":{"sub":["ann"]}}`, gateway.Revoked},
+		{`{"clients":["gate"]}`, gateway.Revoked},
+		{`{"scopes":["read"]}`, gateway.Revoked},
+		{`{"bound_claims":null,"clients":[],"scopes":[]}`, ""},
+	} {
+		token := gate.exchangeJWT(200, f.jwt(object{"iss": otherIssuer, "aud": "sts", "sub": "ann"}))
+		f.patch("trusted-issuers/~"+base64.RawURLEncoding.EncodeToString([]byte(otherIssuer)), 200, step.patch)
+		f.expect(step.want, token, step.patch)
+	}
+}
+
+func TestAnAPIsOwnAudienceNamesNoClientThere(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	f.create("apis", object{"name": "orders", "audience": []string{"orders"}, "subscription": "approval"})
+	f.create("subscriptions", object{"api": "orders", "key_manager": "world", "client_id": "orders"})
+	expect := func(want gateway.Reason, claims object) {
+		t.Helper()
+		claims["aud"] = "orders"
+		token := f.jwt(claims)
+		f.expect("", token, "without an API")
+		assert.Equal(t, want, f.reason(gateway.Request{API: "orders", Token: token}), claims)
+		assert.Equal(t, string(want), f.Expect(200, "POST", "/admin/v1/explain", object{"api": "orders", "token": token}).Field("reason"), claims)
+	}
+	expect("", object{"azp": "orders"})
+	expect(gateway.NotSubscribed, object{"azp": nil})
+	f.patch("apis/orders", 200, `{"subscription":"open"}`)
+	expect("", object{"azp": nil})
+	f.create("subscriptions", object{"api": "orders", "key_manager": "world", "client_id": "till", "state": "blocked"})
+	expect(gateway.SubscriptionBlocked, object{"azp": nil})
+	expect(gateway.SubscriptionBlocked, object{"azp": "other", "client_id": "till"})
+	expect("", object{"azp": "other"})
+}
+
+func TestAnApprovalAssignsOnlyTheScopesThatAKeyNames(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	f.create("scopes", object{"name": "vault", "assigned_only": true})
+	f.create("apis", object{"name": "vault", "subscription": "open", "resources": []object{{"path": "/*", "scopes": []string{"vault"}}}})
+	application, token := f.addKey(&f.Client, "default", "shop", false), f.jwt(object{"azp": "shop", "scp": "vault"})
+	for want, scopes := range map[gateway.Reason][]string{gateway.InsufficientScope: nil, "": {"vault"}} {
+		k, err := f.node.LocalView().ApplicationKey("default", application, "k")
+		require.NoError(t, err)
+		k.ApprovedBy, k.CheckedScopes = "administrator", scopes
+		f.commit(&command.PutApplicationKey{Key: k, Expect: k.GetGeneration()})
+		f.expect("", token, "without an API")
+		assert.Equal(t, want, f.reason(gateway.Request{API: "vault", Token: token}))
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // roleWorld has the scope pay, which needs the role payer or boss, and the open scopes read and later.
@@ -385,4 +386,75 @@ func TestATokenEndsWithTheRolesThatAnotherIssuerGave(t *testing.T) {
 		f.patch("trusted-issuers/jobs", 200, step.change)
 		assert.Equal(t, step.ends, f.isRevoked(token.Field("access_token")), step.change)
 	}
+}
+
+func TestATokenEndsWithTheRoleThatGaveItAnAudience(t *testing.T) {
+	t.Parallel()
+	w := newRoleWorld(t)
+	w.admin.register("roles", "shop/buyer")
+	client := w.addClient("shop-app", `"scope":"read","claim_rules":[{"claim":"aud","source":"keycloak:role_clients"}]`)
+	ann := "/admin/v1/users/" + w.addPerson("ann", `"roles":["shop/buyer","other"]`)
+	token := passwordGrant(client, "ann", "read").Field("access_token")
+	w.admin.Expect(200, "PATCH", ann, `{"roles":["shop/buyer"]}`)
+	assert.False(t, w.admin.isRevoked(token))
+	w.admin.Expect(200, "PATCH", ann, `{"roles":[]}`)
+	assert.True(t, w.admin.isRevoked(token))
+}
+
+func TestAdmittingFewerRolesEndsAClientsAccessTokens(t *testing.T) {
+	t.Parallel()
+	w := newRoleWorld(t)
+	w.addPerson("ann", `"roles":["payer","boss"]`)
+	elsewhere := passwordGrant(w.addClient("d", `"scope":"read"`), "ann", "read").Field("access_token")
+	for _, step := range []struct {
+		roles string
+		ends  bool
+	}{{`["payer"]`, true}, {`["payer","boss"]`, false}, {`["boss"]`, true}, {`[]`, false}} {
+		grant := passwordGrant(w.client, "ann", "read offline_access")
+		w.admin.Expect(200, "PATCH", "/admin/v1/clients/c", `{"only_roles":`+step.roles+`}`)
+		assert.Equal(t, step.ends, w.admin.isRevoked(grant.Field("access_token")), step.roles)
+		w.client.Expect(200, "POST", "/oauth2/token", newForm("grant_type", "refresh_token", "refresh_token", grant.Field("refresh_token")))
+	}
+	assert.False(t, w.admin.isRevoked(elsewhere))
+}
+
+func TestARestoreEndsTheTokensOfARoleThatItTakesAway(t *testing.T) {
+	t.Parallel()
+	w := newRoleWorld(t)
+	ann := w.addPerson("ann", `"roles":["payer"]`)
+	w.addPerson("bob", `"roles":["payer"]`)
+	_, _, owned := w.addApplication(object{"owner": ann})
+	ended := []string{passwordGrant(w.client, "ann", "pay").Field("access_token"), ownToken(owned, "pay")}
+	kept, issuedAt := passwordGrant(w.client, "bob", "pay").Field("access_token"), time.Now().Unix()
+	testwait.Until(t, "the tokens are clearly older than the backup", func() bool { return time.Now().Unix() > issuedAt+1 })
+	w.admin.register("roles", "spare")
+	backup := w.admin.takeBackup()
+	w.admin.Expect(200, "PATCH", "/admin/v1/users/"+ann, `{"roles":["boss"]}`)
+	w.admin.restoreBackup(backup, "")
+	for i, token := range ended {
+		assert.True(t, w.admin.isRevoked(token), i)
+	}
+	assert.False(t, w.admin.isRevoked(kept))
+}
+
+func TestAClientThatBecomesPublicLosesItsRefreshTokens(t *testing.T) {
+	t.Parallel()
+	w := newRoleWorld(t)
+	w.addPerson("ann", `"roles":[]`)
+	token := passwordGrant(w.client, "ann", "read offline_access").Field("refresh_token")
+	w.admin.Expect(200, "PATCH", "/admin/v1/clients/c", `{"token_endpoint_auth_method":"none"}`)
+	refusal := w.admin.As("").Send("POST", "/oauth2/token", newForm("grant_type", "refresh_token", "refresh_token", token, "client_id", "c"))
+	assert.Equal(t, "invalid_grant", refusal.Field("error"))
+}
+
+func TestWithdrawingConsentEndsTheTokensThatNeededNone(t *testing.T) {
+	t.Parallel()
+	w := newRoleWorld(t)
+	ann := w.addPerson("ann", `"roles":[]`)
+	passwordGrant(w.client, "ann", "read offline_access")
+	w.admin.Expect(200, "PATCH", "/admin/v1/clients/c", `{"grant_types":["password"]}`)
+	token := passwordGrant(w.client, "ann", "read").Field("access_token")
+	w.admin.Expect(204, "DELETE", "/admin/v1/users/"+ann+"/consents/c", nil)
+	assert.True(t, w.admin.isRevoked(token))
+	assert.False(t, w.admin.isRevoked(passwordGrant(w.client, "ann", "read").Field("access_token")))
 }
