@@ -22,6 +22,7 @@ const endedBefore = "it was ended or changed before the deletion"
 // narrow takes from a record of the backup the rights and secrets that it had lost by the time of its deletion, and
 // warns of all other changes. It returns what the deletion has left, or nil if that is forgotten.
 func (p *recordPlan) narrow(kind, id string, record proto.Message) *state.Deletion {
+	defer p.dropNamesakes(record)
 	d, err := p.running.Deletion(p.tenant, kind, id)
 	if p.Fail(err); d == nil {
 		p.warn("the cluster no longer knows what the %s %q had when it was deleted, so it has the secrets and rights of the backup; "+
@@ -53,6 +54,50 @@ func (p *recordPlan) narrow(kind, id string, record proto.Message) *state.Deleti
 	return d
 }
 
+// narrowDeleted is narrow for a whole restore, which one record must not fail. It returns a disabled copy.
+func narrowDeleted[M proto.Message](r *rewrite, kind, id string, backup M) (M, *state.Deletion) {
+	record := cloneOf(backup)
+	d, err := r.running.Deletion(firstText(record, "tenant"), kind, id)
+	r.Fail(err)
+	m := record.ProtoReflect()
+	for _, f := range comparedFields(m) {
+		if d == nil || isAsDeleted(m, f, d) {
+			continue
+		}
+		if older := m.Get(f); narrowField(m, f, d) && !m.Has(f) && allowsMoreIfEmpty(f) {
+			m.Set(f, older)
+			r.warn("the %s %q has the backup's %s, which it had all lost; change them before you enable it", kind, id, f.Name())
+		}
+	}
+	setField(record, "disabled", true)
+	r.dropDeletedGroups(record)
+	return record, d
+}
+
+// dropNamesakes takes a record from an owning client and from groups that were deleted, since others may get their names.
+func (p *recordPlan) dropNamesakes(record proto.Message) {
+	owner := firstText(record, "owner")
+	if id, isClient := strings.CutPrefix(owner, state.ClientOwner); isClient {
+		older, _ := p.backup.Client(p.tenant, id)
+		if newer, _ := p.running.Client(p.tenant, id); newer.GetCreatedAt() != older.GetCreatedAt() {
+			setField(record, "owner", formerOwner+owner)
+			p.warn("its owner, the %s, was deleted; give it another", owner)
+		}
+	}
+	p.dropDeletedGroups(record)
+}
+
+// dropDeletedGroups does to a deleted application what the deletion of a group has done to all others.
+func (r *rewrite) dropDeletedGroups(record proto.Message) {
+	if a, ok := record.(*state.Application); ok {
+		a.Groups = slices.DeleteFunc(a.Groups, func(name string) bool {
+			older, existed := r.backup.Group(a.GetTenant(), name)
+			newer, _ := r.running.Group(a.GetTenant(), name)
+			return existed && older.GetCreatedAt() != newer.GetCreatedAt()
+		})
+	}
+}
+
 // isAsDeleted reports whether a field has the value that it had at the deletion d.
 func isAsDeleted(m protoreflect.Message, f protoreflect.FieldDescriptor, d *state.Deletion) bool {
 	if m.Has(f) {
@@ -75,6 +120,7 @@ func (p *recordPlan) checkUnchanged(kind, name string, record proto.Message) err
 				kind, name, f.Name())
 		}
 	}
+	p.dropNamesakes(record)
 	return nil
 }
 
@@ -130,14 +176,18 @@ func (p *recordPlan) hadAtDeletion(d *state.Deletion, part proto.Message) bool {
 	return had
 }
 
+func forgetLostAddress(u *state.User) {
+	if !u.GetEmailVerified() || u.GetEmail() == "" {
+		u.EmailKey, u.EmailVerified = "", false
+	}
+}
+
 func (p *recordPlan) addUser(u *state.User) error {
 	if lookUp(p.rewrite, p.tenant, u.GetKey(), p.running.UserByName) != nil {
 		return refuseRecord(RecordConflicts, "another user has the name %q now; rename or delete that one first", u.GetUsername())
 	}
 	d := p.narrow(deletedUser, u.GetId(), u)
-	if !u.GetEmailVerified() || u.GetEmail() == "" {
-		u.EmailKey, u.EmailVerified = "", false
-	}
+	forgetLostAddress(u)
 	older, errOlder := p.backup.UsersByAddress(p.tenant, u.GetEmailKey(), maxNames)
 	newer, errNewer := p.running.UsersByAddress(p.tenant, u.GetEmailKey(), maxNames)
 	credentials, err := p.backup.CredentialsOf(p.tenant, u.GetId())
@@ -168,11 +218,6 @@ func (p *recordPlan) addApplication(a *state.Application) error {
 		return err
 	}
 	d := p.narrow(deletedApplication, a.GetId(), a)
-	a.Groups = slices.DeleteFunc(a.Groups, func(name string) bool { // the deletion of a group takes it off applications
-		_, was := p.backup.Group(p.tenant, name)
-		_, is := p.running.Group(p.tenant, name)
-		return was && !is
-	})
 	if len(a.GetShares()) > 0 {
 		p.warn("the application is no longer shared with other tenants; offer it to them again")
 	}

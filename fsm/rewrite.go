@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"path/filepath"
 	"slices"
 
@@ -281,11 +282,35 @@ func (r *rewrite) finishTenant(tenant string) error {
 	r.keepBlocks(tenant)
 	r.restoreRevocation(window)
 	if err := errors.Join(r.renewAPIKeys(tenant), r.updateSuspensions(tenant), r.disownDeletedClients(tenant, ""), r.disownAPIs(tenant),
-		r.publishChanges()); err != nil {
+		r.reviewMergedRoles(tenant), r.publishChanges()); err != nil {
 		return err
 	}
 	r.keysChanged(tenant)
 	return r.auditRestore(tenant)
+}
+
+// reviewMergedRoles ends the tokens from before the backup that rest on a role which the merge has taken away. No earlier
+// revocation covers them if the running cluster gave the same by another role.
+func (r *rewrite) reviewMergedRoles(tenant string) error {
+	if r.plan.Exact || !r.continues(tenant) {
+		return nil
+	}
+	review := &roleReview{step: r.step, tenant: tenant, before: r.backup}
+	for _, scope := range review.restrictedScopes() {
+		if state.AllowsLess(r.backup.RolesForScope(tenant, scope), r.RolesForScope(tenant, scope)) {
+			review.narrowed = append(review.narrowed, scope)
+		}
+	}
+	_, errUsers := r.EachUserNaming(tenant, []string{tenant}, math.MaxInt, func(u *state.User) bool {
+		r.Fail(review.compareUser(lookUp(r, tenant, u.GetId(), r.backup.User), u))
+		return true
+	})
+	err := r.eachApplication(tenant, "", func(app *state.Application) error {
+		old := lookUp(r, tenant, app.GetId(), r.backup.Application)
+		return review.compareApplication(old, app, lookUp(r, tenant, old.GetOwner(), r.backup.User))
+	})
+	review.revokeLinks()
+	return errors.Join(errUsers, err)
 }
 
 // writeSnapshot commits the batch to the scratch store db, writes that store to w and returns the size in bytes.

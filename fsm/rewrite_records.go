@@ -35,7 +35,7 @@ func (r *rewrite) mergers() []merger {
 			r.PutKeyManager(nil, m)
 			r.keyManagerChanged(m)
 		}),
-		newMerger(r, mergeAPI, r.DeleteAPI, func(a *state.API) {
+		newMerger(r, r.mergeAPI, r.DeleteAPI, func(a *state.API) {
 			r.PutAPI(nil, a)
 			r.emitChanged(a.GetTenant(), eventAPI, a.GetName())
 		}),
@@ -296,9 +296,13 @@ func (r *rewrite) keepEndingsOf(tenant string) {
 }
 
 // mergeAPI keeps every newer API, because its paths and audiences could otherwise fall under another API's weaker rules.
-func mergeAPI(backup, running *state.API) *state.API {
+func (r *rewrite) mergeAPI(backup, running *state.API) *state.API {
 	if backup == nil {
 		return running
+	}
+	if running == nil {
+		api, _ := narrowDeleted(r, deletedAPI, backup.GetName(), backup)
+		return api
 	}
 	return mergeRecord(backup, running)
 }
@@ -374,6 +378,7 @@ func (r *rewrite) mergeUser(backup, running *state.User) *state.User {
 			return running
 		}
 	case running == nil:
+		u = r.narrowDeletedUser(backup)
 		u.SessionsAfter = r.sessionsEnd(u.GetSessionsAfter(), 0)
 		leaveSource(u)
 		u.DisabledBy = []string{state.ByAdministrator}
@@ -396,6 +401,19 @@ func (r *rewrite) mergeUser(backup, running *state.User) *state.User {
 	return u
 }
 
+// narrowDeletedUser leaves a user no password that a second factor has protected, if that does not come back with her.
+func (r *rewrite) narrowDeletedUser(backup *state.User) *state.User {
+	u, d := narrowDeleted(r, deletedUser, backup.GetId(), backup)
+	forgetLostAddress(u)
+	credentials, err := r.backup.CredentialsOf(u.GetTenant(), u.GetId())
+	r.Fail(err)
+	credentials = slices.DeleteFunc(credentials, func(c *state.Credential) bool { return r.mergeCredential(c, nil) == nil })
+	if d != nil && !d.Has(partOfFactors(credentials)) {
+		u.Password, u.SecondFactor = "", true
+	}
+	return u
+}
+
 // leaveSource takes a deleted user from her SCIM source, which may have given her userName to somebody else.
 func leaveSource(u *state.User) {
 	if u.HasPasswordOfSource() {
@@ -405,7 +423,7 @@ func leaveSource(u *state.User) {
 }
 
 // mergeCredential leaves users the second factors and linked accounts that they have now. A deleted user gets
-// hers back, unless they have passed to somebody else.
+// hers back, unless they had ended or have passed to somebody else.
 func (r *rewrite) mergeCredential(backup, running *state.Credential) *state.Credential {
 	c := running
 	if c == nil {
@@ -416,6 +434,10 @@ func (r *rewrite) mergeCredential(backup, running *state.Credential) *state.Cred
 	}
 	if u := lookUp(r, c.GetTenant(), c.GetUser(), r.backup.User); u.GetScim() != nil && !u.GetScim().GetAdopted() {
 		return nil // she comes back without her source, which may have added it
+	}
+	d, err := r.running.Deletion(c.GetTenant(), deletedUser, c.GetUser())
+	if r.Fail(err); d != nil && !d.Has(partOf(c)) {
+		return nil
 	}
 	holder := lookUp(r, c.GetTenant(), c.GetId(), r.running.UserByPasskey)
 	if c.HasUniqueID() && r.keepsUser(lookUp(r, c.GetTenant(), holder, r.running.User)) {
@@ -434,7 +456,8 @@ func (r *rewrite) mergeFamily(backup, running *state.RefreshFamily) *state.Refre
 // mergeApplication keeps a newer application whose suspension stops linked clients.
 func (r *rewrite) mergeApplication(backup, running *state.Application) *state.Application {
 	if running == nil {
-		return withoutShares(mergeRecord(backup, nil)).(*state.Application)
+		a, _ := narrowDeleted(r, deletedApplication, backup.GetId(), backup)
+		return withoutShares(a).(*state.Application)
 	}
 	if backup == nil && running.GetSuspended() {
 		keys, err := r.running.ApplicationKeys(running.GetTenant(), running.GetId())
@@ -499,7 +522,8 @@ func (r *rewrite) mergeClient(backup, running *state.Client) *state.Client {
 		c.Disabled = running.GetDisabled() || backup.GetDisabled()
 	case backup == nil, backup.GetSharedBy() != "" && !r.continues(backup.GetSharedBy()):
 	case running == nil || running.GetCreatedAt() != backup.GetCreatedAt():
-		if c = withoutShares(mergeRecord(backup, nil)).(*state.Client); c != nil { // a copy stays deleted
+		c, _ = narrowDeleted(r, deletedClient, backup.GetId(), backup)
+		if c = withoutShares(c).(*state.Client); c != nil { // a copy stays deleted
 			r.dropRetiredSecrets(c)
 		}
 	default:

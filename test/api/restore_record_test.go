@@ -530,3 +530,53 @@ func TestAnAPIThatAWholeRestoreKeepsDoesNotCountAsDeleted(t *testing.T) {
 	s.restoreBackup(backup, "")
 	assert.Empty(t, s.Await(200, "GET", "/admin/v1/subscriptions?api=ledger", nil).JSON["items"])
 }
+
+func TestAWholeRestoreReturnsNothingThatADeletedRecordHadLost(t *testing.T) {
+	t.Parallel()
+	w := newRoleWorld(t)
+	ann, bob := w.addPerson("ann", `"roles":["payer","other"]`), w.addPerson("bob", `"roles":[]`)
+	app := w.admin.createApp("Shop", object{"owner": ann})
+	w.admin.Expect(201, "POST", "/admin/v1/apis", object{"name": "pay", "owner": ann})
+	backup, user := w.admin.takeBackup(), "/admin/v1/users/"+ann
+	for _, path := range []string{app, "/admin/v1/apis/pay"} {
+		w.admin.Expect(200, "PATCH", path, object{"owner": bob})
+		w.admin.Expect(204, "DELETE", path, nil)
+	}
+	w.admin.Expect(200, "PATCH", user, object{"roles": []string{"other"}, "password": phrase + " anew"})
+	w.admin.Expect(204, "DELETE", user, nil)
+	w.admin.Expect(204, "DELETE", "/admin/v1/users/"+bob, nil)
+	w.admin.restoreBackup(backup, "")
+
+	for _, path := range []string{app, "/admin/v1/apis/pay"} {
+		assert.Equal(t, "former "+ann, w.admin.Await(200, "GET", path, nil).Field("owner"), path)
+	}
+	assert.Equal(t, []any{"other"}, w.admin.Await(200, "PATCH", user, object{"enabled": true}).JSON["roles"])
+	w.client.Expect(400, "POST", "/oauth2/token", newForm("grant_type", "password", "username", "ann", "password", phrase))
+	w.admin.Expect(200, "PATCH", "/admin/v1/users/"+bob, object{"enabled": true})
+	passwordGrant(w.client, "bob", "read")
+}
+
+func TestANamesakeGetsNoRecordThatComesBack(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	const scopes = "keyraft:applications keyraft:apis"
+	ci := s.As("Bearer " + ownToken(s.createMachine("ci", object{"scope": scopes}), scopes))
+	s.create("groups", object{"name": "team"})
+	app := ci.createApp("Shop")
+	s.Expect(200, "PATCH", app, object{"groups": []string{"team"}})
+	ci.Expect(201, "POST", "/admin/v1/apis", object{"name": "pay"})
+	ci.Expect(201, "POST", "/admin/v1/scopes", object{"name": "pay"})
+	backup, paths := s.takeBackup(), []string{app, "/admin/v1/apis/pay", "/admin/v1/scopes/pay"}
+	for _, path := range append(paths, "/admin/v1/clients/ci", "/admin/v1/groups/team") {
+		s.Await(204, "DELETE", path, nil)
+	}
+	s.createMachine("ci", object{})
+	s.create("groups", object{"name": "team"})
+	for kind, name := range map[string]string{"application": "Shop", "api": "pay", "scope": "pay"} {
+		s.restoreRecord(backup, kind, name)
+	}
+	for _, path := range paths {
+		assert.Equal(t, "former client ci", s.Expect(200, "GET", path, nil).Field("owner"), path)
+	}
+	assert.Empty(t, s.Expect(200, "GET", app, nil).JSON["groups"])
+}
