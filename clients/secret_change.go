@@ -19,8 +19,7 @@ type SecretChange struct {
 	// ExpiresAt is the end of the current secret in Unix seconds, or 0 for none. With nil, a secret keeps its end,
 	// and a new one has none.
 	ExpiresAt *int64
-	// Keep limits how long from now the previous secret stays valid. It never extends that time. With 0, the secret
-	// may have leaked, so the registration access token ends too, which came with it and can get a new one.
+	// Keep limits how long from now the previous secret stays valid. It never extends that time.
 	Keep *time.Duration
 }
 
