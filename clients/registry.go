@@ -1,7 +1,6 @@
 package clients
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -153,7 +152,18 @@ func (r *Registry) Update(ctx context.Context, v *state.View, tenant, id string,
 	if err := cmp.Or(checkAgentChange(v, old, c), checkKeepsItsKey(v, old, c)); err != nil {
 		return nil, err
 	}
+	if credentialsOf(old) != credentialsOf(c) {
+		c.RegistrationToken = nil // as for SecretChange.Keep
+	}
 	return r.putWithSecrets(ctx, v, c, draft.SecretChange, expect)
+}
+
+// credentialsOf returns what a client authenticates with, apart from its secrets.
+func credentialsOf(c *state.Client) [8]string {
+	return [...]string{
+		c.GetAuthMethod(), string(c.GetJwks()), c.GetJwksUri(),
+		c.GetTlsSubjectDn(), c.GetTlsSanDns(), c.GetTlsSanUri(), c.GetTlsSanIp(), c.GetTlsSanEmail(),
+	}
 }
 
 // checkKeepsItsKey refuses to take a client out of the application whose key it is. A sandbox key would count as production.
@@ -179,11 +189,6 @@ func (r *Registry) putWithSecrets(
 	secret, err := r.changeSecrets(v, m, c, change)
 	if err != nil {
 		return nil, err
-	}
-	old, _ := v.Client(c.GetTenant(), c.GetId())
-	keepsSecret := currentSecret(old).GetId() == currentSecret(c).GetId() && change.Keep == nil
-	if !keepsSecret || !bytes.Equal(old.GetJwks(), c.GetJwks()) || old.GetJwksUri() != c.GetJwksUri() {
-		c.RegistrationToken = nil // it is stored beside them, and its thief could put in his own
 	}
 	return r.put(ctx, c, expect, secret)
 }
@@ -257,7 +262,7 @@ func (r *Registry) DropSecret(ctx context.Context, v *state.View, tenant, id, se
 	case len(c.GetSecrets()) == 0:
 		return fmt.Errorf("this is the last secret of the client; create another one first: %w", command.Conflict)
 	}
-	c.RegistrationToken = nil // as in putWithSecrets
+	c.RegistrationToken = nil // as for SecretChange.Keep
 	_, err = r.put(ctx, c, expect, "")
 	return err
 }

@@ -19,7 +19,8 @@ type SecretChange struct {
 	// ExpiresAt is the end of the current secret in Unix seconds, or 0 for none. With nil, a secret keeps its end,
 	// and a new one has none.
 	ExpiresAt *int64
-	// Keep limits how long from now the previous secret stays valid. It never extends that time.
+	// Keep limits how long from now the previous secret stays valid. It never extends that time. With 0, the secret
+	// may have leaked, so the registration access token ends too, which came with it and can get a new one.
 	Keep *time.Duration
 }
 
@@ -62,6 +63,9 @@ func (s *SecretChange) check(c *state.Client, method string, now int64) error {
 func (r *Registry) changeSecrets(v *state.View, m generator, c *state.Client, change SecretChange) (string, error) {
 	if err := change.check(c, c.GetAuthMethod(), r.nowUnix(v)); err != nil {
 		return "", err
+	}
+	if change.Keep != nil && *change.Keep <= 0 {
+		c.RegistrationToken = nil
 	}
 	if !hasSecret(c.GetAuthMethod()) {
 		c.Secrets = nil

@@ -10607,7 +10607,7 @@ components:
         client_secret_sha256: &secret-sha256 {type: string, pattern: '^[0-9A-Fa-f]{64}$', writeOnly: true, description: Alternative to client_secret if the other server stored only an unsalted SHA-256 hash. Does not work with client_secret_jwt}
         client_secret_hash: &secret-hash {type: string, maxLength: 256, writeOnly: true, description: Alternative to client_secret if the other server stored a bcrypt or PBKDF2 hash. The first use of the secret replaces the hash. Does not work with client_secret_jwt}
         client_secret_expires_at: &secret-end {oneOf: [{type: number}, {type: string}], description: 'The end of the current secret, in Unix seconds or as an RFC 3339 time. 0 means never. If omitted, a secret keeps its end, and a new one has none'}
-        previous_secret_keep: &secret-keep {oneOf: [{type: integer}, {type: string}], writeOnly: true, description: 'The duration from now for which the previous secret stays valid at most. 0 ends it now. Any change of a secret ends the registration access token'}
+        previous_secret_keep: &secret-keep {oneOf: [{type: integer}, {type: string}], writeOnly: true, description: 'The duration from now for which the previous secret stays valid at most. 0 ends it now, and also the registration access token, which could get a new secret'}
         previous_secret_valid: {description: 'Read-only. An update may repeat the value that a GET returns'}
         previous_secret_expires_at: {description: 'Read-only. An update may repeat the value that a GET returns'}
         client_id_issued_at: {description: 'Read-only. An update may repeat the value that a GET returns'}

@@ -705,7 +705,7 @@ type AgentRequest struct {
 	PolicyURI              string   `json:"policy_uri,omitzero"`
 	PostLogoutRedirectUris []string `json:"post_logout_redirect_uris,omitzero"`
 
-	// PreviousSecretKeep The duration from now for which the previous secret stays valid at most. 0 ends it now. Any change of a secret ends the registration access token
+	// PreviousSecretKeep The duration from now for which the previous secret stays valid at most. 0 ends it now, and also the registration access token, which could get a new secret
 	PreviousSecretKeep any      `json:"previous_secret_keep,omitzero"`
 	Purpose            string   `json:"purpose"`
 	RedirectUris       []string `json:"redirect_uris,omitzero"`
@@ -1411,7 +1411,7 @@ type ClientRegistration struct {
 	// PreviousSecretExpiresAt Read-only. An update may repeat the value that a GET returns
 	PreviousSecretExpiresAt any `json:"previous_secret_expires_at,omitzero"`
 
-	// PreviousSecretKeep The duration from now for which the previous secret stays valid at most. 0 ends it now. Any change of a secret ends the registration access token
+	// PreviousSecretKeep The duration from now for which the previous secret stays valid at most. 0 ends it now, and also the registration access token, which could get a new secret
 	PreviousSecretKeep any `json:"previous_secret_keep,omitzero"`
 
 	// PreviousSecretValid Read-only. An update may repeat the value that a GET returns

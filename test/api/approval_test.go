@@ -445,9 +445,9 @@ func TestReplacingAClientsCredentialsEndsItsRegistrationToken(t *testing.T) {
 	t.Parallel()
 	f := newFixture(t)
 	for patch, status := range map[string]int{
-		`{"client_name":"Shop"}`:                           200,
-		`{"jwks_uri":"https://app.example/keys"}`:          401,
-		`{"client_secret":"q7Vt2LxN9cRk4WzB8mYd3HsF6jPa"}`: 401,
+		`{"client_name":"Shop"}`:                  200,
+		`{"jwks_uri":"https://app.example/keys"}`: 401,
+		`{"token_endpoint_auth_method":"none"}`:   401,
 	} {
 		invited := f.As("Bearer " + text(f.create("initial-access-tokens", object{}), "token"))
 		made := invited.Expect(201, "POST", "/oauth2/register", `{"redirect_uris":["https://app.example/cb"]}`)

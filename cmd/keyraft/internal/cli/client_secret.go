@@ -26,7 +26,7 @@ func (f *secretFlags) add(cmd *cobra.Command) {
 }
 
 func (f *secretFlags) addKeep(cmd *cobra.Command) {
-	addOptionalFlag(cmd, &f.keep, "keep", "`duration` for which the previous secret stays valid, as 10m or in seconds; 0 revokes it now (default: until the next rotation)")
+	addOptionalFlag(cmd, &f.keep, "keep", "`duration` for which the previous secret stays valid, as 10m or in seconds; 0 revokes it now, and the registration access token too (default: until the next rotation)")
 }
 
 // setFields adds the flags that were given to a request body. keepField is the field for --keep.
