@@ -6,10 +6,11 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"net/url"
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/internal/crypto/clientcert"
 	sdk "github.com/keyraft/keyraft/sdk/gateway"
@@ -131,17 +132,24 @@ func (in *inputs) noteOverride(method string) {
 }
 
 // overrideParameter matches the name _method as PHP and Express read it.
-var overrideParameter = regexp.MustCompile(`^[ _.]+method(\W|$)`)
+var overrideParameter = regexp.MustCompile(`^[ _.[]+method(\W|$)`)
 
 // readQuery notes a method override in the raw query of the request.
 func (in *inputs) readQuery(query string) {
 	for pair := range strings.FieldsFuncSeq(query, func(r rune) bool { return r == '&' || r == ';' }) {
 		name, value, _ := strings.Cut(pair, "=")
-		if name, _ = url.QueryUnescape(name); value != "" && overrideParameter.MatchString(name) {
-			method, _ := url.QueryUnescape(value)
-			in.noteOverride(cmp.Or(method, value))
+		if value != "" && overrideParameter.MatchString(decodeLeniently(name)) {
+			in.noteOverride(decodeLeniently(value))
 		}
 	}
+}
+
+// decodeLeniently decodes a part of a query, and keeps the escapes that are not valid, as most backends do.
+func decodeLeniently(text string) string {
+	if !strings.ContainsAny(text, "%+") {
+		return text
+	}
+	return string(fasthttp.AppendUnquotedArg(nil, []byte(text)))
 }
 
 // plainInName marks the bytes that match.PlainHeaderName keeps.

@@ -216,6 +216,7 @@ func TestMethodAndOverrideAreBothValidated(t *testing.T) {
 	for header, status := range map[string]int{
 		"X-HTTP-Method-Override: DELETE": 204, "x-http-method: DELETE": 204, "X-Method-Override: DELETE": 204, "X_HTTP_Method_Override: DELETE": 401,
 		"X-HTTP-Method-Override: DELETE\r\nX-Method-Override: GET": 401,
+		"X-Forwarded-Uri: /a?%5Fmethod%=DELETE":                    204,
 		"X-Forwarded-Uri: /a?b=1&_method=DELETE":                   204,
 		"X-Forwarded-Uri: /a?_method=DELETE&_method=GET":           401,
 	} {

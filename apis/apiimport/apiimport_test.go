@@ -149,7 +149,7 @@ func TestNoTokenPassesForASignatureOrCertificate(t *testing.T) {
 func TestPathTemplatesAreConverted(t *testing.T) {
 	t.Parallel()
 	for path, want := range map[string]string{
-		"/{id}:cancel": "/{id}:cancel", "/{name}.{ext}": "/{name}.{ext}", "/{a}{b}": "/{a}", "/a{.ext}": "/a.{ext}", "/a{?q}": "/a",
+		"/{id}:cancel": "/{id}:cancel", "/{name}.{ext}": "/{name}.{ext}", "/{a}{b}": "/{a}", "/a{.ext}/b": "/a.{ext}/b", "/a{?q}": "/a",
 		"/a b": "/a%20b", "/a#b": "/a", "/{proxy+}": "/{path}/*", "/{name=shelves/*}:move": "/shelves/{id}:move",
 		"/{+name}:move": "/{name}:move", `/{id:\d{3}}`: "/{id}", "/*": "/%2A", "/:id": "/%3Aid",
 		"/{user id}": "/{user}", "/{$}": "/{id}", "/u-:id": "/u-%3Aid", "/<id>.json": "/%3Cid%3E.json",
