@@ -105,13 +105,15 @@ func (s *Service) UpdateKey(ctx context.Context, v *state.View, dev *Developer, 
 	if err != nil {
 		return nil, err
 	}
-	hadScopes := len(r.key.GetScopes())+len(r.key.GetCheckedScopes()) > 0
-	if r.key.GetKeyManagerId() != 0 && hadScopes && len(in.checked) == 0 {
+	isUnlimited := r.key.GetKeyManagerId() != 0 && len(in.checked) == 0
+	if isUnlimited && len(r.key.GetScopes())+len(r.key.GetCheckedScopes()) > 0 {
 		return nil, validation.Errorf("scopes", "without any, the key manager would keep the present ones; name at least one, or delete the key")
 	}
 	next := proto.CloneOf(r.key)
 	in.applyTo(next, settings)
-	noteAuthor(ctx, dev, r.app, next)
+	if !isUnlimited || !dev.Admin { // or any edit by an administrator would assign it all scopes
+		noteAuthor(ctx, dev, r.app, next)
+	}
 	next.State = state.KeyPending
 	next.Step = stepUpdate
 	next.Error = ""

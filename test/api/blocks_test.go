@@ -447,6 +447,8 @@ func TestAMembersKeyWithoutScopesHasNoRestrictedOnes(t *testing.T) {
 	}
 	assert.ElementsMatch(t, []string{"audit", "pay"}, withheldFrom(member, "PRODUCTION"))
 	assert.Empty(t, withheldFrom(&b.Client, "SANDBOX"))
+	edited := b.Await(200, "PUT", app+"/keys/"+ids["PRODUCTION"], object{"redirect_uris": []string{callback}})
+	assert.ElementsMatch(t, []string{"audit", "pay"}, rowOf(edited).GetWithheld(), "after an administrator's edit")
 
 	forUsers := object{"grant_types": []string{"authorization_code"}, "redirect_uris": []string{callback}, "scopes": []string{"pay"}}
 	row := rowOf(member.Await(200, "PUT", app+"/keys/"+ids["PRODUCTION"], forUsers))
