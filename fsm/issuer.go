@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"cmp"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -63,13 +64,27 @@ func (s step) putTrustedIssuer(c *command.PutTrustedIssuer) (command.Result, err
 
 // admitsLess reports whether next may refuse a workload, a client or a scope that old has admitted.
 func admitsLess(old, next *state.TrustedIssuer) bool {
-	isNew := func(b *state.BoundClaim) bool {
-		return !slices.ContainsFunc(old.GetBoundClaims(), func(was *state.BoundClaim) bool {
-			return was.GetName() == b.GetName() && !state.AllowsLess(was.GetPatterns(), b.GetPatterns())
+	isDropped := func(rule *state.ClientRule) bool {
+		return !slices.ContainsFunc(next.GetClientMapping(), func(kept *state.ClientRule) bool {
+			return kept.GetClientId() == rule.GetClientId() && !asksMore(rule.GetBoundClaims(), kept.GetBoundClaims())
 		})
 	}
-	hasShorterList := state.AllowsLess(old.GetClients(), next.GetClients()) || state.AllowsLess(old.GetScopes(), next.GetScopes())
-	return next.GetDisabled() || hasShorterList || slices.ContainsFunc(next.GetBoundClaims(), isNew)
+	return cmp.Or(
+		next.GetDisabled(), old.GetTokenExchange() && !next.GetTokenExchange(),
+		asksMore(old.GetBoundClaims(), next.GetBoundClaims()), len(without(old.GetAudiences(), next.GetAudiences())) > 0,
+		state.AllowsLess(old.GetClients(), next.GetClients()), state.AllowsLess(old.GetScopes(), next.GetScopes()),
+		old.GetSubjectClaim() != next.GetSubjectClaim(), old.GetMapToUser() != next.GetMapToUser(),
+		old.GetClientId() != "" && old.GetClientId() != next.GetClientId(), slices.ContainsFunc(old.GetClientMapping(), isDropped),
+	)
+}
+
+// asksMore reports whether a token may meet the conditions old, but not next.
+func asksMore(old, next []*state.BoundClaim) bool {
+	return slices.ContainsFunc(next, func(b *state.BoundClaim) bool {
+		return !slices.ContainsFunc(old, func(was *state.BoundClaim) bool {
+			return was.GetName() == b.GetName() && !state.AllowsLess(was.GetPatterns(), b.GetPatterns())
+		})
+	})
 }
 
 // takesRolesAway reports whether an assertion may give fewer roles by next than by old. Nothing tells who has got them.

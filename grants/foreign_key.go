@@ -44,19 +44,30 @@ func findForeignKey(readClaims claimsReader, in *Input, x *assertion, code oauth
 	if key.GetSuspended() {
 		return "", nil, code.With("the presented token belongs to a suspended application")
 	}
+	if read.StatedClient() == "" && in.View.HasAPIWith(in.Tenant.GetId(), read.ClientID) { // that audience is no client after all
+		client = subscription.ForeignRootClient(m.GetId(), "")
+	}
 	return client, key, err
 }
 
-// noteOutsideClient records the client of x as one that stands behind the new token. Most assertions name none.
+// noteOutsideClient records the client of x, under each of its names, as one that stands behind the new token. Most assertions name none.
 func (p *Pipeline) noteOutsideClient(in *Input, x *assertion, out *Decision, code oauth.Code) error {
 	if x.claims == nil || x.isIDJAG() { // the client that an ID-JAG names is ours
 		return nil
 	}
 	client, _, err := findForeignKey(p.cfg.ReadExternal, in, x, code)
-	if client != "" && client != out.RootClient && !subscription.IsUnnamed(subscription.OfRootClient(client)) {
-		out.outsideClients = append(out.outsideClients, client)
+	if client == "" || err != nil {
+		return err
 	}
-	return err
+	m, _ := in.View.KeyManagerOf(in.Tenant.GetId(), x.issuer.GetIssuer())
+	verify.ForEachTarget(new(x.readBy(p.cfg.ReadExternal, m)), func(kind, name string) bool {
+		client := subscription.ForeignRootClient(m.GetId(), name)
+		if kind == verify.KindClient && client != out.RootClient && len(name) <= maxRootClientID {
+			out.outsideClients = append(out.outsideClients, client)
+		}
+		return true
+	})
+	return nil
 }
 
 // findCallersBehind returns the clients that a token comes from, but that none of its claims names. Gateways cannot see them.

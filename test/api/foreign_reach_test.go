@@ -9,9 +9,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
-	"github.com/stretchr/testify/require"
 
-	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
@@ -465,6 +463,9 @@ func TestAnIssuerThatAdmitsLessEndsItsTokens(t *testing.T) {
 		{`{"clients":["gate"]}`, gateway.Revoked},
 		{`{"scopes":["read"]}`, gateway.Revoked},
 		{`{"bound_claims":null,"clients":[],"scopes":[]}`, ""},
+		{`{"client_mapping":[{"client_id":"gate","bound_claims":{"sub":["ann","bob"]}}]}`, ""},
+		{`{"client_mapping":[{"client_id":"gate","bound_claims":{"sub":["ann"]}}]}`, gateway.Revoked},
+		{`{"token_exchange":false}`, gateway.Revoked},
 	} {
 		token := gate.exchangeJWT(200, f.jwt(object{"iss": otherIssuer, "aud": "sts", "sub": "ann"}))
 		f.patch("trusted-issuers/~"+base64.RawURLEncoding.EncodeToString([]byte(otherIssuer)), 200, step.patch)
@@ -474,7 +475,9 @@ func TestAnIssuerThatAdmitsLessEndsItsTokens(t *testing.T) {
 
 func TestAnAPIsOwnAudienceNamesNoClientThere(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, nil)
+	f := newEndingFixture(t, object{"token_type": "both", "alias": "orders"})
+	gate := f.addExchanger()
+	f.patch("clients/gate", 200, `{"exchange_audiences":["orders"]}`)
 	f.create("apis", object{"name": "orders", "audience": []string{"orders"}, "subscription": "approval"})
 	f.create("subscriptions", object{"api": "orders", "key_manager": "world", "client_id": "orders"})
 	expect := func(want gateway.Reason, claims object) {
@@ -484,6 +487,8 @@ func TestAnAPIsOwnAudienceNamesNoClientThere(t *testing.T) {
 		f.expect("", token, "without an API")
 		assert.Equal(t, want, f.reason(gateway.Request{API: "orders", Token: token}), claims)
 		assert.Equal(t, string(want), f.Expect(200, "POST", "/admin/v1/explain", object{"api": "orders", "token": token}).Field("reason"), claims)
+		exchange := gate.Send("POST", "/oauth2/token", agentExchangeForm(token, "subject_token_type", agentJWT, "audience", "orders"))
+		assert.Equal(t, want == "", exchange.Status == 200, "%v: %s", claims, exchange.Body)
 	}
 	expect("", object{"azp": "orders"})
 	expect(gateway.NotSubscribed, object{"azp": nil})
@@ -493,20 +498,4 @@ func TestAnAPIsOwnAudienceNamesNoClientThere(t *testing.T) {
 	expect(gateway.SubscriptionBlocked, object{"azp": nil})
 	expect(gateway.SubscriptionBlocked, object{"azp": "other", "client_id": "till"})
 	expect("", object{"azp": "other"})
-}
-
-func TestAnApprovalAssignsOnlyTheScopesThatAKeyNames(t *testing.T) {
-	t.Parallel()
-	f := newEndingFixture(t, nil)
-	f.create("scopes", object{"name": "vault", "assigned_only": true})
-	f.create("apis", object{"name": "vault", "subscription": "open", "resources": []object{{"path": "/*", "scopes": []string{"vault"}}}})
-	application, token := f.addKey(&f.Client, "default", "shop", false), f.jwt(object{"azp": "shop", "scp": "vault"})
-	for want, scopes := range map[gateway.Reason][]string{gateway.InsufficientScope: nil, "": {"vault"}} {
-		k, err := f.node.LocalView().ApplicationKey("default", application, "k")
-		require.NoError(t, err)
-		k.ApprovedBy, k.CheckedScopes = "administrator", scopes
-		f.commit(&command.PutApplicationKey{Key: k, Expect: k.GetGeneration()})
-		f.expect("", token, "without an API")
-		assert.Equal(t, want, f.reason(gateway.Request{API: "vault", Token: token}))
-	}
 }

@@ -102,6 +102,10 @@ func TestOwnAssertionEndsWithItsKeyAndRole(t *testing.T) {
 	response := s.responseFor(s.shop)
 	s.create("roles", object{"name": "buyer"})
 	s.patch("service-providers/"+pathName(s.shop.ID), 200, `{"roles":["buyer"]}`)
+	s.expectRefusal("shop", response, "limited to fewer roles")
+	s.patchUser("alice", object{"roles": []string{"buyer"}})
+	response = s.responseFor(s.shop)
+	s.patchUser("alice", object{"roles": []string{}})
 	s.expectRefusal("shop", response, "may no longer use")
 
 	stranger := testsaml.New(t, s.issuer+saml.MetadataPath)
