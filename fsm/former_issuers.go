@@ -10,21 +10,13 @@ import (
 
 // When an issuer passes to another key manager, what shuts its clients out goes with it, and what lets them in does not (ADR 33).
 
-// issuersIn returns the issuers that m, which may be nil, has in a tenant.
-func issuersIn(tenant string, m *state.KeyManager) []string {
-	if m.GetId() == 0 || m.GetTenant() != tenant && !m.GetGlobal() {
-		return nil
-	}
-	return m.RevocationIssuers()
-}
-
 // noteFormerIssuers records the issuers that a key manager gives up. next is nil if it is gone.
 func (s step) noteFormerIssuers(old, next *state.KeyManager) {
 	if old.GetId() != next.GetId() {
 		next = nil
 	}
 	for _, tenant := range s.tenantsSeeing(old) {
-		for _, issuer := range without(issuersIn(tenant, old), issuersIn(tenant, next)) {
+		for _, issuer := range without(old.IssuersIn(tenant), next.IssuersIn(tenant)) {
 			s.PutFormerIssuer(&state.FormerIssuer{Tenant: tenant, Issuer: issuer, KeyManagerId: old.GetId(), LeftAt: s.now})
 		}
 		for _, f := range s.FormerIssuers(tenant) {
@@ -40,7 +32,7 @@ func (s step) noteFormerIssuers(old, next *state.KeyManager) {
 func (s step) succeedFormerIssuers(old, next *state.KeyManager) {
 	for _, tenant := range s.tenantsSeeing(next) {
 		for _, f := range s.FormerIssuers(tenant) {
-			had, has := slices.Contains(issuersIn(tenant, old), f.GetIssuer()), slices.Contains(issuersIn(tenant, next), f.GetIssuer())
+			had, has := slices.Contains(old.IssuersIn(tenant), f.GetIssuer()), slices.Contains(next.IssuersIn(tenant), f.GetIssuer())
 			if had == has || f.GetKeyManagerId() == next.GetId() {
 				continue
 			}
@@ -89,13 +81,13 @@ func (s step) publishFormerClients(f *state.FormerIssuer, manager uint64) error 
 // isSuspendedAtFormerIssuer reports whether a client is the key of a suspended application at an earlier key manager of its issuer.
 func (s step) isSuspendedAtFormerIssuer(client state.ClientRef) bool {
 	return client.KeyManager != 0 && slices.ContainsFunc(s.FormerIssuers(client.Tenant), func(f *state.FormerIssuer) bool {
-		if s.Successor(f).GetId() != client.KeyManager {
+		former := state.ClientRef{Tenant: client.Tenant, KeyManager: f.GetKeyManagerId(), ID: client.ID}
+		_, key, err := s.findKeyOf(former, nil)
+		if s.Fail(err); !f.HadKey(key) || s.Successor(f).GetId() != client.KeyManager {
 			return false
 		}
-		former := state.ClientRef{Tenant: client.Tenant, KeyManager: f.GetKeyManagerId(), ID: client.ID}
-		_, key, errKey := s.findKeyOf(former, nil)
-		row, errRow := s.describeClient(former)
-		s.Fail(errors.Join(errKey, errRow))
-		return f.HadKey(key) && row.GetSuspended()
+		row, err := s.describeClient(former)
+		s.Fail(err)
+		return row.GetSuspended()
 	})
 }

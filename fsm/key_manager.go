@@ -72,6 +72,11 @@ func eventTenantOf(m *state.KeyManager) string {
 // putKeyManager creates or replaces a key manager. Issuers must be unique among a tenant's key managers, so
 // that each token maps to one key manager.
 func (s step) putKeyManager(c *command.PutKeyManager) (command.Result, error) {
+	return s.storeKeyManager(c, 0)
+}
+
+// storeKeyManager is putKeyManager that gives a new record this ID, unless it is 0.
+func (s step) storeKeyManager(c *command.PutKeyManager, id uint64) (command.Result, error) {
 	next := c.GetKeyManager()
 	texts := []string{next.GetDisplayName(), next.GetDescription(), next.GetType()}
 	if r := s.checkCommonFields(next.GetTenant(), next.GetName(), texts...); r != command.Accepted {
@@ -108,7 +113,7 @@ func (s step) putKeyManager(c *command.PutKeyManager) (command.Result, error) {
 		s.emitDeleted(eventTenantOf(old), eventKeyManager, old.GetName())
 	}
 	seq := s.keyManagerChanged(next)
-	next.Id = seq
+	next.Id = cmp.Or(id, seq)
 	next.Generation = s.index
 	next.CreatedAt = s.now
 	next.UpdatedAt = s.now

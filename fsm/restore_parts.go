@@ -64,8 +64,8 @@ func narrowDeleted[M proto.Message](r *rewrite, kind, id string, backup M) (M, *
 		if d == nil || isAsDeleted(m, f, d) {
 			continue
 		}
-		if older := m.Get(f); narrowField(m, f, d) && !m.Has(f) && allowsMoreIfEmpty(f) {
-			m.Set(f, older)
+		if narrowField(m, f, d) && !m.Has(f) && allowsMoreIfEmpty(f) {
+			m.Set(f, cloneOf(backup).ProtoReflect().Get(f))
 			r.warn("the %s %q has the backup's %s, which it had all lost; change them before you enable it", kind, id, f.Name())
 		}
 	}

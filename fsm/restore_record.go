@@ -133,14 +133,15 @@ func (r *revival) reviveKeyManager(m *state.KeyManager) bool {
 		return false
 	}
 	m.NotifyCredential = nil // it may have been replaced
-	if !r.create(m, &command.PutKeyManager{KeyManager: m}) {
+	m.Disabled = true
+	result, err := r.storeKeyManager(&command.PutKeyManager{KeyManager: m}, id)
+	r.Fail(err)
+	if r.verdict = result.Reject; r.verdict != command.Accepted {
 		return false
 	}
-	next := cloneOf(m)
-	next.Id = id
-	r.PutKeyManager(m, next)
-	all := &state.Principal{Tenant: m.GetTenant(), Manager: next, Kind: "keymanager", Target: outside.AllTokens, ByAdmin: true}
-	_, err := r.endElsewhere(all, 0, 0)
+	r.note(m, "")
+	all := &state.Principal{Tenant: m.GetTenant(), Manager: m, Kind: "keymanager", Target: outside.AllTokens, ByAdmin: true}
+	_, err = r.endElsewhere(all, 0, 0)
 	r.Fail(err)
 	for _, t := range r.Tenants() {
 		if m.GetGlobal() || t.GetId() == m.GetTenant() {

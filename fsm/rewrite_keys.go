@@ -167,12 +167,14 @@ func (r *rewrite) renewAPIKeys(tenant string) error {
 // their deletion to the operator, because no backup could undo it.
 func (r *rewrite) revokeRemovedClients() error {
 	return eachRemoved(r, func(k *state.ApplicationKey) error {
-		if k.GetKeyManagerId() == 0 || k.GetMapped() {
-			return nil
+		kept, err := r.ApplicationKey(k.GetTenant(), k.GetApplication(), k.GetId())
+		if k.GetKeyManagerId() == 0 || k.GetMapped() || kept != nil {
+			return err
 		}
+		r.Fail(err)
 		r.warn("the application %q of the tenant %q loses a key, but the client %q at the key manager %q remains; delete it there",
 			k.GetApplication(), k.GetTenant(), cmp.Or(k.GetConsumerKey(), k.GetClientName()), k.GetKeyManager())
-		_, err := r.endElsewhere(&state.Principal{Tenant: k.GetTenant(), Keys: []*state.ApplicationKey{k}, IsDeleted: true}, 0, 0)
+		_, err = r.endElsewhere(&state.Principal{Tenant: k.GetTenant(), Keys: []*state.ApplicationKey{k}, IsDeleted: true}, 0, 0)
 		return err
 	})
 }

@@ -171,8 +171,8 @@ func (r *rewrite) finishReport() error {
 		return slices.ContainsFunc(r.report.Changes, func(c RestoreChange) bool { return c.Outcome == outcome })
 	}
 	if has(outcomeDisabled) {
-		r.warn("what comes back disabled has the passwords, secrets and rights of the backup, and so has everything in a deleted tenant; " +
-			"later changes were deleted with it, so check it before you enable it")
+		r.warn("what comes back disabled has the settings of the backup, and may have secrets and rights that were withdrawn since; " +
+			"check it before you enable it")
 	}
 	if has(outcomeRevived) {
 		r.warn("an exact restore gives back access that was withdrawn after the backup; check everything that is listed as revived")

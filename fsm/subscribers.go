@@ -139,7 +139,8 @@ func (s step) publishKeys(owner string, shares []string, keys ...*state.Applicat
 				continue
 			}
 			stored, errKey := s.ApplicationKey(k.GetTenant(), k.GetApplication(), k.GetId())
-			livesOn := stored != nil || k.GetMapped() || k.GetKeyManagerId() == 0 // of our own, we can see it
+			isOutOfReach := k.GetMapped() || len(s.FormerIssuersOf(tenant, k)) > 0
+			livesOn := stored != nil || isOutOfReach || k.GetKeyManagerId() == 0 // of our own, we can see it
 			err = errors.Join(err, errKey, s.publishClient(k.ClientIn(tenant), livesOn))
 			for _, client := range s.ClientsAtSuccessors(tenant, k) {
 				err = errors.Join(err, s.publishClient(client, true))
@@ -254,10 +255,9 @@ func (s step) limitScopes(row *state.Subscriber, app *state.Application, key *st
 	tenant, _ := s.Tenant(row.GetTenant())
 	owner, _, err := s.findOwner(app)
 	names, isLimited := key.ScopesIn(row.GetTenant())
-	hasChosenScopes := isLimited || key.GetMapped() // an approval of a key without scopes assigns none
 	holder := policy.ForKey(&s.View, tenant, policy.Key{
 		Application: app, Owner: owner, Scopes: names,
-		IsApproved: app.GetTenant() == row.GetTenant() && key.GetApprovedBy() != "" && hasChosenScopes,
+		IsApproved: app.GetTenant() == row.GetTenant() && key.GetApprovedBy() != "",
 		HasNoRoles: key.GetRolesUnchecked(),
 	})
 	// Its tokens for itself outlive a change of its grant types, so these do not tell that a token is a user's.

@@ -242,16 +242,12 @@ func (v *View) addEndingsOfKey(p *Principal, k *ApplicationKey, add func(Ending)
 	if !isElsewhere || !isOwn && !p.ByAdmin {
 		return
 	}
-	m, successors := v.keyManagerOfKey(k), v.successorsOf(p.Tenant, k)
-	for _, successor := range successors { // the client may be linked anew there, so its later tokens stay
-		lacksIt := func(tenant string) bool { return !slices.Contains(v.successorsOf(tenant, k), successor) }
-		there := Principal{Tenant: p.Tenant, ByAdmin: p.ByAdmin, Shares: slices.DeleteFunc(slices.Clone(p.Shares), lacksIt)}
-		there.addEndingsAt(successor, k, add)
+	m := v.keyManagerOfKey(k)
+	if m == nil && v.ClientsAtSuccessors(p.Tenant, k) == nil {
+		add(Ending{KeyManager: k.GetKeyManager(), Kind: "client", Target: k.GetConsumerKey(), Gap: GapManagerGone})
+		return
 	}
-	if m == nil {
-		if successors == nil {
-			add(Ending{KeyManager: k.GetKeyManager(), Kind: "client", Target: k.GetConsumerKey(), Gap: GapManagerGone})
-		}
+	if v.addEndingsAtFormerIssuers(p, k, add); m == nil {
 		return
 	}
 	isOwners := !m.GetGlobal() && m.GetTenant() != p.Tenant
@@ -260,6 +256,22 @@ func (v *View) addEndingsOfKey(p *Principal, k *ApplicationKey, add func(Ending)
 	}
 	for _, m := range v.keyManagersIn(p.Tenant, m) {
 		p.addEndingsAt(m, k, add)
+	}
+}
+
+// addEndingsAtFormerIssuers ends a key's tokens so far at the issuers that its key manager has given up. Even after a deletion,
+// its later tokens stay, as the client may be linked anew there.
+func (v *View) addEndingsAtFormerIssuers(p *Principal, k *ApplicationKey, add func(Ending)) {
+	tenants := []string{p.Tenant}
+	if !k.GetMapped() || k.GetManaged() {
+		tenants = append(tenants, p.Shares...)
+	}
+	for _, tenant := range tenants {
+		for _, f := range v.FormerIssuersOf(tenant, k) {
+			m := cmp.Or(v.Successor(f), &KeyManager{Issuer: f.GetIssuer()})
+			e := Ending{KeyManager: k.GetKeyManager(), Manager: m, Kind: "client", Target: k.GetConsumerKey(), Tenants: []string{tenant}}
+			p.addWithUnnamed(e, e.Tenants, add)
+		}
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/storage"
 )
@@ -27,10 +28,21 @@ func (b *Batch) DeleteFormerIssuer(f *FormerIssuer) { b.delete(f.key()) }
 
 // Successor returns the other key manager that has the issuer now, or nil.
 func (v *View) Successor(f *FormerIssuer) *KeyManager {
-	if m, ok := v.KeyManagerOfRevocation(f.GetTenant(), f.GetIssuer()); ok && m.GetId() != f.GetKeyManagerId() {
-		return m
+	for _, m := range v.otherKeyManagers(f.GetTenant()) {
+		if m.GetId() != f.GetKeyManagerId() && slices.Contains(m.IssuersIn(f.GetTenant()), f.GetIssuer()) {
+			return m
+		}
 	}
 	return nil
+}
+
+// IssuersIn returns the issuers by which a tenant knows the key manager's server, with the one for its opaque tokens. m may be nil.
+func (m *KeyManager) IssuersIn(tenant string) []string {
+	if m.GetId() == 0 || m.GetTenant() != tenant && !m.GetGlobal() {
+		return nil
+	}
+	isAny := func(issuer string) bool { return issuer == outside.AnyIssuer }
+	return slices.DeleteFunc(slices.Concat(m.RevocationIssuers(), m.HandoverIssuers()), isAny)
 }
 
 // HadKey reports whether k, which may be nil, is a client of the former issuer. A later key is one of another server.
@@ -38,20 +50,17 @@ func (f *FormerIssuer) HadKey(k *ApplicationKey) bool {
 	return k.GetKeyManagerId() == f.GetKeyManagerId() && k.GetConsumerKey() != "" && k.GetCreatedAt() <= f.GetLeftAt()
 }
 
-// successorsOf returns the tenant's key managers that have taken over an issuer of k's client.
-func (v *View) successorsOf(tenant string, k *ApplicationKey) (all []*KeyManager) {
-	for _, f := range v.FormerIssuers(tenant) {
-		if m := v.Successor(f); m != nil && f.HadKey(k) && !slices.Contains(all, m) {
-			all = append(all, m)
-		}
-	}
-	return all
+// FormerIssuersOf returns the former issuers of k's client in a tenant.
+func (v *View) FormerIssuersOf(tenant string, k *ApplicationKey) []*FormerIssuer {
+	return slices.DeleteFunc(v.FormerIssuers(tenant), func(f *FormerIssuer) bool { return !f.HadKey(k) })
 }
 
 // ClientsAtSuccessors returns k's client at each of the tenant's key managers that has taken over one of its issuers.
 func (v *View) ClientsAtSuccessors(tenant string, k *ApplicationKey) (clients []ClientRef) {
-	for _, m := range v.successorsOf(tenant, k) {
-		clients = append(clients, ClientRef{tenant, m.GetId(), k.GetConsumerKey()})
+	for _, f := range v.FormerIssuersOf(tenant, k) {
+		if m := v.Successor(f); m != nil {
+			clients = append(clients, ClientRef{tenant, m.GetId(), k.GetConsumerKey()})
+		}
 	}
 	return clients
 }

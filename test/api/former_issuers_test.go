@@ -79,3 +79,42 @@ func TestALaterKeyDoesNotReachItsNamesakeAtAFormerIssuer(t *testing.T) {
 	f.Expect(200, "PATCH", apps+"/"+f.addKey(&f.Client, "default", "shop", false), object{"enabled": false})
 	f.expect("", token, "another server's client")
 }
+
+func TestRevokingAnApplicationReachesAnIssuerThatHasNoRecordYet(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	application, token := f.addKey(&f.Client, "default", "shop", false), f.jwt(object{"azp": "shop"})
+	f.patch("key-managers/world", 200, `{"issuer":"`+otherIssuer+`","connection":{"client_secret":"s"}}`)
+	assert.Equal(t, true, revokeAndWait(&f.Client, object{"application": application})["complete"])
+	f.addWorldAs("next", f.world.URL, false)
+	f.expect(gateway.Revoked, token, "from before the move")
+}
+
+func TestAKeyManagerFromABackupGetsTheBlocksOfItsSuccessor(t *testing.T) {
+	t.Parallel()
+	for name, restore := range map[string]func(f *endingFixture, backup string){
+		"whole": func(f *endingFixture, backup string) { f.restoreBackup(backup, "") },
+		"only": func(f *endingFixture, backup string) {
+			f.Expect(204, "DELETE", "/admin/v1/key-managers/world?force=true", nil)
+			f.restoreRecord(backup, "key-manager", "world")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newEndingFixture(t, nil)
+			f.create("apis", object{"name": "open", "subscription": "open"})
+			app := f.createApp("Shop")
+			backup := f.takeBackup()
+			f.Expect(204, "DELETE", "/admin/v1/key-managers/world", nil)
+			f.addWorldAs("world", f.world.URL, false)
+			f.Expect(201, "POST", app+"/map-keys", object{"key_manager": "world", "key_type": "PRODUCTION", "consumer_key": "shop"})
+			f.Expect(200, "PATCH", app, object{"enabled": false})
+			f.create("subscriptions", object{"api": "open", "state": "blocked", "key_manager": "world", "client_id": "till"})
+			restore(f, backup)
+			f.Await(200, "PATCH", "/admin/v1/key-managers/world", object{"enabled": true})
+			for client, want := range map[string]gateway.Reason{"other": "", "shop": gateway.Revoked, "till": gateway.SubscriptionBlocked} {
+				f.awaitReason(want, gateway.Request{API: "open", Token: f.jwt(object{"azp": client, "iat": time.Now().Unix() + 30})})
+			}
+		})
+	}
+}

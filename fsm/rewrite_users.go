@@ -1,0 +1,91 @@
+package fsm
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// keepsUser reports whether a user of the running cluster, who may be nil, outlasts the restore. A newer user of a
+// provider does if she is restricted here, because her next sign-in would create an account without restrictions.
+func (r *rewrite) keepsUser(u *state.User) bool {
+	isRestricted := u.GetDisabled() || u.GetSecondFactor() || r.hasDeniedRole(u)
+	return u.GetStore() != "" && isRestricted || lookUp(r, u.GetTenant(), u.GetId(), r.backup.User) != nil
+}
+
+func (r *rewrite) mergeUser(backup, running *state.User) *state.User {
+	u := mergeRecord(backup, running)
+	switch {
+	case backup == nil:
+		if r.keepsUser(running) {
+			return running
+		}
+	case running == nil:
+		u = r.narrowDeletedUser(backup)
+		u.SessionsAfter = r.sessionsEnd(u.GetSessionsAfter(), 0)
+		leaveSource(u)
+		u.DisabledBy = []string{state.ByAdministrator}
+		if r.keepsUser(lookUp(r, u.GetTenant(), u.GetKey(), r.running.UserByName)) {
+			suffix := fmt.Sprintf(".restored-%d", r.index)
+			u.Username += suffix
+			u.Key += suffix
+		}
+	case r.hasDeniedRole(running):
+		u.Roles = running.GetRoles()
+		u.Groups = running.GetGroups()
+	}
+	if backup != nil && running != nil { // each author may lift theirs once more
+		u.DisabledBy = append(u.DisabledBy, without(backup.GetDisabledBy(), u.GetDisabledBy())...)
+	}
+	if u.GetScim() != nil { // her source reads the newer values, so it would never send them again
+		u.Name, u.Locale = running.GetName(), running.GetLocale()
+		u.GivenName, u.FamilyName = running.GetGivenName(), running.GetFamilyName()
+	}
+	return u
+}
+
+// narrowDeletedUser leaves a user no password that a second factor has protected, if that does not come back with her.
+func (r *rewrite) narrowDeletedUser(backup *state.User) *state.User {
+	u, d := narrowDeleted(r, deletedUser, backup.GetId(), backup)
+	forgetLostAddress(u)
+	credentials, err := r.backup.CredentialsOf(u.GetTenant(), u.GetId())
+	r.Fail(err)
+	credentials = slices.DeleteFunc(credentials, func(c *state.Credential) bool { return r.mergeCredential(c, nil) == nil })
+	if d != nil && !d.Has(partOfFactors(credentials)) {
+		u.Password, u.SecondFactor = "", true
+	}
+	return u
+}
+
+// leaveSource takes a deleted user from her SCIM source, which may have given her userName to somebody else.
+func leaveSource(u *state.User) {
+	if u.HasPasswordOfSource() {
+		u.Password = ""
+	}
+	u.Scim = nil
+}
+
+// mergeCredential leaves users the second factors and linked accounts that they have now. A deleted user gets
+// hers back, unless they had ended or have passed to somebody else.
+func (r *rewrite) mergeCredential(backup, running *state.Credential) *state.Credential {
+	c := running
+	if c == nil {
+		c = backup
+	}
+	if r.keepsUser(lookUp(r, c.GetTenant(), c.GetUser(), r.running.User)) {
+		return running
+	}
+	if u := lookUp(r, c.GetTenant(), c.GetUser(), r.backup.User); u.GetScim() != nil && !u.GetScim().GetAdopted() {
+		return nil // she comes back without her source, which may have added it
+	}
+	d, err := r.running.Deletion(c.GetTenant(), deletedUser, c.GetUser())
+	if r.Fail(err); d != nil && !d.Has(partOf(c)) {
+		return nil
+	}
+	holder := lookUp(r, c.GetTenant(), c.GetId(), r.running.UserByPasskey)
+	if c.HasUniqueID() && r.keepsUser(lookUp(r, c.GetTenant(), holder, r.running.User)) {
+		return nil
+	}
+	return backup
+}
