@@ -22,7 +22,7 @@ var keyManagerTrust = []string{"further_issuers", "certificates.kind", "certific
 func (p *Plan) checkUnnamedMembers(s *Step) {
 	for _, path := range p.listUnnamedMembers(s, s.live) {
 		reason := "the secret could go there"
-		if len(s.send) == 0 || slices.Contains(keyManagerTrust, path) {
+		if len(s.send) == 0 || s.doc.spec["global"] == true && slices.Contains(keyManagerTrust, path) {
 			reason = "all tenants would trust it"
 		}
 		p.problems.add(s.doc.locate(path), "%s: the cluster has the value %s, which this file does not name, and %s; if the value is right, add it to the file, and if not, write null",
@@ -45,6 +45,8 @@ func (p *Plan) listUnnamedMembers(s *Step, live *stored) []string {
 	}
 	if becomesGlobal {
 		paths = append(paths, keyManagerTrust...)
+	} else if s.kind.name == kindKeyManager && s.doc.spec["client_certificate"] != nil { // Keyraft shows it when it fetches the keys
+		paths = append(paths, "certificates.value", "endpoints.jwks")
 	}
 	after := mergePatch(live.members, s.doc.spec)
 	return slices.DeleteFunc(paths, func(path string) bool {
