@@ -29,7 +29,7 @@ func KnownBySubject(subject string) string { return hashAlias("subject " + subje
 // KnownByRecord returns the first entry of ScimUser.KnownAs, by which a later record counts as a leaver's return. A UUID is
 // enough for that. Any other externalId may be a nickname that several people have, so the userName must be the same too.
 func KnownByRecord(externalID, userName string) string {
-	if uuid.Validate(externalID) == nil {
+	if id, err := uuid.Parse(externalID); err == nil && id != uuid.Nil {
 		userName = ""
 	}
 	return hashAlias("record " + KnownByName(userName) + externalID)

@@ -195,6 +195,14 @@ func (l *Logins) findAccounts(v *state.View, p *state.IdentityProvider, s Signal
 			return kind != state.NameSession && a.GetSubject() != name && a.GetEmail() != name
 		})...)
 	}
+	if kind == state.NameEmail {
+		provisioned, err := findProvisionedAccounts(v, p, name)
+		if err != nil {
+			return nil, err
+		}
+		isFound := func(a *state.ProviderAccount) bool { return a.GetEmail() == name }
+		found = append(found, slices.DeleteFunc(provisioned, isFound)...)
+	}
 	// A user who was imported or linked has no record until she signs in.
 	isExternalID := p.GetSubjectClaim() == kind || p.GetSubjectClaim() == "" && kind == state.NameSubject
 	if !isExternalID {
@@ -206,6 +214,21 @@ func (l *Logins) findAccounts(v *state.View, p *state.IdentityProvider, s Signal
 			found = append(found, &state.ProviderAccount{
 				Tenant: p.GetTenant(), User: user.GetId(), Provider: p.GetId(), Subject: name, ExternalId: name,
 			})
+		}
+	}
+	return found, err
+}
+
+// findProvisionedAccounts returns the accounts at p of the users who have an address from one of its SCIM sources. Their last
+// login may have had another address, or none.
+func findProvisionedAccounts(v *state.View, p *state.IdentityProvider, address string) (found []*state.ProviderAccount, err error) {
+	sources, err := sourcesOf(v, p)
+	for _, source := range sources {
+		users, errUsers := identity.FindSCIMUsers(v, source, identity.KnownByAddress(address))
+		err = errors.Join(err, errUsers)
+		for _, user := range users {
+			accounts, errAccounts := v.ProviderAccounts(p.GetTenant(), user.GetId(), p.GetId())
+			found, err = append(found, accounts...), errors.Join(err, errAccounts)
 		}
 	}
 	return found, err
