@@ -168,6 +168,8 @@ func TestNoRequestFallsToAWeakerOperation(t *testing.T) {
 		"'/x/{y=**}': *a, /x: *b":                            "GET /x/{path}/*: a; GET /x: b",
 		"'/x/{y...}': *a":                                    "GET /x/{path}/*: a; GET /x: closed to all",
 		"'/x/{y=1}': *a":                                     "GET /x/{y}: a; GET /x: closed to all",
+		"'/x/{y:int=1}': *a":                                 "GET /x/{y}: a; GET /x: closed to all",
+		"'/x{/y,z}': *a, '/{v}/{w}': *b":                     "GET /x{y}: a; GET /{v}/{w}: a + b; GET /x: closed to all",
 		"'/x/{y?}': *a":                                      "GET /x/{y}: a; GET /x: closed to all",
 		"'/x{.format}': *a":                                  "GET /x.{format}: a; GET /x: closed to all",
 		"'/{name=operations}': *a":                           "GET /operations: a",

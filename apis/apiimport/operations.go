@@ -117,12 +117,13 @@ var (
 	restVariable   = regexp.MustCompile(`/\{(\w+\+|\*\*?\w+|\w+=\*\*|\w+\.\.\.)\}$`)
 	namedSegments  = regexp.MustCompile(`\{[\w.]+=((?:[\w.-]+|\*)(?:/(?:[\w.-]+|\*))*)\}`)
 	// Google's {name=operations} looks like ASP.NET's default value.
-	defaultValue = regexp.MustCompile(`\{(\w+)=[\w.-]+\}`)
-	optionalTail = regexp.MustCompile(`(/\{[^{}]+\?\}|/:\w+\?|\{[/.][^{}]+\}|\[/[^\[\]]+\]|/\{(\*\*?\w+|\w+=\*\*|\w+\.\.\.)\})$`)
-	oddVariable  = regexp.MustCompile(`\{[^{}]*(?:[^\pL\pN_.{}-]|\.\.)(?:[^{}]|\{[^{}]*\})*\}`)
-	variableRun  = regexp.MustCompile(`(\{[^{}]+\})(\{[^{}]+\})+`)
-	notRouted    = regexp.MustCompile(`\?.*|;[^/]*`)
-	slashes      = regexp.MustCompile(`//+`)
+	defaultValue     = regexp.MustCompile(`\{(\w+)=[\w.-]+\}`)
+	optionalTail     = regexp.MustCompile(`(/\{([^{}]+\?|\w+:\w+=[^{}]+|\*\*?\w+|\w+=\*\*|\w+\.\.\.)\}|/:\w+\?|\{[/.][^{}]+\}|\[/.+\])/?$`)
+	optionalSegments = regexp.MustCompile(`(\[/.+\]|\{/[^{}]+\})/?$`)
+	oddVariable      = regexp.MustCompile(`\{[^{}]*(?:[^\pL\pN_.{}-]|\.\.)(?:[^{}]|\{[^{}]*\})*\}`)
+	variableRun      = regexp.MustCompile(`(\{[^{}]+\})(\{[^{}]+\})+`)
+	notRouted        = regexp.MustCompile(`\?.*|;[^/]*`)
+	slashes          = regexp.MustCompile(`//+`)
 )
 
 func (c *converter) convertPath(at value, path string) (t template) {
@@ -149,7 +150,7 @@ func (c *converter) convertPath(at value, path string) (t template) {
 	} else if c.isWSO2 && strings.HasSuffix(path, "/*") {
 		path, rest = strings.TrimSuffix(path, "/*"), "/*"
 	}
-	t.meant = widenPath(path + rest)
+	t.meant = widenPath(optionalSegments.ReplaceAllString(path+rest, "/*"))
 	path = oddVariable.ReplaceAllStringFunc(path, func(variable string) string {
 		at.note("this parameter matches any one segment, and no value with a slash")
 		t.isNarrower = true
