@@ -84,6 +84,10 @@ func TestAFormerServersTokensEndWithTheirKeyUserOrClient(t *testing.T) {
 		"user":   func(s *switchOver) { s.Expect(204, "DELETE", "/admin/v1/users/"+s.userID("alice"), nil) },
 		"client": func(s *switchOver) { s.Expect(204, "DELETE", "/admin/v1/clients/shop", nil) },
 		"name":   func(s *switchOver) { s.patchUser("alice", object{"username": "alicia"}) },
+		"only_roles": func(s *switchOver) {
+			s.register("roles", "buyer")
+			s.patch("clients/shop", 200, `{"only_roles":["buyer"]}`)
+		},
 		"date": func(s *switchOver) {
 			until := time.Now().Add(5 * time.Second)
 			s.setFormerKeys(until)
