@@ -171,7 +171,7 @@ func (s step) deleteApplication(c *command.DeleteApplication) (command.Result, e
 	}
 	left := s.describeApplication(old, keys)
 	p := old.AsPrincipal(c.GetTenant(), keys)
-	p.IsDeleted, p.ByAdmin = true, !c.GetByDeveloper()
+	p.IsDeleted, p.MayReturn, p.ByAdmin = true, !old.GetSuspended(), !c.GetByDeveloper()
 	seq, err := s.endElsewhere(p, 0, 0)
 	if err != nil {
 		return command.Result{}, err

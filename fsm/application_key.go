@@ -147,7 +147,9 @@ func (s step) deleteApplicationKey(c *command.DeleteApplicationKey) (command.Res
 	if !s.canQueueChanges(c.GetTenant(), 1) {
 		return reject(command.NotReady)
 	}
-	p := &state.Principal{Tenant: c.GetTenant(), IsDeleted: true, ByAdmin: !c.GetByDeveloper()}
+	app, err := s.Application(c.GetTenant(), c.GetApplication())
+	s.Fail(err)
+	p := &state.Principal{Tenant: c.GetTenant(), IsDeleted: true, MayReturn: !app.GetSuspended(), ByAdmin: !c.GetByDeveloper()}
 	if !old.GetMapped() { // a linked client is only unlinked
 		p.Keys = []*state.ApplicationKey{old}
 	}

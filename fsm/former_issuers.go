@@ -21,7 +21,7 @@ func (s step) noteFormerIssuers(old, next *state.KeyManager) {
 		}
 		for _, f := range s.FormerIssuers(tenant) {
 			isUsed, err := s.KeyManagerUsed(f.GetKeyManagerId())
-			if s.Fail(err); !isUsed {
+			if s.Fail(err); !isUsed && f.GetLeftAt() < s.now { // a restore has yet to end the keys that it removes
 				s.DeleteFormerIssuer(f)
 			}
 		}

@@ -11,7 +11,7 @@ import (
 
 func (s step) recordTestToken(c *command.RecordTestToken) (command.Result, error) {
 	t := c.GetToken()
-	hasValidNames := validNames(t.GetIssuers()) && fitsKey(t.GetApplication(), t.GetTokenId())
+	hasValidNames := validNames(t.GetIssuers()) && fitsKey(t.GetApplication())
 	if !validIDs(t.GetTenant(), t.GetUser(), t.GetTarget()) || !hasValidNames || t.GetExpiresAt() > state.KeptForGood {
 		return reject(command.Invalid)
 	}
@@ -20,6 +20,9 @@ func (s step) recordTestToken(c *command.RecordTestToken) (command.Result, error
 	}
 	if isHeld, err := s.isTestTokenHeld(t); err != nil || !isHeld {
 		return command.Result{Reject: command.Disabled}, err
+	}
+	if !fitsKey(t.GetTokenId()) { // nothing can be revoked by it
+		t.TokenId = ""
 	}
 	s.PutTestToken(t)
 	return command.Result{}, nil

@@ -77,6 +77,8 @@ type Principal struct {
 	Shares []string // the other tenants that have the application from Tenant
 	// IsDeleted means that the keys go, and with them the clients that were created for them.
 	IsDeleted bool
+	// MayReturn spares such a client's later tokens at its former issuers, where it can be linked anew.
+	MayReturn bool
 
 	Manager      *KeyManager
 	Kind, Target string
@@ -243,7 +245,7 @@ func (v *View) addEndingsOfKey(p *Principal, k *ApplicationKey, add func(Ending)
 		return
 	}
 	m := v.keyManagerOfKey(k)
-	if m == nil && v.ClientsAtSuccessors(p.Tenant, k) == nil {
+	if m == nil && v.ClientsAtSuccessors(p.Tenant, k) == nil && !p.IsDeleted {
 		add(Ending{KeyManager: k.GetKeyManager(), Kind: "client", Target: k.GetConsumerKey(), Gap: GapManagerGone})
 		return
 	}
@@ -259,8 +261,7 @@ func (v *View) addEndingsOfKey(p *Principal, k *ApplicationKey, add func(Ending)
 	}
 }
 
-// addEndingsAtFormerIssuers ends a key's tokens so far at the issuers that its key manager has given up. Even after a deletion,
-// its later tokens stay, as the client may be linked anew there.
+// addEndingsAtFormerIssuers ends a key's tokens at the issuers that its key manager has given up.
 func (v *View) addEndingsAtFormerIssuers(p *Principal, k *ApplicationKey, add func(Ending)) {
 	tenants := []string{p.Tenant}
 	if !k.GetMapped() || k.GetManaged() {
@@ -270,6 +271,7 @@ func (v *View) addEndingsAtFormerIssuers(p *Principal, k *ApplicationKey, add fu
 		for _, f := range v.FormerIssuersOf(tenant, k) {
 			m := cmp.Or(v.Successor(f), &KeyManager{Issuer: f.GetIssuer()})
 			e := Ending{KeyManager: k.GetKeyManager(), Manager: m, Kind: "client", Target: k.GetConsumerKey(), Tenants: []string{tenant}}
+			e.IsDeleted = p.IsDeleted && !p.MayReturn && !k.GetMapped()
 			p.addWithUnnamed(e, e.Tenants, add)
 		}
 	}

@@ -477,7 +477,7 @@ func TestAnAPIsOwnAudienceNamesNoClientThere(t *testing.T) {
 	t.Parallel()
 	f := newEndingFixture(t, object{"token_type": "both", "alias": "orders"})
 	gate := f.addExchanger()
-	f.patch("clients/gate", 200, `{"exchange_audiences":["orders"]}`)
+	f.patch("clients/gate", 200, `{"resources":["orders"],"token_exchange_audiences":["orders"]}`)
 	f.create("apis", object{"name": "orders", "audience": []string{"orders"}, "subscription": "approval"})
 	f.create("subscriptions", object{"api": "orders", "key_manager": "world", "client_id": "orders"})
 	expect := func(want gateway.Reason, claims object) {

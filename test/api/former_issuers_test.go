@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/sdk/gateway"
 )
 
@@ -65,6 +66,12 @@ func TestBlocksAndSuspensionsFollowAnIssuerToItsNextKeyManager(t *testing.T) {
 			expect(gateway.Revoked, "open", "later")
 			expect("subscription_blocked", "open", "alone")
 			expect("", "open", "blocked")
+
+			for _, application := range []string{later, suspended} {
+				f.commit(&command.DeleteApplicationKey{Tenant: "default", Application: application, Id: "k", ByDeveloper: true})
+			}
+			expect(gateway.Revoked, "open", "later")
+			expect("", "open", "suspended")
 		})
 	}
 }
@@ -110,9 +117,12 @@ func TestAKeyManagerFromABackupGetsTheBlocksOfItsSuccessor(t *testing.T) {
 			f.Expect(201, "POST", app+"/map-keys", object{"key_manager": "world", "key_type": "PRODUCTION", "consumer_key": "shop"})
 			f.Expect(200, "PATCH", app, object{"enabled": false})
 			f.create("subscriptions", object{"api": "open", "state": "blocked", "key_manager": "world", "client_id": "till"})
+			f.Expect(200, "PATCH", apps+"/"+f.addKey(&f.Client, "default", "newer", false), object{"enabled": false})
 			restore(f, backup)
 			f.Await(200, "PATCH", "/admin/v1/key-managers/world", object{"enabled": true})
-			for client, want := range map[string]gateway.Reason{"other": "", "shop": gateway.Revoked, "till": gateway.SubscriptionBlocked} {
+			for client, want := range map[string]gateway.Reason{
+				"other": "", "shop": gateway.Revoked, "newer": gateway.Revoked, "till": gateway.SubscriptionBlocked,
+			} {
 				f.awaitReason(want, gateway.Request{API: "open", Token: f.jwt(object{"azp": client, "iat": time.Now().Unix() + 30})})
 			}
 		})
