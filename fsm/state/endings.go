@@ -267,12 +267,17 @@ func (v *View) addEndingsAtFormerIssuers(p *Principal, k *ApplicationKey, add fu
 	if !k.GetMapped() || k.GetManaged() {
 		tenants = append(tenants, p.Shares...)
 	}
-	for _, tenant := range tenants {
-		for _, f := range v.FormerIssuersOf(tenant, k) {
+	isDeleted := p.IsDeleted && !k.GetMapped()
+	for _, f := range allRecords[*FormerIssuer](v, storage.Key(tableFormerIssuers)) {
+		if tenant := f.GetTenant(); f.HadKey(k) && (isDeleted || slices.Contains(tenants, tenant)) {
 			m := cmp.Or(v.Successor(f), &KeyManager{Issuer: f.GetIssuer()})
 			e := Ending{KeyManager: k.GetKeyManager(), Manager: m, Kind: "client", Target: k.GetConsumerKey(), Tenants: []string{tenant}}
-			e.IsDeleted = p.IsDeleted && !p.MayReturn && !k.GetMapped()
-			p.addWithUnnamed(e, e.Tenants, add)
+			e.IsDeleted = isDeleted && !p.MayReturn
+			if slices.Contains(tenants, tenant) {
+				p.addWithUnnamed(e, e.Tenants, add)
+			} else {
+				add(e)
+			}
 		}
 	}
 }

@@ -128,3 +128,16 @@ func TestAKeyManagerFromABackupGetsTheBlocksOfItsSuccessor(t *testing.T) {
 		})
 	}
 }
+
+func TestDeletingAKeyReachesItsFormerIssuerInEveryTenant(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"global": true})
+	f.addTenant("acme")
+	application, token := f.addKey(&f.Client, "default", "shop", false), f.jwt(object{"azp": "shop"})
+	f.Expect(204, "DELETE", "/admin/v1/key-managers/world?force=true", nil)
+	f.addWorldAs("next", f.world.URL, true)
+	f.expectIn("acme", "", token, "before")
+	f.commit(&command.DeleteApplicationKey{Tenant: "default", Application: application, Id: "k"})
+	f.expectIn("acme", gateway.Revoked, token, "after")
+	f.expectIn("acme", "", f.jwt(object{"azp": nil}), "a token that names no client")
+}
