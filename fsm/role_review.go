@@ -253,11 +253,17 @@ func (r *roleReview) compareGroup(name string) {
 	}
 }
 
-// compareMappings finds the roles of the rules that have left a role_mapping.
+// compareMappings finds the roles of the rules that have left a role_mapping, or all if a provider reads them in another way.
 func (r *roleReview) compareMappings() {
 	var stores []string
 	for _, p := range r.before.IdentityProviders(r.tenant) {
 		stores = append(stores, p.GetId())
+		next, exists := r.IdentityProviderByID(r.tenant, p.GetId())
+		if exists && p.GetRolesClaim() != "" && !next.ReadsRolesFrom(p.GetRolesClaim(), len(p.GetRoleMapping()) > 0) {
+			for _, role := range r.Roles(r.tenant) {
+				r.roles = append(r.roles, role.GetName())
+			}
+		}
 	}
 	for _, p := range r.before.UserStores(r.tenant) {
 		stores = append(stores, p.GetId())

@@ -33,6 +33,7 @@ type ExternalUser struct {
 	PhoneNumber   string
 	Locale        string
 	Roles, Groups []string                   // names in the tenant
+	RolesClaim    string                     // in which an identity provider has named Roles
 	Mapped        bool                       // Roles come from an administrator's role_mapping
 	Rules         []*state.ClaimMapping      // the rules of role_mapping that gave Roles
 	Claims        map[string]json.RawMessage // null removes a claim
@@ -158,7 +159,7 @@ func (p *ExternalUser) toRecord(old *state.User, id, username string) (*state.Us
 	row.StoreUser = p.ID
 	row.Roles = slices.Concat(next.Roles, roles)
 	row.Groups = slices.Concat(next.Groups, groups)
-	row.StoreRoles = roles
+	row.StoreRoles, row.RolesClaim = roles, p.RolesClaim
 	row.StoreGroups = groups
 	row.MappedRoles = nil
 	row.MappedBy = nil

@@ -81,10 +81,16 @@ func (v *View) IsRoleGranted(user *User, role string) bool {
 
 // HoldsRole reports whether the user has the role directly, not through a group. A role may come from a
 // role_mapping rule of the user's identity provider, directory or Kerberos realm. Such a role no longer
-// counts once the rule is removed or that source is disabled.
+// counts once the rule is removed or that source is disabled. Nor does any role of a provider that now reads them in another way.
 func (v *View) HoldsRole(user *User, role string) bool {
 	if !slices.Contains(user.GetRoles(), role) {
 		return false
+	}
+	if user.GetRolesClaim() != "" && slices.Contains(user.GetStoreRoles(), role) {
+		p, _ := v.IdentityProviderByID(user.GetTenant(), user.GetStore())
+		if !p.ReadsRolesFrom(user.GetRolesClaim(), slices.Contains(user.GetMappedRoles(), role)) {
+			return false
+		}
 	}
 	givesRole := func(rule *MappingRule) bool { return rule.GetRole() == role }
 	if !slices.Contains(user.GetMappedRoles(), role) || !slices.ContainsFunc(user.GetMappedBy(), givesRole) {
@@ -95,6 +101,11 @@ func (v *View) HoldsRole(user *User, role string) bool {
 			return givesRole(rule) && rule.GetRemote() == m.GetRemote()
 		})
 	})
+}
+
+// ReadsRolesFrom reports whether the provider, which may be nil, takes roles from this claim, and with or without a role_mapping.
+func (p *IdentityProvider) ReadsRolesFrom(claim string, isMapped bool) bool {
+	return p.GetRolesClaim() == claim && isMapped == (len(p.GetRoleMapping()) > 0)
 }
 
 // RoleMappingOf returns the role_mapping of the provider, directory or realm with the ID store. It returns

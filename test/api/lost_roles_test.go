@@ -1,6 +1,7 @@
 package api
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -457,4 +458,24 @@ func TestWithdrawingConsentEndsTheTokensThatNeededNone(t *testing.T) {
 	w.admin.Expect(204, "DELETE", "/admin/v1/users/"+ann+"/consents/c", nil)
 	assert.True(t, w.admin.isRevoked(token))
 	assert.False(t, w.admin.isRevoked(passwordGrant(w.client, "ann", "read").Field("access_token")))
+}
+
+func TestAProvidersRolesEndWhenTheyAreReadInAnotherWay(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, nil)
+	f.register("roles", "reader")
+	f.create("scopes", object{"name": "read", "roles": []string{"reader"}})
+	for change, ends := range map[string]bool{
+		`{"display_name":"Corp"}`:                                false,
+		`{"roles_claim":null}`:                                   true,
+		`{"roles_claim":"teams"}`:                                true,
+		`{"role_mapping":[{"remote":"staff","local":"reader"}]}`: true,
+	} {
+		f.patch(corpProvider, 200, `{"roles_claim":"groups","role_mapping":null}`)
+		_, grant := f.loginAtCorp(object{"groups": []string{"reader"}})
+		f.patch(corpProvider, 200, change)
+		assert.Equal(t, ends, f.isRevoked(text(grant, "access_token")), change)
+		renewed := f.webToken(200, "grant_type", "refresh_token", "refresh_token", text(grant, "refresh_token"))
+		assert.Equal(t, ends, !strings.Contains(text(renewed, "scope"), "read"), change)
+	}
 }
