@@ -375,13 +375,18 @@ func (s *Service) applyInput(v *state.View, dev *Developer, old, app *state.Appl
 	if err := in.check(); err != nil {
 		return err
 	}
+	isInCharge := old == nil || dev.Admin || dev.Owns(old)
 	for _, g := range in.Groups {
-		if !slices.Contains(old.GetGroups(), g) && !dev.Admin && !slices.Contains(dev.Groups, g) {
+		switch {
+		case dev.Admin || slices.Contains(old.GetGroups(), g):
+		case !isInCharge: // or a member could stay in by another of her groups
+			return &Refused{CodeForbidden, "only its owner or an administrator can share an application with a further group"}
+		case !slices.Contains(dev.Groups, g):
 			return validation.Errorf("groups", "you can share it with groups that you are in; ask an administrator for others")
 		}
 	}
 	// Files and commands subscribe an application by its name.
-	if mayRename := old == nil || dev.Admin || dev.Owns(old); !mayRename && in.Name != old.GetName() {
+	if !isInCharge && in.Name != old.GetName() {
 		return &Refused{CodeForbidden, "only its owner or an administrator can rename an application"}
 	}
 	if in.Owner != "" && in.Owner != app.GetOwner() {

@@ -103,3 +103,15 @@ func TestAProgramsTestTokenEndsWhenItLosesTheApplication(t *testing.T) {
 		assert.True(t, b.isRevoked(token), name)
 	}
 }
+
+func TestOnlyItsOwnerSharesAnApplicationWithAFurtherGroup(t *testing.T) {
+	t.Parallel()
+	b := newTeamFixture(t)
+	b.create("groups", object{"name": "staff"})
+	owner, _ := b.addBoss("owner", "team", "staff")
+	member, _ := b.addBoss("member", "team", "staff")
+	app := owner.createApp("Till", object{"groups": []string{"team"}})
+	member.Expect(200, "PATCH", app, object{"description": "Takes money"})
+	member.Expect(403, "PATCH", app, object{"groups": []string{"team", "staff"}})
+	owner.Expect(200, "PATCH", app, object{"groups": []string{"team", "staff"}})
+}

@@ -409,3 +409,12 @@ func TestABlankSecretLinksNoClient(t *testing.T) {
 	})
 	assert.Contains(t, refusal.Body, "own secret is needed")
 }
+
+func TestANewRedirectURILeavesAKeyItsDefaultGrant(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	keys := f.createApp("Shop") + "/keys"
+	made := f.expectJSON(201, "POST", keys, object{"key_manager": "resident", "key_type": "PRODUCTION"})
+	f.Expect(200, "PUT", keys+"/"+text(made, "id"), object{"redirect_uris": []string{callback}})
+	ownToken(f.As(keyAuth(made)), "")
+}
