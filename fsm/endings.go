@@ -43,7 +43,7 @@ func (s step) endElsewhere(p *state.Principal, issuedBefore, until int64) (seq u
 func (s step) endingExpiry(p *state.Principal, e *state.Ending, until int64) int64 {
 	end := state.RevocationExpiry(s.now/1000+state.MaxSignalLead, e.Manager.TokenLifetime())
 	switch {
-	case e.IsDeleted && e.Tenants != nil: // at a former issuer, where nobody deletes the client
+	case e.IsDeleted && e.IsFormer:
 		return state.KeptForGood
 	case e.IsDeleted:
 		return end + deletionTime

@@ -17,7 +17,7 @@ func (s step) noteFormerIssuers(old, next *state.KeyManager) {
 	}
 	for _, tenant := range s.tenantsSeeing(old) {
 		for _, issuer := range without(old.IssuersIn(tenant), next.IssuersIn(tenant)) {
-			s.PutFormerIssuer(&state.FormerIssuer{Tenant: tenant, Issuer: issuer, KeyManagerId: old.GetId(), LeftAt: s.now})
+			s.PutFormerIssuer(&state.FormerIssuer{Tenant: tenant, Issuer: issuer, KeyManagerId: old.GetId(), LeftAt: s.now, Global: old.GetGlobal()})
 		}
 		for _, f := range s.FormerIssuers(tenant) {
 			isUsed, err := s.KeyManagerUsed(f.GetKeyManagerId())

@@ -138,6 +138,7 @@ type Ending struct {
 	Kind, Target string
 	Tenants      []string // where it counts; nil: wherever the key manager is used
 	IsDeleted    bool     // the client is being deleted, so its later tokens end too
+	IsFormer     bool     // it is at a former issuer, where nobody deletes the client
 	Gap          Gap
 }
 
@@ -272,10 +273,14 @@ func (v *View) addEndingsAtFormerIssuers(p *Principal, k *ApplicationKey, add fu
 		if tenant := f.GetTenant(); f.HadKey(k) && (isDeleted || slices.Contains(tenants, tenant)) {
 			m := cmp.Or(v.Successor(f), &KeyManager{Issuer: f.GetIssuer()})
 			e := Ending{KeyManager: k.GetKeyManager(), Manager: m, Kind: "client", Target: k.GetConsumerKey(), Tenants: []string{tenant}}
-			e.IsDeleted = isDeleted && !p.MayReturn
+			e.IsDeleted, e.IsFormer = isDeleted && !p.MayReturn, true
 			if slices.Contains(tenants, tenant) {
 				p.addWithUnnamed(e, e.Tenants, add)
 			} else {
+				add(e)
+			}
+			if isDeleted && f.GetGlobal() && tenant == GlobalTenant { // for later tenants
+				e.Manager, e.Tenants = &KeyManager{Tenant: tenant, Global: true, Issuer: f.GetIssuer(), MaxTokenLifetime: m.TokenLifetime()}, nil
 				add(e)
 			}
 		}

@@ -676,6 +676,7 @@ type FormerIssuer struct {
 	Issuer        string                 `protobuf:"bytes,2,opt,name=issuer,proto3" json:"issuer,omitempty"`
 	KeyManagerId  uint64                 `protobuf:"varint,3,opt,name=key_manager_id,json=keyManagerId,proto3" json:"key_manager_id,omitempty"`
 	LeftAt        int64                  `protobuf:"varint,4,opt,name=left_at,json=leftAt,proto3" json:"left_at,omitempty"`
+	Global        bool                   `protobuf:"varint,5,opt,name=global,proto3" json:"global,omitempty"` // the key manager was
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -736,6 +737,13 @@ func (x *FormerIssuer) GetLeftAt() int64 {
 		return x.LeftAt
 	}
 	return 0
+}
+
+func (x *FormerIssuer) GetGlobal() bool {
+	if x != nil {
+		return x.Global
+	}
+	return false
 }
 
 // KeyManagerKeys holds the public keys of a key manager, as last fetched by the leader.
@@ -898,12 +906,13 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\x0fFieldConstraint\x12\x14\n" +
 	"\x05field\x18\x01 \x01(\tR\x05field\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +
-	"\x06values\x18\x03 \x03(\tR\x06values\"}\n" +
+	"\x06values\x18\x03 \x03(\tR\x06values\"\x95\x01\n" +
 	"\fFormerIssuer\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06issuer\x18\x02 \x01(\tR\x06issuer\x12$\n" +
 	"\x0ekey_manager_id\x18\x03 \x01(\x04R\fkeyManagerId\x12\x17\n" +
-	"\aleft_at\x18\x04 \x01(\x03R\x06leftAt\"\x7f\n" +
+	"\aleft_at\x18\x04 \x01(\x03R\x06leftAt\x12\x16\n" +
+	"\x06global\x18\x05 \x01(\bR\x06global\"\x7f\n" +
 	"\x0eKeyManagerKeys\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
