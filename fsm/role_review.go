@@ -259,8 +259,8 @@ func (r *roleReview) compareMappings() {
 	for _, p := range r.before.IdentityProviders(r.tenant) {
 		stores = append(stores, p.GetId())
 		next, exists := r.IdentityProviderByID(r.tenant, p.GetId())
-		if exists && p.GetRolesClaim() != "" && !next.ReadsRolesFrom(p.GetRolesClaim(), len(p.GetRoleMapping()) > 0) {
-			for _, role := range r.Roles(r.tenant) {
+		if exists && p.RoleSource() != "" && next.RoleSource() != p.RoleSource() {
+			for _, role := range r.AllRoles(r.tenant) {
 				r.roles = append(r.roles, role.GetName())
 			}
 		}

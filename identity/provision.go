@@ -33,7 +33,7 @@ type ExternalUser struct {
 	PhoneNumber   string
 	Locale        string
 	Roles, Groups []string                   // names in the tenant
-	RolesClaim    string                     // in which an identity provider has named Roles
+	RoleSource    string                     // see state.IdentityProvider.RoleSource
 	Mapped        bool                       // Roles come from an administrator's role_mapping
 	Rules         []*state.ClaimMapping      // the rules of role_mapping that gave Roles
 	Claims        map[string]json.RawMessage // null removes a claim
@@ -102,6 +102,23 @@ func (u *Users) ProvisionUser(ctx context.Context, v *state.View, p *ExternalUse
 	return nil, fmt.Errorf("store a user of a directory: %w", command.ErrUnavailable)
 }
 
+// LimitStoreRoles takes from a user the roles that she has from her store, unless they are among kept. It returns command.Stale
+// after a concurrent change.
+func (u *Users) LimitStoreRoles(ctx context.Context, user *state.User, kept []string) error {
+	isLost := func(role string) bool {
+		return slices.Contains(user.GetStoreRoles(), role) && !slices.Contains(kept, role)
+	}
+	if !slices.ContainsFunc(user.GetRoles(), isLost) {
+		return nil
+	}
+	next := proto.CloneOf(user)
+	for _, list := range []*[]string{&next.Roles, &next.StoreRoles, &next.MappedRoles} {
+		*list = slices.DeleteFunc(*list, isLost)
+	}
+	_, err := u.put(ctx, next, user.GetGeneration(), false)
+	return err
+}
+
 // FindProvisioned returns the local record of the user with the given ID in an external store, or nil if they
 // have never signed in.
 func (u *Users) FindProvisioned(v *state.View, tenant, store, id string) (*state.User, error) {
@@ -148,6 +165,9 @@ func (p *ExternalUser) toRecord(old *state.User, id, username string) (*state.Us
 	var roles, groups []string
 	next.Roles, roles = splitBySource(old.GetRoles(), old.GetStoreRoles(), normalizeNames(p.Roles))
 	next.Groups, groups = splitBySource(old.GetGroups(), old.GetStoreGroups(), normalizeNames(p.Groups))
+	for _, name := range old.GetStoreClaims() { // its rule may be gone
+		delete(before.Claims, name)
+	}
 	next.Claims = withClaims(before.Claims, p.Claims)
 	row, err := next.toRecord(old)
 	if err != nil {
@@ -159,7 +179,8 @@ func (p *ExternalUser) toRecord(old *state.User, id, username string) (*state.Us
 	row.StoreUser = p.ID
 	row.Roles = slices.Concat(next.Roles, roles)
 	row.Groups = slices.Concat(next.Groups, groups)
-	row.StoreRoles, row.RolesClaim = roles, p.RolesClaim
+	row.StoreRoles, row.RoleSource = roles, p.RoleSource
+	row.StoreClaims = slices.Sorted(maps.Keys(p.Claims))
 	row.StoreGroups = groups
 	row.MappedRoles = nil
 	row.MappedBy = nil

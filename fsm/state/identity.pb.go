@@ -115,7 +115,8 @@ type User struct {
 	StoreGroups []string       `protobuf:"bytes,29,rep,name=store_groups,json=storeGroups,proto3" json:"store_groups,omitempty"` // subset of groups that comes from that store
 	MappedRoles []string       `protobuf:"bytes,30,rep,name=mapped_roles,json=mappedRoles,proto3" json:"mapped_roles,omitempty"` // subset of store_roles that an administrator's role_mapping assigns
 	MappedBy    []*MappingRule `protobuf:"bytes,31,rep,name=mapped_by,json=mappedBy,proto3" json:"mapped_by,omitempty"`          // the rules of role_mapping that matched at the last login
-	RolesClaim  string         `protobuf:"bytes,39,opt,name=roles_claim,json=rolesClaim,proto3" json:"roles_claim,omitempty"`    // in which her identity provider named store_roles
+	RoleSource  string         `protobuf:"bytes,39,opt,name=role_source,json=roleSource,proto3" json:"role_source,omitempty"`    // her identity provider's RoleSource at the last login
+	StoreClaims []string       `protobuf:"bytes,40,rep,name=store_claims,json=storeClaims,proto3" json:"store_claims,omitempty"` // the names of the attributes that come from that store
 	Scim        *ScimUser      `protobuf:"bytes,32,opt,name=scim,proto3" json:"scim,omitempty"`                                  // set if a SCIM source manages the user
 	DisabledBy  []string       `protobuf:"bytes,33,rep,name=disabled_by,json=disabledBy,proto3" json:"disabled_by,omitempty"`    // the authors of her disabling; see state.ByAdministrator
 	// The state machine sets the rest.
@@ -375,11 +376,18 @@ func (x *User) GetMappedBy() []*MappingRule {
 	return nil
 }
 
-func (x *User) GetRolesClaim() string {
+func (x *User) GetRoleSource() string {
 	if x != nil {
-		return x.RolesClaim
+		return x.RoleSource
 	}
 	return ""
+}
+
+func (x *User) GetStoreClaims() []string {
+	if x != nil {
+		return x.StoreClaims
+	}
+	return nil
 }
 
 func (x *User) GetScim() *ScimUser {
@@ -1662,7 +1670,7 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\x18fsm/state/identity.proto\x12\x10keyraft.state.v1\x1a\x14fsm/state/scim.proto\"3\n" +
 	"\tAttribute\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04json\x18\x02 \x01(\fR\x04json\"\x9e\n" +
+	"\x04json\x18\x02 \x01(\fR\x04json\"\xc1\n" +
 	"\n" +
 	"\x04User\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
@@ -1705,8 +1713,9 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\fstore_groups\x18\x1d \x03(\tR\vstoreGroups\x12!\n" +
 	"\fmapped_roles\x18\x1e \x03(\tR\vmappedRoles\x12:\n" +
 	"\tmapped_by\x18\x1f \x03(\v2\x1d.keyraft.state.v1.MappingRuleR\bmappedBy\x12\x1f\n" +
-	"\vroles_claim\x18' \x01(\tR\n" +
-	"rolesClaim\x12.\n" +
+	"\vrole_source\x18' \x01(\tR\n" +
+	"roleSource\x12!\n" +
+	"\fstore_claims\x18( \x03(\tR\vstoreClaims\x12.\n" +
 	"\x04scim\x18  \x01(\v2\x1a.keyraft.state.v1.ScimUserR\x04scim\x12\x1f\n" +
 	"\vdisabled_by\x18! \x03(\tR\n" +
 	"disabledBy\x12%\n" +

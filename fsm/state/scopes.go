@@ -86,9 +86,8 @@ func (v *View) HoldsRole(user *User, role string) bool {
 	if !slices.Contains(user.GetRoles(), role) {
 		return false
 	}
-	if user.GetRolesClaim() != "" && slices.Contains(user.GetStoreRoles(), role) {
-		p, _ := v.IdentityProviderByID(user.GetTenant(), user.GetStore())
-		if !p.ReadsRolesFrom(user.GetRolesClaim(), slices.Contains(user.GetMappedRoles(), role)) {
+	if user.GetRoleSource() != "" && slices.Contains(user.GetStoreRoles(), role) {
+		if p, _ := v.IdentityProviderByID(user.GetTenant(), user.GetStore()); p.RoleSource() != user.GetRoleSource() {
 			return false
 		}
 	}
@@ -103,9 +102,16 @@ func (v *View) HoldsRole(user *User, role string) bool {
 	})
 }
 
-// ReadsRolesFrom reports whether the provider, which may be nil, takes roles from this claim, and with or without a role_mapping.
-func (p *IdentityProvider) ReadsRolesFrom(claim string, isMapped bool) bool {
-	return p.GetRolesClaim() == claim && isMapped == (len(p.GetRoleMapping()) > 0)
+// RoleSource describes how a provider, which may be nil, reads its users' roles. It is "" if it reads none.
+func (p *IdentityProvider) RoleSource() string {
+	source := p.GetRolesClaim()
+	if source == "email" && p.GetTrustEmail() {
+		source += ", unverified"
+	}
+	if len(p.GetRoleMapping()) > 0 {
+		source += ", mapped"
+	}
+	return source
 }
 
 // RoleMappingOf returns the role_mapping of the provider, directory or realm with the ID store. It returns

@@ -343,7 +343,7 @@ func (l *Broker) mapUser(a *ExternalLogin) *identity.ExternalUser {
 	}
 	if claim := p.GetRolesClaim(); claim != "" && a.mayIdentify(claim) {
 		roles := oauth.FindClaim(a.claims, claim)
-		out.RolesClaim, out.Rules = claim, identity.MatchingRules(roles, p.GetRoleMapping())
+		out.RoleSource, out.Rules = p.RoleSource(), identity.MatchingRules(roles, p.GetRoleMapping())
 		out.Roles, out.Mapped = identity.MapExternalRoles(roles, p.GetRoleMapping()), len(p.GetRoleMapping()) > 0
 	}
 	return out

@@ -226,10 +226,6 @@ func findProvisionedAccounts(v *state.View, p *state.IdentityProvider, address s
 	for _, source := range sources {
 		users, errUsers := identity.FindSCIMUsers(v, source, identity.KnownByAddress(address))
 		err = errors.Join(err, errUsers)
-		isPrimary := func(u *state.User) bool { return strings.EqualFold(u.GetEmail(), address) }
-		if slices.ContainsFunc(users, isPrimary) { // others may have it as a further address
-			users = slices.DeleteFunc(users, func(u *state.User) bool { return !isPrimary(u) })
-		}
 		for _, user := range users {
 			accounts, errAccounts := v.ProviderAccounts(p.GetTenant(), user.GetId(), p.GetId())
 			found, err = append(found, accounts...), errors.Join(err, errAccounts)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/tokens/destination"
 )
@@ -145,10 +146,40 @@ func (l *Logins) askProvider(
 		return errLoginEnded
 	case err != nil:
 		return l.notAsked(p, err)
-	case errors.Is(storeErr, command.Stale): // an earlier attempt was committed after all
+	case storeErr != nil && !errors.Is(storeErr, command.Stale): // which means that an earlier attempt was committed after all
+		return storeErr
+	}
+	return l.dropLostRoles(ctx, p, d, login, got.ID)
+}
+
+// dropLostRoles takes from a login's user the roles that her refreshed ID token no longer gives. One without the claim says
+// nothing, since the roles may be from userinfo (OpenID Connect Core §12.2).
+func (l *Logins) dropLostRoles(
+	ctx context.Context, p *state.IdentityProvider, d *discovery, login *state.ProviderLogin, idToken string,
+) error {
+	if idToken == "" || p.GetRolesClaim() == "" {
 		return nil
 	}
-	return storeErr
+	t, err := l.verifyToken(ctx, p, d, idToken, l.cfg.Now().Unix())
+	if err != nil { // some providers repeat the first one, which has expired
+		l.reportFailure(p, fmt.Errorf("read the roles at a recheck: %w", err))
+		return nil
+	}
+	claim := oauth.FindClaim(t.fields, p.GetRolesClaim())
+	for claim != nil && t.Claims.Subject == login.GetSubject() {
+		v, err := l.cfg.View(ctx, state.Linearizable)
+		if err != nil {
+			return err
+		}
+		user, err := v.User(login.GetTenant(), login.GetUser())
+		if err == nil && user.GetStore() == p.GetId() {
+			err = l.cfg.Users.LimitStoreRoles(l.AsProvider(ctx, p), user, identity.MapExternalRoles(claim, p.GetRoleMapping()))
+		}
+		if !errors.Is(err, command.Stale) {
+			return ignoreMissing(err)
+		}
+	}
+	return nil
 }
 
 // insist repeats a write until the cluster has answered or ctx ends.

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
@@ -463,19 +464,42 @@ func TestWithdrawingConsentEndsTheTokensThatNeededNone(t *testing.T) {
 func TestAProvidersRolesEndWhenTheyAreReadInAnotherWay(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, nil)
-	f.register("roles", "reader")
-	f.create("scopes", object{"name": "read", "roles": []string{"reader"}})
+	f.create("scopes", object{"name": "read", "roles": []string{"developer"}})
 	for change, ends := range map[string]bool{
-		`{"display_name":"Corp"}`:                                false,
-		`{"roles_claim":null}`:                                   true,
-		`{"roles_claim":"teams"}`:                                true,
-		`{"role_mapping":[{"remote":"staff","local":"reader"}]}`: true,
+		`{"display_name":"Corp"}`:                                   false,
+		`{"roles_claim":null}`:                                      true,
+		`{"roles_claim":"teams"}`:                                   true,
+		`{"role_mapping":[{"remote":"staff","local":"developer"}]}`: true,
 	} {
 		f.patch(corpProvider, 200, `{"roles_claim":"groups","role_mapping":null}`)
-		_, grant := f.loginAtCorp(object{"groups": []string{"reader"}})
+		_, grant := f.loginAtCorp(object{"groups": []string{"developer"}})
 		f.patch(corpProvider, 200, change)
 		assert.Equal(t, ends, f.isRevoked(text(grant, "access_token")), change)
 		renewed := f.webToken(200, "grant_type", "refresh_token", "refresh_token", text(grant, "refresh_token"))
 		assert.Equal(t, ends, !strings.Contains(text(renewed, "scope"), "read"), change)
 	}
+}
+
+func TestARecheckTakesAwayTheRolesThatItsIDTokenLacks(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, object{"recheck_after": 1, "roles_claim": "groups"})
+	f.create("scopes", object{"name": "read", "roles": []string{"developer"}})
+	online, offline := f.loginAtCorp(object{"groups": []string{"developer"}})
+	for i, groups := range []any{[]string{"developer"}, nil, []string{}} {
+		token, asked := f.corp.Token("k1", object{"aud": "keyraft", "groups": groups}), f.corp.State().Refreshes
+		f.corp.Change(func(s *testpeer.ProviderState) { s.RefreshedID = token })
+		testwait.Until(t, "a recheck", func() bool { return f.refreshStatus(offline) == 200 && f.corp.State().Refreshes > asked })
+		assert.Equal(t, i == 2, f.isRevoked(text(online, "access_token")), groups)
+	}
+}
+
+func TestAClaimGoesWithTheRuleThatMappedIt(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, object{"claim_mapping": []object{{"remote": "level", "local": "clearance"}}})
+	grant, _ := f.loginAtCorp(object{"level": "top"})
+	user := "/admin/v1/users/" + subjectOf(t, grant)
+	assert.Contains(t, f.Expect(200, "PATCH", user, `{"claims":{"desk":"7"}}`).Body, "clearance")
+	f.patch(corpProvider, 200, `{"claim_mapping":null}`)
+	f.loginAtCorp(object{"level": "top"})
+	assert.Equal(t, map[string]any{"desk": "7"}, f.Expect(200, "GET", user, nil).JSON["claims"])
 }

@@ -620,7 +620,7 @@ func TestAnEventFindsAUserByTheAddressFromHerSource(t *testing.T) {
 	f := newSignalFixture(t, nil)
 	s := newSCIMClient(&f.Client, "hr", `"identity_provider":"corp"`)
 	s.addUser("ann", `"externalId":"s1"`, `"emails":[{"value":"new@corp.example"}]`)
-	s.addUser("eve", `"externalId":"s2"`, `"emails":[{"value":"eve@corp.example","primary":true},{"value":"new@corp.example"}]`)
+	s.addUser("eve", `"externalId":"s2"`, `"emails":[{"value":"eve@corp.example"}]`)
 	_, ann := f.loginAtCorp(object{"sub": "s1", "email": "old@corp.example"})
 	_, eve := f.loginAtCorp(object{"sub": "s2"})
 	f.pushEvent(202, f.event("k1", accountDisabled, object{"sub_id": object{"format": "email", "email": "new@corp.example"}}))

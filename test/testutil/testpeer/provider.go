@@ -1,6 +1,7 @@
 package testpeer
 
 import (
+	"cmp"
 	"crypto/rand"
 	"encoding/json"
 	"maps"
@@ -24,6 +25,7 @@ type Provider struct {
 type ProviderState struct {
 	Down, Hanging string            // paths that answer 503, or never
 	Refusal       map[string]string // the answer to every refresh
+	RefreshedID   string            // the ID token in the answer to a refresh
 	Refreshes     int
 	Stream        map[string]any
 	Queue         map[string]string // the events that a poll gets, by jti
@@ -145,5 +147,5 @@ func (p *Provider) issueTokens(r *http.Request) (status int, body any) {
 	}
 	delete(p.codes, grant)
 	p.codes[next] = ""
-	return http.StatusOK, map[string]string{"access_token": "access", "id_token": idToken, "refresh_token": next}
+	return http.StatusOK, map[string]string{"access_token": "access", "id_token": cmp.Or(idToken, p.state.RefreshedID), "refresh_token": next}
 }
