@@ -109,10 +109,13 @@ func (s *Service) UpdateKey(ctx context.Context, v *state.View, dev *Developer, 
 	if isUnlimited && len(r.key.GetScopes())+len(r.key.GetCheckedScopes()) > 0 {
 		return nil, validation.Errorf("scopes", "without any, the key manager would keep the present ones; name at least one, or delete the key")
 	}
+	keepsScopes := r.key.GetKeyManagerId() != 0 && !namesScopes && slices.Equal(in.checked, s.listStoredScopes(r))
+	if keepsScopes { // the stored ones are the server's answer, and no request
+		in.checked = r.key.GetCheckedScopes()
+	}
 	next := proto.CloneOf(r.key)
 	in.applyTo(next, settings)
-	keepsScopes := !namesScopes && slices.Equal(in.checked, r.key.GetCheckedScopes())
-	if !dev.Admin || !keepsScopes || r.key.GetKeyManagerId() == 0 { // an administrator's other edits approve no scopes
+	if !dev.Admin || !keepsScopes { // an administrator's other edits approve no scopes
 		noteAuthor(ctx, dev, r.app, next)
 	}
 	next.State = state.KeyPending
@@ -125,6 +128,12 @@ func (s *Service) UpdateKey(ctx context.Context, v *state.View, dev *Developer, 
 		return nil, err
 	}
 	return s.runStep(ctx, v, r.manager, next, func(ctx context.Context) (*Key, error) { return s.update(ctx, v, r, next) })
+}
+
+// listStoredScopes returns a key's scopes with those in its settings.
+func (s *Service) listStoredScopes(r readyKey) []string {
+	vendor, _ := s.cfg.Registry.Vendor(r.manager.GetType())
+	return scopesOf(&vendor, r.key.GetScopes(), clientOf("", r.key, &keySecrets{}).Settings)
 }
 
 func (s *Service) update(ctx context.Context, v *state.View, r readyKey, next *state.ApplicationKey) (*Key, error) {

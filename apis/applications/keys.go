@@ -158,9 +158,25 @@ func (s *Service) ListKeys(v *state.View, dev *Developer, application string) ([
 	}
 	keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
 	for i, k := range keys {
-		keys[i] = s.markInterrupted(k)
+		keys[i] = s.markInterrupted(narrowToClient(v, k))
 	}
 	return keys, err
+}
+
+// narrowToClient takes from a key of the built-in key manager what an administrator has taken from its client, so that no edit
+// gives it back. It modifies and returns k.
+func narrowToClient(v *state.View, k *state.ApplicationKey) *state.ApplicationKey {
+	client, ok := v.Client(k.GetTenant(), k.GetConsumerKey())
+	if !ok || k.GetKeyManagerId() != 0 || k.GetState() != state.KeyCreated {
+		return k
+	}
+	keep := func(list, kept []string) []string {
+		return slices.DeleteFunc(list, func(item string) bool { return !slices.Contains(kept, item) })
+	}
+	k.GrantTypes = keep(k.GetGrantTypes(), client.GetGrantTypes())
+	k.RedirectUris = keep(k.GetRedirectUris(), client.GetRedirectUris())
+	k.Scopes = keep(k.GetScopes(), client.GetScopes())
+	return k
 }
 
 // markInterrupted returns a copy of k marked as failed if its creation timed out, for example because the
@@ -190,7 +206,7 @@ func (s *Service) findKey(v *state.View, app *state.Application, id string) (*st
 	if err != nil {
 		return nil, err
 	}
-	return s.markInterrupted(k), nil
+	return s.markInterrupted(narrowToClient(v, k)), nil
 }
 
 // GenerateKey creates an OAuth client for the application at a key manager (authorization server), and

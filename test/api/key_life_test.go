@@ -418,3 +418,12 @@ func TestANewRedirectURILeavesAKeyItsDefaultGrant(t *testing.T) {
 	f.Expect(200, "PUT", keys+"/"+text(made, "id"), object{"redirect_uris": []string{callback}})
 	ownToken(f.As(keyAuth(made)), "")
 }
+
+func TestEditingAKeyGivesBackNothingThatItsClientHasLost(t *testing.T) {
+	t.Parallel()
+	w := newRoleWorld(t)
+	_, key, client := w.addApplication(nil)
+	w.admin.Expect(200, "PATCH", "/admin/v1/clients/"+w.admin.Expect(200, "GET", key, nil).Field("consumer_key"), `{"scope":"read"}`)
+	assert.Equal(t, []any{"read"}, w.admin.Expect(200, "PUT", key, object{"redirect_uris": []string{callback}}).JSON["scopes"])
+	client.Expect(400, "POST", "/oauth2/token", "grant_type=client_credentials&scope=pay")
+}
