@@ -102,18 +102,18 @@ func (u *Users) ProvisionUser(ctx context.Context, v *state.View, p *ExternalUse
 	return nil, fmt.Errorf("store a user of a directory: %w", command.ErrUnavailable)
 }
 
-// LimitStoreRoles takes from a user the roles that she has from her store, unless they are among kept. It returns command.Stale
-// after a concurrent change.
-func (u *Users) LimitStoreRoles(ctx context.Context, user *state.User, kept []string) error {
+// LimitStoreRoles takes from a user the roles of her store that a roles claim no longer gives by this mapping. claim may be nil.
+// It returns command.Stale after a concurrent change.
+func (u *Users) LimitStoreRoles(ctx context.Context, user *state.User, claim json.RawMessage, mapping []*state.ClaimMapping) error {
+	next, kept := proto.CloneOf(user), MapExternalRoles(claim, mapping)
 	isLost := func(role string) bool {
 		return slices.Contains(user.GetStoreRoles(), role) && !slices.Contains(kept, role)
 	}
-	if !slices.ContainsFunc(user.GetRoles(), isLost) {
-		return nil
-	}
-	next := proto.CloneOf(user)
 	for _, list := range []*[]string{&next.Roles, &next.StoreRoles, &next.MappedRoles} {
 		*list = slices.DeleteFunc(*list, isLost)
+	}
+	if next.MappedBy = rulesFor(MatchingRules(claim, mapping), next.GetMappedRoles()); proto.Equal(user, next) {
+		return nil
 	}
 	_, err := u.put(ctx, next, user.GetGeneration(), false)
 	return err

@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
@@ -193,6 +194,9 @@ func (p *Profile) toRecord(old *state.User) (*state.User, error) {
 	// A store's role or group that an administrator removes and adds again counts as locally assigned.
 	isRemoved := func(name string) bool { return !slices.Contains(p.Roles, name) }
 	u.StoreRoles, u.MappedRoles = slices.DeleteFunc(u.StoreRoles, isRemoved), slices.DeleteFunc(u.MappedRoles, isRemoved)
+	u.StoreClaims = slices.DeleteFunc(u.StoreClaims, func(name string) bool {
+		return !bytes.Equal(p.Claims[name], ProfileOf(old).Claims[name])
+	})
 	u.StoreGroups = slices.DeleteFunc(u.StoreGroups, func(name string) bool { return !slices.Contains(p.Groups, name) })
 	return u, nil
 }

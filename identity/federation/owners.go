@@ -67,7 +67,7 @@ func (l *Logins) RecheckOwners(ctx context.Context, v *state.View, tenant string
 
 // recheckLogin is Recheck without a grant, so a refusal is no error.
 func (l *Logins) recheckLogin(ctx context.Context, v *state.View, login *state.ProviderLogin) error {
-	err := l.Recheck(ctx, v, &state.Authorization{
+	err := l.confirmLogin(ctx, v, &state.Authorization{
 		Tenant: login.GetTenant(), User: login.GetUser(), Provider: login.GetProvider(), ProviderLogin: login.GetId(),
 	})
 	if errors.Is(err, oauth.InvalidGrant) {

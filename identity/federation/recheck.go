@@ -1,6 +1,7 @@
 package federation
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,7 +13,6 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/tokens/destination"
 )
@@ -40,8 +40,28 @@ var goneMarks = []string{"user disabled", "unknown user", "aadsts50057:", "aadst
 
 // Recheck asks the provider whether the login behind a grant still holds, if it has not said so within recheck_after.
 // If it refuses, Recheck ends the login and returns invalid_grant. If it does not answer, the error is
-// temporarily_unavailable.
+// temporarily_unavailable. It is command.Stale if the user has lost a role since v.
 func (l *Logins) Recheck(ctx context.Context, v *state.View, a *state.Authorization) error {
+	p, _ := v.IdentityProviderByID(a.GetTenant(), a.GetProvider())
+	if p.GetRecheckAfter() == 0 {
+		return nil
+	}
+	before, _ := v.User(a.GetTenant(), a.GetUser())
+	if err := l.confirmLogin(ctx, v, a); err != nil {
+		return err
+	}
+	v, err := l.cfg.View(ctx, state.Stale) // this node has seen the outcome
+	if err != nil {
+		return err
+	}
+	if after, _ := v.User(a.GetTenant(), a.GetUser()); !slices.Equal(before.GetRoles(), after.GetRoles()) {
+		return command.Stale
+	}
+	return nil
+}
+
+// confirmLogin is Recheck for a caller who has decided nothing by the user's roles.
+func (l *Logins) confirmLogin(ctx context.Context, v *state.View, a *state.Authorization) error {
 	p, _ := v.IdentityProviderByID(a.GetTenant(), a.GetProvider())
 	if p.GetRecheckAfter() == 0 {
 		return nil
@@ -124,15 +144,18 @@ func (l *Logins) askProvider(
 		return l.endRefused(ctx, p, login, nil)
 	}
 	var got *tokenResponse
+	brief, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
 	if err == nil {
-		brief, cancel := context.WithTimeout(ctx, askTimeout)
-		defer cancel()
 		got, err = l.requestTokens(brief, v, p, d, url.Values{"grant_type": {"refresh_token"}, "refresh_token": {string(token)}})
 	}
 	outcome := nextStep(login, 1)
 	switch {
 	case err != nil:
 	case got.status == http.StatusOK && got.Access != "":
+		if err := l.dropLostRoles(brief, p, d, login, got); err != nil { // the login holds all the same, and its new token must be stored
+			l.reportFailure(p, fmt.Errorf("read the roles at a recheck: %w", err))
+		}
 		outcome.RefreshToken, err = l.sealRefreshToken(v, p, login, got)
 		outcome.Confirm, outcome.RefreshUntil = err == nil, got.refreshUntil(l.nowSeconds(v))
 	case got.status < http.StatusTooManyRequests && got.Error == string(oauth.InvalidGrant):
@@ -146,40 +169,41 @@ func (l *Logins) askProvider(
 		return errLoginEnded
 	case err != nil:
 		return l.notAsked(p, err)
-	case storeErr != nil && !errors.Is(storeErr, command.Stale): // which means that an earlier attempt was committed after all
-		return storeErr
+	case errors.Is(storeErr, command.Stale): // an earlier attempt was committed after all
+		return nil
 	}
-	return l.dropLostRoles(ctx, p, d, login, got.ID)
+	return storeErr
 }
 
-// dropLostRoles takes from a login's user the roles that her refreshed ID token no longer gives. One without the claim says
-// nothing, since the roles may be from userinfo (OpenID Connect Core §12.2).
+// dropLostRoles takes from a login's user the roles that the provider's new tokens no longer give. It reads them as a login does.
 func (l *Logins) dropLostRoles(
-	ctx context.Context, p *state.IdentityProvider, d *discovery, login *state.ProviderLogin, idToken string,
+	ctx context.Context, p *state.IdentityProvider, d *discovery, login *state.ProviderLogin, got *tokenResponse,
 ) error {
-	if idToken == "" || p.GetRolesClaim() == "" {
+	if got.ID == "" || p.GetRolesClaim() == "" { // a refresh need not bring one (OpenID Connect Core §12.2)
 		return nil
 	}
-	t, err := l.verifyToken(ctx, p, d, idToken, l.cfg.Now().Unix())
-	if err != nil { // some providers repeat the first one, which has expired
-		l.reportFailure(p, fmt.Errorf("read the roles at a recheck: %w", err))
-		return nil
+	t, err := l.verifyToken(ctx, p, d, got.ID, l.cfg.Now().Unix())
+	if err != nil || t.Claims.Subject != login.GetSubject() {
+		return cmp.Or(err, errors.New("its ID token names another user"))
 	}
-	claim := oauth.FindClaim(t.fields, p.GetRolesClaim())
-	for claim != nil && t.Claims.Subject == login.GetSubject() {
+	if oauth.FindClaim(t.fields, p.GetRolesClaim()) == nil {
+		if err := l.mergeUserinfo(ctx, p, d, got.Access, t.fields); err != nil {
+			return err
+		}
+	}
+	for {
 		v, err := l.cfg.View(ctx, state.Linearizable)
 		if err != nil {
 			return err
 		}
 		user, err := v.User(login.GetTenant(), login.GetUser())
 		if err == nil && user.GetStore() == p.GetId() {
-			err = l.cfg.Users.LimitStoreRoles(l.AsProvider(ctx, p), user, identity.MapExternalRoles(claim, p.GetRoleMapping()))
+			err = l.cfg.Users.LimitStoreRoles(l.AsProvider(ctx, p), user, oauth.FindClaim(t.fields, p.GetRolesClaim()), p.GetRoleMapping())
 		}
 		if !errors.Is(err, command.Stale) {
 			return ignoreMissing(err)
 		}
 	}
-	return nil
 }
 
 // insist repeats a write until the cluster has answered or ctx ends.

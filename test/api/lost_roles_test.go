@@ -485,11 +485,15 @@ func TestARecheckTakesAwayTheRolesThatItsIDTokenLacks(t *testing.T) {
 	f := newSignalFixture(t, object{"recheck_after": 1, "roles_claim": "groups"})
 	f.create("scopes", object{"name": "read", "roles": []string{"developer"}})
 	online, offline := f.loginAtCorp(object{"groups": []string{"developer"}})
-	for i, groups := range []any{[]string{"developer"}, nil, []string{}} {
+	for i, groups := range []any{[]string{"developer"}, nil} {
 		token, asked := f.corp.Token("k1", object{"aud": "keyraft", "groups": groups}), f.corp.State().Refreshes
 		f.corp.Change(func(s *testpeer.ProviderState) { s.RefreshedID = token })
-		testwait.Until(t, "a recheck", func() bool { return f.refreshStatus(offline) == 200 && f.corp.State().Refreshes > asked })
-		assert.Equal(t, i == 2, f.isRevoked(text(online, "access_token")), groups)
+		testwait.Until(t, "a recheck", func() bool {
+			offline = f.webToken(200, "grant_type", "refresh_token", "refresh_token", text(offline, "refresh_token"))
+			return f.corp.State().Refreshes > asked
+		})
+		assert.Equal(t, i == 1, f.isRevoked(text(online, "access_token")), groups)
+		assert.Equal(t, i == 0, strings.Contains(text(offline, "scope"), "read"), "the refresh that has asked")
 	}
 }
 
