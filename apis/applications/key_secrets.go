@@ -106,9 +106,6 @@ func (s *Service) fillUnsent(
 	}
 	if in.GrantTypes == nil {
 		in.GrantTypes = k.GetGrantTypes()
-		if client, ok := v.Client(k.GetTenant(), k.GetConsumerKey()); ok && k.GetKeyManagerId() == 0 && len(in.GrantTypes) == 0 {
-			in.GrantTypes = client.GetGrantTypes() // or a new redirect URI would select another default
-		}
 	}
 	if in.RedirectURIs == nil {
 		in.RedirectURIs = k.GetRedirectUris()

@@ -22,6 +22,7 @@ import (
 	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/internal/validation"
 	"github.com/keyraft/keyraft/keymanagers"
+	"github.com/keyraft/keyraft/keymanagers/connectors/builtin"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/tenants/authz"
 	"github.com/keyraft/keyraft/tokens/destination"
@@ -158,24 +159,20 @@ func (s *Service) ListKeys(v *state.View, dev *Developer, application string) ([
 	}
 	keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
 	for i, k := range keys {
-		keys[i] = s.markInterrupted(narrowToClient(v, k))
+		keys[i] = s.markInterrupted(followClient(v, k))
 	}
 	return keys, err
 }
 
-// narrowToClient takes from a key of the built-in key manager what an administrator has taken from its client, so that no edit
-// gives it back. It modifies and returns k.
-func narrowToClient(v *state.View, k *state.ApplicationKey) *state.ApplicationKey {
-	client, ok := v.Client(k.GetTenant(), k.GetConsumerKey())
-	if !ok || k.GetKeyManagerId() != 0 || k.GetState() != state.KeyCreated {
-		return k
+// followClient gives a key of the built-in key manager the present settings of its client, so that no edit undoes what an
+// administrator has changed there. It modifies and returns k.
+func followClient(v *state.View, k *state.ApplicationKey) *state.ApplicationKey {
+	client, _ := v.Client(k.GetTenant(), k.GetConsumerKey())
+	if k.GetKeyManagerId() == 0 && k.GetState() == state.KeyCreated && client.GetApplication() == k.GetApplication() {
+		now := builtin.Current(client, clientOf("", k, &keySecrets{}).Settings)
+		k.GrantTypes, k.RedirectUris, k.Scopes = now.GrantTypes, now.RedirectURIs, now.Scopes
+		setSettings(k, now.Settings)
 	}
-	keep := func(list, kept []string) []string {
-		return slices.DeleteFunc(list, func(item string) bool { return !slices.Contains(kept, item) })
-	}
-	k.GrantTypes = keep(k.GetGrantTypes(), client.GetGrantTypes())
-	k.RedirectUris = keep(k.GetRedirectUris(), client.GetRedirectUris())
-	k.Scopes = keep(k.GetScopes(), client.GetScopes())
 	return k
 }
 
@@ -206,7 +203,7 @@ func (s *Service) findKey(v *state.View, app *state.Application, id string) (*st
 	if err != nil {
 		return nil, err
 	}
-	return s.markInterrupted(narrowToClient(v, k)), nil
+	return s.markInterrupted(followClient(v, k)), nil
 }
 
 // GenerateKey creates an OAuth client for the application at a key manager (authorization server), and

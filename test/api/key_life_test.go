@@ -423,7 +423,11 @@ func TestEditingAKeyGivesBackNothingThatItsClientHasLost(t *testing.T) {
 	t.Parallel()
 	w := newRoleWorld(t)
 	_, key, client := w.addApplication(nil)
-	w.admin.Expect(200, "PATCH", "/admin/v1/clients/"+w.admin.Expect(200, "GET", key, nil).Field("consumer_key"), `{"scope":"read"}`)
+	settings := object{"jwks_uri": "https://app.example/stolen", "pkceMandatory": "false"}
+	id := w.admin.Expect(200, "PUT", key, object{"additional_properties": settings}).Field("consumer_key")
+	w.admin.Expect(200, "PATCH", "/admin/v1/clients/"+id, `{"scope":"read","jwks_uri":"https://app.example/new"}`)
+	settings["jwks_uri"] = "https://app.example/new"
+	assert.JSONEq(t, apitest.ToJSON(settings), apitest.ToJSON(w.admin.Expect(200, "GET", key, nil).JSON["additional_properties"]))
 	assert.Equal(t, []any{"read"}, w.admin.Expect(200, "PUT", key, object{"redirect_uris": []string{callback}}).JSON["scopes"])
 	client.Expect(400, "POST", "/oauth2/token", "grant_type=client_credentials&scope=pay")
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -80,10 +81,7 @@ func (cfg Config) defaultSettings(v *state.View, tenant string, input keymanager
 	own, user, refresh, id := cfg.Lifetimes(t, &state.Client{
 		AccessTokenLifetime: life(clientTokenLife), UserAccessTokenLifetime: life(userTokenLife),
 		RefreshTokenLifetime: life(refreshLife), IdTokenLifetime: life(idTokenLife)})
-	out := keymanagers.Settings{
-		requirePKCE: {"false"}, plainPKCE: {"false"}, public: {"false"}, method: {string(oauth.AuthSecretBasic)}, format: {"jwt"},
-		reuse: {"false"},
-	}
+	out := fixedDefaults()
 	if input.Get(public) == "true" {
 		out[method] = []string{string(oauth.AuthNone)}
 	}
@@ -161,6 +159,31 @@ func fieldOf(member string) string {
 		}
 	}
 	return "additional_properties." + name
+}
+
+// Current returns a client as its key shows it. Of the settings with their default, it has those that the key has named.
+func Current(c *state.Client, named keymanagers.Settings) keymanagers.Client {
+	out := toClient(clients.FromClient(c))
+	defaults := fixedDefaults()
+	if named[public] != nil && c.GetAuthMethod() == string(oauth.AuthNone) {
+		out.Settings[public], defaults[method] = []string{"true"}, out.Settings[method]
+	}
+	for name, value := range defaults {
+		switch {
+		case named[name] != nil && out.Settings[name] == nil:
+			out.Settings[name] = value
+		case named[name] == nil && slices.Equal(out.Settings[name], value):
+			delete(out.Settings, name)
+		}
+	}
+	return out
+}
+
+func fixedDefaults() keymanagers.Settings {
+	return keymanagers.Settings{
+		requirePKCE: {"false"}, plainPKCE: {"false"}, public: {"false"}, method: {string(oauth.AuthSecretBasic)}, format: {"jwt"},
+		reuse: {"false"},
+	}
 }
 
 // settingsOf converts a client registration to connector settings.
