@@ -579,7 +579,9 @@ const ChangeKey = ({ id, now, manager, show }: { id: string; now: ApplicationKey
   const save = useAct(async () => {
     const path = { id, key: now.id }
     const stored = await call('get', '/devportal/v1/applications/{id}/keys/{key}', { path })
-    const changed = await call('put', '/devportal/v1/applications/{id}/keys/{key}', { path, body: keyOf({ ...membersOf(stored), ...form.patch((v) => v) }) })
+    const patch = form.patch((v) => v)
+    // An administrator approves the scopes that she sends, so unchanged ones stay out.
+    const changed = await call('put', '/devportal/v1/applications/{id}/keys/{key}', { path, body: { ...keyOf({ ...membersOf(stored), ...patch }), scopes: patch.scopes } })
     if (changed.consumer_secret) show(changed)
   }, lists)
   return (
