@@ -132,11 +132,11 @@ func (s step) recheckProviderLogin(c *command.RecheckProviderLogin) (command.Res
 	case c.GetClaim():
 		l.ClaimedUntil = s.now + claimTime
 	case c.GetConfirm():
-		l.CheckedAt, l.ClaimedUntil = s.now, 0
-		l.RefreshToken, l.RefreshUntil = cmp.Or(c.GetRefreshToken(), l.GetRefreshToken()), c.GetRefreshUntil()
+		l.CheckedAt, l.ClaimedUntil, l.RefreshUntil = s.now, 0, c.GetRefreshUntil()
 	default:
 		l.ClaimedUntil = s.now
 	}
+	l.RefreshToken = cmp.Or(c.GetRefreshToken(), l.GetRefreshToken()) // the provider has replaced it, whatever has failed since
 	l.Round++
 	s.PutProviderLogin(l)
 	return command.Result{}, nil

@@ -104,8 +104,11 @@ func (u *Users) ProvisionUser(ctx context.Context, v *state.View, p *ExternalUse
 
 // LimitStoreRoles takes from a user the roles of her store that a roles claim no longer gives by this mapping. claim may be nil.
 // It returns command.Stale after a concurrent change.
-func (u *Users) LimitStoreRoles(ctx context.Context, user *state.User, claim json.RawMessage, mapping []*state.ClaimMapping) error {
+func (u *Users) LimitStoreRoles(
+	ctx context.Context, v *state.View, user *state.User, claim json.RawMessage, mapping []*state.ClaimMapping,
+) error {
 	next, kept := proto.CloneOf(user), MapExternalRoles(claim, mapping)
+	kept = slices.DeleteFunc(kept, func(role string) bool { return !v.HoldsRole(user, role) }) // only a login gives roles
 	isLost := func(role string) bool {
 		return slices.Contains(user.GetStoreRoles(), role) && !slices.Contains(kept, role)
 	}

@@ -1,7 +1,6 @@
 package identity
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/rand"
@@ -13,6 +12,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"reflect"
 	"slices"
 	"strings"
 	"time"
@@ -195,7 +195,9 @@ func (p *Profile) toRecord(old *state.User) (*state.User, error) {
 	isRemoved := func(name string) bool { return !slices.Contains(p.Roles, name) }
 	u.StoreRoles, u.MappedRoles = slices.DeleteFunc(u.StoreRoles, isRemoved), slices.DeleteFunc(u.MappedRoles, isRemoved)
 	u.StoreClaims = slices.DeleteFunc(u.StoreClaims, func(name string) bool {
-		return !bytes.Equal(p.Claims[name], ProfileOf(old).Claims[name])
+		var before, after any // a missing claim stays nil
+		_, _ = json.Unmarshal(ProfileOf(old).Claims[name], &before), json.Unmarshal(p.Claims[name], &after)
+		return !reflect.DeepEqual(before, after)
 	})
 	u.StoreGroups = slices.DeleteFunc(u.StoreGroups, func(name string) bool { return !slices.Contains(p.Groups, name) })
 	return u, nil

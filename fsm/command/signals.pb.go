@@ -172,7 +172,7 @@ type RecheckProviderLogin struct {
 	Round         uint64                 `protobuf:"varint,4,opt,name=round,proto3" json:"round,omitempty"` // the login's present round; otherwise the result is Stale
 	Claim         bool                   `protobuf:"varint,5,opt,name=claim,proto3" json:"claim,omitempty"`
 	Confirm       bool                   `protobuf:"varint,6,opt,name=confirm,proto3" json:"confirm,omitempty"`
-	RefreshToken  string                 `protobuf:"bytes,7,opt,name=refresh_token,json=refreshToken,proto3" json:"refresh_token,omitempty"`  // with confirm: sealed; "": it stays
+	RefreshToken  string                 `protobuf:"bytes,7,opt,name=refresh_token,json=refreshToken,proto3" json:"refresh_token,omitempty"`  // sealed; "": it stays
 	RefreshUntil  int64                  `protobuf:"varint,8,opt,name=refresh_until,json=refreshUntil,proto3" json:"refresh_until,omitempty"` // with confirm: seconds
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

@@ -341,12 +341,25 @@ func (l *Broker) mapUser(a *ExternalLogin) *identity.ExternalUser {
 			break
 		}
 	}
-	if claim := p.GetRolesClaim(); claim != "" && a.mayIdentify(claim) {
-		roles := oauth.FindClaim(a.claims, claim)
+	if roles := findRoles(p, a.claims); roles != nil {
 		out.RoleSource, out.Rules = p.RoleSource(), identity.MatchingRules(roles, p.GetRoleMapping())
 		out.Roles, out.Mapped = identity.MapExternalRoles(roles, p.GetRoleMapping()), len(p.GetRoleMapping()) > 0
 	}
 	return out
+}
+
+// findRoles returns the value of the provider's roles_claim, or nil if there is none that counts.
+func findRoles(p *state.IdentityProvider, claims map[string]json.RawMessage) json.RawMessage {
+	a := &ExternalLogin{Provider: p, verified: hasVerifiedEmail(p, claims)}
+	if p.GetRolesClaim() == "" || !a.mayIdentify(p.GetRolesClaim()) {
+		return nil
+	}
+	return oauth.FindClaim(claims, p.GetRolesClaim())
+}
+
+func hasVerifiedEmail(p *state.IdentityProvider, claims map[string]json.RawMessage) bool {
+	isMarked := string(claims["email_verified"]) == "true" || textOf(claims["email_verified"]) == "true"
+	return isMarked && p.GetKind() == KindOIDC // SAML has no email_verified
 }
 
 // mayIdentify reports whether a claim from the external provider may be copied to the local user's name or

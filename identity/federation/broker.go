@@ -251,9 +251,7 @@ var ErrDenied = errors.New("the user did not sign in at the provider")
 func (l *Broker) newExternalLogin(p *state.IdentityProvider, k *loginState, claims map[string]json.RawMessage) (*ExternalLogin, error) {
 	a := &ExternalLogin{Provider: p, Flow: k.Flow, Link: k.Link, Subject: textOf(claims["sub"]), claims: claims}
 	a.externalID = a.Subject
-	if p.GetKind() == KindOIDC { // SAML has no email_verified
-		a.verified = string(claims["email_verified"]) == "true" || textOf(claims["email_verified"]) == "true"
-	}
+	a.verified = hasVerifiedEmail(p, claims)
 	if claim := p.GetSubjectClaim(); claim != "" {
 		a.externalID = textOf(oauth.FindClaim(claims, claim))
 		// A SAML attribute is trusted because the administrator chose it.

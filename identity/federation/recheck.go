@@ -14,6 +14,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tokens/destination"
 )
 
@@ -153,10 +154,8 @@ func (l *Logins) askProvider(
 	switch {
 	case err != nil:
 	case got.status == http.StatusOK && got.Access != "":
-		if err := l.dropLostRoles(brief, p, d, login, got); err != nil { // the login holds all the same, and its new token must be stored
-			l.reportFailure(p, fmt.Errorf("read the roles at a recheck: %w", err))
-		}
 		outcome.RefreshToken, err = l.sealRefreshToken(v, p, login, got)
+		err = cmp.Or(err, l.dropLostRoles(brief, p, d, login, got))
 		outcome.Confirm, outcome.RefreshUntil = err == nil, got.refreshUntil(l.nowSeconds(v))
 	case got.status < http.StatusTooManyRequests && got.Error == string(oauth.InvalidGrant):
 		return l.endRefused(ctx, p, login, got)
@@ -183,10 +182,12 @@ func (l *Logins) dropLostRoles(
 		return nil
 	}
 	t, err := l.verifyToken(ctx, p, d, got.ID, l.cfg.Now().Unix())
-	if err != nil || t.Claims.Subject != login.GetSubject() {
+	if errors.Is(err, verify.ErrExpired) { // the provider repeats the first one
+		return nil
+	} else if err != nil || t.Claims.Subject != login.GetSubject() {
 		return cmp.Or(err, errors.New("its ID token names another user"))
 	}
-	if oauth.FindClaim(t.fields, p.GetRolesClaim()) == nil {
+	if findRoles(p, t.fields) == nil {
 		if err := l.mergeUserinfo(ctx, p, d, got.Access, t.fields); err != nil {
 			return err
 		}
@@ -198,7 +199,7 @@ func (l *Logins) dropLostRoles(
 		}
 		user, err := v.User(login.GetTenant(), login.GetUser())
 		if err == nil && user.GetStore() == p.GetId() {
-			err = l.cfg.Users.LimitStoreRoles(l.AsProvider(ctx, p), user, oauth.FindClaim(t.fields, p.GetRolesClaim()), p.GetRoleMapping())
+			err = l.cfg.Users.LimitStoreRoles(l.AsProvider(ctx, p), v, user, findRoles(p, t.fields), p.GetRoleMapping())
 		}
 		if !errors.Is(err, command.Stale) {
 			return ignoreMissing(err)

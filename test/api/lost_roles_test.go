@@ -500,10 +500,27 @@ func TestARecheckTakesAwayTheRolesThatItsIDTokenLacks(t *testing.T) {
 func TestAClaimGoesWithTheRuleThatMappedIt(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, object{"claim_mapping": []object{{"remote": "level", "local": "clearance"}}})
-	grant, _ := f.loginAtCorp(object{"level": "top"})
+	grant, _ := f.loginAtCorp(object{"level": "R&D"})
 	user := "/admin/v1/users/" + subjectOf(t, grant)
 	assert.Contains(t, f.Expect(200, "PATCH", user, `{"claims":{"desk":"7"}}`).Body, "clearance")
 	f.patch(corpProvider, 200, `{"claim_mapping":null}`)
-	f.loginAtCorp(object{"level": "top"})
+	f.loginAtCorp(object{"level": "R&D"})
 	assert.Equal(t, map[string]any{"desk": "7"}, f.Expect(200, "GET", user, nil).JSON["claims"])
+}
+
+func TestARecheckGivesNoRoleBack(t *testing.T) {
+	t.Parallel()
+	const own, other = `{"remote":"a","local":"developer"}`, `{"remote":"b","local":"developer"}`
+	f := newSignalFixture(t, object{"recheck_after": 1, "roles_claim": "groups"})
+	f.create("scopes", object{"name": "read", "roles": []string{"developer"}})
+	f.patch(corpProvider, 200, `{"role_mapping":[`+own+","+other+`]}`)
+	_, grant := f.loginAtCorp(object{"groups": []string{"a"}})
+	f.patch(corpProvider, 200, `{"role_mapping":[`+other+`]}`)
+
+	f.corp.Change(func(s *testpeer.ProviderState) { s.RefreshedID = "unreadable" })
+	testwait.Until(t, "a recheck that fails", func() bool { return f.refreshStatus(grant) == 503 })
+	token := f.corp.Token("k1", object{"aud": "keyraft", "groups": []string{"b"}})
+	f.corp.Change(func(s *testpeer.ProviderState) { s.RefreshedID = token })
+	require.Equal(t, 200, f.refreshStatus(grant), "the provider's new refresh token was stored")
+	assert.NotContains(t, f.webToken(200, "grant_type", "refresh_token", "refresh_token", text(grant, "refresh_token"))["scope"], "read")
 }
