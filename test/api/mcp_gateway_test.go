@@ -147,7 +147,7 @@ func (f *mcpFixture) issue(scope, resource string, header ...string) string {
 // openStream opens an event stream through the proxy, and reads the first event.
 func (f *mcpFixture) openStream(t *testing.T, path string, header ...string) *bufio.Reader {
 	t.Helper()
-	client := http.Client{Timeout: testwait.Patience}
+	client := http.Client{Timeout: testwait.Patience, Transport: http.DefaultClient.Transport}
 	req := f.at(t, "proxy_listen").NewRequest("GET", path, nil, append(header, "Host", mcpHost, "Accept", "text/event-stream")...)
 	response, err := client.Do(req)
 	require.NoError(t, err)

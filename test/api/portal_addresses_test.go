@@ -18,7 +18,7 @@ type hostTransport string
 func (host hostTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	r = r.Clone(r.Context())
 	r.Host = string(host)
-	return http.DefaultTransport.RoundTrip(r)
+	return http.DefaultClient.Transport.RoundTrip(r)
 }
 
 // TestDeveloperPortalAtEveryAddress signs a developer in and creates an application with a key, below an

@@ -154,7 +154,8 @@ func TestMessagesReachTheEndpointOfAnSSEServer(t *testing.T) {
 			sendEvent(w, "event: endpoint\r\ndata: "+announced+"\r\n\r\n")
 			<-r.Context().Done()
 		})
-		response, err := (&http.Client{Timeout: testwait.Patience}).Do(owner.NewRequest("GET", "/mcp", nil, "Host", mcpHost))
+		client := http.Client{Timeout: testwait.Patience, Transport: http.DefaultClient.Transport}
+		response, err := client.Do(owner.NewRequest("GET", "/mcp", nil, "Host", mcpHost))
 		require.NoError(t, err)
 		leave = func() { _ = response.Body.Close() }
 		t.Cleanup(leave)

@@ -115,7 +115,7 @@ func TestRefusedLoginsAndGrantsHaveCauses(t *testing.T) {
 		"redirect_uris": []string{"https://web.example/cb"},
 	}))
 	admin.Expect(201, "POST", "/admin/v1/users", object{"username": "carol", "password": "a long phrase of hers"})
-	browser := testbrowser.New(&http.Client{}, node.URL, func() string { return node.URL })
+	browser := testbrowser.New(http.DefaultClient, node.URL, func() string { return node.URL })
 	start := "/oauth2/authorize?client_id=web&response_type=code&scope=openid&redirect_uri=https://web.example/cb" +
 		"&code_challenge_method=S256&code_challenge=" + strings.Repeat("A", 43)
 	signIn := func(name string) http.Header {
