@@ -129,6 +129,7 @@ type Client struct {
 	// the client existed before its key.
 	ApprovedBy string
 	Mapped     bool
+	Generation uint64 // for Update at the built-in key manager: that of the client which was checked, or 0 for any
 	Resource   string // the API that a test token is for (RFC 8707), or ""
 	Tester     string // who asks for a test token, named as an application's owner is, or ""
 

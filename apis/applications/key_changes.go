@@ -118,6 +118,7 @@ func (s *Service) UpdateKey(ctx context.Context, v *state.View, dev *Developer, 
 	if !dev.Admin || !keepsScopes { // an administrator's other edits approve no scopes
 		noteAuthor(ctx, dev, r.app, next)
 	}
+	next.ClientGeneration = builtInClient(v, next).GetGeneration()
 	next.State = state.KeyPending
 	next.Step = stepUpdate
 	next.Error = ""
@@ -171,6 +172,7 @@ func (s *Service) updateClient(
 	ctx context.Context, v *state.View, connector keymanagers.Connector, title string, k *state.ApplicationKey,
 ) (*state.ApplicationKey, keymanagers.Client, error) {
 	return s.callClient(ctx, v, connector, title, k, func(ctx context.Context, want keymanagers.Client) (keymanagers.Client, error) {
+		want.Generation = k.GetClientGeneration()
 		answer, err := connector.Update(ctx, want)
 		return answer, explainUnmanaged(ctx, connector, want, err)
 	})

@@ -164,11 +164,19 @@ func (s *Service) ListKeys(v *state.View, dev *Developer, application string) ([
 	return keys, err
 }
 
+// builtInClient returns the client of a key at the built-in key manager, or nil.
+func builtInClient(v *state.View, k *state.ApplicationKey) *state.Client {
+	client, _ := v.Client(k.GetTenant(), k.GetConsumerKey())
+	if k.GetKeyManagerId() != 0 || client.GetApplication() != k.GetApplication() {
+		return nil
+	}
+	return client
+}
+
 // followClient gives a key of the built-in key manager the present settings of its client, so that no edit undoes what an
 // administrator has changed there. It modifies and returns k.
 func followClient(v *state.View, k *state.ApplicationKey) *state.ApplicationKey {
-	client, _ := v.Client(k.GetTenant(), k.GetConsumerKey())
-	if k.GetKeyManagerId() == 0 && k.GetState() == state.KeyCreated && client.GetApplication() == k.GetApplication() {
+	if client := builtInClient(v, k); client != nil && hasClient(k) {
 		now := builtin.Current(client, clientOf("", k, &keySecrets{}).Settings)
 		k.GrantTypes, k.RedirectUris, k.Scopes = now.GrantTypes, now.RedirectURIs, now.Scopes
 		setSettings(k, now.Settings)

@@ -190,6 +190,9 @@ func (s *Service) sendUpdate(ctx context.Context, v *state.View, e *state.Pendin
 	if _, err := s.open(v, k); err != nil { // this node's fault, so the change stays pending
 		return err
 	}
+	if now := builtInClient(v, k).GetGeneration(); now != k.GetClientGeneration() { // the update has arrived, or a later one
+		followClient(v, k).ClientGeneration = now
+	}
 	k, client, err := s.updateClient(ctx, v, connector, app.GetName(), k)
 	if isOutcomeUnknown(ctx, err) {
 		return err

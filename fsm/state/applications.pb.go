@@ -307,21 +307,22 @@ type ApplicationKey struct {
 	Attempts uint32 `protobuf:"varint,14,opt,name=attempts,proto3" json:"attempts,omitempty"`
 	Request  []byte `protobuf:"bytes,15,opt,name=request,proto3" json:"request,omitempty"` // Idempotency-Key of the creating request, plus 8 bytes of its body hash
 	// The client.
-	ClientName      string              `protobuf:"bytes,16,opt,name=client_name,json=clientName,proto3" json:"client_name,omitempty"` // name at the key manager; the same for every attempt
-	ConsumerKey     string              `protobuf:"bytes,17,opt,name=consumer_key,json=consumerKey,proto3" json:"consumer_key,omitempty"`
-	GrantTypes      []string            `protobuf:"bytes,18,rep,name=grant_types,json=grantTypes,proto3" json:"grant_types,omitempty"`
-	RedirectUris    []string            `protobuf:"bytes,19,rep,name=redirect_uris,json=redirectUris,proto3" json:"redirect_uris,omitempty"`
-	Scopes          []string            `protobuf:"bytes,20,rep,name=scopes,proto3" json:"scopes,omitempty"`
-	Settings        []*ConnectorSetting `protobuf:"bytes,21,rep,name=settings,proto3" json:"settings,omitempty"`                                         // the connector's application fields
-	Sealed          string              `protobuf:"bytes,22,opt,name=sealed,proto3" json:"sealed,omitempty"`                                             // sealed data that the connector needs for later calls
-	SecretExpiresAt int64               `protobuf:"varint,23,opt,name=secret_expires_at,json=secretExpiresAt,proto3" json:"secret_expires_at,omitempty"` // seconds; 0: never
-	CheckedScopes   []string            `protobuf:"bytes,40,rep,name=checked_scopes,json=checkedScopes,proto3" json:"checked_scopes,omitempty"`          // that were asked for here and allowed, whatever the server has made of them
-	Accepted        []*AcceptedKey      `protobuf:"bytes,42,rep,name=accepted,proto3" json:"accepted,omitempty"`                                         // at a global key manager only; set by the state machine
-	CreatedAt       int64               `protobuf:"varint,24,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
-	UpdatedAt       int64               `protobuf:"varint,25,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
-	Generation      uint64              `protobuf:"varint,26,opt,name=generation,proto3" json:"generation,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	ClientName       string              `protobuf:"bytes,16,opt,name=client_name,json=clientName,proto3" json:"client_name,omitempty"` // name at the key manager; the same for every attempt
+	ConsumerKey      string              `protobuf:"bytes,17,opt,name=consumer_key,json=consumerKey,proto3" json:"consumer_key,omitempty"`
+	GrantTypes       []string            `protobuf:"bytes,18,rep,name=grant_types,json=grantTypes,proto3" json:"grant_types,omitempty"`
+	RedirectUris     []string            `protobuf:"bytes,19,rep,name=redirect_uris,json=redirectUris,proto3" json:"redirect_uris,omitempty"`
+	Scopes           []string            `protobuf:"bytes,20,rep,name=scopes,proto3" json:"scopes,omitempty"`
+	Settings         []*ConnectorSetting `protobuf:"bytes,21,rep,name=settings,proto3" json:"settings,omitempty"`                                          // the connector's application fields
+	Sealed           string              `protobuf:"bytes,22,opt,name=sealed,proto3" json:"sealed,omitempty"`                                              // sealed data that the connector needs for later calls
+	SecretExpiresAt  int64               `protobuf:"varint,23,opt,name=secret_expires_at,json=secretExpiresAt,proto3" json:"secret_expires_at,omitempty"`  // seconds; 0: never
+	CheckedScopes    []string            `protobuf:"bytes,40,rep,name=checked_scopes,json=checkedScopes,proto3" json:"checked_scopes,omitempty"`           // that were asked for here and allowed, whatever the server has made of them
+	ClientGeneration uint64              `protobuf:"varint,43,opt,name=client_generation,json=clientGeneration,proto3" json:"client_generation,omitempty"` // of a built-in client, against which the last update was checked
+	Accepted         []*AcceptedKey      `protobuf:"bytes,42,rep,name=accepted,proto3" json:"accepted,omitempty"`                                          // at a global key manager only; set by the state machine
+	CreatedAt        int64               `protobuf:"varint,24,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	UpdatedAt        int64               `protobuf:"varint,25,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
+	Generation       uint64              `protobuf:"varint,26,opt,name=generation,proto3" json:"generation,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *ApplicationKey) Reset() {
@@ -527,6 +528,13 @@ func (x *ApplicationKey) GetCheckedScopes() []string {
 		return x.CheckedScopes
 	}
 	return nil
+}
+
+func (x *ApplicationKey) GetClientGeneration() uint64 {
+	if x != nil {
+		return x.ClientGeneration
+	}
+	return 0
 }
 
 func (x *ApplicationKey) GetAccepted() []*AcceptedKey {
@@ -901,7 +909,7 @@ const file_fsm_state_applications_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value\"@\n" +
 	"\x10ApplicationShare\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x14\n" +
-	"\x05state\x18\x02 \x01(\tR\x05state\"\xaa\a\n" +
+	"\x05state\x18\x02 \x01(\tR\x05state\"\xd7\a\n" +
 	"\x0eApplicationKey\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x0e\n" +
@@ -932,7 +940,8 @@ const file_fsm_state_applications_proto_rawDesc = "" +
 	"\bsettings\x18\x15 \x03(\v2\".keyraft.state.v1.ConnectorSettingR\bsettings\x12\x16\n" +
 	"\x06sealed\x18\x16 \x01(\tR\x06sealed\x12*\n" +
 	"\x11secret_expires_at\x18\x17 \x01(\x03R\x0fsecretExpiresAt\x12%\n" +
-	"\x0echecked_scopes\x18( \x03(\tR\rcheckedScopes\x129\n" +
+	"\x0echecked_scopes\x18( \x03(\tR\rcheckedScopes\x12+\n" +
+	"\x11client_generation\x18+ \x01(\x04R\x10clientGeneration\x129\n" +
 	"\baccepted\x18* \x03(\v2\x1d.keyraft.state.v1.AcceptedKeyR\baccepted\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\x18 \x01(\x03R\tcreatedAt\x12\x1d\n" +

@@ -3,6 +3,7 @@ package api
 import (
 	"encoding/json"
 	"encoding/pem"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -430,4 +431,25 @@ func TestEditingAKeyGivesBackNothingThatItsClientHasLost(t *testing.T) {
 	assert.JSONEq(t, apitest.ToJSON(settings), apitest.ToJSON(w.admin.Expect(200, "GET", key, nil).JSON["additional_properties"]))
 	assert.Equal(t, []any{"read"}, w.admin.Expect(200, "PUT", key, object{"redirect_uris": []string{callback}}).JSON["scopes"])
 	client.Expect(400, "POST", "/oauth2/token", "grant_type=client_credentials&scope=pay")
+}
+
+func TestNoUpdateOfAKeyOverwritesALaterChangeOfItsClient(t *testing.T) {
+	t.Parallel()
+	w := newRoleWorld(t)
+	_, key, _ := w.addApplication(nil)
+	client := "/admin/v1/clients/" + w.admin.Expect(200, "GET", key, nil).Field("consumer_key")
+	for range 20 {
+		w.admin.Expect(200, "PATCH", client, `{"scope":"read pay"}`)
+		var update sync.WaitGroup
+		update.Go(func() { w.admin.Send("PUT", key, `{}`) })
+		w.admin.Expect(200, "PATCH", client, `{"scope":"read"}`)
+		update.Wait()
+		require.Equal(t, "read", w.admin.Expect(200, "GET", client, nil).Field("scope"))
+	}
+
+	w.admin.Expect(200, "PATCH", client, object{
+		"resources": []string{"urn:bank"}, "token_endpoint_auth_method": "tls_client_auth", "tls_client_auth_san_dns": "shop.example",
+	})
+	w.admin.Await(200, "PUT", key, object{"additional_properties": w.admin.Expect(200, "GET", key, nil).JSON["additional_properties"]})
+	assert.Equal(t, "tls_client_auth", w.admin.Expect(200, "GET", client, nil).Field("token_endpoint_auth_method"))
 }

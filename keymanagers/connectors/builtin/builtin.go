@@ -197,6 +197,9 @@ func (c *Connector) Update(ctx context.Context, want keymanagers.Client) (keyman
 	if err != nil {
 		return keymanagers.Client{}, err
 	}
+	if want.Generation != 0 && want.Generation != current.GetGeneration() {
+		return keymanagers.Client{}, fmt.Errorf("%w: the client has just been changed; look at it, then try again", keymanagers.ErrRefused)
+	}
 	reg := clients.FromClient(current.Client).Registration
 	reg.Application = want.Application
 	reg.ResponseTypes = nil

@@ -35,6 +35,14 @@ const (
 	requestedAud = "resources"
 )
 
+// offeredMethods returns the methods of authentication that a key can choose. An administrator sets others at the client.
+func offeredMethods() []string {
+	return []string{
+		string(oauth.AuthSecretBasic), string(oauth.AuthSecretPost), string(oauth.AuthSecretJWT),
+		string(oauth.AuthPrivateKeyJWT), string(oauth.AuthNone),
+	}
+}
+
 func applicationFields() []keymanagers.Field {
 	life := func(name, alias, label string) keymanagers.Field {
 		return keymanagers.Field{
@@ -52,16 +60,14 @@ func applicationFields() []keymanagers.Field {
 		flag(requirePKCE, "Require PKCE", "Logins need a code_challenge (RFC 7636); public clients always do"),
 		flag(plainPKCE, "Allow plain PKCE", "For old clients without S256, if the tenant has WSO2 compatibility"),
 		flag(public, "Public client", "For applications that can't keep a secret: mobile, desktop and browser ones"),
-		{Name: method, Label: "Client authentication", Kind: keymanagers.KindSelect, Help: "How the application authenticates; default: with its secret", Values: []string{
-			string(oauth.AuthSecretBasic), string(oauth.AuthSecretPost), string(oauth.AuthSecretJWT),
-			string(oauth.AuthPrivateKeyJWT), string(oauth.AuthNone)}},
+		{Name: method, Label: "Client authentication", Kind: keymanagers.KindSelect, Help: "How the application authenticates; default: with its secret", Values: offeredMethods()},
 		{Name: jwksURI, Label: "Key set URL", Kind: keymanagers.KindURL, Help: "The application's public keys, for private_key_jwt"},
 		{Name: jwks, Label: "Key set", Kind: keymanagers.KindText, Help: "The public keys as JSON, for applications without a key set URL"},
 		{Name: format, Label: "Access token format", Kind: keymanagers.KindSelect, Values: []string{"jwt", "opaque"}},
 		flag(reuse, "Reuse tokens", "For applications that ask for a token at every call: client credentials requests get the same token for half of its life"),
-		{Name: afterLogout, Label: "Post-logout redirect URIs", Kind: keymanagers.KindURL, Multiple: true},
+		{Name: afterLogout, Label: "Post-logout redirect URIs", Kind: keymanagers.KindText, Multiple: true},
 		{
-			Name: requestedAud, Label: "APIs that tokens may be for", Kind: keymanagers.KindURL, Multiple: true,
+			Name: requestedAud, Label: "APIs that tokens may be for", Kind: keymanagers.KindText, Multiple: true,
 			Help: "Resource indicators (RFC 8707)",
 		},
 	}
@@ -113,7 +119,9 @@ func describe(reg *clients.Registration, c keymanagers.Client) error {
 	}
 	reg.RequirePKCE = s.Get(requirePKCE) == "true"
 	reg.PlainPKCE = s.Get(plainPKCE) == "true"
-	reg.AuthMethod = s.Get(method)
+	if s.Get(method) != "" || slices.Contains(offeredMethods(), reg.AuthMethod) {
+		reg.AuthMethod = s.Get(method)
+	}
 	if s.Get(public) == "true" {
 		if reg.AuthMethod != "" && reg.AuthMethod != string(oauth.AuthNone) {
 			return validation.Errorf("additional_properties."+public, "a public client does not authenticate; leave %s out", method)
@@ -175,6 +183,9 @@ func Current(c *state.Client, named keymanagers.Settings) keymanagers.Client {
 		case named[name] == nil && slices.Equal(out.Settings[name], value):
 			delete(out.Settings, name)
 		}
+	}
+	if !slices.Contains(offeredMethods(), c.GetAuthMethod()) {
+		delete(out.Settings, method)
 	}
 	return out
 }
