@@ -137,6 +137,7 @@ func (s step) recheckProviderLogin(c *command.RecheckProviderLogin) (command.Res
 		l.ClaimedUntil = s.now
 	}
 	l.RefreshToken = cmp.Or(c.GetRefreshToken(), l.GetRefreshToken()) // the provider has replaced it, whatever has failed since
+	l.Renewed = c.GetRenewed()
 	l.Round++
 	s.PutProviderLogin(l)
 	return command.Result{}, nil

@@ -174,6 +174,7 @@ type RecheckProviderLogin struct {
 	Confirm       bool                   `protobuf:"varint,6,opt,name=confirm,proto3" json:"confirm,omitempty"`
 	RefreshToken  string                 `protobuf:"bytes,7,opt,name=refresh_token,json=refreshToken,proto3" json:"refresh_token,omitempty"`  // sealed; "": it stays
 	RefreshUntil  int64                  `protobuf:"varint,8,opt,name=refresh_until,json=refreshUntil,proto3" json:"refresh_until,omitempty"` // with confirm: seconds
+	Renewed       bool                   `protobuf:"varint,9,opt,name=renewed,proto3" json:"renewed,omitempty"`                               // the provider has issued tokens, even if something has failed afterwards
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -262,6 +263,13 @@ func (x *RecheckProviderLogin) GetRefreshUntil() int64 {
 		return x.RefreshUntil
 	}
 	return 0
+}
+
+func (x *RecheckProviderLogin) GetRenewed() bool {
+	if x != nil {
+		return x.Renewed
+	}
+	return false
 }
 
 // SwitchProviderAccount disables a user for her provider, or enables a user whom that provider has disabled. It
@@ -503,7 +511,7 @@ const file_fsm_command_signals_proto_rawDesc = "" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x0e\n" +
 	"\x02id\x18\x03 \x01(\tR\x02id\x12\x18\n" +
 	"\aoffline\x18\x04 \x01(\bR\aoffline\x12%\n" +
-	"\x0eended_sessions\x18\x05 \x01(\rR\rendedSessions:\x04\x88\xb5\x18G\"\xe8\x01\n" +
+	"\x0eended_sessions\x18\x05 \x01(\rR\rendedSessions:\x04\x88\xb5\x18G\"\x82\x02\n" +
 	"\x14RecheckProviderLogin\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x0e\n" +
@@ -512,7 +520,8 @@ const file_fsm_command_signals_proto_rawDesc = "" +
 	"\x05claim\x18\x05 \x01(\bR\x05claim\x12\x18\n" +
 	"\aconfirm\x18\x06 \x01(\bR\aconfirm\x12#\n" +
 	"\rrefresh_token\x18\a \x01(\tR\frefreshToken\x12#\n" +
-	"\rrefresh_until\x18\b \x01(\x03R\frefreshUntil:\x04\x88\xb5\x18H\"\xef\x01\n" +
+	"\rrefresh_until\x18\b \x01(\x03R\frefreshUntil\x12\x18\n" +
+	"\arenewed\x18\t \x01(\bR\arenewed:\x04\x88\xb5\x18H\"\xef\x01\n" +
 	"\x15SwitchProviderAccount\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1a\n" +

@@ -323,7 +323,8 @@ type ProviderLogin struct {
 	Clients       []string `protobuf:"bytes,11,rep,name=clients,proto3" json:"clients,omitempty"`                                // that got tokens from it
 	SignedOut     bool     `protobuf:"varint,12,opt,name=signed_out,json=signedOut,proto3" json:"signed_out,omitempty"`          // only its offline grants go on
 	CheckedAt     int64    `protobuf:"varint,13,opt,name=checked_at,json=checkedAt,proto3" json:"checked_at,omitempty"`          // milliseconds: when the provider last vouched for it
-	ClaimedUntil  int64    `protobuf:"varint,14,opt,name=claimed_until,json=claimedUntil,proto3" json:"claimed_until,omitempty"` // milliseconds: one node may use refresh_token; 0: the last use had an answer
+	ClaimedUntil  int64    `protobuf:"varint,14,opt,name=claimed_until,json=claimedUntil,proto3" json:"claimed_until,omitempty"` // milliseconds: one node may use refresh_token; 0: the last use has confirmed the login
+	Renewed       bool     `protobuf:"varint,17,opt,name=renewed,proto3" json:"renewed,omitempty"`                               // the last use brought tokens, so refresh_token is the latest
 	Round         uint64   `protobuf:"varint,15,opt,name=round,proto3" json:"round,omitempty"`                                   // grows with each step of a recheck
 	ExpiresAt     int64    `protobuf:"varint,16,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`          // seconds
 	unknownFields protoimpl.UnknownFields
@@ -456,6 +457,13 @@ func (x *ProviderLogin) GetClaimedUntil() int64 {
 		return x.ClaimedUntil
 	}
 	return 0
+}
+
+func (x *ProviderLogin) GetRenewed() bool {
+	if x != nil {
+		return x.Renewed
+	}
+	return false
 }
 
 func (x *ProviderLogin) GetRound() uint64 {
@@ -608,7 +616,7 @@ const file_fsm_state_signals_proto_rawDesc = "" +
 	"\flast_refusal\x18\x0e \x01(\tR\vlastRefusal\x12\x1f\n" +
 	"\vverified_at\x18\x0f \x01(\x03R\n" +
 	"verifiedAt\x12\"\n" +
-	"\rlast_event_at\x18\x10 \x01(\x03R\vlastEventAt\"\xe1\x03\n" +
+	"\rlast_event_at\x18\x10 \x01(\x03R\vlastEventAt\"\xfb\x03\n" +
 	"\rProviderLogin\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x0e\n" +
@@ -626,7 +634,8 @@ const file_fsm_state_signals_proto_rawDesc = "" +
 	"signed_out\x18\f \x01(\bR\tsignedOut\x12\x1d\n" +
 	"\n" +
 	"checked_at\x18\r \x01(\x03R\tcheckedAt\x12#\n" +
-	"\rclaimed_until\x18\x0e \x01(\x03R\fclaimedUntil\x12\x14\n" +
+	"\rclaimed_until\x18\x0e \x01(\x03R\fclaimedUntil\x12\x18\n" +
+	"\arenewed\x18\x11 \x01(\bR\arenewed\x12\x14\n" +
 	"\x05round\x18\x0f \x01(\x04R\x05round\x12\x1d\n" +
 	"\n" +
 	"expires_at\x18\x10 \x01(\x03R\texpiresAt\"\xe6\x01\n" +

@@ -3,6 +3,7 @@ package federation
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -155,6 +156,7 @@ func (l *Logins) askProvider(
 	case err != nil:
 	case got.status == http.StatusOK && got.Access != "":
 		outcome.RefreshToken, err = l.sealRefreshToken(v, p, login, got)
+		outcome.Renewed = err == nil
 		err = cmp.Or(err, l.dropLostRoles(brief, p, d, login, got))
 		outcome.Confirm, outcome.RefreshUntil = err == nil, got.refreshUntil(l.nowSeconds(v))
 	case got.status < http.StatusTooManyRequests && got.Error == string(oauth.InvalidGrant):
@@ -174,23 +176,13 @@ func (l *Logins) askProvider(
 	return storeErr
 }
 
-// dropLostRoles takes from a login's user the roles that the provider's new tokens no longer give. It reads them as a login does.
+// dropLostRoles takes from a login's user the roles that the provider's new tokens no longer give.
 func (l *Logins) dropLostRoles(
 	ctx context.Context, p *state.IdentityProvider, d *discovery, login *state.ProviderLogin, got *tokenResponse,
 ) error {
-	if got.ID == "" || p.GetRolesClaim() == "" { // a refresh need not bring one (OpenID Connect Core §12.2)
-		return nil
-	}
-	t, err := l.verifyToken(ctx, p, d, got.ID, l.cfg.Now().Unix())
-	if errors.Is(err, verify.ErrExpired) { // the provider repeats the first one
-		return nil
-	} else if err != nil || t.Claims.Subject != login.GetSubject() {
-		return cmp.Or(err, errors.New("its ID token names another user"))
-	}
-	if findRoles(p, t.fields) == nil {
-		if err := l.mergeUserinfo(ctx, p, d, got.Access, t.fields); err != nil {
-			return err
-		}
+	roles, isKnown, err := l.readRoles(ctx, p, d, login.GetSubject(), got)
+	if err != nil || !isKnown {
+		return err
 	}
 	for {
 		v, err := l.cfg.View(ctx, state.Linearizable)
@@ -199,12 +191,40 @@ func (l *Logins) dropLostRoles(
 		}
 		user, err := v.User(login.GetTenant(), login.GetUser())
 		if err == nil && user.GetStore() == p.GetId() {
-			err = l.cfg.Users.LimitStoreRoles(l.AsProvider(ctx, p), v, user, findRoles(p, t.fields), p.GetRoleMapping())
+			err = l.cfg.Users.LimitStoreRoles(l.AsProvider(ctx, p), v, user, roles, p.GetRoleMapping())
 		}
 		if !errors.Is(err, command.Stale) {
 			return ignoreMissing(err)
 		}
 	}
+}
+
+// readRoles returns the roles claim after a refresh, as a login would find it. Without a new ID token, which a refresh need not
+// bring (OpenID Connect Core §12.2), a missing claim tells nothing.
+func (l *Logins) readRoles(
+	ctx context.Context, p *state.IdentityProvider, d *discovery, subject string, got *tokenResponse,
+) (roles json.RawMessage, isKnown bool, err error) {
+	if p.GetRolesClaim() == "" {
+		return nil, false, nil
+	}
+	now := l.cfg.Now().Unix()
+	unverified, err := verify.Parse(got.ID)
+	isRepeated := err == nil && unverified.Claims.IssuedAt < now-providerClockSkew
+	isNew, claims := got.ID != "" && !isRepeated, map[string]json.RawMessage{}
+	claims["sub"], _ = json.Marshal(subject) // a string always encodes
+	if isNew {
+		t, err := l.verifyToken(ctx, p, d, got.ID, now)
+		if err != nil || t.Claims.Subject != subject {
+			return nil, false, cmp.Or(err, errors.New("its ID token names another user"))
+		}
+		claims = t.fields
+	}
+	if roles = findRoles(p, claims); roles != nil {
+		return roles, true, nil
+	}
+	err = l.mergeUserinfo(ctx, p, d, got.Access, claims)
+	roles = findRoles(p, claims)
+	return roles, isNew || roles != nil, err
 }
 
 // insist repeats a write until the cluster has answered or ctx ends.
@@ -267,7 +287,8 @@ func (l *Logins) disableIfGone(ctx context.Context, p *state.IdentityProvider, l
 // hasHarmlessCause reports whether a provider would refuse the login even if its user were still there.
 func hasHarmlessCause(login *state.ProviderLogin, account *state.ProviderAccount, now int64) bool {
 	hasExpired := login.GetRefreshUntil() != 0 && now >= login.GetRefreshUntil()-providerClockSkew
-	mayBeReplaced := login.GetClaimedUntil() != 0 || account.GetKnownAt() > max(login.GetIssuedAt(), login.GetCheckedAt()/1000)
+	lacksAnswer := login.GetClaimedUntil() != 0 && !login.GetRenewed()
+	mayBeReplaced := lacksAnswer || account.GetKnownAt() > max(login.GetIssuedAt(), login.GetCheckedAt()/1000)
 	return login.GetSignedOut() || hasExpired || mayBeReplaced
 }
 
