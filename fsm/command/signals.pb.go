@@ -174,7 +174,7 @@ type RecheckProviderLogin struct {
 	Confirm       bool                   `protobuf:"varint,6,opt,name=confirm,proto3" json:"confirm,omitempty"`
 	RefreshToken  string                 `protobuf:"bytes,7,opt,name=refresh_token,json=refreshToken,proto3" json:"refresh_token,omitempty"`  // sealed; "": it stays
 	RefreshUntil  int64                  `protobuf:"varint,8,opt,name=refresh_until,json=refreshUntil,proto3" json:"refresh_until,omitempty"` // with confirm: seconds
-	Renewed       bool                   `protobuf:"varint,9,opt,name=renewed,proto3" json:"renewed,omitempty"`                               // the provider has issued tokens, even if something has failed afterwards
+	Renewed       bool                   `protobuf:"varint,9,opt,name=renewed,proto3" json:"renewed,omitempty"`                               // the stored refresh token is surely the latest
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

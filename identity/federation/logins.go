@@ -64,6 +64,7 @@ func (l *Logins) Admit(ctx context.Context, v *state.View, a *ExternalLogin) (us
 		Subject: a.Subject, ProviderSession: a.Session, IssuedAt: a.issuedAt,
 	}
 	if p.GetRecheckAfter() > 0 {
+		login.RolesInUserinfo = !a.issued.hasRoles && findRoles(p, a.claims) != nil
 		if login.RefreshToken, err = l.sealRefreshToken(v, p, login, a.issued); err != nil {
 			return nil, "", err
 		}

@@ -184,6 +184,7 @@ func (l *Broker) FinishOIDCLogin(ctx context.Context, v *state.View, tenant, val
 	if err != nil {
 		return nil, l.rejectResponse(p, err)
 	}
+	issued.hasRoles = findRoles(p, claims) != nil
 	if err := l.mergeUserinfo(ctx, p, d, issued.Access, claims); err != nil {
 		return nil, l.rejectResponse(p, err)
 	}
@@ -215,6 +216,7 @@ type tokenResponse struct {
 
 	endpoint string
 	status   int
+	hasRoles bool // in its ID token; set at a login
 }
 
 // redeemCode exchanges an authorization code at the provider's token endpoint.

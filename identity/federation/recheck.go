@@ -162,6 +162,7 @@ func (l *Logins) askProvider(
 	case got.status < http.StatusTooManyRequests && got.Error == string(oauth.InvalidGrant):
 		return l.endRefused(ctx, p, login, got)
 	default: // a wrong client secret must not sign everybody out
+		outcome.Renewed = got.status/100 == 4 && !lacksAnswer(login)
 		err = fmt.Errorf("its token endpoint answers %d %.60q", got.status, got.Error)
 	}
 	storeErr := insist(ctx, func() error { return l.cfg.Propose.Commit(ctx, outcome) })
@@ -180,7 +181,7 @@ func (l *Logins) askProvider(
 func (l *Logins) dropLostRoles(
 	ctx context.Context, p *state.IdentityProvider, d *discovery, login *state.ProviderLogin, got *tokenResponse,
 ) error {
-	roles, isKnown, err := l.readRoles(ctx, p, d, login.GetSubject(), got)
+	roles, isKnown, err := l.readRoles(ctx, p, d, login, got)
 	if err != nil || !isKnown {
 		return err
 	}
@@ -199,32 +200,34 @@ func (l *Logins) dropLostRoles(
 	}
 }
 
-// readRoles returns the roles claim after a refresh, as a login would find it. Without a new ID token, which a refresh need not
-// bring (OpenID Connect Core §12.2), a missing claim tells nothing.
+// readRoles returns the roles claim after a refresh, as a login would find it. It is not known if it belongs into the ID token,
+// of which a refresh need not bring a new one (OpenID Connect Core §12.2).
 func (l *Logins) readRoles(
-	ctx context.Context, p *state.IdentityProvider, d *discovery, subject string, got *tokenResponse,
+	ctx context.Context, p *state.IdentityProvider, d *discovery, login *state.ProviderLogin, got *tokenResponse,
 ) (roles json.RawMessage, isKnown bool, err error) {
-	if p.GetRolesClaim() == "" {
-		return nil, false, nil
-	}
 	now := l.cfg.Now().Unix()
 	unverified, err := verify.Parse(got.ID)
-	isRepeated := err == nil && unverified.Claims.IssuedAt < now-providerClockSkew
-	isNew, claims := got.ID != "" && !isRepeated, map[string]json.RawMessage{}
-	claims["sub"], _ = json.Marshal(subject) // a string always encodes
-	if isNew {
+	isRepeated := err == nil && unverified.Claims.Expires <= now-providerClockSkew
+	claims := map[string]json.RawMessage{}
+	switch {
+	case p.GetRolesClaim() == "":
+		return nil, false, nil
+	case got.ID != "" && !isRepeated:
 		t, err := l.verifyToken(ctx, p, d, got.ID, now)
-		if err != nil || t.Claims.Subject != subject {
+		if err != nil || t.Claims.Subject != login.GetSubject() {
 			return nil, false, cmp.Or(err, errors.New("its ID token names another user"))
 		}
 		claims = t.fields
+	case !login.GetRolesInUserinfo():
+		return nil, false, nil
+	default:
+		claims["sub"], _ = json.Marshal(login.GetSubject()) // a string always encodes
 	}
 	if roles = findRoles(p, claims); roles != nil {
 		return roles, true, nil
 	}
 	err = l.mergeUserinfo(ctx, p, d, got.Access, claims)
-	roles = findRoles(p, claims)
-	return roles, isNew || roles != nil, err
+	return findRoles(p, claims), true, err
 }
 
 // insist repeats a write until the cluster has answered or ctx ends.
@@ -287,9 +290,13 @@ func (l *Logins) disableIfGone(ctx context.Context, p *state.IdentityProvider, l
 // hasHarmlessCause reports whether a provider would refuse the login even if its user were still there.
 func hasHarmlessCause(login *state.ProviderLogin, account *state.ProviderAccount, now int64) bool {
 	hasExpired := login.GetRefreshUntil() != 0 && now >= login.GetRefreshUntil()-providerClockSkew
-	lacksAnswer := login.GetClaimedUntil() != 0 && !login.GetRenewed()
-	mayBeReplaced := lacksAnswer || account.GetKnownAt() > max(login.GetIssuedAt(), login.GetCheckedAt()/1000)
+	mayBeReplaced := lacksAnswer(login) || account.GetKnownAt() > max(login.GetIssuedAt(), login.GetCheckedAt()/1000)
 	return login.GetSignedOut() || hasExpired || mayBeReplaced
+}
+
+// lacksAnswer reports whether the provider may have replaced the login's refresh token in an answer that was lost.
+func lacksAnswer(login *state.ProviderLogin) bool {
+	return login.GetClaimedUntil() != 0 && !login.GetRenewed()
 }
 
 func refreshLabel(p *state.IdentityProvider, login *state.ProviderLogin) string {

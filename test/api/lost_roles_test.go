@@ -486,7 +486,8 @@ func TestARecheckTakesAwayTheRolesThatItsIDTokenLacks(t *testing.T) {
 	f.create("scopes", object{"name": "read", "roles": []string{"developer"}})
 	online, offline := f.loginAtCorp(object{"groups": []string{"developer"}})
 	for i, groups := range []any{[]string{"developer"}, nil} {
-		token, asked := f.corp.Token("k1", object{"aud": "keyraft", "groups": groups}), f.corp.State().Refreshes
+		token := f.corp.Token("k1", object{"aud": "keyraft", "groups": groups, "iat": time.Now().Unix() - 300}) // by a slow clock
+		asked := f.corp.State().Refreshes
 		f.corp.Change(func(s *testpeer.ProviderState) { s.RefreshedID = token })
 		testwait.Until(t, "a recheck", func() bool {
 			offline = f.webToken(200, "grant_type", "refresh_token", "refresh_token", text(offline, "refresh_token"))
