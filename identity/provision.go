@@ -38,6 +38,8 @@ type ExternalUser struct {
 	Rules         []*state.ClaimMapping      // the rules of role_mapping that gave Roles
 	Claims        map[string]json.RawMessage // null removes a claim
 
+	RolesInUserinfo bool // and not in the ID token
+
 	// renamed reports whether owner was renamed or deleted in the store. It is nil if the store cannot be
 	// queried.
 	renamed func(ctx context.Context, owner *state.User) (bool, error)
@@ -182,7 +184,7 @@ func (p *ExternalUser) toRecord(old *state.User, id, username string) (*state.Us
 	row.StoreUser = p.ID
 	row.Roles = slices.Concat(next.Roles, roles)
 	row.Groups = slices.Concat(next.Groups, groups)
-	row.StoreRoles, row.RoleSource = roles, p.RoleSource
+	row.StoreRoles, row.RoleSource, row.RolesInUserinfo = roles, p.RoleSource, p.RolesInUserinfo
 	row.StoreClaims = slices.Sorted(maps.Keys(p.Claims))
 	row.StoreGroups = groups
 	row.MappedRoles = nil

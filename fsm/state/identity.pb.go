@@ -109,16 +109,17 @@ type User struct {
 	ResetUntil         int64  `protobuf:"varint,24,opt,name=reset_until,json=resetUntil,proto3" json:"reset_until,omitempty"`       // seconds: when the reset link expires
 	LinkVersion        uint64 `protobuf:"varint,25,opt,name=link_version,json=linkVersion,proto3" json:"link_version,omitempty"`    // grows when the links in earlier mails must stop working
 	// A user of a directory, a realm or a provider.
-	Store       string         `protobuf:"bytes,26,opt,name=store,proto3" json:"store,omitempty"`                                // id of the user's store or realm; "": built-in
-	StoreUser   string         `protobuf:"bytes,27,opt,name=store_user,json=storeUser,proto3" json:"store_user,omitempty"`       // the user's immutable id in that store
-	StoreRoles  []string       `protobuf:"bytes,28,rep,name=store_roles,json=storeRoles,proto3" json:"store_roles,omitempty"`    // subset of roles that comes from that store
-	StoreGroups []string       `protobuf:"bytes,29,rep,name=store_groups,json=storeGroups,proto3" json:"store_groups,omitempty"` // subset of groups that comes from that store
-	MappedRoles []string       `protobuf:"bytes,30,rep,name=mapped_roles,json=mappedRoles,proto3" json:"mapped_roles,omitempty"` // subset of store_roles that an administrator's role_mapping assigns
-	MappedBy    []*MappingRule `protobuf:"bytes,31,rep,name=mapped_by,json=mappedBy,proto3" json:"mapped_by,omitempty"`          // the rules of role_mapping that matched at the last login
-	RoleSource  string         `protobuf:"bytes,39,opt,name=role_source,json=roleSource,proto3" json:"role_source,omitempty"`    // her identity provider's RoleSource at the last login
-	StoreClaims []string       `protobuf:"bytes,40,rep,name=store_claims,json=storeClaims,proto3" json:"store_claims,omitempty"` // the names of the attributes that come from that store
-	Scim        *ScimUser      `protobuf:"bytes,32,opt,name=scim,proto3" json:"scim,omitempty"`                                  // set if a SCIM source manages the user
-	DisabledBy  []string       `protobuf:"bytes,33,rep,name=disabled_by,json=disabledBy,proto3" json:"disabled_by,omitempty"`    // the authors of her disabling; see state.ByAdministrator
+	Store           string         `protobuf:"bytes,26,opt,name=store,proto3" json:"store,omitempty"`                                               // id of the user's store or realm; "": built-in
+	StoreUser       string         `protobuf:"bytes,27,opt,name=store_user,json=storeUser,proto3" json:"store_user,omitempty"`                      // the user's immutable id in that store
+	StoreRoles      []string       `protobuf:"bytes,28,rep,name=store_roles,json=storeRoles,proto3" json:"store_roles,omitempty"`                   // subset of roles that comes from that store
+	StoreGroups     []string       `protobuf:"bytes,29,rep,name=store_groups,json=storeGroups,proto3" json:"store_groups,omitempty"`                // subset of groups that comes from that store
+	MappedRoles     []string       `protobuf:"bytes,30,rep,name=mapped_roles,json=mappedRoles,proto3" json:"mapped_roles,omitempty"`                // subset of store_roles that an administrator's role_mapping assigns
+	MappedBy        []*MappingRule `protobuf:"bytes,31,rep,name=mapped_by,json=mappedBy,proto3" json:"mapped_by,omitempty"`                         // the rules of role_mapping that matched at the last login
+	RoleSource      string         `protobuf:"bytes,39,opt,name=role_source,json=roleSource,proto3" json:"role_source,omitempty"`                   // her identity provider's RoleSource at the last login
+	RolesInUserinfo bool           `protobuf:"varint,41,opt,name=roles_in_userinfo,json=rolesInUserinfo,proto3" json:"roles_in_userinfo,omitempty"` // that login found her roles there, and not in its ID token
+	StoreClaims     []string       `protobuf:"bytes,40,rep,name=store_claims,json=storeClaims,proto3" json:"store_claims,omitempty"`                // the names of the attributes that come from that store
+	Scim            *ScimUser      `protobuf:"bytes,32,opt,name=scim,proto3" json:"scim,omitempty"`                                                 // set if a SCIM source manages the user
+	DisabledBy      []string       `protobuf:"bytes,33,rep,name=disabled_by,json=disabledBy,proto3" json:"disabled_by,omitempty"`                   // the authors of her disabling; see state.ByAdministrator
 	// The state machine sets the rest.
 	SessionsAfter int64  `protobuf:"varint,34,opt,name=sessions_after,json=sessionsAfter,proto3" json:"sessions_after,omitempty"` // milliseconds: earlier sessions and refresh tokens are invalid
 	SessionsHead  uint64 `protobuf:"varint,35,opt,name=sessions_head,json=sessionsHead,proto3" json:"sessions_head,omitempty"`    // sessions and approvals with a lower head are invalid
@@ -381,6 +382,13 @@ func (x *User) GetRoleSource() string {
 		return x.RoleSource
 	}
 	return ""
+}
+
+func (x *User) GetRolesInUserinfo() bool {
+	if x != nil {
+		return x.RolesInUserinfo
+	}
+	return false
 }
 
 func (x *User) GetStoreClaims() []string {
@@ -1670,7 +1678,7 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\x18fsm/state/identity.proto\x12\x10keyraft.state.v1\x1a\x14fsm/state/scim.proto\"3\n" +
 	"\tAttribute\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04json\x18\x02 \x01(\fR\x04json\"\xc1\n" +
+	"\x04json\x18\x02 \x01(\fR\x04json\"\xed\n" +
 	"\n" +
 	"\x04User\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
@@ -1714,7 +1722,8 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\fmapped_roles\x18\x1e \x03(\tR\vmappedRoles\x12:\n" +
 	"\tmapped_by\x18\x1f \x03(\v2\x1d.keyraft.state.v1.MappingRuleR\bmappedBy\x12\x1f\n" +
 	"\vrole_source\x18' \x01(\tR\n" +
-	"roleSource\x12!\n" +
+	"roleSource\x12*\n" +
+	"\x11roles_in_userinfo\x18) \x01(\bR\x0frolesInUserinfo\x12!\n" +
 	"\fstore_claims\x18( \x03(\tR\vstoreClaims\x12.\n" +
 	"\x04scim\x18  \x01(\v2\x1a.keyraft.state.v1.ScimUserR\x04scim\x12\x1f\n" +
 	"\vdisabled_by\x18! \x03(\tR\n" +

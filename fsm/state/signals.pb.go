@@ -312,13 +312,13 @@ type ProviderLogin struct {
 	Tenant          string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	User            string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
 	Id              string                 `protobuf:"bytes,3,opt,name=id,proto3" json:"id,omitempty"`
-	Provider        string                 `protobuf:"bytes,4,opt,name=provider,proto3" json:"provider,omitempty"`                                          // its id
-	Subject         string                 `protobuf:"bytes,5,opt,name=subject,proto3" json:"subject,omitempty"`                                            // sub at the provider
-	ProviderSession string                 `protobuf:"bytes,6,opt,name=provider_session,json=providerSession,proto3" json:"provider_session,omitempty"`     // sid at the provider
-	IssuedAt        int64                  `protobuf:"varint,7,opt,name=issued_at,json=issuedAt,proto3" json:"issued_at,omitempty"`                         // seconds by the provider's clock
-	RefreshToken    string                 `protobuf:"bytes,8,opt,name=refresh_token,json=refreshToken,proto3" json:"refresh_token,omitempty"`              // sealed; "": none
-	RefreshUntil    int64                  `protobuf:"varint,9,opt,name=refresh_until,json=refreshUntil,proto3" json:"refresh_until,omitempty"`             // seconds: when refresh_token expires; 0: unknown
-	RolesInUserinfo bool                   `protobuf:"varint,18,opt,name=roles_in_userinfo,json=rolesInUserinfo,proto3" json:"roles_in_userinfo,omitempty"` // that is where it has found the provider's roles_claim
+	Provider        string                 `protobuf:"bytes,4,opt,name=provider,proto3" json:"provider,omitempty"`                                      // its id
+	Subject         string                 `protobuf:"bytes,5,opt,name=subject,proto3" json:"subject,omitempty"`                                        // sub at the provider
+	ProviderSession string                 `protobuf:"bytes,6,opt,name=provider_session,json=providerSession,proto3" json:"provider_session,omitempty"` // sid at the provider
+	IssuedAt        int64                  `protobuf:"varint,7,opt,name=issued_at,json=issuedAt,proto3" json:"issued_at,omitempty"`                     // seconds by the provider's clock
+	RefreshToken    string                 `protobuf:"bytes,8,opt,name=refresh_token,json=refreshToken,proto3" json:"refresh_token,omitempty"`          // sealed; "": none
+	RefreshUntil    int64                  `protobuf:"varint,9,opt,name=refresh_until,json=refreshUntil,proto3" json:"refresh_until,omitempty"`         // seconds: when refresh_token expires; 0: unknown
+	IdTokenHash     string                 `protobuf:"bytes,18,opt,name=id_token_hash,json=idTokenHash,proto3" json:"id_token_hash,omitempty"`          // by which a recheck knows that the provider repeats it
 	// The state machine sets the rest.
 	Sessions      []string `protobuf:"bytes,10,rep,name=sessions,proto3" json:"sessions,omitempty"`                              // the sessions here that it has started or renewed
 	Clients       []string `protobuf:"bytes,11,rep,name=clients,proto3" json:"clients,omitempty"`                                // that got tokens from it
@@ -425,11 +425,11 @@ func (x *ProviderLogin) GetRefreshUntil() int64 {
 	return 0
 }
 
-func (x *ProviderLogin) GetRolesInUserinfo() bool {
+func (x *ProviderLogin) GetIdTokenHash() string {
 	if x != nil {
-		return x.RolesInUserinfo
+		return x.IdTokenHash
 	}
-	return false
+	return ""
 }
 
 func (x *ProviderLogin) GetSessions() []string {
@@ -624,7 +624,7 @@ const file_fsm_state_signals_proto_rawDesc = "" +
 	"\flast_refusal\x18\x0e \x01(\tR\vlastRefusal\x12\x1f\n" +
 	"\vverified_at\x18\x0f \x01(\x03R\n" +
 	"verifiedAt\x12\"\n" +
-	"\rlast_event_at\x18\x10 \x01(\x03R\vlastEventAt\"\xa7\x04\n" +
+	"\rlast_event_at\x18\x10 \x01(\x03R\vlastEventAt\"\x9f\x04\n" +
 	"\rProviderLogin\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x0e\n" +
@@ -634,8 +634,8 @@ const file_fsm_state_signals_proto_rawDesc = "" +
 	"\x10provider_session\x18\x06 \x01(\tR\x0fproviderSession\x12\x1b\n" +
 	"\tissued_at\x18\a \x01(\x03R\bissuedAt\x12#\n" +
 	"\rrefresh_token\x18\b \x01(\tR\frefreshToken\x12#\n" +
-	"\rrefresh_until\x18\t \x01(\x03R\frefreshUntil\x12*\n" +
-	"\x11roles_in_userinfo\x18\x12 \x01(\bR\x0frolesInUserinfo\x12\x1a\n" +
+	"\rrefresh_until\x18\t \x01(\x03R\frefreshUntil\x12\"\n" +
+	"\rid_token_hash\x18\x12 \x01(\tR\vidTokenHash\x12\x1a\n" +
 	"\bsessions\x18\n" +
 	" \x03(\tR\bsessions\x12\x18\n" +
 	"\aclients\x18\v \x03(\tR\aclients\x12\x1d\n" +

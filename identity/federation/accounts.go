@@ -342,6 +342,7 @@ func (l *Broker) mapUser(a *ExternalLogin) *identity.ExternalUser {
 		}
 	}
 	if roles := findRoles(p, a.claims); roles != nil {
+		out.RolesInUserinfo = a.issued != nil && !a.issued.hasRoles
 		out.RoleSource, out.Rules = p.RoleSource(), identity.MatchingRules(roles, p.GetRoleMapping())
 		out.Roles, out.Mapped = identity.MapExternalRoles(roles, p.GetRoleMapping()), len(p.GetRoleMapping()) > 0
 	}

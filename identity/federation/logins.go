@@ -11,6 +11,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/internal/outside"
 )
 
 // Logins records the logins at OpenID providers, and ends them when a provider says so (ADR 33). All fields are
@@ -64,7 +65,7 @@ func (l *Logins) Admit(ctx context.Context, v *state.View, a *ExternalLogin) (us
 		Subject: a.Subject, ProviderSession: a.Session, IssuedAt: a.issuedAt,
 	}
 	if p.GetRecheckAfter() > 0 {
-		login.RolesInUserinfo = !a.issued.hasRoles && findRoles(p, a.claims) != nil
+		login.IdTokenHash = outside.Hashed(a.issued.ID)
 		if login.RefreshToken, err = l.sealRefreshToken(v, p, login, a.issued); err != nil {
 			return nil, "", err
 		}

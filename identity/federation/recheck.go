@@ -15,7 +15,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/sdk/verify"
+	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/tokens/destination"
 )
 
@@ -157,7 +157,7 @@ func (l *Logins) askProvider(
 	case got.status == http.StatusOK && got.Access != "":
 		outcome.RefreshToken, err = l.sealRefreshToken(v, p, login, got)
 		outcome.Renewed = err == nil
-		err = cmp.Or(err, l.dropLostRoles(brief, p, d, login, got))
+		err = cmp.Or(err, l.dropLostRoles(brief, v, p, d, login, got))
 		outcome.Confirm, outcome.RefreshUntil = err == nil, got.refreshUntil(l.nowSeconds(v))
 	case got.status < http.StatusTooManyRequests && got.Error == string(oauth.InvalidGrant):
 		return l.endRefused(ctx, p, login, got)
@@ -179,9 +179,9 @@ func (l *Logins) askProvider(
 
 // dropLostRoles takes from a login's user the roles that the provider's new tokens no longer give.
 func (l *Logins) dropLostRoles(
-	ctx context.Context, p *state.IdentityProvider, d *discovery, login *state.ProviderLogin, got *tokenResponse,
+	ctx context.Context, v *state.View, p *state.IdentityProvider, d *discovery, login *state.ProviderLogin, got *tokenResponse,
 ) error {
-	roles, isKnown, err := l.readRoles(ctx, p, d, login, got)
+	roles, isKnown, err := l.readRoles(ctx, v, p, d, login, got)
 	if err != nil || !isKnown {
 		return err
 	}
@@ -203,22 +203,20 @@ func (l *Logins) dropLostRoles(
 // readRoles returns the roles claim after a refresh, as a login would find it. It is not known if it belongs into the ID token,
 // of which a refresh need not bring a new one (OpenID Connect Core §12.2).
 func (l *Logins) readRoles(
-	ctx context.Context, p *state.IdentityProvider, d *discovery, login *state.ProviderLogin, got *tokenResponse,
+	ctx context.Context, v *state.View, p *state.IdentityProvider, d *discovery, login *state.ProviderLogin, got *tokenResponse,
 ) (roles json.RawMessage, isKnown bool, err error) {
-	now := l.cfg.Now().Unix()
-	unverified, err := verify.Parse(got.ID)
-	isRepeated := err == nil && unverified.Claims.Expires <= now-providerClockSkew
+	user, err := v.User(login.GetTenant(), login.GetUser())
 	claims := map[string]json.RawMessage{}
 	switch {
-	case p.GetRolesClaim() == "":
-		return nil, false, nil
-	case got.ID != "" && !isRepeated:
-		t, err := l.verifyToken(ctx, p, d, got.ID, now)
+	case err != nil || p.GetRolesClaim() == "":
+		return nil, false, ignoreMissing(err)
+	case got.ID != "" && outside.Hashed(got.ID) != login.GetIdTokenHash():
+		t, err := l.verifyToken(ctx, p, d, got.ID, l.cfg.Now().Unix())
 		if err != nil || t.Claims.Subject != login.GetSubject() {
 			return nil, false, cmp.Or(err, errors.New("its ID token names another user"))
 		}
 		claims = t.fields
-	case !login.GetRolesInUserinfo():
+	case !user.GetRolesInUserinfo():
 		return nil, false, nil
 	default:
 		claims["sub"], _ = json.Marshal(login.GetSubject()) // a string always encodes

@@ -525,3 +525,21 @@ func TestARecheckGivesNoRoleBack(t *testing.T) {
 	require.Equal(t, 200, f.refreshStatus(grant), "the provider's new refresh token was stored")
 	assert.NotContains(t, f.webToken(200, "grant_type", "refresh_token", "refresh_token", text(grant, "refresh_token"))["scope"], "read")
 }
+
+func TestARecheckWithoutAnIDTokenReadsOnlyTheRolesOfUserinfo(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, object{"recheck_after": 1, "roles_claim": "groups"})
+	f.create("scopes", object{"name": "read", "roles": []string{"developer"}})
+	tell := func(userinfo object) { f.corp.Change(func(s *testpeer.ProviderState) { s.Userinfo = userinfo }) }
+	for _, inIDToken := range []object{{"groups": []string{"developer"}}, nil} {
+		tell(object{"sub": "bob"})
+		_, earlier := f.loginAtCorp(nil)
+		tell(object{"sub": "bob", "groups": []string{"developer"}})
+		later, _ := f.loginAtCorp(inIDToken)
+		require.Contains(t, later["scope"], "read")
+		tell(object{"sub": "bob"})
+		asked := f.corp.State().Refreshes
+		testwait.Until(t, "a recheck", func() bool { return f.refreshStatus(earlier) == 200 && f.corp.State().Refreshes > asked })
+		assert.Equal(t, inIDToken == nil, f.isRevoked(text(later, "access_token")), inIDToken)
+	}
+}

@@ -26,6 +26,7 @@ type ProviderState struct {
 	Down, Hanging string            // paths that answer 503, or never
 	Refusal       map[string]string // the answer to every refresh
 	RefreshedID   string            // the ID token in the answer to a refresh
+	Userinfo      map[string]any    // the answer of its userinfo endpoint; nil: it has none
 	Refreshes     int
 	Stream        map[string]any
 	Queue         map[string]string // the events that a poll gets, by jti
@@ -90,14 +91,20 @@ func (p *Provider) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (p *Provider) answer(r *http.Request) (status int, body any) {
 	switch s := &p.state; {
 	case r.URL.Path == "/.well-known/openid-configuration" || r.URL.Path == "/.well-known/ssf-configuration":
-		return http.StatusOK, map[string]string{
+		metadata := map[string]string{
 			"issuer": p.URL, "authorization_endpoint": p.URL + "/authorize", "token_endpoint": p.URL + "/token",
 			"jwks_uri": p.URL + "/jwks", "configuration_endpoint": p.URL + "/streams",
 		}
+		if s.Userinfo != nil {
+			metadata["userinfo_endpoint"] = p.URL + "/userinfo"
+		}
+		return http.StatusOK, metadata
 	case r.URL.Path == "/token":
 		return p.issueTokens(r)
 	case r.Header.Get("Authorization") != "Bearer access":
 		return http.StatusUnauthorized, nil
+	case r.URL.Path == "/userinfo":
+		return http.StatusOK, s.Userinfo
 	case r.URL.Path == "/streams" && r.Method == http.MethodPost:
 		s.Stream = map[string]any{"stream_id": rand.Text(), "iss": p.URL, "aud": "stream"}
 		_ = json.NewDecoder(r.Body).Decode(&s.Stream) // the receiver misses what it has not sent
