@@ -56,12 +56,12 @@ func (l *Broker) resolveAccount(ctx context.Context, v *state.View, a *ExternalL
 	case linked.GetDisabled() || created.GetDisabled():
 		return nil, errDisabled
 	case followsLink:
-		return linked, l.updateLink(ctx, v, linked, a)
+		return linked, cmp.Or(l.updateLink(ctx, v, linked, a), l.limitRoles(ctx, v, created, a))
 	}
 	person := l.mapUser(a)
 	if user, err := l.byEmail(v, a, person); err != nil || user != nil {
 		if err == nil {
-			err = l.storeLink(ctx, user, a, "")
+			err = cmp.Or(l.storeLink(ctx, user, a, ""), l.limitRoles(ctx, v, created, a))
 		}
 		return user, err
 	}
@@ -73,6 +73,19 @@ func (l *Broker) resolveAccount(ctx context.Context, v *state.View, a *ExternalL
 		return nil, l.rejectResponse(p, errors.New("too many accounts here have the name that it gives; set username_claim"))
 	}
 	return user, err
+}
+
+// limitRoles takes the roles that a login no longer gives from the account that an earlier one has created, if any. Logins do not
+// update that once they lead to a linked account.
+func (l *Broker) limitRoles(ctx context.Context, v *state.View, created *state.User, a *ExternalLogin) error {
+	if created == nil {
+		return nil
+	}
+	err := l.cfg.Users.LimitStoreRoles(ctx, v, created, findRoles(a.Provider, a.claims), a.Provider.GetRoleMapping())
+	if errors.Is(err, command.Stale) || errors.Is(err, command.NotFound) {
+		return errLoginState
+	}
+	return err
 }
 
 // linkedUser returns the user linked to the provider's subject, or nil.

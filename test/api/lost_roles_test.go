@@ -529,17 +529,30 @@ func TestARecheckGivesNoRoleBack(t *testing.T) {
 func TestARecheckWithoutAnIDTokenReadsOnlyTheRolesOfUserinfo(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, object{"recheck_after": 1, "roles_claim": "groups"})
-	f.create("scopes", object{"name": "read", "roles": []string{"developer"}})
 	tell := func(userinfo object) { f.corp.Change(func(s *testpeer.ProviderState) { s.Userinfo = userinfo }) }
 	for _, inIDToken := range []object{{"groups": []string{"developer"}}, nil} {
 		tell(object{"sub": "bob"})
 		_, earlier := f.loginAtCorp(nil)
 		tell(object{"sub": "bob", "groups": []string{"developer"}})
-		later, _ := f.loginAtCorp(inIDToken)
-		require.Contains(t, later["scope"], "read")
+		f.loginAtCorp(inIDToken)
+		user := "/admin/v1/users/" + subjectOf(t, earlier)
+		require.Equal(t, []any{"developer"}, f.Expect(200, "GET", user, nil).JSON["roles"])
 		tell(object{"sub": "bob"})
 		asked := f.corp.State().Refreshes
 		testwait.Until(t, "a recheck", func() bool { return f.refreshStatus(earlier) == 200 && f.corp.State().Refreshes > asked })
-		assert.Equal(t, inIDToken == nil, f.isRevoked(text(later, "access_token")), inIDToken)
+		assert.Equal(t, inIDToken != nil, strings.Contains(f.Expect(200, "GET", user, nil).Body, "developer"), inIDToken)
+	}
+}
+
+func TestALoginToALinkedAccountTakesLostRolesFromHerFirstOne(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, object{"link_email": true, "roles_claim": "groups"})
+	first, _ := f.loginAtCorp(object{"groups": []string{"developer"}})
+	f.create("users", object{"username": "bob@corp.example", "email": "bob@corp.example", "email_verified": true})
+	for _, groups := range [][]string{{"developer"}, {}} {
+		linked, _ := f.loginAtCorp(object{"email": "bob@corp.example", "email_verified": true, "groups": groups})
+		require.NotEqual(t, subjectOf(t, first), subjectOf(t, linked))
+		roles, _ := f.Expect(200, "GET", "/admin/v1/users/"+subjectOf(t, first), nil).JSON["roles"].([]any)
+		assert.ElementsMatch(t, groups, roles)
 	}
 }
