@@ -63,9 +63,8 @@ func (s step) revokeTestTokens(tenant, user string, sparesHeld bool) error {
 		if m := s.FindKeyManager(tenant, t.GetKeyManager(), t.GetKeyManagerId()); m != nil { // it may have been changed since
 			t.Issuers, t.Global = append(t.Issuers, without(m.RevocationIssuers(), t.GetIssuers())...), t.GetGlobal() || m.GetGlobal()
 		}
-		s.revokeTestToken(t, tenant, true)
-		if t.GetGlobal() { // it also works where its application is shared
-			s.revokeTestToken(t, state.GlobalTenant, false)
+		for _, issuer := range t.GetIssuers() {
+			s.revokeTestToken(t, issuer)
 		}
 	}
 	return err
@@ -78,10 +77,29 @@ func (s step) revokeTestTokensOfProgram(tenant, client string) {
 	}
 }
 
-func (s step) revokeTestToken(t *state.TestToken, tenant string, onlyHere bool) {
-	for _, issuer := range t.GetIssuers() {
-		for _, target := range without([]string{t.GetTarget(), t.GetTokenId()}, []string{""}) {
-			p := s.principalOf(&command.Revoke{Tenant: tenant, Issuer: issuer, TargetKind: "token", Target: target, OnlyHere: onlyHere})
+// revokeTestToken revokes another key manager's token at one issuer. That of a global one works in all tenants, also where the
+// issuer has passed to a tenant's own record.
+func (s step) revokeTestToken(t *state.TestToken, issuer string) {
+	in := func(tenant string) *state.Principal {
+		return s.principalOf(&command.Revoke{Tenant: tenant, Issuer: issuer, OnlyHere: true})
+	}
+	all := []*state.Principal{in(t.GetTenant())}
+	if t.GetGlobal() {
+		global, _ := s.KeyManagerOfRevocation(state.GlobalTenant, issuer)
+		if !global.GetGlobal() {
+			global = &state.KeyManager{Tenant: state.GlobalTenant, Global: true, Issuer: issuer}
+			s.IssuerOwners(issuer, func(tenant, _ string) bool {
+				if s.isLive(tenant) {
+					all = append(all, in(tenant))
+				}
+				return true
+			})
+		}
+		all = append(all, &state.Principal{Tenant: state.GlobalTenant, Manager: global})
+	}
+	for _, p := range all {
+		p.Kind = "token"
+		for _, p.Target = range without([]string{t.GetTarget(), t.GetTokenId()}, []string{""}) {
 			_, err := s.endElsewhere(p, 0, t.GetExpiresAt())
 			s.Fail(err)
 		}

@@ -248,7 +248,6 @@ func (v *View) addEndingsOfKey(p *Principal, k *ApplicationKey, add func(Ending)
 	m := v.keyManagerOfKey(k)
 	if m == nil && v.ClientsAtSuccessors(p.Tenant, k) == nil && !p.IsDeleted {
 		add(Ending{KeyManager: k.GetKeyManager(), Kind: "client", Target: k.GetConsumerKey(), Gap: GapManagerGone})
-		return
 	}
 	if v.addEndingsAtFormerIssuers(p, k, add); m == nil {
 		return

@@ -526,12 +526,13 @@ func TestReceiptNamesWhatCannotBeEnded(t *testing.T) {
 	assert.Contains(t, apitest.ToJSON(got["not_ended"]), "no_subject_claim")
 	f.expect("", nobody, "another user's token")
 
-	application := f.addKey(&f.Client, "default", "shop", true)
+	application, earlier := f.addKey(&f.Client, "default", "shop", true), f.jwt(object{"azp": "shop"})
 	f.Expect(204, "DELETE", "/admin/v1/key-managers/world?force=true", nil)
 	got = revokeAndWait(&f.Client, object{"application": application})
 	assert.Equal(t, false, got["complete"])
 	assert.Contains(t, apitest.ToJSON(got["not_ended"]), "key_manager_gone")
-	assert.EqualValues(t, 0, got["found"].(map[string]any)["clients"])
+	f.addWorldAs("next", f.world.URL, false)
+	f.expect(gateway.Revoked, earlier, "under the same issuer")
 }
 
 func TestBlockOfTokensWithoutTimeCanBeLifted(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/sdk/gateway"
 )
 
@@ -142,4 +143,19 @@ func TestDeletingAKeyReachesItsFormerIssuerInEveryTenant(t *testing.T) {
 	f.addTenant("late")
 	f.expectIn("late", gateway.Revoked, token, "in a later tenant")
 	f.expectIn("acme", "", f.jwt(object{"azp": nil}), "a token that names no client")
+}
+
+func TestATestTokenOfAGlobalKeyManagerEndsAtATenantsOwnRecord(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"global": true})
+	acme, token := f.addTenant("acme"), f.jwt(object{"jti": "tested"})
+	f.commit(&command.RecordTestToken{Token: &state.TestToken{
+		Tenant: "default", User: f.userID("alice"), Target: "tested", Issuers: []string{f.world.URL}, Global: true,
+		ExpiresAt: time.Now().Add(time.Hour).Unix(),
+	}})
+	f.Expect(204, "DELETE", "/admin/v1/key-managers/world", nil)
+	acme.Expect(201, "POST", "/admin/v1/key-managers", f.world.KeyManager(object{"kind": "reference", "value": "world_"}))
+	f.awaitReason("", gateway.Request{Tenant: "acme", Token: token})
+	f.patchUser("alice", object{"enabled": false})
+	f.awaitReason(gateway.Revoked, gateway.Request{Tenant: "acme", Token: token})
 }
