@@ -190,8 +190,8 @@ func (l *Logins) dropLostRoles(
 		if err != nil {
 			return err
 		}
-		user, err := v.User(login.GetTenant(), login.GetUser())
-		if err == nil && user.GetStore() == p.GetId() {
+		user, err := l.findCreated(v, login)
+		if user != nil {
 			err = l.cfg.Users.LimitStoreRoles(l.AsProvider(ctx, p), v, user, roles, p.GetRoleMapping())
 		}
 		if !errors.Is(err, command.Stale) {
@@ -200,16 +200,27 @@ func (l *Logins) dropLostRoles(
 	}
 }
 
+// findCreated returns the account that has the roles of a login's subject, or nil. The login may have led to a linked one.
+func (l *Logins) findCreated(v *state.View, login *state.ProviderLogin) (*state.User, error) {
+	accounts, err := v.ProviderAccounts(login.GetTenant(), login.GetUser(), login.GetProvider())
+	for _, account := range accounts {
+		if account.GetSubject() == login.GetSubject() {
+			return l.cfg.Users.FindProvisioned(v, login.GetTenant(), login.GetProvider(), account.GetExternalId())
+		}
+	}
+	return nil, err
+}
+
 // readRoles returns the roles claim after a refresh, as a login would find it. It is not known if it belongs into the ID token,
 // of which a refresh need not bring a new one (OpenID Connect Core §12.2).
 func (l *Logins) readRoles(
 	ctx context.Context, v *state.View, p *state.IdentityProvider, d *discovery, login *state.ProviderLogin, got *tokenResponse,
 ) (roles json.RawMessage, isKnown bool, err error) {
-	user, err := v.User(login.GetTenant(), login.GetUser())
+	user, err := l.findCreated(v, login)
 	claims := map[string]json.RawMessage{}
 	switch {
-	case err != nil || p.GetRolesClaim() == "":
-		return nil, false, ignoreMissing(err)
+	case user == nil || p.GetRolesClaim() == "":
+		return nil, false, err
 	case got.ID != "" && outside.Hashed(got.ID) != login.GetIdTokenHash():
 		t, err := l.verifyToken(ctx, p, d, got.ID, l.cfg.Now().Unix())
 		if err != nil || t.Claims.Subject != login.GetSubject() {
@@ -281,8 +292,12 @@ func (l *Logins) disableIfGone(ctx context.Context, p *state.IdentityProvider, l
 	if v, err = l.recordLogout(ctx, p, Signal{Subject: account.GetSubject()}); err != nil {
 		return err
 	}
-	disable := &command.SwitchProviderAccount{Disabled: true, UntilLogin: true, At: max(now, account.GetKnownAt())}
-	return l.switchAccount(ctx, v, account, disable)
+	accounts, err = l.addOtherAccounts(v, p, []*state.ProviderAccount{account})
+	for _, account := range accounts {
+		disable := &command.SwitchProviderAccount{Disabled: true, UntilLogin: true, At: max(now, account.GetKnownAt())}
+		err = errors.Join(err, l.switchAccount(ctx, v, account, disable))
+	}
+	return err
 }
 
 // hasHarmlessCause reports whether a provider would refuse the login even if its user were still there.

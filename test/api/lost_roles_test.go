@@ -556,3 +556,24 @@ func TestALoginToALinkedAccountTakesLostRolesFromHerFirstOne(t *testing.T) {
 		assert.ElementsMatch(t, groups, roles)
 	}
 }
+
+func TestARecheckOfALinkedLoginReachesHerFirstAccount(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, object{"link_email": true, "roles_claim": "groups", "recheck_after": 1})
+	claims := object{"email": "bob@corp.example", "email_verified": true, "groups": []string{"developer"}}
+	first, _ := f.loginAtCorp(object{"groups": claims["groups"]})
+	f.create("users", object{"username": "bob@corp.example", "email": "bob@corp.example", "email_verified": true})
+	_, linked := f.loginAtCorp(claims)
+	user, token := "/admin/v1/users/"+subjectOf(t, first), f.corp.Token("k1", object{"aud": "keyraft"})
+	f.corp.Change(func(s *testpeer.ProviderState) { s.RefreshedID = token })
+	testwait.Until(t, "a recheck", func() bool { return f.refreshStatus(linked) == 200 && f.corp.State().Refreshes > 0 })
+	assert.Empty(t, f.Expect(200, "GET", user, nil).JSON["roles"])
+
+	f.corp.Change(func(s *testpeer.ProviderState) {
+		s.Refusal = map[string]string{"error": "invalid_grant", "error_description": "User disabled"}
+	})
+	testwait.Until(t, "a refusal", func() bool { return f.refreshStatus(linked) == 400 })
+	assert.Equal(t, false, f.Expect(200, "GET", user, nil).JSON["enabled"])
+	claims["auth_time"] = time.Now().Unix()
+	f.loginAtCorp(claims)
+}
