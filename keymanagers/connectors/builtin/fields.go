@@ -60,7 +60,10 @@ func applicationFields() []keymanagers.Field {
 		flag(requirePKCE, "Require PKCE", "Logins need a code_challenge (RFC 7636); public clients always do"),
 		flag(plainPKCE, "Allow plain PKCE", "For old clients without S256, if the tenant has WSO2 compatibility"),
 		flag(public, "Public client", "For applications that can't keep a secret: mobile, desktop and browser ones"),
-		{Name: method, Label: "Client authentication", Kind: keymanagers.KindSelect, Help: "How the application authenticates; default: with its secret", Values: offeredMethods()},
+		{
+			Name: method, Label: "Client authentication", Kind: keymanagers.KindSelect, Values: offeredMethods(),
+			Help: "How the application authenticates; default: with its secret",
+		},
 		{Name: jwksURI, Label: "Key set URL", Kind: keymanagers.KindURL, Help: "The application's public keys, for private_key_jwt"},
 		{Name: jwks, Label: "Key set", Kind: keymanagers.KindText, Help: "The public keys as JSON, for applications without a key set URL"},
 		{Name: format, Label: "Access token format", Kind: keymanagers.KindSelect, Values: []string{"jwt", "opaque"}},
