@@ -272,6 +272,9 @@ func (v *View) addEndingsAtFormerIssuers(p *Principal, k *ApplicationKey, add fu
 		if tenant := f.GetTenant(); f.HadKey(k) && (isDeleted || slices.Contains(tenants, tenant)) {
 			m := cmp.Or(v.Successor(f), &KeyManager{Issuer: f.GetIssuer()})
 			e := Ending{KeyManager: k.GetKeyManager(), Manager: m, Kind: "client", Target: k.GetConsumerKey(), Tenants: []string{tenant}}
+			if m.GetId() == 0 && v.HasTrustedIssuer(tenant, f.GetIssuer()) { // which knows no clients
+				e.Gap = GapManagerGone
+			}
 			e.IsDeleted, e.IsFormer = isDeleted && !p.MayReturn, true
 			if slices.Contains(tenants, tenant) {
 				p.addWithUnnamed(e, e.Tenants, add)

@@ -159,3 +159,14 @@ func TestATestTokenOfAGlobalKeyManagerEndsAtATenantsOwnRecord(t *testing.T) {
 	f.patchUser("alice", object{"enabled": false})
 	f.awaitReason(gateway.Revoked, gateway.Request{Tenant: "acme", Token: token})
 }
+
+func TestNoReceiptIsCompleteForAKeyWhoseIssuerIsOnlyTrusted(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	gate, application, earlier := f.addExchanger(), f.addKey(&f.Client, "default", "shop", false), f.jwt(object{"aud": "sts"})
+	f.patch("key-managers/world", 200, `{"issuer":"`+otherIssuer+`","connection":{"client_secret":"s"}}`)
+	f.trustWorld(f.world.URL)
+	gate.exchangeJWT(400, earlier)
+	gate.exchangeJWT(200, f.jwt(object{"aud": "sts", "iat": time.Now().Unix() + 30}))
+	assert.Equal(t, false, revokeAndWait(&f.Client, object{"application": application})["complete"])
+}
