@@ -8,6 +8,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/outside"
 )
 
 const (
@@ -52,6 +53,11 @@ func (s step) putTrustedIssuer(c *command.PutTrustedIssuer) (command.Result, err
 	next.CreatedAt = s.creationTime(old, ok)
 	next.UpdatedAt = s.now
 	s.PutTrustedIssuer(next)
+	isFormer := func(f *state.FormerIssuer) bool { return f.GetIssuer() == next.GetIssuer() }
+	hasRevocations := slices.ContainsFunc(outside.IssuerScopes(next.GetTenant(), next.GetIssuer()), s.HasRevocationsIn)
+	if !ok && hasRevocations && slices.ContainsFunc(s.FormerIssuers(next.GetTenant()), isFormer) { // see stopLeftIssuers
+		s.stopAssertions(next.GetTenant(), state.StopIssuerLink(next.GetIssuer()), 0)
+	}
 	if wasTrusted := ok && !old.GetDisabled(); wasTrusted && (admitsLess(old, next) || takesRolesAway(old, next)) {
 		s.revokeTrustedIssuer(old)
 	}

@@ -256,7 +256,11 @@ func (v *View) addEndingsOfKey(p *Principal, k *ApplicationKey, add func(Ending)
 	if isOwners && !p.ByAdmin { // the owner's record can claim any issuer
 		return
 	}
-	for _, m := range v.keyManagersIn(p.Tenant, m) {
+	records := v.keyManagersIn(p.Tenant, m)
+	if len(records) == 0 && slices.ContainsFunc(m.AllIssuers(), func(issuer string) bool { return v.HasTrustedIssuer(p.Tenant, issuer) }) {
+		add(Ending{KeyManager: k.GetKeyManager(), Kind: "client", Target: k.GetConsumerKey(), Gap: GapManagerGone})
+	}
+	for _, m := range records {
 		p.addEndingsAt(m, k, add)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 func TestBlocksAndSuspensionsFollowAnIssuerToItsNextKeyManager(t *testing.T) {
@@ -169,4 +170,22 @@ func TestNoReceiptIsCompleteForAKeyWhoseIssuerIsOnlyTrusted(t *testing.T) {
 	gate.exchangeJWT(400, earlier)
 	gate.exchangeJWT(200, f.jwt(object{"aud": "sts", "iat": time.Now().Unix() + 30}))
 	assert.Equal(t, false, revokeAndWait(&f.Client, object{"application": application})["complete"])
+}
+
+func TestTrustingAFormerIssuerBringsNoRevokedJWTBack(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	gate, application := f.addExchanger(), f.addKey(&f.Client, "default", "shop", false)
+	acme := f.createTenant("acme")
+	f.Expect(200, "PATCH", apps+"/"+application, object{"tenants": []string{"acme"}})
+	acme.Expect(201, "POST", "/admin/v1/trusted-issuers", object{"issuer": f.world.URL, "jwks_uri": f.world.URL + "/jwks"})
+	assert.Equal(t, false, revokeAndWait(acme, object{"application": application})["complete"], "where it is shared")
+
+	f.patch("key-managers/world", 200, `{"issuer":"`+otherIssuer+`","connection":{"client_secret":"s"}}`)
+	movedAt := time.Now().Unix()
+	testwait.Until(t, "the next second", func() bool { return time.Now().Unix() > movedAt })
+	jwt := f.jwt(object{"aud": "sts", "iat": movedAt + 1})
+	revokeAndWait(&f.Client, object{"application": application})
+	f.trustWorld(f.world.URL)
+	gate.exchangeJWT(400, jwt)
 }
