@@ -89,7 +89,10 @@ func (s step) putApplicationKey(c *command.PutApplicationKey) (command.Result, e
 		}
 		r.Seq = s.shareClient(client, application.GetId(), shares, accepted)
 	}
-	return r, nil
+	if old.GetConsumerKey() != "" && old.GetConsumerKey() != next.GetConsumerKey() { // no later ending would find that client
+		r.Seq, err = s.endElsewhere(application.AsPrincipal(next.GetTenant(), []*state.ApplicationKey{old}), 0, 0)
+	}
+	return r, err
 }
 
 func wellFormed(k *state.ApplicationKey) bool {

@@ -53,16 +53,16 @@ func (s step) putTrustedIssuer(c *command.PutTrustedIssuer) (command.Result, err
 	next.CreatedAt = s.creationTime(old, ok)
 	next.UpdatedAt = s.now
 	s.PutTrustedIssuer(next)
-	isFormer := func(f *state.FormerIssuer) bool { return f.GetIssuer() == next.GetIssuer() }
+	m, hasManager := s.KeyManagerOf(next.GetTenant(), next.GetIssuer())
 	hasRevocations := slices.ContainsFunc(outside.IssuerScopes(next.GetTenant(), next.GetIssuer()), s.HasRevocationsIn)
-	if !ok && hasRevocations && slices.ContainsFunc(s.FormerIssuers(next.GetTenant()), isFormer) { // see stopLeftIssuers
+	if !ok && hasRevocations && !hasManager { // see stopLeftIssuers
 		s.stopAssertions(next.GetTenant(), state.StopIssuerLink(next.GetIssuer()), 0)
 	}
 	if wasTrusted := ok && !old.GetDisabled(); wasTrusted && (admitsLess(old, next) || takesRolesAway(old, next)) {
 		s.revokeTrustedIssuer(old)
 	}
 	var err error
-	if m, _ := s.KeyManagerOf(next.GetTenant(), next.GetIssuer()); !ok && m.AllowsExchange() && m.RolesClaim() != "" {
+	if !ok && m.AllowsExchange() && m.RolesClaim() != "" {
 		err = s.revokeIssuerLink(next.GetIssuer(), next.GetTenant()) // its rules take the place of the key manager's
 	}
 	return command.Result{Generation: s.index}, err

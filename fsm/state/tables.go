@@ -7,7 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// The table numbers. A number is the first byte of a row's key and is never reused. Tables
+// The table numbers. A number is the first byte of a row's key, so a released one is never reused. Tables
 // 0x01 to 0x0b and 0x40 to 0x50 are also held in memory.
 const (
 	tableMeta                  byte = 0x00 // value: fixed binary

@@ -5,10 +5,12 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
@@ -186,6 +188,41 @@ func TestTrustingAFormerIssuerBringsNoRevokedJWTBack(t *testing.T) {
 	testwait.Until(t, "the next second", func() bool { return time.Now().Unix() > movedAt })
 	jwt := f.jwt(object{"aud": "sts", "iat": movedAt + 1})
 	revokeAndWait(&f.Client, object{"application": application})
+	f.trustWorld(f.world.URL)
+	gate.exchangeJWT(400, jwt)
+}
+
+func TestAKeyThatLosesItsClientEndsItsTokens(t *testing.T) {
+	t.Parallel()
+	for name, isLinked := range map[string]bool{"created": false, "linked": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newEndingFixture(t, nil)
+			application, token := f.addKey(&f.Client, "default", "shop", isLinked), f.jwt(object{"azp": "shop"})
+			f.expect("", token, "before")
+			key, err := f.node.LocalView().ApplicationKey("default", application, "k")
+			require.NoError(t, err)
+			key.State, key.ConsumerKey = state.KeyFailed, "" // as a repair does
+			f.commit(&command.PutApplicationKey{Key: key, Expect: key.GetGeneration()})
+			f.expect(gateway.Revoked, token, "the lost client")
+			f.expect("", f.jwt(object{"azp": "other"}), "another client")
+		})
+	}
+}
+
+func TestTrustingAForgottenIssuerBringsNoRevokedJWTBack(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	gate, application := f.addExchanger(), f.addKey(&f.Client, "default", "shop", true)
+	f.Expect(204, "DELETE", "/admin/v1/key-managers/world?force=true", nil)
+	deletedAt := time.Now().Unix()
+	testwait.Until(t, "the next second", func() bool { return time.Now().Unix() > deletedAt })
+	jwt := f.jwt(object{"aud": "sts", "iat": deletedAt + 1})
+	revokeAndWait(&f.Client, object{"application": application})
+	f.Expect(204, "DELETE", apps+"/"+application, nil)
+	f.create("key-managers", testpeer.NewIssuer(t, "other", "none").KeyManager(object{"kind": "reference", "value": "other_"}))
+	f.Expect(204, "DELETE", "/admin/v1/key-managers/other", nil)
+	require.Empty(t, f.node.LocalView().FormerIssuers("default"))
 	f.trustWorld(f.world.URL)
 	gate.exchangeJWT(400, jwt)
 }
