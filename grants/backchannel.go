@@ -134,11 +134,7 @@ func (p *Pipeline) resolveUserHint(v *state.View, client *state.Client, form For
 
 func (p *Pipeline) userOfHint(v *state.View, client *state.Client, name, token string) (*state.User, error) {
 	if name != "" {
-		key, err := identity.FoldName(strings.TrimSpace(name))
-		if err != nil {
-			return nil, errHint.Because("unknown user")
-		}
-		return v.UserByName(client.GetTenant(), key)
+		return identity.FindByLogin(v, client.GetTenant(), name)
 	}
 	claims, err := p.cfg.Keys.ParseHint(v, client.GetTenant(), token)
 	if err != nil {

@@ -205,25 +205,28 @@ func (r *directoryStore) setGone(ctx context.Context, user *state.User, isGone b
 	return r.put(ctx, next, user.GetGeneration(), false)
 }
 
-// RecheckAtDirectory updates a user from her directory, if she has one. If that no longer lets her sign in, she is disabled
-// until it does again. An error means that the directory has not told, or that the write has failed.
+// cannotSignIn reports whether err is the answer of queryUser about one user, and no fault of the directory or the cluster.
+func cannotSignIn(err error) bool {
+	answers := []error{errUnknownUser, errBadCredentials, errInvalidName, ErrTooManyGroups}
+	return slices.ContainsFunc(answers, func(answer error) bool { return errors.Is(err, answer) })
+}
+
+// RecheckAtDirectory updates a user from her directory, if she has one. If she can no longer sign in with her entry, she is
+// disabled until she can again. An error means that the directory has not told, or that the write has failed.
 func (u *Users) RecheckAtDirectory(ctx context.Context, v *state.View, user *state.User) error {
 	s, ok := v.UserStoreByID(user.GetTenant(), user.GetStore())
 	if !ok || s.GetDisabled() || u.cfg.Directories == nil {
 		return nil
 	}
-	store, isIncomplete := &directoryStore{u, s}, false
+	store := &directoryStore{u, s}
 	_, err := store.queryUser(ctx, v, func(d *directory.Directory) (*directory.Entry, error) {
 		entry, err := d.ByID(ctx, user.GetStoreUser())
-		if isIncomplete = errors.Is(err, directory.ErrIncomplete); errors.Is(err, directory.ErrUnknownUser) {
+		if errors.Is(err, directory.ErrIncomplete) || errors.Is(err, directory.ErrUnknownUser) {
 			err = cmp.Or(d.CheckFindsUsers(ctx), err)
 		}
 		return entry, err
 	})
-	switch {
-	case isIncomplete: // she is still there
-		return nil
-	case errors.Is(err, errUnknownUser), errors.Is(err, errBadCredentials):
+	if cannotSignIn(err) {
 		_, err = store.setGone(ctx, user, true)
 	}
 	return err
@@ -284,14 +287,16 @@ func (u *Users) RefreshUser(ctx context.Context, v *state.View, user *state.User
 	}
 	byID := func(d *directory.Directory) (*directory.Entry, error) { return d.ByID(ctx, user.GetStoreUser()) }
 	now, err := (&directoryStore{u, s}).queryUser(ctx, v, byID)
-	switch {
-	case errors.Is(err, errUnknownUser) || errors.Is(err, errBadCredentials):
+	if cannotSignIn(err) {
 		if err := u.RecheckAtDirectory(ctx, v, user); err != nil {
 			u.cfg.Log.Warn("cannot disable a user whom her directory refuses", "tenant", user.GetTenant(), "user", user.GetUsername(), "err", err)
 		}
-		return nil, errUserDenied.Because("the directory no longer lets the user sign in")
+	}
+	switch {
 	case errors.Is(err, ErrTooManyGroups):
 		return nil, err
+	case cannotSignIn(err):
+		return nil, errUserDenied.Because("the directory no longer lets the user sign in")
 	case err != nil:
 		return nil, errDirectory
 	}

@@ -3,6 +3,7 @@ package api
 import (
 	"encoding/base64"
 	"fmt"
+	"net/url"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -120,6 +121,39 @@ func TestARefusalOfTheDirectoryEndsAccessTokensToo(t *testing.T) {
 	assert.False(t, s.isRevoked(text(carol, "access_token")), "a filter that finds nobody is a mistake")
 }
 
+func TestAnEntryWithoutAValidNameEndsItsUser(t *testing.T) {
+	testsuite.Join(t, "directories")
+	t.Parallel()
+	d := testpeer.StartLDAP(t, 0)
+	s := newDirectoryFixture(t)
+	s.addOpenLDAP(d)
+	setName := func(uid, line string) {
+		d.ApplyLDIF(t, "dn: uid="+uid+",ou=people,"+testpeer.BaseDN+"\nchangetype: modify\nreplace: carLicense\n"+line)
+	}
+	setName("carol", "carLicense: carol\n")
+	s.patch("user-stores/CORP", 200, `{"login_attributes":["carLicense"]}`)
+	for uid, line := range map[string]string{"alice": "", "bob": "carLicense: bob smith\n"} {
+		setName(uid, "carLicense: "+uid+"\n")
+		tokens := s.passwordLogin(200, "CORP/"+uid, phrase, "openid offline_access")
+		setName(uid, line)
+		s.webToken(400, "grant_type", "refresh_token", "refresh_token", text(tokens, "refresh_token"))
+		assert.True(t, s.isRevoked(text(tokens, "access_token")), uid)
+		setName(uid, "carLicense: "+uid+"\n")
+		s.passwordLogin(200, "CORP/"+uid, phrase, "openid")
+	}
+}
+
+func TestCIBAFindsADirectoryUserAsTheLoginFormDoes(t *testing.T) {
+	testsuite.Join(t, "directories")
+	t.Parallel()
+	p := newDeviceFixture(t)
+	p.addOpenLDAP(testpeer.StartLDAP(t, 0))
+	p.SubmitForm(t, p.Open(t, "/account"), "username", "bob", "password", phrase)
+	for hint, status := range map[string]int{"bob": 200, `CORP\bob`: 200, "CORP/bob": 200, "nobody": 400} {
+		p.AsClient("bank", p.bank).Expect(status, "POST", "/oauth2/bc-authorize", url.Values{"scope": {"openid"}, "login_hint": {hint}})
+	}
+}
+
 func TestOwnerIsDisabledWhileHerDirectoryRefusesHer(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
@@ -145,8 +179,7 @@ func TestOwnerIsDisabledWhileHerDirectoryRefusesHer(t *testing.T) {
 
 	s.patch("user-stores/CORP", 400, `{"id_attribute":"uid"}`)
 	s.patch("user-stores/CORP", 200, `{"login_attributes":["carLicense"]}`)
-	assert.NoError(t, s.node.RecheckOwners(t.Context()))
-	assert.False(t, isSuspended(), "his entry lacks that attribute")
+	assert.ErrorContains(t, s.node.RecheckOwners(t.Context()), "find nobody", "no entry has that attribute")
 	s.patch("user-stores/CORP", 200, `{"login_attributes":null,"user_filter":"(objectClass=device)"}`)
 	assert.ErrorContains(t, s.node.RecheckOwners(t.Context()), "find nobody")
 	s.patch("user-stores/CORP", 200, `{"bind_password":"wrong"}`)
@@ -171,7 +204,7 @@ func TestUserKeepsHundredsOfGroups(t *testing.T) {
 		s.create("groups", group)
 	}
 	d.ApplyLDIF(t, ldif.String())
-	s.passwordLogin(200, "bob", phrase, "openid orders")
+	tokens := s.passwordLogin(200, "bob", phrase, "openid orders offline_access")
 	bob := "users/" + s.userID("CORP/bob")
 	s.patch(bob, 200, `{"second_factor":false}`)
 	groups, _ := s.Await(200, "GET", "/admin/v1/"+bob, nil).JSON["groups"].([]any)
@@ -186,6 +219,9 @@ func TestUserKeepsHundredsOfGroups(t *testing.T) {
 	got := s.passwordLogin(400, "bob", phrase, "openid")
 	assert.Contains(t, fmt.Sprint(got["error_description"]), "more groups or roles", "a record that is too large")
 	assert.Contains(t, s.expectCLI(1, "user-store", "check", "CORP", "--username", "bob"), "WRONG  record of bob")
+	assert.False(t, s.isRevoked(text(tokens, "access_token")))
+	s.webToken(400, "grant_type", "refresh_token", "refresh_token", text(tokens, "refresh_token"))
+	assert.True(t, s.isRevoked(text(tokens, "access_token")), "his roles can no longer be kept up to date")
 }
 
 // TestSamba checks the answers of a real Samba domain controller.
