@@ -276,7 +276,8 @@ paths:
       summary: Revoke a token (RFC 7009)
       description: |-
         Returns 200 after the revocation is committed and applied on this node. Also returns 200 for an unknown,
-        malformed or expired token. A request to revoke another client's token is rejected.
+        malformed or expired token. A request to revoke another client's token is rejected, and an ID-JAG gets
+        `unsupported_token_type`.
       x-keyraft-tenanted: true
       security: [{clientBasic: []}, {}]
       requestBody:
@@ -7959,6 +7960,7 @@ paths:
       operationId: replaceApplication
       tags: [Applications]
       summary: Replace an application's settings
+      description: Only its owner or an administrator can add a group.
       x-keyraft-tenanted: true
       security: [{developer: []}]
       parameters:
@@ -8183,6 +8185,7 @@ paths:
       summary: Update a key in Keyraft and at its key manager
       description: |-
         Omitted lists keep their values. Fields omitted from `additional_properties` are reset to their defaults.
+        At another key manager, taking away all scopes gets 400, because that server would keep them.
       x-keyraft-tenanted: true
       security: [{developer: []}]
       parameters:
