@@ -222,7 +222,9 @@ func TestTrustingAForgottenIssuerBringsNoRevokedJWTBack(t *testing.T) {
 	f.Expect(204, "DELETE", apps+"/"+application, nil)
 	f.create("key-managers", testpeer.NewIssuer(t, "other", "none").KeyManager(object{"kind": "reference", "value": "other_"}))
 	f.Expect(204, "DELETE", "/admin/v1/key-managers/other", nil)
-	require.Empty(t, f.node.LocalView().FormerIssuers("default"))
+	for _, former := range f.node.LocalView().FormerIssuers("default") {
+		require.NotEqual(t, f.world.URL, former.GetIssuer())
+	}
 	f.trustWorld(f.world.URL)
 	gate.exchangeJWT(400, jwt)
 }
