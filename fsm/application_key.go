@@ -89,8 +89,9 @@ func (s step) putApplicationKey(c *command.PutApplicationKey) (command.Result, e
 		}
 		r.Seq = s.shareClient(client, application.GetId(), shares, accepted)
 	}
-	if old.GetConsumerKey() != "" && old.GetConsumerKey() != next.GetConsumerKey() { // no later ending would find that client
-		r.Seq, err = s.endElsewhere(application.AsPrincipal(next.GetTenant(), []*state.ApplicationKey{old}), 0, 0)
+	if old.GetConsumerKey() != "" && old.GetConsumerKey() != next.GetConsumerKey() { // it replaces a lost client
+		lost := &state.Principal{Tenant: old.GetTenant(), Keys: []*state.ApplicationKey{old}, IsDeleted: true}
+		r.Seq, err = s.endElsewhere(lost, 0, 0)
 	}
 	return r, err
 }

@@ -199,15 +199,13 @@ func keyIn(name, mark string) (key string, ok bool) {
 }
 
 // markClientLost marks an application key as failed because the key manager no longer has its OAuth client.
+// The key keeps the client's ID, so that whatever ends the application still reaches its tokens.
 func (s *Service) markClientLost(ctx context.Context, k *state.ApplicationKey) error {
 	next := proto.CloneOf(k)
 	next.State = state.KeyFailed
 	next.Step = stepRegister
 	next.Error = "the client no longer exists at the key manager; create the key again, or clean it up"
 	next.Sealed = ""
-	if k.GetKeyManagerId() != 0 {
-		next.ConsumerKey = ""
-	}
 	_, err := s.storeKey(ctx, next, k.GetGeneration(), false)
 	return err
 }

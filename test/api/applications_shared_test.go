@@ -182,7 +182,8 @@ func TestMappingNeedsTheClientAndItsSecret(t *testing.T) {
 // and repairs them on request. It never changes clients that Keyraft did not create.
 func TestReconciliationFindsAndRepairsDifferences(t *testing.T) {
 	t.Parallel()
-	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
+	node := apitest.StartDev(t)
+	d, other := adminOf(t, node), testokta.Start(t)
 	d.addOkta("corp", other.URL)
 	app := d.createApp("Orders")
 	kept := d.expectJSON(201, "POST", app+"/keys", keyRequest("corp", "PRODUCTION"))
@@ -218,6 +219,9 @@ func TestReconciliationFindsAndRepairsDifferences(t *testing.T) {
 	one := app + "/keys/" + text(lost, "id")
 	k := d.expectJSON(200, "GET", one, nil)
 	assert.Equal(t, "failed", text(k, "state"), "the key without its client: %v", k)
+	stored, err := node.LocalView().ApplicationKey("default", app[len(apps)+1:], text(lost, "id"))
+	require.NoError(t, err)
+	assert.Equal(t, lost["consumer_key"], stored.GetConsumerKey(), "revocations and suspensions must still find it")
 	again := d.expectJSON(201, "POST", app+"/keys", keyRequest("corp", "SANDBOX"))
 	assert.Equal(t, text(lost, "id"), text(again, "id"), "made again: %v", again)
 	assert.True(t, keyWorks(t, other.URL+"/oauth2/default/v1/token", again), "made again: %v", again)

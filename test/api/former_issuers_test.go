@@ -192,22 +192,18 @@ func TestTrustingAFormerIssuerBringsNoRevokedJWTBack(t *testing.T) {
 	gate.exchangeJWT(400, jwt)
 }
 
-func TestAKeyThatLosesItsClientEndsItsTokens(t *testing.T) {
+func TestAKeyThatGetsAnotherClientEndsTheFirst(t *testing.T) {
 	t.Parallel()
-	for name, isLinked := range map[string]bool{"created": false, "linked": true} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			f := newEndingFixture(t, nil)
-			application, token := f.addKey(&f.Client, "default", "shop", isLinked), f.jwt(object{"azp": "shop"})
-			f.expect("", token, "before")
-			key, err := f.node.LocalView().ApplicationKey("default", application, "k")
-			require.NoError(t, err)
-			key.State, key.ConsumerKey = state.KeyFailed, "" // as a repair does
-			f.commit(&command.PutApplicationKey{Key: key, Expect: key.GetGeneration()})
-			f.expect(gateway.Revoked, token, "the lost client")
-			f.expect("", f.jwt(object{"azp": "other"}), "another client")
-		})
-	}
+	f := newEndingFixture(t, nil)
+	application, token := f.addKey(&f.Client, "default", "shop", false), f.jwt(object{"azp": "shop"})
+	f.expect("", token, "before")
+	key, err := f.node.LocalView().ApplicationKey("default", application, "k")
+	require.NoError(t, err)
+	key.ConsumerKey = "next"
+	f.commit(&command.PutApplicationKey{Key: key, Expect: key.GetGeneration()})
+	f.expect(gateway.Revoked, token, "the first client")
+	f.expect(gateway.Revoked, f.jwt(object{"azp": "shop", "iat": time.Now().Unix() + 30}), "if it still exists")
+	f.expect("", f.jwt(object{"azp": "next"}), "the new one")
 }
 
 func TestTrustingAForgottenIssuerBringsNoRevokedJWTBack(t *testing.T) {
