@@ -134,7 +134,11 @@ func (p *Pipeline) resolveUserHint(v *state.View, client *state.Client, form For
 
 func (p *Pipeline) userOfHint(v *state.View, client *state.Client, name, token string) (*state.User, error) {
 	if name != "" {
-		return identity.FindByLogin(v, client.GetTenant(), name)
+		key, err := identity.FoldName(strings.TrimSpace(name))
+		if err != nil {
+			return nil, errHint.Because("unknown user")
+		}
+		return v.UserByName(client.GetTenant(), key)
 	}
 	claims, err := p.cfg.Keys.ParseHint(v, client.GetTenant(), token)
 	if err != nil {

@@ -97,11 +97,10 @@ func findBuiltinByName(v *state.View, tenant, name string) (*state.User, error) 
 	return v.UserByName(tenant, key)
 }
 
-// FindByLogin returns the user for the text that somebody typed at login, or state.ErrNotFound. A domain prefix selects
-// that directory. Otherwise it tries built-in users, then directory users who have signed in before, and only then verified
-// addresses, so that nobody can take over a name by verifying an address. The lockout and the password check must both use
+// findByLogin returns the user for the text that somebody typed at login. A name wins over an address, so
+// that nobody can take over a name by verifying an address. The lockout and the password check must both use
 // it. Otherwise guesses at one user's password would count for another user.
-func FindByLogin(v *state.View, tenant, login string) (*state.User, error) {
+func findByLogin(v *state.View, tenant, login string) (*state.User, error) {
 	login = strings.TrimSpace(login)
 	user, err := findByName(v, tenant, login)
 	if errors.Is(err, state.ErrNotFound) {

@@ -62,7 +62,7 @@ func (b *Browsers) BrowserID(v *state.View, tenant, cookie, username string) (st
 	if err != nil || len(k.Users) == 0 {
 		return "", err
 	}
-	user, err := FindByLogin(v, tenant, username)
+	user, err := findByLogin(v, tenant, username)
 	if err != nil {
 		return "", nil // an unknown user has no known browser
 	}

@@ -177,7 +177,7 @@ func (r *directoryStore) queryUser(
 	case errors.Is(err, directory.ErrMustChange):
 		return nil, &PasswordChangeError{URL: r.row.GetPasswordChangeUrl()}
 	case errors.Is(err, directory.ErrTooManyGroups):
-		r.cfg.Directories.Log.Warn("a user can't sign in, because they are in too many groups; narrow group_base or group_filter",
+		r.cfg.Directories.Log.Warn("a user can't sign in, because they are in too many groups; narrow group_base or group_filter, or raise the server's size limit",
 			"tenant", r.row.GetTenant(), "store", r.row.GetName(), "limit", directory.MaxGroups)
 		return nil, ErrTooManyGroups
 	case err != nil:
@@ -207,8 +207,7 @@ func (r *directoryStore) setGone(ctx context.Context, user *state.User, isGone b
 
 // cannotSignIn reports whether err is the answer of queryUser about one user, and no fault of the directory or the cluster.
 func cannotSignIn(err error) bool {
-	answers := []error{errUnknownUser, errBadCredentials, errInvalidName, ErrTooManyGroups}
-	return slices.ContainsFunc(answers, func(answer error) bool { return errors.Is(err, answer) })
+	return errors.Is(err, errUnknownUser) || errors.Is(err, errBadCredentials) || errors.Is(err, ErrTooManyGroups)
 }
 
 // RecheckAtDirectory updates a user from her directory, if she has one. If she can no longer sign in with her entry, she is
@@ -221,7 +220,7 @@ func (u *Users) RecheckAtDirectory(ctx context.Context, v *state.View, user *sta
 	store := &directoryStore{u, s}
 	_, err := store.queryUser(ctx, v, func(d *directory.Directory) (*directory.Entry, error) {
 		entry, err := d.ByID(ctx, user.GetStoreUser())
-		if errors.Is(err, directory.ErrIncomplete) || errors.Is(err, directory.ErrUnknownUser) {
+		if errors.Is(err, directory.ErrUnusable) || errors.Is(err, directory.ErrUnknownUser) {
 			err = cmp.Or(d.CheckFindsUsers(ctx), err)
 		}
 		return entry, err

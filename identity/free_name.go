@@ -23,6 +23,12 @@ const maxFreeNames = 10
 // user ID, and old is p's existing record or nil. An LDAP user may take the name from another user who was
 // renamed or deleted in the same directory, or whose user store was deleted.
 func (u *Users) freeName(ctx context.Context, v *state.View, p *ExternalUser, old *state.User, id string) (string, error) {
+	if _, err := FoldName(p.Username); err != nil {
+		if old == nil {
+			return "", fmt.Errorf("the user name is not allowed here: %w", err)
+		}
+		return old.GetUsername(), nil // her roles must still be updated
+	}
 	for n := range maxFreeNames {
 		name := numberedName(p.Username, id, n)
 		// If the store cannot be queried, a numbered name is permanent. Applications may distinguish the two

@@ -86,7 +86,7 @@ func TestSignInByAddress(t *testing.T) {
 	}
 	expectOwner := func(why, login string, want *state.User) {
 		t.Helper()
-		if got, _ := identity.FindByLogin(w.view(), tenant, login); got.GetId() != want.GetId() {
+		if got, _ := w.users.FindByName(w.view(), tenant, login); got.GetId() != want.GetId() {
 			t.Errorf("%s: %s is %q, want %q", why, login, got.GetUsername(), want.GetUsername())
 		}
 	}

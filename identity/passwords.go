@@ -127,7 +127,7 @@ func (u *Users) Check(ctx context.Context, v *state.View, tenant, username, pass
 // wasOutdated reports whether a password check of the built-in user checked, who may be nil, could end differently
 // in the newer view v.
 func (u *Users) wasOutdated(checked *state.User, v *state.View, tenant, username string) bool {
-	now, _ := FindByLogin(v, tenant, username)
+	now, _ := u.FindByName(v, tenant, username)
 	isSame := checked.GetId() == now.GetId() && checked.GetPassword() == now.GetPassword() && checked.GetDisabled() == now.GetDisabled()
 	return !isSame || len(v.UserStores(tenant)) > 0
 }
@@ -170,7 +170,7 @@ func (u *Users) recheckUser(v *state.View, checked *state.User) (*state.User, er
 // lockoutKey returns the key under which failed logins for username are counted. It is the user ID, or for an
 // unknown name a digest that keeps the name out of the state. It also returns the user, or nil.
 func (u *Users) lockoutKey(v *state.View, tenant, username string) (string, *state.User, error) {
-	user, err := FindByLogin(v, tenant, username)
+	user, err := u.FindByName(v, tenant, username)
 	if err == nil {
 		return user.GetId(), user, nil
 	}

@@ -55,8 +55,6 @@ const (
 // The login fails, because a shortened list could lack a role that allows or denies access.
 var ErrTooManyGroups = oauth.InvalidGrant.With("the user has more groups or roles than this server can store; ask the administrator to map fewer of them").ShownAs("refusal.groups")
 
-var errInvalidName = errors.New("the user name is not allowed here")
-
 // maxProvisions is the maximum number of attempts to write a user record during concurrent logins.
 const maxProvisions = 5
 
@@ -64,9 +62,6 @@ const maxProvisions = 5
 // nodes compute the same record ID. Local additions such as roles are preserved. If the user name is taken, a
 // number is appended. It returns ErrTooManyGroups if the user's roles and groups do not fit into a record.
 func (u *Users) ProvisionUser(ctx context.Context, v *state.View, p *ExternalUser) (*state.User, error) {
-	if _, err := FoldName(p.Username); err != nil {
-		return nil, fmt.Errorf("%w: %w", errInvalidName, err)
-	}
 	id := externalUserID(p)
 	for range maxProvisions {
 		old, err := v.User(p.Tenant, id)

@@ -46,7 +46,7 @@ func domainOf(v *state.View, tenant, username string) (*state.UserStore, string)
 // storesFor returns the user stores to search, in order, and username without its domain. If username
 // includes a domain, only that domain's store is returned. Otherwise the built-in store comes first.
 func (u *Users) storesFor(v *state.View, tenant, username string) ([]store, string) {
-	localStores := []store{builtin{u, tenant, FindByLogin}}
+	localStores := []store{builtin{u, tenant, findByLogin}}
 	if u.cfg.Directories == nil {
 		return localStores, username
 	}
@@ -63,9 +63,16 @@ func (u *Users) storesFor(v *state.View, tenant, username string) ([]store, stri
 		return localStores, username
 	}
 	if FoldAddress(username) != "" { // last, so that an address never hides a name in a directory
-		out = append(out, builtin{u, tenant, FindByLogin})
+		out = append(out, builtin{u, tenant, findByLogin})
 	}
 	return out, username
+}
+
+// FindByName returns the stored user with the given name, or a not-found error. A domain prefix selects that
+// directory. Otherwise it tries built-in users, then directory users who have signed in before, and then
+// the verified addresses of built-in users.
+func (u *Users) FindByName(v *state.View, tenant, username string) (*state.User, error) {
+	return findByLogin(v, tenant, username)
 }
 
 func findByName(v *state.View, tenant, username string) (*state.User, error) {
@@ -175,7 +182,7 @@ func verifyInStores(ctx context.Context, v *state.View, stores []store, name, pa
 type builtin struct {
 	*Users
 	tenant string
-	find   func(v *state.View, tenant, name string) (*state.User, error) // findBuiltinByName or FindByLogin
+	find   func(v *state.View, tenant, name string) (*state.User, error) // findBuiltinByName or findByLogin
 }
 
 func (builtin) isBuiltin() bool                   { return true }

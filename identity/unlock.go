@@ -29,7 +29,7 @@ func (u *Users) LockoutKeysOf(ctx context.Context, v *state.View, user *state.Us
 // has never signed in. The result is empty if no user has the name and no failure is counted for it. It
 // returns temporarily_unavailable if only an unavailable directory could know the name.
 func (u *Users) LockoutKeysByName(ctx context.Context, v *state.View, tenant, username string) ([]string, error) {
-	user, err := FindByLogin(v, tenant, username)
+	user, err := u.FindByName(v, tenant, username)
 	if err == nil {
 		return u.LockoutKeysOf(ctx, v, user), nil
 	}

@@ -40,11 +40,11 @@ var (
 	ErrUnknownUser = errors.New("no user in the directory has this name")
 	// ErrRefused means that the password is wrong or the user may not sign in.
 	ErrRefused = errors.New("the directory refuses this login")
-	// ErrIncomplete is an ErrRefused for an entry that lacks an attribute, which may be a fault of the settings.
-	ErrIncomplete = fmt.Errorf("%w", ErrRefused)
+	// ErrUnusable is an ErrRefused for an entry that lacks an attribute or is too large, which may be a fault of the settings.
+	ErrUnusable = fmt.Errorf("%w", ErrRefused)
 	// ErrMustChange means that the password is right, but the directory demands a new password first.
 	ErrMustChange = errors.New("the password must be changed in the directory first")
-	// ErrTooManyGroups means that the user is in more than MaxGroups groups.
+	// ErrTooManyGroups means that the user is in more than MaxGroups groups, or in more than the server returns.
 	ErrTooManyGroups = errors.New("the user is in too many groups of the directory")
 	// ErrUnavailable means that none of the store's servers responded.
 	ErrUnavailable = errors.New("no directory server is available")

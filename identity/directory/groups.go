@@ -108,11 +108,16 @@ func (d *Directory) findGroups(ctx context.Context, items string) ([]Group, erro
 			out = append(out, Group{e.DN, name})
 		}
 	})
+	if errors.Is(err, errSizeLimit) {
+		return nil, ErrTooManyGroups
+	}
 	if err != nil {
 		return nil, fmt.Errorf("look for groups: %w", err)
 	}
 	return out, nil
 }
+
+var errSizeLimit = fmt.Errorf("%w: the result exceeds a size limit", ErrUnavailable)
 
 // searchPaged runs a paged search and calls fn for each entry, up to the given limit.
 func (d *Directory) searchPaged(ctx context.Context, base, filter string, attributes []string, limit int, fn func(*ldap.Entry)) error {
@@ -139,6 +144,9 @@ func (d *Directory) searchPaged(ctx context.Context, base, filter string, attrib
 			}
 		}
 	})
+	if tooMany(err) || errors.Is(err, ErrUnusable) {
+		return errSizeLimit
+	}
 	if err != nil && !errors.Is(err, ErrUnavailable) && !errors.Is(err, ErrBusy) {
 		return fmt.Errorf("%w: the search was refused: %s", ErrUnavailable, resultOf(err))
 	}

@@ -96,6 +96,10 @@ func (d *Directory) do(ctx context.Context, u connUse, operation call) error {
 			continue
 		}
 		err := d.callServer(ctx, s, u, operation)
+		// A user who can edit her entry must not be able to make a sound server look down.
+		if errors.Is(err, errTooMuch) && !isServerFailure(d.callServer(ctx, s, u, readRoot)) {
+			err = fmt.Errorf("%w: %w", ErrUnusable, err)
+		}
 		if !isServerFailure(err) {
 			s.recordSuccess()
 			return err
@@ -142,14 +146,14 @@ func (d *Directory) callServer(ctx context.Context, s *server, u connUse, operat
 		deadline = end
 	}
 	for c := s.getIdle(u); c != nil; c = s.getIdle(u) {
-		if d.cfg.Now().Sub(c.used) > probeAfterIdle && !isAlive(c, deadline) {
+		if d.cfg.Now().Sub(c.used) > probeAfterIdle && isServerFailure(readRoot(c, deadline)) {
 			_ = c.Close()
 			continue
 		}
 		asked := time.Now()
 		err := d.callOnConn(s, u, c, deadline, operation)
 		// A quick failure means that the idle connection was closed, not that the server is down.
-		if !isServerFailure(err) || time.Since(asked) > probeTime {
+		if !isServerFailure(err) || errors.Is(err, errTooMuch) || time.Since(asked) > probeTime {
 			return err
 		}
 	}
@@ -164,6 +168,9 @@ func (d *Directory) callServer(ctx context.Context, s *server, u connUse, operat
 // returns c to the pool of server s that u selects.
 func (d *Directory) callOnConn(s *server, u connUse, c *conn, deadline time.Time, operation call) error {
 	err := operation(c, deadline)
+	if c.limit.left.Load() <= 0 {
+		err = errTooMuch // the library does not wrap it
+	}
 	if isServerFailure(err) {
 		_ = c.Close()
 		return err
@@ -173,14 +180,14 @@ func (d *Directory) callOnConn(s *server, u connUse, c *conn, deadline time.Time
 	return err
 }
 
-// isAlive probes a connection by reading the root entry without attributes (RFC 4511 §4.5.1.8).
-func isAlive(c *conn, deadline time.Time) bool {
+// readRoot probes a connection by reading the root entry without attributes (RFC 4511 §4.5.1.8).
+func readRoot(c *conn, deadline time.Time) error {
 	if probe := time.Now().Add(probeTime); probe.Before(deadline) {
 		deadline = probe
 	}
 	c.resetLimits(deadline)
 	_, err := c.Search(&ldap.SearchRequest{Scope: ldap.ScopeBaseObject, Filter: "(objectClass=*)", Attributes: []string{"1.1"}})
-	return !isServerFailure(err)
+	return err
 }
 
 // openConn connects to the LDAP server s, with TLS if configured. A connection for searches also logs in with

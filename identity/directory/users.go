@@ -230,7 +230,7 @@ func (d *Directory) buildEntry(ctx context.Context, found *ldap.Entry) (*Entry, 
 		SID: FormatSID(found.GetEqualFoldRawAttributeValue("objectSid")), Attributes: map[string][]string{},
 	}
 	if e.ID == "" || e.Name == "" {
-		return nil, fmt.Errorf("%w: their entry has no %s or no %s", ErrIncomplete, strings.Join(d.ids, " or "), d.cfg.Login[0])
+		return nil, fmt.Errorf("%w: their entry has no %s or no %s", ErrUnusable, strings.Join(d.ids, " or "), d.cfg.Login[0])
 	}
 	for _, name := range d.cfg.Attributes {
 		if values := textValues(found, name); len(values) > 0 {

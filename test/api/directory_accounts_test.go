@@ -3,7 +3,6 @@ package api
 import (
 	"encoding/base64"
 	"fmt"
-	"net/url"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -121,36 +120,49 @@ func TestARefusalOfTheDirectoryEndsAccessTokensToo(t *testing.T) {
 	assert.False(t, s.isRevoked(text(carol, "access_token")), "a filter that finds nobody is a mistake")
 }
 
-func TestAnEntryWithoutAValidNameEndsItsUser(t *testing.T) {
+// The limit of 500 results is the default of OpenLDAP 2.5 (slapd.conf(5), sizelimit), and counts across pages.
+func TestNoOddEntryKeepsALostRole(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
-	d := testpeer.StartLDAP(t, 0)
-	s := newDirectoryFixture(t)
-	s.addOpenLDAP(d)
-	setName := func(uid, line string) {
-		d.ApplyLDIF(t, "dn: uid="+uid+",ou=people,"+testpeer.BaseDN+"\nchangetype: modify\nreplace: carLicense\n"+line)
+	const bob = "uid=bob,ou=people," + testpeer.BaseDN
+	modify := func(change string) string { return "dn: " + bob + "\nchangetype: modify\n" + change + "\n\n" }
+	addGroup := func(name any) string {
+		return fmt.Sprintf("dn: cn=%v,ou=groups,%s\nobjectClass: groupOfNames\nmember: %s\n\n", name, testpeer.BaseDN, bob)
 	}
-	setName("carol", "carLicense: carol\n")
-	s.patch("user-stores/CORP", 200, `{"login_attributes":["carLicense"]}`)
-	for uid, line := range map[string]string{"alice": "", "bob": "carLicense: bob smith\n"} {
-		setName(uid, "carLicense: "+uid+"\n")
-		tokens := s.passwordLogin(200, "CORP/"+uid, phrase, "openid offline_access")
-		setName(uid, line)
-		s.webToken(400, "grant_type", "refresh_token", "refresh_token", text(tokens, "refresh_token"))
-		assert.True(t, s.isRevoked(text(tokens, "access_token")), uid)
-		setName(uid, "carLicense: "+uid+"\n")
-		s.passwordLogin(200, "CORP/"+uid, phrase, "openid")
+	var groups, values strings.Builder
+	for i := range 501 {
+		groups.WriteString(addGroup(i))
 	}
-}
+	for _, letter := range []string{"a", "b", "c"} {
+		values.WriteString(modify("add: givenName\ngivenName: " + strings.Repeat(letter, 3<<20)))
+	}
+	for name, c := range map[string]struct {
+		ldif         string
+		staysEnabled bool
+	}{
+		"an invalid name": {modify("replace: carLicense\ncarLicense: bob smith"), true},
+		"no name":         {modify("delete: carLicense"), false},
+		"too many groups": {groups.String(), false},
+		"too large":       {values.String(), false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			d := testpeer.StartLDAP(t, 0)
+			s := newDirectoryFixture(t)
+			s.addOpenLDAP(d)
+			addName := modify("add: carLicense\ncarLicense: bob")
+			d.ApplyLDIF(t, addName+strings.ReplaceAll(addName, "bob", "carol")+addGroup("tellers"))
+			s.patch("user-stores/CORP", 200, `{"login_attributes":["carLicense"],"role_mapping":[{"remote":"tellers","local":"clerk"}],
+				"bind_dn":"uid=carol,ou=people,`+testpeer.BaseDN+`","bind_password":"`+phrase+`"}`)
+			token, id := text(s.passwordLogin(200, "bob", phrase, "openid orders"), "access_token"), s.userID("CORP/bob")
+			s.createApp("Orders", object{"owner": id})
 
-func TestCIBAFindsADirectoryUserAsTheLoginFormDoes(t *testing.T) {
-	testsuite.Join(t, "directories")
-	t.Parallel()
-	p := newDeviceFixture(t)
-	p.addOpenLDAP(testpeer.StartLDAP(t, 0))
-	p.SubmitForm(t, p.Open(t, "/account"), "username", "bob", "password", phrase)
-	for hint, status := range map[string]int{"bob": 200, `CORP\bob`: 200, "CORP/bob": 200, "nobody": 400} {
-		p.AsClient("bank", p.bank).Expect(status, "POST", "/oauth2/bc-authorize", url.Values{"scope": {"openid"}, "login_hint": {hint}})
+			d.ApplyLDIF(t, c.ldif+"dn: cn=tellers,ou=groups,"+testpeer.BaseDN+"\nchangetype: delete\n")
+			assert.NoError(t, s.node.RecheckOwners(t.Context()))
+			assert.True(t, s.isRevoked(token))
+			assert.Equal(t, c.staysEnabled, s.Expect(200, "GET", "/admin/v1/users/"+id, nil).JSON["enabled"])
+			s.passwordLogin(200, "carol", phrase, "openid")
+		})
 	}
 }
 

@@ -43,7 +43,8 @@ type Directory struct {
 
 // StartLDAP starts OpenLDAP with alice, bob, carol and extraUsers more users (u00001 and so on). Groups are
 // nested: alice is in staff, staff in employees, and employees in everybody. The groups everybody and circle
-// contain each other. A user is subject to the password policy that their pwdPolicySubentry names.
+// contain each other. A user is subject to the password policy that their pwdPolicySubentry names. Carol can
+// serve as a service account that has OpenLDAP's default limits.
 func StartLDAP(t testing.TB, extraUsers int) *Directory {
 	t.Helper()
 	slapd := testsuite.Program(t, "slapd", "slapd")
@@ -69,7 +70,7 @@ rootpw %[4]q
 directory %[1]s/db
 index objectClass,uid,mail,member,entryUUID eq
 access to attrs=userPassword by anonymous auth by * none
-access to * by dn.exact=%[5]q read by * none
+access to * by dn.exact=%[5]q read by dn.exact="uid=carol,ou=people,%[2]s" read by * none
 limits dn.exact=%[5]q size.soft=500 size.hard=500 size.prtotal=unlimited
 overlay ppolicy
 `, d.dir, BaseDN, ManagerDN, ManagerPassword, ReaderDN)
