@@ -188,6 +188,11 @@ func (r *directoryStore) queryUser(
 		return r.isRenamed(ctx, d.Directory, owner)
 	}
 	user, err := r.ProvisionUser(ctx, v, person)
+	if _, isInvalid := errors.AsType[*validation.FieldError](err); isInvalid {
+		r.cfg.Directories.Log.Warn("a user can't sign in, because their entry is not valid here",
+			"tenant", r.row.GetTenant(), "store", r.row.GetName(), "dn", entry.DN, "err", err)
+		return nil, errBadCredentials
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -1,7 +1,6 @@
 package directory
 
 import (
-	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -22,6 +21,8 @@ const (
 	membersPerFilter = 50
 	// pageSize is the size of a result page (RFC 2696). Servers refuse more than about 1000.
 	pageSize = 500
+	// maxPOSIXName is Linux's LOGIN_NAME_MAX, in bytes.
+	maxPOSIXName = 256
 )
 
 // posixMember lists the members of a POSIX group by user name. POSIX groups do not nest (RFC 2307).
@@ -33,9 +34,13 @@ func (d *Directory) resolveGroups(ctx context.Context, user *ldap.Entry, nesting
 	if d.cfg.GroupBase == "" {
 		return nil, nil
 	}
+	posix, err := d.posixFilter(ctx, user)
+	if err != nil {
+		return nil, err
+	}
 	var out []Group
 	seen := map[string]bool{}
-	filters := []string{d.memberFilter(user.DN) + d.posixFilter(user) + primaryGroupFilter(user)}
+	filters := []string{d.memberFilter(user.DN) + posix + primaryGroupFilter(user)}
 	for level := 0; level <= max(nesting, 0); level++ {
 		var next []string
 		for chunk := range slices.Chunk(filters, membersPerFilter) {
@@ -71,16 +76,24 @@ func (d *Directory) memberFilter(dn string) string {
 	return out
 }
 
-// posixFilter returns the filter item that matches the POSIX groups of a user, or "" if they are not used.
-func (d *Directory) posixFilter(user *ldap.Entry) string {
-	name := user.GetEqualFoldAttributeValue("uid")
-	if strings.EqualFold(d.cfg.Member, posixMember) {
-		name = cmp.Or(name, user.GetEqualFoldAttributeValue(d.cfg.Login[0]))
+// posixFilter returns the filter item that matches the POSIX groups of a user. It is "" if they are not used, or if her name
+// is another user's too, which LDAP does not prevent.
+func (d *Directory) posixFilter(ctx context.Context, user *ldap.Entry) (string, error) {
+	attribute := "uid"
+	if strings.EqualFold(d.cfg.Member, posixMember) && user.GetEqualFoldAttributeValue(attribute) == "" {
+		attribute = d.cfg.Login[0]
 	}
-	if name == "" || !slices.ContainsFunc(d.members, func(attribute string) bool { return strings.EqualFold(attribute, posixMember) }) {
-		return ""
+	name := user.GetEqualFoldAttributeValue(attribute)
+	isUsed := slices.ContainsFunc(d.members, func(member string) bool { return strings.EqualFold(member, posixMember) })
+	if !isUsed || name == "" || len(name) > maxPOSIXName {
+		return "", nil
 	}
-	return "(" + posixMember + "=" + ldap.EscapeFilter(name) + ")"
+	value, holders := ldap.EscapeFilter(name), 0
+	filter := "(&" + d.cfg.UserFilter + "(|(uid=" + value + ")(" + attribute + "=" + value + ")))"
+	if err := d.searchPaged(ctx, d.cfg.UserBase, filter, []string{"1.1"}, 2, func(*ldap.Entry) { holders++ }); err != nil || holders > 1 {
+		return "", err
+	}
+	return "(" + posixMember + "=" + value + ")", nil
 }
 
 // primaryGroupFilter returns the filter item that matches a user's primary group in Active Directory, or "".

@@ -166,6 +166,27 @@ func TestNoOddEntryKeepsALostRole(t *testing.T) {
 	}
 }
 
+func TestAUIDOfTwoUsersGivesNoPOSIXGroup(t *testing.T) {
+	testsuite.Join(t, "directories")
+	t.Parallel()
+	d := testpeer.StartLDAP(t, 0)
+	s := newDirectoryFixture(t)
+	s.addOpenLDAP(d)
+	s.patch("user-stores/CORP", 200, `{"login_attributes":["cn","sn"],"role_mapping":[{"remote":"wheel","local":"clerk"}]}`)
+	addUser := func(cn, sn, uid string) {
+		d.ApplyLDIF(t, fmt.Sprintf("dn: cn=%s,ou=people,%s\nobjectClass: inetOrgPerson\nsn: %s\nuid: %s\nuserPassword: %s\n",
+			cn, testpeer.BaseDN, sn, uid, phrase))
+	}
+	d.ApplyLDIF(t, "dn: cn=wheel,ou=groups,"+testpeer.BaseDN+"\nobjectClass: posixGroup\ngidNumber: 10\nmemberUid: ann\n")
+	addUser("ann", "first", "ann")
+	s.passwordLogin(200, "ann", phrase, "orders")
+	addUser("eve", "second", "ann")
+	assert.Equal(t, "invalid_scope", s.passwordLogin(400, "eve", phrase, "orders")["error"])
+
+	addUser("no name", "third", "third")
+	assert.Equal(t, "invalid_grant", s.passwordLogin(400, "third", phrase, "openid")["error"], "an invalid name is no outage")
+}
+
 func TestOwnerIsDisabledWhileHerDirectoryRefusesHer(t *testing.T) {
 	testsuite.Join(t, "directories")
 	t.Parallel()
