@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	"unicode"
 
 	"github.com/go-ldap/ldap/v3"
 )
@@ -77,7 +78,7 @@ func (d *Directory) memberFilter(dn string) string {
 }
 
 // posixFilter returns the filter item that matches the POSIX groups of a user. It is "" if they are not used, or if her name
-// is another user's too, which LDAP does not prevent.
+// is not valid or another user's too, which LDAP does not prevent.
 func (d *Directory) posixFilter(ctx context.Context, user *ldap.Entry) (string, error) {
 	attribute := "uid"
 	if strings.EqualFold(d.cfg.Member, posixMember) && user.GetEqualFoldAttributeValue(attribute) == "" {
@@ -85,7 +86,8 @@ func (d *Directory) posixFilter(ctx context.Context, user *ldap.Entry) (string, 
 	}
 	name := user.GetEqualFoldAttributeValue(attribute)
 	isUsed := slices.ContainsFunc(d.members, func(member string) bool { return strings.EqualFold(member, posixMember) })
-	if !isUsed || name == "" || len(name) > maxPOSIXName {
+	isValid := name != "" && len(name) <= maxPOSIXName && !strings.ContainsFunc(name, unicode.IsControl)
+	if !isUsed || !isValid {
 		return "", nil
 	}
 	value, holders := ldap.EscapeFilter(name), 0

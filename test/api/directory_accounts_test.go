@@ -177,11 +177,13 @@ func TestAUIDOfTwoUsersGivesNoPOSIXGroup(t *testing.T) {
 		d.ApplyLDIF(t, fmt.Sprintf("dn: cn=%s,ou=people,%s\nobjectClass: inetOrgPerson\nsn: %s\nuid: %s\nuserPassword: %s\n",
 			cn, testpeer.BaseDN, sn, uid, phrase))
 	}
-	d.ApplyLDIF(t, "dn: cn=wheel,ou=groups,"+testpeer.BaseDN+"\nobjectClass: posixGroup\ngidNumber: 10\nmemberUid: ann\n")
+	d.ApplyLDIF(t, "dn: cn=wheel,ou=groups,"+testpeer.BaseDN+"\nobjectClass: posixGroup\ngidNumber: 10\nmemberUid: ann\nmemberUid: t\tab\n")
 	addUser("ann", "first", "ann")
 	s.passwordLogin(200, "ann", phrase, "orders")
 	addUser("eve", "second", "ann")
 	assert.Equal(t, "invalid_scope", s.passwordLogin(400, "eve", phrase, "orders")["error"])
+	addUser("tab", "tab", "t\tab")
+	assert.Equal(t, "invalid_scope", s.passwordLogin(400, "tab", phrase, "orders")["error"], "no POSIX name")
 
 	addUser("no name", "third", "third")
 	assert.Equal(t, "invalid_grant", s.passwordLogin(400, "third", phrase, "openid")["error"], "an invalid name is no outage")
