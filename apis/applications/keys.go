@@ -580,24 +580,3 @@ func (s *Service) sealSecrets(v *state.View, k *state.ApplicationKey, what *keyS
 	}
 	return err
 }
-
-// clientOf builds the Client to pass to a key manager connector from k, the stored record of an OAuth client.
-// secrets holds k's decrypted secrets. title becomes the display name, unless the client was imported rather
-// than created by Keyraft.
-func clientOf(title string, k *state.ApplicationKey, secrets *keySecrets) keymanagers.Client {
-	if k.GetMapped() {
-		title = ""
-	}
-	c := keymanagers.Client{
-		ID: k.GetConsumerKey(), Secret: seal.Secret(secrets.Secret), Name: k.GetClientName(), Title: title, Application: k.GetApplication(),
-		GrantTypes: k.GetGrantTypes(), RedirectURIs: k.GetRedirectUris(), Scopes: k.GetScopes(),
-		Settings: keymanagers.Settings{}, Management: secrets.Management, ApprovedBy: k.GetApprovedBy(), Mapped: k.GetMapped(),
-	}
-	if k.GetKeyManagerId() != 0 && k.GetStep() == stepRegister { // any ID is that of a lost client
-		c.ID = ""
-	}
-	for _, s := range k.GetSettings() {
-		c.Settings[s.GetName()] = s.GetValues()
-	}
-	return c
-}
