@@ -206,6 +206,19 @@ func TestAKeyThatGetsAnotherClientEndsTheFirst(t *testing.T) {
 	f.expect("", f.jwt(object{"azp": "next"}), "the new one")
 }
 
+func TestADeletionWaitsForTheClientThatReplacesALostOne(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	application := f.addKey(&f.Client, "default", "shop", false)
+	key, err := f.node.LocalView().ApplicationKey("default", application, "k")
+	require.NoError(t, err)
+	key.State, key.Step, key.Until = state.KeyPending, "register", time.Now().Add(time.Hour).UnixMilli()
+	f.commit(&command.PutApplicationKey{Key: key, Expect: key.GetGeneration()})
+	f.commit(&command.DeleteApplication{Tenant: "default", Id: application})
+	deletion, _ := f.node.LocalView().PendingChange("default", application, "k")
+	assert.Equal(t, key.GetUntil(), deletion.GetNextAt())
+}
+
 func TestTrustingAForgottenIssuerBringsNoRevokedJWTBack(t *testing.T) {
 	t.Parallel()
 	f := newEndingFixture(t, nil)
