@@ -45,7 +45,7 @@ func (p *recordPlan) narrow(kind, id string, record proto.Message) *state.Deleti
 		}
 	}
 	if narrowed != nil {
-		p.warn("the %s %q comes back without what was withdrawn from these fields after the backup: %s", kind, id, strings.Join(narrowed, ", "))
+		p.warn("the %s %q keeps the restrictions that these fields got after the backup: %s", kind, id, strings.Join(narrowed, ", "))
 	}
 	if others != nil {
 		p.warn("the %s %q has the backup's values in these fields, which were changed later; check them before you enable it: %s",

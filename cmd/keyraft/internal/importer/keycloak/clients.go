@@ -75,7 +75,7 @@ func (k *converter) convertClient(c *realmClient) *importer.Row {
 	})
 	if c.hasOwnFlow() || c.Attributes.Text("minimum.acr.value") != "" || c.Attributes.Text("default.acr.values") != "" {
 		r.Body["enabled"] = false
-		r.NoteGap("its own login flow or ACR values, so it is disabled", "restrict it with scopes and default_acr_values, then enable it")
+		r.NoteGap("its own login flow or ACR values, so it is disabled", "restrict it with scopes, or let it check acr, then enable it")
 	}
 	if c.Attributes.Text("pkce.code.challenge.method") == "plain" {
 		r.NoteGap("PKCE with the method plain", "make sure that the application uses code_challenge_method=S256")
