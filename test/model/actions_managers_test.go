@@ -268,7 +268,7 @@ func (w *world) replaceManager() {
 	awaitKeys()
 	k.disabled = false
 	w.end(exchangedFrom(k))
-	w.forgetClientsOf(k)
+	w.succeed(k)
 	w.askOwnerForReceipt(k)
 }
 

@@ -25,7 +25,8 @@ type api struct {
 	policy        string
 	hasSandbox    bool
 	subscriptions []*subscription
-	hasOldBlock   bool // of a deleted key manager's client, or of an application that is no longer shared
+	formerBlocks  []*subscription // at deleted key managers
+	hasOldBlock   bool            // of a deleted key manager's client, or of an application that is no longer shared
 }
 
 // A holder is an application, or a client that has none.
@@ -172,13 +173,18 @@ func (m *model) passBlocksOn(c *client, t *tenant) {
 	}
 }
 
-// forgetClientsOf drops the subscriptions of a deleted key manager's clients, which a namesake must not inherit.
-func (m *model) forgetClientsOf(k *manager) {
+// succeed gives a key manager that was added again the blocks of all its deleted records, and none of their other subscriptions.
+func (m *model) succeed(k *manager) {
+	isOld := func(s *subscription) bool { return s.client != nil && s.client.manager == k }
 	for _, a := range m.apis {
-		a.subscriptions = where(a.subscriptions, func(s *subscription) bool {
-			isOld := s.client != nil && s.client.manager == k
-			a.hasOldBlock = a.hasOldBlock || isOld && s.state == blocked
-			return !isOld
-		})
+		for _, s := range where(a.subscriptions, isOld) {
+			if s.state == blocked {
+				a.hasOldBlock, a.formerBlocks = true, append(a.formerBlocks, s)
+			}
+		}
+		a.subscriptions = slices.DeleteFunc(a.subscriptions, isOld)
+		for _, s := range where(a.formerBlocks, isOld) {
+			m.setSubscription(a, subscription{holder: s.holder, state: blocked})
+		}
 	}
 }
