@@ -244,17 +244,13 @@ func (s *revset) eachRecord(fn func(*record)) {
 	}
 }
 
-// sweepExpired removes expired revocations from each shard in which at least an eighth have expired by the
-// given Unix time. It must not run concurrently with other writes to the set.
+// sweepExpired removes all revocations that have expired by the given Unix time. One that stayed would block tokens without iat,
+// and the cluster could no longer lift it. It must not run concurrently with other writes to the set.
 func (s *revset) sweepExpired(now int64) {
 	for i := range s.shards {
-		t, expired := s.shards[i].table.Load(), 0
-		t.eachRecord(func(r *record) {
-			if r.isExpired(now) {
-				expired++
-			}
-		})
-		if expired > 0 && expired*8 >= t.filled {
+		hasExpired := false
+		s.shards[i].table.Load().eachRecord(func(r *record) { hasExpired = hasExpired || r.isExpired(now) })
+		if hasExpired {
 			s.rebuildShard(&s.shards[i], now)
 		}
 	}

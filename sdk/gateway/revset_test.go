@@ -240,3 +240,14 @@ func BenchmarkTargetDigest(b *testing.B) {
 		h.hashTarget("default", "https://sts.example", "token", "n1-1f2e3d4c5b6a7988-1234567")
 	}
 }
+
+func TestSweepRemovesOneExpiredRevocationAmongMany(t *testing.T) {
+	t.Parallel()
+	set := newRevset()
+	for i := range uint64(20) {
+		set.insertRecord(newRecord(digest{0, i}, 1, 1, 0))
+	}
+	set.insertRecord(newRecord(digest{0, 20}, 1, 1, 60))
+	set.sweepExpired(600)
+	require.Equal(t, 20, set.len())
+}

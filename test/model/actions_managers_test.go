@@ -221,6 +221,7 @@ func (w *world) liftBlock() {
 	subject, _ := w.pickSession()
 	target := oneOf(w, object{"client_id": c.id}, object{"subject": subject}, object{"all": true})
 	w.tellChange("administrators lift the block of %v at %s", target, k.name)
+	time.Sleep(time.Minute) // an expired block cannot be lifted, and gateways drop it once a minute
 	target["key_manager"] = k.id
 	liftAs := func(admin *apitest.Client) (wasRevoked bool) {
 		wasRevoked = w.attempt(admin, "liftRevocation", target).Status == 200
