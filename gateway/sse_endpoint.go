@@ -27,7 +27,11 @@ const (
 type sseSession struct{ id, api, path, issuer, subject, client, keyType string }
 
 func newSSESession(id string, route sdk.Route, who *sdk.Identity) sseSession {
-	return sseSession{id, route.API.Name, route.Path, who.Issuer, who.Subject, who.ClientID, who.KeyType}
+	s := sseSession{id: id, api: route.API.Name, path: route.Path, issuer: who.Issuer, subject: who.Subject, keyType: who.KeyType}
+	if s.subject == "" { // a user's client may register anew for a step-up, and keep its stream
+		s.client = who.ClientID
+	}
+	return s
 }
 
 // sseEndpoints holds the upstream's *url.URL for each open sseSession.

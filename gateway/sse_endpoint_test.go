@@ -49,12 +49,15 @@ func FuzzEndpointStream(f *testing.F) {
 	})
 }
 
-func TestASessionBelongsToOneClientAndKeyType(t *testing.T) {
+// The MCP SDK for Python 2.4.1 gets a new client ID for a step-up, as TestGuideMCPPython shows.
+func TestASessionBelongsToOneSubjectAndKeyType(t *testing.T) {
 	t.Parallel()
 	route := sdk.Route{Mount: match.Mount{API: &match.API{Name: "shop"}}}
-	of := func(client, keyType string) sseSession {
-		return newSSESession("1", route, &sdk.Identity{Subject: "ann", ClientID: client, KeyType: keyType})
+	of := func(subject, client, keyType string) sseSession {
+		return newSSESession("1", route, &sdk.Identity{Subject: subject, ClientID: client, KeyType: keyType})
 	}
-	assert.NotEqual(t, of("desk", "PRODUCTION"), of("other", "PRODUCTION"))
-	assert.NotEqual(t, of("desk", "PRODUCTION"), of("desk", "SANDBOX"))
+	assert.Equal(t, of("ann", "desk", ""), of("ann", "other", ""))
+	assert.NotEqual(t, of("ann", "desk", ""), of("bob", "desk", ""))
+	assert.NotEqual(t, of("", "desk", ""), of("", "other", ""))
+	assert.NotEqual(t, of("ann", "desk", "PRODUCTION"), of("ann", "desk", "SANDBOX"))
 }
