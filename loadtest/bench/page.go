@@ -104,7 +104,7 @@ func (p *page) measureGateways(ctx context.Context, o options) error {
 		return err
 	}
 	gateways := sweep{name: "gateways", sizes: []int{10, 30, 100, 300, 1000}, begin: s.sweepGateways}
-	c, err := gateways.run(ctx, o, time.Minute)
+	c, err := gateways.run(ctx, &s.o, time.Minute)
 	p.Gateways = c.Points
 	return errors.Join(err, s.stop())
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"time"
 
 	"github.com/keyraft/keyraft/internal/loadgen"
 )
@@ -141,10 +142,12 @@ func (s *testbed) runRows(ctx context.Context, names []string) (*loadgen.Table, 
 type runner func(ctx context.Context) (loadgen.Metrics, error)
 
 // repeatIfNothingDone runs a benchmark. A smoke test runs it up to four times, until an operation has ended.
-// One slow disk write can outlast such a short measurement.
-func (o options) repeatIfNothingDone(ctx context.Context, run runner) (loadgen.Metrics, error) {
+// One slow disk write can outlast such a short measurement, so it doubles o.long for each further try.
+func (o *options) repeatIfNothingDone(ctx context.Context, run runner) (loadgen.Metrics, error) {
+	defer func(long time.Duration) { o.long = long }(o.long)
 	f, err := run(ctx)
 	for tries := 1; o.small && tries < 4 && errors.Is(err, errNothingDone); tries++ {
+		o.long *= 2
 		f, err = run(ctx)
 	}
 	return f, err

@@ -98,7 +98,7 @@ func measureScale(ctx context.Context, o options) (err error) {
 	}
 	for _, w := range sweeps {
 		allowed, begun := saved+time.Duration(w.share/shares*float64(budget)), time.Now()
-		c, runErr := w.run(ctx, o, allowed)
+		c, runErr := w.run(ctx, &s.o, allowed)
 		saved = max(0, allowed-time.Since(begun))
 		if len(c.Points) > 0 {
 			d.Curves = append(d.Curves, c)
@@ -120,7 +120,7 @@ func measureScale(ctx context.Context, o options) (err error) {
 
 // run runs the scaling benchmark for each of its data set sizes in order. It stops early if the next size
 // would take far longer than the rest of the allowed time, or is too large for a -small run.
-func (w sweep) run(ctx context.Context, o options, allowed time.Duration) (curve, error) {
+func (w sweep) run(ctx context.Context, o *options, allowed time.Duration) (curve, error) {
 	c := curve{Name: w.name}
 	at, err := w.begin(ctx)
 	if err != nil {
