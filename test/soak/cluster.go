@@ -40,6 +40,7 @@ func newCluster(bin, dir string) (*cluster, error) {
 	}
 	// New keys sign after ten seconds. The log is short, so that it reaches its full size early in the run.
 	nodes.Flags = []string{"--keys-jwks-max-age", "2s", "--raft-snapshot-log", "8MiB"}
+	nodes.Nodes[0].Flags = []string{"--ops-addr", proc.LoopbackAddr(0)}
 	return &cluster{Cluster: nodes, gateways: []*gateway{{name: "g1"}, {name: "g2"}}}, nil
 }
 
@@ -49,6 +50,7 @@ func (c *cluster) start(ctx context.Context) error {
 	if err := c.Run(ctx); err != nil {
 		return err
 	}
+	fmt.Printf("The heap of the node that never restarts: http://%s/debug/pprof/heap\n", c.Nodes[0].Ready.OpsAddr)
 	for _, n := range c.Nodes {
 		c.apis = append(c.apis, n.API)
 	}

@@ -13,8 +13,12 @@ import (
 const (
 	// minJudged is the shortest run whose first third is enough to fill the caches and the log.
 	minJudged = 45 * time.Minute
-	// maxGrowth is the share by which the memory may grow from the second third of the run to the last.
+	// maxGrowth is the share by which the memory in the last third of the run may exceed its highest level before.
 	maxGrowth = 0.05
+
+	// There is a sample for each second. Medians hide the short peaks of password hashes and garbage.
+	samplesPerPoint = 30
+	samplesPerLevel = 300
 )
 
 // memory records the resident memory of the processes that never restart, in MiB by minutes.
@@ -33,7 +37,7 @@ func newMemory(c *cluster) *memory {
 // watch takes samples until ctx ends. The other methods must wait for that.
 func (m *memory) watch(ctx context.Context) error {
 	began := time.Now()
-	return repeat(ctx, 15*time.Second, func(int) error {
+	return repeat(ctx, time.Second, func(int) error {
 		for i, pid := range m.pids {
 			bytes, _, err := (&loadgen.Process{PID: pid}).ReadMemory()
 			if err != nil {
@@ -47,20 +51,34 @@ func (m *memory) watch(ctx context.Context) error {
 }
 
 func (m *memory) plot() loadgen.Plot {
-	return loadgen.Plot{Title: "Resident memory during the soak", X: "minutes", Y: "MiB", Lines: m.lines}
+	plot := loadgen.Plot{Title: "Resident memory during the soak", X: "minutes", Y: "MiB"}
+	for _, line := range m.lines {
+		line.X, line.Y = medians(line.X, samplesPerPoint), medians(line.Y, samplesPerPoint)
+		plot.Lines = append(plot.Lines, line)
+	}
+	return plot
 }
 
-// judge prints the memory of each process, and returns an error if one has grown by more than maxGrowth.
+// judge prints the memory of each process, and returns an error if one has grown by more than maxGrowth. It compares
+// the highest levels, because a node's memory swings by more than that between two snapshots.
 func (m *memory) judge() (err error) {
 	for _, line := range m.lines {
-		third := len(line.Y) / 3
-		middle, last := median(line.Y[third:2*third]), median(line.Y[2*third:])
-		fmt.Printf("%s: %.1f MiB in the second third of the run, and %.1f MiB in the last\n", line.Name, middle, last)
-		if last > middle*(1+maxGrowth) {
-			err = errors.Join(err, fmt.Errorf("the memory of the %s keeps growing", line.Name))
+		levels := medians(line.Y, samplesPerLevel)
+		fmt.Printf("%s, MiB for each five minutes: %.0f\n", line.Name, levels)
+		lastThird := 2 * len(levels) / 3
+		if before, last := slices.Max(levels[:lastThird]), slices.Max(levels[lastThird:]); last > before*(1+maxGrowth) {
+			err = errors.Join(err, fmt.Errorf("the memory of the %s keeps growing, from %.0f to %.0f MiB", line.Name, before, last))
 		}
 	}
 	return err
 }
 
-func median(values []float64) float64 { return slices.Sorted(slices.Values(values))[len(values)/2] }
+// medians returns the median of every n values. A rest of less than half as many is left out.
+func medians(values []float64, n int) (all []float64) {
+	for chunk := range slices.Chunk(values, n) {
+		if len(chunk) >= n/2 {
+			all = append(all, slices.Sorted(slices.Values(chunk))[len(chunk)/2])
+		}
+	}
+	return all
+}
