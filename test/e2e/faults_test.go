@@ -214,7 +214,7 @@ func TestGatewayPaused(t *testing.T) {
 	testwait.Until(t, "the gateway to accept the token", func() bool {
 		return must(g.Validate(t.Context(), token))(t).Status == http.StatusNoContent
 	})
-	require.NoError(t, g.proc.Signal(syscall.SIGSTOP))
+	require.NoError(t, g.proc.Pause())
 	must(n.RevokeTarget(w.stepContext(), map[string]any{"token": token}, 0))(t)
 	<-time.After(2500 * time.Millisecond) // the staleness limit must pass during the pause
 	verdicts := make(chan proc.Verdict, 10)

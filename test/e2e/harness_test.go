@@ -202,7 +202,7 @@ func (n *node) awaitReady() {
 }
 
 func (n *node) kill()   { n.proc.Kill() }
-func (n *node) pause()  { n.signal(syscall.SIGSTOP) }
+func (n *node) pause()  { require.NoError(n.w.t, n.proc.Pause(), "pause %s", n.name) }
 func (n *node) resume() { n.signal(syscall.SIGCONT) }
 
 func (n *node) signal(s syscall.Signal) {

@@ -31,7 +31,7 @@ func TestReceiptsFollowFailOpenGatewaysToTheirEnd(t *testing.T) {
 	w.startGateway("dead", []*node{n}, "--fail-mode", "open").proc.Kill()
 	w.startGateway("crashed", []*node{n}, flags...).proc.Kill()
 	successor := w.startGateway("successor", []*node{n}, flags...)
-	require.NoError(t, successor.proc.Signal(syscall.SIGSTOP))
+	require.NoError(t, successor.proc.Pause())
 	good, bad := must(n.IssueToken(w.stepContext(), w.client, ""))(t), must(n.IssueToken(w.stepContext(), w.client, ""))(t)
 	n.kill()
 	n.run()
@@ -70,7 +70,7 @@ func TestGatewayAndClusterNoticeALostHistory(t *testing.T) {
 			w.revokeEverywhere(n, lost)
 			late := issue() // carries a higher number than its revocation will get
 
-			require.NoError(t, g.proc.Signal(syscall.SIGSTOP))
+			require.NoError(t, g.proc.Pause())
 			n.kill()
 			require.NoError(t, os.RemoveAll(n.dir))
 			require.NoError(t, os.Rename(older, n.dir))

@@ -156,6 +156,15 @@ func (p *Process) Signal(s syscall.Signal) error {
 	}
 }
 
+// Pause stops the process until it gets SIGCONT. On Linux, it returns only when the process stands still: on a busy
+// machine, threads can answer requests for a while after SIGSTOP was sent.
+func (p *Process) Pause() error {
+	if err := p.Signal(syscall.SIGSTOP); err != nil {
+		return err
+	}
+	return awaitStop(p.PID())
+}
+
 // Kill sends SIGKILL and waits for the process to exit.
 func (p *Process) Kill() {
 	_ = p.Signal(syscall.SIGKILL) // fails only if the process has exited

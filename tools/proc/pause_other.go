@@ -1,0 +1,6 @@
+//go:build !linux
+
+package proc
+
+// awaitStop waits only on Linux.
+func awaitStop(int) error { return nil }
