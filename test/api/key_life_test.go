@@ -12,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testokta"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // habitFixture is a tenant whose key manager corp is a habitServer, with an application.
@@ -268,20 +269,19 @@ func TestDeletionOfAClientWithoutSecretNeedsTheServersWord(t *testing.T) {
 	}
 }
 
-// settle delivers the pending update of a key, unless the leader has done so.
-func (f *habitFixture) settle(key Response) {
-	for f.Expect(200, "GET", f.app+"/keys/"+key.Field("id"), nil).Field("state") == "pending" {
-		f.Send("POST", f.retryPath(key.Field("id")), nil)
-	}
+// settle waits for the leader to deliver the pending update of a key. A retry by hand could meet the leader's attempt,
+// and the later of the two would queue the update again.
+func (f *habitFixture) settle(t *testing.T, path string) {
+	testwait.Until(t, "the update of the key", func() bool { return f.Expect(200, "GET", path, nil).Field("state") != "pending" })
 }
 
 func TestKeySaysWhenALostUpdateHasLockedKeyraftOut(t *testing.T) {
 	t.Parallel()
 	f := newHabitFixture(t, habits{})
-	path, key := f.createKey()
+	path, _ := f.createKey()
 	f.server.change(func() { f.server.losesReply = true })
 	f.Expect(202, "PUT", path, habitKey("write"))
-	f.settle(key)
+	f.settle(t, path)
 	now := f.Expect(200, "GET", path, nil)
 	assert.Equal(t, "failed", now.Field("state"))
 	assert.Contains(t, now.Field("error"), "still works, but cannot be changed")
@@ -301,7 +301,7 @@ func TestSecretThatAServerChangesReachesItsDeveloper(t *testing.T) {
 	f.server.change(func() { f.server.isDown = true })
 	f.Expect(202, "PUT", path, habitKey("read"))
 	f.server.change(func() { f.server.isDown = false })
-	f.settle(key)
+	f.settle(t, path)
 	assert.Equal(t, true, f.Expect(200, "GET", path, nil).JSON["new_secret_waiting"])
 	f.server.change(func() { f.server.isDown = true }) // so it can only be the secret that has waited
 	shown := f.Expect(200, "POST", path+"/regenerate-secret", nil).Field("consumer_secret")
