@@ -44,7 +44,8 @@ func TestGuideRabbitMQ(t *testing.T) {
 	accepts := func(t *testing.T, token string) bool {
 		g.setenv("TOKEN", token)
 		out, err := g.tryScript(g.commands("Connect"))
-		if err != nil && !strings.Contains(err.Error(), "ACCESS_REFUSED") {
+		// A token that expires right after the login is refused at the virtual host, with NOT_ALLOWED.
+		if err != nil && !strings.Contains(err.Error(), "ACCESS_REFUSED") && !strings.Contains(err.Error(), "token has expired") {
 			t.Fatal(err)
 		}
 		return out == "order 5"
