@@ -53,6 +53,9 @@ func (s *testbed) prepareLogin(client string, refresh bool) func(context.Context
 
 // measureLogins runs logins or refreshes once, and returns their cost at the server.
 func measureLogins(ctx context.Context, o options, login loadgen.Login, server *loadgen.Process) (loadgen.Metrics, error) {
+	if o.small { // many logins share the CPU, so that none would end within a short measurement
+		o.connections = min(o.connections, 2)
+	}
 	workers, err := login.NewWorkers(ctx, o.connections)
 	if err != nil {
 		return nil, err
