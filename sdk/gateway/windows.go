@@ -60,11 +60,10 @@ func (w windows) withAdded(additions []verify.Revocation) (windows, error) {
 
 // isSuperset reports whether r revokes every token that o revokes, for at least as long.
 func isSuperset(r, o *verify.Revocation) bool {
-	sameTarget := r.Tenant == o.Tenant && r.Kind == o.Kind && r.Target == o.Target
-	coversTarget := sameTarget && (r.Issuer == "" || r.Issuer == o.Issuer)
+	sameTarget := r.Tenant == o.Tenant && r.Issuer == o.Issuer && r.Kind == o.Kind && r.Target == o.Target
 	startsNoLater := r.DecidedAfter <= o.DecidedAfter && r.IssuedAfter <= o.IssuedAfter
 	endsNoEarlier := r.Seq >= o.Seq && isNoEarlier(r.IssuedBefore, o.IssuedBefore) && isNoEarlier(r.ExpiresAt, o.ExpiresAt)
-	return coversTarget && startsNoLater && endsNoEarlier
+	return sameTarget && startsNoLater && endsNoEarlier
 }
 
 // isNoEarlier compares two Unix times, of which 0 means never.

@@ -238,6 +238,16 @@ func TestWindowsAreFewAndExpire(t *testing.T) {
 	assert.Error(t, err, "there is no bound")
 }
 
+func TestWindowWithoutIssuerDoesNotReplaceAnotherKeyManagers(t *testing.T) {
+	t.Parallel()
+	w, err := windows(nil).withAdded([]verify.Revocation{
+		{Seq: 1, Tenant: "t1", Issuer: "https://okta", Kind: verify.KindToken, Target: "a", IssuedAfter: 1},
+		{Seq: 2, Tenant: "t1", Kind: verify.KindToken, Target: "a", IssuedAfter: 1},
+	})
+	require.NoError(t, err)
+	assert.True(t, w.coversToken("t1", &verify.Claims{Issuer: "https://okta", KeyManager: "okta", JTI: "a", IssuedAt: 2}))
+}
+
 // BenchmarkValidateWithWindow measures the cost of a restore's revocation. Each token of the tenant is
 // checked against it when the head moves.
 func BenchmarkValidateWithWindow(b *testing.B) {
