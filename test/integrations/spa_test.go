@@ -55,7 +55,7 @@ await browser.close()
 `
 
 func TestGuideSinglePageApplications(t *testing.T) {
-	testsuite.Join(t, "browser")
+	testsuite.Join(t, "browser-setups")
 	g := openGuide(t, "single-page-applications", 5173)
 	g.setVersion("oidc-client-ts 3.5.0")
 	g.requireProgram("chromium")

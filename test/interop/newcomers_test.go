@@ -14,7 +14,7 @@ func TestNewcomers(t *testing.T) {
 }
 
 func TestNewcomersOnAPhone(t *testing.T) {
-	testsuite.Join(t, "browser")
+	testsuite.Join(t, "browser-setups")
 	walkAsNewcomers(t, "390")
 }
 

@@ -9,7 +9,7 @@ import (
 
 // TestOperatorPage kills the leader while the portal's cluster page is open on it.
 func TestOperatorPage(t *testing.T) {
-	testsuite.Join(t, "browser")
+	testsuite.Join(t, "browser-setups")
 	requirePrograms(t, "node", chromium())
 	requireNodeModules(t, "browser")
 	c := startThreeNodes(t)

@@ -35,16 +35,39 @@ const (
 	suiteTimeout = 30 * time.Minute // allows for a busy machine
 )
 
-// TestBrowser tests the pages with Chromium, over HTTP at an IP address and over TLS at a host name. Tests
-// that depend on neither run once.
-func TestBrowser(t *testing.T) {
+// loginFiles test the pages that end users see. The other files of the browser suite test the portal.
+var loginFiles = []string{
+	"account.test.mjs", "answers.test.mjs", "device.test.mjs", "frames.test.mjs", "lockout.test.mjs", "login.test.mjs",
+	"logout.test.mjs", "looks.test.mjs", "passkey.test.mjs", "reload.test.mjs", "requests.test.mjs", "saml.test.mjs",
+	"spa.test.mjs", "totp.test.mjs", "words.test.mjs",
+}
+
+func TestBrowserPortal(t *testing.T) {
 	testsuite.Join(t, "browser")
+	browseOverHTTP(t, slices.DeleteFunc(listTestFiles(t, "browser"), func(file string) bool { return slices.Contains(loginFiles, file) }))
+}
+
+func TestBrowserLoginPages(t *testing.T) {
+	testsuite.Join(t, "browser-login")
+	browseOverHTTP(t, loginFiles)
+}
+
+// browseOverHTTP runs files of the browser suite with Chromium, over HTTP at an IP address.
+func browseOverHTTP(t *testing.T, files []string) {
+	t.Helper()
 	requirePrograms(t, "node", chromium())
 	requireNodeModules(t, "browser")
 	lender := start(t, "--dev-tls", "--api-addr", "localhost:0") // the suite borrows its certificate
-	runEachFile(t, "http", "browser", listTestFiles(t, "browser"), func(t *testing.T) []string {
+	runEachFile(t, "http", "browser", files, func(t *testing.T) []string {
 		return append(lender.withTLSEnv(start(t).env()), "KEYRAFT_BIN="+testsuite.Keyraft(t))
 	})
+}
+
+// TestBrowserOverTLS repeats the tests that depend on the scheme or the host, over TLS at a host name.
+func TestBrowserOverTLS(t *testing.T) {
+	testsuite.Join(t, "browser-setups")
+	requirePrograms(t, "node", chromium())
+	requireNodeModules(t, "browser")
 	overTLS := []string{"login.test.mjs", "answers.test.mjs", "logout.test.mjs", "frames.test.mjs", "passkey.test.mjs", "looks.test.mjs"}
 	runEachFile(t, "https", "browser", overTLS, func(t *testing.T) []string {
 		s := start(t, "--dev-tls", "--api-addr", "localhost:0")
@@ -55,7 +78,7 @@ func TestBrowser(t *testing.T) {
 // TestBrowserBehindProxy tests an issuer with a path in Chromium, behind a proxy that removes the path and
 // behind a proxy that keeps the path.
 func TestBrowserBehindProxy(t *testing.T) {
-	testsuite.Join(t, "browser")
+	testsuite.Join(t, "browser-setups")
 	requirePrograms(t, "node", chromium())
 	requireNodeModules(t, "browser")
 	secure := start(t, "--dev-tls", "--api-addr", "localhost:0") // the suite borrows its certificate
@@ -76,7 +99,7 @@ func TestBrowserBehindProxy(t *testing.T) {
 
 // TestBrowserChoosesSigner tests the portal of a server that has an external signer.
 func TestBrowserChoosesSigner(t *testing.T) {
-	testsuite.Join(t, "browser")
+	testsuite.Join(t, "browser-setups")
 	requirePrograms(t, "node", chromium())
 	requireNodeModules(t, "browser")
 	device := testsigner.New(t)

@@ -11,7 +11,7 @@ let app
 before(async () => { await launch(); app = await startApp() })
 after(async () => { await quit(); await app.close() })
 
-// certificate is that of a front end of https; .ci/run browser makes one.
+// certificate is that of a front end of https; .ci/run browser-login makes one.
 const { KEYRAFT_TEST_CERT: cert, KEYRAFT_TEST_KEY: key } = process.env
 const certificate = cert && key && { cert: readFileSync(cert), key: readFileSync(key) }
 
