@@ -60,7 +60,8 @@ func (w windows) withAdded(additions []verify.Revocation) (windows, error) {
 
 // isSuperset reports whether r revokes every token that o revokes, for at least as long.
 func isSuperset(r, o *verify.Revocation) bool {
-	sameTarget := r.Tenant == o.Tenant && r.Issuer == o.Issuer && r.Kind == o.Kind && r.Target == o.Target
+	sameIssuer := r.Tenant == o.Tenant && r.Issuer == o.Issuer
+	sameTarget := sameIssuer && r.Kind == o.Kind && r.Target == o.Target
 	startsNoLater := r.DecidedAfter <= o.DecidedAfter && r.IssuedAfter <= o.IssuedAfter
 	endsNoEarlier := r.Seq >= o.Seq && isNoEarlier(r.IssuedBefore, o.IssuedBefore) && isNoEarlier(r.ExpiresAt, o.ExpiresAt)
 	return sameTarget && startsNoLater && endsNoEarlier
