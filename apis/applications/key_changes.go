@@ -156,7 +156,8 @@ func (s *Service) update(ctx context.Context, v *state.View, r readyKey, next *s
 	}
 	stored, err := s.storeKey(ctx, end, next.GetGeneration(), pending)
 	if err != nil {
-		return nil, s.requeueUpdate(ctx, next, err)
+		s.requeueIfOvertaken(ctx, next)
+		return nil, err
 	}
 	if failure != nil {
 		return nil, &KeyError{r.manager.GetName(), stored, failure}
@@ -186,18 +187,35 @@ func isOutcomeUnknown(ctx context.Context, err error) bool {
 		errors.Is(err, command.ErrUnavailable) || errors.Is(err, command.ErrOutcomeUnknown)) // from the built-in key manager
 }
 
-// requeueUpdate queues another update of k's OAuth client if err reports a concurrent change to k. In that
-// case the key manager may have received outdated settings. It always returns err unchanged.
-func (s *Service) requeueUpdate(ctx context.Context, k *state.ApplicationKey, err error) error {
-	if refusal, ok := errors.AsType[*Refused](err); !ok || refusal.Code != CodeInProgress {
-		return err
-	}
-	if current, rowErr := s.reloadKey(ctx, k); rowErr == nil && hasClient(current) {
+// requeueIfOvertaken queues an update if a key's settings have changed since they were sent, because the key manager
+// may have applied the older ones last. It must follow each write to a client whose outcome was not stored, and so
+// it ignores the caller's deadline and permissions. It logs a failure.
+func (s *Service) requeueIfOvertaken(ctx context.Context, sent *state.ApplicationKey) {
+	ctx, cancel := context.WithTimeout(authz.AsServer(context.WithoutCancel(ctx)), writeTimeout)
+	defer cancel()
+	current, err := s.reloadKey(ctx, sent)
+	for err == nil && isOvertaken(sent, current) {
 		next := proto.CloneOf(current)
 		next.State, next.Step = state.KeyPending, stepUpdate
-		_, _ = s.storeKey(ctx, next, current.GetGeneration(), true) // on conflict, the other writer sends the update
+		_, err = s.storeKey(ctx, next, current.GetGeneration(), true)
+		if refusal, ok := errors.AsType[*Refused](err); !ok || refusal.Code != CodeInProgress {
+			break
+		}
+		current, err = s.reloadKey(ctx, sent)
 	}
-	return err
+	if err != nil && !errors.Is(err, state.ErrNotFound) {
+		s.cfg.Log.Warn("the key manager may have outdated settings of a key", "key", sent.FullID(), "error", err)
+	}
+}
+
+// isOvertaken reports whether current is a later version of the key sent, with other settings for its client.
+func isOvertaken(sent, current *state.ApplicationKey) bool {
+	settingsOf := func(k *state.ApplicationKey) *state.ApplicationKey {
+		return &state.ApplicationKey{
+			GrantTypes: k.GetGrantTypes(), RedirectUris: k.GetRedirectUris(), Scopes: k.GetScopes(), Settings: k.GetSettings(),
+		}
+	}
+	return hasClient(current) && current.GetGeneration() > sent.GetGeneration() && !proto.Equal(settingsOf(sent), settingsOf(current))
 }
 
 // RegenerateSecret replaces the secret of one of an application's OAuth clients. id is the ID of the
@@ -267,6 +285,7 @@ func (s *Service) issueSecret(
 		next := proto.CloneOf(r.key)
 		client := keymanagers.Client{Secret: seal.Secret(secrets.New)}
 		if !secrets.isWaiting() {
+			defer s.requeueIfOvertaken(ctx, r.key) // some servers give a new secret only for an update
 			if client, err = generate(ctx, clientOf(r.app.GetName(), r.key, secrets)); err != nil {
 				k := s.storeCredentials(ctx, v, r.key, secrets, keymanagers.Client{Management: client.Management})
 				return nil, &KeyError{r.manager.GetName(), k, err}

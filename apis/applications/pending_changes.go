@@ -195,6 +195,7 @@ func (s *Service) sendUpdate(ctx context.Context, v *state.View, e *state.Pendin
 	}
 	k, client, err := s.updateClient(ctx, v, connector, app.GetName(), k)
 	if isOutcomeUnknown(ctx, err) {
+		s.requeueIfOvertaken(ctx, k)
 		return err
 	}
 	next := proto.CloneOf(k)
@@ -210,9 +211,9 @@ func (s *Service) sendUpdate(ctx context.Context, v *state.View, e *state.Pendin
 		takeAnswer(next, client)
 	}
 	if _, err = s.storeKey(ctx, next, k.GetGeneration(), false); err != nil {
-		return s.requeueUpdate(ctx, k, err)
+		s.requeueIfOvertaken(ctx, k)
 	}
-	return nil
+	return err
 }
 
 // PendingChanges lists a tenant's client changes that have not yet reached a key manager, oldest first.

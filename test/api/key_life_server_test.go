@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/keyraft/keyraft/keymanagers/contract"
@@ -28,6 +29,7 @@ type habits struct {
 	ignoresScope      bool // each client may have all scopes: django-oauth-toolkit 3.4.2
 	secretExpires     bool // idpyoidc 5.0.0
 	grantFirst        bool // it refuses the client credentials grant before it looks at the secret: Gitea 1.25.5
+	keepsToken        bool // an update leaves the registration token as it is, which RFC 7592 §2.2 allows
 
 	// These are faults that any server or proxy may have.
 	keepsDeleted      bool // it answers a deletion with 204, and does nothing
@@ -50,6 +52,8 @@ type habitServer struct {
 	firewall   int  // the status of every answer, or 0
 	isDown     bool // for updates
 	losesReply bool // of the next update
+
+	beforeUpdate atomic.Pointer[func()] // runs once, while other requests are served
 }
 
 func startHabitServer(t *testing.T, h habits) *habitServer {
@@ -65,6 +69,11 @@ func startHabitServer(t *testing.T, h habits) *habitServer {
 	mux.HandleFunc("POST /introspect", s.introspect)
 	mux.HandleFunc("POST /revoke", func(_ http.ResponseWriter, r *http.Request) { delete(s.tokens, r.FormValue("token")) })
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.Method == http.MethodPut {
+			if run := s.beforeUpdate.Swap(nil); run != nil {
+				(*run)()
+			}
+		}
 		s.change(func() {
 			if s.firewall != 0 {
 				w.WriteHeader(s.firewall)
@@ -162,6 +171,9 @@ func (s *habitServer) update(w http.ResponseWriter, r *http.Request, id string) 
 	client, ok := s.readMetadata(w, r)
 	if !ok {
 		return
+	}
+	if s.keepsToken {
+		client["registration_access_token"] = s.clients[id]["registration_access_token"]
 	}
 	client["client_secret"], s.clients[id] = s.clients[id]["client_secret"], client
 	if s.renewsSecret {

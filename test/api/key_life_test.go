@@ -269,10 +269,54 @@ func TestDeletionOfAClientWithoutSecretNeedsTheServersWord(t *testing.T) {
 	}
 }
 
-// settle waits for the leader to deliver the pending update of a key. A retry by hand could meet the leader's attempt,
-// and the later of the two would queue the update again.
+// settle waits for the leader to deliver the pending update of a key.
 func (f *habitFixture) settle(t *testing.T, path string) {
 	testwait.Until(t, "the update of the key", func() bool { return f.Expect(200, "GET", path, nil).Field("state") != "pending" })
+}
+
+// overtake sends a POST that makes Keyraft update a client. The server holds that update back until meanwhile returns.
+func (f *habitFixture) overtake(path string, meanwhile func()) {
+	arrived, released := make(chan struct{}), make(chan struct{})
+	f.server.beforeUpdate.Store(new(func() { close(arrived); <-released }))
+	f.server.change(func() { f.server.isDown = false })
+	var request sync.WaitGroup
+	defer request.Wait()
+	defer close(released)
+	request.Go(func() { f.Send("POST", path, nil) })
+	testwait.Receive(f.t, "the update at the server", arrived)
+	meanwhile()
+}
+
+func TestLateUpdateDoesNotUndoANewerOne(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ isPending, losesReply, renewsSecret bool }{
+		"pending update":                {isPending: true},
+		"pending update without answer": {isPending: true, losesReply: true},
+		"new secret":                    {renewsSecret: true},
+		"new secret without answer":     {losesReply: true},
+		"new secret that is not given":  {},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newHabitFixture(t, habits{keepsToken: true, renewsSecret: c.renewsSecret})
+			path, key := f.createKey()
+			late := path + "/regenerate-secret"
+			if c.isPending {
+				f.server.change(func() { f.server.isDown = true })
+				f.Expect(202, "PUT", path, habitKey("read"))
+				late = f.retryPath(key.Field("id"))
+			}
+			f.overtake(late, func() {
+				testwait.Until(t, "the newer update", func() bool { return f.Send("PUT", path, habitKey("write")).Status == 200 })
+				f.server.change(func() { f.server.losesReply = c.losesReply })
+			})
+			testwait.Until(t, "the newer settings at the server", func() (ok bool) {
+				f.server.change(func() { ok = f.server.clients[key.Field("consumer_key")]["scope"] == "write" })
+				return ok
+			})
+			f.settle(t, path)
+		})
+	}
 }
 
 func TestKeySaysWhenALostUpdateHasLockedKeyraftOut(t *testing.T) {
