@@ -154,7 +154,7 @@ func (s *Service) update(ctx context.Context, v *state.View, r readyKey, next *s
 		end.State, end.Step = state.KeyCreated, ""
 		warnings = takeAnswer(end, client)
 	}
-	stored, err := s.storeKey(ctx, end, next.GetGeneration(), pending)
+	stored, err := s.storeOutcome(ctx, next, end, pending)
 	if err != nil {
 		s.requeueIfOvertaken(ctx, next)
 		return nil, err
@@ -166,6 +166,28 @@ func (s *Service) update(ctx context.Context, v *state.View, r readyKey, next *s
 		client.Secret, warnings = seal.Secret(secrets.New), append(warnings, newSecretWarning)
 	}
 	return &Key{stored, client.Secret, warnings}, nil
+}
+
+// storeOutcome replaces sent, the key during an update, with end. If an earlier call to the key manager has ended
+// meanwhile, it keeps that call's credentials and leaves the update pending, since either may have arrived last.
+func (s *Service) storeOutcome(ctx context.Context, sent, end *state.ApplicationKey, pending bool) (*state.ApplicationKey, error) {
+	stored, err := s.storeKey(ctx, end, sent.GetGeneration(), pending)
+	for isInProgress(err) {
+		current, readErr := s.reloadKey(ctx, sent)
+		if readErr != nil || current.GetUntil() != sent.GetUntil() { // the key is no longer this update's
+			break
+		}
+		end.State, end.Step = state.KeyPending, stepUpdate
+		end.Sealed, end.SecretExpiresAt = current.GetSealed(), current.GetSecretExpiresAt()
+		stored, err = s.storeKey(ctx, end, current.GetGeneration(), true)
+	}
+	return stored, err
+}
+
+// isInProgress reports whether err says that another request has changed the key.
+func isInProgress(err error) bool {
+	refusal, ok := errors.AsType[*Refused](err)
+	return ok && refusal.Code == CodeInProgress
 }
 
 // updateClient sends k's settings to its key manager. It returns what callClient does.
@@ -197,8 +219,7 @@ func (s *Service) requeueIfOvertaken(ctx context.Context, sent *state.Applicatio
 	for err == nil && isOvertaken(sent, current) {
 		next := proto.CloneOf(current)
 		next.State, next.Step = state.KeyPending, stepUpdate
-		_, err = s.storeKey(ctx, next, current.GetGeneration(), true)
-		if refusal, ok := errors.AsType[*Refused](err); !ok || refusal.Code != CodeInProgress {
+		if _, err = s.storeKey(ctx, next, current.GetGeneration(), true); !isInProgress(err) {
 			break
 		}
 		current, err = s.reloadKey(ctx, sent)
@@ -285,14 +306,16 @@ func (s *Service) issueSecret(
 		next := proto.CloneOf(r.key)
 		client := keymanagers.Client{Secret: seal.Secret(secrets.New)}
 		if !secrets.isWaiting() {
-			defer s.requeueIfOvertaken(ctx, r.key) // some servers give a new secret only for an update
+			if r.key.GetKeyManagerId() != 0 { // some servers give a new secret only for an update
+				defer s.requeueIfOvertaken(ctx, r.key)
+			}
 			if client, err = generate(ctx, clientOf(r.app.GetName(), r.key, secrets)); err != nil {
 				k := s.storeCredentials(ctx, v, r.key, secrets, keymanagers.Client{Management: client.Management})
 				return nil, &KeyError{r.manager.GetName(), k, err}
 			}
 			next.SecretExpiresAt = expiryOf(client)
 		}
-		keeps := secrets.mayKeepSecret(r.key)
+		sent, keeps := *secrets, secrets.mayKeepSecret(r.key)
 		if secrets.copyFrom(r.connector, &client); !keeps {
 			secrets.Secret = ""
 		}
@@ -306,6 +329,7 @@ func (s *Service) issueSecret(
 		}
 		stored, err := s.storeKey(ctx, next, r.key.GetGeneration(), false)
 		if err != nil {
+			s.storeCredentials(ctx, v, r.key, &sent, keymanagers.Client{Management: client.Management})
 			return nil, err
 		}
 		return &Key{ApplicationKey: stored, Secret: client.Secret}, nil

@@ -274,17 +274,27 @@ func (f *habitFixture) settle(t *testing.T, path string) {
 	testwait.Until(t, "the update of the key", func() bool { return f.Expect(200, "GET", path, nil).Field("state") != "pending" })
 }
 
-// overtake sends a POST that makes Keyraft update a client. The server holds that update back until meanwhile returns.
-func (f *habitFixture) overtake(path string, meanwhile func()) {
-	arrived, released := make(chan struct{}), make(chan struct{})
+// holdUpdate sends a request that makes Keyraft update a client. The server is up, but holds that update back until
+// release is called, which returns the request's status.
+func (f *habitFixture) holdUpdate(method, path string, body any) (release func() int) {
+	arrived, released, status := make(chan struct{}), make(chan struct{}), make(chan int, 1)
 	f.server.beforeUpdate.Store(new(func() { close(arrived); <-released }))
 	f.server.change(func() { f.server.isDown = false })
-	var request sync.WaitGroup
-	defer request.Wait()
-	defer close(released)
-	request.Go(func() { f.Send("POST", path, nil) })
+	go func() {
+		defer close(status)
+		status <- f.Send(method, path, body).Status
+	}()
+	release = sync.OnceValue(func() int { close(released); return <-status })
+	f.t.Cleanup(func() { release() })
 	testwait.Receive(f.t, "the update at the server", arrived)
-	meanwhile()
+	return release
+}
+
+func (f *habitFixture) awaitScope(key Response, scope string) {
+	testwait.Until(f.t, "the scope "+scope+" at the server", func() (ok bool) {
+		f.server.change(func() { ok = f.server.clients[key.Field("consumer_key")]["scope"] == scope })
+		return ok
+	})
 }
 
 func TestLateUpdateDoesNotUndoANewerOne(t *testing.T) {
@@ -306,17 +316,37 @@ func TestLateUpdateDoesNotUndoANewerOne(t *testing.T) {
 				f.Expect(202, "PUT", path, habitKey("read"))
 				late = f.retryPath(key.Field("id"))
 			}
-			f.overtake(late, func() {
-				testwait.Until(t, "the newer update", func() bool { return f.Send("PUT", path, habitKey("write")).Status == 200 })
-				f.server.change(func() { f.server.losesReply = c.losesReply })
-			})
-			testwait.Until(t, "the newer settings at the server", func() (ok bool) {
-				f.server.change(func() { ok = f.server.clients[key.Field("consumer_key")]["scope"] == "write" })
-				return ok
-			})
+			release := f.holdUpdate("POST", late, nil)
+			testwait.Until(t, "the newer update", func() bool { return f.Send("PUT", path, habitKey("write")).Status == 200 })
+			f.server.change(func() { f.server.losesReply = c.losesReply })
+			release()
+			f.awaitScope(key, "write")
 			f.settle(t, path)
 		})
 	}
+}
+
+func TestLateUpdateIsRepairedBesideARejectedOne(t *testing.T) {
+	t.Parallel()
+	f := newHabitFixture(t, habits{keepsToken: true, oneScopeOnly: true})
+	path, key := f.createKey()
+	releaseLate := f.holdUpdate("POST", path+"/regenerate-secret", nil)
+	f.Expect(200, "PUT", path, habitKey("write"))
+	releaseRejected := f.holdUpdate("PUT", path, habitKey("read", "write"))
+	releaseLate()
+	require.Equal(t, 422, releaseRejected())
+	f.awaitScope(key, "write")
+	f.settle(t, path)
+}
+
+func TestOvertakenSecretRequestKeepsTheRegistrationToken(t *testing.T) {
+	t.Parallel()
+	f := newHabitFixture(t, habits{renewsSecret: true, oneScopeOnly: true})
+	path, _ := f.createKey()
+	release := f.holdUpdate("POST", path+"/regenerate-secret", nil)
+	f.Expect(422, "PUT", path, habitKey("read", "write"))
+	require.Equal(t, 409, release())
+	f.Expect(200, "POST", path+"/regenerate-secret", nil)
 }
 
 func TestKeySaysWhenALostUpdateHasLockedKeyraftOut(t *testing.T) {
