@@ -39,6 +39,8 @@ type Config struct {
 	Seal func(v *state.View, label string, plain []byte) (string, error)
 	Open state.OpenFunc
 	Log  *slog.Logger
+	// LockWait is how long a change of a key waits for another one to end.
+	LockWait time.Duration
 }
 
 // Service manages developers' applications and their keys, which are OAuth clients at key managers

@@ -42,7 +42,7 @@ func (s *Service) connectorFor(v *state.View, k *state.ApplicationKey) (*state.K
 var errNoManager = &Refused{CodeConflict, "the key manager of this key no longer exists; delete the key"}
 
 // loadReadyKey loads the record of an application's OAuth client (an application key), with its key manager
-// and connector. It fails if the client is not created yet or is being changed. It does not check the
+// and connector. It fails if the client is not created yet. It does not check the
 // developer's roles, which matter only for creating clients.
 func (s *Service) loadReadyKey(v *state.View, dev *Developer, application, id string) (readyKey, error) {
 	app, err := s.getForUpdate(v, dev, application)
@@ -54,12 +54,8 @@ func (s *Service) loadReadyKey(v *state.View, dev *Developer, application, id st
 		return readyKey{}, err
 	}
 	m, connector, err := s.connectorFor(v, k)
-	switch {
-	case err != nil:
-	case !hasClient(k):
+	if err == nil && !hasClient(k) {
 		err = &Refused{CodeInProgress, fmt.Sprintf("the key is %s at the step %q; repeat the request that created it, or clean it up", k.GetState(), k.GetStep())}
-	case s.cfg.Now().UnixMilli() < k.GetUntil():
-		err = &Refused{CodeInProgress, "the key is being changed at this moment; look at it, then try again"}
 	}
 	return readyKey{app, k, m, connector}, err
 }
@@ -70,6 +66,9 @@ func (s *Service) loadKeyToChange(v *state.View, dev *Developer, application, id
 	r, err := s.loadReadyKey(v, dev, application, id)
 	if err != nil {
 		return r, err
+	}
+	if s.isLocked(r.key) {
+		return r, ErrKeyBusy
 	}
 	return r, mayManage(dev, r.manager, r.key)
 }
@@ -122,10 +121,7 @@ func (s *Service) UpdateKey(ctx context.Context, v *state.View, dev *Developer, 
 	next.State = state.KeyPending
 	next.Step = stepUpdate
 	next.Error = ""
-	next.Until = s.cfg.Now().Add(workTimeout).UnixMilli()
-	shortCtx, cancel := context.WithTimeout(ctx, writeTimeout)
-	defer cancel()
-	if next, err = s.storeKey(shortCtx, next, r.key.GetGeneration(), true); err != nil {
+	if next, err = s.lockKey(ctx, next, true); err != nil {
 		return nil, err
 	}
 	return s.runStep(ctx, v, r.manager, next, func(ctx context.Context) (*Key, error) { return s.update(ctx, v, r, next) })
@@ -138,6 +134,8 @@ func (s *Service) listStoredScopes(r readyKey) []string {
 }
 
 func (s *Service) update(ctx context.Context, v *state.View, r readyKey, next *state.ApplicationKey) (*Key, error) {
+	ctx, cancel := context.WithTimeout(ctx, time.UnixMilli(next.GetUntil()).Sub(s.cfg.Now())) // it may have waited in the queue
+	defer cancel()
 	next, client, failure := s.updateClient(ctx, v, r.connector, r.app.GetName(), next)
 	end, pending := proto.CloneOf(next), false
 	end.Until = 0
@@ -154,9 +152,9 @@ func (s *Service) update(ctx context.Context, v *state.View, r readyKey, next *s
 		end.State, end.Step = state.KeyCreated, ""
 		warnings = takeAnswer(end, client)
 	}
-	stored, err := s.storeOutcome(ctx, next, end, pending)
+	stored, err := s.storeKey(ctx, end, next.GetGeneration(), pending)
 	if err != nil {
-		s.requeueIfOvertaken(ctx, next)
+		s.unlockKey(ctx, next)
 		return nil, err
 	}
 	if failure != nil {
@@ -166,28 +164,6 @@ func (s *Service) update(ctx context.Context, v *state.View, r readyKey, next *s
 		client.Secret, warnings = seal.Secret(secrets.New), append(warnings, newSecretWarning)
 	}
 	return &Key{stored, client.Secret, warnings}, nil
-}
-
-// storeOutcome replaces sent, the key during an update, with end. If an earlier call to the key manager has ended
-// meanwhile, it keeps that call's credentials and leaves the update pending, since either may have arrived last.
-func (s *Service) storeOutcome(ctx context.Context, sent, end *state.ApplicationKey, pending bool) (*state.ApplicationKey, error) {
-	stored, err := s.storeKey(ctx, end, sent.GetGeneration(), pending)
-	for isInProgress(err) {
-		current, readErr := s.reloadKey(ctx, sent)
-		if readErr != nil || current.GetUntil() != sent.GetUntil() { // the key is no longer this update's
-			break
-		}
-		end.State, end.Step = state.KeyPending, stepUpdate
-		end.Sealed, end.SecretExpiresAt = current.GetSealed(), current.GetSecretExpiresAt()
-		stored, err = s.storeKey(ctx, end, current.GetGeneration(), true)
-	}
-	return stored, err
-}
-
-// isInProgress reports whether err says that another request has changed the key.
-func isInProgress(err error) bool {
-	refusal, ok := errors.AsType[*Refused](err)
-	return ok && refusal.Code == CodeInProgress
 }
 
 // updateClient sends k's settings to its key manager. It returns what callClient does.
@@ -207,36 +183,6 @@ func isOutcomeUnknown(ctx context.Context, err error) bool {
 	return err != nil && (ctx.Err() != nil ||
 		errors.Is(err, keymanagers.ErrUnreachable) || errors.Is(err, keymanagers.ErrBusy) ||
 		errors.Is(err, command.ErrUnavailable) || errors.Is(err, command.ErrOutcomeUnknown)) // from the built-in key manager
-}
-
-// requeueIfOvertaken queues an update if a key's settings have changed since they were sent, because the key manager
-// may have applied the older ones last. It must follow each write to a client whose outcome was not stored, and so
-// it ignores the caller's deadline and permissions. It logs a failure.
-func (s *Service) requeueIfOvertaken(ctx context.Context, sent *state.ApplicationKey) {
-	ctx, cancel := context.WithTimeout(authz.AsServer(context.WithoutCancel(ctx)), writeTimeout)
-	defer cancel()
-	current, err := s.reloadKey(ctx, sent)
-	for err == nil && isOvertaken(sent, current) {
-		next := proto.CloneOf(current)
-		next.State, next.Step = state.KeyPending, stepUpdate
-		if _, err = s.storeKey(ctx, next, current.GetGeneration(), true); !isInProgress(err) {
-			break
-		}
-		current, err = s.reloadKey(ctx, sent)
-	}
-	if err != nil && !errors.Is(err, state.ErrNotFound) {
-		s.cfg.Log.Warn("the key manager may have outdated settings of a key", "key", sent.FullID(), "error", err)
-	}
-}
-
-// isOvertaken reports whether current is a later version of the key sent, with other settings for its client.
-func isOvertaken(sent, current *state.ApplicationKey) bool {
-	settingsOf := func(k *state.ApplicationKey) *state.ApplicationKey {
-		return &state.ApplicationKey{
-			GrantTypes: k.GetGrantTypes(), RedirectUris: k.GetRedirectUris(), Scopes: k.GetScopes(), Settings: k.GetSettings(),
-		}
-	}
-	return hasClient(current) && current.GetGeneration() > sent.GetGeneration() && !proto.Equal(settingsOf(sent), settingsOf(current))
 }
 
 // RegenerateSecret replaces the secret of one of an application's OAuth clients. id is the ID of the
@@ -303,12 +249,14 @@ func (s *Service) issueSecret(
 		if by != "" && secrets.By == by && secrets.New != "" { // a retry: the secret already exists
 			return &Key{ApplicationKey: r.key, Secret: seal.Secret(secrets.New)}, nil
 		}
+		if r.key, err = s.lockKey(ctx, r.key, false); err != nil {
+			return nil, err
+		}
+		defer s.unlockKey(ctx, r.key)
 		next := proto.CloneOf(r.key)
+		next.Until = 0
 		client := keymanagers.Client{Secret: seal.Secret(secrets.New)}
 		if !secrets.isWaiting() {
-			if r.key.GetKeyManagerId() != 0 { // some servers give a new secret only for an update
-				defer s.requeueIfOvertaken(ctx, r.key)
-			}
 			if client, err = generate(ctx, clientOf(r.app.GetName(), r.key, secrets)); err != nil {
 				k := s.storeCredentials(ctx, v, r.key, secrets, keymanagers.Client{Management: client.Management})
 				return nil, &KeyError{r.manager.GetName(), k, err}
@@ -365,6 +313,11 @@ func (s *Service) DropSecret(ctx context.Context, v *state.View, dev *Developer,
 	if err := authz.CheckEffectsIn(ctx, dev.Tenant, authz.Secrets); err != nil {
 		return err
 	}
+	locked, err := s.lockKey(ctx, r.key, false)
+	if err != nil {
+		return err
+	}
+	defer s.unlockKey(ctx, locked)
 	if err := r.keeper.DropSecret(ctx, r.client, secret); err != nil {
 		return &KeyError{r.manager.GetName(), nil, err}
 	}
@@ -524,7 +477,7 @@ func (s *Service) DeleteKey(
 	case errors.Is(err, command.NotReady):
 		return nil, errFull
 	case errors.Is(err, command.Stale):
-		return nil, &Refused{CodeInProgress, "the key was changed at the same moment; look at it, then try again"}
+		return nil, ErrKeyBusy
 	case err != nil:
 		return nil, err
 	}

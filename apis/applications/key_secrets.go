@@ -2,6 +2,7 @@ package applications
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
@@ -46,7 +47,7 @@ func (s *Service) storeCredentials(
 	if err == nil {
 		return stored
 	}
-	for isInProgress(err) && ctx.Err() == nil {
+	for refusal := new(Refused); errors.As(err, &refusal) && refusal.Code == CodeInProgress && ctx.Err() == nil; {
 		var latest *state.ApplicationKey
 		if latest, err = s.reloadKey(ctx, k); err == nil && latest.GetConsumerKey() == k.GetConsumerKey() {
 			_, err = s.replaceCredentials(ctx, v, latest, sent, returned)

@@ -124,7 +124,7 @@ const secretWorkedNote = "the secret has worked since the key was deleted; "
 
 func (s *Service) do(ctx context.Context, v *state.View, e *state.PendingChange) error {
 	if e.GetAction() == state.PendingChangeUpdate {
-		return s.sendUpdate(ctx, v, e)
+		return s.AwaitTurn(ctx, func() error { return s.sendUpdate(ctx, e) })
 	}
 	secretWorked := strings.HasPrefix(e.GetError(), secretWorkedNote)
 	err := s.sendDeletion(ctx, v, e.GetKey(), &secretWorked)
@@ -171,13 +171,20 @@ func (s *Service) sendDeletion(ctx context.Context, v *state.View, k *state.Appl
 
 // sendUpdate runs the queued update e. It sends the current settings of an application's OAuth client to the
 // key manager (authorization server) where the client is registered, and stores the outcome.
-func (s *Service) sendUpdate(ctx context.Context, v *state.View, e *state.PendingChange) error {
+func (s *Service) sendUpdate(ctx context.Context, e *state.PendingChange) error {
+	v, err := s.cfg.View(ctx, state.Local)
+	if err != nil {
+		return err
+	}
 	k, err := v.ApplicationKey(e.GetTenant(), e.GetApplication(), e.GetKeyId())
 	if err != nil {
 		if errors.Is(err, state.ErrNotFound) {
 			return nil
 		}
 		return err
+	}
+	if k.GetState() != state.KeyPending { // another attempt was first
+		return nil
 	}
 	app, err := v.Application(e.GetTenant(), e.GetApplication())
 	if err != nil {
@@ -190,12 +197,17 @@ func (s *Service) sendUpdate(ctx context.Context, v *state.View, e *state.Pendin
 	if _, err := s.open(v, k); err != nil { // this node's fault, so the change stays pending
 		return err
 	}
+	ctx, cancel := context.WithTimeout(ctx, workTimeout)
+	defer cancel()
+	if k, err = s.lockKey(ctx, k, false); err != nil {
+		return err
+	}
+	defer s.unlockKey(ctx, k)
 	if now := builtInClient(v, k).GetGeneration(); now != k.GetClientGeneration() { // the update has arrived, or a later one
 		followClient(v, k).ClientGeneration = now
 	}
 	k, client, err := s.updateClient(ctx, v, connector, app.GetName(), k)
 	if isOutcomeUnknown(ctx, err) {
-		s.requeueIfOvertaken(ctx, k)
 		return err
 	}
 	next := proto.CloneOf(k)
@@ -210,9 +222,7 @@ func (s *Service) sendUpdate(ctx context.Context, v *state.View, e *state.Pendin
 		next.Error = ""
 		takeAnswer(next, client)
 	}
-	if _, err = s.storeKey(ctx, next, k.GetGeneration(), false); err != nil {
-		s.requeueIfOvertaken(ctx, k)
-	}
+	_, err = s.storeKey(ctx, next, k.GetGeneration(), false)
 	return err
 }
 

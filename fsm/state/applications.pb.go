@@ -303,7 +303,7 @@ type ApplicationKey struct {
 	State    string `protobuf:"bytes,10,opt,name=state,proto3" json:"state,omitempty"`  // pending, created, failed
 	Step     string `protobuf:"bytes,11,opt,name=step,proto3" json:"step,omitempty"`    // the step that is running or has failed
 	Error    string `protobuf:"bytes,12,opt,name=error,proto3" json:"error,omitempty"`  // the key manager's error message for the step
-	Until    int64  `protobuf:"varint,13,opt,name=until,proto3" json:"until,omitempty"` // deadline of the attempt while the key is pending
+	Until    int64  `protobuf:"varint,13,opt,name=until,proto3" json:"until,omitempty"` // deadline of the running write to the client
 	Attempts uint32 `protobuf:"varint,14,opt,name=attempts,proto3" json:"attempts,omitempty"`
 	Request  []byte `protobuf:"bytes,15,opt,name=request,proto3" json:"request,omitempty"` // Idempotency-Key of the creating request, plus 8 bytes of its body hash
 	// The client.

@@ -168,7 +168,7 @@ func (f *Authenticator) AuthenticateCaller(
 	return caller, err
 }
 
-// RecheckCaller checks that the caller's token is still valid during a streaming response. It skips the DPoP
+// RecheckCaller checks that the caller's token is still valid during a stream or after a wait. It skips the DPoP
 // or certificate check, which was done when the request began. A DPoP proof can be used only once.
 func (f *Authenticator) RecheckCaller(v *state.View, presented *tokens.Presented, scopes ...string) (*Caller, error) {
 	return f.resolveCaller(v, presented, new(refusals.Notes), func(*tokens.Subject) error { return nil }, scopes...)

@@ -74,6 +74,7 @@ type endpoint struct {
 	waitsForGateways bool
 	query            []string // allowed query parameters
 	serve            func(r *request) error
+	formatError      func(error) error // optional
 }
 
 // keyManagerTimeout limits requests that call a key manager. Unfinished work is reported as pending.
@@ -103,7 +104,13 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		routes = append(routes, httpapi.Route{
 			Method: e.method, Path: e.path, Tenanted: true, Class: httpapi.Admin, Timeout: timeout, NoView: true,
 			Revokes: e.waitsForGateways && (e.method == "DELETE" || strings.HasSuffix(e.path, "/revoke")),
-			Serve:   func(c *fasthttp.RequestCtx, _ *state.View) error { return access.MapError(a.serve(&e, c)) },
+			Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
+				err := access.MapError(a.serve(&e, c))
+				if e.formatError != nil {
+					return e.formatError(err)
+				}
+				return err
+			},
 		})
 	}
 	return httpapi.SetDefaultPower(authz.Read, routes), nil
@@ -139,16 +146,30 @@ func (a *api) serve(e *endpoint, c *fasthttp.RequestCtx) error {
 			return access.InvalidField("query", "this call accepts only the parameters: %s", strings.Join(e.query, ", "))
 		}
 	}
-	if r.view, err = a.viewOf(r.ctx); err != nil {
-		return err
-	}
-	caller, err := a.Callers.AuthenticateCaller(r.ctx, c, r.view, presented, oauth.ScopeApplications, oauth.ScopeAdmin, oauth.ScopeCluster)
-	if err != nil {
-		return err
-	}
+	scopes := []string{oauth.ScopeApplications, oauth.ScopeAdmin, oauth.ScopeCluster}
+	var caller *access.Caller
+	return a.Applications.AwaitTurn(r.ctx, func() (err error) {
+		if r.view, err = a.viewOf(r.ctx); err != nil {
+			return err
+		}
+		if caller == nil {
+			caller, err = a.Callers.AuthenticateCaller(r.ctx, c, r.view, presented, scopes...)
+		} else {
+			caller, err = a.Callers.RecheckCaller(r.view, presented, scopes...)
+		}
+		if err != nil {
+			return err
+		}
+		return a.serveCaller(e, *r, caller)
+	})
+}
+
+// serveCaller makes one attempt at a request. caller is nil if the token is not valid.
+func (a *api) serveCaller(e *endpoint, r request, caller *access.Caller) (err error) {
 	if caller == nil {
 		return errToken
 	}
+	c := r.RequestCtx
 	tenant := httpapi.TenantID(c)
 	t, ok := r.view.Tenant(tenant)
 	if !ok || caller.Tenant != "" && caller.Tenant != tenant {
@@ -164,7 +185,7 @@ func (a *api) serve(e *endpoint, c *fasthttp.RequestCtx) error {
 	if r.ctx, err = access.WithIdempotencyKey(r.ctx, c, tenant, caller); err != nil {
 		return err
 	}
-	return e.serve(r)
+	return e.serve(&r)
 }
 
 // developerOf converts an authenticated caller to a Developer, with owner ID, groups and roles.

@@ -36,11 +36,12 @@ func (a *api) wso2Endpoints() []endpoint {
 		{method: "DELETE", path: wso2.SubscriptionsPath + "/{id}", serve: a.mountWSO2(wso2.Unsubscribe)},
 	}
 	for i, e := range all {
+		all[i].formatError = wso2.AddErrorFields
 		all[i].serve = func(r *request) error {
 			if !wso2.Enabled(r.view, r.developer.Tenant) {
-				return wso2.AddErrorFields(access.NotFound("the WSO2 API is disabled for this tenant; ask its administrator to enable wso2_compatibility, or use %s", Path))
+				return access.NotFound("the WSO2 API is disabled for this tenant; ask its administrator to enable wso2_compatibility, or use %s", Path)
 			}
-			return wso2.AddErrorFields(access.MapError(e.serve(r)))
+			return e.serve(r)
 		}
 	}
 	return all

@@ -341,13 +341,6 @@ func PutKey(r *DeveloperRequest) error {
 	if err != nil {
 		return err
 	}
-	current, err := r.Applications.Key(r.View, r.Developer, r.ApplicationID, r.KeyID)
-	if err != nil {
-		return err
-	}
-	if input.Scopes == nil { // WSO2 clients send no scopes in an update
-		input.Scopes = current.GetScopes()
-	}
 	changed, err := r.Applications.UpdateKey(r.Context, r.View, r.Developer, r.ApplicationID, r.KeyID, input)
 	return r.writeKey(changed, err)
 }

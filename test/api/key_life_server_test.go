@@ -37,7 +37,6 @@ type habits struct {
 	postOnly          bool // it registers client_secret_basic, but takes the secret of a new client only in the form
 	needsScope        bool // it answers a token request without scope with a bare 403
 	failsAfterStoring int  // the status with which it answers a registration that it has stored
-	oneScopeOnly      bool // it refuses to register several scopes
 	checksNobody      bool // it answers a wrong secret like a right one
 }
 
@@ -120,10 +119,6 @@ func (s *habitServer) readMetadata(w http.ResponseWriter, r *http.Request) (clie
 	refusesList := s.refusesEmptyLists && hasList
 	if len(uris) == 0 && (s.needsRedirectURI || refusesList) {
 		contract.WriteError(w, http.StatusBadRequest, "invalid_redirect_uri", "")
-		return nil, false
-	}
-	if scope, _ := client["scope"].(string); s.oneScopeOnly && strings.Contains(scope, " ") {
-		contract.WriteError(w, http.StatusBadRequest, "invalid_client_metadata", "")
 		return nil, false
 	}
 	if s.ignoresScope {

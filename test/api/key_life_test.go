@@ -5,6 +5,7 @@ import (
 	"encoding/pem"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -274,79 +275,93 @@ func (f *habitFixture) settle(t *testing.T, path string) {
 	testwait.Until(t, "the update of the key", func() bool { return f.Expect(200, "GET", path, nil).Field("state") != "pending" })
 }
 
-// holdUpdate sends a request that makes Keyraft update a client. The server is up, but holds that update back until
-// release is called, which returns the request's status.
-func (f *habitFixture) holdUpdate(method, path string, body any) (release func() int) {
-	arrived, released, status := make(chan struct{}), make(chan struct{}), make(chan int, 1)
-	f.server.beforeUpdate.Store(new(func() { close(arrived); <-released }))
+// whileUpdateIsSlow sends a POST that makes Keyraft update a client, and calls meanwhile when that update reaches the
+// server. The server is up, but holds the update back for long enough that another one could overtake it.
+func (f *habitFixture) whileUpdateIsSlow(path string, meanwhile func()) {
+	arrived := make(chan struct{})
+	f.server.beforeUpdate.Store(new(func() { close(arrived); time.Sleep(time.Second) }))
 	f.server.change(func() { f.server.isDown = false })
-	go func() {
-		defer close(status)
-		status <- f.Send(method, path, body).Status
-	}()
-	release = sync.OnceValue(func() int { close(released); return <-status })
-	f.t.Cleanup(func() { release() })
+	var request sync.WaitGroup
+	defer request.Wait()
+	request.Go(func() { f.Send("POST", path, nil) })
 	testwait.Receive(f.t, "the update at the server", arrived)
-	return release
+	meanwhile()
 }
 
-func (f *habitFixture) awaitScope(key Response, scope string) {
-	testwait.Until(f.t, "the scope "+scope+" at the server", func() (ok bool) {
-		f.server.change(func() { ok = f.server.clients[key.Field("consumer_key")]["scope"] == scope })
-		return ok
-	})
-}
-
-func TestLateUpdateDoesNotUndoANewerOne(t *testing.T) {
+func TestWritesToAClientTakeTurns(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]struct{ isPending, losesReply, renewsSecret bool }{
+	for name, c := range map[string]struct{ isPending, losesReply bool }{
 		"pending update":                {isPending: true},
 		"pending update without answer": {isPending: true, losesReply: true},
-		"new secret":                    {renewsSecret: true},
+		"new secret":                    {},
 		"new secret without answer":     {losesReply: true},
-		"new secret that is not given":  {},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			f := newHabitFixture(t, habits{keepsToken: true, renewsSecret: c.renewsSecret})
+			f := newHabitFixture(t, habits{keepsToken: true, renewsSecret: true})
 			path, key := f.createKey()
-			late := path + "/regenerate-secret"
+			first, id := path+"/regenerate-secret", key.Field("consumer_key")
 			if c.isPending {
 				f.server.change(func() { f.server.isDown = true })
 				f.Expect(202, "PUT", path, habitKey("read"))
-				late = f.retryPath(key.Field("id"))
+				first = f.retryPath(key.Field("id"))
 			}
-			release := f.holdUpdate("POST", late, nil)
-			testwait.Until(t, "the newer update", func() bool { return f.Send("PUT", path, habitKey("write")).Status == 200 })
 			f.server.change(func() { f.server.losesReply = c.losesReply })
-			release()
-			f.awaitScope(key, "write")
-			f.settle(t, path)
+			f.whileUpdateIsSlow(first, func() {
+				testwait.Until(t, "the newer update", func() bool { return f.Send("PUT", path, habitKey("write")).Status == 200 })
+			})
+			f.server.change(func() { assert.Equal(t, "write", f.server.clients[id]["scope"]) })
+			assert.Equal(t, "created", f.Expect(200, "GET", path, nil).Field("state"))
 		})
 	}
 }
 
-func TestLateUpdateIsRepairedBesideARejectedOne(t *testing.T) {
+func TestSimultaneousRetriesLeaveASecretThatWorks(t *testing.T) {
 	t.Parallel()
-	f := newHabitFixture(t, habits{keepsToken: true, oneScopeOnly: true})
+	f := newHabitFixture(t, habits{keepsToken: true, renewsSecret: true})
 	path, key := f.createKey()
-	releaseLate := f.holdUpdate("POST", path+"/regenerate-secret", nil)
-	f.Expect(200, "PUT", path, habitKey("write"))
-	releaseRejected := f.holdUpdate("PUT", path, habitKey("read", "write"))
-	releaseLate()
-	require.Equal(t, 422, releaseRejected())
-	f.awaitScope(key, "write")
+	f.server.change(func() { f.server.isDown = true })
+	f.Expect(202, "PUT", path, habitKey("write"))
+	retry := f.retryPath(key.Field("id"))
+	f.whileUpdateIsSlow(retry, func() { f.Send("POST", retry, nil) })
 	f.settle(t, path)
+	shown := f.Expect(200, "POST", path+"/regenerate-secret", nil).Field("consumer_secret")
+	assert.True(t, f.server.accepts(t, key.Field("consumer_key"), shown))
 }
 
-func TestOvertakenSecretRequestKeepsTheRegistrationToken(t *testing.T) {
+func TestRequestThatWaitsForAKeyEndsWithItsToken(t *testing.T) {
 	t.Parallel()
-	f := newHabitFixture(t, habits{renewsSecret: true, oneScopeOnly: true})
+	f := newHabitFixture(t, habits{renewsSecret: true})
 	path, _ := f.createKey()
-	release := f.holdUpdate("POST", path+"/regenerate-secret", nil)
-	f.Expect(422, "PUT", path, habitKey("read", "write"))
-	require.Equal(t, 409, release())
-	f.Expect(200, "POST", path+"/regenerate-secret", nil)
+	path += "/regenerate-secret"
+	token := f.Expect(201, "POST", "/admin/v1/admin-tokens", `{}`)
+	leaver := f.As("Bearer " + token.Field("token"))
+	leaver.Expect(200, "POST", path, nil)
+	status := make(chan int, 1)
+	f.server.beforeUpdate.Store(new(func() {
+		go func() { status <- leaver.Send("POST", path, nil).Status }()
+		time.Sleep(300 * time.Millisecond) // lets the request begin to wait
+		assert.Equal(t, 204, f.Send("DELETE", "/admin/v1/admin-tokens/"+token.Field("id"), nil).Status)
+	}))
+	f.Expect(200, "POST", path, nil)
+	assert.Contains(t, []int{401, 409}, testwait.Receive(t, "the waiting request", status), "409 if its wait has ended first")
+}
+
+func TestBuiltInKeyGetsANewSecretBesideAnUpdate(t *testing.T) {
+	t.Parallel()
+	s := adminOf(t, apitest.StartDev(t))
+	keys, body := s.createApp("Shop")+"/keys", `{"key_type":"PRODUCTION","grant_types":["client_credentials"]}`
+	key := s.Expect(201, "POST", keys, body)
+	path := keys + "/" + key.Field("id")
+	for range 5 {
+		var update sync.WaitGroup
+		update.Go(func() { s.Send("PUT", path, body) })
+		renewed := s.Send("POST", path+"/regenerate-secret", nil)
+		update.Wait()
+		require.Equal(t, 200, renewed.Status, renewed.Body)
+		s.AsClient(key.Field("consumer_key"), renewed.Field("consumer_secret")).
+			Expect(200, "POST", "/oauth2/token", newForm("grant_type", "client_credentials"))
+	}
 }
 
 func TestKeySaysWhenALostUpdateHasLockedKeyraftOut(t *testing.T) {

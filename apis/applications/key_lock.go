@@ -1,0 +1,66 @@
+package applications
+
+// A key manager may apply simultaneous writes to a client in any order, and each may replace the client's secret or
+// registration token. So whoever writes first locks the key, by storing a deadline in its field Until. The write that
+// stores the outcome clears it, and the lock of a node that has died expires.
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// ErrKeyBusy means that nothing was done, because another change of the key came first.
+var ErrKeyBusy = &Refused{CodeInProgress, "the key is being changed at this moment; look at it, then try again"}
+
+func (s *Service) isLocked(k *state.ApplicationKey) bool {
+	return s.cfg.Now().UnixMilli() < k.GetUntil()
+}
+
+// lockKey stores k with a lock for workTimeout, and returns the stored record. pending is as for storeKey. The error is
+// ErrKeyBusy if k is locked, or has changed since it was read.
+func (s *Service) lockKey(ctx context.Context, k *state.ApplicationKey, pending bool) (*state.ApplicationKey, error) {
+	if s.isLocked(k) {
+		return nil, ErrKeyBusy
+	}
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	next := proto.CloneOf(k)
+	next.Until = s.cfg.Now().Add(workTimeout).UnixMilli()
+	locked, err := s.storeKey(ctx, next, k.GetGeneration(), pending)
+	if refusal, ok := errors.AsType[*Refused](err); ok && refusal.Code == CodeInProgress {
+		return nil, ErrKeyBusy
+	}
+	return locked, err
+}
+
+// unlockKey clears the lock that lockKey has returned, if the key still has it.
+func (s *Service) unlockKey(ctx context.Context, locked *state.ApplicationKey) {
+	if k, err := s.reloadKey(ctx, locked); err == nil && k.GetUntil() == locked.GetUntil() {
+		k.Until = 0
+		_, _ = s.storeKey(ctx, k, k.GetGeneration(), false) // on failure the lock expires
+	}
+}
+
+// AwaitTurn calls change, and repeats it for up to Config.LockWait while it returns ErrKeyBusy. change must authenticate
+// its caller each time, because she may have lost her access meanwhile.
+func (s *Service) AwaitTurn(ctx context.Context, change func() error) error {
+	const pause = 100 * time.Millisecond
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.LockWait)
+	defer cancel()
+	for {
+		err := change()
+		if !errors.Is(err, ErrKeyBusy) {
+			return err
+		}
+		select {
+		case <-ctx.Done():
+			return err
+		case <-time.After(pause):
+		}
+	}
+}
