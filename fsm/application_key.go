@@ -219,7 +219,7 @@ func (s step) removeKeyRow(k *state.ApplicationKey) {
 		return
 	}
 	due := s.now
-	if k.GetConsumerKey() == "" || k.GetStep() == "register" { // creation may be in progress; an early lookup would miss the client
+	if k.GetConsumerKey() == "" || k.GetStep() == state.KeyStepRegister { // creation may be in progress; an early lookup would miss the client
 		due = max(due, k.GetUntil())
 	}
 	s.PutPendingChange(&state.PendingChange{

@@ -231,9 +231,10 @@ func (p *recordPlan) addApplication(a *state.Application) error {
 			p.leaveOut(k, "its client "+k.GetConsumerKey()+" was only linked, and lives on; link it again")
 		case k.GetKeyManagerId() != 0:
 			p.leaveOut(k, "its client was deleted at the key manager "+k.GetKeyManager()+"; generate a new key")
-		case !hasClient || k.GetState() != state.KeyCreated:
+		case !hasClient || !k.HasClient():
 			p.leaveOut(k, "it had no client")
 		case p.hadAtDeletion(d, k):
+			k.State, k.Step, k.Error, k.Until = state.KeyCreated, "", "", 0 // nothing would finish an update
 			p.c.Keys = append(p.c.Keys, k)
 			if err := p.addClient(cloneOf(client)); err != nil {
 				return err

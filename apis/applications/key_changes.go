@@ -54,7 +54,7 @@ func (s *Service) loadReadyKey(v *state.View, dev *Developer, application, id st
 		return readyKey{}, err
 	}
 	m, connector, err := s.connectorFor(v, k)
-	if err == nil && !hasClient(k) {
+	if err == nil && !k.HasClient() {
 		err = &Refused{CodeInProgress, fmt.Sprintf("the key is %s at the step %q; repeat the request that created it, or clean it up", k.GetState(), k.GetStep())}
 	}
 	return readyKey{app, k, m, connector}, err
@@ -71,12 +71,6 @@ func (s *Service) loadKeyToChange(v *state.View, dev *Developer, application, id
 		return r, ErrKeyBusy
 	}
 	return r, mayManage(dev, r.manager, r.key)
-}
-
-// hasClient reports whether the application key's OAuth client has been created at the key manager. The
-// result is true even if a later update is pending or was rejected.
-func hasClient(k *state.ApplicationKey) bool {
-	return k.GetState() == state.KeyCreated || k.GetStep() == stepUpdate
 }
 
 func (s *Service) unsupportedError(m *state.KeyManager, what string) error {
@@ -119,7 +113,7 @@ func (s *Service) UpdateKey(ctx context.Context, v *state.View, dev *Developer, 
 	}
 	next.ClientGeneration = builtInClient(v, next).GetGeneration()
 	next.State = state.KeyPending
-	next.Step = stepUpdate
+	next.Step = state.KeyStepUpdate
 	next.Error = ""
 	if next, err = s.lockKey(ctx, next, true); err != nil {
 		return nil, err
@@ -465,7 +459,7 @@ func (s *Service) DeleteKey(
 	if !dev.Admin && isLinkedByAdmin(k) {
 		return nil, errPlacedByAdmin(k.GetConsumerKey())
 	}
-	if k.GetState() == state.KeyPending && k.GetStep() == stepRegister {
+	if k.GetState() == state.KeyPending && k.GetStep() == state.KeyStepRegister {
 		return nil, &Refused{CodeInProgress, "the key is being created; wait until that succeeds or fails"}
 	}
 	shortCtx, cancel := context.WithTimeout(ctx, writeTimeout)
@@ -498,7 +492,7 @@ func (s *Service) CleanUp(
 		}
 		return nil, err
 	}
-	if hasClient(k) {
+	if k.HasClient() {
 		return nil, &Refused{CodeConflict, "the key has its client, so there is nothing to clean up; change it again, or delete it"}
 	}
 	return s.DeleteKey(ctx, v, dev, application, id)

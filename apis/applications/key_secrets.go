@@ -177,7 +177,7 @@ func clientOf(title string, k *state.ApplicationKey, secrets *keySecrets) keyman
 		GrantTypes: k.GetGrantTypes(), RedirectURIs: k.GetRedirectUris(), Scopes: k.GetScopes(),
 		Settings: keymanagers.Settings{}, Management: secrets.Management, ApprovedBy: k.GetApprovedBy(), Mapped: k.GetMapped(),
 	}
-	if k.GetKeyManagerId() != 0 && k.GetStep() == stepRegister { // any ID is that of a lost client
+	if k.GetKeyManagerId() != 0 && k.GetStep() == state.KeyStepRegister { // any ID is that of a lost client
 		c.ID = ""
 	}
 	for _, s := range k.GetSettings() {

@@ -34,13 +34,6 @@ const (
 	Sandbox    = subscription.Sandbox
 )
 
-// Steps in setting up an application's OAuth client at a key manager (an authorization server). The stored
-// record of the client names the step that is running or has failed.
-const (
-	stepRegister = "register" // create the client
-	stepUpdate   = "update"   // update the client to match the key
-)
-
 const (
 	// requestTimeout is how long a request waits for a key manager. The work then continues in the
 	// background.
@@ -176,7 +169,7 @@ func builtInClient(v *state.View, k *state.ApplicationKey) *state.Client {
 // followClient gives a key of the built-in key manager the present settings of its client, so that no edit undoes what an
 // administrator has changed there. It modifies and returns k.
 func followClient(v *state.View, k *state.ApplicationKey) *state.ApplicationKey {
-	if client := builtInClient(v, k); client != nil && hasClient(k) {
+	if client := builtInClient(v, k); client != nil && k.HasClient() {
 		now := builtin.Current(client, clientOf("", k, &keySecrets{}).Settings)
 		k.GrantTypes, k.RedirectUris, k.Scopes = now.GrantTypes, now.RedirectURIs, now.Scopes
 		setSettings(k, now.Settings)
@@ -187,7 +180,7 @@ func followClient(v *state.View, k *state.ApplicationKey) *state.ApplicationKey 
 // markInterrupted returns a copy of k marked as failed if its creation timed out, for example because the
 // node stopped. Otherwise it returns k.
 func (s *Service) markInterrupted(k *state.ApplicationKey) *state.ApplicationKey {
-	if k.GetState() == state.KeyPending && k.GetStep() == stepRegister && s.cfg.Now().UnixMilli() >= k.GetUntil() {
+	if k.GetState() == state.KeyPending && k.GetStep() == state.KeyStepRegister && s.cfg.Now().UnixMilli() >= k.GetUntil() {
 		k = proto.CloneOf(k)
 		k.State, k.Error = state.KeyFailed, "creation was interrupted; repeat the request, or clean the key up"
 	}
@@ -266,11 +259,11 @@ func (s *Service) resolveExistingKey(
 	ctx context.Context, v *state.View, connector keymanagers.Connector, k *state.ApplicationKey,
 ) (*Key, error) {
 	switch {
-	case s.markInterrupted(k).GetState() == state.KeyPending && !hasClient(k):
+	case s.markInterrupted(k).GetState() == state.KeyPending && !k.HasClient():
 		return &Key{ApplicationKey: k}, nil
-	case !hasClient(k) && k.GetMapped():
+	case !k.HasClient() && k.GetMapped():
 		return nil, &Refused{CodeConflict, "this key's client was mapped and can't be created from here; clean the key up, then map a client again"}
-	case !hasClient(k):
+	case !k.HasClient():
 		return nil, nil
 	}
 	secrets, err := s.open(v, k)
@@ -344,7 +337,7 @@ func (s *Service) storePendingKey(
 	if idem, ok := command.KeyFrom(ctx); ok {
 		k.Request = append(idem.Key[:], idem.Body[:]...)
 	}
-	k.State, k.Step, k.Error, k.Attempts = state.KeyPending, stepRegister, "", k.GetAttempts()+1
+	k.State, k.Step, k.Error, k.Attempts = state.KeyPending, state.KeyStepRegister, "", k.GetAttempts()+1
 	k.Until = s.cfg.Now().Add(workTimeout).UnixMilli()
 	in.applyTo(k, settings)
 	noteAuthor(ctx, dev, app, k)

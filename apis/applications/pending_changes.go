@@ -214,7 +214,7 @@ func (s *Service) sendUpdate(ctx context.Context, e *state.PendingChange) error 
 	next.Until = 0
 	if err != nil { // a definite rejection needs manual attention
 		next.State = state.KeyFailed
-		next.Step = stepUpdate
+		next.Step = state.KeyStepUpdate
 		next.Error = truncateError(err.Error())
 	} else {
 		next.State = state.KeyCreated

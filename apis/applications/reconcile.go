@@ -203,7 +203,7 @@ func keyIn(name, mark string) (key string, ok bool) {
 func (s *Service) markClientLost(ctx context.Context, k *state.ApplicationKey) error {
 	next := proto.CloneOf(k)
 	next.State = state.KeyFailed
-	next.Step = stepRegister
+	next.Step = state.KeyStepRegister
 	next.Error = "the client no longer exists at the key manager; create the key again, or clean it up"
 	next.Sealed = ""
 	_, err := s.storeKey(ctx, next, k.GetGeneration(), false)

@@ -27,6 +27,18 @@ const (
 	ShareEnded   = "ended"
 )
 
+// Steps in setting up the client of an application key. The key names the step that is running or has failed.
+const (
+	KeyStepRegister = "register" // create the client
+	KeyStepUpdate   = "update"   // update the client to match the key
+)
+
+// HasClient reports whether the key's OAuth client has been created at the key manager. The result is true even if a
+// later update is pending or was rejected.
+func (k *ApplicationKey) HasClient() bool {
+	return k.GetState() == KeyCreated || k.GetStep() == KeyStepUpdate
+}
+
 // Actions of a pending change for a key manager.
 const (
 	PendingChangeDelete = "delete"

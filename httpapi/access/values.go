@@ -106,7 +106,7 @@ func PropertiesOf(k *state.ApplicationKey) map[string]any {
 
 // ConsumerKeyOf returns the client ID of an application key, or "" until its client exists.
 func ConsumerKeyOf(k *state.ApplicationKey) string {
-	if k.GetState() == state.KeyCreated || k.GetStep() == "update" {
+	if k.HasClient() {
 		return k.GetConsumerKey()
 	}
 	return ""

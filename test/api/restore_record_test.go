@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm"
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/sdk/gateway"
@@ -92,6 +93,24 @@ func (b *gatewayFixture) expectAtGateways(want map[gateway.Reason][]gateway.Requ
 		}
 		b.startGateway()
 	}
+}
+
+func TestAKeyWithAnUnfinishedUpdateComesBack(t *testing.T) {
+	t.Parallel()
+	b := newAPIKeyFixture(t)
+	id := b.Await(201, "POST", b.app+"/keys", keyRequest("resident", "PRODUCTION")).Field("id")
+	k, err := b.node.LocalView().ApplicationKey("default", path.Base(b.app), id)
+	require.NoError(t, err)
+	k.State, k.Step = state.KeyPending, state.KeyStepUpdate
+	result, err := b.node.Propose(t.Context(), &command.PutApplicationKey{Key: k, Expect: k.GetGeneration()})
+	require.NoError(t, err)
+	require.NoError(t, result.Err())
+	backup := b.takeBackup()
+	b.Await(204, "DELETE", b.app, nil)
+
+	changes, _ := b.restoreRecord(backup, "application", "Shop")
+	assert.Contains(t, changes, "client: restored")
+	assert.Equal(t, "created", b.Expect(200, "GET", b.app+"/keys/"+id, nil).Field("state"))
 }
 
 func TestADeletedApplicationComesBack(t *testing.T) {
