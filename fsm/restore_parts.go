@@ -234,8 +234,7 @@ func (p *recordPlan) addApplication(a *state.Application) error {
 		case !hasClient || !k.HasClient():
 			p.leaveOut(k, "it had no client")
 		case p.hadAtDeletion(d, k):
-			k.State, k.Step, k.Error, k.Until = state.KeyCreated, "", "", 0 // nothing would finish an update
-			p.c.Keys = append(p.c.Keys, k)
+			p.addKey(k)
 			if err := p.addClient(cloneOf(client)); err != nil {
 				return err
 			}
@@ -244,6 +243,12 @@ func (p *recordPlan) addApplication(a *state.Application) error {
 	p.addSubscriptions(d, "", a.HolderIn(p.tenant))
 	p.addAPIKeys(d, a)
 	return nil
+}
+
+// addKey adds the key of a built-in client. It drops an unfinished update, because nothing would finish it.
+func (p *recordPlan) addKey(k *state.ApplicationKey) {
+	k.State, k.Step, k.Error, k.Until = state.KeyCreated, "", "", 0
+	p.c.Keys = append(p.c.Keys, k)
 }
 
 // checkNamesakes refuses an application whose owner has created another one with its name.
@@ -307,7 +312,7 @@ func (p *recordPlan) addSingleClient(c *state.Client) error {
 		return refuseRecord(RecordConflicts, "the application %s has another %s key now; delete that first",
 			c.GetApplication(), strings.ToLower(older[at].GetKeyType()))
 	default:
-		p.c.Keys = append(p.c.Keys, older[at])
+		p.addKey(older[at])
 	}
 	return p.addClient(c)
 }

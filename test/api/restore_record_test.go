@@ -106,10 +106,13 @@ func TestAKeyWithAnUnfinishedUpdateComesBack(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, result.Err())
 	backup := b.takeBackup()
-	b.Await(204, "DELETE", b.app, nil)
 
-	changes, _ := b.restoreRecord(backup, "application", "Shop")
-	assert.Contains(t, changes, "client: restored")
+	b.Await(204, "DELETE", b.app+"/keys/"+id, nil)
+	b.restoreRecord(backup, "client", k.GetConsumerKey())
+	assert.Equal(t, "created", b.Expect(200, "GET", b.app+"/keys/"+id, nil).Field("state"))
+
+	b.Await(204, "DELETE", b.app, nil)
+	b.restoreRecord(backup, "application", "Shop")
 	assert.Equal(t, "created", b.Expect(200, "GET", b.app+"/keys/"+id, nil).Field("state"))
 }
 
