@@ -3,6 +3,7 @@ package devapi
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"time"
 
@@ -256,6 +257,13 @@ func (a *api) cleanUp(r *request) error {
 	return a.writeRemoved(r, pending)
 }
 
+// errLeakGoesOn answers for a leaked secret that cannot be replaced now. Revoking would not help, because the thief
+// would get new tokens with it.
+var errLeakGoesOn = &applications.Refused{
+	Code:   applications.CodeInProgress,
+	Detail: "the key is being changed, so the leaked secret and its tokens may still work; try again, or delete the key, which does not wait",
+}
+
 // regenerateSecret also revokes the key's tokens if the old secret has leaked. It does so afterwards, so that the thief
 // gets no new one in between.
 func (a *api) regenerateSecret(r *request) error {
@@ -272,6 +280,9 @@ func (a *api) regenerateSecret(r *request) error {
 		return err
 	}
 	key, err := a.Applications.RegenerateSecret(r.ctx, r.view, r.developer, r.applicationID(), r.keyID())
+	if in.Leaked && errors.Is(err, applications.ErrKeyBusy) {
+		return errors.Join(errLeakGoesOn, err) // with err, the request waits for its turn
+	}
 	if err != nil {
 		return err
 	}

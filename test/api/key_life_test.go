@@ -3,6 +3,7 @@ package api
 import (
 	"encoding/json"
 	"encoding/pem"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testokta"
@@ -347,6 +349,23 @@ func TestRequestThatWaitsForAKeyEndsWithItsToken(t *testing.T) {
 	assert.Contains(t, []int{401, 409}, testwait.Receive(t, "the waiting request", status), "409 if its wait has ended first")
 }
 
+func TestLeakedKeyThatStaysLockedCanBeDeleted(t *testing.T) {
+	t.Parallel()
+	f := newAPIKeyFixture(t)
+	id := f.Await(201, "POST", f.app+"/keys", keyRequest("resident", "PRODUCTION")).Field("id")
+	k, err := f.node.LocalView().ApplicationKey("default", strings.TrimPrefix(f.app, apps+"/"), id)
+	require.NoError(t, err)
+	k.Until = time.Now().Add(time.Hour).UnixMilli()
+	result, err := f.node.Propose(t.Context(), &command.PutApplicationKey{Key: k, Expect: k.GetGeneration()})
+	require.NoError(t, err)
+	require.NoError(t, result.Err())
+
+	refusal := f.Expect(409, "POST", f.app+"/keys/"+id+"/regenerate-secret", `{"leaked":true}`)
+	assert.Equal(t, "in_progress", refusal.Field("code"))
+	assert.Contains(t, refusal.Field("detail"), "delete the key")
+	f.Await(204, "DELETE", f.app+"/keys/"+id, nil)
+}
+
 func TestBuiltInKeyGetsANewSecretBesideAnUpdate(t *testing.T) {
 	t.Parallel()
 	s := adminOf(t, apitest.StartDev(t))
@@ -355,7 +374,7 @@ func TestBuiltInKeyGetsANewSecretBesideAnUpdate(t *testing.T) {
 	path := keys + "/" + key.Field("id")
 	for range 5 {
 		var update sync.WaitGroup
-		update.Go(func() { s.Send("PUT", path, body) })
+		update.Go(func() { assert.Equal(t, 200, s.Send("PUT", path, body).Status) })
 		renewed := s.Send("POST", path+"/regenerate-secret", nil)
 		update.Wait()
 		require.Equal(t, 200, renewed.Status, renewed.Body)
