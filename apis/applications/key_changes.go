@@ -132,7 +132,6 @@ func (s *Service) update(ctx context.Context, v *state.View, r readyKey, next *s
 	defer cancel()
 	next, client, failure := s.updateClient(ctx, v, r.connector, r.app.GetName(), next)
 	end, pending := proto.CloneOf(next), false
-	end.Until = 0
 	var warnings []string
 	switch {
 	case isOutcomeUnknown(ctx, failure):
@@ -146,6 +145,7 @@ func (s *Service) update(ctx context.Context, v *state.View, r readyKey, next *s
 		end.State, end.Step = state.KeyCreated, ""
 		warnings = takeAnswer(end, client)
 	}
+	end.Until = s.remainingLock(next)
 	stored, err := s.storeKey(ctx, end, next.GetGeneration(), pending)
 	if err != nil {
 		s.unlockKey(ctx, next)
@@ -248,7 +248,6 @@ func (s *Service) issueSecret(
 		}
 		defer s.unlockKey(ctx, r.key)
 		next := proto.CloneOf(r.key)
-		next.Until = 0
 		client := keymanagers.Client{Secret: seal.Secret(secrets.New)}
 		if !secrets.isWaiting() {
 			if client, err = generate(ctx, clientOf(r.app.GetName(), r.key, secrets)); err != nil {
@@ -269,6 +268,7 @@ func (s *Service) issueSecret(
 		if err := s.sealSecrets(v, next, secrets); err != nil {
 			return nil, err
 		}
+		next.Until = s.remainingLock(r.key)
 		stored, err := s.storeKey(ctx, next, r.key.GetGeneration(), false)
 		if err != nil {
 			s.storeCredentials(ctx, v, r.key, &sent, keymanagers.Client{Management: client.Management})

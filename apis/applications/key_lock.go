@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/keymanagers"
 )
 
 // ErrKeyBusy means that nothing was done, because another change of the key came first.
@@ -38,8 +39,21 @@ func (s *Service) lockKey(ctx context.Context, k *state.ApplicationKey, pending 
 	return locked, err
 }
 
-// unlockKey clears the lock that lockKey has returned, if the key still has it.
+// remainingLock returns the Until to store when the work on a locked key is done, which is normally 0. If the work took
+// long enough for a call to time out, the key manager may still apply that call, so the lock stays until it expires.
+func (s *Service) remainingLock(locked *state.ApplicationKey) int64 {
+	lockedAt := time.UnixMilli(locked.GetUntil()).Add(-workTimeout)
+	if s.cfg.Now().Sub(lockedAt) < keymanagers.AttemptTimeout {
+		return 0
+	}
+	return locked.GetUntil()
+}
+
+// unlockKey clears the lock that lockKey has returned, if the key still has it and remainingLock allows that.
 func (s *Service) unlockKey(ctx context.Context, locked *state.ApplicationKey) {
+	if s.remainingLock(locked) != 0 {
+		return
+	}
 	if k, err := s.reloadKey(ctx, locked); err == nil && k.GetUntil() == locked.GetUntil() {
 		k.Until = 0
 		_, _ = s.storeKey(ctx, k, k.GetGeneration(), false) // on failure the lock expires

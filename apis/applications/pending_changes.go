@@ -211,7 +211,7 @@ func (s *Service) sendUpdate(ctx context.Context, e *state.PendingChange) error 
 		return err
 	}
 	next := proto.CloneOf(k)
-	next.Until = 0
+	next.Until = s.remainingLock(k)
 	if err != nil { // a definite rejection needs manual attention
 		next.State = state.KeyFailed
 		next.Step = state.KeyStepUpdate

@@ -1,0 +1,94 @@
+package applications_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/apis/applications"
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/keymanagers"
+)
+
+// renewingConnector is a rotatingConnector that also gives out new secrets.
+type renewingConnector struct{ rotatingConnector }
+
+func (c *renewingConnector) RotateSecret(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
+	got, err := c.Update(ctx, client)
+	got.Secret = "renewed"
+	return got, err
+}
+
+// keyFixture is an application with a key at a renewingConnector.
+type keyFixture struct {
+	*testEnv
+	server   *renewingConnector
+	admin    *applications.Developer
+	app, key string
+}
+
+func newKeyFixture(t *testing.T) *keyFixture {
+	t.Helper()
+	f := &keyFixture{testEnv: newTestEnv(t), server: &renewingConnector{}, admin: &applications.Developer{Tenant: "default", Admin: true}}
+	f.connector, f.server.onUpdate = f.server, func() {}
+	app, err := f.apps.Create(t.Context(), f.view(), f.admin, &applications.Input{Name: "Orders"})
+	require.NoError(t, err)
+	in := &applications.KeyInput{KeyManager: "corp", KeyType: applications.Production}
+	key, err := f.apps.MapKey(t.Context(), f.view(), f.admin, app, in, "orders", "")
+	require.NoError(t, err)
+	f.app, f.key = app, key.GetId()
+	return f
+}
+
+func (f *keyFixture) update() error {
+	_, err := f.apps.UpdateKey(f.t.Context(), f.view(), f.admin, f.app, f.key, &applications.KeyInput{Settings: keymanagers.Settings{}})
+	return err
+}
+
+func (f *keyFixture) retry() error {
+	_, err := f.apps.RetryPending(f.t.Context(), f.view(), "default", f.app, f.key)
+	return err
+}
+
+func (f *keyFixture) renew() error {
+	_, err := f.apps.RegenerateSecret(f.t.Context(), f.view(), f.admin, f.app, f.key)
+	return err
+}
+
+func TestKeyStaysLockedAfterATimeout(t *testing.T) {
+	t.Parallel()
+	writes := map[string]func(*keyFixture) error{"update": (*keyFixture).update, "retry": (*keyFixture).retry, "secret": (*keyFixture).renew}
+	for name, write := range writes {
+		for _, secondAttempt := range []error{nil, keymanagers.ErrRefused, keymanagers.ErrUnreachable} {
+			t.Run(fmt.Sprintf("%s, then %v", name, secondAttempt), func(t *testing.T) {
+				t.Parallel()
+				f := newKeyFixture(t)
+				f.server.updateErr = keymanagers.ErrUnreachable
+				require.NoError(t, f.update()) // leaves a change to retry
+
+				f.server.updateErr, f.server.onUpdate = secondAttempt, func() { f.node.AdvanceClock(keymanagers.AttemptTimeout) }
+				require.NotErrorIs(t, write(f), applications.ErrKeyBusy, "a quick failure leaves no lock")
+				f.server.updateErr = nil
+				require.ErrorIs(t, f.update(), applications.ErrKeyBusy)
+				f.node.AdvanceClock(20 * time.Second)
+				require.NoError(t, f.update())
+			})
+		}
+	}
+}
+
+func TestRegistrationTokenOutlivesAConflictOverANewSecret(t *testing.T) {
+	t.Parallel()
+	f := newKeyFixture(t)
+	f.server.onUpdate = func() {
+		if k, err := f.view().ApplicationKey("default", f.app, f.key); err == nil {
+			f.node.MustPropose(t, &command.PutApplicationKey{Key: k, Expect: k.GetGeneration()})
+		}
+	}
+	require.Error(t, f.renew())
+	f.server.onUpdate = func() {}
+	require.NoError(t, f.renew())
+}
