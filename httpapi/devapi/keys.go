@@ -261,7 +261,7 @@ func (a *api) cleanUp(r *request) error {
 // would get new tokens with it.
 var errLeakGoesOn = &applications.Refused{
 	Code:   applications.CodeInProgress,
-	Detail: "the key is being changed, so the leaked secret and its tokens may still work; try again, or delete the key, which does not wait",
+	Detail: "the key is being changed, so the leaked secret and its tokens may still work; try again in 30 seconds",
 }
 
 // regenerateSecret also revokes the key's tokens if the old secret has leaked. It does so afterwards, so that the thief

@@ -362,7 +362,7 @@ func TestLeakedKeyThatStaysLockedCanBeDeleted(t *testing.T) {
 
 	refusal := f.Expect(409, "POST", f.app+"/keys/"+id+"/regenerate-secret", `{"leaked":true}`)
 	assert.Equal(t, "in_progress", refusal.Field("code"))
-	assert.Contains(t, refusal.Field("detail"), "delete the key")
+	assert.Contains(t, refusal.Field("detail"), "may still work")
 	f.Await(204, "DELETE", f.app+"/keys/"+id, nil)
 }
 
