@@ -268,7 +268,7 @@ func (s *Service) issueSecret(
 		if err := s.sealSecrets(v, next, secrets); err != nil {
 			return nil, err
 		}
-		next.Until = 0 // the server has answered, and a retry must get the secret at once
+		next.Until = s.remainingLock(r.key)
 		stored, err := s.storeKey(ctx, next, r.key.GetGeneration(), false)
 		if err != nil {
 			s.storeCredentials(ctx, v, r.key, &sent, keymanagers.Client{Management: client.Management})

@@ -62,20 +62,18 @@ func TestKeyStaysLockedAfterATimeout(t *testing.T) {
 	t.Parallel()
 	writes := map[string]func(*keyFixture) error{"update": (*keyFixture).update, "retry": (*keyFixture).retry, "secret": (*keyFixture).renew}
 	for name, write := range writes {
-		for _, outcome := range []error{nil, keymanagers.ErrRefused, keymanagers.ErrUnreachable} {
-			t.Run(fmt.Sprintf("%s, then %v", name, outcome), func(t *testing.T) {
+		for _, secondAttempt := range []error{nil, keymanagers.ErrRefused, keymanagers.ErrUnreachable} {
+			t.Run(fmt.Sprintf("%s, then %v", name, secondAttempt), func(t *testing.T) {
 				t.Parallel()
 				f := newKeyFixture(t)
 				f.server.updateErr = keymanagers.ErrUnreachable
 				require.NoError(t, f.update()) // leaves a change to retry
 
-				f.server.updateErr, f.server.onUpdate = outcome, func() { f.node.AdvanceClock(keymanagers.AttemptTimeout) }
+				f.server.updateErr, f.server.onUpdate = secondAttempt, func() { f.node.AdvanceClock(keymanagers.AttemptTimeout) }
 				require.NotErrorIs(t, write(f), applications.ErrKeyBusy, "a quick failure leaves no lock")
 				f.server.updateErr = nil
-				if hasNewSecret := name == "secret" && outcome == nil; !hasNewSecret {
-					require.ErrorIs(t, f.update(), applications.ErrKeyBusy)
-					f.node.AdvanceClock(20 * time.Second)
-				}
+				require.ErrorIs(t, f.update(), applications.ErrKeyBusy)
+				f.node.AdvanceClock(20 * time.Second)
 				require.NoError(t, f.update())
 			})
 		}
