@@ -34,9 +34,12 @@ func (a API) String() string { return a.Base }
 
 // NewHTTP returns an HTTP client for many parallel requests to a few nodes. It does not follow redirects.
 func NewHTTP() *http.Client {
+	// A burst leaves connections in the pool that have never carried a request. A node ends those with a 408 after ten
+	// seconds, which a request sent at that moment would take for its answer.
+	const idleTimeout = 5 * time.Second
 	return &http.Client{
 		Timeout:       callTimeout,
-		Transport:     &http.Transport{MaxIdleConnsPerHost: 64, IdleConnTimeout: 30 * time.Second},
+		Transport:     &http.Transport{MaxIdleConnsPerHost: 64, IdleConnTimeout: idleTimeout},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
 }
