@@ -271,6 +271,11 @@ func writeSCIMError(c *fasthttp.RequestCtx, p *problem) {
 	writeError(c, p.status, SCIMContentType, doc)
 }
 
+type warningKey struct{}
+
+// WarnOnError says what it means if the request fails from here on. The detail of any problem document starts with it.
+func WarnOnError(c *fasthttp.RequestCtx, warning string) { c.SetUserValue(warningKey{}, warning) }
+
 func writeProblem(c *fasthttp.RequestCtx, r *request, p *problem) {
 	if r.match.class == SCIM {
 		writeSCIMError(c, p)
@@ -286,7 +291,9 @@ func writeProblem(c *fasthttp.RequestCtx, r *request, p *problem) {
 	doc["title"] = fasthttp.StatusMessage(p.status)
 	doc["status"] = p.status
 	doc["request_id"] = string(r.id[:r.idLen])
-	if p.detail != "" {
+	if warning, ok := c.UserValue(warningKey{}).(string); ok {
+		doc["detail"] = warning + ": " + WordForCaller(c, cmp.Or(p.detail, p.code))
+	} else if p.detail != "" {
 		doc["detail"] = WordForCaller(c, p.detail)
 	}
 	if p.field != "" {

@@ -3,7 +3,6 @@ package devapi
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"time"
 
@@ -257,13 +256,6 @@ func (a *api) cleanUp(r *request) error {
 	return a.writeRemoved(r, pending)
 }
 
-// errLeakGoesOn answers for a leaked secret that cannot be replaced now. Revoking would not help, because the thief
-// would get new tokens with it.
-var errLeakGoesOn = &applications.Refused{
-	Code:   applications.CodeInProgress,
-	Detail: "the key is being changed, so the leaked secret and its tokens may still work; try again in 30 seconds",
-}
-
 // regenerateSecret also revokes the key's tokens if the old secret has leaked. It does so afterwards, so that the thief
 // gets no new one in between.
 func (a *api) regenerateSecret(r *request) error {
@@ -275,14 +267,14 @@ func (a *api) regenerateSecret(r *request) error {
 			return err
 		}
 	}
+	if in.Leaked {
+		httpapi.WarnOnError(r.RequestCtx, "the leaked secret and its tokens may still work")
+	}
 	timeout, err := access.ReceiptTimeout(r.query)
 	if err != nil {
 		return err
 	}
 	key, err := a.Applications.RegenerateSecret(r.ctx, r.view, r.developer, r.applicationID(), r.keyID())
-	if in.Leaked && errors.Is(err, applications.ErrKeyBusy) {
-		return errors.Join(errLeakGoesOn, err) // with err, the request waits for its turn
-	}
 	if err != nil {
 		return err
 	}
