@@ -24,11 +24,9 @@ import (
 	"github.com/keyraft/keyraft/tenants/authz"
 )
 
-// AttemptTimeout is how long a call waits for one answer. Idle Java servers need seconds to respond.
-const AttemptTimeout = 10 * time.Second
-
 const (
-	responseLimit      = 1 << 20 // bytes; a page of a hundred clients is some 300 KB
+	attemptTimeout     = 10 * time.Second // idle Java servers need seconds to respond
+	responseLimit      = 1 << 20          // bytes; a page of a hundred clients is some 300 KB
 	tries              = 3
 	backoff            = 200 * time.Millisecond // before the second try, doubled before the third
 	longestWait        = 5 * time.Second        // longest Retry-After to wait for; a longer one fails the call
@@ -61,7 +59,7 @@ type HTTPConfig struct {
 // NewHTTP returns the HTTP client for one key manager.
 func NewHTTP(cfg HTTPConfig) *HTTP {
 	h := &HTTP{name: cfg.Name, out: cfg.Outbound, attempt: cfg.Attempt, queue: fairshare.New(maxConcurrentCalls, maxWaitingCalls)}
-	h.attempt = cmp.Or(h.attempt, AttemptTimeout)
+	h.attempt = cmp.Or(h.attempt, attemptTimeout)
 	h.breaker = circuitbreaker.NewBuilder[*outbound.Response]().HandleIf(isServerFailure).
 		WithFailureThresholdRatio(5, 10).WithSuccessThreshold(1).WithDelay(breakerDelay).WithJitterFactor(0.2).Build()
 	with := func(canRetry func(*outbound.Response, error) bool) failsafe.Executor[*outbound.Response] {
@@ -302,7 +300,7 @@ func (h *HTTP) send(ctx context.Context, c *Call, r *outbound.Request) (*outboun
 		}
 		try, cancel := context.WithTimeout(ctx, h.attempt)
 		defer cancel()
-		answer, err := h.out.Call(try, *r)
+		answer, err := h.callOnce(try, c, r)
 		if err != nil && try.Err() != nil && ctx.Err() == nil {
 			return nil, errSlow
 		}

@@ -128,8 +128,9 @@ func (s *Service) listStoredScopes(r readyKey) []string {
 }
 
 func (s *Service) update(ctx context.Context, v *state.View, r readyKey, next *state.ApplicationKey) (*Key, error) {
-	ctx, cancel := context.WithTimeout(ctx, time.UnixMilli(next.GetUntil()).Sub(s.cfg.Now())) // it may have waited in the queue
+	ctx, cancel := context.WithTimeout(ctx, time.UnixMilli(next.GetUntil()).Sub(s.cfg.Now())-lateWriteMargin) // it may have been queued
 	defer cancel()
+	ctx, remainingLock := s.watchWrites(ctx)
 	next, client, failure := s.updateClient(ctx, v, r.connector, r.app.GetName(), next)
 	end, pending := proto.CloneOf(next), false
 	var warnings []string
@@ -145,10 +146,10 @@ func (s *Service) update(ctx context.Context, v *state.View, r readyKey, next *s
 		end.State, end.Step = state.KeyCreated, ""
 		warnings = takeAnswer(end, client)
 	}
-	end.Until = s.remainingLock(next)
+	end.Until = remainingLock()
 	stored, err := s.storeKey(ctx, end, next.GetGeneration(), pending)
 	if err != nil {
-		s.unlockKey(ctx, next)
+		s.unlockKey(ctx, next, remainingLock)
 		return nil, err
 	}
 	if failure != nil {
@@ -246,7 +247,8 @@ func (s *Service) issueSecret(
 		if r.key, err = s.lockKey(ctx, r.key, false); err != nil {
 			return nil, err
 		}
-		defer s.unlockKey(ctx, r.key)
+		ctx, remainingLock := s.watchWrites(ctx)
+		defer s.unlockKey(ctx, r.key, remainingLock)
 		next := proto.CloneOf(r.key)
 		client := keymanagers.Client{Secret: seal.Secret(secrets.New)}
 		if !secrets.isWaiting() {
@@ -268,7 +270,7 @@ func (s *Service) issueSecret(
 		if err := s.sealSecrets(v, next, secrets); err != nil {
 			return nil, err
 		}
-		next.Until = s.remainingLock(r.key)
+		next.Until = remainingLock()
 		stored, err := s.storeKey(ctx, next, r.key.GetGeneration(), false)
 		if err != nil {
 			s.storeCredentials(ctx, v, r.key, &sent, keymanagers.Client{Management: client.Management})
@@ -311,7 +313,8 @@ func (s *Service) DropSecret(ctx context.Context, v *state.View, dev *Developer,
 	if err != nil {
 		return err
 	}
-	defer s.unlockKey(ctx, locked)
+	ctx, remainingLock := s.watchWrites(ctx)
+	defer s.unlockKey(ctx, locked, remainingLock)
 	if err := r.keeper.DropSecret(ctx, r.client, secret); err != nil {
 		return &KeyError{r.manager.GetName(), nil, err}
 	}

@@ -7,6 +7,7 @@ package applications
 import (
 	"context"
 	"errors"
+	"sync/atomic"
 	"time"
 
 	"google.golang.org/protobuf/proto"
@@ -15,6 +16,9 @@ import (
 	"github.com/keyraft/keyraft/keymanagers"
 )
 
+// lateWriteMargin is how long a key stays locked after a write without an answer, which the key manager may still apply.
+const lateWriteMargin = 20 * time.Second
+
 // ErrKeyBusy means that nothing was done, because another change of the key came first.
 var ErrKeyBusy = &Refused{CodeInProgress, "the key is being changed at this moment; look at it, then try again"}
 
@@ -22,8 +26,8 @@ func (s *Service) isLocked(k *state.ApplicationKey) bool {
 	return s.cfg.Now().UnixMilli() < k.GetUntil()
 }
 
-// lockKey stores k with a lock for workTimeout, and returns the stored record. pending is as for storeKey. The error is
-// ErrKeyBusy if k is locked, or has changed since it was read.
+// lockKey stores k with a lock for work of up to workTimeout, and returns the stored record. pending is as for storeKey.
+// The error is ErrKeyBusy if k is locked, or has changed since it was read.
 func (s *Service) lockKey(ctx context.Context, k *state.ApplicationKey, pending bool) (*state.ApplicationKey, error) {
 	if s.isLocked(k) {
 		return nil, ErrKeyBusy
@@ -31,7 +35,7 @@ func (s *Service) lockKey(ctx context.Context, k *state.ApplicationKey, pending 
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	next := proto.CloneOf(k)
-	next.Until = s.cfg.Now().Add(workTimeout).UnixMilli()
+	next.Until = s.cfg.Now().Add(workTimeout + lateWriteMargin).UnixMilli()
 	locked, err := s.storeKey(ctx, next, k.GetGeneration(), pending)
 	if refusal, ok := errors.AsType[*Refused](err); ok && refusal.Code == CodeInProgress {
 		return nil, ErrKeyBusy
@@ -39,23 +43,17 @@ func (s *Service) lockKey(ctx context.Context, k *state.ApplicationKey, pending 
 	return locked, err
 }
 
-// remainingLock returns the Until to store when the work on a locked key is done, which is normally 0. If the work took
-// long enough for a call to time out, the key manager may still apply that call, so the lock stays until it expires.
-func (s *Service) remainingLock(locked *state.ApplicationKey) int64 {
-	lockedAt := time.UnixMilli(locked.GetUntil()).Add(-workTimeout)
-	if s.cfg.Now().Sub(lockedAt) < keymanagers.AttemptTimeout {
-		return 0
-	}
-	return locked.GetUntil()
+// watchWrites returns a context for the work on a locked key. remainingLock gives the Until to store when that is done,
+// which is 0 if every write got an answer.
+func (s *Service) watchWrites(ctx context.Context) (_ context.Context, remainingLock func() int64) {
+	var until atomic.Int64
+	return keymanagers.OnUnansweredWrite(ctx, func() { until.Store(s.cfg.Now().Add(lateWriteMargin).UnixMilli()) }), until.Load
 }
 
-// unlockKey clears the lock that lockKey has returned, if the key still has it and remainingLock allows that.
-func (s *Service) unlockKey(ctx context.Context, locked *state.ApplicationKey) {
-	if s.remainingLock(locked) != 0 {
-		return
-	}
+// unlockKey shortens the lock that lockKey has returned to remainingLock, if the key still has it.
+func (s *Service) unlockKey(ctx context.Context, locked *state.ApplicationKey, remainingLock func() int64) {
 	if k, err := s.reloadKey(ctx, locked); err == nil && k.GetUntil() == locked.GetUntil() {
-		k.Until = 0
+		k.Until = remainingLock()
 		_, _ = s.storeKey(ctx, k, k.GetGeneration(), false) // on failure the lock expires
 	}
 }

@@ -14,7 +14,17 @@ import (
 )
 
 // renewingConnector is a rotatingConnector that also gives out new secrets.
-type renewingConnector struct{ rotatingConnector }
+type renewingConnector struct {
+	rotatingConnector
+	losesAnswer bool // to the first attempt at each write
+}
+
+func (c *renewingConnector) Update(ctx context.Context, want keymanagers.Client) (keymanagers.Client, error) {
+	if c.losesAnswer {
+		defer keymanagers.ReportUnansweredWrite(ctx)
+	}
+	return c.rotatingConnector.Update(ctx, want)
+}
 
 func (c *renewingConnector) RotateSecret(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
 	got, err := c.Update(ctx, client)
@@ -58,7 +68,7 @@ func (f *keyFixture) renew() error {
 	return err
 }
 
-func TestKeyStaysLockedAfterATimeout(t *testing.T) {
+func TestKeyStaysLockedAfterAnUnansweredWrite(t *testing.T) {
 	t.Parallel()
 	writes := map[string]func(*keyFixture) error{"update": (*keyFixture).update, "retry": (*keyFixture).retry, "secret": (*keyFixture).renew}
 	for name, write := range writes {
@@ -66,14 +76,15 @@ func TestKeyStaysLockedAfterATimeout(t *testing.T) {
 			t.Run(fmt.Sprintf("%s, then %v", name, secondAttempt), func(t *testing.T) {
 				t.Parallel()
 				f := newKeyFixture(t)
-				f.server.updateErr = keymanagers.ErrUnreachable
+				f.server.updateErr, f.server.onUpdate = keymanagers.ErrUnreachable, func() { f.node.AdvanceClock(25 * time.Second) }
 				require.NoError(t, f.update()) // leaves a change to retry
 
-				f.server.updateErr, f.server.onUpdate = secondAttempt, func() { f.node.AdvanceClock(keymanagers.AttemptTimeout) }
-				require.NotErrorIs(t, write(f), applications.ErrKeyBusy, "a quick failure leaves no lock")
+				f.server.updateErr, f.server.losesAnswer = secondAttempt, true
+				require.NotErrorIs(t, write(f), applications.ErrKeyBusy, "slow work alone leaves no lock")
 				f.server.updateErr = nil
+				f.node.AdvanceClock(19 * time.Second)
 				require.ErrorIs(t, f.update(), applications.ErrKeyBusy)
-				f.node.AdvanceClock(20 * time.Second)
+				f.node.AdvanceClock(time.Second)
 				require.NoError(t, f.update())
 			})
 		}

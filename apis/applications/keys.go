@@ -403,6 +403,7 @@ func (s *Service) register(
 			return nil, s.recordFailure(ctx, m, k, err)
 		}
 	}
+	ctx, remainingLock := s.watchWrites(ctx)
 	var hasConnected atomic.Bool // without a connection, the server has got nothing
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { hasConnected.Store(true) }}
 	client, err := connector.Create(httptrace.WithClientTrace(ctx, trace), want)
@@ -418,7 +419,7 @@ func (s *Service) register(
 	next := proto.CloneOf(k)
 	next.State = state.KeyCreated
 	next.Step = ""
-	next.Until = 0
+	next.Until = remainingLock()
 	next.ConsumerKey = client.ID
 	next.SecretExpiresAt = expiryOf(client)
 	warnings := takeAnswer(next, client)

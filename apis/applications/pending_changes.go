@@ -202,7 +202,8 @@ func (s *Service) sendUpdate(ctx context.Context, e *state.PendingChange) error 
 	if k, err = s.lockKey(ctx, k, false); err != nil {
 		return err
 	}
-	defer s.unlockKey(ctx, k)
+	ctx, remainingLock := s.watchWrites(ctx)
+	defer s.unlockKey(ctx, k, remainingLock)
 	if now := builtInClient(v, k).GetGeneration(); now != k.GetClientGeneration() { // the update has arrived, or a later one
 		followClient(v, k).ClientGeneration = now
 	}
@@ -211,7 +212,7 @@ func (s *Service) sendUpdate(ctx context.Context, e *state.PendingChange) error 
 		return err
 	}
 	next := proto.CloneOf(k)
-	next.Until = s.remainingLock(k)
+	next.Until = remainingLock()
 	if err != nil { // a definite rejection needs manual attention
 		next.State = state.KeyFailed
 		next.Step = state.KeyStepUpdate

@@ -29,7 +29,12 @@ const corpManager = "/admin/v1/key-managers/corp"
 
 func newHabitFixture(t *testing.T, h habits) *habitFixture {
 	t.Helper()
-	f := &habitFixture{Client: adminOf(t, apitest.StartDev(t)), server: startHabitServer(t, h)}
+	return newHabitFixtureAt(t, apitest.StartDev(t), h)
+}
+
+func newHabitFixtureAt(t *testing.T, node *apitest.Node, h habits) *habitFixture {
+	t.Helper()
+	f := &habitFixture{Client: adminOf(t, node), server: startHabitServer(t, h)}
 	m := f.expectJSON(200, "POST", "/admin/v1/key-managers/discover", map[string]any{"url": f.server.URL})
 	delete(m, "recognised")
 	delete(m, "warnings")
@@ -364,6 +369,28 @@ func TestLeakedKeyThatStaysLockedCanBeDeleted(t *testing.T) {
 	assert.Equal(t, "in_progress", refusal.Field("code"))
 	assert.Contains(t, refusal.Field("detail"), "may still work")
 	f.Await(204, "DELETE", f.app+"/keys/"+id, nil)
+}
+
+func TestFailedRotationSaysThatALeakGoesOn(t *testing.T) {
+	t.Parallel()
+	f := newHabitFixture(t, habits{keepsToken: true, renewsSecret: true})
+	path, _ := f.createKey()
+	f.server.change(func() { f.server.isDown = true })
+	assert.Contains(t, f.Expect(503, "POST", path+"/regenerate-secret", `{"leaked":true}`).Field("detail"), "may still work")
+	assert.NotContains(t, f.Expect(503, "POST", path+"/regenerate-secret", nil).Field("detail"), "may still work")
+}
+
+func TestKeyStaysLockedAfterAProxyHasGivenUp(t *testing.T) {
+	t.Parallel()
+	node := apitest.StartDev(t)
+	f := newHabitFixtureAt(t, node, habits{keepsToken: true, renewsSecret: true})
+	path, key := f.createKey()
+	f.server.change(func() { f.server.losesReply = true })
+	sent := time.Now()
+	f.Expect(502, "POST", path+"/regenerate-secret", nil)
+	k, err := node.LocalView().ApplicationKey("default", strings.TrimPrefix(f.app, apps+"/"), key.Field("id"))
+	require.NoError(t, err)
+	assert.GreaterOrEqual(t, k.GetUntil(), sent.Add(20*time.Second).UnixMilli())
 }
 
 func TestBuiltInKeyGetsANewSecretBesideAnUpdate(t *testing.T) {

@@ -5,6 +5,7 @@ package plugin
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -206,9 +207,20 @@ func fromSDKClient(r *sdk.Client, err error) (keymanagers.Client, error) {
 	return c, nil
 }
 
+// write makes a call that changes a client. How far it got is unknown, unless the plug-in reports a refusal.
+func (c connector) write(
+	ctx context.Context, call rpcMethod[sdk.ClientRequest, sdk.Client], client keymanagers.Client,
+) (keymanagers.Client, error) {
+	answer, err := invoke(ctx, c, call, c.newRequest(client), client.Secret.Reveal())
+	if errors.Is(err, keymanagers.ErrUnreachable) || errors.Is(err, keymanagers.ErrBadResponse) {
+		keymanagers.ReportUnansweredWrite(ctx)
+	}
+	return fromSDKClient(answer, err)
+}
+
 // Create asks the plug-in to create the OAuth client at its authorization server.
 func (c connector) Create(ctx context.Context, want keymanagers.Client) (keymanagers.Client, error) {
-	return fromSDKClient(invoke(ctx, c, sdk.ConnectorClient.Create, c.newRequest(want), want.Secret.Reveal()))
+	return c.write(ctx, sdk.ConnectorClient.Create, want)
 }
 
 func (c connector) Read(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
@@ -228,7 +240,7 @@ func (c connector) Update(ctx context.Context, want keymanagers.Client) (keymana
 			want.Management = current.Management
 		}
 	}
-	updated, err := fromSDKClient(invoke(ctx, c, sdk.ConnectorClient.Update, c.newRequest(want), want.Secret.Reveal()))
+	updated, err := c.write(ctx, sdk.ConnectorClient.Update, want)
 	if len(updated.Management) == 0 {
 		updated.Management = want.Management
 	}
@@ -241,7 +253,7 @@ func (c connector) Delete(ctx context.Context, client keymanagers.Client) error 
 }
 
 func (a rotate) RotateSecret(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
-	return fromSDKClient(invoke(ctx, a.c, sdk.ConnectorClient.RotateSecret, a.c.newRequest(client), client.Secret.Reveal()))
+	return a.c.write(ctx, sdk.ConnectorClient.RotateSecret, client)
 }
 
 // Token asks the plug-in for a test access token for the client. Every plug-in supports this call.

@@ -51,6 +51,10 @@ func (faultyPlugin) Read(ctx context.Context, r *sdk.ClientRequest) (*sdk.Client
 	return &sdk.Client{Id: r.GetClient().GetId(), Name: r.GetClient().GetName()}, nil
 }
 
+func (p faultyPlugin) Update(ctx context.Context, r *sdk.ClientRequest) (*sdk.Client, error) {
+	return p.Read(ctx, r)
+}
+
 func program(t *testing.T, name, path string) Program {
 	t.Helper()
 	file, err := os.ReadFile(path)
@@ -121,7 +125,9 @@ func TestMisbehavingPluginIsKilled(t *testing.T) {
 	got, err = read("is well")
 	require.NoError(t, err, "after a rest, with no pause")
 	assert.Equal(t, "is well", got.Name, "after a rest, with no pause")
-	_, err = read("ends")
+	unanswered := false
+	_, err = c.Update(keymanagers.OnUnansweredWrite(t.Context(), func() { unanswered = true }), keymanagers.Client{ID: "x", Name: "ends"})
+	assert.True(t, unanswered, "its server may have got the write")
 	assert.ErrorIs(t, err, keymanagers.ErrUnreachable, "a plug-in that ends")
 
 	other := good
