@@ -8260,7 +8260,7 @@ paths:
                 leaked: {type: boolean, description: 'Also revokes the tokens that the key has got so far, and reports that in `revocation`'}
       responses:
         '200':
-          description: The new secret, shown only once
+          description: The new secret, shown only once. It is missing if the key manager has not answered yet; then repeat the request
           headers: *no-store
           content:
             application/json:

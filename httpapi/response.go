@@ -273,7 +273,7 @@ func writeSCIMError(c *fasthttp.RequestCtx, p *problem) {
 
 type warningKey struct{}
 
-// WarnOnError says what it means if the request fails from here on. The detail of any problem document starts with it.
+// WarnOnError says what it means if the request fails from here on. The detail of any problem document ends with it.
 func WarnOnError(c *fasthttp.RequestCtx, warning string) { c.SetUserValue(warningKey{}, warning) }
 
 func writeProblem(c *fasthttp.RequestCtx, r *request, p *problem) {
@@ -292,7 +292,7 @@ func writeProblem(c *fasthttp.RequestCtx, r *request, p *problem) {
 	doc["status"] = p.status
 	doc["request_id"] = string(r.id[:r.idLen])
 	if warning, ok := c.UserValue(warningKey{}).(string); ok {
-		doc["detail"] = warning + ": " + WordForCaller(c, cmp.Or(p.detail, p.code))
+		doc["detail"] = WordForCaller(c, cmp.Or(p.detail, p.code)) + "; " + warning
 	} else if p.detail != "" {
 		doc["detail"] = WordForCaller(c, p.detail)
 	}

@@ -25,7 +25,7 @@ func ReportUnansweredWrite(ctx context.Context) {
 	}
 }
 
-// callOnce makes one attempt at c, and reports it if it is a write without an answer from the server itself.
+// callOnce makes one attempt at c, and reports it if it is a write without a clear answer.
 func (h *HTTP) callOnce(ctx context.Context, c *Call, r *outbound.Request) (*outbound.Response, error) {
 	if c.Method == http.MethodGet || c.Form != nil { // forms are about tokens, and change no client
 		return h.out.Call(ctx, *r)
@@ -33,7 +33,7 @@ func (h *HTTP) callOnce(ctx context.Context, c *Call, r *outbound.Request) (*out
 	var hasConnected atomic.Bool
 	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { hasConnected.Store(true) }}
 	answer, err := h.out.Call(httptrace.WithClientTrace(ctx, trace), *r)
-	if hasConnected.Load() && (err != nil || answer.Status >= http.StatusBadGateway) { // a proxy may have given up
+	if hasConnected.Load() && (err != nil || isServerFailure(answer, nil)) { // the status may be that of a proxy that has given up
 		ReportUnansweredWrite(ctx)
 	}
 	return answer, err

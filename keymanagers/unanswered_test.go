@@ -27,13 +27,13 @@ func TestUnansweredWriteIsReportedThoughItsRepetitionSucceeds(t *testing.T) {
 		first http.Handler
 		want  int
 	}{
-		"broken connection":      {write, contract.AbortHandler(), 1},
-		"bad gateway":            {write, contract.StatusHandler(502), 1},
-		"gateway timeout":        {write, contract.StatusHandler(504), 1},
-		"the server's own error": {write, contract.StatusHandler(500), 0},
-		"throttled":              {write, contract.StatusHandler(429), 0},
-		"read":                   {keymanagers.Call{Method: http.MethodGet}, contract.AbortHandler(), 0},
-		"token request":          {keymanagers.Call{Method: http.MethodPost, Form: url.Values{}, Repeatable: true}, contract.AbortHandler(), 0},
+		"broken connection": {write, contract.AbortHandler(), 1},
+		"bad gateway":       {write, contract.StatusHandler(502), 1},
+		"gateway timeout":   {write, contract.StatusHandler(504), 1},
+		"internal error":    {write, contract.StatusHandler(500), 1},
+		"throttled":         {write, contract.StatusHandler(429), 0},
+		"read":              {keymanagers.Call{Method: http.MethodGet}, contract.AbortHandler(), 0},
+		"token request":     {keymanagers.Call{Method: http.MethodPost, Form: url.Values{}, Repeatable: true}, contract.AbortHandler(), 0},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

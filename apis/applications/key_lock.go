@@ -20,7 +20,7 @@ import (
 const lateWriteMargin = 20 * time.Second
 
 // ErrKeyBusy means that nothing was done, because another change of the key came first.
-var ErrKeyBusy = &Refused{CodeInProgress, "the key is being changed at this moment; look at it, then try again"}
+var ErrKeyBusy = &Refused{CodeInProgress, "another change of the key is under way or has got no answer; try again in a minute"}
 
 func (s *Service) isLocked(k *state.ApplicationKey) bool {
 	return s.cfg.Now().UnixMilli() < k.GetUntil()
