@@ -91,6 +91,39 @@ func TestKeyStaysLockedAfterAnUnansweredWrite(t *testing.T) {
 	}
 }
 
+// flakyCreator gets no answer to its first creation.
+type flakyCreator struct {
+	*fakeConnector
+	hasFailed bool
+}
+
+func (c *flakyCreator) Create(ctx context.Context, want keymanagers.Client) (keymanagers.Client, error) {
+	if c.hasFailed {
+		return c.fakeConnector.Create(ctx, want)
+	}
+	c.hasFailed = true
+	keymanagers.ReportUnansweredWrite(ctx)
+	return keymanagers.Client{}, keymanagers.ErrUnreachable
+}
+
+func TestNewKeyStaysLockedAfterAnUnansweredCreation(t *testing.T) {
+	t.Parallel()
+	f := &keyFixture{testEnv: newTestEnv(t), admin: &applications.Developer{Tenant: "default", Admin: true}}
+	f.connector = &flakyCreator{fakeConnector: &fakeConnector{f.testEnv}}
+	app, err := f.apps.Create(t.Context(), f.view(), f.admin, &applications.Input{Name: "Orders"})
+	require.NoError(t, err)
+	in := &applications.KeyInput{KeyManager: "corp", KeyType: applications.Production}
+	_, err = f.apps.GenerateKey(t.Context(), f.view(), f.admin, app, in)
+	require.ErrorIs(t, err, keymanagers.ErrUnreachable)
+	key, err := f.apps.GenerateKey(t.Context(), f.view(), f.admin, app, in)
+	require.NoError(t, err)
+
+	f.app, f.key = app, key.GetId()
+	require.ErrorIs(t, f.update(), applications.ErrKeyBusy)
+	f.node.AdvanceClock(20 * time.Second)
+	require.NoError(t, f.update())
+}
+
 func TestRegistrationTokenOutlivesAConflictOverANewSecret(t *testing.T) {
 	t.Parallel()
 	f := newKeyFixture(t)

@@ -183,6 +183,7 @@ func (s *Service) markInterrupted(k *state.ApplicationKey) *state.ApplicationKey
 	if k.GetState() == state.KeyPending && k.GetStep() == state.KeyStepRegister && s.cfg.Now().UnixMilli() >= k.GetUntil() {
 		k = proto.CloneOf(k)
 		k.State, k.Error = state.KeyFailed, "creation was interrupted; repeat the request, or clean the key up"
+		k.Until += lateWriteMargin.Milliseconds()
 	}
 	return k
 }
@@ -250,7 +251,8 @@ func (s *Service) GenerateKey(ctx context.Context, v *state.View, dev *Developer
 	if err != nil {
 		return nil, err
 	}
-	return s.runStep(ctx, v, m, k, func(ctx context.Context) (*Key, error) { return s.register(ctx, v, app, m, connector, k) })
+	earlierLock := s.markInterrupted(old).GetUntil()
+	return s.runStep(ctx, v, m, k, func(ctx context.Context) (*Key, error) { return s.register(ctx, v, app, m, connector, k, earlierLock) })
 }
 
 // resolveExistingKey handles a request to generate an application key that already has a record, as in a
@@ -389,9 +391,10 @@ func (s *Service) runStep(
 }
 
 // register creates an OAuth client for app at key manager m. It saves the new client's ID and credentials, or
-// the failure, in k, the local record of that client.
+// the failure, in k, the local record of that client. earlierLock is the Until that the last attempt has left.
 func (s *Service) register(
-	ctx context.Context, v *state.View, app *state.Application, m *state.KeyManager, connector keymanagers.Connector, k *state.ApplicationKey,
+	ctx context.Context, v *state.View, app *state.Application, m *state.KeyManager, connector keymanagers.Connector,
+	k *state.ApplicationKey, earlierLock int64,
 ) (*Key, error) {
 	secrets, err := s.open(v, k)
 	if err != nil {
@@ -400,7 +403,7 @@ func (s *Service) register(
 	want := clientOf(app.GetName(), k, secrets)
 	if want.ID == "" && k.GetAttempts() > 1 {
 		if want.ID, err = keymanagers.FindClientID(ctx, connector, k.GetClientName()); err != nil {
-			return nil, s.recordFailure(ctx, m, k, err)
+			return nil, s.recordFailure(ctx, m, k, earlierLock, err)
 		}
 	}
 	ctx, remainingLock := s.watchWrites(ctx)
@@ -414,12 +417,12 @@ func (s *Service) register(
 			k, secrets.MayExist = proto.CloneOf(k), true
 			err = errors.Join(err, s.sealSecrets(v, k, secrets))
 		}
-		return nil, s.recordFailure(ctx, m, k, err)
+		return nil, s.recordFailure(ctx, m, k, max(earlierLock, remainingLock()), err)
 	}
 	next := proto.CloneOf(k)
 	next.State = state.KeyCreated
 	next.Step = ""
-	next.Until = remainingLock()
+	next.Until = max(earlierLock, remainingLock())
 	next.ConsumerKey = client.ID
 	next.SecretExpiresAt = expiryOf(client)
 	warnings := takeAnswer(next, client)
@@ -442,11 +445,11 @@ func (s *Service) register(
 	return &Key{stored, client.Secret, warnings}, nil
 }
 
-// recordFailure marks the application key k as failed, stores the cause and returns a *KeyError.
-func (s *Service) recordFailure(ctx context.Context, m *state.KeyManager, k *state.ApplicationKey, cause error) error {
+// recordFailure marks the application key k as failed, stores the cause and the end of its lock, and returns a *KeyError.
+func (s *Service) recordFailure(ctx context.Context, m *state.KeyManager, k *state.ApplicationKey, until int64, cause error) error {
 	next := proto.CloneOf(k)
 	next.State = state.KeyFailed
-	next.Until = 0
+	next.Until = until
 	next.Error = truncateError(cause.Error())
 	// If this write fails, the key still counts as failed once workTimeout passes.
 	write, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
