@@ -71,6 +71,8 @@ func (s step) putApplicationKey(c *command.PutApplicationKey) (command.Result, e
 		next.ClientName = old.GetClientName()
 		next.KeyType = old.GetKeyType()
 		next.KeyManager, next.KeyManagerId = old.GetKeyManager(), old.GetKeyManagerId()
+	} else {
+		s.inheritLock(next)
 	}
 	next.Accepted = slices.Clone(old.GetAccepted())
 	if c.GetAccepted() && s.IsAtGlobalManager(next) && old.GetConsumerKey() != next.GetConsumerKey() {
@@ -212,6 +214,7 @@ func (s step) dropKey(k *state.ApplicationKey) (seq uint64, err error) {
 // for it at an external key manager, it queues the deletion of that client.
 func (s step) removeKeyRow(k *state.ApplicationKey) {
 	s.DeleteApplicationKey(k)
+	s.leaveLock(k)
 	if _, owed := s.PendingChange(k.GetTenant(), k.GetApplication(), k.GetId()); owed {
 		s.DeletePendingChange(k.GetTenant(), k.GetApplication(), k.GetId())
 	}

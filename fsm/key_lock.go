@@ -1,0 +1,60 @@
+package fsm
+
+// An application key's field Until holds back writes to its client, while the key manager may still apply an earlier
+// one. That client can outlive the key. Its lock then waits among the one-time values, where it expires by itself.
+
+import (
+	"strconv"
+
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+func lockKind(k *state.ApplicationKey) string {
+	return "locked client " + strconv.FormatUint(k.GetKeyManagerId(), 10)
+}
+
+// leaveLock saves the lock of a key that goes away, for the next key of the same client.
+func (s step) leaveLock(k *state.ApplicationKey) {
+	if k.GetKeyManagerId() != 0 && k.GetConsumerKey() != "" && k.GetUntil() > s.now {
+		s.PutConsumed(state.GlobalTenant, lockKind(k), k.GetConsumerKey(), &state.Consumed{ExpiresAt: (k.GetUntil() + 999) / 1000})
+	}
+}
+
+// inheritLock gives k the lock that an earlier key of its client has left, and reports whether that has changed k.
+func (s step) inheritLock(k *state.ApplicationKey) bool {
+	lock, err := s.ConsumedValue(state.GlobalTenant, lockKind(k), k.GetConsumerKey())
+	s.Fail(err)
+	until := lock.GetExpiresAt() * 1000
+	if until <= max(s.now, k.GetUntil()) {
+		return false
+	}
+	k.Until = until
+	return true
+}
+
+// keepLocks passes the locks of the running cluster's keys on to the restored ones.
+func (r *rewrite) keepLocks() error {
+	table := tableOf[*state.ApplicationKey]()
+	var changed []*state.ApplicationKey
+	err := table.EachPair(r.backup, r.running, func(pair state.RowPair) error {
+		if !pair.Differs() {
+			return nil
+		}
+		backup, running, err := decodePair(table, pair)
+		if err != nil {
+			return err
+		}
+		if r.leaveLock(running.(*state.ApplicationKey)); exists(backup) {
+			changed = append(changed, backup.(*state.ApplicationKey))
+		}
+		return nil
+	})
+	for _, old := range changed { // only now, because the client may have moved to another key
+		k, err := r.ApplicationKey(old.GetTenant(), old.GetApplication(), old.GetId())
+		if r.Fail(err); k != nil && r.inheritLock(k) {
+			k.Generation = r.index
+			r.PutApplicationKey(k, k)
+		}
+	}
+	return err
+}

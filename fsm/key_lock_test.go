@@ -1,0 +1,48 @@
+package fsm
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/fsm/command"
+)
+
+func TestLockOfAClientOutlivesItsKey(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct{ unlinks, restores bool }{
+		"linked again":          {unlinks: true},
+		"restored":              {restores: true},
+		"unlinked and restored": {unlinks: true, restores: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := newFilledNode(t)
+			m, _ := n.View().KeyManager("default", "okta")
+			link := func(until int64, expect uint64) uint64 {
+				k := applicationKey("k3", "okta", m.GetId())
+				k.KeyType, k.Mapped, k.Until = "SANDBOX", true, until
+				return n.must(&command.PutApplicationKey{Key: k, Expect: expect}).Generation
+			}
+			lockOf := func(id string) int64 {
+				k, err := n.View().ApplicationKey("default", "a1", id)
+				require.NoError(t, err)
+				return k.GetUntil()
+			}
+			generation := link(0, 0)
+			backup, until := n.snapshot(), n.View().Clock()+50_000
+			link(until, generation)
+			if c.unlinks {
+				n.must(&command.DeleteApplicationKey{Tenant: "default", Application: "a1", Id: "k3"})
+			}
+			if c.restores {
+				n.restoreWith(t, backup, func(p *RestorePlan) { p.Exact, p.Clock = true, n.now })
+			} else {
+				link(0, 0)
+			}
+			assert.InDelta(t, until+500, lockOf("k3"), 500)
+			assert.Zero(t, lockOf("k2"), "another client")
+		})
+	}
+}
