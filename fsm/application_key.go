@@ -71,7 +71,8 @@ func (s step) putApplicationKey(c *command.PutApplicationKey) (command.Result, e
 		next.ClientName = old.GetClientName()
 		next.KeyType = old.GetKeyType()
 		next.KeyManager, next.KeyManagerId = old.GetKeyManager(), old.GetKeyManagerId()
-	} else {
+	}
+	if old.GetConsumerKey() != next.GetConsumerKey() {
 		s.inheritLock(next)
 	}
 	next.Accepted = slices.Clone(old.GetAccepted())

@@ -9,22 +9,39 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-func lockKind(k *state.ApplicationKey) string {
-	return "locked client " + strconv.FormatUint(k.GetKeyManagerId(), 10)
+// lockKinds returns the kinds of value under which the lock of k's client waits. The client may return in another tenant
+// at the same key manager, or in the same tenant at a new record of that server.
+func lockKinds(k *state.ApplicationKey) []string {
+	if k.GetKeyManagerId() == 0 || k.GetConsumerKey() == "" {
+		return nil
+	}
+	return []string{"client locked at " + strconv.FormatUint(k.GetKeyManagerId(), 10), "client locked in " + k.GetTenant()}
+}
+
+// savedLock returns the end of the lock that waits for k's client, in Unix milliseconds, or 0.
+func (s step) savedLock(k *state.ApplicationKey) (until int64) {
+	for _, kind := range lockKinds(k) {
+		lock, err := s.ConsumedValue(state.GlobalTenant, kind, k.GetConsumerKey())
+		s.Fail(err)
+		until = max(until, lock.GetExpiresAt()*1000)
+	}
+	return until
 }
 
 // leaveLock saves the lock of a key that goes away, for the next key of the same client.
 func (s step) leaveLock(k *state.ApplicationKey) {
-	if k.GetKeyManagerId() != 0 && k.GetConsumerKey() != "" && k.GetUntil() > s.now {
-		s.PutConsumed(state.GlobalTenant, lockKind(k), k.GetConsumerKey(), &state.Consumed{ExpiresAt: (k.GetUntil() + 999) / 1000})
+	if k.GetUntil() <= s.now {
+		return
+	}
+	lock := &state.Consumed{ExpiresAt: (max(k.GetUntil(), s.savedLock(k)) + 999) / 1000}
+	for _, kind := range lockKinds(k) {
+		s.PutConsumed(state.GlobalTenant, kind, k.GetConsumerKey(), lock)
 	}
 }
 
 // inheritLock gives k the lock that an earlier key of its client has left, and reports whether that has changed k.
 func (s step) inheritLock(k *state.ApplicationKey) bool {
-	lock, err := s.ConsumedValue(state.GlobalTenant, lockKind(k), k.GetConsumerKey())
-	s.Fail(err)
-	until := lock.GetExpiresAt() * 1000
+	until := s.savedLock(k)
 	if until <= max(s.now, k.GetUntil()) {
 		return false
 	}

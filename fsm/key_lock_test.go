@@ -7,12 +7,15 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
 )
 
 func TestLockOfAClientOutlivesItsKey(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]struct{ unlinks, restores bool }{
+	for name, c := range map[string]struct{ unlinks, restores, moves, findsLater bool }{
 		"linked again":          {unlinks: true},
+		"at a new key manager":  {unlinks: true, moves: true},
+		"found by a creation":   {unlinks: true, findsLater: true},
 		"restored":              {restores: true},
 		"unlinked and restored": {unlinks: true, restores: true},
 	} {
@@ -21,7 +24,7 @@ func TestLockOfAClientOutlivesItsKey(t *testing.T) {
 			n := newFilledNode(t)
 			m, _ := n.View().KeyManager("default", "okta")
 			link := func(until int64, expect uint64) uint64 {
-				k := applicationKey("k3", "okta", m.GetId())
+				k := applicationKey("k3", m.GetName(), m.GetId())
 				k.KeyType, k.Mapped, k.Until = "SANDBOX", true, until
 				return n.must(&command.PutApplicationKey{Key: k, Expect: expect}).Generation
 			}
@@ -36,9 +39,18 @@ func TestLockOfAClientOutlivesItsKey(t *testing.T) {
 			if c.unlinks {
 				n.must(&command.DeleteApplicationKey{Tenant: "default", Application: "a1", Id: "k3"})
 			}
-			if c.restores {
+			switch {
+			case c.restores:
 				n.restoreWith(t, backup, func(p *RestorePlan) { p.Exact, p.Clock = true, n.now })
-			} else {
+			case c.moves:
+				n.must(&command.PutKeyManager{KeyManager: keyManager("again")})
+				m, _ = n.View().KeyManager("default", "again")
+				link(0, 0)
+			case c.findsLater:
+				k := applicationKey("k3", "okta", m.GetId())
+				k.KeyType, k.State, k.ConsumerKey = "SANDBOX", state.KeyFailed, ""
+				link(0, n.must(&command.PutApplicationKey{Key: k}).Generation)
+			default:
 				link(0, 0)
 			}
 			assert.InDelta(t, until+500, lockOf("k3"), 500)

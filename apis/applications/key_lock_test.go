@@ -115,6 +115,9 @@ func TestNewKeyStaysLockedAfterAnUnansweredCreation(t *testing.T) {
 	in := &applications.KeyInput{KeyManager: "corp", KeyType: applications.Production}
 	_, err = f.apps.GenerateKey(t.Context(), f.view(), f.admin, app, in)
 	require.ErrorIs(t, err, keymanagers.ErrUnreachable)
+	other := &applications.KeyInput{KeyManager: "corp", KeyType: applications.Production, Scopes: []string{"read"}}
+	_, err = f.apps.GenerateKey(t.Context(), f.view(), f.admin, app, other)
+	require.ErrorIs(t, err, applications.ErrKeyBusy)
 	key, err := f.apps.GenerateKey(t.Context(), f.view(), f.admin, app, in)
 	require.NoError(t, err)
 

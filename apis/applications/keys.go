@@ -336,12 +336,15 @@ func (s *Service) storePendingKey(
 			k.ConsumerKey = k.GetId() // so that the client can be found after a node failure
 		}
 	}
+	in.applyTo(k, settings)
+	if s.isLocked(s.markInterrupted(old)) && !proto.Equal(k, old) { // only a repetition need not wait for the last attempt
+		return nil, ErrKeyBusy
+	}
 	if idem, ok := command.KeyFrom(ctx); ok {
 		k.Request = append(idem.Key[:], idem.Body[:]...)
 	}
 	k.State, k.Step, k.Error, k.Attempts = state.KeyPending, state.KeyStepRegister, "", k.GetAttempts()+1
 	k.Until = s.cfg.Now().Add(workTimeout).UnixMilli()
-	in.applyTo(k, settings)
 	noteAuthor(ctx, dev, app, k)
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
