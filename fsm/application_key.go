@@ -73,7 +73,7 @@ func (s step) putApplicationKey(c *command.PutApplicationKey) (command.Result, e
 		next.KeyManager, next.KeyManagerId = old.GetKeyManager(), old.GetKeyManagerId()
 	}
 	if old.GetConsumerKey() != next.GetConsumerKey() {
-		s.inheritLock(next)
+		next.Until = max(next.GetUntil(), s.savedLock(next))
 	}
 	next.Accepted = slices.Clone(old.GetAccepted())
 	if c.GetAccepted() && s.IsAtGlobalManager(next) && old.GetConsumerKey() != next.GetConsumerKey() {

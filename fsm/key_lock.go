@@ -39,20 +39,11 @@ func (s step) leaveLock(k *state.ApplicationKey) {
 	}
 }
 
-// inheritLock gives k the lock that an earlier key of its client has left, and reports whether that has changed k.
-func (s step) inheritLock(k *state.ApplicationKey) bool {
-	until := s.savedLock(k)
-	if until <= max(s.now, k.GetUntil()) {
-		return false
-	}
-	k.Until = until
-	return true
-}
-
 // keepLocks passes the locks of the running cluster's keys on to the restored ones.
 func (r *rewrite) keepLocks() error {
 	table := tableOf[*state.ApplicationKey]()
-	var changed []*state.ApplicationKey
+	type versions struct{ backup, running *state.ApplicationKey }
+	var changed []versions
 	err := table.EachPair(r.backup, r.running, func(pair state.RowPair) error {
 		if !pair.Differs() {
 			return nil
@@ -62,16 +53,21 @@ func (r *rewrite) keepLocks() error {
 			return err
 		}
 		if r.leaveLock(running.(*state.ApplicationKey)); exists(backup) {
-			changed = append(changed, backup.(*state.ApplicationKey))
+			changed = append(changed, versions{backup.(*state.ApplicationKey), running.(*state.ApplicationKey)})
 		}
 		return nil
 	})
-	for _, old := range changed { // only now, because the client may have moved to another key
-		k, err := r.ApplicationKey(old.GetTenant(), old.GetApplication(), old.GetId())
-		if r.Fail(err); k != nil && r.inheritLock(k) {
-			k.Generation = r.index
-			r.PutApplicationKey(k, k)
+	for _, v := range changed { // only now, because the client may have moved to another key
+		k, err := r.ApplicationKey(v.backup.GetTenant(), v.backup.GetApplication(), v.backup.GetId())
+		until := max(r.savedLock(k), v.running.GetUntil())
+		if r.Fail(err); k == nil || until <= r.now {
+			continue
 		}
+		k.Until, k.Generation = max(k.GetUntil(), until), r.index
+		if k.GetStep() == state.KeyStepRegister { // a failed creation could be repeated at once, and would find the client
+			k.State = state.KeyPending
+		}
+		r.PutApplicationKey(k, k)
 	}
 	return err
 }

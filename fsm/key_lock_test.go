@@ -58,3 +58,21 @@ func TestLockOfAClientOutlivesItsKey(t *testing.T) {
 		})
 	}
 }
+
+func TestRestoredCreationWaitsForTheLockOfItsClient(t *testing.T) {
+	t.Parallel()
+	n := newFilledNode(t)
+	m, _ := n.View().KeyManager("default", "okta")
+	failed, created := applicationKey("k3", "okta", m.GetId()), applicationKey("k3", "okta", m.GetId())
+	failed.KeyType, failed.State, failed.Step, failed.ConsumerKey = "SANDBOX", state.KeyFailed, state.KeyStepRegister, ""
+	generation := n.must(&command.PutApplicationKey{Key: failed}).Generation
+	backup := n.snapshot()
+	created.KeyType, created.Until = "SANDBOX", n.View().Clock()+50_000
+	n.must(&command.PutApplicationKey{Key: created, Expect: generation})
+
+	n.restoreWith(t, backup, func(p *RestorePlan) { p.Exact, p.Clock = true, n.now })
+	k, err := n.View().ApplicationKey("default", "a1", "k3")
+	require.NoError(t, err)
+	assert.Equal(t, state.KeyPending, k.GetState())
+	assert.Equal(t, created.GetUntil(), k.GetUntil())
+}
