@@ -41,7 +41,7 @@ func Serve(t testing.TB, ln net.Listener, dial func() (net.Conn, error), cfg htt
 		DisableCompression: true, MaxIdleConnsPerHost: 16,
 	}
 	done := make(chan error, 1)
-	go func() { done <- srv.Serve(ln) }()
+	go func() { done <- srv.Serve(timeoutListener{ln}) }()
 	t.Cleanup(func() {
 		transport.CloseIdleConnections()
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)

@@ -3,6 +3,8 @@ package testnode_test
 import (
 	"context"
 	"errors"
+	"net"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -14,6 +16,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/test/testutil/faketime"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -103,4 +106,22 @@ func TestServe(t *testing.T) {
 	require.NoError(t, err, "%q", a.Body)
 	assert.Equal(t, 200, a.Status, "%q", a.Body)
 	assert.Equal(t, "1body", string(a.Body))
+}
+
+func TestBusyConnectionOutlivesItsFirstDeadline(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		ln := fasthttputil.NewInmemoryListener()
+		var dials atomic.Int64
+		dial := func() (net.Conn, error) { dials.Add(1); return ln.Dial() }
+		client := testnode.Serve(t, ln, dial, httpapi.Config{View: testnode.New(t, testnode.Options{}).View, Routes: []httpapi.Route{{
+			Method: "GET", Path: "/ping", Serve: func(*fasthttp.RequestCtx, *state.View) error { return nil },
+		}}})
+		for range 10 {
+			_, err := testnode.Send(t.Context(), client, "GET", "http://node/ping", "")
+			require.NoError(t, err)
+			time.Sleep(3 * time.Second)
+		}
+		assert.EqualValues(t, 1, dials.Load())
+	})
 }
