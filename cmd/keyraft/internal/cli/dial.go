@@ -223,6 +223,7 @@ func newTransport(cacert string) (*http.Transport, error) {
 		ResponseHeaderTimeout: callTimeout,
 		DisableCompression:    true,
 		MaxIdleConnsPerHost:   importer.Workers,
+		IdleConnTimeout:       3 * time.Second, // a node limits the connections of one address, and soon ends an unused one
 		TLSClientConfig:       &tls.Config{MinVersion: tls.VersionTLS12},
 	}
 	if cacert == "" {
