@@ -9,19 +9,27 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// lockKinds returns the kinds of value under which the lock of k's client waits. The client may return in another tenant
-// at the same key manager, or in the same tenant at a new record of that server.
-func lockKinds(k *state.ApplicationKey) []string {
-	if k.GetKeyManagerId() == 0 || k.GetConsumerKey() == "" {
+type lockName struct{ kind, id string }
+
+// lockNames returns the names under which k's lock waits. A restore may bring the key back from before it had a client. The
+// client may return in another tenant at the same key manager, or in the same tenant at a new record of that server.
+func lockNames(k *state.ApplicationKey) []lockName {
+	if k.GetKeyManagerId() == 0 {
 		return nil
 	}
-	return []string{"client locked at " + strconv.FormatUint(k.GetKeyManagerId(), 10), "client locked in " + k.GetTenant()}
+	names := []lockName{{"key locked in " + k.GetTenant(), k.GetId()}}
+	if client := k.GetConsumerKey(); client != "" {
+		names = append(names,
+			lockName{"client locked at " + strconv.FormatUint(k.GetKeyManagerId(), 10), client},
+			lockName{"client locked in " + k.GetTenant(), client})
+	}
+	return names
 }
 
 // savedLock returns the end of the lock that waits for k's client, in Unix milliseconds, or 0.
 func (s step) savedLock(k *state.ApplicationKey) (until int64) {
-	for _, kind := range lockKinds(k) {
-		lock, err := s.ConsumedValue(state.GlobalTenant, kind, k.GetConsumerKey())
+	for _, name := range lockNames(k) {
+		lock, err := s.ConsumedValue(state.GlobalTenant, name.kind, name.id)
 		s.Fail(err)
 		until = max(until, lock.GetExpiresAt()*1000)
 	}
@@ -30,12 +38,12 @@ func (s step) savedLock(k *state.ApplicationKey) (until int64) {
 
 // leaveLock saves the lock of a key that goes away, for the next key of the same client.
 func (s step) leaveLock(k *state.ApplicationKey) {
-	if k.GetUntil() <= s.now {
+	if k.LockedUntil() <= s.now {
 		return
 	}
-	lock := &state.Consumed{ExpiresAt: (max(k.GetUntil(), s.savedLock(k)) + 999) / 1000}
-	for _, kind := range lockKinds(k) {
-		s.PutConsumed(state.GlobalTenant, kind, k.GetConsumerKey(), lock)
+	lock := &state.Consumed{ExpiresAt: (max(k.LockedUntil(), s.savedLock(k)) + 999) / 1000}
+	for _, name := range lockNames(k) {
+		s.PutConsumed(state.GlobalTenant, name.kind, name.id, lock)
 	}
 }
 
@@ -59,7 +67,7 @@ func (r *rewrite) keepLocks() error {
 	})
 	for _, v := range changed { // only now, because the client may have moved to another key
 		k, err := r.ApplicationKey(v.backup.GetTenant(), v.backup.GetApplication(), v.backup.GetId())
-		until := max(r.savedLock(k), v.running.GetUntil())
+		until := max(r.savedLock(k), v.running.LockedUntil())
 		if r.Fail(err); k == nil || until <= r.now {
 			continue
 		}

@@ -128,7 +128,7 @@ func (s *Service) listStoredScopes(r readyKey) []string {
 }
 
 func (s *Service) update(ctx context.Context, v *state.View, r readyKey, next *state.ApplicationKey) (*Key, error) {
-	ctx, cancel := context.WithTimeout(ctx, time.UnixMilli(next.GetUntil()).Sub(s.cfg.Now())-lateWriteMargin) // it may have been queued
+	ctx, cancel := context.WithTimeout(ctx, time.UnixMilli(next.GetUntil()).Sub(s.cfg.Now())-state.LateWriteMargin) // it may have been queued
 	defer cancel()
 	ctx, remainingLock := s.watchWrites(ctx)
 	next, client, failure := s.updateClient(ctx, v, r.connector, r.app.GetName(), next)

@@ -16,14 +16,11 @@ import (
 	"github.com/keyraft/keyraft/keymanagers"
 )
 
-// lateWriteMargin is how long a key stays locked after a write without an answer, which the key manager may still apply.
-const lateWriteMargin = 20 * time.Second
-
 // ErrKeyBusy means that nothing was done, because another change of the key came first.
 var ErrKeyBusy = &Refused{CodeInProgress, "another change of the key is under way or has got no answer; try again in a minute"}
 
 func (s *Service) isLocked(k *state.ApplicationKey) bool {
-	return s.cfg.Now().UnixMilli() < k.GetUntil()
+	return s.cfg.Now().UnixMilli() < k.LockedUntil()
 }
 
 // lockKey stores k with a lock for work of up to workTimeout, and returns the stored record. pending is as for storeKey.
@@ -35,7 +32,7 @@ func (s *Service) lockKey(ctx context.Context, k *state.ApplicationKey, pending 
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	next := proto.CloneOf(k)
-	next.Until = s.cfg.Now().Add(workTimeout + lateWriteMargin).UnixMilli()
+	next.Until = s.cfg.Now().Add(workTimeout + state.LateWriteMargin).UnixMilli()
 	locked, err := s.storeKey(ctx, next, k.GetGeneration(), pending)
 	if refusal, ok := errors.AsType[*Refused](err); ok && refusal.Code == CodeInProgress {
 		return nil, ErrKeyBusy
@@ -47,7 +44,7 @@ func (s *Service) lockKey(ctx context.Context, k *state.ApplicationKey, pending 
 // which is 0 if every write got an answer.
 func (s *Service) watchWrites(ctx context.Context) (_ context.Context, remainingLock func() int64) {
 	var until atomic.Int64
-	return keymanagers.OnUnansweredWrite(ctx, func() { until.Store(s.cfg.Now().Add(lateWriteMargin).UnixMilli()) }), until.Load
+	return keymanagers.OnUnansweredWrite(ctx, func() { until.Store(s.cfg.Now().Add(state.LateWriteMargin).UnixMilli()) }), until.Load
 }
 
 // unlockKey shortens the lock that lockKey has returned to remainingLock, if the key still has it.

@@ -182,8 +182,8 @@ func followClient(v *state.View, k *state.ApplicationKey) *state.ApplicationKey 
 func (s *Service) markInterrupted(k *state.ApplicationKey) *state.ApplicationKey {
 	if k.GetState() == state.KeyPending && k.GetStep() == state.KeyStepRegister && s.cfg.Now().UnixMilli() >= k.GetUntil() {
 		k = proto.CloneOf(k)
+		k.Until = k.LockedUntil()
 		k.State, k.Error = state.KeyFailed, "creation was interrupted; repeat the request, or clean the key up"
-		k.Until += lateWriteMargin.Milliseconds()
 	}
 	return k
 }
@@ -251,7 +251,7 @@ func (s *Service) GenerateKey(ctx context.Context, v *state.View, dev *Developer
 	if err != nil {
 		return nil, err
 	}
-	earlierLock := s.markInterrupted(old).GetUntil()
+	earlierLock := old.LockedUntil()
 	return s.runStep(ctx, v, m, k, func(ctx context.Context) (*Key, error) { return s.register(ctx, v, app, m, connector, k, earlierLock) })
 }
 
@@ -337,7 +337,7 @@ func (s *Service) storePendingKey(
 		}
 	}
 	in.applyTo(k, settings)
-	if s.isLocked(s.markInterrupted(old)) && !proto.Equal(k, old) { // only a repetition need not wait for the last attempt
+	if s.isLocked(old) && !proto.Equal(k, old) { // only a repetition need not wait for the last attempt
 		return nil, ErrKeyBusy
 	}
 	if idem, ok := command.KeyFrom(ctx); ok {

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -37,6 +38,17 @@ const (
 // later update is pending or was rejected.
 func (k *ApplicationKey) HasClient() bool {
 	return k.GetState() == KeyCreated || k.GetStep() == KeyStepUpdate
+}
+
+// LateWriteMargin is how long a key stays locked after a write without an answer, which the key manager may still apply.
+const LateWriteMargin = 20 * time.Second
+
+// LockedUntil returns the end of the key's lock, in Unix milliseconds. During a creation, Until is only the deadline of the work.
+func (k *ApplicationKey) LockedUntil() int64 {
+	if k.GetState() == KeyPending && k.GetStep() == KeyStepRegister {
+		return k.GetUntil() + LateWriteMargin.Milliseconds()
+	}
+	return k.GetUntil()
 }
 
 // Actions of a pending change for a key manager.
