@@ -8241,7 +8241,7 @@ paths:
       operationId: regenerateApplicationSecret
       tags: [Applications]
       summary: Replace a key's secret
-      description: Like every change of a key, it waits five seconds for another one to end, and then gets 409 with the code `in_progress`.
+      description: Like an update of the key, it waits five seconds for another change to end, and then gets 409 with the code `in_progress`.
       x-keyraft-tenanted: true
       security: [{developer: []}]
       parameters:
