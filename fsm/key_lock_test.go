@@ -58,38 +58,3 @@ func TestLockOfAClientOutlivesItsKey(t *testing.T) {
 		})
 	}
 }
-
-func TestRestoredCreationWaitsForTheLockOfItsClient(t *testing.T) {
-	t.Parallel()
-	for name, c := range map[string]struct{ isInterrupted, isDeleted bool }{
-		"created":                 {},
-		"created and deleted":     {isDeleted: true},
-		"interrupted":             {isInterrupted: true},
-		"interrupted and deleted": {isInterrupted: true, isDeleted: true},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			n := newFilledNode(t)
-			m, _ := n.View().KeyManager("default", "okta")
-			failed, retried := applicationKey("k3", "okta", m.GetId()), applicationKey("k3", "okta", m.GetId())
-			failed.KeyType, failed.State, failed.Step, failed.ConsumerKey = "SANDBOX", state.KeyFailed, state.KeyStepRegister, ""
-			generation := n.must(&command.PutApplicationKey{Key: failed}).Generation
-			backup, until := n.snapshot(), n.View().Clock()+15_000
-			retried.KeyType, retried.Until = "SANDBOX", until
-			if c.isInterrupted {
-				retried.State, retried.Step, retried.ConsumerKey = state.KeyPending, state.KeyStepRegister, ""
-				retried.Until -= state.LateWriteMargin.Milliseconds()
-			}
-			n.must(&command.PutApplicationKey{Key: retried, Expect: generation})
-			if c.isDeleted {
-				n.must(&command.DeleteApplicationKey{Tenant: "default", Application: "a1", Id: "k3"})
-			}
-
-			n.restoreWith(t, backup, func(p *RestorePlan) { p.Exact, p.Clock = true, n.now })
-			k, err := n.View().ApplicationKey("default", "a1", "k3")
-			require.NoError(t, err)
-			assert.Equal(t, state.KeyPending, k.GetState())
-			assert.InDelta(t, until+500, k.GetUntil(), 500)
-		})
-	}
-}

@@ -164,9 +164,10 @@ func (r *rewrite) run() error {
 				return fmt.Errorf("merge the table %q: %w", m.table.Name, err)
 			}
 		}
-		if err := errors.Join(r.keepLocks(), r.noteRemovals()); err != nil {
+		if err := errors.Join(r.followExternalClients(), r.keepLocks(), r.noteRemovals()); err != nil {
 			return err
 		}
+		r.keepDeletions()
 	}
 	for _, t := range r.Tenants() {
 		if err := r.finishTenant(t.GetId()); err != nil {

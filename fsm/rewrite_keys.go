@@ -163,22 +163,6 @@ func (r *rewrite) renewAPIKeys(tenant string) error {
 	return err
 }
 
-// revokeRemovedClients revokes the clients that removed application keys have at external key managers. It leaves
-// their deletion to the operator, because no backup could undo it.
-func (r *rewrite) revokeRemovedClients() error {
-	return eachRemoved(r, func(k *state.ApplicationKey) error {
-		kept, err := r.ApplicationKey(k.GetTenant(), k.GetApplication(), k.GetId())
-		if k.GetKeyManagerId() == 0 || k.GetMapped() || kept != nil {
-			return err
-		}
-		r.Fail(err)
-		r.warn("the application %q of the tenant %q loses a key, but the client %q at the key manager %q remains; delete it there",
-			k.GetApplication(), k.GetTenant(), cmp.Or(k.GetConsumerKey(), k.GetClientName()), k.GetKeyManager())
-		_, err = r.endElsewhere(&state.Principal{Tenant: k.GetTenant(), Keys: []*state.ApplicationKey{k}, IsDeleted: true}, 0, 0)
-		return err
-	})
-}
-
 // mergeSubscription keeps a newer block, and a block whose API may come back. It gives no newer access.
 func mergeSubscription(backup, running *state.Subscription) *state.Subscription {
 	if last := cmp.Or(running, backup); last.GetState() == state.SubscriptionBlocked {

@@ -42,9 +42,13 @@ const (
 // listMerged reports what a merger has decided. An exact restore does not follow that decision, so whatever the
 // merger would have held back is revived.
 func (r *rewrite) listMerged(table *state.Table, tenant string, backup, running, result proto.Message) {
-	switch backup.(type) {
+	switch backup := backup.(type) {
 	case *state.RefreshFamily, *state.PendingChange: // they change without anybody's decision
 		return
+	case *state.ApplicationKey:
+		if r.wouldRepeatCreation(backup) { // it is listed when it is removed
+			return
+		}
 	}
 	heldBack := func(record proto.Message, outcome string, fields []string) {
 		if r.plan.Exact {

@@ -1,0 +1,93 @@
+package fsm
+
+// No restore sets an external key manager back. This file deals with the clients that application keys have there.
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+// eachChangedKey calls fn with the versions of each key at an external key manager that has changed since the backup. Any
+// of them may be nil.
+func (r *rewrite) eachChangedKey(fn func(backup, running, restored *state.ApplicationKey)) error {
+	table := tableOf[*state.ApplicationKey]()
+	return table.EachPair(r.backup, r.running, func(pair state.RowPair) error {
+		if !pair.Differs() {
+			return nil
+		}
+		older, newer, err := decodePair(table, pair)
+		if err != nil {
+			return err
+		}
+		backup, running := older.(*state.ApplicationKey), newer.(*state.ApplicationKey)
+		k := cmp.Or(backup, running)
+		restored, err := r.ApplicationKey(k.GetTenant(), k.GetApplication(), k.GetId())
+		if err == nil && k.GetKeyManagerId() != 0 {
+			fn(backup, running, restored)
+		}
+		return err
+	})
+}
+
+// wouldRepeatCreation reports whether a changed key would go back to before its client was created. The next attempt could
+// then take over a client that the restore revokes.
+func (r *rewrite) wouldRepeatCreation(backup *state.ApplicationKey) bool {
+	isMerged := !r.plan.Exact && r.continues(backup.GetTenant())
+	return !isMerged && backup.GetKeyManagerId() != 0 && !backup.GetMapped() && !backup.HasClient()
+}
+
+// followExternalClients corrects the keys that were taken from the backup by what has happened to their clients since.
+func (r *rewrite) followExternalClients() error {
+	return r.eachChangedKey(func(backup, running, restored *state.ApplicationKey) {
+		switch {
+		case restored == nil:
+		case r.wouldRepeatCreation(backup):
+			r.DeleteApplicationKey(restored)
+			r.list(tableOf[*state.ApplicationKey]().Name, restored.GetTenant(), restored, outcomeRemoved, nil)
+		case r.isOwnPast && running != nil && running.GetConsumerKey() == restored.GetConsumerKey() && clientDiffers(running, restored):
+			// The server may accept only the latest registration token.
+			restored.Sealed, restored.SecretExpiresAt, restored.Generation = running.GetSealed(), running.GetSecretExpiresAt(), r.index
+			r.PutApplicationKey(restored, restored)
+			r.warn("the client %q at the key manager %q keeps its present settings and secret; to undo changes there, "+
+				"update its key in the application %q of the tenant %q, and rotate the secret",
+				restored.GetConsumerKey(), restored.GetKeyManager(), restored.GetApplication(), restored.GetTenant())
+		}
+	})
+}
+
+// clientDiffers reports whether two versions of a key differ in what the key manager stores too.
+func clientDiffers(a, b *state.ApplicationKey) bool {
+	return slices.ContainsFunc(changedFields(a.ProtoReflect(), b.ProtoReflect()), func(field string) bool {
+		return slices.Contains([]string{"grant_types", "redirect_uris", "scopes", "settings", "sealed"}, field)
+	})
+}
+
+// keepDeletions keeps the queued deletions of the clients that no restored key has.
+func (r *rewrite) keepDeletions() {
+	for _, change := range r.running.PendingChanges("") {
+		if change.GetAction() != state.PendingChangeDelete || !r.continues(change.GetTenant()) {
+			continue
+		}
+		k, err := r.ApplicationKey(change.GetTenant(), change.GetApplication(), change.GetKeyId())
+		if r.Fail(err); k == nil || k.GetConsumerKey() != change.GetKey().GetConsumerKey() {
+			r.PutPendingChange(change)
+		}
+	}
+}
+
+// revokeRemovedClients revokes the clients that lose their keys. It leaves their deletion to the operator, because no backup
+// could undo it.
+func (r *rewrite) revokeRemovedClients() error {
+	return r.eachChangedKey(func(_, k, restored *state.ApplicationKey) {
+		stays := restored != nil && (k.GetConsumerKey() == "" || k.GetConsumerKey() == restored.GetConsumerKey())
+		if k == nil || k.GetMapped() || stays {
+			return
+		}
+		r.warn("the application %q of the tenant %q loses a key, but the client %q at the key manager %q remains; delete it there",
+			k.GetApplication(), k.GetTenant(), cmp.Or(k.GetConsumerKey(), k.GetClientName()), k.GetKeyManager())
+		_, err := r.endElsewhere(&state.Principal{Tenant: k.GetTenant(), Keys: []*state.ApplicationKey{k}, IsDeleted: true}, 0, 0)
+		r.Fail(err)
+	})
+}

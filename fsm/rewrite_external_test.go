@@ -1,0 +1,65 @@
+package fsm
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
+)
+
+func TestExactRestoreAccountsForEveryExternalClient(t *testing.T) {
+	t.Parallel()
+	const failed, remains, differs = "", `"new" at the key manager "okta" remains`, "keeps its present settings"
+	for name, c := range map[string]struct {
+		older, warning                 string // older is the key's client in the backup; afterwards it is "new"
+		isDeleted, isRevoked, isQueued bool
+	}{
+		"created":              {older: failed, warning: remains, isRevoked: true},
+		"replaced":             {older: "lost", warning: remains, isRevoked: true},
+		"updated":              {older: "new", warning: differs},
+		"created and deleted":  {older: failed, isDeleted: true, isRevoked: true, isQueued: true},
+		"replaced and deleted": {older: "lost", isDeleted: true, isRevoked: true, isQueued: true},
+		"updated and deleted":  {older: "new", isDeleted: true, isRevoked: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := newFilledNode(t)
+			m, _ := n.View().KeyManager("default", "okta")
+			older := applicationKey("k3", "okta", m.GetId())
+			older.KeyType, older.ConsumerKey = "SANDBOX", c.older
+			newer := cloneOf(older)
+			newer.ConsumerKey, newer.Sealed, newer.Scopes = "new", "renewed", []string{"write"}
+			if c.older == failed {
+				older.State, older.Step = state.KeyFailed, state.KeyStepRegister
+			}
+			generation := n.must(&command.PutApplicationKey{Key: older}).Generation
+			backup := n.snapshot()
+			n.must(&command.PutApplicationKey{Key: newer, Expect: generation})
+			if c.isDeleted {
+				n.must(&command.DeleteApplicationKey{Tenant: "default", Application: "a1", Id: "k3"})
+			}
+
+			report := n.restoreWith(t, backup, func(p *RestorePlan) { p.Exact, p.Clock = true, n.now })
+			for _, warning := range []string{remains, differs} {
+				assert.Equal(t, warning == c.warning, strings.Contains(strings.Join(report, "\n"), warning), report)
+			}
+			_, isRevoked := n.View().Revocation("default", m.AllIssuers()[0], "client", "new", 0)
+			assert.Equal(t, c.isRevoked, isRevoked, "revoked")
+			_, isQueued := n.View().PendingChange("default", "a1", "k3")
+			assert.Equal(t, c.isQueued, isQueued, "queued")
+			k, err := n.View().ApplicationKey("default", "a1", "k3")
+			if c.older == failed {
+				require.ErrorIs(t, err, state.ErrNotFound)
+				assertListed(t, report, "key of application k3 removed")
+				return
+			}
+			require.NoError(t, err)
+			assert.Empty(t, k.GetScopes())
+			assert.Equal(t, c.warning == differs, k.GetSealed() == "renewed")
+		})
+	}
+}
