@@ -167,8 +167,8 @@ func (r *rewrite) run() error {
 		if err := errors.Join(r.followExternalClients(), r.keepLocks(), r.noteRemovals()); err != nil {
 			return err
 		}
-		r.keepDeletions()
 	}
+	r.keepDeletions()
 	for _, t := range r.Tenants() {
 		if err := r.finishTenant(t.GetId()); err != nil {
 			return err

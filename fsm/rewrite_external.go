@@ -31,11 +31,15 @@ func (r *rewrite) eachChangedKey(fn func(backup, running, restored *state.Applic
 	})
 }
 
-// wouldRepeatCreation reports whether a changed key would go back to before its client was created. The next attempt could
-// then take over a client that the restore revokes.
-func (r *rewrite) wouldRepeatCreation(backup *state.ApplicationKey) bool {
+// cannotReturn reports whether a changed key would go back to before the queued deletion of its client, or to before its
+// creation. A new attempt at that could take over a client that the restore revokes.
+func (r *rewrite) cannotReturn(backup *state.ApplicationKey) bool {
 	isMerged := !r.plan.Exact && r.continues(backup.GetTenant())
-	return !isMerged && backup.GetKeyManagerId() != 0 && !backup.GetMapped() && !backup.HasClient()
+	if isMerged || backup.GetKeyManagerId() == 0 || backup.GetMapped() {
+		return false
+	}
+	change, _ := r.running.PendingChange(backup.GetTenant(), backup.GetApplication(), backup.GetId())
+	return change.GetAction() == state.PendingChangeDelete || !backup.HasClient()
 }
 
 // followExternalClients corrects the keys that were taken from the backup by what has happened to their clients since.
@@ -43,10 +47,15 @@ func (r *rewrite) followExternalClients() error {
 	return r.eachChangedKey(func(backup, running, restored *state.ApplicationKey) {
 		switch {
 		case restored == nil:
-		case r.wouldRepeatCreation(backup):
+		case r.cannotReturn(backup):
 			r.DeleteApplicationKey(restored)
 			r.list(tableOf[*state.ApplicationKey]().Name, restored.GetTenant(), restored, outcomeRemoved, nil)
-		case r.isOwnPast && running != nil && running.GetConsumerKey() == restored.GetConsumerKey() && clientDiffers(running, restored):
+		case !r.isOwnPast: // the backup may know more than the cluster
+		case running == nil:
+			r.warn("the application %q of the tenant %q gets a key back, but its client %q at the key manager %q "+
+				"may have been changed, revoked or deleted; check it, or replace the key",
+				restored.GetApplication(), restored.GetTenant(), restored.GetConsumerKey(), restored.GetKeyManager())
+		case running.GetConsumerKey() == restored.GetConsumerKey() && clientDiffers(running, restored):
 			// The server may accept only the latest registration token.
 			restored.Sealed, restored.SecretExpiresAt, restored.Generation = running.GetSealed(), running.GetSecretExpiresAt(), r.index
 			r.PutApplicationKey(restored, restored)
@@ -64,17 +73,25 @@ func clientDiffers(a, b *state.ApplicationKey) bool {
 	})
 }
 
-// keepDeletions keeps the queued deletions of the clients that no restored key has.
+// keepDeletions keeps the queued deletions of clients, and names those that the restored cluster cannot send.
 func (r *rewrite) keepDeletions() {
 	for _, change := range r.running.PendingChanges("") {
-		if change.GetAction() != state.PendingChangeDelete || !r.continues(change.GetTenant()) {
+		if change.GetAction() != state.PendingChangeDelete {
 			continue
 		}
-		k, err := r.ApplicationKey(change.GetTenant(), change.GetApplication(), change.GetKeyId())
-		if r.Fail(err); k == nil || k.GetConsumerKey() != change.GetKey().GetConsumerKey() {
+		continues := r.continues(change.GetTenant())
+		if continues {
 			r.PutPendingChange(change)
 		}
+		if !continues || !r.hasKeyManager(change.GetKey()) {
+			r.warnOfClient(change.GetKey())
+		}
 	}
+}
+
+func (r *rewrite) warnOfClient(k *state.ApplicationKey) {
+	r.warn("the application %q of the tenant %q loses a key, but the client %q at the key manager %q remains; delete it there",
+		k.GetApplication(), k.GetTenant(), cmp.Or(k.GetConsumerKey(), k.GetClientName()), k.GetKeyManager())
 }
 
 // revokeRemovedClients revokes the clients that lose their keys. It leaves their deletion to the operator, because no backup
@@ -85,8 +102,7 @@ func (r *rewrite) revokeRemovedClients() error {
 		if k == nil || k.GetMapped() || stays {
 			return
 		}
-		r.warn("the application %q of the tenant %q loses a key, but the client %q at the key manager %q remains; delete it there",
-			k.GetApplication(), k.GetTenant(), cmp.Or(k.GetConsumerKey(), k.GetClientName()), k.GetKeyManager())
+		r.warnOfClient(k)
 		_, err := r.endElsewhere(&state.Principal{Tenant: k.GetTenant(), Keys: []*state.ApplicationKey{k}, IsDeleted: true}, 0, 0)
 		r.Fail(err)
 	})

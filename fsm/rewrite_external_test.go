@@ -13,7 +13,7 @@ import (
 
 func TestExactRestoreAccountsForEveryExternalClient(t *testing.T) {
 	t.Parallel()
-	const failed, remains, differs = "", `"new" at the key manager "okta" remains`, "keeps its present settings"
+	const failed, remains, differs, returns = "", `"new" at the key manager "okta" remains`, "keeps its present settings", "gets a key back"
 	for name, c := range map[string]struct {
 		older, warning                 string // older is the key's client in the backup; afterwards it is "new"
 		isDeleted, isRevoked, isQueued bool
@@ -23,7 +23,8 @@ func TestExactRestoreAccountsForEveryExternalClient(t *testing.T) {
 		"updated":              {older: "new", warning: differs},
 		"created and deleted":  {older: failed, isDeleted: true, isRevoked: true, isQueued: true},
 		"replaced and deleted": {older: "lost", isDeleted: true, isRevoked: true, isQueued: true},
-		"updated and deleted":  {older: "new", isDeleted: true, isRevoked: true},
+		"updated and deleted":  {older: "new", isDeleted: true, isRevoked: true, isQueued: true},
+		"deleted there":        {older: "new", warning: returns, isDeleted: true, isRevoked: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -42,9 +43,12 @@ func TestExactRestoreAccountsForEveryExternalClient(t *testing.T) {
 			if c.isDeleted {
 				n.must(&command.DeleteApplicationKey{Tenant: "default", Application: "a1", Id: "k3"})
 			}
+			if c.isDeleted && !c.isQueued {
+				n.must(&command.DeletePendingChange{Tenant: "default", Application: "a1", KeyId: "k3"})
+			}
 
 			report := n.restoreWith(t, backup, func(p *RestorePlan) { p.Exact, p.Clock = true, n.now })
-			for _, warning := range []string{remains, differs} {
+			for _, warning := range []string{remains, differs, returns} {
 				assert.Equal(t, warning == c.warning, strings.Contains(strings.Join(report, "\n"), warning), report)
 			}
 			_, isRevoked := n.View().Revocation("default", m.AllIssuers()[0], "client", "new", 0)
@@ -52,7 +56,7 @@ func TestExactRestoreAccountsForEveryExternalClient(t *testing.T) {
 			_, isQueued := n.View().PendingChange("default", "a1", "k3")
 			assert.Equal(t, c.isQueued, isQueued, "queued")
 			k, err := n.View().ApplicationKey("default", "a1", "k3")
-			if c.older == failed {
+			if c.older == failed || c.isQueued {
 				require.ErrorIs(t, err, state.ErrNotFound)
 				assertListed(t, report, "key of application k3 removed")
 				return
@@ -62,4 +66,16 @@ func TestExactRestoreAccountsForEveryExternalClient(t *testing.T) {
 			assert.Equal(t, c.warning == differs, k.GetSealed() == "renewed")
 		})
 	}
+}
+
+func TestRestoreNamesTheClientThatItCanNoLongerDelete(t *testing.T) {
+	t.Parallel()
+	n := newFilledNode(t)
+	backup := n.snapshot()
+	n.must(&command.PutKeyManager{KeyManager: keyManager("newer")})
+	m, _ := n.View().KeyManager("default", "newer")
+	n.must(&command.PutApplicationKey{Key: applicationKey("k3", "newer", m.GetId())})
+	n.must(&command.DeleteApplicationKey{Tenant: "default", Application: "a1", Id: "k3"})
+
+	assert.Contains(t, strings.Join(n.restoreWith(t, backup, nil), "\n"), `"k3" at the key manager "newer" remains`)
 }

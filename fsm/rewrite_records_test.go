@@ -115,12 +115,13 @@ func TestDeletedRecordsGiveNoAccessAfterARestore(t *testing.T) {
 		}
 		for _, record := range []proto.Message{
 			recordOnly(v.Role(tenant, "clerk")), recordOnly(v.Group(tenant, "staff")), recordOnly(v.Scope(tenant, "read")),
-			recordOnly(v.ApplicationKey(tenant, "a1", "k2")), recordOnly(v.Consent(tenant, "u1", "app")),
+			recordOnly(v.Consent(tenant, "u1", "app")),
 		} {
 			if exists(record) != exact {
 				t.Errorf("exact %v: the %T exists: %v, want %v", exact, record, !exact, exact)
 			}
 		}
+		assert.Nil(t, recordOnly(v.ApplicationKey(tenant, "a1", "k2")), "exact %v: its client is waiting to be deleted", exact)
 		assert.Equal(t, "u1", recordOnly(v.UserByPasskey(tenant, "p1")), "exact %v", exact)
 		assertListed(t, report, "gateway g deleted", "api key key1 deleted")
 		if exact {

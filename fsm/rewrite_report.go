@@ -46,7 +46,7 @@ func (r *rewrite) listMerged(table *state.Table, tenant string, backup, running,
 	case *state.RefreshFamily, *state.PendingChange: // they change without anybody's decision
 		return
 	case *state.ApplicationKey:
-		if r.wouldRepeatCreation(backup) { // it is listed when it is removed
+		if r.cannotReturn(backup) { // it is listed when it is removed
 			return
 		}
 	}
