@@ -58,6 +58,10 @@ func (r *rewrite) followExternalClients() error {
 		case running.GetConsumerKey() == restored.GetConsumerKey() && clientDiffers(running, restored):
 			// The server may accept only the latest registration token.
 			restored.Sealed, restored.SecretExpiresAt, restored.Generation = running.GetSealed(), running.GetSecretExpiresAt(), r.index
+			if restored.GetStep() == state.KeyStepUpdate { // it was sent or replaced since
+				restored.State, restored.Step, restored.Error = state.KeyCreated, "", ""
+				r.setPendingUpdate(restored, false)
+			}
 			r.PutApplicationKey(restored, restored)
 			r.warn("the client %q at the key manager %q keeps its present settings and secret; to undo changes there, "+
 				"update its key in the application %q of the tenant %q, and rotate the secret",
@@ -66,15 +70,20 @@ func (r *rewrite) followExternalClients() error {
 	})
 }
 
-// clientDiffers reports whether two versions of a key differ in what the key manager stores too.
+// clientDiffers reports whether two versions of a key differ in what the key manager stores, or in whether it has got that.
 func clientDiffers(a, b *state.ApplicationKey) bool {
 	return slices.ContainsFunc(changedFields(a.ProtoReflect(), b.ProtoReflect()), func(field string) bool {
-		return slices.Contains([]string{"grant_types", "redirect_uris", "scopes", "settings", "sealed"}, field)
+		return slices.Contains([]string{"grant_types", "redirect_uris", "scopes", "settings", "sealed", "state"}, field)
 	})
 }
 
-// keepDeletions keeps the queued deletions of clients, and names those that the restored cluster cannot send.
+// keepDeletions keeps the deletions of clients that are queued now, and names those that the restored cluster cannot send.
 func (r *rewrite) keepDeletions() {
+	for _, change := range r.backup.PendingChanges("") {
+		if change.GetAction() == state.PendingChangeDelete && r.isOwnPast && r.continues(change.GetTenant()) {
+			r.DeletePendingChange(change.GetTenant(), change.GetApplication(), change.GetKeyId())
+		}
+	}
 	for _, change := range r.running.PendingChanges("") {
 		if change.GetAction() != state.PendingChangeDelete {
 			continue

@@ -79,3 +79,42 @@ func TestRestoreNamesTheClientThatItCanNoLongerDelete(t *testing.T) {
 
 	assert.Contains(t, strings.Join(n.restoreWith(t, backup, nil), "\n"), `"k3" at the key manager "newer" remains`)
 }
+
+func TestExactRestoreNamesAClientInsteadOfUpdatingIt(t *testing.T) {
+	t.Parallel()
+	for _, wasQueued := range []bool{false, true} {
+		n := newFilledNode(t)
+		update := func(isQueued bool) {
+			k := recordOnly(n.View().ApplicationKey("default", "a1", "k2"))
+			k.State, k.Step = state.KeyCreated, ""
+			if isQueued {
+				k.State, k.Step = state.KeyPending, state.KeyStepUpdate
+			}
+			n.must(&command.PutApplicationKey{Key: k, Expect: k.GetGeneration(), Owed: isQueued})
+		}
+		update(wasQueued)
+		backup := n.snapshot()
+		update(!wasQueued)
+
+		report := n.restoreWith(t, backup, func(p *RestorePlan) { p.Exact = true })
+		assert.Contains(t, strings.Join(report, "\n"), `"k2" at the key manager "okta" keeps its present settings`)
+		assert.Nil(t, recordOnly(n.View().PendingChange("default", "a1", "k2")))
+		assert.Equal(t, state.KeyCreated, recordOnly(n.View().ApplicationKey("default", "a1", "k2")).GetState())
+	}
+}
+
+func TestExactRestoreDoesNotRepeatADroppedDeletion(t *testing.T) {
+	t.Parallel()
+	for _, isDropped := range []bool{false, true} {
+		n := newFilledNode(t)
+		n.must(&command.DeleteApplicationKey{Tenant: "default", Application: "a1", Id: "k2"})
+		backup := n.snapshot()
+		if isDropped {
+			n.must(&command.DeletePendingChange{Tenant: "default", Application: "a1", KeyId: "k2"})
+		}
+
+		n.restoreWith(t, backup, func(p *RestorePlan) { p.Exact = true })
+		_, isQueued := n.View().PendingChange("default", "a1", "k2")
+		assert.Equal(t, !isDropped, isQueued)
+	}
+}
