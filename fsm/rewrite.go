@@ -168,7 +168,7 @@ func (r *rewrite) run() error {
 			return err
 		}
 	}
-	r.keepDeletions()
+	r.followQueue()
 	for _, t := range r.Tenants() {
 		if err := r.finishTenant(t.GetId()); err != nil {
 			return err

@@ -58,7 +58,7 @@ func (r *rewrite) followExternalClients() error {
 		case running.GetConsumerKey() == restored.GetConsumerKey() && clientDiffers(running, restored):
 			// The server may accept only the latest registration token.
 			restored.Sealed, restored.SecretExpiresAt, restored.Generation = running.GetSealed(), running.GetSecretExpiresAt(), r.index
-			if restored.GetStep() == state.KeyStepUpdate { // it was sent or replaced since
+			if restored.GetStep() == state.KeyStepUpdate { // it could undo a newer one
 				restored.State, restored.Step, restored.Error = state.KeyCreated, "", ""
 				r.setPendingUpdate(restored, false)
 			}
@@ -77,10 +77,12 @@ func clientDiffers(a, b *state.ApplicationKey) bool {
 	})
 }
 
-// keepDeletions keeps the deletions of clients that are queued now, and names those that the restored cluster cannot send.
-func (r *rewrite) keepDeletions() {
+// followQueue discards the changes that were sent or dropped since the backup. It keeps the deletions that are queued now, and
+// names those that the restored cluster cannot send.
+func (r *rewrite) followQueue() {
 	for _, change := range r.backup.PendingChanges("") {
-		if change.GetAction() == state.PendingChangeDelete && r.isOwnPast && r.continues(change.GetTenant()) {
+		_, isQueued := r.running.PendingChange(change.GetTenant(), change.GetApplication(), change.GetKeyId())
+		if !isQueued && r.isOwnPast && r.continues(change.GetTenant()) {
 			r.DeletePendingChange(change.GetTenant(), change.GetApplication(), change.GetKeyId())
 		}
 	}

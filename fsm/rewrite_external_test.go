@@ -103,18 +103,36 @@ func TestExactRestoreNamesAClientInsteadOfUpdatingIt(t *testing.T) {
 	}
 }
 
-func TestExactRestoreDoesNotRepeatADroppedDeletion(t *testing.T) {
+func TestExactRestoreDoesNotRepeatADroppedChange(t *testing.T) {
 	t.Parallel()
-	for _, isDropped := range []bool{false, true} {
+	for _, c := range []struct{ isDeletion, isDropped bool }{{false, false}, {false, true}, {true, false}, {true, true}} {
 		n := newFilledNode(t)
-		n.must(&command.DeleteApplicationKey{Tenant: "default", Application: "a1", Id: "k2"})
+		k := recordOnly(n.View().ApplicationKey("default", "a1", "k2"))
+		k.State, k.Step = state.KeyPending, state.KeyStepUpdate
+		n.must(&command.PutApplicationKey{Key: k, Expect: k.GetGeneration(), Owed: true})
+		if c.isDeletion {
+			n.must(&command.DeleteApplicationKey{Tenant: "default", Application: "a1", Id: "k2"})
+		}
 		backup := n.snapshot()
-		if isDropped {
+		if c.isDropped {
 			n.must(&command.DeletePendingChange{Tenant: "default", Application: "a1", KeyId: "k2"})
 		}
 
 		n.restoreWith(t, backup, func(p *RestorePlan) { p.Exact = true })
 		_, isQueued := n.View().PendingChange("default", "a1", "k2")
-		assert.Equal(t, !isDropped, isQueued)
+		assert.Equal(t, !c.isDropped, isQueued, "%+v", c)
 	}
+}
+
+func TestExactRestoreListsARemovedRestrictionAsRevived(t *testing.T) {
+	t.Parallel()
+	n := newFilledNode(t)
+	backup := n.snapshot()
+	m, _ := n.View().KeyManager("default", "okta")
+	link := applicationKey("k3", "okta", m.GetId())
+	link.KeyType, link.Mapped = "SANDBOX", true
+	n.must(&command.PutApplicationKey{Key: link})
+
+	report := n.restoreWith(t, backup, func(p *RestorePlan) { p.Exact = true })
+	assertListed(t, report, "key of application k3 removed", "key of application k3 revived")
 }

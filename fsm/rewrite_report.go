@@ -57,10 +57,13 @@ func (r *rewrite) listMerged(table *state.Table, tenant string, backup, running,
 		r.list(table.Name, tenant, record, outcome, fields)
 	}
 	switch {
-	case !exists(backup) && (!exists(result) || r.plan.Exact):
-		r.list(table.Name, tenant, running, outcomeRemoved, nil)
 	case !exists(backup):
-		heldBack(running, outcomeKept, nil)
+		if !exists(result) || r.plan.Exact {
+			r.list(table.Name, tenant, running, outcomeRemoved, nil)
+		}
+		if exists(result) { // it restricts access, as a block does
+			heldBack(running, outcomeKept, nil)
+		}
 	case !exists(result):
 		heldBack(backup, outcomeDeleted, nil)
 	case !exists(running) || !r.continues(tenant) || createdAt(result) != createdAt(running):
@@ -127,7 +130,7 @@ func (r *rewrite) describe(kind, tenant string, record proto.Message) RestoreCha
 	change := RestoreChange{
 		Tenant: tenant, Kind: kind,
 		ID:   firstText(record, "id", "name", "issuer", "entity_id", "client_id"),
-		Name: firstText(record, "username", "name", "client_name", "display_name"),
+		Name: firstText(record, "username", "name", "client_name", "consumer_key", "display_name"),
 	}
 	if id := firstText(record, "user"); id != "" { // a credential or a consent
 		change.Name = cmp.Or(lookUp(r, tenant, id, r.running.User), lookUp(r, tenant, id, r.backup.User)).GetUsername()
