@@ -77,8 +77,8 @@ func clientDiffers(a, b *state.ApplicationKey) bool {
 	})
 }
 
-// followQueue discards the changes that were sent or dropped since the backup. It keeps the deletions that are queued now, and
-// names those that the restored cluster cannot send.
+// followQueue discards the changes that were sent or dropped since the backup. It keeps those that are queued now and
+// still apply, and names the deletions that the restored cluster cannot send.
 func (r *rewrite) followQueue() {
 	for _, change := range r.backup.PendingChanges("") {
 		_, isQueued := r.running.PendingChange(change.GetTenant(), change.GetApplication(), change.GetKeyId())
@@ -87,14 +87,14 @@ func (r *rewrite) followQueue() {
 		}
 	}
 	for _, change := range r.running.PendingChanges("") {
-		if change.GetAction() != state.PendingChangeDelete {
-			continue
-		}
-		continues := r.continues(change.GetTenant())
-		if continues {
+		k, err := r.ApplicationKey(change.GetTenant(), change.GetApplication(), change.GetKeyId())
+		r.Fail(err)
+		continues, isDeletion := r.continues(change.GetTenant()), change.GetAction() == state.PendingChangeDelete
+		awaitsUpdate := k.HasClient() && k.GetState() == state.KeyPending
+		if continues && (isDeletion || awaitsUpdate) {
 			r.PutPendingChange(change)
 		}
-		if !continues || !r.hasKeyManager(change.GetKey()) {
+		if isDeletion && (!continues || !r.hasKeyManager(change.GetKey())) {
 			r.warnOfClient(change.GetKey())
 		}
 	}

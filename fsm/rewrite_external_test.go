@@ -136,3 +136,34 @@ func TestExactRestoreListsARemovedRestrictionAsRevived(t *testing.T) {
 	report := n.restoreWith(t, backup, func(p *RestorePlan) { p.Exact = true })
 	assertListed(t, report, "key of application k3 removed", "key of application k3 revived")
 }
+
+func TestExactRestoreKeepsAnUpdateThatWasQueuedAgain(t *testing.T) {
+	t.Parallel()
+	n := newFilledNode(t)
+	queue := func() {
+		k := recordOnly(n.View().ApplicationKey("default", "a1", "k2"))
+		k.State, k.Step = state.KeyPending, state.KeyStepUpdate
+		n.must(&command.PutApplicationKey{Key: k, Expect: k.GetGeneration(), Owed: true})
+	}
+	queue()
+	n.must(&command.DeletePendingChange{Tenant: "default", Application: "a1", KeyId: "k2"})
+	backup := n.snapshot()
+	queue()
+
+	n.restoreWith(t, backup, func(p *RestorePlan) { p.Exact = true })
+	assert.NotNil(t, recordOnly(n.View().PendingChange("default", "a1", "k2")))
+}
+
+func TestRestoreKeepsAnExternalClientInItsSandbox(t *testing.T) {
+	t.Parallel()
+	for isMapped, outcome := range map[bool]string{true: "kept", false: "removed"} {
+		n := newFilledNode(t)
+		backup := n.snapshot()
+		n.must(&command.PutApplication{Application: &state.Application{Tenant: "default", Id: "newer", Name: "newer", Owner: "u1"}})
+		k := applicationKey("k3", "okta", recordOnly(n.View().KeyManager("default", "okta")).GetId())
+		k.Application, k.KeyType, k.Mapped = "newer", "SANDBOX", isMapped
+		n.must(&command.PutApplicationKey{Key: k})
+
+		assertListed(t, n.restoreWith(t, backup, nil), "application newer "+outcome, "key of application k3 "+outcome)
+	}
+}

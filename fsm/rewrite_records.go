@@ -369,15 +369,17 @@ func (r *rewrite) mergeFamily(backup, running *state.RefreshFamily) *state.Refre
 	return running
 }
 
-// mergeApplication keeps a newer application whose suspension stops linked clients.
+// mergeApplication keeps a newer application that limits external clients, or whose suspension stops linked ones. A built-in
+// client that loses its link is disabled instead.
 func (r *rewrite) mergeApplication(backup, running *state.Application) *state.Application {
 	if running == nil {
 		a, _ := narrowDeleted(r, deletedApplication, backup.GetId(), backup)
 		return withoutShares(a).(*state.Application)
 	}
-	if backup == nil && running.GetSuspended() {
+	if backup == nil {
 		keys, err := r.running.ApplicationKeys(running.GetTenant(), running.GetId())
-		if r.Fail(err); slices.ContainsFunc(keys, (*state.ApplicationKey).GetMapped) {
+		stopsClients := running.GetSuspended() && slices.ContainsFunc(keys, (*state.ApplicationKey).GetMapped)
+		if r.Fail(err); stopsClients || slices.ContainsFunc(keys, r.limitsExternalClient) {
 			return withoutShares(running).(*state.Application)
 		}
 	}
@@ -395,13 +397,18 @@ func (r *rewrite) mergeApplicationKey(backup, running *state.ApplicationKey) *st
 		older, _ := r.backup.Client(running.GetTenant(), running.GetConsumerKey())
 		newer, _ := r.running.Client(running.GetTenant(), running.GetConsumerKey())
 		isSame := newer == nil || older.GetCreatedAt() == newer.GetCreatedAt() // a deleted one comes back
-		clientStays := running.GetKeyManagerId() != 0 || older != nil && isSame
-		isLink := running.GetMapped() && clientStays && r.hasKeyManager(running)
-		if isLink || r.passesToOlderRecord(running) {
+		isBuiltInLink := running.GetMapped() && running.GetKeyManagerId() == 0 && older != nil
+		if isBuiltInLink && isSame || r.limitsExternalClient(running) {
 			return running
 		}
 	}
 	return mergeRecord(backup, running)
+}
+
+// limitsExternalClient reports whether the client of a newer key would go on without it, at a server that stays trusted.
+func (r *rewrite) limitsExternalClient(k *state.ApplicationKey) bool {
+	isLink := k.GetKeyManagerId() != 0 && k.GetMapped() && r.hasKeyManager(k)
+	return isLink || r.passesToOlderRecord(k)
 }
 
 // passesToOlderRecord reports whether the restore removes a key's key manager, and returns another record of that server.
