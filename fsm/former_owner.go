@@ -17,11 +17,21 @@ func (s step) isDeletedClient(tenant, owner string) bool {
 	return isClient && !exists
 }
 
+// losesClient reports whether an owner is a client that the restore removes, or replaces with an earlier one of the same ID.
+func (r *rewrite) losesClient(tenant, owner string) bool {
+	id, isClient := strings.CutPrefix(owner, state.ClientOwner)
+	restored, _ := r.Client(tenant, id)
+	running, isRunning := r.running.Client(tenant, id)
+	isReplaced := isClient && isRunning && running.GetCreatedAt() != restored.GetCreatedAt()
+	isMerged := !r.plan.Exact && r.continues(tenant)
+	return isMerged && isReplaced || r.isDeletedClient(tenant, owner)
+}
+
 // disownDeletedClients takes the applications of a holder, or all if holder is "", from owners that are deleted clients.
 // Call it after their suspensions are up to date.
-func (s step) disownDeletedClients(tenant, holder string) error {
+func (s step) disownDeletedClients(tenant, holder string, isDeleted func(tenant, owner string) bool) error {
 	return s.eachApplication(tenant, holder, func(old *state.Application) error {
-		if s.isDeletedClient(tenant, old.GetOwner()) {
+		if isDeleted(tenant, old.GetOwner()) {
 			next := cloneOf(old)
 			next.Owner, next.Generation = formerOwner+old.GetOwner(), s.index
 			s.PutApplication(old, next)
@@ -32,9 +42,9 @@ func (s step) disownDeletedClients(tenant, holder string) error {
 
 // disownAPIs takes a tenant's APIs and scopes from owners that are deleted clients. Gateways do not know owners, so
 // it needs no event.
-func (s step) disownAPIs(tenant string) error {
+func (s step) disownAPIs(tenant string, isDeleted func(tenant, owner string) bool) error {
 	for _, old := range s.Scopes(tenant) {
-		if s.isDeletedClient(tenant, old.GetOwner()) {
+		if isDeleted(tenant, old.GetOwner()) {
 			next := cloneOf(old)
 			next.Owner, next.Generation = formerOwner+old.GetOwner(), s.index
 			s.PutScope(next)
@@ -43,7 +53,7 @@ func (s step) disownAPIs(tenant string) error {
 	names, err := s.ListAPINames(tenant)
 	for _, name := range names {
 		old, errAPI := s.API(tenant, name)
-		if err = errors.Join(err, errAPI); s.isDeletedClient(tenant, old.GetOwner()) {
+		if err = errors.Join(err, errAPI); isDeleted(tenant, old.GetOwner()) {
 			next := cloneOf(old)
 			next.Owner, next.Generation = formerOwner+old.GetOwner(), s.index
 			s.PutAPI(old, next)

@@ -282,8 +282,8 @@ func (r *rewrite) finishTenant(tenant string) error {
 	}
 	r.keepBlocks(tenant)
 	r.restoreRevocation(window)
-	if err := errors.Join(r.renewAPIKeys(tenant), r.updateSuspensions(tenant), r.disownDeletedClients(tenant, ""), r.disownAPIs(tenant),
-		r.reviewMergedRoles(tenant), r.publishChanges()); err != nil {
+	if err := errors.Join(r.renewAPIKeys(tenant), r.updateSuspensions(tenant), r.disownDeletedClients(tenant, "", r.losesClient),
+		r.disownAPIs(tenant, r.losesClient), r.reviewMergedRoles(tenant), r.publishChanges()); err != nil {
 		return err
 	}
 	r.keysChanged(tenant)

@@ -290,3 +290,26 @@ func TestARestoreKeepsWhatKeptRecordsName(t *testing.T) {
 	assertListed(t, n.restoreWith(t, backup, nil), "user u2 kept", "group guests kept", "role guest kept",
 		"scope a kept", "scope b kept", "role payer kept", "scope d removed", "role unused removed")
 }
+
+func TestRestoredClientInheritsNothingFromItsNamesake(t *testing.T) {
+	t.Parallel()
+	const tenant, owner = "default", state.ClientOwner + "native"
+	for isNamesake, want := range map[bool]string{false: owner, true: formerOwner + owner} {
+		n := newFilledNode(t)
+		backup := n.snapshot()
+		if isNamesake {
+			client := cloneOf(recordOnly(n.View().Client(tenant, "native")))
+			n.must(&command.DeleteClient{Tenant: tenant, Id: "native"})
+			n.now += 1000
+			n.must(&command.PutClient{Client: client})
+		}
+		app, api := recordOnly(n.View().Application(tenant, "a1")), cloneOf(recordOnly(n.View().API(tenant, "orders")))
+		app.Owner, api.Owner = owner, owner
+		n.must(&command.PutApplication{Application: app, Expect: app.GetGeneration()})
+		n.must(&command.PutAPI{Api: api, Expect: api.GetGeneration()})
+
+		n.restoreWith(t, backup, nil)
+		assert.Equal(t, want, recordOnly(n.View().Application(tenant, "a1")).GetOwner())
+		assert.Equal(t, want, recordOnly(n.View().API(tenant, "orders")).GetOwner())
+	}
+}

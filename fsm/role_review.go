@@ -120,11 +120,11 @@ func (r *roleReview) compareOwners(changes []state.OwnerChange) (err error) {
 		err = errors.Join(err, r.compareOwner(change))
 		if r.isDeletedClient(r.tenant, change.Owner) {
 			hasLostClient = true
-			err = errors.Join(err, r.disownDeletedClients(r.tenant, state.HeldByOwner(change.Owner)))
+			err = errors.Join(err, r.disownDeletedClients(r.tenant, state.HeldByOwner(change.Owner), r.isDeletedClient))
 		}
 	}
 	if hasLostClient {
-		err = errors.Join(err, r.disownAPIs(r.tenant))
+		err = errors.Join(err, r.disownAPIs(r.tenant, r.isDeletedClient))
 	}
 	return err
 }
