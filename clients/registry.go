@@ -108,7 +108,7 @@ func (r *Registry) buildClient(v *state.View, tenant string, old *state.Client, 
 		err = CheckOrigins(c.GetAllowedOrigins())
 	}
 	if err == nil && old == nil {
-		err = checkNoUser(v, tenant, c.GetId())
+		err = checkNewID(v, tenant, c.GetId())
 	}
 	if err != nil {
 		return nil, err

@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -85,6 +86,21 @@ func (p *recordPlan) dropNamesakes(record proto.Message) {
 		}
 	}
 	p.dropDeletedGroups(record)
+}
+
+// warnOfRules names the rules that will apply to a deleted client that comes back. They may have been made for a namesake.
+func (r *rewrite) warnOfRules(c *state.Client) {
+	rules, err := r.running.RulesForClient(c.GetTenant(), c.GetId())
+	r.Fail(err)
+	for _, i := range r.running.TrustedIssuers(c.GetTenant()) {
+		if slices.Contains(i.GetClients(), c.GetId()) {
+			rules = append(rules, fmt.Sprintf("the trusted issuer %q", i.RecordName()))
+		}
+	}
+	slices.Sort(rules)
+	for _, rule := range slices.Compact(rules) {
+		r.warn("%s names the client %q of the tenant %q; check that it means this one before you enable it", rule, c.GetId(), c.GetTenant())
+	}
 }
 
 // dropDeletedGroups does to a deleted application what the deletion of a group has done to all others.
@@ -323,6 +339,7 @@ func (p *recordPlan) addClient(c *state.Client) error {
 	}
 	hadSecrets := len(c.GetSecrets()) > 0
 	d := p.narrow(deletedClient, c.GetId(), c)
+	p.warnOfRules(c)
 	p.dropRetiredSecrets(c)
 	if hadSecrets && len(c.GetSecrets()) == 0 {
 		p.warn("the secret of the client %q was replaced after the backup, so give it a new one", c.GetId())

@@ -457,6 +457,7 @@ func (r *rewrite) mergeClient(backup, running *state.Client) *state.Client {
 		c, _ = narrowDeleted(r, deletedClient, backup.GetId(), backup)
 		if c = withoutShares(c).(*state.Client); c != nil { // a copy stays deleted
 			r.dropRetiredSecrets(c)
+			r.warnOfReturn(c, running)
 		}
 	default:
 		c = mergeFields(backup, running)
