@@ -267,6 +267,10 @@ func TestNewClientInheritsNoRuleOfADeletedOne(t *testing.T) {
 			"trusted issuer": &command.PutTrustedIssuer{Issuer: &state.TrustedIssuer{
 				Tenant: tenant, Issuer: "https://ci.example", JwksUri: "https://ci.example/keys", ClientId: post.ClientID, Disabled: isDisabled,
 			}},
+			"lists.example": &command.PutTrustedIssuer{Issuer: &state.TrustedIssuer{
+				Tenant: tenant, Issuer: "https://lists.example", JwksUri: "https://lists.example/keys", Clients: []string{post.ClientID},
+				Disabled: isDisabled,
+			}},
 			"cross-app rule": &command.PutCrossAppRule{Rule: &state.CrossAppRule{
 				Tenant: tenant, Name: "chat", Audience: "https://chat.example", ClientId: post.ClientID, Disabled: isDisabled,
 			}},

@@ -10,10 +10,10 @@ import (
 // userIDLength is the length of a user's id: 128 bits in base64url (see package identity).
 const userIDLength = 22
 
-// checkNewID rejects a new client ID that is, or looks like, the ID of a user of the tenant. The client and
+// checkNoUser rejects a new client ID that is, or looks like, the ID of a user of the tenant. The client and
 // the user would otherwise have the same sub in their tokens (RFC 9700 §4.15). The state machine checks again
-// for an existing user when it stores the client. It also rejects the ID of a deleted client whose rules the new one would inherit.
-func checkNewID(v *state.View, tenant, id string) error {
+// for an existing user when it stores the client.
+func checkNoUser(v *state.View, tenant, id string) error {
 	taken, err := v.IsSubject(tenant, id)
 	if err != nil {
 		return err
@@ -24,11 +24,7 @@ func checkNewID(v *state.View, tenant, id string) error {
 	if isUserID(id) {
 		return fieldErrorf("client_id", "it has the form of a user's id, which a user had or may get; choose another id")
 	}
-	rules, err := v.RulesForClient(tenant, id)
-	if _, exists := v.Client(tenant, id); !exists && len(rules) > 0 {
-		return fieldErrorf("client_id", "%s still names a deleted client with this id; change or disable it first, or choose another id", rules[0])
-	}
-	return err
+	return nil
 }
 
 var errUserID = fieldErrorf("client_id", "a user of this tenant has this id, and tokens would not tell them apart; choose another id")

@@ -21,7 +21,7 @@ import (
 // The kinds of records that leave a state.Deletion.
 const (
 	deletedApplication = "application"
-	deletedClient      = "client"
+	deletedClient      = state.DeletedClient
 	deletedUser        = "user"
 	deletedAPI         = "api"
 	deletedScope       = "scope"

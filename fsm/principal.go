@@ -44,7 +44,11 @@ func (s step) copyableTo(c *state.Client, tenants []string) ([]string, error) {
 			if err != nil {
 				return nil, err
 			}
-			if taken || c.GetId() == portalClient {
+			references, err := s.ReferencesToClient(tenant, c.GetId())
+			if err != nil {
+				return nil, err
+			}
+			if taken || references != nil || c.GetId() == portalClient {
 				continue
 			}
 		}

@@ -3,7 +3,6 @@ package fsm
 import (
 	"cmp"
 	"errors"
-	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -90,16 +89,11 @@ func (p *recordPlan) dropNamesakes(record proto.Message) {
 
 // warnOfRules names the rules that will apply to a deleted client that comes back. They may have been made for a namesake.
 func (r *rewrite) warnOfRules(c *state.Client) {
-	rules, err := r.running.RulesForClient(c.GetTenant(), c.GetId())
+	references, err := r.running.ReferencesToClient(c.GetTenant(), c.GetId())
 	r.Fail(err)
-	for _, i := range r.running.TrustedIssuers(c.GetTenant()) {
-		if slices.Contains(i.GetClients(), c.GetId()) {
-			rules = append(rules, fmt.Sprintf("the trusted issuer %q", i.RecordName()))
-		}
-	}
-	slices.Sort(rules)
-	for _, rule := range slices.Compact(rules) {
-		r.warn("%s names the client %q of the tenant %q; check that it means this one before you enable it", rule, c.GetId(), c.GetTenant())
+	for _, reference := range references {
+		r.warn("%s names the client %q of the tenant %q; check that it means this one before you enable it",
+			reference.Source, c.GetId(), c.GetTenant())
 	}
 }
 

@@ -2,8 +2,6 @@ package state
 
 import (
 	"cmp"
-	"fmt"
-	"slices"
 
 	"github.com/keyraft/keyraft/storage"
 )
@@ -36,24 +34,6 @@ func (v *View) HasTrustedIssuer(tenant, iss string) bool {
 // TrustedIssuers returns a tenant's trusted issuers, shortest name first.
 func (v *View) TrustedIssuers(tenant string) []*TrustedIssuer {
 	return allRecords[*TrustedIssuer](v, storage.Key(tableTrustedIssuers, tenant))
-}
-
-// RulesForClient describes the enabled trusted issuers whose tokens belong to a client ID, and the enabled cross-app rules
-// for it, for use in messages. They outlast the client. It reads from disk.
-func (v *View) RulesForClient(tenant, id string) (names []string, err error) {
-	for _, i := range v.TrustedIssuers(tenant) {
-		isMapped := slices.ContainsFunc(i.GetClientMapping(), func(r *ClientRule) bool { return r.GetClientId() == id })
-		if !i.GetDisabled() && (isMapped || i.GetClientId() == id) {
-			names = append(names, fmt.Sprintf("the trusted issuer %q", i.RecordName()))
-		}
-	}
-	rules, err := v.CrossAppRulesOf(tenant, id)
-	for _, r := range rules {
-		if !r.GetDisabled() {
-			names = append(names, fmt.Sprintf("the cross-app rule %q", r.GetName()))
-		}
-	}
-	return names, err
 }
 
 // PutTrustedIssuer writes one trusted issuer.
