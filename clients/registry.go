@@ -108,7 +108,7 @@ func (r *Registry) buildClient(v *state.View, tenant string, old *state.Client, 
 		err = CheckOrigins(c.GetAllowedOrigins())
 	}
 	if err == nil && old == nil {
-		err = cmp.Or(checkNoUser(v, tenant, c.GetId()), checkInheritsNothing(v, tenant, c.GetId()))
+		err = checkNoUser(v, tenant, c.GetId())
 	}
 	if err != nil {
 		return nil, err
@@ -299,25 +299,6 @@ func (r *Registry) Delete(ctx context.Context, tenant, id string, expect uint64)
 		return 0, fmt.Errorf("delete client %q: %w", id, err)
 	}
 	return result.Seq, nil
-}
-
-// checkInheritsNothing rejects a new client ID by which a trusted issuer or a cross-app rule still names a deleted client.
-func checkInheritsNothing(v *state.View, tenant, id string) error {
-	if _, exists := v.Client(tenant, id); exists { // the write will say so
-		return nil
-	}
-	references, err := v.ReferencesToClient(tenant, id)
-	if err != nil || references == nil {
-		return err
-	}
-	deletion, err := v.Deletion(tenant, state.DeletedClient, id)
-	for _, r := range references {
-		if deletion != nil || !r.MayPrecede {
-			return fieldErrorf("client_id", "%s still names a deleted client with this id; "+
-				"first change or disable it in a step of its own, or choose another id", r.Source)
-		}
-	}
-	return err
 }
 
 // clientForUpdate returns the client to update, or command.NotFound. *expect is the record version that the

@@ -258,37 +258,3 @@ func BenchmarkAuthenticate(b *testing.B) {
 		})
 	}
 }
-
-func TestNewClientInheritsNoRuleOfADeletedOne(t *testing.T) {
-	t.Parallel()
-	const tenant = "default"
-	for _, isDisabled := range []bool{false, true} {
-		for want, rule := range map[string]command.Command{
-			"trusted issuer": &command.PutTrustedIssuer{Issuer: &state.TrustedIssuer{
-				Tenant: tenant, Issuer: "https://ci.example", JwksUri: "https://ci.example/keys", ClientId: post.ClientID, Disabled: isDisabled,
-			}},
-			"lists.example": &command.PutTrustedIssuer{Issuer: &state.TrustedIssuer{
-				Tenant: tenant, Issuer: "https://lists.example", JwksUri: "https://lists.example/keys", Clients: []string{post.ClientID},
-				Disabled: isDisabled,
-			}},
-			"cross-app rule": &command.PutCrossAppRule{Rule: &state.CrossAppRule{
-				Tenant: tenant, Name: "chat", Audience: "https://chat.example", ClientId: post.ClientID, Disabled: isDisabled,
-			}},
-		} {
-			k := newRegistryEnv(t)
-			create := func() error {
-				_, err := k.registry.Create(t.Context(), k.view(), tenant, new(post))
-				return err
-			}
-			require.NoError(t, create())
-			k.MustPropose(t, rule)
-			require.ErrorIs(t, create(), command.Exists)
-			k.MustPropose(t, &command.DeleteClient{Tenant: tenant, Id: post.ClientID})
-			if isDisabled {
-				assert.NoError(t, create())
-			} else {
-				assert.ErrorContains(t, create(), want)
-			}
-		}
-	}
-}

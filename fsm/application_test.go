@@ -184,19 +184,3 @@ func TestAnIDThatWasTakenSince(t *testing.T) {
 	c, _ := n.View().Client("beta", "shop")
 	assert.Empty(t, c.GetSharedBy(), "beta's own client was replaced")
 }
-
-func TestSharedClientTakesNoIDThatARuleNames(t *testing.T) {
-	t.Parallel()
-	for named, want := range map[string]command.Reject{"deployer": command.Conflict, "other": command.Accepted} {
-		issuer, rule := testIssuer("https://ci.example", 0), crossAppRule("chat", named)
-		issuer.Tenant, issuer.Clients, rule.Tenant = "acme", []string{named}, "acme"
-		for _, reference := range []command.Command{&command.PutTrustedIssuer{Issuer: issuer}, &command.PutCrossAppRule{Rule: rule}} {
-			n := newNodeWithSharedApp(t)
-			n.must(reference)
-			n.must(&command.PutClient{Client: client("deployer")})
-			k := applicationKey("deployer", state.ResidentKeyManager, 0)
-			k.KeyType = "SANDBOX"
-			assert.Equal(t, want, n.applyOne(&command.PutApplicationKey{Key: k}).Reject)
-		}
-	}
-}

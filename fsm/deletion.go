@@ -21,7 +21,7 @@ import (
 // The kinds of records that leave a state.Deletion.
 const (
 	deletedApplication = "application"
-	deletedClient      = state.DeletedClient
+	deletedClient      = "client"
 	deletedUser        = "user"
 	deletedAPI         = "api"
 	deletedScope       = "scope"

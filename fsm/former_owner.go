@@ -27,18 +27,6 @@ func (r *rewrite) losesClient(tenant, owner string) bool {
 	return isMerged && isReplaced || r.isDeletedClient(tenant, owner)
 }
 
-// warnOfReturn says what a merge does to the records that name a deleted client. namesake is the client that it replaces, or nil.
-func (r *rewrite) warnOfReturn(c, namesake *state.Client) {
-	if r.plan.Exact {
-		return
-	}
-	r.warnOfRules(c)
-	if namesake != nil {
-		r.warn("the client %q of the tenant %q replaces a later one; any application, API or scope of theirs needs a new owner",
-			c.GetId(), c.GetTenant())
-	}
-}
-
 // disownDeletedClients takes the applications of a holder, or all if holder is "", from owners that are deleted clients.
 // Call it after their suspensions are up to date.
 func (s step) disownDeletedClients(tenant, holder string, isDeleted func(tenant, owner string) bool) error {

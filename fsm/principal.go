@@ -44,11 +44,7 @@ func (s step) copyableTo(c *state.Client, tenants []string) ([]string, error) {
 			if err != nil {
 				return nil, err
 			}
-			references, err := s.ReferencesToClient(tenant, c.GetId())
-			if err != nil {
-				return nil, err
-			}
-			if taken || references != nil || c.GetId() == portalClient {
+			if taken || c.GetId() == portalClient {
 				continue
 			}
 		}

@@ -87,16 +87,6 @@ func (p *recordPlan) dropNamesakes(record proto.Message) {
 	p.dropDeletedGroups(record)
 }
 
-// warnOfRules names the rules that will apply to a deleted client that comes back. They may have been made for a namesake.
-func (r *rewrite) warnOfRules(c *state.Client) {
-	references, err := r.running.ReferencesToClient(c.GetTenant(), c.GetId())
-	r.Fail(err)
-	for _, reference := range references {
-		r.warn("%s names the client %q of the tenant %q; check that it means this one before you enable it",
-			reference.Source, c.GetId(), c.GetTenant())
-	}
-}
-
 // dropDeletedGroups does to a deleted application what the deletion of a group has done to all others.
 func (r *rewrite) dropDeletedGroups(record proto.Message) {
 	if a, ok := record.(*state.Application); ok {
@@ -333,7 +323,7 @@ func (p *recordPlan) addClient(c *state.Client) error {
 	}
 	hadSecrets := len(c.GetSecrets()) > 0
 	d := p.narrow(deletedClient, c.GetId(), c)
-	p.warnOfRules(c)
+	p.warnOfDetachedIssuers(c.GetId())
 	p.dropRetiredSecrets(c)
 	if hadSecrets && len(c.GetSecrets()) == 0 {
 		p.warn("the secret of the client %q was replaced after the backup, so give it a new one", c.GetId())

@@ -311,7 +311,11 @@ func (r *rewrite) mergeIssuer(backup, running *state.TrustedIssuer) *state.Trust
 	if m, _ := r.KeyManagerOf(running.GetTenant(), running.GetIssuer()); backup == nil && m.AllowsExchange() {
 		return running
 	}
-	return mergeRecord(backup, running)
+	i := mergeRecord(backup, running)
+	if len(i.GetClients()) == 1 && len(backup.GetClients()) > 1 { // an issuer's only client may do more than one of several
+		i.Clients = running.GetClients()
+	}
+	return i
 }
 
 func (r *rewrite) mergeScope(backup, running *state.Scope) *state.Scope {
@@ -457,7 +461,6 @@ func (r *rewrite) mergeClient(backup, running *state.Client) *state.Client {
 		c, _ = narrowDeleted(r, deletedClient, backup.GetId(), backup)
 		if c = withoutShares(c).(*state.Client); c != nil { // a copy stays deleted
 			r.dropRetiredSecrets(c)
-			r.warnOfReturn(c, running)
 		}
 	default:
 		c = mergeFields(backup, running)

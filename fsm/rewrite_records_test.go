@@ -308,14 +308,7 @@ func TestRestoredClientInheritsNothingFromItsNamesake(t *testing.T) {
 		n.must(&command.PutApplication{Application: app, Expect: app.GetGeneration()})
 		n.must(&command.PutAPI{Api: api, Expect: api.GetGeneration()})
 
-		issuer := cloneOf(recordOnly(n.View().TrustedIssuer(tenant, "https://idp.example")))
-		issuer.ClientId = "native"
-		n.must(&command.PutTrustedIssuer{Issuer: issuer, Expect: issuer.GetGeneration()})
-
-		report := strings.Join(n.restoreWith(t, backup, nil), "; ")
-		for _, warning := range []string{"needs a new owner", "check that it means this one"} {
-			assert.Equal(t, isNamesake, strings.Contains(report, warning), report)
-		}
+		n.restoreWith(t, backup, nil)
 		assert.Equal(t, want, recordOnly(n.View().Application(tenant, "a1")).GetOwner())
 		assert.Equal(t, want, recordOnly(n.View().API(tenant, "orders")).GetOwner())
 	}

@@ -139,7 +139,7 @@ func (x *assertion) allowsClient(id string) bool {
 	switch {
 	case slices.Contains(x.listOwners(), id):
 		return true
-	case slices.ContainsFunc(x.issuer.GetClientMapping(), func(r *state.ClientRule) bool { return r.GetClientId() == id }):
+	case x.issuer.HasRuleFor(id), x.issuer.HasRuleFor(state.DeletedClientID(id)): // it may be back from a backup
 		return false
 	}
 	return len(x.issuer.GetClients()) == 0 || slices.Contains(x.issuer.GetClients(), id)

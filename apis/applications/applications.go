@@ -364,7 +364,7 @@ func (s *Service) put(ctx context.Context, c *command.PutApplication) error {
 	case errors.Is(err, command.Invalid):
 		return validation.Errorf("tenants", "one of the tenants does not exist or is suspended")
 	case errors.Is(err, command.Conflict):
-		return &Refused{CodeConflict, "one of the tenants already uses a client ID of this application for a client, a user or a rule; regenerate that key first"}
+		return &Refused{CodeConflict, "one of the tenants has a client or a user of its own under a client ID of this application; regenerate that key first"}
 	case err != nil:
 		return fmt.Errorf("store application %q: %w", c.GetApplication().GetId(), err)
 	}
@@ -486,7 +486,7 @@ func (s *Service) decideShare(ctx context.Context, v *state.View, dev *Developer
 		return &Refused{CodeConflict, fmt.Sprintf("this tenant has ended its share of the application; ask the tenant %s to share it again, then accept it", app.GetTenant())}
 	}
 	if errors.Is(err, command.Conflict) {
-		return &Refused{CodeConflict, "a client, user, trusted issuer or cross-app rule of this tenant already uses the application's client ID; free that ID first"}
+		return &Refused{CodeConflict, "a client or a user of this tenant has the application's client ID as its id; delete it first"}
 	}
 	return err
 }

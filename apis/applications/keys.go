@@ -480,7 +480,7 @@ func (s *Service) storeKey(ctx context.Context, k *state.ApplicationKey, expect 
 	case errors.Is(err, command.AlreadyUsed), errors.Is(err, command.Exists), errors.Is(err, command.Stale):
 		return nil, &Refused{CodeInProgress, "another request is creating or changing the key; check the key, then try again"}
 	case errors.Is(err, command.Conflict):
-		return nil, &Refused{CodeConflict, "another application has this client of the key manager as its key, or a tenant that the application is shared with already uses this id"}
+		return nil, &Refused{CodeConflict, "another application has this client of the key manager as its key, or a tenant that the application is shared with has a client or a user of this id"}
 	case errors.Is(err, command.NotReady):
 		return nil, errFull
 	case err != nil:

@@ -14,9 +14,6 @@ const DeletionRetention = 90 * 86_400
 // LeftByAPI is the kind of a Deletion for a context or audiences that an API has given up.
 const LeftByAPI = "left by api"
 
-// DeletedClient is the kind of a client's Deletion.
-const DeletedClient = "client"
-
 // Deletion returns what the last deletion of a record has left, or nil. It reads from disk.
 func (v *View) Deletion(tenant, kind, id string) (*Deletion, error) {
 	return nilIfNotFound(rowAt(v, &Deletion{}, tableDeletions, tenant, kind, id))

@@ -52,6 +52,22 @@ func (b *Batch) CrossAppRule(tenant, name string) (*CrossAppRule, error) {
 	return nilIfNotFound(r, b.read(storage.Key(tableCrossAppRules, tenant, name), r))
 }
 
+// CrossAppRulesOf is like View.CrossAppRulesOf, but sees the batch's own writes.
+func (b *Batch) CrossAppRulesOf(tenant, client string) ([]*CrossAppRule, error) {
+	names, err := lastParts(b.w.Scan, tableCrossAppByClient, "", MaxCrossAppRules, tenant, client)
+	var rules []*CrossAppRule
+	for _, name := range names {
+		rule, err := b.CrossAppRule(tenant, name)
+		if err != nil {
+			return nil, err
+		}
+		if rule != nil { // a tenant's deletion removes one table after the other
+			rules = append(rules, rule)
+		}
+	}
+	return rules, err
+}
+
 // CountCrossAppRules returns the number of a tenant's rules.
 func (b *Batch) CountCrossAppRules(tenant string) (int, error) {
 	names, err := lastParts(b.w.Scan, tableCrossAppRules, "", MaxCrossAppRules, tenant)

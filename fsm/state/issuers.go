@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"slices"
 
 	"github.com/keyraft/keyraft/storage"
 )
@@ -9,6 +10,17 @@ import (
 // RecordName returns the name that identifies the record, which is its iss unless it was given another. Subjects
 // and issued tokens belong to this name, since several records may have one iss (ADR 34).
 func (i *TrustedIssuer) RecordName() string { return cmp.Or(i.GetName(), i.GetIssuer()) }
+
+// HasRuleFor reports whether a rule of the issuer's client_mapping names a client ID.
+func (i *TrustedIssuer) HasRuleFor(client string) bool {
+	return slices.ContainsFunc(i.GetClientMapping(), func(r *ClientRule) bool { return r.GetClientId() == client })
+}
+
+// DeletedClientID returns what stands for a deleted client in a trusted issuer. No client can have it as its ID.
+func DeletedClientID(id string) string {
+	const shown = 200 // bytes; the result must still be a valid name
+	return "deleted/" + id[:min(len(id), shown)]
+}
 
 // TrustedIssuer returns a tenant's trusted issuer by its RecordName. The comparison is exact.
 func (v *View) TrustedIssuer(tenant, name string) (*TrustedIssuer, bool) {

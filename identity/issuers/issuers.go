@@ -112,8 +112,7 @@ func checkClientMapping(i *state.TrustedIssuer) error {
 func CheckClients(v *state.View, i *state.TrustedIssuer) error {
 	old, _ := v.TrustedIssuer(i.GetTenant(), i.RecordName())
 	check := func(field, id string) error {
-		mapsToClient := func(r *state.ClientRule) bool { return r.GetClientId() == id }
-		if id == "" || id == old.GetClientId() || slices.ContainsFunc(old.GetClientMapping(), mapsToClient) {
+		if id == "" || id == old.GetClientId() || old.HasRuleFor(id) {
 			return nil // an issuer stays editable after its client was deleted
 		}
 		client, ok := v.Client(i.GetTenant(), id)
