@@ -73,7 +73,6 @@ func (s step) putAgent(c *command.PutAgent) (command.Result, error) {
 	}
 	for _, child := range surplus {
 		s.DeleteClient(child.GetTenant(), child.GetId())
-		s.detachRules(child)
 	}
 	if old == nil {
 		return r, nil

@@ -1,28 +1,61 @@
 package fsm
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/subscription"
 )
 
-// detachRules takes a deleted client out of the trusted issuers and disables its cross-app rules, so that whoever gets the
-// same ID inherits nothing. A client by document is the same one when it returns.
-func (s step) detachRules(c *state.Client) {
-	if c.HasDocument() {
-		return
+// detachClients takes from deleted clients what was given to their IDs, so that whoever gets the same ID inherits nothing.
+// A client by document is the same one when it returns.
+func (s step) detachClients(deleted ...*state.Client) {
+	byTenant := map[string][]string{}
+	for _, c := range deleted {
+		if !c.HasDocument() && s.isLive(c.GetTenant()) {
+			byTenant[c.GetTenant()] = append(byTenant[c.GetTenant()], c.GetId())
+		}
 	}
-	for _, old := range s.TrustedIssuers(c.GetTenant()) {
-		if next := withoutClient(old, c.GetId()); next != nil {
+	for _, tenant := range slices.Sorted(maps.Keys(byTenant)) {
+		s.disableCrossAppRules(tenant, byTenant[tenant])
+		for _, id := range byTenant[tenant] {
+			s.markInIssuers(tenant, id)
+			s.unsubscribeURL(tenant, id)
+		}
+	}
+}
+
+func (s step) disableCrossAppRules(tenant string, clients []string) {
+	rules, err := s.CrossAppRules(tenant)
+	s.Fail(err)
+	for _, rule := range rules {
+		if slices.Contains(clients, rule.GetClientId()) || slices.Contains(clients, rule.GetSsoClientId()) {
+			rule.Disabled, rule.Generation = true, s.index
+			s.PutCrossAppRule(rule, rule)
+		}
+	}
+}
+
+func (s step) markInIssuers(tenant, client string) {
+	for _, old := range s.TrustedIssuers(tenant) {
+		if next := withoutClient(old, client); next != nil {
 			next.Generation = s.index
 			s.PutTrustedIssuer(next)
 		}
 	}
-	rules, err := s.CrossAppRulesOf(c.GetTenant(), c.GetId())
+}
+
+// unsubscribeURL leaves only its blocks to a client ID that is a URL. Such an ID can have subscriptions without a client,
+// so they would pass to whoever publishes a document there.
+func (s step) unsubscribeURL(tenant, client string) {
+	if state.DocumentHost(client) == "" {
+		return
+	}
+	all, err := s.SubscriptionsOf(tenant, subscription.OfClient(0, client))
 	s.Fail(err)
-	for _, rule := range rules {
-		rule.Disabled, rule.Generation = true, s.index
-		s.PutCrossAppRule(rule, rule)
+	for _, old := range slices.DeleteFunc(all, (*state.Subscription).IsBlock) {
+		s.dropSubscription(old)
 	}
 }
 
@@ -51,10 +84,11 @@ func withoutClient(old *state.TrustedIssuer, id string) *state.TrustedIssuer {
 	return next
 }
 
-// detachRemovedClients is detachRules for the clients that a merge removes, or replaces with an earlier one of the same ID.
+// detachRemovedClients is detachClients for the clients that a merge removes, or replaces with an earlier one of the same ID.
 func (r *rewrite) detachRemovedClients() error {
 	table := tableOf[*state.Client]()
-	return table.EachPair(r.backup, r.running, func(pair state.RowPair) error {
+	var removed []*state.Client
+	err := table.EachPair(r.backup, r.running, func(pair state.RowPair) error {
 		if r.plan.Exact || !pair.Differs() || !r.continues(table.TenantOf(pair.Key)) {
 			return nil
 		}
@@ -64,7 +98,7 @@ func (r *rewrite) detachRemovedClients() error {
 		}
 		c := newer.(*state.Client)
 		if restored, ok := r.Client(c.GetTenant(), c.GetId()); restored.GetCreatedAt() != c.GetCreatedAt() {
-			r.detachRules(c)
+			removed = append(removed, c)
 			if ok {
 				r.warn("the client %q of the tenant %q replaces a later one, and gets none of its rules, applications, APIs or scopes",
 					c.GetId(), c.GetTenant())
@@ -72,13 +106,41 @@ func (r *rewrite) detachRemovedClients() error {
 		}
 		return nil
 	})
+	r.detachClients(removed...)
+	return err
+}
+
+// hasLostClient reports whether a registered client of the backup was deleted, even if another one has its ID now.
+func (p *recordPlan) hasLostClient(id string) bool {
+	older, existed := p.backup.Client(p.tenant, id)
+	newer, _ := p.running.Client(p.tenant, id)
+	return existed && !older.HasDocument() && older.GetCreatedAt() != newer.GetCreatedAt()
+}
+
+// withoutLostClients does to a deleted issuer what the deletion of its clients has done to all others.
+func (p *recordPlan) withoutLostClients(i *state.TrustedIssuer) *state.TrustedIssuer {
+	named := append([]string{i.GetClientId()}, i.GetClients()...)
+	for _, rule := range i.GetClientMapping() {
+		named = append(named, rule.GetClientId())
+	}
+	for _, id := range named {
+		if next := withoutClient(i, id); next != nil && p.hasLostClient(id) {
+			p.warnOfMark(i, id)
+			i = next
+		}
+	}
+	return i
 }
 
 // warnOfDetachedIssuers names the trusted issuers that a deleted client of the backup comes back without.
 func (p *recordPlan) warnOfDetachedIssuers(id string) {
 	for _, i := range p.running.TrustedIssuers(p.tenant) {
 		if withoutClient(i, state.DeletedClientID(id)) != nil {
-			p.warn("the trusted issuer %q has the client %q marked as deleted; name it there again if it should use that issuer", i.RecordName(), id)
+			p.warnOfMark(i, id)
 		}
 	}
+}
+
+func (p *recordPlan) warnOfMark(i *state.TrustedIssuer, client string) {
+	p.warn("the trusted issuer %q has the client %q marked as deleted; name it there again if it should use that issuer", i.RecordName(), client)
 }

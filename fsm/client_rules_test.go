@@ -1,22 +1,27 @@
 package fsm
 
 import (
+	"bytes"
+	"path/filepath"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/subscription"
 )
 
 func TestRulesDoNotPassToTheNextClientWithAnID(t *testing.T) {
 	t.Parallel()
 	const issuer = "https://ci.example"
 	for name, c := range map[string]struct {
-		tenant, id         string
-		replaces, restores bool
+		tenant, id                  string
+		replaces, restores, expires bool
 	}{
 		"deleted":               {tenant: "default", id: "older"},
+		"expired":               {tenant: "default", id: "newer", expires: true},
 		"shared and deleted":    {tenant: "acme", id: "shop"},
 		"removed by a restore":  {tenant: "default", id: "newer", restores: true},
 		"replaced by a restore": {tenant: "default", id: "older", replaces: true, restores: true},
@@ -35,15 +40,21 @@ func TestRulesDoNotPassToTheNextClientWithAnID(t *testing.T) {
 			nameInRules("first")
 			backup := n.snapshot()
 			n.now += 1000
-			n.must(&command.PutClient{Client: client("newer")})
+			newer := client("newer")
+			newer.UnusedUntil = n.now/1000 + 10
+			n.must(&command.PutClient{Client: newer})
 			if c.replaces {
 				n.must(&command.DeleteClient{Tenant: "default", Id: c.id})
 				n.must(&command.PutClient{Client: client(c.id)})
 			}
 			nameInRules(c.id)
-			if c.restores {
+			switch {
+			case c.restores:
 				n.restoreWith(t, backup, nil)
-			} else {
+			case c.expires:
+				n.now += 120_000
+				n.must(&command.Expire{UpTo: n.now, Limit: 100})
+			default:
 				n.must(&command.DeleteClient{Tenant: "default", Id: c.id})
 			}
 
@@ -52,6 +63,121 @@ func TestRulesDoNotPassToTheNextClientWithAnID(t *testing.T) {
 			assert.Equal(t, deleted, i.GetClientMapping()[0].GetClientId())
 			assert.Equal(t, []string{deleted, "other"}, i.GetClients())
 			assert.True(t, recordOnly(n.View().CrossAppRule(c.tenant, "chat")).GetDisabled())
+		})
+	}
+}
+
+func TestRuleIsDisabledWithItsSSOClient(t *testing.T) {
+	t.Parallel()
+	n := newNodeWithSharedApp(t)
+	n.must(&command.PutClient{Client: client("sso")})
+	rule := crossAppRule("chat", "shop")
+	rule.SsoClientId = "sso"
+	n.must(&command.PutCrossAppRule{Rule: rule})
+	n.must(&command.PutCrossAppRule{Rule: crossAppRule("wiki", "shop")})
+	n.must(&command.DeleteClient{Tenant: "default", Id: "sso"})
+	assert.True(t, recordOnly(n.View().CrossAppRule("default", "chat")).GetDisabled())
+	assert.False(t, recordOnly(n.View().CrossAppRule("default", "wiki")).GetDisabled())
+}
+
+func (n *testNode) restoreOnly(t *testing.T, backup []byte, tenant, kind, name string) RestoreReport {
+	t.Helper()
+	q := RecordQuery{Now: n.View(), Clock: n.now, Tenant: tenant, Kind: kind, Name: name}
+	c, report, err := PlanRecordRestore(bytes.NewReader(backup), filepath.Join(t.TempDir(), "scratch"), smallStoreOptions(), q)
+	require.NoError(t, err)
+	n.must(c)
+	return report
+}
+
+func TestRestoredIssuerDoesNotServeTheNextClientWithAnID(t *testing.T) {
+	t.Parallel()
+	const issuer = "https://ci.example"
+	n := newNodeWithSharedApp(t)
+	n.must(&command.PutClient{Client: client("job")})
+	i := testIssuer(issuer, 0)
+	i.ClientId, i.Clients = "job", []string{"job", "shop"}
+	n.must(&command.PutTrustedIssuer{Issuer: i})
+	backup := n.snapshot()
+	n.now += 1000
+	n.must(&command.DeleteTrustedIssuer{Tenant: "default", Issuer: issuer})
+	n.must(&command.DeleteClient{Tenant: "default", Id: "job"})
+	n.must(&command.PutClient{Client: client("job")})
+
+	report := n.restoreOnly(t, backup, "default", "trusted-issuer", issuer)
+	assert.Contains(t, report.Warnings[0], `the client "job" marked as deleted`)
+	i = recordOnly(n.View().TrustedIssuer("default", issuer))
+	assert.Equal(t, "deleted/job", i.GetClientId())
+	assert.Equal(t, []string{"deleted/job", "shop"}, i.GetClients())
+}
+
+const clientURL = "https://a.example/c"
+
+func registerAtURL() *command.PutClient {
+	c := client(clientURL)
+	c.Tenant = "open"
+	return &command.PutClient{Client: c}
+}
+
+func TestSubscriptionsDoNotPassFromARegisteredClientToADocument(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		create      command.Command
+		had, want   string
+		restoresAPI bool
+	}{
+		"registered":             {create: registerAtURL(), had: state.SubscriptionActive},
+		"while its API was gone": {create: registerAtURL(), had: state.SubscriptionActive, restoresAPI: true},
+		"blocked":                {create: registerAtURL(), had: state.SubscriptionBlocked, want: state.SubscriptionBlocked},
+		"by document":            {create: documentCommand(clientURL, 0), had: state.SubscriptionActive, want: state.SubscriptionActive},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n, holder := newNodeWithSharedApp(t), subscription.OfClient(0, clientURL)
+			n.must(documentTenant(0, "a.example"))
+			n.must(c.create)
+			n.must(&command.PutAPI{Api: &state.API{Tenant: "open", Name: "orders", EveryKeyManager: true}})
+			n.must(&command.PutSubscription{Subscription: &state.Subscription{Tenant: "open", Api: "orders", Holder: holder, State: c.had}})
+			backup := n.snapshot()
+			if c.restoresAPI {
+				n.must(&command.DeleteAPI{Tenant: "open", Name: "orders"})
+			}
+			n.must(&command.DeleteClient{Tenant: "open", Id: clientURL})
+			if c.restoresAPI {
+				n.restoreOnly(t, backup, "open", "api", "orders")
+			}
+			assert.Equal(t, c.want, recordOnly(n.View().Subscription("open", "orders", holder)).GetState())
+		})
+	}
+}
+
+func TestRestoreKeepsWhatHoldsADocumentBack(t *testing.T) {
+	t.Parallel()
+	edited, untouched := documentCommand(clientURL, 0), documentCommand(clientURL, 0)
+	edited.Client.OnlyRoles, untouched.Client.UnusedUntil = []string{"staff"}, t0/1000+86_400
+	for name, c := range map[string]struct {
+		host              string
+		create            command.Command
+		stays, isDisabled bool
+	}{
+		"an edited client by document":      {host: "a.example", create: edited, stays: true},
+		"an untouched client by document":   {host: "a.example", create: untouched},
+		"a client in place of a document":   {host: "a.example", create: registerAtURL(), stays: true, isDisabled: true},
+		"a client where no document counts": {host: "b.example", create: registerAtURL()},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := newNodeWithSharedApp(t)
+			n.must(documentTenant(0, c.host))
+			backup := n.snapshot()
+			n.must(&command.PutRole{Role: &state.Role{Tenant: "open", Name: "staff"}})
+			n.must(c.create)
+			before := recordOnly(n.View().Client("open", clientURL))
+			n.restoreWith(t, backup, nil)
+
+			after, stays := n.View().Client("open", clientURL)
+			assert.Equal(t, c.stays, stays)
+			assert.Equal(t, c.isDisabled, after.GetDisabled())
+			assert.Equal(t, before.GetOnlyRoles(), after.GetOnlyRoles())
 		})
 	}
 }

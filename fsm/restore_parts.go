@@ -381,11 +381,13 @@ func (p *recordPlan) addSubscriptions(d *state.Deletion, api, holder string) {
 	p.Fail(err)
 	p.c.Subscriptions = append(p.c.Subscriptions, blocks...)
 	for _, s := range all {
-		switch {
+		switch manager, client := subscription.ClientIn(s.GetHolder()); {
 		case s.GetState() == state.SubscriptionBlocked:
 			p.c.Subscriptions = append(p.c.Subscriptions, s)
 		case p.namesNamesake(s):
 			p.leaveOut(s, "another API or client has that name now")
+		case api != "" && manager == 0 && p.hasLostClient(client):
+			p.leaveOut(s, holderDeleted)
 		case p.hadAtDeletion(d, s):
 			p.c.Subscriptions = append(p.c.Subscriptions, s)
 		}

@@ -185,6 +185,8 @@ func (p *recordPlan) add(record proto.Message) error {
 		return p.addUser(m)
 	case *state.API:
 		return p.addAPI(m)
+	case *state.TrustedIssuer:
+		p.c.TrustedIssuer = p.withoutLostClients(m)
 	case *state.Scope:
 		p.c.Scopes = append(p.c.Scopes, m)
 		if err := p.checkUnchanged(deletedScope, m.GetName(), m); err != nil {

@@ -197,6 +197,8 @@ func (r *revival) reviveAPI(api *state.API) bool {
 	return true
 }
 
+const holderDeleted = "its application or client is deleted"
+
 func (r *revival) reviveSubscription(s *state.Subscription) (reason string) {
 	if !validSubscription(s) {
 		return notValid
@@ -208,7 +210,7 @@ func (r *revival) reviveSubscription(s *state.Subscription) (reason string) {
 	case api == nil:
 		return "its API is deleted"
 	case !hasHolder && !outlastsHolder(s):
-		return "its application or client is deleted"
+		return holderDeleted
 	case old != nil:
 		return "there is a newer one"
 	case s.GetSelfMade() && api.GetSubscription() == state.SelfService:

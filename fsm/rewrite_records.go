@@ -451,11 +451,16 @@ func (r *rewrite) mergePendingChange(_, running *state.PendingChange) *state.Pen
 
 func (r *rewrite) mergeClient(backup, running *state.Client) *state.Client {
 	var c *state.Client
+	tenant, _ := r.Tenant(running.GetTenant())
+	// Without a record, the next request would create one from the document at that URL, free of what administrators have set.
+	isEdited := running.GetUnusedUntil() == 0 || running.GetDisabled()
 	switch {
-	case running.HasDocument() && (backup != nil || running.GetDisabled()):
-		// The record must match its document. Without a record, the next request would create an enabled one.
+	case running.HasDocument() && (backup != nil || isEdited): // the record must match its document
 		c = cloneOf(running)
 		c.Disabled = running.GetDisabled() || backup.GetDisabled()
+	case backup == nil && isEdited && tenant.AllowsDocument(running.GetId()):
+		c = cloneOf(running)
+		c.Disabled = true
 	case backup == nil, backup.GetSharedBy() != "" && !r.continues(backup.GetSharedBy()):
 	case running == nil || running.GetCreatedAt() != backup.GetCreatedAt():
 		c, _ = narrowDeleted(r, deletedClient, backup.GetId(), backup)

@@ -81,7 +81,6 @@ func (s step) endCopy(tenant, id string) uint64 {
 		return 0
 	}
 	s.DeleteClient(tenant, id)
-	s.detachRules(c)
 	t, _ := s.Tenant(tenant)
 	return s.revokeClient(t, c)
 }
@@ -94,7 +93,6 @@ func (s step) dropClient(c *state.Client) uint64 {
 	}
 	s.noteDeletion(c.GetTenant(), deletedClient, c.GetId(), s.describeDeletedClient(c))
 	s.DeleteClient(c.GetTenant(), c.GetId())
-	s.detachRules(c)
 	if c.IsCountedAsRegistered() {
 		s.countRegistered(c.GetTenant(), -1)
 	}

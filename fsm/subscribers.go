@@ -104,6 +104,8 @@ func (s step) isLive(tenant string) bool {
 // command, because nodes group commands into batches differently.
 func (s step) publishChanges() (err error) {
 	changes := s.TakeSubscriberChanges()
+	isBack := func(c *state.Client) bool { return s.isClient(c.GetTenant(), c.GetId()) } // a restore deletes what it rewrites
+	s.detachClients(slices.DeleteFunc(changes.DeletedClients, isBack)...)
 	for _, client := range slices.Compact(changes.Clients) {
 		if s.isLive(client.Tenant) {
 			err = errors.Join(err, s.publishClient(client, true), s.reviewSubscriptionsOf(client.Tenant, client.Holder()))

@@ -154,7 +154,7 @@ func (r *Revoker) RevokeTarget(ctx context.Context, v *state.View, tenant string
 		return Revoked{}, err
 	}
 	if h == nil || h.tenant != tenant {
-		return Revoked{}, oauth.InvalidRequest.With("it is not a live access token of this tenant, so there is nothing to revoke").WithField("token")
+		return Revoked{}, oauth.InvalidRequest.With("it is not a live access token of this tenant; if another key manager has issued it, name that key manager").WithField("token")
 	}
 	return r.proposeRevocation(ctx, h.revocation(t.IssuedBefore))
 }

@@ -173,6 +173,9 @@ func (b *Batch) DeleteClient(tenant, id string) {
 	b.indexDocument(tenant, id, old, nil)
 	b.indexAgent(old, nil)
 	b.subscriberChanges.Clients = append(b.subscriberChanges.Clients, ClientRef{tenant, 0, id}) // its subscriptions go too
+	if old != nil {
+		b.subscriberChanges.DeletedClients = append(b.subscriberChanges.DeletedClients, old)
+	}
 	b.noteOwner(tenant, ClientOwner+id, nil)
 	b.delete(storage.Key(tableClients, tenant, id))
 	b.deleteLastUse(tenant, UseOfClient, id)

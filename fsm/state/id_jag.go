@@ -52,18 +52,16 @@ func (b *Batch) CrossAppRule(tenant, name string) (*CrossAppRule, error) {
 	return nilIfNotFound(r, b.read(storage.Key(tableCrossAppRules, tenant, name), r))
 }
 
-// CrossAppRulesOf is like View.CrossAppRulesOf, but sees the batch's own writes.
-func (b *Batch) CrossAppRulesOf(tenant, client string) ([]*CrossAppRule, error) {
-	names, err := lastParts(b.w.Scan, tableCrossAppByClient, "", MaxCrossAppRules, tenant, client)
+// CrossAppRules is like View.CrossAppRules, but sees the batch's own writes.
+func (b *Batch) CrossAppRules(tenant string) ([]*CrossAppRule, error) {
+	names, err := lastParts(b.w.Scan, tableCrossAppRules, "", MaxCrossAppRules, tenant)
 	var rules []*CrossAppRule
 	for _, name := range names {
 		rule, err := b.CrossAppRule(tenant, name)
 		if err != nil {
 			return nil, err
 		}
-		if rule != nil { // a tenant's deletion removes one table after the other
-			rules = append(rules, rule)
-		}
+		rules = append(rules, rule)
 	}
 	return rules, err
 }

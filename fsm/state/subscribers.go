@@ -83,9 +83,10 @@ func (b *Batch) DeleteSubscriber(s *Subscriber) {
 
 // SubscriberChanges lists the clients and applications whose Subscriber may be out of date.
 type SubscriberChanges struct {
-	Clients      []ClientRef
-	Keys         []*ApplicationKey
-	Applications []*Application // before and after a change
+	Clients        []ClientRef
+	DeletedClients []*Client // as they were; Clients has them too
+	Keys           []*ApplicationKey
+	Applications   []*Application // before and after a change
 }
 
 // TakeSubscriberChanges returns what the batch has written or deleted since the last call.

@@ -255,7 +255,7 @@ func (a *api) countToken(x *revocationImpact, token string) error {
 		return err
 	}
 	if s == nil || s.Tenant != x.r.tenant {
-		return invalidField("token", "it is not a live access token of this tenant, so there is nothing to revoke")
+		return invalidField("token", "it is not a live access token of this tenant; if another key manager has issued it, name that key manager")
 	}
 	x.Complete = true
 	x.addClient(s.ClientID)

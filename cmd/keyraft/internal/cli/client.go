@@ -257,8 +257,10 @@ its name, logo or links. With --generation, you approve only the version that yo
 func newClientDeleteCommand(c console, dial dialer) *cobra.Command {
 	var prompt confirmation
 	cmd := &cobra.Command{
-		Use:     "delete CLIENT",
-		Short:   "Delete a client",
+		Use:   "delete CLIENT",
+		Short: "Delete a client",
+		Long: `Delete a client, and revoke its tokens. Trusted issuers that name it show
+deleted/ID instead, and cross-app rules that name it are disabled.`,
 		Example: "  keyraft client delete orders\n  keyraft client delete orders --yes",
 		Args:    requireArgs("CLIENT"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
