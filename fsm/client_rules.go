@@ -1,7 +1,6 @@
 package fsm
 
 import (
-	"maps"
 	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -10,27 +9,28 @@ import (
 
 // detachClients takes from deleted clients what was given to their IDs, so that whoever gets the same ID inherits nothing.
 // A client by document is the same one when it returns.
-func (s step) detachClients(deleted ...*state.Client) {
-	byTenant := map[string][]string{}
+func (s step) detachClients(deleted []*state.Client) {
+	deleted = slices.DeleteFunc(deleted, func(c *state.Client) bool { return c.HasDocument() || !s.isLive(c.GetTenant()) })
+	var tenants []string
 	for _, c := range deleted {
-		if !c.HasDocument() && s.isLive(c.GetTenant()) {
-			byTenant[c.GetTenant()] = append(byTenant[c.GetTenant()], c.GetId())
-		}
+		s.markInIssuers(c.GetTenant(), c.GetId())
+		s.unsubscribeURL(c.GetTenant(), c.GetId())
+		tenants = append(tenants, c.GetTenant())
 	}
-	for _, tenant := range slices.Sorted(maps.Keys(byTenant)) {
-		s.disableCrossAppRules(tenant, byTenant[tenant])
-		for _, id := range byTenant[tenant] {
-			s.markInIssuers(tenant, id)
-			s.unsubscribeURL(tenant, id)
-		}
+	slices.Sort(tenants)
+	for _, tenant := range slices.Compact(tenants) { // the rules are on disk, and many clients can expire at once
+		s.disableCrossAppRules(tenant, deleted)
 	}
 }
 
-func (s step) disableCrossAppRules(tenant string, clients []string) {
+func (s step) disableCrossAppRules(tenant string, deleted []*state.Client) {
 	rules, err := s.CrossAppRules(tenant)
 	s.Fail(err)
 	for _, rule := range rules {
-		if slices.Contains(clients, rule.GetClientId()) || slices.Contains(clients, rule.GetSsoClientId()) {
+		isNamed := func(c *state.Client) bool {
+			return c.GetTenant() == tenant && (c.GetId() == rule.GetClientId() || c.GetId() == rule.GetSsoClientId())
+		}
+		if slices.ContainsFunc(deleted, isNamed) {
 			rule.Disabled, rule.Generation = true, s.index
 			s.PutCrossAppRule(rule, rule)
 		}
@@ -106,7 +106,7 @@ func (r *rewrite) detachRemovedClients() error {
 		}
 		return nil
 	})
-	r.detachClients(removed...)
+	r.detachClients(removed)
 	return err
 }
 

@@ -159,10 +159,10 @@ func TestRestoreKeepsWhatHoldsADocumentBack(t *testing.T) {
 		create            command.Command
 		stays, isDisabled bool
 	}{
-		"an edited client by document":      {host: "a.example", create: edited, stays: true},
-		"an untouched client by document":   {host: "a.example", create: untouched},
-		"a client in place of a document":   {host: "a.example", create: registerAtURL(), stays: true, isDisabled: true},
-		"a client where no document counts": {host: "b.example", create: registerAtURL()},
+		"an edited client by document":    {host: "a.example", create: edited, stays: true},
+		"an untouched client by document": {host: "a.example", create: untouched},
+		"a client in place of a document": {host: "a.example", create: registerAtURL(), stays: true, isDisabled: true},
+		"while no document counts there":  {host: "b.example", create: registerAtURL(), stays: true, isDisabled: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -180,4 +180,20 @@ func TestRestoreKeepsWhatHoldsADocumentBack(t *testing.T) {
 			assert.Equal(t, before.GetOnlyRoles(), after.GetOnlyRoles())
 		})
 	}
+}
+
+func TestRestoreReturnsARegisteredClientInPlaceOfADocument(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	n.must(documentTenant(0, "a.example"))
+	n.must(registerAtURL())
+	backup := n.snapshot()
+	n.now += 1000
+	n.must(&command.DeleteClient{Tenant: "open", Id: clientURL})
+	n.must(documentCommand(clientURL, 0))
+	n.restoreWith(t, backup, nil)
+
+	c := recordOnly(n.View().Client("open", clientURL))
+	assert.False(t, c.HasDocument(), "the backup's rules were made for the registered client")
+	assert.True(t, c.GetDisabled())
 }

@@ -206,3 +206,47 @@ func TestABlockOfItsClientIsAUseOfAKeyManager(t *testing.T) {
 	n.must(&command.DeleteSubscription{Tenant: "default", Api: "closed", Holder: holder})
 	n.must(&command.DeleteKeyManager{Tenant: "default", Name: "world"})
 }
+
+// newNodeWithMappedKey has the application a1, to which an operator has mapped the client shop of a global key manager.
+func newNodeWithMappedKey(t *testing.T) (n *testNode, inAcme state.ClientRef) {
+	t.Helper()
+	n = newBootedNode(t)
+	n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
+	m := n.changeWorld(func(m *state.KeyManager) { m.Global = true })
+	n.must(&command.PutApplication{Application: &state.Application{Tenant: "default", Id: "a1", Name: "a1"}})
+	k := applicationKey("shop", "world", m.GetId())
+	k.Mapped, k.ApprovedBy = true, "operator"
+	n.must(&command.PutApplicationKey{Key: k})
+	return n, k.ClientIn("acme")
+}
+
+func (n *testNode) shareWithAcme(share string, isDisabled bool) {
+	a := cloneOf(recordOnly(n.View().Application("default", "a1")))
+	a.Shares, a.Disabled = []*state.ApplicationShare{{Tenant: "acme", State: share}}, isDisabled
+	n.must(&command.PutApplication{Application: a, Expect: a.GetGeneration()})
+}
+
+func TestAMappedClientEndsWhereItsApplicationIsShared(t *testing.T) {
+	t.Parallel()
+	for name, end := range map[string]func(*testNode){
+		"disabled":         func(n *testNode) { n.shareWithAcme(state.ShareActive, true) },
+		"no longer shared": func(n *testNode) { n.shareWithAcme(state.ShareEnded, false) },
+	} {
+		n, _ := newNodeWithMappedKey(t)
+		n.shareWithAcme(state.ShareActive, false)
+		end(n)
+		scope := outside.Local("acme", worldIssuer)
+		_, isEnded := n.View().Revocation(scope.Tenant, scope.Issuer, "client", "shop", 1)
+		assert.True(t, isEnded, name)
+	}
+}
+
+func TestRestoreKeepsTheShareThatCarriesASuspension(t *testing.T) {
+	t.Parallel()
+	n, inAcme := newNodeWithMappedKey(t)
+	backup := n.snapshot()
+	n.shareWithAcme(state.ShareActive, false)
+	n.shareWithAcme(state.ShareActive, true)
+	n.restoreWith(t, backup, nil)
+	assert.True(t, recordOnly(n.View().Subscriber(inAcme)).GetSuspended())
+}

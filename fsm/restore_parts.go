@@ -202,8 +202,8 @@ func (p *recordPlan) addUser(u *state.User) error {
 		}
 	}
 	if u.GetScim() != nil {
-		p.warn("the SCIM source %q no longer manages the user", u.GetScim().GetSource())
-		leaveSource(u)
+		p.warn("the SCIM source %q no longer manages the user, and she has left its groups", u.GetScim().GetSource())
+		p.leaveSource(u)
 	}
 	if d != nil && !d.Has(partOfFactors(p.c.GetCredentials())) {
 		p.warn("the backup lacks a second factor that protected the user, so she comes back without a password, and must set up a factor again")

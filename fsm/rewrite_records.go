@@ -380,14 +380,21 @@ func (r *rewrite) mergeApplication(backup, running *state.Application) *state.Ap
 		a, _ := narrowDeleted(r, deletedApplication, backup.GetId(), backup)
 		return withoutShares(a).(*state.Application)
 	}
-	if backup == nil {
-		keys, err := r.running.ApplicationKeys(running.GetTenant(), running.GetId())
-		stopsClients := running.GetSuspended() && slices.ContainsFunc(keys, (*state.ApplicationKey).GetMapped)
-		if r.Fail(err); stopsClients || slices.ContainsFunc(keys, r.limitsExternalClient) {
-			return withoutShares(running).(*state.Application)
-		}
+	keys, err := r.running.ApplicationKeys(running.GetTenant(), running.GetId())
+	r.Fail(err)
+	a := mergeRecord(backup, running)
+	stopsClients := running.GetSuspended() && slices.ContainsFunc(keys, (*state.ApplicationKey).GetMapped)
+	if backup == nil && (stopsClients || slices.ContainsFunc(keys, r.limitsExternalClient)) {
+		a = withoutShares(running).(*state.Application)
 	}
-	return mergeRecord(backup, running)
+	isGlobal := func(k *state.ApplicationKey) bool {
+		return r.running.FindKeyManager(k.GetTenant(), k.GetKeyManager(), k.GetKeyManagerId()).GetGlobal()
+	}
+	if a != nil && slices.ContainsFunc(keys, isGlobal) { // only a share carries that client's limits and suspension into a tenant
+		isGone := func(s *state.ApplicationShare) bool { return !r.continues(s.GetTenant()) }
+		a.Shares = slices.DeleteFunc(slices.Clone(running.GetShares()), isGone)
+	}
+	return a
 }
 
 // mergeApplicationKey returns to a deleted application the keys whose clients were deleted with it, and come back disabled.
@@ -451,14 +458,17 @@ func (r *rewrite) mergePendingChange(_, running *state.PendingChange) *state.Pen
 
 func (r *rewrite) mergeClient(backup, running *state.Client) *state.Client {
 	var c *state.Client
-	tenant, _ := r.Tenant(running.GetTenant())
 	// Without a record, the next request would create one from the document at that URL, free of what administrators have set.
-	isEdited := running.GetUnusedUntil() == 0 || running.GetDisabled()
+	isNewAndEdited := backup == nil && (running.GetUnusedUntil() == 0 || running.GetDisabled())
 	switch {
-	case running.HasDocument() && (backup != nil || isEdited): // the record must match its document
+	case running.HasDocument() && (backup.HasDocument() || isNewAndEdited): // the record must match its document
 		c = cloneOf(running)
 		c.Disabled = running.GetDisabled() || backup.GetDisabled()
-	case backup == nil && isEdited && tenant.AllowsDocument(running.GetId()):
+	case isNewAndEdited && state.DocumentHost(running.GetId()) != "":
+		if !r.plan.Exact && !running.GetDisabled() {
+			r.warn("the newer client %q of the tenant %q is disabled; if you delete it, a document at that URL can take its place",
+				running.GetId(), running.GetTenant())
+		}
 		c = cloneOf(running)
 		c.Disabled = true
 	case backup == nil, backup.GetSharedBy() != "" && !r.continues(backup.GetSharedBy()):

@@ -11,7 +11,20 @@ import (
 // provider does if she is restricted here, because her next sign-in would create an account without restrictions.
 func (r *rewrite) keepsUser(u *state.User) bool {
 	isRestricted := u.GetDisabled() || u.GetSecondFactor() || r.hasDeniedRole(u)
-	return u.GetStore() != "" && isRestricted || lookUp(r, u.GetTenant(), u.GetId(), r.backup.User) != nil
+	return isRestricted && r.signsInAtProvider(u) || lookUp(r, u.GetTenant(), u.GetId(), r.backup.User) != nil
+}
+
+// signsInAtProvider reports whether a login elsewhere leads to a user of the running cluster, or will once she is linked.
+func (r *rewrite) signsInAtProvider(u *state.User) bool {
+	if u.GetStore() != "" || u.GetScim().GetProvider() != "" {
+		return true
+	}
+	if u.GetEmailVerified() && slices.ContainsFunc(r.running.IdentityProviders(u.GetTenant()), (*state.IdentityProvider).GetLinkEmail) {
+		return true
+	}
+	credentials, err := r.running.CredentialsOf(u.GetTenant(), u.GetId())
+	r.Fail(err)
+	return slices.ContainsFunc(credentials, func(c *state.Credential) bool { return c.GetKind() == state.KindExternal })
 }
 
 func (r *rewrite) mergeUser(backup, running *state.User) *state.User {
@@ -24,7 +37,7 @@ func (r *rewrite) mergeUser(backup, running *state.User) *state.User {
 	case running == nil:
 		u = r.narrowDeletedUser(backup)
 		u.SessionsAfter = r.sessionsEnd(u.GetSessionsAfter(), 0)
-		leaveSource(u)
+		r.leaveSource(u)
 		u.DisabledBy = []string{state.ByAdministrator}
 		if r.keepsUser(lookUp(r, u.GetTenant(), u.GetKey(), r.running.UserByName)) {
 			suffix := fmt.Sprintf(".restored-%d", r.index)
@@ -58,8 +71,16 @@ func (r *rewrite) narrowDeletedUser(backup *state.User) *state.User {
 	return u
 }
 
-// leaveSource takes a deleted user from her SCIM source, which may have given her userName to somebody else.
-func leaveSource(u *state.User) {
+// leaveSource takes a deleted user from her SCIM source, which may have given her userName to somebody else. She leaves
+// its groups too, since the source could no longer remove her from them.
+func (r *rewrite) leaveSource(u *state.User) {
+	if u.GetScim() == nil {
+		return
+	}
+	u.Groups = slices.DeleteFunc(u.Groups, func(name string) bool {
+		g, _ := r.backup.Group(u.GetTenant(), name)
+		return g.GetScim().GetSource() == u.GetScim().GetSource()
+	})
 	if u.HasPasswordOfSource() {
 		u.Password = ""
 	}

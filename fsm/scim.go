@@ -99,6 +99,7 @@ func (s step) putScimGroup(c *command.PutScimGroup) (command.Result, error) {
 	next.Scim = c.GetScim()
 	next.Scim.UpdatedAt = s.now
 	if c.GetRelease() {
+		next.Roles = s.RolesGivenBy(next) // or the source could switch on the roles that administer
 		next.Scim = nil
 	}
 	s.PutGroup(next)

@@ -53,3 +53,62 @@ func TestScimGroupTakesOnlyUsersOfItsSource(t *testing.T) {
 		assert.Equal(t, want, u.GetGroups(), id)
 	}
 }
+
+func TestReleasedGroupDoesNotBeginToAdminister(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	n.must(&command.PutRole{Role: &state.Role{Tenant: "default", Name: "staff"}})
+	r := n.must(&command.PutGroup{Group: &state.Group{Tenant: "default", Name: "ops", Roles: []string{"admin", "staff"}}})
+	r = n.must(scimGroup("ops", "", r.Generation))
+	release := scimGroup("ops", "", r.Generation)
+	release.Release = true
+	n.must(release)
+	assert.Equal(t, []string{"staff"}, n.View().RolesGivenBy(recordOnly(n.View().Group("default", "ops"))))
+}
+
+func TestRestoredUserLeavesTheGroupsOfHerSource(t *testing.T) {
+	t.Parallel()
+	for _, isWhole := range []bool{false, true} {
+		n := newBootedNode(t)
+		n.must(&command.PutGroup{Group: &state.Group{Tenant: "default", Name: "choir"}})
+		u := scimUser("u", "ann", false)
+		u.Groups = []string{"choir"}
+		n.must(&command.PutUser{User: u})
+		n.must(scimGroup("sales", "", 0, "u"))
+		backup := n.snapshot()
+		n.must(&command.DeleteUser{Tenant: "default", Id: "u"})
+		if isWhole {
+			n.restoreWith(t, backup, nil)
+		} else {
+			n.restoreOnly(t, backup, "default", "user", "u")
+		}
+		assert.Equal(t, []string{"choir"}, recordOnly(n.View().User("default", "u")).GetGroups(), "whole: %v", isWhole)
+	}
+}
+
+func TestRestoreKeepsARestrictedUserWhoSignsInElsewhere(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	provider := identityProvider("corp")
+	provider.LinkEmail = true
+	n.must(&command.PutIdentityProvider{Provider: provider})
+	source := scimSource("hr")
+	source.IdentityProvider = "corp"
+	n.must(&command.PutScimSource{Source: source})
+	backup := n.snapshot()
+	provisioned, verified := scimUser("provisioned", "ann", false), testUser("verified", "bo@example.com")
+	verified.Email, verified.EmailVerified = "bo@example.com", true
+	users := []*state.User{provisioned, verified, testUser("linked", "cy"), testUser("local", "di")}
+	for _, u := range users {
+		u.SecondFactor = true
+		n.must(&command.PutUser{User: u})
+	}
+	link := &state.Credential{Tenant: "default", User: "linked", Id: "link", Kind: state.KindExternal, Public: []byte("{}")}
+	n.must(&command.PutCredential{Credential: link, UserGeneration: recordOnly(n.View().User("default", "linked")).GetGeneration()})
+	n.restoreWith(t, backup, nil)
+
+	for _, u := range users {
+		assert.Equal(t, u.GetId() != "local", recordOnly(n.View().User("default", u.GetId())).GetSecondFactor(), u.GetId())
+	}
+	assert.Equal(t, "linked", recordOnly(n.View().UserByPasskey("default", "link")))
+}

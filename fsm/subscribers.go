@@ -105,7 +105,7 @@ func (s step) isLive(tenant string) bool {
 func (s step) publishChanges() (err error) {
 	changes := s.TakeSubscriberChanges()
 	isBack := func(c *state.Client) bool { return s.isClient(c.GetTenant(), c.GetId()) } // a restore deletes what it rewrites
-	s.detachClients(slices.DeleteFunc(changes.DeletedClients, isBack)...)
+	s.detachClients(slices.DeleteFunc(changes.DeletedClients, isBack))
 	for _, client := range slices.Compact(changes.Clients) {
 		if s.isLive(client.Tenant) {
 			err = errors.Join(err, s.publishClient(client, true), s.reviewSubscriptionsOf(client.Tenant, client.Holder()))

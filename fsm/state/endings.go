@@ -241,6 +241,9 @@ func (p *Principal) addWithUnnamed(e Ending, tenants []string, add func(Ending))
 
 func (v *View) addEndingsOfKey(p *Principal, k *ApplicationKey, add func(Ending)) {
 	isOwn := !k.GetMapped() || k.GetManaged() // anybody who knows a client's secret can link it
+	if k.GetTenant() != p.Tenant {            // a shared application leaves, or is suspended with its tenant
+		isOwn = k.EndsWithSuspension()
+	}
 	isElsewhere := k.GetKeyManagerId() != 0 && k.GetConsumerKey() != ""
 	if !isElsewhere || !isOwn && !p.ByAdmin {
 		return
@@ -267,10 +270,7 @@ func (v *View) addEndingsOfKey(p *Principal, k *ApplicationKey, add func(Ending)
 
 // addEndingsAtFormerIssuers ends a key's tokens at the issuers that its key manager has given up.
 func (v *View) addEndingsAtFormerIssuers(p *Principal, k *ApplicationKey, add func(Ending)) {
-	tenants := []string{p.Tenant}
-	if !k.GetMapped() || k.GetManaged() {
-		tenants = append(tenants, p.Shares...)
-	}
+	tenants := append([]string{p.Tenant}, p.sharesOf(k)...)
 	isDeleted := p.IsDeleted && !k.GetMapped()
 	for _, f := range allRecords[*FormerIssuer](v, storage.Key(tableFormerIssuers)) {
 		if tenant := f.GetTenant(); f.HadKey(k) && (isDeleted || slices.Contains(tenants, tenant)) {
@@ -293,12 +293,19 @@ func (v *View) addEndingsAtFormerIssuers(p *Principal, k *ApplicationKey, add fu
 	}
 }
 
+// sharesOf returns the Shares in which a key's client counts as the application's. A developer's link counts once it is accepted.
+func (p *Principal) sharesOf(k *ApplicationKey) []string {
+	if k.EndsWithSuspension() {
+		return p.Shares
+	}
+	return slices.DeleteFunc(slices.Clone(p.Shares), func(tenant string) bool { return k.AcceptedIn(tenant) == nil })
+}
+
 // addEndingsAt adds the endings of a key at one record of its server.
 func (p *Principal) addEndingsAt(m *KeyManager, k *ApplicationKey, add func(Ending)) {
-	isOwn := !k.GetMapped() || k.GetManaged()
 	e := p.endingAt(m, "client", k.GetConsumerKey())
-	if isOwn && m.GetGlobal() {
-		e.Tenants = slices.Concat(e.Tenants, p.Shares)
+	if m.GetGlobal() {
+		e.Tenants = slices.Concat(e.Tenants, p.sharesOf(k))
 	}
 	users := e.Tenants // of the application; the tokens that name no client end only there
 	if p.IsDeleted && !k.GetMapped() {
