@@ -18,7 +18,6 @@ import (
 	"github.com/keyraft/keyraft/httpapi/wso2"
 	"github.com/keyraft/keyraft/identity/servertls"
 	"github.com/keyraft/keyraft/keymanagers"
-	"github.com/keyraft/keyraft/keymanagers/signals"
 )
 
 // The paths that WSO2 API Manager's WSO2-IS connector calls for clients, scopes and user claims. They let
@@ -121,14 +120,8 @@ func (a *api) wso2KeyManagerEndpoints() []endpoint {
 	g := a.keyManagers(wso2KeyManagersPath)
 	g.form = func(line row[keyManagerBody]) any { return wso2KeyManagerOf(&line) }
 	g.check = func(r *request, name string, in *keyManagerBody) error {
-		if old, _ := r.view.KeyManager(r.tenant, name); old.GetTenant() == r.tenant { // WSO2's format lacks these
-			kept := servertls.SettingsOf(old.GetTls())
-			in.Signals = cmp.Or(in.Signals, signals.SettingsOf(old.GetSignals()))
-			in.CACertificates = cmp.Or(in.CACertificates, kept.CACertificates)
-			in.ClientCertificate = cmp.Or(in.ClientCertificate, kept.ClientCertificate)
-			if in.FurtherIssuers == nil {
-				in.FurtherIssuers = slices.DeleteFunc(slices.Clone(old.GetFurtherIssuers()), func(other string) bool { return other == in.Issuer })
-			}
+		if old, _ := r.view.KeyManager(r.tenant, name); old.GetTenant() == r.tenant {
+			in.keepWhatWSO2Lacks(new(a.keyManagerBodyOf(old)))
 		}
 		return a.checkKeyManager(r, name, in)
 	}
@@ -151,6 +144,41 @@ func (a *api) wso2KeyManagerEndpoints() []endpoint {
 		}
 	}
 	return all
+}
+
+// keepWhatWSO2Lacks fills in the stored settings that WSO2's format does not show, so that a script can send back what it has read.
+func (b *keyManagerBody) keepWhatWSO2Lacks(old *keyManagerBody) {
+	b.Enabled = cmp.Or(b.Enabled, old.Enabled)
+	b.Signals = cmp.Or(b.Signals, old.Signals)
+	b.SubjectClaim = cmp.Or(b.SubjectClaim, old.SubjectClaim)
+	b.CACertificates = cmp.Or(b.CACertificates, old.CACertificates)
+	b.ClientCertificate = cmp.Or(b.ClientCertificate, old.ClientCertificate)
+	if b.Issuer == old.Issuer {
+		b.Endpoints.JWKS = cmp.Or(b.Endpoints.JWKS, old.Endpoints.JWKS)
+	}
+	if b.MaxTokenLifetime == nil {
+		b.MaxTokenLifetime = old.MaxTokenLifetime
+	}
+	if b.Constraints == nil {
+		b.Constraints = old.Constraints
+	}
+	if b.FurtherIssuers == nil {
+		b.FurtherIssuers = slices.DeleteFunc(slices.Clone(old.FurtherIssuers), func(other string) bool { return other == b.Issuer })
+	}
+	for i, sent := range b.TokenHandling {
+		pattern, _ := access.DecodeString(sent.Value)
+		for _, h := range old.TokenHandling {
+			if h.Kind == keymanagers.HandlingReference && sent.Kind == keymanagers.HandlingCustom && pattern == patternOfPrefix(h.Value) {
+				b.TokenHandling[i].Kind, b.TokenHandling[i].Value = h.Kind, h.Value
+			}
+		}
+	}
+}
+
+// patternOfPrefix returns WSO2's pattern for the value of one of our reference rules.
+func patternOfPrefix(value json.RawMessage) string {
+	prefix, _ := access.DecodeString(value)
+	return regexp.QuoteMeta(prefix) + ".+"
 }
 
 func wso2KeyManagerOf(line *row[keyManagerBody]) wso2.KeyManager {
@@ -178,9 +206,8 @@ func wso2KeyManagerOf(line *row[keyManagerBody]) wso2.KeyManager {
 	for i, h := range b.TokenHandling {
 		value := h.Value
 		switch h.Kind {
-		case keymanagers.HandlingReference: // our prefix becomes WSO2's pattern
-			prefix, _ := access.DecodeString(h.Value)
-			value = access.QuoteJSON(regexp.QuoteMeta(prefix) + ".+")
+		case keymanagers.HandlingReference:
+			value = access.QuoteJSON(patternOfPrefix(h.Value))
 		case keymanagers.HandlingJWT:
 			value = json.RawMessage(`{"body":` + string(h.Value) + "}")
 		}
