@@ -191,6 +191,9 @@ func clientChange(view func() *state.View, c command.Command) change {
 		if err == nil && !isStale(old, c.GetExpect()) && !slices.Equal(old.GetRedirectUris(), next.GetRedirectUris()) {
 			effects |= RedirectURIs
 		}
+		if next.GetKeyManagerId() != 0 && next.GetApprovedBy() != "" && old.GetApprovedBy() == "" { // its tokens count for more scopes
+			effects |= Register
+		}
 		if next.GetManaged() && !old.GetManaged() { // developers may give the client a new secret from now on
 			effects |= Secrets
 		}

@@ -71,6 +71,9 @@ func TestIndirectEscalationNeedsRecentLogin(t *testing.T) {
 		"a mapped key for developers": {&command.PutApplicationKey{
 			Key: &state.ApplicationKey{Tenant: tenantID, Application: "a1", Id: "k1", Mapped: true, Managed: true},
 		}, true},
+		"an approved key at another key manager": {&command.PutApplicationKey{
+			Key: &state.ApplicationKey{Tenant: tenantID, Application: "a1", Id: "k1", KeyManagerId: 7, ApprovedBy: "ann"},
+		}, true},
 		"a mapped key": {&command.PutApplicationKey{
 			Key: &state.ApplicationKey{Tenant: tenantID, Application: "a1", Id: "k1", Mapped: true},
 		}, false},
