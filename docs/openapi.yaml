@@ -10181,6 +10181,8 @@ components:
                   subject: {type: array, items: {type: string}}
                   scope: {type: array, items: {type: string}}
                   needs_client: {type: boolean, description: A token that names no client is refused}
+                  former_client: {type: array, items: {type: string}, description: Claims that named the client under earlier settings; only for revocations}
+                  former_subject: {type: array, items: {type: string}, description: The same for the subject}
               claim_mappings: {type: array, items: {$ref: '#/components/schemas/ClaimMapping'}}
               token_handling:
                 type: array

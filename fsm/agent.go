@@ -286,7 +286,7 @@ func (s step) stopAgentsOf(tenant, user string) error {
 // issuers gave the person up to now can no longer be exchanged.
 func (s step) stopUserAgents(c *command.StopUserAgents) (r command.Result, err error) {
 	subjects := append([]string{c.GetUser()}, c.GetSubjects()...)
-	validSubjects := len(subjects) <= maxNames && validIDs(subjects...)
+	validSubjects := max(len(subjects), len(c.GetNames())) <= maxNames && validIDs(subjects...)
 	if !validIDs(c.GetTenant()) || !validSubjects || !validTime(c.GetRevokeUntil()) {
 		return reject(command.Invalid)
 	}
@@ -294,11 +294,16 @@ func (s step) stopUserAgents(c *command.StopUserAgents) (r command.Result, err e
 		return command.Result{}, err
 	}
 	now := s.now / 1000
-	for _, subject := range subjects {
+	stop := func(link string) {
 		s.recordRevocation(&state.Event{
-			Tenant: c.GetTenant(), Kind: state.LinkKind, Target: state.StopLink(subject),
-			IssuedBefore: max(now, 1), ExpiresAt: now + state.DefaultForeignLifetime,
+			Tenant: c.GetTenant(), Kind: state.LinkKind, Target: link, IssuedBefore: max(now, 1), ExpiresAt: now + state.DefaultForeignLifetime,
 		})
+	}
+	for _, name := range c.GetNames() {
+		stop(state.StopNameLink(name))
+	}
+	for _, subject := range subjects {
+		stop(state.StopLink(subject))
 		until := max(c.GetRevokeUntil(), now+state.DefaultLifetime) + state.RevocationGrace
 		if r.Seq, err = s.revokeAll(&state.Event{Tenant: c.GetTenant(), Kind: "subject", Target: subject, ExpiresAt: until}); err != nil {
 			return command.Result{}, err

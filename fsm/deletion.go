@@ -101,7 +101,28 @@ func (s step) describeUser(u *state.User) *state.Deletion {
 	for _, c := range credentials {
 		d.Parts = append(d.Parts, partOf(c))
 	}
+	for _, role := range u.GetStoreRoles() {
+		d.Parts = append(d.Parts, hashPart(storeRole, role))
+	}
+	for _, group := range u.GetStoreGroups() {
+		d.Parts = append(d.Parts, hashPart(storeGroup, group))
+	}
 	return d
+}
+
+// The kinds of parts that say what a user had from her directory or provider.
+const (
+	storeRole  = "store role"
+	storeGroup = "store group"
+)
+
+// dropStoreRights takes from a deleted user the roles and groups that the backup assigns to her, but that only her store gave
+// her in the end. They would otherwise outlast its withdrawal. d may be nil.
+func dropStoreRights(u *state.User, d *state.Deletion) {
+	drop := func(kind string, all, ofStore []string) []string {
+		return slices.DeleteFunc(all, func(name string) bool { return d.Has(hashPart(kind, name)) && !slices.Contains(ofStore, name) })
+	}
+	u.Roles, u.Groups = drop(storeRole, u.Roles, u.GetStoreRoles()), drop(storeGroup, u.Groups, u.GetStoreGroups())
 }
 
 func (s step) describeApplication(a *state.Application, keys []*state.ApplicationKey) *state.Deletion {
@@ -229,7 +250,7 @@ var partOfSandbox = hashPart("sandbox")
 func partOfFactors(credentials []*state.Credential) uint64 {
 	count := 0
 	for _, c := range credentials {
-		if c.GetKind() == state.KindTOTP || c.GetKind() == state.KindPasskey {
+		if isFactor(c) {
 			count++
 		}
 	}

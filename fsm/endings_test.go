@@ -243,10 +243,15 @@ func TestAMappedClientEndsWhereItsApplicationIsShared(t *testing.T) {
 
 func TestRestoreKeepsTheShareThatCarriesASuspension(t *testing.T) {
 	t.Parallel()
-	n, inAcme := newNodeWithMappedKey(t)
-	backup := n.snapshot()
-	n.shareWithAcme(state.ShareActive, false)
-	n.shareWithAcme(state.ShareActive, true)
-	n.restoreWith(t, backup, nil)
-	assert.True(t, recordOnly(n.View().Subscriber(inAcme)).GetSuspended())
+	for _, deletesManager := range []bool{false, true} {
+		n, inAcme := newNodeWithMappedKey(t)
+		backup := n.snapshot()
+		n.shareWithAcme(state.ShareActive, false)
+		n.shareWithAcme(state.ShareActive, true)
+		if deletesManager {
+			n.must(&command.DeleteKeyManager{Tenant: "default", Name: "world", Force: true})
+		}
+		n.restoreWith(t, backup, nil)
+		assert.True(t, recordOnly(n.View().Subscriber(inAcme)).GetSuspended(), "key manager deleted: %v", deletesManager)
+	}
 }

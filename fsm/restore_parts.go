@@ -188,6 +188,7 @@ func (p *recordPlan) addUser(u *state.User) error {
 	}
 	d := p.narrow(deletedUser, u.GetId(), u)
 	forgetLostAddress(u)
+	dropStoreRights(u, d)
 	older, errOlder := p.backup.UsersByAddress(p.tenant, u.GetEmailKey(), maxNames)
 	newer, errNewer := p.running.UsersByAddress(p.tenant, u.GetEmailKey(), maxNames)
 	credentials, err := p.backup.CredentialsOf(p.tenant, u.GetId())
@@ -209,7 +210,7 @@ func (p *recordPlan) addUser(u *state.User) error {
 		p.warn("the backup lacks a second factor that protected the user, so she comes back without a password, and must set up a factor again")
 		u.Password, u.SecondFactor = "", true
 	}
-	p.c.User = u
+	p.c.User, p.c.ProviderAccounts = u, p.providerAccountsOf(u)
 	return nil
 }
 

@@ -163,6 +163,11 @@ func (r *revival) reviveUser(u *state.User) bool {
 	for _, c := range r.c.GetCredentials() {
 		r.note(c, r.reviveCredential(u, c))
 	}
+	for _, account := range r.c.GetProviderAccounts() {
+		if account.GetUser() == u.GetId() && validIDs(account.GetProvider(), account.GetSubject()) {
+			r.ReplaceProviderAccount(nil, account)
+		}
+	}
 	return true
 }
 

@@ -286,6 +286,9 @@ func (r *rewrite) finishTenant(tenant string) error {
 		r.disownAPIs(tenant, r.losesClient), r.reviewMergedRoles(tenant), r.publishChanges()); err != nil {
 		return err
 	}
+	if err := r.revokeTestTokens(tenant, "", onlyLeavers); err != nil {
+		return err
+	}
 	r.keysChanged(tenant)
 	return r.auditRestore(tenant)
 }

@@ -28,7 +28,8 @@ func ruleOf(f protoreflect.FieldDescriptor) fieldRule {
 	case "generation", "created_at", "updated_at", "used_at", "granted_at", "fetched_at", "counter", "unused_until", "key_binding",
 		"longest_lifetime", "longest_access_lifetime", "longest_session", "sessions_after", "sessions_head", "link_version",
 		"password_changed_at", "key", "email_key", "lease", "idle_before", "unlinked_until",
-		"last_import", "former_outage", "switch_over", "key_set", "alg_changes", "tokens_after", "suspended", "disabled_by":
+		"last_import", "former_outage", "switch_over", "key_set", "alg_changes", "tokens_after", "former_claims",
+		"suspended", "disabled_by":
 		return keepQuietly
 	case "display_name", "description":
 		return takeOlder

@@ -288,7 +288,9 @@ func (r *rewrite) keepEndingsOf(tenant string) {
 		next := cloneOf(m)
 		r.keepEndings(running, next)
 		r.succeedFormerIssuers(running, next)
-		if next.GetTokensAfter() > m.GetTokensAfter() {
+		r.keepFormerClaims(cmp.Or(running, m), next)
+		next.TokensAfter = max(next.GetTokensAfter(), m.GetTokensAfter())
+		if !proto.Equal(m, next) {
 			r.PutKeyManager(m, next)
 		}
 	}
@@ -388,7 +390,8 @@ func (r *rewrite) mergeApplication(backup, running *state.Application) *state.Ap
 		a = withoutShares(running).(*state.Application)
 	}
 	isGlobal := func(k *state.ApplicationKey) bool {
-		return r.running.FindKeyManager(k.GetTenant(), k.GetKeyManager(), k.GetKeyManagerId()).GetGlobal()
+		restored := r.FindKeyManager(k.GetTenant(), k.GetKeyManager(), k.GetKeyManagerId())
+		return cmp.Or(restored, r.running.FindKeyManager(k.GetTenant(), k.GetKeyManager(), k.GetKeyManagerId())).GetGlobal()
 	}
 	if a != nil && slices.ContainsFunc(keys, isGlobal) { // only a share carries that client's limits and suspension into a tenant
 		isGone := func(s *state.ApplicationShare) bool { return !r.continues(s.GetTenant()) }

@@ -285,7 +285,7 @@ func TestARestoreKeepsWhatKeptRecordsName(t *testing.T) {
 	denied := testUser("u2", "corp/eve")
 	denied.Store = identityProvider("corp").GetId()
 	denied.SecondFactor = false
-	denied.Groups = list("guests staff")
+	denied.Groups, denied.StoreGroups = list("guests staff"), list("guests")
 	n.must(&command.PutUser{User: denied})
 	assertListed(t, n.restoreWith(t, backup, nil), "user u2 kept", "group guests kept", "role guest kept",
 		"scope a kept", "scope b kept", "role payer kept", "scope d removed", "role unused removed")

@@ -10,21 +10,28 @@ import (
 // keepsUser reports whether a user of the running cluster, who may be nil, outlasts the restore. A newer user of a
 // provider does if she is restricted here, because her next sign-in would create an account without restrictions.
 func (r *rewrite) keepsUser(u *state.User) bool {
-	isRestricted := u.GetDisabled() || u.GetSecondFactor() || r.hasDeniedRole(u)
-	return isRestricted && r.signsInAtProvider(u) || lookUp(r, u.GetTenant(), u.GetId(), r.backup.User) != nil
-}
-
-// signsInAtProvider reports whether a login elsewhere leads to a user of the running cluster, or will once she is linked.
-func (r *rewrite) signsInAtProvider(u *state.User) bool {
-	if u.GetStore() != "" || u.GetScim().GetProvider() != "" {
-		return true
-	}
-	if u.GetEmailVerified() && slices.ContainsFunc(r.running.IdentityProviders(u.GetTenant()), (*state.IdentityProvider).GetLinkEmail) {
-		return true
+	if u == nil || lookUp(r, u.GetTenant(), u.GetId(), r.backup.User) != nil {
+		return u != nil
 	}
 	credentials, err := r.running.CredentialsOf(u.GetTenant(), u.GetId())
 	r.Fail(err)
-	return slices.ContainsFunc(credentials, func(c *state.Credential) bool { return c.GetKind() == state.KindExternal })
+	needsFactor := u.GetSecondFactor() || slices.ContainsFunc(credentials, isFactor)
+	isRestricted := u.GetDisabled() || needsFactor || r.hasDeniedRole(u)
+	return isRestricted && r.signsInElsewhere(u, credentials)
+}
+
+func isFactor(c *state.Credential) bool {
+	return c.GetKind() == state.KindTOTP || c.GetKind() == state.KindPasskey
+}
+
+// signsInElsewhere reports whether a login at a provider or a directory leads to a user of the running cluster, or will once
+// she is linked.
+func (r *rewrite) signsInElsewhere(u *state.User, credentials []*state.Credential) bool {
+	isLink := func(c *state.Credential) bool { return c.GetKind() == state.KindExternal }
+	if u.GetStore() != "" || u.GetScim().GetProvider() != "" || slices.ContainsFunc(credentials, isLink) {
+		return true
+	}
+	return u.GetEmailVerified() && slices.ContainsFunc(r.running.IdentityProviders(u.GetTenant()), (*state.IdentityProvider).GetLinkEmail)
 }
 
 func (r *rewrite) mergeUser(backup, running *state.User) *state.User {
@@ -32,12 +39,15 @@ func (r *rewrite) mergeUser(backup, running *state.User) *state.User {
 	switch {
 	case backup == nil:
 		if r.keepsUser(running) {
-			return running
+			return r.withOnlyRestrictions(running)
 		}
 	case running == nil:
 		u = r.narrowDeletedUser(backup)
 		u.SessionsAfter = r.sessionsEnd(u.GetSessionsAfter(), 0)
 		r.leaveSource(u)
+		for _, account := range r.providerAccountsOf(u) {
+			r.ReplaceProviderAccount(nil, account)
+		}
 		u.DisabledBy = []string{state.ByAdministrator}
 		if r.keepsUser(lookUp(r, u.GetTenant(), u.GetKey(), r.running.UserByName)) {
 			suffix := fmt.Sprintf(".restored-%d", r.index)
@@ -58,10 +68,42 @@ func (r *rewrite) mergeUser(backup, running *state.User) *state.User {
 	return u
 }
 
+// withOnlyRestrictions returns a newer user without the rights that administrators have given her, as she stays only to be
+// held back. An account that could sign in by itself is disabled.
+func (r *rewrite) withOnlyRestrictions(running *state.User) *state.User {
+	u := cloneOf(running)
+	u.Roles, u.Groups, u.Entitlements = slices.Clone(u.GetStoreRoles()), u.GetStoreGroups(), nil
+	r.keepDeniedRoles(r.running, running, u)
+	if !u.HasMaster() && !slices.Contains(u.GetDisabledBy(), state.ByAdministrator) {
+		u.Disabled, u.DisabledBy = true, append(u.DisabledBy, state.ByAdministrator)
+	}
+	return u
+}
+
+// keepDeniedRoles gives u the roles that have shut her out of a key manager, if she loses them with her groups or other roles.
+func (r *rewrite) keepDeniedRoles(v *state.View, before, u *state.User) {
+	for _, role := range r.deniedRoles(u.GetTenant()) {
+		if v.HasRole(u.GetTenant(), before, role) && !v.HasRole(u.GetTenant(), u, role) && !v.IsAdminRole(u.GetTenant(), role) {
+			u.Roles = append(u.Roles, role)
+		}
+	}
+}
+
+// providerAccountsOf returns from the backup the names by which the events of a user's providers find her.
+func (r *rewrite) providerAccountsOf(u *state.User) (all []*state.ProviderAccount) {
+	for _, p := range r.backup.IdentityProviders(u.GetTenant()) {
+		accounts, err := r.backup.ProviderAccounts(u.GetTenant(), u.GetId(), p.GetId())
+		r.Fail(err)
+		all = append(all, accounts...)
+	}
+	return all
+}
+
 // narrowDeletedUser leaves a user no password that a second factor has protected, if that does not come back with her.
 func (r *rewrite) narrowDeletedUser(backup *state.User) *state.User {
 	u, d := narrowDeleted(r, deletedUser, backup.GetId(), backup)
 	forgetLostAddress(u)
+	dropStoreRights(u, d)
 	credentials, err := r.backup.CredentialsOf(u.GetTenant(), u.GetId())
 	r.Fail(err)
 	credentials = slices.DeleteFunc(credentials, func(c *state.Credential) bool { return r.mergeCredential(c, nil) == nil })
@@ -77,10 +119,12 @@ func (r *rewrite) leaveSource(u *state.User) {
 	if u.GetScim() == nil {
 		return
 	}
+	before := cloneOf(u)
 	u.Groups = slices.DeleteFunc(u.Groups, func(name string) bool {
 		g, _ := r.backup.Group(u.GetTenant(), name)
 		return g.GetScim().GetSource() == u.GetScim().GetSource()
 	})
+	r.keepDeniedRoles(r.backup, before, u)
 	if u.HasPasswordOfSource() {
 		u.Password = ""
 	}

@@ -189,7 +189,9 @@ func isStopped(in *Input, x *assertion, issuer string) bool {
 		_, hasManager = in.View.KeyManagerOf(in.Tenant.GetId(), x.claims.Issuer)
 	}
 	hasStop := !hasManager && (isIssuerStopped(issuer) || isIssuerStopped(outside.AnyIssuer))
-	isEarlier := hasStop || isRevoked(state.StopLink(x.localSubject())) || isRevoked(state.StopAllLink)
+	hasStoppedName := x.user == nil && x.client == "" && isRevoked(state.StopNameLink(x.subject))
+	isPersonStopped := hasStoppedName || isRevoked(state.StopLink(x.localSubject()))
+	isEarlier := hasStop || isPersonStopped || isRevoked(state.StopAllLink)
 	return isEarlier || x.claims != nil && isRevoked(state.SourceLink(issuer, verify.KindToken, x.claims.TokenID()))
 }
 

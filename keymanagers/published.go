@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -48,6 +49,7 @@ func PublishedManager(m *state.KeyManager, keys *state.KeyManagerKeys, claims Cl
 			out.FurtherClaims.Scope = nil
 		}
 	}
+	out.FurtherClaims.FormerClient, out.FurtherClaims.FormerSubject = listFormerClaims(m, claims)
 	for _, c := range m.GetClaimMappings() {
 		out.ClaimMappings = append(out.ClaimMappings, wire.ClaimMapping{Remote: c.GetRemote(), Local: c.GetLocal()})
 	}
@@ -120,4 +122,21 @@ func publishedOperations(a *state.API) wire.API {
 		out.Resources = append(out.Resources, wire.Resource{Method: "*", Path: "/*", Scopes: a.GetScopes()})
 	}
 	return out
+}
+
+// listFormerClaims returns the claims that have named the client and the user under earlier settings. claims may be nil.
+func listFormerClaims(m *state.KeyManager, claims ClaimsOf) (client, subject []string) {
+	for _, former := range m.GetFormerClaims() {
+		var vendor Vendor
+		if claims != nil {
+			vendor = claims(former.GetType())
+		}
+		client = slices.Concat(client, vendor.FurtherClaims.Client, []string{cmp.Or(former.GetConsumerKeyClaim(), vendor.ConsumerKeyClaim)})
+		subject = slices.Concat(subject, vendor.FurtherClaims.Subject, []string{former.GetSubjectClaim()})
+	}
+	distinct := func(names []string) []string {
+		names = slices.DeleteFunc(names, func(name string) bool { return name == "" || name == outside.NoClaim })
+		return slices.Compact(slices.Sorted(slices.Values(names)))
+	}
+	return distinct(client), distinct(subject)
 }

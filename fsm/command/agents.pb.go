@@ -198,6 +198,7 @@ type StopUserAgents struct {
 	User          string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`                                   // user id, or the subject of a person without an account
 	Subjects      []string               `protobuf:"bytes,3,rep,name=subjects,proto3" json:"subjects,omitempty"`                           // the same person's subjects at other issuers
 	RevokeUntil   int64                  `protobuf:"varint,4,opt,name=revoke_until,json=revokeUntil,proto3" json:"revoke_until,omitempty"` // seconds: when the tenant's last token expires
+	Names         []string               `protobuf:"bytes,5,rep,name=names,proto3" json:"names,omitempty"`                                 // what any issuer may call her, even one that has not done so here yet
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -260,6 +261,13 @@ func (x *StopUserAgents) GetRevokeUntil() int64 {
 	return 0
 }
 
+func (x *StopUserAgents) GetNames() []string {
+	if x != nil {
+		return x.Names
+	}
+	return nil
+}
+
 var File_fsm_command_agents_proto protoreflect.FileDescriptor
 
 const file_fsm_command_agents_proto_rawDesc = "" +
@@ -274,12 +282,13 @@ const file_fsm_command_agents_proto_rawDesc = "" +
 	"\x02id\x18\x02 \x01(\tR\x02id:\x04\x88\xb5\x18&\";\n" +
 	"\vResumeAgent\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
-	"\x02id\x18\x02 \x01(\tR\x02id:\x04\x88\xb5\x18'\"\x81\x01\n" +
+	"\x02id\x18\x02 \x01(\tR\x02id:\x04\x88\xb5\x18'\"\x97\x01\n" +
 	"\x0eStopUserAgents\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1a\n" +
 	"\bsubjects\x18\x03 \x03(\tR\bsubjects\x12!\n" +
-	"\frevoke_until\x18\x04 \x01(\x03R\vrevokeUntil:\x04\x88\xb5\x18(B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\frevoke_until\x18\x04 \x01(\x03R\vrevokeUntil\x12\x14\n" +
+	"\x05names\x18\x05 \x03(\tR\x05names:\x04\x88\xb5\x18(B(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_agents_proto_rawDescOnce sync.Once

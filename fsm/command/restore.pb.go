@@ -50,14 +50,15 @@ type RestoreRecord struct {
 	ServiceProvider  *state.ServiceProvider  `protobuf:"bytes,18,opt,name=service_provider,json=serviceProvider,proto3" json:"service_provider,omitempty"`
 	CrossAppRule     *state.CrossAppRule     `protobuf:"bytes,19,opt,name=cross_app_rule,json=crossAppRule,proto3" json:"cross_app_rule,omitempty"`
 	// What belongs to it.
-	Clients       []*state.Client         `protobuf:"bytes,20,rep,name=clients,proto3" json:"clients,omitempty"`
-	Scopes        []*state.Scope          `protobuf:"bytes,21,rep,name=scopes,proto3" json:"scopes,omitempty"`
-	Keys          []*state.ApplicationKey `protobuf:"bytes,22,rep,name=keys,proto3" json:"keys,omitempty"`
-	Subscriptions []*state.Subscription   `protobuf:"bytes,23,rep,name=subscriptions,proto3" json:"subscriptions,omitempty"`
-	ApiKeys       []*state.APIKey         `protobuf:"bytes,24,rep,name=api_keys,json=apiKeys,proto3" json:"api_keys,omitempty"`
-	Credentials   []*state.Credential     `protobuf:"bytes,25,rep,name=credentials,proto3" json:"credentials,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	Clients          []*state.Client          `protobuf:"bytes,20,rep,name=clients,proto3" json:"clients,omitempty"`
+	Scopes           []*state.Scope           `protobuf:"bytes,21,rep,name=scopes,proto3" json:"scopes,omitempty"`
+	Keys             []*state.ApplicationKey  `protobuf:"bytes,22,rep,name=keys,proto3" json:"keys,omitempty"`
+	Subscriptions    []*state.Subscription    `protobuf:"bytes,23,rep,name=subscriptions,proto3" json:"subscriptions,omitempty"`
+	ApiKeys          []*state.APIKey          `protobuf:"bytes,24,rep,name=api_keys,json=apiKeys,proto3" json:"api_keys,omitempty"`
+	Credentials      []*state.Credential      `protobuf:"bytes,25,rep,name=credentials,proto3" json:"credentials,omitempty"`
+	ProviderAccounts []*state.ProviderAccount `protobuf:"bytes,26,rep,name=provider_accounts,json=providerAccounts,proto3" json:"provider_accounts,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *RestoreRecord) Reset() {
@@ -265,11 +266,18 @@ func (x *RestoreRecord) GetCredentials() []*state.Credential {
 	return nil
 }
 
+func (x *RestoreRecord) GetProviderAccounts() []*state.ProviderAccount {
+	if x != nil {
+		return x.ProviderAccounts
+	}
+	return nil
+}
+
 var File_fsm_command_restore_proto protoreflect.FileDescriptor
 
 const file_fsm_command_restore_proto_rawDesc = "" +
 	"\n" +
-	"\x19fsm/command/restore.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/apikeys.proto\x1a\x14fsm/state/apis.proto\x1a\x1cfsm/state/applications.proto\x1a\x17fsm/state/clients.proto\x1a\x19fsm/state/directory.proto\x1a\x1afsm/state/federation.proto\x1a\x16fsm/state/grants.proto\x1a\x16fsm/state/id_jag.proto\x1a\x18fsm/state/identity.proto\x1a\x1bfsm/state/keymanagers.proto\"\x84\n" +
+	"\x19fsm/command/restore.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/apikeys.proto\x1a\x14fsm/state/apis.proto\x1a\x1cfsm/state/applications.proto\x1a\x17fsm/state/clients.proto\x1a\x19fsm/state/directory.proto\x1a\x1afsm/state/federation.proto\x1a\x16fsm/state/grants.proto\x1a\x16fsm/state/id_jag.proto\x1a\x18fsm/state/identity.proto\x1a\x1bfsm/state/keymanagers.proto\x1a\x17fsm/state/signals.proto\"\xd4\n" +
 	"\n" +
 	"\rRestoreRecord\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x14\n" +
@@ -300,7 +308,8 @@ const file_fsm_command_restore_proto_rawDesc = "" +
 	"\x04keys\x18\x16 \x03(\v2 .keyraft.state.v1.ApplicationKeyR\x04keys\x12D\n" +
 	"\rsubscriptions\x18\x17 \x03(\v2\x1e.keyraft.state.v1.SubscriptionR\rsubscriptions\x123\n" +
 	"\bapi_keys\x18\x18 \x03(\v2\x18.keyraft.state.v1.APIKeyR\aapiKeys\x12>\n" +
-	"\vcredentials\x18\x19 \x03(\v2\x1c.keyraft.state.v1.CredentialR\vcredentials:\x04\x88\xb5\x18vB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\vcredentials\x18\x19 \x03(\v2\x1c.keyraft.state.v1.CredentialR\vcredentials\x12N\n" +
+	"\x11provider_accounts\x18\x1a \x03(\v2!.keyraft.state.v1.ProviderAccountR\x10providerAccounts:\x04\x88\xb5\x18vB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_restore_proto_rawDescOnce sync.Once
@@ -335,6 +344,7 @@ var file_fsm_command_restore_proto_goTypes = []any{
 	(*state.Subscription)(nil),     // 16: keyraft.state.v1.Subscription
 	(*state.APIKey)(nil),           // 17: keyraft.state.v1.APIKey
 	(*state.Credential)(nil),       // 18: keyraft.state.v1.Credential
+	(*state.ProviderAccount)(nil),  // 19: keyraft.state.v1.ProviderAccount
 }
 var file_fsm_command_restore_proto_depIdxs = []int32{
 	1,  // 0: keyraft.command.v1.RestoreRecord.application:type_name -> keyraft.state.v1.Application
@@ -355,11 +365,12 @@ var file_fsm_command_restore_proto_depIdxs = []int32{
 	16, // 15: keyraft.command.v1.RestoreRecord.subscriptions:type_name -> keyraft.state.v1.Subscription
 	17, // 16: keyraft.command.v1.RestoreRecord.api_keys:type_name -> keyraft.state.v1.APIKey
 	18, // 17: keyraft.command.v1.RestoreRecord.credentials:type_name -> keyraft.state.v1.Credential
-	18, // [18:18] is the sub-list for method output_type
-	18, // [18:18] is the sub-list for method input_type
-	18, // [18:18] is the sub-list for extension type_name
-	18, // [18:18] is the sub-list for extension extendee
-	0,  // [0:18] is the sub-list for field type_name
+	19, // 18: keyraft.command.v1.RestoreRecord.provider_accounts:type_name -> keyraft.state.v1.ProviderAccount
+	19, // [19:19] is the sub-list for method output_type
+	19, // [19:19] is the sub-list for method input_type
+	19, // [19:19] is the sub-list for extension type_name
+	19, // [19:19] is the sub-list for extension extendee
+	0,  // [0:19] is the sub-list for field type_name
 }
 
 func init() { file_fsm_command_restore_proto_init() }

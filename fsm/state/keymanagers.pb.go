@@ -55,6 +55,7 @@ type KeyManager struct {
 	ClaimMappings    []*ClaimMapping  `protobuf:"bytes,23,rep,name=claim_mappings,json=claimMappings,proto3" json:"claim_mappings,omitempty"`
 	MaxTokenLifetime int64            `protobuf:"varint,24,opt,name=max_token_lifetime,json=maxTokenLifetime,proto3" json:"max_token_lifetime,omitempty"` // seconds; 0: the default
 	TokensAfter      int64            `protobuf:"varint,25,opt,name=tokens_after,json=tokensAfter,proto3" json:"tokens_after,omitempty"`                  // seconds; older tokens are refused, as their revocations may be forgotten
+	FormerClaims     []*NamingClaims  `protobuf:"bytes,48,rep,name=former_claims,json=formerClaims,proto3" json:"former_claims,omitempty"`                // its own, and those of earlier records of its server; set by the state machine
 	// Keys of applications.
 	Registration    bool               `protobuf:"varint,26,opt,name=registration,proto3" json:"registration,omitempty"` // applications may register clients there
 	TokenGeneration bool               `protobuf:"varint,27,opt,name=token_generation,json=tokenGeneration,proto3" json:"token_generation,omitempty"`
@@ -285,6 +286,13 @@ func (x *KeyManager) GetTokensAfter() int64 {
 	return 0
 }
 
+func (x *KeyManager) GetFormerClaims() []*NamingClaims {
+	if x != nil {
+		return x.FormerClaims
+	}
+	return nil
+}
+
 func (x *KeyManager) GetRegistration() bool {
 	if x != nil {
 		return x.Registration
@@ -369,6 +377,67 @@ func (x *KeyManager) GetGeneration() uint64 {
 	return 0
 }
 
+// NamingClaims holds the settings of a key manager that decide which claims name a token's client and user.
+type NamingClaims struct {
+	state            protoimpl.MessageState `protogen:"open.v1"`
+	Type             string                 `protobuf:"bytes,1,opt,name=type,proto3" json:"type,omitempty"`
+	ConsumerKeyClaim string                 `protobuf:"bytes,2,opt,name=consumer_key_claim,json=consumerKeyClaim,proto3" json:"consumer_key_claim,omitempty"`
+	SubjectClaim     string                 `protobuf:"bytes,3,opt,name=subject_claim,json=subjectClaim,proto3" json:"subject_claim,omitempty"`
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
+}
+
+func (x *NamingClaims) Reset() {
+	*x = NamingClaims{}
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[1]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *NamingClaims) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*NamingClaims) ProtoMessage() {}
+
+func (x *NamingClaims) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[1]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use NamingClaims.ProtoReflect.Descriptor instead.
+func (*NamingClaims) Descriptor() ([]byte, []int) {
+	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{1}
+}
+
+func (x *NamingClaims) GetType() string {
+	if x != nil {
+		return x.Type
+	}
+	return ""
+}
+
+func (x *NamingClaims) GetConsumerKeyClaim() string {
+	if x != nil {
+		return x.ConsumerKeyClaim
+	}
+	return ""
+}
+
+func (x *NamingClaims) GetSubjectClaim() string {
+	if x != nil {
+		return x.SubjectClaim
+	}
+	return ""
+}
+
 // KeyManagerEndpoints holds the URLs of a key manager. If a display URL is empty, developers see the real URL.
 type KeyManagerEndpoints struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -388,7 +457,7 @@ type KeyManagerEndpoints struct {
 
 func (x *KeyManagerEndpoints) Reset() {
 	*x = KeyManagerEndpoints{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[1]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -400,7 +469,7 @@ func (x *KeyManagerEndpoints) String() string {
 func (*KeyManagerEndpoints) ProtoMessage() {}
 
 func (x *KeyManagerEndpoints) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[1]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -413,7 +482,7 @@ func (x *KeyManagerEndpoints) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyManagerEndpoints.ProtoReflect.Descriptor instead.
 func (*KeyManagerEndpoints) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{1}
+	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *KeyManagerEndpoints) GetToken() string {
@@ -498,7 +567,7 @@ type TokenHandling struct {
 
 func (x *TokenHandling) Reset() {
 	*x = TokenHandling{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[2]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -510,7 +579,7 @@ func (x *TokenHandling) String() string {
 func (*TokenHandling) ProtoMessage() {}
 
 func (x *TokenHandling) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[2]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -523,7 +592,7 @@ func (x *TokenHandling) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenHandling.ProtoReflect.Descriptor instead.
 func (*TokenHandling) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{2}
+	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *TokenHandling) GetOrder() uint32 {
@@ -559,7 +628,7 @@ type ConnectorSetting struct {
 
 func (x *ConnectorSetting) Reset() {
 	*x = ConnectorSetting{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[3]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -571,7 +640,7 @@ func (x *ConnectorSetting) String() string {
 func (*ConnectorSetting) ProtoMessage() {}
 
 func (x *ConnectorSetting) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[3]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -584,7 +653,7 @@ func (x *ConnectorSetting) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConnectorSetting.ProtoReflect.Descriptor instead.
 func (*ConnectorSetting) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{3}
+	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *ConnectorSetting) GetName() string {
@@ -620,7 +689,7 @@ type FieldConstraint struct {
 
 func (x *FieldConstraint) Reset() {
 	*x = FieldConstraint{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[4]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -632,7 +701,7 @@ func (x *FieldConstraint) String() string {
 func (*FieldConstraint) ProtoMessage() {}
 
 func (x *FieldConstraint) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[4]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -645,7 +714,7 @@ func (x *FieldConstraint) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FieldConstraint.ProtoReflect.Descriptor instead.
 func (*FieldConstraint) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{4}
+	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *FieldConstraint) GetField() string {
@@ -677,13 +746,14 @@ type FormerIssuer struct {
 	KeyManagerId  uint64                 `protobuf:"varint,3,opt,name=key_manager_id,json=keyManagerId,proto3" json:"key_manager_id,omitempty"`
 	LeftAt        int64                  `protobuf:"varint,4,opt,name=left_at,json=leftAt,proto3" json:"left_at,omitempty"`
 	Global        bool                   `protobuf:"varint,5,opt,name=global,proto3" json:"global,omitempty"` // the key manager was
+	Claims        []*NamingClaims        `protobuf:"bytes,6,rep,name=claims,proto3" json:"claims,omitempty"`  // all that it has had
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *FormerIssuer) Reset() {
 	*x = FormerIssuer{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[5]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -695,7 +765,7 @@ func (x *FormerIssuer) String() string {
 func (*FormerIssuer) ProtoMessage() {}
 
 func (x *FormerIssuer) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[5]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -708,7 +778,7 @@ func (x *FormerIssuer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FormerIssuer.ProtoReflect.Descriptor instead.
 func (*FormerIssuer) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{5}
+	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *FormerIssuer) GetTenant() string {
@@ -746,6 +816,13 @@ func (x *FormerIssuer) GetGlobal() bool {
 	return false
 }
 
+func (x *FormerIssuer) GetClaims() []*NamingClaims {
+	if x != nil {
+		return x.Claims
+	}
+	return nil
+}
+
 // KeyManagerKeys holds the public keys of a key manager, as last fetched by the leader.
 type KeyManagerKeys struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -760,7 +837,7 @@ type KeyManagerKeys struct {
 
 func (x *KeyManagerKeys) Reset() {
 	*x = KeyManagerKeys{}
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[6]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -772,7 +849,7 @@ func (x *KeyManagerKeys) String() string {
 func (*KeyManagerKeys) ProtoMessage() {}
 
 func (x *KeyManagerKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_keymanagers_proto_msgTypes[6]
+	mi := &file_fsm_state_keymanagers_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -785,7 +862,7 @@ func (x *KeyManagerKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyManagerKeys.ProtoReflect.Descriptor instead.
 func (*KeyManagerKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{6}
+	return file_fsm_state_keymanagers_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *KeyManagerKeys) GetTenant() string {
@@ -827,7 +904,7 @@ var File_fsm_state_keymanagers_proto protoreflect.FileDescriptor
 
 const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\n" +
-	"\x1bfsm/state/keymanagers.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/signals.proto\"\xbb\v\n" +
+	"\x1bfsm/state/keymanagers.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/signals.proto\"\x80\f\n" +
 	"\n" +
 	"KeyManager\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
@@ -861,7 +938,8 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\fscopes_claim\x18\x16 \x01(\tR\vscopesClaim\x12E\n" +
 	"\x0eclaim_mappings\x18\x17 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\rclaimMappings\x12,\n" +
 	"\x12max_token_lifetime\x18\x18 \x01(\x03R\x10maxTokenLifetime\x12!\n" +
-	"\ftokens_after\x18\x19 \x01(\x03R\vtokensAfter\x12\"\n" +
+	"\ftokens_after\x18\x19 \x01(\x03R\vtokensAfter\x12C\n" +
+	"\rformer_claims\x180 \x03(\v2\x1e.keyraft.state.v1.NamingClaimsR\fformerClaims\x12\"\n" +
 	"\fregistration\x18\x1a \x01(\bR\fregistration\x12)\n" +
 	"\x10token_generation\x18\x1b \x01(\bR\x0ftokenGeneration\x12\x1e\n" +
 	"\vout_of_band\x18\x1c \x01(\bR\toutOfBand\x12\x1f\n" +
@@ -880,7 +958,11 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"updated_at\x18$ \x01(\x03R\tupdatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18% \x01(\x04R\n" +
-	"generation\"\xb1\x02\n" +
+	"generation\"u\n" +
+	"\fNamingClaims\x12\x12\n" +
+	"\x04type\x18\x01 \x01(\tR\x04type\x12,\n" +
+	"\x12consumer_key_claim\x18\x02 \x01(\tR\x10consumerKeyClaim\x12#\n" +
+	"\rsubject_claim\x18\x03 \x01(\tR\fsubjectClaim\"\xb1\x02\n" +
 	"\x13KeyManagerEndpoints\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x1c\n" +
 	"\tauthorize\x18\x02 \x01(\tR\tauthorize\x12\x1e\n" +
@@ -906,13 +988,14 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\x0fFieldConstraint\x12\x14\n" +
 	"\x05field\x18\x01 \x01(\tR\x05field\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +
-	"\x06values\x18\x03 \x03(\tR\x06values\"\x95\x01\n" +
+	"\x06values\x18\x03 \x03(\tR\x06values\"\xcd\x01\n" +
 	"\fFormerIssuer\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06issuer\x18\x02 \x01(\tR\x06issuer\x12$\n" +
 	"\x0ekey_manager_id\x18\x03 \x01(\x04R\fkeyManagerId\x12\x17\n" +
 	"\aleft_at\x18\x04 \x01(\x03R\x06leftAt\x12\x16\n" +
-	"\x06global\x18\x05 \x01(\bR\x06global\"\x7f\n" +
+	"\x06global\x18\x05 \x01(\bR\x06global\x126\n" +
+	"\x06claims\x18\x06 \x03(\v2\x1e.keyraft.state.v1.NamingClaimsR\x06claims\"\x7f\n" +
 	"\x0eKeyManagerKeys\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
@@ -933,32 +1016,35 @@ func file_fsm_state_keymanagers_proto_rawDescGZIP() []byte {
 	return file_fsm_state_keymanagers_proto_rawDescData
 }
 
-var file_fsm_state_keymanagers_proto_msgTypes = make([]protoimpl.MessageInfo, 7)
+var file_fsm_state_keymanagers_proto_msgTypes = make([]protoimpl.MessageInfo, 8)
 var file_fsm_state_keymanagers_proto_goTypes = []any{
 	(*KeyManager)(nil),          // 0: keyraft.state.v1.KeyManager
-	(*KeyManagerEndpoints)(nil), // 1: keyraft.state.v1.KeyManagerEndpoints
-	(*TokenHandling)(nil),       // 2: keyraft.state.v1.TokenHandling
-	(*ConnectorSetting)(nil),    // 3: keyraft.state.v1.ConnectorSetting
-	(*FieldConstraint)(nil),     // 4: keyraft.state.v1.FieldConstraint
-	(*FormerIssuer)(nil),        // 5: keyraft.state.v1.FormerIssuer
-	(*KeyManagerKeys)(nil),      // 6: keyraft.state.v1.KeyManagerKeys
-	(*ServerTLS)(nil),           // 7: keyraft.state.v1.ServerTLS
-	(*ClaimMapping)(nil),        // 8: keyraft.state.v1.ClaimMapping
-	(*Signals)(nil),             // 9: keyraft.state.v1.Signals
+	(*NamingClaims)(nil),        // 1: keyraft.state.v1.NamingClaims
+	(*KeyManagerEndpoints)(nil), // 2: keyraft.state.v1.KeyManagerEndpoints
+	(*TokenHandling)(nil),       // 3: keyraft.state.v1.TokenHandling
+	(*ConnectorSetting)(nil),    // 4: keyraft.state.v1.ConnectorSetting
+	(*FieldConstraint)(nil),     // 5: keyraft.state.v1.FieldConstraint
+	(*FormerIssuer)(nil),        // 6: keyraft.state.v1.FormerIssuer
+	(*KeyManagerKeys)(nil),      // 7: keyraft.state.v1.KeyManagerKeys
+	(*ServerTLS)(nil),           // 8: keyraft.state.v1.ServerTLS
+	(*ClaimMapping)(nil),        // 9: keyraft.state.v1.ClaimMapping
+	(*Signals)(nil),             // 10: keyraft.state.v1.Signals
 }
 var file_fsm_state_keymanagers_proto_depIdxs = []int32{
-	1, // 0: keyraft.state.v1.KeyManager.endpoints:type_name -> keyraft.state.v1.KeyManagerEndpoints
-	3, // 1: keyraft.state.v1.KeyManager.connection:type_name -> keyraft.state.v1.ConnectorSetting
-	7, // 2: keyraft.state.v1.KeyManager.tls:type_name -> keyraft.state.v1.ServerTLS
-	2, // 3: keyraft.state.v1.KeyManager.token_handling:type_name -> keyraft.state.v1.TokenHandling
-	8, // 4: keyraft.state.v1.KeyManager.claim_mappings:type_name -> keyraft.state.v1.ClaimMapping
-	4, // 5: keyraft.state.v1.KeyManager.constraints:type_name -> keyraft.state.v1.FieldConstraint
-	9, // 6: keyraft.state.v1.KeyManager.signals:type_name -> keyraft.state.v1.Signals
-	7, // [7:7] is the sub-list for method output_type
-	7, // [7:7] is the sub-list for method input_type
-	7, // [7:7] is the sub-list for extension type_name
-	7, // [7:7] is the sub-list for extension extendee
-	0, // [0:7] is the sub-list for field type_name
+	2,  // 0: keyraft.state.v1.KeyManager.endpoints:type_name -> keyraft.state.v1.KeyManagerEndpoints
+	4,  // 1: keyraft.state.v1.KeyManager.connection:type_name -> keyraft.state.v1.ConnectorSetting
+	8,  // 2: keyraft.state.v1.KeyManager.tls:type_name -> keyraft.state.v1.ServerTLS
+	3,  // 3: keyraft.state.v1.KeyManager.token_handling:type_name -> keyraft.state.v1.TokenHandling
+	9,  // 4: keyraft.state.v1.KeyManager.claim_mappings:type_name -> keyraft.state.v1.ClaimMapping
+	1,  // 5: keyraft.state.v1.KeyManager.former_claims:type_name -> keyraft.state.v1.NamingClaims
+	5,  // 6: keyraft.state.v1.KeyManager.constraints:type_name -> keyraft.state.v1.FieldConstraint
+	10, // 7: keyraft.state.v1.KeyManager.signals:type_name -> keyraft.state.v1.Signals
+	1,  // 8: keyraft.state.v1.FormerIssuer.claims:type_name -> keyraft.state.v1.NamingClaims
+	9,  // [9:9] is the sub-list for method output_type
+	9,  // [9:9] is the sub-list for method input_type
+	9,  // [9:9] is the sub-list for extension type_name
+	9,  // [9:9] is the sub-list for extension extendee
+	0,  // [0:9] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_keymanagers_proto_init() }
@@ -975,7 +1061,7 @@ func file_fsm_state_keymanagers_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_keymanagers_proto_rawDesc), len(file_fsm_state_keymanagers_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   7,
+			NumMessages:   8,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -138,6 +138,9 @@ func IssuerLink(issuer string) string { return SourceLink(issuer, "issuer", "") 
 // issued_before tells which of the person's tokens from other issuers can no longer be exchanged.
 func StopLink(subject string) string { return SourceLink("", "stop", subject) }
 
+// StopNameLink is StopLink for the subjects with this name at all issuers, as they assert it.
+func StopNameLink(name string) string { return SourceLink("", "stop name", name) }
+
 // StopIDJAGLink is StopLink for the ID-JAGs of a subject who has no account, or with "" for those of everybody.
 func StopIDJAGLink(subject string) string { return SourceLink("", "id-jag stop", subject) }
 

@@ -120,7 +120,13 @@ func (a *api) stopUser(ctx context.Context, r *request, name string) (tokens.Rev
 		}
 		return a.commitStop(ctx, c)
 	}
-	if c.Subjects, err = a.findExternalSubjects(r, user, name); err != nil {
+	linked, err := a.Federation.LinkedSubjects(r.view, user)
+	if err != nil {
+		return tokens.Revoked{}, err
+	}
+	names := namesOfPerson(user, name)
+	c.Names = slices.Compact(slices.Sorted(slices.Values(slices.Concat(linked, names))))
+	if c.Subjects, err = findExternalSubjects(r, linked, names); err != nil {
 		return tokens.Revoked{}, err
 	}
 	done, err := a.commitStop(ctx, c)
@@ -130,19 +136,21 @@ func (a *api) stopUser(ctx context.Context, r *request, name string) (tokens.Rev
 	return done, err
 }
 
-// findExternalSubjects returns the subjects under which the user may have tokens from other issuers. They are
-// the subjects of her linked accounts, and her name and verified address if an issuer has asserted them. typed is
-// the administrator's spelling, because issuers differ in the case of letters.
-func (a *api) findExternalSubjects(r *request, user *state.User, typed string) ([]string, error) {
-	candidates, err := a.Federation.LinkedSubjects(r.view, user)
-	if err != nil {
-		return nil, err
-	}
+// namesOfPerson returns a user's name and verified address. typed is the administrator's spelling, because issuers differ in
+// the case of letters.
+func namesOfPerson(user *state.User, typed string) []string {
 	names := []string{user.GetUsername(), typed}
 	// A directory or a provider could give its users any address.
 	if address := identity.VerifiedEmail(user); address != "" && user.GetStore() == "" {
 		names = append(names, address, strings.ToLower(address))
 	}
+	return names
+}
+
+// findExternalSubjects returns the subjects under which a user may have tokens from other issuers. They are
+// the subjects of her linked accounts, and those of her names that an issuer has asserted.
+func findExternalSubjects(r *request, linked, names []string) ([]string, error) {
+	candidates := slices.Clone(linked)
 	for _, name := range names {
 		asserted, err := tokens.IsKnownExternalSubject(r.view, r.tenant, name)
 		if err != nil {

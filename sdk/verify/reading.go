@@ -33,6 +33,9 @@ type FurtherClaims struct {
 	Scope   []string `json:"scope,omitempty"`
 	// NeedsClient means that every access token of the vendor names its client, so any other token is refused.
 	NeedsClient bool `json:"needs_client,omitempty"`
+	// FormerClient and FormerSubject list the claims that earlier settings have read. They count only for revocations.
+	FormerClient  []string `json:"former_client,omitempty"`
+	FormerSubject []string `json:"former_subject,omitempty"`
 }
 
 // guessedClient marks a token whose client was taken from its audience. It is a target of the kind keymanager, so
@@ -153,6 +156,13 @@ func (r *ClaimMapping) addNames(c *Claims, all map[string]json.RawMessage) {
 			c.AddName(kind, textOf(oauth.FindClaim(all, name)))
 		}
 	}
+	addAddresses := func(claims ...string) { // events spell them as they like
+		for _, name := range claims {
+			if address := textOf(oauth.FindClaim(all, name)); strings.Contains(address, "@") {
+				c.AddName(KindSubject, strings.ToLower(address))
+			}
+		}
+	}
 	add(KindSubject, r.Further.Subject...)
 	add(KindSubject, "username")
 	if r.Subject != "" {
@@ -161,11 +171,7 @@ func (r *ClaimMapping) addNames(c *Claims, all map[string]json.RawMessage) {
 	if verifiedAddress(all) {
 		c.AddName(KindSubject, strings.ToLower(textOf(all["email"])))
 	}
-	for _, name := range [...]string{"sub", "username", r.Subject} {
-		if address := textOf(oauth.FindClaim(all, name)); strings.Contains(address, "@") { // events spell addresses as they like
-			c.AddName(KindSubject, strings.ToLower(address))
-		}
-	}
+	addAddresses("sub", "username", r.Subject)
 	add(KindSession, "sid")
 	add(KindClient, append(r.clientClaims(), "azp")...)
 	if c.ClientID != "" && c.StatedClient() == "" { // the audience may be an API, and then a client's own token names it in sub
@@ -181,6 +187,10 @@ func (r *ClaimMapping) addNames(c *Claims, all map[string]json.RawMessage) {
 	if isNamedByAudience && c.Scope != "" { // it passes for an access token, so its audience may be an API
 		c.AddName(KindKeyManager, outside.NoClient)
 	}
+	// These come last, since to a new revocation a token with only such a claim names nobody.
+	add(KindClient, r.Further.FormerClient...)
+	add(KindSubject, r.Further.FormerSubject...)
+	addAddresses(r.Further.FormerSubject...)
 }
 
 // addClasses adds the targets that stand for what the token does not name. It replaces earlier ones.

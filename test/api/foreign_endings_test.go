@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strings"
 	"sync"
 	"testing"
@@ -515,6 +516,66 @@ func TestATenantThatHidesAGlobalKeyManagerExchangesNoneOfItsTokens(t *testing.T)
 	f.hideWorldIn("acme")
 	gate.Expect(400, "POST", "/t/acme/oauth2/token", exchange)
 	f.awaitReason(gateway.Revoked, gateway.Request{Tenant: "acme", Token: token})
+}
+
+func TestRevocationsOutlastTheClaimsThatTheyWereMadeFor(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"subject_claim": "employee", "consumer_key_claim": "program"})
+	issuedAt := time.Now().Unix() - 5
+	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "eve"})
+	revokeAndWait(&f.Client, object{"key_manager": "world", "client_id": "shop"})
+	check := func(manager string) { // with tokens that the gateway has not seen
+		revokeAndWait(&f.Client, object{"subject": "nobody", "key_manager": manager}) // the gateway has the new settings
+		for _, iat := range []any{issuedAt, nil} {
+			token := func(employee, program string) string {
+				return f.jwt(object{"employee": employee, "program": program, "azp": "web", "iat": iat, "note": manager})
+			}
+			f.expect(gateway.Revoked, token("eve", "wiki"), "the user at "+manager)
+			f.expect(gateway.Revoked, token("bob", "shop"), "the client at "+manager)
+			f.expect("", token("bob", "wiki"), "neither at "+manager)
+		}
+	}
+	f.patch("key-managers/world", 200, `{"subject_claim":"sub","consumer_key_claim":"azp"}`)
+	check("world")
+	f.Expect(204, "DELETE", "/admin/v1/key-managers/world?force=true", nil)
+	f.addWorldAs("next", f.world.URL, false)
+	check("next")
+}
+
+func TestKeyManagerIsTheSameAfterAWSO2ScriptSendsItBack(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"subject_claim": "employee", "max_token_lifetime": 3600})
+	f.patch("tenants/default", 200, `{"wso2_compatibility":true}`)
+	f.patch("key-managers/world", 200, `{"endpoints":{"jwks":"`+f.world.URL+`/jwks"},"token_handling":[{"kind":"reference","value":"a.b"}],
+		"constraints":{"token_endpoint_auth_method":{"kind":"enum","values":["client_secret_basic"]}}}`)
+	read := func() map[string]any {
+		m := f.expectJSON(200, "GET", "/admin/v1/key-managers/world", nil)
+		delete(m, "generation")
+		delete(m, "updated_at")
+		return m
+	}
+	before := read()
+	f.Expect(200, "PUT", wso2Managers+"/world", f.Expect(200, "GET", wso2Managers+"/world", nil).Body)
+	assert.Equal(t, before, read())
+}
+
+func TestStopReachesAJWTOfAnIssuerThatHasNotNamedThePersonYet(t *testing.T) {
+	t.Parallel()
+	const other = "https://other.example"
+	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	f.trustWorld(other)
+	f.create("users", object{"username": "heidi", "email": "heidi@mail.example", "email_verified": true})
+	gate, issuedAt := f.addExchanger(), time.Now().Unix()-5
+	f.Expect(200, "POST", "/admin/v1/stops", object{"user": "heidi"})
+	for _, issuer := range []string{f.world.URL, other} {
+		exchange := func(subject string) url.Values {
+			token := f.jwt(object{"iss": issuer, "sub": subject, "aud": "sts", "scp": nil, "iat": issuedAt})
+			return agentExchangeForm(token, "subject_token_type", agentJWT)
+		}
+		gate.Await(200, "POST", "/oauth2/token", exchange("ivan"))
+		gate.Expect(400, "POST", "/oauth2/token", exchange("heidi"))
+		gate.Expect(400, "POST", "/oauth2/token", exchange("heidi@mail.example"))
+	}
 }
 
 func TestReceiptNamesWhatCannotBeEnded(t *testing.T) {
