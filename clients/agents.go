@@ -91,6 +91,7 @@ func (r *Registry) PutAgent(
 	if err := checkAgentChange(v, old, c); err != nil {
 		return nil, err
 	}
+	c.RegistrationToken = nil // or the agent could change its own name and limits
 	var change SecretChange
 	if reg != nil {
 		change = reg.SecretChange

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"time"
 
@@ -44,7 +45,7 @@ type RegistryConfig struct {
 // NotFound, Stale (the record version changed) or KeyReused (an Idempotency-Key was reused).
 type Registry struct {
 	cfg           RegistryConfig
-	perAddress    window.Window  // counts registrations per address
+	perAddress    window.Window  // counts registrations per address, and updates per client
 	keys          verify.KeySets // keys of software statement issuers
 	sectorFetches *fairshare.Queue
 }
@@ -152,18 +153,29 @@ func (r *Registry) Update(ctx context.Context, v *state.View, tenant, id string,
 	if err := cmp.Or(checkAgentChange(v, old, c), checkKeepsItsKey(v, old, c)); err != nil {
 		return nil, err
 	}
-	if credentialsOf(old) != credentialsOf(c) {
-		c.RegistrationToken = nil // as for SecretChange.Keep
-	}
+	endSelfManagement(old, c)
 	return r.putWithSecrets(ctx, v, c, draft.SecretChange, expect)
 }
 
-// credentialsOf returns what a client authenticates with, apart from its secrets.
-func credentialsOf(c *state.Client) [8]string {
-	return [...]string{
-		c.GetAuthMethod(), string(c.GetJwks()), c.GetJwksUri(),
-		c.GetTlsSubjectDn(), c.GetTlsSanDns(), c.GetTlsSanUri(), c.GetTlsSanIp(), c.GetTlsSanEmail(),
+// endSelfManagement ends the registration access token of c if the client could undo an administrator's change with it.
+// Names and links decide nothing, so they do not count.
+func endSelfManagement(old, c *state.Client) {
+	if len(c.GetRegistrationToken()) == 0 {
+		return
 	}
+	before, after := reflect.ValueOf(FromClient(old).Registration), reflect.ValueOf(FromClient(c).Registration)
+	for i, f := range clientFields() {
+		isSettable := f.self || f.name == "client_secret_post_allowed" // which follows from the method
+		decides := isSettable && f.rule != "text" && f.rule != "link"
+		if decides && !haveSameValue(before.Field(i), after.Field(i)) {
+			c.RegistrationToken = nil
+		}
+	}
+}
+
+func haveSameValue(a, b reflect.Value) bool {
+	areEmpty := a.Kind() == reflect.Slice && a.Len()+b.Len() == 0
+	return areEmpty || reflect.DeepEqual(a.Interface(), b.Interface())
 }
 
 // checkKeepsItsKey refuses to take a client out of the application whose key it is. A sandbox key would count as production.

@@ -66,8 +66,8 @@ func (s *SelfRegistered) Marshal(uri string) ([]byte, error) {
 // ErrFull means that the tenant has reached its limit of self-registered clients.
 var ErrFull = errors.New("the tenant has reached its limit of self-registered clients; delete some, or raise the tenant's registration.max_clients")
 
-// ErrTooMany means that an address has reached the tenant's registration rate limit.
-var ErrTooMany = errors.New("too many clients were registered from this address; wait an hour, or raise the tenant's registration.max_per_address")
+// ErrTooMany means that an address or a client has reached the tenant's registration rate limit.
+var ErrTooMany = errors.New("too many registrations from this address, or updates by this client; wait an hour, or raise the tenant's registration.max_per_address")
 
 // errToken is the single error for an initial access token that is unknown, used up, expired or from another
 // tenant.
@@ -185,9 +185,14 @@ func (r *Registry) AdmitRegistration(v *state.View, tenant, initial, address str
 	if _, err := r.authorizeRegistration(v, tenant, initial); err != nil {
 		return err
 	}
+	return r.countWrite(v, tenant, address)
+}
+
+// countWrite returns ErrTooMany once a source has used up the tenant's max_per_address.
+func (r *Registry) countWrite(v *state.View, tenant, source string) error {
 	t, _ := v.Tenant(tenant)
 	limit := cmp.Or(int(t.GetSettings().GetRegistration().GetMaxPerAddress()), defaultMaxPerAddress)
-	if r.perAddress.Add(r.cfg.Now(), tenant, address) > limit {
+	if r.perAddress.Add(r.cfg.Now(), tenant, source) > limit {
 		return ErrTooMany
 	}
 	return nil
@@ -297,9 +302,6 @@ func (r *Registry) UpdateOwn(
 	if err != nil {
 		return nil, err
 	}
-	if old.GetAgent() != nil { // people find an agent by its name when they must stop it
-		c.Name = old.GetName()
-	}
 	m, err := r.cfg.Keys.newGenerator(ctx, v)
 	if err != nil {
 		return nil, err
@@ -310,6 +312,10 @@ func (r *Registry) UpdateOwn(
 	}
 	if SecretExpiry(c) != SecretExpiry(old) { // even a method without a secret is a way to a new one
 		return nil, fieldErrorf("token_endpoint_auth_method", "the client's secret has an expiry, which this change would remove; keep the method, or ask the operator")
+	}
+	// A client that never stops writing would make every change by an administrator conflict.
+	if err := r.countWrite(v, tenant, "client "+id); err != nil {
+		return nil, err
 	}
 	next := m.registrationToken(c)
 	if err := r.cfg.Propose.Commit(ctx, &command.PutClient{Client: c, Expect: old.GetGeneration()}); err != nil {

@@ -1,6 +1,7 @@
 package oauthapi
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"strings"
@@ -86,15 +87,29 @@ func (h *register) create(c *fasthttp.RequestCtx, v *state.View) error {
 	}
 	ctx := httpapi.Context(c)
 	if token != "" { // with open registration, anybody could flood the log
-		ctx = audit.WithOrigin(ctx, audit.Origin{
-			Tenant: httpapi.TenantID(c), Actor: "initial access token", Address: httpapi.ClientIP(c), Request: httpapi.RequestID(c),
-		})
+		ctx = auditedAs(c, "initial access token")
 	}
 	client, err := h.registry.Register(ctx, v, httpapi.TenantID(c), token, members)
 	if err != nil {
 		return registrationError(err)
 	}
 	return h.writeResponse(c, v, fasthttp.StatusCreated, client)
+}
+
+func auditedAs(c *fasthttp.RequestCtx, actor string) context.Context {
+	return audit.WithOrigin(httpapi.Context(c), audit.Origin{
+		Tenant: httpapi.TenantID(c), Actor: actor, Address: httpapi.ClientIP(c), Request: httpapi.RequestID(c),
+	})
+}
+
+// ownChangeContext returns the context for a client's change to itself. That is audited unless anybody could register such a client.
+func ownChangeContext(c *fasthttp.RequestCtx, v *state.View) context.Context {
+	t, _ := v.Tenant(httpapi.TenantID(c))
+	client, _ := v.Client(t.GetId(), httpapi.PathParam(c, "client_id"))
+	if t.GetSettings().GetRegistration().GetOpen() && !client.IsApproved() {
+		return httpapi.Context(c)
+	}
+	return auditedAs(c, "registration access token")
 }
 
 func (h *register) read(c *fasthttp.RequestCtx, v *state.View) error {
@@ -125,7 +140,7 @@ func (h *register) update(c *fasthttp.RequestCtx, v *state.View) error {
 		return err
 	}
 	for attempt := 1; ; attempt++ {
-		changed, err := h.registry.UpdateOwn(httpapi.Context(c), v, httpapi.TenantID(c), httpapi.PathParam(c, "client_id"), token, members)
+		changed, err := h.registry.UpdateOwn(ownChangeContext(c, v), v, httpapi.TenantID(c), httpapi.PathParam(c, "client_id"), token, members)
 		if err == nil {
 			return h.writeResponse(c, v, fasthttp.StatusOK, changed)
 		}
@@ -141,7 +156,7 @@ func (h *register) remove(c *fasthttp.RequestCtx, v *state.View) error {
 		return err
 	}
 	for attempt := 1; ; attempt++ {
-		err := h.registry.DeleteOwn(httpapi.Context(c), v, httpapi.TenantID(c), httpapi.PathParam(c, "client_id"), token)
+		err := h.registry.DeleteOwn(ownChangeContext(c, v), v, httpapi.TenantID(c), httpapi.PathParam(c, "client_id"), token)
 		if err == nil {
 			c.SetStatusCode(fasthttp.StatusNoContent)
 			return nil

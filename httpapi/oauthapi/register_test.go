@@ -231,12 +231,13 @@ func TestRegistrationIgnoresPrivilegedFields(t *testing.T) {
 	resp.expectStatus(t, 200, "")
 	check()
 	// The operator's settings survive the client's own update.
-	_, err := n.svc.Clients.Update(context.Background(), n.view(), "default", c.id, &clients.Registration{
-		RedirectURIs: []string{"https://app.example/cb"}, Scope: "openid extra", Resources: []string{"https://api.example"}, SkipConsent: true,
-	}, 0)
+	stored, _ := n.view().Client("default", c.id)
+	settings := clients.FromClient(stored).Registration
+	settings.Resources, settings.SkipConsent = []string{"https://api.example"}, true
+	_, err := n.svc.Clients.Update(context.Background(), n.view(), "default", c.id, &settings, 0)
 	require.NoError(t, err)
 	token, _ := resp.json["registration_access_token"].(string)
-	n.sendMetadata(t, "PUT", c.path, token, `{"client_id":"`+c.id+`","redirect_uris":["https://app.example/cb2"],"scope":"openid extra"}`).expectStatus(t, 200, "")
+	n.sendMetadata(t, "PUT", c.path, token, `{"client_id":"`+c.id+`","redirect_uris":["https://app.example/cb2"]}`).expectStatus(t, 200, "")
 	row, _ := n.view().Client("default", c.id)
 	assert.True(t, row.GetSkipConsent())
 	require.Len(t, row.GetResources(), 1)

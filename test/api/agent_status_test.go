@@ -118,7 +118,7 @@ func testAgentConsent(t *testing.T, f agentFixture) {
 	assert.Equal(t, 400, next.Status)
 }
 
-// testAgentKeepsItsName lets a self-registered agent update its registration.
+// testAgentKeepsItsName lets a self-registered agent try to update its registration.
 func testAgentKeepsItsName(t *testing.T, f agentFixture) {
 	invitation := f.create("initial-access-tokens", jsonObject{})
 	f.Expect(200, "PUT", "/admin/v1/registration-policy", `{"grant_types":["client_credentials"],"scopes":["read"]}`)
@@ -128,7 +128,7 @@ func testAgentKeepsItsName(t *testing.T, f agentFixture) {
 	f.newAgent(id, "alice", jsonObject{"name": "Watched", "scope": "read"})
 	body["client_id"] = id
 	body["client_name"] = "Payroll"
-	f.As("Bearer "+registration.Field("registration_access_token")).Expect(200, "PUT", "/oauth2/register/"+id, body)
+	f.As("Bearer "+registration.Field("registration_access_token")).Expect(401, "PUT", "/oauth2/register/"+id, body)
 	name := f.Expect(200, "GET", "/admin/v1/agents/"+id, nil).Field("name")
 	assert.Equal(t, "Watched", name, "the agent has renamed itself to %q", name)
 }

@@ -22,9 +22,8 @@ func TestAdminScopeNeedsApproval(t *testing.T) {
 	root.Expect(200, "PUT", "/admin/v1/registration-policy", `{"open":true,"grant_types":["authorization_code","client_credentials"]}`)
 	registration := root.As("").Expect(201, "POST", "/oauth2/register", map[string]any{"redirect_uris": []string{callback}})
 	id := registration.Field("client_id")
-	root.Expect(200, "PATCH", "/admin/v1/clients/"+id, `{"scope":"openid keyraft:admin"}`)
-	root.As("Bearer "+registration.Field("registration_access_token")).Expect(200, "PUT", "/oauth2/register/"+id,
-		map[string]any{"client_id": id, "scope": "keyraft:admin", "grant_types": []string{"client_credentials"}})
+	root.Expect(200, "PATCH", "/admin/v1/clients/"+id, `{"scope":"openid keyraft:admin","grant_types":["authorization_code","client_credentials"]}`)
+	root.Expect(200, "PATCH", "/admin/v1/clients/"+id, `{"approved":false}`) // giving that scope has approved it
 	client := root.AsClient(id, registration.Field("client_secret"))
 	const form = "grant_type=client_credentials&scope=keyraft:admin"
 	client.Expect(400, "POST", "/oauth2/token", form)
@@ -235,6 +234,24 @@ func TestProvidersUserCannotBypassTheProvider(t *testing.T) {
 	p.login(claims)
 	got := apitest.ToJSON(p.getUser("corp/ada")["roles"])
 	assert.Equal(t, "null", got, "after the provider removed the group, the roles are %s", got)
+}
+
+func TestClientCannotUndoOrCrowdOutAnAdministratorsChange(t *testing.T) {
+	t.Parallel()
+	root := adminOf(t, apitest.StartDev(t))
+	root.Expect(200, "PUT", "/admin/v1/registration-policy", `{"open":true,"max_per_address":1}`)
+	own := root.As("").Expect(201, "POST", "/oauth2/register", object{"redirect_uris": []string{callback}})
+	id := own.Field("client_id")
+	update := func(status int) Response {
+		return root.As("Bearer "+own.Field("registration_access_token")).
+			Expect(status, "PUT", "/oauth2/register/"+id, object{"client_id": id, "redirect_uris": []string{callback}})
+	}
+	root.Expect(200, "PATCH", "/admin/v1/clients/"+id, `{"approved":true,"client_name":"Shop"}`)
+	own = update(200)
+	assert.Contains(t, root.Expect(200, "GET", "/admin/v1/audit?target="+id, nil).Body, "registration access token")
+	update(429)
+	root.Expect(200, "PATCH", "/admin/v1/clients/"+id, `{"dpop_bound_access_tokens":true}`)
+	update(401)
 }
 
 func TestEndingALeakedSecretEndsTheRegistrationToken(t *testing.T) {

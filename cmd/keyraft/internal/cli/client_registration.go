@@ -106,8 +106,8 @@ func newRegistrationPolicySetCommand(c console, dial dialer) *cobra.Command {
 		Use:   "set [FIELD=VALUE...]",
 		Short: "Update the given fields of the policy",
 		Long: `Update fields of the policy. A value is a word, a list with commas, or JSON, and null resets a
-field to its default. Registered clients are not changed, but the new policy applies when they
-update their own registration.
+field to its default. Registered clients are not changed, but the new policy applies to what
+they add to their own registration.
 
     open                        allow registration without a registration token
     grant_types                 allowed grants; [] means ["authorization_code", "refresh_token"]

@@ -71,8 +71,8 @@ func (r *fullRotation) listRest(ctx context.Context) (tasks []string, err error)
 	named, err := r.listNamedRest(ctx)
 	return append(append(tasks, named...),
 		"Replace what the node had in its settings: the API certificate's key, the join secret, and the credentials for mail, backups and HSMs.",
-		"Rotate the secrets of clients ('keyraft client rotate-secret'), above all with client_secret_jwt. Replace initial access "+
-			"tokens and registration access tokens too.",
+		"Rotate the secrets of clients ('keyraft client rotate-secret --keep 0'), above all with client_secret_jwt, and then run "+
+			"'keyraft token revoke --client-id' for each. Replace initial access tokens and registration access tokens too.",
 		"Have all users change their passwords, because the node had their hashes, and set up their authenticator apps and recovery codes again.",
 		"At other key managers, replace the client secrets and registration access tokens of the applications' keys. At identity "+
 			"providers with recheck_after, revoke the refresh tokens that Keyraft holds for users. Turn recheck_disables off first, or "+
