@@ -2,6 +2,7 @@ package clients
 
 import (
 	"context"
+	"encoding/json"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -18,6 +19,7 @@ type Workload struct {
 	Expires int64         // exp of the JWT, in Unix seconds
 	Issuer  *state.TrustedIssuer
 	Claims  *verify.Claims
+	Fields  map[string]json.RawMessage // all claims by name
 	// Introspected is what the JWT's key manager has said of it. It is nil unless that was asked.
 	Introspected *verify.Claims
 	// Use marks the JWT as used. It is nil if the JWT may be used again.

@@ -386,6 +386,7 @@ paths:
               schema: {$ref: '#/components/schemas/SelfRegisteredClient'}
         <<: *oauth-client-errors
         '413': {$ref: '#/components/responses/O413'}
+        '429': {$ref: '#/components/responses/O429'}
     delete:
       operationId: deleteRegistration
       tags: [OAuth]
@@ -464,6 +465,7 @@ paths:
               schema: {$ref: '#/components/schemas/WSO2Client'}
         <<: *oauth-client-errors
         '413': {$ref: '#/components/responses/O413'}
+        '429': {$ref: '#/components/responses/O429'}
     delete:
       operationId: deleteRegistrationDCR
       tags: [OAuth]
@@ -10183,6 +10185,10 @@ components:
                   needs_client: {type: boolean, description: A token that names no client is refused}
                   former_client: {type: array, items: {type: string}, description: Claims that named the client under earlier settings; only for revocations}
                   former_subject: {type: array, items: {type: string}, description: The same for the subject}
+              tenant_claims:
+                type: object
+                description: At a global key manager, further former_client and former_subject for single tenants. The key is the tenant's ID, hashed like an opaque token
+                additionalProperties: {type: object}
               claim_mappings: {type: array, items: {$ref: '#/components/schemas/ClaimMapping'}}
               token_handling:
                 type: array
@@ -10782,7 +10788,7 @@ components:
         unused_lifetime:
           oneOf: [{type: integer, minimum: 0}, {type: string}]
           description: A client that registered without an initial access token is deleted once it has obtained no token for this long, and has none that is still valid. Use seconds or a duration such as 240h. 0 means 30 days
-        max_per_address: {type: integer, minimum: 0, description: 'Maximum registrations per IP address, hour and node. 0 means 100'}
+        max_per_address: {type: integer, minimum: 0, description: 'Maximum registrations per IP address, and updates per client, in an hour at one node. 0 means 100'}
         allowed_origins: {type: array, items: {type: string}, description: Web origins whose pages may register clients (CORS)}
         open: {type: boolean, description: Allows anyone to register without an initial access token}
         statement_issuers:

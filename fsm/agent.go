@@ -294,17 +294,17 @@ func (s step) stopUserAgents(c *command.StopUserAgents) (r command.Result, err e
 		return command.Result{}, err
 	}
 	now := s.now / 1000
-	stop := func(link string) {
-		s.recordRevocation(&state.Event{
-			Tenant: c.GetTenant(), Kind: state.LinkKind, Target: link, IssuedBefore: max(now, 1), ExpiresAt: now + state.DefaultForeignLifetime,
-		})
+	until := max(c.GetRevokeUntil(), now+state.DefaultLifetime) + state.RevocationGrace
+	names := namesAt(c.GetNames(), "")
+	if names == nil {
+		names = s.assertedNamesOf(c.GetTenant(), c.GetUser())
 	}
-	for _, name := range c.GetNames() {
-		stop(state.StopNameLink(name))
+	s.stopNames(c.GetTenant(), names, state.AssertedName.StopLink, 0)
+	for _, name := range names {
+		s.recordRevocation(&state.Event{Tenant: c.GetTenant(), Kind: state.LinkKind, Target: name.Link(), ExpiresAt: until})
 	}
 	for _, subject := range subjects {
-		stop(state.StopLink(subject))
-		until := max(c.GetRevokeUntil(), now+state.DefaultLifetime) + state.RevocationGrace
+		s.stopAssertions(c.GetTenant(), state.StopLink(subject), 0)
 		if r.Seq, err = s.revokeAll(&state.Event{Tenant: c.GetTenant(), Kind: "subject", Target: subject, ExpiresAt: until}); err != nil {
 			return command.Result{}, err
 		}

@@ -100,6 +100,9 @@ func (s step) describeUser(u *state.User) *state.Deletion {
 	d := &state.Deletion{Parts: append(partsOfFields(u), partOfFactors(credentials))}
 	for _, c := range credentials {
 		d.Parts = append(d.Parts, partOf(c))
+		if c.GetKind() == state.KindTOTP {
+			d.Parts = append(d.Parts, partOfLastStep(c, c.GetCounter()))
+		}
 	}
 	for _, role := range u.GetStoreRoles() {
 		d.Parts = append(d.Parts, hashPart(storeRole, role))
@@ -108,6 +111,22 @@ func (s step) describeUser(u *state.User) *state.Deletion {
 		d.Parts = append(d.Parts, hashPart(storeGroup, group))
 	}
 	return d
+}
+
+func partOfLastStep(c *state.Credential, step uint64) uint64 {
+	return hashPart("last step", c.GetId(), step)
+}
+
+// withSpentCodes returns a deleted credential, for which the TOTP codes that were used after the backup stay used. d may be nil.
+func (s step) withSpentCodes(c *state.Credential, d *state.Deletion) *state.Credential {
+	present := uint64(s.now/1000) / state.TOTPStep
+	for at := present - state.TOTPDrift; at <= present+state.TOTPDrift; at++ {
+		if d.Has(partOfLastStep(c, at)) {
+			c = cloneOf(c)
+			c.Counter = at
+		}
+	}
+	return c
 }
 
 // The kinds of parts that say what a user had from her directory or provider.

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"slices"
 
-	"google.golang.org/protobuf/proto"
-
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/internal/subscription"
@@ -21,7 +19,8 @@ func (s step) noteFormerIssuers(old, next *state.KeyManager) {
 	for _, tenant := range s.tenantsSeeing(old) {
 		for _, issuer := range without(old.IssuersIn(tenant), next.IssuersIn(tenant)) {
 			s.PutFormerIssuer(&state.FormerIssuer{
-				Tenant: tenant, Issuer: issuer, KeyManagerId: old.GetId(), LeftAt: s.now, Global: old.GetGlobal(), Claims: allNamingClaims(old),
+				Tenant: tenant, Issuer: issuer, KeyManagerId: old.GetId(), LeftAt: s.now, Global: old.GetGlobal(),
+				Claims: claimsIn(tenant, allNamingClaims(old)),
 			})
 		}
 		for _, f := range s.FormerIssuers(tenant) {
@@ -31,41 +30,8 @@ func (s step) noteFormerIssuers(old, next *state.KeyManager) {
 				s.DeleteFormerIssuer(f)
 			}
 		}
+		s.passClaimsToRules(tenant, old)
 	}
-}
-
-// maxFormerClaims limits the work of a gateway for each token. The oldest are forgotten first.
-const maxFormerClaims = 32
-
-// keepFormerClaims notes in next the other claims in which revocations so far have found a token's client or user. old may be nil.
-func (s step) keepFormerClaims(old, next *state.KeyManager) {
-	var all, kept []*state.NamingClaims
-	for _, tenant := range s.tenantsSeeing(next) {
-		for _, f := range s.FormerIssuers(tenant) {
-			if slices.Contains(next.IssuersIn(tenant), f.GetIssuer()) {
-				all = append(all, f.GetClaims()...)
-			}
-		}
-	}
-	for _, claims := range append(all, allNamingClaims(old)...) {
-		isSame := func(other *state.NamingClaims) bool { return proto.Equal(claims, other) }
-		if !isSame(namingClaimsOf(next)) {
-			kept = append(slices.DeleteFunc(kept, isSame), claims)
-		}
-	}
-	next.FormerClaims = kept[max(len(kept)-maxFormerClaims, 0):]
-}
-
-func namingClaimsOf(m *state.KeyManager) *state.NamingClaims {
-	return &state.NamingClaims{Type: m.GetType(), ConsumerKeyClaim: m.GetConsumerKeyClaim(), SubjectClaim: m.GetSubjectClaim()}
-}
-
-// allNamingClaims returns the former and the present claims of m, which may be nil.
-func allNamingClaims(m *state.KeyManager) []*state.NamingClaims {
-	if m == nil {
-		return nil
-	}
-	return append(slices.Clone(m.GetFormerClaims()), namingClaimsOf(m))
 }
 
 // succeedFormerIssuers brings the blocks and suspensions at the stored key manager next in line with its issuers. old may be nil.

@@ -94,6 +94,18 @@ func (s step) stopLeftIssuers(old, next *state.KeyManager) {
 	}
 }
 
+// stopLeftAddresses refuses what a tenant has signed at the addresses that it gives up. Other tenants that trust them would take
+// it for a stranger's, and miss its revocations. next is nil if the tenant is gone.
+func (s step) stopLeftAddresses(old, next *state.Tenant) {
+	cutoff := s.now/1000 + state.RevocationGrace // nodes learn of it a little later
+	if next == nil {
+		s.stopAssertions(state.GlobalTenant, state.StopTenantLink(old.GetId()), cutoff)
+	}
+	for _, host := range without(old.GetHosts(), next.GetHosts()) {
+		s.stopAssertions(state.GlobalTenant, state.StopHostLink(host), cutoff)
+	}
+}
+
 // copyRevocations repeats the revocations of some scopes in another, with their lifts and for more seconds longer.
 func (s step) copyRevocations(to outside.Scope, more int64, from ...outside.Scope) {
 	var all []*state.Event

@@ -43,5 +43,8 @@ func reachesBeyond(tenant string, e *state.Event) bool {
 	if !isRevocationKind(e.GetKind()) {
 		return e.GetTenant() == "" && e.GetKind() == eventKeyManager // a global one may have been disabled
 	}
+	if e.GetKind() == state.LinkKind && e.GetIssuedBefore() != 0 { // a stop of assertions, which only nodes read
+		return false
+	}
 	return e.GetTenant() != tenant || outside.Scope{Tenant: e.GetTenant(), Issuer: e.GetIssuer()}.IsGlobal()
 }

@@ -199,7 +199,7 @@ func (p *recordPlan) addUser(u *state.User) error {
 		if u.GetScim() != nil && !u.GetScim().GetAdopted() {
 			p.leaveOut(c, "her SCIM source may have added it")
 		} else if p.hadAtDeletion(d, c) {
-			p.c.Credentials = append(p.c.Credentials, c)
+			p.c.Credentials = append(p.c.Credentials, p.withSpentCodes(c, d))
 		}
 	}
 	if u.GetScim() != nil {

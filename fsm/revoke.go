@@ -53,6 +53,10 @@ func (s step) revokeTarget(c *command.Revoke) (command.Result, error) {
 		Tenant: c.GetTenant(), Kind: c.GetTargetKind(), Target: c.GetTarget(), IssuedBefore: before, ExpiresAt: c.GetExpiresAt(),
 	})
 	if c.GetByAdmin() && c.GetTargetKind() == "token" {
+		head := s.Head()
+		if s.revokeAtReceivers(c.GetTenant(), "token", c.GetTarget()); s.Head() > head { // it may be an ID-JAG
+			seq = s.Head()
+		}
 		seq = max(seq, s.revokeOutsideID(c.GetTenant(), c.GetTarget(), before))
 	}
 	return command.Result{Seq: seq}, err

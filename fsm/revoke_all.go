@@ -47,7 +47,7 @@ func (s step) revokeAll(e *state.Event) (seq uint64, err error) {
 }
 
 // revokeUser ends the sessions of the user whose sub is e.Target, and revokes the tokens issued under that
-// user's other (pairwise) sub values. For another issuer's subject, it refuses her ID-JAGs so far.
+// user's other (pairwise) sub values. It refuses her ID-JAGs so far, also if she has no account.
 func (s step) revokeUser(e *state.Event) error {
 	user, err := s.UserBySubject(e.GetTenant(), e.GetTarget())
 	if err != nil {
@@ -58,6 +58,7 @@ func (s step) revokeUser(e *state.Event) error {
 		issuer, err := s.IssuerOfSubject(e.GetTenant(), e.GetTarget())
 		if issuer != "" || len(s.TrustedIssuers(e.GetTenant())) > 0 { // she may not have presented one yet
 			s.stopAssertions(e.GetTenant(), state.StopIDJAGLink(e.GetTarget()), e.GetIssuedBefore())
+			s.stopNames(e.GetTenant(), s.assertedNamesOf(e.GetTenant(), e.GetTarget()), state.AssertedName.StopIDJAGLink, e.GetIssuedBefore())
 		}
 		return err
 	}
@@ -74,6 +75,7 @@ func (s step) revokeUser(e *state.Event) error {
 		s.recordRevocation(other)
 	}
 	s.endFormerTokensOf(user, e.GetIssuedBefore())
+	s.stopMappedNames(user, state.AssertedName.StopIDJAGLink, e.GetIssuedBefore())
 	next := cloneOf(user)
 	next.SessionsAfter = s.sessionsEnd(user.GetSessionsAfter(), e.GetIssuedBefore())
 	next.SessionsHead = s.sessionsHead(user.GetSessionsHead(), e.GetIssuedBefore())

@@ -254,6 +254,12 @@ func (r *rewrite) finishTenant(tenant string) error {
 		}
 	}
 	r.keepEndingsOf(tenant)
+	if tenant == state.GlobalTenant {
+		for _, old := range r.running.Tenants() {
+			next, _ := r.Tenant(old.GetId())
+			r.stopLeftAddresses(old, next)
+		}
+	}
 	window := &state.Event{
 		Tenant: tenant, Kind: "keymanager", Target: state.ResidentKeyManager, ExpiresAt: end,
 		// Also revoke tokens from the second of the backup, because iat has no milliseconds.
@@ -265,6 +271,8 @@ func (r *rewrite) finishTenant(tenant string) error {
 			r.DeleteSigningKey(tenant, k.GetId())
 		}
 		r.setStatus(r.ClusterKeys(state.SAMLKeyPrefix+tenant), statusRevoked)
+		r.stopAssertions(tenant, state.StopAllLink, 0)
+		r.revokeAnyIssuer(tenant, 0)
 		if _, err := r.revokeAll(&state.Event{Tenant: tenant, Kind: "keymanager", Target: state.ResidentKeyManager, ExpiresAt: end}); err != nil {
 			return err
 		}
@@ -283,7 +291,7 @@ func (r *rewrite) finishTenant(tenant string) error {
 	r.keepBlocks(tenant)
 	r.restoreRevocation(window)
 	if err := errors.Join(r.renewAPIKeys(tenant), r.updateSuspensions(tenant), r.disownDeletedClients(tenant, "", r.losesClient),
-		r.disownAPIs(tenant, r.losesClient), r.reviewMergedRoles(tenant), r.publishChanges()); err != nil {
+		r.disownAPIs(tenant, r.losesClient), r.reviewMergedRoles(tenant), r.stopLostNames(tenant), r.publishChanges()); err != nil {
 		return err
 	}
 	if err := r.revokeTestTokens(tenant, "", onlyLeavers); err != nil {

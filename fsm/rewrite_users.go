@@ -20,6 +20,21 @@ func (r *rewrite) keepsUser(u *state.User) bool {
 	return isRestricted && r.signsInElsewhere(u, credentials)
 }
 
+// stopLostNames refuses the assertions so far for the built-in users whom the restore removes or renames.
+func (r *rewrite) stopLostNames(tenant string) error {
+	issuers := r.running.TrustedIssuers(tenant)
+	if !slices.ContainsFunc(issuers, (*state.TrustedIssuer).GetMapToUser) {
+		return nil
+	}
+	return r.running.EachUserOfStore(tenant, "", func(old *state.User) error {
+		next, err := r.User(tenant, old.GetId())
+		if next.GetUsername() != old.GetUsername() {
+			r.stopNames(tenant, mappedNames(issuers, old), state.AssertedName.StopLink, 0)
+		}
+		return err
+	})
+}
+
 func isFactor(c *state.Credential) bool {
 	return c.GetKind() == state.KindTOTP || c.GetKind() == state.KindPasskey
 }
@@ -152,5 +167,5 @@ func (r *rewrite) mergeCredential(backup, running *state.Credential) *state.Cred
 	if c.HasUniqueID() && r.keepsUser(lookUp(r, c.GetTenant(), holder, r.running.User)) {
 		return nil
 	}
-	return backup
+	return r.withSpentCodes(backup, d)
 }

@@ -123,3 +123,17 @@ func TestRestoreEndsTheTestTokensOfAUserWhomItRemoves(t *testing.T) {
 	_, isRevoked := n.View().Revocation("default", "https://okta.example", "token", "j7", 0)
 	assert.True(t, isRevoked)
 }
+
+func TestUsedCodeStaysUsedWhenItsUserIsRestored(t *testing.T) {
+	t.Parallel()
+	for _, isWhole := range []bool{false, true} {
+		n := newBootedNode(t)
+		r := n.must(&command.PutUser{User: testUser("u", "ann")})
+		factor := &state.Credential{Tenant: "default", User: "u", Id: "phone", Kind: state.KindTOTP, Sealed: []byte("sealed")}
+		n.must(&command.PutCredential{Credential: factor, UserGeneration: r.Generation})
+		backup, used := n.snapshot(), uint64(n.now/1000)/state.TOTPStep+1
+		n.must(&command.UseCredential{Tenant: "default", User: "u", Id: "phone", Counter: used})
+		n.deleteAndRestoreUser(t, backup, isWhole)
+		assert.Equal(t, used, recordOnly(n.View().Credential("default", "u", "phone")).GetCounter(), "whole: %v", isWhole)
+	}
+}

@@ -76,6 +76,7 @@ func (s step) putTenant(c *command.PutTenant) (command.Result, error) {
 	moved := !slices.Equal(old.GetHosts(), t.GetHosts())
 	if moved {
 		s.PutHosts(old, t)
+		s.stopLeftAddresses(old, t)
 	}
 	r := command.Result{Generation: s.index}
 	was := old.GetSettings()
@@ -132,6 +133,7 @@ func (s step) deleteTenant(c *command.DeleteTenant) (command.Result, error) {
 		BeganAt: s.now, TokensEnd: max(c.GetTokensEnd(), state.RevocationExpiry(s.now/1000, state.DefaultLifetime)), Abandoned: c.GetAbandon(),
 	}
 	s.PutTenant(next)
+	s.stopLeftAddresses(old, nil)
 	err := s.followSuspension(old, next)
 	return command.Result{Generation: s.index, Seq: s.tenantChanged(c.GetId())}, err
 }

@@ -72,11 +72,15 @@ func (s step) putUser(c *command.PutUser) (command.Result, error) {
 	if old != nil && old.GetKey() != next.GetKey() {
 		s.endFormerName(old.GetTenant(), old.GetKey(), 0)
 	}
+	if old != nil && old.GetUsername() != next.GetUsername() {
+		s.stopMappedNames(old, state.AssertedName.StopLink, 0)
+	}
 	disables := next.GetDisabled() && !old.GetDisabled()
 	if endsLogins := c.GetEndLogins() || disables || changesHands; old != nil && endsLogins {
 		next.SessionsAfter = s.sessionsEnd(old.GetSessionsAfter(), 0)
 		next.SessionsHead = s.sessionsHead(old.GetSessionsHead(), 0)
 		s.endFormerTokensOf(old, 0)
+		s.stopMappedNames(old, state.AssertedName.StopIDJAGLink, 0)
 		r.Seq = s.revokeSubjects(next.GetTenant(), subjects, until)
 	}
 	s.UpdateScimLeaver(old, next, next.GetDisabled())
@@ -120,6 +124,7 @@ func (s step) deleteUser(c *command.DeleteUser) (command.Result, error) {
 		return command.Result{}, err
 	}
 	s.endFormerTokensOf(old, 0)
+	s.stopMappedNames(old, state.AssertedName.StopLink, 0)
 	return command.Result{Seq: s.revokeSubjects(c.GetTenant(), subjects, c.GetRevokeUntil())}, nil
 }
 

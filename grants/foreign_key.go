@@ -22,7 +22,7 @@ func (x *assertion) readBy(readClaims claimsReader, m *state.KeyManager) verify.
 	if x.introspected != nil {
 		return *x.introspected
 	}
-	return readClaims(m, x.claims)
+	return readClaims(m.AsReadIn(x.issuer.GetTenant()), x.claims)
 }
 
 // findForeignKey returns the client of x in the form of the claim root_client if x is another key manager's token, and its row if it

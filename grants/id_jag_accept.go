@@ -73,12 +73,8 @@ func (g jwtBearer) authorizeIDJAG(in *Input, x *assertion, out *Decision) (err e
 // checkIDJAG checks what the draft demands of an ID-JAG beyond RFC 7523 (§3.1, §4.4.1, §9.1).
 func checkIDJAG(in *Input, x *assertion) error {
 	c := x.claims
-	// A revocation may come before her first token, which decides on the form of her name.
-	names := []string{"", x.subject, in.View.QualifiedSubject(in.Tenant.GetId(), x.issuer.RecordName(), x.subject)}
-	isRevoked := func(subject string) bool {
-		_, found := in.View.IsRevoked(in.Tenant.GetId(), "", state.LinkKind, state.StopIDJAGLink(subject), 0, c.IssuedAt)
-		return found
-	}
+	isRevoked := isStoppedAt(in, state.StopIDJAGLink(""), c.IssuedAt) || isStoppedAt(in, state.StopIDJAGLink(x.sub), c.IssuedAt) ||
+		x.hasStoppedName(in, state.AssertedName.StopIDJAGLink, c.IssuedAt)
 	switch {
 	case c.Issuer == "", c.Subject == "", c.JTI == "", c.IssuedAt == 0:
 		return oauth.InvalidGrant.With("an ID-JAG needs the claims iss, sub, jti and iat; have its issuer add them")
@@ -88,7 +84,7 @@ func checkIDJAG(in *Input, x *assertion) error {
 		return oauth.InvalidGrant.With("the client_id claim of the ID-JAG does not name this client; ask its issuer for an ID-JAG for this client")
 	case in.withoutClient, in.isPublic() && c.JKT == "" && !isNamedByIssuer(in, x):
 		return oauth.InvalidGrant.With("a public client can present an ID-JAG only if it is bound to a DPoP key, or if the trusted issuer lists the client; otherwise register the client with a secret or a key")
-	case slices.ContainsFunc(names, isRevoked), x.user != nil && in.View.SessionsAfter(x.user) >= c.IssuedAt*1000:
+	case isRevoked, x.user != nil && in.View.SessionsAfter(x.user) >= c.IssuedAt*1000:
 		return errIDJAGRevoked
 	}
 	return nil

@@ -3,11 +3,15 @@ package grants
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
+	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/internal/limit/bounded"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/outside"
@@ -104,8 +108,7 @@ func findOrigin(in *Input, d *Decision) (origin state.Origin, err error) {
 func (p *Pipeline) linkOutsiders(ctx context.Context, in *Input, d *Decision, grant oauth.GrantType) error {
 	presented := in.assertions
 	if w := in.workload; w != nil {
-		presented = append(slices.Clip(presented),
-			&assertion{issuer: w.Issuer, claims: w.Claims, introspected: w.Introspected, issuedAt: w.Claims.IssuedAt, expires: w.Expires})
+		presented = append(slices.Clip(presented), assertionOf(w))
 		d.Until = d.limitExpiry(w.Expires) // the revocation of an issuer lasts only as long as its tokens
 	}
 	if len(presented) == 0 {
@@ -134,10 +137,25 @@ func (p *Pipeline) linkOutsiders(ctx context.Context, in *Input, d *Decision, gr
 	return p.recordLinkedIssuers(ctx, in, slices.Compact(unknown))
 }
 
+// assertionOf returns the assertion with which a client has authenticated.
+func assertionOf(w *clients.Workload) *assertion {
+	x := &assertion{
+		issuer: w.Issuer, claims: w.Claims, fields: w.Fields, introspected: w.Introspected, issuedAt: w.Claims.IssuedAt, expires: w.Expires,
+	}
+	name := oauth.FindClaim(w.Fields, cmp.Or(w.Issuer.GetSubjectClaim(), "sub"))
+	if json.Unmarshal(name, &x.subject) == nil && x.subject == w.Client.GetId() {
+		x.client = x.subject
+	}
+	return x
+}
+
 // buildLinks returns the links for a third party's token. They name its own issuer, which no change of a key manager moves.
 func (p *Pipeline) buildLinks(in *Input, x *assertion) (links []string) {
 	issuer := x.issuer.GetIssuer()
 	links = []string{state.IssuerLink(x.issuer.RecordName())}
+	if x.user == nil && x.client == "" {
+		links = append(links, x.nameLinks(in.View)...)
+	}
 	if x.claims == nil { // a SAML assertion
 		return links
 	}
@@ -159,6 +177,19 @@ func (p *Pipeline) buildLinks(in *Input, x *assertion) (links []string) {
 	return links
 }
 
+// nameLinks returns the links by which the stop of a person finds a token that does not name her account.
+func (x *assertion) nameLinks(v *state.View) []string {
+	issuer := x.issuer.GetIssuer()
+	links := []string{state.AssertedName{Issuer: issuer, Value: x.subject}.Link(), state.AssertedName{Value: x.subject}.Link()}
+	for _, claim := range v.SubjectClaims(x.issuer.GetTenant(), issuer) {
+		var name string
+		if json.Unmarshal(oauth.FindClaim(x.fields, claim), &name) == nil && name != x.subject {
+			links = append(links, state.AssertedName{Value: name}.Link())
+		}
+	}
+	return links
+}
+
 // localSubject returns the name under which the tenant revokes the assertion's subject.
 func (x *assertion) localSubject() string { return cmp.Or(x.user.GetId(), x.sub) }
 
@@ -175,11 +206,8 @@ func checkOutsideIssuer(v *state.View, issuer string, code oauth.Code) error {
 // subject after it was issued. Without this check, an agent could simply exchange the token again.
 func isStopped(in *Input, x *assertion, issuer string) bool {
 	// A token without iat may be as old as its issuer's longest lifetime.
-	issuedAt := cmp.Or(x.issuedAt, x.expires-firstPositive(x.issuer.GetMaxLife(), state.DefaultAssertionLifetime))
-	isRevoked := func(link string) bool {
-		_, revoked := in.View.IsRevoked(in.Tenant.GetId(), "", state.LinkKind, link, 0, issuedAt)
-		return revoked
-	}
+	issuedAt := cmp.Or(x.issuedAt, x.expires-firstPositive(x.issuer.GetMaxLife(), state.DefaultAssertionLifetime)-assertionSkew)
+	isRevoked := func(link string) bool { return isStoppedAt(in, link, issuedAt) }
 	isIssuerStopped := func(name string) bool {
 		_, inAllTenants := in.View.IsRevoked(state.GlobalTenant, "", state.LinkKind, state.StopGlobalIssuerLink(name), 0, issuedAt)
 		return inAllTenants || isRevoked(state.StopIssuerLink(name))
@@ -189,10 +217,45 @@ func isStopped(in *Input, x *assertion, issuer string) bool {
 		_, hasManager = in.View.KeyManagerOf(in.Tenant.GetId(), x.claims.Issuer)
 	}
 	hasStop := !hasManager && (isIssuerStopped(issuer) || isIssuerStopped(outside.AnyIssuer))
-	hasStoppedName := x.user == nil && x.client == "" && isRevoked(state.StopNameLink(x.subject))
-	isPersonStopped := hasStoppedName || isRevoked(state.StopLink(x.localSubject()))
+	hasStop = hasStop || tokens.WasOwnIssuer(in.View, strings.TrimSuffix(issuer, saml.MetadataPath), issuedAt)
+	oldest := cmp.Or(x.issuedAt, x.expires-state.MaxAssertionLifetime-assertionSkew) // the issuer's limit may have been higher
+	isPersonStopped := isStoppedAt(in, state.StopLink(x.localSubject()), oldest) || x.hasStoppedName(in, state.AssertedName.StopLink, oldest)
 	isEarlier := hasStop || isPersonStopped || isRevoked(state.StopAllLink)
 	return isEarlier || x.claims != nil && isRevoked(state.SourceLink(issuer, verify.KindToken, x.claims.TokenID()))
+}
+
+// isStoppedAt reports whether the stop with this link covers an assertion from issuedAt, in Unix seconds.
+func isStoppedAt(in *Input, link string, issuedAt int64) bool {
+	_, revoked := in.View.IsRevoked(in.Tenant.GetId(), "", state.LinkKind, link, 0, issuedAt)
+	return revoked
+}
+
+// hasStoppedName reports whether the assertion names a stopped person, as its subject or in the claim that was that at the stop.
+func (x *assertion) hasStoppedName(in *Input, link func(state.AssertedName) string, issuedAt int64) bool {
+	if x.client != "" || !isStoppedAt(in, link(state.AssertedName{}), issuedAt) {
+		return false
+	}
+	isStoppedName := func(claim, value string) bool {
+		return value != "" && slices.ContainsFunc([]string{"", x.issuer.GetIssuer()}, func(issuer string) bool {
+			return isStoppedAt(in, link(state.AssertedName{Issuer: issuer, Claim: claim, Value: value}), issuedAt)
+		})
+	}
+	return isStoppedName("", x.subject) || containsText(x.fields, "", isStoppedName)
+}
+
+// containsText reports whether matches holds for a string in these claims, or in the objects among them.
+func containsText(claims map[string]json.RawMessage, prefix string, matches func(path, value string) bool) bool {
+	for name, raw := range claims {
+		var text string
+		if json.Unmarshal(raw, &text) == nil && matches(prefix+name, text) {
+			return true
+		}
+		var inner map[string]json.RawMessage
+		if json.Unmarshal(raw, &inner) == nil && containsText(inner, prefix+name+".", matches) {
+			return true
+		}
+	}
+	return false
 }
 
 // recordLinkedIssuers tells the state machine that the tenant links tokens to these issuers. Each node writes

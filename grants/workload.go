@@ -231,7 +231,8 @@ func (a *assertions) VerifyWorkload(ctx context.Context, v *state.View, r *clien
 		return nil, errNotOwned
 	}
 	w := &clients.Workload{
-		Client: client, Scopes: x.issuer.GetScopes(), Expires: x.expires, Issuer: x.issuer, Claims: x.claims, Introspected: x.introspected,
+		Client: client, Scopes: x.issuer.GetScopes(), Expires: x.expires, Issuer: x.issuer,
+		Claims: x.claims, Fields: x.fields, Introspected: x.introspected,
 	}
 	if x.use.Kind != "" {
 		w.Use = &command.Consume{Tenant: r.Tenant, ValueKind: x.use.Kind, Id: x.use.ID, ExpiresAt: x.use.ExpiresAt}

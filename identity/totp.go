@@ -21,11 +21,10 @@ import (
 // TOTP parameters that all authenticator apps support (RFC 6238 §5.2, Key URI Format): HMAC-SHA-1, six
 // digits, 30-second steps.
 const (
-	totpStep   = 30
+	totpStep   = state.TOTPStep
 	totpDigits = 6
 	totpSecret = 20 // bytes, RFC 4226 §4
-	// A clock may be one step off, either way (RFC 6238 §6).
-	totpDrift = 1
+	totpDrift  = state.TOTPDrift
 )
 
 // hotpCode returns the HOTP code for a counter (RFC 4226 §5.3).

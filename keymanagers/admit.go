@@ -211,6 +211,7 @@ func (r *Registry) checkIssuers(v *state.View, _, m *state.KeyManager) error {
 		if i > 0 {
 			field = "further_issuers"
 		}
+		_, isTenant := r.cfg.TenantOf(v, issuer) // whose revocations no key manager would see
 		switch {
 		case issuer == "" || len(issuer) > maxIssuer || strings.ContainsFunc(issuer, func(c rune) bool { return c <= ' ' || c >= 0x7f }):
 			return validation.Errorf(field, "1 to %d bytes of printable ASCII without spaces", maxIssuer)
@@ -220,7 +221,7 @@ func (r *Registry) checkIssuers(v *state.View, _, m *state.KeyManager) error {
 			return validation.Errorf(field, "issuers that begin with %s are reserved", outside.Reserved)
 		case slices.Contains(m.AllIssuers()[:i], issuer):
 			return validation.Errorf(field, "an issuer is listed twice")
-		case issuer == own || strings.HasPrefix(issuer, oauth.EndpointURL(own, "/t/")) || r.ownHost(v, m, issuer):
+		case issuer == own || strings.HasPrefix(issuer, oauth.EndpointURL(own, "/t/")) || isTenant:
 			return &TakenError{field, fmt.Sprintf("it is this server's own; its tokens belong to the key manager %s", match.Resident)}
 		}
 		trustsSignature := !m.GetIntrospect() || m.GetTokenType() != TokensDirect
@@ -232,13 +233,6 @@ func (r *Registry) checkIssuers(v *state.View, _, m *state.KeyManager) error {
 		}
 	}
 	return nil
-}
-
-// ownHost reports whether issuer is the URL under which Keyraft itself issues tokens for m's tenant. For a
-// global key manager, the URL of any tenant counts.
-func (r *Registry) ownHost(v *state.View, m *state.KeyManager, issuer string) bool {
-	tenant, ok := r.cfg.TenantOf(v, issuer)
-	return ok && (tenant == m.GetTenant() || m.GetGlobal())
 }
 
 // issuerOwner looks for another key manager that has this issuer and serves a tenant that m also serves. name

@@ -49,7 +49,17 @@ func PublishedManager(m *state.KeyManager, keys *state.KeyManagerKeys, claims Cl
 			out.FurtherClaims.Scope = nil
 		}
 	}
-	out.FurtherClaims.FormerClient, out.FurtherClaims.FormerSubject = listFormerClaims(m, claims)
+	out.FurtherClaims.FormerClient, out.FurtherClaims.FormerSubject = listFormerClaims(m, "", claims)
+	for _, former := range m.GetFormerClaims() {
+		if tenant := former.GetTenant(); tenant != "" {
+			var own verify.FurtherClaims
+			own.FormerClient, own.FormerSubject = listFormerClaims(m, tenant, claims)
+			if out.TenantClaims == nil {
+				out.TenantClaims = map[string]verify.FurtherClaims{}
+			}
+			out.TenantClaims[outside.Hashed(tenant)] = own
+		}
+	}
 	for _, c := range m.GetClaimMappings() {
 		out.ClaimMappings = append(out.ClaimMappings, wire.ClaimMapping{Remote: c.GetRemote(), Local: c.GetLocal()})
 	}
@@ -124,9 +134,13 @@ func publishedOperations(a *state.API) wire.API {
 	return out
 }
 
-// listFormerClaims returns the claims that have named the client and the user under earlier settings. claims may be nil.
-func listFormerClaims(m *state.KeyManager, claims ClaimsOf) (client, subject []string) {
+// listFormerClaims returns the claims that have named the client and the user under a tenant's earlier settings, or with ""
+// under those that count everywhere. claims may be nil.
+func listFormerClaims(m *state.KeyManager, tenant string, claims ClaimsOf) (client, subject []string) {
 	for _, former := range m.GetFormerClaims() {
+		if former.GetTenant() != tenant {
+			continue
+		}
 		var vendor Vendor
 		if claims != nil {
 			vendor = claims(former.GetType())

@@ -21,7 +21,7 @@ func (r *Registry) CheckToken(v *state.View, tenant string, claims *verify.Claim
 	if !ok {
 		return r.checkNotOwnedByRule(v, tenant, claims)
 	}
-	read := r.ReadTargets(m, claims)
+	read := r.ReadTargets(m.AsReadIn(tenant), claims)
 	if _, found := FindRevocation(v, tenant, m, &read); found || v.IsSuspendedAt(tenant, m.GetId(), read.ClientID) {
 		return errRevoked
 	}
@@ -56,7 +56,7 @@ func (r *Registry) checkNotOwnedByRule(v *state.View, tenant string, claims *ver
 func (r *Registry) FindActive(
 	ctx context.Context, v *state.View, tenant string, m *state.KeyManager, token string,
 ) (*verify.Claims, error) {
-	claims, active, err := r.IntrospectToken(ctx, v, m, token)
+	claims, active, err := r.IntrospectToken(ctx, v, m.AsReadIn(tenant), token)
 	if !active {
 		return nil, err
 	}

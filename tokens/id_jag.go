@@ -76,7 +76,7 @@ func (o *IDJAGOrigin) Claims(v *state.View, tenant string, c *verify.Claims) *ve
 	client, _ := v.Client(tenant, o.Client)
 	return &verify.Claims{
 		Subject: o.User, ClientID: o.Client, Application: client.GetApplication(), Grant: o.Grant, DerivedFrom: o.DerivedFrom,
-		KeyID: c.KeyID, Head: o.Head, IssuedAt: c.IssuedAt,
+		JTI: c.JTI, KeyID: c.KeyID, Head: o.Head, IssuedAt: c.IssuedAt,
 	}
 }
 

@@ -130,13 +130,33 @@ func TenantOf(v *state.View, issuer string) (string, bool) {
 			return tenant, true
 		}
 	}
-	_, rest, _ := strings.Cut(issuer, "://")
-	host, _, _ := strings.Cut(rest, ":")
+	host := hostOfIssuer(issuer)
 	tenant, ok := v.TenantByHost([]byte(host))
 	if !ok {
 		return "", false
 	}
 	return tenant, slices.Contains(IssuersAt(cluster, host), issuer)
+}
+
+func hostOfIssuer(issuer string) string {
+	_, rest, _ := strings.Cut(issuer, "://")
+	host, _, _ := strings.Cut(rest, ":")
+	return host
+}
+
+// WasOwnIssuer reports whether issuer is no tenant's now, but may have been at issuedAt, in Unix seconds. The cluster
+// remembers that for as long as an assertion can live.
+func WasOwnIssuer(v *state.View, issuer string, issuedAt int64) bool {
+	isStopped := func(link string) bool {
+		_, found := v.IsRevoked(state.GlobalTenant, "", state.LinkKind, link, 0, issuedAt)
+		return found
+	}
+	if tenant, ok := TenantOf(v, issuer); ok {
+		return !v.HasTenant(tenant) && isStopped(state.StopTenantLink(tenant))
+	}
+	cluster, _ := v.Cluster()
+	host := hostOfIssuer(issuer)
+	return isStopped(state.StopHostLink(host)) && slices.Contains(IssuersAt(cluster, host), issuer)
 }
 
 func tenantBelow(base, issuer string) (string, bool) {

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/internal/subscription"
 	"github.com/keyraft/keyraft/storage"
@@ -74,4 +76,20 @@ func (b *Batch) SubscriptionsAt(tenant string, manager uint64) (all []*Subscript
 		all, err = append(all, s), errors.Join(err, errRead)
 	}
 	return all, err
+}
+
+// AsReadIn returns the record by which a tenant reads the tokens of m. That is a copy if m is global and has former claims
+// of that tenant. The result must not be stored.
+func (m *KeyManager) AsReadIn(tenant string) *KeyManager {
+	read := m
+	for i, claims := range m.GetFormerClaims() {
+		if claims.GetTenant() != tenant {
+			continue
+		}
+		if read == m {
+			read = proto.CloneOf(m)
+		}
+		read.FormerClaims[i].Tenant = ""
+	}
+	return read
 }

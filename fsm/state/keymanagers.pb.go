@@ -383,6 +383,7 @@ type NamingClaims struct {
 	Type             string                 `protobuf:"bytes,1,opt,name=type,proto3" json:"type,omitempty"`
 	ConsumerKeyClaim string                 `protobuf:"bytes,2,opt,name=consumer_key_claim,json=consumerKeyClaim,proto3" json:"consumer_key_claim,omitempty"`
 	SubjectClaim     string                 `protobuf:"bytes,3,opt,name=subject_claim,json=subjectClaim,proto3" json:"subject_claim,omitempty"`
+	Tenant           string                 `protobuf:"bytes,4,opt,name=tenant,proto3" json:"tenant,omitempty"` // at a global key manager: the only tenant in which they count, or ""
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -434,6 +435,13 @@ func (x *NamingClaims) GetConsumerKeyClaim() string {
 func (x *NamingClaims) GetSubjectClaim() string {
 	if x != nil {
 		return x.SubjectClaim
+	}
+	return ""
+}
+
+func (x *NamingClaims) GetTenant() string {
+	if x != nil {
+		return x.Tenant
 	}
 	return ""
 }
@@ -958,11 +966,12 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"updated_at\x18$ \x01(\x03R\tupdatedAt\x12\x1e\n" +
 	"\n" +
 	"generation\x18% \x01(\x04R\n" +
-	"generation\"u\n" +
+	"generation\"\x8d\x01\n" +
 	"\fNamingClaims\x12\x12\n" +
 	"\x04type\x18\x01 \x01(\tR\x04type\x12,\n" +
 	"\x12consumer_key_claim\x18\x02 \x01(\tR\x10consumerKeyClaim\x12#\n" +
-	"\rsubject_claim\x18\x03 \x01(\tR\fsubjectClaim\"\xb1\x02\n" +
+	"\rsubject_claim\x18\x03 \x01(\tR\fsubjectClaim\x12\x16\n" +
+	"\x06tenant\x18\x04 \x01(\tR\x06tenant\"\xb1\x02\n" +
 	"\x13KeyManagerEndpoints\x12\x14\n" +
 	"\x05token\x18\x01 \x01(\tR\x05token\x12\x1c\n" +
 	"\tauthorize\x18\x02 \x01(\tR\tauthorize\x12\x1e\n" +

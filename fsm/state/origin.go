@@ -138,9 +138,6 @@ func IssuerLink(issuer string) string { return SourceLink(issuer, "issuer", "") 
 // issued_before tells which of the person's tokens from other issuers can no longer be exchanged.
 func StopLink(subject string) string { return SourceLink("", "stop", subject) }
 
-// StopNameLink is StopLink for the subjects with this name at all issuers, as they assert it.
-func StopNameLink(name string) string { return SourceLink("", "stop name", name) }
-
 // StopIDJAGLink is StopLink for the ID-JAGs of a subject who has no account, or with "" for those of everybody.
 func StopIDJAGLink(subject string) string { return SourceLink("", "id-jag stop", subject) }
 
@@ -149,6 +146,12 @@ func StopIssuerLink(issuer string) string { return SourceLink(issuer, "stop", ""
 
 // StopGlobalIssuerLink is a StopIssuerLink in GlobalTenant that counts in all tenants, also in later ones.
 func StopGlobalIssuerLink(issuer string) string { return SourceLink(issuer, "global stop", "") }
+
+// StopTenantLink is a StopLink in GlobalTenant for all that a deleted tenant has signed.
+func StopTenantLink(tenant string) string { return SourceLink("", "stop tenant", tenant) }
+
+// StopHostLink is StopTenantLink for a host that a tenant has given up.
+func StopHostLink(host string) string { return SourceLink("", "stop host", host) }
 
 // StopAllLink is the StopLink of everybody.
 const StopAllLink = "stop"

@@ -256,3 +256,9 @@ func (v *View) EachLinkedAccount(tenant, provider string, fn func(*Credential)) 
 		return nil
 	})
 }
+
+// The timing of TOTP codes (RFC 6238 §5.2, §6).
+const (
+	TOTPStep  = 30 // seconds
+	TOTPDrift = 1  // the steps by which a clock may be off, either way
+)

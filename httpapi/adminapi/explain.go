@@ -382,7 +382,7 @@ func (a *api) explainByIntrospection(r *request, q *explainQuery) explanation {
 		return q.explainRefusal(gateway.Reason(verdict))
 	}
 	row := q.record(r.view, q.manager.Name)
-	claims, active, err := a.KeyManagers.IntrospectToken(r.ctx, r.view, row, q.Token)
+	claims, active, err := a.KeyManagers.IntrospectToken(r.ctx, r.view, row.AsReadIn(r.tenant), q.Token)
 	switch {
 	case err != nil: // safe to show: it has only the operation and the server's message
 		return q.explainRefusal(gateway.Unreachable).withDetail("%s", err)
@@ -414,7 +414,7 @@ func (a *api) publishedManager(r *request, q *explainQuery) (*wire.Manager, erro
 	}
 	row := q.record(r.view, m.Name)
 	previous, _ := r.view.KeyManagerKeys(m.Tenant, m.Name)
-	return new(keymanagers.PublishedManager(row, previous, a.KeyManagers.ClaimsOf)), nil
+	return new(keymanagers.PublishedManager(row.AsReadIn(q.tenant), previous, a.KeyManagers.ClaimsOf)), nil
 }
 
 // findRevocation returns a description and the event number of a revocation that applies to the token with claims c,

@@ -207,7 +207,9 @@ func TestOwnHostCannotBeAnExternalIssuer(t *testing.T) {
 	}
 	w.expectJSON(200, "PATCH", "/admin/v1/tenants/acme", `{"hosts":["id.acme.example"]}`)
 	w.expectProblem(400, "invalid_request", "issuer", "POST", "/t/acme/admin/v1/trusted-issuers", trusted("id.acme.example"))
-	w.expectJSON(201, "POST", "/admin/v1/tenants", `{"id":"globex","hosts":["login.acme.example"]}`) // it doesn't trust that one
+	w.expectProblem(409, "taken", "hosts", "POST", "/admin/v1/tenants", `{"id":"globex","hosts":["login.acme.example"]}`)
+	w.expectJSON(201, "POST", "/admin/v1/tenants", `{"id":"globex","hosts":["partner.example"]}`) // acme then takes only its ID-JAGs
+	w.expectProblem(409, "taken", "issuer", "PATCH", "/t/acme/admin/v1/key-managers/acme", `{"issuer":"https://partner.example"}`)
 }
 
 // TestOverlappingTokenHandlingIsRefused tests overlapping token handling rules of two key managers.

@@ -153,12 +153,17 @@ func (r *request) tenantSetters() map[string]func(t *state.Tenant, raw json.RawM
 }
 
 // checkHostsFree checks the custom host names of tenant t, each of which gives t an issuer URL. It returns a
-// 409 error if one of t's key managers or trusted issuers already uses such a URL.
+// 409 error if any key manager, or one of t's trusted issuers, already uses such a URL.
 func (r *request) checkHostsFree(cluster *state.Cluster, t *state.Tenant) error {
 	for _, host := range t.GetHosts() {
 		for _, issuer := range tokens.IssuersAt(cluster, host) {
-			if m, taken := r.view.KeyManagerOf(t.GetId(), issuer); taken {
-				return conflictError("taken", "hosts", "%s hosts the issuer of the key manager %s; change the key manager, or choose another host", host, m.GetName())
+			var owner string
+			r.view.IssuerOwners(issuer, func(tenant, name string) bool {
+				owner = name + " in the tenant " + tenant
+				return false
+			})
+			if owner != "" {
+				return conflictError("taken", "hosts", "%s hosts the issuer of the key manager %s; change the key manager, or choose another host", host, owner)
 			}
 			if r.view.HasTrustedIssuer(t.GetId(), issuer) {
 				return conflictError("taken", "hosts", "%s hosts the trusted issuer %s; delete the issuer, or choose another host", host, issuer)

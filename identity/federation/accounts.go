@@ -157,8 +157,11 @@ func (l *Broker) EachLink(v *state.View, p *state.IdentityProvider, fn func(subj
 	})
 }
 
-// LinkedSubjects returns the subjects that the user has at external identity providers.
+// LinkedSubjects returns the subjects that the user has elsewhere: where her account comes from, and where she has linked one.
 func (l *Broker) LinkedSubjects(v *state.View, user *state.User) (subjects []string, err error) {
+	if user.GetStoreUser() != "" {
+		subjects = append(subjects, user.GetStoreUser())
+	}
 	links, err := l.LinkedAccounts(v, user)
 	for _, c := range links {
 		var link linkedAccount

@@ -3278,7 +3278,7 @@ type RegistrationPolicyRequest struct {
 	// MaxClients Maximum number of self-registered clients. 0 means 1000
 	MaxClients *int `json:"max_clients,omitzero"`
 
-	// MaxPerAddress Maximum registrations per IP address, hour and node. 0 means 100
+	// MaxPerAddress Maximum registrations per IP address, and updates per client, in an hour at one node. 0 means 100
 	MaxPerAddress *int `json:"max_per_address,omitzero"`
 
 	// Open Allows anyone to register without an initial access token

@@ -129,7 +129,7 @@ func Check(t *verify.Token, m *match.Manager, in *wire.Manager, now time.Time) (
 	if _, reason = p.verifySignature(t); reason != "" {
 		return reason, nil
 	}
-	if _, err = p.check(t, now.Unix(), 0); err != nil {
+	if _, err = p.check(t, in.Tenant, now.Unix(), 0); err != nil {
 		return reasonOfCheck(err), err
 	}
 	return "", nil

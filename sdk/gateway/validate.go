@@ -357,7 +357,7 @@ func (g *Gateway) verify(ctx context.Context, id digest, u *resolvedRequest, v *
 	if reason != "" {
 		return nil, nil, newRefusal(reason).withManager(m)
 	}
-	subject, err := from.check(t, u.now.Unix(), g.skew)
+	subject, err := from.check(t, u.tenant, u.now.Unix(), g.skew)
 	if err != nil {
 		return nil, nil, newRefusal(reasonOfCheck(err)).withManager(m).withClient(m.Tenant, c.ClientID)
 	}
@@ -386,7 +386,7 @@ func (g *Gateway) resolveFormer(
 
 // check validates the type and claims of a token whose signature is verified. It applies the key manager's
 // claim mappings and returns the subject.
-func (p *verifier) check(t *verify.Token, now, skew int64) (subject string, err error) {
+func (p *verifier) check(t *verify.Token, tenant string, now, skew int64) (subject string, err error) {
 	c := &t.Claims
 	expect := verify.Expect{Issuer: c.Issuer, Own: p.manager.Own, Now: now, Skew: skew}
 	if p.manager.Own {
@@ -401,7 +401,7 @@ func (p *verifier) check(t *verify.Token, now, skew int64) (subject string, err 
 	if err := t.Check(expect); err != nil || p.reading == nil {
 		return c.Subject, err
 	}
-	if subject, err = p.reading.Apply(c); err != nil {
+	if subject, err = p.reading.In(tenant).Apply(c); err != nil {
 		return "", err
 	}
 	if other && !c.GrantsAccess() {

@@ -24,6 +24,19 @@ type ClaimMapping struct {
 	Scope    string   // claim with the scopes: a string or an array
 	Renamed  []Rename // a renamed claim disappears under its old name
 	Further  FurtherClaims
+	// ByTenant holds the former claims that count in one tenant only, by the hash of its ID. See In.
+	ByTenant map[string]FurtherClaims
+}
+
+// In returns the mapping by which a tenant reads the tokens. It does not change r.
+func (r *ClaimMapping) In(tenant string) *ClaimMapping {
+	if len(r.ByTenant) == 0 {
+		return r
+	}
+	out, own := *r, r.ByTenant[outside.Hashed(tenant)]
+	out.Further.FormerClient = slices.Concat(r.Further.FormerClient, own.FormerClient)
+	out.Further.FormerSubject = slices.Concat(r.Further.FormerSubject, own.FormerSubject)
+	return &out
 }
 
 // FurtherClaims lists the claims in which a vendor's tokens also name their client, subject and scopes.
@@ -238,6 +251,10 @@ func (c *Claims) AddName(kind, target string) {
 // AddNamesOf adds the revocation targets of another description of the same token, such as the JWT that an
 // introspection response is about. Apply must have read both.
 func (c *Claims) AddNamesOf(other *Claims) {
+	// A name in a former claim takes the token out of no class.
+	shared := slices.DeleteFunc([]string{outside.NoClient, outside.Nobody}, func(class string) bool {
+		return !c.hasTarget(KindKeyManager, class) || !other.hasTarget(KindKeyManager, class)
+	})
 	ForEachTarget(other, func(kind, target string) bool {
 		if kind != KindKeyManager {
 			c.AddName(kind, target)
@@ -245,6 +262,9 @@ func (c *Claims) AddNamesOf(other *Claims) {
 		return true
 	})
 	c.addClasses()
+	for _, class := range shared {
+		c.AddName(KindKeyManager, class)
+	}
 }
 
 // TokenID returns the target by which a third party's JWT is revoked: its jti, or else a hash of its payload.

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"encoding/base64"
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
@@ -20,6 +21,7 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
+	"github.com/keyraft/keyraft/tokens"
 )
 
 // endingFixture has a gateway and the key manager world, whose introspection gives the answers that a test sets.
@@ -576,6 +578,170 @@ func TestStopReachesAJWTOfAnIssuerThatHasNotNamedThePersonYet(t *testing.T) {
 		gate.Expect(400, "POST", "/oauth2/token", exchange("heidi"))
 		gate.Expect(400, "POST", "/oauth2/token", exchange("heidi@mail.example"))
 	}
+}
+
+func TestStopOutlastsAnotherNameForItsSubject(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	gate := f.addExchanger()
+	f.patch("clients/gate", 200, `{"skip_consent":true}`)
+	trust := func(name, issuer string, mapsToUser bool) string {
+		f.create("trusted-issuers", object{
+			"name": name, "issuer": issuer, "jwks_uri": f.world.URL + "/jwks", "audiences": []string{"sts"},
+			"token_exchange": true, "map_to_user": mapsToUser,
+		})
+		return issuer
+	}
+	dora := text(f.create("users", object{"username": "dora"}), "id")
+	for _, c := range []struct {
+		subject, issuer string
+		change          func()
+	}{
+		{"anna", f.world.URL, func() { f.patch("key-managers/world", 200, `{"subject_claim":"uid"}`) }},
+		{"bert", trust("b", "https://b.example", false), func() { f.patch("trusted-issuers/b", 200, `{"subject_claim":"uid"}`) }},
+		{"carl", trust("c", "https://c.example", false), func() {
+			f.Expect(204, "DELETE", "/admin/v1/trusted-issuers/c", nil)
+			trust("east", "https://c.example", false)
+		}},
+		{"emma", trust("e", "https://e.example", false), func() {
+			f.patch("trusted-issuers/e", 200, `{"enabled":false}`)
+			trust("west", "https://e.example", false)
+		}},
+		{"dora", trust("d", "https://d.example", true), func() {
+			f.Expect(204, "DELETE", "/admin/v1/users/"+dora, nil)
+			f.create("users", object{"username": "dora"})
+		}},
+	} {
+		exchange := func(lead int64) url.Values {
+			claims := object{"iss": c.issuer, "sub": c.subject, "uid": "id-" + c.subject, "aud": "sts", "scp": nil, "iat": time.Now().Unix() + lead}
+			return agentExchangeForm(f.jwt(claims), "subject_token_type", agentJWT)
+		}
+		earlier := exchange(-5)
+		gate.Await(200, "POST", "/oauth2/token", earlier)
+		f.Expect(200, "POST", "/admin/v1/stops", object{"user": c.subject})
+		c.change()
+		gate.Await(200, "POST", "/oauth2/token", exchange(5))
+		assert.Contains(t, gate.Expect(400, "POST", "/oauth2/token", earlier).Body, "was stopped", c.subject)
+	}
+}
+
+func TestStopEndsATokenWhoseSubjectHasBecomeAClientID(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	f.create("users", object{"username": "eve"})
+	gate, form := f.addExchanger(), agentExchangeForm(f.jwt(object{"sub": "eve", "aud": "sts", "scp": nil}), "subject_token_type", agentJWT)
+	token := newForm("token", gate.Await(200, "POST", "/oauth2/token", form).Field("access_token"))
+	f.create("clients", object{"client_id": "eve", "grant_types": []string{"client_credentials"}})
+	assert.Equal(t, true, gate.Expect(200, "POST", "/oauth2/introspect", token).JSON["active"])
+	f.Expect(200, "POST", "/admin/v1/stops", object{"user": "eve"})
+	assert.Equal(t, false, gate.Expect(200, "POST", "/oauth2/introspect", token).JSON["active"])
+}
+
+func TestStoppedJWTAuthenticatesNoClient(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	gate := f.addExchanger()
+	f.create("users", object{"username": "eve"})
+	f.create("trusted-issuers", object{
+		"issuer": otherIssuer, "jwks_uri": f.world.URL + "/jwks", "audiences": []string{"sts"}, "client_id": "gate",
+	})
+	f.patch("clients/gate", 200, `{"grant_types":["client_credentials"]}`)
+	form := func(subject string) url.Values {
+		return newForm("grant_type", "client_credentials", "client_assertion_type", "urn:ietf:params:oauth:client-assertion-type:jwt-bearer",
+			"client_assertion", f.jwt(object{"iss": otherIssuer, "sub": subject, "aud": "sts", "scp": nil, "azp": nil}))
+	}
+	eve, bob := form("eve"), form("bob")
+	token := newForm("token", f.As("").Await(200, "POST", "/oauth2/token", eve).Field("access_token"))
+	f.Expect(200, "POST", "/admin/v1/stops", object{"user": "eve"})
+	assert.Contains(t, f.As("").Send("POST", "/oauth2/token", eve).Body, "invalid_client")
+	assert.Equal(t, false, gate.Expect(200, "POST", "/oauth2/introspect", token).JSON["active"])
+	f.As("").Expect(200, "POST", "/oauth2/token", bob)
+}
+
+func TestInheritedRevocationsBringTheirClaims(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"subject_claim": "employee"})
+	f.patch("key-managers/world", 200, `{"token_handling":[{"kind":"jwt","value":{"realm":"x"}}]}`)
+	earlier := f.jwt(object{"iss": otherIssuer, "employee": "eve", "realm": "x"})
+	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "eve"})
+	f.addWorldAs("next", otherIssuer, false)
+	f.expect(gateway.Revoked, earlier, "a token that the rule had taken")
+}
+
+func TestRuleGetsTheClaimsOfAnIssuerThatFallsToIt(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"subject_claim": "employee"})
+	f.addWorldAs("next", otherIssuer, false)
+	f.patch("key-managers/next", 200, `{"token_handling":[{"kind":"jwt","value":{"realm":"x"}}]}`)
+	eve, bob := f.jwt(object{"employee": "eve", "realm": "x"}), f.jwt(object{"employee": "bob", "realm": "x"})
+	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "eve"})
+	f.Expect(204, "DELETE", "/admin/v1/key-managers/world?force=true", nil)
+	revokeAndWait(&f.Client, object{"key_manager": "next", "subject": "nobody"}) // the gateway knows of the deletion
+	f.expect(gateway.Revoked, eve, "the revoked user")
+	f.expect("", bob, "another user")
+}
+
+func TestGlobalKeyManagerReadsATenantsFormerClaimsOnlyThere(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	f.create("tenants", object{"id": "acme"})
+	acme := f.forTenant("acme")
+	acme.Await(201, "POST", "/admin/v1/key-managers", object{
+		"name": "own", "type": "oidc", "issuer": otherIssuer, "subject_claim": "employee",
+		"certificates": object{"kind": "jwks", "value": f.world.URL + "/jwks"},
+	})
+	token := func(employee string) string {
+		return f.jwt(object{"iss": otherIssuer, "employee": employee, "iat": nil})
+	}
+	revokeAndWait(acme, object{"key_manager": "own", "subject": "eve"})
+	acme.Expect(204, "DELETE", "/admin/v1/key-managers/own?force=true", nil)
+	f.addWorldAs("next", otherIssuer, true)
+	revokeAndWait(&f.Client, object{"key_manager": "next", "subject": "ivan"})
+	f.awaitReason("", gateway.Request{Tenant: "acme", Token: token("bob")})
+	f.awaitReason(gateway.Revoked, gateway.Request{Tenant: "acme", Token: token("eve")})
+	f.expect("", token("ivan"), "a claim that only another tenant has read")
+}
+
+func TestStopFindsAProvisionedUserByHerSubjectAtTheProvider(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts", "subject_claim": "uid"})
+	f.commit(&command.PutUser{User: &state.User{
+		Tenant: "default", Id: "u1", Username: "corp/eve", Key: "corp/eve", Store: "corp", StoreUser: "00u1",
+	}})
+	gate := f.addExchanger()
+	form := agentExchangeForm(f.jwt(object{"sub": "00u1", "uid": "e7", "aud": "sts", "scp": nil}), "subject_token_type", agentJWT)
+	token := newForm("token", gate.Await(200, "POST", "/oauth2/token", form).Field("access_token"))
+	f.Expect(200, "POST", "/admin/v1/stops", object{"user": "u1"})
+	assert.Equal(t, false, gate.Expect(200, "POST", "/oauth2/introspect", token).JSON["active"])
+	gate.Expect(400, "POST", "/oauth2/token", form)
+}
+
+func TestAssertionOfADeletedUserDoesNotOpenHerNamesakesAccount(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	editor, sign := f.addIDJAGClient()
+	f.patch("trusted-issuers/~"+base64.RawURLEncoding.EncodeToString([]byte(otherIssuer)), 200, `{"map_to_user":true}`)
+	id, earlier := text(f.create("users", object{"username": "ann"}), "id"), sign("ann", 0)
+	f.Expect(204, "DELETE", "/admin/v1/users/"+id, nil)
+	f.create("users", object{"username": "ann"})
+	editor.Expect(400, "POST", "/oauth2/token", assertionForm(earlier))
+	editor.Expect(200, "POST", "/oauth2/token", assertionForm(sign("ann", 5)))
+}
+
+func TestWhatATenantHasSignedNeverCountsAsAStrangers(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	gate := f.addExchanger()
+	cluster, _ := f.node.LocalView().Cluster()
+	exchange := func(status int, host string) {
+		issuer := tokens.IssuersAt(cluster, host)[0]
+		f.trustWorld(issuer)
+		gate.exchangeJWT(status, f.jwt(object{"iss": issuer, "aud": "sts", "scp": nil}))
+	}
+	f.create("tenants", object{"id": "acme", "hosts": []string{"acme.localhost"}})
+	f.patch("tenants/acme", 200, `{"hosts":[]}`)
+	exchange(400, "acme.localhost")
+	exchange(200, "other.localhost")
 }
 
 func TestReceiptNamesWhatCannotBeEnded(t *testing.T) {

@@ -219,7 +219,7 @@ func TestADeletionWaitsForTheClientThatReplacesALostOne(t *testing.T) {
 	assert.Equal(t, key.GetUntil(), deletion.GetNextAt())
 }
 
-func TestTrustingAForgottenIssuerBringsNoRevokedJWTBack(t *testing.T) {
+func TestTrustingAnUnusedFormerIssuerBringsNoRevokedJWTBack(t *testing.T) {
 	t.Parallel()
 	f := newEndingFixture(t, nil)
 	gate, application := f.addExchanger(), f.addKey(&f.Client, "default", "shop", true)
@@ -231,9 +231,6 @@ func TestTrustingAForgottenIssuerBringsNoRevokedJWTBack(t *testing.T) {
 	f.Expect(204, "DELETE", apps+"/"+application, nil)
 	f.create("key-managers", testpeer.NewIssuer(t, "other", "none").KeyManager(object{"kind": "reference", "value": "other_"}))
 	f.Expect(204, "DELETE", "/admin/v1/key-managers/other", nil)
-	for _, former := range f.node.LocalView().FormerIssuers("default") {
-		require.NotEqual(t, f.world.URL, former.GetIssuer())
-	}
 	f.trustWorld(f.world.URL)
 	gate.exchangeJWT(400, jwt)
 }

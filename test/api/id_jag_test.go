@@ -415,6 +415,10 @@ func TestIDJAGBetweenTenants(t *testing.T) {
 		expectTokenError(s.web(), user+": the ID token", "invalid_request", idJAGForm(c.id, "audience", acme.BaseURL))
 		expectTokenError(s.web(), user+": the refresh token", "invalid_request", idJAGForm(c.refresh, "audience", acme.BaseURL))
 	}
+	c = walk("alice")
+	s.Expect(200, "POST", "/admin/v1/stops", jsonObject{"root": jwtClaims(t, c.jag)["jti"]})
+	assert.False(t, isActive(c.token), "the token for a stopped ID-JAG is active")
+	expectTokenError(acme, "a stopped ID-JAG", "invalid_grant", assertionForm(c.jag))
 	checkIDJAGsOfAgents(s, s.forTenant("acme"), edge)
 	for _, tenant := range []string{"acme", "globex"} {
 		silent := s.create("gateways", jsonObject{"name": tenant, "tenants": []string{tenant}})

@@ -57,6 +57,8 @@ type Manager struct {
 	Requires []string `json:"requires,omitempty"`
 	// FurtherClaims adds to ConsumerKeyClaim and ScopesClaim what the connector knows about the vendor's tokens.
 	FurtherClaims verify.FurtherClaims `json:"further_claims,omitzero"`
+	// TenantClaims has the former claims of single tenants. Its keys are hashed, since every gateway gets a global key manager.
+	TenantClaims map[string]verify.FurtherClaims `json:"tenant_claims,omitempty"`
 }
 
 // ClaimMapping renames a claim in an external issuer's tokens from Remote to Local.

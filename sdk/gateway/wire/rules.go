@@ -33,7 +33,9 @@ func (m *Manager) BuildRules() ManagerRules {
 		}
 		out.Handling = append(out.Handling, rule)
 	}
-	reading := &verify.ClaimMapping{ClientID: m.ConsumerKeyClaim, Subject: m.SubjectClaim, Scope: m.ScopesClaim, Further: m.FurtherClaims}
+	reading := &verify.ClaimMapping{
+		ClientID: m.ConsumerKeyClaim, Subject: m.SubjectClaim, Scope: m.ScopesClaim, Further: m.FurtherClaims, ByTenant: m.TenantClaims,
+	}
 	for _, c := range m.ClaimMappings {
 		rule := []verify.Rename{{Remote: c.Remote, Local: c.Local}}
 		if err := (&verify.ClaimMapping{Renamed: rule}).Check(); err != nil {
