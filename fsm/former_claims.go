@@ -36,11 +36,16 @@ const (
 // keepFormerClaims notes in next the other claims in which revocations so far have found a token's client or user. Where they
 // do not fit, it revokes the earlier tokens. old may be nil.
 func (s step) keepFormerClaims(old, next *state.KeyManager) {
-	all := allNamingClaims(old)
+	all := append(allNamingClaims(old), next.GetFormerClaims()...)
 	for _, issuer := range s.inheritedIssuers(state.GlobalTenant, old, next) {
-		if s.hasRevokedNames(outside.Main(state.GlobalTenant, true, issuer)) {
-			all = append(all, claimsFor("", s.claimsUsedFor(state.GlobalTenant, issuer))...)
+		if !s.hasRevokedNames(outside.Main(state.GlobalTenant, true, issuer)) {
+			continue
 		}
+		used := s.claimsUsedFor(state.GlobalTenant, issuer)
+		if takesFurtherTokens(old, next) { // these revocations may come from a record that is not global now
+			used = claimsFor("", used)
+		}
+		all = append(all, used...)
 	}
 	for _, tenant := range s.tenantsSeeing(next) {
 		all = append(all, s.claimsUsedFor(tenant, append(s.revokedIssuers(tenant, old, next), next.IssuersIn(tenant)...)...)...)
@@ -67,7 +72,7 @@ func (s step) addCommonClaims(m *state.KeyManager, all []*state.NamingClaims) {
 	if excess := len(m.GetFormerClaims()) - maxFormerClaims; excess > 0 {
 		m.FormerClaims = m.GetFormerClaims()[excess:]
 		for _, issuer := range m.RevocationIssuers() {
-			s.revokeEarlierTokens(outside.Main(m.GetTenant(), m.GetGlobal(), issuer), s.now, false)
+			s.revokeEarlierTokens(outside.Main(m.GetTenant(), m.GetGlobal(), issuer))
 		}
 	}
 }
@@ -106,28 +111,27 @@ func claimsFor(tenant string, all []*state.NamingClaims) (copies []*state.Naming
 	return copies
 }
 
-// revokeUnreadTokens ends a tenant's earlier tokens of the issuers whose revocations rest on claims that next does not read.
+// revokeUnreadTokens ends a tenant's earlier tokens of the issuers that now pass to next, if that has no room for their claims.
 func (s step) revokeUnreadTokens(tenant string, old, next *state.KeyManager) {
 	isUnread := func(claims *state.NamingClaims) bool { return !readsClaims(next, tenant, claims) }
-	revoked := s.revokedIssuers(tenant, old, next)
+	issuers := append(s.revokedIssuers(tenant, old, next), next.IssuersIn(tenant)...)
 	for _, f := range s.FormerIssuers(tenant) {
-		if slices.Contains(revoked, f.GetIssuer()) && slices.ContainsFunc(f.GetClaims(), isUnread) {
-			s.revokeEarlierTokens(outside.Local(tenant, f.GetIssuer()), f.GetLeftAt(), false)
+		passesNow := takesFurtherTokens(old, next) || f.GetLeftAt() == s.now
+		if passesNow && slices.Contains(issuers, f.GetIssuer()) && slices.ContainsFunc(f.GetClaims(), isUnread) {
+			s.revokeEarlierTokens(outside.Local(tenant, f.GetIssuer()))
 		}
 	}
-	if slices.Contains(revoked, outside.AnyIssuer) && slices.ContainsFunc(s.claimsUsedFor(tenant, outside.AnyIssuer), isUnread) {
+	if slices.Contains(issuers, outside.AnyIssuer) && slices.ContainsFunc(s.claimsUsedFor(tenant, outside.AnyIssuer), isUnread) {
 		for _, issuer := range next.RevocationIssuers() {
-			s.revokeEarlierTokens(outside.Local(tenant, issuer), s.now, true) // it may be an unrelated server
+			s.revokeEarlierTokens(outside.Local(tenant, issuer))
 		}
 	}
 }
 
-// revokeEarlierTokens revokes all tokens of a scope up to a time in Unix milliseconds. isLifted spares those without iat.
-func (s step) revokeEarlierTokens(scope outside.Scope, until int64, isLifted bool) {
-	e := &state.Event{Kind: "keymanager", Target: outside.AllTokens, IssuedBefore: max(until/1000, 1), ExpiresAt: state.KeptForGood}
-	if s.cutoffIn(scope, e) < e.GetIssuedBefore() {
-		s.repeatRevocation(e, scope, isLifted)
-	}
+// revokeEarlierTokens revokes all tokens of a scope so far, and blocks those without iat.
+func (s step) revokeEarlierTokens(scope outside.Scope) {
+	e := &state.Event{Kind: "keymanager", Target: outside.AllTokens, IssuedBefore: max(s.now/1000, 1), ExpiresAt: state.KeptForGood}
+	s.repeatRevocation(e, scope, false)
 }
 
 // revokedIssuers returns those of inheritedIssuers at which the tenant has revoked a client or a subject.
@@ -150,11 +154,11 @@ func (s step) inheritedIssuers(tenant string, old, next *state.KeyManager) (issu
 	return issuers
 }
 
-// hasRevokedNames reports whether a scope has the revocation of a client or a subject.
+// hasRevokedNames reports whether a scope has the revocation of a client, a subject or a session.
 func (s step) hasRevokedNames(scope outside.Scope) bool {
 	events, err := s.RevocationsIn(scope)
 	s.Fail(err)
-	return slices.ContainsFunc(events, func(e *state.Event) bool { return e.GetKind() == "client" || e.GetKind() == "subject" })
+	return slices.ContainsFunc(events, func(e *state.Event) bool { return e.GetKind() != "token" && e.GetKind() != "keymanager" })
 }
 
 // claimsUsedFor returns the claims of the key managers that have or had one of these issuers in a tenant. AnyIssuer stands for all.
@@ -162,6 +166,7 @@ func (s step) claimsUsedFor(tenant string, issuers ...string) (all []*state.Nami
 	add := func(claims []*state.NamingClaims, isGlobal bool) {
 		if !isGlobal { // one tenant must not decide how the others read their tokens
 			claims = claimsFor(tenant, claims)
+			slices.Reverse(claims) // the newest matter most
 		}
 		all = append(all, claims...)
 	}

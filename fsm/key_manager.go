@@ -129,6 +129,7 @@ func (s step) storeKeyManager(c *command.PutKeyManager, id uint64) (command.Resu
 	if old != nil && !keepsKeySource(old, next) {
 		s.DeleteKeyManagerKeys(old) // keys from the old source are no longer trusted
 	}
+	next.FormerClaims = nil
 	s.keepFormerClaims(old, next)
 	s.PutKeyManager(old, next)
 	s.noteFormerIssuers(old, next)

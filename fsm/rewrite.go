@@ -169,6 +169,7 @@ func (r *rewrite) run() error {
 		}
 	}
 	r.followQueue()
+	r.noteLeftIssuers()
 	for _, t := range r.Tenants() {
 		if err := r.finishTenant(t.GetId()); err != nil {
 			return err
@@ -238,6 +239,22 @@ func (r *rewrite) keepInstances() error {
 	return r.assumeUnknownInstances()
 }
 
+// noteLeftIssuers deals with the issuers that tenants and key managers give up. It comes before any tenant is finished, since a
+// global key manager may take over those of each.
+func (r *rewrite) noteLeftIssuers() {
+	for _, old := range r.running.Tenants() {
+		tenant := old.GetId()
+		next, stays := r.Tenant(tenant)
+		r.stopLeftAddresses(old, next)
+		for _, m := range r.running.KeyManagers(tenant) {
+			if m.GetTenant() == tenant && stays {
+				r.noteFormerIssuers(m, r.ownKeyManager(tenant, m.GetName()))
+				r.stopLeftIssuers(m, r.ownKeyManager(tenant, m.GetName()))
+			}
+		}
+	}
+}
+
 // finishTenant revokes the tokens that a tenant issued after the backup, and ends what its restored records no
 // longer allow.
 func (r *rewrite) finishTenant(tenant string) error {
@@ -247,19 +264,7 @@ func (r *rewrite) finishTenant(tenant string) error {
 	if r.isRelated {
 		r.keepFetchedKeys(tenant)
 	}
-	for _, m := range r.running.KeyManagers(tenant) {
-		if m.GetTenant() == tenant {
-			r.noteFormerIssuers(m, r.ownKeyManager(tenant, m.GetName()))
-			r.stopLeftIssuers(m, r.ownKeyManager(tenant, m.GetName()))
-		}
-	}
 	r.keepEndingsOf(tenant)
-	if tenant == state.GlobalTenant {
-		for _, old := range r.running.Tenants() {
-			next, _ := r.Tenant(old.GetId())
-			r.stopLeftAddresses(old, next)
-		}
-	}
 	window := &state.Event{
 		Tenant: tenant, Kind: "keymanager", Target: state.ResidentKeyManager, ExpiresAt: end,
 		// Also revoke tokens from the second of the backup, because iat has no milliseconds.

@@ -288,7 +288,7 @@ func (r *rewrite) keepEndingsOf(tenant string) {
 		next := cloneOf(m)
 		r.keepEndings(running, next)
 		r.succeedFormerIssuers(running, next)
-		r.keepFormerClaims(cmp.Or(running, m), next)
+		r.keepFormerClaims(running, next)
 		next.TokensAfter = max(next.GetTokensAfter(), m.GetTokensAfter())
 		if !proto.Equal(m, next) {
 			r.PutKeyManager(m, next)

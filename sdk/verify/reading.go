@@ -204,6 +204,24 @@ func (r *ClaimMapping) addNames(c *Claims, all map[string]json.RawMessage) {
 	add(KindClient, r.Further.FormerClient...)
 	add(KindSubject, r.Further.FormerSubject...)
 	addAddresses(r.Further.FormerSubject...)
+	for _, claim := range r.Further.FormerSubject {
+		if name := textOf(oauth.FindClaim(all, claim)); name != "" && textOf(all["sid"]) == "" {
+			c.AddName(KindSession, outside.SessionsOf(name))
+			if strings.Contains(name, "@") {
+				c.AddName(KindSession, outside.SessionsOf(strings.ToLower(name)))
+			}
+		}
+	}
+	if r.hasGuessedClient(c, all) {
+		c.AddName(KindClient, c.Audience[0])
+		add(KindClient, "sub")
+	}
+}
+
+// hasGuessedClient reports whether only earlier settings took the token's audience for its client.
+func (r *ClaimMapping) hasGuessedClient(c *Claims, all map[string]json.RawMessage) bool {
+	hadNoClient := slices.Contains(r.Further.FormerClient, "azp") && textOf(all["azp"])+textOf(all["client_id"]) == ""
+	return hadNoClient && !r.guessesClient(c) && new(ClaimMapping).guessesClient(c)
 }
 
 // addClasses adds the targets that stand for what the token does not name. It replaces earlier ones.
