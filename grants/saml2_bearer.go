@@ -136,6 +136,9 @@ func (g samlBearer) checkConditions(v *state.View, x *assertion, a *saml.Asserti
 	if x.expires, err = a.Check(e); err != nil {
 		return oauth.InvalidGrant.With(err.Error())
 	}
+	if x.expires-a.IssuedAt > state.MaxAssertionLifetime+assertionSkew { // it would outlive a stop
+		return oauth.InvalidGrant.Withf("it was issued for more than %d seconds; shorten that at its issuer", state.MaxAssertionLifetime)
+	}
 	if a.Login.Ends != 0 {
 		x.expires = min(x.expires, a.Login.Ends)
 	}
@@ -146,7 +149,11 @@ func (g samlBearer) checkConditions(v *state.View, x *assertion, a *saml.Asserti
 		return oauth.InvalidGrant.With("the grant has expired; start again")
 	}
 	// Other addresses of a token endpoint, such as WSO2's, end as ours does. The rest are those of applications.
-	e.Recipient = slices.DeleteFunc(e.Recipient, func(address string) bool { return !strings.HasSuffix(address, "/token") })
+	isApplication := func(address string) bool { return !strings.HasSuffix(address, "/token") }
+	e.Recipient = slices.DeleteFunc(e.Recipient, isApplication)
+	if slices.ContainsFunc(a.Confirmed, func(c saml.Confirmation) bool { return !c.HasData }) { // then only its audience tells
+		e.Audience = slices.DeleteFunc(e.Audience, func(name string) bool { return slices.Contains(aliases, name) && isApplication(name) })
+	}
 	_, notForEndpoint := a.Check(e)
 	x.isLogin = x.own != nil || notForEndpoint != nil || x.isAssignedByAudience()
 	return nil

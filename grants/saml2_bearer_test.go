@@ -319,3 +319,13 @@ func TestForgedSAMLAssertionsAreRefused(t *testing.T) {
 	w.expectError("an issuer for other clients", nil, err, oauth.InvalidGrant)
 	assert.ErrorContains(t, err, "for this client")
 }
+
+func TestSAMLAssertionCannotOutliveAStop(t *testing.T) {
+	t.Parallel()
+	w := newAssertionEnv(t)
+	w.trustSAML(func(*state.TrustedIssuer) {})
+	_, err := w.requestSAMLBearer(w.samlAssertion(func(g *saml.Grant) {
+		g.Now, g.Life = g.Now-2*state.MaxAssertionLifetime, g.Life+2*state.MaxAssertionLifetime
+	}))
+	assert.ErrorContains(t, err, "was issued for more than")
+}

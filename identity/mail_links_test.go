@@ -45,20 +45,24 @@ func TestMailLinksEnd(t *testing.T) {
 			w.changeProfile(u, func(p *identity.Profile) { *p.Enabled = false })
 			w.changeProfile(u, func(p *identity.Profile) { *p.Enabled = true })
 		},
+		"replaced":  func(u *state.User) { w.mustCreateResetToken(r, u.GetId()) },
 		"withdrawn": func(u *state.User) { require.NoError(t, r.RevokeLink(t.Context(), w.view(), tenant, u.GetId())) },
 		"deleted":   func(u *state.User) { require.NoError(t, w.users.Delete(t.Context(), w.view(), tenant, u.GetId(), 0)) },
 		"deleted-and-imported": func(u *state.User) {
 			require.NoError(t, w.users.Delete(t.Context(), w.view(), tenant, u.GetId(), 0))
 			w.AdvanceClock(time.Second)
+			u.ResetHash, u.ResetUntil = nil, 0 // which no import has
 			w.MustPropose(t, &command.PutUser{User: u})
 		},
 	} {
 		user, err := w.users.Create(t.Context(), tenant,
 			&identity.Profile{Username: name, PasswordHash: importedHash, Email: "a@example.com", EmailVerified: true})
 		require.NoError(t, err)
+		admins := w.mustCreateResetToken(r, user.GetId())
+		user, err = w.view().User(tenant, user.GetId())
+		require.NoError(t, err)
 		link, err := r.NewMailLink(w.view(), user, identity.LinkPasswordReset, user.GetEmail())
 		require.NoError(t, err)
-		admins := w.mustCreateResetToken(r, user.GetId())
 		w.changeProfile(user, func(p *identity.Profile) { p.Name = "Another Name" })
 		_, err = r.UserForToken(w.view(), tenant, link.Token)
 		assert.NoError(t, err, name)

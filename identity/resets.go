@@ -48,7 +48,7 @@ type ResetToken struct {
 	Until int64 // expiry in Unix seconds
 }
 
-// New creates a reset token for a user and replaces any previous token. The token has the form
+// New creates a reset token for a user and ends her earlier links. The token has the form
 // ID.RANDOM.STAMP, and the stored hash covers all three parts.
 // Errors: command.NotFound, command.Disabled, or a *validation.FieldError for a user who can have no password.
 func (s *Resets) New(ctx context.Context, v *state.View, tenant, id string) (ResetToken, error) {
@@ -71,6 +71,7 @@ func (s *Resets) New(ctx context.Context, v *state.View, tenant, id string) (Res
 	}
 	until := s.nowSeconds(v) + ResetLifetime
 	row := proto.CloneOf(user)
+	endLinks(row)
 	row.ResetHash = hashes[0][:]
 	row.ResetUntil = until
 	_, err = s.Users.put(ctx, row, user.GetGeneration(), false)

@@ -68,7 +68,7 @@ func (s *Service) queueLink(ctx context.Context, v *state.View, user *state.User
 }
 
 // SendLink sends a link to a user's stored address for the administrator in ctx. It waits for the mail server,
-// and returns the link's expiry in Unix seconds. A new invitation ends the user's earlier links.
+// and returns the link's expiry in Unix seconds. A new invitation or reset link ends the user's earlier links.
 //
 // The caller needs the right to set a password and a verified address, because the link can do both. Errors: an
 // error of authz, one of this package's Err values, or command.Stale if the user has changed meanwhile.
@@ -93,7 +93,7 @@ func (s *Service) SendLink(ctx context.Context, v *state.View, user *state.User,
 	if err := audit.RecordAction(ctx, s.cfg.Propose, "send", auditKind(kind), user.GetUsername()); err != nil {
 		return 0, err
 	}
-	if kind == identity.LinkInvitation {
+	if kind != identity.LinkVerification {
 		if user, err = s.cfg.Resets.EndLinks(ctx, v, user); err != nil {
 			return 0, err
 		}

@@ -79,7 +79,8 @@ func (m *Message) verifyRequest(lookup func(issuer string) (*signingPolicy, erro
 // server responds to it.
 type SSORequest struct {
 	Tenant   string `json:"t"`
-	Provider string `json:"p"` // its entity id
+	Provider string `json:"p"`           // its entity id
+	Version  uint64 `json:"v,omitempty"` // the generation of its record, against which a login request was checked
 	ID       string `json:"i"`
 	Consumer string `json:"c"`
 	Relay    string `json:"r,omitempty"`
@@ -162,7 +163,7 @@ func (l *Broker) ParseSSORequest(v *state.View, tenant string, m *Message) (*SSO
 	}
 	w := &SSORequest{
 		Tenant: tenant, Provider: r.Issuer, ID: r.ID, Consumer: p.role.Consumers[i].Location, Relay: m.Relay,
-		At: now, Force: r.Force, Passive: r.Passive,
+		Version: p.GetGeneration(), At: now, Force: r.Force, Passive: r.Passive,
 		Classes: acceptedClasses(r.Context), Subject: r.Subject.Value,
 	}
 	var offered bool
@@ -186,7 +187,7 @@ func (l *Broker) SealRequest(v *state.View, w *SSORequest) (string, error) {
 }
 
 // OpenRequest decrypts value, a SAML login request that SealRequest encrypted for the browser to carry. It
-// rejects requests over an hour old.
+// rejects requests over an hour old, and those whose application has changed since.
 func (l *Broker) OpenRequest(v *state.View, tenant, value string) (*SSORequest, error) {
 	plain, err := l.cfg.Open(v, ssoRequestLabel, value)
 	if err != nil {
@@ -194,10 +195,23 @@ func (l *Broker) OpenRequest(v *state.View, tenant, value string) (*SSORequest, 
 	}
 	w := new(SSORequest)
 	if json.Unmarshal(plain, w) != nil || w.Tenant != tenant || l.nowSeconds(v) >= w.At+ssoRequestLifetime {
-		return nil, oauth.InvalidRequest.With("this login has taken too long; start again at the application").ShownAs("refusal.login_expired")
+		return nil, errOldRequest
+	}
+	if w.Logout {
+		return w, nil
+	}
+	p, err := findServiceProvider(v, tenant, w.Provider, l.nowSeconds(v))
+	if err != nil {
+		return nil, err
+	}
+	if p.GetGeneration() != w.Version { // its response address may be gone
+		return nil, errOldRequest
 	}
 	return w, nil
 }
+
+var errOldRequest = oauth.InvalidRequest.With("this login has taken too long; start again at the application").
+	ShownAs("refusal.login_expired")
 
 // FailSSO returns a SAML error response for the application. status is a code such as
 // saml.StatusNoPassive.
@@ -220,6 +234,9 @@ func (l *Broker) FailSSO(ctx context.Context, v *state.View, w *SSORequest, stat
 func (l *Broker) AnswerSSO(
 	ctx context.Context, v *state.View, w *SSORequest, s *state.Session, user *state.User, hasRole func(role string) bool,
 ) (*Redirect, error) {
+	if t, _ := v.Tenant(w.Tenant); t.GetDisabled() { // its sessions only pause
+		return nil, errApplication
+	}
 	class := w.contextClass(s.GetAmr())
 	if class == "" {
 		return l.FailSSO(ctx, v, w, saml.StatusNoAuthnContext)

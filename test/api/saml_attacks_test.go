@@ -13,7 +13,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
 	"github.com/keyraft/keyraft/test/testutil/testsaml"
@@ -197,4 +199,29 @@ func TestUnsolicitedSAMLResponseIsRejected(t *testing.T) {
 	s.patch("identity-providers/corp", 200, `{"enabled":false}`)
 	refused("of a provider that was disabled meanwhile", answer(corp, id, id))
 	assert.NotContains(t, s.Open(t, authorizePath("prompt", "login")).Text, "provider=corp", "it is still offered")
+}
+
+func TestSAMLRequestEndsWhenItsApplicationChanges(t *testing.T) {
+	t.Parallel()
+	s, wiki := newFixture(t), testsaml.New(t, "https://wiki.example")
+	s.addServiceProvider(wiki, false)
+	login := s.Open(t, wiki.LoginURL(t))
+	s.patch("service-providers/"+pathName(wiki.ID), 200, `{"signed_requests":true}`)
+	page := s.signIn(login)
+	assert.Empty(t, responseIn(t, page))
+	assert.Equal(t, 400, page.Status, page.Text)
+}
+
+func TestSuspendedTenantIssuesNoSAMLAssertion(t *testing.T) {
+	t.Parallel()
+	s, wiki := newFixture(t), testsaml.New(t, "https://wiki.example")
+	s.addServiceProvider(wiki, false)
+	require.NotEmpty(t, responseIn(t, s.signIn(s.Open(t, wiki.LoginURL(t)))))
+	tenant, _ := s.node.LocalView().Tenant("default")
+	tenant = proto.CloneOf(tenant)
+	tenant.Disabled = true
+	result, err := s.node.Propose(t.Context(), &command.PutTenant{Tenant: tenant, Expect: tenant.GetGeneration()})
+	require.NoError(t, err)
+	require.NoError(t, result.Err())
+	assert.Empty(t, responseIn(t, s.Open(t, wiki.LoginURL(t))))
 }
