@@ -120,6 +120,9 @@ func (s step) storeApplication(old, next *state.Application) (command.Result, er
 	}
 	// Only new shares count as accepted. Existing tenants have not seen a client that was recreated since.
 	accepted := slices.DeleteFunc(tenants, func(tenant string) bool { return slices.Contains(before, tenant) })
+	for _, k := range keys {
+		s.passRevocationsOn(k, accepted)
+	}
 	for i, client := range shared {
 		seq = max(seq, s.shareClient(client, next.GetId(), among[i], accepted))
 	}
@@ -171,7 +174,7 @@ func (s step) deleteApplication(c *command.DeleteApplication) (command.Result, e
 	}
 	left := s.describeApplication(old, keys)
 	p := old.AsPrincipal(c.GetTenant(), keys)
-	p.IsDeleted, p.MayReturn, p.ByAdmin = true, !old.GetSuspended(), !c.GetByDeveloper()
+	p.IsDeleted, p.Relinked, p.ByAdmin = true, s.findRelinked(old, keys...), !c.GetByDeveloper()
 	seq, err := s.endElsewhere(p, 0, 0)
 	if err != nil {
 		return command.Result{}, err

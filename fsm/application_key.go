@@ -156,7 +156,7 @@ func (s step) deleteApplicationKey(c *command.DeleteApplicationKey) (command.Res
 	}
 	app, err := s.Application(c.GetTenant(), c.GetApplication())
 	s.Fail(err)
-	p := &state.Principal{Tenant: c.GetTenant(), IsDeleted: true, MayReturn: !app.GetSuspended(), ByAdmin: !c.GetByDeveloper()}
+	p := &state.Principal{Tenant: c.GetTenant(), IsDeleted: true, Relinked: s.findRelinked(app, old), ByAdmin: !c.GetByDeveloper()}
 	if !old.GetMapped() { // a linked client is only unlinked
 		p.Keys = []*state.ApplicationKey{old}
 	}

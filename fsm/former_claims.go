@@ -115,15 +115,20 @@ func claimsFor(tenant string, all []*state.NamingClaims) (copies []*state.Naming
 func (s step) revokeUnreadTokens(tenant string, old, next *state.KeyManager) {
 	isUnread := func(claims *state.NamingClaims) bool { return !readsClaims(next, tenant, claims) }
 	issuers := append(s.revokedIssuers(tenant, old, next), next.IssuersIn(tenant)...)
+	isGained := func(issuer string) bool {
+		return takesFurtherTokens(old, next) && !slices.Contains(old.IssuersIn(tenant), issuer)
+	}
 	for _, f := range s.FormerIssuers(tenant) {
-		passesNow := takesFurtherTokens(old, next) || f.GetLeftAt() == s.now
+		passesNow := isGained(f.GetIssuer()) || f.GetLeftAt() == s.now
 		if passesNow && slices.Contains(issuers, f.GetIssuer()) && slices.ContainsFunc(f.GetClaims(), isUnread) {
 			s.revokeEarlierTokens(outside.Local(tenant, f.GetIssuer()))
 		}
 	}
 	if slices.Contains(issuers, outside.AnyIssuer) && slices.ContainsFunc(s.claimsUsedFor(tenant, outside.AnyIssuer), isUnread) {
 		for _, issuer := range next.RevocationIssuers() {
-			s.revokeEarlierTokens(outside.Local(tenant, issuer))
+			if isGained(issuer) || hasOtherJWTRule(next, old) {
+				s.revokeEarlierTokens(outside.Local(tenant, issuer))
+			}
 		}
 	}
 }

@@ -84,16 +84,38 @@ func (s step) publishFormerClients(f *state.FormerIssuer, manager uint64) error 
 	return err
 }
 
-// isSuspendedAtFormerIssuer reports whether a client is the key of a suspended application at an earlier key manager of its issuer.
-func (s step) isSuspendedAtFormerIssuer(client state.ClientRef) bool {
-	return client.KeyManager != 0 && slices.ContainsFunc(s.FormerIssuers(client.Tenant), func(f *state.FormerIssuer) bool {
+// describeAtFormerIssuers returns a client with the limits of each key that it is at an earlier key manager of its issuer, but without
+// that application's subscriptions.
+func (s step) describeAtFormerIssuers(client state.ClientRef) (rows []*state.Subscriber) {
+	if client.KeyManager == 0 {
+		return nil
+	}
+	for _, f := range s.FormerIssuers(client.Tenant) {
 		former := state.ClientRef{Tenant: client.Tenant, KeyManager: f.GetKeyManagerId(), ID: client.ID}
 		_, key, err := s.findKeyOf(former, nil)
 		if s.Fail(err); !f.HadKey(key) || s.Successor(f).GetId() != client.KeyManager {
-			return false
+			continue
 		}
 		row, err := s.describeClient(former)
+		if s.Fail(err); row != nil {
+			row.Name, row.Holder = client.Holder(), client.Holder()
+			rows = append(rows, row)
+		}
+	}
+	return rows
+}
+
+// findRelinked returns the IDs of those of an application's keys whose client goes on as another key when they are deleted.
+func (s step) findRelinked(app *state.Application, deleted ...*state.ApplicationKey) (ids []string) {
+	isLinked := func(client state.ClientRef) bool {
+		_, link, err := s.findKeyOf(client, nil)
 		s.Fail(err)
-		return row.GetSuspended()
-	})
+		return link != nil && !slices.ContainsFunc(deleted, func(k *state.ApplicationKey) bool { return k.FullID() == link.FullID() })
+	}
+	for _, k := range deleted {
+		if !app.GetSuspended() && slices.ContainsFunc(s.ClientsAtSuccessors(k.GetTenant(), k), isLinked) {
+			ids = append(ids, k.GetId())
+		}
+	}
+	return ids
 }

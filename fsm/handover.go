@@ -106,6 +106,25 @@ func (s step) stopLeftAddresses(old, next *state.Tenant) {
 	}
 }
 
+// passRevocationsOn repeats, in the tenants that now get a key of a global key manager, what its own tenant has revoked of it.
+func (s step) passRevocationsOn(k *state.ApplicationKey, tenants []string) {
+	m := s.FindKeyManager(k.GetTenant(), k.GetKeyManager(), k.GetKeyManagerId())
+	if !m.GetGlobal() {
+		return
+	}
+	for _, issuer := range m.RevocationIssuers() {
+		home := outside.Local(k.GetTenant(), issuer)
+		found, ok := s.Revocation(home.Tenant, home.Issuer, "client", k.GetConsumerKey(), 1)
+		if !ok {
+			continue
+		}
+		for _, tenant := range tenants {
+			e := &state.Event{Kind: "client", Target: k.GetConsumerKey(), IssuedBefore: found.IssuedBefore, ExpiresAt: found.ExpiresAt}
+			s.repeatRevocation(e, outside.Local(tenant, issuer), s.cutoffIn(home.Lifts(), e) >= found.IssuedBefore)
+		}
+	}
+}
+
 // copyRevocations repeats the revocations of some scopes in another, with their lifts and for more seconds longer.
 func (s step) copyRevocations(to outside.Scope, more int64, from ...outside.Scope) {
 	var all []*state.Event

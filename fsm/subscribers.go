@@ -157,9 +157,9 @@ func (s step) publishKeys(owner string, shares []string, keys ...*state.Applicat
 func (s step) publishClient(ref state.ClientRef, livesOn bool) error {
 	old, errOld := s.Subscriber(ref.Tenant, ref.Holder())
 	next, errNext := s.describeClient(ref)
-	if s.isSuspendedAtFormerIssuer(ref) {
-		next = cmp.Or(next, &state.Subscriber{Tenant: ref.Tenant, Name: ref.Holder(), Holder: ref.Holder()})
-		next.Suspended = true
+	for _, former := range s.describeAtFormerIssuers(ref) {
+		next = cmp.Or(next, former)
+		next.Suspended = next.GetSuspended() || former.GetSuspended()
 	}
 	if err := errors.Join(errOld, errNext); err != nil || proto.Equal(old, next) {
 		return err

@@ -27,11 +27,17 @@ func (s step) updateSuspension(app *state.Application, tokensEnd func() int64) (
 	next := cloneOf(app)
 	next.Suspended, next.Generation = isSuspended, s.index
 	s.PutApplication(app, next)
-	if !isSuspended {
-		return false, nil
-	}
 	keys, err := s.ApplicationKeys(app.GetTenant(), app.GetId())
 	p := app.AsSuspended(keys)
+	if !isSuspended { // other key managers have gone on issuing tokens
+		p.ByAdmin = false // tokens that name no client have worked all along
+		for i, k := range p.Keys {
+			p.Keys[i] = cloneOf(k)
+			p.Keys[i].Managed = true // a client that an administrator has linked was stopped too
+		}
+		_, errEnd := s.endElsewhere(p, 0, 0)
+		return false, errors.Join(err, errEnd)
+	}
 	// A developer can delete a client that owns an application, and can take its last group away.
 	p.ByAdmin = app.GetDisabled() || !strings.HasPrefix(app.GetOwner(), state.ClientOwner) && app.GetGeneration() != s.index
 	e := &state.Event{Tenant: app.GetTenant(), Kind: "application", Target: app.GetId(), ExpiresAt: tokensEnd() + state.RevocationGrace}
@@ -53,10 +59,8 @@ func (s step) followSuspension(old, next *state.Tenant) error {
 		if len(app.ActiveShares()) == 0 {
 			return nil
 		}
-		if s.NoteApplication(app); !next.GetDisabled() {
-			return nil
-		}
-		return s.revokeWhereShared(app)
+		s.NoteApplication(app)
+		return s.revokeWhereShared(app) // also at the end, since other key managers have gone on issuing tokens
 	})
 }
 

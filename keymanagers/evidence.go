@@ -316,3 +316,37 @@ func FindClientID(ctx context.Context, connector Connector, name string) (id str
 	}
 	return id, err
 }
+
+// ReplaceLeakedSecret is RenewSecret, and also reports whether it has seen c.Secret stop working. Entra, and Keycloak with a
+// rotation policy, keep the previous secret, so it may take a second renewal.
+func ReplaceLeakedSecret(ctx context.Context, connector Connector, c Client) (next Client, hasEnded bool, err error) {
+	try := func() Evidence {
+		found, _ := trySecretAnywhere(ctx, connector, c) // no answer is no evidence
+		return found
+	}
+	before := try()
+	if next, err = RenewSecret(ctx, connector, c); err != nil {
+		return next, false, err
+	}
+	if after := try(); after != SecretWorks {
+		return next, before == SecretWorks && after == SecretRefused, nil
+	}
+	renewed := c
+	if renewed.Secret = next.Secret; next.Management != nil {
+		renewed.Management = next.Management
+	}
+	last, errLast := RenewSecret(ctx, connector, renewed)
+	if last.Management == nil {
+		last.Management = next.Management
+	}
+	if errLast != nil { // the first new secret must not get lost
+		last.Secret, last.ExpiresAt = next.Secret, next.ExpiresAt
+	}
+	return last, IsRefused(ctx, connector, c), nil
+}
+
+// IsRefused reports whether the server is seen to refuse c.Secret.
+func IsRefused(ctx context.Context, connector Connector, c Client) bool {
+	found, _ := trySecretAnywhere(ctx, connector, c)
+	return found == SecretRefused
+}

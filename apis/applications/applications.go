@@ -435,6 +435,9 @@ func setShares(v *state.View, dev *Developer, old, app *state.Application, tenan
 	if err := keymanagers.CheckNameList("tenants", tenants, maxApplicationName); err != nil {
 		return err
 	}
+	if !dev.Admin && old.GetSuspended() && len(subtract(old.ActiveShares(), tenants)) > 0 { // its keys would be strangers there
+		return &Refused{CodeForbidden, "only an administrator can end a share while the application is suspended"}
+	}
 	app.Shares = nil
 	for _, tenant := range tenants {
 		i := slices.IndexFunc(old.GetShares(), func(s *state.ApplicationShare) bool { return s.GetTenant() == tenant })

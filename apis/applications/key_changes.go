@@ -1,6 +1,7 @@
 package applications
 
 import (
+	"cmp"
 	"context"
 	"encoding/hex"
 	"errors"
@@ -26,6 +27,7 @@ type readyKey struct {
 	key       *state.ApplicationKey
 	manager   *state.KeyManager
 	connector keymanagers.Connector
+	hasLeaked bool // its secret at another key manager must end
 }
 
 // connectorFor returns the key manager (authorization server) that hosts the OAuth client k, and a connector
@@ -39,7 +41,7 @@ func (s *Service) connectorFor(v *state.View, k *state.ApplicationKey) (*state.K
 	return m, connector, err
 }
 
-var errNoManager = &Refused{CodeConflict, "the key manager of this key no longer exists; delete the key"}
+var errNoManager = &Refused{CodeConflict, "the key manager of this key no longer exists; have an administrator link its client again, or delete the key"}
 
 // loadReadyKey loads the record of an application's OAuth client (an application key), with its key manager
 // and connector. It fails if the client is not created yet. It does not check the
@@ -57,7 +59,7 @@ func (s *Service) loadReadyKey(v *state.View, dev *Developer, application, id st
 	if err == nil && !k.HasClient() {
 		err = &Refused{CodeInProgress, fmt.Sprintf("the key is %s at the step %q; repeat the request that created it, or clean it up", k.GetState(), k.GetStep())}
 	}
-	return readyKey{app, k, m, connector}, err
+	return readyKey{app: app, key: k, manager: m, connector: connector}, err
 }
 
 // loadKeyToChange loads an application key whose OAuth client the developer wants to change. It fails if the
@@ -105,6 +107,10 @@ func (s *Service) UpdateKey(ctx context.Context, v *state.View, dev *Developer, 
 	keepsScopes := r.key.GetKeyManagerId() != 0 && !namesScopes && slices.Equal(in.checked, s.listStoredScopes(r))
 	if keepsScopes { // the stored ones are the server's answer, and no request
 		in.checked = r.key.GetCheckedScopes()
+		kept := &KeyInput{KeyType: in.KeyType, GrantTypes: in.GrantTypes, Scopes: in.checked}
+		if err := cmp.Or(checkScopes(v, dev, r.app, kept), checkAddedScopes(v, dev, r.app, r.manager, kept)); err != nil {
+			return nil, err
+		}
 	}
 	next := proto.CloneOf(r.key)
 	in.applyTo(next, settings)
@@ -184,10 +190,26 @@ func isOutcomeUnknown(ctx context.Context, err error) bool {
 // application's record of that client (state.ApplicationKey). The result contains the new secret. If the key
 // manager has made one that nobody has seen yet, it is that one.
 func (s *Service) RegenerateSecret(ctx context.Context, v *state.View, dev *Developer, application, id string) (*Key, error) {
+	return s.replaceSecret(ctx, v, dev, application, id, false)
+}
+
+// ReplaceLeakedSecret is RegenerateSecret for a secret that must stop working. hasEnded reports whether it is known to have.
+func (s *Service) ReplaceLeakedSecret(
+	ctx context.Context, v *state.View, dev *Developer, application, id string,
+) (key *Key, hasEnded bool, err error) {
+	if key, err = s.replaceSecret(ctx, v, dev, application, id, true); err != nil || key.Secret == "" {
+		return key, false, err
+	}
+	secrets, errOpen := s.open(v, key.ApplicationKey)
+	return key, key.GetKeyManagerId() == 0 || errOpen == nil && secrets.EndedOld, nil
+}
+
+func (s *Service) replaceSecret(ctx context.Context, v *state.View, dev *Developer, application, id string, hasLeaked bool) (*Key, error) {
 	r, err := s.loadKeyToChange(v, dev, application, id)
 	if err != nil {
 		return nil, err
 	}
+	r.hasLeaked = hasLeaked && r.key.GetKeyManagerId() != 0 // the built-in key manager keeps no old secret
 	key, err := s.issueSecret(ctx, v, dev, r, func(ctx context.Context, c keymanagers.Client) (keymanagers.Client, error) {
 		return keymanagers.RenewSecret(ctx, r.connector, c)
 	})
@@ -232,16 +254,20 @@ func (s *Service) issueSecret(
 	if err := authz.CheckEffectsIn(ctx, r.key.GetTenant(), authz.Secrets); err != nil {
 		return nil, err // checked before the key manager is called
 	}
-	by := ""
+	var by, body string
 	if idem, ok := command.KeyFrom(ctx); ok {
-		by = hex.EncodeToString(idem.Key[:])
+		by, body = hex.EncodeToString(idem.Key[:]), hex.EncodeToString(idem.Body[:])
 	}
 	return s.runStep(ctx, v, r.manager, r.key, func(ctx context.Context) (*Key, error) {
 		secrets, err := s.open(v, r.key)
 		if err != nil {
 			return nil, err
 		}
-		if by != "" && secrets.By == by && secrets.New != "" { // a retry: the secret already exists
+		isRetry := by != "" && secrets.By == by
+		if isRetry && secrets.Body != body {
+			return nil, command.KeyReused
+		}
+		if isRetry && secrets.New != "" { // the secret already exists
 			return &Key{ApplicationKey: r.key, Secret: seal.Secret(secrets.New)}, nil
 		}
 		if r.key, err = s.lockKey(ctx, r.key, false); err != nil {
@@ -251,21 +277,36 @@ func (s *Service) issueSecret(
 		defer s.unlockKey(ctx, r.key, remainingLock)
 		next := proto.CloneOf(r.key)
 		client := keymanagers.Client{Secret: seal.Secret(secrets.New)}
-		if !secrets.isWaiting() {
-			if client, err = generate(ctx, clientOf(r.app.GetName(), r.key, secrets)); err != nil {
+		var endedOld bool
+		if !secrets.isWaiting() || r.hasLeaked {
+			if client = clientOf(r.app.GetName(), r.key, secrets); r.hasLeaked {
+				client, endedOld, err = keymanagers.ReplaceLeakedSecret(ctx, r.connector, client)
+			} else {
+				client, err = generate(ctx, client)
+			}
+			if err != nil {
 				k := s.storeCredentials(ctx, v, r.key, secrets, keymanagers.Client{Management: client.Management})
 				return nil, &KeyError{r.manager.GetName(), k, err}
 			}
 			next.SecretExpiresAt = expiryOf(client)
 		}
 		sent, keeps := *secrets, secrets.mayKeepSecret(r.key)
+		if r.key.GetKeyManagerId() != 0 {
+			secrets.noteReplaced()
+		}
+		if endedOld {
+			first := clientOf("", r.key, secrets)
+			first.Secret = seal.Secret(*secrets.First)
+			endedOld = keymanagers.IsRefused(ctx, r.connector, first)
+		}
 		if secrets.copyFrom(r.connector, &client); !keeps {
 			secrets.Secret = ""
 		}
 		if r.key.GetKeyManagerId() != 0 {
 			secrets.New = client.Secret.Reveal()
 			secrets.Shown, secrets.Unasked = false, false
-			secrets.By = by
+			secrets.By, secrets.Body = by, body
+			secrets.EndedOld = endedOld
 		}
 		if err := s.sealSecrets(v, next, secrets); err != nil {
 			return nil, err
@@ -402,7 +443,7 @@ func (s *Service) MapKey(
 	if err != nil {
 		return nil, &KeyError{m.GetName(), nil, err}
 	}
-	if err := mayAdopt(ctx, v, dev, app, connector, &found); err != nil {
+	if err := cmp.Or(mayAdopt(ctx, v, dev, app, connector, &found), mayLinkAgain(v, dev, k)); err != nil {
 		return nil, err
 	}
 	k.GrantTypes = found.GrantTypes
@@ -429,6 +470,21 @@ func (s *Service) MapKey(
 		return nil, errors.Join(err, undone)
 	}
 	return &Key{ApplicationKey: stored}, nil
+}
+
+// mayLinkAgain refuses a developer's link k to a client that is a key at an earlier key manager of its server. It would lose its limits.
+func mayLinkAgain(v *state.View, dev *Developer, k *state.ApplicationKey) error {
+	if dev.Admin || k.GetKeyManagerId() == 0 {
+		return nil
+	}
+	row, err := v.Subscriber(k.ClientIn(k.GetTenant()))
+	if row != nil && row.GetHolder() == row.GetName() {
+		return &Refused{CodeConflict, "this client is an application's key already; if its key manager was replaced, ask an administrator to link it again"}
+	}
+	if errors.Is(err, state.ErrNotFound) {
+		return nil
+	}
+	return err
 }
 
 // adoptClient assigns the existing OAuth client c to the application c.Application at the key manager. The

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"maps"
-	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -73,6 +72,7 @@ func (s *Service) replaceCredentials(
 		secrets.Management = answer.Management
 	}
 	if answer.Secret != "" && secrets.Secret == sent.Secret && secrets.mayKeepSecret(k) {
+		secrets.noteReplaced()
 		secrets.Secret, next.SecretExpiresAt = answer.Secret.Reveal(), expiryOf(answer)
 		if k.GetKeyManagerId() != 0 {
 			secrets.New, secrets.Shown, secrets.Unasked, secrets.By = secrets.Secret, false, true, ""
@@ -100,10 +100,10 @@ func (s *Service) fillUnsent(
 	ctx context.Context, v *state.View, connector keymanagers.Connector, k *state.ApplicationKey, in *KeyInput,
 ) (*state.ApplicationKey, error) {
 	if k.GetMapped() {
-		in.existing = k.GetRedirectUris()
+		in.existingURIs = k.GetRedirectUris()
 	}
 	if k.GetKeyManagerId() != 0 { // its server may have added some
-		in.existing = slices.Concat(k.GetRedirectUris(), k.GetGrantTypes())
+		in.existingURIs, in.existingGrants = k.GetRedirectUris(), k.GetGrantTypes()
 	}
 	if in.GrantTypes == nil {
 		in.GrantTypes = k.GetGrantTypes()

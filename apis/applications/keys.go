@@ -56,8 +56,8 @@ type KeyInput struct {
 	Settings     keymanagers.Settings // fields of the connector
 	Managed      bool                 // for MapKey: developers may change the client
 
-	checked  []string // Scopes and those in Settings, once they are allowed
-	existing []string // the client's current redirect URIs and grant types, which stay allowed
+	checked                      []string // Scopes and those in Settings, once they are allowed
+	existingURIs, existingGrants []string // the client's current redirect URIs and grant types, which stay allowed
 }
 
 // Key is an application key (an application's OAuth client at one key manager) with its new client secret, if
@@ -289,8 +289,8 @@ func (s *Service) resolveExistingKey(
 		}
 		repeats = false
 	}
-	switch {
-	case repeats, secrets.New != "" && !secrets.Shown && !k.GetMapped():
+	isUnseen, isFirst := secrets.New != "" && !secrets.Shown && !k.GetMapped(), secrets.First == nil
+	if isFirst && (repeats || isUnseen) { // a later secret takes the rights of a rotation
 		return s.markSecretShown(ctx, v, &Key{ApplicationKey: k, Secret: seal.Secret(cmp.Or(secrets.New, secrets.Secret))})
 	}
 	return nil, &Refused{CodeExists, fmt.Sprintf("the application already has a %s key at the key manager %q; regenerate its secret, or delete it first", k.GetKeyType(), k.GetKeyManager())}
@@ -431,6 +431,7 @@ func (s *Service) register(
 	warnings := takeAnswer(next, client)
 	secrets.copyFrom(connector, &client)
 	if k.GetKeyManagerId() != 0 {
+		secrets.First, secrets.By = nil, "" // they were those of a lost client
 		secrets.New, secrets.Shown, secrets.Unmanaged = client.Secret.Reveal(), false, client.Unmanaged
 	}
 	if err := s.sealSecrets(v, next, secrets); err != nil {
@@ -528,11 +529,22 @@ type keySecrets struct {
 	New        string            `json:"new,omitempty"`       // a new secret, stored for the response or its retry
 	Shown      bool              `json:"shown,omitempty"`     // a response has contained New
 	By         string            `json:"by,omitempty"`        // hex Idempotency-Key of the request that regenerated the secret
+	Body       string            `json:"body,omitempty"`      // hex hash of that request's body
+	First      *string           `json:"first,omitempty"`     // the first secret, once it is replaced; "" if it was not stored
+	EndedOld   bool              `json:"ended_old,omitempty"` // the key manager was seen to refuse the secret before New
 	Unasked    bool              `json:"unasked,omitempty"`   // the key manager has made New by itself
 	Unmanaged  bool              `json:"unmanaged,omitempty"` // see keymanagers.Client
 	MayExist   bool              `json:"may_exist,omitempty"` // a registration that failed may have left a client
 
 	moved bool // the secrets were discarded because the key manager's address changed
+}
+
+// noteReplaced must be called before Secret is replaced. A server that keeps old secrets may keep the first for good, as Entra does
+// for a mapped client.
+func (k *keySecrets) noteReplaced() {
+	if k.First == nil {
+		k.First = new(k.Secret)
+	}
 }
 
 // copyFrom copies to k the credentials needed to manage OAuth client c later, such as its RFC 7592 access

@@ -29,10 +29,13 @@ func (s *Service) check(
 		errs = append(errs, validation.Errorf("key_type", "%s or %s", Production, Sandbox))
 	}
 	for _, g := range in.GrantTypes {
-		if allowed := m.GetGrantTypes(); len(allowed) > 0 && !slices.Contains(allowed, g) && !slices.Contains(in.existing, g) {
+		if allowed := m.GetGrantTypes(); len(allowed) > 0 && !slices.Contains(allowed, g) && !slices.Contains(in.existingGrants, g) {
 			errs = append(errs, validation.Errorf("grant_types", "%.64q is not offered by the key manager %q; it has %s", g, m.GetName(), strings.Join(allowed, ", ")))
 			break // one error is enough
 		}
+	}
+	if allowed := m.GetGrantTypes(); len(in.GrantTypes) == 0 && len(allowed) > 0 && len(subtract(possibleDefaults(in), allowed)) > 0 {
+		errs = append(errs, validation.Errorf("grant_types", "name at least one; the key manager %q has %s", m.GetName(), strings.Join(allowed, ", ")))
 	}
 	redirects := slices.Contains(in.GrantTypes, "authorization_code") || slices.Contains(in.GrantTypes, "implicit")
 	if redirects && len(in.RedirectURIs) == 0 {
@@ -42,7 +45,7 @@ func (s *Service) check(
 		errs = append(errs, validation.Errorf("redirect_uris", "at most %d", keymanagers.MaxList))
 	}
 	for i, text := range in.RedirectURIs[:min(len(in.RedirectURIs), keymanagers.MaxList)] {
-		if slices.Contains(in.existing, text) {
+		if slices.Contains(in.existingURIs, text) {
 			continue // some servers allow wildcards, and an administrator mapped the client with them
 		}
 		if !isRedirectURI(text) {
@@ -66,6 +69,14 @@ func (s *Service) check(
 		errs = append(errs, scopeErr, checkPrivileges(dev, m, &vendor, scopes, settings))
 	}
 	return settings, errors.Join(append(errs, err, checkResources(v, dev, app, m, in), checkShareConflict(v, app, m, in.KeyType))...)
+}
+
+// possibleDefaults returns the grant types that a server may give a client that asks for none.
+func possibleDefaults(in *KeyInput) []string {
+	if len(in.RedirectURIs) == 0 {
+		return []string{"client_credentials"}
+	}
+	return []string{"client_credentials", "authorization_code", "refresh_token"}
 }
 
 // isRedirectURI reports whether text is an absolute URI without user, fragment or pattern.

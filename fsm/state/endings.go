@@ -77,8 +77,8 @@ type Principal struct {
 	Shares []string // the other tenants that have the application from Tenant
 	// IsDeleted means that the keys go, and with them the clients that were created for them.
 	IsDeleted bool
-	// MayReturn spares such a client's later tokens at its former issuers, where it can be linked anew.
-	MayReturn bool
+	// Relinked lists the IDs of the keys whose client is linked anew at a former issuer, where its later tokens are spared.
+	Relinked []string
 
 	Manager      *KeyManager
 	Kind, Target string
@@ -279,7 +279,7 @@ func (v *View) addEndingsAtFormerIssuers(p *Principal, k *ApplicationKey, add fu
 			if m.GetId() == 0 && v.HasTrustedIssuer(tenant, f.GetIssuer()) { // which knows no clients
 				e.Gap = GapManagerGone
 			}
-			e.IsDeleted, e.IsFormer = isDeleted && !p.MayReturn, true
+			e.IsDeleted, e.IsFormer = isDeleted && !slices.Contains(p.Relinked, k.GetId()), true
 			if slices.Contains(tenants, tenant) {
 				p.addWithUnnamed(e, e.Tenants, add)
 			} else {

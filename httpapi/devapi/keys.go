@@ -274,17 +274,23 @@ func (a *api) regenerateSecret(r *request) error {
 	if err != nil {
 		return err
 	}
-	key, err := a.Applications.RegenerateSecret(r.ctx, r.view, r.developer, r.applicationID(), r.keyID())
+	if !in.Leaked {
+		key, err := a.Applications.RegenerateSecret(r.ctx, r.view, r.developer, r.applicationID(), r.keyID())
+		if err != nil {
+			return err
+		}
+		return a.writeKey(r, fasthttp.StatusOK, key)
+	}
+	key, hasEnded, err := a.Applications.ReplaceLeakedSecret(r.ctx, r.view, r.developer, r.applicationID(), r.keyID())
 	if err != nil {
 		return err
-	}
-	if !in.Leaked {
-		return a.writeKey(r, fasthttp.StatusOK, key)
 	}
 	if r.revocation, err = a.revokeKey(r, timeout); err != nil { // the new secret must not get lost
 		r.revocation = &keyRevocation{Error: "the secret is new, but the tokens are not revoked; revoke them now"}
 	} else if key.Secret == "" {
 		r.revocation.Error = "the key manager has not answered yet, so the old secret may still get tokens; revoke them again afterwards"
+	} else if !hasEnded {
+		r.revocation.Error = "the key manager has not been seen to refuse the old secret; make sure there that it has ended, and revoke the tokens again"
 	}
 	if r.revocation.Error != "" && r.revocation.receipt != nil {
 		r.revocation.Complete = false

@@ -217,7 +217,9 @@ func endings() []ending {
 			w.remove("identity-providers/corp")
 			w.create("identity-providers", object{"name": "corp", "issuer": w.provider.Server.URL, "client_id": "keyraft", "provision": true})
 		}},
-		{"give the provider other subjects", "provider", func(w *world) { w.patch("identity-providers/corp", 200, `{"subject_claim":"oid"}`) }},
+		{"give the provider other subjects", "provider issuer", func(w *world) {
+			w.patch("identity-providers/corp", 200, `{"subject_claim":"oid"}`)
+		}},
 		{"disable the issuers", "issuer", func(w *world) { w.each(w.issuers, func(id string) { w.switchOffAndOn("trusted-issuers/" + id) }) }},
 		{"delete the issuers", "issuer", func(w *world) {
 			w.each(w.issuers, func(id string) { w.remove("trusted-issuers/" + id) })

@@ -71,6 +71,11 @@ func TestBlocksAndSuspensionsFollowAnIssuerToItsNextKeyManager(t *testing.T) {
 			expect("subscription_blocked", "open", "alone")
 			expect("", "open", "blocked")
 
+			third, _ := f.node.LocalView().KeyManager("default", "third")
+			f.commit(&command.PutApplicationKey{Key: &state.ApplicationKey{
+				Tenant: "default", Application: suspended, Id: "again", KeyManager: "third", KeyManagerId: third.GetId(), KeyType: "PRODUCTION",
+				State: state.KeyCreated, ConsumerKey: "suspended", Mapped: true,
+			}})
 			for _, application := range []string{later, suspended} {
 				f.commit(&command.DeleteApplicationKey{Tenant: "default", Application: application, Id: "k", ByDeveloper: true})
 			}
@@ -233,4 +238,52 @@ func TestTrustingAnUnusedFormerIssuerBringsNoRevokedJWTBack(t *testing.T) {
 	f.Expect(204, "DELETE", "/admin/v1/key-managers/other", nil)
 	f.trustWorld(f.world.URL)
 	gate.exchangeJWT(400, jwt)
+}
+
+func TestKeyKeepsItsLimitsAtTheNextKeyManagerOfItsIssuer(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	key, err := f.node.LocalView().ApplicationKey("default", f.addKey(&f.Client, "default", "till", false), "k")
+	require.NoError(t, err)
+	key.Scopes, key.CheckedScopes = []string{"read"}, []string{"read"}
+	f.commit(&command.PutApplicationKey{Key: key, Expect: key.GetGeneration()})
+	f.Expect(204, "DELETE", "/admin/v1/key-managers/world?force=true", nil)
+	f.addWorldAs("next", f.world.URL, false)
+	next, _ := f.node.LocalView().KeyManager("default", "next")
+	client := state.ClientRef{Tenant: "default", KeyManager: next.GetId(), ID: "till"}
+	row, _ := f.node.LocalView().Subscriber(client)
+	assert.Equal(t, []string{"read"}, row.GetScopes())
+	assert.Equal(t, client.Holder(), row.GetHolder())
+}
+
+func TestTokenFromDuringASuspensionStaysRefused(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	path := apps + "/" + f.addKey(&f.Client, "default", "shop", false)
+	f.Expect(200, "PATCH", path, `{"enabled":false}`)
+	suspendedAt := time.Now().Unix()
+	testwait.Until(t, "the next second", func() bool { return time.Now().Unix() > suspendedAt })
+	f.Expect(200, "PATCH", path, `{"enabled":true}`)
+	f.expect("", f.jwt(object{"azp": "shop", "iat": time.Now().Unix() + 5}), "a later token")
+	f.expect(gateway.Revoked, f.jwt(object{"azp": "shop", "iat": suspendedAt + 1}), "a token from the suspension")
+}
+
+func TestDeletedKeyStaysOutAtTheNextKeyManagerOfItsIssuer(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	path := apps + "/" + f.addKey(&f.Client, "default", "till", false)
+	f.Expect(204, "DELETE", "/admin/v1/key-managers/world?force=true", nil)
+	f.addWorldAs("next", f.world.URL, false)
+	f.Send("DELETE", path+"/keys/k", nil)
+	f.expect(gateway.Revoked, f.jwt(object{"azp": "till", "iat": time.Now().Unix() + 20}), "a new token")
+}
+
+func TestShareBringsTheRevocationsOfItsKeys(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"global": true})
+	f.addTenant("acme")
+	id, earlier := f.addKey(&f.Client, "default", "till", false), f.jwt(object{"azp": "till"})
+	revokeAndWait(&f.Client, object{"application": id})
+	f.Expect(200, "PATCH", apps+"/"+id, object{"tenants": []string{"acme"}})
+	f.expectIn("acme", gateway.Revoked, earlier, "a token that was revoked before the share")
 }

@@ -29,6 +29,7 @@ type habits struct {
 	ignoresScope      bool // each client may have all scopes: django-oauth-toolkit 3.4.2
 	secretExpires     bool // idpyoidc 5.0.0
 	grantFirst        bool // it refuses the client credentials grant before it looks at the secret: Gitea 1.25.5
+	keepsSecrets      int  // how many replaced secrets go on working: one at Entra ID
 	keepsToken        bool // an update leaves the registration token as it is, which RFC 7592 §2.2 allows
 
 	// These are faults that any server or proxy may have.
@@ -49,9 +50,10 @@ type habitServer struct {
 	mu         sync.Mutex
 	clients    map[string]map[string]any
 	tokens     map[string]map[string]any
-	firewall   int  // the status of every answer, or 0
-	isDown     bool // for updates
-	losesReply bool // of the next update
+	replaced   []any // the secrets that still work
+	firewall   int   // the status of every answer, or 0
+	isDown     bool  // for updates
+	losesReply bool  // of the next update
 
 	beforeUpdate atomic.Pointer[func()] // runs once, while other requests are served
 }
@@ -177,6 +179,8 @@ func (s *habitServer) update(w http.ResponseWriter, r *http.Request, id string) 
 	}
 	client["client_secret"], s.clients[id] = s.clients[id]["client_secret"], client
 	if s.renewsSecret {
+		s.replaced = append(s.replaced, client["client_secret"])
+		s.replaced = s.replaced[max(len(s.replaced)-s.keepsSecrets, 0):]
 		client["client_secret"] = rand.Text()
 	}
 	answer := maps.Clone(client)
@@ -200,7 +204,7 @@ func (s *habitServer) authenticate(w http.ResponseWriter, r *http.Request) (id s
 		w.WriteHeader(http.StatusForbidden)
 		return id, false
 	}
-	if ok = s.clients[id]["client_secret"] == secret || s.checksNobody; !ok {
+	if ok = s.clients[id]["client_secret"] == secret || s.checksNobody || slices.Contains(s.replaced, any(secret)); !ok {
 		contract.WriteError(w, http.StatusUnauthorized, "invalid_client", "")
 	}
 	return id, ok

@@ -588,3 +588,44 @@ func TestNoUpdateOfAKeyOverwritesALaterChangeOfItsClient(t *testing.T) {
 	w.admin.Await(200, "PUT", key, object{"additional_properties": w.admin.Expect(200, "GET", key, nil).JSON["additional_properties"]})
 	assert.Equal(t, "tls_client_auth", w.admin.Expect(200, "GET", client, nil).Field("token_endpoint_auth_method"))
 }
+
+func TestReceiptForALeakedSecretIsCompleteOnlyIfThatIsRefused(t *testing.T) {
+	t.Parallel()
+	for kept, ends := range []bool{true, true, false} {
+		f := newHabitFixture(t, habits{renewsSecret: true, keepsSecrets: kept})
+		path, key := f.createKey()
+		got := f.Expect(200, "POST", path+"/regenerate-secret?wait=gateways", `{"leaked":true}`)
+		assert.Equal(t, ends, got.JSON["revocation"].(map[string]any)["complete"], got.Body)
+		assert.Equal(t, !ends, f.server.accepts(t, key.Field("consumer_key"), key.Field("consumer_secret")))
+		assert.True(t, f.server.accepts(t, key.Field("consumer_key"), got.Field("consumer_secret")))
+		f.Expect(200, "POST", path+"/regenerate-secret", nil) // it has the latest registration token
+	}
+}
+
+func TestRetryNeitherShowsNorSkipsALaterSecret(t *testing.T) {
+	t.Parallel()
+	f := newHabitFixture(t, habits{renewsSecret: true})
+	id := f.Expect(201, "POST", f.app+"/keys", habitKey("read"), "Idempotency-Key", "create").Field("id")
+	rotate := f.app + "/keys/" + id + "/regenerate-secret"
+	f.Expect(200, "POST", rotate, `{}`, "Idempotency-Key", "rotate")
+	f.Expect(422, "POST", rotate, `{"leaked":true}`, "Idempotency-Key", "rotate")
+	f.Expect(409, "POST", f.app+"/keys", habitKey("read"), "Idempotency-Key", "create")
+}
+
+func TestKeyGetsNoGrantTypeByDefaultThatIsNotOffered(t *testing.T) {
+	t.Parallel()
+	root := adminOf(t, apitest.StartDev(t))
+	root.Expect(200, "PATCH", "/admin/v1/key-managers/resident", `{"grant_types":["authorization_code"]}`)
+	refusal := root.Expect(400, "POST", root.createApp("Shop")+"/keys", `{"key_type":"PRODUCTION","grant_types":[]}`)
+	assert.Contains(t, refusal.Body, "name at least one")
+}
+
+func TestRedirectURIDoesNotPassForAnAllowedGrantType(t *testing.T) {
+	t.Parallel()
+	const grant = "urn:ietf:params:oauth:grant-type:token-exchange"
+	f := newHabitFixture(t, habits{})
+	f.Expect(200, "PATCH", corpManager, `{"grant_types":["client_credentials"]}`)
+	path, _ := f.createKey()
+	f.Expect(200, "PUT", path, object{"redirect_uris": []string{grant}})
+	assert.Contains(t, f.Expect(400, "PUT", path, object{"grant_types": []string{grant}}).Body, "is not offered")
+}

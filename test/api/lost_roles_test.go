@@ -343,7 +343,7 @@ func TestGatewayRefusesNewTokensOfASuspendedApplicationFromAnotherKeyManager(t *
 	f.awaitReason(gateway.Revoked, gateway.Request{Token: later})
 	assert.Equal(t, true, f.Expect(200, "GET", app, nil).JSON["suspended"], "after a restore")
 	f.Expect(200, "PATCH", app, `{"groups":["team"]}`)
-	f.expect("", later, "after a group has taken it over")
+	f.expect("", f.jwt(object{"client_id": "shop", "iat": time.Now().Unix() + 20}), "after a group has taken it over")
 	f.expect(gateway.Revoked, earlier, "what has ended stays so")
 }
 

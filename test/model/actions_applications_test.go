@@ -240,7 +240,9 @@ func (w *world) share() {
 	w.do(w.sites[other].admin, "acceptApplication", nil, a.id)
 	a.sharedWith, a.wasShared, w.in = other, true, other
 	for _, c := range w.clientsOf(a) {
-		if c.manager == nil && c.worksIn(other) {
+		if c.manager != nil { // what its own tenant has revoked comes along
+			w.doubt(tokensOf(c, other))
+		} else if c.worksIn(other) {
 			w.getTokenOf(c)
 		}
 	}

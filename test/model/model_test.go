@@ -367,6 +367,11 @@ func (m *model) settle(vouched bool) {
 		if a.suspended() && !a.wasSuspended {
 			m.revokeApplication(a, a.tenant)
 		}
+		if a.wasSuspended && !a.suspended() { // other key managers have gone on issuing
+			for _, c := range where(m.clientsOf(a), func(c *client) bool { return c.manager != nil && !c.linked }) {
+				m.endClient(c, a.tenant, true)
+			}
+		}
 		a.wasSuspended = a.suspended()
 	}
 	for _, c := range m.credentials {

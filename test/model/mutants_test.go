@@ -24,7 +24,7 @@ var mutants = []mutant{
 	{"all-means-our-own", "fsm/revoke_all.go",
 		"e.Target = state.ResidentKeyManager", "e.Target = state.ResidentKeyManager; if FAULT { s.endTenantSessions(e); break }"},
 	{"deletion-spares-linked-clients", "fsm/application.go",
-		"!old.GetSuspended(), !c.GetByDeveloper()", "!old.GetSuspended(), !c.GetByDeveloper() && !FAULT"},
+		"keys...), !c.GetByDeveloper()", "keys...), !c.GetByDeveloper() && !FAULT"},
 	{"revocation-lasts-30-days", "fsm/endings.go",
 		"end := s.endingExpiry(p, &e, until)", "end := s.endingExpiry(p, &e, until); if FAULT { end = s.now/1000 + 30*86_400 }"},
 	{"lost-role-ends-nothing", "fsm/role_review.go",
