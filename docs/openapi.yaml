@@ -10300,6 +10300,7 @@ components:
         jti: {type: string, description: The ID that identifies this token in revocations}
         derived_from: {type: array, items: {type: string}, description: 'Further targets by which the token can be revoked, each as `kind:target`. They include the classes of tokens that the gateway protocol describes'}
         iat: {type: integer, format: int64}
+        auth_time: {type: integer, format: int64}
         nbf: {type: integer, format: int64}
         exp: {type: integer, format: int64}
         cnf:
@@ -12231,7 +12232,7 @@ components:
       type: object
       required: [items, both_sides]
       properties:
-        both_sides: {type: boolean, description: 'If false, the key manager cannot list clients, so the result has only keys whose client is missing'}
+        both_sides: {type: boolean, description: 'If false, the key manager cannot list clients, or is global and this is not its tenant, so the result has only keys whose client is missing'}
         items:
           type: array
           items:

@@ -83,7 +83,7 @@ func FindRevocation(v *state.View, tenant string, m *state.KeyManager, claims *v
 	scopes := outside.TokenScopes(m.GetTenant(), m.GetGlobal(), tenant, m.RevocationIssuers(), claims.Issuer)
 	verify.ForEachTarget(claims, func(kind, target string) bool {
 		for _, scope := range scopes {
-			issuedAt := claims.IssuedAt
+			issuedAt := claims.DateFor(kind)
 			if issuedAt == 0 {
 				if lift, ok := v.Revocation(scope.Tenant, scope.Lifts().Issuer, kind, target, 1); ok {
 					issuedAt = lift.IssuedBefore + 1

@@ -65,6 +65,7 @@ func DescribeEndings(all []state.Ending) (out Endings) {
 			warn("a token of %s that names no client stays valid, because it could be anybody's", e.KeyManager)
 		}
 		if e.Kind == verify.KindSubject {
+			warn("a new token of %s is refused only if its auth_time shows a login from before", e.KeyManager)
 			warn("a token of %s that names a client but no user counts as the client's own, and stays valid", e.KeyManager)
 		}
 	}

@@ -427,7 +427,7 @@ func findRevocation(v *state.View, tenant string, m *match.Manager, c *verify.Cl
 		if !ok {
 			return "", 0
 		}
-		return describeRevocation(found, c.IssuedAt == 0), found.Seq
+		return describeRevocation(found, c), found.Seq
 	}
 	verify.ForEachTarget(c, func(k, target string) bool {
 		head := c.Head
@@ -446,8 +446,8 @@ func findRevocation(v *state.View, tenant string, m *match.Manager, c *verify.Cl
 	return detail, seq
 }
 
-// describeRevocation says why another key manager's token is revoked, and how to lift that if it has no iat.
-func describeRevocation(r keymanagers.Revocation, lacksTime bool) string {
+// describeRevocation says why another key manager's token is revoked, and what to do if newer ones are too.
+func describeRevocation(r keymanagers.Revocation, c *verify.Claims) string {
 	detail, target := "the "+r.Kind+" was revoked", "the subject"
 	switch {
 	case r.Kind == verify.KindToken, r.Kind == verify.KindSession && !strings.HasPrefix(r.Target, outside.SessionsOf("")):
@@ -462,8 +462,11 @@ func describeRevocation(r keymanagers.Revocation, lacksTime bool) string {
 	default:
 		detail = "a subject was revoked, and the token names nobody"
 	}
-	if lacksTime {
-		detail += "; it has no iat, so it is blocked even if it is newer, until the revocation of " + target + " is lifted"
+	if c.IssuedAt == 0 {
+		return detail + "; it has no iat, so it is blocked even if it is newer, until the revocation of " + target + " is lifted"
+	}
+	if c.DateFor(r.Kind) < c.IssuedAt {
+		return detail + " after this login; she must sign out at that server, and sign in again"
 	}
 	return detail
 }

@@ -27,6 +27,7 @@ type introspection struct {
 	Audience  []string      `json:"aud,omitempty"`
 	JTI       string        `json:"jti,omitempty"`
 	IssuedAt  int64         `json:"iat,omitempty"`
+	AuthTime  int64         `json:"auth_time,omitempty"`
 	NotBefore int64         `json:"nbf,omitempty"`
 	Expires   int64         `json:"exp,omitempty"`
 	Bound     *confirmation `json:"cnf,omitempty"`
@@ -47,7 +48,7 @@ type confirmation struct {
 func introspectionOf(c *verify.Claims) introspection {
 	out := introspection{
 		Active: true, Subject: c.Subject, ClientID: c.ClientID, Scope: c.Scope, Audience: c.Audience, JTI: c.JTI,
-		IssuedAt: c.IssuedAt, NotBefore: c.NotBefore, Expires: c.Expires, DerivedFrom: c.DerivedFrom,
+		IssuedAt: c.IssuedAt, AuthTime: c.LoginAt, NotBefore: c.NotBefore, Expires: c.Expires, DerivedFrom: c.DerivedFrom,
 	}
 	if len(c.Raw) <= maxClaims {
 		out.Claims = json.RawMessage(c.Raw)

@@ -1980,7 +1980,7 @@ type CrossAppRuleMembers struct {
 
 // DifferenceList defines model for DifferenceList.
 type DifferenceList struct {
-	// BothSides If false, the key manager cannot list clients, so the result has only keys whose client is missing
+	// BothSides If false, the key manager cannot list clients, or is global and this is not its tenant, so the result has only keys whose client is missing
 	BothSides bool `json:"both_sides"`
 	Items     []struct {
 		Application string `json:"application,omitzero"`

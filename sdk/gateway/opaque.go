@@ -223,6 +223,7 @@ type introspection struct {
 	Expires     int64           `json:"exp"`
 	NotBefore   int64           `json:"nbf"`
 	IssuedAt    int64           `json:"iat"`
+	AuthTime    int64           `json:"auth_time"`
 	Bound       json.RawMessage `json:"cnf"`
 	Act         json.RawMessage `json:"act"`
 	Claims      json.RawMessage `json:"claims"` // of another issuer's token
@@ -276,6 +277,8 @@ func (in *introspection) toClaims() verify.Claims {
 		c.Own = true
 		c.Epoch = e
 		c.Head = h
+	} else {
+		c.LoginAt = in.AuthTime
 	}
 	return c
 }

@@ -27,6 +27,7 @@ type Claims struct {
 	IssuedAt  int64 // iat, seconds; 0 when missing
 	NotBefore int64 // nbf, seconds; 0 when missing
 	Expires   int64 // exp, seconds; 0 when missing: Check refuses it
+	LoginAt   int64 // auth_time of another issuer's token, seconds, as ClaimMapping.Apply reads it; 0 when missing
 
 	// KeyManager is the name of the issuer's key manager, set by the caller. Empty means the built-in key
 	// manager, "resident".

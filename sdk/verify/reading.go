@@ -82,7 +82,7 @@ func (r *ClaimMapping) Apply(c *Claims) (subject string, err error) {
 	if c.JTI != "" { // a notice may have passed it off as an opaque token
 		c.AddName(KindToken, outside.Hashed(c.JTI))
 	}
-	c.JTI = c.TokenID()
+	c.JTI, c.LoginAt = c.TokenID(), DateOf(all["auth_time"])
 	c.ClientID, err = r.readClientID(all)
 	if err == nil && c.ClientID == "" && r.guessesClient(c) {
 		c.ClientID = c.Audience[0]
@@ -142,6 +142,14 @@ func textOf(raw json.RawMessage) string {
 		return list[0]
 	}
 	return ""
+}
+
+// DateOf returns a NumericDate in Unix seconds, or 0 for any other value.
+func DateOf(raw json.RawMessage) (seconds int64) {
+	if s := (scanner{text: string(raw)}); len(raw) > 0 {
+		s.readDate(&seconds)
+	}
+	return seconds
 }
 
 func (r *ClaimMapping) clientClaims() []string {
@@ -267,8 +275,9 @@ func (c *Claims) AddName(kind, target string) {
 }
 
 // AddNamesOf adds the revocation targets of another description of the same token, such as the JWT that an
-// introspection response is about. Apply must have read both.
+// introspection response is about, and its time of login. Apply must have read both.
 func (c *Claims) AddNamesOf(other *Claims) {
+	c.LoginAt = cmp.Or(other.LoginAt, c.LoginAt)
 	// A name in a former claim takes the token out of no class.
 	shared := slices.DeleteFunc([]string{outside.NoClient, outside.Nobody}, func(class string) bool {
 		return !c.hasTarget(KindKeyManager, class) || !other.hasTarget(KindKeyManager, class)

@@ -54,13 +54,22 @@ func CoversToken(r Revocation, c *Claims) bool {
 	if trustsHead && c.Head >= r.Seq {
 		return false
 	}
-	if r.IssuedBefore != 0 && c.IssuedAt > r.IssuedBefore {
+	if r.IssuedBefore != 0 && c.DateFor(r.Kind) > r.IssuedBefore {
 		return false
 	}
 	if r.IssuedAfter != 0 && !inRestoreWindow(&r, c, trustsHead) {
 		return false
 	}
 	return r.Target != "" && c.hasTarget(r.Kind, r.Target)
+}
+
+// DateFor returns the time, in Unix seconds, by which the token is older or newer than a revocation of this kind. That is its iat,
+// or 0 without one. For a subject it is the time of her login, because her refresh tokens and sessions at another server go on.
+func (c *Claims) DateFor(kind string) int64 {
+	if kind == KindSubject && c.LoginAt != 0 {
+		return min(c.IssuedAt, c.LoginAt)
+	}
+	return c.IssuedAt
 }
 
 // hasTarget reports whether a revocation of target applies to this token, or to a token that it was exchanged

@@ -3,6 +3,7 @@ package api
 import (
 	"encoding/base64"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -785,6 +786,35 @@ func TestBlockOfTokensWithoutTimeCanBeLifted(t *testing.T) {
 		expectAll("")
 		f.expect(gateway.Revoked, dated, "a token with iat")
 	}
+}
+
+func TestRevokingAUserEndsWhatHerLoginsAtAnotherServerStillGive(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	now := time.Now().Unix()
+	tokensOf := func(subject string, login any) map[string]string {
+		answer := object{"sub": subject, "client_id": "shop", "iat": now, "auth_time": login}
+		return map[string]string{
+			"a JWT": f.jwt(object{"sub": subject, "auth_time": login}), "opaque": f.opaque(fmt.Sprint(subject, login), answer),
+		}
+	}
+	expectAll := func(want gateway.Reason, tokens map[string]string, what string) {
+		t.Helper()
+		for form, token := range tokens {
+			f.expect(want, token, what+", "+form)
+		}
+	}
+	known := tokensOf("bob", now-90)
+	expectAll("", known, "before the revocation")
+	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "bob", "issued_before": now - 60})
+	revokeAndWait(&f.Client, object{"key_manager": "world", "client_id": "shop", "issued_before": now - 60})
+	expectAll(gateway.Revoked, known, "in the gateway's cache")
+	expectAll(gateway.Revoked, tokensOf("bob", float64(now)-59.5), "a login in the revocation's second")
+	expectAll("", tokensOf("bob", now-59), "a later login")
+	expectAll("", tokensOf("bob", nil), "no time of login")
+	expectAll("", tokensOf("carol", now-90), "another user of the revoked client")
+	explained := f.Expect(200, "POST", "/admin/v1/explain", object{"token": known["a JWT"], "audience": "*"})
+	assert.Contains(t, explained.Body, "sign in again")
 }
 
 func TestALiftSparesASubjectThatDiffersInCase(t *testing.T) {
