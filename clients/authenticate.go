@@ -33,6 +33,8 @@ type Request struct {
 	Linearizable bool
 	// EndsAccess marks a revocation request. A client by document may send it even if its document is gone.
 	EndsAccess bool
+	// IsPortal marks a request from the portal inside this process. Only it can use its client, which no rule of the tenant binds.
+	IsPortal bool
 }
 
 // HasCredential reports whether the request carries a secret or an assertion. Call it after Authenticate, which
@@ -150,6 +152,9 @@ func (a *Authenticator) Authenticate(ctx context.Context, v *state.View, r *Requ
 	}
 	if claimed.malformed || len(claimed.id) > maxURLID {
 		return Authenticated{}, explainMalformed(&claimed) // invalid in any state
+	}
+	if claimed.id == oauth.PortalClient && !r.IsPortal {
+		return Authenticated{}, oauth.InvalidClient.With("this client is only for the built-in portal; register one of your own")
 	}
 	client, known := v.Client(r.Tenant, claimed.id)
 	if (!known || client.HasDocument()) && a.mayHaveDocument(&claimed) {

@@ -162,7 +162,7 @@ func (p *Portal) flowOf(c *fasthttp.RequestCtx, v *state.View, tenant, issuer st
 func (p *Portal) requestTokens(c *fasthttp.RequestCtx, v *state.View, tenant string, f form) (*session, error) {
 	var answer grants.Response
 	err := p.Pipeline.Token(httpapi.Context(c), v, &grants.Request{
-		Credentials: clients.Request{Tenant: tenant, ID: oauth.PortalClient, Linearizable: true},
+		Credentials: clients.Request{Tenant: tenant, ID: oauth.PortalClient, Linearizable: true, IsPortal: true},
 		GrantType:   f.Get("grant_type"), Form: f,
 	}, &answer)
 	if err != nil {
