@@ -4,11 +4,13 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"strconv"
 	"strings"
 
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
 )
 
 // maxKey is the maximum length of an Idempotency-Key in bytes. No minimum is needed: a key is valid for only
@@ -18,7 +20,9 @@ const maxKey = 255
 // WithIdempotencyKey returns a context that attaches the request's Idempotency-Key, if any, to proposed
 // commands. The key is scoped to tenant, caller, method and path. The state machine rejects reuse with a
 // different body.
-func WithIdempotencyKey(ctx context.Context, c *fasthttp.RequestCtx, tenant string, caller *Caller) (context.Context, error) {
+func WithIdempotencyKey(
+	ctx context.Context, c *fasthttp.RequestCtx, v *state.View, tenant string, caller *Caller,
+) (context.Context, error) {
 	const name = "Idempotency-Key"
 	if len(c.Request.Header.PeekAll(name)) == 0 {
 		return ctx, nil
@@ -29,7 +33,9 @@ func WithIdempotencyKey(ctx context.Context, c *fasthttp.RequestCtx, tenant stri
 		return ctx, InvalidField(name, "must have 1 to 255 visible ASCII characters; a random UUID is recommended")
 	}
 	path, _, _ := strings.Cut(string(c.Request.Header.RequestURI()), "?")
-	key := HashParts(tenant, caller.ID, string(c.Request.Header.Method()), path, value)
+	t, _ := v.Tenant(tenant)
+	created := strconv.FormatInt(t.GetCreatedAt(), 10) // a later tenant of this name starts afresh
+	key := HashParts(tenant, created, caller.ID, string(c.Request.Header.Method()), path, value)
 	body := HashParts(string(c.PostBody()))
 	return command.WithKey(ctx, command.Key(key[:16]), [8]byte(body[:8])), nil
 }

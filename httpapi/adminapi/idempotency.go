@@ -18,7 +18,7 @@ import (
 // useIdempotencyKey validates the Idempotency-Key header. If the endpoint e supports that header, it adds the
 // key to r.ctx.
 func (r *request) useIdempotencyKey(e *endpoint) error {
-	ctx, err := access.WithIdempotencyKey(r.ctx, r.RequestCtx, r.tenant, r.caller)
+	ctx, err := access.WithIdempotencyKey(r.ctx, r.RequestCtx, r.view, r.tenant, r.caller)
 	if e.idempotent {
 		r.ctx = ctx
 	}

@@ -182,7 +182,7 @@ func (a *api) serveCaller(e *endpoint, r request, caller *access.Caller) (err er
 		return err
 	}
 	r.ctx = a.Callers.WithCaller(r.ctx, c, tenant, caller)
-	if r.ctx, err = access.WithIdempotencyKey(r.ctx, c, tenant, caller); err != nil {
+	if r.ctx, err = access.WithIdempotencyKey(r.ctx, c, r.view, tenant, caller); err != nil {
 		return err
 	}
 	return e.serve(&r)
