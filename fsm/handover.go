@@ -95,14 +95,20 @@ func (s step) stopLeftIssuers(old, next *state.KeyManager) {
 }
 
 // stopLeftAddresses refuses what a tenant has signed at the addresses that it gives up. Other tenants that trust them would take
-// it for a stranger's, and miss its revocations. next is nil if the tenant is gone.
+// it for a stranger's, and miss its revocations. The stop lasts for good, because their trust must not pass to whoever gets the
+// address later. next is nil if the tenant is gone.
 func (s step) stopLeftAddresses(old, next *state.Tenant) {
-	cutoff := s.now/1000 + state.RevocationGrace // nodes learn of it a little later
+	stop := func(link string) {
+		s.mergeRevocation(&state.Event{
+			Tenant: state.GlobalTenant, Kind: state.LinkKind, Target: link, ExpiresAt: state.KeptForGood,
+			IssuedBefore: s.now/1000 + state.RevocationGrace, // nodes learn of it a little later
+		})
+	}
 	if next == nil {
-		s.stopAssertions(state.GlobalTenant, state.StopTenantLink(old.GetId()), cutoff)
+		stop(state.StopTenantLink(old.GetId()))
 	}
 	for _, host := range without(old.GetHosts(), next.GetHosts()) {
-		s.stopAssertions(state.GlobalTenant, state.StopHostLink(host), cutoff)
+		stop(state.StopHostLink(host))
 	}
 }
 

@@ -73,8 +73,9 @@ func (g jwtBearer) authorizeIDJAG(in *Input, x *assertion, out *Decision) (err e
 // checkIDJAG checks what the draft demands of an ID-JAG beyond RFC 7523 (§3.1, §4.4.1, §9.1).
 func checkIDJAG(in *Input, x *assertion) error {
 	c := x.claims
-	isRevoked := isStoppedAt(in, state.StopIDJAGLink(""), c.IssuedAt) || isStoppedAt(in, state.StopIDJAGLink(x.sub), c.IssuedAt) ||
-		x.hasStoppedName(in, state.AssertedName.StopIDJAGLink, c.IssuedAt)
+	login := x.dateOfLogin(c.IssuedAt)
+	isRevoked := isStoppedAt(in, state.StopIDJAGLink(""), c.IssuedAt) || isStoppedAt(in, state.StopIDJAGLink(x.sub), login) ||
+		x.hasStoppedName(in, state.AssertedName.StopIDJAGLink, login)
 	switch {
 	case c.Issuer == "", c.Subject == "", c.JTI == "", c.IssuedAt == 0:
 		return oauth.InvalidGrant.With("an ID-JAG needs the claims iss, sub, jti and iat; have its issuer add them")

@@ -126,6 +126,10 @@ func (p *Pipeline) linkOutsiders(ctx context.Context, in *Input, d *Decision, gr
 		if isStopped(in, x, issuer) {
 			return code.With("the presented token, or its subject, was stopped; get a new token from its issuer")
 		}
+		trustedAt := x.issuer.GetUpdatedAt() // 0 for a key manager, which never had a tenant's issuer
+		if trustedAt != 0 && tokens.HasChangedHands(in.View, strings.TrimSuffix(issuer, saml.MetadataPath), trustedAt) {
+			return code.With("a tenant has given up that issuer since it was trusted; ask an administrator to disable and enable it, if it still is")
+		}
 		if err := p.noteOutsideClient(in, x, d, code); err != nil {
 			return err
 		}
@@ -219,9 +223,16 @@ func isStopped(in *Input, x *assertion, issuer string) bool {
 	hasStop := !hasManager && (isIssuerStopped(issuer) || isIssuerStopped(outside.AnyIssuer))
 	hasStop = hasStop || tokens.WasOwnIssuer(in.View, strings.TrimSuffix(issuer, saml.MetadataPath), issuedAt)
 	oldest := cmp.Or(x.issuedAt, x.expires-state.MaxAssertionLifetime-assertionSkew) // the issuer's limit may have been higher
+	oldest = x.dateOfLogin(oldest)
 	isPersonStopped := isStoppedAt(in, state.StopLink(x.localSubject()), oldest) || x.hasStoppedName(in, state.AssertedName.StopLink, oldest)
 	isEarlier := hasStop || isPersonStopped || isRevoked(state.StopAllLink)
 	return isEarlier || x.claims != nil && isRevoked(state.SourceLink(issuer, verify.KindToken, x.claims.TokenID()))
+}
+
+// dateOfLogin returns the assertion's auth_time if that is before issuedAt. What ends a person's access also ends her logins,
+// from which another server may go on issuing. Both are Unix seconds.
+func (x *assertion) dateOfLogin(issuedAt int64) int64 {
+	return (&verify.Claims{IssuedAt: issuedAt, LoginAt: verify.DateOf(x.fields["auth_time"])}).DateFor(verify.KindSubject)
 }
 
 // isStoppedAt reports whether the stop with this link covers an assertion from issuedAt, in Unix seconds.

@@ -144,18 +144,31 @@ func hostOfIssuer(issuer string) string {
 	return host
 }
 
-// WasOwnIssuer reports whether issuer is no tenant's now, but may have been at issuedAt, in Unix seconds. The cluster
-// remembers that for as long as an assertion can live.
+// WasOwnIssuer reports whether issuer is no tenant's now, but may have been at issuedAt, in Unix seconds.
 func WasOwnIssuer(v *state.View, issuer string, issuedAt int64) bool {
-	isStopped := func(link string) bool {
-		_, found := v.IsRevoked(state.GlobalTenant, "", state.LinkKind, link, 0, issuedAt)
-		return found
-	}
-	if tenant, ok := TenantOf(v, issuer); ok {
-		return !v.HasTenant(tenant) && isStopped(state.StopTenantLink(tenant))
-	}
+	tenant, _ := TenantOf(v, issuer)
+	return !v.HasTenant(tenant) && isStoppedAddress(v, issuer, issuedAt)
+}
+
+// HasChangedHands reports whether a tenant of this cluster has given up the issuer after trustedAt, in Unix milliseconds. Trust from
+// before was meant for that tenant, and not for whoever has the name now.
+func HasChangedHands(v *state.View, issuer string, trustedAt int64) bool {
+	return isStoppedAddress(v, issuer, trustedAt/1000+state.RevocationGrace)
+}
+
+// isStoppedAddress reports whether the stop of a deleted tenant's issuer, or of a removed host's, covers a time in Unix seconds.
+func isStoppedAddress(v *state.View, issuer string, at int64) bool {
 	cluster, _ := v.Cluster()
 	host := hostOfIssuer(issuer)
+	isStopped := func(link string) bool {
+		_, found := v.IsRevoked(state.GlobalTenant, "", state.LinkKind, link, 0, at)
+		return found
+	}
+	for _, base := range append([]string{cluster.GetIssuer()}, cluster.GetFormerIssuers()...) {
+		if tenant, ok := tenantBelow(base, issuer); ok {
+			return isStopped(state.StopTenantLink(tenant))
+		}
+	}
 	return isStopped(state.StopHostLink(host)) && slices.Contains(IssuersAt(cluster, host), issuer)
 }
 

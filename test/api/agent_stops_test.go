@@ -128,6 +128,8 @@ func testAgentsOfThirdParties(t *testing.T, f agentFixture) {
 		agent.expectRefusal("invalid_request", "/oauth2/token", agentExchangeForm(external, "subject_token_type", agentJWT))
 	}
 	f.expectTokens("", kept...)
+	refreshed := acme.Token("k1", object{"aud": f.issuer, "sub": "s5", "iat": time.Now().Unix() + 5, "auth_time": time.Now().Unix() - 600})
+	agent.expectRefusal("invalid_request", "/oauth2/token", agentExchangeForm(refreshed, "subject_token_type", agentJWT))
 	// a later login
 	agent.exchange(acme.Token("k1", map[string]any{"aud": f.issuer, "sub": "s5", "iat": time.Now().Unix() + 5}),
 		"subject_token_type", agentJWT)

@@ -433,3 +433,45 @@ func TestIDJAGBetweenTenants(t *testing.T) {
 	expectTokenError(acme, "the ID-JAG of a revoked client", "invalid_grant", assertionForm(alice.jag))
 	assert.False(t, isActive(alice.token), "the token for the ID-JAG of a revoked client is active")
 }
+
+func TestANewTenantInheritsNothingFromADeletedNamesake(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	receiver := s.createMachine("editor", object{"grant_types": []oauth.GrantType{oauth.GrantJWTBearer}, "resources": []string{chatAPI}})
+	acme := s.forTenant("acme")
+	createAcme := func() *Client {
+		grants := []oauth.GrantType{oauth.GrantPassword, oauth.GrantRefreshToken, oauth.GrantTokenExchange}
+		s.create("tenants", object{"id": "acme", "grant_types": grants})
+		client := object{"client_id": "web", "grant_types": grants, "skip_consent": true}
+		secret := acme.expectJSON(201, "POST", "/admin/v1/clients", client, "Idempotency-Key", "the-same")
+		acme.Await(201, "POST", "/admin/v1/users", object{"username": "ann", "password": phrase})
+		acme.Await(201, "POST", "/admin/v1/cross-app-rules", object{
+			"name": "home", "client_id": "web", "audience": s.issuer, "audience_client_id": "editor",
+			"resources": []string{chatAPI}, "all_users": true,
+		})
+		return acme.AsClient("web", text(secret, "client_secret"))
+	}
+	createAcme()
+	s.create("trusted-issuers", object{"name": "acme", "issuer": acme.BaseURL, "jwks_uri": acme.BaseURL + "/oauth2/jwks"})
+	s.create("identity-providers", object{"name": "acme", "issuer": acme.BaseURL, "client_id": "web"})
+	s.Await(202, "DELETE", "/admin/v1/tenants/acme?force=true", nil)
+	eventually(t, func() bool { return s.Send("GET", "/admin/v1/tenants/acme", nil).Status == 404 },
+		func() string { return "the tenant is not deleted" })
+
+	web := createAcme()
+	start := s.Open(t, findLink(t, s.Open(t, authorizePath()), "provider=acme")).URL
+	callback := s.Open(t, "/login/callback/acme?"+newForm("code", "any", "state", start.Query().Get("state"), "iss", acme.BaseURL).Encode())
+	assert.Contains(t, callback.Text, "has given up its issuer")
+	login := web.Await(200, "POST", "/oauth2/token",
+		newForm("grant_type", "password", "username", "ann", "password", phrase, "scope", "openid"))
+	redeem := func() Response {
+		jag := web.Await(200, "POST", "/oauth2/token", idJAGForm(login.Field("id_token"), "audience", s.issuer))
+		return receiver.Send("POST", "/oauth2/token", assertionForm(jag.Field("access_token")))
+	}
+	assert.Contains(t, redeem().Body, "has given up that issuer")
+	eventually(t, func() bool { // in a later second than the deletion
+		s.patch("trusted-issuers/acme", 200, `{"enabled":false}`)
+		s.patch("trusted-issuers/acme", 200, `{"enabled":true}`)
+		return redeem().Status == 200
+	}, func() string { return "the administrator cannot renew the trust" })
+}
