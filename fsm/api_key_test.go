@@ -74,7 +74,7 @@ func TestAPIKeysEndWithTheClientThatOwnsThem(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			n := newNodeForAPIKeys(t)
-			n.must(&command.PutClient{Client: client("robot")})
+			n.must(&command.PutClient{Client: linkedClient("robot")})
 			n.must(&command.PutApplicationKey{Key: applicationKey("robot", state.ResidentKeyManager, 0)})
 			owned := testApplication("a2")
 			owned.Owner = state.ClientOwner + "robot"

@@ -124,7 +124,7 @@ func (s step) storeApplication(old, next *state.Application) (command.Result, er
 		s.passRevocationsOn(k, accepted)
 	}
 	for i, client := range shared {
-		seq = max(seq, s.shareClient(client, next.GetId(), among[i], accepted))
+		seq = max(seq, s.shareClient(client, among[i], accepted))
 	}
 	return command.Result{Generation: s.index, Seq: seq}, s.acceptGlobalKeys(next, accepted...)
 }
@@ -145,12 +145,12 @@ func (s step) acceptGlobalKeys(a *state.Application, tenants ...string) error {
 	return err
 }
 
-// residentClient returns the OAuth client that k refers to, if it exists and Keyraft itself hosts it.
+// residentClient returns the client of the built-in key manager that k is linked to, if any.
 func (s step) residentClient(k *state.ApplicationKey) (*state.Client, bool) {
-	if k.GetKeyManagerId() != 0 || k.GetConsumerKey() == "" {
-		return nil, false
+	if client, _ := s.Client(k.GetTenant(), k.GetConsumerKey()); k.IsLinkedTo(client) {
+		return client, true
 	}
-	return s.Client(k.GetTenant(), k.GetConsumerKey())
+	return nil, false
 }
 
 // deleteApplication removes an application with all of its keys.

@@ -53,8 +53,8 @@ func (s step) putApplicationKey(c *command.PutApplicationKey) (command.Result, e
 	if c.GetOwed() && !s.canQueueChanges(next.GetTenant(), 1) {
 		return reject(command.NotReady)
 	}
-	client, hasClient := s.residentClient(next)
-	if hasClient {
+	client, exists := s.Client(next.GetTenant(), next.GetConsumerKey())
+	if exists && next.GetKeyManagerId() == 0 { // also one that is about to be linked
 		recipients, err := s.copyableTo(client, application.ActiveShares())
 		if err != nil {
 			return command.Result{}, err
@@ -84,13 +84,13 @@ func (s step) putApplicationKey(c *command.PutApplicationKey) (command.Result, e
 	s.PutApplicationKey(old, next)
 	s.setPendingUpdate(next, c.GetOwed())
 	r := command.Result{Generation: s.index}
-	if hasClient {
+	if next.IsLinkedTo(client) {
 		shares := application.ActiveShares()
 		var accepted []string
 		if c.GetAccepted() {
 			accepted = shares
 		}
-		r.Seq = s.shareClient(client, application.GetId(), shares, accepted)
+		r.Seq = s.shareClient(client, shares, accepted)
 	}
 	if old.GetConsumerKey() != "" && old.GetConsumerKey() != next.GetConsumerKey() { // it replaces a lost client
 		lost := &state.Principal{Tenant: old.GetTenant(), Keys: []*state.ApplicationKey{old}, IsDeleted: true}
@@ -200,13 +200,13 @@ func (s step) dropKey(k *state.ApplicationKey) (seq uint64, err error) {
 	case resident && !k.GetMapped():
 		seq = s.dropClient(client)
 		return seq, s.reviewKeysOf(client.GetTenant(), state.HeldByOwner(state.ClientOwner+client.GetId()))
-	case resident && client.GetApplication() == k.GetApplication(): // or else it is a namesake
+	case resident:
 		next := cloneOf(client)
 		next.Application = ""
 		next.Generation = s.index
 		next.UpdatedAt = s.now
 		s.PutClient(next)
-		return s.shareClient(next, "", nil, nil), nil
+		return s.shareClient(next, nil, nil), nil
 	}
 	return 0, nil
 }

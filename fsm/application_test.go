@@ -21,6 +21,13 @@ func sharedApplication(id, tenant, shareState string) *state.Application {
 	return a
 }
 
+// linkedClient returns a client that names the application of applicationKey.
+func linkedClient(id string) *state.Client {
+	c := client(id)
+	c.Application = "a1"
+	return c
+}
+
 func applicationKey(id, manager string, managerID uint64) *state.ApplicationKey {
 	return &state.ApplicationKey{Tenant: "default", Application: "a1", Id: id, KeyManager: manager,
 		KeyManagerId: managerID, KeyType: "PRODUCTION",
@@ -36,7 +43,7 @@ func newNodeWithSharedApp(t *testing.T) *testNode {
 	n := newBootedNode(t)
 	n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
 	n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "beta"}})
-	c := client("shop")
+	c := linkedClient("shop")
 	c.Scopes, c.SkipConsent, c.IntrospectAny = []string{"read", "keyraft:admin"}, true, true
 	n.must(&command.PutClient{Client: c})
 	n.must(&command.PutApplication{Application: sharedApplication("a1", "acme", state.ShareActive)})
@@ -170,7 +177,7 @@ func TestAnIDThatWasTakenSince(t *testing.T) {
 	own := client("shop")
 	own.Tenant = "beta"
 	n.must(&command.PutClient{Client: own})
-	n.must(&command.PutClient{Client: client("shop")})
+	n.must(&command.PutClient{Client: linkedClient("shop")})
 
 	n.must(&command.DeleteTenant{Id: "acme", Force: true})
 	for range 5 {

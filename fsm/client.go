@@ -85,14 +85,6 @@ func (s step) storeClient(c *command.PutClient) (command.Result, error) {
 		next.CreatedAt = old.GetCreatedAt()
 		carryLease(old, next)
 	}
-	application := ""
-	if len(next.GetSharedWith()) > 0 {
-		a, err := s.Application(next.GetTenant(), next.GetApplication())
-		if err != nil {
-			return command.Result{}, err
-		}
-		application = a.GetId()
-	}
 	s.stampApproval(next)
 	s.updateLifetimes(tenant, old, next)
 	s.trackClientAlgs(tenant, old, next)
@@ -101,7 +93,11 @@ func (s step) storeClient(c *command.PutClient) (command.Result, error) {
 	if endsTokens(old, next) {
 		r.Seq = s.revokeClient(tenant, next)
 	}
-	r.Seq = max(r.Seq, s.syncCopies(old, next, application, nil))
+	if next.GetApplication() != old.GetApplication() { // whatever ends a share finds the copies through the application
+		r.Seq = max(r.Seq, s.shareClient(next, nil, nil))
+	} else {
+		r.Seq = max(r.Seq, s.syncCopies(old, next, nil))
+	}
 	return r, nil
 }
 

@@ -59,7 +59,7 @@ func assertUnprivileged(t *testing.T, c *state.Client) {
 // mustShareApplication creates the application a1 with the client shop and shares it with acme.
 func mustShareApplication(n *testNode) {
 	n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
-	n.must(&command.PutClient{Client: client("shop")})
+	n.must(&command.PutClient{Client: linkedClient("shop")})
 	n.must(&command.PutApplication{Application: testApplication("a1")})
 	n.must(&command.PutApplicationKey{Key: applicationKey("shop", state.ResidentKeyManager, 0)})
 	a, _ := n.View().Application("default", "a1")
@@ -132,7 +132,7 @@ func TestANewKeyWaits(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
 	mustShareApplication(n)
-	n.must(&command.PutClient{Client: withPrivileges(client("second"))})
+	n.must(&command.PutClient{Client: withPrivileges(linkedClient("second"))})
 	k := applicationKey("second", state.ResidentKeyManager, 0)
 	k.KeyType = "SANDBOX"
 	n.must(&command.PutApplicationKey{Key: k})
@@ -174,21 +174,18 @@ func TestACopyNeverNamesTheReceiversApplication(t *testing.T) {
 	victim := testApplication("victim")
 	victim.Tenant = "acme"
 	n.must(&command.PutApplication{Application: victim})
-	for _, c := range []struct{ says, copied string }{{"a1", "a1"}, {"victim", ""}, {"a1", "a1"}, {"", ""}} {
-		original := cloneOf(n.mustGetClient("default", "shop"))
-		original.Application = c.says
-		n.must(&command.PutClient{Client: original, Expect: original.GetGeneration()})
-		assert.Equal(t, c.copied, n.mustGetClient("acme", "shop").GetApplication(), "%q", c.says)
-	}
+	assert.Equal(t, "a1", n.mustGetClient("acme", "shop").GetApplication())
 	original := cloneOf(n.mustGetClient("default", "shop"))
 	original.Application = "victim"
 	n.must(&command.PutClient{Client: original, Expect: original.GetGeneration()})
+	assert.Nil(t, recordOnly(n.View().Client("acme", "shop")), "it has left the shared application")
+	assert.True(t, n.isClientRevoked("acme", "shop"))
 	a, _ := n.View().Application("default", "a1")
-	for _, what := range []string{state.ShareEnded, state.ShareActive} { // a recreated copy behaves the same
+	for _, what := range []string{state.ShareEnded, state.ShareActive} {
 		n.must(&command.PutApplication{Application: sharedApplication("a1", "acme", what), Expect: a.GetGeneration()})
 		a, _ = n.View().Application("default", "a1")
 	}
-	assert.Empty(t, n.mustGetClient("acme", "shop").GetApplication())
+	assert.Nil(t, recordOnly(n.View().Client("acme", "shop")), "it is shared again")
 }
 
 // TestARemovedURIGetsNoNotifications checks that login and logout notifications stop going to a URI that the owner has
@@ -231,7 +228,7 @@ func TestOneTenantCannotApproveAClientForAnother(t *testing.T) {
 	n := newBootedNode(t)
 	mustShareApplication(n)
 	n.must(&command.DeleteClient{Tenant: "default", Id: "shop"})
-	n.must(&command.PutClient{Client: withPrivileges(client("shop"))})
+	n.must(&command.PutClient{Client: withPrivileges(linkedClient("shop"))})
 	n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "beta"}})
 	a, _ := n.View().Application("default", "a1")
 	offered := cloneOf(a)

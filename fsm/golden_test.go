@@ -34,10 +34,10 @@ func goldenCases() []goldenCase {
 	next.SignsFrom = t0
 	disabled := client("app")
 	disabled.Disabled = true
-	shared := client("app")
+	shared := linkedClient("app")
 	shared.Scopes, shared.RedirectUris, shared.SkipConsent, shared.Approval = []string{"read",
 		"email"}, []string{"https://app.example/cb"}, true, &state.Approval{By: "token dev"}
-	const sharing = "bootstrap put_tenant put_client put_shared_application put_resident_application_key"
+	const sharing = "bootstrap put_tenant put_linked_client put_shared_application put_resident_application_key"
 	elsewhere := identityProvider("corp")
 	elsewhere.Id, elsewhere.Issuer = "another id", "https://elsewhere.example"
 	return []goldenCase{
@@ -55,6 +55,7 @@ func goldenCases() []goldenCase {
 				SigningAlg: "EdDSA", AccessTokenLifetime: 900, NarrowScopes: true, DefaultAudience: "https://api.example",
 			}}}, rem: true},
 		{name: "put_client", after: "bootstrap", make: &command.PutClient{Client: client("app")}},
+		{name: "put_linked_client", after: "bootstrap", make: &command.PutClient{Client: linkedClient("app")}},
 		{name: "disable_client", after: "bootstrap put_client", make: &command.PutClient{Client: disabled, Expect: 2}},
 		{name: "delete_client", after: "bootstrap put_client", make: &command.DeleteClient{Tenant: "default", Id: "app", Expect: 2}},
 		{name: "issue_opaque", after: "bootstrap put_client",
@@ -394,7 +395,7 @@ func goldenCases() []goldenCase {
 			make: &command.PutApplicationKey{Key: applicationKey("k1", "okta", 1)}, rem: true,
 		},
 		{
-			name: "put_resident_application_key", after: "bootstrap put_tenant put_client put_shared_application",
+			name: "put_resident_application_key", after: "bootstrap put_tenant put_linked_client put_shared_application",
 			make: &command.PutApplicationKey{Key: applicationKey("app", "resident", 0)},
 		},
 		{
@@ -406,13 +407,13 @@ func goldenCases() []goldenCase {
 			make: &command.DeleteApplicationKey{Tenant: "default", Application: "a1", Id: "k1"},
 		},
 		{
-			name: "end_share", after: "bootstrap put_tenant put_client put_shared_application put_resident_application_key", make: &command.DecideShare{
+			name: "end_share", after: "bootstrap put_tenant put_linked_client put_shared_application put_resident_application_key", make: &command.DecideShare{
 				Owner: "default", Application: "a1", Tenant: "acme", State: state.ShareEnded,
 			},
 		},
 		{name: "change_shared_client", after: sharing + " term_start", make: &command.PutClient{Client: shared, Expect: 5}},
 		{
-			name: "put_accepted_key", after: "bootstrap put_tenant put_client put_shared_application term_start",
+			name: "put_accepted_key", after: "bootstrap put_tenant put_linked_client put_shared_application term_start",
 			make: &command.PutApplicationKey{Key: applicationKey("app", "resident", 0), Accepted: true},
 		},
 		{name: "accept_changes", after: sharing + " term_start change_shared_client",
@@ -532,9 +533,9 @@ func goldenCases() []goldenCase {
 		},
 		{name: "revoke_user_before", after: "bootstrap put_client put_user redeem term_start",
 			make: &command.Revoke{Tenant: "default", TargetKind: "subject", Target: "u1", IssuedBefore: seconds(-60), ExpiresAt: seconds(7200)}},
-		{name: "revoke_shared_client", after: "bootstrap put_tenant put_client put_shared_application put_resident_application_key term_start",
+		{name: "revoke_shared_client", after: "bootstrap put_tenant put_linked_client put_shared_application put_resident_application_key term_start",
 			make: &command.Revoke{Tenant: "default", TargetKind: "client", Target: "app", ExpiresAt: seconds(7200)}},
-		{name: "revoke_shared_application", after: "bootstrap put_tenant put_client put_shared_application put_resident_application_key term_start",
+		{name: "revoke_shared_application", after: "bootstrap put_tenant put_linked_client put_shared_application put_resident_application_key term_start",
 			make: &command.Revoke{Tenant: "default", TargetKind: "application", Target: "a1", ExpiresAt: seconds(7200)}},
 		{
 			name: "revoke_tenant_whole", after: "bootstrap term_start", make: &command.Revoke{

@@ -74,7 +74,9 @@ func TestSharedClientsMeetNoUser(t *testing.T) {
 	inAcme := testUser("shop", "shop")
 	inAcme.Tenant = "acme"
 	n.must(&command.PutUser{User: inAcme})
-	n.must(&command.PutClient{Client: client("shop")})
+	shop := client("shop")
+	shop.Application = "a2"
+	n.must(&command.PutClient{Client: shop})
 	n.must(&command.PutClient{Client: client("keyraft-portal")})
 
 	// A key that comes after the share, and a share that comes after the key.

@@ -139,7 +139,8 @@ func (s step) revokeApplicationClients(e *state.Event) error {
 func (s step) revokeKeys(p *state.Principal, issuedBefore int64) error {
 	tenant, _ := s.Tenant(p.Tenant)
 	for _, k := range p.Keys {
-		if client, ok := s.Client(p.Tenant, k.GetConsumerKey()); ok && k.GetKeyManagerId() == 0 {
+		_, isLinked := s.residentClient(k)
+		if client, ok := s.Client(p.Tenant, k.GetConsumerKey()); ok && isLinked { // the original, or its copy
 			s.revokeClientBefore(tenant, client, issuedBefore)
 			s.revokeCopies(client, issuedBefore)
 		}

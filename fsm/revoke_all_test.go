@@ -79,6 +79,7 @@ func TestARevokedClientIsRevokedWhereItIsShared(t *testing.T) {
 		n := newBootedNode(t)
 		n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
 		n.must(&command.PutApplication{Application: sharedApplication("a1", "acme", state.ShareActive)})
+		n.must(&command.PutClient{Client: linkedClient("app"), Expect: n.mustGetClient("default", "app").GetGeneration()})
 		n.must(&command.PutApplicationKey{Key: applicationKey("app", "resident", 0)})
 		_, ok := n.View().Client("acme", "app")
 		require.True(t, ok, "the client is not shared")

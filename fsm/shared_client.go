@@ -24,7 +24,7 @@ func (s step) canCopy(c *state.Client, tenants []string) bool {
 // shareClient makes `with` the list of tenants that have a copy of client c. A new copy gets scopes and other
 // access only if its tenant is also in `accepted`. Tenants that are no longer listed lose their copy, and its
 // tokens are revoked. seq is the sequence number of the last revocation event, or 0.
-func (s step) shareClient(c *state.Client, application string, tenants, accepted []string) (seq uint64) {
+func (s step) shareClient(c *state.Client, tenants, accepted []string) (seq uint64) {
 	if slices.Equal(c.GetSharedWith(), tenants) {
 		return 0
 	}
@@ -37,13 +37,13 @@ func (s step) shareClient(c *state.Client, application string, tenants, accepted
 			seq = max(seq, s.endCopy(tenant, c.GetId()))
 		}
 	}
-	return max(seq, s.syncCopies(c, next, application, accepted))
+	return max(seq, s.syncCopies(c, next, accepted))
 }
 
 // syncCopies creates or updates the copy of client c in each tenant that c is shared with. `before` is c's
 // previous version. A new copy gets scopes and redirect URIs only if its tenant is listed in accepted. If a
 // copy becomes disabled or public, its tokens are revoked. seq is the last such revocation's event number, or 0.
-func (s step) syncCopies(before, c *state.Client, application string, accepted []string) (seq uint64) {
+func (s step) syncCopies(before, c *state.Client, accepted []string) (seq uint64) {
 	for _, id := range c.GetSharedWith() {
 		tenant, ok := s.Tenant(id)
 		if !ok {
@@ -55,9 +55,6 @@ func (s step) syncCopies(before, c *state.Client, application string, accepted [
 			next = newCopyOf(c, id, slices.Contains(accepted, id), s.now)
 		} else {
 			next = s.updatedCopyOf(before, c, old)
-		}
-		if next.GetApplication() != application {
-			next.Application = "" // the value could match an application of the other tenant
 		}
 		next.Generation = s.index
 		s.updateLifetimes(tenant, old, next)

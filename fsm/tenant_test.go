@@ -327,7 +327,7 @@ func TestSharesOfADeletedTenantEnd(t *testing.T) {
 	c, ok := n.View().Client("default", "app")
 	require.True(t, ok, "the owner's client")
 	assert.Empty(t, c.GetSharedWith(), "the owner's client")
-	own := client("tool")
+	own := linkedClient("tool")
 	own.Tenant = "beta"
 	n.must(&command.PutClient{Client: own})
 	shared := sharedApplication("a1", "default", state.ShareActive)

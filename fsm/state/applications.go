@@ -1,6 +1,7 @@
 package state
 
 import (
+	"errors"
 	"slices"
 	"strconv"
 	"strings"
@@ -38,6 +39,13 @@ const (
 // later update is pending or was rejected.
 func (k *ApplicationKey) HasClient() bool {
 	return k.GetState() == KeyCreated || k.GetStep() == KeyStepUpdate
+}
+
+// IsLinkedTo reports whether c is the key's client at the built-in key manager, and names its application in turn. A client that only
+// has the same ID, because it was created after the key's was deleted, is not.
+func (k *ApplicationKey) IsLinkedTo(c *Client) bool {
+	isNamed := c != nil && k.GetKeyManagerId() == 0 && c.GetId() == k.GetConsumerKey()
+	return isNamed && c.GetApplication() == k.GetApplication()
 }
 
 // LateWriteMargin is how long a key stays locked after a write without an answer, which the key manager may still apply.
@@ -333,6 +341,15 @@ func (b *Batch) ConsumerKeyOf(k *ApplicationKey) (string, error) {
 	return b.readString(consumerKeyKey(k.GetKeyManagerId(), k.GetTenant(), k.GetConsumerKey()))
 }
 
+// IsKey reports whether a client of the key manager is some application's key. The tenant counts only at the built-in one, 0.
+func (v *View) IsKey(manager uint64, tenant, client string) (bool, error) {
+	_, err := v.db.Get(consumerKeyKey(manager, tenant, client))
+	if errors.Is(err, storage.ErrNotFound) {
+		return false, nil
+	}
+	return err == nil, err
+}
+
 func (k *ApplicationKey) useTarget() string { return k.GetApplication() + "/" + k.GetId() }
 
 // PutApplicationKey writes an application key and its index rows. old is the previous record, or nil.
@@ -474,7 +491,7 @@ func OfferOf(r OfferReader, a *Application) (Offer, error) {
 	keys, err := r.ApplicationKeys(a.GetTenant(), a.GetId())
 	offer := Offer{Generation: a.GetGeneration()}
 	for _, k := range keys {
-		if c, ok := r.Client(a.GetTenant(), k.GetConsumerKey()); ok && k.GetKeyManagerId() == 0 {
+		if c, ok := r.Client(a.GetTenant(), k.GetConsumerKey()); ok && k.IsLinkedTo(c) {
 			offer.Clients = append(offer.Clients, c)
 			offer.Generation = max(offer.Generation, k.GetGeneration(), c.GetGeneration())
 		} else if r.IsAtGlobalManager(k) {
