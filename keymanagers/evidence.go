@@ -1,6 +1,7 @@
 package keymanagers
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -250,6 +251,22 @@ func FindNewSecret(ctx context.Context, connector Connector, sent, answer Client
 	return answer.Secret
 }
 
+// rewriteClient sends a client back as its server has it, which may be less than Keyraft has once asked for.
+func rewriteClient(ctx context.Context, connector Connector, c Client) (Client, error) {
+	present, err := connector.Read(ctx, c)
+	if err != nil {
+		return Client{Management: present.Management}, err
+	}
+	c = c.WithAnswer(present)
+	c.Scopes = present.Scopes
+	answer, err := connector.Update(ctx, c)
+	if answer.Management == nil {
+		answer.Management = present.Management
+	}
+	answer.Secret = cmp.Or(answer.Secret, present.Secret) // a read may bring a new one too
+	return answer, err
+}
+
 // ErrNoRotation means that the server has given a client no new secret.
 var ErrNoRotation = errors.New("the key manager gives a client no new secret")
 
@@ -263,7 +280,7 @@ func RenewSecret(ctx context.Context, connector Connector, c Client) (Client, er
 	if c.Mapped { // its settings are not known here
 		return Client{}, ErrNoRotation
 	}
-	answer, err := connector.Update(ctx, c)
+	answer, err := rewriteClient(ctx, connector, c)
 	switch answer.Secret = FindNewSecret(ctx, connector, c, answer); {
 	case answer.Secret != "":
 		return answer, nil

@@ -58,6 +58,9 @@ func (v Vendor) CheckOpenToDevelopers(m *state.KeyManager) error {
 	return v.CheckForDevelopers(connectionOf(m), m.GetEndpoints().GetRegister())
 }
 
+// DefaultSignalsScope lets a client manage a server's Shared Signals streams, and read their events about all users.
+const DefaultSignalsScope = "ssf.read ssf.manage"
+
 // CheckUnprivileged returns a *validation.FieldError if a client at the key manager m would have a scope or a setting
 // that only m's administrators may choose.
 func (v Vendor) CheckUnprivileged(m *state.KeyManager, scopes []string, settings Settings) error {
@@ -68,7 +71,8 @@ func (v Vendor) CheckUnprivileged(m *state.KeyManager, scopes []string, settings
 		}
 	}
 	for _, scope := range scopes {
-		if v.IsPrivilegedScope != nil && v.IsPrivilegedScope(connection, scope) {
+		managesSignals := slices.Contains(strings.Fields(DefaultSignalsScope+" "+m.GetSignals().GetScope()), scope)
+		if managesSignals || v.IsPrivilegedScope != nil && v.IsPrivilegedScope(connection, scope) {
 			return validation.Errorf("scopes", "%s is for clients that an administrator registers", scope)
 		}
 	}

@@ -311,7 +311,7 @@ func TestAuth0MappedClientLosesOnlyTheGrantThatKeyraftWrote(t *testing.T) {
 	assert.Nil(t, client["is_first_party"])
 }
 
-func TestAuth0AsksForConsentToADevelopersClient(t *testing.T) {
+func TestAuth0AsksForConsentUnlessAnAdministratorSkipsIt(t *testing.T) {
 	t.Parallel()
 	signIn := func(c *keymanagers.Client) {
 		c.GrantTypes, c.RedirectURIs = []string{"authorization_code"}, []string{"https://app.example/cb"}
@@ -325,9 +325,11 @@ func TestAuth0AsksForConsentToADevelopersClient(t *testing.T) {
 	assert.Contains(t, a.describeGrants(want.ID), "user "+auth0API+" [read:orders]")
 
 	a, c, want := createAtAuth0(t, func(c *keymanagers.Client) { signIn(c); c.ApprovedBy = "root" })
-	assert.Equal(t, true, isFirstParty(a, want.ID), "an administrator's")
-	want.ApprovedBy = ""
-	_, err := c.Update(t.Context(), want)
-	require.NoError(t, err)
-	assert.Equal(t, false, isFirstParty(a, want.ID), "after a developer's change")
+	assert.Equal(t, false, isFirstParty(a, want.ID), "that of one tenant's administrator")
+	for _, skips := range []bool{true, false} {
+		want.Settings["skip_consent"] = []string{strconv.FormatBool(skips)}
+		_, err := c.Update(t.Context(), want)
+		require.NoError(t, err)
+		assert.Equal(t, skips, isFirstParty(a, want.ID))
+	}
 }

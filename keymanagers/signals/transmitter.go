@@ -15,6 +15,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/net/outbound"
+	"github.com/keyraft/keyraft/keymanagers"
 	"github.com/keyraft/keyraft/tokens/destination"
 )
 
@@ -139,7 +140,7 @@ func (w *worker) renewToken(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	form := url.Values{"grant_type": {"client_credentials"}, "scope": {cmp.Or(settings.GetScope(), "ssf.read ssf.manage")}}
+	form := url.Values{"grant_type": {"client_credentials"}, "scope": {cmp.Or(settings.GetScope(), keymanagers.DefaultSignalsScope)}}
 	pair := url.QueryEscape(settings.GetClientId()) + ":" + url.QueryEscape(string(secret)) // RFC 6749 §2.3.1
 	header := http.Header{
 		"Content-Type": {"application/x-www-form-urlencoded"}, "Authorization": {"Basic " + base64.StdEncoding.EncodeToString([]byte(pair))},

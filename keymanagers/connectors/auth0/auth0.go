@@ -42,6 +42,7 @@ func Vendor() keymanagers.Vendor {
 				Name: "audience_of_api", Label: "API", Kind: "text", Audience: true,
 				Help: "The identifier of the API at Auth0 that the application calls; needed for client credentials",
 			},
+			{Name: skipConsent, Label: "Don't ask users for consent", Kind: "flag"},
 		},
 		PrivilegedField: privilegedField,
 		Recognises:      regexp.MustCompile(`^https://[^/]+\.auth0\.com(/|$)`).MatchString,
@@ -50,16 +51,21 @@ func Vendor() keymanagers.Vendor {
 	}
 }
 
-// managementAPI matches the identifier of the Management API of any Auth0 tenant.
-var managementAPI = regexp.MustCompile(`(?i)^https://[^/]+\.auth0(app)?\.com/api/v2/?$`)
+// skipConsent is the setting with which an administrator makes a client a first party, which Auth0 lets skip consent.
+const skipConsent = "skip_consent"
 
-// privilegedField returns the name of a client setting whose value only administrators may choose, or "". It
-// returns "audience_of_api" if that setting names Auth0's Management API. Access to that API would let the
-// client change the users and clients of the Auth0 tenant.
+// ownAPI matches the identifiers of Auth0's own APIs, which change users, their factors and clients. All but the Management API
+// also go by a custom domain.
+var ownAPI = regexp.MustCompile(`(?i)^https://[^/]+(\.auth0(app)?\.com/api/v2|/me|/my-org|/mfa)/?$`)
+
+// privilegedField returns the name of a client setting whose value only administrators may choose, or "".
 func privilegedField(connection, client keymanagers.Settings) string {
+	if client.Get(skipConsent) == "true" {
+		return skipConsent
+	}
 	audience := strings.TrimSpace(client.Get("audience_of_api"))
 	own := strings.TrimSuffix(connection.Get("audience"), "/")
-	if managementAPI.MatchString(audience) || audience != "" && strings.EqualFold(strings.TrimSuffix(audience, "/"), own) {
+	if ownAPI.MatchString(audience) || audience != "" && strings.EqualFold(strings.TrimSuffix(audience, "/"), own) {
 		return "audience_of_api"
 	}
 	return ""
@@ -159,13 +165,13 @@ func (c *Connector) put(ctx context.Context, method, path string, want keymanage
 	if method == http.MethodPost {
 		ask.Conformant, ask.JWT = true, map[string]any{"alg": "RS256"}
 	}
-	if signsUsersIn(want) && want.ApprovedBy == "" { // Auth0 lets a first party skip consent
-		ask.FirstParty = new(false)
+	if signsUsersIn(want) {
+		ask.FirstParty = new(want.Settings.Get(skipConsent) == "true")
 	}
 	if want.Name != "" {
 		ask.Description = "Made by Keyraft"
 	} else { // a mapped client keeps its name
-		current, err := c.Read(ctx, want)
+		current, err := c.readClient(ctx, want)
 		if err != nil {
 			return keymanagers.Client{}, err
 		}
@@ -213,8 +219,17 @@ func (m *client) toClient() keymanagers.Client {
 	return out
 }
 
-// Read returns the client from Auth0.
+// Read returns the client from Auth0. If target names an API, it also tells whether the client still has it, and which scopes.
 func (c *Connector) Read(ctx context.Context, target keymanagers.Client) (keymanagers.Client, error) {
+	found, err := c.readClient(ctx, target)
+	if err != nil || subjectsOf(target) == nil {
+		return found, err
+	}
+	found.Settings["audience_of_api"], found.Scopes, err = c.readGrants(ctx, target)
+	return found, err
+}
+
+func (c *Connector) readClient(ctx context.Context, target keymanagers.Client) (keymanagers.Client, error) {
 	var found client
 	if err := c.do(ctx, http.MethodGet, "/clients/"+url.PathEscape(target.ID), nil, &found); err != nil {
 		return keymanagers.Client{}, err

@@ -62,6 +62,22 @@ func (c *Connector) listGrants(ctx context.Context, id string) (all []grant, err
 	}
 }
 
+// readGrants returns target's API and those of its scopes that the client has in each grant that it needs. Both lists are empty,
+// but not nil, if a grant is missing.
+func (c *Connector) readGrants(ctx context.Context, target keymanagers.Client) (audience, scopes []string, err error) {
+	all, err := c.listGrants(ctx, target.ID)
+	api := target.Settings.Get("audience_of_api")
+	scopes = append([]string{}, target.Scopes...)
+	for _, subject := range subjectsOf(target) {
+		i := slices.IndexFunc(all, func(g grant) bool { return g.Audience == api && g.Subject == subject })
+		if i < 0 {
+			return []string{}, []string{}, err
+		}
+		scopes = slices.DeleteFunc(scopes, func(scope string) bool { return !slices.Contains(all[i].Scope, scope) })
+	}
+	return []string{api}, scopes, nil
+}
+
 // narrowGrants removes the grants and scopes that want lacks, and returns the wanted grants that remain. A mapped client keeps
 // those that Keyraft has not written.
 func (c *Connector) narrowGrants(ctx context.Context, want keymanagers.Client) (kept []grant, err error) {
