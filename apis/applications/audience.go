@@ -21,22 +21,16 @@ const (
 // checkResources validates the token audiences that a developer requests for an application's OAuth client at
 // the built-in key manager. Each new audience must belong to an API that accepts this server's tokens and
 // admits the application. Administrators are exempt.
-func checkResources(v *state.View, dev *Developer, app *state.Application, m *state.KeyManager, in *KeyInput) error {
+func checkResources(
+	v *state.View, dev *Developer, app *state.Application, m *state.KeyManager, present *state.ApplicationKey, in *KeyInput,
+) error {
 	resources := in.Settings[fieldResources]
 	if dev.Admin || m.GetName() != match.Resident || len(resources) == 0 {
 		return nil
 	}
-	keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
-	if err != nil {
-		return err
-	}
-	var previous []string
-	if i := keyOf(keys, m, in.KeyType); i >= 0 {
-		c, _ := v.Client(app.GetTenant(), keys[i].GetConsumerKey())
-		previous = c.GetResources()
-	}
+	client, _ := v.Client(app.GetTenant(), present.GetConsumerKey())
 	for _, audience := range resources {
-		if oauth.HasAudience(previous, audience) {
+		if oauth.HasAudience(client.GetResources(), audience) {
 			continue
 		}
 		if err := checkAdmitted(v, app, "additional_properties."+fieldResources, audience); err != nil {
@@ -46,23 +40,28 @@ func checkResources(v *state.View, dev *Developer, app *state.Application, m *st
 	return nil
 }
 
+// changesAudience reports whether settings name another API at the key manager than k does, or none.
+func changesAudience(fields []keymanagers.Field, k *state.ApplicationKey, settings keymanagers.Settings) bool {
+	present := clientOf("", k, &keySecrets{}).Settings
+	return slices.ContainsFunc(fields, func(f keymanagers.Field) bool { return f.Audience && present.Get(f.Name) != settings.Get(f.Name) })
+}
+
 // checkAudienceFields is checkAddedScopes for the settings that name an API at another key manager.
 func checkAudienceFields(
-	v *state.View, dev *Developer, app *state.Application, m *state.KeyManager, fields []keymanagers.Field, in *KeyInput,
+	v *state.View, dev *Developer, app *state.Application, m *state.KeyManager, fields []keymanagers.Field,
+	present *state.ApplicationKey, in *KeyInput,
 ) error {
-	keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
-	if err != nil || isAdminOf(dev, m) {
-		return err
+	if isAdminOf(dev, m) {
+		return nil
 	}
-	var present keymanagers.Settings
-	if i := keyOf(keys, m, in.KeyType); i >= 0 && !addsGrantType(in, keys[i].GetGrantTypes()) {
-		if added := subtract(in.Scopes, slices.Concat(keys[i].GetScopes(), keys[i].GetCheckedScopes())); len(added) == 0 {
-			present = clientOf("", keys[i], &keySecrets{}).Settings // the key's scopes count for its audience
-		}
+	var kept keymanagers.Settings
+	addsScopes := len(subtract(in.Scopes, slices.Concat(present.GetScopes(), present.GetCheckedScopes()))) > 0
+	if !addsScopes && !addsGrantType(in, present.GetGrantTypes()) { // the key's scopes count for its audience
+		kept = clientOf("", present, &keySecrets{}).Settings
 	}
 	for _, f := range fields {
 		audience := in.Settings.Get(f.Name)
-		if !f.Audience || audience == "" || audience == present.Get(f.Name) {
+		if !f.Audience || audience == "" || audience == kept.Get(f.Name) {
 			continue
 		}
 		// The spelling must match, because the other server may have another API under a similar one.

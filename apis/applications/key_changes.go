@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -91,29 +90,20 @@ func (s *Service) UpdateKey(ctx context.Context, v *state.View, dev *Developer, 
 	if err := authz.CheckEffectsIn(ctx, r.key.GetTenant(), authz.Register|authz.RedirectURIs); err != nil {
 		return nil, err // checked before the key manager is called
 	}
-	in.KeyType = r.key.GetKeyType()
 	namesScopes := len(in.Scopes) > 0
-	if r.key, err = s.fillUnsent(ctx, v, r.connector, r.key, in); err != nil {
-		return nil, &KeyError{r.manager.GetName(), r.key, err}
-	}
-	settings, err := s.check(v, dev, r.app, r.manager, in)
-	if err != nil {
+	if r.key, in, err = s.checkUpdate(ctx, v, dev, r, *in); err != nil {
 		return nil, err
 	}
-	isUnlimited := r.key.GetKeyManagerId() != 0 && len(in.checked) == 0
-	if isUnlimited && len(r.key.GetScopes())+len(r.key.GetCheckedScopes()) > 0 {
+	given := listGivenScopes(r.key)
+	if r.key.GetKeyManagerId() != 0 && len(in.checked) == 0 && len(given) > 0 {
 		return nil, validation.Errorf("scopes", "without any, the key manager would keep the present ones; name at least one, or delete the key")
 	}
-	keepsScopes := r.key.GetKeyManagerId() != 0 && !namesScopes && slices.Equal(in.checked, s.listStoredScopes(r))
-	if keepsScopes { // the stored ones are the server's answer, and no request
-		in.checked = r.key.GetCheckedScopes()
-		kept := &KeyInput{KeyType: in.KeyType, GrantTypes: in.GrantTypes, Scopes: in.checked}
-		if err := cmp.Or(checkScopes(v, dev, r.app, kept), checkAddedScopes(v, dev, r.app, r.manager, kept)); err != nil {
-			return nil, err
-		}
+	keepsScopes := r.key.GetKeyManagerId() != 0 && !namesScopes && len(subtract(in.checked, given)) == 0
+	if keepsScopes && len(r.key.GetCheckedScopes()) == 0 { // nobody has checked those of a mapped client
+		in.checked = nil
 	}
 	next := proto.CloneOf(r.key)
-	in.applyTo(next, settings)
+	in.applyTo(next, in.Settings)
 	if !dev.Admin || !keepsScopes { // an administrator's other edits approve no scopes
 		noteAuthor(ctx, dev, r.app, next)
 	}
@@ -125,12 +115,6 @@ func (s *Service) UpdateKey(ctx context.Context, v *state.View, dev *Developer, 
 		return nil, err
 	}
 	return s.runStep(ctx, v, r.manager, next, func(ctx context.Context) (*Key, error) { return s.update(ctx, v, r, next) })
-}
-
-// listStoredScopes returns a key's scopes with those in its settings.
-func (s *Service) listStoredScopes(r readyKey) []string {
-	vendor, _ := s.cfg.Registry.Vendor(r.manager.GetType())
-	return scopesOf(&vendor, r.key.GetScopes(), clientOf("", r.key, &keySecrets{}).Settings)
 }
 
 func (s *Service) update(ctx context.Context, v *state.View, r readyKey, next *state.ApplicationKey) (*Key, error) {
@@ -417,7 +401,7 @@ func (s *Service) MapKey(
 		if k.GetConsumerKey() != consumerKey || k.GetKeyManagerId() != managerID(m) || k.GetKeyType() != in.KeyType {
 			return nil, command.KeyReused
 		}
-		return &Key{ApplicationKey: k}, adoptClient(ctx, connector, client)
+		return s.adoptClient(ctx, connector, app, k)
 	}
 	keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
 	if err == nil {
@@ -461,7 +445,8 @@ func (s *Service) MapKey(
 		return nil, err
 	}
 	// Adopt last, so that a rejected key leaves the client unchanged.
-	if err := adoptClient(ctx, connector, client); err != nil {
+	key, err := s.adoptClient(ctx, connector, app, stored)
+	if err != nil {
 		deletion := &command.DeleteApplicationKey{
 			Tenant: k.GetTenant(), Application: k.GetApplication(), Id: k.GetId(), Expect: stored.GetGeneration(),
 			ByDeveloper: !dev.Admin,
@@ -469,7 +454,7 @@ func (s *Service) MapKey(
 		_, undone := s.proposeWithNewKey(shortCtx, deletion)
 		return nil, errors.Join(err, undone)
 	}
-	return &Key{ApplicationKey: stored}, nil
+	return key, nil
 }
 
 // mayLinkAgain refuses a developer's link k to a client that is a key at an earlier key manager of its server. It would lose its limits.
@@ -487,13 +472,23 @@ func mayLinkAgain(v *state.View, dev *Developer, k *state.ApplicationKey) error 
 	return err
 }
 
-// adoptClient assigns the existing OAuth client c to the application c.Application at the key manager. The
-// client's tokens then name that application. It does nothing if the connector does not support this.
-func adoptClient(ctx context.Context, connector keymanagers.Connector, c keymanagers.Client) error {
-	if adopter, ok := connector.(keymanagers.Adopter); ok {
-		return adopter.AdoptClient(ctx, c)
+// adoptClient assigns the client of the stored key k to its application, if the connector can. The client's tokens then name that
+// application, and the tenants that share it get their copies.
+func (s *Service) adoptClient(
+	ctx context.Context, connector keymanagers.Connector, app *state.Application, k *state.ApplicationKey,
+) (*Key, error) {
+	adopter, ok := connector.(keymanagers.Adopter)
+	if !ok {
+		return &Key{ApplicationKey: k}, nil
 	}
-	return nil
+	err := adopter.AdoptClient(ctx, keymanagers.Client{ID: k.GetConsumerKey(), Application: app.GetId()})
+	if err != nil {
+		return nil, &KeyError{k.GetKeyManager(), nil, err}
+	}
+	if len(app.ActiveShares()) > 0 { // only a linked client is shared
+		k, err = s.storeKey(ctx, k, k.GetGeneration(), k.GetStep() == state.KeyStepUpdate)
+	}
+	return &Key{ApplicationKey: k}, err
 }
 
 // DeleteKey deletes an application key and its OAuth client, unless the client was imported. The key's tokens

@@ -93,39 +93,6 @@ func (s *Service) reloadKey(ctx context.Context, k *state.ApplicationKey) (*stat
 	return v.ApplicationKey(k.GetTenant(), k.GetApplication(), k.GetId())
 }
 
-// fillUnsent completes `in`, an update of the application key k, with the current values of omitted fields:
-// grant types, redirect URIs and scopes. For an OAuth client that was created elsewhere and linked to k, it
-// also fills in Settings. Reading those may update k's record, so use the returned record in place of k.
-func (s *Service) fillUnsent(
-	ctx context.Context, v *state.View, connector keymanagers.Connector, k *state.ApplicationKey, in *KeyInput,
-) (*state.ApplicationKey, error) {
-	if k.GetMapped() {
-		in.existingURIs = k.GetRedirectUris()
-	}
-	if k.GetKeyManagerId() != 0 { // its server may have added some
-		in.existingURIs, in.existingGrants = k.GetRedirectUris(), k.GetGrantTypes()
-	}
-	if in.GrantTypes == nil {
-		in.GrantTypes = k.GetGrantTypes()
-	}
-	if in.RedirectURIs == nil {
-		in.RedirectURIs = k.GetRedirectUris()
-	}
-	if in.Scopes == nil {
-		in.Scopes = k.GetScopes()
-	}
-	if in.Settings != nil || !k.GetMapped() {
-		return k, nil
-	}
-	current := clientOf("", k, &keySecrets{})
-	var err error
-	if len(current.Settings) == 0 {
-		k, current, err = s.callClient(ctx, v, connector, "", k, connector.Read)
-	}
-	in.Settings = current.Settings
-	return k, err
-}
-
 // isWaiting reports whether the key manager has replaced the secret by itself, and nobody has seen the new one.
 func (k *keySecrets) isWaiting() bool { return k.Unasked && k.New != "" && !k.Shown }
 

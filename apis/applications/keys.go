@@ -56,8 +56,7 @@ type KeyInput struct {
 	Settings     keymanagers.Settings // fields of the connector
 	Managed      bool                 // for MapKey: developers may change the client
 
-	checked                      []string // Scopes and those in Settings, once they are allowed
-	existingURIs, existingGrants []string // the client's current redirect URIs and grant types, which stay allowed
+	checked []string // Scopes and those in Settings, once they are allowed
 }
 
 // Key is an application key (an application's OAuth client at one key manager) with its new client secret, if
@@ -137,11 +136,14 @@ func managerID(m *state.KeyManager) uint64 {
 	return m.GetId()
 }
 
-// keyOf returns the index of the key with the given type and key manager, or -1.
-func keyOf(keys []*state.ApplicationKey, m *state.KeyManager, kind string) int {
-	return slices.IndexFunc(keys, func(k *state.ApplicationKey) bool {
-		return k.GetKeyManagerId() == managerID(m) && k.GetKeyType() == kind
-	})
+// keyOf returns the key with the given type and key manager, or nil.
+func keyOf(keys []*state.ApplicationKey, m *state.KeyManager, kind string) *state.ApplicationKey {
+	for _, k := range keys {
+		if k.GetKeyManagerId() == managerID(m) && k.GetKeyType() == kind {
+			return k
+		}
+	}
+	return nil
 }
 
 // ListKeys lists an application's keys, which are its OAuth clients at authorization servers.
@@ -160,7 +162,7 @@ func (s *Service) ListKeys(v *state.View, dev *Developer, application string) ([
 // builtInClient returns the client of a key at the built-in key manager, or nil.
 func builtInClient(v *state.View, k *state.ApplicationKey) *state.Client {
 	client, _ := v.Client(k.GetTenant(), k.GetConsumerKey())
-	if k.GetKeyManagerId() != 0 || client.GetApplication() != k.GetApplication() {
+	if !k.IsLinkedTo(client) {
 		return nil
 	}
 	return client
@@ -219,7 +221,12 @@ func (s *Service) GenerateKey(ctx context.Context, v *state.View, dev *Developer
 	if !m.GetRegistration() {
 		return nil, &Refused{CodeConflict, fmt.Sprintf("creating clients at the key manager %q is disabled; map a client that exists there", m.GetName())}
 	}
-	settings, err := s.check(v, dev, app, m, in)
+	keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
+	if err != nil {
+		return nil, err
+	}
+	old := keyOf(keys, m, in.KeyType)
+	settings, err := s.check(v, dev, app, m, old, in)
 	if err != nil {
 		return nil, err
 	}
@@ -234,13 +241,7 @@ func (s *Service) GenerateKey(ctx context.Context, v *state.View, dev *Developer
 	if err != nil {
 		return nil, err
 	}
-	keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
-	if err != nil {
-		return nil, err
-	}
-	var old *state.ApplicationKey
-	if i := keyOf(keys, m, in.KeyType); i >= 0 {
-		old = keys[i]
+	if old != nil {
 		if shown, err := s.resolveExistingKey(ctx, v, connector, old); shown != nil || err != nil {
 			return shown, err
 		}

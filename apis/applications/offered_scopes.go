@@ -81,29 +81,35 @@ func isAboutUser(scope *state.Scope) bool {
 
 // checkAddedScopes is checkOffered for the scopes that a request adds to a key. What an administrator gave the key
 // stays, unless the developer adds a grant type by which to get it.
-func checkAddedScopes(v *state.View, dev *Developer, app *state.Application, m *state.KeyManager, in *KeyInput) error {
-	keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
-	if err != nil {
-		return err
+func checkAddedScopes(
+	v *state.View, dev *Developer, app *state.Application, m *state.KeyManager, present *state.ApplicationKey, in *KeyInput,
+) error {
+	added, grants, scopes := in.Scopes, present.GetGrantTypes(), listGivenScopes(present)
+	if managerID(m) == 0 { // an administrator may have changed the client since
+		client, _ := v.Client(app.GetTenant(), present.GetConsumerKey())
+		grants, scopes = client.GetGrantTypes(), client.GetScopes()
 	}
-	added := in.Scopes
-	if i := keyOf(keys, m, in.KeyType); i >= 0 {
-		grants, scopes := keys[i].GetGrantTypes(), keys[i].GetCheckedScopes()
-		if keys[i].GetMapped() && len(scopes) == 0 {
-			scopes = keys[i].GetScopes()
-		}
-		if managerID(m) == 0 { // an administrator may have changed the client since
-			client, _ := v.Client(app.GetTenant(), keys[i].GetConsumerKey())
-			grants, scopes = client.GetGrantTypes(), client.GetScopes()
-		} else { // nobody has asked for the scopes that the server has added by itself
-			isRegistered := func(name string) bool { _, ok := v.Scope(dev.Tenant, name); return ok }
-			added = subtract(added, slices.DeleteFunc(subtract(keys[i].GetScopes(), scopes), isRegistered))
-		}
-		if !addsGrantType(in, grants) {
-			added = subtract(added, scopes)
-		}
+	if !addsGrantType(in, grants) {
+		added = subtract(added, scopes)
 	}
 	return checkOffered(v, dev, app, managerID(m), in.KeyType == Sandbox, added)
+}
+
+// listGivenScopes returns the scopes that somebody has asked for on k's behalf, or that its client had when it was mapped.
+func listGivenScopes(k *state.ApplicationKey) []string {
+	if k.GetMapped() && len(k.GetCheckedScopes()) == 0 {
+		return k.GetScopes()
+	}
+	return k.GetCheckedScopes()
+}
+
+// listUnaskedScopes returns the scopes that another key manager has added to k by itself, and that mean nothing here. The key shows
+// them, so a request that repeats them does not ask for them.
+func listUnaskedScopes(v *state.View, dev *Developer, app *state.Application, k *state.ApplicationKey) []string {
+	return slices.DeleteFunc(subtract(k.GetScopes(), listGivenScopes(k)), func(name string) bool {
+		_, isRegistered := v.Scope(dev.Tenant, name)
+		return isRegistered || checkOffered(v, dev, app, k.GetKeyManagerId(), k.GetKeyType() == Sandbox, []string{name}) == nil
+	})
 }
 
 // addsGrantType reports whether a request may give a key a grant type beyond its present ones. With none, the server chooses.

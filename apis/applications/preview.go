@@ -18,10 +18,22 @@ import (
 )
 
 // check validates a request to create or update an application's OAuth client before key manager m is called,
-// so bad input leaves no partial client there. It returns the effective settings and all errors, joined.
+// so bad input leaves no partial client there. What the key present has may stay; it is nil for a new key. check returns the
+// effective settings and all errors, joined.
 func (s *Service) check(
-	v *state.View, dev *Developer, app *state.Application, m *state.KeyManager, in *KeyInput,
+	v *state.View, dev *Developer, app *state.Application, m *state.KeyManager, present *state.ApplicationKey, in *KeyInput,
 ) (keymanagers.Settings, error) {
+	if managerID(m) != 0 && !present.HasClient() { // a lost client's values are asked for anew
+		present = nil
+	}
+	var presentURIs, presentGrants []string
+	if present.GetMapped() {
+		presentURIs = present.GetRedirectUris()
+	}
+	if managerID(m) != 0 && present != nil { // its server may have added some
+		presentURIs, presentGrants = present.GetRedirectUris(), present.GetGrantTypes()
+		in.Scopes = subtract(in.Scopes, listUnaskedScopes(v, dev, app, present))
+	}
 	errs := []error{
 		cmp.Or(keymanagers.CheckNameList("grant_types", in.GrantTypes, maxApplicationName), checkTokens("grant_types", in.GrantTypes)),
 	}
@@ -29,7 +41,7 @@ func (s *Service) check(
 		errs = append(errs, validation.Errorf("key_type", "%s or %s", Production, Sandbox))
 	}
 	for _, g := range in.GrantTypes {
-		if allowed := m.GetGrantTypes(); len(allowed) > 0 && !slices.Contains(allowed, g) && !slices.Contains(in.existingGrants, g) {
+		if allowed := m.GetGrantTypes(); len(allowed) > 0 && !slices.Contains(allowed, g) && !slices.Contains(presentGrants, g) {
 			errs = append(errs, validation.Errorf("grant_types", "%.64q is not offered by the key manager %q; it has %s", g, m.GetName(), strings.Join(allowed, ", ")))
 			break // one error is enough
 		}
@@ -45,7 +57,7 @@ func (s *Service) check(
 		errs = append(errs, validation.Errorf("redirect_uris", "at most %d", keymanagers.MaxList))
 	}
 	for i, text := range in.RedirectURIs[:min(len(in.RedirectURIs), keymanagers.MaxList)] {
-		if slices.Contains(in.existingURIs, text) {
+		if slices.Contains(presentURIs, text) {
 			continue // some servers allow wildcards, and an administrator mapped the client with them
 		}
 		if !isRedirectURI(text) {
@@ -65,11 +77,14 @@ func (s *Service) check(
 	} else {
 		input := &KeyInput{KeyType: in.KeyType, GrantTypes: in.GrantTypes, Scopes: scopes, Settings: settings}
 		in.checked = scopes
-		scopeErr := cmp.Or(checkScopes(v, dev, app, input), checkAddedScopes(v, dev, app, m, input))
-		privilegeErr := cmp.Or(checkPrivileges(dev, m, &vendor, scopes, settings), checkAudienceFields(v, dev, app, m, vendor.Application, input))
-		errs = append(errs, scopeErr, privilegeErr)
+		if !isAdminOf(dev, m) && changesAudience(vendor.Application, present, settings) { // its scopes were given for the present one
+			present = nil
+		}
+		scopeErr := cmp.Or(checkScopes(v, dev, app, input), checkAddedScopes(v, dev, app, m, present, input))
+		audienceErr := checkAudienceFields(v, dev, app, m, vendor.Application, present, input)
+		errs = append(errs, scopeErr, cmp.Or(checkPrivileges(v, dev, m, &vendor, scopes, settings), audienceErr))
 	}
-	return settings, errors.Join(append(errs, err, checkResources(v, dev, app, m, in), checkShareConflict(v, app, m, in.KeyType))...)
+	return settings, errors.Join(append(errs, err, checkResources(v, dev, app, m, present, in), checkShareConflict(v, app, present))...)
 }
 
 // possibleDefaults returns the grant types that a server may give a client that asks for none.
@@ -95,17 +110,12 @@ const noURI = "* \t\r\n\"<>\\^`{|}"
 
 // checkShareConflict checks that app's OAuth client can be created again under its old client ID. It returns
 // an error if a tenant that app is shared with now has another client with that ID.
-func checkShareConflict(v *state.View, app *state.Application, m *state.KeyManager, kind string) error {
-	if managerID(m) != 0 || len(app.ActiveShares()) == 0 {
+func checkShareConflict(v *state.View, app *state.Application, k *state.ApplicationKey) error {
+	if k == nil || k.GetKeyManagerId() != 0 {
 		return nil
 	}
-	keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
-	i := keyOf(keys, m, kind)
-	if err != nil || i < 0 {
-		return err
-	}
 	for _, tenant := range app.ActiveShares() {
-		if c, ok := v.Client(tenant, keys[i].GetConsumerKey()); ok && c.GetSharedBy() != app.GetTenant() {
+		if c, ok := v.Client(tenant, k.GetConsumerKey()); ok && c.GetSharedBy() != app.GetTenant() {
 			return &Refused{CodeConflict, fmt.Sprintf("the tenant %s, which shares the application, has a client of its own under this client ID; end that share, or delete the key and get a new one", tenant)}
 		}
 	}
@@ -129,19 +139,17 @@ func (s *Service) PreviewKey(ctx context.Context, v *state.View, dev *Developer,
 	if err != nil {
 		return nil, err
 	}
+	keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
+	if err != nil {
+		return nil, err
+	}
+	present := keyOf(keys, m, in.KeyType)
 	p := &Preview{Problems: []*validation.FieldError{}, Warnings: []*validation.FieldError{}}
-	settings, checkErr := s.check(v, dev, app, m, in)
+	settings, checkErr := s.check(v, dev, app, m, present, in)
 	if knows, ok := connector.(keymanagers.Previewer); ok { // the connector's messages are more specific, so they come first
-		keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
-		if err != nil {
-			return nil, err
-		}
 		want := keymanagers.Client{
-			Title: app.GetName(), Application: app.GetId(), GrantTypes: in.GrantTypes, RedirectURIs: in.RedirectURIs,
-			Scopes: in.Scopes, Settings: settings,
-		}
-		if i := keyOf(keys, m, in.KeyType); i >= 0 {
-			want.ID = keys[i].GetConsumerKey()
+			ID: present.GetConsumerKey(), Title: app.GetName(), Application: app.GetId(),
+			GrantTypes: in.GrantTypes, RedirectURIs: in.RedirectURIs, Scopes: in.Scopes, Settings: settings,
 		}
 		if err := p.add(knows.PreviewClient(ctx, want)); err != nil {
 			return nil, err

@@ -38,7 +38,7 @@ const maxCompared = 100_000
 // ReconcileKeys returns the differences between a tenant's records of OAuth clients and the actual clients at
 // a key manager. If repair is true, it makes two repairs. It deletes clients that this cluster created but
 // has no record of, and it marks records without a client as failed. complete is false if the key manager
-// cannot list clients.
+// cannot list clients, or belongs to another tenant: a client without a record could be anybody's.
 func (s *Service) ReconcileKeys(
 	ctx context.Context, v *state.View, tenant, manager string, repair bool,
 ) (found []Difference, complete bool, err error) {
@@ -62,6 +62,9 @@ func (s *Service) ReconcileKeys(
 	ids, strays, complete, err := listClients(ctx, connector, clusterMarker(v, managerID(m)), keys)
 	if err != nil {
 		return nil, false, &KeyError{m.GetName(), nil, err}
+	}
+	if m.GetTenant() != tenant {
+		strays, complete = nil, false
 	}
 	if strays, err = s.filterOrphans(ctx, m, strays); err != nil {
 		return nil, false, err
@@ -183,7 +186,8 @@ func (s *Service) filterOrphans(ctx context.Context, m *state.KeyManager, strays
 	}
 	return slices.DeleteFunc(strays, func(c keymanagers.Client) bool {
 		key, _ := keyIn(c.Name, clusterMarker(v, managerID(m)))
-		return keyIDs[key]
+		isMapped, errRead := v.IsKey(managerID(m), tenant, c.ID)
+		return keyIDs[key] || isMapped || errRead != nil
 	}), nil
 }
 

@@ -187,10 +187,15 @@ func scopesOf(vendor *keymanagers.Vendor, own []string, settings keymanagers.Set
 // for administrators of key manager m, and is not one of them. The key manager cannot check this itself,
 // because every request reaches it with Keyraft's credentials.
 func checkPrivileges(
-	dev *Developer, m *state.KeyManager, vendor *keymanagers.Vendor, scopes []string, settings keymanagers.Settings,
+	v *state.View, dev *Developer, m *state.KeyManager, vendor *keymanagers.Vendor, scopes []string, settings keymanagers.Settings,
 ) error {
 	if isAdminOf(dev, m) {
 		return nil
+	}
+	for _, name := range scopes { // all tenants share the names at a global key manager, so its owner's word counts
+		if scope, _ := v.Scope(m.GetTenant(), name); scope.GetAssignedOnly() && m.GetTenant() != dev.Tenant {
+			return validation.Errorf("scopes", "%s is for clients that an operator registers", name)
+		}
 	}
 	return cmp.Or(vendor.CheckOpenToDevelopers(m), vendor.CheckUnprivileged(m, scopes, settings))
 }

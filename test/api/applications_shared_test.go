@@ -124,6 +124,51 @@ func TestUpdateAndPreviewReportAClientIDConflict(t *testing.T) {
 	owner.expectJSON(200, "POST", app+"/keys/preview", keyRequest("resident", "PRODUCTION"))
 }
 
+func TestADeveloperCreatesALostKeyAnewOnlyWithWhatSheMayChoose(t *testing.T) {
+	t.Parallel()
+	root, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
+	root.addOkta("corp", other.URL)
+	dev := root.createDeveloper()
+	keys, request := dev.createApp("Quiz")+"/keys", keyRequest("corp", "PRODUCTION")
+	request["scopes"] = []string{"ledger"}
+	other.Clients.Delete(text(root.expectJSON(201, "POST", keys, request), "consumer_key"))
+	root.expectJSON(200, "POST", "/admin/v1/key-managers/corp/reconcile", nil)
+	dev.Expect(400, "POST", keys, request)
+	root.Expect(201, "POST", keys, request)
+}
+
+func TestOnlyAKeysOwnClientIsShared(t *testing.T) {
+	t.Parallel()
+	root := adminOf(t, apitest.StartDev(t))
+	owner, acme := root.createTenant("owner"), root.createTenant("acme")
+	app := owner.createApp("Orders", object{"tenants": []string{"acme"}})
+	register := func(id string) {
+		owner.expectJSON(201, "POST", "/admin/v1/clients", object{"client_id": id, "grant_types": []string{"client_credentials"}})
+	}
+	mapAs := func(status int, keyType, id string) object {
+		return owner.expectJSON(status, "POST", app+"/map-keys", object{"key_manager": "resident", "key_type": keyType, "consumer_key": id})
+	}
+	first := owner.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
+	namesake := "/admin/v1/clients/" + text(first, "consumer_key")
+	owner.expectJSON(204, "DELETE", namesake, nil)
+	register(text(first, "consumer_key"))
+	acme.expectJSON(200, "POST", app+"/accept", nil)
+	acme.Expect(404, "GET", namesake, nil)
+	owner.expectJSON(204, "DELETE", app+"/keys/"+text(first, "id"), nil)
+	owner.Expect(200, "GET", namesake, nil)
+
+	const document = "https://app.example/client.json"
+	register(document)
+	mapAs(400, "SANDBOX", document)
+	assert.NotContains(t, acme.Expect(200, "GET", "/admin/v1/clients", nil).Body, "app.example")
+
+	register("shop")
+	key := mapAs(201, "SANDBOX", "shop")
+	acme.Expect(200, "GET", "/admin/v1/clients/shop", nil)
+	owner.expectJSON(204, "DELETE", app+"/keys/"+text(key, "id"), nil)
+	acme.Expect(404, "GET", "/admin/v1/clients/shop", nil)
+}
+
 // isRevoked reports whether introspection at the tenant finds a token inactive.
 func (c *Client) isRevoked(token string) bool {
 	c.t.Helper()
@@ -254,6 +299,10 @@ func TestGlobalKeyManagerKeepsTenantsApart(t *testing.T) {
 	acme.expectJSON(204, "DELETE", paths[acme], nil)
 	acme.awaitPendingChanges(0)
 	assert.Len(t, oktaClientIDs(other, "Orders"), 2)
+	stray, _ := other.Clients.Get(text(keys[root], "consumer_key"))
+	name := stray["client_name"].(string)
+	stray["client_id"], stray["client_name"] = "0oaStray", "Merger"+name[len("Orders"):strings.LastIndex(name, "_")]+"_kgone"
+	other.Clients.Set("0oaStray", stray)
 	for _, method := range []string{"GET", "POST"} {
 		if status, answer := beta.sendJSON(method, "/admin/v1/key-managers/world/reconcile", nil); status == 200 && len(answer["items"].([]any)) != 0 {
 			t.Errorf("%s by a tenant: %v", method, answer)
@@ -261,4 +310,8 @@ func TestGlobalKeyManagerKeepsTenantsApart(t *testing.T) {
 	}
 	clientIDs := oktaClientIDs(other, "Orders")
 	assert.Len(t, clientIDs, 2, "after a tenant compared, the clients are %v", clientIDs)
+	assert.Len(t, root.expectJSON(200, "GET", "/admin/v1/key-managers/world/reconcile", nil)["items"], 1)
+	root.expectJSON(201, "POST", root.createApp("Rescued")+"/map-keys",
+		map[string]any{"key_manager": "world", "key_type": "PRODUCTION", "consumer_key": "0oaStray"})
+	assert.Empty(t, root.expectJSON(200, "POST", "/admin/v1/key-managers/world/reconcile", nil)["items"], "a mapped client is in use")
 }

@@ -2,13 +2,17 @@ package api
 
 import (
 	"encoding/json"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"path"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/keymanagers/contract"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
@@ -44,14 +48,16 @@ func TestDeveloperGetsNoPrivilegeAtAKeyManager(t *testing.T) {
 	// An API developer could offer all of these.
 	offered := []string{
 		"read", "manage", "update:users", "fr:idm:*", "am-introspect-all-tokens", "dynamic_client_registration",
-		"dynamic_client_registration|Register", "pay|", "internal_user_mgt_create", "SYSTEM", "console:users",
+		"dynamic_client_registration|Register", "pay|", "internal_user_mgt_create", "SYSTEM", "console:users", "ssf.manage",
 	}
 	for _, name := range offered {
 		root.Expect(201, "POST", "/admin/v1/scopes", map[string]any{"name": name})
 	}
 	root.Expect(201, "POST", "/admin/v1/apis", map[string]any{
 		"name": "orders", "key_managers": "all", "subscription": "open", "resources": []any{map[string]any{"path": "/*", "scopes": offered}},
-		"audience": []string{"https://orders.example/api/v2/", "https://acme.eu.auth0.com/API/v2", server.URL + "/api/v2/"},
+		"audience": []string{
+			"https://orders.example/api/v2/", "https://acme.eu.auth0.com/API/v2", server.URL + "/api/v2/", "https://login.example/me/",
+		},
 	})
 	dev := root.createDeveloper()
 	app := dev.createApp("Quiz")
@@ -62,6 +68,8 @@ func TestDeveloperGetsNoPrivilegeAtAKeyManager(t *testing.T) {
 		{"auth0", `"scopes":["update:users"],"additional_properties":{"audience_of_api":"` + server.URL + `/api/v2/"}`, "audience_of_api"},
 		{"auth0", `"additional_properties":{"audience_of_api":"https://acme.eu.auth0.com/API/v2"}`, "audience_of_api"},
 		{"auth0", `"additional_properties":{"audience_of_api":"https://orders.example/api/v2/"}`, ""},
+		{"auth0", `"additional_properties":{"audience_of_api":"https://login.example/me/"}`, "audience_of_api"},
+		{"auth0", `"additional_properties":{"skip_consent":true}`, "skip_consent"},
 		{"pingfederate", `"additional_properties":{"bypassApprovalPage":true}`, "bypassApprovalPage"},
 		{"pingfederate", `"scopes":["read"]`, ""},
 		{"forgerock", `"scopes":["dynamic_client_registration"]`, "scopes"},
@@ -80,6 +88,7 @@ func TestDeveloperGetsNoPrivilegeAtAKeyManager(t *testing.T) {
 		{"wso2is7", `"scopes":["console:users"]`, "scopes"},
 		{"wso2is7", `"scopes":["read"]`, ""},
 		{"oidc", `"scopes":["manage"]`, "scopes"},
+		{"oidc", `"scopes":["ssf.manage"]`, "scopes"},
 		{"oidc", `"scopes":["read"]`, ""},
 	} {
 		body := `{"key_manager":"` + tt.vendor + `","key_type":"PRODUCTION","grant_types":["client_credentials"],` + tt.members + `}`
@@ -96,13 +105,26 @@ func TestDeveloperGetsNoPrivilegeAtAKeyManager(t *testing.T) {
 }
 
 // startAgreeableServer returns the URL of a server that registers any client, as OpenAM, as Auth0 or by RFC 7591. In the last
-// case, it adds a scope of its own.
+// case, it adds a scope of its own. It remembers only Auth0's client grants.
 func startAgreeableServer(t *testing.T) string {
+	var grants sync.Map // by subject type
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answer := map[string]any{}
 		_ = json.NewDecoder(r.Body).Decode(&answer) // most calls have no JSON
-		if r.Method == http.MethodGet && (r.URL.Path == "/api/v2/clients" || r.URL.Path == "/api/v2/client-grants") {
-			contract.WriteJSON(w, http.StatusOK, []any{})
+		list := []any{}
+		switch call := r.Method + " " + r.URL.Path; {
+		case call == "POST /api/v2/client-grants":
+			answer["id"] = "grant-" + text(answer, "subject_type")
+			grants.Store(answer["id"], maps.Clone(answer))
+		case strings.HasPrefix(call, "DELETE /api/v2/client-grants/"):
+			grants.Delete(path.Base(call))
+		case call == "GET /api/v2/client-grants":
+			for _, grant := range grants.Range {
+				list = append(list, grant)
+			}
+			fallthrough
+		case call == "GET /api/v2/clients":
+			contract.WriteJSON(w, http.StatusOK, list)
 			return
 		}
 		if scope, ok := answer["scope"].(string); ok && !strings.Contains(scope, "basic") {
@@ -138,10 +160,73 @@ func TestDeveloperGetsOnlyOfferedScopesAtAnotherKeyManager(t *testing.T) {
 	dev.Expect(200, "PUT", key, `{"redirect_uris":["https://app.example/next"]}`) // the server's own scope is no obstacle
 	dev.Expect(200, "PUT", key, `{"grant_types":["authorization_code","refresh_token"]}`)
 	dev.Expect(200, "PUT", key, `{"scopes":["openid","basic","email"]}`)
+	root.Expect(201, "POST", "/admin/v1/scopes", `{"name":"basic","assigned_only":true}`)
+	dev.Expect(200, "PUT", key, `{}`)
 
 	root.Expect(200, "PUT", key, `{"scopes":["openid","ledger"]}`)
 	dev.Expect(200, "PUT", key, `{"scopes":["openid","ledger","email"]}`)
 	dev.Expect(400, "PUT", key, `{"grant_types":["client_credentials"],"scopes":["ledger"]}`)
+}
+
+func TestOperatorReservesAScopeAtAGlobalKeyManager(t *testing.T) {
+	t.Parallel()
+	root := adminOf(t, apitest.StartDev(t))
+	manager := agreeableManager(startAgreeableServer(t), "oidc", nil)
+	manager["global"] = true
+	root.Expect(201, "POST", "/admin/v1/key-managers", manager)
+	root.Expect(201, "POST", "/admin/v1/scopes", `{"name":"payroll","assigned_only":true}`)
+	acme := root.createTenant("acme")
+	keys := acme.createApp("Quiz") + "/keys"
+	const request = `{"key_manager":"oidc","key_type":"PRODUCTION","grant_types":["client_credentials"],"scopes":["payroll"]}`
+	assert.Contains(t, acme.Expect(400, "POST", keys, request).Body, "an operator")
+	root.forTenant("acme").Expect(201, "POST", keys, request)
+}
+
+func TestKeyUpdateBringsNothingBackThatOnlyItsServerOrAnAdministratorGave(t *testing.T) {
+	t.Parallel()
+	var client atomic.Pointer[object] // as an RFC 7592 server has it
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if sent := (object{}); json.NewDecoder(r.Body).Decode(&sent) == nil {
+			if sent["client_id"], sent["client_secret"] = "quiz", "s3cret"; r.Method == http.MethodPost {
+				sent["scope"] = text(sent, "scope") + " audit vault"
+				sent["grant_types"] = []string{"client_credentials", "password"}
+			}
+			client.Store(&sent)
+		}
+		contract.WriteJSON(w, http.StatusOK, client.Load())
+	}))
+	t.Cleanup(server.Close)
+	setThere := func(name string, value any) {
+		changed := maps.Clone(*client.Load())
+		changed[name] = value
+		client.Store(&changed)
+	}
+	there := func() string { return apitest.ToJSON(client.Load()) }
+	root := adminOf(t, apitest.StartDev(t))
+	manager := agreeableManager(server.URL, "oidc", nil)
+	manager["grant_types"] = []string{"client_credentials"}
+	root.Expect(201, "POST", "/admin/v1/key-managers", manager)
+	root.Expect(201, "POST", "/admin/v1/scopes", `{"name":"vault","assigned_only":true}`)
+	dev := root.createDeveloper()
+	app := dev.createApp("Quiz")
+	const request = `{"key_manager":"oidc","key_type":"PRODUCTION","grant_types":["client_credentials"],"scopes":["email"]}`
+	key := app + "/keys/" + dev.Expect(201, "POST", app+"/keys", request).Field("id")
+
+	setThere("scope", "email")
+	setThere("grant_types", []string{"client_credentials"})
+	dev.Expect(400, "PUT", key, `{"grant_types":["client_credentials","password"],"scopes":["email"]}`)
+	dev.Expect(400, "PUT", key, `{"scopes":["email","vault"]}`)
+	dev.Expect(200, "PUT", key, `{"scopes":["email","audit"]}`)
+	assert.NotRegexp(t, "audit|vault|password", there())
+
+	root.Expect(200, "PUT", key, `{"scopes":["email","ledger"]}`)
+	dev.Expect(200, "PUT", key, `{}`)
+	assert.Contains(t, there(), "ledger")
+	setThere("scope", "email")
+	dev.Expect(409, "POST", key+"/regenerate-secret", nil)
+	dev.Expect(400, "PUT", key, `{"scopes":["email","ledger"]}`)
+	dev.Expect(200, "PUT", key, `{}`)
+	assert.NotContains(t, there(), "ledger")
 }
 
 func TestDeveloperNamesOnlyAnOfferedAudienceAtAuth0(t *testing.T) {
@@ -177,6 +262,20 @@ func TestDeveloperNamesOnlyAnOfferedAudienceAtAuth0(t *testing.T) {
 	wider := ask("authorization_code", "ledger.example")
 	wider["scopes"] = []string{"email"}
 	assert.Contains(t, dev.Expect(400, "PUT", key, wider).Body, "audience_of_api")
+
+	given := ask("authorization_code", "ledger.example")
+	given["scopes"] = []string{"vault"}
+	root.Expect(200, "PUT", key, given)
+	assert.Contains(t, dev.Expect(400, "PUT", key, ask("authorization_code", "orders.example")).Body, "vault")
+	given["scopes"] = []string{"email"}
+	root.Expect(200, "PUT", key, given)
+
+	removal, err := http.NewRequestWithContext(t.Context(), http.MethodDelete, at+"/api/v2/client-grants/grant-user", nil)
+	require.NoError(t, err)
+	answer, err := http.DefaultClient.Do(removal)
+	require.NoError(t, err)
+	require.NoError(t, answer.Body.Close())
+	dev.Expect(400, "PUT", key, ask("authorization_code", "ledger.example"))
 }
 
 func TestKeyWarnsOfGrantTypesThatItsServerIgnores(t *testing.T) {
