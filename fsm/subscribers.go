@@ -187,6 +187,7 @@ func (s step) publishClient(ref state.ClientRef, livesOn bool) error {
 	}
 	s.PutSubscriber(next)
 	s.emitChanged(ref.Tenant, state.KindSubscriber, next.GetName())
+	s.endLostScopes(old, next)
 	if _, joined := subscription.ApplicationIn(next.GetHolder()); joined != "" && next.GetHolder() != old.GetHolder() {
 		all, err := s.SubscriptionsOf(ref.Tenant, next.GetHolder())
 		s.Fail(err)
@@ -194,6 +195,27 @@ func (s step) publishClient(ref state.ClientRef, livesOn bool) error {
 	}
 	s.takeBlocksBack(ref)
 	return nil
+}
+
+// endLostScopes ends the tokens that were exchanged from those of another server's key, and have a scope that it has lost. Gateways
+// apply the row only to the key's own tokens. old may be nil.
+func (s step) endLostScopes(old, next *state.Subscriber) {
+	lost := slices.Concat(
+		without(next.GetWithheld(), old.GetWithheld()), without(next.GetForUsers(), slices.Concat(old.GetWithheld(), old.GetForUsers())))
+	if next.GetLimited() {
+		lost = append(lost, without(old.GetScopes(), next.GetScopes())...)
+	}
+	needs := needsOf(nil, lost)
+	if next.GetLimited() && !old.GetLimited() {
+		needs = []state.Need{state.NeedOfNoLimit}
+	}
+	if old == nil || len(needs) == 0 {
+		return
+	}
+	end := state.RevocationExpiry(s.now/1000, s.LongestOfClients(next.GetTenant(), state.LongestAccessLifetime))
+	for _, link := range appendLinks(nil, next.GetName(), needs) {
+		s.recordRevocation(&state.Event{Tenant: next.GetTenant(), Kind: state.LinkKind, Target: link, ExpiresAt: end})
+	}
 }
 
 // describeClient returns nil for a client that stands for itself alone.

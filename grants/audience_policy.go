@@ -97,10 +97,27 @@ func (p *audiencePolicy) checkTarget(target string, granted bool) error {
 		return oauth.InvalidTarget.Withf("%.200s is not among the agent's resources", target)
 	case err != nil:
 		return err
+	case isOffered && p.posesAsIDToken(target):
+		return oauth.InvalidTarget.Withf("%.200s is also a client's ID; ask an administrator to take its API over, or to change its audience", target)
 	case isOffered, granted, p.isListed(target), p.isDefault(target):
 		return nil
 	}
 	return errUnknownTarget(target)
+}
+
+// posesAsIDToken reports whether an API developer offers an audience that is the ID of another client that signs users in. That one
+// might take the token for its ID token.
+func (p *audiencePolicy) posesAsIDToken(audience string) (hasOwner bool) {
+	other, _ := p.v.Client(p.tenant.GetId(), audience)
+	if len(other.GetRedirectUris()) == 0 || audience == p.client.GetId() {
+		return false
+	}
+	p.v.EachAudienceRule(p.tenant.GetId(), oauth.NormalizeAudience(audience), func(rule *state.AudienceRule) bool {
+		api, err := p.v.API(p.tenant.GetId(), rule.GetApi())
+		hasOwner = err != nil || api.GetOwner() != ""
+		return !hasOwner
+	})
+	return hasOwner
 }
 
 func (p *audiencePolicy) holder() policy.Holder {

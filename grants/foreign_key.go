@@ -3,10 +3,13 @@ package grants
 import (
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/subscription"
+	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/verify"
 	"github.com/keyraft/keyraft/tokens"
 )
@@ -26,7 +29,7 @@ func (x *assertion) readBy(readClaims claimsReader, m *state.KeyManager) verify.
 }
 
 // findForeignKey returns the client of x in the form of the claim root_client if x is another key manager's token, and its row if it
-// is an application's key. x may be nil. It refuses with code.
+// is an application's key. The row withholds what only a user's token may have, unless x is one. x may be nil. It refuses with code.
 func findForeignKey(readClaims claimsReader, in *Input, x *assertion, code oauth.Code) (client string, key *state.Subscriber, err error) {
 	if x == nil || readClaims == nil {
 		return "", nil, nil
@@ -43,6 +46,10 @@ func findForeignKey(readClaims claimsReader, in *Input, x *assertion, code oauth
 	key, err = in.View.Subscriber(state.RootClientRef(in.Tenant.GetId(), client))
 	if key.GetSuspended() {
 		return "", nil, code.With("the presented token belongs to a suspended application")
+	}
+	if len(key.GetForUsers()) > 0 && !gateway.StandsForUser(&read, false) {
+		key = proto.CloneOf(key)
+		key.Withheld = append(key.Withheld, key.GetForUsers()...)
 	}
 	if read.StatedClient() == "" && in.View.HasAPIWith(in.Tenant.GetId(), read.ClientID) { // that audience is no client after all
 		client = subscription.ForeignRootClient(m.GetId(), "")
@@ -86,6 +93,31 @@ func (x *tokenRequest) findCallersBehind() (all []*policy.Caller, err error) {
 		all = append(all, caller)
 	}
 	return all, nil
+}
+
+// linkForeignKeys returns the entries by which a token ends when another server's key that it comes from loses one of its scopes.
+func (p *Pipeline) linkForeignKeys(x *tokenRequest) (entries []string, err error) {
+	clients := []string{x.out.RootClient}
+	for _, entry := range x.out.DerivedFrom {
+		if client, ok := strings.CutPrefix(entry, verify.KindClient+":"); ok {
+			clients = append(clients, client)
+		}
+	}
+	for _, client := range clients {
+		if ref := state.RootClientRef(x.in.Tenant.GetId(), client); ref.KeyManager != 0 {
+			key, err := x.in.View.Subscriber(ref)
+			if err != nil {
+				return nil, err
+			}
+			if key != nil {
+				entries = append(entries, p.linkClient(key.GetName(), x.out.Scope)...)
+			}
+			if key != nil && !key.GetLimited() {
+				entries = append(entries, linkEntry(state.NeedOfNoLimit.LinkOf(key.GetName())))
+			}
+		}
+	}
+	return entries, nil
 }
 
 // limitToKey leaves the scopes for which the tokens of an application's key count. key may be nil. r checks roles by itself.

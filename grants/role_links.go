@@ -59,6 +59,13 @@ func (p *Pipeline) linkRoles(x *tokenRequest) error {
 	if d.apiKey != nil {
 		entries = slices.Concat(entries, p.linkClient(d.Subject, d.Scope))
 	}
+	if d.RootClient != "" || len(d.DerivedFrom) > 0 {
+		ofKeys, err := p.linkForeignKeys(x)
+		if err != nil {
+			return err
+		}
+		entries = append(slices.Clip(entries), ofKeys...)
+	}
 	if len(entries) > verify.MaxDerivedFrom {
 		return oauth.InvalidTarget.With("the token would be for too many APIs; ask for fewer resources")
 	}

@@ -17,6 +17,9 @@ type Need string
 // AnyNeed stands for all needs in a token that has too many to list.
 const AnyNeed Need = "any"
 
+// NeedOfNoLimit is the need of another server's key to go on without a list of scopes.
+const NeedOfNoLimit Need = "no limit"
+
 // NeedOfScope returns the need for one of the roles that give a scope.
 func NeedOfScope(scope string) Need { return Need("scope " + scope) }
 

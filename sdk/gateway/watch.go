@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,7 +37,8 @@ func (g *Gateway) recheck(ctx context.Context, r Request) (*entry, *Refusal) {
 }
 
 // Watch ties a stream, such as a WebSocket or a long response, to the token or API key of a request that
-// Validate has accepted. When Recheck would refuse the request, Watch calls stop once, in another goroutine.
+// Validate has accepted. When Recheck would refuse the request, or a scope of the token ceases to count, Watch calls stop once, in
+// another goroutine.
 // That happens at once after an event from the cluster, and within about half a second for other reasons, such
 // as expiry. Call release when the stream has ended. release does not wait for a call of stop that has begun.
 //
@@ -50,7 +52,7 @@ func (g *Gateway) Watch(ctx context.Context, r Request, stop func(*Refusal)) (re
 	if refusal != nil {
 		return nil, refusal
 	}
-	s := &stream{g: g, request: r, stop: stop, ended: make(chan struct{})}
+	s := &stream{g: g, request: r, scope: e.identity.Scope, stop: stop, ended: make(chan struct{})}
 	s.entry.Store(e)
 	g.streams.add(s)
 	if refusal := s.checkLocally(); refusal != nil { // an event may have arrived before the stream was listed
@@ -63,6 +65,7 @@ func (g *Gateway) Watch(ctx context.Context, r Request, stop func(*Refusal)) (re
 type stream struct {
 	g       *Gateway
 	request Request
+	scope   string                // as the backend was told it
 	entry   atomic.Pointer[entry] // from the last check that passed
 	stop    func(*Refusal)
 	ending  atomic.Bool   // stop or release has been called
@@ -101,7 +104,7 @@ func (s *stream) remove() {
 
 // checkAgain is the regular check. It introspects an opaque token when the cached result has expired.
 func (s *stream) checkAgain() {
-	e, refusal := s.g.recheck(context.Background(), s.request)
+	e, refusal := s.check(s.request)
 	if refusal != nil {
 		s.end(refusal)
 		return
@@ -120,8 +123,23 @@ func (s *stream) checkAgain() {
 func (s *stream) checkLocally() *Refusal {
 	r := s.request
 	r.held = s.entry.Load()
-	_, refusal := s.g.recheck(context.Background(), r)
+	_, refusal := s.check(r)
 	return refusal
+}
+
+// check also refuses a token that has lost a scope, since a backend may check each message against those of the handshake.
+func (s *stream) check(r Request) (*entry, *Refusal) {
+	e, refusal := s.g.recheck(context.Background(), r)
+	if refusal != nil || e.identity.Scope == s.scope {
+		return e, refusal
+	}
+	present := strings.Fields(e.identity.Scope)
+	for scope := range strings.FieldsSeq(s.scope) {
+		if !slices.Contains(present, scope) {
+			return nil, newRefusal(Revoked).withClient(e.identity.Tenant, e.identity.ClientID)
+		}
+	}
+	return e, nil
 }
 
 // end stops the stream. It returns when the stream has stopped, even if another goroutine came first.

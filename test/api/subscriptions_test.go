@@ -12,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 const (
@@ -346,6 +347,58 @@ func TestAnExchangedTokenKeepsTheLimitsOfAnotherServersKey(t *testing.T) {
 	f.Await(200, "PATCH", subscription+awaitGateways, object{"state": "blocked"})
 	assert.Equal(t, gateway.Revoked, f.reason(gateway.Request{Token: exchanged.Field("access_token"), API: "ledger"}))
 	assert.Equal(t, "invalid_target", gate.Expect(400, "POST", "/oauth2/token", form).Field("error"))
+}
+
+func TestAnExchangedTokenEndsWithAScopeOfAnotherServersKey(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts", "claim_mappings": []object{{"remote": "rr", "local": "roles"}}})
+	f.create("roles", object{"name": "buyer"})
+	f.create("scopes", object{"name": "pay", "roles": []string{"buyer"}})
+	owner := text(f.create("users", object{"username": "olga", "roles": []string{"buyer"}}), "id")
+	app := f.addKey(&f.Client, "default", "shop", false)
+	f.Await(200, "PATCH", apps+"/"+app, object{"owner": owner})
+	setScopes := func(scopes ...string) {
+		key, _ := f.node.LocalView().ApplicationKey("default", app, "k")
+		key.GrantTypes, key.CheckedScopes = []string{"client_credentials", "authorization_code"}, scopes
+		f.commit(&command.PutApplicationKey{Key: key, Expect: key.GetGeneration()})
+	}
+	gate := f.createMachine("gate", object{"grant_types": []string{agentExchange}, "scope": "read write pay"})
+	exchange := func(status int, subject, scope string) string {
+		source := f.jwt(object{"sub": subject, "azp": "shop", "aud": "sts", "scp": scope, "rr": []string{"buyer"}, "sid": "1"})
+		form := agentExchangeForm(source, "subject_token_type", agentJWT, "scope", scope)
+		return gate.Expect(status, "POST", "/oauth2/token", form).Field("access_token")
+	}
+	unlimited := exchange(200, "shop", "write")
+	setScopes("read", "write", "pay")
+	assert.True(t, f.isRevoked(unlimited), "the key has got a list of scopes")
+
+	read, write, pay := exchange(200, "shop", "read"), exchange(200, "shop", "write"), exchange(200, "shop", "pay")
+	stopped := make(chan *gateway.Refusal, 1)
+	stream := gateway.Request{Token: f.jwt(object{"scp": "read write"})}
+	f.expect("", stream.Token, "before the stream")
+	_, err := f.g.Watch(t.Context(), stream, func(r *gateway.Refusal) { stopped <- r })
+	require.NoError(t, err)
+	setScopes("read", "pay")
+	assert.Equal(t, gateway.Revoked, testwait.Receive(t, "the end of a stream that began with the scope", stopped).Reason)
+	assert.True(t, f.isRevoked(write), "the key has lost the scope")
+	assert.False(t, f.isRevoked(pay))
+	f.patch("users/"+owner, 200, `{"roles":[]}`)
+	assert.True(t, f.isRevoked(pay), "the owner has lost the role")
+	assert.False(t, f.isRevoked(read))
+	exchange(400, "shop", "pay")
+	exchange(200, "bob", "pay")
+}
+
+func TestAnAPIDeveloperOffersNoAudienceThatBecomesAClientsID(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.createAPIDeveloper("kim").Await(201, "POST", "/admin/v1/apis", object{"name": "lure", "audience": "kubernetes", "subscription": "open"})
+	machine := s.createMachine("shop", nil)
+	assert.Equal(t, "kubernetes", machine.askAudience("audience", "kubernetes"))
+	s.create("clients", object{"client_id": "kubernetes", "redirect_uris": []string{"https://k8s.example/cb"}})
+	assert.Equal(t, "invalid_target", machine.askAudience("audience", "kubernetes"))
+	s.patch("apis/lure", 200, `{"owner":null}`)
+	assert.Equal(t, "kubernetes", machine.askAudience("audience", "kubernetes"))
 }
 
 func TestAnAPIDeveloperGetsNoScopeByNamingItFirst(t *testing.T) {
