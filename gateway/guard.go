@@ -39,6 +39,7 @@ type guard struct {
 	upstream upstream
 	client   *http.ResponseController
 	request  sdk.Request
+	caller   *sdk.Identity // of call
 	release  func()
 	cuts     []func() bool     // each undoes a call of cutAfter
 	call     *http.Request     // to an MCP server that does not notice a closed connection; else nil
@@ -162,7 +163,8 @@ func (g *guard) watchAbandonedCall() {
 	case refused := <-g.stopped:
 		g.cancelCalls(refused.Message)
 	case <-time.After(abandonedWatch):
-	case <-g.proxy.server.running.Done():
+	case <-g.proxy.server.running.Done(): // nobody would watch it any more
+		g.cancelCalls("the client has left")
 	}
 }
 
@@ -177,16 +179,30 @@ func (g *guard) cancelCalls(reason string) {
 		})
 		notice := g.call.Clone(ctx) // with the call's session and identity
 		setBody(notice, body)
+		g.renewIdentity(notice.Header)
 		notice.Header.Del("Mcp-Name")
 		if notice.Header.Get("Mcp-Method") != "" {
 			notice.Header.Set("Mcp-Method", method)
 		}
 		response, err := g.upstream.RoundTrip(notice)
+		if err == nil {
+			if _ = response.Body.Close(); response.StatusCode >= http.StatusMultipleChoices {
+				err = fmt.Errorf("it answered with status %d", response.StatusCode)
+			}
+		}
 		if err != nil {
 			g.proxy.server.cfg.Logger.Warn("an MCP server was not told to cancel a call; the call may go on", "api", g.request.API, "error", err)
 			return
 		}
-		_ = response.Body.Close()
+	}
+}
+
+// renewIdentity replaces the backend JWT of the call, which may have expired since it began.
+func (g *guard) renewIdentity(header http.Header) {
+	if sign := g.proxy.server.cfg.APIHeaders; sign != nil {
+		if ofAPI, err := sign(g.request.Tenant, g.request.API, g.caller); err == nil { // the old one may still do
+			sdk.ReplaceBackendHeaders(header, g.caller, ofAPI)
+		}
 	}
 }
 
@@ -202,10 +218,10 @@ func (g *guard) recheck() error {
 }
 
 // watchRequest guards the body of the request to the upstream.
-func (g *guard) watchRequest(out *http.Request) {
+func (g *guard) watchRequest(out *http.Request, caller *sdk.Identity) {
 	switch {
 	case g.isMCP() && len(g.request.MCP.IDsToCancel()) > 0:
-		g.call = out
+		g.call, g.caller = out, caller
 	case !g.isMCP() && out.Body != nil: // the proxy has already read the body for an MCP server
 		g.setReading(true)
 		g.upload.Store(true)

@@ -377,7 +377,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 			pr.SetXForwarded()
 			pr.Out.Header.Set("X-Forwarded-Proto", in.values[inProto])
 			pr.Out.Header.Set("X-Forwarded-Host", in.values[inHost])
-			guard.watchRequest(pr.Out)
+			guard.watchRequest(pr.Out, who)
 		},
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
 			if r.ContentLength != 0 {

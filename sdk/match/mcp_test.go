@@ -165,6 +165,9 @@ func TestUnseenBodyNeedsEveryScopeThatItMightNeed(t *testing.T) {
 			t.Errorf("%s at a public path passes: got %v, want %v", method, got, want)
 		}
 	}
+	for call, want := range map[string]bool{"resources/list": true, "subscriptions/listen": false} {
+		assert.Equal(t, want, api.IsPublic(Request{Method: "POST", URL: "/health", MCP: withHeaders(modern + call)}), call)
+	}
 }
 
 func TestRuleCoversEveryMethodThatNamesItsTarget(t *testing.T) {

@@ -316,8 +316,10 @@ func (a *API) IsPublic(r Request) bool {
 	if a.Disabled || r.URL == "" || !a.routeTree().public {
 		return false
 	}
-	if a.MCP != nil && r.mayHideCalls() && len(a.mcpRoutes().strictest) > len(a.Scopes) {
-		return false // a server that ignores the path would run the calls
+	if a.MCP != nil && len(a.mcpRoutes().strictest) > len(a.Scopes) { // a server that ignores the path would run the calls
+		if needs, problem := a.MCPScopes(r); r.mayHideCalls() || problem != "" || len(needs) > len(a.Scopes) {
+			return false
+		}
 	}
 	_, v := a.routeTree().checkURL(caller{anonymous: true}, r)
 	return v == Allowed

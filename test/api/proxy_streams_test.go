@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
@@ -213,4 +214,30 @@ func TestProxyStopsStreamsBeforeTheReceipt(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAShutdownCancelsAnAbandonedCallWithFreshHeaders(t *testing.T) {
+	t.Parallel()
+	f := newMCPFixture(t)
+	const call = `{"jsonrpc":"2.0","id":7,"method":"tools/call","params":{"name":"slow"}}`
+	got := make(chan string, 3)
+	conn := f.sendHead(t, "POST /mcp", f.issue("orders:read", mcp), func(_ http.ResponseWriter, r *http.Request) {
+		body, _ := io.ReadAll(r.Body)
+		got <- string(body) + apitest.ToJSON(r.Header)
+		if string(body) == call {
+			<-r.Context().Done()
+			got <- "closed"
+		}
+	}, "MCP-Protocol-Version: 2025-11-25", "Content-Type: application/json", fmt.Sprint("Content-Length: ", len(call)))
+	_, err := io.WriteString(conn, call)
+	require.NoError(t, err)
+	assert.NotContains(t, testwait.Receive(t, "the call", got), "X-Keyraft-Claim")
+	require.NoError(t, conn.Close())
+	require.Equal(t, "closed", testwait.Receive(t, "its end", got))
+	f.acme.Await(200, "PATCH", "/admin/v1/apis/shop", object{"claim_headers": []string{"client_id"}})
+	f.revoke(t, f.issue("orders:read", mcp)) // the gateway has the change
+	f.stop()
+	notice := testwait.Receive(t, "the cancellation", got)
+	assert.Contains(t, notice, "notifications/cancelled")
+	assert.Contains(t, notice, "X-Keyraft-Claim", "a backend JWT would have expired by now")
 }
