@@ -32,10 +32,11 @@ func (v *View) IsActive(u *User) bool {
 }
 
 // LinkedAccountID returns the ID of the credential that links a provider's subject to a user. The same account always
-// gives the same ID, so it cannot be linked to two users of a tenant.
+// gives the same ID, so it cannot be linked to two users of a tenant. The dot keeps it apart from the IDs of passkeys, which
+// their users choose.
 func LinkedAccountID(provider, subject string) string {
 	sum := sha256.Sum256([]byte("external\x00" + strconv.Itoa(len(provider)) + ":" + provider + subject))
-	return "x" + base64.RawURLEncoding.EncodeToString(sum[:])
+	return "x." + base64.RawURLEncoding.EncodeToString(sum[:])
 }
 
 // Prefixes and values of User.DisabledBy.

@@ -138,12 +138,12 @@ func (l *Logins) Apply(ctx context.Context, v *state.View, p *state.IdentityProv
 
 // isSurelyAbout reports whether s names an account by more than an address that anybody could have claimed.
 func (s Signal) isSurelyAbout(v *state.View, a *state.ProviderAccount) bool {
-	if s.Email == "" || s.Subject == a.GetSubject() || strings.EqualFold(s.Email, a.GetExternalId()) {
+	if s.Email == "" || s.Subject == a.GetSubject() || identity.SameAddress(s.Email, a.GetExternalId()) {
 		return true
 	}
 	user, _ := v.User(a.GetTenant(), a.GetUser())
 	isFromSource := user.GetScim() != nil && !user.GetScim().GetAdopted()
-	return (isFromSource || user.GetEmailVerified()) && strings.EqualFold(s.Email, user.GetEmail())
+	return (isFromSource || user.GetEmailVerified()) && identity.SameAddress(s.Email, user.GetEmail())
 }
 
 // addOtherAccounts adds the accounts that the same people have at p as other users here. Only the one that she has last signed in

@@ -615,6 +615,16 @@ func TestAnAddressEnablesOnlyThoseWhoHaveVerifiedIt(t *testing.T) {
 	}
 }
 
+func TestALookalikeAddressEnablesNobody(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, nil)
+	kate, _ := f.loginAtCorp(object{"email": "kate@corp.example", "email_verified": true})
+	for _, step := range [][2]string{{accountDisabled, "kate@corp.example"}, {accountEnabled, "\u212Aate@corp.example"}} {
+		f.pushEvent(202, f.event("k1", step[0], object{"sub_id": object{"format": "email", "email": step[1]}}))
+		assert.Equal(t, false, f.Await(200, "GET", "/admin/v1/users/"+subjectOf(t, kate), nil).JSON["enabled"], step[0])
+	}
+}
+
 func TestAnEventFindsAUserByTheAddressFromHerSource(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, nil)
