@@ -8,6 +8,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
 )
 
 const (
@@ -88,6 +89,14 @@ func (s step) putTenant(c *command.PutTenant) (command.Result, error) {
 		r.Seq = s.tenantChanged(t.GetId())
 	} else if ok && (concernsGateways || !sameFormerKeys) {
 		r.Seq = s.keysChanged(t.GetId()) // gateways receive these settings together with the keys
+	}
+	if old.OperatesCluster() && !t.OperatesCluster() { // or they would come back with the setting
+		for _, link := range []string{state.ScopeLink(oauth.ScopeCluster), state.ManyScopesLink} {
+			r.Seq = s.recordRevocation(&state.Event{
+				Tenant: t.GetId(), Kind: state.LinkKind, Target: link,
+				ExpiresAt: state.RevocationExpiry(s.now/1000, s.LongestOfClients(t.GetId(), state.LongestAccessLifetime)),
+			})
+		}
 	}
 	revoked, err := s.revokeDisallowedDocuments(old, t)
 	r.Seq = max(r.Seq, revoked)

@@ -103,6 +103,16 @@ func TestPortalSession(t *testing.T) {
 	assert.Equal(t, false, who["signed_in"])
 }
 
+func TestOnlyThePortalCanUseItsClient(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.signInToPortal(s.Browser)
+	for _, grant := range []string{"authorization_code", "refresh_token"} {
+		form := newForm("grant_type", grant, "client_id", "keyraft-portal", "code", "any", "refresh_token", "any")
+		assert.Equal(t, "invalid_client", s.As("").Send("POST", "/oauth2/token", form).Field("error"), grant)
+	}
+}
+
 // TestPortalSignOutNamesTheUser checks that the audit log attributes a sign-out to the user, not to the server.
 func TestPortalSignOutNamesTheUser(t *testing.T) {
 	t.Parallel()
@@ -359,9 +369,13 @@ func TestOnlyDefaultTenantAdministratorsBecomeOperators(t *testing.T) {
 	}
 	status, answer = sendAsPortal(t, b, "PATCH", "/admin/v1/tenants/default?confirm_lockout=true", `{"operates_cluster":false}`)
 	assert.Equal(t, 200, status, "who means it is refused: %v", answer)
-	expectStatus(b, "when it was taken back", 403)
+	expectStatus(b, "when it was taken back", 401)
 	watch(401)
 	settings("default", `{"operates_cluster":true}`, 200)
+	expectStatus(b, "when it was given again", 401)
+	b = s.newBrowser()
+	s.signInToPortal(b)
+	_, pass = sendAsPortal(t, b, "POST", "/admin/v1/cluster/passes", "")
 	s.Await(200, "PATCH", "/admin/v1/users/"+s.userID("alice"), `{"roles":[]}`)
 	expectStatus(b, "without the role", 403)
 	watch(401)
