@@ -308,7 +308,8 @@ func listsRights(f protoreflect.FieldDescriptor) bool {
 	if ruleOf(f) == takeCommon || ruleOf(f) == takeOverlap {
 		return true
 	}
-	return f.Parent().Name() == "Client" && (f.Name() == "secrets" || f.Name() == "grant_types")
+	return f.Parent().Name() == "Client" &&
+		slices.Contains([]protoreflect.Name{"secrets", "grant_types", "resources", "exchange_audiences"}, f.Name())
 }
 
 // valuesOf returns the items of a list, or the one value of another field.

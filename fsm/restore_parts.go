@@ -47,11 +47,15 @@ func (p *recordPlan) narrow(kind, id string, record proto.Message) *state.Deleti
 	if narrowed != nil {
 		p.warn("the %s %q keeps the restrictions that these fields got after the backup: %s", kind, id, strings.Join(narrowed, ", "))
 	}
-	if others != nil {
-		p.warn("the %s %q has the backup's values in these fields, which were changed later; check them before you enable it: %s",
-			kind, id, strings.Join(others, ", "))
-	}
+	p.warnOfOldValues(kind, id, others)
 	return d
+}
+
+func (r *rewrite) warnOfOldValues(kind, id string, fields []string) {
+	if fields != nil {
+		r.warn("the %s %q has the backup's values in these fields, which were changed later; check them before you enable it: %s",
+			kind, id, strings.Join(fields, ", "))
+	}
 }
 
 // narrowDeleted is narrow for a whole restore, which one record must not fail. It returns a disabled copy.
@@ -59,16 +63,19 @@ func narrowDeleted[M proto.Message](r *rewrite, kind, id string, backup M) (M, *
 	record := cloneOf(backup)
 	d, err := r.running.Deletion(firstText(record, "tenant"), kind, id)
 	r.Fail(err)
+	var others []string
 	m := record.ProtoReflect()
 	for _, f := range comparedFields(m) {
-		if d == nil || isAsDeleted(m, f, d) {
-			continue
-		}
-		if narrowField(m, f, d) && !m.Has(f) && allowsMoreIfEmpty(f) {
+		switch {
+		case d == nil || isAsDeleted(m, f, d):
+		case !narrowField(m, f, d):
+			others = append(others, string(f.Name()))
+		case !m.Has(f) && allowsMoreIfEmpty(f):
 			m.Set(f, cloneOf(backup).ProtoReflect().Get(f))
 			r.warn("the %s %q has the backup's %s, which it had all lost; change them before you enable it", kind, id, f.Name())
 		}
 	}
+	r.warnOfOldValues(kind, id, others)
 	setField(record, "disabled", true)
 	r.dropDeletedGroups(record)
 	return record, d

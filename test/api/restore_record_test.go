@@ -594,7 +594,7 @@ func TestAWholeRestoreReturnsNothingThatADeletedRecordHadLost(t *testing.T) {
 	ann, bob := w.addPerson("ann", `"roles":["payer","other"]`), w.addPerson("bob", `"roles":[]`)
 	app := w.admin.createApp("Shop", object{"owner": ann})
 	w.admin.Expect(201, "POST", "/admin/v1/apis", object{"name": "pay", "owner": ann})
-	w.addClient("old", `"scope":"read"`)
+	w.addClient("old", `"scope":"read","resources":["https://a.example","https://b.example"],"only_roles":["payer"]`)
 	backup, user := w.admin.takeBackup(), "/admin/v1/users/"+ann
 	for _, path := range []string{app, "/admin/v1/apis/pay"} {
 		w.admin.Expect(200, "PATCH", path, object{"owner": bob})
@@ -603,10 +603,13 @@ func TestAWholeRestoreReturnsNothingThatADeletedRecordHadLost(t *testing.T) {
 	w.admin.Expect(200, "PATCH", user, object{"roles": []string{"other"}, "password": phrase + " anew"})
 	w.admin.Expect(204, "DELETE", user, nil)
 	w.admin.Expect(204, "DELETE", "/admin/v1/users/"+bob, nil)
-	w.admin.Expect(200, "PATCH", "/admin/v1/clients/old", object{"scope": "later"})
+	w.admin.Expect(200, "PATCH", "/admin/v1/clients/old", object{
+		"scope": "later", "resources": []string{"https://a.example"}, "only_roles": []string{"other"},
+	})
 	w.admin.Expect(204, "DELETE", "/admin/v1/clients/old", nil)
-	w.admin.restoreBackup(backup, "")
+	assert.Contains(t, apitest.ToJSON(w.admin.restoreBackup(backup, "")), "before you enable it: only_roles")
 
+	assert.Equal(t, []any{"https://a.example"}, w.admin.Await(200, "GET", "/admin/v1/clients/old", nil).JSON["resources"])
 	assert.Equal(t, "read", w.admin.Await(200, "GET", "/admin/v1/clients/old", nil).Field("scope"), "none would allow more")
 	for _, path := range []string{app, "/admin/v1/apis/pay"} {
 		assert.Equal(t, "former "+ann, w.admin.Await(200, "GET", path, nil).Field("owner"), path)
