@@ -3,8 +3,11 @@ package fsm
 import (
 	"cmp"
 	"slices"
+	"strings"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/outside"
 )
 
@@ -95,20 +98,52 @@ func (s step) stopLeftIssuers(old, next *state.KeyManager) {
 }
 
 // stopLeftAddresses refuses what a tenant has signed at the addresses that it gives up. Other tenants that trust them would take
-// it for a stranger's, and miss its revocations. The stop lasts for good, because their trust must not pass to whoever gets the
-// address later. next is nil if the tenant is gone.
+// it for a stranger's, and miss its revocations. next is nil if the tenant is gone.
 func (s step) stopLeftAddresses(old, next *state.Tenant) {
-	stop := func(link string) {
-		s.mergeRevocation(&state.Event{
-			Tenant: state.GlobalTenant, Kind: state.LinkKind, Target: link, ExpiresAt: state.KeptForGood,
-			IssuedBefore: s.now/1000 + state.RevocationGrace, // nodes learn of it a little later
-		})
-	}
+	cutoff := s.now/1000 + state.RevocationGrace // nodes learn of it a little later
 	if next == nil {
-		stop(state.StopTenantLink(old.GetId()))
+		s.stopAssertions(state.GlobalTenant, state.StopTenantLink(old.GetId()), cutoff)
 	}
 	for _, host := range without(old.GetHosts(), next.GetHosts()) {
-		stop(state.StopHostLink(host))
+		s.stopAssertions(state.GlobalTenant, state.StopHostLink(host), cutoff)
+	}
+	cluster, _ := s.Cluster()
+	if left := without(cluster.IssuersOf(old), cluster.IssuersOf(next)); old != nil && len(left) > 0 {
+		s.disableTrustIn(left)
+	}
+}
+
+// disableTrustIn disables all trusted issuers and identity providers at these issuers, which may pass to somebody else.
+func (s step) disableTrustIn(issuers []string) {
+	isLeft := func(trusted string) bool { // a SAML entity ID lies below the issuer
+		isAt := func(issuer string) bool {
+			return strings.HasPrefix(trusted+"/", strings.TrimSuffix(issuer, oauth.TokenIssuer)+"/")
+		}
+		return slices.ContainsFunc(issuers, isAt)
+	}
+	var changes []command.Command
+	for _, t := range s.Tenants() {
+		if t.GetDeletion() != nil {
+			continue
+		}
+		for _, i := range s.TrustedIssuers(t.GetId()) {
+			if !i.GetDisabled() && isLeft(i.GetIssuer()) {
+				i = cloneOf(i)
+				i.Disabled = true
+				changes = append(changes, &command.PutTrustedIssuer{Issuer: i, Expect: i.GetGeneration()})
+			}
+		}
+		for _, p := range s.IdentityProviders(t.GetId()) {
+			if !p.GetDisabled() && isLeft(p.GetIssuer()) {
+				p = cloneOf(p)
+				p.Disabled = true
+				changes = append(changes, &command.PutIdentityProvider{Provider: p, Expect: p.GetGeneration()})
+			}
+		}
+	}
+	for _, c := range changes {
+		_, err := s.runAndReview(c)
+		s.Fail(err)
 	}
 }
 

@@ -126,10 +126,6 @@ func (p *Pipeline) linkOutsiders(ctx context.Context, in *Input, d *Decision, gr
 		if isStopped(in, x, issuer) {
 			return code.With("the presented token, or its subject, was stopped; get a new token from its issuer")
 		}
-		trustedAt := x.issuer.GetUpdatedAt() // 0 for a key manager, which never had a tenant's issuer
-		if trustedAt != 0 && tokens.HasChangedHands(in.View, strings.TrimSuffix(issuer, saml.MetadataPath), trustedAt) {
-			return code.With("a tenant has given up that issuer since it was trusted; ask an administrator to disable and enable it, if it still is")
-		}
 		if err := p.noteOutsideClient(in, x, d, code); err != nil {
 			return err
 		}

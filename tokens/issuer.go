@@ -17,54 +17,18 @@ import (
 // IssuerOf returns a tenant's issuer identifier: the cluster's issuer, plus /t/{tenant} for all but the
 // default tenant.
 func IssuerOf(cluster *state.Cluster, tenant string) string {
-	return issuerBelow(cluster.GetIssuer(), tenant)
-}
-
-func issuerBelow(base, tenant string) string {
-	if tenant == DefaultTenant {
-		return base
-	}
-	root, token := strings.CutSuffix(base, oauth.TokenIssuer)
-	if token {
-		return root + "/t/" + tenant + oauth.TokenIssuer
-	}
-	return base + "/t/" + tenant
+	return state.IssuerBelow(cluster.GetIssuer(), tenant)
 }
 
 // OtherIssuers returns the other iss values that a tenant's tokens may have, from its custom hosts and from
 // former cluster issuers.
-func OtherIssuers(cluster *state.Cluster, t *state.Tenant) []string {
-	names := make([]string, 0, len(cluster.GetFormerIssuers())+len(t.GetHosts()))
-	for _, host := range t.GetHosts() {
-		names = append(names, issuerAt(cluster.GetIssuer(), host))
-	}
-	for _, base := range cluster.GetFormerIssuers() {
-		names = append(names, issuerBelow(base, t.GetId()))
-		for _, host := range t.GetHosts() {
-			if name := issuerAt(base, host); !slices.Contains(names, name) {
-				names = append(names, name)
-			}
-		}
-	}
-	return names
-}
-
-// issuerAt returns the issuer for a custom host, with the scheme and port of base.
-func issuerAt(base, host string) string {
-	scheme, rest, _ := strings.Cut(base, "://")
-	authority, _, _ := strings.Cut(rest, "/")
-	port := ""
-	if colon := strings.LastIndexByte(authority, ':'); colon > strings.LastIndexByte(authority, ']') {
-		port = authority[colon:]
-	}
-	return scheme + "://" + host + port
-}
+func OtherIssuers(cluster *state.Cluster, t *state.Tenant) []string { return cluster.IssuersOf(t)[1:] }
 
 // IssuersAt returns the current and former issuer identifiers for a custom host, the current one first.
 func IssuersAt(cluster *state.Cluster, host string) []string {
-	names := []string{issuerAt(cluster.GetIssuer(), host)}
+	names := []string{state.IssuerAt(cluster.GetIssuer(), host)}
 	for _, base := range cluster.GetFormerIssuers() {
-		names = append(names, issuerAt(base, host))
+		names = append(names, state.IssuerAt(base, host))
 	}
 	return names
 }
@@ -93,7 +57,7 @@ func TenantHostOf(v *state.View, host []byte) *state.TenantHost {
 		return nil
 	}
 	cluster, _ := v.Cluster()
-	return &state.TenantHost{Tenant: tenant, Issuer: issuerAt(cluster.GetIssuer(), string(name))}
+	return &state.TenantHost{Tenant: tenant, Issuer: state.IssuerAt(cluster.GetIssuer(), string(name))}
 }
 
 // LoginIssuer returns the issuer of the current request, to be stored with a login. It returns "" if the tenant
@@ -144,31 +108,18 @@ func hostOfIssuer(issuer string) string {
 	return host
 }
 
-// WasOwnIssuer reports whether issuer is no tenant's now, but may have been at issuedAt, in Unix seconds.
+// WasOwnIssuer reports whether issuer is no tenant's now, but may have been at issuedAt, in Unix seconds. The cluster
+// remembers that for as long as an assertion can live.
 func WasOwnIssuer(v *state.View, issuer string, issuedAt int64) bool {
-	tenant, _ := TenantOf(v, issuer)
-	return !v.HasTenant(tenant) && isStoppedAddress(v, issuer, issuedAt)
-}
-
-// HasChangedHands reports whether a tenant of this cluster has given up the issuer after trustedAt, in Unix milliseconds. Trust from
-// before was meant for that tenant, and not for whoever has the name now.
-func HasChangedHands(v *state.View, issuer string, trustedAt int64) bool {
-	return isStoppedAddress(v, issuer, trustedAt/1000+state.RevocationGrace)
-}
-
-// isStoppedAddress reports whether the stop of a deleted tenant's issuer, or of a removed host's, covers a time in Unix seconds.
-func isStoppedAddress(v *state.View, issuer string, at int64) bool {
-	cluster, _ := v.Cluster()
-	host := hostOfIssuer(issuer)
 	isStopped := func(link string) bool {
-		_, found := v.IsRevoked(state.GlobalTenant, "", state.LinkKind, link, 0, at)
+		_, found := v.IsRevoked(state.GlobalTenant, "", state.LinkKind, link, 0, issuedAt)
 		return found
 	}
-	for _, base := range append([]string{cluster.GetIssuer()}, cluster.GetFormerIssuers()...) {
-		if tenant, ok := tenantBelow(base, issuer); ok {
-			return isStopped(state.StopTenantLink(tenant))
-		}
+	if tenant, ok := TenantOf(v, issuer); ok {
+		return !v.HasTenant(tenant) && isStopped(state.StopTenantLink(tenant))
 	}
+	cluster, _ := v.Cluster()
+	host := hostOfIssuer(issuer)
 	return isStopped(state.StopHostLink(host)) && slices.Contains(IssuersAt(cluster, host), issuer)
 }
 

@@ -7,19 +7,16 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
-	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/internal/limit/bounded"
 	"github.com/keyraft/keyraft/internal/limit/fairshare"
 	"github.com/keyraft/keyraft/internal/net/outbound"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/verify"
-	"github.com/keyraft/keyraft/tokens"
 )
 
 // Kinds of identity providers.
@@ -219,9 +216,6 @@ func (l *Broker) openLoginState(v *state.View, tenant, value, id string) (*login
 	p, ok := v.IdentityProviderByID(tenant, k.Provider)
 	if !ok || p.GetDisabled() { // changed during the login
 		return nil, errLoginState
-	}
-	if tokens.HasChangedHands(v, strings.TrimSuffix(p.GetIssuer(), saml.MetadataPath), p.GetUpdatedAt()) {
-		return nil, l.rejectResponse(p, errors.New("a tenant has given up its issuer since it was set up; disable and enable it, if you trust the new one"))
 	}
 	k.provider = p
 	return k, nil

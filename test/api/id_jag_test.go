@@ -459,19 +459,15 @@ func TestANewTenantInheritsNothingFromADeletedNamesake(t *testing.T) {
 		func() string { return "the tenant is not deleted" })
 
 	web := createAcme()
-	start := s.Open(t, findLink(t, s.Open(t, authorizePath()), "provider=acme")).URL
-	callback := s.Open(t, "/login/callback/acme?"+newForm("code", "any", "state", start.Query().Get("state"), "iss", acme.BaseURL).Encode())
-	assert.Contains(t, callback.Text, "has given up its issuer")
+	assert.Equal(t, false, s.Expect(200, "GET", "/admin/v1/identity-providers/acme", nil).JSON["enabled"])
 	login := web.Await(200, "POST", "/oauth2/token",
 		newForm("grant_type", "password", "username", "ann", "password", phrase, "scope", "openid"))
 	redeem := func() Response {
 		jag := web.Await(200, "POST", "/oauth2/token", idJAGForm(login.Field("id_token"), "audience", s.issuer))
 		return receiver.Send("POST", "/oauth2/token", assertionForm(jag.Field("access_token")))
 	}
-	assert.Contains(t, redeem().Body, "has given up that issuer")
-	eventually(t, func() bool { // in a later second than the deletion
-		s.patch("trusted-issuers/acme", 200, `{"enabled":false}`)
-		s.patch("trusted-issuers/acme", 200, `{"enabled":true}`)
-		return redeem().Status == 200
-	}, func() string { return "the administrator cannot renew the trust" })
+	s.patch("trusted-issuers/acme", 200, `{}`)
+	assert.Equal(t, "invalid_grant", redeem().Field("error"))
+	s.patch("trusted-issuers/acme", 200, `{"enabled":true}`)
+	eventually(t, func() bool { return redeem().Status == 200 }, func() string { return "the administrator cannot renew the trust" })
 }
