@@ -68,18 +68,24 @@ func (s step) putTrustedIssuer(c *command.PutTrustedIssuer) (command.Result, err
 	return command.Result{Generation: s.index}, err
 }
 
-// admitsLess reports whether next may refuse a workload, a client or a scope that old has admitted.
+// admitsLess reports whether next may refuse a workload, a client, a scope or a claim that old has admitted.
 func admitsLess(old, next *state.TrustedIssuer) bool {
 	isDropped := func(rule *state.ClientRule) bool {
 		return !slices.ContainsFunc(next.GetClientMapping(), func(kept *state.ClientRule) bool {
 			return kept.GetClientId() == rule.GetClientId() && !asksMore(rule.GetBoundClaims(), kept.GetBoundClaims())
 		})
 	}
+	isUnmapped := func(rule *state.ClaimMapping) bool {
+		return !slices.ContainsFunc(next.GetClaimMapping(), func(kept *state.ClaimMapping) bool { return proto.Equal(rule, kept) })
+	}
+	life := func(i *state.TrustedIssuer) int64 { return cmp.Or(i.GetMaxLife(), state.DefaultAssertionLifetime) }
 	return cmp.Or(
 		next.GetDisabled(), old.GetTokenExchange() && !next.GetTokenExchange(),
 		asksMore(old.GetBoundClaims(), next.GetBoundClaims()), len(without(old.GetAudiences(), next.GetAudiences())) > 0,
 		state.AllowsLess(old.GetClients(), next.GetClients()), state.AllowsLess(old.GetScopes(), next.GetScopes()),
 		old.GetSubjectClaim() != next.GetSubjectClaim(), old.GetMapToUser() != next.GetMapToUser(),
+		old.GetSharesSubjectsWith() != next.GetSharesSubjectsWith(), life(next) < life(old),
+		slices.ContainsFunc(old.GetClaimMapping(), isUnmapped),
 		old.GetClientId() != "" && old.GetClientId() != next.GetClientId(), slices.ContainsFunc(old.GetClientMapping(), isDropped),
 	)
 }

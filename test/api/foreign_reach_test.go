@@ -465,6 +465,9 @@ func TestAnIssuerThatAdmitsLessEndsItsTokens(t *testing.T) {
 		{`{"bound_claims":null,"clients":[],"scopes":[]}`, ""},
 		{`{"client_mapping":[{"client_id":"gate","bound_claims":{"sub":["ann","bob"]}}]}`, ""},
 		{`{"client_mapping":[{"client_id":"gate","bound_claims":{"sub":["ann"]}}]}`, gateway.Revoked},
+		{`{"max_lifetime":7200,"claim_mapping":[{"remote":"azp","local":"origin"}]}`, ""},
+		{`{"max_lifetime":1800}`, gateway.Revoked},
+		{`{"claim_mapping":[]}`, gateway.Revoked},
 		{`{"token_exchange":false}`, gateway.Revoked},
 	} {
 		token := gate.exchangeJWT(200, f.jwt(object{"iss": otherIssuer, "aud": "sts", "sub": "ann"}))
