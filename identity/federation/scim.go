@@ -110,8 +110,8 @@ func (l *Broker) findSCIMUser(v *state.View, source *state.ScimSource, person *i
 		return nil, err
 	}
 	user := users[0]
-	subjects, err := l.SubjectsAt(v, user, person.Store)
-	isFree := user.GetScim().GetProvider() != "" && len(subjects) == 0 && !user.GetDisabled()
+	links, err := l.LinkedAccounts(v, user) // one from before the provider was replaced counts too, as its subjects were others'
+	isFree := user.GetScim().GetProvider() != "" && len(links) == 0 && !user.GetDisabled()
 	if err != nil || !isFree {
 		return nil, err
 	}

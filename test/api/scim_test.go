@@ -514,6 +514,22 @@ func TestSCIMUsersAndLoginsShareAnAccount(t *testing.T) {
 	assert.Equal(t, bob, login("2", "b"))
 }
 
+func TestASourcesUserDoesNotPassToAReplacedProvidersSubject(t *testing.T) {
+	t.Parallel()
+	s, p := startSCIMWithProvider(t)
+	ann := s.addUser("ann", `"externalId":"1001"`)
+	assert.Equal(t, ann, p.login(object{"sub": "1001"})["sub"])
+	p.patch("identity-providers/corp", 200, `{"subject_claim":"nick"}`)
+	assert.NotEqual(t, ann, p.login(object{"sub": "stranger", "nick": "1001"})["sub"])
+
+	bob := s.addUser("bob", `"externalId":"1002"`)
+	assert.Equal(t, bob, p.login(object{"sub": "b", "nick": "1002"})["sub"])
+	p.patch("identity-providers/corp", 200, `{"subject_claim":"oid"}`)
+	p.patch("scim-sources/hr", 200, `{"identity_provider":""}`)
+	p.patch("scim-sources/hr", 200, `{"identity_provider":"corp"}`)
+	assert.Equal(t, bob, p.login(object{"sub": "b", "oid": "1002"})["sub"], "after the source has named the provider again")
+}
+
 func TestSCIMEndsEveryAccountOfALeaver(t *testing.T) {
 	t.Parallel()
 	s, p := startSCIMWithProvider(t)
