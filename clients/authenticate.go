@@ -176,6 +176,9 @@ func (a *Authenticator) Authenticate(ctx context.Context, v *state.View, r *Requ
 	if err != nil {
 		return Authenticated{}, err
 	}
+	if err := checkUnspent(v, r.Tenant, claimed.assertion); err != nil {
+		return Authenticated{}, err
+	}
 	if a.cfg.Proven != nil && claimed.method != oauth.AuthNone { // anybody can name a public client
 		a.cfg.Proven(ctx, client, sendsSecret(claimed.method))
 	}
@@ -226,8 +229,7 @@ func (a *Authenticator) ConsumeAssertion(ctx context.Context, p *Authenticated) 
 		return nil
 	}
 	claims := &p.assertion.Claims
-	id := claims.Issuer + "\x00" + claims.JTI
-	use := &command.Consume{Tenant: p.tenant, ValueKind: consumedAssertion, Id: id, ExpiresAt: claims.Expires + assertionSkew}
+	use := &command.Consume{Tenant: p.tenant, ValueKind: consumedAssertion, Id: assertionID(claims), ExpiresAt: claims.Expires + assertionSkew}
 	if err := a.consumeJTI(ctx, p.View, use); err != nil {
 		return err
 	}

@@ -177,6 +177,23 @@ func (a *Authenticator) verifySignature(ctx context.Context, _ *state.View, clie
 	return false, nil
 }
 
+var errAssertionUsed = oauth.InvalidClient.With("the client assertion was used before; send a new one, with a new jti, in each request")
+
+func assertionID(c *verify.Claims) string { return c.Issuer + "\x00" + c.JTI }
+
+// checkUnspent refuses a used assertion, which may be nil, before its request has any effect, such as trying a user's password.
+// Only consumeJTI is sure to see an earlier use.
+func checkUnspent(v *state.View, tenant string, assertion *verify.Token) error {
+	if assertion == nil {
+		return nil
+	}
+	isUsed, err := v.IsConsumed(tenant, consumedAssertion, assertionID(&assertion.Claims))
+	if isUsed {
+		return errAssertionUsed
+	}
+	return err
+}
+
 // consumeJTI records the assertion's jti in the replicated state until the assertion expires. No node then
 // accepts it again, even after a restart (I3). checked is the view against which the assertion was checked.
 // The error wraps command.EpochChanged if a backup was restored since. The restore may have erased an earlier
@@ -196,7 +213,7 @@ func (a *Authenticator) consumeJTI(ctx context.Context, checked *state.View, c *
 	case command.Accepted:
 		return nil
 	case command.AlreadyUsed:
-		return oauth.InvalidClient.With("the client assertion was used before; send a new one, with a new jti, in each request")
+		return errAssertionUsed
 	case command.AlreadyExpired:
 		return oauth.InvalidClient.Withf("the client assertion is not valid: %v", verify.ErrExpired)
 	}

@@ -22,10 +22,12 @@ func TestAssertionIsReplayedDuringARestore(t *testing.T) {
 	backup := k.Backup(t)
 	request := clients.Request{Tenant: "default", AssertionType: oauth.ClientAssertionJWT}
 	request.Assertion = k.macAssertion(t, jose.HS256, "mac", made.Secret(), "1")
-	require.NoError(t, k.authenticate(request))
-
 	replay, err := k.auth.Authenticate(context.Background(), k.view(), &request)
 	require.NoError(t, err)
+	require.NoError(t, k.authenticate(request))
+	_, err = k.auth.Authenticate(context.Background(), k.view(), &request)
+	assert.ErrorContains(t, err, "used before", "a later replay gets as far as a user's password")
+
 	other := request
 	other.Assertion = k.macAssertion(t, jose.HS256, "mac", made.Secret(), "2")
 	unused, err := k.auth.Authenticate(context.Background(), k.view(), &other)
