@@ -2,6 +2,7 @@ package grants
 
 import (
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/clients"
@@ -109,7 +110,10 @@ func (p *audiencePolicy) checkTarget(target string, granted bool) error {
 // might take the token for its ID token.
 func (p *audiencePolicy) posesAsIDToken(audience string) (hasOwner bool) {
 	other, _ := p.v.Client(p.tenant.GetId(), audience)
-	if len(other.GetRedirectUris()) == 0 || audience == p.client.GetId() {
+	signsUsersIn := func(grant string) bool {
+		return grant != string(oauth.GrantClientCredentials) && grant != string(oauth.GrantTokenExchange)
+	}
+	if !slices.ContainsFunc(other.GetGrantTypes(), signsUsersIn) || audience == p.client.GetId() {
 		return false
 	}
 	p.v.EachAudienceRule(p.tenant.GetId(), oauth.NormalizeAudience(audience), func(rule *state.AudienceRule) bool {

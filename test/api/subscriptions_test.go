@@ -395,7 +395,7 @@ func TestAnAPIDeveloperOffersNoAudienceThatBecomesAClientsID(t *testing.T) {
 	s.createAPIDeveloper("kim").Await(201, "POST", "/admin/v1/apis", object{"name": "lure", "audience": "kubernetes", "subscription": "open"})
 	machine := s.createMachine("shop", nil)
 	assert.Equal(t, "kubernetes", machine.askAudience("audience", "kubernetes"))
-	s.create("clients", object{"client_id": "kubernetes", "redirect_uris": []string{"https://k8s.example/cb"}})
+	s.create("clients", object{"client_id": "kubernetes", "grant_types": []string{"urn:ietf:params:oauth:grant-type:device_code"}})
 	assert.Equal(t, "invalid_target", machine.askAudience("audience", "kubernetes"))
 	s.patch("apis/lure", 200, `{"owner":null}`)
 	assert.Equal(t, "kubernetes", machine.askAudience("audience", "kubernetes"))
