@@ -401,6 +401,9 @@ func (s *Service) MapKey(
 		if k.GetConsumerKey() != consumerKey || k.GetKeyManagerId() != managerID(m) || k.GetKeyType() != in.KeyType {
 			return nil, command.KeyReused
 		}
+		if c, _ := v.Client(k.GetTenant(), consumerKey); managerID(m) == 0 && c.GetCreatedAt() > k.GetCreatedAt() { // its secret is unproven
+			return nil, &Refused{CodeConflict, "the client of this key was deleted; delete the key, and map the new client"}
+		}
 		return s.adoptClient(ctx, connector, app, k)
 	}
 	keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())

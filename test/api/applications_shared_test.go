@@ -162,6 +162,13 @@ func TestOnlyAKeysOwnClientIsShared(t *testing.T) {
 	mapAs(400, "SANDBOX", document)
 	assert.NotContains(t, acme.Expect(200, "GET", "/admin/v1/clients", nil).Body, "app.example")
 
+	register("desk")
+	other, mapping := owner.createApp("Desk")+"/map-keys", object{"key_manager": "resident", "key_type": "SANDBOX", "consumer_key": "desk"}
+	owner.expectJSON(201, "POST", other, mapping, "Idempotency-Key", "once")
+	owner.expectJSON(204, "DELETE", "/admin/v1/clients/desk", nil)
+	register("desk")
+	owner.expectJSON(409, "POST", other, mapping, "Idempotency-Key", "once")
+
 	register("shop")
 	key := mapAs(201, "SANDBOX", "shop")
 	acme.Expect(200, "GET", "/admin/v1/clients/shop", nil)
