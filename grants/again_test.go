@@ -130,10 +130,13 @@ func TestAssertionCannotBeReplayedDuringRestore(t *testing.T) {
 	t.Parallel()
 	var w *testEnv
 	var backup []byte
+	var ask func() (*grants.Response, error)
 	restore := false
 	w = newTestEnvWithHook(t, func(c command.Command) {
 		if _, ok := c.(*command.Consume); ok && restore {
 			restore = false
+			w.expectClaims(ask()) // the first use overtakes the replay
+			w.AdvanceClock(time.Minute)
 			w.Restore(t, backup)
 		}
 	})
@@ -146,15 +149,13 @@ func TestAssertionCannotBeReplayedDuringRestore(t *testing.T) {
 	assertion := key.Sign(t, map[string]any{"alg": "ES256", "kid": "k1"}, map[string]any{
 		"iss": "app", "sub": "app", "aud": testnode.Issuer, "iat": w.Now().Unix(), "exp": w.Now().Unix() + 600, "jti": "one",
 	})
-	ask := func() (*grants.Response, error) {
+	ask = func() (*grants.Response, error) {
 		out := new(grants.Response)
 		return out, w.svc.Pipeline.Token(t.Context(), w.FSM.View(), &grants.Request{
 			Credentials: clients.Request{Tenant: "default", AssertionType: oauth.ClientAssertionJWT, Assertion: assertion},
 			GrantType:   "client_credentials", Form: form{},
 		}, out)
 	}
-	w.expectClaims(ask())
-	w.AdvanceClock(time.Minute)
 	restore = true
 	out, err := ask()
 	require.False(t, restore, "nothing was restored")
