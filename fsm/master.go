@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"encoding/json"
 	"errors"
 	"math"
 	"slices"
@@ -44,7 +45,7 @@ func (s step) settleMaster(old, next *state.User) (endsLogins bool, err error) {
 	next.ResetHash, next.ResetUntil = nil, 0
 	if scim.GetProvider() != before.GetProvider() {
 		for _, c := range links {
-			isHers := isHerSubject(c) || scim.GetAdopted() && c.GetName() == scim.GetProvider()
+			isHers := isHerSubject(c) || scim.GetAdopted() && isLinkTo(c, provider)
 			if !isHers {
 				s.DeleteCredential(c)
 			}
@@ -58,6 +59,12 @@ func (s step) settleMaster(old, next *state.User) (endsLogins bool, err error) {
 		return false, nil
 	}
 	return true, s.endAllMadeBy(next)
+}
+
+// isLinkTo reports whether a linked account is at p, and not at an earlier provider of that name. p may be nil.
+func isLinkTo(link *state.Credential, p *state.IdentityProvider) bool {
+	var account struct{ Provider string }
+	return json.Unmarshal(link.GetPublic(), &account) == nil && p != nil && account.Provider == p.GetId()
 }
 
 // endAllMadeBy ends what would outlast the logins of a user whose account passes to another person.

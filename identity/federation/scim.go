@@ -16,6 +16,8 @@ import (
 
 var errLeft = fmt.Errorf("%w: the user of a SCIM source with this subject, name or address is disabled or deleted", ErrUnknown)
 
+var errReplaced = fmt.Errorf("%w: the user of a SCIM source with this subject is linked to an earlier provider, whose subjects may differ", ErrUnknown)
+
 // resolveWithSCIM is ResolveUser for a provider whose users the sources provision (ADR 32).
 func (l *Broker) resolveWithSCIM(ctx context.Context, a *ExternalLogin, sources []*state.ScimSource) (*state.User, error) {
 	person := l.mapUser(a)
@@ -110,10 +112,13 @@ func (l *Broker) findSCIMUser(v *state.View, source *state.ScimSource, person *i
 		return nil, err
 	}
 	user := users[0]
-	links, err := l.LinkedAccounts(v, user) // one from before the provider was replaced counts too, as its subjects were others'
-	isFree := user.GetScim().GetProvider() != "" && len(links) == 0 && !user.GetDisabled()
+	subjects, err := l.SubjectsAt(v, user, person.Store)
+	isFree := user.GetScim().GetProvider() != "" && len(subjects) == 0 && !user.GetDisabled()
 	if err != nil || !isFree {
 		return nil, err
+	}
+	if links, err := l.LinkedAccounts(v, user); err != nil || len(links) > 0 {
+		return nil, cmp.Or(err, errReplaced)
 	}
 	return user, nil
 }

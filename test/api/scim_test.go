@@ -517,17 +517,22 @@ func TestSCIMUsersAndLoginsShareAnAccount(t *testing.T) {
 func TestASourcesUserDoesNotPassToAReplacedProvidersSubject(t *testing.T) {
 	t.Parallel()
 	s, p := startSCIMWithProvider(t)
-	ann := s.addUser("ann", `"externalId":"1001"`)
-	assert.Equal(t, ann, p.login(object{"sub": "1001"})["sub"])
+	p.patch("scim-sources/hr", 200, `{"adopt_existing":true}`)
+	p.create("users", object{"username": "adopted"})
+	ids := map[string]string{}
+	for _, name := range []string{"created", "adopted"} {
+		ids[name] = s.addUser(name, `"externalId":"`+name+`"`)
+		assert.Equal(t, ids[name], p.login(object{"sub": name})["sub"])
+	}
 	p.patch("identity-providers/corp", 200, `{"subject_claim":"nick"}`)
-	assert.NotEqual(t, ann, p.login(object{"sub": "stranger", "nick": "1001"})["sub"])
-
-	bob := s.addUser("bob", `"externalId":"1002"`)
-	assert.Equal(t, bob, p.login(object{"sub": "b", "nick": "1002"})["sub"])
-	p.patch("identity-providers/corp", 200, `{"subject_claim":"oid"}`)
+	for name := range ids {
+		assert.True(t, p.refuses(object{"sub": "stranger", "nick": name}), name)
+	}
 	p.patch("scim-sources/hr", 200, `{"identity_provider":""}`)
 	p.patch("scim-sources/hr", 200, `{"identity_provider":"corp"}`)
-	assert.Equal(t, bob, p.login(object{"sub": "b", "oid": "1002"})["sub"], "after the source has named the provider again")
+	for name, id := range ids {
+		assert.Equal(t, id, p.login(object{"sub": "any", "nick": name})["sub"], "after the source has named the provider again")
+	}
 }
 
 func TestSCIMEndsEveryAccountOfALeaver(t *testing.T) {
