@@ -141,6 +141,18 @@ type Authenticated struct {
 // as used; see ConsumeAssertion. Errors: invalid_request if the request uses several authentication methods,
 // invalid_client, or a failure to read the state.
 func (a *Authenticator) Authenticate(ctx context.Context, v *state.View, r *Request) (Authenticated, error) {
+	auth, err := a.identify(ctx, v, r)
+	if err == nil {
+		err = checkUnspent(auth.View, auth.tenant, auth.assertion)
+	}
+	if err != nil {
+		return Authenticated{}, err
+	}
+	return auth, nil
+}
+
+// identify is Authenticate for an assertion that may be spent.
+func (a *Authenticator) identify(ctx context.Context, v *state.View, r *Request) (Authenticated, error) {
 	claimed, err := r.parseCredentials()
 	if err != nil {
 		return Authenticated{}, err
@@ -174,9 +186,6 @@ func (a *Authenticator) Authenticate(ctx context.Context, v *state.View, r *Requ
 		}
 	}
 	if err != nil {
-		return Authenticated{}, err
-	}
-	if err := checkUnspent(v, r.Tenant, claimed.assertion); err != nil {
 		return Authenticated{}, err
 	}
 	if a.cfg.Proven != nil && claimed.method != oauth.AuthNone { // anybody can name a public client
