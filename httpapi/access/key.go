@@ -4,7 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
-	"strconv"
+	"fmt"
 	"strings"
 
 	"github.com/valyala/fasthttp"
@@ -34,8 +34,9 @@ func WithIdempotencyKey(
 	}
 	path, _, _ := strings.Cut(string(c.Request.Header.RequestURI()), "?")
 	t, _ := v.Tenant(tenant)
-	created := strconv.FormatInt(t.GetCreatedAt(), 10) // a later tenant of this name starts afresh
-	key := HashParts(tenant, created, caller.ID, string(c.Request.Header.Method()), path, value)
+	// A later tenant of this name starts afresh. So does a restore, which forgets answers but not that their secrets were revoked.
+	since := fmt.Sprint(t.GetCreatedAt(), " ", v.Epoch())
+	key := HashParts(tenant, since, caller.ID, string(c.Request.Header.Method()), path, value)
 	body := HashParts(string(c.PostBody()))
 	return command.WithKey(ctx, command.Key(key[:16]), [8]byte(body[:8])), nil
 }

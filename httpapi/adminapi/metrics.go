@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/tokens"
 )
 
 const (
@@ -75,11 +76,14 @@ func (a *api) clusterMetrics(r *request) error {
 	if err != nil {
 		return err
 	}
-	return a.streamMetrics(r, events, a.watchSlots, func(v *state.View) bool {
-		callers := a.newAuthenticator()
-		caller, err := callers.RecheckCaller(v, presented, oauth.ScopeCluster)
-		return err == nil && caller != nil && caller.Tenant == ""
-	})
+	return a.streamMetrics(r, events, a.watchSlots, func(v *state.View) bool { return a.isStillOperator(v, presented) })
+}
+
+// isStillOperator reports whether the token of a long request is still one of the cluster's operators.
+func (a *api) isStillOperator(v *state.View, presented *tokens.Presented) bool {
+	callers := a.newAuthenticator()
+	caller, err := callers.RecheckCaller(v, presented, oauth.ScopeCluster)
+	return err == nil && caller != nil && caller.Tenant == ""
 }
 
 // streamMetrics streams cluster metrics as server-sent events, one per second, up to the given count. It

@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/tenants/audit"
@@ -156,7 +157,7 @@ func (a *api) restoreSnapshot(r *request) error {
 	if err := errors.Join(err1, err2, err3, err4); err != nil {
 		return err
 	}
-	stream, err := r.openUpload()
+	stream, err := a.openUpload(r)
 	if err != nil {
 		return err
 	}
@@ -190,7 +191,7 @@ func (a *api) restoreRecord(r *request) error {
 	if err != nil {
 		return err
 	}
-	stream, err := r.openUpload()
+	stream, err := a.openUpload(r)
 	switch {
 	case err != nil:
 		return err
@@ -222,7 +223,7 @@ func (a *api) restoreRecord(r *request) error {
 }
 
 // openUpload returns the snapshot in the request's body, if the caller may restore.
-func (r *request) openUpload() (*upload, error) {
+func (a *api) openUpload(r *request) (*upload, error) {
 	media, _, _ := bytes.Cut(r.Request.Header.ContentType(), []byte(";"))
 	if string(bytes.TrimSpace(media)) != octets {
 		return nil, httpapi.NewProblem(fasthttp.StatusUnsupportedMediaType, "unsupported_media_type", "", "send the snapshot as %s", octets)
@@ -230,12 +231,30 @@ func (r *request) openUpload() (*upload, error) {
 	if err := authz.CheckEffects(r.ctx, authz.Snapshots); err != nil {
 		return nil, err
 	}
+	presented, err := access.PresentedToken(r.RequestCtx)
+	if err != nil {
+		return nil, err
+	}
+	checked := r.view.Applied()
+	recheck := func() error {
+		v, err := a.View(r.ctx, state.Local)
+		if err != nil || v.Applied() == checked {
+			return err
+		}
+		if checked = v.Applied(); !a.isStillOperator(v, presented) {
+			return errToken
+		}
+		return nil
+	}
 	size := int64(r.Request.Header.ContentLength()) // negative for a chunked body
-	return &upload{in: httpapi.BodyReader(r.RequestCtx), left: size}, nil
+	return &upload{in: httpapi.BodyReader(r.RequestCtx), left: size, recheck: recheck}, nil
 }
 
 // explain replaces the error of a restore whose upload has failed.
 func (u *upload) explain(err error) error {
+	if u.refused != nil {
+		return u.refused
+	}
 	if u.failed != nil && err != nil {
 		return invalidField("", "the snapshot upload was incomplete; nothing was changed, send it again")
 	}
@@ -247,11 +266,17 @@ type upload struct {
 	in     io.Reader
 	left   int64 // bytes still expected
 	failed error
+	// recheck fails if the caller has lost its right. It could hold the last bytes back until then.
+	recheck func() error
+	refused error
 }
 
 // Read reads from the request body, and records a read error or a premature end in u.failed.
 func (u *upload) Read(p []byte) (int, error) {
 	n, err := u.in.Read(p)
+	if u.refused = cmp.Or(u.refused, u.recheck()); u.refused != nil {
+		return 0, u.refused
+	}
 	u.left -= int64(n)
 	if err != nil && (u.left > 0 || !errors.Is(err, io.EOF)) {
 		u.failed = err
