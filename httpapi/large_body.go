@@ -12,8 +12,9 @@ const maxLargeBodies = 2
 func (s *Server) bodyLimit(r *request) int { return max(s.limits.Body, r.match.route.MaxBody) }
 
 // ReadLargeBody makes the body of a route with MaxBody available as c.PostBody, and does nothing for other routes. It
-// waits while the node is busy with other large bodies. The error is a response with the status 400, 408, 413 or 503.
-func ReadLargeBody(c *fasthttp.RequestCtx) error {
+// waits while the node is busy with other large bodies. The caller can hold a body back until it has lost its rights, so
+// reauthenticate runs after it has come. The error is that of reauthenticate, or a response with the status 400, 408, 413 or 503.
+func ReadLargeBody(c *fasthttp.RequestCtx, reauthenticate func() error) error {
 	r := requestOf(c)
 	if !takesLargeBody(c) || !c.Request.IsBodyStream() {
 		return nil
@@ -28,7 +29,7 @@ func ReadLargeBody(c *fasthttp.RequestCtx) error {
 	if v := r.server.readBody(c, r); v.status != 0 {
 		return &problem{status: v.status, code: refusalCode(v.status), detail: v.detail}
 	}
-	return nil
+	return reauthenticate()
 }
 
 func takesLargeBody(c *fasthttp.RequestCtx) bool {

@@ -22,7 +22,7 @@ func TestLargeBodiesAreReadOnlyOnDemand(t *testing.T) {
 			if string(c.Host()) == "stranger" {
 				return httpapi.NewProblem(403, "forbidden", "", "no")
 			}
-			if err := httpapi.ReadLargeBody(c); err != nil {
+			if err := httpapi.ReadLargeBody(c, func() error { return nil }); err != nil {
 				return err
 			}
 			return httpapi.WriteJSON(c, 200, len(c.PostBody()))

@@ -106,7 +106,14 @@ func (a *api) serve(e *endpoint, r *request) error {
 	if err := r.checkTenantAccess(e); err != nil {
 		return err
 	}
-	if err := httpapi.ReadLargeBody(r.RequestCtx); err != nil {
+	err = httpapi.ReadLargeBody(r.RequestCtx, func() error {
+		err := a.recheckAccess(e, r)
+		if err == nil {
+			r.ctx = callers.WithCaller(r.ctx, r.RequestCtx, r.tenant, r.caller)
+		}
+		return err
+	})
+	if err != nil {
 		return err
 	}
 	if err := r.useIdempotencyKey(e); err != nil {

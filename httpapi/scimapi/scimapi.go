@@ -120,6 +120,7 @@ func (x *call) authenticate() error {
 		return err
 	}
 	id := httpapi.TenantID(x.http)
+	x.Source = nil // of an earlier check
 	sources, err := x.View.ScimSources(id)
 	if err != nil {
 		return err
@@ -170,7 +171,7 @@ func (x *call) parse() error {
 	if x.wait, err = access.ReceiptTimeout(query); err != nil || x.http.IsDelete() {
 		return err
 	}
-	if err := httpapi.ReadLargeBody(x.http); err != nil {
+	if err := httpapi.ReadLargeBody(x.http, x.authenticate); err != nil {
 		return err
 	}
 	x.body, err = scim.Decode(x.http.PostBody())

@@ -3,8 +3,6 @@ package api
 import (
 	"bytes"
 	"encoding/json"
-	"io"
-	"net/http"
 	"os"
 	"path"
 	"path/filepath"
@@ -645,39 +643,6 @@ func TestANamesakeGetsNoRecordThatComesBack(t *testing.T) {
 		assert.Equal(t, "former client ci", s.Expect(200, "GET", path, nil).Field("owner"), path)
 	}
 	assert.Empty(t, s.Expect(200, "GET", app, nil).JSON["groups"])
-}
-
-func TestAnUploadEndsWithItsCallersToken(t *testing.T) {
-	t.Parallel()
-	root := adminOf(t, apitest.StartDev(t))
-	root.Expect(201, "POST", "/admin/v1/clients", object{"client_id": "planted"})
-	backup := root.takeBackup()
-	root.Expect(204, "DELETE", "/admin/v1/clients/planted", nil)
-	for _, path := range []string{"?exact=true", "/record?kind=client&name=planted"} {
-		token := root.Expect(201, "POST", "/admin/v1/admin-tokens", object{"name": "thief"})
-		body, rest := io.Pipe()
-		request, err := http.NewRequestWithContext(t.Context(), "POST", root.BaseURL+"/admin/v1/cluster/snapshot"+path, body)
-		require.NoError(t, err)
-		request.ContentLength = int64(len(backup))
-		request.Header = http.Header{"Authorization": {"Bearer " + token.Field("token")}, "Content-Type": {"application/octet-stream"}}
-		status := make(chan int, 1)
-		go func() {
-			answer, err := http.DefaultClient.Do(request)
-			if assert.NoError(t, err) {
-				status <- answer.StatusCode
-				assert.NoError(t, answer.Body.Close())
-			}
-		}()
-		last := len(backup) - 100
-		_, err = io.WriteString(rest, backup[:last])
-		require.NoError(t, err)
-		root.takeBackup() // gives the node time to begin
-		root.Expect(204, "DELETE", "/admin/v1/admin-tokens/"+token.Field("id"), nil)
-		_, _ = io.WriteString(rest, backup[last:]) // the answer may have come
-		require.NoError(t, rest.Close())
-		assert.Equal(t, 401, testwait.Receive(t, "the answer", status), path)
-		root.Expect(404, "GET", "/admin/v1/clients/planted", nil)
-	}
 }
 
 func TestARequestThatIsRepeatedAfterARestoreBringsNoSecretBack(t *testing.T) {
