@@ -160,12 +160,12 @@ func TestDeveloperGetsOnlyOfferedScopesAtAnotherKeyManager(t *testing.T) {
 	dev.Expect(200, "PUT", key, `{"redirect_uris":["https://app.example/next"]}`) // the server's own scope is no obstacle
 	dev.Expect(200, "PUT", key, `{"grant_types":["authorization_code","refresh_token"]}`)
 	dev.Expect(200, "PUT", key, `{"scopes":["openid","basic","email"]}`)
-	root.Expect(201, "POST", "/admin/v1/scopes", `{"name":"basic","assigned_only":true}`)
-	dev.Expect(200, "PUT", key, `{}`)
 
 	root.Expect(200, "PUT", key, `{"scopes":["openid","ledger"]}`)
 	dev.Expect(200, "PUT", key, `{"scopes":["openid","ledger","email"]}`)
 	dev.Expect(400, "PUT", key, `{"grant_types":["client_credentials"],"scopes":["ledger"]}`)
+	root.Expect(201, "POST", "/admin/v1/scopes", `{"name":"basic","assigned_only":true}`)
+	dev.Expect(200, "PUT", key, `{}`)
 }
 
 func TestOperatorReservesAScopeAtAGlobalKeyManager(t *testing.T) {
