@@ -25,7 +25,8 @@ run: build ## start one node in ./keyraft-data; Ctrl-C stops it and keeps the da
 	@./bin/keyraft server --dev
 
 cluster: build ## run a timed demo with three local nodes and a gateway
-	@$(GO) run ./tools/demo -bin bin/keyraft
+	@$(GO) build -o bin/demo ./tools/demo
+	@bin/demo -bin bin/keyraft
 
 # Extra flags, such as CHAOS="-for 3h -seed 7 -record docs/internals/reliability/chaos.jsonl". bin/chaos -help lists them.
 CHAOS ?=
