@@ -368,7 +368,7 @@ func (m *model) settle(vouched bool) {
 			m.revokeApplication(a, a.tenant)
 		}
 		if a.wasSuspended && !a.suspended() { // other key managers have gone on issuing
-			for _, c := range where(m.clientsOf(a), func(c *client) bool { return c.manager != nil && !c.linked }) {
+			for _, c := range where(m.clientsOf(a), func(c *client) bool { return c.manager != nil }) {
 				m.endClient(c, a.tenant, true)
 			}
 		}
