@@ -125,13 +125,3 @@ func (s step) endAPIKeys(e *state.Event) error {
 	}
 	return nil
 }
-
-// withdrawAPIKeys makes gateways drop the API keys of a tenant whose deletion begins. The tenant's events are
-// erased with it, so only a snapshot is sure to reach every gateway.
-func (s step) withdrawAPIKeys(tenant string) error {
-	count, err := s.APIKeyCount(tenant)
-	if count != nil {
-		s.RequireSnapshot()
-	}
-	return err
-}

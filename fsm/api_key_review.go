@@ -45,8 +45,6 @@ func (s step) runAndReview(c command.Command) (command.Result, error) {
 		err = s.reviewKeysOf(c.GetClient().GetTenant(), state.HeldByOwner(state.ClientOwner+c.GetClient().GetId()))
 	case *command.PutTenant:
 		err = s.startReview(c.GetTenant().GetId())
-	case *command.DeleteTenant:
-		err = s.withdrawAPIKeys(c.GetId())
 	case *command.PutAPI, *command.DeleteAPI, *command.PutScope, *command.DeleteScope,
 		*command.PutRole, *command.DeleteRole, *command.PutGroup, *command.DeleteGroup,
 		*command.PutIdentityProvider, *command.DeleteIdentityProvider, *command.PutUserStore, *command.DeleteUserStore,

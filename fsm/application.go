@@ -19,6 +19,7 @@ const (
 	// their copies.
 	maxShares = 100
 	// maxPendingChanges limits a tenant's pending changes for key managers, because all nodes hold them in memory.
+	// An administrator's deletion ignores it, since developers can fill the queue.
 	maxPendingChanges = 5000
 	// maxID limits the length of application and key IDs, which are combined in storage keys.
 	maxID = 64
@@ -169,7 +170,7 @@ func (s step) deleteApplication(c *command.DeleteApplication) (command.Result, e
 	if err != nil {
 		return command.Result{}, err
 	}
-	if !s.canQueueChanges(c.GetTenant(), len(keys)) {
+	if c.GetByDeveloper() && !s.canQueueChanges(c.GetTenant(), len(keys)) {
 		return reject(command.NotReady)
 	}
 	left := s.describeApplication(old, keys)

@@ -151,7 +151,7 @@ func (s step) deleteApplicationKey(c *command.DeleteApplicationKey) (command.Res
 	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
-	if !s.canQueueChanges(c.GetTenant(), 1) {
+	if c.GetByDeveloper() && !s.canQueueChanges(c.GetTenant(), 1) {
 		return reject(command.NotReady)
 	}
 	app, err := s.Application(c.GetTenant(), c.GetApplication())

@@ -68,6 +68,9 @@ func (r *roleReview) findDenied(v *state.View, c *state.Client, scopes []string)
 	app, errApp := r.Application(r.tenant, c.GetApplication())
 	owner, errOwner := r.User(r.tenant, app.GetOwner())
 	r.Fail(errors.Join(errApp, errOwner))
+	if v == r.before && app == nil && c.GetApplication() != "" { // the command has deleted it, and its owner's roles are unknown
+		return nil
+	}
 	holder := policy.ForClient(v, tenant, c)
 	holder.SetOwner(app, owner)
 	return slices.DeleteFunc(slices.Clone(scopes), func(scope string) bool { return holder.CheckScope(scope) == nil })

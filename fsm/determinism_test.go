@@ -58,6 +58,9 @@ func (d commandGen) command() command.Command {
 	case 1:
 		return bootstrap()
 	case 2:
+		if d.flag("reserve") {
+			return &command.ReserveKey{}
+		}
 		return &command.TermStart{Node: id, Term: d.smallNumber()}
 	case 3:
 		return &command.ClockAdvance{To: rapid.Int64Range(t0-1000, t0+200_000).Draw(d.T, "to")}

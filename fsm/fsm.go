@@ -270,6 +270,8 @@ func (s step) run(c command.Command) (command.Result, error) {
 		return s.bootstrapCluster(c)
 	case *command.TermStart:
 		return command.Result{}, nil // a no-op that marks the start of a term
+	case *command.ReserveKey:
+		return command.Result{Generation: s.index}, nil
 	case *command.ClockAdvance:
 		return s.clockAdvance(c)
 	case *command.ResetClock:

@@ -88,6 +88,7 @@ func goldenCases() []goldenCase {
 		{name: "clock_far", after: "bootstrap", make: &command.ClockAdvance{To: t0 + 86_400_000}},
 		{name: "drop_signing_key", after: "bootstrap put_signing_key put_next_signing_key rotate_signing_key clock_far",
 			make: &command.DropSigningKey{Tenant: "default", Id: "k1"}},
+		{name: "reserve_key", after: "bootstrap", make: &command.ReserveKey{}},
 		{name: "note_key_set_use", after: "bootstrap", make: &command.NoteKeySetUse{Tenant: "default", Fetched: true, ClientAlg: "EdDSA"}},
 		{name: "put_urgent_signing_key", after: "bootstrap note_key_set_use",
 			make: &command.PutSigningKey{AtOnce: true, Key: &state.SigningKey{

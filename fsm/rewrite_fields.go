@@ -50,7 +50,7 @@ func ruleOf(f protoreflect.FieldDescriptor) fieldRule {
 	case "User.roles", "User.groups", "User.entitlements", "Group.roles", "Scope.includes", "Application.groups", "Application.shares",
 		"Client.shared_with", "Client.exchange_subjects", "Client.allowed_origins", "TenantSettings.scope_patterns",
 		"Client.roles", "Client.groups", "Client.extra_audiences", "Scope.audiences",
-		"Consent.scopes", "Consent.resources", "Consent.claims", "TenantSettings.redirect_schemes":
+		"Consent.scopes", "Consent.scopes_with_details", "Consent.resources", "Consent.claims", "TenantSettings.redirect_schemes":
 		return takeCommon
 	case "Client.scopes", "Client.only_roles", "Client.redirect_uris", "Client.post_logout_redirect_uris", "Scope.roles", "ServiceProvider.roles",
 		"TrustedIssuer.clients", "TrustedIssuer.scopes", "IdentityProvider.clients", "CrossAppRule.scopes",

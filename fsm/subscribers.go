@@ -11,6 +11,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/subscription"
 )
 
@@ -24,9 +25,6 @@ const maxWithheld = 256
 func (s step) updateSubscribers(c command.Command, before *state.View) error {
 	if err := s.publishChanges(); err != nil {
 		return err
-	}
-	if c, ok := c.(*command.DeleteTenant); ok && s.HasSubscribers(c.GetId()) {
-		s.RequireSnapshot() // its events are erased with it, so only a snapshot is sure to reach every gateway
 	}
 	if s.movesRoles(c, before) {
 		return s.reviewSubscribers(tenantOf(c))
@@ -288,12 +286,16 @@ func (s step) limitScopes(row *state.Subscriber, app *state.Application, key *st
 	hasUsers := key.HasUsersIn(row.GetTenant())
 	if row.Limited = isLimited; isLimited {
 		names = s.WithIncluded(row.GetTenant(), names)
-	} else {
-		for _, scope := range s.Scopes(row.GetTenant()) {
-			names = append(names, scope.GetName())
+	}
+	checked := slices.Clone(names)
+	for _, scope := range s.Scopes(row.GetTenant()) {
+		comesUnasked := !isLimited || oauth.IsStandardScope(scope.GetName())
+		if comesUnasked && !slices.Contains(names, scope.GetName()) {
+			checked = append(checked, scope.GetName())
 		}
 	}
-	for _, name := range names {
+	isNotStandard := func(name string) bool { return !oauth.IsStandardScope(name) }
+	for _, name := range checked {
 		switch denial := holder.CheckScope(name); {
 		case errors.Is(denial, policy.ErrNeedsRole) && hasUsers:
 			row.ForUsers = append(row.ForUsers, name)
@@ -303,9 +305,10 @@ func (s step) limitScopes(row *state.Subscriber, app *state.Application, key *st
 	}
 	if row.GetLimited() {
 		row.Scopes = slices.DeleteFunc(names, func(name string) bool { return slices.Contains(row.GetWithheld(), name) })
-		row.Withheld = nil
+		row.Withheld = slices.DeleteFunc(row.Withheld, isNotStandard)
 	} else if len(row.GetWithheld())+len(row.GetForUsers()) > maxWithheld {
-		row.Limited, row.Withheld, row.ForUsers = true, nil, nil
+		row.Limited = true
+		row.Withheld, row.ForUsers = slices.DeleteFunc(row.Withheld, isNotStandard), slices.DeleteFunc(row.ForUsers, isNotStandard)
 	}
 	return err
 }

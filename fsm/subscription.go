@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/subscription"
@@ -45,6 +47,11 @@ func (s step) requestSubscription(c *command.RequestSubscription) (command.Resul
 	case old.GetState() == state.SubscriptionActive:
 		next = cloneOf(old)
 		next.WantsProduction = true
+	}
+	// A repetition writes nothing, or a flood of them could keep overtaking a block.
+	isAsked := old.GetState() == state.SubscriptionRequested && (next.GetSandboxOnly() || !old.GetSandboxOnly())
+	if isAsked && next.GetState() == state.SubscriptionRequested || proto.Equal(old, next) {
+		return command.Result{Generation: old.GetGeneration()}, nil
 	}
 	return command.Result{Generation: s.index, Seq: s.storeSubscription(old, next)}, nil
 }

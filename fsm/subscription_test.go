@@ -71,6 +71,15 @@ func TestAskingForProductionKeepsTheSandbox(t *testing.T) {
 	assert.True(t, n.subscription().IsWaiting())
 }
 
+func TestARepeatedRequestCannotOvertakeABlock(t *testing.T) {
+	t.Parallel()
+	n := newNodeWithAPI(t, state.Open, "")
+	read := n.must(requestCommand(false)).Generation
+	n.must(requestCommand(false))
+	n.must(requestCommand(true))
+	n.must(decision(state.SubscriptionBlocked, false, read))
+}
+
 func TestASubscriberCannotGetRidOfABlock(t *testing.T) {
 	t.Parallel()
 	n := newNodeWithAPI(t, state.SelfService, "")
@@ -145,12 +154,17 @@ func TestGatewaysLearnTheApplicationOfAKey(t *testing.T) {
 	assert.True(t, row.GetSandbox())
 	assert.Equal(t, []string{"read"}, row.GetScopes(), "its owner lacks the role for pay")
 
+	n.must(&command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "email", Roles: []string{"boss"}}})
+	row, err = n.View().Subscriber(state.ClientRef{Tenant: "default", KeyManager: m.GetId(), ID: "k1"})
+	require.NoError(t, err)
+	assert.Equal(t, []string{"email"}, row.GetWithheld(), "its server may give that without being asked")
+
 	key = cloneOf(key)
 	key.GrantTypes = []string{"authorization_code"}
 	n.must(&command.PutApplicationKey{Key: key, Expect: generation})
 	row, err = n.View().Subscriber(state.ClientRef{Tenant: "default", KeyManager: m.GetId(), ID: "k1"})
 	require.NoError(t, err)
-	assert.Equal(t, []string{"pay"}, row.GetForUsers(), "it must not count in an earlier token for itself")
+	assert.Equal(t, []string{"pay", "email"}, row.GetForUsers(), "it must not count in an earlier token for itself")
 }
 
 func TestATestTokenOfAnotherKeyManagerEndsWithItsUser(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// An application is suspended while it is disabled, or while nobody answers for it: its owner is disabled or deleted,
-// and it has no group. One without an owner belongs to the tenant's administrators.
+// An application is suspended while it is disabled, or while nobody answers for it: its owner is disabled, suspended or
+// deleted, and it has no group. One without an owner belongs to the tenant's administrators.
 
 // updateSuspension suspends the stored application app and ends its tokens and API keys, or lets it work again. tokensEnd
 // returns the result of step.tokensEnd. The result reports whether the application is suspended now.
@@ -18,7 +18,7 @@ func (s step) updateSuspension(app *state.Application, tokensEnd func() int64) (
 	_, hasOwner, err := s.findOwner(app)
 	if id, isClient := strings.CutPrefix(app.GetOwner(), state.ClientOwner); isClient { // an agent counts here
 		client, ok := s.Client(app.GetTenant(), id)
-		hasOwner = ok && !client.GetDisabled()
+		hasOwner = ok && !client.GetDisabled() && !s.isSuspendedWithOther(client, app)
 	}
 	isSuspended := app.GetDisabled() || !hasOwner && len(app.GetGroups()) == 0
 	if err != nil || isSuspended == app.GetSuspended() {
@@ -28,6 +28,7 @@ func (s step) updateSuspension(app *state.Application, tokensEnd func() int64) (
 	next.Suspended, next.Generation = isSuspended, s.index
 	s.PutApplication(app, next)
 	keys, err := s.ApplicationKeys(app.GetTenant(), app.GetId())
+	err = errors.Join(err, s.updateOwnedBy(keys, tokensEnd))
 	p := app.AsSuspended(keys)
 	if !isSuspended { // other key managers have gone on issuing tokens
 		p.ByAdmin = false // tokens that name no client have worked all along
@@ -44,6 +45,31 @@ func (s step) updateSuspension(app *state.Application, tokensEnd func() int64) (
 	err = errors.Join(err, s.revokeKeys(p, 0), s.outlastRestore(e))
 	s.recordRevocation(e)
 	return true, errors.Join(err, s.endAPIKeys(e))
+}
+
+// isSuspendedWithOther reports whether the client that owns app is the key of another application, which is suspended.
+func (s step) isSuspendedWithOther(owner *state.Client, app *state.Application) bool {
+	if owner.GetApplication() == "" || owner.GetApplication() == app.GetId() {
+		return false
+	}
+	other, err := s.Application(owner.GetTenant(), owner.GetApplication())
+	s.Fail(err)
+	return other.GetSuspended()
+}
+
+// updateOwnedBy calls updateSuspension for the applications that the clients of these keys own.
+func (s step) updateOwnedBy(keys []*state.ApplicationKey, tokensEnd func() int64) (err error) {
+	for _, k := range keys {
+		if _, ok := s.residentClient(k); !ok {
+			continue
+		}
+		owner := state.HeldByOwner(state.ClientOwner + k.GetConsumerKey())
+		err = errors.Join(err, s.eachApplication(k.GetTenant(), owner, func(owned *state.Application) error {
+			_, err := s.updateSuspension(owned, tokensEnd)
+			return err
+		}))
+	}
+	return err
 }
 
 // followSuspension carries a tenant's suspension, or its end, to those that have its applications or take its ID-JAGs. Their

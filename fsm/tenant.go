@@ -144,7 +144,11 @@ func (s step) deleteTenant(c *command.DeleteTenant) (command.Result, error) {
 	s.PutTenant(next)
 	s.stopLeftAddresses(old, nil)
 	err := s.followSuspension(old, next)
-	return command.Result{Generation: s.index, Seq: s.tenantChanged(c.GetId())}, err
+	seq := s.tenantChanged(c.GetId())
+	if s.HasEventsOf(c.GetId(), eventKeyManager, eventAPI, state.KindAPIKeyHash, state.KindSubscriber, state.KindSubscription) {
+		s.RequireSnapshot() // these events are erased with the tenant, so only a snapshot makes every gateway drop its records
+	}
+	return command.Result{Generation: s.index, Seq: seq}, err
 }
 
 // eraseTenant removes some rows of a tenant that is being deleted, and the tenant itself

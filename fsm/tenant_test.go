@@ -44,6 +44,20 @@ func (d commandGen) tenantCommand(id string) command.Command {
 	}
 }
 
+func TestTrustInAHostEndsWhenItsTenantGivesItUp(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	acme := n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme", Hosts: []string{"kept.example", "left.example"}}})
+	ends := map[string]bool{"https://left.example": true, "https://left.example.org": false, "https://kept.example": false}
+	for issuer := range ends {
+		n.must(&command.PutTrustedIssuer{Issuer: testIssuer(issuer, 0)})
+	}
+	n.must(&command.PutTenant{Expect: acme.Generation, Tenant: &state.Tenant{Id: "acme", Hosts: []string{"kept.example"}}})
+	for issuer, want := range ends {
+		assert.Equal(t, want, recordOnly(n.View().TrustedIssuer("default", issuer)).GetDisabled(), issuer)
+	}
+}
+
 // TestHostsBelongToOneTenant checks that hosts are unique across tenants, and tests the other tenant
 // validation rules.
 func TestHostsBelongToOneTenant(t *testing.T) {
@@ -86,6 +100,22 @@ func TestGatewaysHearOfSuspension(t *testing.T) {
 	}
 	r := n.must(&command.PutTenant{Expect: at.Generation, Tenant: &state.Tenant{Id: "acme", DisplayName: "ACME"}})
 	assert.Zero(t, r.Seq, "a new name of a tenant is no event")
+}
+
+func TestGatewaysDropAllRecordsOfADeletedTenant(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
+	n.must(forTenantAcme(&command.PutAPI{Api: closedAPI()}))
+	known := n.View().Head()
+	n.must(&command.DeleteTenant{Id: "acme", Force: true})
+	assert.Greater(t, n.View().Counters().Floor, known, "no gateway needs a snapshot")
+	log, err := n.View().OpenLog()
+	require.NoError(t, err)
+	defer log.Close()
+	api, err := log.API("acme", "closed")
+	require.NoError(t, err)
+	assert.Nil(t, api, "the snapshot has it")
 }
 
 // forTenantAcme returns a copy of c with the tenant "default" replaced by "acme".

@@ -182,6 +182,44 @@ func (x *TermStart) GetFeatureLevel() uint32 {
 	return 0
 }
 
+// ReserveKey only stores its result, whose generation is the Raft index at which its idempotency key was first used.
+// See Propose.Seed.
+type ReserveKey struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ReserveKey) Reset() {
+	*x = ReserveKey{}
+	mi := &file_fsm_command_commands_proto_msgTypes[2]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ReserveKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ReserveKey) ProtoMessage() {}
+
+func (x *ReserveKey) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_command_commands_proto_msgTypes[2]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ReserveKey.ProtoReflect.Descriptor instead.
+func (*ReserveKey) Descriptor() ([]byte, []int) {
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{2}
+}
+
 // ClockAdvance moves the cluster clock forward by more than the limit for a normal entry.
 type ClockAdvance struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -193,7 +231,7 @@ type ClockAdvance struct {
 
 func (x *ClockAdvance) Reset() {
 	*x = ClockAdvance{}
-	mi := &file_fsm_command_commands_proto_msgTypes[2]
+	mi := &file_fsm_command_commands_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -205,7 +243,7 @@ func (x *ClockAdvance) String() string {
 func (*ClockAdvance) ProtoMessage() {}
 
 func (x *ClockAdvance) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[2]
+	mi := &file_fsm_command_commands_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -218,7 +256,7 @@ func (x *ClockAdvance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClockAdvance.ProtoReflect.Descriptor instead.
 func (*ClockAdvance) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{2}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *ClockAdvance) GetTo() int64 {
@@ -244,7 +282,7 @@ type SetFeatureLevel struct {
 
 func (x *SetFeatureLevel) Reset() {
 	*x = SetFeatureLevel{}
-	mi := &file_fsm_command_commands_proto_msgTypes[3]
+	mi := &file_fsm_command_commands_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -256,7 +294,7 @@ func (x *SetFeatureLevel) String() string {
 func (*SetFeatureLevel) ProtoMessage() {}
 
 func (x *SetFeatureLevel) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[3]
+	mi := &file_fsm_command_commands_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -269,7 +307,7 @@ func (x *SetFeatureLevel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetFeatureLevel.ProtoReflect.Descriptor instead.
 func (*SetFeatureLevel) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{3}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *SetFeatureLevel) GetLevel() uint32 {
@@ -289,7 +327,7 @@ type SetIssuer struct {
 
 func (x *SetIssuer) Reset() {
 	*x = SetIssuer{}
-	mi := &file_fsm_command_commands_proto_msgTypes[4]
+	mi := &file_fsm_command_commands_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -301,7 +339,7 @@ func (x *SetIssuer) String() string {
 func (*SetIssuer) ProtoMessage() {}
 
 func (x *SetIssuer) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[4]
+	mi := &file_fsm_command_commands_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -314,7 +352,7 @@ func (x *SetIssuer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetIssuer.ProtoReflect.Descriptor instead.
 func (*SetIssuer) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{4}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *SetIssuer) GetIssuer() string {
@@ -341,7 +379,7 @@ type PutTenant struct {
 
 func (x *PutTenant) Reset() {
 	*x = PutTenant{}
-	mi := &file_fsm_command_commands_proto_msgTypes[5]
+	mi := &file_fsm_command_commands_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -353,7 +391,7 @@ func (x *PutTenant) String() string {
 func (*PutTenant) ProtoMessage() {}
 
 func (x *PutTenant) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[5]
+	mi := &file_fsm_command_commands_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -366,7 +404,7 @@ func (x *PutTenant) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutTenant.ProtoReflect.Descriptor instead.
 func (*PutTenant) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{5}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *PutTenant) GetTenant() *state.Tenant {
@@ -394,7 +432,7 @@ type PutClient struct {
 
 func (x *PutClient) Reset() {
 	*x = PutClient{}
-	mi := &file_fsm_command_commands_proto_msgTypes[6]
+	mi := &file_fsm_command_commands_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -406,7 +444,7 @@ func (x *PutClient) String() string {
 func (*PutClient) ProtoMessage() {}
 
 func (x *PutClient) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[6]
+	mi := &file_fsm_command_commands_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -419,7 +457,7 @@ func (x *PutClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutClient.ProtoReflect.Descriptor instead.
 func (*PutClient) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{6}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *PutClient) GetClient() *state.Client {
@@ -447,7 +485,7 @@ type DeleteClient struct {
 
 func (x *DeleteClient) Reset() {
 	*x = DeleteClient{}
-	mi := &file_fsm_command_commands_proto_msgTypes[7]
+	mi := &file_fsm_command_commands_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -459,7 +497,7 @@ func (x *DeleteClient) String() string {
 func (*DeleteClient) ProtoMessage() {}
 
 func (x *DeleteClient) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[7]
+	mi := &file_fsm_command_commands_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -472,7 +510,7 @@ func (x *DeleteClient) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteClient.ProtoReflect.Descriptor instead.
 func (*DeleteClient) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{7}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *DeleteClient) GetTenant() string {
@@ -510,7 +548,7 @@ type IssueOpaque struct {
 
 func (x *IssueOpaque) Reset() {
 	*x = IssueOpaque{}
-	mi := &file_fsm_command_commands_proto_msgTypes[8]
+	mi := &file_fsm_command_commands_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -522,7 +560,7 @@ func (x *IssueOpaque) String() string {
 func (*IssueOpaque) ProtoMessage() {}
 
 func (x *IssueOpaque) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[8]
+	mi := &file_fsm_command_commands_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -535,7 +573,7 @@ func (x *IssueOpaque) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IssueOpaque.ProtoReflect.Descriptor instead.
 func (*IssueOpaque) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{8}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *IssueOpaque) GetHash() []byte {
@@ -586,7 +624,7 @@ type Revoke struct {
 
 func (x *Revoke) Reset() {
 	*x = Revoke{}
-	mi := &file_fsm_command_commands_proto_msgTypes[9]
+	mi := &file_fsm_command_commands_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -598,7 +636,7 @@ func (x *Revoke) String() string {
 func (*Revoke) ProtoMessage() {}
 
 func (x *Revoke) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[9]
+	mi := &file_fsm_command_commands_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -611,7 +649,7 @@ func (x *Revoke) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Revoke.ProtoReflect.Descriptor instead.
 func (*Revoke) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{9}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *Revoke) GetTenant() string {
@@ -690,7 +728,7 @@ type Consume struct {
 
 func (x *Consume) Reset() {
 	*x = Consume{}
-	mi := &file_fsm_command_commands_proto_msgTypes[10]
+	mi := &file_fsm_command_commands_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -702,7 +740,7 @@ func (x *Consume) String() string {
 func (*Consume) ProtoMessage() {}
 
 func (x *Consume) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[10]
+	mi := &file_fsm_command_commands_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -715,7 +753,7 @@ func (x *Consume) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Consume.ProtoReflect.Descriptor instead.
 func (*Consume) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{10}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *Consume) GetTenant() string {
@@ -765,7 +803,7 @@ type PutSigningKey struct {
 
 func (x *PutSigningKey) Reset() {
 	*x = PutSigningKey{}
-	mi := &file_fsm_command_commands_proto_msgTypes[11]
+	mi := &file_fsm_command_commands_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -777,7 +815,7 @@ func (x *PutSigningKey) String() string {
 func (*PutSigningKey) ProtoMessage() {}
 
 func (x *PutSigningKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[11]
+	mi := &file_fsm_command_commands_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -790,7 +828,7 @@ func (x *PutSigningKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutSigningKey.ProtoReflect.Descriptor instead.
 func (*PutSigningKey) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{11}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *PutSigningKey) GetKey() *state.SigningKey {
@@ -843,7 +881,7 @@ type ReplaceKeys struct {
 
 func (x *ReplaceKeys) Reset() {
 	*x = ReplaceKeys{}
-	mi := &file_fsm_command_commands_proto_msgTypes[12]
+	mi := &file_fsm_command_commands_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -855,7 +893,7 @@ func (x *ReplaceKeys) String() string {
 func (*ReplaceKeys) ProtoMessage() {}
 
 func (x *ReplaceKeys) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[12]
+	mi := &file_fsm_command_commands_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -868,7 +906,7 @@ func (x *ReplaceKeys) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReplaceKeys.ProtoReflect.Descriptor instead.
 func (*ReplaceKeys) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{12}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *ReplaceKeys) GetTenant() string {
@@ -922,7 +960,7 @@ type RotateSigningKey struct {
 
 func (x *RotateSigningKey) Reset() {
 	*x = RotateSigningKey{}
-	mi := &file_fsm_command_commands_proto_msgTypes[13]
+	mi := &file_fsm_command_commands_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -934,7 +972,7 @@ func (x *RotateSigningKey) String() string {
 func (*RotateSigningKey) ProtoMessage() {}
 
 func (x *RotateSigningKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[13]
+	mi := &file_fsm_command_commands_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -947,7 +985,7 @@ func (x *RotateSigningKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RotateSigningKey.ProtoReflect.Descriptor instead.
 func (*RotateSigningKey) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{13}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RotateSigningKey) GetTenant() string {
@@ -1007,7 +1045,7 @@ type DropSigningKey struct {
 
 func (x *DropSigningKey) Reset() {
 	*x = DropSigningKey{}
-	mi := &file_fsm_command_commands_proto_msgTypes[14]
+	mi := &file_fsm_command_commands_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1019,7 +1057,7 @@ func (x *DropSigningKey) String() string {
 func (*DropSigningKey) ProtoMessage() {}
 
 func (x *DropSigningKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[14]
+	mi := &file_fsm_command_commands_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1032,7 +1070,7 @@ func (x *DropSigningKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DropSigningKey.ProtoReflect.Descriptor instead.
 func (*DropSigningKey) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{14}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *DropSigningKey) GetTenant() string {
@@ -1082,7 +1120,7 @@ type NoteKeySetUse struct {
 
 func (x *NoteKeySetUse) Reset() {
 	*x = NoteKeySetUse{}
-	mi := &file_fsm_command_commands_proto_msgTypes[15]
+	mi := &file_fsm_command_commands_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1094,7 +1132,7 @@ func (x *NoteKeySetUse) String() string {
 func (*NoteKeySetUse) ProtoMessage() {}
 
 func (x *NoteKeySetUse) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[15]
+	mi := &file_fsm_command_commands_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1107,7 +1145,7 @@ func (x *NoteKeySetUse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NoteKeySetUse.ProtoReflect.Descriptor instead.
 func (*NoteKeySetUse) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{15}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *NoteKeySetUse) GetTenant() string {
@@ -1141,7 +1179,7 @@ type PutClusterKey struct {
 
 func (x *PutClusterKey) Reset() {
 	*x = PutClusterKey{}
-	mi := &file_fsm_command_commands_proto_msgTypes[16]
+	mi := &file_fsm_command_commands_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1153,7 +1191,7 @@ func (x *PutClusterKey) String() string {
 func (*PutClusterKey) ProtoMessage() {}
 
 func (x *PutClusterKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[16]
+	mi := &file_fsm_command_commands_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1166,7 +1204,7 @@ func (x *PutClusterKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutClusterKey.ProtoReflect.Descriptor instead.
 func (*PutClusterKey) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{16}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *PutClusterKey) GetKey() *state.ClusterKey {
@@ -1193,7 +1231,7 @@ type PutJoinToken struct {
 
 func (x *PutJoinToken) Reset() {
 	*x = PutJoinToken{}
-	mi := &file_fsm_command_commands_proto_msgTypes[17]
+	mi := &file_fsm_command_commands_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1205,7 +1243,7 @@ func (x *PutJoinToken) String() string {
 func (*PutJoinToken) ProtoMessage() {}
 
 func (x *PutJoinToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[17]
+	mi := &file_fsm_command_commands_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1218,7 +1256,7 @@ func (x *PutJoinToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutJoinToken.ProtoReflect.Descriptor instead.
 func (*PutJoinToken) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{17}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *PutJoinToken) GetHash() []byte {
@@ -1247,7 +1285,7 @@ type Join struct {
 
 func (x *Join) Reset() {
 	*x = Join{}
-	mi := &file_fsm_command_commands_proto_msgTypes[18]
+	mi := &file_fsm_command_commands_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1259,7 +1297,7 @@ func (x *Join) String() string {
 func (*Join) ProtoMessage() {}
 
 func (x *Join) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[18]
+	mi := &file_fsm_command_commands_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1272,7 +1310,7 @@ func (x *Join) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Join.ProtoReflect.Descriptor instead.
 func (*Join) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{18}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Join) GetHash() []byte {
@@ -1305,7 +1343,7 @@ type PutNode struct {
 
 func (x *PutNode) Reset() {
 	*x = PutNode{}
-	mi := &file_fsm_command_commands_proto_msgTypes[19]
+	mi := &file_fsm_command_commands_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1317,7 +1355,7 @@ func (x *PutNode) String() string {
 func (*PutNode) ProtoMessage() {}
 
 func (x *PutNode) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[19]
+	mi := &file_fsm_command_commands_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1330,7 +1368,7 @@ func (x *PutNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutNode.ProtoReflect.Descriptor instead.
 func (*PutNode) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{19}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *PutNode) GetNode() *state.Node {
@@ -1350,7 +1388,7 @@ type RemoveNode struct {
 
 func (x *RemoveNode) Reset() {
 	*x = RemoveNode{}
-	mi := &file_fsm_command_commands_proto_msgTypes[20]
+	mi := &file_fsm_command_commands_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1362,7 +1400,7 @@ func (x *RemoveNode) String() string {
 func (*RemoveNode) ProtoMessage() {}
 
 func (x *RemoveNode) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[20]
+	mi := &file_fsm_command_commands_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1375,7 +1413,7 @@ func (x *RemoveNode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveNode.ProtoReflect.Descriptor instead.
 func (*RemoveNode) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{20}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RemoveNode) GetId() string {
@@ -1402,7 +1440,7 @@ type PutGateway struct {
 
 func (x *PutGateway) Reset() {
 	*x = PutGateway{}
-	mi := &file_fsm_command_commands_proto_msgTypes[21]
+	mi := &file_fsm_command_commands_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1414,7 +1452,7 @@ func (x *PutGateway) String() string {
 func (*PutGateway) ProtoMessage() {}
 
 func (x *PutGateway) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[21]
+	mi := &file_fsm_command_commands_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1427,7 +1465,7 @@ func (x *PutGateway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutGateway.ProtoReflect.Descriptor instead.
 func (*PutGateway) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{21}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *PutGateway) GetGateway() *state.Gateway {
@@ -1453,7 +1491,7 @@ type DeleteGateway struct {
 
 func (x *DeleteGateway) Reset() {
 	*x = DeleteGateway{}
-	mi := &file_fsm_command_commands_proto_msgTypes[22]
+	mi := &file_fsm_command_commands_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1465,7 +1503,7 @@ func (x *DeleteGateway) String() string {
 func (*DeleteGateway) ProtoMessage() {}
 
 func (x *DeleteGateway) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[22]
+	mi := &file_fsm_command_commands_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1478,7 +1516,7 @@ func (x *DeleteGateway) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGateway.ProtoReflect.Descriptor instead.
 func (*DeleteGateway) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{22}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *DeleteGateway) GetId() string {
@@ -1498,7 +1536,7 @@ type PutAdminToken struct {
 
 func (x *PutAdminToken) Reset() {
 	*x = PutAdminToken{}
-	mi := &file_fsm_command_commands_proto_msgTypes[23]
+	mi := &file_fsm_command_commands_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1510,7 +1548,7 @@ func (x *PutAdminToken) String() string {
 func (*PutAdminToken) ProtoMessage() {}
 
 func (x *PutAdminToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[23]
+	mi := &file_fsm_command_commands_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1523,7 +1561,7 @@ func (x *PutAdminToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutAdminToken.ProtoReflect.Descriptor instead.
 func (*PutAdminToken) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{23}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *PutAdminToken) GetHash() []byte {
@@ -1550,7 +1588,7 @@ type RecordBackup struct {
 
 func (x *RecordBackup) Reset() {
 	*x = RecordBackup{}
-	mi := &file_fsm_command_commands_proto_msgTypes[24]
+	mi := &file_fsm_command_commands_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1562,7 +1600,7 @@ func (x *RecordBackup) String() string {
 func (*RecordBackup) ProtoMessage() {}
 
 func (x *RecordBackup) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[24]
+	mi := &file_fsm_command_commands_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1575,7 +1613,7 @@ func (x *RecordBackup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RecordBackup.ProtoReflect.Descriptor instead.
 func (*RecordBackup) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{24}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RecordBackup) GetBackup() *state.StoredBackup {
@@ -1596,7 +1634,7 @@ type Expire struct {
 
 func (x *Expire) Reset() {
 	*x = Expire{}
-	mi := &file_fsm_command_commands_proto_msgTypes[25]
+	mi := &file_fsm_command_commands_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1608,7 +1646,7 @@ func (x *Expire) String() string {
 func (*Expire) ProtoMessage() {}
 
 func (x *Expire) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_commands_proto_msgTypes[25]
+	mi := &file_fsm_command_commands_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1621,7 +1659,7 @@ func (x *Expire) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Expire.ProtoReflect.Descriptor instead.
 func (*Expire) Descriptor() ([]byte, []int) {
-	return file_fsm_command_commands_proto_rawDescGZIP(), []int{25}
+	return file_fsm_command_commands_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *Expire) GetUpTo() int64 {
@@ -1655,7 +1693,9 @@ const file_fsm_command_commands_proto_rawDesc = "" +
 	"\x04node\x18\x01 \x01(\tR\x04node\x12\x12\n" +
 	"\x04term\x18\x02 \x01(\x04R\x04term\x12\x14\n" +
 	"\x05clock\x18\x03 \x01(\x03R\x05clock\x12#\n" +
-	"\rfeature_level\x18\x04 \x01(\rR\ffeatureLevel:\x04\x88\xb5\x18\x02\"<\n" +
+	"\rfeature_level\x18\x04 \x01(\rR\ffeatureLevel:\x04\x88\xb5\x18\x02\"\x12\n" +
+	"\n" +
+	"ReserveKey:\x04\x88\xb5\x18}\"<\n" +
 	"\fClockAdvance\x12\x0e\n" +
 	"\x02to\x18\x01 \x01(\x03R\x02to\x12\x16\n" +
 	"\x06voters\x18\x02 \x03(\x03R\x06voters:\x04\x88\xb5\x18\x03\"-\n" +
@@ -1779,64 +1819,65 @@ func file_fsm_command_commands_proto_rawDescGZIP() []byte {
 	return file_fsm_command_commands_proto_rawDescData
 }
 
-var file_fsm_command_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_fsm_command_commands_proto_msgTypes = make([]protoimpl.MessageInfo, 27)
 var file_fsm_command_commands_proto_goTypes = []any{
 	(*Bootstrap)(nil),          // 0: keyraft.command.v1.Bootstrap
 	(*TermStart)(nil),          // 1: keyraft.command.v1.TermStart
-	(*ClockAdvance)(nil),       // 2: keyraft.command.v1.ClockAdvance
-	(*SetFeatureLevel)(nil),    // 3: keyraft.command.v1.SetFeatureLevel
-	(*SetIssuer)(nil),          // 4: keyraft.command.v1.SetIssuer
-	(*PutTenant)(nil),          // 5: keyraft.command.v1.PutTenant
-	(*PutClient)(nil),          // 6: keyraft.command.v1.PutClient
-	(*DeleteClient)(nil),       // 7: keyraft.command.v1.DeleteClient
-	(*IssueOpaque)(nil),        // 8: keyraft.command.v1.IssueOpaque
-	(*Revoke)(nil),             // 9: keyraft.command.v1.Revoke
-	(*Consume)(nil),            // 10: keyraft.command.v1.Consume
-	(*PutSigningKey)(nil),      // 11: keyraft.command.v1.PutSigningKey
-	(*ReplaceKeys)(nil),        // 12: keyraft.command.v1.ReplaceKeys
-	(*RotateSigningKey)(nil),   // 13: keyraft.command.v1.RotateSigningKey
-	(*DropSigningKey)(nil),     // 14: keyraft.command.v1.DropSigningKey
-	(*NoteKeySetUse)(nil),      // 15: keyraft.command.v1.NoteKeySetUse
-	(*PutClusterKey)(nil),      // 16: keyraft.command.v1.PutClusterKey
-	(*PutJoinToken)(nil),       // 17: keyraft.command.v1.PutJoinToken
-	(*Join)(nil),               // 18: keyraft.command.v1.Join
-	(*PutNode)(nil),            // 19: keyraft.command.v1.PutNode
-	(*RemoveNode)(nil),         // 20: keyraft.command.v1.RemoveNode
-	(*PutGateway)(nil),         // 21: keyraft.command.v1.PutGateway
-	(*DeleteGateway)(nil),      // 22: keyraft.command.v1.DeleteGateway
-	(*PutAdminToken)(nil),      // 23: keyraft.command.v1.PutAdminToken
-	(*RecordBackup)(nil),       // 24: keyraft.command.v1.RecordBackup
-	(*Expire)(nil),             // 25: keyraft.command.v1.Expire
-	(*state.Cluster)(nil),      // 26: keyraft.state.v1.Cluster
-	(*state.Tenant)(nil),       // 27: keyraft.state.v1.Tenant
-	(*state.ClusterKey)(nil),   // 28: keyraft.state.v1.ClusterKey
-	(*state.Node)(nil),         // 29: keyraft.state.v1.Node
-	(*state.Client)(nil),       // 30: keyraft.state.v1.Client
-	(*state.OpaqueToken)(nil),  // 31: keyraft.state.v1.OpaqueToken
-	(*state.SigningKey)(nil),   // 32: keyraft.state.v1.SigningKey
-	(*state.JoinToken)(nil),    // 33: keyraft.state.v1.JoinToken
-	(*state.Gateway)(nil),      // 34: keyraft.state.v1.Gateway
-	(*state.AdminToken)(nil),   // 35: keyraft.state.v1.AdminToken
-	(*state.StoredBackup)(nil), // 36: keyraft.state.v1.StoredBackup
+	(*ReserveKey)(nil),         // 2: keyraft.command.v1.ReserveKey
+	(*ClockAdvance)(nil),       // 3: keyraft.command.v1.ClockAdvance
+	(*SetFeatureLevel)(nil),    // 4: keyraft.command.v1.SetFeatureLevel
+	(*SetIssuer)(nil),          // 5: keyraft.command.v1.SetIssuer
+	(*PutTenant)(nil),          // 6: keyraft.command.v1.PutTenant
+	(*PutClient)(nil),          // 7: keyraft.command.v1.PutClient
+	(*DeleteClient)(nil),       // 8: keyraft.command.v1.DeleteClient
+	(*IssueOpaque)(nil),        // 9: keyraft.command.v1.IssueOpaque
+	(*Revoke)(nil),             // 10: keyraft.command.v1.Revoke
+	(*Consume)(nil),            // 11: keyraft.command.v1.Consume
+	(*PutSigningKey)(nil),      // 12: keyraft.command.v1.PutSigningKey
+	(*ReplaceKeys)(nil),        // 13: keyraft.command.v1.ReplaceKeys
+	(*RotateSigningKey)(nil),   // 14: keyraft.command.v1.RotateSigningKey
+	(*DropSigningKey)(nil),     // 15: keyraft.command.v1.DropSigningKey
+	(*NoteKeySetUse)(nil),      // 16: keyraft.command.v1.NoteKeySetUse
+	(*PutClusterKey)(nil),      // 17: keyraft.command.v1.PutClusterKey
+	(*PutJoinToken)(nil),       // 18: keyraft.command.v1.PutJoinToken
+	(*Join)(nil),               // 19: keyraft.command.v1.Join
+	(*PutNode)(nil),            // 20: keyraft.command.v1.PutNode
+	(*RemoveNode)(nil),         // 21: keyraft.command.v1.RemoveNode
+	(*PutGateway)(nil),         // 22: keyraft.command.v1.PutGateway
+	(*DeleteGateway)(nil),      // 23: keyraft.command.v1.DeleteGateway
+	(*PutAdminToken)(nil),      // 24: keyraft.command.v1.PutAdminToken
+	(*RecordBackup)(nil),       // 25: keyraft.command.v1.RecordBackup
+	(*Expire)(nil),             // 26: keyraft.command.v1.Expire
+	(*state.Cluster)(nil),      // 27: keyraft.state.v1.Cluster
+	(*state.Tenant)(nil),       // 28: keyraft.state.v1.Tenant
+	(*state.ClusterKey)(nil),   // 29: keyraft.state.v1.ClusterKey
+	(*state.Node)(nil),         // 30: keyraft.state.v1.Node
+	(*state.Client)(nil),       // 31: keyraft.state.v1.Client
+	(*state.OpaqueToken)(nil),  // 32: keyraft.state.v1.OpaqueToken
+	(*state.SigningKey)(nil),   // 33: keyraft.state.v1.SigningKey
+	(*state.JoinToken)(nil),    // 34: keyraft.state.v1.JoinToken
+	(*state.Gateway)(nil),      // 35: keyraft.state.v1.Gateway
+	(*state.AdminToken)(nil),   // 36: keyraft.state.v1.AdminToken
+	(*state.StoredBackup)(nil), // 37: keyraft.state.v1.StoredBackup
 }
 var file_fsm_command_commands_proto_depIdxs = []int32{
-	26, // 0: keyraft.command.v1.Bootstrap.cluster:type_name -> keyraft.state.v1.Cluster
-	27, // 1: keyraft.command.v1.Bootstrap.tenant:type_name -> keyraft.state.v1.Tenant
-	28, // 2: keyraft.command.v1.Bootstrap.keys:type_name -> keyraft.state.v1.ClusterKey
-	29, // 3: keyraft.command.v1.Bootstrap.node:type_name -> keyraft.state.v1.Node
-	27, // 4: keyraft.command.v1.PutTenant.tenant:type_name -> keyraft.state.v1.Tenant
-	30, // 5: keyraft.command.v1.PutClient.client:type_name -> keyraft.state.v1.Client
-	31, // 6: keyraft.command.v1.IssueOpaque.token:type_name -> keyraft.state.v1.OpaqueToken
-	32, // 7: keyraft.command.v1.PutSigningKey.key:type_name -> keyraft.state.v1.SigningKey
-	32, // 8: keyraft.command.v1.ReplaceKeys.keys:type_name -> keyraft.state.v1.SigningKey
-	28, // 9: keyraft.command.v1.ReplaceKeys.saml_key:type_name -> keyraft.state.v1.ClusterKey
-	28, // 10: keyraft.command.v1.PutClusterKey.key:type_name -> keyraft.state.v1.ClusterKey
-	33, // 11: keyraft.command.v1.PutJoinToken.token:type_name -> keyraft.state.v1.JoinToken
-	29, // 12: keyraft.command.v1.Join.node:type_name -> keyraft.state.v1.Node
-	29, // 13: keyraft.command.v1.PutNode.node:type_name -> keyraft.state.v1.Node
-	34, // 14: keyraft.command.v1.PutGateway.gateway:type_name -> keyraft.state.v1.Gateway
-	35, // 15: keyraft.command.v1.PutAdminToken.token:type_name -> keyraft.state.v1.AdminToken
-	36, // 16: keyraft.command.v1.RecordBackup.backup:type_name -> keyraft.state.v1.StoredBackup
+	27, // 0: keyraft.command.v1.Bootstrap.cluster:type_name -> keyraft.state.v1.Cluster
+	28, // 1: keyraft.command.v1.Bootstrap.tenant:type_name -> keyraft.state.v1.Tenant
+	29, // 2: keyraft.command.v1.Bootstrap.keys:type_name -> keyraft.state.v1.ClusterKey
+	30, // 3: keyraft.command.v1.Bootstrap.node:type_name -> keyraft.state.v1.Node
+	28, // 4: keyraft.command.v1.PutTenant.tenant:type_name -> keyraft.state.v1.Tenant
+	31, // 5: keyraft.command.v1.PutClient.client:type_name -> keyraft.state.v1.Client
+	32, // 6: keyraft.command.v1.IssueOpaque.token:type_name -> keyraft.state.v1.OpaqueToken
+	33, // 7: keyraft.command.v1.PutSigningKey.key:type_name -> keyraft.state.v1.SigningKey
+	33, // 8: keyraft.command.v1.ReplaceKeys.keys:type_name -> keyraft.state.v1.SigningKey
+	29, // 9: keyraft.command.v1.ReplaceKeys.saml_key:type_name -> keyraft.state.v1.ClusterKey
+	29, // 10: keyraft.command.v1.PutClusterKey.key:type_name -> keyraft.state.v1.ClusterKey
+	34, // 11: keyraft.command.v1.PutJoinToken.token:type_name -> keyraft.state.v1.JoinToken
+	30, // 12: keyraft.command.v1.Join.node:type_name -> keyraft.state.v1.Node
+	30, // 13: keyraft.command.v1.PutNode.node:type_name -> keyraft.state.v1.Node
+	35, // 14: keyraft.command.v1.PutGateway.gateway:type_name -> keyraft.state.v1.Gateway
+	36, // 15: keyraft.command.v1.PutAdminToken.token:type_name -> keyraft.state.v1.AdminToken
+	37, // 16: keyraft.command.v1.RecordBackup.backup:type_name -> keyraft.state.v1.StoredBackup
 	17, // [17:17] is the sub-list for method output_type
 	17, // [17:17] is the sub-list for method input_type
 	17, // [17:17] is the sub-list for extension type_name
@@ -1856,7 +1897,7 @@ func file_fsm_command_commands_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_command_commands_proto_rawDesc), len(file_fsm_command_commands_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   26,
+			NumMessages:   27,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

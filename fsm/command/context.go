@@ -1,6 +1,10 @@
 package command
 
-import "context"
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/binary"
+)
 
 // Propose commits a command and returns its result once this node has applied it. A rejection is reported in
 // Result.Reject, not as an error. Errors wrap ErrUnavailable (not applied; retry later) or ErrOutcomeUnknown
@@ -14,6 +18,24 @@ func (p Propose) Commit(ctx context.Context, c Command) error {
 		return err
 	}
 	return result.Err()
+}
+
+// Seed returns the value from which a request derives its new secrets, so that a retry gets the same ones. ok is false
+// if ctx has no idempotency key. The seed is not secret, so mix a cluster key in.
+//
+// It costs a write, and stays the same for ResultTTL after the key's first use. After that, a request with this key
+// is applied again, and must not bring back a secret that has been revoked.
+func (p Propose) Seed(ctx context.Context) (seed []byte, ok bool, err error) {
+	idem, ok := KeyFrom(ctx)
+	if !ok {
+		return nil, false, nil
+	}
+	own := sha256.Sum256(append([]byte("first use\x00"), idem.Key[:]...))
+	first, err := p(WithKey(ctx, Key(own[:len(idem.Key)]), [8]byte{}), &ReserveKey{})
+	if err == nil {
+		err = first.Err()
+	}
+	return binary.BigEndian.AppendUint64(idem.Key[:], first.Generation), true, err
 }
 
 // Idempotency identifies a request that the caller may repeat.

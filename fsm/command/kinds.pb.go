@@ -127,6 +127,7 @@ const (
 	KindDeleteSubscription       Kind = 122
 	KindRevokeApplicationKey     Kind = 123
 	KindRecordTestToken          Kind = 124
+	KindReserveKey               Kind = 125
 )
 
 func (*Bootstrap) Kind() Kind                { return KindBootstrap }
@@ -252,6 +253,7 @@ func (*PutSubscription) Kind() Kind          { return KindPutSubscription }
 func (*DeleteSubscription) Kind() Kind       { return KindDeleteSubscription }
 func (*RevokeApplicationKey) Kind() Kind     { return KindRevokeApplicationKey }
 func (*RecordTestToken) Kind() Kind          { return KindRecordTestToken }
+func (*ReserveKey) Kind() Kind               { return KindReserveKey }
 
 // newPayload returns an empty command of kind k, or nil if k is unknown.
 func newPayload(k Kind) Command {
@@ -502,6 +504,8 @@ func newPayload(k Kind) Command {
 		return &RevokeApplicationKey{}
 	case KindRecordTestToken:
 		return &RecordTestToken{}
+	case KindReserveKey:
+		return &ReserveKey{}
 	}
 	return nil
 }

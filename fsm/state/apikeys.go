@@ -62,11 +62,7 @@ func (v *View) APIKeyReviews(limit int) ([]string, error) {
 // APIKey returns an API key from the database snapshot that l reads. It returns nil if there is no such key,
 // or if the key's tenant is being deleted.
 func (l *Log) APIKey(tenant, id string) (*APIKey, error) {
-	t, err := rowIn(l, &Tenant{}, tableTenants, tenant)
-	if t == nil || t.GetDeletion() != nil {
-		return nil, err
-	}
-	return rowIn(l, &APIKey{}, tableAPIKeys, tenant, id)
+	return liveRowIn(l, &APIKey{}, tableAPIKeys, tenant, id)
 }
 
 // AllowsAPIKeys reports whether the tenant's clients may get bearer tokens for themselves. An API key stands

@@ -112,6 +112,9 @@ func (v *View) SuspensionEndings(app *Application) ([]Ending, error) {
 // OpenEndings returns the clients of the tenant's suspended applications whose tokens still pass, because these name no
 // client. No receipt for the whole tenant is complete while there are any.
 func (v *View) OpenEndings(tenant string) (open []Ending, err error) {
+	if t, _ := v.Tenant(tenant); t.GetDisabled() {
+		return v.OpenEndingsWhereShared(tenant)
+	}
 	namesNoClient := func(m *KeyManager) bool { return m.GetConsumerKeyClaim() == outside.NoClaim }
 	if !slices.ContainsFunc(v.KeyManagers(tenant), namesNoClient) {
 		return nil, nil
@@ -129,6 +132,28 @@ func (v *View) OpenEndings(tenant string) (open []Ending, err error) {
 		return err != nil
 	})
 	return open, err
+}
+
+// OpenEndingsWhereShared returns the clients whose tokens pass in other tenants although their own is suspended or deleted,
+// because these name no client. It reads all applications of the tenant.
+func (v *View) OpenEndingsWhereShared(tenant string) (open []Ending, err error) {
+	for after := ""; ; {
+		page, err := v.ListApplications(tenant, after, 1000)
+		if len(page) == 0 || err != nil {
+			return open, err
+		}
+		for _, app := range page {
+			after = app.GetId()
+			for _, other := range app.ActiveShares() {
+				keys, err := v.ApplicationKeys(tenant, app.GetId())
+				if err != nil {
+					return nil, err
+				}
+				all := v.Endings(&Principal{Tenant: other, Keys: keys})
+				open = append(open, slices.DeleteFunc(all, func(e Ending) bool { return e.Gap != GapNoClient })...)
+			}
+		}
+	}
 }
 
 // Ending is one thing that ends at one key manager, or that cannot be ended there.

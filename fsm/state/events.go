@@ -3,6 +3,7 @@ package state
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"google.golang.org/protobuf/proto"
 
@@ -94,6 +95,15 @@ func eachEvent(fn func(*Event) bool) func(key, value []byte) error {
 // revocations of that kind are included. It reads only memory, so the result matches this view exactly.
 func (v *View) EachRevocation(kind string, fn func(*Event)) error {
 	return v.eachRevocationAt([]byte{tableRevocations}, kind, fn)
+}
+
+// HasEventsOf reports whether the log has an event of the tenant with one of these kinds. A failed read fails the batch.
+func (b *Batch) HasEventsOf(tenant string, kinds ...string) bool {
+	return slices.ContainsFunc(kinds, func(kind string) bool {
+		targets, err := lastParts(b.w.Scan, tableRevocations, "", 1, tenant, "", kind)
+		b.Fail(err)
+		return len(targets) > 0
+	})
 }
 
 func (v *View) eachRevocationAt(prefix []byte, kind string, fn func(*Event)) (err error) {

@@ -3,6 +3,7 @@ package state
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -55,10 +56,21 @@ const (
 	maxConsentText  = 64 << 10
 )
 
+// ScopesFor returns the scopes that the consent covers in a grant that has authorization_details, or has none.
+func (x *Consent) ScopesFor(hasDetails bool) []string {
+	scopes := slices.Clip(x.GetScopes())
+	for _, scope := range x.GetScopesWithDetails() {
+		if hasDetails && !slices.Contains(scopes, scope) {
+			scopes = append(scopes, scope)
+		}
+	}
+	return scopes
+}
+
 // FitsLimits reports whether a consent is within the size limits.
 func (x *Consent) FitsLimits() bool {
 	size := 0
-	for _, list := range [][]string{x.GetScopes(), x.GetResources(), x.GetClaims()} {
+	for _, list := range [][]string{x.GetScopes(), x.GetScopesWithDetails(), x.GetResources(), x.GetClaims()} {
 		if len(list) > MaxConsentItems {
 			return false
 		}

@@ -1104,18 +1104,19 @@ func (x *SessionApplication) GetFormat() string {
 
 // Consent is the stored approval that a user gave to a client.
 type Consent struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	User          string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
-	ClientId      string                 `protobuf:"bytes,3,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
-	Scopes        []string               `protobuf:"bytes,4,rep,name=scopes,proto3" json:"scopes,omitempty"`
-	Resources     []string               `protobuf:"bytes,5,rep,name=resources,proto3" json:"resources,omitempty"`
-	GrantedAt     int64                  `protobuf:"varint,6,opt,name=granted_at,json=grantedAt,proto3" json:"granted_at,omitempty"`
-	Claims        []string               `protobuf:"bytes,7,rep,name=claims,proto3" json:"claims,omitempty"`
-	Approvals     []string               `protobuf:"bytes,8,rep,name=approvals,proto3" json:"approvals,omitempty"` // of a self-registered client or a client by document: hashes of document, scope and resource
-	Generation    uint64                 `protobuf:"varint,9,opt,name=generation,proto3" json:"generation,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Tenant            string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	User              string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`
+	ClientId          string                 `protobuf:"bytes,3,opt,name=client_id,json=clientId,proto3" json:"client_id,omitempty"`
+	Scopes            []string               `protobuf:"bytes,4,rep,name=scopes,proto3" json:"scopes,omitempty"`
+	Resources         []string               `protobuf:"bytes,5,rep,name=resources,proto3" json:"resources,omitempty"`
+	GrantedAt         int64                  `protobuf:"varint,6,opt,name=granted_at,json=grantedAt,proto3" json:"granted_at,omitempty"`
+	Claims            []string               `protobuf:"bytes,7,rep,name=claims,proto3" json:"claims,omitempty"`
+	Approvals         []string               `protobuf:"bytes,8,rep,name=approvals,proto3" json:"approvals,omitempty"` // of a self-registered client or a client by document: hashes of document, scope and resource
+	Generation        uint64                 `protobuf:"varint,9,opt,name=generation,proto3" json:"generation,omitempty"`
+	ScopesWithDetails []string               `protobuf:"bytes,10,rep,name=scopes_with_details,json=scopesWithDetails,proto3" json:"scopes_with_details,omitempty"` // approved together with authorization_details, which may limit them
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *Consent) Reset() {
@@ -1209,6 +1210,13 @@ func (x *Consent) GetGeneration() uint64 {
 		return x.Generation
 	}
 	return 0
+}
+
+func (x *Consent) GetScopesWithDetails() []string {
+	if x != nil {
+		return x.ScopesWithDetails
+	}
+	return nil
 }
 
 // Role is a role that can be assigned to users and required by scopes.
@@ -1805,7 +1813,7 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\x12SessionApplication\x12\x1b\n" +
 	"\tentity_id\x18\x01 \x01(\tR\bentityId\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +
-	"\x06format\x18\x03 \x01(\tR\x06format\"\xfd\x01\n" +
+	"\x06format\x18\x03 \x01(\tR\x06format\"\xad\x02\n" +
 	"\aConsent\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1b\n" +
@@ -1818,7 +1826,9 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\tapprovals\x18\b \x03(\tR\tapprovals\x12\x1e\n" +
 	"\n" +
 	"generation\x18\t \x01(\x04R\n" +
-	"generation\"\xb8\x01\n" +
+	"generation\x12.\n" +
+	"\x13scopes_with_details\x18\n" +
+	" \x03(\tR\x11scopesWithDetails\"\xb8\x01\n" +
 	"\x04Role\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12 \n" +

@@ -250,10 +250,20 @@ func rowIn[T proto.Message](l *Log, into T, table byte, parts ...string) (T, err
 	return into, nil
 }
 
+// liveRowIn is rowIn for a record that gateways keep. It is nil from the start of its tenant's deletion, which erases it
+// without an event.
+func liveRowIn[T proto.Message](l *Log, into T, table byte, tenant string, parts ...string) (none T, _ error) {
+	t, err := rowIn(l, &Tenant{}, tableTenants, tenant)
+	if t == nil || t.GetDeletion() != nil {
+		return none, err
+	}
+	return rowIn(l, into, table, append([]string{tenant}, parts...)...)
+}
+
 // KeyManager returns the named key manager of a tenant and its signing keys, as stored in the snapshot l.
 // Both are nil if the tenant has no key manager of that name.
 func (l *Log) KeyManager(tenant, name string) (*KeyManager, *KeyManagerKeys, error) {
-	m, err := rowIn(l, &KeyManager{}, tableKeyManagers, tenant, name)
+	m, err := liveRowIn(l, &KeyManager{}, tableKeyManagers, tenant, name)
 	if m == nil || err != nil {
 		return nil, nil, err
 	}
@@ -263,7 +273,7 @@ func (l *Log) KeyManager(tenant, name string) (*KeyManager, *KeyManagerKeys, err
 
 // API returns a tenant's API definition from the database snapshot that l reads, or nil if there is none.
 func (l *Log) API(tenant, name string) (*API, error) {
-	return rowIn(l, &API{}, tableAPIs, tenant, name)
+	return liveRowIn(l, &API{}, tableAPIs, tenant, name)
 }
 
 // ListAPINames returns the names of all APIs of a tenant. It sees the batch's own writes.

@@ -58,11 +58,7 @@ func (v *View) IsSuspendedAt(tenant string, manager uint64, client string) bool 
 // Subscriber returns a subscriber from the database snapshot that l reads. It returns nil if there is none, or if
 // the tenant is being deleted.
 func (l *Log) Subscriber(tenant, name string) (*Subscriber, error) {
-	t, err := rowIn(l, &Tenant{}, tableTenants, tenant)
-	if t == nil || t.GetDeletion() != nil {
-		return nil, err
-	}
-	return rowIn(l, &Subscriber{}, tableSubscribers, tenant, name)
+	return liveRowIn(l, &Subscriber{}, tableSubscribers, tenant, name)
 }
 
 // Subscriber returns a subscriber, or nil if it does not exist. It sees the batch's own writes.
@@ -142,13 +138,4 @@ func (b *Batch) ClientsAt(tenant string, manager uint64) (clients []ClientRef, e
 // ApplicationIDs returns the IDs of up to limit applications of a tenant.
 func (b *Batch) ApplicationIDs(tenant string, limit int) ([]string, error) {
 	return lastParts(b.w.Scan, tableApplications, "", limit, tenant)
-}
-
-// HasSubscribers reports whether the tenant has any subscriber or subscription. A failed read fails the batch.
-func (b *Batch) HasSubscribers(tenant string) bool {
-	return slices.ContainsFunc([]byte{tableSubscribers, tableSubscriptions}, func(table byte) bool {
-		names, err := lastParts(b.w.Scan, table, "", 1, tenant)
-		b.Fail(err)
-		return len(names) > 0
-	})
 }

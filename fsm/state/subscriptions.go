@@ -160,12 +160,8 @@ func (v *View) FindSubscriptions(
 // Subscription returns a subscription from the database snapshot that l reads. It returns nil if there is none, or if
 // the tenant is being deleted.
 func (l *Log) Subscription(tenant, name string) (*Subscription, error) {
-	t, err := rowIn(l, &Tenant{}, tableTenants, tenant)
-	if t == nil || t.GetDeletion() != nil {
-		return nil, err
-	}
 	api, holder := subscription.SplitName(name)
-	return rowIn(l, &Subscription{}, tableSubscriptions, tenant, api, holder)
+	return liveRowIn(l, &Subscription{}, tableSubscriptions, tenant, api, holder)
 }
 
 // Subscription returns a subscription, or nil. It sees the batch's own writes.
