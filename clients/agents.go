@@ -72,7 +72,7 @@ func (r *Registry) PutAgent(
 	if err := s.check(old.GetAgent() == nil, r.nowUnix(v)); err != nil {
 		return nil, err
 	}
-	m, err := r.cfg.Keys.newGenerator(ctx, v)
+	m, err := r.newGenerator(ctx, v)
 	if err != nil {
 		return nil, err
 	}
@@ -164,7 +164,7 @@ func (r *Registry) StartChild(ctx context.Context, v *state.View, parent *state.
 	if err != nil {
 		return nil, 0, err
 	}
-	m, err := r.cfg.Keys.newGenerator(ctx, v)
+	m, err := r.newGenerator(ctx, v)
 	if err != nil {
 		return nil, 0, err
 	}

@@ -74,7 +74,7 @@ func (r *Registry) Create(ctx context.Context, v *state.View, tenant string, reg
 func (r *Registry) ImportClient(
 	ctx context.Context, v *state.View, tenant string, reg *Registration, imported Secret,
 ) (*Registered, error) {
-	m, err := r.cfg.Keys.newGenerator(ctx, v)
+	m, err := r.newGenerator(ctx, v)
 	if err != nil {
 		return nil, err
 	}
@@ -194,7 +194,7 @@ func checkKeepsItsKey(v *state.View, old, next *state.Client) error {
 func (r *Registry) putWithSecrets(
 	ctx context.Context, v *state.View, c *state.Client, change SecretChange, expect uint64,
 ) (*Registered, error) {
-	m, err := r.cfg.Keys.newGenerator(ctx, v)
+	m, err := r.newGenerator(ctx, v)
 	if err != nil {
 		return nil, err
 	}
@@ -291,7 +291,7 @@ func (r *Registry) RederiveSecret(ctx context.Context, v *state.View, c *state.C
 	if !hasSecret(c.GetAuthMethod()) {
 		return "", true, nil
 	}
-	m, err := r.cfg.Keys.newGenerator(ctx, v)
+	m, err := r.newGenerator(ctx, v)
 	if err != nil || !m.derived {
 		return "", false, err
 	}

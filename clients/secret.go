@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -35,7 +34,7 @@ func hasSecret(method string) bool {
 type generator struct {
 	hash     *seal.Key
 	version  uint32
-	key      command.Key
+	seed     []byte
 	derived  bool
 	imported Secret // a secret to use instead of a generated one
 }
@@ -63,13 +62,13 @@ func (s Secret) slowHashID() string {
 	return base64.RawURLEncoding.EncodeToString(sum[:12])
 }
 
-func (k Keys) newGenerator(ctx context.Context, v *state.View) (generator, error) {
-	hash, version, err := k.Newest(v)
+func (r *Registry) newGenerator(ctx context.Context, v *state.View) (generator, error) {
+	hash, version, err := r.cfg.Keys.Newest(v)
 	if err != nil {
 		return generator{}, err
 	}
-	idem, derived := command.KeyFrom(ctx)
-	return generator{hash: hash, version: version, key: idem.Key, derived: derived}, nil
+	seed, derived, err := r.cfg.Propose.Seed(ctx)
+	return generator{hash: hash, version: version, seed: seed, derived: derived}, err
 }
 
 // bytes returns 256 secret bits, which are normally random. If the API request has an Idempotency-Key, they
@@ -81,7 +80,7 @@ func (m generator) bytes(use string) [32]byte {
 	}
 	mac := hmac.New(sha256.New, m.hash[:])
 	mac.Write([]byte("keyraft derived " + use + "\x00"))
-	mac.Write(m.key[:])
+	mac.Write(m.seed)
 	return [32]byte(mac.Sum(nil))
 }
 

@@ -95,7 +95,7 @@ func (r *Registry) NewInitialToken(ctx context.Context, v *state.View, tenant st
 	case uses < 0 || uses > MaxInitialUses:
 		return nil, fieldErrorf("uses", "1 to %d; 0 for any number", MaxInitialUses)
 	}
-	m, err := r.cfg.Keys.newGenerator(ctx, v)
+	m, err := r.newGenerator(ctx, v)
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +138,7 @@ func (r *Registry) Register(
 	if err != nil {
 		return nil, err
 	}
-	m, err := r.cfg.Keys.newGenerator(ctx, v)
+	m, err := r.newGenerator(ctx, v)
 	if err != nil {
 		return nil, err
 	}
@@ -302,7 +302,7 @@ func (r *Registry) UpdateOwn(
 	if err != nil {
 		return nil, err
 	}
-	m, err := r.cfg.Keys.newGenerator(ctx, v)
+	m, err := r.newGenerator(ctx, v)
 	if err != nil {
 		return nil, err
 	}

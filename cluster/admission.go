@@ -256,8 +256,12 @@ func (n *Node) JoinToken(ctx context.Context, ttl time.Duration, nonVoter bool) 
 	if err != nil {
 		return "", time.Time{}, err
 	}
-	if idem, ok := command.KeyFrom(ctx); ok { // a retry gets the same token
-		if t.Secret, err = n.admission.deriveSecret(v, "join token", idem.Key[:]); err != nil {
+	seed, isDerived, err := command.Propose(n.writer.propose).Seed(ctx)
+	if err != nil {
+		return "", time.Time{}, err
+	}
+	if isDerived { // a retry gets the same token
+		if t.Secret, err = n.admission.deriveSecret(v, "join token", seed); err != nil {
 			return "", time.Time{}, err
 		}
 	}

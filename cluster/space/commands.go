@@ -27,6 +27,8 @@ func worstLevelFor(c command.Command) Level {
 		return lowIf(c.GetValueKind() == clientAssertionKind)
 	case *command.UseClient: // a self-registered client needs this write now and then to get a JWT
 		return Low
+	case *command.ReserveKey: // it comes before the replacement of a secret
+		return Low
 	case *command.ConfirmRefresh: // without it, a thief's replay would pass for a retry
 		return Low
 	case *command.PutClient: // disabling revokes

@@ -8,7 +8,6 @@ import (
 
 	"github.com/valyala/fasthttp"
 
-	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
@@ -39,11 +38,15 @@ func (a *api) deriveSecret(ctx context.Context, v *state.View, use string) (hash
 	if err != nil {
 		return hashedSecret{}, err
 	}
+	seed, isDerived, err := a.Propose.Seed(ctx)
+	if err != nil {
+		return hashedSecret{}, err
+	}
 	secret := seal.NewSecret()
-	if idem, ok := command.KeyFrom(ctx); ok {
+	if isDerived {
 		mac := hmac.New(sha256.New, key[:])
 		mac.Write([]byte("keyraft admin " + use + "\x00"))
-		mac.Write(idem.Key[:])
+		mac.Write(seed)
 		secret = seal.Secret(base64.RawURLEncoding.EncodeToString(mac.Sum(nil)))
 	}
 	return hashedSecret{secret, seal.Hash(key, []byte(secret.Reveal()))}, nil

@@ -214,7 +214,7 @@ func isRoutine(c command.Command) bool {
 	}
 	switch c.(type) {
 	case *command.RecordAttempt, *command.Consume, *command.ClaimSubject, *command.UseCredential, *command.PutSession, *command.EraseTenant,
-		*command.NoteKeySetUse:
+		*command.NoteKeySetUse, *command.ReserveKey:
 		return true
 	}
 	return false
