@@ -38,7 +38,7 @@ func (i *Introspector) ExpiredJWT(v *state.View, token string) (*TokenInfo, erro
 		return nil, nil //nolint:nilnil // as in AccessToken
 	}
 	found := &cacheEntry{}
-	if _, ok, err := i.findJWT(v, token, t.Claims.IssuedAt, found); err != nil || !ok || !i.isActive(v, &found.token) {
+	if _, ok, err := i.findJWT(v, "", token, t.Claims.IssuedAt, found); err != nil || !ok || !i.isActive(v, &found.token) {
 		return nil, err
 	}
 	return &TokenInfo{Tenant: found.token.tenant, Claims: found.token.claims, Login: loginOf(t.Claims.Raw)}, nil

@@ -309,7 +309,7 @@ func (i *Introspector) recognizeToken(v *state.View, token string) (h *ownToken,
 	if IsOpaque(token) {
 		isOwn, ok, err = i.findOpaque(v, token, now, g)
 	} else {
-		isOwn, ok, err = i.findJWT(v, token, now, g)
+		isOwn, ok, err = i.findJWT(v, "", token, now, g)
 	}
 	if err != nil || !ok {
 		return nil, isOwn, err
@@ -324,12 +324,14 @@ func (i *Introspector) recognizeToken(v *state.View, token string) (h *ownToken,
 
 // findToRevoke is findToken for a token that is about to be revoked, which may be a former server's. It does not
 // cache a JWT, and it leaves out the JWT's login claims.
-func (i *Introspector) findToRevoke(v *state.View, token string) (*ownToken, error) {
+func (i *Introspector) findToRevoke(v *state.View, tenant, token string) (*ownToken, error) {
 	if _, isCached := i.seen.Load(i.seen.digestOf(token)); isCached || IsOpaque(token) {
-		return i.findToken(v, token)
+		if h, err := i.findToken(v, token); h != nil || err != nil || IsOpaque(token) {
+			return h, err
+		}
 	}
 	g := &cacheEntry{}
-	_, ok, err := i.findJWT(v, token, nowUnix(i.cfg.Now, v), g)
+	_, ok, err := i.findJWT(v, tenant, token, nowUnix(i.cfg.Now, v), g)
 	switch {
 	case err != nil:
 		return nil, err
@@ -341,22 +343,28 @@ func (i *Introspector) findToRevoke(v *state.View, token string) (*ownToken, err
 }
 
 // isEntryCurrent reports whether a cached token verification is still valid. For a JWT, the tenant's signing
-// keys must be unchanged. For an opaque token, the cluster must not have been restored since.
+// keys must be unchanged. For an opaque token, neither a restore nor the deletion of its tenant
+// may have come since.
 func (i *Introspector) isEntryCurrent(v *state.View, g *cacheEntry) (bool, error) {
 	if g.set == nil {
-		return g.epoch == v.Epoch(), nil // a row disappears only on expiry or in a restore
+		t, ok := v.Tenant(g.token.tenant)
+		return g.epoch == v.Epoch() && ok && t.GetCreatedAt() == g.since, nil
 	}
 	set, err := i.cfg.Signing.keySetOf(v, g.token.tenant)
 	return set == g.set, err
 }
 
-func (i *Introspector) findJWT(v *state.View, token string, now int64, g *cacheEntry) (isOwn, isValid bool, err error) {
+// findJWT verifies a JWT into g. If no tenant has its issuer, it tries the keys of the tenant orElse, which may get that host back.
+func (i *Introspector) findJWT(v *state.View, orElse, token string, now int64, g *cacheEntry) (isOwn, isValid bool, err error) {
 	t, err := verify.Parse(token)
 	if err != nil {
 		return false, false, nil // a bad token is inactive, never an error
 	}
 	tenant, ok := TenantOf(v, t.Claims.Issuer)
-	if !ok || t.Header.KeyID == "" {
+	if !ok {
+		tenant = orElse
+	}
+	if tenant == "" || t.Header.KeyID == "" {
 		return false, false, nil
 	}
 	if g.set, err = i.cfg.Signing.keySetOf(v, tenant); err != nil {
@@ -395,7 +403,8 @@ func (i *Introspector) findOpaque(v *state.View, token string, now int64, g *cac
 	case failed != nil || row == nil || now >= row.GetExpiresAt():
 		return true, false, nil
 	}
-	g.size = proto.Size(row)
+	t, _ := v.Tenant(row.GetTenant())
+	g.size, g.since = proto.Size(row), t.GetCreatedAt()
 	g.token = ownToken{tenant: row.GetTenant(), claims: verify.Claims{
 		Issuer: row.GetIssuer(), Subject: row.GetSubject(), ClientID: row.GetClientId(), JTI: row.GetId(),
 		Audience: row.GetAudience(), Scope: row.GetScope(), IssuedAt: row.GetIssuedAt(), Expires: row.GetExpiresAt(),
@@ -434,6 +443,9 @@ func explainInactive(v *state.View, h *ownToken, isOwn bool) string {
 	}
 	if h.former != nil {
 		return explainFormer(v, h)
+	}
+	if tenant, ok := TenantOf(v, h.claims.Issuer); !ok || tenant != h.tenant {
+		return "the token's tenant has given up its issuer"
 	}
 	return ""
 }

@@ -16,6 +16,7 @@ type Presented struct {
 	Proof         string // the DPoP header; "" for none
 	X5T           string // thumbprint of the certificate of the client; "" for none
 	Method, URL   string // must match the DPoP proof
+	Session       string // ID of the portal's session that holds the admin token; "" for none
 }
 
 // DPoPChallenge returns the WWW-Authenticate value for a DPoP-bound token (RFC 9449 §7.1).

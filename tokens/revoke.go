@@ -41,7 +41,7 @@ func (r *Revoker) RevokeToken(ctx context.Context, v *state.View, client *state.
 	if IsRefresh(token) {
 		return r.endGrant(ctx, v, client, token)
 	}
-	h, err := r.tokens.findToRevoke(v, token)
+	h, err := r.tokens.findToRevoke(v, client.GetTenant(), token)
 	if err != nil || h == nil || h.tenant != client.GetTenant() {
 		return err
 	}
@@ -149,7 +149,7 @@ func (r *Revoker) RevokeTarget(ctx context.Context, v *state.View, tenant string
 		}
 		return r.endFamily(ctx, f)
 	}
-	h, err := r.tokens.findToRevoke(v, target)
+	h, err := r.tokens.findToRevoke(v, tenant, target)
 	if err != nil {
 		return Revoked{}, err
 	}

@@ -47,6 +47,7 @@ func (c *tokenCache) digestOf(token string) digest {
 type cacheEntry struct {
 	set   *keySet
 	epoch uint64
+	since int64 // when an opaque token's tenant was created
 	token ownToken
 	size  int   // bytes of the encoded claims
 	left  int64 // seconds from the verification until the token expires

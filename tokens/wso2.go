@@ -35,7 +35,7 @@ func appendWSO2(dst []byte, ofClient bool, jkt, x5t string) []byte {
 // nothing to revoke. v should be linearizable.
 func (r *Revoker) TokenOwner(v *state.View, client *state.Client, token string) (user string, ok bool, err error) {
 	if !IsRefresh(token) {
-		h, err := r.tokens.findToRevoke(v, token)
+		h, err := r.tokens.findToRevoke(v, client.GetTenant(), token)
 		isOwnToken := h != nil && h.tenant == client.GetTenant() && h.claims.ClientID == client.GetId()
 		if err != nil || !isOwnToken || !r.tokens.isActive(v, h) {
 			return "", false, err
