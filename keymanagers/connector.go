@@ -40,6 +40,9 @@ type Vendor struct {
 	// CheckForDevelopers, if set, returns a *validation.FieldError if every client at a key manager would have power over the server.
 	// Only its administrators may then use keys there. register is the registration endpoint.
 	CheckForDevelopers func(connection Settings, register string) error
+	// ClientID, if set, returns the ID that the connector gives a new client of this name. A developer can work it out, so
+	// the key must have it before the client exists.
+	ClientID func(name string) string
 	// IgnoresGrantTypes means that the server cannot limit a client to some grant types.
 	IgnoresGrantTypes bool
 	// Recognises, if set, reports whether a discovery URL belongs to this vendor.

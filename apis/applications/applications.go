@@ -201,6 +201,9 @@ const (
 	maxAbout           = 512
 	maxAttributes      = 64
 	maxAttribute       = 1024 // bytes of a value
+	// maxChosen limits the bytes that a developer can put into an application's attributes, or into a key. The record must
+	// keep room for what administrators and key managers add.
+	maxChosen = 20 << 10
 
 	fieldFormat = "access_token_format" // used by applications and by keys at the built-in key manager
 )
@@ -216,7 +219,11 @@ func (in *Input) check() error {
 	case len(in.Attributes) > maxAttributes:
 		return validation.Errorf("attributes", "at most %d", maxAttributes)
 	}
+	size := 0
 	for name, value := range in.Attributes {
+		if size += len(name) + len(value); size > maxChosen {
+			return validation.Errorf("attributes", "at most %d bytes in all", maxChosen)
+		}
 		isValidName := name != "" && len(name) <= maxApplicationName && isDisplaySafe(name)
 		if !isValidName || len(value) > maxAttribute {
 			return validation.Errorf("attributes", "names have 1 to %d bytes, values at most %d", maxApplicationName, maxAttribute)
@@ -235,15 +242,18 @@ func isDisplaySafe(s string) bool {
 	})
 }
 
-// newID returns prefix plus a random 80-bit ID. If the request has an Idempotency-Key, the ID is derived from
-// that key, so that a retry gets the same ID. "use" names the kind of ID, so that different kinds differ.
-func newID(ctx context.Context, prefix, use string) string {
+// newApplicationID returns an ID of 80 bits. It is random, but a retry with the request's Idempotency-Key gets the same.
+func (s *Service) newApplicationID(ctx context.Context) (string, error) {
 	raw := seal.GenerateKey()
-	if idem, ok := command.KeyFrom(ctx); ok {
-		raw = sha256.Sum256(append([]byte("keyraft "+use+"\x00"), idem.Key[:]...))
+	seed, isDerived, err := s.cfg.Propose.Seed(ctx)
+	if isDerived {
+		raw = sha256.Sum256(append([]byte("keyraft application\x00"), seed...))
 	}
-	return prefix + shortBase32(raw, 10)
+	return "a" + shortBase32(raw, 10), err
 }
+
+// newKeyID returns a random ID of 80 bits. A caller who could repeat one would take over what a deleted key has left behind.
+func newKeyID() string { return "k" + shortBase32(seal.GenerateKey(), 10) }
 
 func shortBase32(raw [32]byte, size int) string {
 	return strings.ToLower(base32.StdEncoding.WithPadding(base32.NoPadding).EncodeToString(raw[:size]))
@@ -297,7 +307,11 @@ func (s *Service) getForUpdate(v *state.View, dev *Developer, id string) (*state
 
 // Create creates an application for the developer and returns its ID.
 func (s *Service) Create(ctx context.Context, v *state.View, dev *Developer, in *Input) (string, error) {
-	app := &state.Application{Tenant: dev.Tenant, Id: newID(ctx, "a", "application"), Owner: dev.Owner}
+	id, err := s.newApplicationID(ctx)
+	if err != nil {
+		return "", err
+	}
+	app := &state.Application{Tenant: dev.Tenant, Id: id, Owner: dev.Owner}
 	if err := s.applyInput(v, dev, nil, app, in); err != nil {
 		return "", err
 	}
@@ -305,7 +319,7 @@ func (s *Service) Create(ctx context.Context, v *state.View, dev *Developer, in 
 	if _, err := v.User(dev.Tenant, app.GetOwner()); err == nil {
 		limit = MaxPerOwner(v, dev.Tenant)
 	}
-	err := s.put(ctx, &command.PutApplication{Application: app, Limit: limit})
+	err = s.put(ctx, &command.PutApplication{Application: app, Limit: limit})
 	if errors.Is(err, command.NotReady) {
 		err = &Refused{CodeLimit, fmt.Sprintf("a user of this tenant owns at most %d applications; delete one, or ask an administrator to raise the tenant's max_applications", limit)}
 	}

@@ -103,7 +103,9 @@ func (s *Service) UpdateKey(ctx context.Context, v *state.View, dev *Developer, 
 		in.checked = nil
 	}
 	next := proto.CloneOf(r.key)
-	in.applyTo(next, in.Settings)
+	if err := in.applyTo(next, in.Settings); err != nil {
+		return nil, err
+	}
 	if !dev.Admin || !keepsScopes { // an administrator's other edits approve no scopes
 		noteAuthor(ctx, dev, r.app, next)
 	}
@@ -395,26 +397,25 @@ func (s *Service) MapKey(
 	if err != nil {
 		return nil, err
 	}
-	name := newID(ctx, "k", "mapped key")
-	client := keymanagers.Client{ID: consumerKey, Secret: secret, Application: app.GetId()}
-	if k, err := v.ApplicationKey(app.GetTenant(), app.GetId(), name); err == nil { // a retry
-		if k.GetConsumerKey() != consumerKey || k.GetKeyManagerId() != managerID(m) || k.GetKeyType() != in.KeyType {
-			return nil, command.KeyReused
-		}
-		if c, _ := v.Client(k.GetTenant(), consumerKey); managerID(m) == 0 && c.GetCreatedAt() > k.GetCreatedAt() { // its secret is unproven
-			return nil, &Refused{CodeConflict, "the client of this key was deleted; delete the key, and map the new client"}
-		}
-		return s.adoptClient(ctx, connector, app, k)
-	}
 	keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
-	if err == nil {
-		err = checkKeyLimit(v, app.GetTenant(), keys)
-	}
 	if err != nil {
 		return nil, err
 	}
-	k := &state.ApplicationKey{Tenant: app.GetTenant(), Application: app.GetId(), Id: name, KeyManager: m.GetName(),
+	for _, k := range keys {
+		switch isRetry, err := isRetryFor(ctx, k); {
+		case err != nil:
+			return nil, err
+		case isRetry && k.GetMapped():
+			return s.finishMapping(ctx, v, connector, app, k)
+		}
+	}
+	if err := checkKeyLimit(v, app.GetTenant(), keys); err != nil {
+		return nil, err
+	}
+	client := keymanagers.Client{ID: consumerKey, Secret: secret, Application: app.GetId()}
+	k := &state.ApplicationKey{Tenant: app.GetTenant(), Application: app.GetId(), Id: newKeyID(), KeyManager: m.GetName(),
 		KeyManagerId: managerID(m), KeyType: in.KeyType, State: state.KeyCreated, Mapped: true, ConsumerKey: consumerKey}
+	noteRequest(ctx, k)
 	noteAuthor(ctx, dev, app, k)
 	if in.Managed {
 		if !isAdminOf(dev, m) {
@@ -458,6 +459,17 @@ func (s *Service) MapKey(
 		return nil, errors.Join(err, undone)
 	}
 	return key, nil
+}
+
+// finishMapping answers the retry of the request that has stored k.
+func (s *Service) finishMapping(
+	ctx context.Context, v *state.View, connector keymanagers.Connector, app *state.Application, k *state.ApplicationKey,
+) (*Key, error) {
+	c, _ := v.Client(k.GetTenant(), k.GetConsumerKey())
+	if k.GetKeyManagerId() == 0 && c.GetCreatedAt() > k.GetCreatedAt() { // its secret is unproven
+		return nil, &Refused{CodeConflict, "the client of this key was deleted; delete the key, and map the new client"}
+	}
+	return s.adoptClient(ctx, connector, app, k)
 }
 
 // mayLinkAgain refuses a developer's link k to a client that is a key at an earlier key manager of its server. It would lose its limits.

@@ -2,7 +2,9 @@ package applications
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"maps"
 
 	"google.golang.org/protobuf/proto"
@@ -13,6 +15,78 @@ import (
 	"github.com/keyraft/keyraft/tenants/authz"
 	"github.com/keyraft/keyraft/tokens/destination"
 )
+
+// keySecrets holds the secrets of an application's OAuth client that are stored encrypted: the client secret
+// and the credentials for managing the client's registration.
+type keySecrets struct {
+	Management map[string]string `json:"management,omitempty"`
+	Secret     string            `json:"secret,omitempty"`    // stored only if the connector issues test tokens
+	New        string            `json:"new,omitempty"`       // a new secret, stored for the response or its retry
+	Shown      bool              `json:"shown,omitempty"`     // a response has contained New
+	By         string            `json:"by,omitempty"`        // hex Idempotency-Key of the request that regenerated the secret
+	Body       string            `json:"body,omitempty"`      // hex hash of that request's body
+	First      *string           `json:"first,omitempty"`     // the first secret, once it is replaced; "" if it was not stored
+	EndedOld   bool              `json:"ended_old,omitempty"` // the key manager was seen to refuse the secret before New
+	Unasked    bool              `json:"unasked,omitempty"`   // the key manager has made New by itself
+	Unmanaged  bool              `json:"unmanaged,omitempty"` // see keymanagers.Client
+	MayExist   bool              `json:"may_exist,omitempty"` // a registration that failed may have left a client
+
+	moved bool // the secrets were discarded because the key manager's address changed
+}
+
+// noteReplaced must be called before Secret is replaced. A server that keeps old secrets may keep the first for good, as Entra does
+// for a mapped client.
+func (k *keySecrets) noteReplaced() {
+	if k.First == nil {
+		k.First = new(k.Secret)
+	}
+}
+
+// copyFrom copies to k the credentials needed to manage OAuth client c later, such as its RFC 7592 access
+// token. It also copies the client secret if connector can request tokens for c (implements TokenIssuer).
+func (k *keySecrets) copyFrom(connector keymanagers.Connector, c *keymanagers.Client) {
+	if c.Management != nil {
+		k.Management = c.Management
+	}
+	if _, asks := connector.(keymanagers.TokenIssuer); asks && c.Secret != "" {
+		k.Secret = c.Secret.Reveal()
+	}
+}
+
+func keyLabel(k *state.ApplicationKey) string { return "application key/" + k.FullID() }
+
+// open decrypts an application key's secrets. It returns none if the key manager's URLs now point to other
+// servers, which must not receive the secrets.
+func (s *Service) open(v *state.View, k *state.ApplicationKey) (*keySecrets, error) {
+	out := &keySecrets{}
+	if k.GetSealed() == "" {
+		return out, nil
+	}
+	plain, err := s.boundSecrets().Open(v, keyLabel(k), s.cfg.Registry.OriginsOf(s.keyManagerOf(v, k)), k.GetSealed())
+	if errors.Is(err, destination.ErrMoved) {
+		return &keySecrets{moved: true}, nil
+	}
+	if err == nil {
+		err = json.Unmarshal(plain, out)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("unseal the secrets of key %q: %w", k.GetId(), err)
+	}
+	return out, nil
+}
+
+func (s *Service) sealSecrets(v *state.View, k *state.ApplicationKey, what *keySecrets) error {
+	k.Sealed = ""
+	hasNotes := what.Unmanaged || what.MayExist
+	if what.Management == nil && what.Secret+what.New == "" && !hasNotes {
+		return nil
+	}
+	plain, err := json.Marshal(what)
+	if err == nil {
+		k.Sealed, err = s.boundSecrets().Seal(v, keyLabel(k), s.cfg.Registry.OriginsOf(s.keyManagerOf(v, k)), plain)
+	}
+	return err
+}
 
 func (s *Service) boundSecrets() destination.Secrets {
 	return destination.Secrets{Sealer: s.cfg.Seal, Opener: s.cfg.Open}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http/httptrace"
@@ -25,7 +24,6 @@ import (
 	"github.com/keyraft/keyraft/keymanagers/connectors/builtin"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/tenants/authz"
-	"github.com/keyraft/keyraft/tokens/destination"
 )
 
 // The environments for which a developer's application can have an OAuth client (an application key).
@@ -273,10 +271,9 @@ func (s *Service) resolveExistingKey(
 	if err != nil {
 		return nil, err
 	}
-	idem, keyed := command.KeyFrom(ctx)
-	repeats := keyed && bytes.HasPrefix(k.GetRequest(), idem.Key[:])
-	if repeats && !bytes.HasPrefix(append(idem.Key[:], idem.Body[:]...), k.GetRequest()) { // the record has only the start of the body's hash
-		return nil, command.KeyReused
+	repeats, err := isRetryFor(ctx, k)
+	if err != nil {
+		return nil, err
 	}
 	if derives, ok := connector.(keymanagers.Repeater); ok && repeats {
 		secret, same, err := derives.RederiveSecret(ctx, clientOf("", k, secrets))
@@ -295,6 +292,24 @@ func (s *Service) resolveExistingKey(
 		return s.markSecretShown(ctx, v, &Key{ApplicationKey: k, Secret: seal.Secret(cmp.Or(secrets.New, secrets.Secret))})
 	}
 	return nil, &Refused{CodeExists, fmt.Sprintf("the application already has a %s key at the key manager %q; regenerate its secret, or delete it first", k.GetKeyType(), k.GetKeyManager())}
+}
+
+// noteRequest lets isRetryFor recognize the request that creates k.
+func noteRequest(ctx context.Context, k *state.ApplicationKey) {
+	if idem, ok := command.KeyFrom(ctx); ok {
+		k.Request = append(idem.Key[:], idem.Body[:]...)
+	}
+}
+
+// isRetryFor reports whether k was created with the request's Idempotency-Key. The error is command.KeyReused if that request
+// had another body.
+func isRetryFor(ctx context.Context, k *state.ApplicationKey) (bool, error) {
+	idem, ok := command.KeyFrom(ctx)
+	body, hasKey := bytes.CutPrefix(k.GetRequest(), idem.Key[:])
+	if ok && hasKey && !bytes.Equal(body, idem.Body[:]) {
+		return false, command.KeyReused
+	}
+	return ok && hasKey, nil
 }
 
 // markSecretShown records that the developer has seen the new secret of the OAuth client k. It erases the
@@ -327,23 +342,26 @@ func (s *Service) storePendingKey(
 	ctx context.Context, v *state.View, dev *Developer, app *state.Application, m *state.KeyManager,
 	old *state.ApplicationKey, in *KeyInput, settings keymanagers.Settings,
 ) (*state.ApplicationKey, error) {
-	k := &state.ApplicationKey{Tenant: app.GetTenant(), Application: app.GetId(), Id: newID(ctx, "k", "application key"),
+	k := &state.ApplicationKey{Tenant: app.GetTenant(), Application: app.GetId(), Id: newKeyID(),
 		KeyManager: m.GetName(), KeyManagerId: managerID(m), KeyType: in.KeyType}
 	if old != nil {
 		k = proto.CloneOf(old)
 	} else {
 		k.ClientName = clientName(v, app, k)
-		if k.GetKeyManagerId() == 0 {
-			k.ConsumerKey = k.GetId() // so that the client can be found after a node failure
+		// With its ID, endings reach the client even if its creation fails halfway.
+		if vendor, _ := s.cfg.Registry.Vendor(m.GetType()); k.GetKeyManagerId() == 0 {
+			k.ConsumerKey = k.GetId()
+		} else if vendor.ClientID != nil {
+			k.ConsumerKey = vendor.ClientID(k.GetClientName())
 		}
 	}
-	in.applyTo(k, settings)
+	if err := in.applyTo(k, settings); err != nil {
+		return nil, err
+	}
 	if s.isLocked(old) && !proto.Equal(k, old) { // only a repetition need not wait for the last attempt
 		return nil, ErrKeyBusy
 	}
-	if idem, ok := command.KeyFrom(ctx); ok {
-		k.Request = append(idem.Key[:], idem.Body[:]...)
-	}
+	noteRequest(ctx, k)
 	k.State, k.Step, k.Error, k.Attempts = state.KeyPending, state.KeyStepRegister, "", k.GetAttempts()+1
 	k.Until = s.cfg.Now().Add(workTimeout).UnixMilli()
 	noteAuthor(ctx, dev, app, k)
@@ -352,11 +370,16 @@ func (s *Service) storePendingKey(
 	return s.storeKey(ctx, k, old.GetGeneration(), false)
 }
 
-func (in *KeyInput) applyTo(k *state.ApplicationKey, settings keymanagers.Settings) {
+func (in *KeyInput) applyTo(k *state.ApplicationKey, settings keymanagers.Settings) error {
 	k.GrantTypes = in.GrantTypes
 	k.RedirectUris = in.RedirectURIs
 	k.Scopes, k.CheckedScopes = in.Scopes, in.checked
 	setSettings(k, settings)
+	chosen := &state.ApplicationKey{GrantTypes: k.GrantTypes, RedirectUris: k.RedirectUris, Scopes: k.Scopes, Settings: k.Settings}
+	if proto.Size(chosen) > maxChosen {
+		return validation.Errorf("redirect_uris", "a key's redirect URIs, scopes and settings have at most %d bytes in all", maxChosen)
+	}
+	return nil
 }
 
 func setSettings(k *state.ApplicationKey, settings keymanagers.Settings) {
@@ -520,76 +543,4 @@ func (s *Service) persist(ctx context.Context, c command.Command) (command.Resul
 		case <-timer.C:
 		}
 	}
-}
-
-// keySecrets holds the secrets of an application's OAuth client that are stored encrypted: the client secret
-// and the credentials for managing the client's registration.
-type keySecrets struct {
-	Management map[string]string `json:"management,omitempty"`
-	Secret     string            `json:"secret,omitempty"`    // stored only if the connector issues test tokens
-	New        string            `json:"new,omitempty"`       // a new secret, stored for the response or its retry
-	Shown      bool              `json:"shown,omitempty"`     // a response has contained New
-	By         string            `json:"by,omitempty"`        // hex Idempotency-Key of the request that regenerated the secret
-	Body       string            `json:"body,omitempty"`      // hex hash of that request's body
-	First      *string           `json:"first,omitempty"`     // the first secret, once it is replaced; "" if it was not stored
-	EndedOld   bool              `json:"ended_old,omitempty"` // the key manager was seen to refuse the secret before New
-	Unasked    bool              `json:"unasked,omitempty"`   // the key manager has made New by itself
-	Unmanaged  bool              `json:"unmanaged,omitempty"` // see keymanagers.Client
-	MayExist   bool              `json:"may_exist,omitempty"` // a registration that failed may have left a client
-
-	moved bool // the secrets were discarded because the key manager's address changed
-}
-
-// noteReplaced must be called before Secret is replaced. A server that keeps old secrets may keep the first for good, as Entra does
-// for a mapped client.
-func (k *keySecrets) noteReplaced() {
-	if k.First == nil {
-		k.First = new(k.Secret)
-	}
-}
-
-// copyFrom copies to k the credentials needed to manage OAuth client c later, such as its RFC 7592 access
-// token. It also copies the client secret if connector can request tokens for c (implements TokenIssuer).
-func (k *keySecrets) copyFrom(connector keymanagers.Connector, c *keymanagers.Client) {
-	if c.Management != nil {
-		k.Management = c.Management
-	}
-	if _, asks := connector.(keymanagers.TokenIssuer); asks && c.Secret != "" {
-		k.Secret = c.Secret.Reveal()
-	}
-}
-
-func keyLabel(k *state.ApplicationKey) string { return "application key/" + k.FullID() }
-
-// open decrypts an application key's secrets. It returns none if the key manager's URLs now point to other
-// servers, which must not receive the secrets.
-func (s *Service) open(v *state.View, k *state.ApplicationKey) (*keySecrets, error) {
-	out := &keySecrets{}
-	if k.GetSealed() == "" {
-		return out, nil
-	}
-	plain, err := s.boundSecrets().Open(v, keyLabel(k), s.cfg.Registry.OriginsOf(s.keyManagerOf(v, k)), k.GetSealed())
-	if errors.Is(err, destination.ErrMoved) {
-		return &keySecrets{moved: true}, nil
-	}
-	if err == nil {
-		err = json.Unmarshal(plain, out)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("unseal the secrets of key %q: %w", k.GetId(), err)
-	}
-	return out, nil
-}
-
-func (s *Service) sealSecrets(v *state.View, k *state.ApplicationKey, what *keySecrets) error {
-	k.Sealed = ""
-	hasNotes := what.Unmanaged || what.MayExist
-	if what.Management == nil && what.Secret+what.New == "" && !hasNotes {
-		return nil
-	}
-	plain, err := json.Marshal(what)
-	if err == nil {
-		k.Sealed, err = s.boundSecrets().Seal(v, keyLabel(k), s.cfg.Registry.OriginsOf(s.keyManagerOf(v, k)), plain)
-	}
-	return err
 }

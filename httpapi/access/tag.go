@@ -70,3 +70,7 @@ func parseTags(header string) (tags []string, ok bool) {
 	}
 	return tags, true
 }
+
+// MaxAttempts limits how often a change without If-Match is tried when others overtake it. It is high because the holder of a
+// record can keep changing it in order to fend off her suspension.
+const MaxAttempts = 100

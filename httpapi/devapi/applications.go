@@ -345,7 +345,7 @@ func (a *api) changeApplication(r *request, onto func(*state.Application) (*appl
 			return err
 		case expect != 0:
 			return access.ErrChanged
-		case attempt == maxAttempts:
+		case attempt == access.MaxAttempts:
 			return err
 		}
 		if r.view, err = a.viewOf(r.ctx); err != nil {

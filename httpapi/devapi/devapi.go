@@ -222,9 +222,6 @@ func (r *request) ifMatch(generation uint64) (expect uint64, err error) {
 	return cond.NamedGeneration(), err
 }
 
-// maxAttempts limits how often a change is tried when it conflicts with concurrent updates.
-const maxAttempts = 3
-
 func (a *api) viewOf(ctx context.Context) (*state.View, error) {
 	return access.AwaitView(ctx, a.View, state.Linearizable)
 }

@@ -30,7 +30,7 @@ func changeOf(view func() *state.View, c command.Command) change {
 		*command.StartBackchannel, *command.DecideBackchannel, *command.PollBackchannel:
 		return change{"", Step}
 	case *command.UseClient, *command.RecordUses, *command.PutSignalStream, *command.RecordSignal, *command.NoteKeySetUse,
-		*command.AppendAudit, *command.PutKeyManagerKeys, *command.PutGatewayInstance, *command.ReportLostHistory:
+		*command.AppendAudit, *command.PutKeyManagerKeys, *command.PutGatewayInstance, *command.ReportLostHistory, *command.ReserveKey:
 		return change{"", Upkeep}
 	case *command.Revoke:
 		if c.GetTargetKind() == "key" && c.GetIssuer() == "" {
@@ -192,7 +192,9 @@ func clientChange(view func() *state.View, c command.Command) change {
 		next := c.GetKey()
 		old, err := view().ApplicationKey(next.GetTenant(), next.GetApplication(), next.GetId())
 		effects := OwnApplications
-		if err == nil && !isStale(old, c.GetExpect()) && !slices.Equal(old.GetRedirectUris(), next.GetRedirectUris()) {
+		isAsked := next.GetState() == state.KeyPending // no caller may veto the record of what a key manager has done
+		isChanged := err == nil && !slices.Equal(old.GetRedirectUris(), next.GetRedirectUris())
+		if isAsked && isChanged && !isStale(old, c.GetExpect()) {
 			effects |= RedirectURIs
 		}
 		if next.GetKeyManagerId() != 0 && next.GetApprovedBy() != "" && old.GetApprovedBy() == "" { // its tokens count for more scopes

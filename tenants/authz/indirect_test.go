@@ -24,6 +24,15 @@ func TestIndirectEscalationNeedsRecentLogin(t *testing.T) {
 	n.MustPropose(t, &command.PutGroup{Group: &state.Group{Tenant: tenantID, Name: "staff"}})
 	n.MustPropose(t, &command.PutApplication{Application: &state.Application{Tenant: tenantID, Id: "a1", Name: "Shop", Owner: "u1"}})
 	n.MustPropose(t, &command.PutUserStore{Store: &state.UserStore{Tenant: tenantID, Name: "corp", Id: "s1", Type: "ldap"}})
+	key := &state.ApplicationKey{
+		Tenant: tenantID, Application: "a1", Id: "k0", KeyManager: state.ResidentKeyManager, KeyType: "SANDBOX", State: state.KeyPending,
+	}
+	keyGeneration := n.MustPropose(t, &command.PutApplicationKey{Key: proto.CloneOf(key)}).Generation
+	redirectedKey := func(keyState string) command.Command {
+		next := proto.CloneOf(key)
+		next.State, next.RedirectUris = keyState, []string{"https://app.example/cb"}
+		return &command.PutApplicationKey{Key: next, Expect: keyGeneration}
+	}
 	v := n.FSM.View()
 	app, err := v.Application(tenantID, "a1")
 	require.NoError(t, err)
@@ -77,9 +86,11 @@ func TestIndirectEscalationNeedsRecentLogin(t *testing.T) {
 		"a mapped key": {&command.PutApplicationKey{
 			Key: &state.ApplicationKey{Tenant: tenantID, Application: "a1", Id: "k1", Mapped: true},
 		}, false},
-		"which directory comes first": {changedStore(func(s *state.UserStore) { s.Order = -1 }), true},
-		"the name of a directory":     {changedStore(func(s *state.UserStore) { s.DisplayName = "Corp" }), false},
-		"the audience of all tokens":  {&command.PutTenant{Tenant: audience, Expect: tenant.GetGeneration()}, true},
+		"another redirect URI of a key":           {redirectedKey(state.KeyPending), true},
+		"one that its key manager has registered": {redirectedKey(state.KeyCreated), false},
+		"which directory comes first":             {changedStore(func(s *state.UserStore) { s.Order = -1 }), true},
+		"the name of a directory":                 {changedStore(func(s *state.UserStore) { s.DisplayName = "Corp" }), false},
+		"the audience of all tokens":              {&command.PutTenant{Tenant: audience, Expect: tenant.GetGeneration()}, true},
 		// Callers choose the generation by If-Match, and can guess the next one.
 		"a role, once a change under way is done": {&command.PutUser{User: withRole, Expect: user.GetGeneration() + 100}, true},
 		"a scope": {&command.PutScope{Scope: &state.Scope{Tenant: tenantID, Name: "pay"}}, false},

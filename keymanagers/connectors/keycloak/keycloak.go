@@ -23,6 +23,7 @@ func Vendor() keymanagers.Vendor {
 	return keymanagers.Vendor{
 		Type:        "keycloak",
 		DisplayName: "Keycloak",
+		ClientID:    oidc.StableID,
 		Connection: append([]keymanagers.Field{
 			{Name: "client_id", Label: "Client ID", Kind: "text", Required: true, Help: "A confidential client of the realm with service accounts enabled; its service account needs the roles manage-clients and view-clients of realm-management"},
 			{Name: "client_secret", Label: "Client secret", Kind: "text", Secret: true},

@@ -18,6 +18,7 @@ func Vendor5() keymanagers.Vendor {
 	return keymanagers.Vendor{
 		Type:          "wso2is",
 		DisplayName:   "WSO2 Identity Server 5 and 6",
+		ClientID:      oidc.StableID,
 		FurtherClaims: keymanagers.FurtherClaims{Subject: []string{"entity_id"}}, // by which its notifier names a user or a client
 		Connection: []keymanagers.Field{
 			{Name: "Username", Label: "User", Kind: "text", Required: true, Help: "An administrator of the tenant, as admin or admin@example.com"},
