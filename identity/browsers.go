@@ -27,18 +27,21 @@ type browserCookie struct {
 }
 
 // knownUser is a cookie entry that records that a user has signed in from this browser before. It becomes
-// invalid when the user's password changes.
+// invalid when the user's password changes or all her logins are ended.
 type knownUser struct {
 	ID      string `json:"i"`
 	Browser string `json:"b"` // random ID under which this browser's failed logins are counted
-	Changed int64  `json:"p"` // PasswordChangedAt at the time of the login
+	Changed int64  `json:"p"` // lastEnding at the time of the login
 }
 
-// indexOf returns the index of the user's entry in the cookie. It returns -1 if there is no entry or the
-// user's password has changed since the entry was added.
-func (k *browserCookie) indexOf(user *state.User) int {
+func lastEnding(v *state.View, user *state.User) int64 {
+	return max(user.GetPasswordChangedAt(), v.SessionsAfter(user))
+}
+
+// indexOf returns the index of the user's entry in the cookie, or -1 if there is no valid one.
+func (k *browserCookie) indexOf(v *state.View, user *state.User) int {
 	return slices.IndexFunc(k.Users, func(u knownUser) bool {
-		return u.ID == user.GetId() && u.Changed == user.GetPasswordChangedAt() && u.Browser != ""
+		return u.ID == user.GetId() && u.Changed == lastEnding(v, user) && u.Browser != ""
 	})
 }
 
@@ -52,8 +55,8 @@ func (b *Browsers) read(v *state.View, tenant, cookie string) (browserCookie, er
 }
 
 // BrowserID returns the ID that cookie holds for this user's browser. Failed logins from a known browser are
-// counted separately under that ID. It returns "" if the user has not signed in with this browser since their
-// last password change.
+// counted separately under that ID. It returns "" if the user has not signed in with this browser since her
+// password was changed or her logins were ended.
 func (b *Browsers) BrowserID(v *state.View, tenant, cookie, username string) (string, error) {
 	if cookie == "" {
 		return "", nil
@@ -66,7 +69,7 @@ func (b *Browsers) BrowserID(v *state.View, tenant, cookie, username string) (st
 	if err != nil {
 		return "", nil // an unknown user has no known browser
 	}
-	if i := k.indexOf(user); i >= 0 {
+	if i := k.indexOf(v, user); i >= 0 {
 		return k.Users[i].Browser, nil
 	}
 	return "", nil
@@ -83,8 +86,8 @@ func (b *Browsers) RememberUser(v *state.View, tenant, cookie string, user *stat
 			return "", err
 		}
 	}
-	entry := knownUser{ID: user.GetId(), Browser: randomID(), Changed: user.GetPasswordChangedAt()}
-	if i := k.indexOf(user); i >= 0 {
+	entry := knownUser{ID: user.GetId(), Browser: randomID(), Changed: lastEnding(v, user)}
+	if i := k.indexOf(v, user); i >= 0 {
 		if i == len(k.Users)-1 {
 			return "", nil
 		}

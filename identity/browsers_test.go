@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
 )
@@ -82,6 +83,10 @@ func TestBrowsersAreToldApart(t *testing.T) {
 	id := knows(anew, "bob")
 	assert.NotEmpty(t, id, "after the login with the new password")
 	assert.NotEqual(t, atHome, id, "after the login with the new password")
+
+	w.AdvanceClock(time.Second)
+	w.MustPropose(t, &command.PutUser{User: changed, Expect: changed.GetGeneration(), EndLogins: true})
+	assert.Empty(t, knows(anew, "bob"), "after her logins were ended")
 }
 
 // TestABrowserForgetsTheOldest checks that the cookie holds a limited number of users and drops the oldest.

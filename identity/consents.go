@@ -40,15 +40,14 @@ func (c *Consents) AddConsent(ctx context.Context, allowed *state.Consent) error
 			Tenant: allowed.GetTenant(), User: allowed.GetUser(), ClientId: allowed.GetClientId(),
 			Scopes:    mergeUnique(old.GetScopes(), allowed.GetScopes()),
 			Resources: mergeUnique(old.GetResources(), allowed.GetResources()), Claims: mergeUnique(old.GetClaims(), allowed.GetClaims()),
-			Approvals: mergeApprovals(old.GetApprovals(), allowed.GetApprovals()),
+			ScopesWithDetails: mergeUnique(old.GetScopesWithDetails(), allowed.GetScopesWithDetails()),
+			Approvals:         mergeApprovals(old.GetApprovals(), allowed.GetApprovals()),
 		}
-		addsNothing := len(next.GetScopes()) == len(old.GetScopes()) && len(next.GetResources()) == len(old.GetResources()) &&
-			len(next.GetClaims()) == len(old.GetClaims())
-		if old != nil && addsNothing && slices.Equal(next.GetApprovals(), old.GetApprovals()) {
+		if old != nil && countItems(next) == countItems(old) && slices.Equal(next.GetApprovals(), old.GetApprovals()) {
 			return nil // it was allowed before
 		}
 		if !next.FitsLimits() { // too large: drop the older consent; the user is asked again when needed
-			next.Scopes = allowed.GetScopes()
+			next.Scopes, next.ScopesWithDetails = allowed.GetScopes(), allowed.GetScopesWithDetails()
 			next.Resources = allowed.GetResources()
 			next.Claims = allowed.GetClaims()
 		}
@@ -61,6 +60,10 @@ func (c *Consents) AddConsent(ctx context.Context, allowed *state.Consent) error
 		}
 	}
 	return fmt.Errorf("remember a consent: %w", command.Stale)
+}
+
+func countItems(c *state.Consent) int {
+	return len(c.GetScopes()) + len(c.GetScopesWithDetails()) + len(c.GetResources()) + len(c.GetClaims())
 }
 
 // maxApprovals limits the approvals in one consent. The user is asked again for those that were dropped.

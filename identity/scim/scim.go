@@ -8,13 +8,14 @@
 package scim
 
 import (
+	"bytes"
 	"context"
 	"errors"
-	"hash/crc32"
 	"net/http"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -61,16 +62,36 @@ type Config struct {
 type Service struct {
 	cfg Config
 	// turns makes a node's writes to one resource wait for each other, so that only other nodes cause retries.
-	turns [256]chan struct{}
+	turns map[string]*turn // by tenant and ID
+	mu    sync.Mutex
+}
+
+// turn is a lock that exists while somebody holds it or waits for it.
+type turn struct {
+	held  chan struct{}
+	users int
 }
 
 // New returns a Service.
-func New(cfg Config) *Service {
-	s := &Service{cfg: cfg}
-	for i := range s.turns {
-		s.turns[i] = make(chan struct{}, 1)
+func New(cfg Config) *Service { return &Service{cfg: cfg, turns: map[string]*turn{}} }
+
+// joinTurn returns the lock of a resource. Call leave when done with it.
+func (s *Service) joinTurn(key string) (_ *turn, leave func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	t := s.turns[key]
+	if t == nil {
+		t = &turn{held: make(chan struct{}, 1)}
+		s.turns[key] = t
 	}
-	return s
+	t.users++
+	return t, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if t.users--; t.users == 0 {
+			delete(s.turns, key)
+		}
+	}
 }
 
 // Request is one request of an authenticated source. It is not safe for concurrent use.
@@ -123,7 +144,7 @@ func (r *Request) Get(k *Kind, id string) (Result, error) {
 // Create creates a resource (RFC 7644 §3.3).
 func (r *Request) Create(ctx context.Context, k *Kind, body Object) (Result, error) {
 	var id string
-	err := r.retry(ctx, func() error {
+	err := r.retryAsSource(ctx, func() error {
 		doc, err := k.parseResource(body)
 		if err == nil {
 			id, err = r.storeOf(k).create(ctx, doc)
@@ -204,17 +225,33 @@ func isRefusal(err error) bool {
 }
 
 func (r *Request) inTurn(ctx context.Context, id string, write func() error) (err error) {
-	turn := r.turns[byte(crc32.ChecksumIEEE([]byte(id)))]
+	turn, leave := r.joinTurn(r.Source.GetTenant() + " " + id)
+	defer leave()
 	select {
-	case turn <- struct{}{}:
-		defer func() { <-turn }()
+	case turn.held <- struct{}{}:
+		defer func() { <-turn.held }()
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 	if r.View, err = r.cfg.View(ctx, state.Stale); err != nil {
 		return err
 	}
-	return r.retry(ctx, write)
+	return r.retryAsSource(ctx, write)
+}
+
+// retryAsSource is retry for as long as the request's token counts. Its holder can make a request wait behind her others.
+func (r *Request) retryAsSource(ctx context.Context, write func() error) error {
+	return r.retry(ctx, func() error {
+		source, err := r.View.ScimSource(r.Source.GetTenant(), r.Source.GetName())
+		if err != nil && !errors.Is(err, state.ErrNotFound) {
+			return err
+		}
+		tenant, _ := r.View.Tenant(r.Source.GetTenant())
+		if source.GetDisabled() || tenant.GetDisabled() || !bytes.Equal(source.GetTokenHash(), r.Source.GetTokenHash()) {
+			return oauth.InvalidToken.With("the token has ended while the request was waiting; an administrator can create a new one")
+		}
+		return write()
+	})
 }
 
 // retry repeats write until no concurrent change has overtaken it.
