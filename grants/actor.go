@@ -58,11 +58,18 @@ func buildActClaim(in *Input, s, a *presentedToken) ([]byte, error) {
 	return json.Marshal(next)
 }
 
+func (s *presentedToken) findMayAct() (json.RawMessage, error) {
+	if s.external != nil {
+		return s.external.findLimit("may_act"), nil
+	}
+	return jsonField(s.raw, "may_act")
+}
+
 // checkMayAct rejects a token exchange if the subject token s has a may_act claim that does not match next,
 // the party that will act for the subject. `a` is the request's actor_token, or nil if there is none.
 func checkMayAct(in *Input, s *presentedToken, next *actor, a *presentedToken) error {
 	refusal := oauth.InvalidRequest.With("the may_act claim of subject_token names a different actor")
-	raw, err := jsonField(s.raw, "may_act")
+	raw, err := s.findMayAct()
 	if err != nil {
 		return refusal
 	}

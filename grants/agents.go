@@ -58,7 +58,7 @@ func isHandedToAgent(in *Input, s *presentedToken) bool {
 		return true
 	}
 	var mayAct actor // checkMayAct compares the other fields
-	raw, err := jsonField(s.raw, "may_act")
+	raw, err := s.findMayAct()
 	return err == nil && json.Unmarshal(raw, &mayAct) == nil &&
 		(mayAct.Subject == client.GetId() || mayAct.ClientID == client.GetId())
 }

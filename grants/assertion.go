@@ -155,6 +155,22 @@ func (a *assertions) askKeyManager(ctx context.Context, v *state.View, tenant, t
 	return nil
 }
 
+// findLimit returns a claim that restricts the use of the JWT, or nil. Its key manager may tell it only in the introspection
+// response (RFC 8693 §4, RFC 9396 §9.2).
+func (x *assertion) findLimit(name string) json.RawMessage {
+	values := []json.RawMessage{x.fields[name]}
+	if x.introspected != nil {
+		told, _ := jsonField(x.introspected.Raw, name) // it has been parsed before
+		values = append(values, told)
+	}
+	for _, value := range values {
+		if value != nil && string(value) != "null" {
+			return value
+		}
+	}
+	return nil
+}
+
 // mayBeAccessToken reports whether a gateway might take the JWT for an access token, if its issuer is a key manager.
 func (x *assertion) mayBeAccessToken() bool {
 	kind := x.claims.StatedKind()

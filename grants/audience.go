@@ -124,7 +124,7 @@ func (x *tokenRequest) decideAudience() error {
 		if !x.hasChecked(target) {
 			err = policy.checkTarget(target, exchanged || oauth.HasAudience(defaults, target))
 		}
-		if err == nil && !exchanged {
+		if err == nil && (!exchanged || d.choosesAudience) {
 			err = x.checkConsented(&policy, target)
 		}
 		switch {

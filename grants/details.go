@@ -65,7 +65,7 @@ func narrowDetails(in *Input, granted []byte) ([]byte, error) {
 	}
 	if asked == nil {
 		if _, err := ParseDetails(in.Tenant, in.Client, string(granted)); err != nil {
-			return nil, oauth.InvalidGrant.With("the grant has a type of authorization_details that the client may no longer use; ask for its other objects, or start again")
+			return nil, oauth.InvalidGrant.With("the grant has a type of authorization_details that the client is not registered for; ask for its other objects, or ask the tenant's administrator")
 		}
 		return granted, nil
 	}

@@ -53,6 +53,21 @@ func TestAnIDTokenGivesNoMoreThanItsLogin(t *testing.T) {
 	assert.False(t, w.isActive(granted.ID), "an ID token is active as an access token")
 }
 
+func TestAnIDTokenPassesNoScopeOnThatDetailsHaveLimited(t *testing.T) {
+	t.Parallel()
+	w := newExchangeEnv(t)
+	w.updateTenant(func(t *state.Tenant) { t.Settings = &state.TenantSettings{DetailsTypes: []string{"pay"}} })
+	w.updateClient("app", func(c *state.Client) { c.DetailsTypes = []string{"pay"} })
+	v, a := w.FSM.View(), w.newAuthorization("app", "openid read")
+	a.Details = []byte(`[{"type":"pay","max":5}]`)
+	c, _ := v.Client("default", "app")
+	code := must(grants.SealCode(w.svc.Sealer, v, &state.AuthorizationCode{
+		Id: a.GetGrant(), ExpiresAt: w.Now().Unix() + 60, ClientCreatedAt: c.GetCreatedAt(), Epoch: v.Epoch(), Authorization: a,
+	}))(t)
+	login := must(w.requestToken("app", "authorization_code", "code", code))(t)
+	assert.Nil(t, w.expectClaims(w.requestToken("app", exchange, "subject_token", string(login.ID), "subject_token_type", idToken))["scope"])
+}
+
 // TestIDTokenNeedsItsOwnSealedLogin checks that an ID token is not exchanged if its jti was not sealed for
 // the tenant.
 func TestIDTokenNeedsItsOwnSealedLogin(t *testing.T) {

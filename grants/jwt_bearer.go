@@ -53,7 +53,13 @@ func (g jwtBearer) Authorize(ctx context.Context, in *Input, out *Decision) erro
 	if err != nil {
 		return err
 	}
+	if x.findLimit("act") != nil || x.findLimit("may_act") != nil {
+		return oauth.InvalidGrant.With("this grant would drop the claims act and may_act; use a token exchange")
+	}
 	if foreign != "" && x.mayBeAccessToken() { // or else this grant would give more for it than an exchange
+		if x.findLimit("authorization_details") != nil {
+			return oauth.InvalidGrant.With("this grant would drop the token's authorization_details; use a token exchange")
+		}
 		if scope, isUnlimited := g.assertions.readScope(in, x); !isUnlimited {
 			x.limit = func(name string) bool { return hasScope(scope, name) }
 		}

@@ -48,7 +48,11 @@ func (p *Pipeline) mintIDToken(
 	} else {
 		sid = a.GetSession()
 	}
-	id, err := tokens.SealLogin(p.cfg.Sealer, v, tenant.GetId(), d.Grant, d.Scope, sealedSID, d.DerivedFrom...)
+	scope := d.Scope
+	if len(d.Details) > 0 || d.AssertedBy != nil { // an exchange would lose the limits that these put on the scope
+		scope = ""
+	}
+	id, err := tokens.SealLogin(p.cfg.Sealer, v, tenant.GetId(), d.Grant, scope, sealedSID, d.DerivedFrom...)
 	if err != nil {
 		return err
 	}

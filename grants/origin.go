@@ -41,7 +41,7 @@ func recordOrigin(in *Input, d *Decision) error {
 	if err != nil {
 		return err
 	}
-	if in.View.HasEnded(in.Tenant.GetId(), &origin, d.head) {
+	if in.View.HasEnded(in.Tenant.GetId(), &origin, d.head) || hasWithdrawnConsent(in, d) {
 		return errUserDenied.Because("the session, consent or issuer from which the grant comes has ended")
 	}
 	origin.Links = d.links
@@ -72,6 +72,14 @@ func recordOrigin(in *Input, d *Decision) error {
 	}
 	d.DerivedFrom = next.DerivedFrom
 	return nil
+}
+
+// hasWithdrawnConsent goes by the user's ID. The withdrawal cannot name a pairwise subject that has had no token yet.
+func hasWithdrawnConsent(in *Input, d *Decision) bool {
+	if d.user == nil || d.Subject == d.user.GetId() {
+		return false
+	}
+	return in.View.HasEnded(in.Tenant.GetId(), &state.Origin{Consent: state.ConsentLink(d.user.GetId(), in.Client.GetId())}, d.head)
 }
 
 // addPerson makes the token c end with somebody who is not its subject. user is nil if she has no account here.

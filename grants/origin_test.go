@@ -86,3 +86,26 @@ func TestOnlyAnIDJAGIsAGrantAtAnotherTenant(t *testing.T) {
 	out, err = w.requestSAMLBearer(w.samlAssertion())
 	w.expectError("a SAML assertion of another tenant", out, err, oauth.InvalidGrant)
 }
+
+func TestWithdrawingConsentEndsAPairwiseClientsFirstGrant(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.createClient("pair", func(r *clients.Registration) { r.SubjectType = "pairwise" })
+	approve := func() string {
+		c, _ := w.FSM.View().Client("default", "pair")
+		code := must(w.svc.Pending.StartDevice(t.Context(), w.FSM.View(), &state.DeviceRequest{
+			Tenant: "default", ClientId: "pair", ClientGeneration: c.GetGeneration(), Scope: "read", ScopeGiven: true,
+		}))(t)
+		_, hash, err := w.svc.Pending.FindDevice(w.FSM.View(), "default", code)
+		require.NoError(t, err)
+		a := w.newAuthorization("pair", "read")
+		a.Subject = "" // it is derived at redemption
+		require.NoError(t, w.svc.Pending.DecideDevice(t.Context(), "default", hash, a))
+		return code
+	}
+	code := approve()
+	w.MustPropose(t, &command.DeleteConsent{Tenant: "default", User: "u1", ClientId: "pair"})
+	out, err := w.requestToken("pair", string(oauth.GrantDeviceCode), "device_code", code)
+	w.expectError("an approval from before", out, err, oauth.InvalidGrant)
+	require.NotEqual(t, "u1", w.expectClaims(w.requestToken("pair", string(oauth.GrantDeviceCode), "device_code", approve()))["sub"])
+}

@@ -36,7 +36,7 @@ type presentedToken struct {
 	subject string // its sub
 	issuer  string // empty for this server
 	client  string // client it was issued to; empty for an external token, unless that names the client
-	raw     string // JWT payload
+	raw     string // payload of a JWT of this server
 	act     []byte // existing act claim
 	expires int64  // seconds
 
@@ -94,6 +94,7 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 		return err
 	}
 	out.passesOn = !isOwnWorkloadJWT(in, s)
+	out.choosesAudience = s.local == nil || s.isIDToken
 	if err := narrowForAgents(in, s, actor, out); err != nil {
 		return err
 	}
@@ -260,13 +261,8 @@ func (g tokenExchange) readExternal(ctx context.Context, in *Input, role, text s
 	if !x.issuer.GetTokenExchange() {
 		return nil, oauth.InvalidRequest.Withf("the issuer of %s_token is not trusted for token exchange; ask the tenant's administrator", role)
 	}
-	act, err := jsonField(x.claims.Raw, "act")
-	if err != nil {
-		return nil, errNotExchangeable(role, "has a malformed act claim")
-	}
 	t := &presentedToken{
-		subject: x.subject, issuer: x.issuer.RecordName(), raw: x.claims.Raw, act: act, expires: x.expires, external: x,
-		client: x.client,
+		subject: x.subject, issuer: x.issuer.RecordName(), act: x.findLimit("act"), expires: x.expires, external: x, client: x.client,
 	}
 	t.scope, t.isUnlimited = g.assertions.readScope(in, x)
 	return t, nil
@@ -390,7 +386,7 @@ func (g tokenExchange) setAuthorization(in *Input, s *presentedToken, out *Decis
 		out.AssertedBy = s.external.issuer
 		out.SubjectClient = s.external.client
 		var err error
-		if out.Details, err = narrowDetails(in, nil); err != nil {
+		if out.Details, err = narrowDetails(in, s.external.findLimit("authorization_details")); err != nil {
 			return nil, err
 		}
 		out.Authorization, err = s.external.newAuthorization(in, g.subject)
@@ -398,13 +394,9 @@ func (g tokenExchange) setAuthorization(in *Input, s *presentedToken, out *Decis
 	}
 	a := &state.Authorization{Subject: s.subject, AuthTime: s.local.AuthTime, Acr: s.local.ACR, Amr: s.local.AMR, Session: s.local.SessionID}
 	out.Authorization = a
-	var details []byte // authorization details never pass to another client
-	if s.client == in.Client.GetId() {
-		details = s.local.Details
-	}
 	var user *state.User
 	var err error
-	if out.Details, err = narrowDetails(in, details); err != nil {
+	if out.Details, err = narrowDetails(in, s.local.Details); err != nil {
 		return nil, err
 	}
 	if user, out.SubjectClient, err = g.resolvePrincipal(in, s, "subject"); err != nil {

@@ -567,9 +567,8 @@ func TestExchangePreservesPairwiseSubject(t *testing.T) {
 	w.expectError("a second factor that was skipped", out, err, oauth.InvalidGrant)
 }
 
-// TestDetailsStayWithTheirClient checks that an exchange does not pass authorization details to another
-// client (RFC 9396).
-func TestDetailsStayWithTheirClient(t *testing.T) {
+// TestAnExchangeKeepsTheLimitsOfDetails checks that no exchange drops or widens authorization details (RFC 9396).
+func TestAnExchangeKeepsTheLimitsOfDetails(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)
 	w.updateTenant(func(t *state.Tenant) { t.Settings = &state.TenantSettings{DetailsTypes: []string{"pay"}} })
@@ -580,12 +579,19 @@ func TestDetailsStayWithTheirClient(t *testing.T) {
 	own := must(w.requestToken("app", "client_credentials", "scope", "read", "audience", api, "authorization_details", pay))(t)
 	c := w.expectClaims(w.requestExchange("app", string(own.Token)))
 	assert.NotNil(t, c["authorization_details"], "its own details are gone")
-	assert.Nil(t, w.expectClaims(w.requestExchange("front", string(own.Token)))["authorization_details"])
-	for client, asked := range map[string]string{"front": pay, "app": `[{"type":"pay","max":6}]`} {
-		out, err := w.requestExchange(client, string(own.Token), "authorization_details", asked)
+	details := c["authorization_details"]
+	outside, err := w.requestToken("app", exchange, "subject_token", w.signAssertion("authorization_details", details),
+		"subject_token_type", "urn:ietf:params:oauth:token-type:jwt")
+	assert.Equal(t, details, w.expectClaims(w.requestExchange("front", string(own.Token)))["authorization_details"])
+	assert.Equal(t, details, w.expectClaims(outside, err)["authorization_details"])
+	for _, client := range []string{"front", "app"} {
+		out, err := w.requestExchange(client, string(own.Token), "authorization_details", `[{"type":"pay","max":6}]`)
 		w.expectError("details of "+client, out, err, oauth.InvalidAuthorizationDetails)
 	}
-	_, err := w.requestToken("app", jwtBearer, "assertion", w.signAssertion(), "authorization_details", pay)
+	w.updateClient("front", func(c *state.Client) { c.DetailsTypes = nil })
+	out, err := w.requestExchange("front", string(own.Token))
+	w.expectError("a client that lacks the type", out, err, oauth.InvalidGrant)
+	_, err = w.requestToken("app", jwtBearer, "assertion", w.signAssertion(), "authorization_details", pay)
 	w.expectError("details that nobody has seen", nil, err, oauth.InvalidAuthorizationDetails)
 }
 

@@ -235,7 +235,8 @@ func (e *Engine) exceedsStoredConsent(v *state.View, r *state.AuthorizationReque
 		return true, nil
 	}
 	isNew := func(resource string) bool { return !oauth.HasAudience(c.GetResources(), resource) }
-	return !containsAll(c.GetScopes(), strings.Fields(r.GetScope())) || slices.ContainsFunc(r.GetResources(), isNew) ||
+	scopes := c.ScopesFor(len(r.GetDetails()) > 0)
+	return !containsAll(scopes, strings.Fields(r.GetScope())) || slices.ContainsFunc(r.GetResources(), isNew) ||
 		!containsAll(c.GetClaims(), ConsentClaims(v, r, login.User)), nil
 }
 
