@@ -258,7 +258,7 @@ func (x *pageRequest) listConsents(m *accountPage, user *state.User) error {
 			name = clientLabel(client)
 		}
 		m.Consents.Rows = append(m.Consents.Rows, consentLine{
-			ID: id, Name: name, Since: instant(c.GetGrantedAt()), Scopes: x.describeScopes(strings.Join(c.GetScopes(), " ")),
+			ID: id, Name: name, Since: instant(c.GetGrantedAt()), Scopes: x.describeScopes(strings.Join(c.ScopesFor(true), " ")),
 			Claims: x.describeClaims(c.GetClaims()), Resources: c.GetResources(),
 		})
 	}

@@ -83,7 +83,7 @@ func (x *pageRequest) showNextStep(r *state.AuthorizationRequest, login authoriz
 		}
 		return x.renderLogin(r, errKey)
 	case authorize.Factor:
-		return x.renderFactor(r, login.User, errKey)
+		return x.renderFactor(r, x.loginOfSession(login), errKey)
 	}
 	authorize.MarkShown(x.view, r, login)
 	flow, err := x.p.Engine.SealFlow(x.view, r, x.browserID())
@@ -314,7 +314,7 @@ func (x *pageRequest) showLoginStep(r *state.AuthorizationRequest, user *state.U
 	case err != nil:
 		return err
 	case needed:
-		return x.renderFactor(r, user, errKey)
+		return x.renderFactor(r, x.loginOfFlow(r, user), errKey)
 	case identity.MustChange(user, r.GetAmr()):
 		return x.renderNewPassword(r, user, errKey)
 	}

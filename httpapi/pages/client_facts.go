@@ -72,6 +72,9 @@ func (x *pageRequest) storeConsent(r *state.AuthorizationRequest, user *state.Us
 		Tenant: x.tenant, User: user.GetId(), ClientId: r.GetClientId(), Scopes: strings.Fields(r.GetScope()), Resources: r.GetResources(),
 		Claims: authorize.ConsentClaims(x.view, r, user), Approvals: authorize.ConsentApprovals(x.view, r),
 	}
+	if len(r.GetDetails()) > 0 {
+		consent.Scopes, consent.ScopesWithDetails = nil, consent.GetScopes()
+	}
 	by := audit.Origin{
 		Tenant: x.tenant, Actor: "user " + user.GetUsername(), ActorID: user.GetId(),
 		Address: httpapi.ClientIP(x.RequestCtx), Request: httpapi.RequestID(x.RequestCtx),

@@ -50,13 +50,14 @@ func (x *pageRequest) newPasskeyForm(path, flow string, c *identity.Ceremony) *p
 }
 
 // renderFactor shows the second factor page, or the setup page if the user has no second factor.
-func (x *pageRequest) renderFactor(r *state.AuthorizationRequest, user *state.User, errKey string) error {
+func (x *pageRequest) renderFactor(r *state.AuthorizationRequest, login *partialLogin, errKey string) error {
+	user := login.user
 	factors, err := x.p.Factors.ListEnrolled(x.view, user)
 	if err != nil {
 		return err
 	}
 	if !factors.HasAny() {
-		return x.offerSetUp(r, user, errKey)
+		return x.offerSetUp(r, login, errKey)
 	}
 	browser := x.browserID()
 	flow, err := x.p.Engine.SealFlow(x.view, r, browser)
@@ -75,22 +76,18 @@ func (x *pageRequest) renderFactor(r *state.AuthorizationRequest, user *state.Us
 
 // offerSetUp shows the page for setting up an authenticator or passkey. It requires a recent login, so that
 // nobody can add a factor in an unattended browser.
-func (x *pageRequest) offerSetUp(r *state.AuthorizationRequest, user *state.User, errKey string) error {
-	recent, err := x.hasRecentLogin(r)
-	if err != nil {
-		return err
-	}
-	if !recent {
+func (x *pageRequest) offerSetUp(r *state.AuthorizationRequest, login *partialLogin, errKey string) error {
+	if !login.isRecent {
 		if r.GetMaxAge() < 0 || r.GetMaxAge() > authorize.FirstFactorLifetime { // max_age is also sent to external providers
 			r.MaxAge = authorize.FirstFactorLifetime
 		}
 		return x.renderLogin(r, cmp.Or(errKey, "login.setup"))
 	}
-	e, err := x.p.Factors.BeginTOTP(x.view, user, x.browserID())
+	e, err := x.p.Factors.BeginTOTP(x.view, login.user, x.browserID())
 	if err != nil {
 		return err
 	}
-	return x.showSetUp(r, user, e, errKey)
+	return x.showSetUp(r, login.user, e, errKey)
 }
 
 func (x *pageRequest) showSetUp(r *state.AuthorizationRequest, user *state.User, e *identity.Enrolment, errKey string) error {
@@ -113,22 +110,23 @@ func (x *pageRequest) showSetUp(r *state.AuthorizationRequest, user *state.User,
 	})
 }
 
-// hasRecentLogin reports whether the user recently passed the first login factor, such as a password. It
-// checks the login in progress for r or, if no user has passed that factor there, the browser's session.
-func (x *pageRequest) hasRecentLogin(r *state.AuthorizationRequest) (bool, error) {
-	first, err := x.p.Engine.FirstFactorUser(x.view, r)
-	if err != nil || first != nil {
-		return first != nil && x.p.Engine.IsFirstFactorRecent(x.view, r), err
-	}
-	login, err := x.currentSession()
-	return x.p.Engine.IsLoginRecent(x.view, login.Session), err
+// partialLogin is a login that still needs a second factor. All its fields describe one proof, because a request's flow and
+// its session may belong to different users.
+type partialLogin struct {
+	user     *state.User
+	amr      []string // the methods used so far
+	basis    *command.Login
+	isRecent bool // recent enough to enrol a factor
 }
 
-// partialLogin is a login that still needs a second factor.
-type partialLogin struct {
-	user  *state.User
-	amr   []string // the methods used so far
-	basis *command.Login
+// loginOfFlow returns the login of the user who has passed the first factor in r.
+func (x *pageRequest) loginOfFlow(r *state.AuthorizationRequest, user *state.User) *partialLogin {
+	return &partialLogin{user, r.GetAmr(), authorize.DescribeFirstFactor(r), x.p.Engine.IsFirstFactorRecent(x.view, r)}
+}
+
+// loginOfSession returns the login of a session that must step up.
+func (x *pageRequest) loginOfSession(l authorize.CurrentLogin) *partialLogin {
+	return &partialLogin{l.User, l.Session.GetAmr(), l.Describe(), x.p.Engine.IsLoginRecent(x.view, l.Session)}
 }
 
 // asUserOf returns the context in which the user of l changes her own account.
@@ -138,24 +136,24 @@ func (x *pageRequest) asUserOf(l *partialLogin) context.Context {
 
 // requireFactorStep checks that the login is waiting for a second factor, and returns that login. If not, it
 // shows the correct page and returns errResponded. This stops users from skipping a step.
-func (x *pageRequest) requireFactorStep(r *state.AuthorizationRequest) (partialLogin, error) {
+func (x *pageRequest) requireFactorStep(r *state.AuthorizationRequest) (*partialLogin, error) {
 	first, err := x.p.Engine.FirstFactorUser(x.view, r)
 	if err != nil || first != nil {
-		return partialLogin{first, r.GetAmr(), authorize.DescribeFirstFactor(r)}, err
+		return x.loginOfFlow(r, first), err
 	}
 	login, err := x.currentSession()
 	if err != nil {
-		return partialLogin{}, err
+		return nil, err
 	}
 	step, err := x.p.Engine.Next(x.view, r, login)
 	if err != nil {
-		return partialLogin{}, err
+		return nil, err
 	}
 	if step != authorize.Factor || login.User == nil {
-		return partialLogin{}, cmp.Or(x.showNextStep(r, login, ""), errResponded)
+		return nil, cmp.Or(x.showNextStep(r, login, ""), errResponded)
 	}
 	authorize.ForgetFirstFactor(r)
-	return partialLogin{login.User, login.Session.GetAmr(), login.Describe()}, nil
+	return x.loginOfSession(login), nil
 }
 
 // addFactorAMR returns a copy of amr with method and the multi-factor value added.
@@ -192,7 +190,7 @@ func (p *pages) secondFactor(x *pageRequest) error {
 	}
 	if isAuthFailure(err) {
 		x.noteRefusal(err)
-		return x.renderFactor(r, user, errKey)
+		return x.renderFactor(r, login, errKey)
 	}
 	if err != nil {
 		return err
@@ -224,23 +222,19 @@ func (p *pages) setUp(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
-	recent, err := x.hasRecentLogin(r)
-	if err != nil {
-		return err
-	}
-	if factors.HasAny() || !recent {
-		return x.renderFactor(r, user, "")
+	if factors.HasAny() || !login.isRecent {
+		return x.renderFactor(r, login, "")
 	}
 	method, value := amrCode, x.form.Get("enrolment")
 	if answer := x.form.Get("answer"); answer != "" {
 		method = amrPasskey
-		err = p.Factors.Register(x.asUserOf(&login), x.view, user, x.browserID(), x.form.Get("ceremony"), answer, "", true)
+		err = p.Factors.Register(x.asUserOf(login), x.view, user, x.browserID(), x.form.Get("ceremony"), answer, "", true)
 		if isAuthFailure(err) {
 			x.noteRefusal(err)
-			return x.renderFactor(r, user, "passkey.wrong")
+			return x.renderFactor(r, login, "passkey.wrong")
 		}
 	} else {
-		err = p.Factors.ConfirmTOTP(x.asUserOf(&login), x.view, user, x.browserID(), value, x.form.Get("code"), true)
+		err = p.Factors.ConfirmTOTP(x.asUserOf(login), x.view, user, x.browserID(), value, x.form.Get("code"), true)
 	}
 	switch {
 	case errors.Is(err, oauth.InvalidGrant):
@@ -254,11 +248,11 @@ func (p *pages) setUp(x *pageRequest) error {
 		if err := x.renewView(); err != nil {
 			return err
 		}
-		return x.renderFactor(r, user, "") // offer a new secret, or ask for a factor that was added concurrently
+		return x.renderFactor(r, login, "") // offer a new secret, or ask for a factor that was added concurrently
 	case err != nil:
 		return err
 	}
-	x.enrolled = &login
+	x.enrolled = login
 	return x.continueLogin(r, user, addFactorAMR(login.amr, method))
 }
 
