@@ -1,13 +1,50 @@
 package httpapi
 
 import (
+	"hash/maphash"
+
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// maxLargeBodies limits the requests with a large body that a node serves at once. Decoding takes many times its size.
-const maxLargeBodies = 2
+const (
+	// maxLargeBodies limits the requests with a large body that a node serves at once. Decoding takes many times its size.
+	maxLargeBodies = 2
+	// largeBodyLanes is the number of lanes on which large bodies arrive, one at a time. Each route of each tenant has a random
+	// lane, so a caller who holds a body back delays few others.
+	largeBodyLanes = 256
+)
+
+// largeBodies limits the memory that large request bodies take. Each channel is a semaphore.
+type largeBodies struct {
+	seed    maphash.Seed
+	lanes   [largeBodyLanes]chan struct{}
+	serving chan struct{}
+}
+
+func newLargeBodies() *largeBodies {
+	b := &largeBodies{seed: maphash.MakeSeed(), serving: make(chan struct{}, maxLargeBodies)}
+	for i := range b.lanes {
+		b.lanes[i] = make(chan struct{}, 1)
+	}
+	return b
+}
+
+func (b *largeBodies) laneOf(tenant string, route *Route) chan struct{} {
+	return b.lanes[maphash.String(b.seed, tenant+" "+route.Path)%largeBodyLanes]
+}
+
+// acquire waits for a slot of the semaphore, which r keeps until it ends.
+func (r *request) acquire(semaphore chan struct{}) error {
+	select {
+	case semaphore <- struct{}{}:
+		r.slots = append(r.slots, semaphore)
+		return nil
+	case <-r.deadline.Done():
+		return oauth.TemporarilyUnavailable.With("this node is busy with other large requests; try again shortly").WithRetryAfter(1)
+	}
+}
 
 func (s *Server) bodyLimit(r *request) int { return max(s.limits.Body, r.match.route.MaxBody) }
 
@@ -19,15 +56,15 @@ func ReadLargeBody(c *fasthttp.RequestCtx, reauthenticate func() error) error {
 	if !takesLargeBody(c) || !c.Request.IsBodyStream() {
 		return nil
 	}
-	select {
-	case r.server.largeBodies <- struct{}{}:
-		r.hasLargeBody = true
-	case <-r.deadline.Done():
-		return oauth.TemporarilyUnavailable.With("this node is busy with other large requests; try again shortly").WithRetryAfter(1)
+	if err := r.acquire(r.server.largeBodies.laneOf(TenantID(c), r.match.route)); err != nil {
+		return err
 	}
 	_ = c.SetReadDeadline(r.deadline.deadline)
 	if v := r.server.readBody(c, r); v.status != 0 {
 		return &problem{status: v.status, code: refusalCode(v.status), detail: v.detail}
+	}
+	if err := r.acquire(r.server.largeBodies.serving); err != nil {
+		return err
 	}
 	return reauthenticate()
 }
@@ -38,10 +75,10 @@ func takesLargeBody(c *fasthttp.RequestCtx) bool {
 }
 
 func (s *Server) endLargeBody(c *fasthttp.RequestCtx, r *request) {
-	if r.hasLargeBody {
-		r.hasLargeBody = false
-		<-s.largeBodies
+	for _, semaphore := range r.slots {
+		<-semaphore
 	}
+	r.slots = nil
 	if c.Request.IsBodyStream() { // its rest must never be read as the next request
 		c.SetConnectionClose()
 		drainBody(c, r.bodyReader(c))

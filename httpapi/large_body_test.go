@@ -1,11 +1,15 @@
 package httpapi_test
 
 import (
+	"bufio"
 	"fmt"
+	"io"
+	"net"
 	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/state"
@@ -45,4 +49,57 @@ func TestLargeBodiesAreReadOnlyOnDemand(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestTheCallerIsAuthenticatedAgainAfterALargeBody(t *testing.T) {
+	t.Parallel()
+	s := start(t, httpapi.Config{Routes: []httpapi.Route{{
+		Method: "POST", Path: "/large", Class: httpapi.Admin, MaxBody: 100_000, Timeout: testwait.Patience,
+		Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
+			assert.True(t, c.Request.IsBodyStream(), "the body has come before the handler")
+			return httpapi.ReadLargeBody(c, func() error {
+				assert.False(t, c.Request.IsBodyStream(), "the body can still be held back")
+				return httpapi.NewProblem(403, "forbidden", "", "not any more")
+			})
+		},
+	}}})
+	got := sendOne(t, s.addr, rawRequest("POST /large HTTP/1.1", "Host: a", "Transfer-Encoding: chunked", "", "2\r\n{}\r\n0\r\n\r\n"))
+	assert.Equal(t, 403, got.status)
+}
+
+func TestHeldBackBodiesDelayNoOtherRoute(t *testing.T) {
+	t.Parallel()
+	var routes []httpapi.Route
+	arrived := make(chan struct{}, 16)
+	for i := range 8 {
+		routes = append(routes, httpapi.Route{
+			Method: "POST", Path: fmt.Sprint("/large", i), Class: httpapi.Admin, MaxBody: 100_000, Timeout: 2 * testwait.Patience,
+			Serve: func(c *fasthttp.RequestCtx, _ *state.View) error {
+				arrived <- struct{}{}
+				return httpapi.NoContentOr(c, httpapi.ReadLargeBody(c, func() error { return nil }))
+			},
+		})
+	}
+	s := start(t, httpapi.Config{Routes: routes})
+	send := func(route int, body string) net.Conn {
+		conn, err := net.Dial("tcp", s.addr)
+		require.NoError(t, err)
+		t.Cleanup(func() { _ = conn.Close() })
+		_, err = io.WriteString(conn, rawRequest(fmt.Sprintf("POST /large%d HTTP/1.1", route), "Host: a", "Transfer-Encoding: chunked", "", body))
+		require.NoError(t, err)
+		testwait.Receive(t, "the request", arrived)
+		return conn
+	}
+	for range 4 {
+		send(0, "1\r\n{\r\n")
+	}
+	answers := make(chan int, len(routes))
+	for route := 1; route < len(routes); route++ { // any one of them may share the lane
+		conn := send(route, "2\r\n{}\r\n0\r\n\r\n")
+		go func() {
+			got, _ := readResponse(bufio.NewReader(conn), "")
+			answers <- got.status
+		}()
+	}
+	assert.Equal(t, 204, testwait.Receive(t, "an answer", answers))
 }

@@ -329,6 +329,7 @@ func (s *Server) handleParseError(c *fasthttp.RequestCtx, err error) {
 	switch {
 	case errors.As(err, &small):
 		v = rejection{status: 431, detail: "the request line and headers are too long"}
+		drainBody(c, c.Conn()) // the client is still sending them
 	case errors.Is(err, fasthttp.ErrBodyTooLarge):
 		v = rejection{status: 413, detail: "the request body is too large"}
 	case errors.As(err, &network) && network.Timeout():

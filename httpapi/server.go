@@ -155,7 +155,7 @@ type Server struct {
 	ids    *idGenerator
 	pool   *sync.Pool // *request
 
-	largeBodies chan struct{} // has an item for each request that holds one
+	largeBodies *largeBodies
 
 	admission *admission.Controller
 	callers   *admission.Callers
@@ -188,7 +188,7 @@ func New(cfg Config) (*Server, error) {
 	s := &Server{cfg: cfg, limits: limits, router: table, log: cfg.Logger, ids: newIDGenerator()}
 	s.log = cmp.Or(s.log, slog.New(slog.DiscardHandler))
 	s.admission = admission.New(cfg.Admission)
-	s.largeBodies = make(chan struct{}, maxLargeBodies)
+	s.largeBodies = newLargeBodies()
 	s.callers = admission.NewCallers()
 	s.pool = &sync.Pool{New: func() any { return new(request) }}
 	s.base, s.endBase = context.WithCancel(context.Background())

@@ -146,7 +146,7 @@ func PresentedToken(c *fasthttp.RequestCtx) (*tokens.Presented, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &tokens.Presented{Scheme: auth.Scheme, Token: auth.Token, Proof: httpapi.DPoP(c)}, nil
+	return &tokens.Presented{Scheme: auth.Scheme, Token: auth.Token, Proof: httpapi.DPoP(c), Session: httpapi.SessionOf(c).ID}, nil
 }
 
 // AuthenticateCaller identifies the caller from an admin token, or from an access token that has one of the
@@ -171,6 +171,11 @@ func (f *Authenticator) AuthenticateCaller(
 // RecheckCaller checks that the caller's token is still valid during a stream or after a wait. It skips the DPoP
 // or certificate check, which was done when the request began. A DPoP proof can be used only once.
 func (f *Authenticator) RecheckCaller(v *state.View, presented *tokens.Presented, scopes ...string) (*Caller, error) {
+	if presented.Session != "" {
+		if hasEnded, err := v.IsConsumed(state.GlobalTenant, httpapi.EndedSessionKind, presented.Session); hasEnded || err != nil {
+			return nil, err
+		}
+	}
 	return f.resolveCaller(v, presented, new(refusals.Notes), func(*tokens.Subject) error { return nil }, scopes...)
 }
 

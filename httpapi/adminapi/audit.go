@@ -105,7 +105,7 @@ func (a *api) exportAudit(r *request) error {
 		return nil
 	}
 	view, tenant := r.view, r.tenant
-	err = r.streamResponse(func(ctx context.Context, to io.Writer) error { return audit.Export(ctx, view, tenant, filter, to) })
+	err = a.streamDownload(r, func(ctx context.Context, to io.Writer) error { return audit.Export(ctx, view, tenant, filter, to) })
 	if errors.Is(err, errEmptyStream) {
 		return nil // no row matches
 	}

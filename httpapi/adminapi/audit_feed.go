@@ -9,7 +9,6 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/tenants/audit"
 )
 
@@ -22,17 +21,16 @@ const (
 
 // auditFeedEndpoint returns the feed of one tenant if tenanted is set, and otherwise that of all.
 func (a *api) auditFeedEndpoint(path string, tenanted bool) endpoint {
-	e := endpoint{
+	return endpoint{
 		method: "GET", path: path, tenanted: tenanted, poll: true, timeout: maxFeedWait + 3*a.WriteTimeout,
 		query: append([]string{"after", "wait", "limit"}, auditFilters...),
+		serve: func(r *request) error { return explainFeedError(a.serveAuditFeed(r)) },
 	}
-	e.serve = func(r *request) error { return explainFeedError(a.serveAuditFeed(&e, r)) }
-	return e
 }
 
-func (a *api) serveAuditFeed(e *endpoint, r *request) (err error) {
+func (a *api) serveAuditFeed(r *request) (err error) {
 	q := audit.FeedQuery{Log: state.AuditFeed, After: cmp.Or(r.query.Get("after"), audit.Start)}
-	if e.tenanted {
+	if r.endpoint.tenanted {
 		q.Log = r.tenant
 	}
 	if q.Limit, err = r.pageLimit(); err != nil {
@@ -55,7 +53,7 @@ func (a *api) serveAuditFeed(e *endpoint, r *request) (err error) {
 		if hasNews || !a.awaitAuditRows(r, q.Log, p.Number, deadline) {
 			return r.writeJSON(fasthttp.StatusOK, p)
 		}
-		if err := a.recheckAccess(e, r); err != nil {
+		if err := a.recheckAccess(r); err != nil {
 			return err
 		}
 		q.After = p.Position
@@ -76,25 +74,6 @@ func (a *api) awaitAuditRows(r *request, log string, end uint64, deadline time.T
 		}
 	}
 	return false
-}
-
-// recheckAccess gives a request that has waited a new view, if its caller may still call the endpoint.
-func (a *api) recheckAccess(e *endpoint, r *request) error {
-	if err := a.refreshView(r); err != nil {
-		return err
-	}
-	presented, err := access.PresentedToken(r.RequestCtx)
-	if err != nil {
-		return err
-	}
-	callers := a.newAuthenticator()
-	if r.caller, err = callers.RecheckCaller(r.view, presented, e.acceptedScopes()...); err != nil {
-		return err
-	}
-	if r.caller == nil {
-		return errToken
-	}
-	return r.checkTenantAccess(e)
 }
 
 func explainFeedError(err error) error {

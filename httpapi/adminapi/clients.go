@@ -315,7 +315,7 @@ func (a *api) prepareRetry(r *request, cond access.Precondition, attempt int, co
 	switch {
 	case cond.Named:
 		return errChanged
-	case attempt == maxAttempts:
+	case attempt == access.MaxAttempts:
 		return conflict
 	}
 	return a.refreshView(r)

@@ -15,6 +15,7 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/tokens"
 )
 
 // endpoint declares one admin API endpoint. buildRoute converts it to an httpapi.Route.
@@ -42,14 +43,17 @@ type endpoint struct {
 // request is an admin API request with its authenticated caller and the view of the state that it uses.
 type request struct {
 	*fasthttp.RequestCtx
-	ctx    context.Context
-	view   *state.View
-	caller *access.Caller
-	tenant string
-	query  httpapi.Values
-	now    func() time.Time
+	ctx       context.Context
+	endpoint  *endpoint
+	view      *state.View
+	presented *tokens.Presented
+	caller    *access.Caller
+	tenant    string
+	query     httpapi.Values
+	now       func() time.Time
 
-	warnings []string // about parts of the body that were ignored
+	warnings   []string     // about parts of the body that were ignored
+	beforePart func() error // if set, runs before each part of a streamed response is sent
 }
 
 const appliedIndex = "X-Keyraft-Applied-Index"
@@ -85,6 +89,7 @@ func (a *api) serve(e *endpoint, r *request) error {
 	if err != nil {
 		return err
 	}
+	r.endpoint, r.presented = e, presented
 	if err := r.parseQuery(e); err != nil {
 		return err
 	}
@@ -107,7 +112,7 @@ func (a *api) serve(e *endpoint, r *request) error {
 		return err
 	}
 	err = httpapi.ReadLargeBody(r.RequestCtx, func() error {
-		err := a.recheckAccess(e, r)
+		err := a.recheckAccess(r)
 		if err == nil {
 			r.ctx = callers.WithCaller(r.ctx, r.RequestCtx, r.tenant, r.caller)
 		}
@@ -172,6 +177,41 @@ func (r *request) checkTenantAccess(e *endpoint) error {
 		return errNoTenant
 	}
 	return r.checkNotSuspended(r.tenant)
+}
+
+// recheckAccess authenticates the caller again after a wait, and updates r.view and r.caller.
+func (a *api) recheckAccess(r *request) error {
+	if err := a.refreshView(r); err != nil {
+		return err
+	}
+	return a.recheckInView(r)
+}
+
+// recheckInView is recheckAccess by r.view as it is.
+func (a *api) recheckInView(r *request) (err error) {
+	callers := a.newAuthenticator()
+	callers.AdmitBackupTokens = r.endpoint.backupToken
+	if r.caller, err = callers.RecheckCaller(r.view, r.presented, r.endpoint.acceptedScopes()...); err != nil {
+		return err
+	}
+	if r.caller == nil {
+		return errToken
+	}
+	return r.checkTenantAccess(r.endpoint)
+}
+
+// watchAccess returns a function that fails once the caller has lost its access, by this node's state. It is cheap enough
+// for each part of a stream, and works after the handler has returned. It is not safe for concurrent use.
+func (a *api) watchAccess(r *request) func() error {
+	own, ctx, at := *r, context.WithoutCancel(r.ctx), a.Now()
+	return func() error {
+		v, err := a.View(ctx, state.Local)
+		if err != nil || v.Applied() == own.view.Applied() && a.Now().Sub(at) < time.Second { // tokens also expire
+			return err
+		}
+		own.view, at = v, a.Now()
+		return a.recheckInView(&own)
+	}
 }
 
 // refreshView replaces r.view with a view of the cluster state that includes all committed writes. Handlers

@@ -62,6 +62,7 @@ type testEnv struct {
 	clusterErr  atomic.Pointer[error]
 	gateways    []adminapi.Instance
 	sealing     []member.Sealing
+	plan        func() *command.RestoreRecord
 	receipt     func(adminapi.Revocation, time.Duration) ([]adminapi.Confirmation, bool)
 	routes      []httpapi.Route
 	dryRuns     *adminapi.DryRuns
@@ -178,6 +179,9 @@ func (w *testEnv) fakeCluster() adminapi.Cluster {
 			}}
 		},
 		PlanRecord: func(context.Context, io.Reader, member.RecordName) (*command.RestoreRecord, member.RestoreResult, error) {
+			if w.plan != nil {
+				return w.plan(), member.RestoreResult{}, nil
+			}
 			return nil, member.RestoreResult{}, member.Refuse(member.NotFound, "not_in_backup", "test/api restores records")
 		},
 		Sealing:          func(context.Context) []member.Sealing { return w.sealing },

@@ -12,10 +12,8 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/state"
-	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/tokens"
 )
 
 const (
@@ -72,18 +70,8 @@ func (a *api) clusterMetrics(r *request) error {
 		}
 		events = n
 	}
-	presented, err := access.PresentedToken(r.RequestCtx)
-	if err != nil {
-		return err
-	}
-	return a.streamMetrics(r, events, a.watchSlots, func(v *state.View) bool { return a.isStillOperator(v, presented) })
-}
-
-// isStillOperator reports whether the token of a long request is still one of the cluster's operators.
-func (a *api) isStillOperator(v *state.View, presented *tokens.Presented) bool {
-	callers := a.newAuthenticator()
-	caller, err := callers.RecheckCaller(v, presented, oauth.ScopeCluster)
-	return err == nil && caller != nil && caller.Tenant == ""
+	checkAccess := a.watchAccess(r)
+	return a.streamMetrics(r, events, a.watchSlots, func(*state.View) bool { return checkAccess() == nil })
 }
 
 // streamMetrics streams cluster metrics as server-sent events, one per second, up to the given count. It

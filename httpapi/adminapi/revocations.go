@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -94,14 +96,34 @@ func (a *api) handleReceipt(r *request) error {
 	if err != nil {
 		return err
 	}
+	deadline := time.Now().Add(timeout)
+	isReviewed, err := a.awaitAPIKeyReview(r, deadline)
+	if err != nil {
+		return err
+	}
 	position := tokens.Revoked{Epoch: r.view.Epoch(), Seq: r.view.Head(), Head: r.view.Head()}
 	open, err := r.view.OpenEndings(r.tenant)
 	if err != nil {
 		return err
 	}
+	timeout = max(time.Until(deadline), time.Millisecond)
 	lines, complete := a.Gateways.Receipt(r.ctx, Revocation{Tenant: r.tenant, Epoch: position.Epoch}, timeout, nil)
 	done := revokeResponse{Revoked: position, Endings: access.DescribeEndings(open)}
-	return r.writeJSON(fasthttp.StatusOK, withReceipt(done, lines, complete))
+	return r.writeJSON(fasthttp.StatusOK, withReceipt(done, lines, complete && isReviewed))
+}
+
+// awaitAPIKeyReview reports whether earlier changes have reached all of the tenant's API keys by the deadline. It updates r.view.
+func (a *api) awaitAPIKeyReview(r *request, deadline time.Time) (bool, error) {
+	for {
+		tenants, err := r.view.APIKeyReviews(math.MaxInt)
+		if isDone := !slices.Contains(tenants, r.tenant); err != nil || isDone || time.Now().After(deadline) {
+			return isDone, err
+		}
+		time.Sleep(50 * time.Millisecond)
+		if err := a.refreshView(r); err != nil {
+			return false, err
+		}
+	}
 }
 
 // writeReceipt sends the response to a revocation that was requested at the time start. It first waits up to

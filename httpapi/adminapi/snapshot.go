@@ -15,7 +15,6 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
-	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/internal/net/member"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/tenants/audit"
@@ -25,6 +24,8 @@ import (
 const (
 	// snapshotTimeout limits the time to save or restore a snapshot.
 	snapshotTimeout = time.Hour
+	// stallTimeout ends a transfer whose caller sends or takes nothing. It would keep others from theirs, even without a token.
+	stallTimeout = time.Minute
 	// maxBackups limits concurrent backups, because each keeps old store files from being deleted.
 	maxBackups = 2
 
@@ -66,7 +67,7 @@ func (a *api) saveSnapshot(r *request) error {
 		saving.recordResult(err, 0, a.Now())
 		return err
 	}
-	return r.streamResponse(func(ctx context.Context, to io.Writer) error {
+	return a.streamDownload(r, func(ctx context.Context, to io.Writer) error {
 		defer func() { <-a.backupSlots }()
 		saving.to = to
 		err := a.Cluster.Backup(ctx, saving) // confirms freshness before the first byte
@@ -105,13 +106,23 @@ func (a *api) confirmBackup(r *request) error {
 
 var errEmptyStream = errors.New("there is nothing to write")
 
+// streamDownload is streamResponse for a body that its caller can draw out. It ends with the caller's access.
+func (a *api) streamDownload(r *request, write func(ctx context.Context, to io.Writer) error) error {
+	checkAccess := a.watchAccess(r)
+	r.beforePart = func() error {
+		_ = r.SetWriteDeadline(time.Now().Add(stallTimeout))
+		return checkAccess()
+	}
+	return r.streamResponse(write)
+}
+
 // streamResponse streams the output of write as the response body. It returns an error that occurs before the
 // first byte. A later error aborts the response.
 func (r *request) streamResponse(write func(ctx context.Context, to io.Writer) error) error {
 	// The body is written after the handler returns and its context is cancelled.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.ctx), snapshotTimeout)
 	out, in := io.Pipe()
-	s := &responseStream{in: bufio.NewReaderSize(out, 64<<10), pipe: out, cancel: cancel, done: make(chan struct{})}
+	s := &responseStream{in: bufio.NewReaderSize(out, 64<<10), pipe: out, cancel: cancel, done: make(chan struct{}), before: r.beforePart}
 	go func() { // exits when write returns, which Close forces
 		defer close(s.done)
 		_ = in.CloseWithError(write(ctx, in))
@@ -134,10 +145,19 @@ type responseStream struct {
 	pipe   *io.PipeReader
 	cancel context.CancelFunc
 	done   chan struct{}
+	before func() error // may be nil
 }
 
 // Read returns the next bytes that the writing goroutine has produced for the response.
-func (s *responseStream) Read(p []byte) (int, error) { return s.in.Read(p) }
+func (s *responseStream) Read(p []byte) (int, error) {
+	n, err := s.in.Read(p)
+	if s.before != nil {
+		if refusal := s.before(); refusal != nil {
+			return 0, refusal
+		}
+	}
+	return n, err
+}
 
 // Close cancels the writing goroutine and waits for it to exit.
 func (s *responseStream) Close() error {
@@ -207,6 +227,9 @@ func (a *api) restoreRecord(r *request) error {
 	if result.DryRun = dryRun; dryRun {
 		return r.writeJSON(fasthttp.StatusOK, result)
 	}
+	if err := a.recheckAccess(r); err != nil { // the size of the file decides how long the plan has taken
+		return err
+	}
 	done, err := a.Propose(r.ctx, restore)
 	if err != nil {
 		return err
@@ -231,23 +254,8 @@ func (a *api) openUpload(r *request) (*upload, error) {
 	if err := authz.CheckEffects(r.ctx, authz.Snapshots); err != nil {
 		return nil, err
 	}
-	presented, err := access.PresentedToken(r.RequestCtx)
-	if err != nil {
-		return nil, err
-	}
-	checked := r.view.Applied()
-	recheck := func() error {
-		v, err := a.View(r.ctx, state.Local)
-		if err != nil || v.Applied() == checked {
-			return err
-		}
-		if checked = v.Applied(); !a.isStillOperator(v, presented) {
-			return errToken
-		}
-		return nil
-	}
 	size := int64(r.Request.Header.ContentLength()) // negative for a chunked body
-	return &upload{in: httpapi.BodyReader(r.RequestCtx), left: size, recheck: recheck}, nil
+	return &upload{request: r, in: httpapi.BodyReader(r.RequestCtx), left: size, recheck: a.watchAccess(r)}, nil
 }
 
 // explain replaces the error of a restore whose upload has failed.
@@ -263,9 +271,10 @@ func (u *upload) explain(err error) error {
 
 // upload wraps a request body and records whether reading it failed or ended early.
 type upload struct {
-	in     io.Reader
-	left   int64 // bytes still expected
-	failed error
+	request *request
+	in      io.Reader
+	left    int64 // bytes still expected
+	failed  error
 	// recheck fails if the caller has lost its right. It could hold the last bytes back until then.
 	recheck func() error
 	refused error
@@ -273,8 +282,9 @@ type upload struct {
 
 // Read reads from the request body, and records a read error or a premature end in u.failed.
 func (u *upload) Read(p []byte) (int, error) {
+	_ = u.request.SetReadDeadline(time.Now().Add(stallTimeout))
 	n, err := u.in.Read(p)
-	if u.refused = cmp.Or(u.refused, u.recheck()); u.refused != nil {
+	if u.refused = cmp.Or(u.refused, u.request.ctx.Err(), u.recheck()); u.refused != nil {
 		return 0, u.refused
 	}
 	u.left -= int64(n)

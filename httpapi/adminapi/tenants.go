@@ -331,6 +331,10 @@ func (a *api) deleteTenant(r *request) error {
 	if err != nil {
 		return err
 	}
+	open, err := r.view.OpenEndingsWhereShared(id)
+	if err != nil {
+		return err
+	}
 	tokensEnd := a.Revoker.TokensEnd(r.view, id)
 	ctx, cancel := context.WithDeadline(r.ctx, r.Time().Add(a.WriteTimeout)) // leave the remaining time for the receipt
 	defer cancel()
@@ -349,7 +353,7 @@ func (a *api) deleteTenant(r *request) error {
 		return err
 	}
 	if timeout != 0 {
-		return a.writeDeletionReceipt(ctx, r, id, timeout)
+		return a.writeDeletionReceipt(ctx, r, revokeResponse{tenant: id, Endings: access.DescribeEndings(open)}, timeout)
 	}
 	if t, ok = r.view.Tenant(id); !ok { // gone already
 		r.SetStatusCode(fasthttp.StatusNoContent)
@@ -398,9 +402,9 @@ func (r *request) checkNotSuspended(tenant string) error {
 
 // writeDeletionReceipt sends the receipt for a tenant that is being deleted. Its applications go first and take their
 // tokens in other tenants with them, so it waits for that until ctx ends.
-func (a *api) writeDeletionReceipt(ctx context.Context, r *request, id string, timeout time.Duration) error {
-	for after := ""; ; {
-		page, err := r.view.ListApplications(id, after, 100)
+func (a *api) writeDeletionReceipt(ctx context.Context, r *request, done revokeResponse, timeout time.Duration) error {
+	for {
+		page, err := r.view.ListApplications(done.tenant, "", 1)
 		switch {
 		case err != nil:
 			return err
@@ -408,15 +412,12 @@ func (a *api) writeDeletionReceipt(ctx context.Context, r *request, id string, t
 			if err := a.refreshView(r); err != nil {
 				return err
 			}
-			position := tokens.Revoked{Epoch: r.view.Epoch(), Seq: r.view.Head(), Head: r.view.Head()}
-			return a.writeReceipt(r, revokeResponse{Revoked: position, tenant: id}, r.Time(), timeout)
-		case !slices.ContainsFunc(page, func(app *state.Application) bool { return len(app.GetShares()) > 0 }):
-			after = page[len(page)-1].GetId()
-			continue
+			done.Revoked = tokens.Revoked{Epoch: r.view.Epoch(), Seq: r.view.Head(), Head: r.view.Head()}
+			return a.writeReceipt(r, done, r.Time(), timeout)
 		}
 		select {
 		case <-ctx.Done():
-			return oauth.TemporarilyUnavailable.With("the deletion has begun, but has not ended all shared applications yet; repeat the request").
+			return oauth.TemporarilyUnavailable.With("the deletion has begun, but has not ended all applications yet; repeat the request").
 				WithRetryAfter(1)
 		case <-time.After(50 * time.Millisecond):
 		}

@@ -156,6 +156,13 @@ func TestSuspendedTenantRejectsItsCallers(t *testing.T) {
 	}
 }
 
+func TestADeletionsReceiptWaitsForTheTenantsApplications(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t) // nothing erases its tenants
+	w.mustApply(&command.PutApplication{Application: &state.Application{Tenant: "acme", Id: "a1", Name: "Shop"}})
+	assert.Equal(t, 503, w.call("DELETE", "/admin/v1/tenants/acme?force=true&wait=gateways&timeout=1ms", "").status)
+}
+
 // TestTenantAdminTokenLifeCycle checks that tenant admin tokens can be created, listed, used in their tenant and
 // revoked, and are shown only once.
 func TestTenantAdminTokenLifeCycle(t *testing.T) {

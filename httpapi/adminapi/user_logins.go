@@ -151,7 +151,7 @@ func (a *api) listConsents(r *request) error {
 			return nil, err
 		}
 		return &consent{
-			ClientID: client, Scopes: append([]string{}, c.GetScopes()...), Claims: c.GetClaims(),
+			ClientID: client, Scopes: append([]string{}, c.ScopesFor(true)...), Claims: c.GetClaims(),
 			Resources: c.GetResources(), GrantedAt: c.GetGrantedAt() / 1000,
 		}, nil
 	})

@@ -304,7 +304,23 @@ func (a *api) changeUser(r *request, change func(*state.User) (*identity.Profile
 	}
 }
 
-func (a *api) deleteUser(r *request) error {
+// repeatIfOvertaken calls change again after a concurrent update, unless the request has If-Match.
+func (a *api) repeatIfOvertaken(r *request, change func(*request) error) error {
+	cond := access.Precondition{Named: len(r.Request.Header.Peek(fasthttp.HeaderIfMatch)) > 0}
+	for attempt := 1; ; attempt++ {
+		err := change(r)
+		if !errors.Is(err, command.Stale) {
+			return httpapi.NoContentOr(r.RequestCtx, err)
+		}
+		if err := a.prepareRetry(r, cond, attempt, err); err != nil {
+			return err
+		}
+	}
+}
+
+func (a *api) deleteUser(r *request) error { return a.repeatIfOvertaken(r, a.tryToDeleteUser) }
+
+func (a *api) tryToDeleteUser(r *request) error {
 	id := httpapi.PathParam(r.RequestCtx, "id")
 	var expect uint64 // 0 matches any generation
 	u, err := a.currentUser(r)
@@ -325,11 +341,7 @@ func (a *api) deleteUser(r *request) error {
 	} else if !command.HasKey(r.ctx) {
 		return err
 	}
-	err = a.Users.Delete(r.ctx, r.view, r.tenant, id, expect) // a retry gets the stored result
-	if errors.Is(err, command.Stale) {
-		return errChanged
-	}
-	return httpapi.NoContentOr(r.RequestCtx, err)
+	return a.Users.Delete(r.ctx, r.view, r.tenant, id, expect) // a retry gets the stored result
 }
 
 // deactivateEverywhere disables a SCIM user and her other accounts, which nothing would find if her deletion were interrupted.
@@ -344,11 +356,13 @@ func (a *api) deactivateEverywhere(r *request, u *state.User) (uint64, error) {
 
 // endLogins ends every session, refresh token and access token of a user.
 func (a *api) endLogins(r *request) error {
-	u, err := a.currentUser(r)
-	if err == nil {
-		err = a.Users.EndLogins(r.ctx, r.view, r.tenant, u.GetId())
-	}
-	return httpapi.NoContentOr(r.RequestCtx, err)
+	return a.repeatIfOvertaken(r, func(r *request) error {
+		u, err := a.currentUser(r)
+		if err != nil {
+			return err
+		}
+		return a.Users.EndLogins(r.ctx, r.view, r.tenant, u.GetId())
+	})
 }
 
 func (a *api) unlockUser(r *request) error {

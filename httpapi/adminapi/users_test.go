@@ -140,6 +140,17 @@ func (w *testEnv) beforeNextProposal(do func()) {
 	w.mu.Unlock()
 }
 
+func TestEndingAUsersLoginsOutlastsHerOwnChange(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	id := w.mustCreateUser(alice)
+	w.beforeNextProposal(func() {
+		u := w.mustGetUser(id)
+		w.mustApply(&command.PutUser{User: u, Expect: u.GetGeneration()})
+	})
+	assert.Equal(t, 204, w.call("DELETE", "/admin/v1/users/"+id+"/logins", "").status)
+}
+
 func TestUserChangesAreIdempotent(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -159,6 +170,33 @@ func TestUserChangesAreIdempotent(t *testing.T) {
 	for range 2 {
 		resp := w.call("DELETE", at, "", key("gone")...)
 		assert.Equal(t, 204, resp.status, "delete: %s", resp.body)
+	}
+}
+
+// letPass advances the cluster's clock, and deletes what has expired.
+func (w *testEnv) letPass(d time.Duration) {
+	then := w.fsm.View().Clock() + d.Milliseconds()
+	w.mustApply(&command.ClockAdvance{To: then})
+	w.mustApply(&command.Expire{UpTo: then, Limit: 1000})
+}
+
+func TestAForgottenIdempotencyKeyGivesANewSecret(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct{ path, body, secret, id string }{
+		{"/admin/v1/admin-tokens", `{"name":"job"}`, "token", "id"},
+		{"/admin/v1/gateways", `{"name":"edge","tenants":["default"]}`, "credential", "id"},
+		{"/admin/v1/clients", `{"client_id":"job"}`, "client_secret", "client_id"},
+	} {
+		w := newTestEnv(t)
+		create := func() map[string]any { return w.expectJSON(201, "POST", tt.path, tt.body, "Idempotency-Key", "fixed") }
+		first := create()
+		require.NotEmpty(t, first[tt.secret], tt.path)
+		w.letPass(command.ResultTTL - time.Hour)
+		assert.Equal(t, first[tt.secret], create()[tt.secret], "a retry at %s", tt.path)
+
+		require.Equal(t, 204, w.call("DELETE", fmt.Sprint(tt.path, "/", first[tt.id]), "").status, tt.path)
+		w.letPass(2 * time.Hour)
+		assert.NotEqual(t, first[tt.secret], create()[tt.secret], "a day later at %s", tt.path)
 	}
 }
 
