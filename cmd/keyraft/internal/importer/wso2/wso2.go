@@ -274,7 +274,8 @@ func (w *Converter) ReadUsers(t *importer.Table, emit func(*importer.Row)) {
 	}
 	var last *importer.Row
 	convertRows(t, "UM_TENANT_ID", func() *importer.Row { return w.convertUser(t) }, func(r *importer.Row) {
-		isSameUser := last != nil && r.Name == last.Name
+		// Cells are trimmed, so two users can seem to have one name.
+		isSameUser := last != nil && r.Name == last.Name && r.Body["password_hash"] == last.Body["password_hash"]
 		if isSameUser && r.Result == "" && last.Result == "" {
 			for _, role := range r.Roles {
 				if !slices.Contains(last.Roles, role) {

@@ -132,6 +132,15 @@ func TestRowsOfOneUserAreMerged(t *testing.T) {
 	assert.Equal(t, want, fmt.Sprint(got), "%v", got)
 }
 
+func TestAUserGetsNoRoleOfALookalike(t *testing.T) {
+	t.Parallel()
+	text := "UM_USER_NAME,UM_USER_PASSWORD,UM_SALT_VALUE,UM_ROLE_NAME\nceo ," + wso2Digest + ",other,\nceo," + wso2Digest + "," + wso2Salt + ",finance\n"
+	rows, err := readImportRows(t, text, (&Converter{Hash: "sha256"}).ReadUsers)
+	require.NoError(t, err)
+	require.Len(t, rows, 2)
+	assert.Empty(t, rows[0].Roles)
+}
+
 // TestQuoteInTabSeparatedRowIsLiteral checks that a quote in one user's name does not affect other rows.
 func TestQuoteInTabSeparatedRowIsLiteral(t *testing.T) {
 	t.Parallel()
