@@ -541,6 +541,31 @@ func TestLoginFormWorksOnlyAtItsStep(t *testing.T) {
 	s.giveConsent(s.Browser, s.SubmitTo(t, p, "/factor", "code", codes[0])) // it was not used up
 }
 
+func TestAConsentWithDetailsCoversNoRequestWithout(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.patch("tenants/default", 200, `{"settings":{"authorization_details_types":["pay"]}}`)
+	s.patch("clients/web", 200, `{"authorization_details_types":["pay"]}`)
+	params, _ := s.authorizeAlice("authorization_details", `[{"type":"pay","max":5}]`)
+	s.redeem(200, params.Get("code"))
+	_, page := s.authorizeAlice()
+	assert.NotEmpty(t, page, "she was not asked")
+	_, page = s.authorizeAlice()
+	assert.Empty(t, page, "she was asked again")
+}
+
+func TestOneUsersLoginDoesNotMakeAnothersRecent(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("users", object{"username": "mallory", "password": phrase})
+	b := s.newBrowser()
+	p := b.SubmitForm(t, b.Open(t, authorizePath("acr_values", "urn:keyraft:acr:2fa")), "username", "mallory", "password", phrase)
+	consent := testbrowser.Form{Action: "/consent", Method: "post", Values: url.Values{"flow": p.FormTo(t, "/factor/setup").Values["flow"]}}
+	s.setOldSession(b, 20*time.Minute, "pwd") // alice's
+	p = b.SubmitTo(t, &testbrowser.Page{URL: p.URL, Forms: []testbrowser.Form{consent}}, "/consent", "decision", "allow")
+	assert.Contains(t, p.Text, "your last login was too long ago")
+}
+
 // TestADeviceNeedsBothFactors checks that device approval requires the user's second factor, even with
 // an existing password-only session. The tokens list both factors.
 func TestADeviceNeedsBothFactors(t *testing.T) {

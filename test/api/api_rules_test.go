@@ -22,6 +22,7 @@ func TestOnlyUsersReachAResourceForUsers(t *testing.T) {
 	params, _ := b.authorizeAlice("scope", "openid")
 	alice := text(b.redeem(200, params.Get("code")), "access_token")
 	b.awaitReason("", at(alice, "/me"))
+	b.awaitReason("", at(acme.Token("k1", nil), "/")) // the node fetches its keys in the background
 	for name, token := range map[string]string{
 		"our user": alice, "a login": acme.Token("k1", object{"auth_time": 1}),
 		"WSO2's user": acme.Token("k1", object{"aut": "APPLICATION_USER"}),

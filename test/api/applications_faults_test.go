@@ -2,6 +2,8 @@ package api
 
 import (
 	"net/http"
+	"net/http/httptest"
+	"path"
 	"strconv"
 	"strings"
 	"sync"
@@ -11,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/keymanagers/connectors/oidc"
 	"github.com/keyraft/keyraft/keymanagers/contract"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testokta"
@@ -243,6 +246,39 @@ func TestRemoteClientIsDeletedAfterAnOutage(t *testing.T) {
 	k = d.expectJSON(200, "GET", app+"/keys/"+text(sandbox, "id"), nil)
 	assert.Equal(t, "created", text(k, "state"), "the key after its change arrived")
 	assert.Nil(t, k["error"], "the key after its change arrived")
+}
+
+func TestAKeyHasAPredictableClientIDBeforeItsClientExists(t *testing.T) {
+	t.Parallel()
+	node := apitest.StartDev(t)
+	d, other := adminOf(t, node), httptest.NewServer(contract.AbortHandler())
+	t.Cleanup(other.Close)
+	realm := other.URL + "/realms/corp"
+	d.expectJSON(201, "POST", "/admin/v1/key-managers", object{
+		"name": "corp", "type": "keycloak", "issuer": realm, "connection": object{"client_id": "keyraft", "client_secret": "s3cret"},
+		"endpoints": object{"token": realm + "/token", "jwks": realm + "/certs"},
+	})
+	app := d.createApp("Orders")
+	refusal := d.expectJSON(502, "POST", app+"/keys", keyRequest("corp", "PRODUCTION"))
+	key, err := node.LocalView().ApplicationKey("default", path.Base(app), text(refusal, "id"))
+	require.NoError(t, err)
+	assert.Equal(t, oidc.StableID(key.GetClientName()), key.GetConsumerKey())
+}
+
+func TestARepeatedIdempotencyKeyCancelsNoDeletion(t *testing.T) {
+	t.Parallel()
+	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
+	road := contract.NewProxy(t, other.URL)
+	d.addOkta("corp", road.URL)
+	app := d.createApp("Orders")
+	k := d.expectJSON(201, "POST", app+"/keys", keyRequest("corp", "PRODUCTION"), "Idempotency-Key", "fixed")
+	road.InterceptAll(contract.StatusHandler(http.StatusBadGateway))
+	d.expectJSON(202, "DELETE", app+"/keys/"+text(k, "id"), nil)
+	next := d.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "SANDBOX"), "Idempotency-Key", "fixed")
+	assert.NotEqual(t, text(k, "id"), text(next, "id"))
+	road.ForwardAll()
+	d.awaitPendingChanges(0)
+	assert.Empty(t, oktaClientIDs(other, "Orders"))
 }
 
 // TestADeletedTenantLeavesNoClients checks that deleting a tenant deletes its remote clients. The deletion

@@ -29,6 +29,8 @@ func TestExchangeNeedsConsentToTheDefaultAudience(t *testing.T) {
 	dev.expectJSON(200, "PATCH", app, map[string]any{"default_audience": mcp})
 	got := client.Send("POST", "/oauth2/token", form)
 	assert.Equal(t, "invalid_target", got.Field("error"), "%d %s, want invalid_target", got.Status, got.Body)
+	form.Set("resource", mcp)
+	assert.Equal(t, "invalid_target", client.Send("POST", "/oauth2/token", form).Field("error"), "named")
 }
 
 // TestDefaultAudienceLeavesMappedClientsAlone checks that a developer who knows a client's secret cannot change the

@@ -303,7 +303,10 @@ func TestAnExchangeAsksAKeyManagerWhoseJWTsAreIntrospected(t *testing.T) {
 	exchange(400, object{"active": false})
 	exchange(400, object{"active": true, "token_type": "DPoP"})
 	exchange(400, object{"active": true, "token_type": "Bearer", "exp": time.Now().Unix() - 600})
-	token := exchange(200, object{"active": true, "username": "ann", "token_type": "Bearer"})
+	exchange(400, object{"active": true, "token_type": "Bearer", "may_act": object{"sub": "another"}})
+	exchange(400, object{"active": true, "token_type": "Bearer", "authorization_details": []object{{"type": "pay"}}})
+	token := exchange(200, object{"active": true, "username": "ann", "token_type": "Bearer", "act": object{"sub": "robot"}})
+	assert.Contains(t, apitest.ToJSON(jwtClaims(t, token)["act"]), "robot")
 	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "ann"})
 	assert.True(t, f.isRevoked(token))
 }
@@ -905,6 +908,43 @@ func TestASuspendedTenantsApplicationsStopWhereTheyAreShared(t *testing.T) {
 	f.Expect(200, "POST", "/admin/v1/tenants/acme/resume", nil)
 	assert.False(t, f.isRevoked(f.As(keyAuth(key)).askOwnToken()))
 	f.expect("", f.jwt(object{"azp": "shop", "iat": time.Now().Unix() + 5}), "resumed")
+}
+
+func TestATenantsReceiptNamesTheSharedClientsThatItCannotEnd(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"global": true, "consumer_key_claim": "none"})
+	acme := f.addTenant("acme")
+	app := apps + "/" + f.addKey(acme, "acme", "shop", false)
+	acme.Await(200, "PATCH", app, object{"tenants": []string{"default"}})
+	f.Await(200, "POST", app+"/accept", nil)
+	f.Expect(200, "POST", "/admin/v1/tenants/acme/suspend", nil)
+	assert.Contains(t, f.Expect(200, "GET", "/t/acme/admin/v1/receipt", nil).Body, "no_client_claim")
+	assert.Contains(t, f.Expect(200, "DELETE", "/admin/v1/tenants/acme?force=true&wait=gateways", nil).Body, "no_client_claim")
+}
+
+func TestANewTenantGetsNeitherRecordsNorTokensOfADeletedNamesake(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	create := func() (*Client, *Client) {
+		acme := f.createTenant("acme")
+		made := acme.Await(201, "POST", "/admin/v1/clients", `{"client_id":"ci","access_token_format":"opaque","scope":"keyraft:admin"}`)
+		return acme, acme.AsClient("ci", made.Field("client_secret"))
+	}
+	acme, ci := create()
+	acme.Await(201, "POST", "/admin/v1/apis", object{"name": "payroll", "subscription": "open"})
+	old := acme.As("Bearer " + ownToken(ci, "keyraft:admin"))
+	old.Expect(200, "GET", "/admin/v1/clients", nil)
+	isKnown := func() bool {
+		return f.reason(gateway.Request{Tenant: "acme", API: "payroll", Token: ci.askOwnToken()}) != gateway.UnknownAPI
+	}
+	testwait.Until(t, "the gateway knows the API", isKnown)
+	f.Await(200, "DELETE", "/admin/v1/tenants/acme?force=true&wait=gateways", nil)
+	testwait.Until(t, "the tenant is gone", func() bool { return f.Send("GET", "/admin/v1/tenants/acme", nil).Status == 404 })
+
+	acme, ci = create()
+	old.Expect(401, "GET", "/admin/v1/clients", nil)
+	acme.Expect(200, "GET", "/admin/v1/receipt", nil)
+	assert.False(t, isKnown(), "the gateway has kept the API")
 }
 
 func TestASharedKeyHasItsLimitsBeforeItIsAccepted(t *testing.T) {

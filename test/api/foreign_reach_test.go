@@ -359,6 +359,10 @@ func TestRevokingASubjectWithoutAnAccountRefusesHerEarlierIDJAGs(t *testing.T) {
 	editor.Expect(400, "POST", "/oauth2/token", assertionForm(ann))
 	editor.Expect(200, "POST", "/oauth2/token", assertionForm(bea))
 	editor.Expect(200, "POST", "/oauth2/token", assertionForm(sign("ann", 5)))
+	editor.Expect(400, "POST", "/oauth2/token", assertionForm(f.jwt(object{ // a new one from her earlier login
+		"typ": oauth.TypIDJAG, "iss": otherIssuer, "sub": "ann", "aud": f.issuer, "client_id": "editor",
+		"iat": time.Now().Unix() + 5, "auth_time": time.Now().Unix() - 600,
+	})))
 
 	unseen := sign("carl", 0)
 	f.Expect(200, "POST", "/admin/v1/revocations?force=true", object{"subject": "carl"})

@@ -57,3 +57,26 @@ func TestLoginKeepsItsIssuer(t *testing.T) {
 	acme.Await(204, "DELETE", sessions+"/"+session["id"].(string), nil)
 	assert.Equal(t, issuer, issuerOf(testwait.Receive(t, "the logout token", notices)))
 }
+
+func TestATokenEndsWithItsHost(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("tenants", object{"id": "acme", "hosts": []string{"login.acme.example"}})
+	acme := s.forTenant("acme")
+	tokens := map[string]string{}
+	for _, format := range []string{"jwt", "opaque"} {
+		made := acme.Await(201, "POST", "/admin/v1/clients", object{"client_id": format, "access_token_format": format})
+		tokens[format] = s.AsClient(format, made.Field("client_secret")).
+			Await(200, "POST", "/oauth2/token", newForm("grant_type", "client_credentials"), "Host", "login.acme.example").Field("access_token")
+		require.False(t, acme.isRevoked(tokens[format]), format)
+	}
+	s.patch("tenants/acme", 200, `{"hosts":[]}`)
+	for format, token := range tokens {
+		assert.True(t, acme.isRevoked(token), format)
+		acme.Expect(200, "POST", "/admin/v1/revocations", object{"token": token})
+	}
+	s.patch("tenants/acme", 200, `{"hosts":["login.acme.example"]}`)
+	for format, token := range tokens {
+		assert.True(t, acme.isRevoked(token), "%s, revoked meanwhile", format)
+	}
+}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
@@ -307,6 +309,50 @@ func TestApplicationIsSuspendedUntilSomebodyTakesItOver(t *testing.T) {
 	assert.False(t, w.admin.isRevoked(ownToken(alone, "read")))
 	w.admin.Expect(204, "DELETE", "/admin/v1/groups/team", nil)
 	assert.True(t, w.admin.isRevoked(ofGroup), "its last group is gone")
+}
+
+func TestTheApplicationsOfAProgramAreSuspendedWithItsOwn(t *testing.T) {
+	t.Parallel()
+	w := newRoleWorld(t)
+	app := w.admin.createApp("Program")
+	key := w.admin.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
+	w.admin.Expect(200, "PATCH", "/admin/v1/clients/"+text(key, "consumer_key"), `{"scope":"keyraft:applications"}`)
+	program := w.admin.As("Bearer " + ownToken(w.admin.As(keyAuth(key)), "keyraft:applications"))
+	second := w.admin.As(keyAuth(program.expectJSON(201, "POST", program.createApp("Second")+"/keys", keyRequest("resident", "PRODUCTION"))))
+	token := ownToken(second, "")
+	w.admin.Expect(200, "PATCH", app, `{"enabled":false}`)
+	assert.True(t, w.admin.isRevoked(token))
+	w.admin.Expect(200, "PATCH", app, `{"enabled":true}`)
+	assert.False(t, w.admin.isRevoked(ownToken(second, "")))
+}
+
+func TestADeveloperCannotFillARecordToKeepItFromChanging(t *testing.T) {
+	t.Parallel()
+	d := adminOf(t, apitest.StartDev(t))
+	app, attributes, request := d.createApp("Orders"), object{}, keyRequest("resident", "PRODUCTION")
+	var uris []string
+	for i := range 30 {
+		attributes[fmt.Sprint(i)] = strings.Repeat("a", 1000)
+		uris = append(uris, fmt.Sprint("https://app.example/", i, strings.Repeat("a", 1000)))
+	}
+	request["redirect_uris"] = uris
+	assert.Contains(t, d.Expect(400, "PATCH", app, object{"attributes": attributes}).Body, "bytes in all")
+	assert.Contains(t, d.Expect(400, "POST", app+"/keys", request).Body, "bytes in all")
+}
+
+func TestAMappedClientLosesItsOwnersScopesWithTheApplication(t *testing.T) {
+	t.Parallel()
+	w := newRoleWorld(t)
+	w.addPerson("ann", `"roles":["payer","developer"]`)
+	portal := w.addClient("portal", `"scope":"keyraft:applications"`)
+	developer := w.admin.As("Bearer " + passwordGrant(portal, "ann", "keyraft:applications").Field("access_token"))
+	made := w.admin.Expect(201, "POST", "/admin/v1/clients", `{"grant_types":["client_credentials"],"scope":"pay","approved":false}`)
+	id, secret := made.Field("client_id"), made.Field("client_secret")
+	app := developer.createApp("Orders")
+	developer.Expect(201, "POST", app+"/map-keys", object{"key_type": "PRODUCTION", "consumer_key": id, "consumer_secret": secret})
+	token := ownToken(w.admin.AsClient(id, secret), "pay")
+	developer.Expect(204, "DELETE", app, nil)
+	assert.True(t, w.admin.isRevoked(token))
 }
 
 func TestTestTokenEndsWithTheDeveloperWhoAskedForIt(t *testing.T) {

@@ -73,7 +73,7 @@ type permissionResult struct {
 // backgroundCommands are proposed by background jobs, or to count rejected requests. The audit log shows
 // whether a request caused such a change.
 var backgroundCommands = []command.Command{
-	&command.IndexAudit{}, &command.RecordUses{}, &command.NoteKeySetUse{}, &command.PutSignalStream{},
+	&command.IndexAudit{}, &command.RecordUses{}, &command.NoteKeySetUse{}, &command.PutSignalStream{}, &command.ReserveKey{},
 	&command.AppendAudit{}, &command.TrimAudit{}, &command.Expire{}, &command.ClockAdvance{}, &command.TermStart{}, &command.SetFeatureLevel{},
 	&command.PutSigningKey{}, &command.DropSigningKey{}, &command.PutClusterKey{}, &command.PutKeyManagerKeys{}, &command.EraseTenant{},
 	&command.PutPendingChange{}, &command.DeletePendingChange{}, &command.RecordAttempt{}, &command.ReviewAPIKeys{},

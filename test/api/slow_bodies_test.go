@@ -3,6 +3,7 @@ package api
 import (
 	"io"
 	"net/http"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -13,12 +14,18 @@ import (
 )
 
 // holdBack posts a body in chunks, and calls meanwhile before it sends the last bytes. It returns the answer's status.
-func (c *Client) holdBack(path, media, body string, meanwhile func()) int {
+func (c *Client) holdBack(path, media, body string, meanwhile func(), header ...string) int {
 	c.t.Helper()
 	stream, rest := io.Pipe()
 	request, err := http.NewRequestWithContext(c.t.Context(), http.MethodPost, c.BaseURL+path, stream)
 	require.NoError(c.t, err)
 	request.Header = http.Header{"Authorization": {c.Auth}, "Content-Type": {media}}
+	if c.Auth == "" {
+		request.Header.Del("Authorization")
+	}
+	for pair := range slices.Chunk(header, 2) {
+		request.Header.Add(pair[0], pair[1])
+	}
 	status := make(chan int, 1)
 	go func() {
 		answer, err := http.DefaultClient.Do(request)
@@ -54,6 +61,22 @@ func TestAnUploadEndsWithItsCallersToken(t *testing.T) {
 		assert.Equal(t, 401, status, path)
 		root.Expect(404, "GET", "/admin/v1/clients/planted", nil)
 	}
+}
+
+func TestAnUploadEndsWithItsCallersSession(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	b := s.newBrowser()
+	sendAsPortal(t, b, "POST", "/portal/session/token", `{"token":"`+s.node.AdminToken()+`"}`)
+	header := []string{"X-Keyraft-Portal", "1", "Sec-Fetch-Site", "same-origin"}
+	for name, value := range b.Cookies {
+		header = append(header, "Cookie", name+"="+value)
+	}
+	upload := func(meanwhile func()) int {
+		return s.As("").holdBack("/admin/v1/cluster/snapshot?dry_run=true", "application/octet-stream", s.takeBackup(), meanwhile, header...)
+	}
+	assert.Equal(t, 200, upload(func() {}))
+	assert.Equal(t, 401, upload(func() { sendAsPortal(t, b, "POST", "/portal/session/end", "") }))
 }
 
 func TestALargeBodyCountsOnlyWhileItsCallerDoes(t *testing.T) {

@@ -600,8 +600,8 @@ test('administrators operate the cluster with their accounts, once an operator l
   await changed
 
   const { id } = await admin('POST', '/admin-tokens', { name: `leaves-${Date.now()}` })
-  // 403: the page can still request the gateways between the loss of its rights and the reload of its session.
-  const window = await byAccount(t, boss, { allowed: /status of 40[39]/ })
+  // 401 and 403: the page can still send requests between the loss of its rights and the reload of its session.
+  const window = await byAccount(t, boss, { allowed: /status of 40[139]/ })
   await open(window, 'Cluster')
   await window.getByRole('figure', { name: 'Tokens per second' }).getByText(/refused [\d.]+\/s/).waitFor()
   const { name } = (await admin('GET', '/admin-tokens')).items.find((x) => x.id === id)
