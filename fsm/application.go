@@ -19,7 +19,7 @@ const (
 	// their copies.
 	maxShares = 100
 	// maxPendingChanges limits a tenant's pending changes for key managers, because all nodes hold them in memory.
-	// An administrator's deletion ignores it, since developers can fill the queue.
+	// It stops only new keys, so that nobody can keep access from ending by filling the queue.
 	maxPendingChanges = 5000
 	// maxID limits the length of application and key IDs, which are combined in storage keys.
 	maxID = 64
@@ -170,9 +170,6 @@ func (s step) deleteApplication(c *command.DeleteApplication) (command.Result, e
 	if err != nil {
 		return command.Result{}, err
 	}
-	if c.GetByDeveloper() && !s.canQueueChanges(c.GetTenant(), len(keys)) {
-		return reject(command.NotReady)
-	}
 	left := s.describeApplication(old, keys)
 	p := old.AsPrincipal(c.GetTenant(), keys)
 	p.IsDeleted, p.Relinked, p.ByAdmin = true, s.findRelinked(old, keys...), !c.GetByDeveloper()
@@ -192,6 +189,9 @@ func (s step) deleteApplication(c *command.DeleteApplication) (command.Result, e
 	}
 	s.DeleteApplication(old)
 	err = s.reviewKeysOf(c.GetTenant(), state.HeldByApplication(c.GetId()))
+	if old.GetSuspended() { // the clients that only name it work again
+		err = errors.Join(err, (&roleReview{step: s, tenant: c.GetTenant()}).updateOwnedByClientsOf(c.GetId()))
+	}
 	s.noteDeletion(c.GetTenant(), deletedApplication, c.GetId(), left)
 	return command.Result{Seq: seq}, err
 }

@@ -50,7 +50,7 @@ func (s step) putApplicationKey(c *command.PutApplicationKey) (command.Result, e
 	if err != nil || isTaken {
 		return command.Result{Reject: command.Conflict}, err
 	}
-	if c.GetOwed() && !s.canQueueChanges(next.GetTenant(), 1) {
+	if old == nil && next.GetKeyManagerId() != 0 && !s.canQueueChanges(next.GetTenant(), 1) {
 		return reject(command.NotReady)
 	}
 	client, exists := s.Client(next.GetTenant(), next.GetConsumerKey())
@@ -150,9 +150,6 @@ func (s step) deleteApplicationKey(c *command.DeleteApplicationKey) (command.Res
 	}
 	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
-	}
-	if c.GetByDeveloper() && !s.canQueueChanges(c.GetTenant(), 1) {
-		return reject(command.NotReady)
 	}
 	app, err := s.Application(c.GetTenant(), c.GetApplication())
 	s.Fail(err)

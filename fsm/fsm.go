@@ -257,6 +257,8 @@ func (s step) applyCommand(h command.Header, e command.Envelope, c command.Comma
 	ttl := command.ResultTTL
 	if e.Brief {
 		ttl = command.BriefResultTTL
+	} else if e.Kind == command.KindReserveKey {
+		ttl = command.SeedTTL
 	}
 	s.PutResult(e.Key, &state.Answered{
 		Body: append([]byte(nil), e.Body[:]...), Result: r.AppendTo(nil), ExpiresAt: s.now + ttl.Milliseconds(),

@@ -74,3 +74,17 @@ func TestFailedLoginsAreRememberedBriefly(t *testing.T) {
 	n.must(&command.Expire{UpTo: n.now, Limit: 100})
 	assert.NotContains(t, n.dump(), "answered", "the result stays")
 }
+
+func TestASeedExpiresBeforeTheResultsThatRestOnIt(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	seed := func() uint64 { return n.applyWithKey(&command.ReserveKey{}, "seed", "").Generation }
+	create := func() command.Result {
+		return n.applyWithKey(&command.PutClient{Client: client("x")}, "create", "body")
+	}
+	first, created := seed(), create()
+	n.now += command.SeedTTL.Milliseconds() + 60_000
+	n.must(&command.Expire{UpTo: n.now, Limit: 100})
+	require.NotEqual(t, first, seed())
+	require.Equal(t, created.Generation, create().Generation, "a request that has read the old seed is applied anew")
+}

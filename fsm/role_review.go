@@ -41,6 +41,8 @@ type roleReview struct {
 	unlinked   []string // clients that lose all their own tokens
 	losses     []applicationLoss
 	end        int64 // see cachedTokensEnd
+
+	assigned []*state.Client // the clients that name an application, ordered by it; nil until needed
 }
 
 // applicationLoss lists the scopes that an application had by its owner's roles.
@@ -465,7 +467,7 @@ func (r *roleReview) compareHandover(old *state.Application, id string) error {
 // compareApplication suspends or resumes the stored application next, and notes the scopes that it has lost. old and
 // oldOwner are the records from before the command, and may be nil.
 func (r *roleReview) compareApplication(old, next *state.Application, oldOwner *state.User) error {
-	isSuspended, err := r.updateSuspension(next, r.cachedTokensEnd)
+	isSuspended, err := r.updateSuspension(next)
 	hadTokens := old != nil && !old.GetSuspended()
 	if err != nil || isSuspended || !hadTokens {
 		return err

@@ -80,9 +80,11 @@ func (s step) putSubscription(c *command.PutSubscription) (command.Result, error
 	if api == nil || old == nil && !hasHolder {
 		return reject(command.NotFound)
 	}
-	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
+	replaces := c.GetExpect() == 0 && next.IsBlock() && !old.IsBlock() // its holder can withdraw and repeat a request at will
+	if r := checkGeneration(c.GetExpect(), old.GetGeneration()); r != command.Accepted && !replaces {
 		return reject(r)
 	}
+	next.SandboxOnly = next.GetSandboxOnly() || replaces && old.GetSandboxOnly()
 	next.SelfMade, next.Role = next.GetSelfMade() && old.GetSelfMade() && next.Access() == old.Access(), old.GetRole()
 	if !next.GetSelfMade() { // somebody has decided, so it rests on that
 		next.Role = ""

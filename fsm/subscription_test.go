@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"fmt"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -78,6 +79,11 @@ func TestARepeatedRequestCannotOvertakeABlock(t *testing.T) {
 	n.must(requestCommand(false))
 	n.must(requestCommand(true))
 	n.must(decision(state.SubscriptionBlocked, false, read))
+
+	n = newNodeWithAPI(t, state.Open, "")
+	n.must(requestCommand(false))
+	n.mustReject(decision(state.SubscriptionActive, false, 0), command.Exists)
+	n.must(decision(state.SubscriptionBlocked, false, 0))
 }
 
 func TestASubscriberCannotGetRidOfABlock(t *testing.T) {
@@ -200,4 +206,22 @@ func TestATestTokenFollowsItsKeyManager(t *testing.T) {
 	n.must(put)
 	n.must(&command.DeleteUser{Tenant: "default", Id: "u1"})
 	assert.True(t, n.View().HasRevocationsIn(outside.Main("default", true, "https://new.example")))
+}
+
+func TestAFullQueueOfChangesStopsOnlyNewKeys(t *testing.T) {
+	t.Parallel()
+	n := newNodeWithAPI(t, "", "")
+	n.must(&command.PutKeyManager{KeyManager: keyManager("okta")})
+	m, _ := n.View().KeyManager("default", "okta")
+	kept := applicationKey("kept", "okta", m.GetId())
+	kept.KeyType = subscription.Sandbox
+	generation := n.must(&command.PutApplicationKey{Key: cloneOf(kept)}).Generation
+	for i := range maxPendingChanges {
+		id := fmt.Sprint("k", i)
+		n.must(&command.PutApplicationKey{Key: applicationKey(id, "okta", m.GetId())})
+		n.must(&command.DeleteApplicationKey{Tenant: "default", Application: "a1", Id: id, ByDeveloper: true})
+	}
+	n.mustReject(&command.PutApplicationKey{Key: applicationKey("next", "okta", m.GetId())}, command.NotReady)
+	n.must(&command.PutApplicationKey{Key: kept, Expect: generation, Owed: true})
+	n.must(&command.DeleteApplication{Tenant: "default", Id: "a1", ByDeveloper: true})
 }

@@ -12,13 +12,14 @@ import (
 // An application is suspended while it is disabled, or while nobody answers for it: its owner is disabled, suspended or
 // deleted, and it has no group. One without an owner belongs to the tenant's administrators.
 
-// updateSuspension suspends the stored application app and ends its tokens and API keys, or lets it work again. tokensEnd
-// returns the result of step.tokensEnd. The result reports whether the application is suspended now.
-func (s step) updateSuspension(app *state.Application, tokensEnd func() int64) (bool, error) {
+// updateSuspension suspends the stored application app and ends its tokens and API keys, or lets it work again. The result
+// reports whether the application is suspended now.
+func (r *roleReview) updateSuspension(app *state.Application) (bool, error) {
+	s := r.step
 	_, hasOwner, err := s.findOwner(app)
-	if id, isClient := strings.CutPrefix(app.GetOwner(), state.ClientOwner); isClient { // an agent counts here
-		client, ok := s.Client(app.GetTenant(), id)
-		hasOwner = ok && !client.GetDisabled() && !s.isSuspendedWithOther(client, app)
+	if id, isClient := strings.CutPrefix(app.GetOwner(), state.ClientOwner); isClient && hasOwner {
+		client, _ := s.Client(app.GetTenant(), id)
+		hasOwner = !s.isSuspendedWithOther(client, app)
 	}
 	isSuspended := app.GetDisabled() || !hasOwner && len(app.GetGroups()) == 0
 	if err != nil || isSuspended == app.GetSuspended() {
@@ -28,7 +29,7 @@ func (s step) updateSuspension(app *state.Application, tokensEnd func() int64) (
 	next.Suspended, next.Generation = isSuspended, s.index
 	s.PutApplication(app, next)
 	keys, err := s.ApplicationKeys(app.GetTenant(), app.GetId())
-	err = errors.Join(err, s.updateOwnedBy(keys, tokensEnd))
+	err = errors.Join(err, r.updateOwnedByClientsOf(app.GetId()))
 	p := app.AsSuspended(keys)
 	if !isSuspended { // other key managers have gone on issuing tokens
 		p.ByAdmin = false // tokens that name no client have worked all along
@@ -41,31 +42,40 @@ func (s step) updateSuspension(app *state.Application, tokensEnd func() int64) (
 	}
 	// A developer can delete a client that owns an application, and can take its last group away.
 	p.ByAdmin = app.GetDisabled() || !strings.HasPrefix(app.GetOwner(), state.ClientOwner) && app.GetGeneration() != s.index
-	e := &state.Event{Tenant: app.GetTenant(), Kind: "application", Target: app.GetId(), ExpiresAt: tokensEnd() + state.RevocationGrace}
+	end := r.cachedTokensEnd() + state.RevocationGrace
+	e := &state.Event{Tenant: app.GetTenant(), Kind: "application", Target: app.GetId(), ExpiresAt: end}
 	err = errors.Join(err, s.revokeKeys(p, 0), s.outlastRestore(e))
 	s.recordRevocation(e)
 	return true, errors.Join(err, s.endAPIKeys(e))
 }
 
-// isSuspendedWithOther reports whether the client that owns app is the key of another application, which is suspended.
+// isSuspendedWithOther reports whether the client that owns app is suspended with another application.
 func (s step) isSuspendedWithOther(owner *state.Client, app *state.Application) bool {
 	if owner.GetApplication() == "" || owner.GetApplication() == app.GetId() {
 		return false
 	}
 	other, err := s.Application(owner.GetTenant(), owner.GetApplication())
-	s.Fail(err)
-	return other.GetSuspended()
+	_, key, errKey := s.findKeyOf(state.ClientRef{Tenant: owner.GetTenant(), ID: owner.GetId()}, owner)
+	s.Fail(errors.Join(err, errKey))
+	return other.GetSuspended() && (key == nil || key.EndsWithSuspension())
 }
 
-// updateOwnedBy calls updateSuspension for the applications that the clients of these keys own.
-func (s step) updateOwnedBy(keys []*state.ApplicationKey, tokensEnd func() int64) (err error) {
-	for _, k := range keys {
-		if _, ok := s.residentClient(k); !ok {
-			continue
-		}
-		owner := state.HeldByOwner(state.ClientOwner + k.GetConsumerKey())
-		err = errors.Join(err, s.eachApplication(k.GetTenant(), owner, func(owned *state.Application) error {
-			_, err := s.updateSuspension(owned, tokensEnd)
+// updateOwnedByClientsOf calls updateSuspension for the applications that an application's clients own.
+func (r *roleReview) updateOwnedByClientsOf(id string) (err error) {
+	if r.assigned == nil { // one command can suspend thousands
+		r.assigned = []*state.Client{}
+		r.eachClient(func(c *state.Client) {
+			if c.GetApplication() != "" {
+				r.assigned = append(r.assigned, c)
+			}
+		})
+		slices.SortStableFunc(r.assigned, func(a, b *state.Client) int { return strings.Compare(a.GetApplication(), b.GetApplication()) })
+	}
+	i, _ := slices.BinarySearchFunc(r.assigned, id, func(c *state.Client, id string) int { return strings.Compare(c.GetApplication(), id) })
+	for ; i < len(r.assigned) && r.assigned[i].GetApplication() == id; i++ {
+		owner := state.HeldByOwner(state.ClientOwner + r.assigned[i].GetId())
+		err = errors.Join(err, r.eachApplication(r.tenant, owner, func(owned *state.Application) error {
+			_, err := r.updateSuspension(owned)
 			return err
 		}))
 	}
@@ -131,7 +141,7 @@ func (s step) eachApplication(tenant, holder string, fn func(*state.Application)
 func (s step) updateSuspensions(tenant string) error {
 	r := &roleReview{step: s, tenant: tenant}
 	return s.eachApplication(tenant, "", func(app *state.Application) error {
-		_, err := s.updateSuspension(app, r.cachedTokensEnd)
+		_, err := r.updateSuspension(app)
 		return err
 	})
 }
@@ -144,7 +154,7 @@ func (s step) unshareWithGroup(tenant, group string) error {
 		next.Groups = slices.DeleteFunc(next.Groups, func(name string) bool { return name == group })
 		next.Generation, next.UpdatedAt = s.index, s.now
 		s.PutApplication(app, next)
-		_, err := s.updateSuspension(next, r.cachedTokensEnd)
+		_, err := r.updateSuspension(next)
 		return errors.Join(err, s.reviewKeysOf(tenant, state.HeldByApplication(app.GetId())))
 	})
 	return errors.Join(err, s.revokeTestTokens(tenant, "", onlyLeavers))

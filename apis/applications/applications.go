@@ -315,6 +315,11 @@ func (s *Service) Create(ctx context.Context, v *state.View, dev *Developer, in 
 	if err := s.applyInput(v, dev, nil, app, in); err != nil {
 		return "", err
 	}
+	if owner, isClient := strings.CutPrefix(app.GetOwner(), state.ClientOwner); isClient {
+		if client, _ := v.Client(dev.Tenant, owner); client.GetAgent() != nil {
+			return "", &Refused{CodeForbidden, "an agent cannot own an application, whose keys would outlive it; create it for a user"}
+		}
+	}
 	limit := uint32(0) // no limit for programs, which may need one per user
 	if _, err := v.User(dev.Tenant, app.GetOwner()); err == nil {
 		limit = MaxPerOwner(v, dev.Tenant)
@@ -523,11 +528,7 @@ func (s *Service) Delete(ctx context.Context, v *state.View, dev *Developer, id 
 			return err
 		}
 	}
-	err = s.cfg.Propose.Commit(ctx, &command.DeleteApplication{Tenant: dev.Tenant, Id: id, Expect: expect, ByDeveloper: !dev.Admin})
-	if errors.Is(err, command.NotReady) {
-		return errFull
-	}
-	return err
+	return s.cfg.Propose.Commit(ctx, &command.DeleteApplication{Tenant: dev.Tenant, Id: id, Expect: expect, ByDeveloper: !dev.Admin})
 }
 
 // isRetriedDelete reports whether a request may be the retry of a successful deletion. That is so if it has

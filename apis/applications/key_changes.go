@@ -537,8 +537,6 @@ func (s *Service) DeleteKey(
 		Tenant: dev.Tenant, Application: application, Id: id, Expect: k.GetGeneration(), ByDeveloper: !dev.Admin,
 	})
 	switch {
-	case errors.Is(err, command.NotReady):
-		return nil, errFull
 	case errors.Is(err, command.Stale):
 		return nil, ErrKeyBusy
 	case err != nil:

@@ -23,7 +23,7 @@ func (p Propose) Commit(ctx context.Context, c Command) error {
 // Seed returns the value from which a request derives its new secrets, so that a retry gets the same ones. ok is false
 // if ctx has no idempotency key. The seed is not secret, so mix a cluster key in.
 //
-// It costs a write, and stays the same for ResultTTL after the key's first use. After that, a request with this key
+// It costs a write, and stays the same for SeedTTL after the key's first use. After that, a request with this key
 // is applied again, and must not bring back a secret that has been revoked.
 func (p Propose) Seed(ctx context.Context) (seed []byte, ok bool, err error) {
 	idem, ok := KeyFrom(ctx)

@@ -218,4 +218,7 @@ func hasUnknown(m protoreflect.Message) bool {
 
 // ResultTTL is how long a result is stored under its idempotency key. It exceeds the longest client retry
 // plus clock skew.
-const ResultTTL = 24 * time.Hour
+const ResultTTL = SeedTTL + 10*time.Minute
+
+// SeedTTL is ResultTTL for a ReserveKey. It ends first, or a request could get the old seed and then be applied anew.
+const SeedTTL = 24 * time.Hour

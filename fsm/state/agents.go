@@ -62,6 +62,7 @@ func (c *Client) ExceedsParent(parent *Client) string {
 		{"scope", adds(c.GetScopes(), parent.GetScopes()) || c.LostAllScopes(parent)},
 		{"grant_types", adds(c.GetGrantTypes(), parent.GetGrantTypes())},
 		{"resources", adds(c.GetResources(), parent.GetResources())},
+		{"authorization_details_types", adds(c.GetDetailsTypes(), parent.GetDetailsTypes())},
 		{"default_audience", c.GetDefaultAudience() != "" && c.GetDefaultAudience() != parent.GetDefaultAudience()},
 		{"application", c.GetApplication() != parent.GetApplication()},
 		{"roles", adds(c.GetRoles(), parent.GetRoles())},

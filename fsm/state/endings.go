@@ -137,6 +137,12 @@ func (v *View) OpenEndings(tenant string) (open []Ending, err error) {
 // OpenEndingsWhereShared returns the clients whose tokens pass in other tenants although their own is suspended or deleted,
 // because these name no client. It reads all applications of the tenant.
 func (v *View) OpenEndingsWhereShared(tenant string) (open []Ending, err error) {
+	if t, _ := v.Tenant(tenant); t.GetDeletion() != nil { // its applications may be gone
+		for _, name := range t.GetDeletion().GetNotEndedAt() {
+			open = append(open, Ending{KeyManager: name, Kind: "client", Gap: GapNoClient})
+		}
+		return open, nil
+	}
 	for after := ""; ; {
 		page, err := v.ListApplications(tenant, after, 1000)
 		if len(page) == 0 || err != nil {
