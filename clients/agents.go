@@ -215,7 +215,7 @@ func buildChild(parent *state.Client, req *ChildRequest, now int64) (*state.Clie
 		Application: parent.GetApplication(), Approval: parent.GetApproval(), DpopBound: parent.GetDpopBound(), TlsBound: parent.GetTlsBound(),
 		AccessTokenFormat: parent.GetAccessTokenFormat(), AccessTokenTyp: parent.GetAccessTokenTyp(),
 		SigningAlg: parent.GetSigningAlg(), AccessTokenLifetime: parent.GetAccessTokenLifetime(),
-		UserAccessTokenLifetime: parent.GetUserAccessTokenLifetime(),
+		UserAccessTokenLifetime: parent.GetUserAccessTokenLifetime(), DetailsTypes: slices.Clone(parent.GetDetailsTypes()),
 		Agent: &state.Agent{
 			Owner: parentAgent.GetOwner(), Purpose: s.Purpose, ExpiresAt: s.ExpiresAt,
 			Ancestors: append(slices.Clone(parentAgent.GetAncestors()), parent.GetId()),

@@ -155,8 +155,13 @@ func (a *assertions) askKeyManager(ctx context.Context, v *state.View, tenant, t
 	return nil
 }
 
-// findLimit returns a claim that restricts the use of the JWT, or nil. Its key manager may tell it only in the introspection
-// response (RFC 8693 §4, RFC 9396 §9.2).
+// namesActors reports whether the JWT is delegated, or says to whom it may be. Only a token exchange honours that.
+func (x *assertion) namesActors() bool {
+	return x.findLimit("act") != nil || x.findLimit("may_act") != nil
+}
+
+// findLimit returns a claim that restricts the use of the JWT, or nil if it is absent or empty.
+// Its key manager may tell it only in the introspection response (RFC 8693 §4, RFC 9396 §9.2).
 func (x *assertion) findLimit(name string) json.RawMessage {
 	values := []json.RawMessage{x.fields[name]}
 	if x.introspected != nil {
@@ -164,7 +169,9 @@ func (x *assertion) findLimit(name string) json.RawMessage {
 		values = append(values, told)
 	}
 	for _, value := range values {
-		if value != nil && string(value) != "null" {
+		text := strings.Join(strings.Fields(string(value)), "")
+		isEmptyList := name == "authorization_details" && text == "[]"
+		if text != "" && text != "null" && !isEmptyList {
 			return value
 		}
 	}

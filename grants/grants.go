@@ -141,6 +141,7 @@ type Decision struct {
 	skipsConsent     bool // an administrator decided in place of the user, or an agent continues a delegation
 	passesOn         bool // an exchange to which token_exchange_audiences applies
 	choosesAudience  bool // an exchange of a token that has no audience to pass on
+	isHandedOver     bool // an exchange of a token that was issued to another client
 	fromIDJAG        bool // the grant is an ID-JAG
 	reportsResources bool // the response lists the audience as resource
 

@@ -46,15 +46,15 @@ func (g jwtBearer) Authorize(ctx context.Context, in *Input, out *Decision) erro
 	if in.Client.HasDocument() && (!x.claims.IsIDJAG() || !isNamedByIssuer(in, x)) {
 		return oauth.UnauthorizedClient.With("a client by document can present only ID-JAGs, and only if the trusted issuer lists it in clients; ask the tenant's administrator")
 	}
-	if x.claims.IsIDJAG() {
+	if x.claims.IsIDJAG() && x.findLimit("may_act") == nil { // it keeps act
 		return g.authorizeIDJAG(in, x, out)
+	}
+	if x.namesActors() {
+		return oauth.InvalidGrant.With("this grant would drop the claims act and may_act; use a token exchange")
 	}
 	foreign, key, err := findForeignKey(g.assertions.readClaims, in, x, oauth.InvalidGrant)
 	if err != nil {
 		return err
-	}
-	if x.findLimit("act") != nil || x.findLimit("may_act") != nil {
-		return oauth.InvalidGrant.With("this grant would drop the claims act and may_act; use a token exchange")
 	}
 	if foreign != "" && x.mayBeAccessToken() { // or else this grant would give more for it than an exchange
 		if x.findLimit("authorization_details") != nil {

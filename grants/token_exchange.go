@@ -94,7 +94,7 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 		return err
 	}
 	out.passesOn = !isOwnWorkloadJWT(in, s)
-	out.choosesAudience = s.local == nil || s.isIDToken
+	out.choosesAudience, out.isHandedOver = s.local == nil || s.isIDToken, s.client != in.Client.GetId()
 	if err := narrowForAgents(in, s, actor, out); err != nil {
 		return err
 	}

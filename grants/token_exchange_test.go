@@ -588,6 +588,8 @@ func TestAnExchangeKeepsTheLimitsOfDetails(t *testing.T) {
 		out, err := w.requestExchange(client, string(own.Token), "authorization_details", `[{"type":"pay","max":6}]`)
 		w.expectError("details of "+client, out, err, oauth.InvalidAuthorizationDetails)
 	}
+	empty := w.signAssertion("authorization_details", []any{})
+	w.expectClaims(w.requestToken("app", exchange, "subject_token", empty, "subject_token_type", "urn:ietf:params:oauth:token-type:jwt"))
 	w.updateClient("front", func(c *state.Client) { c.DetailsTypes = nil })
 	out, err := w.requestExchange("front", string(own.Token))
 	w.expectError("a client that lacks the type", out, err, oauth.InvalidGrant)

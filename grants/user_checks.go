@@ -202,7 +202,7 @@ func (p *Pipeline) checkConsent(v *state.View, client *state.Client, d *Decision
 	if err != nil {
 		return err
 	}
-	consented := consent.ScopesFor(len(d.Details) > 0)
+	consented := consent.ScopesFor(len(d.Details) > 0 && !d.isHandedOver)
 	for item := range strings.FieldsSeq(scope) {
 		if !slices.Contains(consented, item) {
 			return oauth.InvalidGrant.Withf("the user has not consented to the scope %.100s; %s", item, adviseOnConsent(client))

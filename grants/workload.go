@@ -222,6 +222,8 @@ func (a *assertions) VerifyWorkload(ctx context.Context, v *state.View, r *clien
 		return nil, code.With("its issuer's tokens stand for users (map_to_user), and a user's token authenticates no client")
 	case t.Claims.Bound || x.introspected != nil && x.introspected.Bound:
 		return nil, code.With("it is bound to a key (cnf), and client authentication cannot check that key; present it as a grant")
+	case x.namesActors():
+		return nil, code.With("it has the claim act or may_act, which client authentication would drop; present it in a token exchange")
 	}
 	client, err := x.findOwner(v, r.ID)
 	if err != nil {

@@ -222,6 +222,14 @@ func TestAUsersJWTAuthenticatesNoClient(t *testing.T) {
 	w.expectError("map_to_user", out, err, oauth.InvalidClient)
 }
 
+func TestNoWayLetsAWorkloadPassForTheActorThatItsJWTNames(t *testing.T) {
+	t.Parallel()
+	forEachWay(t, func(t *testing.T, w *testEnv, way workloadWay) {
+		out, err := way.send(w, w.signAssertion("may_act", map[string]any{"sub": "another"}))
+		w.expectError("may_act", out, err, way.refused)
+	})
+}
+
 // TestSAMLAssertionNeedsNoClientAndLimitsLifetime checks that a SAML assertion needs no client beside it, and that neither
 // token outlives the assertion.
 func TestSAMLAssertionNeedsNoClientAndLimitsLifetime(t *testing.T) {

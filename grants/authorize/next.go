@@ -234,9 +234,9 @@ func (e *Engine) exceedsStoredConsent(v *state.View, r *state.AuthorizationReque
 	if at := r.GetConsentedAt(); at != 0 && at != c.GetGrantedAt() {
 		return true, nil
 	}
-	isNew := func(resource string) bool { return !oauth.HasAudience(c.GetResources(), resource) }
-	scopes := c.ScopesFor(len(r.GetDetails()) > 0)
-	return !containsAll(scopes, strings.Fields(r.GetScope())) || slices.ContainsFunc(r.GetResources(), isNew) ||
+	hasDetails := len(r.GetDetails()) > 0 // she has just approved this request, and its resources are not stored
+	isNew := func(resource string) bool { return !hasDetails && !oauth.HasAudience(c.GetResources(), resource) }
+	return !containsAll(c.ScopesFor(hasDetails), strings.Fields(r.GetScope())) || slices.ContainsFunc(r.GetResources(), isNew) ||
 		!containsAll(c.GetClaims(), ConsentClaims(v, r, login.User)), nil
 }
 

@@ -72,8 +72,9 @@ func (x *pageRequest) storeConsent(r *state.AuthorizationRequest, user *state.Us
 		Tenant: x.tenant, User: user.GetId(), ClientId: r.GetClientId(), Scopes: strings.Fields(r.GetScope()), Resources: r.GetResources(),
 		Claims: authorize.ConsentClaims(x.view, r, user), Approvals: authorize.ConsentApprovals(x.view, r),
 	}
-	if len(r.GetDetails()) > 0 {
-		consent.Scopes, consent.ScopesWithDetails = nil, consent.GetScopes()
+	if len(r.GetDetails()) > 0 { // she has approved nothing without their limits
+		consent.ScopesWithDetails = consent.GetScopes()
+		consent.Scopes, consent.Resources, consent.Approvals = nil, nil, nil
 	}
 	by := audit.Origin{
 		Tenant: x.tenant, Actor: "user " + user.GetUsername(), ActorID: user.GetId(),
