@@ -5239,6 +5239,7 @@ paths:
       operationId: createSubscription
       tags: [Subscriptions]
       summary: Subscribe an application or a client, or block it
+      description: A block replaces a subscription or a request that exists.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:

@@ -299,7 +299,7 @@ func (x *apiImport) planScopes() error {
 	if len(x.put.GetNewScopes()) > 0 && x.old != nil {
 		x.report.Result = "updated"
 	}
-	return checkAPISize(x.put)
+	return x.checkAPISize(x.put)
 }
 
 func (x *apiImport) planScope(name string, wanted apiimport.Scope) error {

@@ -221,7 +221,7 @@ func checkAPI(r *request, name string, in *apiBody) error {
 	if err := checkEffect(old, record); err != nil {
 		return err
 	}
-	if err := checkAPISize(&command.PutAPI{Api: record}); err != nil {
+	if err := r.checkAPISize(&command.PutAPI{Api: record}); err != nil {
 		return err
 	}
 	return in.checkPublishedMCP(r.tenant, name)
@@ -319,9 +319,16 @@ func (x *apiResource) checkScopes(field string) error {
 	return nil
 }
 
+// roomForAdministrators is how many bytes an API developer must leave free in an API, so that it can still be closed.
+const roomForAdministrators = 4 << 10
+
 // checkAPISize refuses an API that would not fit the log, or an event for gateways.
-func checkAPISize(c *command.PutAPI) error {
-	record := proto.CloneOf(c.GetApi())
+func (r *request) checkAPISize(c *command.PutAPI) error {
+	c = proto.CloneOf(c)
+	record := c.GetApi()
+	if !r.caller.IsAdmin() {
+		record.Context += strings.Repeat(" ", roomForAdministrators)
+	}
 	record.KeyBinding = math.MaxUint64 // the state machine fills it in
 	if _, fits := wire.EncodeAPI(keymanagers.PublishedAPI(record)); !fits || proto.Size(c) > command.MaxAPI {
 		return invalidField("resources", "the API definition is too large; split the API, or combine paths by ending them in *")

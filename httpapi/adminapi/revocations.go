@@ -116,13 +116,13 @@ func (a *api) handleReceipt(r *request) error {
 func (a *api) awaitAPIKeyReview(r *request, deadline time.Time) (bool, error) {
 	for {
 		tenants, err := r.view.APIKeyReviews(math.MaxInt)
+		if err == nil {
+			err = a.refreshView(r) // the disk can be ahead of the view
+		}
 		if isDone := !slices.Contains(tenants, r.tenant); err != nil || isDone || time.Now().After(deadline) {
 			return isDone, err
 		}
 		time.Sleep(50 * time.Millisecond)
-		if err := a.refreshView(r); err != nil {
-			return false, err
-		}
 	}
 }
 

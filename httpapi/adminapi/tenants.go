@@ -335,11 +335,16 @@ func (a *api) deleteTenant(r *request) error {
 	if err != nil {
 		return err
 	}
+	var managers []string
+	for _, e := range open {
+		managers = append(managers, e.KeyManager)
+	}
+	slices.Sort(managers)
 	tokensEnd := a.Revoker.TokensEnd(r.view, id)
 	ctx, cancel := context.WithDeadline(r.ctx, r.Time().Add(a.WriteTimeout)) // leave the remaining time for the receipt
 	defer cancel()
 	err = a.Propose.Commit(ctx, &command.DeleteTenant{
-		Id: id, Expect: cond.NamedGeneration(), Force: force, Abandon: abandon, TokensEnd: tokensEnd,
+		Id: id, Expect: cond.NamedGeneration(), Force: force, Abandon: abandon, TokensEnd: tokensEnd, NotEndedAt: slices.Compact(managers),
 	})
 	switch {
 	case errors.Is(err, command.Stale):

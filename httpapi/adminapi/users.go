@@ -234,8 +234,11 @@ func (a *api) patchUser(r *request) error {
 		return err
 	}
 	return a.changeUser(r, func(u *state.User) (*identity.Profile, error) {
-		p := new(identity.Profile)
-		if err := r.decodePatched(identity.ProfileOf(u), patch, p); err != nil {
+		old, p := identity.ProfileOf(u), new(identity.Profile)
+		if patch["claims"] == nil { // she may have chosen values at her provider that no request can hold
+			old.Claims, p.Claims = nil, old.Claims
+		}
+		if err := r.decodePatched(old, patch, p); err != nil {
 			return nil, err
 		}
 		p.KeepsStatus = patch["enabled"] == nil

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
 )
 
 const alice = `{"username":"Alice","password":"a long phrase of mine","email":"alice@example.com","roles":["staff"],"claims":{"department":"sales"}}`
@@ -151,6 +152,19 @@ func TestEndingAUsersLoginsOutlastsHerOwnChange(t *testing.T) {
 	assert.Equal(t, 204, w.call("DELETE", "/admin/v1/users/"+id+"/logins", "").status)
 }
 
+func TestAUsersClaimsCannotKeepHerFromBeingDisabled(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	id := w.mustCreateUser(alice)
+	for _, value := range []string{`"` + strings.Repeat("<", 3000) + `"`, `{"a":1,"A":2}`} {
+		u := w.mustGetUser(id)
+		u.Attributes = []*state.Attribute{{Name: "department", Json: []byte(value)}}
+		w.mustApply(&command.PutUser{User: u, Expect: u.GetGeneration()})
+		w.expectJSON(200, "PATCH", "/admin/v1/users/"+id, `{"enabled":false}`)
+		assert.Equal(t, value, string(w.mustGetUser(id).GetAttributes()[0].GetJson()))
+	}
+}
+
 func TestUserChangesAreIdempotent(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
@@ -191,7 +205,7 @@ func TestAForgottenIdempotencyKeyGivesANewSecret(t *testing.T) {
 		create := func() map[string]any { return w.expectJSON(201, "POST", tt.path, tt.body, "Idempotency-Key", "fixed") }
 		first := create()
 		require.NotEmpty(t, first[tt.secret], tt.path)
-		w.letPass(command.ResultTTL - time.Hour)
+		w.letPass(command.SeedTTL - time.Hour)
 		assert.Equal(t, first[tt.secret], create()[tt.secret], "a retry at %s", tt.path)
 
 		require.Equal(t, 204, w.call("DELETE", fmt.Sprint(tt.path, "/", first[tt.id]), "").status, tt.path)

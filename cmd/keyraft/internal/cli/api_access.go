@@ -50,8 +50,11 @@ func explainAPIChange(ctx context.Context, a *api, name string, r request) (stri
 		return "", nil
 	}
 	answer, err := a.previewAPIChange(ctx, name, r)
-	if status := admin.StatusOf(err); status == http.StatusBadRequest || status == http.StatusNotFound {
+	switch admin.StatusOf(err) {
+	case http.StatusBadRequest, http.StatusNotFound:
 		return "", nil // the change itself fails too, and says why
+	case http.StatusRequestEntityTooLarge: // that must not keep an API from being closed
+		return "The API is too large to tell who would lose access.", nil
 	}
 	return describeLockedOut(answer), err
 }

@@ -169,6 +169,9 @@ func newSubscriptionBlockCommand(c console, dial dialer) *cobra.Command {
 	var prompt confirmation
 	cmd := newSubscriptionChangeCommand(dial, "block", "Keep an application or a client from an API, even an open one",
 		func(ctx context.Context, x subscriptionChange) (err error) {
+			if x.stored != nil && x.stored.State != "blocked" && x.filter.Application != "" {
+				x.stored = nil // a new block replaces it, even if the developer withdraws it meanwhile
+			}
 			r := x.buildDecision("blocked", "")
 			if r.Query, err = wait.buildQuery(); err != nil {
 				return err
