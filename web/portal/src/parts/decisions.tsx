@@ -95,7 +95,9 @@ const Actions = ({ of: s, report }: { of: Subscription; report: Report }) => {
     return patch(body)
   }, subscriptionLists)
   const button = (label: string, body: Decision) => <Button size="compact-sm" variant="subtle" disabled={decide.isPending} onClick={() => decide.mutate(body)}>{label}</Button>
-  const block = async () => report((await patch({ state: 'blocked' }, withReceipt)) as Revocation)
+  // A new block replaces an application's subscription, even if its developer has withdrawn that meanwhile.
+  const replace = () => call('post', '/admin/v1/subscriptions', { query: withReceipt, body: { api: s.api, application: s.application, state: 'blocked' } })
+  const block = async () => report((await (s.application ? replace() : patch({ state: 'blocked' }, withReceipt))) as Revocation)
   const narrow = async () => report((await patch({ keys: 'sandbox' }, withReceipt)) as Revocation)
   const remove = async (query?: typeof withReceipt) => report(await call('delete', '/admin/v1/subscriptions/{id}', { path, query }))
   const danger = (label: string, text: string, act: () => Promise<unknown>) => <Danger subtle label={label} title={title} text={text} act={act} changes={subscriptionLists} />
