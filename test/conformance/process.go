@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"os"
 	"os/exec"
+	"strconv"
+	"sync/atomic"
 	"time"
 )
 
@@ -81,12 +83,19 @@ func listenOnLoopback(ctx context.Context) (net.Listener, string, error) {
 	return l, port, err
 }
 
+// portsTried counts the ports that findFreePort has tried, so that no two programs get the same.
+var portsTried atomic.Int32
+
+// findFreePort looks below the ephemeral ports, which an outgoing connection could take before the program listens.
 func findFreePort(ctx context.Context) (string, error) {
-	l, port, err := listenOnLoopback(ctx)
-	if err != nil {
-		return "", err
+	const first, count = 24000, 1000
+	for n := portsTried.Add(1); n < count; n = portsTried.Add(1) {
+		port := strconv.Itoa(first + int(n))
+		if l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", "127.0.0.1:"+port); err == nil {
+			return port, l.Close()
+		}
 	}
-	return port, l.Close()
+	return "", errors.New("there is no free port")
 }
 
 // api calls a JSON API.
