@@ -545,13 +545,15 @@ func TestAConsentWithDetailsCoversNoRequestWithout(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.patch("tenants/default", 200, `{"settings":{"authorization_details_types":["pay"]}}`)
-	s.patch("clients/web", 200, `{"authorization_details_types":["pay"]}`)
-	params, _ := s.authorizeAlice("authorization_details", `[{"type":"pay","max":5}]`)
+	s.patch("clients/web", 200, `{"authorization_details_types":["pay"],"resources":["https://pay.example"]}`)
+	params, _ := s.authorizeAlice("authorization_details", `[{"type":"pay","max":5}]`, "resource", "https://pay.example")
 	s.redeem(200, params.Get("code"))
 	_, page := s.authorizeAlice()
 	assert.NotEmpty(t, page, "she was not asked")
 	_, page = s.authorizeAlice()
 	assert.Empty(t, page, "she was asked again")
+	_, page = s.authorizeAlice("resource", "https://pay.example")
+	assert.NotEmpty(t, page, "she was not asked about the resource")
 }
 
 func TestOneUsersLoginDoesNotMakeAnothersRecent(t *testing.T) {

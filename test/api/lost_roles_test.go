@@ -2,6 +2,7 @@ package api
 
 import (
 	"fmt"
+	"path"
 	"strings"
 	"testing"
 	"time"
@@ -315,15 +316,38 @@ func TestTheApplicationsOfAProgramAreSuspendedWithItsOwn(t *testing.T) {
 	t.Parallel()
 	w := newRoleWorld(t)
 	app := w.admin.createApp("Program")
-	key := w.admin.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))
-	w.admin.Expect(200, "PATCH", "/admin/v1/clients/"+text(key, "consumer_key"), `{"scope":"keyraft:applications"}`)
-	program := w.admin.As("Bearer " + ownToken(w.admin.As(keyAuth(key)), "keyraft:applications"))
+	made := w.admin.Expect(201, "POST", "/admin/v1/clients", object{"scope": "keyraft:applications", "application": path.Base(app)})
+	program := w.admin.As("Bearer " + ownToken(w.admin.AsClient(made.Field("client_id"), made.Field("client_secret")), "keyraft:applications"))
 	second := w.admin.As(keyAuth(program.expectJSON(201, "POST", program.createApp("Second")+"/keys", keyRequest("resident", "PRODUCTION"))))
 	token := ownToken(second, "")
 	w.admin.Expect(200, "PATCH", app, `{"enabled":false}`)
 	assert.True(t, w.admin.isRevoked(token))
 	w.admin.Expect(200, "PATCH", app, `{"enabled":true}`)
 	assert.False(t, w.admin.isRevoked(ownToken(second, "")))
+	w.admin.Expect(200, "PATCH", app, `{"enabled":false}`)
+	w.admin.Expect(204, "DELETE", app, nil)
+	assert.Empty(t, w.admin.Expect(200, "GET", apps+"?suspended=true", nil).JSON["items"], "the program works again")
+}
+
+func TestAChildAgentCanTakeOverItsParentsDetails(t *testing.T) {
+	t.Parallel()
+	w := newRoleWorld(t)
+	w.admin.Expect(200, "PATCH", "/admin/v1/tenants/default", object{
+		"authorization_details_types": []string{"pay"}, "grant_types": []string{"client_credentials", agentExchange},
+	})
+	owner := w.addPerson("ann", `"roles":[]`)
+	parent := w.admin.newAgent("robot", owner, object{"scope": "read", "authorization_details_types": []string{"pay"}})
+	token := parent.ownToken("authorization_details", `[{"type":"pay","max":5}]`)
+	passed := parent.startChild().Expect(200, "POST", "/oauth2/token", agentExchangeForm(token)).Field("access_token")
+	assert.Equal(t, jwtClaims(t, token)["authorization_details"], jwtClaims(t, passed)["authorization_details"])
+}
+
+func TestAnAgentOwnsNoApplication(t *testing.T) {
+	t.Parallel()
+	w := newRoleWorld(t)
+	made := w.admin.newAgent("robot", w.addPerson("ann", `"roles":["developer"]`), object{"scope": "keyraft:applications"})
+	agent := w.admin.As("Bearer " + made.ownToken("scope", "keyraft:applications"))
+	assert.Contains(t, agent.Expect(403, "POST", apps, object{"name": "Orders"}).Body, "an agent cannot own")
 }
 
 func TestADeveloperCannotFillARecordToKeepItFromChanging(t *testing.T) {

@@ -5,7 +5,7 @@ import "slices"
 // powerModel is a reference model of permissions. TestAccessMatchesModelAfterRandomChanges compares a real node with it after each step
 // of a random sequence. The rules are:
 //   - A token is active until it, its client or its user is revoked or disabled. Revoking a token also
-//     revokes the tokens exchanged from it. A suspended tenant's tokens are inactive.
+//     revokes the tokens exchanged from it, unless a client has only renewed its own. A suspended tenant's tokens are inactive.
 //   - An enabled client gets tokens at its own tenant. A shared client also gets tokens at a tenant that
 //     accepts its application.
 //   - A user needs the role clerk to get the scope pay, and the role admin to get keyraft:admin. Losing the
@@ -75,6 +75,9 @@ func (m *powerModel) revokeMatching(ends func(*powerToken) bool) {
 	for _, t := range m.tokens {
 		for link := t; link != nil; link = link.source {
 			t.ended = t.ended || ends(link)
+			if link.user == "" { // a client has renewed its own token
+				break
+			}
 		}
 	}
 }
