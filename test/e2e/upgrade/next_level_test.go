@@ -17,11 +17,12 @@ import (
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
-// nextLevelEdits turns this build into a made-up next release. The commands for ownership records are new in it, and
-// an old command has a new rule: it marks the description of the role "marked".
+// nextLevelEdits turns this build into a made-up next release. The command that writes an ownership record counts
+// as the first new one in it, and an old command has a new rule: it marks the description of the role "marked".
 var nextLevelEdits = []struct{ file, old, next string }{
 	{"fsm/command/level.go", fmt.Sprint("const Level = ", command.Level), fmt.Sprint("const Level = ", command.Level+1)},
-	{"fsm/command/level.go", "}}\n\n// The texts", "}, {kind: KindPutOwnership, field: 1 << 20}}\n\n// The texts"},
+	{"fsm/command/level.go", "}}\n\n// The texts", "}, {kind: 255, field: 1 << 20}}\n\n// The texts"},
+	{"fsm/command/level.go", "ofKind(k Kind) uint64 {\n", "ofKind(k Kind) uint64 {\nif k == KindPutOwnership { k = 255 }\n"},
 	{"fsm/scopes.go", "\ts.PutRole(next)\n", `
 		if s.Counters().Level >= command.Level && next.GetName() == "marked" {
 			next.Description = "by the next level"
