@@ -7907,8 +7907,9 @@ paths:
       tags: [Applications]
       summary: Create an application
       description: |-
-        The application belongs to the user of the presented token, or to the tenant's administrators. Each tenant in
-        `tenants` must accept it first (`POST …/{id}/accept`), unless a cluster operator shares it.
+        The application belongs to the user of the presented token, or to the tenant's administrators. An agent cannot
+        own one, and gets 403. Each tenant in `tenants` must accept it first (`POST …/{id}/accept`), unless a cluster
+        operator shares it.
       x-keyraft-tenanted: true
       security: [{developer: []}]
       parameters:
@@ -12254,7 +12255,7 @@ components:
       properties:
         name: {type: string, minLength: 1, maxLength: 100}
         description: {type: string, maxLength: 512}
-        attributes: {type: object, additionalProperties: {type: string}}
+        attributes: {type: object, maxProperties: 64, additionalProperties: {type: string}, description: 'A value has at most 1 KiB, and all names and values together 20 KiB'}
         groups: {type: array, description: Groups whose members manage its keys and subscriptions, items: {type: string}}
         tenants: {type: array, description: Tenants that the application is shared with. Their issuers sign tokens for its clients, items: {type: string}}
         owner: {type: string, description: 'User ID of the new owner. Only administrators can set it. If omitted, the owner does not change'}
@@ -12472,6 +12473,7 @@ components:
       additionalProperties: true
     ApplicationKeyMembers:
       type: object
+      description: The redirect URIs, scopes and settings of a key have at most 20 KiB in all
       additionalProperties: false
       properties:
         key_manager: {type: string, description: 'Name of the key manager. Defaults to `resident`, the built-in key manager'}

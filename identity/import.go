@@ -57,8 +57,11 @@ func (f *Factors) ImportUser(
 	}
 	hasLogins := false
 	if id == "" {
-		id = userIDs(ctx, v)[0]
-	} else if hasLogins, err = hasOldLogins(v, tenant, id); err != nil {
+		id, err = u.newUserID(ctx)
+	} else {
+		hasLogins, err = hasOldLogins(v, tenant, id)
+	}
+	if err != nil {
 		return nil, err
 	}
 	record.Tenant = tenant

@@ -152,8 +152,15 @@ func (u *Users) applyPassword(ctx context.Context, v *state.View, tenant string,
 	switch {
 	case p.PasswordHash == "" && p.Password == "":
 		return false, nil
+	case p.isRetry && p.PasswordHash == "" && !row.HasMaster():
+		u.setHash(row, p.hash)
+		return true, nil
 	case p.PasswordHash == "":
-		return true, u.setPassword(ctx, v, tenant, row, p.Password)
+		if err := u.setPassword(ctx, v, tenant, row, p.Password); err != nil {
+			return false, err
+		}
+		p.hash = row.GetPassword()
+		return true, nil
 	case p.Password != "":
 		return false, validation.Errorf("password_hash", "the password is given too; keep one of them")
 	case row.HasMaster():

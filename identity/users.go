@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
-	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -73,22 +72,14 @@ func NewUsers(cfg UsersConfig) (*Users, error) {
 	return &Users{cfg: cfg, dummy: cfg.Passwords.NewDummyHash()}, nil
 }
 
-// userIDs returns candidate IDs for a new user: normally one random ID. With an Idempotency-Key, it hashes
-// that key with the current, previous and next time period and returns those three IDs. A retry thus finds
-// the user that the first attempt created. A much later reuse of the key gives different IDs, so a former
-// user's ID is never reassigned (OpenID Connect Core §2).
-func userIDs(ctx context.Context, v *state.View) []string {
-	idem, ok := command.KeyFrom(ctx)
-	if !ok {
-		return []string{randomID()}
+// newUserID returns an ID of 128 bits. It is random, but a retry with the request's Idempotency-Key gets the same.
+func (u *Users) newUserID(ctx context.Context) (string, error) {
+	seed, isDerived, err := u.cfg.Propose.Seed(ctx)
+	if !isDerived {
+		return randomID(), err
 	}
-	now := v.Clock() / command.ResultTTL.Milliseconds()
-	var ids []string
-	for _, period := range [...]int64{now, now - 1, now + 1} {
-		sum := sha256.Sum256(binary.BigEndian.AppendUint64(append([]byte("user\x00"), idem.Key[:]...), uint64(period)))
-		ids = append(ids, base64.RawURLEncoding.EncodeToString(sum[:16]))
-	}
-	return ids
+	sum := sha256.Sum256(append([]byte("user\x00"), seed...))
+	return base64.RawURLEncoding.EncodeToString(sum[:16]), err
 }
 
 // randomID returns 128 random bits in base64url.
@@ -122,6 +113,17 @@ type Profile struct {
 	MustChange bool `json:"must_change_password,omitempty" store:"MustChangePassword"`
 	// KeepsStatus means that the caller has not said whether she is enabled, so an update is no disabling of its own.
 	KeepsStatus bool `json:"-" store:"-"`
+
+	hash    string // of Password, once it has been computed
+	isRetry bool
+}
+
+// Retries tells p that it repeats an update that was overtaken, so that the same password is not hashed again. Hashing is
+// so slow that a user who keeps changing her record would overtake every attempt. earlier may be nil.
+func (p *Profile) Retries(earlier *Profile) {
+	if earlier != nil && earlier.hash != "" && earlier.Password == p.Password {
+		p.hash, p.isRetry = earlier.hash, true
+	}
 }
 
 var profileFields = storetag.MustMap[Profile, state.User]()
@@ -258,18 +260,11 @@ func (u *Users) Create(ctx context.Context, tenant string, p *Profile) (*state.U
 	if _, err := u.applyPassword(ctx, v, tenant, row, p); err != nil {
 		return nil, err
 	}
-	ids := userIDs(ctx, v)
-	row.Tenant, row.Id = tenant, ids[0]
-	created, err := u.put(ctx, row, 0, false)
-	for _, id := range ids[1:] {
-		if !errors.Is(err, errGone) {
-			break
-		}
-		if v, err = u.cfg.View(ctx, state.Local); err == nil {
-			created, err = u.getUser(v, tenant, id)
-		}
+	row.Tenant = tenant
+	if row.Id, err = u.newUserID(ctx); err != nil {
+		return nil, err
 	}
-	return created, err
+	return u.put(ctx, row, 0, false)
 }
 
 // Update replaces a user's profile. Disabling the user or setting a password ends all their logins. expect is
@@ -332,13 +327,10 @@ func (u *Users) Delete(ctx context.Context, v *state.View, tenant, id string, ex
 func (u *Users) getUser(v *state.View, tenant, id string) (*state.User, error) {
 	old, err := v.User(tenant, id)
 	if errors.Is(err, state.ErrNotFound) {
-		return nil, fmt.Errorf("user %q: %w", id, errGone)
+		return nil, fmt.Errorf("user %q: there is no such user: %w", id, command.NotFound)
 	}
 	return old, err
 }
-
-// errGone means that the user does not exist. It wraps the more general command.NotFound.
-var errGone = fmt.Errorf("there is no such user: %w", command.NotFound)
 
 // errClientHasID means that a new user's ID equals a client ID, which would make the sub claim ambiguous. New
 // clients cannot get IDs that look like user IDs, so only clients created before that rule cause this.

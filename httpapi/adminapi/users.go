@@ -275,6 +275,7 @@ func (a *api) setPassword(r *request) error {
 // changeUser applies change to the user named in the path. After a concurrent update it retries, unless
 // If-Match names a version.
 func (a *api) changeUser(r *request, change func(*state.User) (*identity.Profile, error)) error {
+	var earlier *identity.Profile
 	for attempt := 1; ; attempt++ {
 		u, err := a.currentUser(r)
 		if err != nil {
@@ -291,6 +292,8 @@ func (a *api) changeUser(r *request, change func(*state.User) (*identity.Profile
 		if err != nil {
 			return err
 		}
+		p.Retries(earlier)
+		earlier = p
 		changed, err := a.Users.Update(r.ctx, r.view, r.tenant, u.GetId(), p, cond.Expect)
 		if err == nil && (u.GetDisabled() || changed.GetDisabled()) {
 			err = a.SCIM.UpdateOtherAccounts(r.ctx, changed)

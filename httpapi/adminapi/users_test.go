@@ -152,6 +152,24 @@ func TestEndingAUsersLoginsOutlastsHerOwnChange(t *testing.T) {
 	assert.Equal(t, 204, w.call("DELETE", "/admin/v1/users/"+id+"/logins", "").status)
 }
 
+func TestAnOvertakenPasswordIsNotHashedAgain(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	id := w.mustCreateUser(alice)
+	var firstHash string
+	w.mu.Lock()
+	w.before = func(c command.Command) {
+		firstHash = c.(*command.PutUser).GetUser().GetPassword()
+		u := w.mustGetUser(id)
+		w.mustApply(&command.PutUser{User: u, Expect: u.GetGeneration()})
+	}
+	w.mu.Unlock()
+	old := w.mustGetUser(id).GetPassword()
+	w.expectJSON(200, "POST", "/admin/v1/users/"+id+"/password", `{"password":"another phrase of mine"}`)
+	assert.NotEqual(t, old, firstHash)
+	assert.Equal(t, firstHash, w.mustGetUser(id).GetPassword(), "a new hash has another salt")
+}
+
 func TestAUsersClaimsCannotKeepHerFromBeingDisabled(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
