@@ -180,6 +180,7 @@ func (s *Services) Propose(ctx context.Context, c command.Command) (command.Resu
 	alert := s.Mail.PrepareAlert(s.node, c)
 	result, err := s.Outage.Propose(ctx, audited)
 	if err == nil {
+		authz.NoteResult(ctx, c, result)
 		s.Mail.SendAlert(ctx, alert, result)
 		s.Events.ObserveCommand(ctx, s.node.LocalView(), c, result, httpapi.ClientIPFrom)
 		err = s.explainRejection(ctx, c, result.Reject)

@@ -40,6 +40,8 @@ type Caller struct {
 	User     *state.User     // the user that the access token was issued for, or nil
 
 	backupOnly bool
+	presented  *tokens.Presented
+	scopes     []string // of which it needed one
 }
 
 // HasScope reports whether the caller's access token has scope and the client is still allowed it. Only
@@ -92,7 +94,9 @@ func (c *Caller) toPrincipal(now time.Time) authz.Principal {
 // WithCaller returns a context whose changes are authorized for the caller and attributed to the caller in
 // the audit log. tenant is the tenant in the request path.
 func (f *Authenticator) WithCaller(ctx context.Context, c *fasthttp.RequestCtx, tenant string, caller *Caller) context.Context {
-	ctx = authz.WithPrincipal(ctx, caller.toPrincipal(f.Now()))
+	principal, host := caller.toPrincipal(f.Now()), httpapi.TenantHost(ctx)
+	principal.Recheck = authz.NewRecheck(func(v *state.View) error { return f.checkUnchanged(v.ForHost(host), caller) })
+	ctx = authz.WithPrincipal(ctx, principal)
 	origin := audit.Origin{
 		Tenant: tenant, Actor: caller.ID, Address: httpapi.ClientIP(c), Request: httpapi.RequestID(c),
 		Method: string(c.Method()), Path: string(c.Path()),
@@ -106,6 +110,25 @@ func (f *Authenticator) WithCaller(ctx context.Context, c *fasthttp.RequestCtx, 
 		}
 	}
 	return audit.WithOrigin(ctx, origin)
+}
+
+var errEnded = oauth.InvalidToken.With("the token has ended, or has lost a scope, since the request began")
+
+// checkUnchanged fails unless the caller has in v the power that it had when it was authenticated.
+func (f *Authenticator) checkUnchanged(v *state.View, before *Caller) error {
+	callers := *f
+	callers.AdmitBackupTokens = before.backupOnly
+	now, err := callers.RecheckCaller(v, before.presented, before.scopes...)
+	if err != nil {
+		return err
+	}
+	if now == nil || before.toPrincipal(f.Now()).Power&^now.toPrincipal(f.Now()).Power != 0 {
+		return errEnded
+	}
+	if home, _ := v.Tenant(now.Tenant); home.GetDisabled() {
+		return ErrSuspended
+	}
+	return nil
 }
 
 // Authenticator identifies the callers of the management APIs. All fields but the last are required.
@@ -192,7 +215,8 @@ func (f *Authenticator) resolveCaller(
 			return nil, oauth.InsufficientScope.With("this token may only take backups")
 		}
 		return &Caller{
-			Kind: verify.PrincipalOperator, ID: "token " + t.GetId(), Tenant: t.GetTenant(), Operator: !limited, backupOnly: limited,
+			Kind: verify.PrincipalOperator, ID: "token " + t.GetId(), Tenant: t.GetTenant(), Operator: !limited,
+			backupOnly: limited, presented: presented,
 		}, nil
 	}
 	s, err := f.Introspector.SubjectOfBearer(v, presented.Token, notes)
@@ -241,6 +265,7 @@ func (f *Authenticator) resolveCaller(
 	}
 	s.Scope = strings.Join(tokenScopes, " ")
 	caller := &Caller{Kind: s.Principal, ID: "client " + s.ClientID + " " + s.Subject, Tenant: s.Tenant, Token: s, User: user}
+	caller.presented, caller.scopes = presented, scopes
 	if caller.HasScope(oauth.ScopeCluster) {
 		caller.Tenant = ""
 	}

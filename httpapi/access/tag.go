@@ -32,8 +32,9 @@ func (p Precondition) NamedGeneration() uint64 {
 
 // IfMatch compares the If-Match header with generation, the record's current version (RFC 9110 §13.1.1). It
 // returns the version that the write must expect, or ErrChanged on a mismatch. Set retry if the request has
-// an Idempotency-Key, because an earlier attempt may already have changed the version. On a mismatch, IfMatch
-// then returns the header's version, and the Raft state machine makes the comparison.
+// an Idempotency-Key, because an earlier attempt may already have changed the version. IfMatch then returns an
+// older version from the header, so that the write gets the stored result or fails. It never returns a later one, which
+// would let a write that is built on this version replace one that nobody has seen yet.
 func IfMatch(c *fasthttp.RequestCtx, generation uint64, retry bool) (Precondition, error) {
 	header := string(c.Request.Header.Peek(fasthttp.HeaderIfMatch))
 	if header == "" || header == "*" { // any version matches
@@ -48,7 +49,7 @@ func IfMatch(c *fasthttp.RequestCtx, generation uint64, retry bool) (Preconditio
 	}
 	if retry {
 		for _, t := range tags {
-			if n, err := strconv.ParseUint(strings.Trim(t, `"`), 10, 64); err == nil && n != 0 {
+			if n, err := strconv.ParseUint(strings.Trim(t, `"`), 10, 64); err == nil && n != 0 && n < generation {
 				return Precondition{Expect: n, Named: true}, nil
 			}
 		}

@@ -119,38 +119,49 @@ func (x *call) authenticate() error {
 	if x.View, err = access.AwaitView(x.ctx, x.deps.View, state.Linearizable); err != nil {
 		return err
 	}
-	id := httpapi.TenantID(x.http)
-	x.Source = nil // of an earlier check
-	sources, err := x.View.ScimSources(id)
-	if err != nil {
+	id, shared := httpapi.TenantID(x.http), x.deps.Shared
+	if x.Source, err = findSource(x.View, shared, id, token); err != nil {
 		return err
-	}
-	err = x.deps.Shared.ForEachVersion(x.View, tokens.KeyHash, func(_ uint32, key *seal.Key) bool {
-		hash := seal.Hash(key, []byte(token))
-		for _, source := range sources {
-			if hmac.Equal(hash[:], source.GetTokenHash()) && !source.GetDisabled() {
-				x.Source = source
-			}
-		}
-		return x.Source == nil
-	})
-	switch tenant, _ := x.View.Tenant(id); {
-	case err != nil:
-		return err
-	case x.Source == nil || tenant.GetDeletion() != nil:
-		return oauth.InvalidToken.With("this is not the token of an enabled SCIM source of this tenant; an administrator can create a new one")
-	case tenant.GetDisabled():
-		return access.ErrSuspended
 	}
 	actor := "scim " + x.Source.GetName()
 	httpapi.NoteCaller(x.ctx, id, actor, true)
-	x.ctx = authz.WithPrincipal(x.ctx, authz.Principal{Power: authz.Read, Tenant: id, ScimSource: x.Source.GetName()})
+	recheck := authz.NewRecheck(func(v *state.View) error {
+		_, err := findSource(v, shared, id, token)
+		return err
+	})
+	x.ctx = authz.WithPrincipal(x.ctx, authz.Principal{Power: authz.Read, Tenant: id, ScimSource: x.Source.GetName(), Recheck: recheck})
 	x.ctx = audit.WithOrigin(x.ctx, audit.Origin{
 		Tenant: id, Actor: actor, Address: httpapi.ClientIP(x.http), Request: httpapi.RequestID(x.http),
 	})
 	issuer, err := x.deps.Issuer(x.View, id)
 	x.BaseURL = oauth.EndpointURL(issuer, scim.BasePath)
 	return err
+}
+
+// findSource returns the enabled source of a working tenant that has this token, or the error to send.
+func findSource(v *state.View, shared *tokens.ClusterKeys, id, token string) (found *state.ScimSource, err error) {
+	sources, err := v.ScimSources(id)
+	if err != nil {
+		return nil, err
+	}
+	err = shared.ForEachVersion(v, tokens.KeyHash, func(_ uint32, key *seal.Key) bool {
+		hash := seal.Hash(key, []byte(token))
+		for _, source := range sources {
+			if hmac.Equal(hash[:], source.GetTokenHash()) && !source.GetDisabled() {
+				found = source
+			}
+		}
+		return found == nil
+	})
+	switch tenant, _ := v.Tenant(id); {
+	case err != nil:
+		return nil, err
+	case found == nil || tenant.GetDeletion() != nil:
+		return nil, oauth.InvalidToken.With("this is not the token of an enabled SCIM source of this tenant; an administrator can create a new one")
+	case tenant.GetDisabled():
+		return nil, access.ErrSuspended
+	}
+	return found, nil
 }
 
 func (x *call) parse() error {

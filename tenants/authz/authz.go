@@ -70,6 +70,8 @@ type Principal struct {
 	// Recent means that the person signed in at most RecentLogin seconds before the request.
 	// An access token that does not say when its user signed in is not recent.
 	Recent bool
+	// Recheck is nil if the state machine checks the caller's credential, or if its changes can only end access.
+	Recheck *Recheck
 }
 
 // Key is the context key of the Principal. Only the HTTP server needs it; other code calls WithPrincipal.
@@ -115,6 +117,9 @@ func Check(ctx context.Context, view func() *state.View, c command.Command) erro
 	p, ok := PrincipalFrom(ctx)
 	if !ok {
 		return nil
+	}
+	if err := p.Recheck.run(view); err != nil {
+		return err
 	}
 	change := changeOf(view, c)
 	if p.ScimSource != "" && change.tenant == p.Tenant && mayProvision(view(), p.ScimSource, c) {
