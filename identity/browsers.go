@@ -75,7 +75,7 @@ func (b *Browsers) BrowserID(v *state.View, tenant, cookie, username string) (st
 	return "", nil
 }
 
-// RememberUser adds user to the cookie that lists who has signed in from this browser. It returns the new
+// RememberUser adds user to the cookie that lists who has entered her password in this browser. It returns the new
 // cookie value, or "" if nothing changes. The cookie holds a random browser ID for each user, which stays the
 // same on later logins.
 func (b *Browsers) RememberUser(v *state.View, tenant, cookie string, user *state.User) (string, error) {

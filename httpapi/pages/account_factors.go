@@ -311,5 +311,8 @@ func (p *pages) changePassword(x *pageRequest, login authorize.CurrentLogin) err
 	if _, err := x.signIn(changed, how); err != nil {
 		return err
 	}
+	if err := x.rememberBrowser(changed); err != nil {
+		return err
+	}
 	return x.redirectToAccount()
 }

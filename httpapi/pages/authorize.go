@@ -242,6 +242,9 @@ func (p *pages) handleLogin(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
+	if err := x.rememberBrowser(user); err != nil {
+		return err
+	}
 	authorize.ForgetFirstFactor(r)
 	return x.continueLogin(r, user, []string{identity.AMRPassword})
 }
@@ -353,14 +356,17 @@ func (x *pageRequest) signIn(user *state.User, a identity.Authentication) (*stat
 		return nil, err
 	}
 	x.setCookie(sessionCookie, s.Cookie)
+	return s.Session, x.renewView()
+}
+
+// rememberBrowser gives this browser its own count of wrong passwords. Call it only when the user has just entered or chosen her
+// password, or a thief of her session could get a new count whenever he likes.
+func (x *pageRequest) rememberBrowser(user *state.User) error {
 	known, err := x.p.Browsers.RememberUser(x.view, x.tenant, x.readCookie(knownCookie), user)
-	if err != nil {
-		return nil, err
-	}
 	if known != "" {
 		x.setCookie(knownCookie, known)
 	}
-	return s.Session, x.renewView()
+	return err
 }
 
 func truncateString(s string, limit int) string {

@@ -112,5 +112,8 @@ func (p *pages) newPassword(x *pageRequest) error {
 	if err := x.renewView(); err != nil {
 		return err
 	}
+	if err := x.rememberBrowser(changed); err != nil {
+		return err
+	}
 	return x.continueLogin(r, changed, amr)
 }

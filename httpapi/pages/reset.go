@@ -83,12 +83,8 @@ func (p *pages) resetPassword(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
-	known, err := p.Browsers.RememberUser(x.view, x.tenant, x.readCookie(knownCookie), user)
-	if err != nil {
+	if err := x.rememberBrowser(user); err != nil {
 		return err
-	}
-	if known != "" {
-		x.setCookie(knownCookie, known)
 	}
 	return x.redirectToPage(ResetPath + "?done=yes")
 }

@@ -2,11 +2,13 @@ package api
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testbrowser"
+	"github.com/keyraft/keyraft/test/testutil/testfactor"
 )
 
 // guessUntilLocked submits wrong passwords for alice in a signed-out browser until the lockout starts.
@@ -99,4 +101,15 @@ func TestGuessesAtTheAccountPage(t *testing.T) {
 			assert.True(t, canSignIn(t, s.newBrowser(), phrase), "another browser is locked")
 		})
 	}
+}
+
+func TestASessionAloneMakesNoBrowserKnown(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	expectAccountPage(t, s.openAccount(s.Browser))
+	require.Contains(t, s.Cookies, "keyraft-known")
+	delete(s.Cookies, "keyraft-known")
+	p := s.Open(t, "/account/authenticator")
+	expectAccountPage(t, s.SubmitTo(t, p, "/account/authenticator", "code", testfactor.CodeAt(t, totpSecret(t, p), time.Now())))
+	assert.NotContains(t, s.Cookies, "keyraft-known")
 }
