@@ -35,7 +35,8 @@ func (s step) settleMaster(old, next *state.User) (endsLogins bool, err error) {
 	isHerSubject := func(c *state.Credential) bool { return c.GetId() == linkOf(scim) }
 	// A source must not get an administrator's account by adopting it with a subject of its choice.
 	keepsHerOwn := scim.GetAdopted() && before.GetProvider() == "" && s.IsAdministrator(next)
-	if keepsHerOwn && !slices.ContainsFunc(links, isHerSubject) {
+	hasHerSubject := slices.ContainsFunc(links, isHerSubject)
+	if keepsHerOwn && !hasHerSubject {
 		scim.Provider = ""
 	}
 	if scim.GetProvider() == "" {
@@ -45,8 +46,8 @@ func (s step) settleMaster(old, next *state.User) (endsLogins bool, err error) {
 	next.ResetHash, next.ResetUntil = nil, 0
 	if scim.GetProvider() != before.GetProvider() {
 		for _, c := range links {
-			isHers := isHerSubject(c) || scim.GetAdopted() && isLinkTo(c, provider)
-			if !isHers {
+			standsIn := !hasHerSubject && scim.GetAdopted() && isLinkTo(c, provider)
+			if !isHerSubject(c) && !standsIn {
 				s.DeleteCredential(c)
 			}
 		}
@@ -82,8 +83,19 @@ func (s step) endAllMadeBy(u *state.User) error {
 	}
 	// Whoever had the account knows her applications' secrets, so an administrator must hand them over.
 	err = errors.Join(err, s.revokeTestTokens(tenant, u.GetId(), anybody), s.eachApplication(tenant, state.HeldByOwner(u.GetId()), s.disown))
-	return errors.Join(err, s.stopAgentsOf(tenant, u.GetId()), s.DeleteCredentials(tenant, u.GetId()),
+	return errors.Join(err, s.stopAgentsOf(tenant, u.GetId()), s.DeleteCredentialsAndConsents(tenant, u.GetId()),
 		s.DeleteProviderRecords(tenant, u.GetId()))
+}
+
+// markDeleted keeps the person of a deleted account out. Her source must not get around a disabling that it cannot lift by
+// deleting the account and letting her next login create it again, so such a mark counts as an administrator's.
+func (s step) markDeleted(old *state.User) {
+	leaver := cloneOf(old)
+	isOthers := func(author string) bool { return author != state.ByScim+old.GetId() }
+	if old.GetScim().GetAdopted() && (s.IsAdministrator(old) || slices.ContainsFunc(old.GetDisabledBy(), isOthers)) {
+		leaver.SetDisabledBy(state.ByAdministrator, true)
+	}
+	s.UpdateScimLeaver(old, leaver, true)
 }
 
 // settleUsersOf applies settleMaster to the users of a source that is new, or names another provider now.

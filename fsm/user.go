@@ -124,7 +124,7 @@ func (s step) deleteUser(c *command.DeleteUser) (command.Result, error) {
 		return command.Result{}, err
 	}
 	s.noteDeletion(c.GetTenant(), deletedUser, c.GetId(), s.describeUser(old))
-	s.UpdateScimLeaver(old, old, true)
+	s.markDeleted(old)
 	s.DeleteUser(old, subjects[1:])
 	if err := s.DeleteProviderRecords(c.GetTenant(), c.GetId()); err != nil {
 		return command.Result{}, err

@@ -8,7 +8,6 @@
 package scim
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"net/http"
@@ -144,7 +143,7 @@ func (r *Request) Get(k *Kind, id string) (Result, error) {
 // Create creates a resource (RFC 7644 §3.3).
 func (r *Request) Create(ctx context.Context, k *Kind, body Object) (Result, error) {
 	var id string
-	err := r.retryAsSource(ctx, func() error {
+	err := r.retry(ctx, func() error {
 		doc, err := k.parseResource(body)
 		if err == nil {
 			id, err = r.storeOf(k).create(ctx, doc)
@@ -183,17 +182,20 @@ func (r *Request) Delete(ctx context.Context, k *Kind, id string) error {
 func (r *Request) change(ctx context.Context, k *Kind, id string, apply func(current Object) (Object, edit, error)) (Result, error) {
 	err := r.inTurn(ctx, id, func() error {
 		var ending edit
+		var wasInactive bool
 		refusal := r.storeOf(k).update(ctx, id, func(current Object) (doc Object, err error) {
+			wasInactive = current["active"] == false
 			doc, ending, err = apply(current)
 			return doc, err
 		})
 		if ending == nil || !isRefusal(refusal) {
 			return refusal
 		}
-		if err := r.storeOf(k).update(ctx, id, ending); err != nil || k == Users {
+		isPasswordChange := wasInactive && isAboutPassword(refusal)
+		if err := r.storeOf(k).update(ctx, id, ending); err != nil || k == Users && !isPasswordChange {
 			return err
 		}
-		return refusal // the source must not believe that its new members have joined
+		return refusal // the source must not believe that its new members have joined, or that her old password has ended
 	})
 	if err != nil {
 		return Result{}, err
@@ -218,6 +220,11 @@ func keepOnly(members any) edit {
 	}
 }
 
+func isAboutPassword(err error) bool {
+	field, ok := errors.AsType[*validation.FieldError](err)
+	return ok && field.Field == "password"
+}
+
 // isRefusal reports whether err would meet the same request again.
 func isRefusal(err error) bool {
 	isForCaller := errors.As(err, new(*oauth.Error)) && !errors.Is(err, oauth.TemporarilyUnavailable)
@@ -236,22 +243,7 @@ func (r *Request) inTurn(ctx context.Context, id string, write func() error) (er
 	if r.View, err = r.cfg.View(ctx, state.Stale); err != nil {
 		return err
 	}
-	return r.retryAsSource(ctx, write)
-}
-
-// retryAsSource is retry for as long as the request's token counts. Its holder can make a request wait behind her others.
-func (r *Request) retryAsSource(ctx context.Context, write func() error) error {
-	return r.retry(ctx, func() error {
-		source, err := r.View.ScimSource(r.Source.GetTenant(), r.Source.GetName())
-		if err != nil && !errors.Is(err, state.ErrNotFound) {
-			return err
-		}
-		tenant, _ := r.View.Tenant(r.Source.GetTenant())
-		if source.GetDisabled() || tenant.GetDisabled() || !bytes.Equal(source.GetTokenHash(), r.Source.GetTokenHash()) {
-			return oauth.InvalidToken.With("the token has ended while the request was waiting; an administrator can create a new one")
-		}
-		return write()
-	})
+	return r.retry(ctx, write)
 }
 
 // retry repeats write until no concurrent change has overtaken it.

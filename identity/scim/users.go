@@ -31,6 +31,7 @@ var (
 	errAdmin = oauth.AccessDenied.With("SCIM cannot enable an administrator, or change her userName, externalId, email address or password; use the admin API").
 			WithStatus(http.StatusForbidden)
 	errAdopted = mutability.With("this source did not create the account, so it cannot set its password")
+	errLinked  = mutability.With("this source did not create the account, so it cannot change its externalId; an administrator can allow that with adopt_existing")
 )
 
 type userStore struct{ *Request }
@@ -185,9 +186,11 @@ func (s userStore) protectSignIn(old *state.User, before, doc Object) error {
 		return nil
 	}
 	deactivates, isAdmin := doc["active"] == false, s.View.IsAdministrator(old)
-	if deactivates {
+	isAdopted := old.GetScim().GetAdopted()
+	if deactivates && (isAdmin || isAdopted) {
 		delete(doc, "password")
 	}
+	isOnlyLinked := isAdopted && old.GetStore() == "" && !s.Source.GetAdoptExisting()
 	keepsNames := doc["userName"] == before["userName"] && doc["externalId"] == before["externalId"]
 	keepsSignIn := keepsNames && primaryOf(doc["emails"]) == primaryOf(before["emails"]) && doc["password"] == nil
 	enables := old.GetDisabled() && doc["active"] == true
@@ -198,8 +201,10 @@ func (s userStore) protectSignIn(old *state.User, before, doc Object) error {
 		}
 	case isAdmin && (enables || !keepsSignIn):
 		return errAdmin
-	case old.GetScim().GetAdopted() && doc["password"] != nil:
+	case isAdopted && doc["password"] != nil:
 		return errAdopted
+	case isOnlyLinked && doc["externalId"] != before["externalId"]:
+		return errLinked
 	}
 	return nil
 }

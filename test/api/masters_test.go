@@ -117,3 +117,61 @@ func TestNamesOfASourceStandForNoOtherRecord(t *testing.T) {
 	assert.Nil(t, claims["who"])
 	assert.Regexp(t, "^scim-", s.account(s.addUser("Service-Account-orders"))["username"])
 }
+
+func TestASourceCannotPointALinkedAccountAtSomebodyElse(t *testing.T) {
+	t.Parallel()
+	s, p := startSCIMWithProvider(t)
+	expectAccountPage(t, p.beginConnecting()())
+	alice := s.addUser("anybody", `"externalId":"1"`)
+	assert.Equal(t, p.userID("alice"), alice)
+	s.change(400, "/Users/"+alice, `{"op":"replace","path":"externalId","value":"thief"}`)
+	s.change(200, "/Users/"+alice, `{"op":"replace","path":"userName","value":"thief"}`)
+	assert.NotEqual(t, alice, jwtClaims(t, p.tokenAs("thief", "thief"))["sub"])
+}
+
+func TestAnAccountThatChangesHandsLosesItsConsents(t *testing.T) {
+	t.Parallel()
+	s, p := startSCIMWithProvider(t)
+	ann := s.addUser("ann", `"externalId":"thief"`)
+	p.tokenAs("thief", "thief")
+	consents := func() any { return s.admin.Expect(200, "GET", "/admin/v1/users/"+ann+"/consents", nil).JSON["items"] }
+	assert.NotEmpty(t, consents())
+	s.change(200, "/Users/"+ann, `{"op":"replace","path":"externalId","value":"1"}`)
+	assert.Empty(t, consents())
+}
+
+func TestASourceChangesThePasswordOfAnInactiveUser(t *testing.T) {
+	t.Parallel()
+	s := startSCIM(t)
+	_, login := s.newPasswordLogin()
+	path := "/Users/" + s.addUser("ann", scimPassword)
+	s.change(200, path, scimDeactivate)
+	s.Expect(400, "PUT", path, scimUser("ann", `"active":false`, `"password":"short"`))
+	s.change(200, path, `{"op":"replace","path":"password","value":"another phrase of mine"}`)
+	s.change(200, path, scimActivate)
+	assert.Equal(t, 400, login("ann", phrase, "profile").Status)
+	assert.Equal(t, 200, login("ann", "another phrase of mine", "profile").Status)
+}
+
+func TestASourceCannotBringAnAdministratorBackByDeletingHer(t *testing.T) {
+	t.Parallel()
+	s, p := startSCIMWithProvider(t)
+	boss := text(p.login(object{"sub": "1"}), "sub")
+	p.patch("users/"+boss, 200, `{"roles":["admin"]}`)
+	s.Expect(204, "DELETE", "/Users/"+s.addUser("boss", `"externalId":"1"`), nil)
+	s.addUser("1", `"externalId":"other"`)
+	assert.True(t, p.refuses(object{"sub": "1"}))
+}
+
+func TestASourceCannotLiftAHoldByDeletingTheOtherAccount(t *testing.T) {
+	t.Parallel()
+	s, p := startSCIMWithProvider(t)
+	ann, claims := s.addUser("ann", `"externalId":"17"`), object{"sub": "1", "preferred_username": "ann"}
+	p.login(claims)
+	p.patch("users/"+ann, 200, `{"enabled":false}`)
+	s.Expect(204, "DELETE", "/Users/"+s.addUser("other", `"externalId":"1"`), nil)
+	again := s.addUser("other", `"externalId":"1"`)
+	assert.True(t, p.refuses(claims))
+	p.patch("users/"+again, 200, `{"enabled":true}`)
+	assert.False(t, p.refuses(claims))
+}
