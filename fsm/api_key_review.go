@@ -191,7 +191,7 @@ func (s step) isRevokedWith(k *state.APIKey, kind, target string) bool {
 func (s step) applyRules(k *state.APIKey, app *state.Application, owner, maker *state.User) {
 	tenant, _ := s.Tenant(k.GetTenant())
 	k.Owner, k.Maker = app.GetOwner(), maker.GetId()
-	k.Suspended = !tenant.AllowsAPIKeys() || app.GetDisabled()
+	k.Suspended = !tenant.AllowsAPIKeys() || app.GetDisabled() || app.GetSuspended()
 	k.Withheld = nil
 	isAdministrators := app.GetOwner() == "" && k.GetMaker() == ""
 	holder := policy.ForKey(&s.View, tenant, policy.Key{Application: app, Owner: owner, IsApproved: isAdministrators})

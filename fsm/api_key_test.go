@@ -66,6 +66,12 @@ func TestAPIKeysEndWithTheClientThatOwnsThem(t *testing.T) {
 		"it becomes an agent": func(n *testNode) {
 			n.must(n.changedAgent("robot", func(c *state.Client) { c.Agent = agentCommand("robot").GetClient().GetAgent() }))
 		},
+		"its own application is suspended": func(n *testNode) {
+			app, _ := n.View().Application("default", "a1")
+			app = cloneOf(app)
+			app.Disabled = true
+			n.must(&command.PutApplication{Application: app, Expect: app.GetGeneration()})
+		},
 		"its own application is deleted": func(n *testNode) {
 			app, _ := n.View().Application("default", "a1")
 			n.must(&command.DeleteApplication{Tenant: "default", Id: "a1", Expect: app.GetGeneration()})
@@ -77,7 +83,7 @@ func TestAPIKeysEndWithTheClientThatOwnsThem(t *testing.T) {
 			n.must(&command.PutClient{Client: linkedClient("robot")})
 			n.must(&command.PutApplicationKey{Key: applicationKey("robot", state.ResidentKeyManager, 0)})
 			owned := testApplication("a2")
-			owned.Owner = state.ClientOwner + "robot"
+			owned.Owner, owned.Groups = state.ClientOwner+"robot", nil
 			n.must(&command.PutApplication{Application: owned})
 			put := func(id string) *command.PutAPIKey {
 				c := putAPIKeyCommand(id)

@@ -249,8 +249,34 @@ func (s step) putPendingChange(c *command.PutPendingChange) (command.Result, err
 	next.Error = in.GetError()
 	next.GivenUp = in.GetGivenUp()
 	next.Generation = s.index
+	if late := in.GetKey(); late != nil && next.GetKey() != nil {
+		if !wellFormed(late) {
+			return reject(command.Invalid)
+		}
+		next.Key.ConsumerKey, next.Key.Sealed = late.GetConsumerKey(), late.GetSealed()
+	}
 	s.PutPendingChange(next)
-	return command.Result{Generation: s.index}, nil
+	var err error
+	if next.GetKey().GetConsumerKey() != old.GetKey().GetConsumerKey() || next.GetGivenUp() && !old.GetGivenUp() {
+		err = s.endUndeletedClient(next, next.GetGivenUp())
+	}
+	return command.Result{Generation: s.index}, err
+}
+
+// endUndeletedClient ends the tokens of the client that a pending change deletes, if any. remains means that Keyraft no longer
+// tries, so the client may get tokens for ever.
+func (s step) endUndeletedClient(change *state.PendingChange, remains bool) error {
+	k := change.GetKey()
+	isTrusted := k != nil && (s.isLive(k.GetTenant()) || s.IsAtGlobalManager(k))
+	if !isTrusted {
+		return nil
+	}
+	if owner, err := s.ConsumerKeyOf(k); owner != "" || err != nil { // it has been linked since
+		return err
+	}
+	client := &state.Principal{Tenant: k.GetTenant(), Keys: []*state.ApplicationKey{k}, IsDeleted: true, Remains: remains}
+	_, err := s.endElsewhere(client, 0, 0)
+	return err
 }
 
 // deletePendingChange removes a queued change for an external key manager once it is sent or discarded.
@@ -263,5 +289,8 @@ func (s step) deletePendingChange(c *command.DeletePendingChange) (command.Resul
 		return reject(r)
 	}
 	s.DeletePendingChange(c.GetTenant(), c.GetApplication(), c.GetKeyId())
-	return command.Result{}, nil
+	if c.GetConfirmed() {
+		return command.Result{}, nil
+	}
+	return command.Result{}, s.endUndeletedClient(old, true)
 }

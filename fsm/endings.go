@@ -11,7 +11,7 @@ import (
 
 // This file ends the tokens of other key managers (ADR 33).
 
-// deletionTime is how long a deleted key's client may remain at a server that cannot be reached, in seconds.
+// deletionTime is how long Keyraft tries to delete a key's client at its server, in seconds.
 const deletionTime = 7 * 86_400
 
 // endElsewhere ends p at the other key managers, and with it the tokens that were exchanged from its tokens. It
@@ -43,7 +43,7 @@ func (s step) endElsewhere(p *state.Principal, issuedBefore, until int64) (seq u
 func (s step) endingExpiry(p *state.Principal, e *state.Ending, until int64) int64 {
 	end := state.RevocationExpiry(s.now/1000+state.MaxSignalLead, e.Manager.TokenLifetime())
 	switch {
-	case e.IsDeleted && e.IsFormer:
+	case e.IsDeleted && (e.IsFormer || p.Remains):
 		return state.KeptForGood
 	case e.IsDeleted:
 		return end + deletionTime

@@ -255,3 +255,29 @@ func TestRestoreKeepsTheShareThatCarriesASuspension(t *testing.T) {
 		assert.True(t, recordOnly(n.View().Subscriber(inAcme)).GetSuspended(), "key manager deleted: %v", deletesManager)
 	}
 }
+
+func TestAClientThatCouldNotBeDeletedStaysRevoked(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		end     func(*state.PendingChange) command.Command
+		forGood bool
+	}{
+		"deleted": {func(c *state.PendingChange) command.Command {
+			return &command.DeletePendingChange{Tenant: "default", Application: "a1", KeyId: c.GetKeyId(), Confirmed: true}
+		}, false},
+		"given up": {func(c *state.PendingChange) command.Command {
+			c.GivenUp = true
+			return &command.PutPendingChange{Change: c, Expect: c.GetGeneration()}
+		}, true},
+	} {
+		n := newBootedNode(t)
+		world := n.changeWorld(func(*state.KeyManager) {})
+		n.must(&command.PutApplication{Application: testApplication("a1")})
+		n.must(&command.PutApplicationKey{Key: applicationKey("shop", "world", world.GetId())})
+		n.must(&command.DeleteApplicationKey{Tenant: "default", Application: "a1", Id: "shop"})
+		n.must(tt.end(cloneOf(n.View().PendingChanges("default")[0])))
+		revoked, ok := n.View().Revocation("default", worldIssuer, "client", "shop", 0)
+		require.True(t, ok, name)
+		assert.Equal(t, tt.forGood, revoked.ExpiresAt == state.KeptForGood, name)
+	}
+}

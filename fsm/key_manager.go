@@ -133,6 +133,7 @@ func (s step) storeKeyManager(c *command.PutKeyManager, id uint64) (command.Resu
 	s.keepFormerClaims(old, next)
 	s.PutKeyManager(old, next)
 	s.noteFormerIssuers(old, next)
+	s.spreadBlocks(old, next)
 	if s.succeedFormerIssuers(old, next); s.Head() > seq { // so that no gateway has the issuer before its blocks
 		seq = s.keyManagerChanged(next)
 	}

@@ -377,6 +377,29 @@ func (s step) updateLinkedClients(old, next *state.Subscription) {
 	}
 }
 
+// spreadBlocks makes the blocks of shared applications reach their keys at a key manager that a tenant begins to trust.
+// old may be nil.
+func (s step) spreadBlocks(old, next *state.KeyManager) {
+	isSameServer := slices.Equal(old.AllIssuers(), next.AllIssuers()) && old.EndpointIssuer() == next.EndpointIssuer()
+	if old != nil && isSameServer && old.GetGlobal() == next.GetGlobal() {
+		return
+	}
+	for _, tenant := range s.tenantsSeeing(next) {
+		holders, err := s.Holders(tenant)
+		s.Fail(err)
+		for _, holder := range holders {
+			if owner, _ := subscription.ApplicationIn(holder); owner == "" {
+				continue
+			}
+			all, err := s.SubscriptionsOf(tenant, holder)
+			s.Fail(err)
+			for _, block := range all {
+				s.updateLinkedClients(nil, block)
+			}
+		}
+	}
+}
+
 // endBlockedTokens ends the tokens that a client has got by itself for the APIs at which its application is blocked. all has the
 // application's subscriptions.
 func (s step) endBlockedTokens(all []*state.Subscription, client state.ClientRef) {

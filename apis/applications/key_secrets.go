@@ -1,6 +1,7 @@
 package applications
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,6 +10,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/keymanagers"
@@ -122,11 +124,14 @@ func (s *Service) storeCredentials(
 	}
 	for refusal := new(Refused); errors.As(err, &refusal) && refusal.Code == CodeInProgress && ctx.Err() == nil; {
 		var latest *state.ApplicationKey
-		if latest, err = s.reloadKey(ctx, k); err == nil && latest.GetConsumerKey() == k.GetConsumerKey() {
+		if latest, err = s.reloadKey(ctx, k); errors.Is(err, state.ErrNotFound) {
+			latest, err = k, nil
+		}
+		if err == nil && latest.GetConsumerKey() == k.GetConsumerKey() {
 			_, err = s.replaceCredentials(ctx, v, latest, sent, returned)
 		}
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, command.NotFound) {
 		s.cfg.Log.Warn("the new credentials of a key could not be stored", "key", k.FullID(), "error", err)
 	}
 	return k
@@ -155,7 +160,11 @@ func (s *Service) replaceCredentials(
 	if err := s.sealSecrets(v, next, secrets); err != nil {
 		return nil, err
 	}
-	return s.storeKey(ctx, next, k.GetGeneration(), false)
+	stored, err := s.storeKey(ctx, next, k.GetGeneration(), false)
+	if errors.Is(err, command.NotFound) {
+		err = cmp.Or(s.keepForDeletion(ctx, next), err)
+	}
+	return stored, err
 }
 
 // reloadKey returns the latest committed version of k, the record of an application's OAuth client.

@@ -462,9 +462,9 @@ func (s *Service) register(
 		return nil, err
 	}
 	stored, err := s.storeKey(ctx, next, k.GetGeneration(), false)
-	if errors.Is(err, command.NotFound) { // the application was deleted meanwhile, so delete the client too
-		if err := deleteClient(ctx, connector, k.GetKeyManagerId(), &client); err != nil {
-			return nil, &KeyError{m.GetName(), k, fmt.Errorf("the application was deleted meanwhile, and its client %q could not be deleted: %w", client.ID, err)}
+	if errors.Is(err, command.NotFound) && s.keepForDeletion(ctx, next) != nil { // the key was deleted meanwhile
+		if err := deleteClient(ctx, connector, k.GetKeyManagerId(), &client); err != nil { // the caller must not learn its ID
+			s.cfg.Log.Warn("the client of a deleted key could not be deleted", "key", k.FullID(), "client", client.ID, "error", err)
 		}
 	}
 	if err != nil {

@@ -96,7 +96,7 @@ func (s *Service) tryPending(ctx context.Context, v *state.View, e *state.Pendin
 		}
 		// on failure the change is harmlessly repeated
 		_, _ = s.proposeWithNewKey(ctx, &command.DeletePendingChange{
-			Tenant: e.GetTenant(), Application: e.GetApplication(), KeyId: e.GetKeyId(), Expect: expect,
+			Tenant: e.GetTenant(), Application: e.GetApplication(), KeyId: e.GetKeyId(), Expect: expect, Confirmed: true,
 		})
 		return true
 	}
@@ -104,12 +104,34 @@ func (s *Service) tryPending(ctx context.Context, v *state.View, e *state.Pendin
 		return false
 	}
 	next := proto.CloneOf(e)
+	next.Key = nil // it stays as it is
 	next.Attempts++
 	next.Error = truncateError(err.Error())
 	next.NextAt = s.cfg.Now().Add(pauseAfter(next.GetAttempts())).UnixMilli()
 	next.GivenUp = s.cfg.Now().UnixMilli()-e.GetCreatedAt() > giveUpAfter.Milliseconds()
 	_, _ = s.proposeWithNewKey(ctx, &command.PutPendingChange{Change: next, Expect: e.GetGeneration()}) // on failure it is just retried sooner
 	return !errors.Is(err, keymanagers.ErrUnreachable) && !errors.Is(err, keymanagers.ErrBusy)
+}
+
+// keepForDeletion gives k's client ID and credentials to its pending deletion, because they have arrived after the key was
+// deleted. Otherwise the client could be neither revoked nor deleted. The error is command.NotFound if no deletion is pending.
+func (s *Service) keepForDeletion(ctx context.Context, k *state.ApplicationKey) error {
+	for ctx = authz.AsServer(ctx); ; {
+		v, err := s.cfg.View(ctx, state.Linearizable)
+		if err != nil {
+			return err
+		}
+		e, _ := v.PendingChange(k.GetTenant(), k.GetApplication(), k.GetId())
+		if e.GetKey() == nil {
+			return command.NotFound
+		}
+		next := proto.CloneOf(e)
+		next.Key, next.NextAt = k, s.cfg.Now().UnixMilli()
+		_, err = s.proposeWithNewKey(ctx, &command.PutPendingChange{Change: next, Expect: e.GetGeneration()})
+		if !errors.Is(err, command.Stale) {
+			return err
+		}
+	}
 }
 
 // pauseAfter returns the exponential backoff, with jitter, after the given number of attempts.

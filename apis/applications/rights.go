@@ -192,10 +192,23 @@ func checkPrivileges(
 	if isAdminOf(dev, m) {
 		return nil
 	}
-	for _, name := range scopes { // all tenants share the names at a global key manager, so its owner's word counts
-		if scope, _ := v.Scope(m.GetTenant(), name); scope.GetAssignedOnly() && m.GetTenant() != dev.Tenant {
-			return validation.Errorf("scopes", "%s is for clients that an operator registers", name)
+	return cmp.Or(checkReserved(v, dev, m, scopes), vendor.CheckOpenToDevelopers(m), vendor.CheckUnprivileged(m, scopes, settings))
+}
+
+// checkReserved keeps other tenants' keys from the scopes that the owner of a global key manager has reserved. All share the
+// names there, and a server may give any scope to a client that names none.
+func checkReserved(v *state.View, dev *Developer, m *state.KeyManager, scopes []string) error {
+	if m.GetTenant() == dev.Tenant || !m.GetGlobal() {
+		return nil
+	}
+	for _, scope := range v.Scopes(m.GetTenant()) {
+		switch {
+		case !scope.GetAssignedOnly():
+		case len(scopes) == 0:
+			return validation.Errorf("scopes", "name at least one, because some scopes at this key manager are reserved")
+		case slices.Contains(scopes, scope.GetName()):
+			return validation.Errorf("scopes", "%s is for clients that an operator registers", scope.GetName())
 		}
 	}
-	return cmp.Or(vendor.CheckOpenToDevelopers(m), vendor.CheckUnprivileged(m, scopes, settings))
+	return nil
 }

@@ -497,7 +497,7 @@ func (x *DecideShare) GetExpect() uint64 {
 }
 
 // PutPendingChange stores the result of an attempt to send a pending change to a key manager. The pending change
-// must have the generation expect.
+// must have the generation expect. If change has a key, a deletion takes over its client ID and credentials.
 type PutPendingChange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Change        *state.PendingChange   `protobuf:"bytes,1,opt,name=change,proto3" json:"change,omitempty"`
@@ -550,13 +550,14 @@ func (x *PutPendingChange) GetExpect() uint64 {
 	return 0
 }
 
-// DeletePendingChange deletes a completed pending change. Its generation must equal expect, unless expect is 0.
+// DeletePendingChange deletes a pending change. Its generation must equal expect, unless expect is 0.
 type DeletePendingChange struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
 	Application   string                 `protobuf:"bytes,2,opt,name=application,proto3" json:"application,omitempty"`
 	KeyId         string                 `protobuf:"bytes,3,opt,name=key_id,json=keyId,proto3" json:"key_id,omitempty"`
 	Expect        uint64                 `protobuf:"varint,4,opt,name=expect,proto3" json:"expect,omitempty"`
+	Confirmed     bool                   `protobuf:"varint,5,opt,name=confirmed,proto3" json:"confirmed,omitempty"` // the key manager has made the change
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -619,6 +620,13 @@ func (x *DeletePendingChange) GetExpect() uint64 {
 	return 0
 }
 
+func (x *DeletePendingChange) GetConfirmed() bool {
+	if x != nil {
+		return x.Confirmed
+	}
+	return false
+}
+
 var File_fsm_command_applications_proto protoreflect.FileDescriptor
 
 const file_fsm_command_applications_proto_rawDesc = "" +
@@ -659,12 +667,13 @@ const file_fsm_command_applications_proto_rawDesc = "" +
 	"\x06expect\x18\x05 \x01(\x04R\x06expect:\x04\x88\xb5\x18e\"i\n" +
 	"\x10PutPendingChange\x127\n" +
 	"\x06change\x18\x01 \x01(\v2\x1f.keyraft.state.v1.PendingChangeR\x06change\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18f\"\x84\x01\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18f\"\xa2\x01\n" +
 	"\x13DeletePendingChange\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x15\n" +
 	"\x06key_id\x18\x03 \x01(\tR\x05keyId\x12\x16\n" +
-	"\x06expect\x18\x04 \x01(\x04R\x06expect:\x04\x88\xb5\x18gB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
+	"\x06expect\x18\x04 \x01(\x04R\x06expect\x12\x1c\n" +
+	"\tconfirmed\x18\x05 \x01(\bR\tconfirmed:\x04\x88\xb5\x18gB(Z&github.com/keyraft/keyraft/fsm/commandb\x06proto3"
 
 var (
 	file_fsm_command_applications_proto_rawDescOnce sync.Once

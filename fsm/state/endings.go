@@ -77,6 +77,8 @@ type Principal struct {
 	Shares []string // the other tenants that have the application from Tenant
 	// IsDeleted means that the keys go, and with them the clients that were created for them.
 	IsDeleted bool
+	// Remains means that those clients could not be deleted.
+	Remains bool
 	// Relinked lists the IDs of the keys whose client is linked anew at a former issuer, where its later tokens are spared.
 	Relinked []string
 

@@ -222,3 +222,9 @@ func (b *Batch) DeleteSubscription(s *Subscription) {
 func (s *Subscription) indexKey(holder string) []byte {
 	return storage.Key(tableSubscriptionsByHolder, s.GetTenant(), holder, s.Name())
 }
+
+// Holders returns all who have a subscription or a block in a tenant, and the pseudo-holder of those that rest on a role.
+func (b *Batch) Holders(tenant string) ([]string, error) {
+	holders, err := lastParts(b.w.Scan, tableSubscriptionsByHolder, "", math.MaxInt, tenant)
+	return slices.Compact(holders), err
+}

@@ -486,3 +486,15 @@ func TestAnAPIDeveloperTakesNothingThatAnotherAPIHasLeft(t *testing.T) {
 	b.patch("apis/pay", 200, `{"owner":"`+b.userID("kim")+`"}`)
 	kim.Expect(200, "PATCH", "/admin/v1/apis/pay", object{"version": "v1"})
 }
+
+func TestABlockReachesASharedKeyWhenItsKeyManagerBecomesGlobal(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	acme := f.createTenant("acme")
+	acme.Await(201, "POST", "/admin/v1/apis", object{"name": "ledger", "subscription": "open"})
+	app := f.addKey(&f.Client, "default", "shop", false)
+	f.Await(200, "PATCH", apps+"/"+app, object{"tenants": []string{"acme"}})
+	acme.subscribe("ledger", object{"application": app, "state": "blocked"})
+	f.patch("key-managers/world", 200, `{"global":true}`)
+	f.awaitReason(gateway.SubscriptionBlocked, gateway.Request{Tenant: "acme", API: "ledger", Token: f.jwt(object{"azp": "shop"})})
+}

@@ -56,6 +56,7 @@ type habitServer struct {
 	losesReply bool  // of the next update
 
 	beforeUpdate atomic.Pointer[func()] // runs once, while other requests are served
+	beforeAnswer sync.Map               // by "METHOD PATH", a func() that runs once, after that request has taken effect
 }
 
 func startHabitServer(t *testing.T, h habits) *habitServer {
@@ -83,6 +84,9 @@ func startHabitServer(t *testing.T, h habits) *habitServer {
 			}
 			mux.ServeHTTP(w, r)
 		})
+		if run, ok := s.beforeAnswer.LoadAndDelete(r.Method + " " + r.URL.Path); ok {
+			run.(func())()
+		}
 	}))
 	t.Cleanup(server.Close)
 	s.URL = server.URL

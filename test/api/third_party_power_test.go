@@ -179,6 +179,7 @@ func TestOperatorReservesAScopeAtAGlobalKeyManager(t *testing.T) {
 	keys := acme.createApp("Quiz") + "/keys"
 	const request = `{"key_manager":"oidc","key_type":"PRODUCTION","grant_types":["client_credentials"],"scopes":["payroll"]}`
 	assert.Contains(t, acme.Expect(400, "POST", keys, request).Body, "an operator")
+	assert.Contains(t, acme.Expect(400, "POST", keys, keyRequest("oidc", "PRODUCTION")).Body, "name at least one")
 	root.forTenant("acme").Expect(201, "POST", keys, request)
 }
 

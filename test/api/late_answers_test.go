@@ -1,0 +1,46 @@
+package api
+
+import (
+	"net/http"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/test/testutil/apitest"
+)
+
+// deleteBeforeTheAnswer deletes the application after the server has carried out the next request with this method.
+func (f *habitFixture) deleteBeforeTheAnswer(method string) {
+	f.server.beforeAnswer.Store(method, func() { assert.Less(f.t, f.Send("DELETE", f.app, nil).Status, 300) })
+}
+
+func TestAClientThatIsRegisteredAfterItsKeysDeletionIsRevoked(t *testing.T) {
+	t.Parallel()
+	node := apitest.StartDev(t)
+	f := newHabitFixtureAt(t, node, habits{noManagement: true})
+	f.deleteBeforeTheAnswer(http.MethodPost + " /register")
+	refusal := f.Expect(404, "POST", f.app+"/keys", habitKey("read"))
+	require.Len(t, f.server.created(), 1)
+	id := f.server.created()[0]
+	assert.NotContains(t, refusal.Body, id)
+	revoked, ok := node.LocalView().Revocation("default", f.server.URL, "client", id, 0)
+	require.True(t, ok)
+	assert.Less(t, revoked.ExpiresAt, int64(state.KeptForGood))
+
+	change := node.LocalView().PendingChanges("default")[0]
+	f.Expect(204, "DELETE", "/admin/v1/pending-changes/"+change.GetApplication()+"/"+change.GetKeyId(), nil)
+	revoked, _ = node.LocalView().Revocation("default", f.server.URL, "client", id, 0)
+	assert.EqualValues(t, state.KeptForGood, revoked.ExpiresAt, "the client still exists")
+}
+
+func TestAnUpdateInFlightDoesNotKeepAClientFromBeingDeleted(t *testing.T) {
+	t.Parallel()
+	f := newHabitFixture(t, habits{})
+	path, key := f.createKey()
+	f.deleteBeforeTheAnswer(http.MethodPut + " /register/" + key.Field("consumer_key"))
+	f.Send("PUT", path, habitKey("write"))
+	f.awaitPendingChanges(0)
+	assert.Empty(t, f.server.created())
+}
