@@ -127,10 +127,9 @@ func (a *API) routeTree() *routes {
 			t.context = plain
 		}
 		for _, r := range a.Resources {
-			lower := foldCase(r.Path)
-			t.top.add(r.Path, r)
-			t.folded.add(lower, r)
-			t.upper = t.upper || lower != r.Path
+			t.top.add(r.Path, r, shapeOf)
+			t.folded.add(r.Path, r, func(segment string) string { return foldCase(shapeOf(segment)) })
+			t.upper = t.upper || hasUpper(Shape(r.Path))
 			t.public = t.public || r.Public
 			t.users = t.users || r.UsersOnly
 			if r.Method != "" && r.Method != "*" && !slices.Contains(t.methods, r.Method) {
@@ -145,7 +144,8 @@ func (a *API) routeTree() *routes {
 // HasUsersOnly reports whether one of the API's resources is for users only.
 func (a *API) HasUsersOnly() bool { return len(a.Resources) > 0 && a.routeTree().users }
 
-func (n *node) add(path string, r Resource) {
+// add puts r into the tree. shape returns the form in which a segment is compared.
+func (n *node) add(path string, r Resource, shape func(segment string) string) {
 	segment, rest := cutSegment(path)
 	switch {
 	case segment == "":
@@ -156,18 +156,18 @@ func (n *node) add(path string, r Resource) {
 		if n.name == nil {
 			n.name = &node{}
 		}
-		n.name.add(rest, r)
-	case strings.Contains(shapeOf(segment), anyValue):
-		n.addPartial(shapeOf(segment)).add(rest, r)
+		n.name.add(rest, r, shape)
+	case strings.Contains(shape(segment), anyValue):
+		n.addPartial(shape(segment)).add(rest, r, shape)
 	default:
-		segment = shapeOf(segment)
+		segment = shape(segment)
 		if n.next[segment] == nil {
 			if n.next == nil {
 				n.next = make(map[string]*node)
 			}
 			n.next[segment] = &node{}
 		}
-		n.next[segment].add(rest, r)
+		n.next[segment].add(rest, r, shape)
 	}
 }
 

@@ -196,3 +196,12 @@ func FuzzHandling(f *testing.F) {
 		h.MatchesToken(token)
 	})
 }
+
+func TestAnEncodedCapitalInARuleIsFoldedToo(t *testing.T) {
+	t.Parallel()
+	for rule, url := range map[string]string{"/%41dmin": "/admin", "/%c3%89tat": "/%c3%a9tat", "/{id}.%4aSON": "/5.json"} {
+		api := apiWith(t, match.Resource{Path: "/*"}, match.Resource{Path: rule, Scopes: []string{"admin"}})
+		_, got := api.CheckScopes("read", match.Request{Method: "GET", URL: url, ContextRemoved: true})
+		assert.Equal(t, match.InsufficientScope, got, rule)
+	}
+}
