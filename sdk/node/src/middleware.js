@@ -6,6 +6,19 @@ import { TokenRefusedError } from './follower.js'
 const ALGORITHMS = ['ES256', 'EdDSA', 'PS256', 'RS256', 'ML-DSA-44', 'ML-DSA-65', 'ML-DSA-87'] // ML-DSA needs Node 24
 const CLOCK_TOLERANCE_SECONDS = 5
 
+/**
+ * Calls `done` when no more of a request can arrive, which may be long after its response.
+ * @param {IncomingMessage} req @param {IncomingMessage['socket']} socket @param {() => void} done
+ */
+function afterUpload(req, socket, done) {
+  if (req.complete || socket.destroyed) return done()
+  socket.once('close', done) // a request that has been answered does not learn of that
+  req.once('end', () => {
+    socket.off('close', done)
+    done()
+  })
+}
+
 /** @type {typeof api.requireToken} */
 export function requireToken(follower, { jwtVerify, issuer, audience, scopes = [], metadata = false }) {
   const [resource] = [audience].flat()
@@ -24,7 +37,7 @@ export function requireToken(follower, { jwtVerify, issuer, audience, scopes = [
   }
 
   /**
-   * Returns a refusal, or else watches the token until the exchange closes.
+   * Returns a refusal, or else watches the token until the exchange has closed and the whole request has arrived.
    * @param {IncomingMessage & { auth?: api.Auth }} req @param {NodeJS.EventEmitter} exchange
    */
   async function admit(req, exchange) {
@@ -38,7 +51,9 @@ export function requireToken(follower, { jwtVerify, issuer, audience, scopes = [
       const granted = claims.scope ? claims.scope.split(' ') : []
       if (!scopes.every((scope) => granted.includes(scope))) return refuse(403, 'insufficient_scope', 'get a token with more scopes')
       req.auth = { token, clientId: claims.client_id, scopes: granted, expiresAt: claims.exp, claims, extra: claims }
-      if (!socket.destroyed) exchange.once('close', follower.watch(verified, () => socket.destroy()))
+      if (socket.destroyed) return
+      const release = follower.watch(verified, () => socket.destroy())
+      exchange.once('close', () => afterUpload(req, socket, release))
     } catch (/** @type {any} */ error) {
       const reason = error.code === 'ERR_JWT_EXPIRED' ? 'expired' : 'invalid'
       const { status, message } = error instanceof TokenRefusedError ? error : new TokenRefusedError(reason)

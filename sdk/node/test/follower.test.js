@@ -2,6 +2,7 @@ import assert from 'node:assert/strict'
 import { on, once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
+import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { test } from 'node:test'
@@ -83,6 +84,24 @@ test('connections end before their revocation is confirmed', async (t) => {
   assert.match((await answer({ cursor: 'second', revocations: [revocation] })).url, /cursor=second/)
   assert.deepEqual(ended, ['revoked'])
 })
+
+for (const [name, body, isCut] of [['an upload that outlasts its response', '', true], ['no finished request', '0\r\n\r\n', false]]) {
+  test(`a revocation cuts ${name}`, async (t) => {
+    const { follower, answer } = await start(t)
+    const guard = requireToken(follower, { jwtVerify: async () => token, issuer: 'sts', audience: 'orders' })
+    const server = createServer().listen(0, '127.0.0.1')
+    t.after(() => server.close().closeAllConnections())
+    await once(server, 'listening')
+    const client = connect(server.address().port, '127.0.0.1').on('error', () => {})
+    client.write('POST / HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer a\r\nTransfer-Encoding: chunked\r\n\r\n')
+    const [req, res] = await once(server, 'request')
+    const { socket } = req
+    await Promise.all([once(res, 'close'), guard(req.resume(), res, () => res.end())])
+    if (body) await Promise.all([once(req, 'close'), client.write(body)])
+    await answer({ cursor: 'second', revocations: [revocation] })
+    assert.equal(socket.destroyed, isCut)
+  })
+}
 
 test('connections end when the data goes stale', async (t) => {
   const { follower, answer } = await start(t)

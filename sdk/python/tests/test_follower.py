@@ -10,7 +10,7 @@ from pathlib import Path
 import jwt
 import pytest
 from cryptography.hazmat.primitives.asymmetric import ec, mldsa
-from fastapi import FastAPI, Security, WebSocket, WebSocketDisconnect
+from fastapi import BackgroundTasks, FastAPI, Request, Security, WebSocket, WebSocketDisconnect
 from fastapi.responses import StreamingResponse
 from fastapi.testclient import TestClient
 from jwt.utils import base64url_encode
@@ -186,6 +186,21 @@ def test_a_cut_download_does_not_look_complete(client, nodes):
 def test_a_slow_answer_is_withheld(client, nodes):
     client.app.get("/")(lambda: nodes.answer(REVOKED).path)
     assert client.get("/").status_code == 401
+
+
+def test_no_upload_outlasts_its_response(client, nodes):
+    received = []
+
+    @client.app.post("/")
+    def accept(request: Request, tasks: BackgroundTasks):
+        async def read():
+            received.append((await request.receive())["type"])
+
+        tasks.add_task(nodes.answer, REVOKED)
+        tasks.add_task(read)
+
+    assert client.post("/", content="after").status_code == 200
+    assert received == ["http.disconnect"]
 
 
 def test_a_websocket_takes_no_message_after_a_revocation(client, nodes):

@@ -84,7 +84,8 @@ class _Exchange:
     async def _receive_checked(self) -> Message:
         if not self._refused:
             message = await self._receive()
-            if await self._is_allowed():
+            # The token is not checked after the response, so no more data may arrive then. ASGI says the same.
+            if await self._is_allowed() and (not self._finished or message["type"].endswith(".disconnect")):
                 return message
         return {"type": f"{self._scope['type']}.disconnect", "code": 1008}
 
