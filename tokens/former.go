@@ -30,11 +30,11 @@ func (i *Introspector) recognizeAny(v *state.View, token string) (h *ownToken, i
 	if h, isOwn, err = i.recognizeToken(v, token); isOwn || err != nil {
 		return h, isOwn, err
 	}
-	return i.findFormer(v, token)
+	return i.findFormer(v, token, nowUnix(i.cfg.Now, v))
 }
 
 // findFormer is recognizeToken for a former server's JWT. The result is not cached, since it depends on the users.
-func (i *Introspector) findFormer(v *state.View, token string) (h *ownToken, isOwn bool, err error) {
+func (i *Introspector) findFormer(v *state.View, token string, now int64) (h *ownToken, isOwn bool, err error) {
 	t, err := verify.Parse(token)
 	if err != nil {
 		return nil, false, nil
@@ -45,7 +45,6 @@ func (i *Introspector) findFormer(v *state.View, token string) (h *ownToken, isO
 		return nil, false, nil
 	}
 	set, err := i.cfg.Signing.keySetOf(v, id)
-	now := nowUnix(i.cfg.Now, v)
 	if err != nil || !set.former.HaveSigned(t, now) {
 		return nil, false, err
 	}
@@ -195,7 +194,7 @@ func explainFormer(v *state.View, h *ownToken) string {
 // FormerToken judges a token that the former server of a tenant has signed. Both results are empty for any other
 // token. Otherwise either the subject is set, or the reason why the token is not active.
 func (i *Introspector) FormerToken(v *state.View, token string) (s *Subject, refusal string, err error) {
-	h, isOwn, err := i.findFormer(v, token)
+	h, isOwn, err := i.findFormer(v, token, nowUnix(i.cfg.Now, v))
 	if err != nil || !isOwn {
 		return nil, "", err
 	}

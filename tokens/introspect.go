@@ -271,7 +271,7 @@ func (h *ownToken) toSubject() *Subject {
 	}
 }
 
-// ownToken is a verified, unexpired token that this cluster issued. It is immutable.
+// ownToken is a verified token that this cluster issued. It is immutable.
 type ownToken struct {
 	tenant string
 	claims verify.Claims
@@ -322,23 +322,32 @@ func (i *Introspector) recognizeToken(v *state.View, token string) (h *ownToken,
 	return &g.token, true, nil
 }
 
-// findToRevoke is findToken for a token that is about to be revoked, which may be a former server's. It does not
-// cache a JWT, and it leaves out the JWT's login claims.
+// findToRevoke is findToken for a token that is about to be revoked, which may be a former server's. It also finds an
+// expired one that IsRevocable. It does not cache a JWT, and it leaves out the JWT's login claims.
 func (i *Introspector) findToRevoke(v *state.View, tenant, token string) (*ownToken, error) {
 	if _, isCached := i.seen.Load(i.seen.digestOf(token)); isCached || IsOpaque(token) {
-		if h, err := i.findToken(v, token); h != nil || err != nil || IsOpaque(token) {
+		if h, err := i.findToken(v, token); h != nil || err != nil {
 			return h, err
 		}
 	}
-	g := &cacheEntry{}
-	_, ok, err := i.findJWT(v, tenant, token, nowUnix(i.cfg.Now, v), g)
+	g, at := &cacheEntry{}, nowUnix(i.cfg.Now, v)
+	if IsOpaque(token) {
+		if _, ok, err := i.findOpaque(v, token, at-revocableFor, g); !ok {
+			return nil, err
+		}
+		return &g.token, nil
+	}
+	if t, err := verify.Parse(token); err == nil && IsRevocable(t.Claims.Expires, at) {
+		at = min(at, t.Claims.Expires-1)
+	}
+	_, ok, err := i.findJWT(v, tenant, token, at, g)
 	switch {
 	case err != nil:
 		return nil, err
 	case ok:
 		return &g.token, nil
 	}
-	h, _, err := i.findFormer(v, token)
+	h, _, err := i.findFormer(v, token, at)
 	return h, err
 }
 

@@ -251,6 +251,29 @@ func TestRevokeTargetRefusals(t *testing.T) {
 	assert.True(t, k.isActive(t, k.mustMintJWT(t, k.claims("orders"))), "an issued_before in the future covers what was decided later")
 }
 
+func TestAnExpiredTokenIsRevocableWhileAGatewayMayAcceptIt(t *testing.T) {
+	t.Parallel()
+	forEachTokenFormat(t, func(t *testing.T, k *tokenEnv, token func() string) {
+		byClient, byOperator := token(), token()
+		client, _ := k.view().Client("default", "orders")
+		info, err := k.intro.AccessToken(k.view(), byClient)
+		require.NoError(t, err)
+		k.advanceClock(time.Unix(info.Claims.Expires, 0).Sub(k.now()) + 10*time.Minute - time.Second)
+
+		head := k.view().Head()
+		require.NoError(t, k.revoke.RevokeToken(t.Context(), k.view(), &state.Client{Tenant: "default", Id: "other"}, byClient))
+		require.Equal(t, head, k.view().Head(), "another client has revoked it")
+		require.NoError(t, k.revoke.RevokeToken(t.Context(), k.view(), client, byClient))
+		assert.True(t, tokens.IsRevoked(k.view(), "default", &info.Claims))
+		_, err = k.revoke.RevokeTarget(t.Context(), k.view(), "default", &tokens.Target{Token: byOperator})
+		require.NoError(t, err)
+
+		k.advanceClock(time.Hour)
+		_, err = k.revoke.RevokeTarget(t.Context(), k.view(), "default", &tokens.Target{Token: byOperator})
+		assert.ErrorIs(t, err, oauth.InvalidRequest)
+	})
+}
+
 // TestRevocationIsKeptLongEnough checks that a revocation outlives the longest token that the client could
 // ever have received.
 func TestRevocationIsKeptLongEnough(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/outside"
+	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
@@ -34,6 +35,15 @@ func NewRevoker(tokens *Introspector, view state.ViewFunc, propose command.Propo
 
 var errOtherClient = oauth.UnauthorizedClient.With("the token was issued to another client; only that client or an operator can revoke it")
 
+// IsRevocable reports whether a gateway may still accept a token with this expiry, even if its clock is somewhat slow.
+// Both times are in Unix seconds.
+func IsRevocable(expires, now int64) bool { return now-revocableFor < expires }
+
+const revocableFor = wire.MaxClockSkew + state.RevocationGrace // seconds after the expiry
+
+// RevocationEnd returns when the revocation of one token may be deleted. All times are in Unix seconds.
+func RevocationEnd(expires, now int64) int64 { return max(expires, now) + state.RevocationGrace }
+
 // RevokeToken revokes a client's own token (RFC 7009) and waits for the commit. Revoking a refresh token
 // revokes its whole grant. An unknown, malformed or expired token is not an error (§2.2), but another
 // client's token is. v must be linearizable, or a new token may look unknown.
@@ -45,10 +55,12 @@ func (r *Revoker) RevokeToken(ctx context.Context, v *state.View, client *state.
 	if err != nil || h == nil || h.tenant != client.GetTenant() {
 		return err
 	}
-	if h.claims.ClientID != client.GetId() {
-		return errOtherClient
+	now := nowUnix(r.now, v)
+	if h.claims.ClientID == client.GetId() {
+		_, err = r.proposeRevocation(ctx, h.revocation(0, now))
+	} else if now < h.claims.Expires {
+		err = errOtherClient
 	}
-	_, err = r.proposeRevocation(ctx, h.revocation(0))
 	return err
 }
 
@@ -156,7 +168,7 @@ func (r *Revoker) RevokeTarget(ctx context.Context, v *state.View, tenant string
 	if h == nil || h.tenant != tenant {
 		return Revoked{}, oauth.InvalidRequest.With("it is not a live access token of this tenant; if another key manager has issued it, name that key manager").WithField("token")
 	}
-	return r.proposeRevocation(ctx, h.revocation(t.IssuedBefore))
+	return r.proposeRevocation(ctx, h.revocation(t.IssuedBefore, nowUnix(r.now, v)))
 }
 
 // RevokeTree revokes the access token with the given jti, whoever has issued it, and every token that was derived from it
@@ -295,10 +307,10 @@ func (t *Target) kindAndValue() (kind, target string, err error) {
 	return kind, target, nil
 }
 
-func (h *ownToken) revocation(issuedBefore int64) *command.Revoke {
+func (h *ownToken) revocation(issuedBefore, now int64) *command.Revoke {
 	return &command.Revoke{
 		Tenant: h.tenant, TargetKind: verify.KindToken, Target: h.claims.JTI,
-		IssuedBefore: issuedBefore, ExpiresAt: h.claims.Expires + state.RevocationGrace,
+		IssuedBefore: issuedBefore, ExpiresAt: RevocationEnd(h.claims.Expires, now),
 	}
 }
 

@@ -127,7 +127,7 @@ func tokenExpiry(token string, now time.Time) int64 {
 	if err != nil || jwt.Claims.Expires == 0 {
 		return state.KeptForGood
 	}
-	return max(jwt.Claims.Expires, now.Unix()) + state.RevocationGrace
+	return tokens.RevocationEnd(jwt.Claims.Expires, now.Unix())
 }
 
 // handleLift handles POST /admin/v1/revocations/lift.

@@ -26,12 +26,8 @@ import (
 	"github.com/keyraft/keyraft/tokens"
 )
 
-const (
-	// maxTarget is the maximum length of a revocation target in bytes. The target is part of a storage key.
-	maxTarget = 1024
-	// noticeSlack is how long a revocation is kept after the token expires, to allow for clock skew.
-	noticeSlack = 2 * time.Minute
-)
+// maxTarget is the maximum length of a revocation target in bytes. The target is part of a storage key.
+const maxTarget = 1024
 
 // handleNotify handles POST /internal/data/v1/notify, where a key manager reports a revocation. It revokes
 // only tokens of the key manager that the credential belongs to. The header X-WSO2-KEY-MANAGER and the tenantDomain
@@ -48,7 +44,7 @@ func (a *api) handleNotify(c *fasthttp.RequestCtx, v *state.View, manager *state
 		}
 	}
 	r, err := n.toRevocation(a.Now())
-	if r == nil || err != nil { // an expired token needs no revocation
+	if r == nil || err != nil {
 		return a.writeNotifyResult(c, err)
 	}
 	if len(r.GetTarget()) > maxTarget {
@@ -138,7 +134,7 @@ func (a *api) writeNotifyResult(c *fasthttp.RequestCtx, err error) error {
 	return httpapi.WriteJSON(c, fasthttp.StatusOK, map[string]string{"status": "SUCCESS"})
 }
 
-// toRevocation converts the notice to a revocation command. It returns nil if the token has already expired.
+// toRevocation converts the notice to a revocation command. It returns nil if no gateway accepts the token any more.
 func (n *notice) toRevocation(now time.Time) (*command.Revoke, error) {
 	r := new(command.Revoke)
 	switch n.Type {
@@ -147,9 +143,10 @@ func (n *notice) toRevocation(now time.Time) (*command.Revoke, error) {
 		if n.AccessToken == "" || !ok {
 			return nil, badRequest("accessToken", "a token_revocation needs accessToken and expiryTime, in milliseconds")
 		}
-		if r.ExpiresAt = min(end+int64(noticeSlack.Seconds()), state.KeptForGood); r.GetExpiresAt() <= now.Unix() {
+		if !tokens.IsRevocable(end, now.Unix()) {
 			return nil, nil
 		}
+		r.ExpiresAt = min(tokens.RevocationEnd(end, now.Unix()), state.KeptForGood)
 		r.TargetKind, r.Target = verify.KindToken, wire.TokenTarget(n.AccessToken)
 		if _, err := verify.Parse(n.AccessToken); err != nil && strings.EqualFold(n.TokenType, "JWT") {
 			r.Target = n.AccessToken // most notifiers send only the jti of a JWT

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/keyraft/keyraft/internal/oauth"
+	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/match"
 )
 
@@ -182,7 +183,7 @@ func (c *Config) fillTimes() error {
 		preset, low, top time.Duration
 	}{
 		{"max staleness", &c.MaxStaleness, 10 * time.Second, 2 * time.Second, 24 * time.Hour},
-		{"skew", &c.Skew, 60 * time.Second, time.Second, 10 * time.Minute},
+		{"skew", &c.Skew, 60 * time.Second, time.Second, wire.MaxClockSkew * time.Second},
 		{"opaque TTL", &c.OpaqueTTL, 5 * time.Second, time.Second, time.Minute},
 		{"foreign TTL", &c.ForeignTTL, 30 * time.Second, time.Second, 30 * time.Second},
 	} {

@@ -132,7 +132,7 @@ func (g *Gateway) introspectAndCache(ctx context.Context, id digest, u *resolved
 	if from.lifetime.Check(&told, now) != nil {
 		return nil, newRefusal(LifetimeExceeded).withManager(m)
 	}
-	until := u.now.Add(ttl).Unix()
+	until := min(u.now.Add(ttl).Unix(), c.Expires) // its issuer may then forget it, and could not revoke it any more
 	if u.former != nil {
 		if !from.former.HaveSigned(u.former, now) { // the key was removed meanwhile
 			return nil, newRefusal(UnknownKey)

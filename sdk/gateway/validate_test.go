@@ -218,6 +218,27 @@ func TestOpaqueTokensAreIntrospectedAndCached(t *testing.T) {
 
 // TestOpaqueTokenOfAnotherTenantIsRefused checks that a gateway accepts only its own tenant's opaque tokens,
 // although it can introspect those of all tenants. Otherwise users with the same name could be confused.
+// A node forgets an expired opaque token, and could then no longer revoke it.
+func TestNoIntrospectionIsCachedBeyondTheTokensExpiry(t *testing.T) {
+	t.Parallel()
+	faketime.RunInProcess(t, func(t *testing.T) {
+		c := newFakeCluster(t, "c1")
+		g, _ := startGateway(t, c.config(c.start()))
+		waitForSync(t, g, c)
+		c.mu.Lock()
+		c.opaque["kr1_aaaa"] = map[string]any{
+			"active": true, "client_id": "a", "sub": "bob", "jti": "j", "exp": time.Now().Unix() + 1, "ev": "1.0", "iss": issuer,
+		}
+		c.mu.Unlock()
+		assertReason(t, g, "kr1_aaaa", "")
+		c.mu.Lock()
+		delete(c.opaque, "kr1_aaaa")
+		c.mu.Unlock()
+		time.Sleep(time.Second)
+		assertReason(t, g, "kr1_aaaa", gateway.Inactive)
+	})
+}
+
 func TestOpaqueTokenOfAnotherTenantIsRefused(t *testing.T) {
 	t.Parallel()
 	faketime.RunInProcess(t, func(t *testing.T) {

@@ -24,6 +24,9 @@ import (
 // the revoked token has expired. As a margin, nodes store it for at least twice as long.
 const RevocationRetention = 60
 
+// MaxClockSkew is for how many seconds after its expiry a gateway may be set to accept a token.
+const MaxClockSkew = 600
+
 // Limits per response. They protect a gateway's memory from a hostile or broken node. Nodes split
 // larger deltas and set Truncated.
 const (
