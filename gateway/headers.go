@@ -57,6 +57,13 @@ func inputNames(cfg *Config) [inputCount]string {
 // overrideHeaders are the headers that some frameworks use to override the HTTP method.
 var overrideHeaders = [...]string{"X-Http-Method-Override", "X-Http-Method", "X-Method-Override"}
 
+// cgiVariables are the variables of RFC 3875 §4.1 and their usual additions, with hyphens for underscores. A backend
+// takes the path and the caller from them. Other names with an underscore pass, since clients send such as session_id.
+var cgiVariables = strings.Fields(`
+	Auth-Type Content-Length Content-Type Gateway-Interface Path-Info Path-Translated Query-String Remote-Addr Remote-Host
+	Remote-Ident Remote-User Request-Method Script-Name Server-Name Server-Port Server-Protocol Server-Software
+	Document-Root Document-Uri Raw-Uri Remote-Port Request-Scheme Request-Uri Script-Filename Script-Url Server-Addr`)
+
 // inputs holds the header values of one request that a proxy asks the gateway to authorize. The forward-auth
 // listener and Envoy's HTTP and gRPC ext_authz listeners all use it.
 type inputs struct {
@@ -194,12 +201,13 @@ func isOverrideHeader[Text string | []byte](name Text) bool {
 	return false
 }
 
-// isAlias reports whether name equals a trusted header once underscores and other signs become hyphens. CGI-style
-// servers treat both spellings as the same header.
+// isAlias reports whether a CGI-style server could take a name with underscores or other signs for a trusted header,
+// or for one of its own variables.
 func (s *Server) isAlias(name string) bool {
 	n := match.PlainHeaderName(name)
-	isInput := slices.ContainsFunc(s.names[:], func(known string) bool { return strings.EqualFold(n, known) })
-	return isInput || sdk.IsBackendHeader(n) || isOverrideHeader(n)
+	is := func(known string) bool { return equalName(n, known) }
+	isListed := slices.ContainsFunc(s.names[:], is) || slices.ContainsFunc(cgiVariables, is)
+	return isListed || sdk.IsBackendHeader(n) || isOverrideHeader(n)
 }
 
 // buildRequest converts the header values that a proxy sent into a sdk.Request. problem is "" for a valid

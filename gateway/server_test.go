@@ -166,6 +166,8 @@ func TestValidate(t *testing.T) {
 		{"an underscore twin of the API name", []string{bearer("good"), "X_Keyraft_Api: a"}, 401, "bad_request", "", ""},
 		{"an underscore twin of the subject", []string{bearer("good"), "x_keyraft_subject: a"}, 401, "bad_request", "", ""},
 		{"a header with an underscore that is nobody's twin", []string{bearer("good"), "X_Other: a"}, 204, "", "alice", ""},
+		{"the name of a CGI variable", []string{bearer("good"), "Server_Software: a"}, 401, "bad_request", "", ""},
+		{"names that only resemble one", []string{bearer("good"), "session_id: a", "request_id: a", "Remote-User: a"}, 204, "", "alice", ""},
 	}
 	f := start(t)
 	for _, tt := range tests {

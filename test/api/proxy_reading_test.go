@@ -55,6 +55,11 @@ func TestProxyPassesOnWhatItHasChecked(t *testing.T) {
 			}
 		}
 	})
+	t.Run("underscores in the names of headers", func(t *testing.T) {
+		expectChallenge(t, "a CGI variable", reader.Send("POST", "/mcp", listTools, "Server_Software", "a"), 401, "invalid_request")
+		f.serve(t, func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Header.Get("Session_id")) })
+		assert.Equal(t, "kept", reader.Send("POST", "/mcp", listTools, "session_id", "kept").Body)
+	})
 	t.Run("trusted headers", func(t *testing.T) {
 		f.at(t, "listen").As(token).Expect(204, "GET", "/validate?api=shop", nil, "X-Forwarded-Method", "POST", "X-Forwarded-Uri", "/mcp")
 		expectChallenge(t, "a body that the gateway sees", reader.Send("POST", "/mcp", deleteOrder), 403)

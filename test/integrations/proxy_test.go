@@ -234,7 +234,7 @@ func (p *proxyGuide) checkBackendHeaders() {
 			return
 		}
 		for _, name := range []string{
-			"X-Keyraft-Claim-Admin", "X_Keyraft_Subject", "X-Keyraft-Key_Type", "X-Keyraft_Claim-Org", "X_JWT_Assertion",
+			"X-Keyraft-Claim-Admin", "X_Keyraft_Subject", "X-Keyraft-Key_Type", "X-Keyraft_Claim-Org", "X_JWT_Assertion", "Server_Software",
 		} {
 			assert.NotContains(t, send(t, "GET", base+"/orders/5", withoutClaim, name, "forged").header.Get("Got-All"), "forged", name)
 		}
