@@ -22,6 +22,9 @@ import (
 
 const maxCredential = 16 << 10 // bytes
 
+// accountHeaders choose for which of a credential's accounts a provider acts, and which one pays.
+var accountHeaders = []string{"OpenAI-Organization", "OpenAI-Project", "X-Goog-User-Project"}
+
 var errCredentialRefused = errors.New("the upstream answers 401; check upstream_credential_file and upstream_credential_header")
 
 // Credential is the key with which the reverse proxy authenticates to one backend. It is safe for concurrent use.

@@ -41,10 +41,11 @@ type guard struct {
 	request  sdk.Request
 	caller   *sdk.Identity // of call
 	release  func()
+	freeIDs  func()            // ends the claim on the request's JSON-RPC IDs
 	cuts     []func() bool     // each undoes a call of cutAfter
 	call     *http.Request     // to an MCP server that does not notice a closed connection; else nil
 	done     chan struct{}     // closed when the request has ended at both peers
-	stopped  chan *sdk.Refusal // gets the reason from stop
+	stopped  chan *sdk.Refusal // gets the first reason from stop
 
 	mu      sync.Mutex
 	ended   bool // client must not be used any more
@@ -59,11 +60,15 @@ func (p *proxy) startGuard(w http.ResponseWriter, r *http.Request, backend upstr
 	g := &guard{
 		proxy: p, client: http.NewResponseController(w), request: request, done: make(chan struct{}), stopped: make(chan *sdk.Refusal, 1),
 	}
+	var err error
+	if g.freeIDs, err = p.calls.claim(backend.route.Upstream.Host, r.Header, request.MCP.RequestIDs()); err != nil {
+		return nil, err
+	}
 	g.ctx, g.cancel = context.WithCancelCause(r.Context())
 	g.upstream = backend
-	var err error
 	if g.release, err = p.Gateway.Watch(g.ctx, request, g.stop); err != nil {
 		g.cancel(nil)
+		g.freeIDs()
 		return nil, err
 	}
 	p.open.Add(1)
@@ -80,7 +85,10 @@ func (g *guard) isMCP() bool { return g.upstream.route.API.MCP != nil }
 
 // stop ends the request and waits for that.
 func (g *guard) stop(refused *sdk.Refusal) {
-	g.stopped <- refused
+	select {
+	case g.stopped <- refused:
+	default: // another token of the stream has ended first
+	}
 	g.interrupt(refused)
 	// A write to a blocked HTTP/2 or TLS connection can outlast its deadline. recheck lets nothing new pass.
 	select {
@@ -133,6 +141,7 @@ func (g *guard) finish() {
 		undo()
 	}
 	finish := func() {
+		g.freeIDs()
 		g.release()
 		g.proxy.open.Add(-1)
 		close(g.done)
@@ -295,6 +304,9 @@ func (b *guardedBody) Read(into []byte) (int, error) {
 	n, err := b.ReadCloser.Read(into)
 	if n > 0 && b.guard.recheck() != nil || b.guard.ctx.Err() != nil {
 		return 0, context.Canceled
+	}
+	if err == io.EOF { // the client may send its next request before this one is finished
+		b.guard.freeIDs()
 	}
 	if err != nil && err != io.EOF && !errors.Is(err, net.ErrClosed) {
 		b.guard.proxy.server.cfg.Logger.Warn("an upstream broke off its response", "api", b.guard.request.API, "error", err)

@@ -72,6 +72,7 @@ type proxy struct {
 	buffers   copyBuffers
 	bodies    *sync.Pool // of *bytes.Buffer, for largeBody
 	endpoints sseEndpoints
+	calls     runningCalls
 	abandoned atomic.Int64    // bytes of the calls that are watched without a client
 	open      atomic.Int64    // guarded requests; http.Server forgets those with an upgrade
 	serving   context.Context // ends when the time for a drain is over
@@ -329,7 +330,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 		request.Token = ""
 		request.APIKey = ""
 	}
-	endpoint, refused := p.endpoints.find(r, route, who)
+	endpoint, refused := p.endpoints.admit(r, route, who, request)
 	if refused != nil {
 		p.writeRefusal(w, in, refused)
 		return
@@ -356,7 +357,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 	reverse := httputil.ReverseProxy{
 		Transport: guard.upstream, ErrorLog: p.http.ErrorLog, BufferPool: p.buffers,
 		ModifyResponse: func(response *http.Response) error {
-			p.endpoints.watch(response, route, who)
+			p.endpoints.watch(response, guard, who)
 			if in.source.WebSocket {
 				confirmProtocol(response, r)
 			}
@@ -445,8 +446,8 @@ func (p *proxy) replaceHeaders(out *http.Request, route sdk.Route, who *sdk.Iden
 		is := func(known string) bool { return equalName(plain, known) || equalName(name, known) }
 		begins := func(prefix string) bool { return equalName(plain[:min(len(plain), len(prefix))], prefix) }
 		isRemoved := slices.ContainsFunc(p.removed, is) || slices.ContainsFunc(keyHeaders, is) || is(route.API.Token.Header)
-		isBackendKey := credential != nil && is(credential.header)
-		isTrusted := begins("X-Forwarded-") || isBackendKey
+		isOfCredential := credential != nil && (is(credential.header) || slices.ContainsFunc(accountHeaders, is))
+		isTrusted := begins("X-Forwarded-") || isOfCredential
 		// The backend must see the MCP headers that selected the rule.
 		isKey := slices.ContainsFunc(values, holdsKey) && !match.IsMCPHeader(name)
 		if isRemoved || isTrusted || isKey {

@@ -21,6 +21,7 @@ import (
 const (
 	sessionParameter = "keyraft_session"
 	maxFirstEvent    = 4 << 10 // bytes; a longer event passes unchanged
+	maxSessionTokens = 100     // that may post to one stream
 )
 
 // sseSession identifies a stream. Only the caller who has opened it can use its endpoint.
@@ -34,43 +35,97 @@ func newSSESession(id string, route sdk.Route, who *sdk.Identity) sseSession {
 	return s
 }
 
-// sseEndpoints holds the upstream's *url.URL for each open sseSession.
+// newSharedSession identifies a stream by an endpoint inside the API's context, to which every caller can post.
+func newSharedSession(route sdk.Route, endpoint *url.URL) sseSession {
+	return sseSession{api: route.API.Name, path: endpoint.Path + "?" + endpoint.Query().Encode()}
+}
+
+// sseStream is an open stream. The server accepts a call with 202 and answers it here, so the stream must end with
+// the token of every call.
+type sseStream struct {
+	guard  *guard
+	target *url.URL // where messages go; nil if the client has been told that
+
+	mu     sync.Mutex
+	tokens map[[2]string]bool // the tokens and API keys that have posted
+}
+
+var errNoSession = &sdk.Refusal{
+	Reason: UnknownSession, Status: http.StatusNotFound,
+	Message: "you have no open event stream with this session at this gateway; connect again",
+}
+
+// tie makes the stream end with the token or API key of a message.
+func (s *sseStream) tie(request sdk.Request) *sdk.Refusal {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	key := [2]string{request.Token, request.APIKey}
+	if s.tokens[key] {
+		return nil
+	}
+	if len(s.tokens) >= maxSessionTokens {
+		s.guard.interrupt(errNoSession)
+		return errNoSession
+	}
+	release, err := s.guard.proxy.Gateway.Watch(s.guard.ctx, request, s.guard.stop)
+	if err != nil {
+		return asRefusal(err)
+	}
+	context.AfterFunc(s.guard.ctx, release)
+	s.tokens[key] = true
+	return nil
+}
+
+// sseEndpoints holds the *sseStream of each open sseSession.
 type sseEndpoints struct{ open sync.Map }
 
-// publish returns what the client is told in place of the upstream's endpoint. It works until ctx ends.
-func (e *sseEndpoints) publish(ctx context.Context, endpoint string, route sdk.Route, who *sdk.Identity) string {
-	target := route.FindOutside(endpoint)
-	if target == nil || who.Anonymous {
-		return route.PublicLocation(endpoint)
+// publish returns what the client is told in place of the upstream's endpoint. It works until the stream of g ends.
+func (e *sseEndpoints) publish(g *guard, endpoint string, who *sdk.Identity) string {
+	route := g.upstream.route
+	stream := &sseStream{guard: g, tokens: map[[2]string]bool{}}
+	add := func(session sseSession) {
+		e.open.Store(session, stream)
+		context.AfterFunc(g.ctx, func() { e.open.CompareAndDelete(session, stream) })
 	}
-	session := newSSESession(rand.Text(), route, who)
-	e.open.Store(session, target)
-	context.AfterFunc(ctx, func() { e.open.Delete(session) })
-	return route.Path + "?" + sessionParameter + "=" + session.id
+	if target := route.FindOutside(endpoint); target != nil && !who.Anonymous {
+		stream.target = target
+		session := newSSESession(rand.Text(), route, who)
+		add(session)
+		return route.Path + "?" + sessionParameter + "=" + session.id
+	}
+	public := route.PublicLocation(endpoint)
+	if own, err := url.ParseRequestURI(route.Path); err == nil {
+		if resolved, err := own.Parse(public); err == nil {
+			add(newSharedSession(route, resolved))
+		}
+	}
+	return public
 }
 
-// find returns the upstream's URL for a message to a published endpoint. Both results are nil for other requests.
-func (e *sseEndpoints) find(r *http.Request, route sdk.Route, who *sdk.Identity) (*url.URL, *sdk.Refusal) {
-	if route.API.MCP == nil || r.Method != http.MethodPost || !r.URL.Query().Has(sessionParameter) {
+// admit ties a message to the stream whose endpoint it is for. It returns the upstream's URL if that is not the route's.
+func (e *sseEndpoints) admit(r *http.Request, route sdk.Route, who *sdk.Identity, request sdk.Request) (*url.URL, *sdk.Refusal) {
+	if route.API.MCP == nil || r.Method != http.MethodPost {
 		return nil, nil
 	}
-	stored, _ := e.open.Load(newSSESession(r.URL.Query().Get(sessionParameter), route, who))
-	if target, ok := stored.(*url.URL); ok {
-		return new(*target), nil
+	query := r.URL.Query()
+	if !query.Has(sessionParameter) {
+		if stored, ok := e.open.Load(newSharedSession(route, r.URL)); ok && !who.Anonymous {
+			return nil, stored.(*sseStream).tie(request)
+		}
+		return nil, nil
 	}
-	return nil, &sdk.Refusal{
-		Reason: UnknownSession, Status: http.StatusNotFound,
-		Message: "you have no open event stream with this session at this gateway; connect again",
+	stored, _ := e.open.Load(newSSESession(query.Get(sessionParameter), route, who))
+	if stream, ok := stored.(*sseStream); ok && stream.target != nil {
+		return new(*stream.target), stream.tie(request)
 	}
+	return nil, errNoSession
 }
 
-// watch replaces the endpoint in a response, if that is an MCP server's event stream.
-func (e *sseEndpoints) watch(response *http.Response, route sdk.Route, who *sdk.Identity) {
+// watch replaces the endpoint in the response that g guards, if that is an MCP server's event stream.
+func (e *sseEndpoints) watch(response *http.Response, g *guard, who *sdk.Identity) {
 	isStream := response.Request.Method == http.MethodGet && isEventStream(response.Header.Get("Content-Type"))
-	if route.API.MCP != nil && isStream && isEditable(response) {
-		response.Body = newEndpointStream(response.Body, func(endpoint string) string {
-			return e.publish(response.Request.Context(), endpoint, route, who)
-		})
+	if g.isMCP() && isStream && isEditable(response) {
+		response.Body = newEndpointStream(response.Body, func(endpoint string) string { return e.publish(g, endpoint, who) })
 	}
 }
 

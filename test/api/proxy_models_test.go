@@ -104,6 +104,9 @@ func TestOnlyItsUpstreamSeesACredential(t *testing.T) {
 	assert.Contains(t, got, `"X-Vendor-Key":["sk-hidden-1"]`)
 	assert.NotContains(t, got, "forged")
 	assert.NotContains(t, received(f.issue("other:use", mcp+"/plain"), "GET", "/plain/a"), "hidden", "another API on the same server")
+	account := []string{"OpenAI-Organization", "chosen", "OpenAI-Project", "chosen", "X-Goog-User-Project", "chosen"}
+	assert.NotContains(t, received(key, "GET", models, account...), "chosen", "the caller has picked the credential's account")
+	assert.Contains(t, received(f.issue("other:use", mcp+"/plain"), "GET", "/plain/a", account...), "chosen", "without a credential")
 	assert.NotContains(t, received(key, "TRACE", models), "hidden")
 	assert.NotContains(t, received(key, "POST", models, "X-HTTP-Method-Override", "trace"), "hidden")
 	assert.NotContains(t, received("", "OPTIONS", models, "Origin", "https://a.example", "Access-Control-Request-Method", "GET"), "hidden")
