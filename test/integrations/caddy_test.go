@@ -3,6 +3,8 @@ package integrations
 import (
 	"testing"
 
+	"github.com/stretchr/testify/assert"
+
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
@@ -13,6 +15,13 @@ func TestGuideCaddy(t *testing.T) {
 	p := startProxyGuide(g)
 	g.start("Configure Caddy", proxyPort)
 	p.checkProxy()
+	token := p.issue("read")
+	received := func(header ...string) string {
+		return send(t, "GET", "http://"+p.addr(proxyPort)+"/orders/5", token, header...).header.Get("Got-All")
+	}
+	assert.NotContains(t, received("X-Keyraft-Note", "unwanted"), "unwanted")
+	assert.Contains(t, received("Connection", "X-Note", "X-Note", "kept"), "kept", "the client's Connection header still counts")
+	assert.Contains(t, received("Connection", "keep-alive, Upgrade", "Upgrade", "WebSocket"), "Upgrade:[websocket]")
 }
 
 func installCaddy(g *guide) {
