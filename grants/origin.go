@@ -114,8 +114,17 @@ func findOrigin(in *Input, d *Decision) (origin state.Origin, err error) {
 // authenticate its client. Revoking such a token, its client, its subject or its issuer then revokes the new
 // token too. It returns command.Stale if the request must be decided again.
 func (p *Pipeline) linkOutsiders(ctx context.Context, in *Input, d *Decision, grant oauth.GrantType) error {
+	code := oauth.InvalidGrant
+	if grant == oauth.GrantTokenExchange {
+		code = oauth.InvalidRequest
+	}
+	for _, x := range in.assertions {
+		if err := x.checkNotEnded(p.cfg.ReadExternal, in, code); err != nil {
+			return err
+		}
+	}
 	presented := in.assertions
-	if w := in.workload; w != nil {
+	if w := in.workload; w != nil { // VerifyWorkload has checked it
 		presented = append(slices.Clip(presented), assertionOf(w))
 		d.Until = d.limitExpiry(w.Expires) // the revocation of an issuer lasts only as long as its tokens
 	}
@@ -125,15 +134,6 @@ func (p *Pipeline) linkOutsiders(ctx context.Context, in *Input, d *Decision, gr
 	var unknown []string // the issuers whose links the state machine revokes only if it is told of them
 	for _, x := range presented {
 		issuer, links := x.issuer.GetIssuer(), p.buildLinks(in, x)
-		code := oauth.InvalidGrant
-		if grant == oauth.GrantTokenExchange {
-			code = oauth.InvalidRequest
-		} else if !slices.Contains(in.assertions, x) {
-			code = oauth.InvalidClient
-		}
-		if isStopped(in, x, issuer) {
-			return code.With("the presented token, or its subject, was stopped; get a new token from its issuer")
-		}
 		if err := p.noteOutsideClient(in, x, d, code); err != nil {
 			return err
 		}
@@ -208,6 +208,19 @@ func checkOutsideIssuer(v *state.View, issuer string, code oauth.Code) error {
 		return code.With("its issuer is a tenant of this cluster; ask that tenant for an ID-JAG instead")
 	}
 	return nil
+}
+
+// checkNotEnded refuses, with code, a third party's token that was stopped, or whose application is suspended. It reads
+// only the view and the tenant of in.
+func (x *assertion) checkNotEnded(readClaims claimsReader, in *Input, code oauth.Code) error {
+	if isStopped(in, x, x.issuer.GetIssuer()) {
+		return code.With("the presented token, or its subject, was stopped; get a new token from its issuer")
+	}
+	if x.claims == nil || x.isIDJAG() { // neither belongs to another server's client
+		return nil
+	}
+	_, _, err := findForeignKey(readClaims, in, x, code)
+	return err
 }
 
 // isStopped reports whether an administrator has stopped the tree of a third party's token, or has stopped its

@@ -236,6 +236,10 @@ func (a *assertions) VerifyWorkload(ctx context.Context, v *state.View, r *clien
 		Client: client, Scopes: x.issuer.GetScopes(), Expires: x.expires, Issuer: x.issuer,
 		Claims: x.claims, Fields: x.fields, Introspected: x.introspected,
 	}
+	tenant, _ := v.Tenant(r.Tenant)
+	if err := assertionOf(w).checkNotEnded(a.readClaims, &Input{View: v, Tenant: tenant}, code); err != nil {
+		return nil, err
+	}
 	if x.use.Kind != "" {
 		w.Use = &command.Consume{Tenant: r.Tenant, ValueKind: x.use.Kind, Id: x.use.ID, ExpiresAt: x.use.ExpiresAt}
 	}

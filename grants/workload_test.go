@@ -324,3 +324,36 @@ func TestNobodyIsToldToRaiseALimitBeyondItsMaximum(t *testing.T) {
 		}
 	})
 }
+
+// TestAStoppedJWTAuthenticatesNoClient starts a device flow, which shares only client authentication with the token endpoint.
+func TestAStoppedJWTAuthenticatesNoClient(t *testing.T) {
+	t.Parallel()
+	for name, stop := range map[string]func(until int64) command.Command{
+		"the JWT": func(until int64) command.Command {
+			link := state.SourceLink("https://idp.example", "token", "j1")
+			return &command.Revoke{Tenant: "default", TargetKind: state.LinkKind, Target: link, ExpiresAt: until}
+		},
+		"its jti": func(until int64) command.Command {
+			return &command.Revoke{Tenant: "default", TargetKind: "token", Target: "j1", ByAdmin: true, ExpiresAt: until}
+		},
+		"its subject": func(until int64) command.Command {
+			return &command.StopUserAgents{Tenant: "default", User: "job", RevokeUntil: until}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			w := newWorkloadEnv(t)
+			authenticate := func(jwt string) error {
+				credentials := clients.Request{Tenant: "default", Assertion: jwt, AssertionType: oauth.ClientAssertionJWT}
+				_, err := w.svc.Pipeline.StartDevice(w.requestContext(), w.FSM.View(), &grants.StartRequest{Credentials: credentials, Form: form{}})
+				return err
+			}
+			jwt := w.signAssertion("sub", "job", "jti", "j1")
+			w.expectClaims(workloadWays["as a grant"].send(w, jwt))
+			require.NoError(t, authenticate(jwt))
+			w.MustPropose(t, stop(w.Now().Unix()+3600))
+			assert.ErrorIs(t, authenticate(jwt), oauth.InvalidClient)
+			assert.NoError(t, authenticate(w.signAssertion("sub", "another job")))
+		})
+	}
+}
