@@ -51,7 +51,7 @@ func continuesDelegation(client *state.Client, s *presentedToken) bool {
 // (RFC 8693 §4.4).
 func isHandedToAgent(in *Input, s *presentedToken) bool {
 	client := in.Client
-	if client.GetAgent() == nil || s.isIDToken {
+	if client.GetAgent() == nil {
 		return false
 	}
 	if continuesDelegation(client, s) || isPlainTokenOfOwner(in, s) {
@@ -134,16 +134,17 @@ func narrowForAgents(in *Input, s, actor *presentedToken, out *Decision) error {
 	if len(chain) > 0 {
 		out.agent = chain[0]
 	}
-	if s.local == nil || s.isIDToken { // the delegation begins here
+	if s.audience == nil { // the delegation begins here
 		return nil
 	}
 	out.exchangedID = s.local.JTI
-	namesAPI := slices.ContainsFunc(s.local.Audience, func(a string) bool { return a != in.Issuer && a != in.Client.GetId() })
+	isOwn := continuesDelegation(in.Client, s) || agent != nil && s.isIDToken
+	namesAPI := slices.ContainsFunc(s.audience, func(a string) bool { return a != in.Issuer && a != in.Client.GetId() })
 	for _, target := range out.Audience {
-		if oauth.HasAudience(s.local.Audience, target) {
+		if oauth.HasAudience(s.audience, target) {
 			continue
 		}
-		if namesAPI && continuesDelegation(in.Client, s) {
+		if namesAPI && isOwn {
 			return oauth.InvalidTarget.Withf("%.200s is not an audience of the subject token, and an agent can only narrow its tokens", target)
 		}
 		for _, c := range chain {

@@ -61,17 +61,15 @@ func (g idJAGExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 }
 
 func (g idJAGExchange) readIDToken(in *Input, text string, out *Decision) error {
-	found, err := g.cfg.Introspector.VerifyIDToken(in.View, in.Tenant.GetId(), text)
+	s, err := readOwnIDToken(g.cfg.Introspector, in, "subject", text)
 	if err != nil {
 		return err
 	}
-	if found == nil || found.ClientID != in.Client.GetId() {
-		return errNotExchangeable("subject", "is no active ID token of this client")
-	}
-	user, _, err := tokenExchange{}.resolvePrincipal(in, &presentedToken{subject: found.Subject, local: found, isIDToken: true}, "subject")
+	user, _, err := tokenExchange{}.resolvePrincipal(in, s, "subject")
 	if err != nil {
 		return err
 	}
+	found := s.local
 	out.Authorization = &state.Authorization{
 		User: user.GetId(), Subject: found.Subject, Session: found.SessionID, AuthTime: found.AuthTime,
 		Acr: found.ACR, Amr: found.AMR, Act: found.Act,

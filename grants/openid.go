@@ -1,6 +1,7 @@
 package grants
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -41,23 +42,18 @@ func (p *Pipeline) mintIDToken(
 	if !d.isLogin() {
 		return nil
 	}
-	var sid, sealedSID string
+	c, grant := x.describeIDToken(), x.describeGrant()
+	c.AccessToken, grant.Expires = string(out.Token), c.Expires
 	// A shared client can have a logout URI in one tenant, and id_token_omit_sid from its owner.
 	if client.GetIdTokenOmitSid() && client.GetFrontchannelLogoutUri() == "" && client.GetBackchannelLogoutUri() == "" {
-		sealedSID = a.GetSession() // a token exchange must still end with the session
+		grant.Session = a.GetSession() // a token exchange must still end with the session
 	} else {
-		sid = a.GetSession()
+		c.SessionID = a.GetSession()
 	}
-	scope := d.Scope
-	if len(d.Details) > 0 || d.AssertedBy != nil { // an exchange would lose the limits that these put on the scope
-		scope = ""
-	}
-	id, err := tokens.SealLogin(p.cfg.Sealer, v, tenant.GetId(), d.Grant, scope, sealedSID, d.DerivedFrom...)
-	if err != nil {
+	var err error
+	if c.ID, err = tokens.SealLogin(p.cfg.Sealer, v, tenant.GetId(), grant); err != nil {
 		return err
 	}
-	c := x.describeIDToken()
-	c.SessionID, c.AccessToken, c.ID = sid, string(out.Token), id
 	if c.Alg, err = p.cfg.Minter.ChooseAlg(v, client, state.ForIDToken); err != nil {
 		return err
 	}
@@ -71,6 +67,22 @@ func (p *Pipeline) mintIDToken(
 		out.ID, err = tokens.EncryptJWE(out.ID[:0], x.clientKeys, client.GetIdTokenEncryptedAlg(), client.GetIdTokenEncryptedEnc(), "JWT", signed)
 	}
 	return err
+}
+
+// describeGrant returns the limits that an exchange of the ID token must keep. Those of authorization_details and
+// of an assertion's issuer do not fit into it, so such an ID token gets nothing to pass on.
+func (x *tokenRequest) describeGrant() tokens.IDTokenGrant {
+	d, a := &x.out, x.out.Authorization
+	grant := tokens.IDTokenGrant{Grant: d.Grant, DerivedFrom: d.DerivedFrom}
+	if len(d.Details) > 0 || d.AssertedBy != nil {
+		return grant
+	}
+	grant.Scope = d.Scope
+	grant.JKT, grant.X5T = cmp.Or(x.in.Binding.JKT, a.GetJkt()), x.in.Binding.X5T // the authorization endpoint has only dpop_jkt
+	if len(a.GetResources()) > 0 {
+		grant.Resources = d.Audience // without those that the grant has lost
+	}
+	return grant
 }
 
 // isLogin reports whether the decision is about a user and has the scope openid.

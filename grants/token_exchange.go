@@ -42,7 +42,8 @@ type presentedToken struct {
 
 	local     *tokens.TokenInfo // nil for external tokens
 	external  *assertion        // nil for this server's tokens
-	isIDToken bool              // an ID token carries the scope of its login
+	isIDToken bool              // an ID token carries the limits of its grant
+	audience  []string          // what it can pass on; nil for an external token, and if an ID token's grant named none
 
 	// Of an external token; see readScope.
 	scope       string
@@ -94,7 +95,7 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 		return err
 	}
 	out.passesOn = !isOwnWorkloadJWT(in, s)
-	out.choosesAudience, out.isHandedOver = s.local == nil || s.isIDToken, s.client != in.Client.GetId()
+	out.choosesAudience, out.isHandedOver = s.audience == nil, s.client != in.Client.GetId()
 	if err := narrowForAgents(in, s, actor, out); err != nil {
 		return err
 	}
@@ -183,21 +184,7 @@ func (g tokenExchange) readPresented(ctx context.Context, in *Input, role string
 	if text == "" || kind == "" {
 		return nil, oauth.InvalidRequest.Withf("%s_token and %s_token_type are both required", role, role)
 	}
-	s, err := g.read(ctx, in, role, text, kind)
-	if err != nil {
-		return nil, err
-	}
-	if s.local != nil {
-		canExchange := s.local.Tenant == in.Tenant.GetId() &&
-			(mayExchange(in.Client, s) || role == "subject" && isHandedToAgent(in, s))
-		if !canExchange {
-			return nil, errNotExchangeable(role, "is active, but not meant for this client or tenant")
-		}
-		if err := checkPossession(s.local.Bound, s.local.JKT, s.local.X5T, in, oauth.InvalidRequest); err != nil {
-			return nil, err
-		}
-	}
-	return s, nil
+	return g.read(ctx, in, role, text, kind)
 }
 
 // errNotExchangeable returns the error for a token that this client cannot exchange. The error is the same
@@ -210,7 +197,6 @@ func errNotExchangeable(role, fault string) error {
 
 func (g tokenExchange) read(ctx context.Context, in *Input, role, text string, kind oauth.TokenType) (*presentedToken, error) {
 	var isOwn bool
-	login := kind == oauth.TypeIDToken
 	t, malformed := verify.Parse(text)
 	if alg := verify.UnsupportedAlg(malformed); alg != "" {
 		return nil, oauth.InvalidRequest.Withf("%s_token is signed with %s, which is not supported; use one of %s",
@@ -230,22 +216,45 @@ func (g tokenExchange) read(ctx context.Context, in *Input, role, text string, k
 	if !isOwn {
 		return g.readExternal(ctx, in, role, text, kind)
 	}
-	var found *tokens.TokenInfo
-	var err error
-	if login {
-		found, err = g.tokens.VerifyIDToken(in.View, in.Tenant.GetId(), text)
-	} else {
-		found, err = g.tokens.AccessToken(in.View, text)
+	if kind == oauth.TypeIDToken {
+		return readOwnIDToken(g.tokens, in, role, text)
 	}
+	found, err := g.tokens.AccessToken(in.View, text)
 	if err != nil {
 		return nil, err
 	}
 	if found == nil {
 		return nil, errNotExchangeable(role, "is not active, or not of the stated type; an administrator can have it explained")
 	}
+	s := presentOwn(found, found.Audience)
+	canExchange := found.Tenant == in.Tenant.GetId() && (mayExchange(in.Client, s) || role == "subject" && isHandedToAgent(in, s))
+	if !canExchange {
+		return nil, errNotExchangeable(role, "is active, but not meant for this client or tenant")
+	}
+	return s, checkPossession(found.Bound, found.JKT, found.X5T, in, oauth.InvalidRequest)
+}
+
+func presentOwn(found *tokens.TokenInfo, audience []string) *presentedToken {
 	return &presentedToken{
-		subject: found.Subject, client: found.ClientID, raw: found.Raw, act: found.Act, expires: found.Expires, local: found, isIDToken: login,
-	}, nil
+		subject: found.Subject, client: found.ClientID, raw: found.Raw, act: found.Act, expires: found.Expires, local: found, audience: audience,
+	}
+}
+
+// readOwnIDToken validates one of the tenant's ID tokens for any exchange, also for an ID-JAG. Only its own client can
+// exchange it, and only within its grant; see describeGrant.
+func readOwnIDToken(introspector *tokens.Introspector, in *Input, role, text string) (*presentedToken, error) {
+	found, err := introspector.VerifyIDToken(in.View, in.Tenant.GetId(), text)
+	switch {
+	case err != nil:
+		return nil, err
+	case found == nil || found.ClientID != in.Client.GetId():
+		return nil, errNotExchangeable(role, "is no active ID token of this client")
+	case found.Scope == "":
+		return nil, oauth.InvalidRequest.Withf("%s_token came with authorization_details or for an assertion, and an exchange would lose those limits; use another token of its grant", role)
+	}
+	s := presentOwn(found, found.Resources)
+	s.isIDToken = true
+	return s, checkPossession(found.Bound, found.JKT, found.X5T, in, oauth.InvalidRequest)
 }
 
 // readExternal validates the JWT in text, whose issuer the tenant must trust for token exchange. role is
@@ -323,14 +332,13 @@ func findExchangeIssuer(v *state.View, tenant, issuer string) []*state.TrustedIs
 	return []*state.TrustedIssuer{out}
 }
 
-// mayExchange reports whether the client may exchange a token. It may exchange its own tokens, tokens that
-// name it in aud, and tokens for the audiences in its registration. An ID token can be exchanged only by its
-// own client.
+// mayExchange reports whether the client may exchange an access token. It may exchange its own tokens, tokens that
+// name it in aud, and tokens for the audiences in its registration.
 func mayExchange(client *state.Client, s *presentedToken) bool {
 	if s.client == client.GetId() {
 		return true
 	}
-	return !s.isIDToken && slices.ContainsFunc(s.local.Audience, func(a string) bool {
+	return slices.ContainsFunc(s.audience, func(a string) bool {
 		return client.IsAudience(a) || oauth.HasAudience(client.GetExchangeSubjects(), a) && client.IsApproved()
 	})
 }
@@ -443,19 +451,15 @@ func exchangedAudience(in *Input, s *presentedToken) ([]string, error) {
 	if isOwnWorkloadJWT(in, s) {
 		return in.Audience, nil
 	}
-	var ownAudiences []string
-	if s.local != nil && !s.isIDToken {
-		ownAudiences = s.local.Audience
-	}
 	if in.Audience == nil {
-		return ownAudiences, nil
+		return s.audience, nil
 	}
 	policy := in.audiencePolicy()
 	for _, a := range in.Audience {
-		if ownAudiences == nil && policy.isDefault(a) { // the token would get it without asking
+		if s.audience == nil && policy.isDefault(a) { // the token would get it without asking
 			continue
 		}
-		if !oauth.HasAudience(ownAudiences, a) && !mayExchangeFor(in.Client, a) {
+		if !oauth.HasAudience(s.audience, a) && !mayExchangeFor(in.Client, a) {
 			return nil, oauth.InvalidTarget.Withf("%.200s is neither an audience of the subject token nor one that the client may exchange tokens for", a)
 		}
 	}

@@ -1,6 +1,8 @@
 package tokens
 
 import (
+	"cmp"
+
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
@@ -10,7 +12,8 @@ type TokenInfo struct {
 	Tenant string
 	verify.Claims
 	Login
-	SessionID string // sid of an ID token
+	SessionID string   // sid of an ID token
+	Resources []string // those that the grant of an ID token named
 }
 
 // IsOwnIssuer reports whether issuer is a current or former issuer identifier of this cluster.
@@ -44,17 +47,34 @@ func (i *Introspector) ExpiredJWT(v *state.View, token string) (*TokenInfo, erro
 	return &TokenInfo{Tenant: found.token.tenant, Claims: found.token.claims, Login: loginOf(t.Claims.Raw)}, nil
 }
 
-// VerifyIDToken returns the claims of an ID token that the tenant issued. It returns nil for a forged,
-// expired or revoked token, any other JWT, or a missing or disabled client.
-func (i *Introspector) VerifyIDToken(v *state.View, tenant, token string) (*TokenInfo, error) {
+// findIDToken verifies an unexpired ID token of the tenant and returns its claims, or nil. It ignores revocations.
+func (i *Introspector) findIDToken(v *state.View, tenant, token string) (*TokenInfo, error) {
 	c, err := i.cfg.Signing.ownIDToken(v, tenant, token)
 	isLive := c != nil && nowUnix(i.cfg.Now, v) < c.Expires && c.IssuedAt != 0
 	if err != nil || !isLive {
 		return nil, err
 	}
-	if ok, err := openLogin(NewSealer(i.cfg.Shared, KeyCode), v, tenant, c); !ok {
+	return c, nil
+}
+
+// VerifyIDToken returns the claims of an ID token that the tenant issued, with the scope, resources and binding of its
+// grant, and without a jti. It returns nil for a forged, expired or revoked token, any other JWT, or a missing or
+// disabled client.
+func (i *Introspector) VerifyIDToken(v *state.View, tenant, token string) (*TokenInfo, error) {
+	c, err := i.findIDToken(v, tenant, token)
+	if c == nil {
 		return nil, err
 	}
+	login, err := i.openLogin(v, tenant, c.JTI)
+	if login == nil {
+		return nil, err
+	}
+	c.Epoch, c.Head, c.Grant, c.DerivedFrom = login.Epoch, login.Head, login.Grant, login.DerivedFrom
+	c.AddTarget(verify.KindGrant, grantOfIDToken(c.JTI))
+	c.JTI = ""
+	c.Scope, c.Resources = login.Scope, login.Resources
+	c.JKT, c.X5T, c.Bound = login.JKT, login.X5T, login.JKT != "" || login.X5T != ""
+	c.SessionID = cmp.Or(c.SessionID, login.Session)
 	client, ok := v.Client(tenant, c.Audience[0])
 	if !ok || client.GetDisabled() {
 		return nil, nil

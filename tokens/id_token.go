@@ -39,50 +39,56 @@ type IDClaims struct {
 	Extra                     []Claim
 }
 
-// sealedLogin holds what Keyraft needs when an ID token comes back in a token exchange. The values are
-// encrypted into the token's jti, so that applications see only standard claims.
-type sealedLogin struct {
-	Epoch uint64 `json:"e"` // Epoch and Head tell which revocations came after the token
-	Head  uint64 `json:"h"`
-	Grant string `json:"g"` // a revocation of this grant also blocks the exchange
-	Scope string `json:"s"` // the exchange cannot exceed this scope
+// IDTokenGrant describes the grant that an ID token came with. An exchange of the ID token cannot exceed it.
+type IDTokenGrant struct {
+	Grant     string   `json:"g"`           // a revocation of this grant also blocks the exchange
+	Scope     string   `json:"s"`           // empty if the ID token cannot be exchanged
+	Resources []string `json:"r,omitempty"` // empty if the grant named none
+	JKT       string   `json:"k,omitempty"` // thumbprint of the DPoP key that the grant is bound to
+	X5T       string   `json:"c,omitempty"` // thumbprint of the certificate that it is bound to
+	Expires   int64    `json:"x"`           // exp of the ID token, so that the jti alone can be revoked for long enough
 	// Session is set only if the token has no sid claim.
 	Session string `json:"i,omitempty"`
 	// DerivedFrom is the origin of the access token that came with it.
 	DerivedFrom []string `json:"d,omitempty"`
 }
 
+// sealedLogin holds what Keyraft needs when an ID token comes back. The values are encrypted into the
+// token's jti, so that applications see only standard claims.
+type sealedLogin struct {
+	IDTokenGrant
+
+	Epoch uint64 `json:"e"` // Epoch and Head tell which revocations came after the token
+	Head  uint64 `json:"h"`
+}
+
 func loginLabel(tenant string) string { return "ID token\x00" + tenant }
 
-// SealLogin encrypts a grant's ID, scope and origin into a unique jti for an ID token. A later token exchange of that
-// ID token reads them to check revocation and limit the scope. Pass the session's ID if the token has no sid
-// claim, and otherwise "". sealer must use the cluster key KeyCode.
-func SealLogin(sealer *Sealer, v *state.View, tenant, grant, scope, session string, derivedFrom ...string) (string, error) {
-	login := sealedLogin{Epoch: v.Epoch(), Head: v.Head(), Grant: grant, Scope: scope, Session: session, DerivedFrom: derivedFrom}
-	plain, err := json.Marshal(login)
+// SealLogin encrypts grant into a unique jti for an ID token. sealer must use the cluster key KeyCode.
+func SealLogin(sealer *Sealer, v *state.View, tenant string, grant IDTokenGrant) (string, error) {
+	plain, err := json.Marshal(sealedLogin{IDTokenGrant: grant, Epoch: v.Epoch(), Head: v.Head()})
 	if err != nil {
 		return "", err
 	}
 	return sealer.Seal(v, loginLabel(tenant), plain)
 }
 
-// openLogin decrypts the jti of a verified ID token, which holds the token's scope, grant ID and data for
-// revocation checks. It copies those values into c and clears c.JTI. It returns false if decryption fails, as
-// after an emergency key rotation.
-func openLogin(sealer *Sealer, v *state.View, tenant string, c *TokenInfo) (bool, error) {
-	plain, err := sealer.Open(v, loginLabel(tenant), c.JTI)
+// openLogin decrypts the jti of one of the tenant's ID tokens. It returns nil for any other jti, and if the key
+// is gone, as after an emergency rotation.
+func (i *Introspector) openLogin(v *state.View, tenant, jti string) (*sealedLogin, error) {
+	plain, err := NewSealer(i.cfg.Shared, KeyCode).Open(v, loginLabel(tenant), jti)
 	var login sealedLogin
 	if err != nil || json.Unmarshal(plain, &login) != nil {
-		return false, err
+		return nil, err
 	}
-	c.JTI = ""
-	c.Epoch = login.Epoch
-	c.Head = login.Head
-	c.Grant = login.Grant
-	c.Scope = login.Scope
-	c.DerivedFrom = login.DerivedFrom
-	c.SessionID = cmp.Or(c.SessionID, login.Session)
-	return true, nil
+	return &login, nil
+}
+
+// grantOfIDToken returns the ID under which the ID token with this jti is revoked. The jti itself is too long for
+// derived_from. It counts as a grant, because only then does its end reach the tenants that took its ID-JAGs.
+func grantOfIDToken(jti string) string {
+	sum := sha256.Sum256([]byte(jti))
+	return base64.RawURLEncoding.EncodeToString(sum[:16])
 }
 
 // AppendIDToken appends a signed ID token to dst.

@@ -51,17 +51,44 @@ func (r *Revoker) RevokeToken(ctx context.Context, v *state.View, client *state.
 	if IsRefresh(token) {
 		return r.endGrant(ctx, v, client, token)
 	}
-	h, err := r.tokens.findToRevoke(v, client.GetTenant(), token)
-	if err != nil || h == nil || h.tenant != client.GetTenant() {
-		return err
-	}
-	now := nowUnix(r.now, v)
-	if h.claims.ClientID == client.GetId() {
-		_, err = r.proposeRevocation(ctx, h.revocation(0, now))
-	} else if now < h.claims.Expires {
+	found, err := r.findRevocable(v, client.GetTenant(), token)
+	switch now := nowUnix(r.now, v); {
+	case found == nil:
+	case found.client == client.GetId():
+		_, err = r.proposeRevocation(ctx, found.revocation(0, now))
+	case now < found.expires:
 		err = errOtherClient
 	}
 	return err
+}
+
+// revocable is one access token or ID token, under the name by which it is revoked.
+type revocable struct {
+	tenant, kind, target string
+	client               string
+	expires              int64 // Unix seconds
+}
+
+func (t *revocable) revocation(issuedBefore, now int64) *command.Revoke {
+	return &command.Revoke{
+		Tenant: t.tenant, TargetKind: t.kind, Target: t.target, IssuedBefore: issuedBefore, ExpiresAt: RevocationEnd(t.expires, now),
+	}
+}
+
+// findRevocable returns an access token of the tenant that IsRevocable, or an unexpired ID token. Otherwise it returns nil.
+func (r *Revoker) findRevocable(v *state.View, tenant, token string) (*revocable, error) {
+	h, err := r.tokens.findToRevoke(v, tenant, token)
+	if err != nil || h != nil && h.tenant != tenant {
+		return nil, err
+	}
+	if h != nil {
+		return &revocable{tenant, verify.KindToken, h.claims.JTI, h.claims.ClientID, h.claims.Expires}, nil
+	}
+	id, err := r.tokens.findIDToken(v, tenant, token)
+	if id == nil {
+		return nil, err
+	}
+	return &revocable{tenant, verify.KindGrant, grantOfIDToken(id.JTI), id.Audience[0], id.Expires}, nil
 }
 
 // endGrant revokes a refresh token and all other tokens of its grant. The token must belong to client.
@@ -111,7 +138,7 @@ func (r *Revoker) endFamily(ctx context.Context, f *state.RefreshFamily) (Revoke
 // Target selects the tokens that an operator revokes. Exactly one of Token, ClientID, Subject, Session,
 // Application, APIKey, KeyID, Root and All must be set.
 type Target struct {
-	Token        string `json:"token,omitempty"`         // an access token, or a refresh token to revoke its grant
+	Token        string `json:"token,omitempty"`         // an access or ID token, or a refresh token to revoke its grant
 	ClientID     string `json:"client_id,omitempty"`     // all tokens of a client
 	Subject      string `json:"subject,omitempty"`       // all tokens of a user or another subject
 	Session      string `json:"session,omitempty"`       // a login session by its sid; end it with identity.Sessions
@@ -142,6 +169,9 @@ func (r *Revoker) RevokeTarget(ctx context.Context, v *state.View, tenant string
 		return Revoked{}, err
 	}
 	if kind == verify.KindRoot {
+		if done, isIDToken, err := r.revokeIDToken(ctx, v, tenant, target, t.IssuedBefore); isIDToken || err != nil {
+			return done, err
+		}
 		// The root token has no root claim, so revoke it by its id as well.
 		if _, err := r.revokeAll(ctx, v, tenant, verify.KindToken, target, t.IssuedBefore); err != nil {
 			return Revoked{}, err
@@ -161,19 +191,35 @@ func (r *Revoker) RevokeTarget(ctx context.Context, v *state.View, tenant string
 		}
 		return r.endFamily(ctx, f)
 	}
-	h, err := r.tokens.findToRevoke(v, tenant, target)
+	found, err := r.findRevocable(v, tenant, target)
 	if err != nil {
 		return Revoked{}, err
 	}
-	if h == nil || h.tenant != tenant {
+	if found == nil {
 		return Revoked{}, oauth.InvalidRequest.With("it is not a live access token of this tenant; if another key manager has issued it, name that key manager").WithField("token")
 	}
-	return r.proposeRevocation(ctx, h.revocation(t.IssuedBefore, nowUnix(r.now, v)))
+	return r.proposeRevocation(ctx, found.revocation(t.IssuedBefore, nowUnix(r.now, v)))
 }
 
-// RevokeTree revokes the access token with the given jti, whoever has issued it, and every token that was derived from it
+// revokeIDToken revokes the ID token with this jti, and what was exchanged from it. It does nothing for any other jti.
+func (r *Revoker) revokeIDToken(
+	ctx context.Context, v *state.View, tenant, jti string, before int64,
+) (done Revoked, isIDToken bool, err error) {
+	login, err := r.tokens.openLogin(v, tenant, jti)
+	if login == nil {
+		return Revoked{}, false, err
+	}
+	id := &revocable{tenant: tenant, kind: verify.KindGrant, target: grantOfIDToken(jti), expires: login.Expires}
+	done, err = r.proposeRevocation(ctx, id.revocation(before, nowUnix(r.now, v)))
+	return done, true, err
+}
+
+// RevokeTree revokes the token with the given jti, whoever has issued it, and every token that was derived from it
 // (ADR 2). JWTs are not stored, so it cannot check that the token exists.
 func (r *Revoker) RevokeTree(ctx context.Context, v *state.View, tenant, id string) (Revoked, error) {
+	if done, isIDToken, err := r.revokeIDToken(ctx, v, tenant, id, 0); isIDToken || err != nil {
+		return done, err
+	}
 	if err := (&Target{Root: id}).Check(); err != nil {
 		return Revoked{}, err
 	}
@@ -305,13 +351,6 @@ func (t *Target) kindAndValue() (kind, target string, err error) {
 		return "", "", oauth.InvalidRequest.With("must be seconds since 1970, or omitted").WithField("issued_before")
 	}
 	return kind, target, nil
-}
-
-func (h *ownToken) revocation(issuedBefore, now int64) *command.Revoke {
-	return &command.Revoke{
-		Tenant: h.tenant, TargetKind: verify.KindToken, Target: h.claims.JTI,
-		IssuedBefore: issuedBefore, ExpiresAt: RevocationEnd(h.claims.Expires, now),
-	}
 }
 
 func (r *Revoker) proposeRevocation(ctx context.Context, c *command.Revoke) (Revoked, error) {

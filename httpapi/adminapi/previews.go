@@ -254,6 +254,13 @@ func (a *api) countToken(x *revocationImpact, token string) error {
 	if err != nil {
 		return err
 	}
+	id, err := a.Introspector.VerifyIDToken(x.r.view, x.r.tenant, token)
+	if err != nil {
+		return err
+	}
+	if id != nil {
+		s = &tokens.Subject{Tenant: id.Tenant, ClientID: id.ClientID, Subject: id.Subject, Principal: verify.PrincipalUser}
+	}
 	if s == nil || s.Tenant != x.r.tenant {
 		return invalidField("token", "it is not a live access token of this tenant; if another key manager has issued it, name that key manager")
 	}
