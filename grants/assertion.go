@@ -415,11 +415,12 @@ func (x *assertion) checkBoundClaims(code oauth.Code) error {
 	return nil
 }
 
-// checkClient checks that the assertion's issuer allows the request's client. Public and self-registered
-// clients face one more rule for public issuers such as GitHub Actions: the issuer's record must restrict
-// the accepted tokens by their claims (bound_claims).
+// checkClient checks that the assertion's issuer allows the request's client, and every agent above it. Public and
+// self-registered clients face one more rule for public issuers such as GitHub Actions: the issuer's record must
+// restrict the accepted tokens by their claims (bound_claims).
 func (a *assertions) checkClient(in *Input, x *assertion, code oauth.Code) error {
-	if !x.allowsClient(in.Client.GetId()) {
+	refuses := func(id string) bool { return !x.allowsClient(id) }
+	if refuses(in.Client.GetId()) || slices.ContainsFunc(in.Client.GetAgent().GetAncestors(), refuses) {
 		return code.With("its issuer is not trusted for this client; ask the tenant's administrator")
 	}
 	if issuers.OpenIssuer(x.issuer) == nil {
