@@ -312,6 +312,19 @@ func (s step) stopUserAgents(c *command.StopUserAgents) (r command.Result, err e
 	return r, nil
 }
 
+// revokeDescendants revokes the tokens of the agents below c, up to issuedBefore (Unix seconds) unless that is 0.
+func (s step) revokeDescendants(c *state.Client, issuedBefore int64) error {
+	if c.GetAgent() == nil {
+		return nil
+	}
+	tenant, _ := s.Tenant(c.GetTenant())
+	ids, err := s.DescendantIDs(c.GetTenant(), c.GetId())
+	for _, child := range s.Agents(c.GetTenant(), ids) {
+		s.revokeClientBefore(tenant, child, issuedBefore)
+	}
+	return err
+}
+
 // dropDescendants deletes the agents below c, and revokes their tokens.
 func (s step) dropDescendants(c *state.Client) error {
 	if c.GetAgent() == nil {

@@ -10,9 +10,9 @@ import (
 const maxSharedScan = 10_000
 
 // revokeAll records the revocation e and also revokes what belongs to its target. For a user, that is their
-// sessions and their other subject identifiers. For a client, it is its test tokens and its copies in other tenants. For
-// an application, it is the application's clients. For a whole tenant, it is the tenant's sessions. revokeAll
-// returns the sequence number of e. It also deletes the API keys that e covers.
+// sessions and their other subject identifiers. For a client, it is its test tokens, its copies in other tenants and the
+// agents below it. For an application, it is the application's clients. For a whole tenant, it is the tenant's sessions.
+// revokeAll returns the sequence number of e. It also deletes the API keys that e covers.
 //
 // Codes, refresh tokens and pending requests are not deleted. They are rejected when next used.
 func (s step) revokeAll(e *state.Event) (seq uint64, err error) {
@@ -23,6 +23,7 @@ func (s step) revokeAll(e *state.Event) (seq uint64, err error) {
 		if client, ok := s.Client(e.GetTenant(), e.GetTarget()); ok {
 			s.revokeCopies(client, e.GetIssuedBefore())
 			s.revokeTestTokensOfProgram(e.GetTenant(), e.GetTarget())
+			err = s.revokeDescendants(client, e.GetIssuedBefore())
 		}
 	case "application":
 		err = s.revokeApplicationClients(e)

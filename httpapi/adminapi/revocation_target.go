@@ -47,7 +47,9 @@ func (a *api) resolveTarget(r *request, t *tokens.Target, force bool) (*resolved
 		if _, ok := r.view.Client(r.tenant, t.ClientID); !ok && !r.revokedBefore(verify.KindClient, t.ClientID) {
 			return nil, httpapi.NewProblem(fasthttp.StatusNotFound, "not_found", "client_id", "the tenant has no such client, so nothing was revoked")
 		}
-		n.clients = []string{t.ClientID}
+		descendants, err := r.view.DescendantIDs(r.tenant, t.ClientID)
+		n.clients = append([]string{t.ClientID}, descendants...)
+		return n, err
 	case t.Application != "":
 		return n, a.findApplication(r, n, t)
 	case t.Subject != "":

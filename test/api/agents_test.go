@@ -167,6 +167,8 @@ func TestAgents(t *testing.T) {
 		{"Keyraft's own scopes", testAgentOwnScopes}, {"an ID-JAG with actors", testAgentActClaimOfIDJAG},
 		{"agents are told", testAgentsAreTold}, {"agents with keys are told", testAgentsWithKeysAreTold}, {"consent", testAgentConsent},
 		{"an agent keeps its name", testAgentKeepsItsName}, {"stop by address", testStopByAddress},
+		{"a child has its parent's client rule", testChildKeepsTheClientRule}, {"revoke a parent", testRevokeParent},
+		{"an ID token only narrows", testAgentNarrowsItsIDToken},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			own := *shared
@@ -368,6 +370,45 @@ func testAgentChildren(t *testing.T, f agentFixture) {
 	for _, want := range []string{`"action":"create"`, `"action":"stop"`, `"actor":"client parent"`} {
 		assert.Contains(t, log, want, "the audit log lacks %s", want)
 	}
+}
+
+func testChildKeepsTheClientRule(t *testing.T, f agentFixture) {
+	const issuer = "https://pods.example"
+	parent, key := f.newAgent("mapped", "alice", nil), testproof.New(t)
+	f.create("trusted-issuers", object{
+		"issuer": issuer, "jwks": json.RawMessage(key.JWKS(t, "k1")), "token_exchange": true,
+		"client_mapping": []object{{"client_id": parent.id, "bound_claims": object{"sub": []string{"own-pod"}}}},
+	})
+	sign := func(subject string) string {
+		now := time.Now().Unix()
+		return key.Sign(t, object{"alg": "ES256", "kid": "k1"}, object{"iss": issuer, "sub": subject, "aud": f.issuer, "iat": now, "exp": now + 900})
+	}
+	child := parent.startChild()
+	for _, agent := range []testAgent{parent, child, child.startChild()} {
+		agent.exchange(sign("own-pod"), "subject_token_type", agentJWT)
+		agent.expectRefusal("invalid_request", "/oauth2/token", agentExchangeForm(sign("other-pod"), "subject_token_type", agentJWT))
+	}
+}
+
+func testRevokeParent(_ *testing.T, f agentFixture) {
+	top := f.newAgent("top", "alice", nil)
+	middle := top.startChild()
+	child := middle.startChild()
+	above, below := top.ownToken(), []string{child.ownToken(), child.startChild().ownToken()}
+	f.stop("revocations", object{"client_id": middle.id})
+	f.expectTokens(gateway.Revoked, below...)
+	f.expectTokens("", above, child.ownToken())
+}
+
+func testAgentNarrowsItsIDToken(_ *testing.T, f agentFixture) {
+	agent := f.newAgent("narrowing", "alice", object{
+		"redirect_uris": []string{callback}, "scope": "openid read", "skip_consent": true,
+		"resources": []string{chatAPI, filesAPI}, "token_exchange_audiences": []string{filesAPI},
+	})
+	code := idJAGProvider{f.fixture}.signInAs(f.newBrowser(), "alice", "client_id", agent.id, "scope", "openid read", "resource", chatAPI)
+	id, kind := agent.Await(200, "POST", "/oauth2/token", codeForm(code)).Field("id_token"), "urn:ietf:params:oauth:token-type:id_token"
+	agent.exchange(id, "subject_token_type", kind, "resource", chatAPI)
+	agent.expectRefusal("invalid_target", "/oauth2/token", agentExchangeForm(id, "subject_token_type", kind, "resource", filesAPI))
 }
 
 func testOwnAgents(t *testing.T, f agentFixture) {
