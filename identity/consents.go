@@ -91,9 +91,9 @@ const (
 	forgetRound = 64  // commands
 )
 
-// RevokeConsent deletes a user's consent for a client. It revokes the related refresh tokens and their access
-// tokens, and repeats to catch tokens issued concurrently. It returns command.NotFound if there is nothing to
-// revoke.
+// RevokeConsent deletes a user's consent for a client. It revokes the client's tokens for her, even if it needed no
+// consent, and repeats to catch tokens issued concurrently. It returns command.NotFound if the client is unknown and
+// has left nothing to revoke.
 func (c *Consents) RevokeConsent(ctx context.Context, tenant, user, client string) error {
 	v, err := c.View(ctx, state.Linearizable)
 	if err != nil {
@@ -103,7 +103,8 @@ func (c *Consents) RevokeConsent(ctx context.Context, tenant, user, client strin
 	if err != nil && !errors.Is(err, state.ErrNotFound) {
 		return err
 	}
-	missing := err != nil
+	_, isKnown := v.Client(tenant, client) // its access tokens leave no record
+	missing := err != nil && !isKnown
 	for round := range forgetRound {
 		families, err := c.listFamilies(v, tenant, user, client)
 		if err != nil {

@@ -164,7 +164,7 @@ func (a *api) forgetConsent(r *request) error {
 	}
 	err = a.Consents.RevokeConsent(r.ctx, r.tenant, u.GetId(), r.pathClientID("client"))
 	if errors.Is(err, command.NotFound) {
-		return notFound("the user has given no consent to this client")
+		return notFound("the tenant has no such client, so nothing was revoked")
 	}
 	return r.writeNoContent(err)
 }

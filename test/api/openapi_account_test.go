@@ -58,7 +58,7 @@ func (h *openAPISuite) checkAccount() {
 	h.checkAdmin("GET", "users/"+id+"/consents", nil, 200)
 	h.checkAdmin("GET", "users/nobody/consents", nil, 404)
 	h.checkAdmin("DELETE", "users/"+id+"/consents/web", nil, 204)
-	h.checkAdmin("DELETE", "users/"+id+"/consents/web", nil, 404)
+	h.checkAdmin("DELETE", "users/"+id+"/consents/unknown", nil, 404)
 	h.checkAdmin("GET", "users/nobody/credentials", nil, 404)
 	h.checkCredentials(id)
 }
