@@ -74,12 +74,25 @@ func (a *api) stopUserOrTree(r *request) error {
 		case in.Root != "":
 			return a.Revoker.RevokeTree(ctx, r.view, r.tenant, in.Root)
 		}
-		// An ID-JAG is a third party's token even if another tenant of this cluster issued it.
-		if t, err := verify.Parse(in.Token); err == nil && (t.Claims.IsIDJAG() || !a.Introspector.IsOwnIssuer(r.view, t.Claims.Issuer)) {
-			return a.stopExternalTree(ctx, r, in.Token, &t.Claims)
-		}
-		return a.Revoker.RevokeTarget(ctx, r.view, r.tenant, &tokens.Target{Token: in.Token})
+		return a.stopTreeOf(ctx, r, in.Token)
 	})
+}
+
+// stopTreeOf revokes a token of any issuer, and all that were exchanged from it.
+func (a *api) stopTreeOf(ctx context.Context, r *request, token string) (tokens.Revoked, error) {
+	t, err := verify.Parse(token)
+	if err != nil || !t.Claims.IsIDJAG() && a.Introspector.IsOwnIssuer(r.view, t.Claims.Issuer) {
+		return a.Revoker.RevokeTarget(ctx, r.view, r.tenant, &tokens.Target{Token: token})
+	}
+	// An ID-JAG is a third party's token even if another tenant of this cluster issued it.
+	if issuer, _ := tokens.TenantOf(r.view, t.Claims.Issuer); issuer != r.tenant {
+		return a.stopExternalTree(ctx, r, token, &t.Claims)
+	}
+	isTenant := func(audience string) bool { return a.Introspector.IsOwnIssuer(r.view, audience) }
+	if !slices.ContainsFunc(t.Claims.Audience, isTenant) {
+		return tokens.Revoked{}, invalidField("token", "nothing was stopped: this ID-JAG is for a server outside the cluster, so only that server can end it")
+	}
+	return a.Revoker.RevokeTree(ctx, r.view, r.tenant, t.Claims.JTI)
 }
 
 var errNoPerson = httpapi.NewProblem(fasthttp.StatusNotFound, "not_found", "user",

@@ -347,6 +347,21 @@ func TestAnIDJAGRequestNoticesTheReuseOfARefreshToken(t *testing.T) {
 	refresh(400, latest)
 }
 
+func TestWithdrawingEndsTheTokensOfAClientThatNeedsNoConsent(t *testing.T) {
+	t.Parallel()
+	s := newIDJAGProvider(t)
+	client := s.AsClient("own", s.addLoginClient("own", jsonObject{"skip_consent": true, "grant_types": []string{"authorization_code"}}))
+	signIn := func() *Client {
+		code := s.signInAs(s.Browser, "alice", "client_id", "own", "scope", "openid")
+		return s.As("Bearer " + client.Await(200, "POST", "/oauth2/token", codeForm(code)).Field("access_token"))
+	}
+	earlier, consents := signIn(), "/admin/v1/users/"+s.userID("alice")+"/consents/"
+	s.Expect(404, "DELETE", consents+"unknown", nil)
+	s.Expect(204, "DELETE", consents+"own", nil)
+	earlier.Expect(401, "GET", "/oauth2/userinfo", nil)
+	signIn().Expect(200, "GET", "/oauth2/userinfo", nil)
+}
+
 // TestIDJAGBetweenTenants runs both halves in one cluster, up to a gateway. Revoking the user or stopping
 // the agent at the provider ends the other tenant's tokens.
 func TestIDJAGBetweenTenants(t *testing.T) {
@@ -415,10 +430,22 @@ func TestIDJAGBetweenTenants(t *testing.T) {
 		expectTokenError(s.web(), user+": the ID token", "invalid_request", idJAGForm(c.id, "audience", acme.BaseURL))
 		expectTokenError(s.web(), user+": the refresh token", "invalid_request", idJAGForm(c.refresh, "audience", acme.BaseURL))
 	}
-	c = walk("alice")
-	s.Expect(200, "POST", "/admin/v1/stops", jsonObject{"root": jwtClaims(t, c.jag)["jti"]})
-	assert.False(t, isActive(c.token), "the token for a stopped ID-JAG is active")
-	expectTokenError(acme, "a stopped ID-JAG", "invalid_grant", assertionForm(c.jag))
+	for name, end := range map[string]func(){
+		"the jti is stopped":      func() { s.Expect(200, "POST", "/admin/v1/stops", jsonObject{"root": jwtClaims(t, c.jag)["jti"]}) },
+		"the ID-JAG is stopped":   func() { s.Expect(200, "POST", "/admin/v1/stops", jsonObject{"token": c.jag}) },
+		"the ID token is revoked": func() { s.web().Expect(200, "POST", "/oauth2/revoke", newForm("token", c.id)) },
+	} {
+		c = walk("alice")
+		s.Expect(200, "POST", "/admin/v1/revocations/preview", jsonObject{"token": c.id})
+		end()
+		assert.False(t, isActive(c.token), name)
+		expectTokenError(acme, name, "invalid_grant", assertionForm(c.jag))
+	}
+	s.create("cross-app-rules", jsonObject{
+		"name": "chat", "client_id": "web", "audience": chatServer, "resources": []string{chatAPI}, "all_users": true,
+	})
+	forOutsider := s.web().Await(200, "POST", "/oauth2/token", idJAGForm(alice.id)).Field("access_token")
+	assert.Contains(t, s.Expect(400, "POST", "/admin/v1/stops", jsonObject{"token": forOutsider}).Body, "outside the cluster")
 	checkIDJAGsOfAgents(s, s.forTenant("acme"), edge)
 	for _, tenant := range []string{"acme", "globex"} {
 		silent := s.create("gateways", jsonObject{"name": tenant, "tenants": []string{tenant}})
