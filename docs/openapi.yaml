@@ -277,7 +277,7 @@ paths:
       description: |-
         Returns 200 after the revocation is committed and applied on this node. Also returns 200 for an unknown,
         malformed or expired token. A request to revoke another client's token is rejected, and an ID-JAG gets
-        `unsupported_token_type`.
+        `unsupported_token_type`. A revoked ID token can no longer be exchanged, and what was exchanged from it ends.
       x-keyraft-tenanted: true
       security: [{clientBasic: []}, {}]
       requestBody:
@@ -4144,6 +4144,7 @@ paths:
       operationId: forgetUserConsent
       tags: [Users]
       summary: Revoke a user's consent for a client, and the client's tokens for that user
+      description: The tokens end even if the client needed no consent. An unknown client gets 404.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
@@ -10915,7 +10916,7 @@ components:
       type: object
       properties:
         user: {type: string, description: "A user's ID, name or verified address, or the subject of a person at another issuer. Stops the person's agents, and revokes all tokens and sessions of the person"}
-        root: {type: string, description: The jti of an access token. Revokes that token and all tokens derived from it}
+        root: {type: string, description: The jti of a token. Revokes that token and all tokens derived from it}
         token: {type: string, description: "A token of this tenant, or a third party's JWT. Revokes that token and all tokens derived from it"}
     ClientList:
       type: object
@@ -11409,8 +11410,8 @@ components:
       type: object
       description: Exactly one target, and optionally issued_before
       properties:
-        token: {type: string, description: 'Revokes an access token and the tokens exchanged from it, or a refresh token and its whole grant'}
-        client_id: {type: string, description: 'Revokes everything issued to this client, including in tenants that it is shared with'}
+        token: {type: string, description: 'Revokes an access or ID token and the tokens exchanged from it, or a refresh token and its whole grant'}
+        client_id: {type: string, description: 'Revokes everything issued to this client and the agents below it, including in tenants that it is shared with'}
         subject: {type: string, description: 'Revokes everything issued for a user, identified by ID, user name or any subject that a client knows. Also accepts other subjects of valid tokens'}
         session: {type: string, description: 'Ends a login session, identified by its `sid`, and revokes the tokens that came from it'}
         application: {type: string, description: Revokes everything issued to this application's clients}

@@ -3424,7 +3424,7 @@ type RevocationRequest struct {
 	// Application Revokes everything issued to this application's clients
 	Application string `json:"application,omitzero"`
 
-	// ClientID Revokes everything issued to this client, including in tenants that it is shared with
+	// ClientID Revokes everything issued to this client and the agents below it, including in tenants that it is shared with
 	ClientID string `json:"client_id,omitzero"`
 
 	// IssuedBefore Limits the revocation to tokens issued (iat) and sessions started at or before this time
@@ -3445,7 +3445,7 @@ type RevocationRequest struct {
 	// Subject Revokes everything issued for a user, identified by ID, user name or any subject that a client knows. Also accepts other subjects of valid tokens
 	Subject string `json:"subject,omitzero"`
 
-	// Token Revokes an access token and the tokens exchanged from it, or a refresh token and its whole grant
+	// Token Revokes an access or ID token and the tokens exchanged from it, or a refresh token and its whole grant
 	Token string `json:"token,omitzero"`
 }
 
@@ -3952,7 +3952,7 @@ type Status struct {
 
 // StopRequest defines model for StopRequest.
 type StopRequest struct {
-	// Root The jti of an access token. Revokes that token and all tokens derived from it
+	// Root The jti of a token. Revokes that token and all tokens derived from it
 	Root string `json:"root,omitzero"`
 
 	// Token A token of this tenant, or a third party's JWT. Revokes that token and all tokens derived from it
