@@ -227,8 +227,8 @@ func (g tokenExchange) read(ctx context.Context, in *Input, role, text string, k
 		return nil, errNotExchangeable(role, "is not active, or not of the stated type; an administrator can have it explained")
 	}
 	s := presentOwn(found, found.Audience)
-	canExchange := found.Tenant == in.Tenant.GetId() && (mayExchange(in.Client, s) || role == "subject" && isHandedToAgent(in, s))
-	if !canExchange {
+	isForClient := mayExchange(in.Client, s) || role == "subject" && isHandedToAgent(in, s)
+	if found.Tenant != in.Tenant.GetId() || !isForClient {
 		return nil, errNotExchangeable(role, "is active, but not meant for this client or tenant")
 	}
 	return s, checkPossession(found.Bound, found.JKT, found.X5T, in, oauth.InvalidRequest)

@@ -381,7 +381,8 @@ func testChildKeepsTheClientRule(t *testing.T, f agentFixture) {
 	})
 	sign := func(subject string) string {
 		now := time.Now().Unix()
-		return key.Sign(t, object{"alg": "ES256", "kid": "k1"}, object{"iss": issuer, "sub": subject, "aud": f.issuer, "iat": now, "exp": now + 900})
+		claims := object{"iss": issuer, "sub": subject, "aud": f.issuer, "iat": now, "exp": now + 900}
+		return key.Sign(t, object{"alg": "ES256", "kid": "k1"}, claims)
 	}
 	child := parent.startChild()
 	for _, agent := range []testAgent{parent, child, child.startChild()} {
