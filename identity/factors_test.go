@@ -383,5 +383,5 @@ func TestRevokingConsentEndsOnlyItsGrants(t *testing.T) {
 	assert.Equal(t, "other", ids[0])
 	ids, _ = w.view().ConsentsOf(tenant, bob.GetId(), "", 10)
 	assert.Len(t, ids, 2)
-	assert.ErrorIs(t, consents.RevokeConsent(t.Context(), tenant, alice.GetId(), "app"), command.NotFound, "once more")
+	assert.ErrorIs(t, consents.RevokeConsent(t.Context(), tenant, alice.GetId(), "unknown"), command.NotFound)
 }
