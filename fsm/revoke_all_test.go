@@ -96,3 +96,8 @@ func TestARevokedClientIsRevokedWhereItIsShared(t *testing.T) {
 		assert.False(t, ok, "a tenant has revoked what another one's issuer gave")
 	}
 }
+
+func TestTheLongestLifetimeCoversAClientsIDTokens(t *testing.T) {
+	t.Parallel()
+	assert.EqualValues(t, 86_400, state.LongestLifetime(&state.Tenant{}, &state.Client{IdTokenLifetime: 86_400}))
+}

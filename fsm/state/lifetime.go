@@ -54,7 +54,8 @@ func RevocationExpiry(now, longestLifetime int64) int64 {
 func LongestLifetime(t *Tenant, c *Client) int64 {
 	return max(DefaultLifetime,
 		t.GetLongestLifetime(), t.GetSettings().GetAccessTokenLifetime(), t.GetSettings().GetUserAccessTokenLifetime(),
-		c.GetLongestLifetime(), c.GetAccessTokenLifetime(), c.GetUserAccessTokenLifetime(), c.GetRefreshTokenLifetime())
+		c.GetLongestLifetime(), c.GetAccessTokenLifetime(), c.GetUserAccessTokenLifetime(), c.GetRefreshTokenLifetime(),
+		c.GetIdTokenLifetime())
 }
 
 // UpdateLongestLifetime records in c the longest lifetime that the client's tokens can have, including tokens
