@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -31,11 +32,26 @@ func (s step) runAudited(c *command.Audited) (command.Result, error) {
 	if s.isTenantClosed(inner) {
 		return reject(command.NotFound)
 	}
+	if s.isCallerRevoked(c.GetCaller()) {
+		return reject(command.Stale)
+	}
 	result, err := s.runAndRecord(inner)
 	if err != nil || result.Reject != command.Accepted {
 		return result, err
 	}
 	return result, s.writeAuditRow(c.GetTenant(), c.GetRow())
+}
+
+// isCallerRevoked returns false for nil.
+func (s step) isCallerRevoked(t *command.CallerToken) bool {
+	return slices.ContainsFunc(t.GetTargets(), func(name string) bool {
+		kind, target, _ := strings.Cut(name, ":")
+		if !fitsKey(t.GetTenant(), kind, target) {
+			return false
+		}
+		_, isRevoked := s.IsRevoked(t.GetTenant(), "", kind, target, t.GetHead(), t.GetIssuedAt())
+		return isRevoked
+	})
 }
 
 func (s step) appendAudit(c *command.AppendAudit) (command.Result, error) {

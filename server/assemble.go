@@ -177,10 +177,15 @@ func (s *Services) Propose(ctx context.Context, c command.Command) (command.Resu
 	if err != nil {
 		return command.Result{}, err
 	}
+	if a, ok := audited.(*command.Audited); ok {
+		a.Caller = authz.Guard(ctx, s.node.LocalView, c)
+	}
 	alert := s.Mail.PrepareAlert(s.node, c)
 	result, err := s.Outage.Propose(ctx, audited)
 	if err == nil {
-		authz.NoteResult(ctx, c, result)
+		err = authz.NoteResult(ctx, s.node.LocalView, c, result)
+	}
+	if err == nil {
 		s.Mail.SendAlert(ctx, alert, result)
 		s.Events.ObserveCommand(ctx, s.node.LocalView(), c, result, httpapi.ClientIPFrom)
 		err = s.explainRejection(ctx, c, result.Reject)

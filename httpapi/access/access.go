@@ -95,7 +95,10 @@ func (c *Caller) toPrincipal(now time.Time) authz.Principal {
 // the audit log. tenant is the tenant in the request path.
 func (f *Authenticator) WithCaller(ctx context.Context, c *fasthttp.RequestCtx, tenant string, caller *Caller) context.Context {
 	principal, host := caller.toPrincipal(f.Now()), httpapi.TenantHost(ctx)
-	principal.Recheck = authz.NewRecheck(func(v *state.View) error { return f.checkUnchanged(v.ForHost(host), caller) })
+	principal.Recheck = &authz.Recheck{Authenticate: func(v *state.View) error { return f.checkUnchanged(v.ForHost(host), caller) }}
+	if caller.Token != nil {
+		principal.Recheck.Token = caller.Token.AsCaller()
+	}
 	ctx = authz.WithPrincipal(ctx, principal)
 	origin := audit.Origin{
 		Tenant: tenant, Actor: caller.ID, Address: httpapi.ClientIP(c), Request: httpapi.RequestID(c),

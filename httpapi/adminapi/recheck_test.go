@@ -74,3 +74,28 @@ func TestAnOvertakenSCIMRequestEndsWithItsToken(t *testing.T) {
 	w.expectJSON(401, "PUT", "/scim/v2/Users/"+id, `{"userName":"ann","active":true}`, "Authorization", token)
 	assert.True(t, w.mustGetUser(id).GetDisabled())
 }
+
+func TestACreateInFlightDoesNotUndoItsCallersDeletion(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.createSigningKey("")
+	const ops = `{"client_id":"ops","scope":"keyraft:admin"}`
+	w.expectJSON(201, "POST", "/admin/v1/clients", ops)
+	thief := "Bearer " + w.mintClientToken("default", "ops", "keyraft:admin", issuer)
+	w.beforeNextProposal(func() { assert.Equal(t, 204, w.call("DELETE", "/admin/v1/clients/ops", "").status) })
+	w.expectJSON(401, "POST", "/admin/v1/clients", ops, "Authorization", thief)
+	w.expectJSON(404, "GET", "/admin/v1/clients/ops", "")
+}
+
+func TestARequestOfSeveralWritesGivesNothingAfterItsCallersEnding(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.createSigningKey("")
+	w.expectJSON(201, "POST", "/admin/v1/clients", `{"client_id":"ops","scope":"keyraft:admin"}`)
+	thief := "Bearer " + w.mintClientToken("default", "ops", "keyraft:admin", issuer)
+	w.beforeNextProposal(func() { w.beforeNextProposal(func() { w.disableClient("ops") }) })
+	w.expectJSON(401, "POST", "/api/identity/oauth2/v1.0/scopes", `{"name":"pay","displayName":"Pay","bindings":["first","second"]}`,
+		"Authorization", thief)
+	w.expectJSON(200, "GET", "/admin/v1/roles/first", "")
+	w.expectJSON(404, "GET", "/admin/v1/roles/second", "")
+}

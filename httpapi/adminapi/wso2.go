@@ -79,6 +79,9 @@ func (a *api) mountWSO2(serve func(*wso2.AdminRequest) error) func(*request) err
 // It creates missing roles without members, because API Manager sends its own role names.
 func (a *api) wso2StoreScope(r *request, old *state.Scope, in *wso2.Scope, expect uint64) error {
 	in.Bindings = access.NonNil(in.Bindings)
+	if len(in.Bindings) > maxListed {
+		return invalidField("bindings", "at most %d names", maxListed)
+	}
 	for _, name := range in.Bindings {
 		if err := checkTexts(name, "", ""); err != nil || name == "" {
 			return invalidField("bindings", "each is the name of a role, of 1 to 255 bytes")

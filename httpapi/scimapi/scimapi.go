@@ -125,10 +125,10 @@ func (x *call) authenticate() error {
 	}
 	actor := "scim " + x.Source.GetName()
 	httpapi.NoteCaller(x.ctx, id, actor, true)
-	recheck := authz.NewRecheck(func(v *state.View) error {
+	recheck := &authz.Recheck{Authenticate: func(v *state.View) error {
 		_, err := findSource(v, shared, id, token)
 		return err
-	})
+	}}
 	x.ctx = authz.WithPrincipal(x.ctx, authz.Principal{Power: authz.Read, Tenant: id, ScimSource: x.Source.GetName(), Recheck: recheck})
 	x.ctx = audit.WithOrigin(x.ctx, audit.Origin{
 		Tenant: id, Actor: actor, Address: httpapi.ClientIP(x.http), Request: httpapi.RequestID(x.http),

@@ -118,10 +118,12 @@ func Check(ctx context.Context, view func() *state.View, c command.Command) erro
 	if !ok {
 		return nil
 	}
-	if err := p.Recheck.run(view); err != nil {
-		return err
-	}
 	change := changeOf(view, c)
+	if p.Recheck.covers(change.effects) {
+		if err := p.Recheck.Authenticate(view()); err != nil {
+			return err
+		}
+	}
 	if p.ScimSource != "" && change.tenant == p.Tenant && mayProvision(view(), p.ScimSource, c) {
 		return nil
 	}

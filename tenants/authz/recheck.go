@@ -8,31 +8,46 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// Recheck lets Check authenticate a request's caller again, by the state on which a command is judged. Otherwise a
-// request that has waited, or that is retried after the caller's own ending has overtaken it, could undo that ending.
-//
-// A command that follows an accepted one is not rechecked, so that a request which ends its own caller is carried out whole.
+// Recheck authenticates a request's caller again when its commands are written. Otherwise a request that has waited, is
+// retried or is on its way through Raft could undo its caller's own ending. It is safe for concurrent use.
 type Recheck struct {
-	authenticate func(*state.View) error
-	isUnderWay   atomic.Bool
+	// Authenticate must fail unless the caller still has its power in this state.
+	Authenticate func(*state.View) error
+	// Token lets the state machine see a revocation that Raft orders just before the command. It is nil for a credential
+	// that nobody can create again.
+	Token *command.CallerToken
+
+	isUnderWay atomic.Bool // the last command was accepted
 }
 
-// NewRecheck returns the Recheck for one request. authenticate must fail unless the caller still has its power.
-func NewRecheck(authenticate func(*state.View) error) *Recheck {
-	return &Recheck{authenticate: authenticate}
+// granting holds the effects with which a caller could give itself access.
+const granting = GuardedAPIs | Register | Secrets | RedirectURIs | Passwords | Factors | Roles | Trust | Settings
+
+// covers reports whether a command with these effects is rechecked. A request may end its own caller, so the commands that
+// finish its work are not, unless they give access. r may be nil.
+func (r *Recheck) covers(effects Effect) bool {
+	return r != nil && (effects&granting != 0 || !r.isUnderWay.Load())
 }
 
-// run does nothing if r is nil.
-func (r *Recheck) run(view func() *state.View) error {
-	if r == nil || r.isUnderWay.Load() {
+// Guard returns the token that the state machine must find unrevoked when it applies c, or nil. c has passed Check.
+func Guard(ctx context.Context, view func() *state.View, c command.Command) *command.CallerToken {
+	if p, _ := PrincipalFrom(ctx); p.Recheck != nil && p.Recheck.covers(changeOf(view, c).effects) {
+		return p.Recheck.Token
+	}
+	return nil
+}
+
+// NoteResult must be called for each command that has passed Check and was applied. It fails if c was rejected because its
+// caller has been ended.
+func NoteResult(ctx context.Context, view func() *state.View, c command.Command, result command.Result) error {
+	p, _ := PrincipalFrom(ctx)
+	if p.Recheck == nil || c.Kind() == command.KindReserveKey { // that changes nothing
 		return nil
 	}
-	return r.authenticate(view())
-}
-
-// NoteResult must be called with the result of each command that has passed Check and was applied.
-func NoteResult(ctx context.Context, c command.Command, result command.Result) {
-	if p, _ := PrincipalFrom(ctx); p.Recheck != nil && c.Kind() != command.KindReserveKey { // that changes nothing
-		p.Recheck.isUnderWay.Store(result.Reject == command.Accepted)
+	wasCovered := result.Reject == command.Stale && p.Recheck.covers(changeOf(view, c).effects)
+	p.Recheck.isUnderWay.Store(result.Reject == command.Accepted)
+	if wasCovered {
+		return p.Recheck.Authenticate(view())
 	}
+	return nil
 }

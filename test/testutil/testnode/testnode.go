@@ -130,8 +130,8 @@ func (n *Node) AdvanceClock(d time.Duration) { n.Clock.Add(d.Milliseconds()) }
 
 // Propose applies one command with the idempotency key from ctx, or a new key. A rejection by the state
 // machine is reported in the result. A failure of authorization or the Options.Before hook is an error.
-func (n *Node) Propose(ctx context.Context, proposed command.Command) (command.Result, error) {
-	c, err := n.admitCommand(ctx, proposed)
+func (n *Node) Propose(ctx context.Context, c command.Command) (command.Result, error) {
+	c, err := n.admitCommand(ctx, c)
 	if err != nil {
 		return command.Result{}, err
 	}
@@ -153,7 +153,6 @@ func (n *Node) Propose(ctx context.Context, proposed command.Command) (command.R
 	if len(results) != 1 {
 		return command.Result{}, errors.New("the state machine has halted: see why above")
 	}
-	authz.NoteResult(ctx, proposed, results[0])
 	return results[0], nil
 }
 
