@@ -28,21 +28,20 @@ func exchangeAPIKey(in *Input, now int64, out *Decision) error {
 		return err
 	}
 	parent := &tokens.TokenInfo{}
-	parent.Audience = api.GetAudience()
 	parent.Application, parent.DerivedFrom = key.GetApplication(), []string{verify.KindAPIKey + ":" + key.GetId()}
-	s := &presentedToken{local: parent}
+	s := &presentedToken{local: parent, audience: api.GetAudience()}
 	if !mayExchange(in.Client, s) {
 		return errNotExchangeable("subject", "is a key for an API whose audience is not among the client's token_exchange_subjects")
 	}
-	parent.Audience = slices.DeleteFunc(slices.Clone(parent.Audience), func(a string) bool { return isSharedAudience(in, a) })
+	s.audience = slices.DeleteFunc(slices.Clone(s.audience), func(a string) bool { return isSharedAudience(in, a) })
 	switch {
-	case len(parent.Audience) == 0:
+	case len(s.audience) == 0:
 		return oauth.InvalidTarget.With("a token for this key's API would be good at other APIs too; give the API an audience of its own")
 	case key.GetSandbox():
 		return oauth.InvalidRequest.With("this is a sandbox key, which only a gateway can keep apart from production")
 	case len(key.GetNetworks()) > 0:
 		return oauth.InvalidRequest.With("this API key is limited to networks, which only a gateway can check")
-	case slices.ContainsFunc(in.Audience, func(a string) bool { return !oauth.HasAudience(parent.Audience, a) }):
+	case slices.ContainsFunc(in.Audience, func(a string) bool { return !oauth.HasAudience(s.audience, a) }):
 		return oauth.InvalidTarget.With("an API key gives a token only for its own API; leave out resource and audience")
 	}
 	out.Subject = state.APIKeySubject(key.GetApplication())

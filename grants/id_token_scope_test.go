@@ -88,20 +88,13 @@ func forEachIDTokenExchange(t *testing.T, test func(t *testing.T, w *testEnv, as
 	}
 }
 
-func TestAnIDTokenIsNotExchangedIfItCannotCarryItsLimits(t *testing.T) {
+func TestAnIDTokenPassesNoScopeOnThatDetailsHaveLimited(t *testing.T) {
 	t.Parallel()
-	forEachIDTokenExchange(t, func(t *testing.T, w *testEnv, ask []string) {
-		w.updateTenant(func(t *state.Tenant) { t.Settings = &state.TenantSettings{DetailsTypes: []string{"pay"}} })
-		w.updateClient("app", func(c *state.Client) { c.DetailsTypes = []string{"pay"} })
-		w.expectClaims(w.exchangeIDToken(w.loginWith(func(a *state.Authorization) { a.Resources = []string{api} }), ask...))
-		for name, login := range map[string]*grants.Response{
-			"with details":    w.loginWith(func(a *state.Authorization) { a.Details = []byte(`[{"type":"pay","max":5}]`) }),
-			"of an assertion": must(w.requestJWTBearer(w.signAssertion(), "scope", "openid write"))(t),
-		} {
-			out, err := w.exchangeIDToken(login, ask...)
-			w.expectError(name, out, err, oauth.InvalidRequest)
-		}
-	})
+	w := newExchangeEnv(t)
+	w.updateTenant(func(t *state.Tenant) { t.Settings = &state.TenantSettings{DetailsTypes: []string{"pay"}} })
+	w.updateClient("app", func(c *state.Client) { c.DetailsTypes = []string{"pay"} })
+	login := w.loginWith(func(a *state.Authorization) { a.Details = []byte(`[{"type":"pay","max":5}]`) })
+	assert.Nil(t, w.expectClaims(w.exchangeIDToken(login))["scope"])
 }
 
 func TestAnIDTokenKeepsTheKeyOfItsGrant(t *testing.T) {
@@ -109,14 +102,17 @@ func TestAnIDTokenKeepsTheKeyOfItsGrant(t *testing.T) {
 	forEachIDTokenExchange(t, func(t *testing.T, w *testEnv, ask []string) {
 		key := testproof.New(t)
 		w.useDPoPKey(key)
-		login := w.login("app", "openid read")
-		for name, other := range map[string]*testproof.Key{"without a proof": nil, "with another key": testproof.New(t)} {
-			w.useDPoPKey(other)
-			out, err := w.exchangeIDToken(login, ask...)
-			w.expectError(name, out, err, oauth.InvalidRequest)
-		}
+		asserted := must(w.requestJWTBearer(w.signAssertion(), "scope", "openid write"))(t)
 		w.useDPoPKey(key)
-		assert.Equal(t, decodePayload(t, string(login.Token))["cnf"], w.expectClaims(w.exchangeIDToken(login, ask...))["cnf"])
+		for _, login := range []*grants.Response{w.login("app", "openid read"), asserted} {
+			for name, other := range map[string]*testproof.Key{"without a proof": nil, "with another key": testproof.New(t)} {
+				w.useDPoPKey(other)
+				out, err := w.exchangeIDToken(login, ask...)
+				w.expectError(name, out, err, oauth.InvalidRequest)
+			}
+			w.useDPoPKey(key)
+			assert.Equal(t, decodePayload(t, string(login.Token))["cnf"], w.expectClaims(w.exchangeIDToken(login, ask...))["cnf"])
+		}
 	})
 }
 

@@ -70,14 +70,13 @@ func (p *Pipeline) mintIDToken(
 }
 
 // describeGrant returns the limits that an exchange of the ID token must keep. Those of authorization_details and
-// of an assertion's issuer do not fit into it, so such an ID token gets nothing to pass on.
+// of an assertion's issuer do not fit into it, so such an ID token gets no scope to pass on.
 func (x *tokenRequest) describeGrant() tokens.IDTokenGrant {
 	d, a := &x.out, x.out.Authorization
 	grant := tokens.IDTokenGrant{Grant: d.Grant, DerivedFrom: d.DerivedFrom}
-	if len(d.Details) > 0 || d.AssertedBy != nil {
-		return grant
+	if len(d.Details) == 0 && d.AssertedBy == nil {
+		grant.Scope = d.Scope
 	}
-	grant.Scope = d.Scope
 	grant.JKT, grant.X5T = cmp.Or(x.in.Binding.JKT, a.GetJkt()), x.in.Binding.X5T // the authorization endpoint has only dpop_jkt
 	if len(a.GetResources()) > 0 {
 		grant.Resources = d.Audience // without those that the grant has lost

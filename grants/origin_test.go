@@ -20,15 +20,15 @@ func TestAnIDJAGNeedsTheOriginOfItsIDToken(t *testing.T) {
 	w.MustPropose(t, &command.PutCrossAppRule{
 		Rule: &state.CrossAppRule{Tenant: "default", Name: "chat", ClientId: "app", Audience: "https://chat.example", AllUsers: true},
 	})
-	login := w.login("app", "openid read")
+	login := must(w.requestJWTBearer(w.signAssertion(), "scope", "openid read"))(t)
 	request := []string{
 		"subject_token", string(login.ID), "subject_token_type", string(oauth.TypeIDToken),
 		"requested_token_type", string(oauth.TypeIDJAG), "audience", "https://chat.example",
 	}
 	w.expectClaims(w.requestToken("app", exchange, request...))
-	w.MustPropose(t, &command.DeleteConsent{Tenant: "default", User: "u1", ClientId: "app"})
+	w.MustPropose(t, &command.DeleteTrustedIssuer{Tenant: "default", Issuer: w.idp.issuer})
 	out, err := w.requestToken("app", exchange, request...)
-	w.expectError("the ID token of a withdrawn consent", out, err, oauth.InvalidRequest)
+	w.expectError("the ID token of a deleted issuer", out, err, oauth.InvalidRequest)
 }
 
 func TestAStopSparesLaterSAMLAssertions(t *testing.T) {

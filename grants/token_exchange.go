@@ -244,13 +244,11 @@ func presentOwn(found *tokens.TokenInfo, audience []string) *presentedToken {
 // exchange it, and only within its grant; see describeGrant.
 func readOwnIDToken(introspector *tokens.Introspector, in *Input, role, text string) (*presentedToken, error) {
 	found, err := introspector.VerifyIDToken(in.View, in.Tenant.GetId(), text)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case found == nil || found.ClientID != in.Client.GetId():
+	}
+	if found == nil || found.ClientID != in.Client.GetId() {
 		return nil, errNotExchangeable(role, "is no active ID token of this client")
-	case found.Scope == "":
-		return nil, oauth.InvalidRequest.Withf("%s_token came with authorization_details or for an assertion, and an exchange would lose those limits; use another token of its grant", role)
 	}
 	s := presentOwn(found, found.Resources)
 	s.isIDToken = true

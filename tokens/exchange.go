@@ -47,10 +47,11 @@ func (i *Introspector) ExpiredJWT(v *state.View, token string) (*TokenInfo, erro
 	return &TokenInfo{Tenant: found.token.tenant, Claims: found.token.claims, Login: loginOf(t.Claims.Raw)}, nil
 }
 
-// findIDToken verifies an unexpired ID token of the tenant and returns its claims, or nil. It ignores revocations.
-func (i *Introspector) findIDToken(v *state.View, tenant, token string) (*TokenInfo, error) {
+// findIDToken verifies an ID token of the tenant that expires after at (Unix seconds), and returns its claims, or nil. It
+// ignores revocations.
+func (i *Introspector) findIDToken(v *state.View, tenant, token string, at int64) (*TokenInfo, error) {
 	c, err := i.cfg.Signing.ownIDToken(v, tenant, token)
-	isLive := c != nil && nowUnix(i.cfg.Now, v) < c.Expires && c.IssuedAt != 0
+	isLive := c != nil && at < c.Expires && c.IssuedAt != 0
 	if err != nil || !isLive {
 		return nil, err
 	}
@@ -61,7 +62,7 @@ func (i *Introspector) findIDToken(v *state.View, tenant, token string) (*TokenI
 // grant, and without a jti. It returns nil for a forged, expired or revoked token, any other JWT, or a missing or
 // disabled client.
 func (i *Introspector) VerifyIDToken(v *state.View, tenant, token string) (*TokenInfo, error) {
-	c, err := i.findIDToken(v, tenant, token)
+	c, err := i.findIDToken(v, tenant, token, nowUnix(i.cfg.Now, v))
 	if c == nil {
 		return nil, err
 	}

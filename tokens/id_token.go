@@ -42,7 +42,7 @@ type IDClaims struct {
 // IDTokenGrant describes the grant that an ID token came with. An exchange of the ID token cannot exceed it.
 type IDTokenGrant struct {
 	Grant     string   `json:"g"`           // a revocation of this grant also blocks the exchange
-	Scope     string   `json:"s"`           // empty if the ID token cannot be exchanged
+	Scope     string   `json:"s"`           // what an exchange may ask for
 	Resources []string `json:"r,omitempty"` // empty if the grant named none
 	JKT       string   `json:"k,omitempty"` // thumbprint of the DPoP key that the grant is bound to
 	X5T       string   `json:"c,omitempty"` // thumbprint of the certificate that it is bound to

@@ -75,7 +75,7 @@ func (t *revocable) revocation(issuedBefore, now int64) *command.Revoke {
 	}
 }
 
-// findRevocable returns an access token of the tenant that IsRevocable, or an unexpired ID token. Otherwise it returns nil.
+// findRevocable returns an access token or ID token of the tenant that IsRevocable, or nil.
 func (r *Revoker) findRevocable(v *state.View, tenant, token string) (*revocable, error) {
 	h, err := r.tokens.findToRevoke(v, tenant, token)
 	if err != nil || h != nil && h.tenant != tenant {
@@ -84,7 +84,7 @@ func (r *Revoker) findRevocable(v *state.View, tenant, token string) (*revocable
 	if h != nil {
 		return &revocable{tenant, verify.KindToken, h.claims.JTI, h.claims.ClientID, h.claims.Expires}, nil
 	}
-	id, err := r.tokens.findIDToken(v, tenant, token)
+	id, err := r.tokens.findIDToken(v, tenant, token, nowUnix(r.now, v)-revocableFor)
 	if id == nil {
 		return nil, err
 	}

@@ -130,10 +130,15 @@ func TestTokenForOwnAssertionEndsWithTheAdmittingRole(t *testing.T) {
 	s.create("roles", object{"name": "buyer"})
 	s.patchUser("alice", object{"roles": []string{"buyer"}})
 	s.patch("service-providers/"+pathName(s.shop.ID), 200, `{"roles":["buyer"]}`)
+	s.Await(200, "PATCH", "/admin/v1/clients/shop", object{"grant_types": []string{string(oauth.GrantSAML2Bearer), agentExchange}})
 	login := s.exchange(200, "shop", s.responseFor(s.shop))
 	forShop, forWiki := login.Field("access_token"), s.exchange(200, "wiki", s.responseFor(s.wiki)).Field("access_token")
+	byIDToken := newForm("grant_type", agentExchange, "subject_token", login.Field("id_token"),
+		"subject_token_type", "urn:ietf:params:oauth:token-type:id_token")
+	s.clients["shop"].Await(200, "POST", "/oauth2/token", byIDToken)
 	s.As("Bearer "+forShop).Await(200, "GET", "/oauth2/userinfo", nil)
 	s.patchUser("alice", object{"roles": []string{}})
+	s.clients["shop"].Await(400, "POST", "/oauth2/token", byIDToken)
 	s.As("Bearer "+forShop).Await(401, "GET", "/oauth2/userinfo", nil)
 	s.As("Bearer "+forWiki).Await(200, "GET", "/oauth2/userinfo", nil)
 }
