@@ -456,9 +456,13 @@ func (p *proxy) replaceHeaders(out *http.Request, route sdk.Route, who *sdk.Iden
 	}
 	out.Trailer = nil
 	// The proxy cannot check what a client sends on an upgraded connection, such as MCP calls or HTTP/2 requests.
-	if route.API.MCP != nil || !strings.EqualFold(out.Header.Get("Upgrade"), "websocket") {
+	isHandshake := out.Method == http.MethodGet && strings.EqualFold(out.Header.Get("Upgrade"), "websocket")
+	if route.API.MCP != nil || !isHandshake {
 		out.Header.Del("Upgrade")
 		out.Header.Del("Connection")
+	}
+	if route.API.MCP != nil && out.Method == http.MethodGet { // so that a stream's endpoint can be replaced
+		out.Header.Set("Accept-Encoding", "identity")
 	}
 }
 

@@ -16,8 +16,8 @@ import (
 )
 
 // In the HTTP+SSE transport of MCP 2024-11-05, the first event of a stream says where the client posts its
-// messages. Most servers name a path beside the stream's, such as /messages for /sse, which lies outside the API's
-// context. The proxy remembers that URL while the stream is open, and names the stream's own path instead.
+// messages. The proxy remembers that URL while the stream is open, and names the stream's own path instead. The URL often
+// lies outside the API's context, and a client that knew it could post calls that do not end with their token.
 const (
 	sessionParameter = "keyraft_session"
 	maxFirstEvent    = 4 << 10 // bytes; a longer event passes unchanged
@@ -28,23 +28,22 @@ const (
 type sseSession struct{ id, api, path, issuer, subject, client, keyType string }
 
 func newSSESession(id string, route sdk.Route, who *sdk.Identity) sseSession {
-	s := sseSession{id: id, api: route.API.Name, path: route.Path, issuer: who.Issuer, subject: who.Subject, keyType: who.KeyType}
+	s := sseSession{id: id, api: route.API.Name, path: route.Path}
+	if who.Anonymous {
+		return s
+	}
+	s.issuer, s.subject, s.keyType = who.Issuer, who.Subject, who.KeyType
 	if s.subject == "" { // a user's client may register anew for a step-up, and keep its stream
 		s.client = who.ClientID
 	}
 	return s
 }
 
-// newSharedSession identifies a stream by an endpoint inside the API's context, to which every caller can post.
-func newSharedSession(route sdk.Route, endpoint *url.URL) sseSession {
-	return sseSession{api: route.API.Name, path: endpoint.Path + "?" + endpoint.Query().Encode()}
-}
-
 // sseStream is an open stream. The server accepts a call with 202 and answers it here, so the stream must end with
 // the token of every call.
 type sseStream struct {
 	guard  *guard
-	target *url.URL // where messages go; nil if the client has been told that
+	target *url.URL // where messages go
 
 	mu     sync.Mutex
 	tokens map[[2]string]bool // the tokens and API keys that have posted
@@ -82,41 +81,30 @@ type sseEndpoints struct{ open sync.Map }
 // publish returns what the client is told in place of the upstream's endpoint. It works until the stream of g ends.
 func (e *sseEndpoints) publish(g *guard, endpoint string, who *sdk.Identity) string {
 	route := g.upstream.route
-	stream := &sseStream{guard: g, tokens: map[[2]string]bool{}}
-	add := func(session sseSession) {
-		e.open.Store(session, stream)
-		context.AfterFunc(g.ctx, func() { e.open.CompareAndDelete(session, stream) })
+	target, isInside := route.ResolveOwn(endpoint)
+	if target == nil || who.Anonymous && !isInside {
+		return route.PublicLocation(endpoint)
 	}
-	if target := route.FindOutside(endpoint); target != nil && !who.Anonymous {
-		stream.target = target
-		session := newSSESession(rand.Text(), route, who)
-		add(session)
-		return route.Path + "?" + sessionParameter + "=" + session.id
-	}
-	public := route.PublicLocation(endpoint)
-	if own, err := url.ParseRequestURI(route.Path); err == nil {
-		if resolved, err := own.Parse(public); err == nil {
-			add(newSharedSession(route, resolved))
-		}
-	}
-	return public
+	session := newSSESession(rand.Text(), route, who)
+	e.open.Store(session, &sseStream{guard: g, target: target, tokens: map[[2]string]bool{}})
+	context.AfterFunc(g.ctx, func() { e.open.Delete(session) })
+	return route.Path + "?" + sessionParameter + "=" + session.id
 }
 
-// admit ties a message to the stream whose endpoint it is for. It returns the upstream's URL if that is not the route's.
+// admit ties a message to the stream whose endpoint it is for, and returns the upstream's URL. Both results are nil for
+// other requests.
 func (e *sseEndpoints) admit(r *http.Request, route sdk.Route, who *sdk.Identity, request sdk.Request) (*url.URL, *sdk.Refusal) {
-	if route.API.MCP == nil || r.Method != http.MethodPost {
+	if route.API.MCP == nil || r.Method != http.MethodPost || !r.URL.Query().Has(sessionParameter) {
 		return nil, nil
 	}
-	query := r.URL.Query()
-	if !query.Has(sessionParameter) {
-		if stored, ok := e.open.Load(newSharedSession(route, r.URL)); ok && !who.Anonymous {
-			return nil, stored.(*sseStream).tie(request)
+	for _, opener := range []*sdk.Identity{who, {Anonymous: true}} { // a client may have connected before it got a token
+		if stored, ok := e.open.Load(newSSESession(r.URL.Query().Get(sessionParameter), route, opener)); ok {
+			stream := stored.(*sseStream)
+			if who.Anonymous {
+				return new(*stream.target), nil
+			}
+			return new(*stream.target), stream.tie(request)
 		}
-		return nil, nil
-	}
-	stored, _ := e.open.Load(newSSESession(query.Get(sessionParameter), route, who))
-	if stream, ok := stored.(*sseStream); ok && stream.target != nil {
-		return new(*stream.target), stream.tie(request)
 	}
 	return nil, errNoSession
 }

@@ -171,24 +171,25 @@ func (r Route) PublicLocation(location string) string {
 	return path
 }
 
-// FindOutside resolves a URL by which the upstream names itself, under its own or the registered origin. It
-// returns the upstream's URL if no path below the API's context leads there, and otherwise nil.
-func (r Route) FindOutside(location string) *url.URL {
+// ResolveOwn returns the upstream's URL for one by which it names itself, under its own or the registered origin, or nil for
+// any other. isInside reports whether a path below the API's context leads there.
+func (r Route) ResolveOwn(location string) (own *url.URL, isInside bool) {
 	target, err := r.UpstreamURL().Parse(location)
 	if err != nil || !oauth.IsHTTPURL(target) {
-		return nil
+		return nil, false
 	}
-	base := r.base()
+	path, base := target.EscapedPath(), r.base()
 	if !isSameServer(target, r.Upstream) {
 		if !oauth.SameAudience(target.Scheme+"://"+target.Host, r.Origin) {
-			return nil
+			return nil, false
 		}
 		base = r.context()
 	}
-	if IsBelow(target.EscapedPath(), base) {
-		return nil
+	if isInside = IsBelow(path, base); isInside {
+		path = r.base() + path[len(base):]
 	}
-	return &url.URL{Scheme: r.Upstream.Scheme, Host: r.Upstream.Host, Path: target.Path, RawPath: target.RawPath, RawQuery: target.RawQuery}
+	own = &url.URL{Scheme: r.Upstream.Scheme, Host: r.Upstream.Host, Path: decodeAll(path), RawPath: path, RawQuery: target.RawQuery}
+	return own, isInside
 }
 
 // UpstreamURL returns a new URL, without a query, for the request to the upstream.

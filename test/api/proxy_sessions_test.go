@@ -45,7 +45,7 @@ func TestAnSSEStreamEndsWithEveryTokenThatHasPostedToIt(t *testing.T) {
 			_, err = fmt.Fscanf(stream, "event: endpoint\ndata: %s\n\n", &endpoint)
 			require.NoError(t, err)
 			poster := f.issue("orders:read", mcp)
-			proxy.As("Bearer "+poster).Expect(202, "POST", endpoint, listTools, "Host", mcpHost)
+			proxy.As("Bearer "+poster).Expect(202, "POST", endpoint+"&more=1", listTools, "Host", mcpHost)
 
 			f.revoke(t, f.issue("orders:read", mcp))
 			events <- "data: early\n\n"
