@@ -258,21 +258,17 @@ func (s step) putPendingChange(c *command.PutPendingChange) (command.Result, err
 	s.PutPendingChange(next)
 	var err error
 	if next.GetKey().GetConsumerKey() != old.GetKey().GetConsumerKey() || next.GetGivenUp() && !old.GetGivenUp() {
-		err = s.endUndeletedClient(next, next.GetGivenUp())
+		err = s.endUndeletedClient(next.GetKey(), next.GetGivenUp())
 	}
 	return command.Result{Generation: s.index}, err
 }
 
-// endUndeletedClient ends the tokens of the client that a pending change deletes, if any. remains means that Keyraft no longer
-// tries, so the client may get tokens for ever.
-func (s step) endUndeletedClient(change *state.PendingChange, remains bool) error {
-	k := change.GetKey()
+// endUndeletedClient ends the tokens of the client of a deleted key, which may be nil. remains means that Keyraft no longer
+// tries to delete it, so the client may get tokens for ever.
+func (s step) endUndeletedClient(k *state.ApplicationKey, remains bool) error {
 	isTrusted := k != nil && (s.isLive(k.GetTenant()) || s.IsAtGlobalManager(k))
 	if !isTrusted {
 		return nil
-	}
-	if owner, err := s.ConsumerKeyOf(k); owner != "" || err != nil { // it has been linked since
-		return err
 	}
 	client := &state.Principal{Tenant: k.GetTenant(), Keys: []*state.ApplicationKey{k}, IsDeleted: true, Remains: remains}
 	_, err := s.endElsewhere(client, 0, 0)
@@ -292,5 +288,5 @@ func (s step) deletePendingChange(c *command.DeletePendingChange) (command.Resul
 	if c.GetConfirmed() {
 		return command.Result{}, nil
 	}
-	return command.Result{}, s.endUndeletedClient(old, true)
+	return command.Result{}, s.endUndeletedClient(old.GetKey(), true)
 }

@@ -265,6 +265,9 @@ func TestAClientThatCouldNotBeDeletedStaysRevoked(t *testing.T) {
 		"deleted": {func(c *state.PendingChange) command.Command {
 			return &command.DeletePendingChange{Tenant: "default", Application: "a1", KeyId: c.GetKeyId(), Confirmed: true}
 		}, false},
+		"its key manager is deleted": {func(*state.PendingChange) command.Command {
+			return &command.DeleteKeyManager{Tenant: "default", Name: "world", Force: true}
+		}, true},
 		"given up": {func(c *state.PendingChange) command.Command {
 			c.GivenUp = true
 			return &command.PutPendingChange{Change: c, Expect: c.GetGeneration()}
@@ -280,4 +283,17 @@ func TestAClientThatCouldNotBeDeletedStaysRevoked(t *testing.T) {
 		require.True(t, ok, name)
 		assert.Equal(t, tt.forGood, revoked.ExpiresAt == state.KeptForGood, name)
 	}
+}
+
+func TestARestoreThatRemovesAKeyManagerKeepsTheLinksOfItsClients(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	n.must(&command.PutApplication{Application: &state.Application{Tenant: "default", Id: "a1", Name: "a1"}})
+	backup := n.snapshot()
+	k := applicationKey("shop", "world", n.changeWorld(func(*state.KeyManager) {}).GetId())
+	k.Mapped, k.KeyType = true, subscription.Sandbox
+	n.must(&command.PutApplicationKey{Key: k})
+	n.restoreWith(t, backup, nil)
+	client := state.ClientRef{Tenant: "default", KeyManager: n.changeWorld(func(*state.KeyManager) {}).GetId(), ID: "shop"}
+	assert.True(t, recordOnly(n.View().Subscriber(client)).GetSandbox())
 }

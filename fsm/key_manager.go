@@ -198,6 +198,11 @@ func (s step) deleteKeyManager(c *command.DeleteKeyManager) (command.Result, err
 	if err := s.revokeUntrustedIssuers(old, nil); err != nil {
 		return command.Result{}, err
 	}
+	for _, change := range s.PendingChanges("") {
+		if k := change.GetKey(); k != nil && k.GetKeyManagerId() == old.GetId() {
+			s.Fail(s.endUndeletedClient(k, true))
+		}
+	}
 	s.stopLeftIssuers(old, nil)
 	s.noteFormerIssuers(old, nil)
 	s.DeleteKeyManager(old)

@@ -96,6 +96,7 @@ func (r *rewrite) followQueue() {
 		}
 		if isDeletion && (!continues || !r.hasKeyManager(change.GetKey())) {
 			r.warnOfClient(change.GetKey())
+			r.Fail(r.endUndeletedClient(change.GetKey(), true))
 		}
 	}
 }
@@ -114,7 +115,8 @@ func (r *rewrite) revokeRemovedClients() error {
 			return
 		}
 		r.warnOfClient(k)
-		_, err := r.endElsewhere(&state.Principal{Tenant: k.GetTenant(), Keys: []*state.ApplicationKey{k}, IsDeleted: true}, 0, 0)
+		client := &state.Principal{Tenant: k.GetTenant(), Keys: []*state.ApplicationKey{k}, IsDeleted: true, Remains: true}
+		_, err := r.endElsewhere(client, 0, 0)
 		r.Fail(err)
 	})
 }

@@ -419,9 +419,9 @@ func (r *rewrite) mergeApplicationKey(backup, running *state.ApplicationKey) *st
 	return mergeRecord(backup, running)
 }
 
-// limitsExternalClient reports whether the client of a newer key would go on without it, at a server that stays trusted.
+// limitsExternalClient reports whether the client of a newer key would go on without it, at a server that is or may become trusted.
 func (r *rewrite) limitsExternalClient(k *state.ApplicationKey) bool {
-	isLink := k.GetKeyManagerId() != 0 && k.GetMapped() && r.hasKeyManager(k)
+	isLink := k.GetKeyManagerId() != 0 && k.GetMapped()
 	return isLink || r.passesToOlderRecord(k)
 }
 

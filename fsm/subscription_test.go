@@ -208,6 +208,21 @@ func TestATestTokenFollowsItsKeyManager(t *testing.T) {
 	assert.True(t, n.View().HasRevocationsIn(outside.Main("default", true, "https://new.example")))
 }
 
+func TestATestTokenEndsAtAnotherRecordOfItsServer(t *testing.T) {
+	t.Parallel()
+	n, put := newNodeWithAPI(t, "", ""), testTokenCommand("u1")
+	world := &state.KeyManager{
+		Tenant: "default", Name: "world", Type: "oidc", Issuer: "https://new.example",
+		Endpoints:     &state.KeyManagerEndpoints{Introspect: "https://world.example/introspect"},
+		TokenHandling: []*state.TokenHandling{{Kind: "reference", Value: "world_"}},
+	}
+	put.Token.Issuers = []string{"https://former.example", world.EndpointIssuer()}
+	n.must(put)
+	n.must(&command.PutKeyManager{KeyManager: world})
+	n.must(&command.DeleteUser{Tenant: "default", Id: "u1"})
+	assert.True(t, n.View().HasRevocationsIn(outside.Main("default", false, "https://new.example")))
+}
+
 func TestAFullQueueOfChangesStopsOnlyNewKeys(t *testing.T) {
 	t.Parallel()
 	n := newNodeWithAPI(t, "", "")

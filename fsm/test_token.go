@@ -61,7 +61,12 @@ func (s step) revokeTestTokens(tenant, user string, sparesHeld bool) error {
 			continue
 		}
 		if m := s.FindKeyManager(tenant, t.GetKeyManager(), t.GetKeyManagerId()); m != nil { // it may have been changed since
-			t.Issuers, t.Global = append(t.Issuers, without(m.RevocationIssuers(), t.GetIssuers())...), t.GetGlobal() || m.GetGlobal()
+			t.Issuers, t.Global = append(t.Issuers, without(m.IssuersIn(tenant), t.GetIssuers())...), t.GetGlobal() || m.GetGlobal()
+		}
+		for _, m := range s.KeyManagers(tenant) { // another record of its server may take it now
+			if overlaps(m.IssuersIn(tenant), t.GetIssuers()) {
+				t.Issuers = append(t.Issuers, without(m.RevocationIssuers(), t.GetIssuers())...)
+			}
 		}
 		for _, issuer := range t.GetIssuers() {
 			s.revokeTestToken(t, issuer)

@@ -276,7 +276,7 @@ func (s *Service) issueSecret(
 			}
 			next.SecretExpiresAt = expiryOf(client)
 		}
-		sent, keeps := *secrets, secrets.mayKeepSecret(r.key)
+		sent := *secrets
 		if r.key.GetKeyManagerId() != 0 {
 			secrets.noteReplaced()
 		}
@@ -285,7 +285,7 @@ func (s *Service) issueSecret(
 			first.Secret = seal.Secret(*secrets.First)
 			endedOld = keymanagers.IsRefused(ctx, r.connector, first)
 		}
-		if secrets.copyFrom(r.connector, &client); !keeps {
+		if secrets.copyFrom(r.connector, &client); !mayKeepSecret(r.key) {
 			secrets.Secret = ""
 		}
 		if r.key.GetKeyManagerId() != 0 {

@@ -150,11 +150,15 @@ func (s *Service) replaceCredentials(
 	if len(answer.Management) > 0 && maps.Equal(secrets.Management, sent.Management) {
 		secrets.Management = answer.Management
 	}
-	if answer.Secret != "" && secrets.Secret == sent.Secret && secrets.mayKeepSecret(k) {
+	isNew := answer.Secret != "" && secrets.Secret == sent.Secret
+	if isNew && (mayKeepSecret(k) || sent.Secret != "") {
 		secrets.noteReplaced()
 		secrets.Secret, next.SecretExpiresAt = answer.Secret.Reveal(), expiryOf(answer)
 		if k.GetKeyManagerId() != 0 {
 			secrets.New, secrets.Shown, secrets.Unasked, secrets.By = secrets.Secret, false, true, ""
+		}
+		if !mayKeepSecret(k) {
+			secrets.Secret = ""
 		}
 	}
 	if err := s.sealSecrets(v, next, secrets); err != nil {
@@ -179,11 +183,9 @@ func (s *Service) reloadKey(ctx context.Context, k *state.ApplicationKey) (*stat
 // isWaiting reports whether the key manager has replaced the secret by itself, and nobody has seen the new one.
 func (k *keySecrets) isWaiting() bool { return k.Unasked && k.New != "" && !k.Shown }
 
-// mayKeepSecret reports whether a new secret of k's client may be stored for test tokens. A client that was linked
-// without its secret gives them only if its developers may manage it.
-func (k *keySecrets) mayKeepSecret(key *state.ApplicationKey) bool {
-	return !key.GetMapped() || key.GetManaged() || k.Secret != ""
-}
+// mayKeepSecret reports whether a new secret of k's client may be stored for test tokens. A linked client gives them
+// only if its developers may manage it, because they may be the thieves of the old secret.
+func mayKeepSecret(k *state.ApplicationKey) bool { return !k.GetMapped() || k.GetManaged() }
 
 // callClient makes a call that reads or updates k's client, and stores the credentials that come back, even with an
 // error. It returns the updated record, and the answer, which has a secret only if that is new.

@@ -80,7 +80,7 @@ func (s *Service) describeTestToken(
 		client, _ := v.Client(dev.Tenant, r.key.GetConsumerKey())
 		t.Target, lifetime = state.TesterLink(t.GetUser(), r.key.GetConsumerKey()), state.LongestAccessLifetime(tenant, client)
 	} else {
-		t.Target, t.Issuers = wire.TokenTarget(token.AccessToken.Reveal()), r.manager.RevocationIssuers()
+		t.Target, t.Issuers = wire.TokenTarget(token.AccessToken.Reveal()), r.manager.IssuersIn(dev.Tenant)
 		t.KeyManager, t.KeyManagerId, t.Global = r.manager.GetName(), r.manager.GetId(), r.manager.GetGlobal()
 		if text := token.AccessToken.Reveal(); t.GetTarget() == wire.OpaqueTarget(text) { // its server may take other spellings too
 			t.TokenId, _ = s.cfg.Registry.FindTokenID(ctx, v, r.manager, text)

@@ -512,6 +512,18 @@ func TestClientLinkedWithoutItsSecretGivesNoTestTokens(t *testing.T) {
 	dev.Expect(409, "POST", key+"/token", nil)
 }
 
+func TestALinkedClientsNewSecretGivesNoTestTokens(t *testing.T) {
+	t.Parallel()
+	f := newHabitFixture(t, habits{})
+	dev := f.createDeveloper()
+	app, leaked := dev.createApp("Payroll"), f.Expect(201, "POST", "/admin/v1/clients", object{"client_id": "payroll"}).Field("client_secret")
+	link := object{"key_type": "PRODUCTION", "consumer_key": "payroll", "consumer_secret": leaked}
+	key := app + "/keys/" + dev.Expect(201, "POST", app+"/map-keys", link).Field("id")
+	dev.Expect(200, "POST", key+"/token", nil)
+	f.Expect(200, "POST", key+"/regenerate-secret", `{"leaked":true}`)
+	dev.Expect(409, "POST", key+"/token", nil)
+}
+
 func TestKeyManagerSettingsThatCannotWorkAreRefused(t *testing.T) {
 	t.Parallel()
 	f := newHabitFixture(t, habits{})
