@@ -45,12 +45,20 @@ func (p *Plan) checkDeveloper(ctx context.Context, s *Step) error {
 		return nil
 	}
 	developer := textOf(s.live.members, "owner")
-	if _, isNamed := s.doc.spec["owner"]; isNamed || developer == "" {
+	_, isNamed := s.doc.spec["owner"]
+	named := textOf(s.doc.spec, "owner")
+	mayBeNamesake := named != "" && named != developer && !p.options.TakeOver
+	if developer == "" || isNamed && !mayBeNamesake {
 		return nil
 	}
 	isAdmin, err := p.cluster.isAdmin(ctx, s.tenant)
 	switch {
 	case !isAdmin || err != nil:
+	case isNamed:
+		if p.cluster.isDeletedUser(ctx, s.tenant, developer) {
+			p.problems.add(s.doc.locate(""), "owner: the developer of %s is deleted, and %s is somebody else; "+
+				"if that is right, hand it over with the CLI or the portal, or add --take-over", s.target, formatValue(named))
+		}
 	case p.cluster.isDeletedUser(ctx, s.tenant, developer): // an export cannot name her
 		s.addNote("it has the settings and subscriptions of the developer %s, who is deleted", formatValue(developer))
 	case p.Owner != "" || s.IsChange():

@@ -149,3 +149,16 @@ func TestADeletedDevelopersAPIIsExportedButNotPrunedByHerRecord(t *testing.T) {
 	root.apply(0, ownerA, "--prune").says("delete it by hand").wroteNothing()
 	root.apply(0, root.run(0, "export", "--kind", "API", "--owner", "team-a").out)
 }
+
+func TestApplyGivesNoAPIToTheNamesakeOfItsDeletedDeveloper(t *testing.T) {
+	t.Parallel()
+	root := startWatchedNode(t).newEnv(t)
+	root.shortenOpenAPI(t)
+	root.asUser("ann", "api-developer", "keyraft:apis")
+	files := joinDocuments(ownerA, "{kind: API, name: pay, spec: {owner: ann}}")
+	root.apply(0, files)
+	root.line(0, "user delete ann --yes")
+	root.line(0, "user create ann --role api-developer --no-password")
+	root.apply(2, files).says("is somebody else").wroteNothing()
+	root.apply(0, files, "--take-over").says("change owner")
+}
