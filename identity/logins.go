@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -53,7 +54,7 @@ func (u *Users) notifyEndedBetween(v *state.View, tenant, user string, since, un
 			if at := session.GetCreatedAt(); at <= since || at > until || session.GetExpiresAt() <= now {
 				continue
 			}
-			clients, err := v.ClientsOfSession(tenant, id, "", maxClients)
+			clients, err := v.ClientsOfSession(tenant, id, "", math.MaxInt)
 			if err != nil {
 				return err
 			}

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -224,9 +225,6 @@ func (s *Sessions) matchesSecret(v *state.View, row *state.Session, secret []byt
 // needs several commands.
 const maxEnds = 256
 
-// maxClients is the maximum number of clients notified when a session ends.
-const maxClients = 256
-
 // EndSession ends a session and revokes the tokens that came from it, except those of grants with offline_access.
 // It succeeds if the session has already ended.
 func (s *Sessions) EndSession(ctx context.Context, tenant, sid string) error {
@@ -238,7 +236,7 @@ func (s *Sessions) EndSession(ctx context.Context, tenant, sid string) error {
 	if err != nil && !errors.Is(err, state.ErrNotFound) {
 		return err
 	}
-	clients, err := v.ClientsOfSession(tenant, sid, "", maxClients)
+	clients, err := v.ClientsOfSession(tenant, sid, "", math.MaxInt)
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,8 @@ import (
 	"errors"
 	"log/slog"
 	"net/url"
+	"reflect"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,9 +27,9 @@ import (
 
 const (
 	maxQueued          = 8192 // further deliveries are dropped
-	maxQueuedPerClient = 256
-	maxActivePerTenant = 8 // concurrent requests
-	maxActivePerClient = 2 // concurrent requests
+	maxQueuedPerClient = 256  // further ones name only the user
+	maxActivePerTenant = 8    // concurrent requests
+	maxActivePerClient = 2    // concurrent requests
 	deliveryTimeout    = 10 * time.Second
 	// lifetime is the lifetime of a logout token in seconds. §2.4 recommends at most two minutes.
 	lifetime = 120
@@ -103,7 +105,7 @@ func (n *Notifier) DeliveryCounts() (counts [3]uint64) {
 // delivery is a back-channel logout notification that tells one client that one session has ended.
 type delivery struct {
 	address
-	user, sid string
+	user, sid string            // sid is "" for all of her sessions
 	host      *state.TenantHost // host of the session, which determines the issuer
 	tries     int               // failed attempts
 }
@@ -136,14 +138,23 @@ func (n *Notifier) NotifyLogout(v *state.View, s *state.Session, clients []strin
 	}
 }
 
-// add queues a back-channel logout notification, or returns false if a queue limit is reached. Each client
-// has a fixed limit. A tenant may add an entry only while it has fewer entries than the shared queue has free
-// slots.
+// add queues a back-channel logout notification, or returns false if the queue is full. A tenant may add an entry only
+// while it has fewer entries than the shared queue has free slots.
+//
+// A client with a long queue gets one notification for all further sessions of a user (§2.4). Otherwise she could keep a
+// session there by opening many.
 func (n *Notifier) add(d delivery) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	l := n.queues[d.address]
-	if n.held[d.tenant] >= maxQueued-n.count || l != nil && l.count >= maxQueuedPerClient {
+	if l != nil && l.count >= maxQueuedPerClient {
+		d.sid = ""
+		isSame := func(o delivery) bool { return o.user == d.user && o.sid == "" && reflect.DeepEqual(o.host, d.host) }
+		if slices.ContainsFunc(l.due, isSame) {
+			return true
+		}
+	}
+	if n.held[d.tenant] >= maxQueued-n.count {
 		return false
 	}
 	if l == nil {
@@ -292,10 +303,14 @@ func (n *Notifier) token(ctx context.Context, v *state.View, client *state.Clien
 	var id [16]byte
 	rand.Read(id[:]) // never fails: crypto/rand ends the process instead
 	now := n.cfg.Now().Unix()
-	payload, err := json.Marshal(map[string]any{
-		"iss": issuer, "aud": client.GetId(), "sub": sub.Subject, "sid": d.sid, "iat": now, "exp": now + lifetime,
+	claims := map[string]any{
+		"iss": issuer, "aud": client.GetId(), "sub": sub.Subject, "iat": now, "exp": now + lifetime,
 		"jti": base64.RawURLEncoding.EncodeToString(id[:]), "events": map[string]any{event: struct{}{}},
-	})
+	}
+	if d.sid != "" {
+		claims["sid"] = d.sid
+	}
+	payload, err := json.Marshal(claims)
 	if err != nil {
 		return nil, err
 	}

@@ -163,3 +163,30 @@ func TestASlowApplicationHoldsUpNobody(t *testing.T) {
 		}
 	})
 }
+
+func TestManySessionsDoNotKeepOneFromEnding(t *testing.T) {
+	t.Parallel()
+	n := testnode.New(t, testnode.Options{})
+	n.MustPropose(t, &command.PutClient{Client: &state.Client{Tenant: "default", Id: "web", BackchannelLogoutUri: "https://web.example/"}})
+	const sessions, named = 300, 256
+	hold, told := make(chan struct{}), make(chan string, sessions)
+	notifier, _, stop := startNotifier(t, n, func(_ context.Context, _ string, form url.Values) error {
+		<-hold
+		told <- form.Get("logout_token")
+		return nil
+	})
+	defer stop()
+	for i := range sessions {
+		notifier.NotifyLogout(n.FSM.View(), &state.Session{Tenant: "default", Id: strconv.Itoa(i), User: "u1"}, []string{"web"})
+	}
+	close(hold)
+	forAll := 0
+	for range named + 1 {
+		token, err := verify.Parse(testwait.Receive(t, "a logout token", told))
+		require.NoError(t, err)
+		if !strings.Contains(token.Claims.Raw, `"sid"`) {
+			forAll++
+		}
+	}
+	assert.Equal(t, 1, forAll)
+}

@@ -271,9 +271,6 @@ func (p *pages) changePassword(x *pageRequest, login authorize.CurrentLogin) err
 		if err != nil {
 			return err
 		}
-		if browser == "" { // no known-browser cookie, but the session identifies the browser
-			browser = login.Session.GetId()
-		}
 		if user, err = p.Users.Check(x.ctx, x.view, x.tenant, user.GetUsername(), x.form.Get("current"), browser); err != nil {
 			if errors.Is(err, oauth.InvalidGrant) {
 				x.noteRefusal(err)

@@ -214,7 +214,7 @@ func (l *Broker) openLoginState(v *state.View, tenant, value, id string) (*login
 		return nil, err
 	}
 	p, ok := v.IdentityProviderByID(tenant, k.Provider)
-	if !ok || p.GetDisabled() { // changed during the login
+	if !ok || p.GetDisabled() || v.HasEnded(tenant, &state.Origin{Provider: k.Provider}, k.Head) { // during the login
 		return nil, errLoginState
 	}
 	k.provider = p

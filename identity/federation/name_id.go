@@ -26,8 +26,8 @@ func requestedNameFormat(p *samlApplication, r *saml.Request) (format string, of
 		return "", true
 	case saml.NamePersistent, saml.NameTransient:
 		return r.NameFormat, true
-	case saml.NameEmail: // not offered if an administrator chose an opaque name for the application
-		return r.NameFormat, p.GetNameFormat() != saml.NamePersistent && p.GetNameFormat() != saml.NameTransient
+	case saml.NameEmail: // the address could be another user's name, or reveal what an opaque name hides
+		return r.NameFormat, p.GetNameFormat() == "" || p.GetNameFormat() == saml.NameEmail
 	}
 	return "", false
 }

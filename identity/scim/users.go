@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strings"
@@ -258,6 +259,11 @@ func (s userStore) profileOf(u *state.User, before, doc Object) *identity.Profil
 	}
 	if follow(&p.Username, func(d Object) string { return textOf(d["userName"]) }) && s.needsOtherName(u, p.Username) {
 		p.Username = "scim-" + strings.ToLower(rand.Text())
+	}
+	isRelinked := s.Source.GetLinkUsername() && doc["userName"] != before["userName"]
+	if isRelinked || doc["externalId"] != before["externalId"] { // the address that she has chosen may be another person's now
+		before = maps.Clone(before)
+		before["emails"] = []any{Object{"value": p.Email}}
 	}
 	if follow(&p.Email, func(d Object) string { return primaryOf(d["emails"]) }) {
 		p.EmailVerified = s.Source.GetTrustEmail() && p.Email != ""

@@ -72,8 +72,8 @@ func TestNewPasswordInvalidatesKnownBrowsers(t *testing.T) {
 	assert.True(t, canSignIn(t, s.Browser, otherPhrase), "the browser at which the password was changed is not known")
 }
 
-// TestGuessesAtTheAccountPage checks that wrong passwords count against the browser, or against the
-// session if the browser cookie is missing.
+// TestGuessesAtTheAccountPage checks that wrong passwords count against the browser, or against all unknown
+// browsers if its cookie is missing.
 func TestGuessesAtTheAccountPage(t *testing.T) {
 	t.Parallel()
 	for name, forget := range map[string]bool{"a known browser": false, "without its cookie": true} {
@@ -94,11 +94,9 @@ func TestGuessesAtTheAccountPage(t *testing.T) {
 				submit("wrong")
 			}
 			assert.Contains(t, submit(phrase).Text, `role="alert"`, "the right one after eleven wrong ones")
-			if canSignIn(t, cafe, phrase) != forget {
-				t.Errorf("the login page of that browser is open: want %v", forget)
-			}
+			assert.False(t, canSignIn(t, cafe, phrase), "the login page of that browser is open")
 			assert.True(t, canSignIn(t, s.Browser, phrase), "another browser is locked")
-			assert.True(t, canSignIn(t, s.newBrowser(), phrase), "another browser is locked")
+			assert.Equal(t, !forget, canSignIn(t, s.newBrowser(), phrase), "an unknown browser")
 		})
 	}
 }

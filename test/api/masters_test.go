@@ -175,3 +175,22 @@ func TestASourceCannotLiftAHoldByDeletingTheOtherAccount(t *testing.T) {
 	p.patch("users/"+again, 200, `{"enabled":true}`)
 	assert.False(t, p.refuses(claims))
 }
+
+func TestAnAccountThatChangesHandsLosesItsChosenAddress(t *testing.T) {
+	t.Parallel()
+	s, _ := startSCIMWithProvider(t)
+	ann := s.addUser("ann", `"externalId":"thief"`, `"emails":[{"value":"ann@corp.example"}]`)
+	s.admin.Expect(200, "PATCH", "/admin/v1/users/"+ann, `{"email":"thief@elsewhere.example","email_verified":true}`)
+	s.change(200, "/Users/"+ann, `{"op":"replace","path":"externalId","value":"1"}`)
+	assert.Equal(t, "ann@corp.example", s.account(ann)["email"])
+}
+
+func TestALoginDoesNotOutlastItsProvidersDisabling(t *testing.T) {
+	t.Parallel()
+	p := newFakeProvider(t, nil)
+	leaves := p.Open(t, findLink(t, p.Open(t, authorizePath()), "provider=corp"))
+	p.patch("identity-providers/corp", 200, `{"enabled":false}`)
+	p.patch("identity-providers/corp", 200, `{"enabled":true}`)
+	p.respond(leaves, object{"sub": "1"})
+	assert.NotContains(t, p.Cookies, "keyraft-session")
+}

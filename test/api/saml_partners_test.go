@@ -211,6 +211,9 @@ func TestSAMLNameAndAttributeFormats(t *testing.T) {
 	}
 	s.expectSAMLOutcome("an unknown format", s.askSAML(wiki, policy("urn:oasis:names:tc:SAML:2.0:nameid-format:kerberos")), "InvalidNameIDPolicy")
 	s.expectSAMLOutcome("an address instead of the configured opaque name", s.askSAML(shop, policy(saml.NameEmail)), "InvalidNameIDPolicy")
+	mail := testsaml.New(t, "https://mail.example")
+	s.create("service-providers", object{"entity_id": mail.ID, "metadata": mail.MetadataAsSP(t, false), "name_format": "username"})
+	s.expectSAMLOutcome("an address instead of the user name", s.askSAML(mail, policy(saml.NameEmail)), "InvalidNameIDPolicy")
 	s.expectSAMLOutcome("another application's name", s.askSAML(wiki, `<p:NameIDPolicy SPNameQualifier="`+shop.ID+`"/>`), "InvalidNameIDPolicy")
 
 	sent := responseIn(t, first) + responseIn(t, other.askSAML(shop, ""))
