@@ -335,7 +335,7 @@ func (p *proxy) forward(w http.ResponseWriter, r *http.Request, route sdk.Route,
 		p.writeRefusal(w, in, refused)
 		return
 	}
-	backend := upstream{p.server.cfg.Tracer.WrapTransport(p.transport), route}
+	backend := upstream{p.server.cfg.Tracer.WrapTransport(p.transport), route, endpoint != nil}
 	if credential := p.findCredential(route, who); credential != nil && mayCarryCredential(&request, who) {
 		backend.transport = credentialTransport{backend.transport, credential}
 	}

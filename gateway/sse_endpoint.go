@@ -3,6 +3,7 @@ package gateway
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -20,7 +21,7 @@ import (
 // lies outside the API's context, and a client that knew it could post calls that do not end with their token.
 const (
 	sessionParameter = "keyraft_session"
-	maxFirstEvent    = 4 << 10 // bytes; a longer event passes unchanged
+	maxFirstEvent    = 4 << 10 // bytes; a longer one passes unchanged, unless it is an endpoint
 	maxSessionTokens = 100     // that may post to one stream
 )
 
@@ -117,6 +118,8 @@ func (e *sseEndpoints) watch(response *http.Response, g *guard, who *sdk.Identit
 	}
 }
 
+var errLongEndpoint = errors.New("its endpoint event is too long")
+
 // endpointStream is an event stream whose first event with data is changed, if its type is "endpoint".
 type endpointStream struct {
 	io.Closer
@@ -154,6 +157,10 @@ func (s *endpointStream) readEvent() {
 		if err != nil || s.pending.Len() > maxFirstEvent {
 			if s.passed = true; !errors.Is(err, bufio.ErrBufferFull) {
 				s.err = err
+			}
+			if kind == "endpoint" {
+				s.pending.Reset()
+				s.err = cmp.Or(s.err, errLongEndpoint)
 			}
 			return
 		}

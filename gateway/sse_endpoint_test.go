@@ -38,13 +38,22 @@ func TestAStreamThatBreaksInItsFirstEventStaysBroken(t *testing.T) {
 	assert.ErrorIs(t, err, iotest.ErrTimeout)
 }
 
+func TestALongEndpointDoesNotPass(t *testing.T) {
+	body := io.NopCloser(strings.NewReader("event: endpoint\ndata: /" + strings.Repeat("a", maxFirstEvent) + "\n\n"))
+	got, err := io.ReadAll(newEndpointStream(body, strings.ToUpper))
+	assert.Empty(t, got)
+	assert.ErrorIs(t, err, errLongEndpoint)
+}
+
 func FuzzEndpointStream(f *testing.F) {
 	f.Add("event: endpoint\ndata: /a\n\n")
 	f.Add(":\n\r\ndata: half")
 	f.Add("data: " + strings.Repeat("x", 2*maxFirstEvent) + "\n\n")
 	f.Fuzz(func(t *testing.T, stream string) {
-		if got := replaceEndpoint(t, stream); !strings.Contains(stream, "endpoint") {
-			assert.Equal(t, stream, got)
+		got, err := io.ReadAll(newEndpointStream(io.NopCloser(iotest.OneByteReader(strings.NewReader(stream))), strings.ToUpper))
+		if !strings.Contains(stream, "endpoint") {
+			assert.NoError(t, err)
+			assert.Equal(t, stream, string(got))
 		}
 	})
 }

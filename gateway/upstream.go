@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"io"
 	"net/http"
+	"net/url"
 	"strings"
 
 	sdk "github.com/keyraft/keyraft/sdk/gateway"
@@ -13,20 +14,24 @@ import (
 type upstream struct {
 	transport http.RoundTripper
 	route     sdk.Route
+	isMessage bool // the requests go to the endpoint of an HTTP+SSE stream, which the client must not learn
 }
 
 func (u upstream) RoundTrip(r *http.Request) (*http.Response, error) {
 	response, err := u.transport.RoundTrip(r)
-	if err == nil && u.rejectsAddedSlash(response) {
-		if retry := cloneWithoutSlash(r); retry != nil {
-			_ = response.Body.Close()
-			response, err = u.transport.RoundTrip(retry)
-		}
-	}
 	if err != nil {
 		return nil, err
 	}
+	if retry := cloneFor(r, u.findRedirect(r, response)); retry != nil {
+		_ = response.Body.Close()
+		if response, err = u.transport.RoundTrip(retry); err != nil {
+			return nil, err
+		}
+	}
 	for _, name := range [...]string{"Location", "Content-Location"} {
+		if u.isMessage {
+			response.Header.Del(name)
+		}
 		for i, location := range response.Header[name] {
 			response.Header[name][i] = u.route.PublicLocation(location)
 		}
@@ -34,21 +39,33 @@ func (u upstream) RoundTrip(r *http.Request) (*http.Response, error) {
 	return response, nil
 }
 
-// rejectsAddedSlash reports whether the backend redirects only because its configured URL ends in a slash. The
-// client has not sent that slash, so it would follow the redirect for ever.
-func (u upstream) rejectsAddedSlash(response *http.Response) bool {
+// findRedirect returns where the backend redirects a request, if the client cannot follow. That is so for a message, and if
+// the backend's configured URL ends in a slash that the client has not sent. Otherwise it returns nil.
+func (u upstream) findRedirect(r *http.Request, response *http.Response) *url.URL {
 	if response.StatusCode != http.StatusTemporaryRedirect && response.StatusCode != http.StatusPermanentRedirect {
-		return false
+		return nil
 	}
-	path, _, _ := strings.Cut(u.route.PublicLocation(response.Header.Get("Location")), "?")
-	return path == u.route.Path && !strings.HasSuffix(path, "/") && strings.HasSuffix(u.route.UpstreamPath, "/")
+	location := response.Header.Get("Location")
+	if target, err := r.URL.Parse(location); err == nil && u.isMessage {
+		own, _ := u.route.ResolveOwn(target.String())
+		return own
+	}
+	path, _, _ := strings.Cut(u.route.PublicLocation(location), "?")
+	if path != u.route.Path || strings.HasSuffix(path, "/") || !strings.HasSuffix(u.route.UpstreamPath, "/") {
+		return nil
+	}
+	target := *r.URL
+	target.Path, target.RawPath = strings.TrimSuffix(target.Path, "/"), strings.TrimSuffix(target.RawPath, "/")
+	return &target
 }
 
-// cloneWithoutSlash returns nil if the body cannot be sent again.
-func cloneWithoutSlash(r *http.Request) *http.Request {
+// cloneFor returns r for another URL. It returns nil if that is nil, or if the body cannot be sent again.
+func cloneFor(r *http.Request, target *url.URL) *http.Request {
+	if target == nil {
+		return nil
+	}
 	retry := r.Clone(r.Context())
-	retry.URL.Path = strings.TrimSuffix(r.URL.Path, "/")
-	retry.URL.RawPath = strings.TrimSuffix(r.URL.RawPath, "/")
+	retry.URL = target
 	if r.Body == nil {
 		return retry
 	}

@@ -171,7 +171,7 @@ func (r Route) PublicLocation(location string) string {
 	return path
 }
 
-// ResolveOwn returns the upstream's URL for one by which it names itself, under its own or the registered origin, or nil for
+// ResolveOwn returns the upstream's URL for one by which it names itself, under its own or a registered origin, or nil for
 // any other. isInside reports whether a path below the API's context leads there.
 func (r Route) ResolveOwn(location string) (own *url.URL, isInside bool) {
 	target, err := r.UpstreamURL().Parse(location)
@@ -180,7 +180,11 @@ func (r Route) ResolveOwn(location string) (own *url.URL, isInside bool) {
 	}
 	path, base := target.EscapedPath(), r.base()
 	if !isSameServer(target, r.Upstream) {
-		if !oauth.SameAudience(target.Scheme+"://"+target.Host, r.Origin) {
+		isItsOrigin := func(address string) bool {
+			origin, _ := oauth.SplitAddress(address)
+			return oauth.SameAudience(target.Scheme+"://"+target.Host, origin)
+		}
+		if !slices.ContainsFunc(r.API.Audience, isItsOrigin) {
 			return nil, false
 		}
 		base = r.context()

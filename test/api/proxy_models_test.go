@@ -150,6 +150,10 @@ func TestMessagesReachTheEndpointOfAnSSEServer(t *testing.T) {
 	stranger, _ := f.createKey("stranger", object{"api": "shop"})
 	connect := func(announced string) (endpoint string, leave func()) {
 		f.serve(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/moved" { // as Starlette answers for a missing slash
+				http.Redirect(w, r, "/moved/?"+r.URL.RawQuery, http.StatusTemporaryRedirect)
+				return
+			}
 			if r.Method == http.MethodPost {
 				_, _ = fmt.Fprint(w, r.RequestURI)
 				return
@@ -169,6 +173,7 @@ func TestMessagesReachTheEndpointOfAnSSEServer(t *testing.T) {
 	for announced, want := range map[string]string{
 		"/messages/?id=1": "/messages/?id=1", "message?id=2": "/message?id=2", f.backend + "/m?id=3": "/m?id=3",
 		"https://" + mcpHost + "/m?id=4": "/m?id=4", "/shop/m?id=5": "/shop/m?id=5", "?id=6": "/shop?id=6",
+		"/moved?id=8": "/moved/?id=8",
 	} {
 		endpoint, _ := connect(announced)
 		assert.Equal(t, want, owner.Send("POST", endpoint, listTools, "Host", mcpHost).Body, announced)
