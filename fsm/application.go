@@ -254,6 +254,7 @@ func (s step) putPendingChange(c *command.PutPendingChange) (command.Result, err
 			return reject(command.Invalid)
 		}
 		next.Key.ConsumerKey, next.Key.Sealed = late.GetConsumerKey(), late.GetSealed()
+		next.Key.State, next.Key.Step = late.GetState(), late.GetStep()
 	}
 	s.PutPendingChange(next)
 	var err error

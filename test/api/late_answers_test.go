@@ -35,6 +35,15 @@ func TestAClientThatIsRegisteredAfterItsKeysDeletionIsRevoked(t *testing.T) {
 	assert.EqualValues(t, state.KeptForGood, revoked.ExpiresAt, "the client still exists")
 }
 
+func TestAClientThatIsRegisteredAfterItsKeysDeletionIsDeleted(t *testing.T) {
+	t.Parallel()
+	f := newHabitFixture(t, habits{})
+	f.deleteBeforeTheAnswer(http.MethodPost + " /register")
+	f.Expect(404, "POST", f.app+"/keys", habitKey("read"))
+	f.awaitPendingChanges(0)
+	assert.Empty(t, f.server.created())
+}
+
 func TestAnUpdateInFlightDoesNotKeepAClientFromBeingDeleted(t *testing.T) {
 	t.Parallel()
 	f := newHabitFixture(t, habits{})
