@@ -5,3 +5,6 @@ var HOTP = hotpCode
 
 // PersonID returns the local ID of a user from an external store.
 func PersonID(p *ExternalUser) string { return externalUserID(p) }
+
+// UserFromEntry exports the mapping of a directory's entry.
+var UserFromEntry = userFromEntry

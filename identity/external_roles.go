@@ -40,7 +40,7 @@ func MatchingRules(value json.RawMessage, mapping []*state.ClaimMapping) []*stat
 }
 
 // externalNames returns the names in a roles claim. The members of a JSON list are taken exactly as they are. A
-// string is split at commas, unless mapping contains the whole string, because LDAP group names contain commas.
+// string is split at commas, unless it is a DN, or mapping contains the whole string.
 func externalNames(value json.RawMessage, mapping []*state.ClaimMapping) []string {
 	var names []string
 	if json.Unmarshal(value, &names) == nil {
@@ -51,7 +51,7 @@ func externalNames(value json.RawMessage, mapping []*state.ClaimMapping) []strin
 		return nil
 	}
 	list = strings.TrimSpace(list)
-	if slices.ContainsFunc(mapping, func(m *state.ClaimMapping) bool { return m.GetRemote() == list }) {
+	if isDN(list) || slices.ContainsFunc(mapping, func(m *state.ClaimMapping) bool { return m.GetRemote() == list }) {
 		return []string{list}
 	}
 	names = strings.Split(list, ",")
@@ -60,6 +60,9 @@ func externalNames(value json.RawMessage, mapping []*state.ClaimMapping) []strin
 	}
 	return names
 }
+
+// isDN reports whether a group's name looks like a distinguished name (RFC 4514).
+func isDN(name string) bool { return strings.Contains(name, "=") }
 
 // rulesFor selects the rules that map an external claim value to one of the given local roles. It returns
 // them in the form stored in a user record, sorted and without duplicates.

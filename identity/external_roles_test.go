@@ -10,6 +10,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/identity/directory"
 )
 
 // TestExternalRolesAreReadInEveryFormat tests the formats in which external providers send groups. AD FS and SAML send a single group
@@ -34,4 +35,17 @@ func TestExternalRolesAreReadInEveryFormat(t *testing.T) {
 		got := identity.MapExternalRoles(json.RawMessage(c.value), c.mapping)
 		assert.Empty(t, cmp.Diff(c.want, got, cmpopts.EquateEmpty()), name)
 	}
+}
+
+func TestAGroupsNameCannotPassForAnother(t *testing.T) {
+	t.Parallel()
+	const admins = "cn=admins,dc=example"
+	mapping := []*state.ClaimMapping{{Remote: admins, Local: "admin"}, {Remote: "staff", Local: "staff"}}
+	assert.Empty(t, identity.MatchingRules(json.RawMessage(`"cn=chess\\,staff,dc=example"`), mapping))
+	view, store := newTestEnv(t).view(), &state.UserStore{Tenant: tenant, Name: "CORP", RoleMapping: mapping}
+	rolesOf := func(g directory.Group) []string {
+		return identity.UserFromEntry(view, store, &directory.Entry{Groups: []directory.Group{g}}).Roles
+	}
+	assert.Equal(t, []string{"admin"}, rolesOf(directory.Group{DN: admins, Name: "admins"}))
+	assert.Empty(t, rolesOf(directory.Group{DN: "cn=other,dc=example", Name: admins}))
 }

@@ -189,7 +189,7 @@ func (f *Factors) Register(ctx context.Context, v *state.View, user *state.User,
 		},
 		Challenge: c.Data.Challenge, ChallengeEndsAt: c.Ends + 1, First: first,
 	})
-	for _, reject := range []command.Reject{command.Conflict, command.Exists, command.AlreadyUsed, command.AlreadyExpired} {
+	for _, reject := range []command.Reject{command.Conflict, command.Exists, command.AlreadyUsed, command.AlreadyExpired, command.Invalid} {
 		if errors.Is(err, reject) {
 			return errPasskey.Because("the passkey cannot be stored: " + reject.Error())
 		}

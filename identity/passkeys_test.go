@@ -180,6 +180,7 @@ func TestForgedPasskeysAreNotStored(t *testing.T) {
 		"a login":                   func(w *testfactor.Response) { w.Type = "webauthn.get" },
 		"another user's passkey":    func(w *testfactor.Response) { w.ID = mustDecodeID(t, bobs) },
 		"a very long id":            func(w *testfactor.Response) { w.ID = make([]byte, 1024) },
+		"an id too long to store":   func(w *testfactor.Response) { w.ID = make([]byte, 1023) },
 		"CBOR that nests deeply":    func(w *testfactor.Response) { w.Padding = 9000 },
 	} {
 		c, err := f.BeginRegistration(f.view(), f.user, testBrowser)

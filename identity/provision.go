@@ -330,7 +330,8 @@ func userFromEntry(v *state.View, s *state.UserStore, e *directory.Entry) *Exter
 			p.Groups = append(p.Groups, name)
 		}
 		for _, m := range s.GetRoleMapping() {
-			if strings.EqualFold(m.GetRemote(), g.Name) || strings.EqualFold(m.GetRemote(), g.DN) {
+			namesIt := !isDN(m.GetRemote()) && strings.EqualFold(m.GetRemote(), g.Name) // a group can be named like another's DN
+			if namesIt || strings.EqualFold(m.GetRemote(), g.DN) {
 				p.Roles = append(p.Roles, m.GetLocal())
 				p.Rules = append(p.Rules, m)
 			}
