@@ -400,11 +400,8 @@ func (a *assertions) resolveSubject(in *Input, out *assertion, code oauth.Code) 
 // address must not identify a user (OpenID Connect Core §5.7). SAML has no standard verification flag, so a
 // mapped attribute counts as verified by default.
 func isUnverifiedEmail(issuer *state.TrustedIssuer, claims map[string]json.RawMessage, claim string) bool {
-	flag, ok := claims["email_verified"]
-	if claim != "email" || !ok && issuer.GetKind() == issuers.KindSAML {
-		return false
-	}
-	return string(flag) != "true" && string(flag) != `"true"`
+	status := oauth.StatusOfEmail(claims, claim)
+	return status == oauth.EmailUnverified || status == oauth.EmailUnmarked && issuer.GetKind() != issuers.KindSAML
 }
 
 // checkBoundClaims checks that the claims have the values that the issuer's bound_claims setting requires.

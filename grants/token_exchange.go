@@ -281,9 +281,12 @@ func (a *assertions) readScope(in *Input, x *assertion) (scope string, isUnlimit
 	m, isManager := in.View.KeyManagerOf(in.Tenant.GetId(), x.issuer.GetIssuer())
 	if isManager && a.readClaims != nil {
 		scope = x.readBy(a.readClaims, m).Scope
-	} else if scope = x.claims.Scope; scope == "" {
-		read := *x.claims
-		_, _ = (&verify.ClaimMapping{Scope: "scp"}).Apply(&read) // a claim of another form grants nothing
+	} else {
+		read, mapping := *x.claims, verify.ClaimMapping{}
+		if read.Scope == "" {
+			mapping.Scope = "scp"
+		}
+		_, _ = mapping.Apply(&read) // a claim of another form grants nothing
 		scope = read.Scope
 	}
 	isPresent := func(name string) bool {

@@ -50,8 +50,8 @@ func externalNames(value json.RawMessage, mapping []*state.ClaimMapping) []strin
 	if json.Unmarshal(value, &list) != nil {
 		return nil
 	}
-	list = strings.TrimSpace(list)
-	if isDN(list) || slices.ContainsFunc(mapping, func(m *state.ClaimMapping) bool { return m.GetRemote() == list }) {
+	first, _, isList := strings.Cut(list, ",")
+	if !isList || isDN(first) || slices.ContainsFunc(mapping, func(m *state.ClaimMapping) bool { return m.GetRemote() == list }) {
 		return []string{list}
 	}
 	names = strings.Split(list, ",")

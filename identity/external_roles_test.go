@@ -30,6 +30,8 @@ func TestExternalRolesAreReadInEveryFormat(t *testing.T) {
 		"two DNs":                          {`["` + ops + `","CN=x"]`, mapping, []string{"operator"}},
 		"one DN":                           {`"` + ops + `"`, mapping, []string{"operator"}},
 		"a group with a comma in its name": {`["x,buyer"]`, mapping, nil},
+		"a text with a space at its end":   {`"buyer "`, mapping, nil},
+		"a text with a setting in it":      {`"buyer,team=blue"`, mapping, []string{"buyer"}},
 		"an object":                        {`{"a":1}`, mapping, nil},
 	} {
 		got := identity.MapExternalRoles(json.RawMessage(c.value), c.mapping)

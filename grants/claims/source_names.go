@@ -11,8 +11,8 @@ import (
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-// A SCIM source chooses the names of its users and groups. Whatever a rule makes of such a name must not stand for another
-// record (ADR 32). Rules and records come and go, so this is checked for each token.
+// A SCIM source chooses the names of its users and groups, and a provider's user may choose her own. Whatever a rule makes of
+// such a name must not stand for another record (ADR 32). Rules and records come and go, so this is checked for each token.
 
 const (
 	sourceGroups   = "groups"
@@ -20,12 +20,20 @@ const (
 	sourceUsername = "username"
 )
 
-// readsSourceNames reports whether a rule reads names that a SCIM source may have chosen. Those under only are an
+// readsSourceNames reports whether a rule reads names that somebody outside may have chosen. Those under only are an
 // administrator's choice.
 func (t *Token) readsSourceNames(rule *state.ClaimRule) bool {
-	readsNames := rule.GetSource() == sourceGroups || rule.GetSource() == sourceUsername
-	isOfSource := t.Principal == verify.PrincipalUser && t.User.GetScim() != nil
-	return readsNames && isOfSource && len(rule.GetOnly()) == 0
+	if t.Principal != verify.PrincipalUser || len(rule.GetOnly()) > 0 {
+		return false
+	}
+	if t.User.GetScim() != nil {
+		return rule.GetSource() == sourceGroups || rule.GetSource() == sourceUsername
+	}
+	if rule.GetSource() != sourceUsername || t.User.GetStore() == "" {
+		return false
+	}
+	_, isOfProvider := t.View.IdentityProviderByID(t.Tenant.GetId(), t.User.GetStore())
+	return isOfProvider
 }
 
 // dropImpostors removes the JSON strings from items of which rule makes the value of another record.

@@ -374,7 +374,7 @@ func (l *Broker) mapUser(a *ExternalLogin) *identity.ExternalUser {
 
 // findRoles returns the value of the provider's roles_claim, or nil if there is none that counts.
 func findRoles(p *state.IdentityProvider, claims map[string]json.RawMessage) json.RawMessage {
-	a := &ExternalLogin{Provider: p, verified: hasVerifiedEmail(p, claims)}
+	a := &ExternalLogin{Provider: p, claims: claims}
 	if p.GetRolesClaim() == "" || !a.mayIdentify(p.GetRolesClaim()) {
 		return nil
 	}
@@ -390,5 +390,7 @@ func hasVerifiedEmail(p *state.IdentityProvider, claims map[string]json.RawMessa
 // profile. Only email is restricted: it must be verified, or the provider must be configured as trusted for
 // email.
 func (a *ExternalLogin) mayIdentify(claim string) bool {
-	return claim != "email" || a.verified || a.Provider.GetTrustEmail()
+	status := oauth.StatusOfEmail(a.claims, claim)
+	isVerified := status == oauth.EmailVerified && a.Provider.GetKind() == KindOIDC // SAML has no email_verified
+	return status == oauth.NoEmail || isVerified || a.Provider.GetTrustEmail()
 }

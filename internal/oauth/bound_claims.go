@@ -18,7 +18,7 @@ func ClaimMatches(claims map[string]json.RawMessage, name string, patterns []str
 	if !ok {
 		return false
 	}
-	if verified, ok := siblings["email_verified"]; last == "email" && ok && strings.Trim(string(verified), `"`) != "true" {
+	if StatusOfEmail(claims, name) == EmailUnverified {
 		return false
 	}
 	var list []json.RawMessage
@@ -39,6 +39,36 @@ func FindClaim(claims map[string]json.RawMessage, name string) json.RawMessage {
 	}
 	siblings, last := claimAt(claims, name)
 	return siblings[last]
+}
+
+// EmailStatus says what an issuer's email_verified tells about a claim (OpenID Connect Core §5.1).
+type EmailStatus int
+
+// The results of StatusOfEmail.
+const (
+	NoEmail EmailStatus = iota // the claim is not called email
+	EmailUnmarked
+	EmailUnverified
+	EmailVerified
+)
+
+// StatusOfEmail returns the status of the claim that FindClaim finds under name. The email_verified beside that claim counts,
+// or else the one at the top.
+func StatusOfEmail(claims map[string]json.RawMessage, name string) EmailStatus {
+	siblings, last := claimAt(claims, name)
+	flag, ok := siblings["email_verified"]
+	if !ok {
+		flag, ok = claims["email_verified"]
+	}
+	switch {
+	case last != "email":
+		return NoEmail
+	case !ok:
+		return EmailUnmarked
+	case strings.Trim(string(flag), `"`) == "true":
+		return EmailVerified
+	}
+	return EmailUnverified
 }
 
 // followDots is claimAt for a path with dots. The names on the path may have dots too, and the longest wins.

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"unicode"
 
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/outside"
@@ -88,7 +89,7 @@ func (r *ClaimMapping) Apply(c *Claims) (subject string, err error) {
 		c.ClientID = c.Audience[0]
 		c.AddName(KindKeyManager, guessedClient)
 	}
-	if err == nil && r.Scope != "" && r.Scope != "scope" {
+	if c.Scope = dropSplittable(c.Scope); err == nil && r.Scope != "" && r.Scope != "scope" {
 		c.Scope, err = scopesOf(oauth.FindClaim(all, r.Scope))
 	}
 	if r.addNames(c, all); err != nil {
@@ -105,7 +106,7 @@ func (r *ClaimMapping) Apply(c *Claims) (subject string, err error) {
 		}
 	}
 	subject = cmp.Or(c.Subject, textOf(all["username"])) // RFC 7662 §2.2
-	if r.Subject != "" && (r.Subject != "email" || verifiedAddress(all)) {
+	if r.Subject != "" && oauth.StatusOfEmail(all, r.Subject) != oauth.EmailUnverified {
 		subject = cmp.Or(textOf(oauth.FindClaim(all, r.Subject)), subject)
 	}
 	return r.renameClaims(c, all, subject)
@@ -189,7 +190,7 @@ func (r *ClaimMapping) addNames(c *Claims, all map[string]json.RawMessage) {
 	if r.Subject != "" {
 		add(KindSubject, r.Subject)
 	}
-	if verifiedAddress(all) {
+	if oauth.StatusOfEmail(all, "email") != oauth.EmailUnverified {
 		c.AddName(KindSubject, strings.ToLower(textOf(all["email"])))
 	}
 	addAddresses("sub", "username", r.Subject)
@@ -311,13 +312,23 @@ func scopesOf(raw json.RawMessage) (string, error) {
 	}
 	var text string
 	if json.Unmarshal(raw, &text) == nil {
-		return text, nil
+		return dropSplittable(text), nil
 	}
 	var names []string
 	if json.Unmarshal(raw, &names) != nil || slices.ContainsFunc(names, func(s string) bool { return s == "" || strings.Contains(s, " ") }) {
 		return "", fmt.Errorf("%w: the claim with the scopes is neither a string nor a list of names", ErrMalformed)
 	}
-	return strings.Join(names, " "), nil
+	return dropSplittable(strings.Join(names, " ")), nil
+}
+
+// dropSplittable removes the scopes that have another kind of space in their name, which a later reader may take for two.
+func dropSplittable(scope string) string {
+	isOtherSpace := func(r rune) bool { return r != ' ' && unicode.IsSpace(r) }
+	if !strings.ContainsFunc(scope, isOtherSpace) {
+		return scope
+	}
+	names := slices.DeleteFunc(strings.Split(scope, " "), func(name string) bool { return strings.ContainsFunc(name, isOtherSpace) })
+	return strings.Join(names, " ")
 }
 
 func (r *ClaimMapping) renameClaims(c *Claims, all map[string]json.RawMessage, subject string) (string, error) {
@@ -326,8 +337,9 @@ func (r *ClaimMapping) renameClaims(c *Claims, all map[string]json.RawMessage, s
 	}
 	values := make(map[string]json.RawMessage, len(r.Renamed))
 	for _, m := range r.Renamed {
-		renamesEmail := m.Remote == "email" && m.Local != "email"
-		if raw := oauth.FindClaim(all, m.Remote); raw != nil && (!renamesEmail || verifiedAddress(all)) {
+		keepsName := m.Remote == "email" && m.Local == "email"
+		hidesDoubt := !keepsName && oauth.StatusOfEmail(all, m.Remote) == oauth.EmailUnverified
+		if raw := oauth.FindClaim(all, m.Remote); raw != nil && !hidesDoubt {
 			values[m.Local] = raw
 		}
 	}
@@ -346,13 +358,6 @@ func (r *ClaimMapping) renameClaims(c *Claims, all map[string]json.RawMessage, s
 	}
 	c.Raw = strings.TrimSpace(b.String())
 	return subject, nil
-}
-
-// verifiedAddress reports whether the email_verified claim is true or missing (OpenID Connect Core §5.7).
-// Claim mapping uses it to avoid copying an unverified address into a claim that APIs might trust.
-func verifiedAddress(all map[string]json.RawMessage) bool {
-	flag, ok := all["email_verified"]
-	return !ok || strings.Trim(string(flag), `"`) == "true"
 }
 
 // ParseClaims parses claims from plain JSON, such as an introspection response. Every error wraps

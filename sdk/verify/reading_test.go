@@ -31,6 +31,28 @@ func TestUnverifiedAddressesGetNoOtherName(t *testing.T) {
 	}
 }
 
+func TestAnUnverifiedAddressIsNoSubjectByAnyPath(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"email", "/email", "user.email", "/user/email"} {
+		c, err := verify.ParseClaims(`{"iss":"a","sub":"s","email":"a@x.example","email_verified":false,"user":{"email":"a@x.example"}}`)
+		require.NoError(t, err)
+		subject, err := (&verify.ClaimMapping{Subject: name}).Apply(c)
+		assert.NoError(t, err)
+		assert.Equal(t, "s", subject, name)
+	}
+}
+
+func TestOneScopeNeverPassesForTwo(t *testing.T) {
+	t.Parallel()
+	for _, name := range []string{"scope", "scp", "groups"} {
+		c, err := verify.ParseClaims(`{"iss":"a","sub":"s","scope":"read a\u00a0b","scp":"read a\tb","groups":["read","a\u3000b"]}`)
+		require.NoError(t, err)
+		_, err = (&verify.ClaimMapping{Scope: name}).Apply(c)
+		assert.NoError(t, err)
+		assert.Equal(t, "read", c.Scope, name)
+	}
+}
+
 func TestFormerSettingsKeepTheirTargets(t *testing.T) {
 	t.Parallel()
 	mapping := verify.ClaimMapping{

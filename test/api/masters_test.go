@@ -194,3 +194,11 @@ func TestALoginDoesNotOutlastItsProvidersDisabling(t *testing.T) {
 	p.respond(leaves, object{"sub": "1"})
 	assert.NotContains(t, p.Cookies, "keyraft-session")
 }
+
+func TestAProvidersUserGetsNoOtherUsersNameByAClaimRule(t *testing.T) {
+	t.Parallel()
+	p := newFakeProvider(t, nil)
+	p.patch("clients/web", 200, `{"claim_rules":[{"claim":"who","source":"username","last_segment":true}]}`)
+	assert.Equal(t, "zoe", jwtClaims(t, p.tokenAs("1", "zoe"))["who"])
+	assert.Nil(t, jwtClaims(t, p.tokenAs("2", "alice"))["who"])
+}
