@@ -17,6 +17,11 @@ import (
 // highest number that any node or gateway has reported, so that no number is used twice (I5).
 const HeadMargin = 1 << 32
 
+// eventsPerSecond gives the head after the restore of another cluster's backup, from the Unix time. Other restores of that
+// backup have jumped by HeadMargin too, and their tokens would otherwise look newer than our revocations. The product stays
+// below 2^53, which JSON can hold.
+const eventsPerSecond = 1 << 20
+
 // RestorePlan holds the parameters with which RewriteBackup merges the running cluster's identity and
 // revocations into a backup before that backup is restored.
 type RestorePlan struct {
@@ -136,6 +141,9 @@ func (r *rewrite) run() error {
 	r.SetClock(r.now + 1) // what is created next must be younger than the restore, even while the cluster time stands still
 	r.SetEpoch(max(r.backup.Epoch(), r.running.Epoch()) + 1)
 	r.SkipTo(max(r.backup.Head(), r.running.Head(), r.plan.Head) + HeadMargin)
+	if !r.isOwnPast {
+		r.SkipTo(uint64(r.now/1000) * eventsPerSecond)
+	}
 	r.SetLevel(uint32(r.running.Counters().Level))
 	if backed, _ := r.backup.Cluster(); !r.isOwnPast { // or else the keys come from the running state
 		if err := r.checkSealed(backed.GetSealCheck()); err != nil {

@@ -370,3 +370,16 @@ func TestARestoreForgetsNoGatewayProcess(t *testing.T) {
 		assert.NoError(t, err, place)
 	}
 }
+
+func TestAnotherClustersRestorePassesTheBackupsEarlierOnes(t *testing.T) {
+	t.Parallel()
+	old, next, first := newBootedNode(t), newEmptyNode(t), bootstrap()
+	backup := old.snapshot()
+	for range 2 {
+		old.restoreWith(t, backup, nil)
+	}
+	first.Cluster.Id = "c2"
+	next.must(first)
+	next.restoreWith(t, backup, func(p *RestorePlan) { p.Foreign = true })
+	assert.Greater(t, next.View().Head(), old.View().Head())
+}
