@@ -87,6 +87,7 @@ func admitsLess(old, next *state.TrustedIssuer) bool {
 		old.GetSharesSubjectsWith() != next.GetSharesSubjectsWith(), life(next) < life(old),
 		slices.ContainsFunc(old.GetClaimMapping(), isUnmapped),
 		old.GetClientId() != "" && old.GetClientId() != next.GetClientId(), slices.ContainsFunc(old.GetClientMapping(), isDropped),
+		!old.HasRuleFor(old.GetClientId()) && next.HasRuleFor(old.GetClientId()),
 	)
 }
 

@@ -119,15 +119,15 @@ func findOnlyPublicClient(v *state.View, i *state.TrustedIssuer) *state.Client {
 
 // listOwners returns the IDs of the clients that the assertion maps to. They come from the issuer's
 // client_mapping rules that match the assertion's claims. If none matches, it uses the issuer's client_id
-// setting, if any.
+// setting, if any, unless that client has rules.
 func (x *assertion) listOwners() (ids []string) {
 	for _, rule := range x.issuer.GetClientMapping() {
 		if clients.UnmetClaim(rule.GetBoundClaims(), x.fields) == "" {
 			ids = append(ids, rule.GetClientId())
 		}
 	}
-	if ids == nil && x.issuer.GetClientId() != "" {
-		return []string{x.issuer.GetClientId()}
+	if id := x.issuer.GetClientId(); ids == nil && id != "" && !x.issuer.HasRuleFor(id) {
+		return []string{id}
 	}
 	return ids
 }

@@ -357,3 +357,21 @@ func TestAStoppedJWTAuthenticatesNoClient(t *testing.T) {
 		})
 	}
 }
+
+func TestARuleAlsoLimitsTheIssuersOwnClient(t *testing.T) {
+	t.Parallel()
+	w := newWorkloadEnv(t)
+	send := func(subject string) (*grants.Response, error) {
+		return workloadWays["as a grant"].send(w, w.signAssertion("sub", subject))
+	}
+	earlier := must(send("branch"))(t)
+	w.putTrustedIssuer(func(i *state.TrustedIssuer) {
+		i.MapToUser, i.ClientId = false, "jobs"
+		i.ClientMapping = []*state.ClientRule{{ClientId: "jobs", BoundClaims: []*state.BoundClaim{{Name: "sub", Patterns: []string{"main"}}}}}
+	})
+	assert.False(t, w.isActive(earlier.Token))
+	w.AdvanceClock(2 * time.Second)
+	w.expectClaims(send("main"))
+	_, err := send("branch")
+	assert.Error(t, err)
+}

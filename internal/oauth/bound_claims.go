@@ -53,19 +53,21 @@ const (
 )
 
 // StatusOfEmail returns the status of the claim that FindClaim finds under name. The email_verified beside that claim counts,
-// or else the one at the top.
+// or else the one at the top, which vouches only for the address there.
 func StatusOfEmail(claims map[string]json.RawMessage, name string) EmailStatus {
 	siblings, last := claimAt(claims, name)
 	flag, ok := siblings["email_verified"]
+	isTrue := func() bool { return strings.Trim(string(flag), `"`) == "true" }
 	if !ok {
 		flag, ok = claims["email_verified"]
+		ok = ok && (!isTrue() || string(siblings[last]) == string(claims["email"]))
 	}
 	switch {
 	case last != "email":
 		return NoEmail
 	case !ok:
 		return EmailUnmarked
-	case strings.Trim(string(flag), `"`) == "true":
+	case isTrue():
 		return EmailVerified
 	}
 	return EmailUnverified

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -159,4 +160,13 @@ func TestSharedIssuersNeedAnOwnerClaim(t *testing.T) {
 			t.Errorf("%s is shared: %v, want %v", issuer, ok, want)
 		}
 	}
+}
+
+func TestAVerifiedAddressVouchesForNoOther(t *testing.T) {
+	t.Parallel()
+	var claims map[string]json.RawMessage
+	const text = `{"email":"a@x.example","email_verified":true,"same":{"email":"a@x.example"},"other":{"email":"b@x.example"}}`
+	assert.NoError(t, json.Unmarshal([]byte(text), &claims))
+	assert.Equal(t, oauth.EmailVerified, oauth.StatusOfEmail(claims, "same.email"))
+	assert.Equal(t, oauth.EmailUnmarked, oauth.StatusOfEmail(claims, "other.email"))
 }
