@@ -89,7 +89,7 @@ func (s step) reportLostHistory(c *command.ReportLostHistory) (command.Result, e
 	if err != nil {
 		return command.Result{}, err
 	}
-	s.SkipTo(max(s.Head(), c.GetSeq()) + HeadMargin)
+	s.skipLostEvents(max(s.Head(), c.GetSeq()))
 	if err := s.renumberRevocations(reused); err != nil {
 		return command.Result{}, err
 	}

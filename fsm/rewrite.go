@@ -13,14 +13,16 @@ import (
 	"github.com/keyraft/keyraft/storage"
 )
 
-// HeadMargin is how far event sequence numbers jump ahead when a backup is restored. It is added to the
-// highest number that any node or gateway has reported, so that no number is used twice (I5).
-const HeadMargin = 1 << 32
+// HeadMargin is more than the number of events that a cluster can write in a second. Times the Unix time, it stays below 2^53,
+// which JSON can hold.
+const HeadMargin = 1 << 20
 
-// eventsPerSecond gives the head after the restore of another cluster's backup, from the Unix time. Other restores of that
-// backup have jumped by HeadMargin too, and their tokens would otherwise look newer than our revocations. The product stays
-// below 2^53, which JSON can hold.
-const eventsPerSecond = 1 << 20
+// skipLostEvents moves the head above every number that another history of this state can have used (I5), or its tokens would
+// look newer than our revocations. known is the highest that anybody has reported. The clock covers the others, including those
+// of earlier restores of the same backup.
+func (s step) skipLostEvents(known uint64) {
+	s.SkipTo(max(known+HeadMargin, uint64(s.now/1000)*HeadMargin))
+}
 
 // RestorePlan holds the parameters with which RewriteBackup merges the running cluster's identity and
 // revocations into a backup before that backup is restored.
@@ -140,10 +142,7 @@ func (r *rewrite) run() error {
 	}
 	r.SetClock(r.now + 1) // what is created next must be younger than the restore, even while the cluster time stands still
 	r.SetEpoch(max(r.backup.Epoch(), r.running.Epoch()) + 1)
-	r.SkipTo(max(r.backup.Head(), r.running.Head(), r.plan.Head) + HeadMargin)
-	if !r.isOwnPast {
-		r.SkipTo(uint64(r.now/1000) * eventsPerSecond)
-	}
+	r.skipLostEvents(max(r.backup.Head(), r.running.Head(), r.plan.Head))
 	r.SetLevel(uint32(r.running.Counters().Level))
 	if backed, _ := r.backup.Cluster(); !r.isOwnPast { // or else the keys come from the running state
 		if err := r.checkSealed(backed.GetSealCheck()); err != nil {

@@ -374,11 +374,12 @@ func TestARestoreForgetsNoGatewayProcess(t *testing.T) {
 func TestAnotherClustersRestorePassesTheBackupsEarlierOnes(t *testing.T) {
 	t.Parallel()
 	old, next, first := newBootedNode(t), newEmptyNode(t), bootstrap()
+	old.restoreWith(t, old.snapshot(), nil)
 	backup := old.snapshot()
 	for range 2 {
 		old.restoreWith(t, backup, nil)
 	}
-	first.Cluster.Id = "c2"
+	first.Cluster.Id, next.now = "c2", old.now+10_000
 	next.must(first)
 	next.restoreWith(t, backup, func(p *RestorePlan) { p.Foreign = true })
 	assert.Greater(t, next.View().Head(), old.View().Head())

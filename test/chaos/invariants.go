@@ -124,7 +124,7 @@ func (r *round) checkChecksums(ctx context.Context) error {
 // checkEvents checks that each node's event log is in order, and holds the acknowledged revocations since the
 // last restore (I5).
 func (r *round) checkEvents(ctx context.Context) error {
-	const restoreGap = 1 << 32 // a restore adds this to the sequence numbers
+	const restoreGap = 1 << 20 // a restore adds at least this to the sequence numbers
 	for _, m := range r.presentNodes() {
 		status, err := m.api.GetStatus(ctx)
 		if err != nil {
