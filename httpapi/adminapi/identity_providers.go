@@ -124,10 +124,10 @@ func (a *api) checkProvider(r *request, name string, in *providerBody) error {
 	default:
 		p.MetadataUri = text
 	}
-	if _, taken := r.view.UserStore(r.tenant, name); taken {
+	old, _ := r.view.IdentityProvider(r.tenant, name)
+	if _, taken := r.view.UserStore(r.tenant, name); taken && old == nil {
 		return invalidField("name", "a user store already has this name; it must be unique because it prefixes usernames")
 	}
-	old, _ := r.view.IdentityProvider(r.tenant, name)
 	in.record = p
 	recheck, err := decodeDuration("recheck_after", in.RecheckAfter, 0)
 	if err != nil {

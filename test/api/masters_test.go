@@ -202,3 +202,11 @@ func TestAProvidersUserGetsNoOtherUsersNameByAClaimRule(t *testing.T) {
 	assert.Equal(t, "zoe", jwtClaims(t, p.tokenAs("1", "zoe"))["who"])
 	assert.Nil(t, jwtClaims(t, p.tokenAs("2", "alice"))["who"])
 }
+
+func TestAUserStoreOfItsNameDoesNotKeepAProviderFromBeingDisabled(t *testing.T) {
+	t.Parallel()
+	p := newFakeProvider(t, nil)
+	store := object{"name": "CORP", "type": "openldap", "urls": []string{"ldaps://ldap.example"}, "user_base": "dc=example"}
+	p.create("user-stores", store)
+	p.patch("identity-providers/corp", 200, `{"enabled":false}`)
+}
