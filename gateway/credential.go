@@ -13,7 +13,9 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"net/textproto"
+	"net/url"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -22,8 +24,12 @@ import (
 
 const maxCredential = 16 << 10 // bytes
 
-// accountHeaders choose for which of a credential's accounts a provider acts, and which one pays.
-var accountHeaders = []string{"OpenAI-Organization", "OpenAI-Project", "X-Goog-User-Project"}
+// These choose for which of a credential's accounts a provider acts, and which one pays.
+var (
+	accountHeaders    = []string{"OpenAI-Organization", "OpenAI-Project", "X-Goog-User-Project"}
+	accountParameters = []string{"$userProject", "userProject"}             // Google's system parameters
+	accountProtocols  = []string{"openai-organization.", "openai-project."} // prefixes, in OpenAI's Realtime API
+)
 
 var errCredentialRefused = errors.New("the upstream answers 401; check upstream_credential_file and upstream_credential_header")
 
@@ -99,6 +105,24 @@ func mayCarryCredential(r *sdk.Request, who *sdk.Identity) bool {
 	return !who.Anonymous && !isTrace(r.Method) && !isTrace(r.MethodOverride)
 }
 
+// removeAccount takes the client's choice of an account out of a request's query and subprotocols.
+func removeAccount(r *http.Request) {
+	pairs := slices.DeleteFunc(strings.Split(r.URL.RawQuery, "&"), func(pair string) bool {
+		name, _, _ := strings.Cut(pair, "=")
+		name, _ = url.QueryUnescape(name)
+		return slices.ContainsFunc(accountParameters, func(known string) bool { return strings.EqualFold(name, known) })
+	})
+	r.URL.RawQuery = strings.Join(pairs, "&")
+
+	protocols := slices.DeleteFunc(strings.Split(strings.Join(r.Header.Values(sdk.HeaderProtocol), ","), ","), func(entry string) bool {
+		entry = strings.ToLower(strings.TrimSpace(entry))
+		return entry == "" || slices.ContainsFunc(accountProtocols, func(prefix string) bool { return strings.HasPrefix(entry, prefix) })
+	})
+	if r.Header.Del(sdk.HeaderProtocol); len(protocols) > 0 {
+		r.Header.Set(sdk.HeaderProtocol, strings.Join(protocols, ","))
+	}
+}
+
 // credentialTransport adds a Credential to requests, and keeps it out of the responses.
 type credentialTransport struct {
 	next       http.RoundTripper
@@ -115,6 +139,7 @@ func (t credentialTransport) RoundTrip(r *http.Request) (*http.Response, error) 
 		return nil
 	}}
 	r = r.Clone(httptrace.WithClientTrace(r.Context(), trace))
+	removeAccount(r)
 	r.Header.Set(t.credential.header, value)
 	r.Header.Set("Accept-Encoding", "identity") // so that the type of an error can be read
 	response, err := t.next.RoundTrip(r)

@@ -120,7 +120,8 @@ func (f *mcpFixture) serveBackend(w http.ResponseWriter, r *http.Request) {
 	}
 	if r.Header.Get("Accept") != "text/event-stream" {
 		body, _ := io.ReadAll(r.Body)
-		_ = json.NewEncoder(w).Encode(map[string]any{"path": r.URL.Path, "body": string(body), "header": apitest.ToJSON(r.Header)})
+		echo := object{"path": r.URL.Path, "query": r.URL.RawQuery, "body": string(body), "header": apitest.ToJSON(r.Header)}
+		_ = json.NewEncoder(w).Encode(echo)
 		return
 	}
 	w.Header().Set("Content-Type", "text/event-stream")

@@ -107,6 +107,11 @@ func TestOnlyItsUpstreamSeesACredential(t *testing.T) {
 	account := []string{"OpenAI-Organization", "chosen", "OpenAI-Project", "chosen", "X-Goog-User-Project", "chosen"}
 	assert.NotContains(t, received(key, "GET", models, account...), "chosen", "the caller has picked the credential's account")
 	assert.Contains(t, received(f.issue("other:use", mcp+"/plain"), "GET", "/plain/a", account...), "chosen", "without a credential")
+	protocols := "realtime, openai-organization.chosen, openai-project.chosen"
+	echo := proxy.As("Bearer "+key).Expect(200, "GET", models+"?%24userProject=chosen&alt=sse", nil, "Sec-WebSocket-Protocol", protocols)
+	assert.NotContains(t, echo.Body, "chosen")
+	assert.Contains(t, echo.Body, "alt=sse")
+	assert.Contains(t, echo.Body, "realtime")
 	assert.NotContains(t, received(key, "TRACE", models), "hidden")
 	assert.NotContains(t, received(key, "POST", models, "X-HTTP-Method-Override", "trace"), "hidden")
 	assert.NotContains(t, received("", "OPTIONS", models, "Origin", "https://a.example", "Access-Control-Request-Method", "GET"), "hidden")
