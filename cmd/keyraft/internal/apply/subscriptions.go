@@ -181,7 +181,7 @@ func (p *Plan) checkSubscriptions(context.Context, *Folder) error {
 		switch state := s.live.members["state"]; {
 		case s.Action == Delete && state == "blocked":
 			s.Action = Keep // and not Release, as it may become active again
-			s.addNote("it stays, because it is blocked; delete it by hand to lift the block")
+			s.addNote("it stays as long as its API, because it is blocked; delete it by hand to lift the block")
 		case s.doc != nil && s.doc.spec["state"] == nil && state != "active":
 			s.addNote("it is %s, and stays so until the API's developer makes it active", state)
 		}

@@ -199,6 +199,7 @@ func checkApplySubscriptions(e *applyEnv) {
 
 	id := e.object("subscription block a/b --application Shop")["application"].(string)
 	e.apply(0, files).says("it is blocked, and stays so").wroteNothing()
+	e.apply(0, strings.Replace(files, subscription, "", 1), "--prune").says("it stays as long as its API").wroteNothing()
 	byID := strings.Replace(files, "application: Shop", "state: blocked, application: '"+id+"'", 1)
 	e.apply(0, byID, "--prune").says("it stays, because the files describe it")
 	e.line(0, "subscription list").says("blocked")
