@@ -64,3 +64,16 @@ func TestUserStoresAndRealmsKeepTheirIdentityWhenChanged(t *testing.T) {
 	n.must(&command.DeleteUserStore{Tenant: "default", Name: "Corp"})
 	n.mustReject(&command.DeleteUserStore{Tenant: "default", Name: "CORP"}, command.NotFound)
 }
+
+func TestAnAuthenticatorWorksOnceInAllTenants(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	use := func(tenant, kind string) command.Command {
+		return &command.Consume{Tenant: tenant, ValueKind: kind, Id: "x", ExpiresAt: seconds(500)}
+	}
+	n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
+	n.must(use("default", "jti"))
+	n.must(use("acme", "jti"))
+	n.must(use("acme", state.KerberosKind))
+	n.mustReject(use("default", state.KerberosKind), command.AlreadyUsed)
+}

@@ -19,13 +19,15 @@ import (
 // maxFreeNames is the maximum number of user names tried for an external user.
 const maxFreeNames = 10
 
+var errNameNotAllowed = errors.New("the user name is not allowed here")
+
 // freeName picks a local user name for external user p, adding a number if the name is taken. id is p's local
 // user ID, and old is p's existing record or nil. An LDAP user may take the name from another user who was
 // renamed or deleted in the same directory, or whose user store was deleted.
 func (u *Users) freeName(ctx context.Context, v *state.View, p *ExternalUser, old *state.User, id string) (string, error) {
 	if _, err := FoldName(p.Username); err != nil {
 		if old == nil {
-			return "", fmt.Errorf("the user name is not allowed here: %w", err)
+			return "", fmt.Errorf("%w: %w", errNameNotAllowed, err)
 		}
 		return old.GetUsername(), nil // her roles must still be updated
 	}

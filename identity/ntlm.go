@@ -162,7 +162,8 @@ func (n *NTLM) verifyResponse(
 	if err := n.Domain.Verify(ctx, client.GetTenant(), n.buildChallenge(&c, a.State), a); err != nil {
 		return nil, err
 	}
-	user, err := n.Users.lookupDomainUser(ctx, v, s, a.User, "")
+	byName := func(d *directory.Directory) (*directory.Entry, error) { return d.ByName(ctx, a.User) }
+	user, err := (&directoryStore{n.Users, s}).queryUser(ctx, v, byName)
 	if errors.Is(err, errUnknownUser) || errors.Is(err, errBadCredentials) {
 		return refuse("the user store rejects the user")
 	}

@@ -40,8 +40,6 @@ const (
 	// AMRWindows marks a login by a ticket or by NTLM (RFC 8176: Windows integrated
 	// authentication).
 	AMRWindows = "wia"
-	// ticketKind is the kind under which used Kerberos authenticators are stored.
-	ticketKind = "kerberos authenticator"
 )
 
 // TicketLogin is a verified Kerberos or NTLM login. To prevent replay, the caller must record its Kind and ID
@@ -93,13 +91,17 @@ func (r *Realms) Accept(ctx context.Context, v *state.View, tenant, realm string
 		if err != nil {
 			return nil, err
 		}
+		if ticket.AuthTime.Unix() < user.GetSessionsAfter()/1000 {
+			refusal = errors.New("the user's logins were ended after she had signed in to her domain")
+			break
+		}
 		ids := []string{row.GetId()}
 		for _, name := range ticket.Path {
 			other, _ := v.KerberosRealm(tenant, name)
 			ids = append(ids, other.GetId())
 		}
 		return &TicketLogin{
-			User: user, Realm: state.JoinRealms(ids), Kind: ticketKind, ID: ticket.ID, Until: ticket.Until.Unix() + 1,
+			User: user, Realm: state.JoinRealms(ids), Kind: state.KerberosKind, ID: ticket.ID, Until: ticket.Until.Unix() + 1,
 			AuthTime: max(min(ticket.AuthTime.Unix(), now.Unix()), 0), Reply: ticket.Reply,
 		}, nil
 	}
@@ -173,17 +175,23 @@ func (r *Realms) keysOf(v *state.View, row *state.KerberosRealm) ([]kerberos.Key
 // there is one, and otherwise only the ticket.
 func (r *Realms) userForTicket(ctx context.Context, v *state.View, row *state.KerberosRealm, t *kerberos.Ticket) (*state.User, error) {
 	if row.GetUserStore() == "" {
-		return r.Users.ProvisionUser(ctx, v, principalOf(row, t))
+		user, err := r.Users.ProvisionUser(ctx, v, principalOf(row, t))
+		if errors.Is(err, errNameNotAllowed) {
+			return nil, errTicket.Because("the principal's name cannot be a user name here")
+		}
+		return user, err
 	}
 	s, ok := v.UserStore(row.GetTenant(), row.GetUserStore())
 	if !ok {
 		return nil, errTicket.Because("the realm's user store was removed")
 	}
-	sid := ""
-	if t.PAC != nil {
-		sid = t.PAC.SID
-	}
-	user, err := r.Users.lookupDomainUser(ctx, v, s, t.Name, sid)
+	user, err := (&directoryStore{r.Users, s}).queryUser(ctx, v, func(d *directory.Directory) (*directory.Entry, error) {
+		e, err := d.ByName(ctx, t.Name)
+		if err == nil && !isTicketOf(e, t) {
+			return nil, fmt.Errorf("%w: the ticket belongs to another account with this or a similar name", directory.ErrRefused)
+		}
+		return e, err
+	})
 	switch {
 	case errors.Is(err, errUnknownUser) || errors.Is(err, errBadCredentials):
 		return nil, errTicket.Because("the user store rejects the user of a Kerberos ticket")
@@ -195,17 +203,13 @@ func (r *Realms) userForTicket(ctx context.Context, v *state.View, row *state.Ke
 	return user, nil
 }
 
-// lookupDomainUser finds and provisions a directory user whom the domain has authenticated. If sid is not "",
-// it must match the entry's SID, because names can be reassigned.
-func (u *Users) lookupDomainUser(ctx context.Context, v *state.View, s *state.UserStore, name, sid string) (*state.User, error) {
-	return (&directoryStore{u, s}).queryUser(ctx, v, func(d *directory.Directory) (*directory.Entry, error) {
-		e, err := d.ByName(ctx, name)
-		canCompare := err == nil && sid != "" && e.SID != ""
-		if canCompare && e.SID != sid {
-			return nil, fmt.Errorf("%w: the ticket belongs to another account that had this name", directory.ErrRefused)
-		}
-		return e, err
-	})
+// isTicketOf reports whether a ticket is that of the entry which its name has found. A directory compares names loosely and
+// in several attributes, whereas for MIT Kerberos and Heimdal each spelling is another principal. Names are also reassigned.
+func isTicketOf(e *directory.Entry, t *kerberos.Ticket) bool {
+	if t.PAC != nil && t.PAC.SID != "" && e.SID != "" {
+		return e.SID == t.PAC.SID
+	}
+	return e.Name == t.Name && !t.AuthTime.Before(e.Created)
 }
 
 // principalOf returns the user that a Kerberos ticket identifies, with roles mapped from the ticket's groups.
@@ -248,15 +252,25 @@ func SPNEGOEnabled(v *state.View, tenant string) bool {
 	return slices.ContainsFunc(v.KerberosRealms(tenant), func(r *state.KerberosRealm) bool { return r.GetSpnego() && !r.GetDisabled() })
 }
 
-// checkKeepsPrincipals refuses to add or remove the domain_sid of a realm that has accounts of its own. It decides whether they go
-// by SID or by name, so everybody would get a second one, even if the first is disabled.
+// checkKeepsPrincipals refuses a change that would lead a realm's principals to other accounts than those that they have.
+// Everybody would get a second one, even if the first is disabled.
 func checkKeepsPrincipals(v *state.View, old, next *state.KerberosRealm) error {
-	if next.GetUserStore() != "" || (old.GetDomainSid() == "") == (next.GetDomainSid() == "") {
+	var refusal error
+	switch home := homeOf(v, old); {
+	case home != homeOf(v, next):
+		refusal = validation.Errorf("user_store", "the realm's users would get other accounts than they have; keep it, or delete those first")
+	case home == old.GetId() && (old.GetDomainSid() == "") != (next.GetDomainSid() == ""): // they go by SID or by name
+		refusal = validation.Errorf("domain_sid", "the realm's accounts are tied to whether it has one; keep it, or delete them first")
+	default:
 		return nil
 	}
-	return v.EachUserOfStore(old.GetTenant(), old.GetId(), func(*state.User) error {
-		return validation.Errorf("domain_sid", "the realm's accounts are tied to whether it has one; keep it, or delete them first")
-	})
+	return v.EachUserOfStore(old.GetTenant(), homeOf(v, old), func(*state.User) error { return refusal })
+}
+
+// homeOf returns the ID of the user store or realm that has the accounts of a realm's principals.
+func homeOf(v *state.View, row *state.KerberosRealm) string {
+	store, _ := v.UserStore(row.GetTenant(), row.GetUserStore())
+	return cmp.Or(store.GetId(), row.GetId())
 }
 
 // PrepareRealm validates a realm's settings and completes row for storage. A nil keytab keeps the keytab of
@@ -265,7 +279,7 @@ func (r *Realms) PrepareRealm(v *state.View, old, row *state.KerberosRealm, keyt
 	switch {
 	case row.GetName() == "" || len(row.GetName()) > 200 || strings.ContainsAny(row.GetName(), "/\\@ \x00"):
 		return validation.Errorf("name", "the realm's name is needed, such as EXAMPLE.COM")
-	case row.GetClockSkew() < 0 || row.GetClockSkew() > 600:
+	case row.GetClockSkew() < 0 || row.GetClockSkew() > int64(kerberos.MaxSkew/time.Second):
 		return validation.Errorf("clock_skew", "at most 10 minutes")
 	case slices.Contains(row.GetServices(), ""):
 		return validation.Errorf("services", "name the services that tickets may be for, such as HTTP/login.example.com")
@@ -294,10 +308,10 @@ func (r *Realms) PrepareRealm(v *state.View, old, row *state.KerberosRealm, keyt
 	}
 	row.Id = randomID()
 	if old != nil {
+		row.Id = old.GetId()
 		if err := checkKeepsPrincipals(v, old, row); err != nil {
 			return err
 		}
-		row.Id = old.GetId()
 		row.Keytab = old.GetKeytab()
 		row.Keys = old.GetKeys()
 	}

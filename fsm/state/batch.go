@@ -326,15 +326,26 @@ func (b *Batch) putRevocationAt(key []byte, e *Event) uint64 {
 	return seq
 }
 
+// KerberosKind is the kind of one-time value for Kerberos authenticators. They are used up in all tenants at once, because
+// tenants on one host name accept the same tickets.
+const KerberosKind = "kerberos authenticator"
+
+func consumedKey(tenant, kind, id string) []byte {
+	if kind == KerberosKind {
+		tenant = GlobalTenant
+	}
+	return storage.Key(tableConsumed, tenant, kind, id)
+}
+
 // ConsumedValue returns the record of a used one-time value, or nil if the value is unused.
 func (b *Batch) ConsumedValue(tenant, kind, id string) (*Consumed, error) {
 	c := &Consumed{}
-	return nilIfNotFound(c, b.read(storage.Key(tableConsumed, tenant, kind, id), c))
+	return nilIfNotFound(c, b.read(consumedKey(tenant, kind, id), c))
 }
 
 // PutConsumed records a one-time value as used, until it has expired.
 func (b *Batch) PutConsumed(tenant, kind, id string, c *Consumed) {
-	key := storage.Key(tableConsumed, tenant, kind, id)
+	key := consumedKey(tenant, kind, id)
 	b.set(key, encode(c), nil)
 	b.queueExpiry(c.GetExpiresAt(), key)
 }

@@ -88,6 +88,7 @@ type Entry struct {
 	DN         string
 	Name       string              // value of the first Config.Login attribute
 	SID        string              // Active Directory security identifier, S-1-5-21-…
+	Created    time.Time           // by the server's clock; zero if it does not say
 	Attributes map[string][]string // keyed by the names in Config.Attributes
 	Groups     []Group             // direct and nested groups
 }

@@ -217,7 +217,8 @@ func (d *Directory) isUnderBase(dn string) bool {
 // userAttributes returns the attributes to request for a user entry. A server ignores the names that it does
 // not know (RFC 4511 §4.5.1.8), so the list does not depend on the directory's type.
 func (d *Directory) userAttributes() []string {
-	return slices.Concat(d.ids, d.cfg.Login, d.cfg.Attributes, statusAttributes(), []string{"objectSid", "primaryGroupID", "uid"})
+	others := []string{"objectSid", "primaryGroupID", "uid", "createTimestamp"}
+	return slices.Concat(d.ids, d.cfg.Login, d.cfg.Attributes, statusAttributes(), others)
 }
 
 // buildEntry checks that the account is enabled and converts it to an Entry with its groups.
@@ -229,6 +230,7 @@ func (d *Directory) buildEntry(ctx context.Context, found *ldap.Entry) (*Entry, 
 		ID: d.idOf(found), DN: found.DN, Name: found.GetEqualFoldAttributeValue(d.cfg.Login[0]),
 		SID: FormatSID(found.GetEqualFoldRawAttributeValue("objectSid")), Attributes: map[string][]string{},
 	}
+	e.Created, _ = parseTime(found.GetEqualFoldAttributeValue("createTimestamp")) // RFC 4512 §3.4.2
 	if e.ID == "" || e.Name == "" {
 		return nil, fmt.Errorf("%w: their entry has no %s or no %s", ErrUnusable, strings.Join(d.ids, " or "), d.cfg.Login[0])
 	}

@@ -69,7 +69,7 @@ func (s *Service) open(message []byte, now time.Time) (t *Ticket, err error) {
 	id := sha256.Sum256(req.EncryptedAuthenticator.Cipher)
 	t = &Ticket{
 		Name: name, Realm: part.CRealm, Path: path, Service: service, ID: base64.RawURLEncoding.EncodeToString(id[:]),
-		Made: createdAt, AuthTime: part.AuthTime, Until: createdAt.Add(s.allowedSkew()),
+		Made: createdAt, AuthTime: part.AuthTime, Until: createdAt.Add(MaxSkew),
 	}
 	if t.PAC, err = s.verifyPAC(part, key); err != nil {
 		t.NoPAC = err.Error()

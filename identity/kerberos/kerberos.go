@@ -34,6 +34,8 @@ const (
 	MaxToken = 64 << 10
 	// DefaultSkew is how far clocks may differ (RFC 4120 §1.6).
 	DefaultSkew = 5 * time.Minute
+	// MaxSkew is the limit of Service.Skew. An authenticator counts as used for that long, since the setting may grow.
+	MaxSkew = 10 * time.Minute
 )
 
 // Service holds the realm, service names and keys used to verify tickets.

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -254,4 +255,49 @@ func TestChromiumSignsInByTicket(t *testing.T) {
 	}
 	require.Contains(t, page, "the application", "with a ticket the browser shows\n%s", page)
 	s.webToken(200, "grant_type", "authorization_code", "code", <-codes, "redirect_uri", app.URL+"/cb", "code_verifier", verifier)
+}
+
+func TestATicketOpensOnlyItsOwnAccount(t *testing.T) {
+	testsuite.Join(t, "directories")
+	t.Parallel()
+	kdc, directory := testpeer.StartKDC(t, ""), testpeer.StartLDAP(t, 0)
+	s := newFixture(t)
+	s.patch("clients/web", 200, `{"grant_types":["kerberos"],"redirect_uris":[],"response_types":[],"skip_consent":true}`)
+	s.create("user-stores", object{
+		"name": "CORP", "type": "ldap", "urls": []string{directory.URL}, "bind_dn": testpeer.ReaderDN,
+		"bind_password": testpeer.ReaderPassword, "user_base": "ou=people," + testpeer.BaseDN, "timeout": "30s",
+	})
+	s.create("kerberos-realms", object{
+		"name": kdc.Realm, "services": []string{"HTTP/localhost"}, "keytab": kdc.ExportKeytab(t, "HTTP/localhost"),
+	})
+	ask := func(status int) object {
+		t.Helper()
+		return s.webToken(status, "grant_type", "kerberos", "kerberos_realm", kdc.Realm, "kerberos_token", kdc.Token(t), "scope", "openid")
+	}
+	addAndSignIn := func(name string) {
+		kdc.RunKadmin(t, `addprinc -pw "`+testpeer.UserPassword+`" `+name)
+		kdc.SignIn(t, name, "10m")
+	}
+	awaitNextSecond := func() { time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second))) }
+	addAndSignIn("alice.")
+	ask(400) // no user name
+	s.patch("kerberos-realms/"+kdc.Realm, 200, `{"user_store":"CORP"}`)
+	addAndSignIn("Alice")
+	ask(400)
+
+	addAndSignIn("newcomer")
+	awaitNextSecond()
+	directory.ApplyLDIF(t, "dn: uid=newcomer,ou=people,"+testpeer.BaseDN+"\nchangetype: add\nobjectClass: inetOrgPerson\ncn: N\nsn: N\n")
+	ask(400) // it may be that of an earlier namesake
+	awaitNextSecond()
+	kdc.SignIn(t, "newcomer", "10m")
+	user := text(jwtClaims(t, text(ask(200), "access_token")), "sub")
+	s.patch("kerberos-realms/"+kdc.Realm, 400, `{"user_store":null}`)
+
+	awaitNextSecond()
+	s.expectCLI(0, "token", "revoke", "--subject", user)
+	ask(400)
+	awaitNextSecond()
+	kdc.SignIn(t, "newcomer", "10m")
+	ask(200)
 }
