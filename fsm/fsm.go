@@ -491,7 +491,7 @@ func (s step) run(c command.Command) (command.Result, error) {
 	case *command.PutIdentityProvider:
 		return s.putIdentityProvider(c)
 	case *command.DeleteIdentityProvider:
-		return deleteProvider(s, c.GetTenant(), c.GetName(), c.GetExpect(), s.IdentityProvider, s.DeleteIdentityProvider)
+		return s.deleteIdentityProvider(c)
 	case *command.PutProviderLogin:
 		return s.putProviderLogin(c)
 	case *command.EndProviderLogin:

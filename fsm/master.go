@@ -135,3 +135,23 @@ func settleAuthors(u *state.User) {
 		u.DisabledBy = []string{state.ByAdministrator}
 	}
 }
+
+// deleteIdentityProvider refuses while a SCIM source names the provider. The source's changes would miss the provider's
+// links and accounts, which come back if it is restored.
+func (s step) deleteIdentityProvider(c *command.DeleteIdentityProvider) (command.Result, error) {
+	if !fitsKey(c.GetTenant(), c.GetName()) {
+		return reject(command.Invalid)
+	}
+	old, _ := s.IdentityProvider(c.GetTenant(), c.GetName())
+	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
+		return reject(r)
+	}
+	sources, err := s.ScimSources(c.GetTenant())
+	if err != nil {
+		return command.Result{}, err
+	}
+	if slices.ContainsFunc(sources, func(source *state.ScimSource) bool { return source.GetIdentityProvider() == old.GetName() }) {
+		return reject(command.Conflict)
+	}
+	return deleteProvider(s, c.GetTenant(), c.GetName(), c.GetExpect(), s.IdentityProvider, s.DeleteIdentityProvider)
+}

@@ -207,8 +207,12 @@ func (p *recordPlan) add(record proto.Message) error {
 			return err
 		}
 	case *state.Group:
-		p.c.Group = m
-		if err := p.checkUnchanged(deletedGroup, m.GetName(), m); err != nil {
+		if err := p.addGroup(m); err != nil {
+			return err
+		}
+	case *state.KerberosRealm:
+		p.c.KerberosRealm = m
+		if err := p.checkRealm(m); err != nil {
 			return err
 		}
 	default:

@@ -81,7 +81,7 @@ func (r *revival) reviveRecord() bool {
 	case c.CrossAppRule != nil:
 		return r.create(c.CrossAppRule, &command.PutCrossAppRule{Rule: c.CrossAppRule})
 	case c.TrustedIssuer != nil:
-		return r.create(c.TrustedIssuer, &command.PutTrustedIssuer{Issuer: c.TrustedIssuer})
+		return r.reviveTrustedIssuer(c.TrustedIssuer)
 	case c.ServiceProvider != nil:
 		return r.create(c.ServiceProvider, &command.PutServiceProvider{Provider: c.ServiceProvider})
 	case c.IdentityProvider != nil:
@@ -148,6 +148,15 @@ func (r *revival) reviveKeyManager(m *state.KeyManager) bool {
 			r.Fail(r.reviewSubscribers(t.GetId()))
 		}
 	}
+	return true
+}
+
+// reviveTrustedIssuer stops an issuer's earlier assertions, because no ending could reach them while it was gone.
+func (r *revival) reviveTrustedIssuer(i *state.TrustedIssuer) bool {
+	if !r.create(i, &command.PutTrustedIssuer{Issuer: i}) {
+		return false
+	}
+	r.stopAssertions(i.GetTenant(), state.StopIssuerLink(i.GetIssuer()), 0)
 	return true
 }
 

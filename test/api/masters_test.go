@@ -210,3 +210,32 @@ func TestAUserStoreOfItsNameDoesNotKeepAProviderFromBeingDisabled(t *testing.T) 
 	p.create("user-stores", store)
 	p.patch("identity-providers/corp", 200, `{"enabled":false}`)
 }
+
+func TestAProviderStaysWhileASourceNamesIt(t *testing.T) {
+	t.Parallel()
+	_, p := startSCIMWithProvider(t)
+	assert.Contains(t, p.Expect(409, "DELETE", "/admin/v1/identity-providers/corp", nil).Body, "SCIM source")
+	source := text(p.Expect(200, "GET", "/admin/v1/scim-sources", nil).JSON["items"].([]any)[0].(object), "name")
+	p.Await(204, "DELETE", "/admin/v1/scim-sources/"+source, nil)
+	p.Await(204, "DELETE", "/admin/v1/identity-providers/corp", nil)
+}
+
+func TestARestoredGroupMakesNoAdministratorForASource(t *testing.T) {
+	t.Parallel()
+	s, p := startSCIMWithProvider(t)
+	ann := s.addUser("ann", `"externalId":"1"`)
+	p.create("groups", object{"name": "admins", "roles": []string{"admin"}})
+	p.patch("users/"+ann, 200, `{"groups":["admins"]}`)
+	backup := p.takeBackup()
+	p.Await(204, "DELETE", "/admin/v1/groups/admins", nil)
+	p.askToRestore(200, backup, "group", "admins", "dry_run", "true")
+	s.change(200, "/Users/"+ann, `{"op":"replace","path":"externalId","value":"thief"}`)
+	assert.Contains(t, p.askToRestore(409, backup, "group", "admins").Body, "would make an administrator")
+
+	s.Expect(201, "POST", "/Groups", scimGroup("staff"))
+	p.patch("groups/staff", 200, `{"roles":["admin"]}`)
+	backup = p.takeBackup()
+	p.Await(204, "DELETE", "/admin/v1/groups/staff", nil)
+	p.restoreRecord(backup, "group", "staff")
+	assert.Empty(t, p.Expect(200, "GET", "/admin/v1/groups/staff", nil).JSON["roles"], "a role that the source's group never gave")
+}

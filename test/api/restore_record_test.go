@@ -620,6 +620,22 @@ func TestAWholeRestoreReturnsNothingThatADeletedRecordHadLost(t *testing.T) {
 	passwordGrant(w.client, "bob", "read")
 }
 
+func TestARealmDoesNotComeBackToANamesakeOfItsUserStore(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	store := object{"name": "CORP", "type": "openldap", "urls": []string{"ldaps://ldap.example"}, "user_base": "dc=example"}
+	s.create("user-stores", store)
+	s.create("kerberos-realms", object{"name": "EXAMPLE.COM", "user_store": "CORP"})
+	backup := s.takeBackup()
+	s.Await(204, "DELETE", "/admin/v1/kerberos-realms/EXAMPLE.COM", nil)
+	s.Await(204, "DELETE", "/admin/v1/user-stores/CORP", nil)
+	s.create("user-stores", store)
+	assert.Contains(t, s.askToRestore(409, backup, "kerberos-realm", "EXAMPLE.COM").Body, "needs the user store")
+	s.Await(204, "DELETE", "/admin/v1/user-stores/CORP", nil)
+	s.restoreRecord(backup, "user-store", "CORP")
+	s.restoreRecord(backup, "kerberos-realm", "EXAMPLE.COM")
+}
+
 func TestANamesakeGetsNoRecordThatComesBack(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
@@ -657,4 +673,23 @@ func TestARequestThatIsRepeatedAfterARestoreBringsNoSecretBack(t *testing.T) {
 	root.restoreBackup(backup, "")
 	create()
 	root.As("Bearer "+leaked.Field("token")).Expect(401, "GET", "/admin/v1/clients", nil)
+}
+
+func TestARestoredIssuersEarlierAssertionOpensNoNamesakesAccount(t *testing.T) {
+	t.Parallel()
+	s, peer := newFixture(t), testpeer.NewIssuer(t, "peer", "none")
+	const grant = "urn:ietf:params:oauth:grant-type:jwt-bearer"
+	s.patch("clients/web", 200, `{"grant_types":["`+grant+`"],"redirect_uris":[],"response_types":[],"skip_consent":true}`)
+	s.create("trusted-issuers", object{"issuer": peer.URL, "jwks_uri": peer.URL + "/jwks", "map_to_user": true})
+	ann := s.Await(201, "POST", "/admin/v1/users", object{"username": "ann"}).Field("id")
+	sign := func(id string) string { return peer.Token("k1", object{"sub": "ann", "aud": s.node.URL, "jti": id}) }
+	s.webToken(200, "grant_type", grant, "assertion", sign("1"), "scope", "profile")
+
+	earlier, backup, path := sign("2"), s.takeBackup(), "/admin/v1/trusted-issuers/"+pathName(peer.URL)
+	s.Await(204, "DELETE", path, nil)
+	s.Await(204, "DELETE", "/admin/v1/users/"+ann, nil)
+	s.create("users", object{"username": "ann"})
+	s.restoreRecord(backup, "trusted-issuer", peer.URL)
+	s.Await(200, "PATCH", path, object{"enabled": true})
+	s.webToken(400, "grant_type", grant, "assertion", earlier, "scope", "profile")
 }
