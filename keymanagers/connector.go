@@ -220,6 +220,10 @@ type (
 	Lister interface {
 		List(ctx context.Context, fn func(Client) error) error
 	}
+	// Recreator cannot list clients, but finds one by repeating its creation. That creates the client if it does not exist.
+	Recreator interface {
+		Recreate(ctx context.Context, want Client) (Client, error)
+	}
 	// StandIn takes a connector's place in a dry run, and calls nobody.
 	StandIn interface {
 		StandsFor() Connector

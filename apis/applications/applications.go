@@ -136,6 +136,8 @@ type Developer struct {
 	Roles   []string
 	Admin   bool // tenant administrator: sees all applications
 	Cluster bool // cluster operator: shares without the other tenant's consent
+	// Reload authenticates the same caller in a later state. It is nil if no request is behind the work.
+	Reload func(*state.View) (*Developer, error)
 }
 
 // userID returns "" unless the developer is a user of the tenant.

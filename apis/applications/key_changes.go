@@ -116,7 +116,7 @@ func (s *Service) UpdateKey(ctx context.Context, v *state.View, dev *Developer, 
 	if next, err = s.lockKey(ctx, next, true); err != nil {
 		return nil, err
 	}
-	return s.runStep(ctx, v, r.manager, next, func(ctx context.Context) (*Key, error) { return s.update(ctx, v, r, next) })
+	return s.runStep(ctx, v, dev, r.manager, next, func(ctx context.Context) (*Key, error) { return s.update(ctx, v, r, next) })
 }
 
 func (s *Service) update(ctx context.Context, v *state.View, r readyKey, next *state.ApplicationKey) (*Key, error) {
@@ -244,7 +244,7 @@ func (s *Service) issueSecret(
 	if idem, ok := command.KeyFrom(ctx); ok {
 		by, body = hex.EncodeToString(idem.Key[:]), hex.EncodeToString(idem.Body[:])
 	}
-	return s.runStep(ctx, v, r.manager, r.key, func(ctx context.Context) (*Key, error) {
+	return s.runStep(ctx, v, dev, r.manager, r.key, func(ctx context.Context) (*Key, error) {
 		secrets, err := s.open(v, r.key)
 		if err != nil {
 			return nil, err

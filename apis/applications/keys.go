@@ -251,7 +251,9 @@ func (s *Service) GenerateKey(ctx context.Context, v *state.View, dev *Developer
 		return nil, err
 	}
 	earlierLock := old.LockedUntil()
-	return s.runStep(ctx, v, m, k, func(ctx context.Context) (*Key, error) { return s.register(ctx, v, app, m, connector, k, earlierLock) })
+	return s.runStep(ctx, v, dev, m, k, func(ctx context.Context) (*Key, error) {
+		return s.register(ctx, v, app, m, connector, k, earlierLock)
+	})
 }
 
 // resolveExistingKey handles a request to generate an application key that already has a record, as in a
@@ -361,6 +363,11 @@ func (s *Service) storePendingKey(
 	if s.isLocked(old) && !proto.Equal(k, old) { // only a repetition need not wait for the last attempt
 		return nil, ErrKeyBusy
 	}
+	if old.GetState() == state.KeyPending && k.GetKeyManagerId() != 0 {
+		if err := s.noteInterruption(v, k); err != nil {
+			return nil, err
+		}
+	}
 	noteRequest(ctx, k)
 	k.State, k.Step, k.Error, k.Attempts = state.KeyPending, state.KeyStepRegister, "", k.GetAttempts()+1
 	k.Until = s.cfg.Now().Add(workTimeout).UnixMilli()
@@ -368,6 +375,16 @@ func (s *Service) storePendingKey(
 	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
 	defer cancel()
 	return s.storeKey(ctx, k, old.GetGeneration(), false)
+}
+
+// noteInterruption records in k that an attempt which never finished may have left a client.
+func (s *Service) noteInterruption(v *state.View, k *state.ApplicationKey) error {
+	secrets, err := s.open(v, k)
+	if err != nil {
+		return err
+	}
+	secrets.MayExist = true
+	return s.sealSecrets(v, k, secrets)
 }
 
 func (in *KeyInput) applyTo(k *state.ApplicationKey, settings keymanagers.Settings) error {
@@ -393,7 +410,7 @@ func setSettings(k *state.ApplicationKey, settings keymanagers.Settings) {
 // runStep runs work, which sets up the OAuth client k at key manager m, and returns its result. If work takes
 // longer than requestTimeout, runStep returns k unchanged and work continues in the background.
 func (s *Service) runStep(
-	ctx context.Context, v *state.View, m *state.KeyManager, k *state.ApplicationKey, work func(context.Context) (*Key, error),
+	ctx context.Context, v *state.View, dev *Developer, m *state.KeyManager, k *state.ApplicationKey, work func(context.Context) (*Key, error),
 ) (*Key, error) {
 	type outcome struct {
 		key *Key
@@ -414,7 +431,26 @@ func (s *Service) runStep(
 	if out.err != nil || out.key.Secret == "" {
 		return out.key, out.err
 	}
+	if err := s.recheckDeveloper(ctx, dev, k); err != nil {
+		return nil, err // the secret waits for another developer
+	}
 	return s.markSecretShown(ctx, v, out.key)
+}
+
+// recheckDeveloper fails if the developer has lost k's application while its key manager was working. The built-in one needs
+// no such check, because the state machine has made it.
+func (s *Service) recheckDeveloper(ctx context.Context, dev *Developer, k *state.ApplicationKey) error {
+	if dev.Reload == nil || k.GetKeyManagerId() == 0 {
+		return nil
+	}
+	v, err := s.cfg.View(ctx, state.Linearizable)
+	if err == nil {
+		dev, err = dev.Reload(v)
+	}
+	if err == nil {
+		_, err = s.getForUpdate(v, dev, k.GetApplication())
+	}
+	return err
 }
 
 // register creates an OAuth client for app at key manager m. It saves the new client's ID and credentials, or
@@ -439,7 +475,8 @@ func (s *Service) register(
 	client, err := connector.Create(httptrace.WithClientTrace(ctx, trace), want)
 	if err != nil {
 		k = s.storeCredentials(ctx, v, k, secrets, keymanagers.Client{Management: client.Management})
-		if _, lists := connector.(keymanagers.Lister); !lists && hasConnected.Load() && mayHaveArrived(ctx, err) {
+		isInDoubt := remainingLock() != 0 || hasConnected.Load() && mayHaveArrived(ctx, err)
+		if _, lists := connector.(keymanagers.Lister); !lists && isInDoubt {
 			err = fmt.Errorf("%w. If the server got the request, it may now have an unused client named %s", err, want.Name)
 			k, secrets.MayExist = proto.CloneOf(k), true
 			err = errors.Join(err, s.sealSecrets(v, k, secrets))

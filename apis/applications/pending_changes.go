@@ -88,6 +88,7 @@ func (s *Service) ManagerName(v *state.View, e *state.PendingChange) string {
 // tryPending tries to send one queued client change to its key manager and stores the outcome. It returns
 // false if the key manager is unreachable or busy, so that its other changes can wait.
 func (s *Service) tryPending(ctx context.Context, v *state.View, e *state.PendingChange) (answered bool) {
+	mayAppear := e.GetKey().GetStep() == state.KeyStepRegister && s.isLocked(e.GetKey()) // its registration may still arrive
 	err := s.do(ctx, v, e)
 	if err == nil {
 		expect := e.GetGeneration()
@@ -96,7 +97,7 @@ func (s *Service) tryPending(ctx context.Context, v *state.View, e *state.Pendin
 		}
 		// on failure the change is harmlessly repeated
 		_, _ = s.proposeWithNewKey(ctx, &command.DeletePendingChange{
-			Tenant: e.GetTenant(), Application: e.GetApplication(), KeyId: e.GetKeyId(), Expect: expect, Confirmed: true,
+			Tenant: e.GetTenant(), Application: e.GetApplication(), KeyId: e.GetKeyId(), Expect: expect, Confirmed: !mayAppear,
 		})
 		return true
 	}
@@ -175,13 +176,8 @@ func (s *Service) sendDeletion(ctx context.Context, v *state.View, k *state.Appl
 	}
 	c := clientOf("", k, secrets)
 	if c.ID == "" {
-		_, lists := connector.(keymanagers.Lister)
-		wasInterrupted := k.GetState() == state.KeyPending
-		if !lists && (secrets.MayExist || wasInterrupted) {
-			return fmt.Errorf("%w, because its registration got no clear answer; look there for a client named %s",
-				keymanagers.ErrUnconfirmed, c.Name)
-		}
-		if c.ID, err = keymanagers.FindClientID(ctx, connector, c.Name); err != nil || c.ID == "" {
+		mayExist := secrets.MayExist || k.GetState() == state.KeyPending
+		if c, err = findUnfinished(ctx, connector, c, mayExist); err != nil || c.ID == "" {
 			return err
 		}
 	}
@@ -189,6 +185,22 @@ func (s *Service) sendDeletion(ctx context.Context, v *state.View, k *state.Appl
 	err = deleteClient(ctx, connector, k.GetKeyManagerId(), &c)
 	*secretWorked = c.SecretWorked
 	return err
+}
+
+// findUnfinished returns the client that a failed registration has left. Its ID is "" if there is none. mayExist means that
+// an attempt got no clear answer.
+func findUnfinished(
+	ctx context.Context, connector keymanagers.Connector, want keymanagers.Client, mayExist bool,
+) (found keymanagers.Client, err error) {
+	if _, lists := connector.(keymanagers.Lister); lists || !mayExist {
+		want.ID, err = keymanagers.FindClientID(ctx, connector, want.Name)
+		return want, err
+	}
+	if recreator, ok := connector.(keymanagers.Recreator); ok {
+		return recreator.Recreate(ctx, want)
+	}
+	return want, fmt.Errorf("%w, because its registration got no clear answer; look there for a client named %s",
+		keymanagers.ErrUnconfirmed, want.Name)
 }
 
 // sendUpdate runs the queued update e. It sends the current settings of an application's OAuth client to the

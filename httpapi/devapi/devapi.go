@@ -123,6 +123,7 @@ type request struct {
 	view      *state.View
 	developer *applications.Developer
 	query     httpapi.Values
+	recheck   func(*state.View) (*access.Caller, error) // returns nil if the token has ended
 
 	revocation *keyRevocation // for writeKey
 }
@@ -147,6 +148,7 @@ func (a *api) serve(e *endpoint, c *fasthttp.RequestCtx) error {
 		}
 	}
 	scopes := []string{oauth.ScopeApplications, oauth.ScopeAdmin, oauth.ScopeCluster}
+	r.recheck = func(v *state.View) (*access.Caller, error) { return a.Callers.RecheckCaller(v, presented, scopes...) }
 	var caller *access.Caller
 	return a.Applications.AwaitTurn(r.ctx, func() (err error) {
 		if r.view, err = a.viewOf(r.ctx); err != nil {
@@ -155,7 +157,7 @@ func (a *api) serve(e *endpoint, c *fasthttp.RequestCtx) error {
 		if caller == nil {
 			caller, err = a.Callers.AuthenticateCaller(r.ctx, c, r.view, presented, scopes...)
 		} else {
-			caller, err = a.Callers.RecheckCaller(r.view, presented, scopes...)
+			caller, err = r.recheck(r.view)
 		}
 		if err != nil {
 			return err
@@ -180,6 +182,14 @@ func (a *api) serveCaller(e *endpoint, r request, caller *access.Caller) (err er
 	}
 	if r.developer, err = a.developerOf(r.view, tenant, caller); err != nil {
 		return err
+	}
+	r.developer.Reload = func(v *state.View) (*applications.Developer, error) {
+		v = v.ForHost(httpapi.TenantHost(r.ctx))
+		now, err := r.recheck(v)
+		if now == nil {
+			return nil, cmp.Or(err, error(errToken))
+		}
+		return a.developerOf(v, tenant, now)
 	}
 	r.ctx = a.Callers.WithCaller(r.ctx, c, tenant, caller)
 	if r.ctx, err = access.WithIdempotencyKey(r.ctx, c, r.view, tenant, caller); err != nil {

@@ -53,3 +53,16 @@ func TestAnUpdateInFlightDoesNotKeepAClientFromBeingDeleted(t *testing.T) {
 	f.awaitPendingChanges(0)
 	assert.Empty(t, f.server.created())
 }
+
+func TestADeveloperWhoIsEndedBeforeTheAnswerGetsNoSecret(t *testing.T) {
+	t.Parallel()
+	f := newHabitFixture(t, habits{renewsSecret: true})
+	token := f.Expect(201, "POST", "/admin/v1/admin-tokens", `{}`)
+	f.server.beforeAnswer.Store(http.MethodPost+" /register", func() {
+		assert.Equal(t, 204, f.Send("DELETE", "/admin/v1/admin-tokens/"+token.Field("id"), nil).Status)
+	})
+	refusal := f.As("Bearer "+token.Field("token")).Expect(401, "POST", f.app+"/keys", habitKey("read"))
+	assert.NotContains(t, refusal.Body, "consumer_secret")
+	assert.NotEmpty(t, f.Expect(201, "POST", f.app+"/keys", habitKey("read")).Field("consumer_secret"), "it has waited for another")
+	assert.Len(t, f.server.created(), 1)
+}

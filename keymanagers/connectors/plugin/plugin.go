@@ -92,6 +92,7 @@ const pluginField = "plugin"
 func (h *Host) Vendor() keymanagers.Vendor {
 	v := keymanagers.Vendor{
 		Type: "plugin", DisplayName: "Connector of your own", Prototype: connector{}, New: h.newConnector, Foreign: true,
+		ClientID: func(name string) string { return name }, // the plain way to make Create repeatable; another ID replaces it
 		Connection: []keymanagers.Field{
 			{Name: pluginField, Label: "Plug-in", Kind: "select", Required: true, Fixed: true, Help: "Named by the operator of the nodes in connector_plugins"},
 		},
@@ -191,10 +192,13 @@ func fromSDKClient(r *sdk.Client, err error) (keymanagers.Client, error) {
 	}
 	c := keymanagers.Client{
 		ID: r.GetId(), Secret: seal.Secret(r.GetSecret()), Name: r.GetName(), GrantTypes: r.GetGrantTypes(),
-		RedirectURIs: r.GetRedirectUris(), Scopes: r.GetScopes(), Settings: keymanagers.Settings{}, Management: map[string]string{},
+		RedirectURIs: r.GetRedirectUris(), Scopes: r.GetScopes(), Settings: keymanagers.Settings{},
 	}
 	for _, s := range r.GetSettings() {
 		c.Settings[s.GetName()] = s.GetValues()
+	}
+	if len(r.GetManagement()) > 0 { // nil keeps the stored values
+		c.Management = map[string]string{}
 	}
 	for _, s := range r.GetManagement() {
 		if len(s.GetValues()) == 1 {
@@ -221,6 +225,11 @@ func (c connector) write(
 // Create asks the plug-in to create the OAuth client at its authorization server.
 func (c connector) Create(ctx context.Context, want keymanagers.Client) (keymanagers.Client, error) {
 	return c.write(ctx, sdk.ConnectorClient.Create, want)
+}
+
+// Recreate implements keymanagers.Recreator. A plug-in's Create returns the same client for the same name.
+func (c connector) Recreate(ctx context.Context, want keymanagers.Client) (keymanagers.Client, error) {
+	return c.Create(ctx, want)
 }
 
 func (c connector) Read(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {

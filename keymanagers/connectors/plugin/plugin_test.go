@@ -92,6 +92,8 @@ func TestMisbehavingPluginIsKilled(t *testing.T) {
 	got, err := read("knows the environment")
 	require.NoError(t, err)
 	assert.Empty(t, got.Name)
+	assert.Nil(t, got.Management, "an answer without values must not replace the stored ones")
+	assert.Implements(t, (*keymanagers.Recreator)(nil), c)
 	if _, err := read("is huge"); !errors.Is(err, keymanagers.ErrBusy) && !errors.Is(err, keymanagers.ErrBadResponse) {
 		t.Errorf("an answer of more than a megabyte: %v", err)
 	}
