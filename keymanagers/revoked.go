@@ -14,12 +14,16 @@ import (
 
 var errRevoked = errors.New("it was revoked; get a new token from its issuer")
 
-// CheckToken returns an error if a JWT of one of the tenant's external key managers is revoked, or could outlive a
-// revocation. It reads the claims as a gateway does, and lets the tokens of other issuers pass. now is in Unix seconds.
+// CheckToken returns an error if a JWT of one of the tenant's external key managers is revoked or could outlive a revocation,
+// or if that key manager is disabled. It reads the claims as a gateway does, and lets the tokens of other issuers pass. now is in
+// Unix seconds.
 func (r *Registry) CheckToken(v *state.View, tenant string, claims *verify.Claims, now int64) error {
 	m, ok := v.KeyManagerOf(tenant, claims.Issuer)
 	if !ok {
 		return r.checkNotOwnedByRule(v, tenant, claims)
+	}
+	if m.GetDisabled() { // although a trusted issuer with its iss may be enabled
+		return fmt.Errorf("its issuer is the key manager %s, which is disabled", m.GetName())
 	}
 	read := r.ReadTargets(m.AsReadIn(tenant), claims)
 	if _, found := FindRevocation(v, tenant, m, &read); found || v.IsSuspendedAt(tenant, m.GetId(), read.ClientID) {

@@ -27,6 +27,13 @@ func StandsForUser(c *verify.Claims, own bool) bool {
 	return all["aut"] == "APPLICATION_USER" || all["idtyp"] == "user" || slices.ContainsFunc(loginClaims, hasClaim)
 }
 
+// StandsForClient reports whether another server's token has a mark of a client that acts for itself. Many tokens show
+// neither this nor StandsForUser.
+func StandsForClient(c *verify.Claims) bool {
+	var all map[string]any
+	return json.Unmarshal([]byte(c.Raw), &all) == nil && showsClient(c, all)
+}
+
 // showsClient reports whether another server's token has a mark of a client that acts for itself. Some have the claims
 // of a login too.
 func showsClient(c *verify.Claims, all map[string]any) bool {
@@ -39,8 +46,8 @@ func showsClient(c *verify.Claims, all map[string]any) bool {
 			return true
 		}
 	}
-	return c.Subject == c.ClientID || // RFC 9068 §2.2
-		c.ClientID != "" && text("sub") == c.ClientID ||
+	isOwnSubject := c.ClientID != "" && (c.Subject == c.ClientID || text("sub") == c.ClientID) // RFC 9068 §2.2
+	return isOwnSubject ||
 		text("aut") == "APPLICATION" || // WSO2
 		text("idtyp") == "app" || // Entra
 		strings.HasPrefix(text("sub"), "(age!") || // OpenAM

@@ -147,3 +147,24 @@ func TestAssertionIsNoRecentLogin(t *testing.T) {
 	assert.Contains(t, now, "created", "the key was changed")
 	developer.expectJSON(204, "DELETE", apps+"/"+app+"/keys/"+key, nil)
 }
+
+func TestAnotherServersClientIsMappedToNoUser(t *testing.T) {
+	t.Parallel()
+	s, peer := newFixture(t), testpeer.NewIssuer(t, "peer", "none")
+	const grant = "urn:ietf:params:oauth:grant-type:jwt-bearer"
+	s.patch("clients/web", 200, `{"grant_types":["`+grant+`"],"redirect_uris":[],"response_types":[],"skip_consent":true}`)
+	s.create("trusted-issuers", object{"issuer": peer.URL, "jwks_uri": peer.URL + "/jwks", "map_to_user": true})
+	ask := func(status int, claim, value string) {
+		t.Helper()
+		assertion := peer.Token("k1", object{"sub": "alice", "aud": s.node.URL, "jti": rand.Text(), claim: value})
+		s.webToken(status, "grant_type", grant, "assertion", assertion, "scope", "profile")
+	}
+	ask(200, "client_id", "shop")
+	ask(400, "client_id", "alice")
+	ask(400, "aut", "APPLICATION")
+
+	s.create("key-managers", peer.KeyManager(object{"kind": "reference", "value": "none"}))
+	ask(200, "scope", "profile")
+	s.patch("key-managers/peer", 200, `{"enabled":false}`)
+	ask(400, "scope", "profile")
+}
