@@ -40,6 +40,15 @@ func (s step) noteDeletion(tenant, kind, id string, d *state.Deletion) {
 	s.storeDeletion(tenant, kind, id, d)
 }
 
+// deletedAt returns when a record was last deleted, in Unix milliseconds that are rounded down to seconds, or 0.
+func (s step) deletedAt(tenant, kind, id string) int64 {
+	d, err := s.Deletion(tenant, kind, id)
+	if s.Fail(err); d == nil {
+		return 0
+	}
+	return min(d.GetExpiresAt()-state.DeletionRetention, s.now/1000) * 1000
+}
+
 // storeDeletion keeps the blocks and the head of an earlier record with that ID, which may be the one that comes back.
 func (s step) storeDeletion(tenant, kind, id string, d *state.Deletion) {
 	earlier, err := s.Deletion(tenant, kind, id)

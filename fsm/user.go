@@ -52,12 +52,11 @@ func (s step) putUser(c *command.PutUser) (command.Result, error) {
 	next.Generation = s.index
 	next.CreatedAt = s.now
 	next.UpdatedAt = s.now
-	next.SessionsAfter = 0
 	if old != nil {
 		next.CreatedAt, next.SessionsAfter = old.GetCreatedAt(), old.GetSessionsAfter()
 		next.SessionsHead = old.GetSessionsHead()
 	} else { // a deleted user of a directory or provider comes back with the same ID
-		next.SessionsHead = s.Head()
+		next.SessionsHead, next.SessionsAfter = s.Head(), s.deletedAt(next.GetTenant(), deletedUser, next.GetId())
 	}
 	r := command.Result{Generation: s.index}
 	settleAuthors(next)

@@ -152,6 +152,8 @@ func (n *NTLM) verifyResponse(
 		return refuse("the challenge is older than a minute")
 	case predatesRestore(v, time.UnixMilli(c.Made), 0):
 		return refuse("the challenge was given before the last restore of this cluster")
+	case !strings.EqualFold(a.Domain, n.Name): // a controller may take an unknown domain for its own
+		return refuse("the client has named the domain %.100q, not %s", a.Domain, n.Name)
 	case !a.IsFor(service):
 		return refuse("the client meant the service %.200q, not HTTP/%s: correct its host name, or suspect a relay attack", a.Target, service.Hostname())
 	}

@@ -91,7 +91,7 @@ func (r *Realms) Accept(ctx context.Context, v *state.View, tenant, realm string
 		if err != nil {
 			return nil, err
 		}
-		if ticket.AuthTime.Unix() < user.GetSessionsAfter()/1000 {
+		if ticket.AuthTime.Unix() < v.SessionsAfter(user)/1000 {
 			refusal = errors.New("the user's logins were ended after she had signed in to her domain")
 			break
 		}

@@ -294,10 +294,14 @@ func TestATicketOpensOnlyItsOwnAccount(t *testing.T) {
 	user := text(jwtClaims(t, text(ask(200), "access_token")), "sub")
 	s.patch("kerberos-realms/"+kdc.Realm, 400, `{"user_store":null}`)
 
-	awaitNextSecond()
-	s.expectCLI(0, "token", "revoke", "--subject", user)
-	ask(400)
-	awaitNextSecond()
-	kdc.SignIn(t, "newcomer", "10m")
-	ask(200)
+	for _, ending := range [][]string{
+		{"token", "revoke", "--subject", user}, {"user", "delete", user, "--yes"}, {"token", "revoke", "--all", "--yes"},
+	} {
+		awaitNextSecond()
+		s.expectCLI(0, ending...)
+		ask(400)
+		awaitNextSecond()
+		kdc.SignIn(t, "newcomer", "10m")
+		ask(200)
+	}
 }
