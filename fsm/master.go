@@ -45,6 +45,10 @@ func (s step) settleMaster(old, next *state.User) (endsLogins bool, err error) {
 	next.Password, next.PasswordChangedAt, next.MustChangePassword = "", 0, false
 	next.ResetHash, next.ResetUntil = nil, 0
 	if scim.GetProvider() != before.GetProvider() {
+		isAnothers := func(c *state.Credential) bool { return !isHerSubject(c) && isLinkTo(c, provider) }
+		if !scim.GetAdopted() && slices.ContainsFunc(links, isAnothers) { // the source may have changed her subject meanwhile
+			return true, s.endAllMadeBy(next)
+		}
 		for _, c := range links {
 			standsIn := !hasHerSubject && scim.GetAdopted() && isLinkTo(c, provider)
 			if !isHerSubject(c) && !standsIn {

@@ -1,8 +1,8 @@
 package fsm
 
 import (
-	"cmp"
 	"errors"
+	"slices"
 
 	"github.com/keyraft/keyraft/fsm/state"
 )
@@ -23,23 +23,25 @@ func (p *recordPlan) addGroup(g *state.Group) error {
 // checkMembersUnchanged refuses a group of administrators if a SCIM source may have given a member's account to somebody
 // else. It could do that while the group was gone (ADR 32).
 func (p *recordPlan) checkMembersUnchanged(group string) error {
-	sources, err := p.running.ScimSources(p.tenant)
-	for _, source := range sources {
-		members, errMembers := p.running.ScimUserIDs(p.tenant, source.GetName(), state.ScimMemberOf(group))
-		err = cmp.Or(err, errMembers)
-		for _, id := range members {
-			now, errNow := p.running.User(p.tenant, id)
-			before, errBefore := p.backup.User(p.tenant, id)
-			if errors.Is(errBefore, state.ErrNotFound) {
-				errBefore = nil
+	for after := ""; ; {
+		page, err := p.running.ListUsers(p.tenant, after, 1000)
+		if len(page) == 0 || err != nil {
+			return err
+		}
+		for _, u := range page {
+			if after = u.GetId(); u.GetScim() == nil || !slices.Contains(u.GetGroups(), group) {
+				continue
 			}
-			if err = cmp.Or(err, errNow, errBefore); err == nil && signInOf(now) != signInOf(before) {
+			before, err := p.backup.User(p.tenant, u.GetId())
+			if err != nil && !errors.Is(err, state.ErrNotFound) {
+				return err
+			}
+			if signInOf(u) != signInOf(before) {
 				return refuseRecord(RecordConflicts, "it would make an administrator of %q, whom the SCIM source %q has changed since the backup; "+
-					"check who signs in as her, and create the group anew", now.GetUsername(), source.GetName())
+					"check who signs in as her, and create the group anew", u.GetUsername(), u.GetScim().GetSource())
 			}
 		}
 	}
-	return err
 }
 
 // signInOf returns the values with which a SCIM source decides who can sign in as a user, who may be nil.

@@ -31,6 +31,7 @@ type collection[T any] struct {
 	row              func(v *state.View, tenant, name string) (row[T], bool)
 	check            func(r *request, name string, in *T) error
 	put              func(tenant string, in *row[T], expect uint64) command.Command
+	afterPut         func(r *request, name string, in *T) error // completes a committed change; optional
 	remove           func(r *request, name string, expect uint64) (command.Command, error)
 	inUse            string                                        // error message for deleting a resource that is in use
 	uses             func(r *request, name string) (*usage, error) // finds references to a resource; optional
@@ -159,7 +160,7 @@ func (g *collection[T]) handleCreate(a *api, r *request) error {
 	if err != nil {
 		return err
 	}
-	err = a.Propose.Commit(r.ctx, g.put(r.tenant, &row[T]{Name: name, Body: *in}, 0))
+	err = g.commit(a, r, name, in, 0)
 	switch {
 	case errors.Is(err, command.Exists) && key == g.defaultKey:
 		return conflictError("exists", key, "this %s already exists; update it, or give the new one a name", g.noun)
@@ -172,6 +173,14 @@ func (g *collection[T]) handleCreate(a *api, r *request) error {
 	}
 	r.Response.Header.Set(fasthttp.HeaderLocation, r.tenantURLPath(g.path+"/"+encodePathName(name)))
 	return g.writeRow(a, r, fasthttp.StatusCreated, name)
+}
+
+func (g *collection[T]) commit(a *api, r *request, name string, in *T, expect uint64) error {
+	err := a.Propose.Commit(r.ctx, g.put(r.tenant, &row[T]{Name: name, Body: *in}, expect))
+	if err != nil || g.afterPut == nil {
+		return err
+	}
+	return g.afterPut(r, name, in)
 }
 
 // readFields decodes the request body as a JSON object and resolves field aliases.
@@ -328,7 +337,7 @@ func (g *collection[T]) changeRow(
 		if err != nil {
 			return err
 		}
-		err = a.Propose.Commit(r.ctx, g.put(r.tenant, &row[T]{Name: line.Name, Body: *in}, cond.Expect))
+		err = g.commit(a, r, line.Name, in, cond.Expect)
 		switch {
 		case err == nil:
 			return g.writeRow(a, r, fasthttp.StatusOK, line.Name)

@@ -187,6 +187,40 @@ func (s *Service) UpdateOtherAccounts(ctx context.Context, u *state.User) error 
 	return store.retry(ctx, func() error { return store.updateOtherAccounts(command.WithoutKey(ctx), u) })
 }
 
+// EndLeavers disables the accounts that logins at a source's provider have created for people who have left the source. Call it
+// when the source has been given that provider. It reads all users of the tenant.
+func (s *Service) EndLeavers(ctx context.Context, tenant, name string) error {
+	v, err := s.cfg.View(ctx, state.Stale) // this node has applied the change
+	if err != nil {
+		return err
+	}
+	source, err := v.ScimSource(tenant, name)
+	if err != nil {
+		return err
+	}
+	store := userStore{&Request{Service: s, View: v, Source: source}}
+	return store.retry(ctx, func() error { return store.endLeavers(command.WithoutKey(ctx)) })
+}
+
+func (s userStore) endLeavers(ctx context.Context) error {
+	if s.provider() == nil {
+		return nil
+	}
+	return s.View.EachUserOfStore(s.Source.GetTenant(), s.provider().GetId(), func(account *state.User) error {
+		knownAs := identity.AccountKnownAs(account)
+		hasLeft, err := s.hasLeft(account.GetStoreUser(), knownAs)
+		if err != nil || !hasLeft || account.GetScim().GetSource() == s.Source.GetName() {
+			return err
+		}
+		user, _, err := identity.MatchUntied(s.View, s.Source, knownAs)
+		author := cmp.Or(user.GetId(), s.Source.GetName()) // without a user, only an administrator can enable it
+		if err == nil && !account.IsDisabledBy(state.ByScim+author) {
+			_, err = s.cfg.Users.DeactivateWith(ctx, account, author, true)
+		}
+		return err
+	})
+}
+
 // updateOtherAccounts disables the person's other accounts together with u, or enables those again. It runs after u is
 // written: a login that it misses then finds that she has left.
 func (s userStore) updateOtherAccounts(ctx context.Context, u *state.User) error {

@@ -215,8 +215,7 @@ func TestAProviderStaysWhileASourceNamesIt(t *testing.T) {
 	t.Parallel()
 	_, p := startSCIMWithProvider(t)
 	assert.Contains(t, p.Expect(409, "DELETE", "/admin/v1/identity-providers/corp", nil).Body, "SCIM source")
-	source := text(p.Expect(200, "GET", "/admin/v1/scim-sources", nil).JSON["items"].([]any)[0].(object), "name")
-	p.Await(204, "DELETE", "/admin/v1/scim-sources/"+source, nil)
+	p.Await(204, "DELETE", "/admin/v1/scim-sources/hr", nil)
 	p.Await(204, "DELETE", "/admin/v1/identity-providers/corp", nil)
 }
 
@@ -234,8 +233,31 @@ func TestARestoredGroupMakesNoAdministratorForASource(t *testing.T) {
 
 	s.Expect(201, "POST", "/Groups", scimGroup("staff"))
 	p.patch("groups/staff", 200, `{"roles":["admin"]}`)
-	backup = p.takeBackup()
+	withStaff := p.takeBackup()
 	p.Await(204, "DELETE", "/admin/v1/groups/staff", nil)
-	p.restoreRecord(backup, "group", "staff")
+	p.restoreRecord(withStaff, "group", "staff")
 	assert.Empty(t, p.Expect(200, "GET", "/admin/v1/groups/staff", nil).JSON["roles"], "a role that the source's group never gave")
+
+	p.Await(204, "DELETE", "/admin/v1/scim-sources/hr", nil)
+	p.askToRestore(409, backup, "group", "admins")
+}
+
+func TestASourceThatGetsItsProviderBackCatchesUp(t *testing.T) {
+	t.Parallel()
+	s, p := startSCIMWithProvider(t)
+	created := text(p.login(object{"sub": "7", "preferred_username": "lea"}), "sub")
+	lea, ann := s.addUser("lea", `"externalId":"other"`), s.addUser("ann", `"externalId":"thief"`)
+	p.signIn("thief")
+	app := s.admin.createApp("Shop", object{"owner": ann})
+	key := s.admin.As(keyAuth(s.admin.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION"))))
+
+	p.patch("scim-sources/hr", 200, `{"identity_provider":null}`)
+	s.change(200, "/Users/"+lea, `{"op":"replace","path":"active","value":false}`)
+	s.change(200, "/Users/"+ann, `{"op":"replace","path":"externalId","value":"1"}`)
+	assert.Equal(t, true, s.account(created)["enabled"])
+	p.patch("scim-sources/hr", 200, `{"identity_provider":"corp"}`)
+	assert.Equal(t, false, s.account(created)["enabled"])
+	key.Expect(401, "POST", "/oauth2/token", ownTokenForm)
+	s.change(200, "/Users/"+lea, `{"op":"replace","path":"active","value":true}`)
+	assert.Equal(t, true, s.account(created)["enabled"])
 }
