@@ -180,6 +180,13 @@ func (s *Service) sendDeletion(ctx context.Context, v *state.View, k *state.Appl
 		if c, err = findUnfinished(ctx, connector, c, mayExist); err != nil || c.ID == "" {
 			return err
 		}
+		if c.ID != k.GetConsumerKey() { // no ending has reached it
+			found := proto.CloneOf(k)
+			found.ConsumerKey = c.ID
+			if err := s.keepForDeletion(ctx, found); err != nil {
+				return err
+			}
+		}
 	}
 	c.SecretWorked = *secretWorked
 	err = deleteClient(ctx, connector, k.GetKeyManagerId(), &c)
