@@ -27,8 +27,8 @@ const maxCredential = 16 << 10 // bytes
 // These choose for which of a credential's accounts a provider acts, and which one pays.
 var (
 	accountHeaders    = []string{"OpenAI-Organization", "OpenAI-Project", "X-Goog-User-Project"}
-	accountParameters = []string{"$userProject", "userProject"}             // Google's system parameters
-	accountProtocols  = []string{"openai-organization.", "openai-project."} // prefixes, in OpenAI's Realtime API
+	accountParameters = []string{"$userProject", "userProject", "$user_project", "$httpHeaders"} // Google's system parameters
+	accountProtocols  = []string{"openai-organization.", "openai-project."}                      // prefixes, in OpenAI's Realtime API
 )
 
 var errCredentialRefused = errors.New("the upstream answers 401; check upstream_credential_file and upstream_credential_header")
