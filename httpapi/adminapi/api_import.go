@@ -139,8 +139,17 @@ func (x *apiImport) convert() (err error) {
 		return invalidField("schemes", "at most 100 names")
 	case x.old.IsMCP():
 		return conflictError("exists", "name", "an MCP server has this name; choose another")
+	case x.in.Owner == nil && x.isAnotherDevelopers(x.old.GetOwner()):
+		return conflictError("exists", "owner", "the API %s belongs to a developer, who would go on deciding who may call it; "+
+			"name the owner that it shall have, or choose another name", x.report.Name)
 	}
 	return unreadable
+}
+
+// isAnotherDevelopers reports whether an administrator's import has met a developer's API or scope. She may have created it
+// to wait for the import.
+func (x *apiImport) isAnotherDevelopers(owner string) bool {
+	return owner != "" && x.caller.IsAdmin() && owner != x.caller.AsOwner()
 }
 
 // findAPI sets the API's name, and x.old. Unless the request names an API, a document never replaces another version
@@ -287,6 +296,9 @@ func (x *apiImport) planScopes() error {
 			if err := x.planScope(name, wanted); err != nil {
 				return err
 			}
+		case !wasUsed && stored.GetOwner() != x.put.GetApi().GetOwner() && x.isAnotherDevelopers(stored.GetOwner()):
+			return conflictError("exists", "document", "the scope %s belongs to a developer, who decides who gets it; "+
+				"delete it, or change its owner first", name)
 		case len(wanted.Roles) > 0 && !slices.Equal(wanted.Roles, slices.Sorted(slices.Values(stored.GetRoles()))):
 			x.note(fmt.Sprintf("the document limits the scope %s to the roles %s, but it exists with other rules, which stay", name, strings.Join(wanted.Roles, ", ")))
 		case !wasUsed:

@@ -173,3 +173,15 @@ func TestAnImportKeepsVersionsApart(t *testing.T) {
 	assert.Contains(t, s.Await(409, "POST", apiImports, object{"document": moved}).Field("detail"), "tasks-2")
 	assert.Equal(t, "updated", s.Await(200, "POST", apiImports, object{"document": moved, "name": "tasks"}).Field("result"))
 }
+
+func TestAnImportAdoptsNothingOfADevelopersUnawares(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	developer := s.As("Bearer " + ownToken(s.createMachine("ci", object{"scope": "keyraft:apis"}), "keyraft:apis"))
+	developer.Expect(201, "POST", "/admin/v1/apis", object{"name": "tasks"})
+	developer.Expect(201, "POST", "/admin/v1/scopes", object{"name": "run"})
+	assert.Equal(t, "owner", s.Expect(409, "POST", apiImports, object{"document": tasksDocument}).Field("field"))
+	assert.Contains(t, s.Expect(409, "POST", apiImports, object{"document": tasksDocument, "name": "other"}).Body, "the scope run")
+	s.Expect(200, "POST", apiImports, object{"document": tasksDocument, "owner": "client ci"})
+	developer.Expect(200, "POST", apiImports, object{"document": tasksDocument})
+}

@@ -1,6 +1,8 @@
 package api
 
 import (
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -321,4 +323,16 @@ func TestGlobalKeyManagerKeepsTenantsApart(t *testing.T) {
 	root.expectJSON(201, "POST", root.createApp("Rescued")+"/map-keys",
 		map[string]any{"key_manager": "world", "key_type": "PRODUCTION", "consumer_key": "0oaStray"})
 	assert.Empty(t, root.expectJSON(200, "POST", "/admin/v1/key-managers/world/reconcile", nil)["items"], "a mapped client is in use")
+}
+
+func TestApplyGivesNothingToAClientThatAnotherTenantShares(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	partner := s.createTenant("partner")
+	app := partner.createApp("Orders", object{"tenants": []string{"default"}})
+	id := text(partner.expectJSON(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION")), "consumer_key")
+	s.expectJSON(200, "POST", app+"/accept", nil)
+	file := filepath.Join(t.TempDir(), "client.yaml")
+	require.NoError(t, os.WriteFile(file, []byte("{kind: Client, name: '"+id+"', spec: {introspection: any}}"), 0o600))
+	assert.Contains(t, s.expectCLI(2, "apply", "-f", file), "which shares it")
 }

@@ -38,6 +38,14 @@ func (c *cluster) isDeletedUser(ctx context.Context, tenant, owner string) bool 
 	return hasStatus(c.get(ctx, users+"/"+encodeName(owner), new(object)), http.StatusNotFound)
 }
 
+// checkShared keeps a client's settings from going to another tenant's client of that ID, whose secrets that tenant has.
+func (p *Plan) checkShared(s *Step) {
+	if s.kind.name == kindClient && s.live != nil && s.live.sharedBy != "" {
+		p.problems.add(s.doc.locate(""), "%s belongs to the tenant %s, which shares it; end that share, or choose another ID",
+			s.target, formatValue(s.live.sharedBy))
+	}
+}
+
 // checkDeveloper keeps an administrator's files from adopting or changing a developer's API or scope unawares. She may have
 // created it to wait for them, and would go on deciding who gets access.
 func (p *Plan) checkDeveloper(ctx context.Context, s *Step) error {

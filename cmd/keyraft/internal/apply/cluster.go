@@ -146,6 +146,7 @@ type stored struct {
 	newSecret bool   // the response carried a client secret
 
 	applicationOwner string
+	sharedBy         string // the tenant that has a client's secrets, if that is another
 
 	hasEndlessOverlap bool // a client's previous secret is valid, and has no end
 	isRequest         bool // a subscription that the caller can ask for, but not decide about
@@ -212,6 +213,7 @@ func (c *cluster) decodeStored(ctx context.Context, t target, answer Response) (
 	found := &stored{name: t.name, etag: answer.ETag, secret: t.kind.findSecret(raw), newSecret: raw["client_secret"] != nil}
 	found.hasEndlessOverlap = raw["previous_secret_valid"] == true && raw["previous_secret_expires_at"] == nil
 	found.warnings = collectTexts(raw["warnings"], nil)
+	found.sharedBy = textOf(raw, "shared_by")
 	found.wantsProduction = raw["production_requested"] == true
 	if t.kind.hasID() {
 		found.id = textOf(raw, "id")

@@ -190,6 +190,7 @@ func (p *Plan) planDocuments(ctx context.Context, f *Folder) error {
 		p.planChanges(s)
 		p.checkOwner(s)
 		p.checkGateway(s)
+		p.checkShared(s)
 		if err := p.checkDeveloper(ctx, s); err != nil {
 			return err
 		}

@@ -368,6 +368,9 @@ func (r *Row) listDifferences(existing map[string]any) (differs []string, err er
 			wanted["has_password"] = true
 		}
 	}
+	for _, name := range []string{"owner", "shared_by"} { // a namesake that somebody else controls is never the same
+		wanted[name] = cmp.Or(wanted[name], any(""))
+	}
 	unseen := []string{
 		"client_secret", "client_secret_sha256", "client_secret_hash", "password_hash", "must_change_password", "imported", "description",
 	}

@@ -66,3 +66,13 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
+
+func TestANamesakeThatSomebodyElseControlsDiffers(t *testing.T) {
+	t.Parallel()
+	row := &Row{Body: map[string]any{"name": "refund"}}
+	for _, member := range []string{"owner", "shared_by"} {
+		differs, err := row.listDifferences(map[string]any{"name": "refund", member: "somebody"})
+		require.NoError(t, err)
+		assert.Equal(t, []string{member}, differs)
+	}
+}

@@ -18,17 +18,19 @@ const schemeOf = (text: string) => {
   return [name, scope.length ? scope.join('=') : null] as const
 }
 
-/** APIImport creates or updates an API from a document, after a preview. ?name=orders names the API. */
+/** APIImport creates or updates an API from a document, after a preview. ?name=orders names the API, and ?owner= its developer. */
 export const APIImport = () => {
   const t = useText()
   const [, go] = useLocation()
   const [file, setFile] = useState<File | null>(null)
+  const query = new URLSearchParams(useSearch())
   const form = useForm({
-    name: new URLSearchParams(useSearch()).get('name') ?? '', context: '', schemes: [] as string[], key_managers: [] as string[], self_service: false, overwrite: false,
+    name: query.get('name') ?? '', context: '', schemes: [] as string[], key_managers: [] as string[], self_service: false, overwrite: false,
   })
   const settings = JSON.stringify(form.values)
   const preview = useAct(async (file: File) => {
-    const body: Import = { ...form.values, schemes: Object.fromEntries(form.values.schemes.map(schemeOf)), document: await file.text() }
+    const owner = form.values.name === query.get('name') ? query.get('owner') ?? undefined : undefined
+    const body: Import = { ...form.values, owner, schemes: Object.fromEntries(form.values.schemes.map(schemeOf)), document: await file.text() }
     return { file, settings, body, report: await call('post', '/admin/v1/api-imports', { body: { ...body, dry_run: true } }) }
   }, [])
   const save = useAct((body: Import) => call('post', '/admin/v1/api-imports', { body }), ['apis', 'scopes', 'roles'], (report) => go(`/apis/${idOf(report.name)}`))

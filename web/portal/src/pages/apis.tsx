@@ -99,7 +99,7 @@ const One = ({ id }: { id: string }) => {
         owns(a) && { id: 'subscriptions', label: 'subs.title', content: <Decisions api={name} /> },
         !isMCP && { id: 'operations', label: 'apis.resources', content: <>
           <Edit now={a} part="operations" key={version} />
-          {owns(a) && <NextStep text={t('import.intro')} label={t('import.title')} to={`/apis/new/import?${new URLSearchParams({ name })}`} />}
+          {owns(a) && <NextStep text={t('import.intro')} label={t('import.title')} to={`/apis/new/import?${new URLSearchParams({ name, ...(a.owner && { owner: a.owner }) })}`} />}
         </> },
         !isMCP && { id: 'access', label: 'catalogue.access', content: <Edit now={a} part="access" key={version} /> },
         settingsTab(isMCP ? <MCPForm now={a} key={version} /> : <Edit now={a} part="settings" key={version} />),

@@ -1,1 +1,0 @@
-import{t as e}from"./decisions-Bi5eJQYk.js";import{b as t,kn as n,lt as r}from"./index-DudPP1cg.js";var i=n(),a=()=>{let n=r();return i.jsx(t,{title:n(`subs.title`),intro:n(`subs.intro`),children:i.jsx(e,{})})};export{a as default};
