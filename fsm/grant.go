@@ -2,6 +2,7 @@ package fsm
 
 import (
 	"bytes"
+	"slices"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -110,6 +111,9 @@ func (s step) redeemGrant(c *command.Redeem) (command.Result, error) {
 			return reject(command.Stale)
 		}
 	}
+	if f != nil && s.wasEndedSince(c.GetDecided().GetHead(), a, client) {
+		return reject(command.Stale)
+	}
 	if f != nil && s.hasExpired(f.GetExpiresAt()) {
 		return reject(command.AlreadyExpired)
 	}
@@ -154,6 +158,30 @@ func (s step) redeemGrant(c *command.Redeem) (command.Result, error) {
 		}
 	}
 	return command.Result{Generation: s.index}, nil
+}
+
+// wasEndedSince reports whether a revocation after the event number head covers a grant. That could not know of the grant's
+// refresh token, which may outlive it.
+func (s step) wasEndedSince(head uint64, a *state.Authorization, client *state.Client) bool {
+	isRevoked := func(kind, target string) bool {
+		if target == "" || !fitsKey(target) {
+			return false
+		}
+		_, isRevoked := s.IsRevoked(a.GetTenant(), "", kind, target, head, s.now/1000)
+		return isRevoked
+	}
+	origin := state.Origin{
+		Provider: a.GetProvider(), Consent: state.ConsentLink(a.GetUser(), a.GetClientId()), Links: []string{a.GetGrant()},
+	}
+	for kind, target := range origin.Targets {
+		if isRevoked(kind, target) {
+			return true
+		}
+	}
+	return slices.ContainsFunc([][2]string{
+		{"client", a.GetClientId()}, {"subject", a.GetSubject()}, {"application", client.GetApplication()},
+		{"root", a.GetRoot()}, {"keymanager", state.ResidentKeyManager},
+	}, func(target [2]string) bool { return isRevoked(target[0], target[1]) })
 }
 
 // handleReuse handles an attempt to redeem a one-time value, such as an authorization code, that was already

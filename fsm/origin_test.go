@@ -32,6 +32,35 @@ func (n *testNode) signInToApp() {
 	})
 }
 
+func TestNoRefreshTokenIsStoredAfterAnEndingThatItsNodeHasMissed(t *testing.T) {
+	t.Parallel()
+	for name, ending := range map[string]command.Command{
+		"nothing":     nil,
+		"the consent": &command.DeleteConsent{Tenant: "default", User: "u1", ClientId: "app"},
+		"the client":  revocation("client", "app", 0, seconds(3600)),
+		"the subject": revocation("subject", "u1", 0, seconds(3600)),
+		"every token": revocation("keymanager", state.ResidentKeyManager, 0, seconds(3600)),
+	} {
+		n := newBootedNode(t)
+		if _, ok := n.View().Client("default", "app"); !ok {
+			n.must(&command.PutClient{Client: client("app")})
+		}
+		n.must(&command.PutUser{User: testUser("u1", "alice")})
+		n.must(&command.PutConsent{Consent: testConsent("read")})
+		head, want := n.View().Head(), command.Accepted
+		if ending != nil {
+			n.must(ending)
+			want = command.Stale
+		}
+		tenant, _ := n.View().Tenant("default")
+		assert.Equal(t, want, n.do(&command.Redeem{
+			Authorization: &state.Authorization{Tenant: "default", ClientId: "app", User: "u1", Subject: "u1", Grant: "g1"},
+			Family:        &state.RefreshFamily{Id: "g1", Hash: digest("r1"), ExpiresAt: seconds(30 * 86_400), Offline: true},
+			Decided:       &command.Decided{Client: n.mustGetClient("default", "app").GetGeneration(), Tenant: tenant.GetGeneration(), Head: head},
+		})[0].Reject, name)
+	}
+}
+
 func TestEventsLastAsLongAsTheirTokens(t *testing.T) {
 	t.Parallel()
 	for name, tt := range map[string]struct {
