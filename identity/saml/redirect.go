@@ -79,10 +79,17 @@ func VerifyQuery(raw, parameter string, keys []crypto.PublicKey) error {
 	parts := map[string]string{}
 	for part := range strings.SplitSeq(raw, "&") {
 		name, _, _ := strings.Cut(part, "=")
+		name, err := url.QueryUnescape(name) // as the reader of the values does
+		if err != nil {
+			return errors.New("the name of a parameter is malformed")
+		}
 		if _, isDuplicate := parts[name]; isDuplicate {
 			return errors.New("a parameter of the message appears twice")
 		}
 		parts[name] = part
+	}
+	if parts["SAMLRequest"] != "" && parts["SAMLResponse"] != "" {
+		return errors.New("the query has both a request and a response")
 	}
 	signed := parts[parameter]
 	if parts["RelayState"] != "" {

@@ -50,6 +50,8 @@ func TestRedirectSignatureCoversReceivedBytes(t *testing.T) {
 		{"another message", strings.Replace(raw, part["SAMLRequest"], strings.Split(other, "&")[0], 1), false},
 		{"SHA-1", strings.Replace(raw, url.QueryEscape("http://www.w3.org/2001/04/xmldsig-more#rsa-sha256"),
 			url.QueryEscape("http://www.w3.org/2000/09/xmldsig#rsa-sha1"), 1), false},
+		{"a response too", raw + "&SAMLResponse=x", false},
+		{"an escaped name", raw + "&%53igAlg=x", false},
 		{"nothing", "", false},
 	} {
 		err := saml.VerifyQuery(row.raw, "SAMLRequest", []crypto.PublicKey{trustedSigner().Key.Public()})
