@@ -39,16 +39,18 @@ func (s step) settleMaster(old, next *state.User) (endsLogins bool, err error) {
 	if keepsHerOwn && !hasHerSubject {
 		scim.Provider = ""
 	}
-	if scim.GetProvider() == "" {
+	isFormerSubject := func(c *state.Credential) bool {
+		return c.GetId() == state.LinkedAccountID(providerOfLink(c), before.GetExternalId())
+	}
+	if scim.GetProvider() == "" { // the source may have had one, and may get it again
+		if scim.GetExternalId() != before.GetExternalId() && slices.ContainsFunc(links, isFormerSubject) {
+			return true, s.endAllMadeBy(next)
+		}
 		return false, nil
 	}
 	next.Password, next.PasswordChangedAt, next.MustChangePassword = "", 0, false
 	next.ResetHash, next.ResetUntil = nil, 0
 	if scim.GetProvider() != before.GetProvider() {
-		isAnothers := func(c *state.Credential) bool { return !isHerSubject(c) && isLinkTo(c, provider) }
-		if !scim.GetAdopted() && slices.ContainsFunc(links, isAnothers) { // the source may have changed her subject meanwhile
-			return true, s.endAllMadeBy(next)
-		}
 		for _, c := range links {
 			standsIn := !hasHerSubject && scim.GetAdopted() && isLinkTo(c, provider)
 			if !isHerSubject(c) && !standsIn {
@@ -68,8 +70,14 @@ func (s step) settleMaster(old, next *state.User) (endsLogins bool, err error) {
 
 // isLinkTo reports whether a linked account is at p, and not at an earlier provider of that name. p may be nil.
 func isLinkTo(link *state.Credential, p *state.IdentityProvider) bool {
+	return p != nil && providerOfLink(link) == p.GetId()
+}
+
+// providerOfLink returns the ID of a linked account's provider, or "" if the record is damaged.
+func providerOfLink(link *state.Credential) string {
 	var account struct{ Provider string }
-	return json.Unmarshal(link.GetPublic(), &account) == nil && p != nil && account.Provider == p.GetId()
+	_ = json.Unmarshal(link.GetPublic(), &account)
+	return account.Provider
 }
 
 // endAllMadeBy ends what would outlast the logins of a user whose account passes to another person.

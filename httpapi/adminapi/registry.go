@@ -31,7 +31,7 @@ type collection[T any] struct {
 	row              func(v *state.View, tenant, name string) (row[T], bool)
 	check            func(r *request, name string, in *T) error
 	put              func(tenant string, in *row[T], expect uint64) command.Command
-	afterPut         func(r *request, name string, in *T) error // completes a committed change; optional
+	afterPut         func(r *request, name string) error // completes a committed change; optional
 	remove           func(r *request, name string, expect uint64) (command.Command, error)
 	inUse            string                                        // error message for deleting a resource that is in use
 	uses             func(r *request, name string) (*usage, error) // finds references to a resource; optional
@@ -180,7 +180,7 @@ func (g *collection[T]) commit(a *api, r *request, name string, in *T, expect ui
 	if err != nil || g.afterPut == nil {
 		return err
 	}
-	return g.afterPut(r, name, in)
+	return g.afterPut(r, name)
 }
 
 // readFields decodes the request body as a JSON object and resolves field aliases.

@@ -29,8 +29,7 @@ type scimSourceBody struct {
 	HasToken         bool   `json:"has_token" store:"-"` // read-only, like URL
 	URL              string `json:"url" store:"-"`
 
-	tokenHash    []byte
-	getsProvider bool
+	tokenHash []byte
 }
 
 var scimSourceFields = storetag.MustMap[scimSourceBody, state.ScimSource]()
@@ -77,12 +76,7 @@ func (a *api) scimCollection(readErr *error) *collection[scimSourceBody] {
 			source := scimSourceFields.ToRecord(&in.Body, &state.ScimSource{Tenant: tenant, Name: in.Name, TokenHash: in.Body.tokenHash})
 			return &command.PutScimSource{Source: source, Expect: expect}
 		},
-		afterPut: func(r *request, name string, in *scimSourceBody) error {
-			if !in.getsProvider {
-				return nil
-			}
-			return a.SCIM.EndLeavers(r.ctx, r.tenant, name)
-		},
+		afterPut: func(r *request, name string) error { return a.SCIM.EndLeavers(r.ctx, r.tenant, name) },
 		remove: func(r *request, name string, expect uint64) (command.Command, error) {
 			return &command.DeleteScimSource{Tenant: r.tenant, Name: name, Expect: expect}, nil
 		},
@@ -95,13 +89,12 @@ func checkSCIMSource(r *request, name string, in *scimSourceBody) error {
 	if !r.IsPost() {
 		in.tokenHash = old.GetTokenHash()
 	}
-	in.getsProvider = in.IdentityProvider != "" && in.IdentityProvider != old.GetIdentityProvider()
 	providers := r.view.IdentityProviders(r.tenant)
 	isNamed := func(p *state.IdentityProvider) bool { return p.GetName() == in.IdentityProvider }
 	switch {
 	case in.IdentityProvider == "" && len(providers) > 0:
 		r.warnings = []string{"this source names no identity_provider, so it does not end the accounts that logins at a provider create"}
-	case in.getsProvider && !slices.ContainsFunc(providers, isNamed):
+	case in.IdentityProvider != "" && in.IdentityProvider != old.GetIdentityProvider() && !slices.ContainsFunc(providers, isNamed):
 		return invalidField("identity_provider", "the tenant has no identity provider of this name; create it first")
 	}
 	return cmp.Or(err, checkTexts(name, "", in.Description))

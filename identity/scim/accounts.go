@@ -188,7 +188,8 @@ func (s *Service) UpdateOtherAccounts(ctx context.Context, u *state.User) error 
 }
 
 // EndLeavers disables the accounts that logins at a source's provider have created for people who have left the source. Call it
-// when the source has been given that provider. It reads all users of the tenant.
+// after each change of the source, which may have been given that provider by this request or by one that has failed since.
+// It reads all users of the tenant.
 func (s *Service) EndLeavers(ctx context.Context, tenant, name string) error {
 	v, err := s.cfg.View(ctx, state.Stale) // this node has applied the change
 	if err != nil {
