@@ -17,7 +17,6 @@ import (
 	"github.com/keyraft/keyraft/identity/issuers"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/oauth"
-	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
@@ -380,8 +379,7 @@ func (a *assertions) resolveSubject(in *Input, out *assertion, code oauth.Code) 
 	if !out.issuer.GetMapToUser() {
 		return out.chooseSubject(in.View, code)
 	}
-	isClients := func(c *verify.Claims) bool { return c != nil && gateway.StandsForClient(c) }
-	if isClients(out.claims) || isClients(out.introspected) { // its developer may have chosen the name
+	if a.standsForClient(in, out) { // its developer may have chosen the name
 		return code.With("it stands for a client, but its issuer is trusted here only for users (map_to_user)")
 	}
 	key, err := identity.FoldName(out.subject)

@@ -1,6 +1,7 @@
 package grants
 
 import (
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/proto"
@@ -126,4 +127,19 @@ func (r *scopeRequest) limitToKey(key *state.Subscriber) {
 		limits := tokens.PublishedSubscriber(key)
 		r.limitTo(func(scope string) bool { return limits.Allows(scope, true) })
 	}
+}
+
+// standsForClient reports whether an assertion shows that it is a client's own token, as it is or as its key manager reads it.
+func (a *assertions) standsForClient(in *Input, x *assertion) bool {
+	if x.claims == nil {
+		return false
+	}
+	forms := []verify.Claims{*x.claims}
+	if m, ok := in.View.KeyManagerOf(in.Tenant.GetId(), x.issuer.GetIssuer()); ok && a.readClaims != nil {
+		forms = append(forms, x.readBy(a.readClaims, m))
+	}
+	return slices.ContainsFunc(forms, func(c verify.Claims) bool {
+		c.Subject = x.subject
+		return gateway.StandsForClient(&c)
+	})
 }

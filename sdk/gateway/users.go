@@ -31,7 +31,11 @@ func StandsForUser(c *verify.Claims, own bool) bool {
 // neither this nor StandsForUser.
 func StandsForClient(c *verify.Claims) bool {
 	var all map[string]any
-	return json.Unmarshal([]byte(c.Raw), &all) == nil && showsClient(c, all)
+	if json.Unmarshal([]byte(c.Raw), &all) != nil {
+		return false
+	}
+	isSubject := func(name string) bool { return all[name] == c.Subject }
+	return showsClient(c, all) || slices.ContainsFunc([]string{"azp", "cid", "appid"}, isSubject)
 }
 
 // showsClient reports whether another server's token has a mark of a client that acts for itself. Some have the claims

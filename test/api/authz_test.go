@@ -161,6 +161,7 @@ func TestAnotherServersClientIsMappedToNoUser(t *testing.T) {
 	}
 	ask(200, "client_id", "shop")
 	ask(400, "client_id", "alice")
+	ask(400, "azp", "alice")
 	ask(400, "aut", "APPLICATION")
 
 	s.create("key-managers", peer.KeyManager(object{"kind": "reference", "value": "none"}))
