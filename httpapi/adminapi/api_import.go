@@ -141,7 +141,7 @@ func (x *apiImport) convert() (err error) {
 		return conflictError("exists", "name", "an MCP server has this name; choose another")
 	case x.in.Owner == nil && x.isAnotherDevelopers(x.old.GetOwner()):
 		return conflictError("exists", "owner", "the API %s belongs to a developer, who would go on deciding who may call it; "+
-			"name the owner that it shall have, or choose another name", x.report.Name)
+			"delete it or choose another name, or name its owner to keep her settings and subscriptions", x.report.Name)
 	}
 	return unreadable
 }
@@ -298,7 +298,7 @@ func (x *apiImport) planScopes() error {
 			}
 		case !wasUsed && stored.GetOwner() != x.put.GetApi().GetOwner() && x.isAnotherDevelopers(stored.GetOwner()):
 			return conflictError("exists", "document", "the scope %s belongs to a developer, who decides who gets it; "+
-				"delete it, or change its owner first", name)
+				"delete it first, or make her the API's owner", name)
 		case len(wanted.Roles) > 0 && !slices.Equal(wanted.Roles, slices.Sorted(slices.Values(stored.GetRoles()))):
 			x.note(fmt.Sprintf("the document limits the scope %s to the roles %s, but it exists with other rules, which stay", name, strings.Join(wanted.Roles, ", ")))
 		case !wasUsed:

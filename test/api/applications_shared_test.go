@@ -325,7 +325,7 @@ func TestGlobalKeyManagerKeepsTenantsApart(t *testing.T) {
 	assert.Empty(t, root.expectJSON(200, "POST", "/admin/v1/key-managers/world/reconcile", nil)["items"], "a mapped client is in use")
 }
 
-func TestApplyGivesNothingToAClientThatAnotherTenantShares(t *testing.T) {
+func TestNoToolTakesASharedClientForTheTenantsOwn(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	partner := s.createTenant("partner")
@@ -335,4 +335,6 @@ func TestApplyGivesNothingToAClientThatAnotherTenantShares(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "client.yaml")
 	require.NoError(t, os.WriteFile(file, []byte("{kind: Client, name: '"+id+"', spec: {introspection: any}}"), 0o600))
 	assert.Contains(t, s.expectCLI(2, "apply", "-f", file), "which shares it")
+	assert.Contains(t, s.expectCLI(1, "application", "show", "Orders"), "somebody else has chosen that name")
+	assert.Contains(t, s.expectCLI(1, "client", "show", "Orders"), "somebody else has chosen that name")
 }

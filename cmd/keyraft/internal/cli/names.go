@@ -93,6 +93,8 @@ type namedRecord struct {
 	ConsumerKey    string `json:"consumer_key"`
 	OwnerName      string `json:"owner_name"`
 	OwnerTenant    string `json:"owner_tenant"`
+	SharedBy       string `json:"shared_by"`
+	Application    string `json:"application"`
 	SelfRegistered bool   `json:"self_registered"`
 	ByDocument     bool   `json:"client_id_metadata_document"`
 	Approved       bool
@@ -108,14 +110,20 @@ func (r namedRecord) hasName(kind namedKind, name string) bool {
 	return name == cmp.Or(r.Name, r.ClientName, r.DisplayName)
 }
 
-// isNamedByStranger reports whether somebody without an account in the tenant may have chosen the name.
-func (r namedRecord) isNamedByStranger() bool {
+func (r namedRecord) hasRegisteredItself() bool {
 	return (r.SelfRegistered || r.ByDocument) && !r.Approved
 }
 
+// isNamedByStranger reports whether the name could pass for one that an administrator has chosen, although somebody outside the
+// tenant has, or the developer whose key this client is.
+func (r namedRecord) isNamedByStranger() bool {
+	isKey := r.ClientID != "" && r.Application != ""
+	return r.hasRegisteredItself() || isKey || r.SharedBy+r.OwnerTenant != ""
+}
+
 func (r namedRecord) String() string {
-	switch owner := cmp.Or(r.OwnerTenant, r.OwnerName, r.KeyManager); {
-	case r.isNamedByStranger():
+	switch owner := cmp.Or(r.OwnerTenant, r.SharedBy, r.OwnerName, r.KeyManager); {
+	case r.hasRegisteredItself():
 		return r.ID + " (registered itself)"
 	case owner != "":
 		return r.ID + " (of " + owner + ")"
@@ -271,7 +279,7 @@ func (r resolver) chooseOne(kind namedKind, text string, found []namedRecord) (s
 	case len(found) > 1:
 		return "", fmt.Errorf("%q is ambiguous: it fits %d %ss; give one of the IDs %s", text, len(found), kind.noun(), strings.Join(candidates, ", "))
 	case found[0].isNamedByStranger() && !strings.HasPrefix(text, "@"):
-		return "", fmt.Errorf("only %s is named %q, and anyone can choose that name; if you mean it, give its ID or @%[2]s", found[0], text)
+		return "", fmt.Errorf("only %s is named %q, and somebody else has chosen that name; if you mean it, give its ID or @%[2]s", found[0], text)
 	case r.io.Interactive && kind != kindUser:
 		r.cmd.PrintErrln(oneLine(fmt.Sprintf("%s is the %s %s", text, kind.noun(), found[0])))
 	}
