@@ -76,9 +76,10 @@ func (s step) putCredential(c *command.PutCredential) (command.Result, error) {
 		case m.GetKind() == next.GetKind() && !m.HasUniqueID():
 			return reject(command.Stale) // only one of this kind is allowed, and the caller did not know this one
 		}
-		if c.GetFirst() && m.GetKind() != state.KindRecovery && m.GetKind() != state.KindExternal {
-			return reject(command.Stale)
-		}
+	}
+	hasFactor := slices.ContainsFunc(have, (*state.Credential).IsFactor)
+	if hasFactor && c.GetFirst() || !hasFactor && next.GetKind() == state.KindRecovery {
+		return reject(command.Stale)
 	}
 	if c.GetReplaces() != "" && replaced == nil {
 		return reject(command.Stale)
@@ -153,11 +154,28 @@ func (s step) deleteCredential(c *command.DeleteCredential) (command.Result, err
 	}
 	s.DeleteCredential(old)
 	r := command.Result{Generation: s.index}
+	if old.IsFactor() {
+		err = s.dropLoneRecoveryCodes(old)
+	}
 	if old.GetKind() == state.KindExternal {
 		end := s.tokensEnd(old.GetTenant()) + state.RevocationGrace
 		r.Seq, err = s.revokeAll(&state.Event{Tenant: old.GetTenant(), Kind: "subject", Target: old.GetUser(), ExpiresAt: end})
 	}
 	return r, err
+}
+
+// dropLoneRecoveryCodes deletes the recovery codes of a user whose last factor is the removed one. They would stand in for her next.
+func (s step) dropLoneRecoveryCodes(removed *state.Credential) error {
+	have, err := s.CredentialsOf(removed.GetTenant(), removed.GetUser())
+	if slices.ContainsFunc(have, (*state.Credential).IsFactor) {
+		return err
+	}
+	for _, m := range have {
+		if m.GetKind() == state.KindRecovery {
+			s.DeleteCredential(m)
+		}
+	}
+	return err
 }
 
 func (s step) findCredential(tenant, user, id string) (*state.Credential, error) {

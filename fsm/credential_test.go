@@ -33,8 +33,8 @@ func TestEachProofCountsOnce(t *testing.T) {
 		}
 		return c
 	}
-	for id, kind := range map[string]string{"t": "totp", "r": "recovery", "p": "passkey", "p0": "passkey"} {
-		n.must(&command.PutCredential{Credential: testCredential("u1", id, kind)})
+	for _, c := range [][2]string{{"t", "totp"}, {"r", "recovery"}, {"p", "passkey"}, {"p0", "passkey"}} {
+		n.must(&command.PutCredential{Credential: testCredential("u1", c[0], c[1])})
 	}
 	for _, tt := range []struct {
 		name    string
@@ -176,7 +176,6 @@ func TestCredentialsAreBounded(t *testing.T) {
 func TestTheFirstFactorIsTheFirst(t *testing.T) {
 	t.Parallel()
 	n, _ := newNodeWithUser(t)
-	n.must(&command.PutCredential{Credential: testCredential("u1", "codes", "recovery")})
 	n.must(&command.PutCredential{Credential: testCredential("u1", "mine", "totp"), First: true})
 	n.mustReject(&command.PutCredential{Credential: testCredential("u1", "theirs", "totp"), First: true}, command.Stale)
 	n.mustReject(&command.PutCredential{Credential: testCredential("u1", "theirs", "totp"), First: true, Replaces: "mine"}, command.Stale)
@@ -219,4 +218,22 @@ func TestAUserIsCreatedWithAllHerCredentialsOrNotAtAll(t *testing.T) {
 	stored, err := n.View().CredentialsOf("default", "u2")
 	require.NoError(t, err)
 	assert.Len(t, stored, 2)
+}
+
+func TestRecoveryCodesExistOnlyBesideAFactor(t *testing.T) {
+	t.Parallel()
+	n, _ := newNodeWithUser(t)
+	count := func() int {
+		have, err := n.View().CredentialsOf("default", "u1")
+		require.NoError(t, err)
+		return len(have)
+	}
+	n.mustReject(&command.PutCredential{Credential: testCredential("u1", "codes", "recovery")}, command.Stale)
+	for _, c := range [][2]string{{"t", "totp"}, {"p", "passkey"}, {"codes", "recovery"}} {
+		n.must(&command.PutCredential{Credential: testCredential("u1", c[0], c[1])})
+	}
+	n.must(&command.DeleteCredential{Tenant: "default", User: "u1", Id: "t"})
+	assert.Equal(t, 2, count())
+	n.must(&command.DeleteCredential{Tenant: "default", User: "u1", Id: "p"})
+	assert.Zero(t, count())
 }

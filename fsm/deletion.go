@@ -278,7 +278,7 @@ var partOfSandbox = hashPart("sandbox")
 func partOfFactors(credentials []*state.Credential) uint64 {
 	count := 0
 	for _, c := range credentials {
-		if isFactor(c) {
+		if c.IsFactor() {
 			count++
 		}
 	}

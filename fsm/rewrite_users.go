@@ -15,7 +15,7 @@ func (r *rewrite) keepsUser(u *state.User) bool {
 	}
 	credentials, err := r.running.CredentialsOf(u.GetTenant(), u.GetId())
 	r.Fail(err)
-	needsFactor := u.GetSecondFactor() || slices.ContainsFunc(credentials, isFactor)
+	needsFactor := u.GetSecondFactor() || slices.ContainsFunc(credentials, (*state.Credential).IsFactor)
 	isRestricted := u.GetDisabled() || needsFactor || r.hasDeniedRole(u)
 	return isRestricted && r.signsInElsewhere(u, credentials)
 }
@@ -33,10 +33,6 @@ func (r *rewrite) stopLostNames(tenant string) error {
 		}
 		return err
 	})
-}
-
-func isFactor(c *state.Credential) bool {
-	return c.GetKind() == state.KindTOTP || c.GetKind() == state.KindPasskey
 }
 
 // signsInElsewhere reports whether a login at a provider or a directory leads to a user of the running cluster, or will once

@@ -10,7 +10,7 @@ import (
 // Refresh tokens issued before the user set up the factor stay valid, unless an administrator made a second
 // factor mandatory for the user.
 func checkSecondFactor(v *state.View, user *state.User, d *Decision) error {
-	needed, err := identity.FactorNeeded(v, user, d.Authorization.GetAmr())
+	needed, err := identity.LacksFactor(v, user, d.Authorization.GetAmr(), d.Authorization.GetAuthTime())
 	if err != nil || !needed {
 		return err
 	}

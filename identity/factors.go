@@ -70,6 +70,16 @@ func FactorNeeded(v *state.View, user *state.User, amr []string) (bool, error) {
 	return since != 0, err
 }
 
+// LacksFactor is FactorNeeded for a login that was completed at authTime (Unix seconds). Its second factor does not count if the
+// user has got all her present ones since. Otherwise a thief could enrol one, remove it, and stay signed in after she enrols hers.
+func LacksFactor(v *state.View, user *state.User, amr []string, authTime int64) (bool, error) {
+	if !slices.Contains(amr, AMRFactors) {
+		return FactorNeeded(v, user, amr)
+	}
+	since, err := FactorSince(v, user)
+	return authTime < since/1000, err
+}
+
 // FactorSince returns when the user's oldest second factor was enrolled, in Unix milliseconds, or 0 if there
 // is none. Earlier logins needed no second factor.
 func FactorSince(v *state.View, user *state.User) (int64, error) {
@@ -79,16 +89,11 @@ func FactorSince(v *state.View, user *state.User) (int64, error) {
 	}
 	var since int64
 	for _, c := range have {
-		if isFactor(c) && (since == 0 || c.GetCreatedAt() < since) {
+		if c.IsFactor() && (since == 0 || c.GetCreatedAt() < since) {
 			since = c.GetCreatedAt()
 		}
 	}
 	return since, nil
-}
-
-// isFactor reports whether c is a second factor. Recovery codes and linked external accounts are not.
-func isFactor(c *state.Credential) bool {
-	return c.GetKind() != state.KindRecovery && c.GetKind() != state.KindExternal
 }
 
 // EnrolledFactors holds the second factors and recovery codes of a user.
@@ -124,28 +129,7 @@ func (f *Factors) ListEnrolled(v *state.View, user *state.User) (*EnrolledFactor
 
 // Remove deletes a user's second factor. Deleting the last factor also deletes the recovery codes. It returns
 // command.NotFound if the factor does not exist.
-func (f *Factors) Remove(ctx context.Context, v *state.View, user *state.User, id string) error {
-	have, err := f.ListEnrolled(v, user)
-	if err != nil {
-		return err
-	}
-	if err := f.remove(ctx, user, id); err != nil {
-		return err
-	}
-	if have.TOTP.GetId() == id {
-		have.TOTP = nil
-	}
-	have.Passkeys = slices.DeleteFunc(have.Passkeys, func(c *state.Credential) bool { return c.GetId() == id })
-	if have.HasAny() || have.Recovery == nil || have.Recovery.GetId() == id {
-		return nil
-	}
-	if err := f.remove(ctx, user, have.Recovery.GetId()); err != nil && !errors.Is(err, command.NotFound) {
-		return err
-	}
-	return nil
-}
-
-func (f *Factors) remove(ctx context.Context, user *state.User, id string) error {
+func (f *Factors) Remove(ctx context.Context, user *state.User, id string) error {
 	c := &command.DeleteCredential{Tenant: user.GetTenant(), User: user.GetId(), Id: id, Login: command.LoginFrom(ctx)}
 	if err := f.cfg.Propose.Commit(ctx, c); err != nil {
 		return fmt.Errorf("remove a second factor: %w", err)

@@ -192,7 +192,7 @@ func TestEachRecoveryCodeWorksOnce(t *testing.T) {
 		assert.NotContains(t, string(row.GetSealed()), second[1][:5], row.GetKind())
 	}
 	have, _ = f.ListEnrolled(f.view(), f.user)
-	require.NoError(t, f.Remove(t.Context(), f.view(), f.user, have.TOTP.GetId()))
+	require.NoError(t, f.Remove(t.Context(), f.user, have.TOTP.GetId()))
 	have, err = f.ListEnrolled(f.view(), f.user)
 	require.NoError(t, err)
 	assert.False(t, have.HasAny())
@@ -256,7 +256,7 @@ func TestFactorIsNeededIfDemandedOrEnrolled(t *testing.T) {
 		return yes
 	}
 	_, err := f.NewRecoveryCodes(t.Context(), f.view(), f.user)
-	require.NoError(t, err)
+	require.ErrorIs(t, err, command.Stale, "recovery codes without a factor")
 	assert.False(t, needed(f.user, "pwd"), "a user without a factor needs one")
 	f.enrollTOTP(f.user)
 	assert.True(t, needed(f.user, "pwd"), "a user's own factor does not count")

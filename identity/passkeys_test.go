@@ -70,7 +70,7 @@ func TestPasskeyAloneAndAsAFactor(t *testing.T) {
 		_, err := f.loginWithPasskey(second)
 		assert.NoError(t, err)
 	}
-	require.NoError(t, f.Remove(t.Context(), f.view(), f.user, have.Passkeys[0].GetId()))
+	require.NoError(t, f.Remove(t.Context(), f.user, have.Passkeys[0].GetId()))
 	_, err = f.loginWithPasskey(a)
 	assert.ErrorIs(t, err, oauth.InvalidGrant, "a passkey that was removed")
 	_, err = f.loginWithPasskey(second)
@@ -203,10 +203,10 @@ func TestForgedPasskeysAreNotStored(t *testing.T) {
 	assert.ErrorAs(t, err, &field, "a name that turns round")
 	require.NoError(t, f.Register(t.Context(), f.view(), f.user, testBrowser, c.Value, answer, "mine", false))
 	have, _ = f.ListEnrolled(f.view(), f.user)
-	require.NoError(t, f.Remove(t.Context(), f.view(), f.user, have.Passkeys[0].GetId()))
+	require.NoError(t, f.Remove(t.Context(), f.user, have.Passkeys[0].GetId()))
 	err = f.Register(t.Context(), f.view(), f.user, testBrowser, c.Value, answer, "again", false)
 	assert.ErrorIs(t, err, oauth.InvalidGrant, "an answer of before brings a removed passkey back")
-	assert.ErrorIs(t, f.Remove(t.Context(), f.view(), f.user, bobs), command.NotFound, "removing another user's")
+	assert.ErrorIs(t, f.Remove(t.Context(), f.user, bobs), command.NotFound, "removing another user's")
 }
 
 // TestIPAddressIssuerHasNoPasskeys checks that passkeys are unavailable if the issuer's host is an IP address. A

@@ -176,6 +176,9 @@ const (
 	KindRecovery = "recovery"
 )
 
+// IsFactor reports whether the credential is a second factor. Recovery codes and linked accounts are not.
+func (c *Credential) IsFactor() bool { return c.GetKind() == KindTOTP || c.GetKind() == KindPasskey }
+
 // HasUniqueID reports whether the credential's ID identifies one user in the tenant. This is true for
 // passkeys and linked external accounts.
 func (c *Credential) HasUniqueID() bool {

@@ -25,7 +25,7 @@ func (e *Engine) nextForPage(v *state.View, r *state.AuthorizationRequest, login
 	if s == nil || identity.MustChange(login.User, s.GetAmr()) {
 		return Login, nil
 	}
-	needed, err := identity.FactorNeeded(v, login.User, s.GetAmr())
+	needed, err := identity.LacksFactor(v, login.User, s.GetAmr(), s.GetAuthTime())
 	if err != nil {
 		return 0, err
 	}

@@ -196,7 +196,7 @@ func (a *api) deleteCredential(r *request) error {
 	if err != nil {
 		return err
 	}
-	err = a.Factors.Remove(r.ctx, r.view, u, httpapi.PathParam(r.RequestCtx, "credential"))
+	err = a.Factors.Remove(r.ctx, u, httpapi.PathParam(r.RequestCtx, "credential"))
 	if errors.Is(err, command.NotFound) || errors.Is(err, command.Invalid) {
 		return notFound("the user has no such credential")
 	}

@@ -162,7 +162,9 @@ func (p *pages) createRecoveryCodes(x *pageRequest, login authorize.CurrentLogin
 		return err
 	}
 	codes, err := p.Factors.NewRecoveryCodes(x.ctx, x.view, login.User)
-	if err != nil {
+	if errors.Is(err, command.Stale) { // her factors have changed meanwhile
+		return x.redirectToAccount()
+	} else if err != nil {
 		return err
 	}
 	return x.renderPage(fasthttp.StatusOK, "recovery", "", &recoveryPage{Back: x.tenantPath(AccountPath), Codes: codes})
@@ -235,7 +237,7 @@ func (p *pages) removeFactor(x *pageRequest) error {
 	if !isPasskey && id != factors.TOTP.GetId() && id != factors.Recovery.GetId() { // a linked account has rules of its own
 		return x.redirectToAccount()
 	}
-	if err := p.Factors.Remove(x.ctx, x.view, login.User, id); err != nil && !errors.Is(err, command.NotFound) {
+	if err := p.Factors.Remove(x.ctx, login.User, id); err != nil && !errors.Is(err, command.NotFound) {
 		return err
 	}
 	return x.redirectToAccount()
@@ -277,6 +279,9 @@ func (p *pages) changePassword(x *pageRequest, login authorize.CurrentLogin) err
 				return x.renderPassword(login, x.wrongPasswordKey("password.wrong", "password.wrong_again"))
 			}
 			return err
+		}
+		if user.GetId() != login.User.GetId() { // the name has just passed to somebody else, or is also a directory's
+			return x.renderPassword(login, "password.wrong")
 		}
 	}
 	next := x.form.Get("new")

@@ -593,3 +593,23 @@ func TestADeviceNeedsBothFactors(t *testing.T) {
 		}
 	}
 }
+
+func TestASessionDoesNotCountARemovedFactorForALaterOne(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.enrollFactors()
+	user := "/admin/v1/users/" + text(itemAt(s.Await(200, "GET", "/admin/v1/users?username=alice", nil), 0), "id")
+	for _, c := range s.Expect(200, "GET", user+"/credentials", nil).JSON["items"].([]any) {
+		if c := c.(object); c["kind"] == "totp" {
+			s.Await(204, "DELETE", user+"/credentials/"+text(c, "id"), nil)
+		}
+	}
+	expectAccountPage(t, s.Open(t, "/account"))
+
+	thief := s.Browser
+	time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second))) // logins are dated in seconds
+	s.Browser = s.newBrowser()
+	s.enrollFactors()
+	thief.Open(t, "/account").FormTo(t, "/factor")
+	expectAccountPage(t, s.Open(t, "/account"))
+}
