@@ -170,8 +170,11 @@ func (s step) wasEndedSince(head uint64, a *state.Authorization, client *state.C
 		_, isRevoked := s.IsRevoked(a.GetTenant(), "", kind, target, head, s.now/1000)
 		return isRevoked
 	}
+	user, err := s.User(a.GetTenant(), a.GetUser())
+	s.Fail(err)
 	origin := state.Origin{
-		Provider: a.GetProvider(), Consent: state.ConsentLink(a.GetUser(), a.GetClientId()), Links: []string{a.GetGrant()},
+		Store: s.MasterOf(user), Provider: a.GetProvider(), Consent: state.ConsentLink(a.GetUser(), a.GetClientId()),
+		Links: []string{a.GetGrant()},
 	}
 	for kind, target := range origin.Targets {
 		if isRevoked(kind, target) {

@@ -39,13 +39,7 @@ func (s step) settleMaster(old, next *state.User) (endsLogins bool, err error) {
 	if keepsHerOwn && !hasHerSubject {
 		scim.Provider = ""
 	}
-	isFormerSubject := func(c *state.Credential) bool {
-		return c.GetId() == state.LinkedAccountID(providerOfLink(c), before.GetExternalId())
-	}
-	if scim.GetProvider() == "" { // the source may have had one, and may get it again
-		if scim.GetExternalId() != before.GetExternalId() && slices.ContainsFunc(links, isFormerSubject) {
-			return true, s.endAllMadeBy(next)
-		}
+	if scim.GetProvider() == "" {
 		return false, nil
 	}
 	next.Password, next.PasswordChangedAt, next.MustChangePassword = "", 0, false
@@ -70,14 +64,8 @@ func (s step) settleMaster(old, next *state.User) (endsLogins bool, err error) {
 
 // isLinkTo reports whether a linked account is at p, and not at an earlier provider of that name. p may be nil.
 func isLinkTo(link *state.Credential, p *state.IdentityProvider) bool {
-	return p != nil && providerOfLink(link) == p.GetId()
-}
-
-// providerOfLink returns the ID of a linked account's provider, or "" if the record is damaged.
-func providerOfLink(link *state.Credential) string {
 	var account struct{ Provider string }
-	_ = json.Unmarshal(link.GetPublic(), &account)
-	return account.Provider
+	return json.Unmarshal(link.GetPublic(), &account) == nil && p != nil && account.Provider == p.GetId()
 }
 
 // endAllMadeBy ends what would outlast the logins of a user whose account passes to another person.

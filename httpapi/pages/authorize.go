@@ -10,6 +10,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants/authorize"
 	"github.com/keyraft/keyraft/httpapi"
@@ -230,6 +231,7 @@ func (p *pages) handleLogin(x *pageRequest) error {
 	if err := x.renewView(); err != nil {
 		return err
 	}
+	x.provedAt = x.view.Head() // the first view may have been old, and a password outlasts the endings since
 	x.noteRefusal(err)
 	if errors.Is(err, oauth.InvalidGrant) {
 		r.LoginHint = truncateString(username, 256)
@@ -277,7 +279,7 @@ func (x *pageRequest) wrongPasswordKey(first, again string) string {
 // session only after any required second factor and password change.
 func (x *pageRequest) continueLogin(r *state.AuthorizationRequest, user *state.User, amr []string) error {
 	needed, err := x.needsSecondFactor(r, user, amr)
-	if err != nil {
+	if err := cmp.Or(err, x.checkProofHolds(user, r.GetProvider())); err != nil {
 		return err
 	}
 	if needed || identity.MustChange(user, amr) {
@@ -352,11 +354,25 @@ func (x *pageRequest) signIn(user *state.User, a identity.Authentication) (*stat
 			err = x.p.Sessions.EndSession(x.ctx, x.tenant, other.GetId())
 		}
 	}
-	if err != nil {
+	if err := cmp.Or(err, x.renewView()); err != nil {
 		return nil, err
 	}
+	if err := x.checkProofHolds(user, a.Provider); err != nil { // the session is later than that ending
+		return nil, cmp.Or(x.p.Sessions.EndSession(x.ctx, x.tenant, s.Session.GetId()), err)
+	}
 	x.setCookie(sessionCookie, s.Cookie)
-	return s.Session, x.renewView()
+	return s.Session, nil
+}
+
+// checkProofHolds returns command.Stale if all logins of the tenant, or those of the user's provider, were ended after the
+// request's proof was checked. An ending of the user's own changes her record, which the later steps compare.
+func (x *pageRequest) checkProofHolds(user *state.User, provider string) error {
+	tenant, _ := x.view.Tenant(x.tenant)
+	origin := &state.Origin{Store: x.view.MasterOf(user), Provider: provider}
+	if tenant.GetSessionsHead() > x.provedAt || x.view.HasEnded(x.tenant, origin, x.provedAt) {
+		return command.Stale
+	}
+	return nil
 }
 
 // rememberBrowser gives this browser its own count of wrong passwords. Call it only when the user has just entered or chosen her

@@ -38,7 +38,7 @@ func newSite(t *testing.T, mustHaveFactor bool) *site {
 	s := &site{t: t}
 	s.Node = testnode.New(t, testnode.Options{Before: func(c command.Command) error {
 		switch c.(type) {
-		case *command.PutCredential, *command.DeleteCredential, *command.PutUser:
+		case *command.PutCredential, *command.DeleteCredential, *command.PutUser, *command.PutSession:
 			if do := s.meanwhile.Swap(nil); do != nil {
 				(*do)()
 			}
@@ -200,4 +200,19 @@ func TestAFirstFactorDoesNotReturnWithADeletedUsersID(t *testing.T) {
 	before := s.account()
 	s.addPasskey(s.first, "/factor/setup")
 	assert.Equal(t, before, s.account())
+}
+
+func TestALoginThatIsOvertakenByAnEndingGetsNoSession(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, false)
+	s.endSessions()
+	clear(s.Cookies)
+	form := s.Open(t, "/account")
+	s.meanwhile.Store(new(func() { s.revoke("keymanager", state.ResidentKeyManager) }))
+	s.SubmitForm(t, form, "username", "alice", "password", phrase)
+	require.Nil(t, s.meanwhile.Load(), "the page has proposed nothing")
+	ids, err := s.FSM.View().SessionsOf("default", s.user, "", 10)
+	require.NoError(t, err)
+	assert.Empty(t, ids)
+	s.Open(t, "/account").FormTo(t, "/login")
 }

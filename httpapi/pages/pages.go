@@ -134,6 +134,7 @@ type pageRequest struct {
 	p          *pages
 	ctx        context.Context
 	view       *state.View
+	provedAt   uint64 // the head of the event log in the view on which the request's proof of a login is checked
 	tenant     string
 	form       httpapi.Values
 	duplicates []string // repeated parameters of an authorization request
@@ -165,7 +166,7 @@ func (x *pageRequest) readView(freshness state.Freshness) error {
 // a redirect to the client.
 func (p *pages) wrapHandler(serve func(*pageRequest) error) func(*fasthttp.RequestCtx, *state.View) error {
 	return func(c *fasthttp.RequestCtx, v *state.View) error {
-		x := &pageRequest{RequestCtx: c, p: p, ctx: httpapi.Context(c), view: v, tenant: httpapi.TenantID(c)}
+		x := &pageRequest{RequestCtx: c, p: p, ctx: httpapi.Context(c), view: v, provedAt: v.Head(), tenant: httpapi.TenantID(c)}
 		x.lang = i18n.Language("", string(c.Request.Header.Peek(fasthttp.HeaderAcceptLanguage)))
 		moved, err := x.parseRequest()
 		if err == nil && !moved && !slices.Contains(openWhileSuspended, x.relativePath()) {
