@@ -79,7 +79,7 @@ func (a *api) providerEndpoints() []endpoint {
 		remove: func(r *request, name string, expect uint64) (command.Command, error) {
 			return &command.DeleteIdentityProvider{Tenant: r.tenant, Name: name, Expect: expect}, nil
 		},
-		inUse: "a SCIM source names this identity provider; disable the provider, or change or delete the source first",
+		inUse: "a SCIM source names this identity provider; disable the provider instead, or delete the source first",
 	}
 	return append(g.buildEndpoints(a), a.signalsEndpoint(signals.IdentityProviders),
 		endpoint{method: "POST", path: path + "/{id}/check", tenanted: true, timeout: checkTimeout, serve: func(r *request) error {
