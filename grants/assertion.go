@@ -127,8 +127,14 @@ func (a *assertions) read(ctx context.Context, in *Input, text string, use jwtUs
 	if err := a.resolveSubject(in, x, use.code); err != nil {
 		return nil, err
 	}
-	if err := a.askKeyManager(ctx, in.View, in.Tenant.GetId(), text, x, use.code); err != nil || x.introspected == nil {
-		return x, err
+	if err := a.askKeyManager(ctx, in.View, in.Tenant.GetId(), text, x, use.code); err != nil {
+		return nil, err
+	}
+	if x.user != nil && a.standsForClient(in, x) { // its developer may have chosen the name
+		return nil, use.code.With("it stands for a client, but its issuer is trusted here only for users (map_to_user)")
+	}
+	if x.introspected == nil {
+		return x, nil
 	}
 	return x, checkPossession(x.introspected.Bound, x.introspected.JKT, x.introspected.X5T, in, use.code)
 }
@@ -378,9 +384,6 @@ func (a *assertions) resolveSubject(in *Input, out *assertion, code oauth.Code) 
 	}
 	if !out.issuer.GetMapToUser() {
 		return out.chooseSubject(in.View, code)
-	}
-	if a.standsForClient(in, out) { // its developer may have chosen the name
-		return code.With("it stands for a client, but its issuer is trusted here only for users (map_to_user)")
 	}
 	key, err := identity.FoldName(out.subject)
 	if err != nil {

@@ -129,11 +129,8 @@ func (r *scopeRequest) limitToKey(key *state.Subscriber) {
 	}
 }
 
-// standsForClient reports whether an assertion shows that it is a client's own token, as it is or as its key manager reads it.
+// standsForClient reports whether a JWT shows that it is a client's own token, as it is or as its key manager reads it.
 func (a *assertions) standsForClient(in *Input, x *assertion) bool {
-	if x.claims == nil {
-		return false
-	}
 	forms := []verify.Claims{*x.claims}
 	if m, ok := in.View.KeyManagerOf(in.Tenant.GetId(), x.issuer.GetIssuer()); ok && a.readClaims != nil {
 		forms = append(forms, x.readBy(a.readClaims, m))

@@ -31,11 +31,7 @@ func StandsForUser(c *verify.Claims, own bool) bool {
 // neither this nor StandsForUser.
 func StandsForClient(c *verify.Claims) bool {
 	var all map[string]any
-	if json.Unmarshal([]byte(c.Raw), &all) != nil {
-		return false
-	}
-	isSubject := func(name string) bool { return all[name] == c.Subject }
-	return showsClient(c, all) || slices.ContainsFunc([]string{"azp", "cid", "appid"}, isSubject)
+	return json.Unmarshal([]byte(c.Raw), &all) == nil && showsClient(c, all)
 }
 
 // showsClient reports whether another server's token has a mark of a client that acts for itself. Some have the claims
@@ -50,8 +46,8 @@ func showsClient(c *verify.Claims, all map[string]any) bool {
 			return true
 		}
 	}
-	isOwnSubject := c.ClientID != "" && (c.Subject == c.ClientID || text("sub") == c.ClientID) // RFC 9068 §2.2
-	return isOwnSubject ||
+	isSubject := func(client string) bool { return client != "" && (client == c.Subject || client == text("sub")) }
+	return slices.ContainsFunc([]string{c.ClientID, text("azp"), text("cid"), text("appid")}, isSubject) || // RFC 9068 §2.2
 		text("aut") == "APPLICATION" || // WSO2
 		text("idtyp") == "app" || // Entra
 		strings.HasPrefix(text("sub"), "(age!") || // OpenAM

@@ -156,7 +156,7 @@ func TestAnotherServersClientIsMappedToNoUser(t *testing.T) {
 	s.create("trusted-issuers", object{"issuer": peer.URL, "jwks_uri": peer.URL + "/jwks", "map_to_user": true})
 	ask := func(status int, claim, value string) {
 		t.Helper()
-		assertion := peer.Token("k1", object{"sub": "alice", "aud": s.node.URL, "jti": rand.Text(), claim: value})
+		assertion := peer.Token("k1", object{"sub": "alice", "aud": s.node.URL, "jti": rand.Text(), "scp": "profile", claim: value})
 		s.webToken(status, "grant_type", grant, "assertion", assertion, "scope", "profile")
 	}
 	ask(200, "client_id", "shop")
@@ -165,7 +165,7 @@ func TestAnotherServersClientIsMappedToNoUser(t *testing.T) {
 	ask(400, "aut", "APPLICATION")
 
 	s.create("key-managers", peer.KeyManager(object{"kind": "reference", "value": "none"}))
-	ask(200, "scope", "profile")
+	ask(200, "client_id", "shop")
 	s.patch("key-managers/peer", 200, `{"enabled":false}`)
-	ask(400, "scope", "profile")
+	ask(400, "client_id", "shop")
 }
