@@ -78,7 +78,8 @@ func (s step) putCredential(c *command.PutCredential) (command.Result, error) {
 		}
 	}
 	hasFactor := slices.ContainsFunc(have, (*state.Credential).IsFactor)
-	if hasFactor && c.GetFirst() || !hasFactor && next.GetKind() == state.KindRecovery {
+	isLoneRecovery := !hasFactor && next.GetKind() == state.KindRecovery
+	if hasFactor && c.GetFirst() || isLoneRecovery {
 		return reject(command.Stale)
 	}
 	if c.GetReplaces() != "" && replaced == nil {

@@ -1,6 +1,8 @@
 package grants
 
 import (
+	"slices"
+
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -14,7 +16,11 @@ func checkSecondFactor(v *state.View, user *state.User, d *Decision) error {
 	if err != nil || !needed {
 		return err
 	}
-	if d.Rotated != nil && !user.GetSecondFactor() {
+	if a := d.Authorization; d.Rotated != nil && !user.GetSecondFactor() {
+		if slices.Contains(a.GetAmr(), identity.AMRFactors) { // that factor is gone
+			a.Acr, a.Amr = ACRPassword, slices.DeleteFunc(a.Amr, func(method string) bool { return method == identity.AMRFactors })
+			return nil
+		}
 		since, err := identity.FactorSince(v, user)
 		if err != nil || d.Rotated.family.GetCreatedAt() < since {
 			return err

@@ -77,6 +77,9 @@ func LacksFactor(v *state.View, user *state.User, amr []string, authTime int64) 
 		return FactorNeeded(v, user, amr)
 	}
 	since, err := FactorSince(v, user)
+	if since == 0 {
+		return user.GetSecondFactor(), err
+	}
 	return authTime < since/1000, err
 }
 

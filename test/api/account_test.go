@@ -430,6 +430,13 @@ func TestAccountFormsNeedTheSessionsToken(t *testing.T) {
 	assert.Equal(t, "no-store", p.Header.Get("Cache-Control"), "the account is kept by caches")
 }
 
+// newPasskeyCommand gives a user a passkey with which nobody can sign in.
+func newPasskeyCommand(tenant, user string) *command.PutCredential {
+	return &command.PutCredential{
+		Credential: &state.Credential{Tenant: tenant, User: user, Id: rand.Text(), Kind: state.KindPasskey, Public: []byte("{}")},
+	}
+}
+
 // setOldSession gives a browser a session in which alice authenticated age ago.
 func (s *fixture) setOldSession(b *testbrowser.Browser, age time.Duration, amr ...string) {
 	s.t.Helper()
@@ -598,6 +605,8 @@ func TestASessionDoesNotCountARemovedFactorForALaterOne(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.enrollFactors()
+	login := s.redeem(200, s.giveConsent(s.Browser, s.Open(t, authorizePath())).Get("code"))
+	require.Contains(t, idTokenClaims(t, login)["amr"], "mfa")
 	user := "/admin/v1/users/" + text(itemAt(s.Await(200, "GET", "/admin/v1/users?username=alice", nil), 0), "id")
 	for _, c := range s.Expect(200, "GET", user+"/credentials", nil).JSON["items"].([]any) {
 		if c := c.(object); c["kind"] == "totp" {
@@ -611,5 +620,7 @@ func TestASessionDoesNotCountARemovedFactorForALaterOne(t *testing.T) {
 	s.Browser = s.newBrowser()
 	s.enrollFactors()
 	thief.Open(t, "/account").FormTo(t, "/factor")
+	refreshed := s.webToken(200, "grant_type", "refresh_token", "refresh_token", text(login, "refresh_token"))
+	assert.Equal(t, "urn:keyraft:acr:1fa", jwtClaims(t, refreshed["access_token"])["acr"])
 	expectAccountPage(t, s.Open(t, "/account"))
 }

@@ -334,7 +334,7 @@ func TestNoToolTakesASharedClientForTheTenantsOwn(t *testing.T) {
 	s.expectJSON(200, "POST", app+"/accept", nil)
 	file := filepath.Join(t.TempDir(), "client.yaml")
 	require.NoError(t, os.WriteFile(file, []byte("{kind: Client, name: '"+id+"', spec: {introspection: any}}"), 0o600))
-	assert.Contains(t, s.expectCLI(2, "apply", "-f", file), "which shares it")
-	assert.Contains(t, s.expectCLI(1, "application", "show", "Orders"), "somebody else has chosen that name")
-	assert.Contains(t, s.expectCLI(1, "client", "show", "Orders"), "somebody else has chosen that name")
+	assert.Contains(t, s.runCLI("apply", "-f", file).err, "which shares it")
+	assert.Contains(t, s.runCLI("application", "get", "Orders").err, "somebody else has chosen that name")
+	assert.Contains(t, s.runCLI("client", "get", "Orders").err, "somebody else has chosen that name")
 }

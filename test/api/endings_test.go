@@ -93,7 +93,8 @@ func credentialRows() []credentialRow {
 		bearer("token for a SAML assertion", oauth.GrantSAML2Bearer, ofOutside, func(w *world) Response { return w.token("web", w.samlForm()) }),
 		bearer("token for an own SAML assertion", oauth.GrantSAML2Bearer, ofSession+" key issuer service-provider",
 			func(w *world) Response { return w.token("web", w.ownAssertionForm()) }),
-		grant("own SAML assertion", "tenant user account provider session consent service-provider presenter", (*world).ownAssertionForm),
+		grant("own SAML assertion", "tenant user account provider session consent service-provider presenter earlier-assertions",
+			(*world).ownAssertionForm),
 		bearer("token for an outside token", oauth.GrantTokenExchange, ofOutside, func(w *world) Response {
 			return w.token("web", agentExchangeForm(w.assert(nil, nil), "subject_token_type", agentJWT))
 		}),
@@ -182,7 +183,7 @@ func endings() []ending {
 		}},
 		{"delete and restore the users", "account", func(w *world) { w.each(w.users, func(id string) { w.deleteAndRestore("user", id) }) }},
 		{"delete and restore the provider", "provider", func(w *world) { w.deleteAndRestore("identity-provider", "corp") }},
-		{"delete and restore the issuers", "issuer", func(w *world) {
+		{"delete and restore the issuers", "issuer earlier-assertions", func(w *world) {
 			w.each(w.issuers, func(id string) { w.deleteAndRestore("trusted-issuer", id) })
 		}},
 		{"delete and restore the service provider", "service-provider", func(w *world) {

@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/fsm/command"
 )
 
 // checkAccount covers the account pages and the related admin calls. It needs the user and client that
@@ -75,11 +77,7 @@ func itemAt(r Response, i int) map[string]any {
 
 // checkCredentials covers the removal of a user's second factor.
 func (h *openAPISuite) checkCredentials(id string) {
-	view := h.node.LocalView()
-	user, err := view.User("default", id)
-	require.NoError(h.t, err)
-	_, err = h.node.Factors.NewRecoveryCodes(h.t.Context(), view, user)
-	require.NoError(h.t, err)
+	require.NoError(h.t, command.Propose(h.node.Propose).Commit(h.t.Context(), newPasskeyCommand("default", id)))
 	one := itemAt(h.checkAdmin("GET", "users/"+id+"/credentials", nil, 200), 0)["id"].(string)
 	h.checkAdmin("DELETE", "users/"+id+"/credentials/"+one, nil, 204)
 	h.checkAdmin("DELETE", "users/"+id+"/credentials/"+one, nil, 404)

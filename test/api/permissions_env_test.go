@@ -329,13 +329,9 @@ func (w *permissionEnv) createObject(at *permissionTenant, pattern, collection s
 		w.propose(&command.PutConsent{Consent: &state.Consent{Tenant: at.id, User: owner, ClientId: "shop", Scopes: []string{"read"}}})
 		return pathObject{id: "shop"}
 	case "/admin/v1/users/{id}/credentials":
-		view := w.node.LocalView()
-		user, err := view.User(at.id, owner)
-		require.NoError(w.t, err)
-		_, err = w.node.Factors.NewRecoveryCodes(w.t.Context(), view, user)
-		require.NoError(w.t, err)
-		codes := w.mustSend("GET", at.path+collection, "")["items"].([]any)
-		return pathObject{id: codes[0].(map[string]any)["id"].(string)}
+		add := newPasskeyCommand(at.id, owner)
+		w.propose(add)
+		return pathObject{id: add.GetCredential().GetId()}
 	case "/admin/v1/gateways/{id}/instances":
 		id := strings.Split(collection, "/")[4]
 		w.propose(&command.PutGatewayInstance{Instance: &state.GatewayInstance{Id: id, Gateway: id, Name: "web", Status: state.InstanceClosed}})
