@@ -1372,7 +1372,7 @@ type AuthorizationRequest struct {
 	Amr             []string `protobuf:"bytes,34,rep,name=amr,proto3" json:"amr,omitempty"`
 	AuthenticatedAt int64    `protobuf:"varint,35,opt,name=authenticated_at,json=authenticatedAt,proto3" json:"authenticated_at,omitempty"` // seconds: when the user authenticated in this flow; 0: not yet
 	Vouched         bool     `protobuf:"varint,36,opt,name=vouched,proto3" json:"vouched,omitempty"`                                        // an external provider or a ticket supplied the first factor, at proved_at
-	ProvedAt        int64    `protobuf:"varint,37,opt,name=proved_at,json=provedAt,proto3" json:"proved_at,omitempty"`                      // seconds; 0: unknown
+	ProvedAt        int64    `protobuf:"varint,37,opt,name=proved_at,json=provedAt,proto3" json:"proved_at,omitempty"`                      // seconds: the time of that factor, and later of the second; 0: unknown
 	SessionsAfter   int64    `protobuf:"varint,38,opt,name=sessions_after,json=sessionsAfter,proto3" json:"sessions_after,omitempty"`       // the user's sessions_after at the time of the first factor
 	Login           uint64   `protobuf:"varint,39,opt,name=login,proto3" json:"login,omitempty"`                                            // generation of the session created or renewed in this flow; 0: none
 	Shown           []byte   `protobuf:"bytes,40,opt,name=shown,proto3" json:"shown,omitempty"`                                             // digest of the approval page's content and of the user who saw it

@@ -2,9 +2,11 @@ package authorize
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity"
 )
 
 // FirstFactorLifetime is the time in seconds that a user has to provide the second factor after the first.
@@ -17,6 +19,9 @@ func (e *Engine) RecordFirstFactor(v *state.View, r *state.AuthorizationRequest,
 	if len(r.GetAmr()) == 0 {
 		r.User, r.AuthenticatedAt = user.GetId(), e.nowUnix(v)
 		r.SessionsAfter, r.FirstFactorHead = v.SessionsAfter(user), v.Head()
+	}
+	if slices.Contains(amr, identity.AMRFactors) && !slices.Contains(r.GetAmr(), identity.AMRFactors) {
+		r.ProvedAt = e.nowUnix(v)
 	}
 	r.Amr = amr
 }
@@ -45,6 +50,11 @@ func (e *Engine) FirstFactorUser(v *state.View, r *state.AuthorizationRequest) (
 	wereRevoked := v.SessionsAfter(user) != r.GetSessionsAfter() || v.HaveLoginsEnded(user, r.GetFirstFactorHead())
 	if user.GetDisabled() || wereRevoked {
 		return nil, nil
+	}
+	if slices.Contains(r.GetAmr(), identity.AMRFactors) { // it may have been removed while she is choosing a password
+		if lacks, err := identity.LacksFactor(v, user, r.GetAmr(), r.GetProvedAt()); lacks || err != nil {
+			return nil, err
+		}
 	}
 	if hasEnded, err := e.hasEndedAtSource(v, r, user); hasEnded || err != nil {
 		return nil, err

@@ -25,7 +25,7 @@ func (e *Engine) nextForPage(v *state.View, r *state.AuthorizationRequest, login
 	if s == nil || identity.MustChange(login.User, s.GetAmr()) {
 		return Login, nil
 	}
-	needed, err := login.lacksFactor(v)
+	needed, err := identity.LacksFactor(v, login.User, s.GetAmr(), s.GetAuthTime())
 	if err != nil {
 		return 0, err
 	}
@@ -52,9 +52,4 @@ func (e *Engine) nextForPage(v *state.View, r *state.AuthorizationRequest, login
 		}
 	}
 	return Login, nil
-}
-
-// lacksFactor is identity.LacksFactor for a session. One that began after the user's factors has passed them.
-func (l CurrentLogin) lacksFactor(v *state.View) (bool, error) {
-	return identity.LacksFactor(v, l.User, l.Session.GetAmr(), max(l.Session.GetAuthTime(), l.Session.GetCreatedAt()/1000))
 }

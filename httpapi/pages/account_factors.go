@@ -98,6 +98,9 @@ func hasOneFactor(login authorize.CurrentLogin) bool {
 // finishEnrolment upgrades the session to multi-factor after the user has set up a second factor. It then
 // redirects to the account page.
 func (x *pageRequest) finishEnrolment(login authorize.CurrentLogin, method string) error {
+	if err := x.renewView(); err != nil { // so that the login is not dated before its factor
+		return err
+	}
 	amr := addFactorAMR(login.Session.GetAmr(), method)
 	if _, err := x.signIn(login.User, identity.Authentication{AMR: amr, ACR: authorize.ACRFactors}); err != nil {
 		return err

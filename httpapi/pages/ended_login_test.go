@@ -3,8 +3,10 @@ package pages_test
 import (
 	"context"
 	"regexp"
+	"slices"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -215,4 +217,45 @@ func TestALoginThatIsOvertakenByAnEndingGetsNoSession(t *testing.T) {
 	require.NoError(t, err)
 	assert.Empty(t, ids)
 	s.Open(t, "/account").FormTo(t, "/login")
+}
+
+func TestAnOldLoginRepeatsItsSecondFactorForAChange(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, false)
+	s.addAuthenticator(s.Open(t, "/account/authenticator"), "/account/authenticator")
+	s.AdvanceClock(20 * time.Minute)
+	token := s.Open(t, "/account").FormTo(t, "/account/sessions").Values
+	for _, path := range []string{"/account/authenticator", "/account/passkey", "/account/recovery", "/account/remove", "/account/password"} {
+		page := s.Open(t, path)
+		page.FormTo(t, "/factor")
+		sent := &testbrowser.Page{URL: page.URL, Forms: []testbrowser.Form{{Action: path, Method: "post", Values: token}}}
+		s.SubmitTo(t, sent, path, "new", phrase+"!", "again", phrase+"!", "current", phrase, "id", "x").FormTo(t, "/factor")
+	}
+}
+
+func TestAnUnfinishedLoginLosesARemovedFactor(t *testing.T) {
+	t.Parallel()
+	for _, isReplaced := range []bool{false, true} {
+		s := newSite(t, true)
+		user, err := s.FSM.View().User("default", s.user)
+		require.NoError(t, err)
+		user.MustChangePassword = true
+		s.commit(&command.PutUser{User: user, Expect: user.GetGeneration()})
+		secret := regexp.MustCompile(`<code>([A-Z2-7]{32})</code>`).FindStringSubmatch(s.first.Text)[1]
+		page := s.SubmitTo(t, s.first, "/factor/setup", "code", testfactor.CodeAt(t, secret, s.Now()))
+		page = s.Open(t, regexp.MustCompile(`/continue\?flow=[\w-]+`).FindString(page.Text)) // past the recovery codes
+		if isReplaced {
+			s.AdvanceClock(time.Minute)
+			for _, id := range s.account()[:2] { // the codes may have gone with the authenticator
+				_, err := s.Propose(t.Context(), &command.DeleteCredential{Tenant: "default", User: s.user, Id: id})
+				require.NoError(t, err)
+			}
+			s.commit(&command.PutCredential{Credential: &state.Credential{
+				Tenant: "default", User: s.user, Id: "hers", Kind: state.KindTOTP, Sealed: []byte("secret"),
+			}})
+		}
+		before := s.account()
+		s.SubmitForm(t, page, "new", phrase+"!", "again", phrase+"!")
+		assert.Equal(t, isReplaced, slices.Contains(s.account(), before[len(before)-1]), "whether the old password stays")
+	}
 }

@@ -252,6 +252,9 @@ func (p *pages) setUp(x *pageRequest) error {
 	case err != nil:
 		return err
 	}
+	if err := x.renewView(); err != nil { // so that the login is not dated before its factor
+		return err
+	}
 	x.enrolled = login
 	return x.continueLogin(r, user, addFactorAMR(login.amr, method))
 }

@@ -478,9 +478,6 @@ func TestCredentialFormsNeedARecentLogin(t *testing.T) {
 	s.setOldSession(b, 20*time.Minute, "pwd")
 	wants(b, "/login")
 	s.enrollFactors()
-	b = s.newBrowser()
-	s.setOldSession(b, 20*time.Minute, "pwd", "otp", "mfa")
-	wants(b, "/factor")
 	c := s.newBrowser()
 	s.setOldSession(c, time.Second, "pwd")
 	for _, path := range append(changes, "/account") {

@@ -185,6 +185,7 @@ func endings() []ending {
 		{"delete and restore the provider", "provider", func(w *world) { w.deleteAndRestore("identity-provider", "corp") }},
 		{"delete and restore the issuers", "issuer earlier-assertions", func(w *world) {
 			w.each(w.issuers, func(id string) { w.deleteAndRestore("trusted-issuer", id) })
+			w.awaitNextSecond()
 		}},
 		{"delete and restore the service provider", "service-provider", func(w *world) {
 			w.deleteAndRestore("service-provider", pathName(w.wiki.ID))
@@ -192,8 +193,7 @@ func endings() []ending {
 		{"revoke the application", "application", func(w *world) { w.revoke("application", w.app) }},
 		{"revoke the tenant", "tenant", func(w *world) {
 			w.revoke("all", true)
-			second := w.node.LocalView().Clock() / 1000
-			testwait.Until(w.t, "a new assertion has a later iat", func() bool { return time.Now().Unix() > second })
+			w.awaitNextSecond()
 		}},
 		{"revoke the users", "user", func(w *world) { w.each(w.users, func(id string) { w.revoke("subject", id) }) }},
 		{"end the users' logins", "user", func(w *world) { w.each(w.users, func(id string) { w.remove("users/" + id + "/logins") }) }},
@@ -586,4 +586,9 @@ func (w *world) expectAccepted(r gateway.Request, want bool, name string) {
 	reason := w.edge.reason(r)
 	assert.Equal(w.t, want, atNode, "%s: %q", name, reason)
 	assert.Equal(w.t, want, reason == "", "%s: %q", name, reason)
+}
+
+func (w *world) awaitNextSecond() {
+	second := w.node.LocalView().Clock() / 1000
+	testwait.Until(w.t, "a new assertion has a later iat", func() bool { return time.Now().Unix() > second })
 }
