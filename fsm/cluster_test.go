@@ -174,3 +174,14 @@ func TestAJoinThatACARotationOvertakesIsRefused(t *testing.T) {
 	join.CaVersion = 2
 	n.must(join)
 }
+
+func TestJoinTokensEndWithAnOperatorsToken(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	for _, id := range []string{"stays", "stolen"} {
+		n.must(&command.PutAdminToken{Hash: digest(id), Token: &state.AdminToken{Id: id}})
+	}
+	n.must(&command.PutJoinToken{Hash: digest("token"), Token: &state.JoinToken{ExpiresAt: t0 + 600_000}})
+	n.must(&command.DeleteTenantToken{Id: "stolen"})
+	n.mustReject(&command.Join{Hash: digest("token"), CaVersion: 1, Node: &state.Node{Id: "n2", PublicKey: digest("key")}}, command.NotFound)
+}

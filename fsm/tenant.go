@@ -384,5 +384,6 @@ func (s step) deleteOperatorToken(id string) (command.Result, error) {
 		return reject(command.Conflict)
 	}
 	s.DeleteAdminToken(hash)
+	s.DeleteJoinTokens() // it may have made one, and a member has every key
 	return command.Result{}, nil
 }
