@@ -90,7 +90,8 @@ func newProxy(s *Server, cfg ProxyConfig) (*proxy, error) {
 	p.removed = slices.Concat(cfg.Gateway.APIKeyHeaders("", ""), []string{
 		s.names[inAuthorization], s.names[inDPoP], s.names[inTenant], s.names[inCertificate],
 		match.HeaderAPIKey, match.HeaderXAPIKey, s.addressHeader(), "X-Real-IP",
-		"X-Original-URL", "X-Rewrite-URL", // some frameworks route by them
+		"X-Original-URL", "X-Rewrite-URL", "X-Original-Method", // some frameworks route by them
+		"Client-Cert", "Client-Cert-Chain", // RFC 9440 §2.4
 	})
 	p.transport = &http.Transport{
 		DialContext: p.buffers.dial, TLSHandshakeTimeout: readTimeout, ForceAttemptHTTP2: true,

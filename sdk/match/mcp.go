@@ -36,6 +36,8 @@ func (r *MCPRule) Check() error {
 		return errors.New("only tools/call, prompts/get and resources/read have a name; leave mcp_name out")
 	case !isNamePattern(r.Name):
 		return errors.New("write the name as plain text of at most 1000 bytes; * may only be its last character")
+	case r.namesResource() && strings.Contains(r.Name, "?"):
+		return errors.New("leave the query out of the resource's URI, because a caller can write it in many ways")
 	case r.namesResource() && !isURIPattern(r.Name):
 		return errors.New("write the resource's URI in canonical form, such as file:///hr/pay, and a template as file:///hr/*")
 	}

@@ -176,10 +176,12 @@ func (n *node) add(path string, r Resource, shape func(segment string) string) {
 func (n *node) findResource(who caller, method, path string) *Resource {
 	segment, rest := cutSegment(path)
 	if segment == "" {
-		if r := pickByMethod(n.here, method); r != nil {
-			return r
+		here, below := pickByMethod(n.here, method), pickByMethod(n.rest, method)
+		mayMeanBelow := here != nil && below != nil && path != "" && !strings.HasSuffix(here.Path, "/")
+		if here == nil || mayMeanBelow && !who.mayUse(below) { // routers match /docs/ by /docs/* too
+			return below
 		}
-		return pickByMethod(n.rest, method)
+		return here
 	}
 	if next := n.next[segment]; next != nil {
 		if r := next.findResource(who, method, rest); r != nil {

@@ -205,3 +205,21 @@ func TestAnEncodedCapitalInARuleIsFoldedToo(t *testing.T) {
 		assert.Equal(t, match.InsufficientScope, got, rule)
 	}
 }
+
+func TestAFinalSlashNeedsTheRightsOfTheWildcardToo(t *testing.T) {
+	t.Parallel()
+	api := mustBuildTable(t, nil, []match.API{{Name: "docs", Resources: []match.Resource{
+		{Path: "/", Public: true}, {Path: "/*", Scopes: []string{"read"}},
+		{Path: "/docs", Public: true}, {Path: "/docs/*", Scopes: []string{"admin"}},
+	}}}).API("default", "docs")
+	for url, want := range map[string]bool{"/": true, "/docs": true, "/docs/": false, "/docs/a": false} {
+		assert.Equal(t, want, api.IsPublic(match.Request{Method: "GET", URL: url}), url)
+	}
+	_, verdict := api.CheckScopes("admin", match.Request{Method: "GET", URL: "/docs/"})
+	assert.Equal(t, match.Allowed, verdict)
+}
+
+func TestARuleForAResourceHasNoQuery(t *testing.T) {
+	t.Parallel()
+	assert.ErrorContains(t, (&match.MCPRule{Method: "resources/read", Name: "db://hr/doc?pay"}).Check(), "query")
+}
