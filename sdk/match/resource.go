@@ -1,6 +1,7 @@
 package match
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -177,8 +178,11 @@ func (n *node) findResource(who caller, method, path string) *Resource {
 	segment, rest := cutSegment(path)
 	if segment == "" {
 		here, below := pickByMethod(n.here, method), pickByMethod(n.rest, method)
-		mayMeanBelow := here != nil && below != nil && path != "" && !strings.HasSuffix(here.Path, "/")
-		if here == nil || mayMeanBelow && !who.mayUse(below) { // routers match /docs/ by /docs/* too
+		if here == nil || below == nil {
+			return cmp.Or(here, below)
+		}
+		hasAddedSlash := path != "" && !strings.HasSuffix(here.Path, "/")
+		if hasAddedSlash && !who.mayUse(below) { // routers match /docs/ by /docs/* too
 			return below
 		}
 		return here
