@@ -145,9 +145,13 @@ func appendLooseScopes(needs []string, rules []MCPRule, call mcpCall) []string {
 		return needs
 	}
 	bare, _, _ := strings.Cut(call.name, "?")
-	bare = strings.TrimSuffix(bare, "/")
+	if bare = strings.TrimSuffix(bare, "/"); bare != call.name {
+		needs, _ = appendRuleScopes(needs, rules, mcpCall{method: resourcesRead, name: bare}, 0)
+	}
 	for i := range rules {
-		if name := strings.TrimSuffix(rules[i].Name, "*"); strings.TrimSuffix(name, "/") == bare {
+		name := strings.TrimSuffix(rules[i].Name, "*")
+		rest, fits := strings.CutPrefix(call.name, strings.TrimSuffix(name, "/")) // the name is decoded, so it may have a ? itself
+		if rest = strings.TrimPrefix(rest, "/"); fits && (rest == "" || rest[0] == '?') {
 			needs, _ = appendRuleScopes(needs, rules, mcpCall{method: resourcesRead, name: name}, rank+1)
 		}
 	}

@@ -22,6 +22,8 @@ func newMCPServer(t testing.TB) *API {
 			{ToolsCall, "get_*", []string{"read"}},
 			{"resources/read", "file:///secret/*", []string{"secret"}},
 			{"resources/read", "docs://plan", []string{"secret"}},
+			{"resources/read", "file:///secret/open/*", nil},
+			{"resources/read", "docs://why/a%3Fb", []string{"secret"}},
 			{"prompts/get", "review", []string{"audit"}},
 			{"logging/setLevel", "", []string{"logs"}},
 		}}, Resources: []Resource{{Path: "/*"}, {Path: "/health", Public: true}}}})
@@ -182,8 +184,11 @@ func TestRuleCoversEveryMethodThatNamesItsTarget(t *testing.T) {
 		`{"method":"subscriptions/listen","params":{}}`:          "use",
 	}
 	for want, uris := range map[string][]string{
-		"use":        {"file:///open/a b", "file:///secrets", "docs://plans", "other://a//b%2F#c"},
-		"use secret": {"file:///secret/a", "file:///secret", "file:///SECRET/a", "docs://plan/", "docs://plan?a", "docs://PLAN"},
+		"use": {"file:///open/a b", "file:///secrets", "docs://plans", "other://a//b%2F#c", "file:///secret/open/a"},
+		"use secret": {
+			"file:///secret/a", "file:///secret", "file:///SECRET/a", "docs://plan/", "docs://plan?a", "docs://PLAN",
+			"file:///secret/open/", "file:///secret/open/?a", "docs://why/a%3Fb?c", "docs://why/a%3Fb/",
+		},
 		"refused": {
 			"file:/secret/a", "file://localhost/secret/a", "file://x/secret/a", "file:////secret/a", "FILE:///open/../%73ecret/a",
 			"file:///secret%2Fa", "file:///secret/../a", "/secret/a", "docs://plan#a", "docs://a@plan", "docs://plan ",

@@ -37,6 +37,7 @@ var rewrites = [...]func(string) string{
 	func(p string) string { before, _, _ := strings.Cut(p, ";"); return before },
 	dropParameters,
 	mergeSlashes,
+	closeFinalDots,
 	resolveDots,
 }
 
@@ -175,6 +176,14 @@ func dropParameters(path string) string {
 func mergeSlashes(path string) string {
 	for strings.Contains(path, "//") {
 		path = strings.ReplaceAll(path, "//", "/")
+	}
+	return path
+}
+
+// closeFinalDots adds a slash after a last segment of dots. RFC 3986 §5.2.4 keeps one there, but Go's path.Clean does not.
+func closeFinalDots(path string) string {
+	if strings.HasSuffix(path, "/.") || strings.HasSuffix(path, "/..") {
+		return path + "/"
 	}
 	return path
 }

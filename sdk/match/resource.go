@@ -105,7 +105,6 @@ type routes struct {
 	public  bool     // a resource is public
 	users   bool     // a resource is for users only
 	methods []string // the methods that resources name
-	partial bool     // a path has a partial segment
 	mcp     mcpRoutes
 }
 
@@ -136,7 +135,6 @@ func (a *API) routeTree() *routes {
 			if r.Method != "" && r.Method != "*" && !slices.Contains(t.methods, r.Method) {
 				t.methods = append(t.methods, r.Method)
 			}
-			t.partial = t.partial || HasPartialSegment(r.Path)
 		}
 	})
 	return a.routes
@@ -172,37 +170,63 @@ func (n *node) add(path string, r Resource, shape func(segment string) string) {
 	}
 }
 
-// findResource returns the most specific resource for a method and path: literals, then partial segments, then
-// {name}, then *. It visits each node at most once.
+// search holds what stays the same during one walk of the route tree.
+type search struct {
+	who    caller
+	method string
+	strict bool // a final slash counts, and may end in an empty value of {name}
+}
+
+// findResource returns the resource that decides a request, or nil. Some routers ignore a final slash, and others take a wider
+// route if it differs from that of the closest one, so a refusal by either counts.
 func (n *node) findResource(who caller, method, path string) *Resource {
+	r := n.find(search{who: who, method: method}, path)
+	if r == nil || !who.mayUse(r) {
+		return r
+	}
+	if path == "" || hasFinalSlash(path) == hasFinalSlash(r.Path) { // an API's context alone stands for its path /
+		return r
+	}
+	return cmp.Or(n.find(search{who: who, method: method, strict: true}, path), r)
+}
+
+func hasFinalSlash(path string) bool { return strings.HasSuffix(path, "/") }
+
+// find returns the most specific resource for a path: literals, then partial segments, then {name}, then *. It visits each
+// node at most once.
+func (n *node) find(s search, path string) *Resource {
 	segment, rest := cutSegment(path)
 	if segment == "" {
-		here, below := pickByMethod(n.here, method), pickByMethod(n.rest, method)
-		if here == nil || below == nil {
-			return cmp.Or(here, below)
-		}
-		hasAddedSlash := path != "" && !strings.HasSuffix(here.Path, "/")
-		if hasAddedSlash && !who.mayUse(below) { // routers match /docs/ by /docs/* too
-			return below
-		}
-		return here
+		return cmp.Or(n.findHere(s, path), pickByMethod(n.rest, s.method))
 	}
 	if next := n.next[segment]; next != nil {
-		if r := next.findResource(who, method, rest); r != nil {
+		if r := next.find(s, rest); r != nil {
 			return r
 		}
 	}
 	if len(n.partials) > 0 {
-		if r := n.findPartial(who, method, segment, rest); r != nil {
+		if r := n.findPartial(s, segment, rest); r != nil {
 			return r
 		}
 	}
 	if n.name != nil && segment != emptyOther {
-		if r := n.name.findResource(who, method, rest); r != nil {
+		if r := n.name.find(s, rest); r != nil {
 			return r
 		}
 	}
-	return pickByMethod(n.rest, method)
+	return pickByMethod(n.rest, s.method)
+}
+
+// findHere returns the resource of a path that ends at n. end is "" or "/".
+func (n *node) findHere(s search, end string) *Resource {
+	if !s.strict {
+		return pickByMethod(n.here, s.method)
+	}
+	alike := slices.DeleteFunc(slices.Clone(n.here), func(r Resource) bool { return hasFinalSlash(r.Path) != hasFinalSlash(end) })
+	if r := pickByMethod(alike, s.method); r != nil || end == "" || n.name == nil {
+		return r
+	}
+	return n.name.findHere(s, "")
 }
 
 // pickByMethod returns the resource that names method, or else the resource for any method, or nil. A GET
@@ -352,15 +376,25 @@ func (t *routes) checkURL(who caller, r Request) (needs []string, v Verdict) {
 	if v == closedResource {
 		return nil, UnknownResource
 	}
-	mayHideDelimiter := t.partial && strings.Contains(raw, "%")
-	if v == Allowed && mayHideDelimiter && encodedDelimiter.MatchString(raw) {
-		// To a backend that routes before it decodes, 5%3Acancel is a value of {id}, and not {id}:cancel.
-		_, other := t.checkReadings(who, r, encodedDelimiter.ReplaceAllLiteralString(raw, "\ufffd"))
-		if other != Allowed && other != UnknownResource {
+	if v != Allowed || !strings.Contains(raw, "%") {
+		return needs, v
+	}
+	if undecoded := t.maskEscapes(raw, !r.ContextRemoved); undecoded != raw {
+		if _, other := t.checkReadings(who, r, undecoded); other != Allowed && other != UnknownResource {
 			return nil, AmbiguousPath
 		}
 	}
 	return needs, v
+}
+
+// maskEscapes returns a path as a backend reads it that routes before it decodes. To that, an escaped letter matches no
+// literal, and 5%3Acancel is a value of {id}, and not {id}:cancel. The context stays, since the proxy has routed by it.
+func (t *routes) maskEscapes(raw string, hasContext bool) string {
+	rest := raw
+	for i := 0; hasContext && i < strings.Count(t.context, "/"); i++ {
+		_, rest = cutSegment(rest)
+	}
+	return strings.TrimSuffix(raw, rest) + needlessEscape.ReplaceAllLiteralString(rest, "\ufffd")
 }
 
 func (t *routes) checkReadings(who caller, r Request, raw string) (needs []string, v Verdict) {

@@ -206,17 +206,30 @@ func TestAnEncodedCapitalInARuleIsFoldedToo(t *testing.T) {
 	}
 }
 
-func TestAFinalSlashNeedsTheRightsOfTheWildcardToo(t *testing.T) {
+func TestAnotherSpellingOfAnOpenPathNeedsTheRightsOfAWiderRule(t *testing.T) {
 	t.Parallel()
-	api := mustBuildTable(t, nil, []match.API{{Name: "docs", Resources: []match.Resource{
-		{Path: "/", Public: true}, {Path: "/*", Scopes: []string{"read"}},
-		{Path: "/docs", Public: true}, {Path: "/docs/*", Scopes: []string{"admin"}},
-	}}}).API("default", "docs")
-	for url, want := range map[string]bool{"/": true, "/docs": true, "/docs/": false, "/docs/a": false} {
-		assert.Equal(t, want, api.IsPublic(match.Request{Method: "GET", URL: url}), url)
+	for _, c := range []struct{ open, guarded, plain, other string }{
+		{"/docs", "/docs/*", "/docs", "/docs/"},
+		{"/docs", "/*", "/docs", "/docs/"},
+		{"/docs", "/docs/{id}", "/docs", "/docs/"},
+		{"/docs", "/{folder}/*", "/docs", "/docs/"},
+		{"/docs/{id}", "/docs/*", "/docs/1", "/docs/1/"},
+		{"/docs/", "/*", "/docs/", "/docs"},
+		{"/docs", "/*", "/docs", "/d%6fcs"},
+		{"/users/@me", "/*", "/users/@me", "/users/%40me"},
+		{"/users/{id}", "/*", "/users/a%40b", "/%75sers/a"},
+		{"/docs", "/docs/*", "/pub/../docs", "/pub/../docs/."},
+		{"/docs", "/docs/*", "/pub/a", "/pub/../docs/a/.."},
+		{"/", "/*", "/", "/a"},
+	} {
+		api := mustBuildTable(t, nil, []match.API{{Name: "docs", Resources: []match.Resource{
+			{Path: c.open, Public: true}, {Path: "/pub/*", Public: true}, {Path: c.guarded, Scopes: []string{"admin"}},
+		}}}).API("default", "docs")
+		assert.True(t, api.IsPublic(match.Request{Method: "GET", URL: c.plain}), c)
+		assert.False(t, api.IsPublic(match.Request{Method: "GET", URL: c.other}), c)
+		_, verdict := api.CheckScopes("admin", match.Request{Method: "GET", URL: c.other})
+		assert.Equal(t, match.Allowed, verdict, c)
 	}
-	_, verdict := api.CheckScopes("admin", match.Request{Method: "GET", URL: "/docs/"})
-	assert.Equal(t, match.Allowed, verdict)
 }
 
 func TestARuleForAResourceHasNoQuery(t *testing.T) {

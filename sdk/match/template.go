@@ -16,8 +16,8 @@ var (
 	// foreignSyntax has a group for each character with which other routers mark a parameter or a pattern. The first are
 	// not allowed in a path at all (RFC 3986 §3.3). A colon after a word or a placeholder begins a custom method (AIP-136).
 	foreignSyntax = regexp.MustCompile(`([<>\[\]|^"\x60])|/(\()|[^\pL\pN})](:)|(\$)(?:[{/]|$)|(\.)(?:\+|\.\.)|\}(\+)(?:/|$)`)
-	// encodedDelimiter matches the escapes of ! $ & ' ( ) + , : = and @, which differ from these characters (RFC 3986 §2.2).
-	encodedDelimiter = regexp.MustCompile(`(?i)%(2[146-9bc]|3[ad]|40)`)
+	// needlessEscape matches the escapes of what a segment may hold as it is: letters, digits and -._~!$&'()+,:=@ (RFC 3986 §3.3).
+	needlessEscape = regexp.MustCompile(`(?i)%(2[146-9b-e]|3[\dad]|4[\da-f]|6[1-9a-f]|[57][\da]|5f|7e)`)
 )
 
 // IsPlainName reports whether a placeholder can have this name. Anything else, such as id:[0-9]+ or path..., promises a
@@ -107,19 +107,19 @@ func (p *partial) matches(segment string) bool {
 	return rest != ""
 }
 
-// findPartial is findResource for the partial segments. {name}.json is a special case of {name}.{ext}, and replaces
+// findPartial is find for the partial segments. {name}.json is a special case of {name}.{ext}, and replaces
 // it. But backends differ on whether a.b:cancel is {name}.{ext} or {id}:cancel, so there a refusal by either counts.
-func (n *node) findPartial(who caller, method, segment, rest string) (found *Resource) {
+func (n *node) findPartial(s search, segment, rest string) (found *Resource) {
 	closer := make([]string, 0, 8)
 	for _, branch := range n.partials {
 		if !branch.matches(segment) || slices.ContainsFunc(closer, branch.matches) {
 			continue
 		}
-		resource := branch.findResource(who, method, rest)
+		resource := branch.find(s, rest)
 		if resource == nil {
 			continue
 		}
-		if !who.mayUse(resource) {
+		if !s.who.mayUse(resource) {
 			return resource
 		}
 		found = resource
