@@ -1,28 +1,30 @@
 package grants
 
 import (
-	"slices"
-
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
-// checkSecondFactor rejects a grant if the user needs a second factor but signed in without one.
-// Refresh tokens issued before the user set up the factor stay valid, unless an administrator made a second
+// checkSecondFactor lowers a grant to one factor if it has lost its second, and rejects it if the user needs a second factor that
+// it lacks. Refresh tokens issued before the user set up the factor stay valid, unless an administrator made a second
 // factor mandatory for the user.
 func checkSecondFactor(v *state.View, user *state.User, d *Decision) error {
-	needed, err := identity.LacksFactor(v, user, d.Authorization.GetAmr(), d.Authorization.GetAuthTime())
+	a := d.Authorization
+	hasLost, err := identity.HasLostFactor(v, user, a.GetAmr(), a.GetAuthTime())
+	if err != nil {
+		return err
+	}
+	if hasLost {
+		a.Acr, a.Amr = identity.WithOneFactor(a.GetAmr())
+	}
+	needed, err := identity.FactorNeeded(v, user, a.GetAmr())
 	if err != nil || !needed {
 		return err
 	}
-	if a := d.Authorization; d.Rotated != nil && !user.GetSecondFactor() {
-		if slices.Contains(a.GetAmr(), identity.AMRFactors) { // that factor is gone
-			a.Acr, a.Amr = ACRPassword, slices.DeleteFunc(a.Amr, func(method string) bool { return method == identity.AMRFactors })
-			return nil
-		}
+	if d.Rotated != nil && !user.GetSecondFactor() {
 		since, err := identity.FactorSince(v, user)
-		if err != nil || d.Rotated.family.GetCreatedAt() < since {
+		if err != nil || hasLost || d.Rotated.family.GetCreatedAt() < since {
 			return err
 		}
 	}

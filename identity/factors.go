@@ -16,6 +16,9 @@ import (
 // AMRFactors is the amr value of a multi-factor login (RFC 8176).
 const AMRFactors = "mfa"
 
+// ACRPassword is the acr value of a login with one factor.
+const ACRPassword = "urn:keyraft:acr:1fa"
+
 // AMRExternal is the amr value of a login at an external provider. RFC 8176 defines no value for this.
 const AMRExternal = "ext"
 
@@ -70,17 +73,28 @@ func FactorNeeded(v *state.View, user *state.User, amr []string) (bool, error) {
 	return since != 0, err
 }
 
-// LacksFactor is FactorNeeded for a login that was completed at authTime (Unix seconds). Its second factor does not count if the
-// user has got all her present ones since. Otherwise a thief could enrol one, remove it, and stay signed in after she enrols hers.
-func LacksFactor(v *state.View, user *state.User, amr []string, authTime int64) (bool, error) {
+// HasLostFactor reports whether a login passed a second factor that no longer counts, because the user has since removed all that
+// she had at authTime (Unix seconds). Otherwise a thief could enrol one, remove it, and stay signed in after she enrols hers.
+func HasLostFactor(v *state.View, user *state.User, amr []string, authTime int64) (bool, error) {
 	if !slices.Contains(amr, AMRFactors) {
-		return FactorNeeded(v, user, amr)
+		return false, nil
 	}
 	since, err := FactorSince(v, user)
-	if since == 0 {
-		return user.GetSecondFactor(), err
+	return since == 0 || authTime < since/1000, err
+}
+
+// WithOneFactor returns the acr and amr that are left of a login that has lost its second factor.
+func WithOneFactor(amr []string) (acr string, _ []string) {
+	return ACRPassword, slices.DeleteFunc(slices.Clone(amr), func(method string) bool { return method == AMRFactors })
+}
+
+// DropLostFactor lowers a copy of a stored session to one factor, if it has lost its second.
+func DropLostFactor(v *state.View, user *state.User, s *state.Session) error {
+	hasLost, err := HasLostFactor(v, user, s.GetAmr(), s.GetAuthTime())
+	if hasLost {
+		s.Acr, s.Amr = WithOneFactor(s.GetAmr())
 	}
-	return authTime < since/1000, err
+	return err
 }
 
 // FactorSince returns when the user's oldest second factor was enrolled, in Unix milliseconds, or 0 if there

@@ -294,7 +294,7 @@ func TestStepUpReplacesSecretAndKeepsSessionID(t *testing.T) {
 	assert.NoError(t, err, "the cookie of before is good")
 	found, err = s.FromCookie(w.view(), tenant, renewed)
 	require.NoError(t, err, "the new cookie is not")
-	assert.Len(t, found.Session.GetAmr(), 3, "the new cookie is not")
+	assert.Equal(t, []string{"pwd", "otp"}, found.Session.GetAmr(), "the account has no second factor")
 	_, err = s.StepUp(t.Context(), w.view(), session, user, identity.Authentication{})
 	assert.ErrorIs(t, err, oauth.InvalidGrant, "a proof for the session of before")
 	require.NoError(t, s.EndSession(t.Context(), tenant, up.GetId()))

@@ -170,6 +170,9 @@ func (s *Sessions) FromCookie(v *state.View, tenant, value string) (BrowserSessi
 	if idle > limit || c.Used < t.GetIdleBefore() {
 		return BrowserSession{Idle: row}, nil
 	}
+	if err := DropLostFactor(v, owner, row); err != nil {
+		return BrowserSession{}, err
+	}
 	found := BrowserSession{Session: row, User: owner}
 	if idle > limit/8 {
 		c.Used = now

@@ -51,10 +51,8 @@ func (e *Engine) FirstFactorUser(v *state.View, r *state.AuthorizationRequest) (
 	if user.GetDisabled() || wereRevoked {
 		return nil, nil
 	}
-	if slices.Contains(r.GetAmr(), identity.AMRFactors) { // it may have been removed while she is choosing a password
-		if lacks, err := identity.LacksFactor(v, user, r.GetAmr(), r.GetProvedAt()); lacks || err != nil {
-			return nil, err
-		}
+	if hasLost, err := identity.HasLostFactor(v, user, r.GetAmr(), r.GetProvedAt()); hasLost || err != nil {
+		return nil, err // it was removed while she was choosing a password
 	}
 	if hasEnded, err := e.hasEndedAtSource(v, r, user); hasEnded || err != nil {
 		return nil, err

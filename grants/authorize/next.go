@@ -164,7 +164,7 @@ func (e *Engine) checkLogin(
 	if identity.MustChange(login.User, s.GetAmr()) { // the login page requires a new password
 		return Login, oauth.LoginRequired.With("the user must set a new password"), nil
 	}
-	needed, err := identity.LacksFactor(v, login.User, s.GetAmr(), s.GetAuthTime())
+	needed, err := identity.FactorNeeded(v, login.User, s.GetAmr())
 	if err != nil {
 		return 0, nil, err
 	}

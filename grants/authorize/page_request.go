@@ -25,7 +25,7 @@ func (e *Engine) nextForPage(v *state.View, r *state.AuthorizationRequest, login
 	if s == nil || identity.MustChange(login.User, s.GetAmr()) {
 		return Login, nil
 	}
-	needed, err := identity.LacksFactor(v, login.User, s.GetAmr(), s.GetAuthTime())
+	needed, err := identity.FactorNeeded(v, login.User, s.GetAmr())
 	if err != nil {
 		return 0, err
 	}
@@ -43,13 +43,7 @@ func (e *Engine) nextForPage(v *state.View, r *state.AuthorizationRequest, login
 		return Done, nil
 	}
 	if slices.Contains(s.GetAmr(), identity.AMRFactors) {
-		since, err := identity.FactorSince(v, login.User)
-		if err != nil {
-			return 0, err
-		}
-		if since != 0 {
-			return Factor, nil
-		}
+		return Factor, nil
 	}
 	return Login, nil
 }

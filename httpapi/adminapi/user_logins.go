@@ -8,6 +8,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
+	"github.com/keyraft/keyraft/identity"
 )
 
 // userLoginEndpoints returns the endpoints that list and delete a user's sessions, consents and credentials.
@@ -112,6 +113,9 @@ func (a *api) listSessions(r *request) error {
 	}, func(u *state.User, id string) (*session, error) {
 		s, err := r.view.Session(r.tenant, id)
 		if err != nil || !a.Sessions.IsActive(r.view, s, u) {
+			return nil, err
+		}
+		if err := identity.DropLostFactor(r.view, u, s); err != nil {
 			return nil, err
 		}
 		return &session{

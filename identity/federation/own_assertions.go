@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
@@ -65,6 +66,9 @@ func (l *Broker) OpenOwnAssertion(v *state.View, tenant string, m *saml.Message)
 		return nil, errSessionGone
 	}
 	if err != nil {
+		return nil, err
+	}
+	if err := identity.DropLostFactor(v, a.User, a.Session); err != nil {
 		return nil, err
 	}
 	if login != describeLogin(a.Session) || a.Login.At != authInstant(a.Session) { // or it would pass for the newer login

@@ -598,7 +598,7 @@ func TestADeviceNeedsBothFactors(t *testing.T) {
 	}
 }
 
-func TestASessionDoesNotCountARemovedFactorForALaterOne(t *testing.T) {
+func TestALoginLosesARemovedFactor(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.enrollFactors()
@@ -611,6 +611,11 @@ func TestASessionDoesNotCountARemovedFactorForALaterOne(t *testing.T) {
 		}
 	}
 	expectAccountPage(t, s.Open(t, "/account"))
+	login = s.webToken(200, "grant_type", "refresh_token", "refresh_token", text(login, "refresh_token"))
+	assert.Equal(t, "urn:keyraft:acr:1fa", jwtClaims(t, login["access_token"])["acr"], "with no factor left")
+	stepUp := callbackParams(t, s.Open(t, authorizePath("acr_values", "urn:keyraft:acr:2fa", "prompt", "none")))
+	assert.Equal(t, "interaction_required", stepUp.Get("error"))
+	assert.NotContains(t, s.Expect(200, "GET", user+"/sessions", nil).Body, "acr:2fa")
 
 	thief := s.Browser
 	time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second))) // logins are dated in seconds
