@@ -242,7 +242,8 @@ func (x *tokenRequest) checkConsented(policy *audiencePolicy, target string) err
 	if d.user == nil || policy.client.IsApproved() || policy.isListed(target) {
 		return nil
 	}
-	if oauth.HasAudience(d.consentedResources, target) || oauth.HasAudience(d.Authorization.GetResources(), target) {
+	wasShown := wasInBrowser(d.Authorization) || d.fromIDJAG // otherwise only the client has named the resources
+	if oauth.HasAudience(d.consentedResources, target) || wasShown && oauth.HasAudience(d.Authorization.GetResources(), target) {
 		return nil
 	}
 	audience, from := policy.defaultAudience("")

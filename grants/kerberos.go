@@ -56,7 +56,7 @@ func authorizeWindowsLogin(in *Input, out *Decision, login *identity.TicketLogin
 	if err = subject.setSubject(a, in, user.GetId()); err != nil {
 		return err
 	}
-	a.Provider = login.Realm
+	a.Provider, a.Resources = login.Realm, in.Audience
 	out.Authorization = a
 	out.Subject = a.GetSubject()
 	out.PreAuthenticated = true

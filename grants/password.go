@@ -9,7 +9,7 @@ import (
 )
 
 // ACRPassword is the acr value of a single-factor login.
-const ACRPassword = "urn:keyraft:acr:1fa"
+const ACRPassword = identity.ACRPassword
 
 // password implements grant_type=password (RFC 6749 §4.3). OAuth 2.1 drops this grant because it exposes the
 // password to the client, so tenant and client must both enable it. Users with a second factor are rejected.
@@ -52,6 +52,7 @@ func (g password) Authorize(ctx context.Context, in *Input, out *Decision) error
 	if err = g.subject.setSubject(a, in, user.GetId()); err != nil {
 		return err
 	}
+	a.Resources = in.Audience
 	out.Authorization, out.Subject = a, a.GetSubject()
 	out.Refresh, out.Offline = true, hasScope(out.Scope, "offline_access")
 	return nil

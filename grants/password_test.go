@@ -5,8 +5,10 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/clients"
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
@@ -45,6 +47,37 @@ func TestPasswordGrant(t *testing.T) {
 	lockedErr := signIn("app", "alice", phrase)
 	require.Error(t, lockedErr)
 	assert.Equal(t, wrongPasswordErr.Error(), lockedErr.Error())
+}
+
+func TestAPasswordsRefreshTokenKeepsItsResource(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.createClient("app", func(*clients.Registration) {})
+	w.allowPassword()
+	login := must(w.requestToken("app", "password", "username", "alice", "password", phrase, "scope", "read", "resource", orders))(t)
+	_, err := w.requestToken("app", "refresh_token", "refresh_token", string(login.Refresh), "resource", api)
+	w.expectError("another resource", nil, err, oauth.InvalidTarget)
+	claims := w.expectClaims(w.requestToken("app", "refresh_token", "refresh_token", string(login.Refresh)))
+	assert.Equal(t, orders, claims["aud"])
+}
+
+func TestAPasswordsResourceIsNoConsent(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.createClient("app", func(r *clients.Registration) { r.SkipConsent, r.Resources = false, []string{api, orders} })
+	w.allowPassword()
+	w.MustPropose(t, &command.PutAPI{Api: &state.API{
+		Tenant: "default", Name: "orders", Subscription: state.Open, EveryKeyManager: true,
+		Audience: []string{orders}, NormalAudience: []string{oauth.NormalizeAudience(orders)},
+	}})
+	w.MustPropose(t, &command.PutConsent{Consent: &state.Consent{Tenant: "default", User: "u1", ClientId: "app", Scopes: []string{"read"}}})
+	login := must(w.requestToken("app", "password", "username", "alice", "password", phrase, "scope", "read", "resource", orders))(t)
+	stored, _ := w.FSM.View().Client("default", "app")
+	client := proto.CloneOf(stored)
+	client.Resources, client.Approval = []string{api}, nil
+	w.MustPropose(t, &command.PutClient{Client: client, Expect: client.GetGeneration()})
+	_, err := w.requestToken("app", "refresh_token", "refresh_token", string(login.Refresh))
+	assert.ErrorContains(t, err, "has not consented to "+orders)
 }
 
 // TestPasswordGrantAsksForNoSecondFactor checks that the password grant cannot bypass a second factor.

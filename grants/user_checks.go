@@ -61,7 +61,7 @@ func (p *Pipeline) checkAuthorization(
 	}
 	// A password lockout does not affect grants for which the user has already authenticated, wherever the
 	// wrong passwords were entered.
-	if hasLogin := a.GetSession() != "" || a.GetAtBrowser() || d.PreAuthenticated; p.cfg.Locked != nil && !hasLogin {
+	if hasLogin := wasInBrowser(a) || d.PreAuthenticated; p.cfg.Locked != nil && !hasLogin {
 		locked, err := p.cfg.Locked(v, tenant.GetId(), user.GetId())
 		if err != nil {
 			return err
@@ -91,6 +91,8 @@ func (p *Pipeline) checkAuthorization(
 	}
 	return p.checkConsent(v, client, d, seen)
 }
+
+func wasInBrowser(a *state.Authorization) bool { return a.GetSession() != "" || a.GetAtBrowser() }
 
 // AdmitsUser reports whether the user has one of the client's only_roles, if it has any. An agent is also bound by
 // those of its ancestors. user is nil if the subject's roles are unknown. AdmitsUser reads only memory.
