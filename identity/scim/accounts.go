@@ -187,7 +187,7 @@ func (s *Service) UpdateOtherAccounts(ctx context.Context, u *state.User) error 
 	return store.retry(ctx, func() error { return store.updateOtherAccounts(command.WithoutKey(ctx), u) })
 }
 
-// EndLeavers disables the accounts that logins at a source's provider have created for people who have left the source. Call it
+// EndLeavers disables the accounts to which logins at a source's provider lead, if their people have left the source. Call it
 // after each change of the source, which may have been given that provider by this request or by one that has failed since.
 // It reads all users of the tenant.
 func (s *Service) EndLeavers(ctx context.Context, tenant, name string) error {
@@ -207,19 +207,35 @@ func (s userStore) endLeavers(ctx context.Context) error {
 	if s.provider() == nil {
 		return nil
 	}
-	return s.View.EachUserOfStore(s.Source.GetTenant(), s.provider().GetId(), func(account *state.User) error {
-		knownAs := identity.AccountKnownAs(account)
-		hasLeft, err := s.hasLeft(account.GetStoreUser(), knownAs)
-		if err != nil || !hasLeft || account.GetScim().GetSource() == s.Source.GetName() {
-			return err
+	var errLinked error
+	errLinks := s.cfg.Broker.EachLink(s.View, s.provider(), func(subject string, knownAs []string) {
+		if errLinked == nil {
+			errLinked = s.endIfLeft(ctx, subject, knownAs)
 		}
-		user, _, err := identity.MatchUntied(s.View, s.Source, knownAs)
-		author := cmp.Or(user.GetId(), s.Source.GetName()) // without a user, only an administrator can enable it
-		if err == nil && !account.IsDisabledBy(state.ByScim+author) {
+	})
+	if err := cmp.Or(errLinks, errLinked); err != nil {
+		return err
+	}
+	return s.View.EachUserOfStore(s.Source.GetTenant(), s.provider().GetId(), func(account *state.User) error {
+		return s.endIfLeft(ctx, account.GetStoreUser(), identity.AccountKnownAs(account))
+	})
+}
+
+// endIfLeft disables the accounts of the provider's subject, if her person has left the source.
+func (s userStore) endIfLeft(ctx context.Context, subject string, knownAs []string) error {
+	if hasLeft, err := s.hasLeft(subject, knownAs); err != nil || !hasLeft {
+		return err
+	}
+	user, _, errUser := identity.MatchUntied(s.View, s.Source, knownAs)
+	author := cmp.Or(user.GetId(), s.Source.GetName()) // without a user, only an administrator can enable it
+	accounts, err := s.cfg.Broker.AccountsOf(s.View, s.provider(), subject)
+	err = cmp.Or(errUser, err)
+	for _, account := range accounts {
+		if err == nil && account.GetScim().GetSource() != s.Source.GetName() && !account.IsDisabledBy(state.ByScim+author) {
 			_, err = s.cfg.Users.DeactivateWith(ctx, account, author, true)
 		}
-		return err
-	})
+	}
+	return err
 }
 
 // updateOtherAccounts disables the person's other accounts together with u, or enables those again. It runs after u is

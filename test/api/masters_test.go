@@ -256,3 +256,21 @@ func TestASourceThatGetsItsProviderBackCatchesUp(t *testing.T) {
 	s.change(200, "/Users/"+lea, `{"op":"replace","path":"active","value":true}`)
 	assert.Equal(t, true, s.account(created)["enabled"])
 }
+
+func TestASourceThatGetsAProviderEndsALeaversLinkedAccount(t *testing.T) {
+	t.Parallel()
+	for _, isDeleted := range []bool{false, true} {
+		s, p := startSCIMWithProvider(t)
+		p.patch("scim-sources/hr", 200, `{"identity_provider":null}`)
+		expectAccountPage(t, p.openAccount(p.Browser))
+		connect := p.Open(t, findLink(t, p.Open(t, "/account/connect?provider=corp"), "token="))
+		p.respond(connect, map[string]any{"sub": "eve", "auth_time": time.Now().Unix()})
+		eve := s.addUser("eve", `"externalId":"eve"`, `"active":false`)
+		if isDeleted {
+			s.Expect(204, "DELETE", "/Users/"+eve, nil)
+		}
+		assert.Equal(t, true, s.account(p.userID("alice"))["enabled"])
+		p.patch("scim-sources/hr", 200, `{"identity_provider":"corp"}`)
+		assert.Equal(t, false, s.account(p.userID("alice"))["enabled"], "deleted: %t", isDeleted)
+	}
+}
