@@ -34,8 +34,8 @@ type Directories struct {
 
 // cachedDirectory is an LDAP client built from one version of a user store's settings.
 type cachedDirectory struct {
-	tenant     string
-	generation uint64
+	tenant  string
+	version state.Version
 	*directory.Directory
 	unavailable bool // the directory is down, and that was logged
 }
@@ -47,8 +47,8 @@ const bindLabel = "directory bind password"
 func (d *Directories) forStore(v *state.View, s *state.UserStore) (*cachedDirectory, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	old := d.known[s.GetId()]
-	if old != nil && old.generation >= s.GetGeneration() {
+	old, version := d.known[s.GetId()], v.VersionOf(s.GetGeneration())
+	if old != nil && !old.version.Before(version) {
 		return old, nil
 	}
 	cfg, err := d.buildConfig(v, s)
@@ -67,12 +67,12 @@ func (d *Directories) forStore(v *state.View, s *state.UserStore) (*cachedDirect
 	}
 	for id, other := range d.known {
 		// A store that is newer than v is not deleted, although v lacks it.
-		if _, exists := v.UserStoreByID(other.tenant, id); !exists && other.generation <= v.Index() {
+		if _, exists := v.UserStoreByID(other.tenant, id); !exists && !v.VersionOf(v.Index()).Before(other.version) {
 			other.Close()
 			delete(d.known, id)
 		}
 	}
-	d.known[s.GetId()] = &cachedDirectory{tenant: s.GetTenant(), generation: s.GetGeneration(), Directory: dir}
+	d.known[s.GetId()] = &cachedDirectory{tenant: s.GetTenant(), version: version, Directory: dir}
 	return d.known[s.GetId()], nil
 }
 

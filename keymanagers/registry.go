@@ -50,8 +50,9 @@ type connectorKey struct{ tenant, name string }
 
 // cachedConnector is a lazily built API client (connector) for one version of a key manager's settings.
 type cachedConnector struct {
-	id, generation uint64
-	connector      func() (Connector, error)
+	id        uint64
+	version   state.Version
+	connector func() (Connector, error)
 }
 
 // NewRegistry validates cfg and returns a Registry. Vendor types must be unique.
@@ -153,19 +154,19 @@ func (r *Registry) ConnectorFor(v *state.View, m *state.KeyManager) (Connector, 
 	if m.GetGeneration() == draftGeneration {
 		return r.newConnector(v, m)
 	}
-	key := connectorKey{m.GetTenant(), m.GetName()}
+	key, version := connectorKey{m.GetTenant(), m.GetName()}, v.VersionOf(m.GetGeneration())
 	r.mu.Lock()
 	old := r.connectors[key]
-	if old != nil && old.id == m.GetId() && old.generation >= m.GetGeneration() {
+	if old != nil && old.id == m.GetId() && !old.version.Before(version) {
 		r.mu.Unlock()
-		if old.generation > m.GetGeneration() {
+		if version.Before(old.version) {
 			// The caller has an older view. The newer connector may use another server, which must not
 			// receive secrets unsealed for the old server.
 			return r.newConnector(v, m)
 		}
 		return old.connector()
 	}
-	next := &cachedConnector{m.GetId(), m.GetGeneration(), sync.OnceValues(func() (Connector, error) { return r.newConnector(v, m) })}
+	next := &cachedConnector{m.GetId(), version, sync.OnceValues(func() (Connector, error) { return r.newConnector(v, m) })}
 	if old == nil && len(r.connectors) >= maxConnectors {
 		for other, entry := range r.connectors {
 			delete(r.connectors, other)

@@ -148,6 +148,17 @@ func (v *View) FamilyPredatesRestore(f *RefreshFamily) bool {
 // Epoch returns a counter that increases each time the cluster is restored from a backup.
 func (v *View) Epoch() uint64 { return v.counters.Epoch }
 
+// Version orders the states of one record, for a cache. Its generation alone does not, since a restore can bring back an older one.
+type Version struct{ epoch, generation uint64 }
+
+// VersionOf returns the version of a record that has this generation in v.
+func (v *View) VersionOf(generation uint64) Version { return Version{v.Epoch(), generation} }
+
+// Before reports whether a is older than b.
+func (a Version) Before(b Version) bool {
+	return a.epoch < b.epoch || a.epoch == b.epoch && a.generation < b.generation
+}
+
 // Counters returns the cluster-wide counters, such as the cluster time and the feature level.
 func (v *View) Counters() Counters { return v.counters }
 

@@ -387,3 +387,15 @@ func TestTheCheckWarnsOfAFilterThatHidesLockedUsers(t *testing.T) {
 	s.patch("user-stores/CORP", 200, `{"user_filter":"(&(objectClass=person)(!(pwdaccountlockedtime=*)))"}`)
 	assert.Contains(t, s.Send("POST", "/admin/v1/user-stores/CORP/check", `{}`).Body, "wrong passwords")
 }
+
+func TestLoginsFollowARestoredUserStore(t *testing.T) {
+	testsuite.Join(t, "directories")
+	t.Parallel()
+	s := newDirectoryFixture(t)
+	s.addOpenLDAP(testpeer.StartLDAP(t, 0))
+	backup := s.takeBackup()
+	s.patch("user-stores/CORP", 200, `{"user_filter":"(objectClass=device)"}`)
+	s.passwordLogin(400, "bob", phrase, "openid")
+	s.restoreBackup(backup, "?exact=true")
+	s.passwordLogin(200, "bob", phrase, "openid")
+}
