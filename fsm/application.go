@@ -188,7 +188,7 @@ func (s step) deleteApplication(c *command.DeleteApplication) (command.Result, e
 		seq = max(seq, dropped)
 	}
 	s.DeleteApplication(old)
-	err = s.reviewKeysOf(c.GetTenant(), state.HeldByApplication(c.GetId()))
+	err = errors.Join(s.reviewKeysOf(c.GetTenant(), state.HeldByApplication(c.GetId())), s.revokeTestTokens(c.GetTenant(), "", onlyLeavers))
 	if old.GetSuspended() { // the clients that only name it work again
 		err = errors.Join(err, (&roleReview{step: s, tenant: c.GetTenant()}).updateOwnedByClientsOf(c.GetId()))
 	}

@@ -72,8 +72,9 @@ func (s step) leaveRevocations(old, next *state.KeyManager) {
 	}
 }
 
-// stopLeftIssuers refuses the JWTs so far wherever they cease to belong to the key manager old, if it has revocations or keys there.
-// A trusted issuer cannot inherit those, as it does not know in which claims to look. old is nil for a creation, and next for a deletion.
+// stopLeftIssuers refuses the JWTs so far wherever they cease to belong to the key manager old, if it is disabled, or has
+// revocations or keys there. A trusted issuer cannot inherit those, as it does not know in which claims to look. old is nil for a
+// creation, and next for a deletion.
 func (s step) stopLeftIssuers(old, next *state.KeyManager) {
 	if old.GetGlobal() && !next.GetGlobal() {
 		next = nil
@@ -90,7 +91,7 @@ func (s step) stopLeftIssuers(old, next *state.KeyManager) {
 		for _, tenant := range s.tenantsSeeing(old) {
 			keys, err := s.ClientsAt(tenant, old.GetId())
 			scopes := outside.Scopes(old.GetTenant(), old.GetGlobal(), tenant, old.RevocationIssuers())
-			if s.Fail(err); len(keys) > 0 || slices.ContainsFunc(scopes, s.HasRevocationsIn) {
+			if s.Fail(err); old.GetDisabled() || len(keys) > 0 || slices.ContainsFunc(scopes, s.HasRevocationsIn) {
 				s.stopAssertions(tenant, state.StopIssuerLink(issuer), 0)
 			}
 		}

@@ -372,6 +372,18 @@ func TestATrustedIssuerBringsNoRevokedJWTBack(t *testing.T) {
 	}
 }
 
+func TestDeletingADisabledKeyManagerBringsNoJWTBack(t *testing.T) {
+	t.Parallel()
+	const other = "https://other.example"
+	f := newEndingFixture(t, object{"further_issuers": []string{other}})
+	f.trustWorld(other)
+	gate, form := f.addExchanger(), agentExchangeForm(f.jwt(object{"iss": other, "aud": "sts", "sub": "ann"}), "subject_token_type", agentJWT)
+	gate.Await(200, "POST", "/oauth2/token", form)
+	f.patch("key-managers/world", 200, `{"enabled":false}`)
+	f.Expect(204, "DELETE", "/admin/v1/key-managers/world", nil)
+	assert.Contains(t, gate.Await(400, "POST", "/oauth2/token", form).Body, "was stopped")
+}
+
 func TestATokenWithScopesDoesNotNameItsClientByAnAPI(t *testing.T) {
 	t.Parallel()
 	f := newEndingFixture(t, object{"scopes_claim": "permissions"})

@@ -392,6 +392,22 @@ func TestTestTokenEndsWithTheDeveloperWhoAskedForIt(t *testing.T) {
 	assert.False(t, w.admin.isRevoked(own))
 }
 
+func TestTestTokenOfALinkedClientEndsWithItsApplication(t *testing.T) {
+	t.Parallel()
+	w := newRoleWorld(t)
+	w.addPerson("ann", `"groups":["team"]`)
+	portal := w.addClient("portal", `"scope":"keyraft:applications"`)
+	developer := w.admin.As("Bearer " + passwordGrant(portal, "ann", "keyraft:applications").Field("access_token"))
+	secret := w.admin.Expect(201, "POST", "/admin/v1/clients", object{"client_id": "linked"}).Field("client_secret")
+	app := apps + "/" + developer.Expect(201, "POST", apps, object{"name": "Till"}).Field("id")
+	link := object{"key_manager": "resident", "key_type": "PRODUCTION", "consumer_key": "linked", "consumer_secret": secret}
+	key := app + "/keys/" + developer.Expect(201, "POST", app+"/map-keys", link).Field("id")
+	tested := developer.Expect(200, "POST", key+"/token", nil).Field("access_token")
+	assert.False(t, w.admin.isRevoked(tested))
+	developer.Expect(204, "DELETE", app, nil)
+	assert.True(t, w.admin.isRevoked(tested))
+}
+
 func TestGatewayRefusesNewTokensOfASuspendedApplicationFromAnotherKeyManager(t *testing.T) {
 	t.Parallel()
 	f := newEndingFixture(t, object{"global": true})

@@ -88,7 +88,7 @@ func (a *application) isStopped() bool { return a.suspended() || a != nil && a.t
 
 func (a *application) belongsTo(u *user) bool {
 	isMember := a.hasGroup && u.group == a.tenant.staff
-	return u.enabled() && (a.owner == u || isMember)
+	return !a.deleted && u.enabled() && (a.owner == u || isMember)
 }
 
 type client struct {
@@ -393,7 +393,7 @@ func (m *model) suspend(t *tenant) {
 	t.suspended = true
 	m.end(vouchedBy(t))
 	for _, a := range where(m.applications, func(a *application) bool { return a.tenant == t && a.sharedWith != nil }) {
-		for _, c := range where(m.clientsOf(a), func(c *client) bool { return !c.linked }) {
+		for _, c := range m.clientsOf(a) { // also the linked ones, since an administrator has linked them
 			m.end(tokensOf(c, a.sharedWith))
 		}
 	}
