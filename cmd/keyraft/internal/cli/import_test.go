@@ -149,15 +149,16 @@ func TestAWSO2ClientGetsNoScopeForItselfThatNeedsARole(t *testing.T) {
 	o.Expect(201, "POST", "/admin/v1/roles", `{"name":"boss"}`)
 	o.Expect(201, "POST", "/admin/v1/scopes", `{"name":"pay:read"}`)
 	o.Expect(201, "POST", "/admin/v1/scopes", `{"name":"pay:approve","roles":["boss"]}`)
+	o.Expect(201, "POST", "/admin/v1/scopes", `{"name":"pay:all","includes":["pay:approve"]}`)
 	apps := writeTempCSV(t, wso2Apps+
 		"job,"+wso2Secret+",Job,,client_credentials,0,0,ACTIVE,"+commonTimes+",,\n"+
 		"web,"+wso2Secret+",Web,https://shop.example/cb,authorization_code,0,0,ACTIVE,"+commonTimes+",,\n")
-	report := apitest.ToJSON(runImport(t, o, 0, "--clients", apps, "--scope", "openid pay:read pay:approve pay:later keyraft:admin"))
+	report := apitest.ToJSON(runImport(t, o, 0, "--clients", apps, "--scope", "openid pay:read pay:approve pay:all pay:later keyraft:admin"))
 	o.Expect(201, "POST", "/admin/v1/scopes", `{"name":"pay:later","roles":["boss"]}`)
 
 	job := o.As(apitest.BasicAuth("job", wso2Secret))
 	job.Await(200, "POST", "/oauth2/token", "grant_type=client_credentials&scope=pay:read")
-	for _, scope := range []string{"pay:approve", "pay:later", "keyraft:admin"} {
+	for _, scope := range []string{"pay:approve", "pay:all", "pay:later", "keyraft:admin"} {
 		assert.Equal(t, 400, job.Send("POST", "/oauth2/token", "grant_type=client_credentials&scope="+scope).Status, scope)
 		assert.Contains(t, report, "the scope "+scope+" was left out")
 	}

@@ -134,11 +134,11 @@ func (w *Converter) convertClient(t *importer.Table) *importer.Row {
 func (w *Converter) convertScope(r *importer.Row, forItself bool) string {
 	var kept []string
 	for _, name := range strings.Fields(w.Scope) {
-		scope, isRegistered := w.TenantScopes[name]
+		_, isRegistered := w.TenantScopes[name]
 		switch {
 		case !forItself, policy.NeedsUser(name):
 			kept = append(kept, name)
-		case len(scope.Roles) > 0, strings.HasPrefix(name, oauth.OwnScopes):
+		case w.needsRole(name, map[string]bool{}):
 			r.NoteChange("the scope %s was left out, because client_credentials would give it without its role: "+
 				"add it with 'keyraft client update' if the application's owner has the role", name)
 		case !isRegistered && !oauth.IsStandardScope(name):
@@ -149,6 +149,17 @@ func (w *Converter) convertScope(r *importer.Row, forItself bool) string {
 		}
 	}
 	return cmp.Or(strings.Join(kept, " "), "openid") // an empty list would allow all standard scopes
+}
+
+// needsRole reports whether a scope, or one that it includes, is only for those with a role. seen holds the scopes visited so far.
+func (w *Converter) needsRole(name string, seen map[string]bool) bool {
+	if seen[name] {
+		return false
+	}
+	seen[name] = true
+	scope := w.TenantScopes[name]
+	return len(scope.Roles) > 0 || strings.HasPrefix(name, oauth.OwnScopes) ||
+		slices.ContainsFunc(scope.Includes, func(included string) bool { return w.needsRole(included, seen) })
 }
 
 // convertLifetime parses text as a lifetime in seconds, caps it at limit, and stores it in the field of r
