@@ -130,6 +130,11 @@ func (w *workload) playPerson(ctx context.Context, name string) error {
 	return repeat(ctx, people*time.Second, func(int) error {
 		restarts := w.restarts.Load()
 		tokens, err := w.signIn(ctx, name)
+		for end := time.Now().Add(patience); errors.Is(err, loadgen.ErrUnavailable) && time.Now().Before(end); {
+			w.counts.add("requests that were repeated") // a busy machine can cause an election too
+			time.Sleep(50 * time.Millisecond)
+			tokens, err = w.signIn(ctx, name)
+		}
 		if err != nil && w.hasRestartedSince(restarts) && proc.StatusOf(err) != http.StatusInternalServerError {
 			w.counts.add("logins that a restart broke off")
 			return nil
