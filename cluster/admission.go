@@ -242,7 +242,7 @@ func (ad *admission) hashKey(v *state.View) (*seal.Key, error) {
 }
 
 // JoinToken creates a single-use token that lets one node join the cluster within ttl. If nonVoter is true,
-// that node joins as a Raft non-voter.
+// that node joins as a Raft non-voter. The token ends with the caller of ctx (command.WithCaller).
 func (n *Node) JoinToken(ctx context.Context, ttl time.Duration, nonVoter bool) (token string, expires time.Time, err error) {
 	v := n.fsm.View()
 	if err := checkCASettled(v.ClusterKeys(keyCA)); err != nil { // the new node would trust only one of the CAs
@@ -271,13 +271,15 @@ func (n *Node) JoinToken(ctx context.Context, ttl time.Duration, nonVoter bool) 
 	}
 	expires = n.cfg.Now().Add(ttl)
 	r, err := n.writer.propose(ctx, &command.PutJoinToken{Hash: hash[:], Token: &state.JoinToken{
-		ExpiresAt: expires.UnixMilli(), NonVoter: nonVoter, CreatedAt: n.cfg.Now().UnixMilli(),
+		ExpiresAt: expires.UnixMilli(), NonVoter: nonVoter, CreatedAt: n.cfg.Now().UnixMilli(), Maker: command.CallerFrom(ctx),
 	}})
 	if err != nil {
 		return "", time.Time{}, err
 	}
 	switch r.Reject {
 	case command.Accepted:
+	case command.Stale:
+		return "", time.Time{}, errCallerEnded
 	case command.KeyReused:
 		return "", time.Time{}, member.Refuse(member.Unusable, "idempotency_key_reused", "the Idempotency-Key was used for another request; use a new one")
 	default:

@@ -18,6 +18,7 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/cluster/clock"
 	"github.com/keyraft/keyraft/cluster/peer"
@@ -67,9 +68,11 @@ const restoreTimeout = 10 * time.Minute
 // chunkSize is the size in bytes of the messages that carry a backup to the leader.
 const chunkSize = 256 << 10
 
+var errCallerEnded = member.Refuse(member.Forbidden, "forbidden", "the token has ended since the request began, so nothing was changed")
+
 // Restore replaces the state of the whole cluster with a backup. A follower forwards the backup to the
 // leader. Before anything changes, the leader verifies the backup, merges into it what the cluster has withdrawn
-// since, and saves a safety backup.
+// since, and saves a safety backup. It refuses if the caller of ctx (command.WithCaller) has ended by then.
 func (n *Node) Restore(ctx context.Context, r io.Reader, opts member.RestoreOptions) (member.RestoreResult, error) {
 	if err := n.space.AdmitRestore(); err != nil {
 		return member.RestoreResult{}, err
@@ -85,8 +88,12 @@ func (n *Node) Restore(ctx context.Context, r io.Reader, opts member.RestoreOpti
 	if err != nil {
 		return member.RestoreResult{}, fmt.Errorf("%w: %v", command.ErrUnavailable, err)
 	}
+	caller, err := proto.Marshal(command.CallerFrom(ctx))
+	if err != nil {
+		return member.RestoreResult{}, err
+	}
 	// Always send a first message, so that the leader also validates an empty backup.
-	first := &peer.Chunk{Foreign: opts.Foreign, KeepRefresh: opts.KeepRefresh, Exact: opts.Exact, DryRun: opts.DryRun}
+	first := &peer.Chunk{Foreign: opts.Foreign, KeepRefresh: opts.KeepRefresh, Exact: opts.Exact, DryRun: opts.DryRun, Caller: caller}
 	if err := stream.Send(first); err != nil {
 		return member.RestoreResult{}, fmt.Errorf("%w: %v", command.ErrUnavailable, err)
 	}
@@ -149,7 +156,12 @@ func (s *server) Restore(stream peer.Peer_RestoreServer) error {
 	opts := member.RestoreOptions{
 		Foreign: first.GetForeign(), KeepRefresh: first.GetKeepRefresh(), Exact: first.GetExact(), DryRun: first.GetDryRun(),
 	}
-	got, err := s.node.backups.restoreAsLeader(stream.Context(), &chunkReader{stream: stream, data: first.GetData()}, opts)
+	caller := &state.CallerToken{}
+	if err := proto.Unmarshal(first.GetCaller(), caller); err != nil {
+		return status.Error(codes.InvalidArgument, err.Error())
+	}
+	ctx := command.WithCaller(stream.Context(), caller)
+	got, err := s.node.backups.restoreAsLeader(ctx, &chunkReader{stream: stream, data: first.GetData()}, opts)
 	var refused *member.RefusedError
 	switch {
 	case errors.As(err, &refused):
@@ -282,6 +294,9 @@ func (b *backups) installBackup(
 func (b *backups) rewriteBackup(ctx context.Context, backup io.Reader, w io.Writer, opts member.RestoreOptions) (fsm.RestoreReport, error) {
 	if err := b.reader.confirmFresh(ctx); err != nil {
 		return fsm.RestoreReport{}, err
+	}
+	if fsm.HasCallerEnded(b.fsm.View(), command.CallerFrom(ctx)) { // or the restore could undo that
+		return fsm.RestoreReport{}, errCallerEnded
 	}
 	scratch := filepath.Join(b.cfg.DataDir, restoreDir, "scratch")
 	report, err := fsm.RewriteBackup(backup, w, scratch, b.scratchOptions(), fsm.RestorePlan{

@@ -32,7 +32,7 @@ func (s step) runAudited(c *command.Audited) (command.Result, error) {
 	if s.isTenantClosed(inner) {
 		return reject(command.NotFound)
 	}
-	if s.isCallerRevoked(c.GetCaller()) {
+	if HasCallerEnded(&s.View, c.GetCaller()) {
 		return reject(command.Stale)
 	}
 	result, err := s.runAndRecord(inner)
@@ -42,14 +42,18 @@ func (s step) runAudited(c *command.Audited) (command.Result, error) {
 	return result, s.writeAuditRow(c.GetTenant(), c.GetRow())
 }
 
-// isCallerRevoked returns false for nil.
-func (s step) isCallerRevoked(t *command.CallerToken) bool {
+// HasCallerEnded reports whether the token of a request has been revoked or deleted. It returns false for nil.
+func HasCallerEnded(v *state.View, t *state.CallerToken) bool {
+	if hash := t.GetAdminToken(); len(hash) == 32 {
+		_, exists := v.AdminOrBackupToken([32]byte(hash))
+		return !exists
+	}
 	return slices.ContainsFunc(t.GetTargets(), func(name string) bool {
 		kind, target, _ := strings.Cut(name, ":")
 		if !fitsKey(t.GetTenant(), kind, target) {
 			return false
 		}
-		_, isRevoked := s.IsRevoked(t.GetTenant(), "", kind, target, t.GetHead(), t.GetIssuedAt())
+		_, isRevoked := v.IsRevoked(t.GetTenant(), "", kind, target, t.GetHead(), t.GetIssuedAt())
 		return isRevoked
 	})
 }

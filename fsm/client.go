@@ -8,6 +8,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
 )
 
 // maxLifetime limits all lifetimes to a hundred years, in seconds, so that expiry times cannot overflow.
@@ -102,11 +103,12 @@ func (s step) storeClient(c *command.PutClient) (command.Result, error) {
 }
 
 // endsTokens reports whether a change disables a client, or makes it public, so that a stolen refresh token would need no secret.
-// old may be nil.
+// So does the loss of the cluster's scope, since join tokens and restores end only by a revocation. old may be nil.
 func endsTokens(old, next *state.Client) bool {
 	becomesPublic := next.GetAuthMethod() == "none" && old.GetAuthMethod() != "none"
 	becomesDisabled := next.GetDisabled() && !old.GetDisabled()
-	return old != nil && (becomesPublic || becomesDisabled)
+	losesCluster := slices.Contains(old.GetScopes(), oauth.ScopeCluster) && !slices.Contains(next.GetScopes(), oauth.ScopeCluster)
+	return losesCluster || old != nil && (becomesPublic || becomesDisabled)
 }
 
 // updateLifetimes records in next how long the client's tokens can live, also those from earlier settings. old is

@@ -158,8 +158,17 @@ func (s step) putJoinToken(c *command.PutJoinToken) (command.Result, error) {
 	if _, ok := s.JoinToken([32]byte(c.GetHash())); ok {
 		return reject(command.Exists)
 	}
+	if HasCallerEnded(&s.View, c.GetToken().GetMaker()) {
+		return reject(command.Stale)
+	}
 	s.PutJoinToken([32]byte(c.GetHash()), c.GetToken())
 	return command.Result{}, nil
+}
+
+// endJoinTokens deletes the unused join tokens whose maker has ended, because a member gets every key. A check at the
+// join would come too late, since a revocation may expire before a join token does.
+func (s step) endJoinTokens() {
+	s.DeleteJoinTokensIf(func(t *state.JoinToken) bool { return t.GetUsedBy() == "" && HasCallerEnded(&s.View, t.GetMaker()) })
 }
 
 // joinNode consumes a join token and stores the new node. The same key pair may retry with the same token,

@@ -185,3 +185,31 @@ func TestJoinTokensEndWithAnOperatorsToken(t *testing.T) {
 	n.must(&command.DeleteTenantToken{Id: "stolen"})
 	n.mustReject(&command.Join{Hash: digest("token"), CaVersion: 1, Node: &state.Node{Id: "n2", PublicKey: digest("key")}}, command.NotFound)
 }
+
+func TestAnEndedCallerMakesNoToken(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	n.must(&command.PutAdminToken{Hash: digest("stays"), Token: &state.AdminToken{Id: "stays"}})
+	refuse := func(c command.Command) { n.mustReject(c, command.Stale) }
+	for caller, expect := range map[string]func(command.Command){"stays": func(c command.Command) { n.must(c) }, "deleted": refuse} {
+		maker := &state.CallerToken{AdminToken: digest(caller)}
+		expect(&command.PutJoinToken{Hash: digest(caller), Token: &state.JoinToken{ExpiresAt: t0 + 600_000, Maker: maker}})
+		put := withAuditRow(`{"actor":"a"}`, &command.PutAdminToken{Hash: digest("by " + caller), Token: &state.AdminToken{Id: "by-" + caller}})
+		put.Caller = maker
+		expect(put)
+	}
+}
+
+func TestAClientThatLosesTheClustersScopeLosesItsTokens(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	setScopes := func(expect uint64, scopes ...string) command.Result {
+		return n.must(&command.PutClient{Expect: expect, Client: &state.Client{Tenant: "default", Id: "console", Scopes: scopes}})
+	}
+	created := setScopes(0, "read", "write", "keyraft:cluster")
+	token := &state.CallerToken{Tenant: "default", Head: n.View().Head(), Targets: []string{"client:console"}}
+	narrowed := setScopes(created.Generation, "read", "keyraft:cluster")
+	assert.False(t, HasCallerEnded(n.View(), token))
+	setScopes(narrowed.Generation, "read")
+	assert.True(t, HasCallerEnded(n.View(), token))
+}

@@ -6,13 +6,15 @@ import (
 	"github.com/keyraft/keyraft/internal/outside"
 )
 
-// runAndRecord is runAndReview, and notes which of the command's events end access beyond its tenant.
+// runAndRecord is runAndReview. It also ends the join tokens that the command's events cover, and notes which of these events
+// end access beyond its tenant.
 func (s step) runAndRecord(c command.Command) (command.Result, error) {
 	r, err := s.runAndReview(c)
 	events := s.TakeEvents()
 	if err != nil || len(events) == 0 {
 		return r, err
 	}
+	s.endJoinTokens()
 	tenant := changedTenant(c)
 	for _, e := range events {
 		if tenant == "" || !reachesBeyond(tenant, e) {

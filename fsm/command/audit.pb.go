@@ -32,7 +32,7 @@ type Audited struct {
 	Of            uint32                 `protobuf:"varint,3,opt,name=of,proto3" json:"of,omitempty"`           // kind of the wrapped command
 	Version       uint32                 `protobuf:"varint,4,opt,name=version,proto3" json:"version,omitempty"` // payload version of the wrapped command
 	Payload       []byte                 `protobuf:"bytes,5,opt,name=payload,proto3" json:"payload,omitempty"`
-	Caller        *CallerToken           `protobuf:"bytes,6,opt,name=caller,proto3" json:"caller,omitempty"` // if set, the command is Stale once this token is revoked
+	Caller        *state.CallerToken     `protobuf:"bytes,6,opt,name=caller,proto3" json:"caller,omitempty"` // if set, the command is Stale once this token has ended
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -102,78 +102,9 @@ func (x *Audited) GetPayload() []byte {
 	return nil
 }
 
-func (x *Audited) GetCaller() *CallerToken {
+func (x *Audited) GetCaller() *state.CallerToken {
 	if x != nil {
 		return x.Caller
-	}
-	return nil
-}
-
-// CallerToken describes the access token of a request, as far as revocations go.
-type CallerToken struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Head          uint64                 `protobuf:"varint,2,opt,name=head,proto3" json:"head,omitempty"`                         // head of the event log when it was issued
-	IssuedAt      int64                  `protobuf:"varint,3,opt,name=issued_at,json=issuedAt,proto3" json:"issued_at,omitempty"` // seconds
-	Targets       []string               `protobuf:"bytes,4,rep,name=targets,proto3" json:"targets,omitempty"`                    // by which it can be revoked, each as "kind:target"
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
-}
-
-func (x *CallerToken) Reset() {
-	*x = CallerToken{}
-	mi := &file_fsm_command_audit_proto_msgTypes[1]
-	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-	ms.StoreMessageInfo(mi)
-}
-
-func (x *CallerToken) String() string {
-	return protoimpl.X.MessageStringOf(x)
-}
-
-func (*CallerToken) ProtoMessage() {}
-
-func (x *CallerToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_audit_proto_msgTypes[1]
-	if x != nil {
-		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
-		if ms.LoadMessageInfo() == nil {
-			ms.StoreMessageInfo(mi)
-		}
-		return ms
-	}
-	return mi.MessageOf(x)
-}
-
-// Deprecated: Use CallerToken.ProtoReflect.Descriptor instead.
-func (*CallerToken) Descriptor() ([]byte, []int) {
-	return file_fsm_command_audit_proto_rawDescGZIP(), []int{1}
-}
-
-func (x *CallerToken) GetTenant() string {
-	if x != nil {
-		return x.Tenant
-	}
-	return ""
-}
-
-func (x *CallerToken) GetHead() uint64 {
-	if x != nil {
-		return x.Head
-	}
-	return 0
-}
-
-func (x *CallerToken) GetIssuedAt() int64 {
-	if x != nil {
-		return x.IssuedAt
-	}
-	return 0
-}
-
-func (x *CallerToken) GetTargets() []string {
-	if x != nil {
-		return x.Targets
 	}
 	return nil
 }
@@ -189,7 +120,7 @@ type AppendAudit struct {
 
 func (x *AppendAudit) Reset() {
 	*x = AppendAudit{}
-	mi := &file_fsm_command_audit_proto_msgTypes[2]
+	mi := &file_fsm_command_audit_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -201,7 +132,7 @@ func (x *AppendAudit) String() string {
 func (*AppendAudit) ProtoMessage() {}
 
 func (x *AppendAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_audit_proto_msgTypes[2]
+	mi := &file_fsm_command_audit_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -214,7 +145,7 @@ func (x *AppendAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AppendAudit.ProtoReflect.Descriptor instead.
 func (*AppendAudit) Descriptor() ([]byte, []int) {
-	return file_fsm_command_audit_proto_rawDescGZIP(), []int{2}
+	return file_fsm_command_audit_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *AppendAudit) GetTenant() string {
@@ -243,7 +174,7 @@ type TrimAudit struct {
 
 func (x *TrimAudit) Reset() {
 	*x = TrimAudit{}
-	mi := &file_fsm_command_audit_proto_msgTypes[3]
+	mi := &file_fsm_command_audit_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -255,7 +186,7 @@ func (x *TrimAudit) String() string {
 func (*TrimAudit) ProtoMessage() {}
 
 func (x *TrimAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_audit_proto_msgTypes[3]
+	mi := &file_fsm_command_audit_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -268,7 +199,7 @@ func (x *TrimAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TrimAudit.ProtoReflect.Descriptor instead.
 func (*TrimAudit) Descriptor() ([]byte, []int) {
-	return file_fsm_command_audit_proto_rawDescGZIP(), []int{3}
+	return file_fsm_command_audit_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *TrimAudit) GetTenant() string {
@@ -298,7 +229,7 @@ type IndexAudit struct {
 
 func (x *IndexAudit) Reset() {
 	*x = IndexAudit{}
-	mi := &file_fsm_command_audit_proto_msgTypes[4]
+	mi := &file_fsm_command_audit_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -310,7 +241,7 @@ func (x *IndexAudit) String() string {
 func (*IndexAudit) ProtoMessage() {}
 
 func (x *IndexAudit) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_command_audit_proto_msgTypes[4]
+	mi := &file_fsm_command_audit_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -323,7 +254,7 @@ func (x *IndexAudit) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IndexAudit.ProtoReflect.Descriptor instead.
 func (*IndexAudit) Descriptor() ([]byte, []int) {
-	return file_fsm_command_audit_proto_rawDescGZIP(), []int{4}
+	return file_fsm_command_audit_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *IndexAudit) GetTenant() string {
@@ -358,19 +289,14 @@ var File_fsm_command_audit_proto protoreflect.FileDescriptor
 
 const file_fsm_command_audit_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/command/audit.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x15fsm/state/audit.proto\"\xb6\x01\n" +
+	"\x17fsm/command/audit.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x15fsm/state/audit.proto\x1a\x17fsm/state/cluster.proto\"\xb4\x01\n" +
 	"\aAudited\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
 	"\x03row\x18\x02 \x01(\fR\x03row\x12\x0e\n" +
 	"\x02of\x18\x03 \x01(\rR\x02of\x12\x18\n" +
 	"\aversion\x18\x04 \x01(\rR\aversion\x12\x18\n" +
-	"\apayload\x18\x05 \x01(\fR\apayload\x127\n" +
-	"\x06caller\x18\x06 \x01(\v2\x1f.keyraft.command.v1.CallerTokenR\x06caller:\x04\x88\xb5\x18m\"p\n" +
-	"\vCallerToken\x12\x16\n" +
-	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
-	"\x04head\x18\x02 \x01(\x04R\x04head\x12\x1b\n" +
-	"\tissued_at\x18\x03 \x01(\x03R\bissuedAt\x12\x18\n" +
-	"\atargets\x18\x04 \x03(\tR\atargets\"?\n" +
+	"\apayload\x18\x05 \x01(\fR\apayload\x125\n" +
+	"\x06caller\x18\x06 \x01(\v2\x1d.keyraft.state.v1.CallerTokenR\x06caller:\x04\x88\xb5\x18m\"?\n" +
 	"\vAppendAudit\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04rows\x18\x02 \x03(\fR\x04rows:\x04\x88\xb5\x18n\">\n" +
@@ -396,17 +322,17 @@ func file_fsm_command_audit_proto_rawDescGZIP() []byte {
 	return file_fsm_command_audit_proto_rawDescData
 }
 
-var file_fsm_command_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_fsm_command_audit_proto_msgTypes = make([]protoimpl.MessageInfo, 4)
 var file_fsm_command_audit_proto_goTypes = []any{
-	(*Audited)(nil),         // 0: keyraft.command.v1.Audited
-	(*CallerToken)(nil),     // 1: keyraft.command.v1.CallerToken
-	(*AppendAudit)(nil),     // 2: keyraft.command.v1.AppendAudit
-	(*TrimAudit)(nil),       // 3: keyraft.command.v1.TrimAudit
-	(*IndexAudit)(nil),      // 4: keyraft.command.v1.IndexAudit
-	(*state.AuditTerm)(nil), // 5: keyraft.state.v1.AuditTerm
+	(*Audited)(nil),           // 0: keyraft.command.v1.Audited
+	(*AppendAudit)(nil),       // 1: keyraft.command.v1.AppendAudit
+	(*TrimAudit)(nil),         // 2: keyraft.command.v1.TrimAudit
+	(*IndexAudit)(nil),        // 3: keyraft.command.v1.IndexAudit
+	(*state.CallerToken)(nil), // 4: keyraft.state.v1.CallerToken
+	(*state.AuditTerm)(nil),   // 5: keyraft.state.v1.AuditTerm
 }
 var file_fsm_command_audit_proto_depIdxs = []int32{
-	1, // 0: keyraft.command.v1.Audited.caller:type_name -> keyraft.command.v1.CallerToken
+	4, // 0: keyraft.command.v1.Audited.caller:type_name -> keyraft.state.v1.CallerToken
 	5, // 1: keyraft.command.v1.IndexAudit.terms:type_name -> keyraft.state.v1.AuditTerm
 	2, // [2:2] is the sub-list for method output_type
 	2, // [2:2] is the sub-list for method input_type
@@ -427,7 +353,7 @@ func file_fsm_command_audit_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_command_audit_proto_rawDesc), len(file_fsm_command_audit_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   5,
+			NumMessages:   4,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

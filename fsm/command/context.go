@@ -4,6 +4,8 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+
+	"github.com/keyraft/keyraft/fsm/state"
 )
 
 // Propose commits a command and returns its result once this node has applied it. A rejection is reported in
@@ -77,4 +79,17 @@ func WithLogin(ctx context.Context, l *Login) context.Context {
 func LoginFrom(ctx context.Context) *Login {
 	l, _ := ctx.Value(loginKey{}).(*Login)
 	return l
+}
+
+type callerKey struct{}
+
+// WithCaller returns a context whose cluster operations are refused once the token t has ended.
+func WithCaller(ctx context.Context, t *state.CallerToken) context.Context {
+	return context.WithValue(ctx, callerKey{}, t)
+}
+
+// CallerFrom returns the token that WithCaller put into ctx, or nil.
+func CallerFrom(ctx context.Context) *state.CallerToken {
+	t, _ := ctx.Value(callerKey{}).(*state.CallerToken)
+	return t
 }

@@ -233,6 +233,21 @@ func (b *Batch) PutJoinToken(hash [32]byte, t *JoinToken) {
 // DeleteJoinTokens deletes all join tokens.
 func (b *Batch) DeleteJoinTokens() { b.deleteTable(tableJoinTokens) }
 
+// DeleteJoinTokensIf deletes the join tokens for which matches returns true.
+func (b *Batch) DeleteJoinTokensIf(matches func(*JoinToken) bool) {
+	var keys [][]byte
+	it := treeOf(&b.View).Root().Iterator()
+	it.SeekPrefix([]byte{tableJoinTokens})
+	for key, token, ok := it.Next(); ok; key, token, ok = it.Next() {
+		if matches(token.(*JoinToken)) {
+			keys = append(keys, key)
+		}
+	}
+	for _, key := range keys {
+		b.delete(key)
+	}
+}
+
 // PutGateway writes a gateway and indexes its credential. old is the previous record, or nil.
 func (b *Batch) PutGateway(old, g *Gateway) {
 	b.retireCredential(old, g)

@@ -580,6 +580,7 @@ type JoinToken struct {
 	UsedBy        string                 `protobuf:"bytes,3,opt,name=used_by,json=usedBy,proto3" json:"used_by,omitempty"`          // node id
 	PublicKey     []byte                 `protobuf:"bytes,4,opt,name=public_key,json=publicKey,proto3" json:"public_key,omitempty"` // key of the joining node, so that its retry is accepted
 	CreatedAt     int64                  `protobuf:"varint,5,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	Maker         *CallerToken           `protobuf:"bytes,6,opt,name=maker,proto3" json:"maker,omitempty"` // the token that asked for it, if any; its end deletes the join token
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -649,6 +650,90 @@ func (x *JoinToken) GetCreatedAt() int64 {
 	return 0
 }
 
+func (x *JoinToken) GetMaker() *CallerToken {
+	if x != nil {
+		return x.Maker
+	}
+	return nil
+}
+
+// CallerToken describes the access token or admin token of a request, as far as its end goes.
+type CallerToken struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Head          uint64                 `protobuf:"varint,2,opt,name=head,proto3" json:"head,omitempty"`                              // head of the event log when it was issued
+	IssuedAt      int64                  `protobuf:"varint,3,opt,name=issued_at,json=issuedAt,proto3" json:"issued_at,omitempty"`      // seconds
+	Targets       []string               `protobuf:"bytes,4,rep,name=targets,proto3" json:"targets,omitempty"`                         // by which it can be revoked, each as "kind:target"
+	AdminToken    []byte                 `protobuf:"bytes,5,opt,name=admin_token,json=adminToken,proto3" json:"admin_token,omitempty"` // hash of an admin token, in place of the other fields
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *CallerToken) Reset() {
+	*x = CallerToken{}
+	mi := &file_fsm_state_cluster_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *CallerToken) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*CallerToken) ProtoMessage() {}
+
+func (x *CallerToken) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_cluster_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use CallerToken.ProtoReflect.Descriptor instead.
+func (*CallerToken) Descriptor() ([]byte, []int) {
+	return file_fsm_state_cluster_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *CallerToken) GetTenant() string {
+	if x != nil {
+		return x.Tenant
+	}
+	return ""
+}
+
+func (x *CallerToken) GetHead() uint64 {
+	if x != nil {
+		return x.Head
+	}
+	return 0
+}
+
+func (x *CallerToken) GetIssuedAt() int64 {
+	if x != nil {
+		return x.IssuedAt
+	}
+	return 0
+}
+
+func (x *CallerToken) GetTargets() []string {
+	if x != nil {
+		return x.Targets
+	}
+	return nil
+}
+
+func (x *CallerToken) GetAdminToken() []byte {
+	if x != nil {
+		return x.AdminToken
+	}
+	return nil
+}
+
 // ClusterKey is a sealed secret that all nodes share: ca, gossip, gateway-gossip, hash, tag, code or nonce.
 type ClusterKey struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -664,7 +749,7 @@ type ClusterKey struct {
 
 func (x *ClusterKey) Reset() {
 	*x = ClusterKey{}
-	mi := &file_fsm_state_cluster_proto_msgTypes[6]
+	mi := &file_fsm_state_cluster_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -676,7 +761,7 @@ func (x *ClusterKey) String() string {
 func (*ClusterKey) ProtoMessage() {}
 
 func (x *ClusterKey) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_cluster_proto_msgTypes[6]
+	mi := &file_fsm_state_cluster_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -689,7 +774,7 @@ func (x *ClusterKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ClusterKey.ProtoReflect.Descriptor instead.
 func (*ClusterKey) Descriptor() ([]byte, []int) {
-	return file_fsm_state_cluster_proto_rawDescGZIP(), []int{6}
+	return file_fsm_state_cluster_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ClusterKey) GetName() string {
@@ -749,7 +834,7 @@ type AdminToken struct {
 
 func (x *AdminToken) Reset() {
 	*x = AdminToken{}
-	mi := &file_fsm_state_cluster_proto_msgTypes[7]
+	mi := &file_fsm_state_cluster_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -761,7 +846,7 @@ func (x *AdminToken) String() string {
 func (*AdminToken) ProtoMessage() {}
 
 func (x *AdminToken) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_cluster_proto_msgTypes[7]
+	mi := &file_fsm_state_cluster_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -774,7 +859,7 @@ func (x *AdminToken) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminToken.ProtoReflect.Descriptor instead.
 func (*AdminToken) Descriptor() ([]byte, []int) {
-	return file_fsm_state_cluster_proto_rawDescGZIP(), []int{7}
+	return file_fsm_state_cluster_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *AdminToken) GetId() string {
@@ -831,7 +916,7 @@ type Answered struct {
 
 func (x *Answered) Reset() {
 	*x = Answered{}
-	mi := &file_fsm_state_cluster_proto_msgTypes[8]
+	mi := &file_fsm_state_cluster_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -843,7 +928,7 @@ func (x *Answered) String() string {
 func (*Answered) ProtoMessage() {}
 
 func (x *Answered) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_cluster_proto_msgTypes[8]
+	mi := &file_fsm_state_cluster_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -856,7 +941,7 @@ func (x *Answered) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Answered.ProtoReflect.Descriptor instead.
 func (*Answered) Descriptor() ([]byte, []int) {
-	return file_fsm_state_cluster_proto_rawDescGZIP(), []int{8}
+	return file_fsm_state_cluster_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Answered) GetBody() []byte {
@@ -952,7 +1037,7 @@ const file_fsm_state_cluster_proto_rawDesc = "" +
 	"\tjoined_at\x18\x0f \x01(\x03R\bjoinedAt\x12\x18\n" +
 	"\aremoved\x18\x10 \x01(\bR\aremoved\x12\x1d\n" +
 	"\n" +
-	"removed_at\x18\x11 \x01(\x03R\tremovedAt\"\x9e\x01\n" +
+	"removed_at\x18\x11 \x01(\x03R\tremovedAt\"\xd3\x01\n" +
 	"\tJoinToken\x12\x1d\n" +
 	"\n" +
 	"expires_at\x18\x01 \x01(\x03R\texpiresAt\x12\x1b\n" +
@@ -961,7 +1046,15 @@ const file_fsm_state_cluster_proto_rawDesc = "" +
 	"\n" +
 	"public_key\x18\x04 \x01(\fR\tpublicKey\x12\x1d\n" +
 	"\n" +
-	"created_at\x18\x05 \x01(\x03R\tcreatedAt\"\xaa\x01\n" +
+	"created_at\x18\x05 \x01(\x03R\tcreatedAt\x123\n" +
+	"\x05maker\x18\x06 \x01(\v2\x1d.keyraft.state.v1.CallerTokenR\x05maker\"\x91\x01\n" +
+	"\vCallerToken\x12\x16\n" +
+	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
+	"\x04head\x18\x02 \x01(\x04R\x04head\x12\x1b\n" +
+	"\tissued_at\x18\x03 \x01(\x03R\bissuedAt\x12\x18\n" +
+	"\atargets\x18\x04 \x03(\tR\atargets\x12\x1f\n" +
+	"\vadmin_token\x18\x05 \x01(\fR\n" +
+	"adminToken\"\xaa\x01\n" +
 	"\n" +
 	"ClusterKey\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
@@ -1001,7 +1094,7 @@ func file_fsm_state_cluster_proto_rawDescGZIP() []byte {
 	return file_fsm_state_cluster_proto_rawDescData
 }
 
-var file_fsm_state_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_fsm_state_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_fsm_state_cluster_proto_goTypes = []any{
 	(*Cluster)(nil),      // 0: keyraft.state.v1.Cluster
 	(*StoredBackup)(nil), // 1: keyraft.state.v1.StoredBackup
@@ -1009,22 +1102,24 @@ var file_fsm_state_cluster_proto_goTypes = []any{
 	(*Departure)(nil),    // 3: keyraft.state.v1.Departure
 	(*Node)(nil),         // 4: keyraft.state.v1.Node
 	(*JoinToken)(nil),    // 5: keyraft.state.v1.JoinToken
-	(*ClusterKey)(nil),   // 6: keyraft.state.v1.ClusterKey
-	(*AdminToken)(nil),   // 7: keyraft.state.v1.AdminToken
-	(*Answered)(nil),     // 8: keyraft.state.v1.Answered
-	(*Tenant)(nil),       // 9: keyraft.state.v1.Tenant
+	(*CallerToken)(nil),  // 6: keyraft.state.v1.CallerToken
+	(*ClusterKey)(nil),   // 7: keyraft.state.v1.ClusterKey
+	(*AdminToken)(nil),   // 8: keyraft.state.v1.AdminToken
+	(*Answered)(nil),     // 9: keyraft.state.v1.Answered
+	(*Tenant)(nil),       // 10: keyraft.state.v1.Tenant
 }
 var file_fsm_state_cluster_proto_depIdxs = []int32{
-	1, // 0: keyraft.state.v1.Cluster.last_backup:type_name -> keyraft.state.v1.StoredBackup
-	1, // 1: keyraft.state.v1.Cluster.last_scheduled_backup:type_name -> keyraft.state.v1.StoredBackup
-	2, // 2: keyraft.state.v1.Cluster.lost_history:type_name -> keyraft.state.v1.LostHistory
-	3, // 3: keyraft.state.v1.Cluster.departures:type_name -> keyraft.state.v1.Departure
-	9, // 4: keyraft.state.v1.Cluster.removed_tenants:type_name -> keyraft.state.v1.Tenant
-	5, // [5:5] is the sub-list for method output_type
-	5, // [5:5] is the sub-list for method input_type
-	5, // [5:5] is the sub-list for extension type_name
-	5, // [5:5] is the sub-list for extension extendee
-	0, // [0:5] is the sub-list for field type_name
+	1,  // 0: keyraft.state.v1.Cluster.last_backup:type_name -> keyraft.state.v1.StoredBackup
+	1,  // 1: keyraft.state.v1.Cluster.last_scheduled_backup:type_name -> keyraft.state.v1.StoredBackup
+	2,  // 2: keyraft.state.v1.Cluster.lost_history:type_name -> keyraft.state.v1.LostHistory
+	3,  // 3: keyraft.state.v1.Cluster.departures:type_name -> keyraft.state.v1.Departure
+	10, // 4: keyraft.state.v1.Cluster.removed_tenants:type_name -> keyraft.state.v1.Tenant
+	6,  // 5: keyraft.state.v1.JoinToken.maker:type_name -> keyraft.state.v1.CallerToken
+	6,  // [6:6] is the sub-list for method output_type
+	6,  // [6:6] is the sub-list for method input_type
+	6,  // [6:6] is the sub-list for extension type_name
+	6,  // [6:6] is the sub-list for extension extendee
+	0,  // [0:6] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_cluster_proto_init() }
@@ -1039,7 +1134,7 @@ func file_fsm_state_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_cluster_proto_rawDesc), len(file_fsm_state_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -16,6 +16,7 @@ import (
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/policy"
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi"
@@ -39,6 +40,7 @@ type Caller struct {
 	Token    *tokens.Subject // the access token's subject; nil for an admin token
 	User     *state.User     // the user that the access token was issued for, or nil
 
+	hash       []byte // of an admin token
 	backupOnly bool
 	presented  *tokens.Presented
 	scopes     []string // of which it needed one
@@ -96,10 +98,11 @@ func (c *Caller) toPrincipal(now time.Time) authz.Principal {
 func (f *Authenticator) WithCaller(ctx context.Context, c *fasthttp.RequestCtx, tenant string, caller *Caller) context.Context {
 	principal, host := caller.toPrincipal(f.Now()), httpapi.TenantHost(ctx)
 	principal.Recheck = &authz.Recheck{Authenticate: func(v *state.View) error { return f.checkUnchanged(v.ForHost(host), caller) }}
+	token := &state.CallerToken{AdminToken: caller.hash}
 	if caller.Token != nil {
-		principal.Recheck.Token = caller.Token.AsCaller()
+		token = caller.Token.AsCaller()
 	}
-	ctx = authz.WithPrincipal(ctx, principal)
+	ctx = authz.WithPrincipal(command.WithCaller(ctx, token), principal)
 	origin := audit.Origin{
 		Tenant: tenant, Actor: caller.ID, Address: httpapi.ClientIP(c), Request: httpapi.RequestID(c),
 		Method: string(c.Method()), Path: string(c.Path()),
@@ -197,18 +200,22 @@ func (f *Authenticator) AuthenticateCaller(
 // RecheckCaller checks that the caller's token is still valid during a stream or after a wait. It skips the DPoP
 // or certificate check, which was done when the request began. A DPoP proof can be used only once.
 func (f *Authenticator) RecheckCaller(v *state.View, presented *tokens.Presented, scopes ...string) (*Caller, error) {
-	if presented.Session != "" {
-		if hasEnded, err := v.IsConsumed(state.GlobalTenant, httpapi.EndedSessionKind, presented.Session); hasEnded || err != nil {
-			return nil, err
-		}
-	}
 	return f.resolveCaller(v, presented, new(refusals.Notes), func(*tokens.Subject) error { return nil }, scopes...)
 }
 
 func (f *Authenticator) resolveCaller(
 	v *state.View, presented *tokens.Presented, notes *refusals.Notes, prove func(*tokens.Subject) error, scopes ...string,
 ) (*Caller, error) {
-	t, isStored, err := f.lookupToken(v, presented.Token, v.AdminOrBackupToken)
+	if presented.Session != "" {
+		if hasEnded, err := v.IsConsumed(state.GlobalTenant, httpapi.EndedSessionKind, presented.Session); hasEnded || err != nil {
+			return nil, err
+		}
+	}
+	var hash [32]byte
+	t, isStored, err := f.lookupToken(v, presented.Token, func(tried [32]byte) (*state.AdminToken, bool) {
+		hash = tried
+		return v.AdminOrBackupToken(hash)
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -219,7 +226,7 @@ func (f *Authenticator) resolveCaller(
 		}
 		return &Caller{
 			Kind: verify.PrincipalOperator, ID: "token " + t.GetId(), Tenant: t.GetTenant(), Operator: !limited,
-			backupOnly: limited, presented: presented,
+			hash: hash[:], backupOnly: limited, presented: presented,
 		}, nil
 	}
 	s, err := f.Introspector.SubjectOfBearer(v, presented.Token, notes)

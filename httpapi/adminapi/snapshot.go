@@ -255,7 +255,14 @@ func (a *api) openUpload(r *request) (*upload, error) {
 		return nil, err
 	}
 	size := int64(r.Request.Header.ContentLength()) // negative for a chunked body
-	return &upload{request: r, in: httpapi.BodyReader(r.RequestCtx), left: size, recheck: a.watchAccess(r)}, nil
+	checkLocally := a.watchAccess(r)
+	recheck := func(isLast bool) error {
+		if isLast { // this node may lag
+			return a.recheckAccess(r)
+		}
+		return checkLocally()
+	}
+	return &upload{request: r, in: httpapi.BodyReader(r.RequestCtx), left: size, recheck: recheck}, nil
 }
 
 // explain replaces the error of a restore whose upload has failed.
@@ -276,7 +283,7 @@ type upload struct {
 	left    int64 // bytes still expected
 	failed  error
 	// recheck fails if the caller has lost its right. It could hold the last bytes back until then.
-	recheck func() error
+	recheck func(isLast bool) error
 	refused error
 }
 
@@ -284,7 +291,7 @@ type upload struct {
 func (u *upload) Read(p []byte) (int, error) {
 	_ = u.request.SetReadDeadline(time.Now().Add(stallTimeout))
 	n, err := u.in.Read(p)
-	if u.refused = cmp.Or(u.refused, u.request.ctx.Err(), u.recheck()); u.refused != nil {
+	if u.refused = cmp.Or(u.refused, u.request.ctx.Err(), u.recheck(errors.Is(err, io.EOF))); u.refused != nil {
 		return 0, u.refused
 	}
 	u.left -= int64(n)

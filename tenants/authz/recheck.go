@@ -13,9 +13,6 @@ import (
 type Recheck struct {
 	// Authenticate must fail unless the caller still has its power in this state.
 	Authenticate func(*state.View) error
-	// Token lets the state machine see a revocation that Raft orders just before the command. It is nil for a credential
-	// that nobody can create again.
-	Token *command.CallerToken
 
 	isUnderWay atomic.Bool // the last command was accepted
 }
@@ -29,10 +26,11 @@ func (r *Recheck) covers(effects Effect) bool {
 	return r != nil && (effects&granting != 0 || !r.isUnderWay.Load())
 }
 
-// Guard returns the token that the state machine must find unrevoked when it applies c, or nil. c has passed Check.
-func Guard(ctx context.Context, view func() *state.View, c command.Command) *command.CallerToken {
+// Guard returns the token that must not have ended when the state machine applies c, or nil. That catches an ending which Raft
+// orders just before the command. c has passed Check.
+func Guard(ctx context.Context, view func() *state.View, c command.Command) *state.CallerToken {
 	if p, _ := PrincipalFrom(ctx); p.Recheck != nil && p.Recheck.covers(changeOf(view, c).effects) {
-		return p.Recheck.Token
+		return command.CallerFrom(ctx)
 	}
 	return nil
 }

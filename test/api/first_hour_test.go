@@ -202,3 +202,26 @@ func TestAuditNamesPeopleAndMessagesAreAccurate(t *testing.T) {
 		assert.Equal(t, "built_in", got.Field("code"), "%v", got.Body)
 	})
 }
+
+func TestAJoinTokenEndsWithTheUserWhoMadeIt(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("roles", object{"name": "admin"})
+	s.patch("users/"+s.userID("alice"), 200, `{"roles":["admin"]}`)
+	s.patch("tenants/default", 200, `{"operates_cluster":true}`)
+	b := s.newBrowser()
+	s.signInToPortal(b)
+	status, hers := sendAsPortal(t, b, "POST", "/admin/v1/cluster/join-tokens", "{}")
+	require.Equal(t, 201, status, hers)
+	others := s.Expect(201, "POST", "/admin/v1/cluster/join-tokens", "{}").Field("token")
+
+	s.patch("users/"+s.userID("alice"), 200, `{"enabled":false}`)
+	cfg, err := server.LoadConfig(map[string]string{
+		"dev": "true", "node-id": "n2", "data-dir": t.TempDir(), "api-addr": "127.0.0.1:0",
+		"join": s.node.URL, "join-token": text(hers, "token"),
+	})
+	require.NoError(t, err)
+	_, err = server.New(t.Context(), cfg)
+	assert.ErrorContains(t, err, "the join token is unknown")
+	apitest.Start(t, map[string]string{"dev": "true", "node-id": "n2", "join": s.node.URL, "join-token": others})
+}

@@ -136,6 +136,20 @@ func TestTwoRestoresAtOnce(t *testing.T) {
 	})
 }
 
+func TestTheLeaderRestoresNothingForAnEndedCaller(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		c := testcluster.Start(t, 3)
+		old, h := mustBackup(t, c.AwaitLeader())
+		ctx := command.WithCaller(timeoutContext(t, 20*time.Second), &state.CallerToken{AdminToken: bytes.Repeat([]byte("x"), 32)})
+		for _, n := range c.Nodes() {
+			_, err := n.RunningNode().Restore(ctx, bytes.NewReader(old), member.RestoreOptions{Exact: true})
+			assert.ErrorContains(t, err, "the token has ended")
+		}
+		assert.Equal(t, h.Epoch, c.AwaitLeader().FSM().View().Epoch())
+	})
+}
+
 // TestRestoreRefusesDamage checks that a damaged backup is rejected and changes nothing.
 func TestRestoreRefusesDamage(t *testing.T) {
 	t.Parallel()
