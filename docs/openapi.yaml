@@ -5110,6 +5110,7 @@ paths:
       description: |-
         Reads OpenAPI 2 and 3, and the api.yaml of apictl 4. The API and its missing scopes are stored together or not at all.
         Only administrators can import a document with new scopes. References to other files are never followed.
+        An administrator's import answers 409 at a developer's API or scope, unless `owner` names her.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
@@ -5449,6 +5450,7 @@ paths:
       operationId: deleteIdentityProvider
       tags: [Identity providers]
       summary: Delete an identity provider
+      description: Answers 409 while a SCIM source names the provider.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
@@ -7582,6 +7584,7 @@ paths:
       operationId: createJoinToken
       tags: [Cluster]
       summary: Create a single-use join token for one node
+      description: It ends early if this request's token is revoked, an admin token of the cluster is deleted, or the CA or the key `hash` is rotated.
       security: [{adminToken: []}]
       parameters:
         - $ref: '#/components/parameters/IdempotencyKey'
@@ -12071,7 +12074,7 @@ components:
       properties:
         tool: {type: string, maxLength: 1000, description: 'Short for the `mcp_method` tools/call with this `mcp_name`'}
         mcp_method: {type: string, maxLength: 255, description: 'An MCP method. A token needs all scopes of such a rule, and the server-wide scopes'}
-        mcp_name: {type: string, maxLength: 1000, description: 'The tool, prompt or resource URI. A * at the end matches the rest. If omitted, the rule applies to all names without a closer rule'}
+        mcp_name: {type: string, maxLength: 1000, description: 'The tool, prompt or resource URI, without a query. A * at the end matches the rest. If omitted, the rule applies to all names without a closer rule'}
         method: {type: string, maxLength: 20, description: The HTTP method. Omit it or use * to match any method}
         path: {type: string, minLength: 1, maxLength: 1000, description: 'A path pattern such as /orders/{id} or /orders/{id}:cancel. /orders/* matches all paths under /orders'}
         scopes: {type: array, nullable: true, maxItems: 100, items: {type: string}, description: 'A token needs one of these scopes. If omitted, no scope is required'}

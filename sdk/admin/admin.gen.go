@@ -263,7 +263,7 @@ type APIResource struct {
 	// MCPMethod An MCP method. A token needs all scopes of such a rule, and the server-wide scopes
 	MCPMethod string `json:"mcp_method,omitzero"`
 
-	// MCPName The tool, prompt or resource URI. A * at the end matches the rest. If omitted, the rule applies to all names without a closer rule
+	// MCPName The tool, prompt or resource URI, without a query. A * at the end matches the rest. If omitted, the rule applies to all names without a closer rule
 	MCPName string `json:"mcp_name,omitzero"`
 
 	// Method The HTTP method. Omit it or use * to match any method

@@ -27,7 +27,8 @@ func newAPIImportCommand(c console, dial dialer) *cobra.Command {
 		Short: "Create or update an API from an OpenAPI document or apictl's api.yaml",
 		Long: `Create or update an API from an OpenAPI 2 or 3 document in JSON or YAML, or from the
 api.yaml of an apictl project. Missing scopes are created with it. The command prints each
-difference and what it could not convert. Whatever you have changed by hand stays.`,
+difference and what it could not convert. Whatever you have changed by hand stays. An
+administrator's import stops at an API or scope that belongs to a developer.`,
 		Example: "  keyraft api import openapi.yaml --dry-run\n  keyraft api import openapi.yaml --name orders --scheme api_key=orders:read",
 		Args:    requireArgs("FILE"),
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {

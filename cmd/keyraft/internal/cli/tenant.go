@@ -346,7 +346,11 @@ func (t adminTokens) delete(c console, dial dialer, example string) *cobra.Comma
 		Example: example + " delete" + t.example + " CI",
 		Args:    requireArgs(names...),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := prompt.confirm(c, "Every node will refuse this token from now on."); err != nil {
+			warning := "Every node will refuse this token from now on."
+			if t.tenantArg == nil {
+				warning += " All join tokens end with it."
+			}
+			if err := prompt.confirm(c, warning); err != nil {
 				return err
 			}
 			id := args[len(args)-1]
