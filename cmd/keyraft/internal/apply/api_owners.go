@@ -46,6 +46,30 @@ func (p *Plan) checkShared(s *Step) {
 	}
 }
 
+// checkHandover keeps an administrator's files from moving an API, a scope or an agent from one user to another by a name,
+// which may have passed to somebody else since they were written.
+func (p *Plan) checkHandover(ctx context.Context, s *Step) error {
+	hasOwner := s.kind.hasAPIDeveloper() || s.kind.name == kindAgent
+	if !hasOwner || s.live == nil || p.options.TakeOver {
+		return nil
+	}
+	present, named := textOf(s.live.members, "owner"), textOf(s.doc.spec, "owner")
+	isUser := func(owner string) bool { return owner != "" && !strings.HasPrefix(owner, clientOwner) }
+	if !isUser(present) || !isUser(named) || strings.EqualFold(present, named) {
+		return nil
+	}
+	isAdmin, err := p.cluster.isAdmin(ctx, s.tenant)
+	if !isAdmin || err != nil {
+		return err
+	}
+	var byID struct{ ID string }
+	if err = p.cluster.get(ctx, tenantPrefix(s.tenant)+"/admin/v1/users/"+encodeName(named), &byID); byID.ID != named {
+		p.problems.add(s.doc.locate(""), "owner: %s belongs to %s, and %s is somebody else; "+
+			"if that is right, write her ID, or add --take-over", s.target, formatValue(present), formatValue(named))
+	}
+	return ignoreStatus(err, http.StatusNotFound)
+}
+
 // checkDeveloper keeps an administrator's files from adopting or changing a developer's API or scope unawares. She may have
 // created it to wait for them, and would go on deciding who gets access.
 func (p *Plan) checkDeveloper(ctx context.Context, s *Step) error {
@@ -53,20 +77,12 @@ func (p *Plan) checkDeveloper(ctx context.Context, s *Step) error {
 		return nil
 	}
 	developer := textOf(s.live.members, "owner")
-	_, isNamed := s.doc.spec["owner"]
-	named := textOf(s.doc.spec, "owner")
-	mayBeNamesake := named != "" && named != developer && !p.options.TakeOver
-	if developer == "" || isNamed && !mayBeNamesake {
+	if _, isNamed := s.doc.spec["owner"]; isNamed || developer == "" {
 		return nil
 	}
 	isAdmin, err := p.cluster.isAdmin(ctx, s.tenant)
 	switch {
 	case !isAdmin || err != nil:
-	case isNamed:
-		if p.cluster.isDeletedUser(ctx, s.tenant, developer) {
-			p.problems.add(s.doc.locate(""), "owner: the developer of %s is deleted, and %s is somebody else; "+
-				"if that is right, hand it over with the CLI or the portal, or add --take-over", s.target, formatValue(named))
-		}
 	case p.cluster.isDeletedUser(ctx, s.tenant, developer): // an export cannot name her
 		s.addNote("it has the settings and subscriptions of the developer %s, who is deleted", formatValue(developer))
 	case p.Owner != "" || s.IsChange():

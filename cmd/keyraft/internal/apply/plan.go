@@ -3,6 +3,7 @@ package apply
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -191,7 +192,7 @@ func (p *Plan) planDocuments(ctx context.Context, f *Folder) error {
 		p.checkOwner(s)
 		p.checkGateway(s)
 		p.checkShared(s)
-		if err := p.checkDeveloper(ctx, s); err != nil {
+		if err := errors.Join(p.checkDeveloper(ctx, s), p.checkHandover(ctx, s)); err != nil {
 			return err
 		}
 		p.described[d.identify()] = s

@@ -53,7 +53,7 @@ finds differences. docs/operate/apply.md explains owners and secrets.`,
 	f.StringArrayVarP(&flags.paths, "file", "f", nil, "a folder, a file, or - for standard input; may be repeated")
 	f.BoolVar(&flags.dryRun, "dry-run", false, "only check and show the plan; the exit code is 3 if it has changes")
 	f.BoolVar(&flags.Prune, "prune", false, "delete the objects that this folder owns and no longer describes")
-	f.BoolVar(&flags.TakeOver, "take-over", false, "take over described objects from another folder, or from a deleted developer")
+	f.BoolVar(&flags.TakeOver, "take-over", false, "take over described objects from another folder, or hand them to the user that they name")
 	f.BoolVar(&flags.UpdateSecrets, "update-secrets", false, "send all secrets, even those whose reference has not changed")
 	return cmd
 }

@@ -162,3 +162,19 @@ func TestApplyGivesNoAPIToTheNamesakeOfItsDeletedDeveloper(t *testing.T) {
 	root.apply(2, files).says("is somebody else").wroteNothing()
 	root.apply(0, files, "--take-over").says("change owner")
 }
+
+func TestApplyGivesNothingToWhoeverTakesAnOwnersFormerName(t *testing.T) {
+	t.Parallel()
+	root := startWatchedNode(t).newEnv(t)
+	root.shortenOpenAPI(t)
+	root.asUser("ann", "api-developer", "keyraft:apis")
+	const api = "{kind: API, name: pay, spec: {owner: ann}}"
+	const agent = "{kind: Agent, name: bot, spec: {owner: ann, purpose: Reads, expires_at: 4102444800}}"
+	root.apply(0, joinDocuments(ownerA, api, agent))
+	root.line(0, "user update ann --set username=ann.smith")
+	root.line(0, "user create ann --role api-developer --no-password")
+	for _, file := range []string{api, agent} {
+		root.apply(2, joinDocuments(ownerA, file)).says("is somebody else").wroteNothing()
+	}
+	root.apply(0, joinDocuments(ownerA, api, agent), "--take-over").says("change owner")
+}
