@@ -144,14 +144,15 @@ func (s step) recheckProviderLogin(c *command.RecheckProviderLogin) (command.Res
 }
 
 // switchProviderAccount changes the user by PutUser, so that all of hers ends as it does when an administrator or
-// SCIM disables her. A provider lifts only its own disabling.
+// SCIM disables her. A provider lifts only its own disabling, and only once it has enabled all her accounts.
 func (s step) switchProviderAccount(c *command.SwitchProviderAccount) (r command.Result, err error) {
 	if !validIDs(c.GetTenant(), c.GetUser(), c.GetProvider(), c.GetSubject()) {
 		return reject(command.Invalid)
 	}
 	user, errUser := s.User(c.GetTenant(), c.GetUser())
 	old, errAccount := s.ProviderAccount(c.GetTenant(), c.GetUser(), c.GetProvider(), c.GetSubject())
-	if err := cmp.Or(errUser, errAccount); err != nil || user == nil || c.GetAt() < old.GetKnownAt() {
+	all, errAll := s.ProviderAccounts(c.GetTenant(), c.GetUser(), c.GetProvider())
+	if err := cmp.Or(errUser, errAccount, errAll); err != nil || user == nil || c.GetAt() < old.GetKnownAt() {
 		return r, err
 	}
 	author := state.ByProvider + c.GetProvider()
@@ -161,11 +162,12 @@ func (s step) switchProviderAccount(c *command.SwitchProviderAccount) (r command
 	}
 	account := &state.ProviderAccount{
 		Tenant: c.GetTenant(), User: c.GetUser(), Provider: c.GetProvider(), Subject: c.GetSubject(),
-		ExternalId: cmp.Or(old.GetExternalId(), c.GetSubject()), Email: old.GetEmail(), KnownAt: c.GetAt(),
+		ExternalId: cmp.Or(old.GetExternalId(), c.GetSubject()), Email: old.GetEmail(), KnownAt: c.GetAt(), Disabled: c.GetDisabled(),
 	}
-	if c.GetDisabled() != isOwn {
+	isOtherDisabled := func(a *state.ProviderAccount) bool { return a.GetDisabled() && a.GetSubject() != c.GetSubject() }
+	if isDisabled := c.GetDisabled() || isOwn && slices.ContainsFunc(all, isOtherDisabled); isDisabled != isOwn {
 		next := cloneOf(user)
-		next.SetDisabledBy(author, c.GetDisabled())
+		next.SetDisabledBy(author, isDisabled)
 		r, err = s.runAndReview(&command.PutUser{User: next, Expect: user.GetGeneration(), RevokeUntil: c.GetRevokeUntil()})
 		if err != nil || r.Reject != command.Accepted {
 			return r, err

@@ -125,3 +125,20 @@ func TestOwnersLatestLoginStaysForRechecks(t *testing.T) {
 	n.must(&command.PutApplication{Application: app, Expect: app.GetGeneration()})
 	assert.Empty(t, loginsAfterDays(), "she owns nothing now")
 }
+
+func TestAProviderEnablesAUserOnlyWithAllHerAccounts(t *testing.T) {
+	n, _ := newNodeWithUser(t)
+	isDisabledAfter := func(subject string, disabled, untilLogin bool) bool {
+		c := switchAccount("default", "u1", disabled, seconds(0))
+		c.Subject, c.UntilLogin, c.RevokeUntil = subject, untilLogin, seconds(60)
+		n.must(c)
+		user, err := n.View().User("default", "u1")
+		require.NoError(t, err)
+		return user.GetDisabled()
+	}
+	assert.True(t, isDisabledAfter("b", true, true), "by a recheck")
+	assert.True(t, isDisabledAfter("a", true, false), "by an event")
+	assert.True(t, isDisabledAfter("b", false, true), "after a login with the other account")
+	assert.True(t, isDisabledAfter("b", false, false), "after an event for the other account")
+	assert.False(t, isDisabledAfter("a", false, false))
+}

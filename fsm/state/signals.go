@@ -86,6 +86,11 @@ func (v *View) ProviderAccounts(tenant, user, provider string) ([]*ProviderAccou
 	return scanRecords[ProviderAccount](v.db.Scan, tableProviderAccounts, tenant, user, provider)
 }
 
+// ProviderAccounts is View.ProviderAccounts with the batch's own writes.
+func (b *Batch) ProviderAccounts(tenant, user, provider string) ([]*ProviderAccount, error) {
+	return scanRecords[ProviderAccount](b.w.Scan, tableProviderAccounts, tenant, user, provider)
+}
+
 // ProviderAccount returns an account, or nil.
 func (b *Batch) ProviderAccount(tenant, user, provider, subject string) (*ProviderAccount, error) {
 	a := &ProviderAccount{}

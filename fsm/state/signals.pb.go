@@ -500,6 +500,7 @@ type ProviderAccount struct {
 	// The state machine sets the rest.
 	KnownAt       int64 `protobuf:"varint,7,opt,name=known_at,json=knownAt,proto3" json:"known_at,omitempty"`          // seconds by the provider's clock: its last login or change; older events are outdated
 	UntilLogin    bool  `protobuf:"varint,8,opt,name=until_login,json=untilLogin,proto3" json:"until_login,omitempty"` // the provider has disabled her, and her next login there lifts that
+	Disabled      bool  `protobuf:"varint,9,opt,name=disabled,proto3" json:"disabled,omitempty"`                       // the provider has disabled this account
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -590,6 +591,13 @@ func (x *ProviderAccount) GetUntilLogin() bool {
 	return false
 }
 
+func (x *ProviderAccount) GetDisabled() bool {
+	if x != nil {
+		return x.Disabled
+	}
+	return false
+}
+
 var File_fsm_state_signals_proto protoreflect.FileDescriptor
 
 const file_fsm_state_signals_proto_rawDesc = "" +
@@ -647,7 +655,7 @@ const file_fsm_state_signals_proto_rawDesc = "" +
 	"\arenewed\x18\x11 \x01(\bR\arenewed\x12\x14\n" +
 	"\x05round\x18\x0f \x01(\x04R\x05round\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\x10 \x01(\x03R\texpiresAt\"\xe6\x01\n" +
+	"expires_at\x18\x10 \x01(\x03R\texpiresAt\"\x82\x02\n" +
 	"\x0fProviderAccount\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1a\n" +
@@ -658,7 +666,8 @@ const file_fsm_state_signals_proto_rawDesc = "" +
 	"\x05email\x18\x06 \x01(\tR\x05email\x12\x19\n" +
 	"\bknown_at\x18\a \x01(\x03R\aknownAt\x12\x1f\n" +
 	"\vuntil_login\x18\b \x01(\bR\n" +
-	"untilLoginB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	"untilLogin\x12\x1a\n" +
+	"\bdisabled\x18\t \x01(\bR\bdisabledB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_signals_proto_rawDescOnce sync.Once
