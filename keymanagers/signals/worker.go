@@ -190,7 +190,11 @@ func (w *worker) load(ctx context.Context) (isWanted bool, err error) {
 	if w.stored == nil {
 		*w = worker{Receiver: w.Receiver, key: w.key, stream: s.newStream(s.settings)}
 	}
-	if w.client == nil || !proto.Equal(w.stream.GetTls(), s.tls) {
+	isOtherTLS := !proto.Equal(w.stream.GetTls(), s.tls)
+	if isOtherTLS { // these addresses came from a server that may no longer be trusted
+		w.stream.PollUrl, w.stream.JwksUri, w.checkAt = "", "", time.Time{}
+	}
+	if w.client == nil || isOtherTLS {
 		if w.client, err = w.clientFor(v, s.tls); err != nil {
 			return false, err
 		}
