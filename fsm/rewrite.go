@@ -8,8 +8,11 @@ import (
 	"path/filepath"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/storage"
 )
 
@@ -172,6 +175,11 @@ func (r *rewrite) run() error {
 			}
 		}
 		if err := errors.Join(r.followExternalClients(), r.keepLocks(), r.detachRemovedClients(), r.noteRemovals()); err != nil {
+			return err
+		}
+	}
+	if r.isRelated && r.plan.Exact {
+		if err := errors.Join(r.undoLifts(), r.disableChangedSources()); err != nil {
 			return err
 		}
 	}
@@ -458,6 +466,47 @@ func (s step) keepRevocations(backup, now *state.View) error {
 			s.restoreRevocation(e)
 		}
 	})
+}
+
+// undoLifts blocks the tokens without iat again whose block was lifted after the backup. It takes a later block, because
+// gateways keep the lifts that they know.
+func (r *rewrite) undoLifts() error {
+	count := 0
+	err := r.running.EachRevocation("", func(lift *state.Event) {
+		issuer := outside.LiftedIssuer(lift.GetIssuer())
+		if issuer != lift.GetIssuer() && r.HasTenant(lift.GetTenant()) && !r.backup.HasRevocation(lift) {
+			count++
+			r.recordRevocation(&state.Event{
+				Tenant: lift.GetTenant(), Issuer: issuer, Kind: lift.GetKind(), Target: lift.GetTarget(),
+				IssuedBefore: lift.GetIssuedBefore() + 1, ExpiresAt: lift.GetExpiresAt(),
+			})
+		}
+	})
+	if count > 0 {
+		r.warn("blocks of tokens without iat were lifted after the backup, and are in force again; lift those that you want lifted")
+	}
+	return err
+}
+
+// disableChangedSources disables the SCIM sources that were created or changed after the backup. They keep their newer tokens
+// and settings, which may be an intruder's.
+func (r *rewrite) disableChangedSources() error {
+	for _, t := range r.Tenants() {
+		sources, err := r.running.ScimSources(t.GetId())
+		if err != nil {
+			return err
+		}
+		for _, source := range sources {
+			older := lookUp(r, t.GetId(), source.GetName(), r.backup.ScimSource)
+			if r.continues(t.GetId()) && !source.GetDisabled() && !proto.Equal(older, source) {
+				source.Disabled, source.Generation = true, r.index
+				r.PutScimSource(source)
+				r.warn("the SCIM source %q of the tenant %q is newer than the backup, and now disabled; "+
+					"check its settings and replace its token before you enable it", source.GetName(), t.GetId())
+			}
+		}
+	}
+	return nil
 }
 
 // restoreRevocation adds a revocation to a backup. It keeps the revocation of a restore apart from all

@@ -985,3 +985,16 @@ func TestASharedKeyHasItsLimitsBeforeItIsAccepted(t *testing.T) {
 	f.awaitReason(gateway.InsufficientScope, call("PRODUCTION", "write"))
 	f.awaitReason(gateway.NoSandbox, call("SANDBOX", "read"))
 }
+
+func TestAnExactRestoreUndoesALift(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	target, token := object{"key_manager": "world", "subject": "ann"}, f.jwt(object{"sub": "ann", "iat": nil})
+	revokeAndWait(&f.Client, target)
+	blocked := f.takeBackup()
+	f.Expect(200, "POST", "/admin/v1/revocations/lift", target)
+	assert.Empty(t, f.restoreBackup(f.takeBackup(), "?exact=true").Warnings)
+	f.expect("", token, "lifted before the backup")
+	assert.NotEmpty(t, f.restoreBackup(blocked, "?exact=true").Warnings)
+	f.expect(gateway.Revoked, token, "lifted after the backup")
+}

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"strings"
 	"testing"
 	"time"
 
@@ -273,4 +274,15 @@ func TestASourceThatGetsAProviderEndsALeaversLinkedAccount(t *testing.T) {
 		p.patch("scim-sources/hr", 200, `{"identity_provider":"corp"}`)
 		assert.Equal(t, false, s.account(p.userID("alice"))["enabled"], "deleted: %t", isDeleted)
 	}
+}
+
+func TestAnExactRestoreDisablesAChangedSource(t *testing.T) {
+	t.Parallel()
+	s := startSCIM(t)
+	backup := s.admin.takeBackup()
+	s.admin.restoreBackup(backup, "?exact=true")
+	s.Expect(200, "GET", "/Users", nil)
+	s.admin.Expect(200, "PATCH", "/admin/v1/scim-sources/hr", object{"adopt_existing": true, "description": "taken"})
+	assert.Contains(t, strings.Join(s.admin.restoreBackup(backup, "?exact=true").Warnings, "\n"), "SCIM source")
+	assert.NotEqual(t, 200, s.Send("GET", "/Users", nil).Status)
 }
