@@ -105,10 +105,13 @@ func (s step) storeClient(c *command.PutClient) (command.Result, error) {
 // endsTokens reports whether a change disables a client, or makes it public, so that a stolen refresh token would need no secret.
 // So does the loss of the cluster's scope, since join tokens and restores end only by a revocation. old may be nil.
 func endsTokens(old, next *state.Client) bool {
+	if old == nil {
+		return false
+	}
 	becomesPublic := next.GetAuthMethod() == "none" && old.GetAuthMethod() != "none"
 	becomesDisabled := next.GetDisabled() && !old.GetDisabled()
 	losesCluster := slices.Contains(old.GetScopes(), oauth.ScopeCluster) && !slices.Contains(next.GetScopes(), oauth.ScopeCluster)
-	return losesCluster || old != nil && (becomesPublic || becomesDisabled)
+	return losesCluster || becomesPublic || becomesDisabled
 }
 
 // updateLifetimes records in next how long the client's tokens can live, also those from earlier settings. old is

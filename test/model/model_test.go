@@ -88,7 +88,8 @@ func (a *application) isStopped() bool { return a.suspended() || a != nil && a.t
 
 func (a *application) belongsTo(u *user) bool {
 	isMember := a.hasGroup && u.group == a.tenant.staff
-	return !a.deleted && u.enabled() && (a.owner == u || isMember)
+	isHers := a.owner == u || isMember
+	return isHers && u.enabled() && !a.deleted
 }
 
 type client struct {
