@@ -101,6 +101,7 @@ func (x *pageRequest) finishEnrolment(login authorize.CurrentLogin, method strin
 	if err := x.renewView(); err != nil { // so that the login is not dated before its factor
 		return err
 	}
+	x.stepsUp = login.Session.GetId()
 	amr := addFactorAMR(login.Session.GetAmr(), method)
 	if _, err := x.signIn(login.User, identity.Authentication{AMR: amr, ACR: authorize.ACRFactors}); err != nil {
 		return err

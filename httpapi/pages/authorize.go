@@ -341,8 +341,10 @@ func (x *pageRequest) signIn(user *state.User, a identity.Authentication) (*stat
 	if err != nil {
 		return nil, err
 	}
+	if x.stepsUp != "" && x.stepsUp != old.Session.GetId() { // a new session would lose the login's origin, and outlast its end
+		return nil, identity.ErrUserChanged
+	}
 	var s identity.BrowserSession
-	// A step that rests on the session's own login must stay in that session, or it would lose the login's origin.
 	isFull := a.ProviderSubject != "" && len(old.Session.GetSamlLogins()) >= maxSAMLLogins
 	endsSooner := a.Ends != 0 && a.Ends+sessionEndTolerance < old.Session.GetExpiresAt() // its tokens would outlive a shortened one
 	if old.Session != nil && old.User.GetId() == user.GetId() && !cmp.Or(isFull, endsSooner) {

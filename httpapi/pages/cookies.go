@@ -88,8 +88,7 @@ func browserOf(cookie string) string {
 // currentSession returns this browser's session and user. Both are nil if nobody is signed in. It renews the
 // cookie if needed.
 //
-// The answer stays the same until x.view changes. If the session could end between two calls, a second factor would borrow
-// the first one from it, and then start a new session that knows nothing of the provider.
+// The answer stays the same until x.view changes.
 func (x *pageRequest) currentSession() (authorize.CurrentLogin, error) {
 	if cookie := x.readCookie(sessionCookie); cookie != "" && x.loginView != x.view {
 		s, err := x.p.Sessions.FromCookie(x.view, x.tenant, cookie)

@@ -2,6 +2,7 @@ package pages_test
 
 import (
 	"context"
+	"errors"
 	"regexp"
 	"slices"
 	"sync/atomic"
@@ -177,6 +178,27 @@ func TestAPasswordAloneAddsNoFactorBesideOneThatHasJustCome(t *testing.T) {
 	password := s.account()[0]
 	s.addPasskey(s.Open(t, "/account/passkey"), "/account/passkey")
 	assert.Equal(t, []string{"hers", password}, s.account())
+}
+
+func TestAnEnrolmentStartsNoSessionBesideTheOneThatItBuildsOn(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, false)
+	sessions := func() []string {
+		ids, err := s.FSM.View().SessionsOf("default", s.user, "", 10)
+		assert.NoError(t, err)
+		return ids
+	}
+	before := sessions()
+	s.meanwhile.Store(new(func() { // another request of this browser steps up, and so replaces the cookie
+		session, errSession := s.FSM.View().Session("default", before[0])
+		user, errUser := s.FSM.View().User("default", s.user)
+		assert.NoError(t, errors.Join(errSession, errUser))
+		session.Secret = make([]byte, 32)
+		s.commit(&command.PutSession{Session: session, Expect: session.GetGeneration(), UserGeneration: user.GetGeneration()})
+	}))
+	s.addPasskey(s.Open(t, "/account/passkey"), "/account/passkey")
+	assert.Len(t, s.account(), 2)
+	assert.Equal(t, before, sessions())
 }
 
 func TestASuspendedTenantServesOnlyLogouts(t *testing.T) {

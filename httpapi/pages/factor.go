@@ -153,6 +153,7 @@ func (x *pageRequest) requireFactorStep(r *state.AuthorizationRequest) (*partial
 		return nil, cmp.Or(x.showNextStep(r, login, ""), errResponded)
 	}
 	authorize.ForgetFirstFactor(r)
+	x.stepsUp = login.Session.GetId()
 	return x.loginOfSession(login), nil
 }
 

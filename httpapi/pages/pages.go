@@ -135,6 +135,7 @@ type pageRequest struct {
 	ctx        context.Context
 	view       *state.View
 	provedAt   uint64 // the head of the event log in the view on which the request's proof of a login is checked
+	stepsUp    string // the ID of the session whose login the request adds a factor to, or ""
 	tenant     string
 	form       httpapi.Values
 	duplicates []string // repeated parameters of an authorization request
