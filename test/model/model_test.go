@@ -493,7 +493,7 @@ func (m *model) endClient(c *client, t *tenant, byDeveloper bool) {
 		m.end(nameAt(c.manager, t, "any client"))
 	}
 	isShared := c.tenant == t && c.app != nil && c.app.sharedWith != nil
-	if isShared && !c.linked {
+	if isShared {
 		m.end(tokensOf(c, c.app.sharedWith))
 		if c.manager != nil {
 			m.doubt(nameAt(c.manager, c.app.sharedWith, "any client"))
