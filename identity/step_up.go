@@ -3,6 +3,7 @@ package identity
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"fmt"
 
 	"google.golang.org/protobuf/proto"
@@ -69,6 +70,9 @@ func (s *Sessions) issueCookie(
 		return BrowserSession{}, err
 	}
 	session, err := v.Session(row.GetTenant(), row.GetId())
+	if errors.Is(err, state.ErrNotFound) { // it has ended already
+		return BrowserSession{}, ErrUserChanged
+	}
 	if err != nil {
 		return BrowserSession{}, fmt.Errorf("read the session back: %w", err)
 	}

@@ -310,7 +310,7 @@ func (p *pages) changePassword(x *pageRequest, login authorize.CurrentLogin) err
 			how.AMR[i] = identity.AMRPassword
 		}
 	}
-	if login.User.GetPassword() == "" { // no password was checked, so keep the old times
+	if login.User.GetPassword() == "" || !hasOneFactor(login) { // not every factor was checked, so keep the old times
 		how.Earlier, how.AuthTime = true, login.Session.GetAuthTime()
 		how.Ends = login.Session.GetExpiresAt()
 	}

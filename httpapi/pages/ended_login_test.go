@@ -255,6 +255,18 @@ func TestAnOldLoginRepeatsItsSecondFactorForAChange(t *testing.T) {
 	}
 }
 
+func TestANewPasswordDoesNotRenewASecondFactor(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, false)
+	s.addAuthenticator(s.Open(t, "/account/authenticator"), "/account/authenticator")
+	s.AdvanceClock(4 * time.Minute)
+	before := s.account()
+	s.SubmitTo(t, s.Open(t, "/account/password"), "/account/password", "new", phrase+"!", "again", phrase+"!", "current", phrase)
+	require.NotEqual(t, before, s.account())
+	s.AdvanceClock(4 * time.Minute)
+	s.Open(t, "/account/password").FormTo(t, "/factor")
+}
+
 func TestAnUnfinishedLoginLosesARemovedFactor(t *testing.T) {
 	t.Parallel()
 	for _, isReplaced := range []bool{false, true} {

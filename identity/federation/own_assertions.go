@@ -33,8 +33,10 @@ func (l *Broker) newAssertionID(v *state.View, s *state.Session) (string, error)
 	return "_" + sealed, err
 }
 
-// describeLogin returns the session's ID, followed by how its user has signed in.
-func describeLogin(s *state.Session) string { return s.GetId() + " " + strings.Join(s.GetAmr(), " ") }
+// describeLogin returns the session's ID, followed by where and how its user has signed in.
+func describeLogin(s *state.Session) string {
+	return strings.Join(append([]string{s.GetId(), s.GetIdentityProvider(), s.GetProviderLogin()}, s.GetAmr()...), " ")
+}
 
 // OpenOwnAssertion verifies a message with the tenant's SAML keys, and finds the session that it was issued in. It
 // returns invalid_grant if the session is gone, or if the application would no longer get this assertion. The caller
