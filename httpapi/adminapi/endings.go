@@ -112,12 +112,16 @@ func (a *api) revokeAtManager(ctx context.Context, r *request, t *tokens.Target)
 			}
 		}
 	}
+	var byID tokens.Revoked
 	if id != "" {
-		if _, err := revoke(command.WithoutKey(ctx), id); err != nil && !errors.Is(err, command.Invalid) {
+		if byID, err = revoke(command.WithoutKey(ctx), id); err != nil && !errors.Is(err, command.Invalid) {
 			return done, err
 		}
 	}
 	done.Revoked, err = revoke(ctx, p.Target)
+	if byID.Seq > done.Seq { // an earlier attempt has revoked the text alone, and a receipt must wait for both
+		done.Revoked = byID
+	}
 	return done, err
 }
 

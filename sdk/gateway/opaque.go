@@ -93,6 +93,7 @@ func (g *Gateway) introspectAndCache(ctx context.Context, id digest, u *resolved
 		return nil, newRefusal(Unreachable).withManager(m)
 	}
 	g.counts.introspections.Add(1)
+	before := g.view.Load().keys
 	answer, err := g.queryNodes(ctx, u, m)
 	if errors.Is(err, errInactive) {
 		return nil, newRefusal(Inactive).withManager(m)
@@ -128,6 +129,9 @@ func (g *Gateway) introspectAndCache(ctx context.Context, id digest, u *resolved
 	from, refusal := v.keys.activeVerifier(u, m, &c)
 	if refusal != nil {
 		return nil, refusal
+	}
+	if m != nil && from != before.verifiers[before.table.Manager(u.tenant, m.Name)] { // the node may have read it by the old settings
+		return nil, newRefusal(Unreachable).withManager(m)
 	}
 	if from.lifetime.Check(&told, now) != nil {
 		return nil, newRefusal(LifetimeExceeded).withManager(m)

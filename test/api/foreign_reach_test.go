@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"sync"
 	"testing"
 	"time"
 
@@ -450,6 +451,38 @@ func TestAnOpaqueTestTokenEndsInEverySpelling(t *testing.T) {
 	revokeAndWait(&f.Client, object{"client_id": "ci"})
 	f.expect(gateway.Revoked, f.opaque("ABC", object{"jti": "1", "client_id": "shop", "scope": "read"}), "in capitals")
 	f.expect("", f.opaque("other", object{"jti": "2", "client_id": "shop", "scope": "read"}), "another token")
+}
+
+func TestARepeatedRevocationWaitsForTheIDThatItHasLearned(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	target := object{"key_manager": "world", "token": "world_abc"}
+	first := f.expectJSON(200, "POST", "/admin/v1/revocations", target)
+	f.opaque("abc", object{"jti": "1", "scope": "read"})
+	testwait.Until(t, "a later position", func() bool { return revokeAndWait(&f.Client, target)["seq"].(float64) > first["seq"].(float64) })
+}
+
+// lateAnswer is an introspection response that is made only when it is asked for.
+type lateAnswer func() object
+
+func (a lateAnswer) MarshalJSON() ([]byte, error) { return json.Marshal(a()) }
+
+func TestAnIntrospectionInFlightIsNotKeptUnderNewSettings(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	changed := make(chan struct{})
+	change := sync.OnceFunc(func() {
+		defer close(changed)
+		f.Send("PATCH", "/admin/v1/key-managers/world", object{"subject_claim": "uid"})
+		f.Send("POST", "/admin/v1/revocations?wait=gateways", object{"key_manager": "world", "subject": "ann"})
+	})
+	f.answers.Store("world_abc", lateAnswer(func() object {
+		change()
+		return object{"active": true, "client_id": "shop", "scope": "read", "sub": "1", "uid": "ann"}
+	}))
+	assert.NotEmpty(t, f.reason(gateway.Request{Token: "world_abc"}))
+	testwait.Receive(t, "the change", changed)
+	f.expect(gateway.Revoked, "world_abc", "by the new claim")
 }
 
 func TestAnIssuerThatAdmitsLessEndsItsTokens(t *testing.T) {
