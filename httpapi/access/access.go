@@ -15,8 +15,8 @@ import (
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/clients"
-	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi"
