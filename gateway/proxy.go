@@ -458,7 +458,7 @@ func (p *proxy) replaceHeaders(out *http.Request, route sdk.Route, who *sdk.Iden
 	out.Trailer = nil
 	// The proxy cannot check what a client sends on an upgraded connection, such as MCP calls or HTTP/2 requests.
 	isHandshake := out.Method == http.MethodGet && strings.EqualFold(out.Header.Get("Upgrade"), "websocket")
-	if route.API.MCP != nil || !isHandshake {
+	if hasBody := out.ContentLength != 0; route.API.MCP != nil || !isHandshake || hasBody { // a backend could take it for a request
 		out.Header.Del("Upgrade")
 		out.Header.Del("Connection")
 	}

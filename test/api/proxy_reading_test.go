@@ -37,6 +37,9 @@ func TestProxyPassesOnWhatItHasChecked(t *testing.T) {
 		})
 		got, want := proxy.Send("GET", "/%61/b%2Fc?d=%61", nil, "X-Original-URL", "/shop").Body, "/a/b%2Fc?d=%61"
 		assert.Equal(t, want, got)
+		f.serve(t, func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Header.Get("Upgrade")) })
+		assert.Equal(t, "websocket", proxy.Send("GET", "/a", nil, "Connection", "Upgrade", "Upgrade", "websocket").Body)
+		assert.Empty(t, proxy.Send("GET", "/a", "a=b", "Connection", "Upgrade", "Upgrade", "websocket").Body, "a handshake has no body")
 	})
 	t.Run("the host of an MCP server at another API's path", func(t *testing.T) {
 		f.acme.Await(201, "POST", "/admin/v1/apis",
