@@ -10287,6 +10287,7 @@ components:
         tenant: {type: string}
         key_manager: {type: string}
         token: {type: string, format: password}
+        head: {type: string, description: 'The last event number that the gateway has applied. A node that lacks it catches up first, or answers 503'}
     GatewayRefresh:
       type: object
       required: [tenant, key_manager]

@@ -3,6 +3,7 @@ package gatewayapi
 import (
 	"encoding/json"
 	"errors"
+	"strconv"
 	"time"
 
 	"github.com/valyala/fasthttp"
@@ -66,6 +67,11 @@ func (a *api) withKeyManager(serve func(*fasthttp.RequestCtx, *state.View, *stat
 		form, err := httpapi.ParseForm(c)
 		if err != nil {
 			return err
+		}
+		if head, _ := strconv.ParseUint(form.Get("head"), 10, 64); head > v.Head() { // the gateway knows newer settings
+			if v, err = a.linearizableView(httpapi.Context(c)); err != nil {
+				return errBehind
+			}
 		}
 		tenant, name := form.Get("tenant"), form.Get("key_manager")
 		m, ok := v.KeyManager(tenant, name)

@@ -218,6 +218,8 @@ func (a *api) withCaller(serve func(*fasthttp.RequestCtx, *state.View, *caller) 
 	})
 }
 
+var errBehind = oauth.TemporarilyUnavailable.With("this node cannot confirm that its state is up to date; use another node").WithRetryAfter(1)
+
 // withAnyCaller returns a handler for requests other than polls. It authenticates the request, then calls serve
 // with a sufficiently fresh view and the caller.
 func (a *api) withAnyCaller(serve func(*fasthttp.RequestCtx, *state.View, *caller) error) routeHandler {
@@ -228,7 +230,7 @@ func (a *api) withAnyCaller(serve func(*fasthttp.RequestCtx, *state.View, *calle
 		}
 		v, err := a.recentView(httpapi.Context(c))
 		if err != nil {
-			return oauth.TemporarilyUnavailable.With("this node cannot confirm that its state is up to date; use another node").WithRetryAfter(1)
+			return errBehind
 		}
 		if gw, err = gw.recheckIn(v); err != nil {
 			return err

@@ -93,8 +93,8 @@ func (g *Gateway) introspectAndCache(ctx context.Context, id digest, u *resolved
 		return nil, newRefusal(Unreachable).withManager(m)
 	}
 	g.counts.introspections.Add(1)
-	before := g.view.Load().keys
-	answer, err := g.queryNodes(ctx, u, m)
+	asked := g.view.Load()
+	answer, err := g.queryNodes(ctx, u, m, asked.head)
 	if errors.Is(err, errInactive) {
 		return nil, newRefusal(Inactive).withManager(m)
 	}
@@ -130,7 +130,7 @@ func (g *Gateway) introspectAndCache(ctx context.Context, id digest, u *resolved
 	if refusal != nil {
 		return nil, refusal
 	}
-	if m != nil && from != before.verifiers[before.table.Manager(u.tenant, m.Name)] { // the node may have read it by the old settings
+	if m != nil && from != asked.keys.verifiers[asked.keys.table.Manager(u.tenant, m.Name)] { // the node may have used the old settings
 		return nil, newRefusal(Unreachable).withManager(m)
 	}
 	if from.lifetime.Check(&told, now) != nil {
@@ -160,11 +160,13 @@ func (g *Gateway) introspectAndCache(ctx context.Context, id digest, u *resolved
 	return e, nil
 }
 
-// queryNodes sends the introspection request to up to three nodes, until one responds.
-func (g *Gateway) queryNodes(ctx context.Context, u *resolvedRequest, m *match.Manager) (answer *introspection, err error) {
+// queryNodes sends the introspection request to up to three nodes, until one responds. That node reads another key manager's
+// token by settings that include the event number head.
+func (g *Gateway) queryNodes(ctx context.Context, u *resolvedRequest, m *match.Manager, head uint64) (answer *introspection, err error) {
 	path, form := "/oauth2/introspect", url.Values{"token": {u.Token}, "token_type_hint": {"access_token"}}
 	if m != nil {
 		path, form = "/gateway/v1/introspect", url.Values{"token": {u.Token}, "tenant": {u.tenant}, "key_manager": {m.Name}}
+		form.Set("head", strconv.FormatUint(head, 10))
 	} else if u.tenant != defaultTenant {
 		path = "/t/" + u.tenant + path
 	}
