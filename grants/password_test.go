@@ -78,6 +78,13 @@ func TestAPasswordsResourceIsNoConsent(t *testing.T) {
 	w.MustPropose(t, &command.PutClient{Client: client, Expect: client.GetGeneration()})
 	_, err := w.requestToken("app", "refresh_token", "refresh_token", string(login.Refresh))
 	assert.ErrorContains(t, err, "has not consented to "+orders)
+
+	stored, _ = w.FSM.View().Client("default", "app")
+	client = proto.CloneOf(stored)
+	client.Resources, client.Application = []string{api, orders}, "shop"
+	w.MustPropose(t, &command.PutClient{Client: client, Expect: client.GetGeneration()})
+	_, err = w.requestToken("app", "refresh_token", "refresh_token", string(login.Refresh))
+	assert.ErrorContains(t, err, "has not consented to "+orders, "listed by an application's developer")
 }
 
 // TestPasswordGrantAsksForNoSecondFactor checks that the password grant cannot bypass a second factor.

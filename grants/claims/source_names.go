@@ -62,10 +62,10 @@ func valueFor(rule *state.ClaimRule, name string) string {
 }
 
 // findPeers returns the rules that write the same claim as rule, for any subject and target. It is among them.
+// Those of other scopes count too, because an API cannot know what a client has left out.
 func (t *Token) findPeers(rule *state.ClaimRule) []*state.ClaimRule {
 	all := slices.Concat(t.Tenant.GetSettings().GetClaimRules(), t.Client.GetClaimRules(), profileOf(t.Client))
-	for name := range strings.FieldsSeq(t.Scope) {
-		scope, _ := t.View.Scope(t.Tenant.GetId(), name)
+	for _, scope := range t.View.Scopes(t.Tenant.GetId()) {
 		all = append(all, scope.GetClaimRules()...)
 	}
 	return slices.DeleteFunc(all, func(other *state.ClaimRule) bool {
