@@ -392,20 +392,53 @@ func (r Rules) HoldersOf(matches func(audience string) bool) (users []Ref, err e
 			users = append(users, Ref{RefScope, scope.GetName()})
 		}
 	}
-	const size = 1000
-	for page := r.v.ListClients(r.tenant, "", size); len(page) > 0; page = r.v.ListClients(r.tenant, page[len(page)-1].GetId(), size) {
-		for _, c := range page {
-			if matches(c.GetDefaultAudience()) || slices.ContainsFunc(c.GetResources(), matches) {
-				users = append(users, Ref{"client", c.GetId()})
-			}
+	r.eachClient(func(c *Client) {
+		if matches(c.GetDefaultAudience()) || slices.ContainsFunc(c.GetResources(), matches) {
+			users = append(users, Ref{"client", c.GetId()})
 		}
-	}
+	})
 	err = r.eachIn(tableApplications, func(record proto.Message) {
 		if app := record.(*Application); matches(app.GetDefaultAudience()) {
 			users = append(users, Ref{"application", app.GetName()})
 		}
 	})
 	return users, err
+}
+
+// NamesAudience reports whether a record gives a matching audience a meaning: one of HoldersOf, a client that may exchange its
+// tokens, a cross-app rule, or a role of the Keycloak client with that ID.
+func (r Rules) NamesAudience(matches func(audience string) bool) (isNamed bool, err error) {
+	r.eachClient(func(c *Client) { isNamed = isNamed || slices.ContainsFunc(c.GetExchangeSubjects(), matches) })
+	for _, role := range r.v.AllRoles(r.tenant) {
+		name := cmp.Or(role.GetKeycloakName(), role.GetName())
+		if i := strings.LastIndexByte(name, '/'); i > 0 && matches(name[:i]) {
+			isNamed = true
+		}
+	}
+	errRules := r.eachIn(tableCrossAppRules, func(rule proto.Message) { isNamed = isNamed || matches(rule.(*CrossAppRule).GetAudience()) })
+	holders, err := r.HoldersOf(matches)
+	return isNamed || len(holders) > 0, cmp.Or(errRules, err)
+}
+
+// GivesClaims reports whether a claim rule applies only with this scope.
+func (r Rules) GivesClaims(scope string) bool {
+	namesIt := func(rule *ClaimRule) bool { return rule.GetScope() == scope }
+	tenant, _ := r.v.Tenant(r.tenant)
+	found := slices.ContainsFunc(tenant.GetSettings().GetClaimRules(), namesIt)
+	for _, other := range r.v.Scopes(r.tenant) {
+		found = found || slices.ContainsFunc(other.GetClaimRules(), namesIt)
+	}
+	r.eachClient(func(c *Client) { found = found || slices.ContainsFunc(c.GetClaimRules(), namesIt) })
+	return found
+}
+
+func (r Rules) eachClient(fn func(*Client)) {
+	const size = 1000
+	for page := r.v.ListClients(r.tenant, "", size); len(page) > 0; page = r.v.ListClients(r.tenant, page[len(page)-1].GetId(), size) {
+		for _, c := range page {
+			fn(c)
+		}
+	}
 }
 
 // BasePath returns the API's context with its version, and without a slash at the end.

@@ -147,7 +147,7 @@ func (d apiDeveloper) checkScope(next *state.Scope) error {
 	t, _ := d.v.Tenant(tenant)
 	isEverybodys := oauth.IsBuiltInScope(name) || d.v.MatchesScopePattern(t, name)
 	mayBeHers := d.owns(next) && !isEverybodys && !strings.HasPrefix(name, oauth.OwnScopes)
-	if !exists && !mayBeHers {
+	if !exists && (!mayBeHers || d.v.Rules(tenant).GivesClaims(name)) {
 		return forbid("the scope %.100s cannot be yours", name)
 	}
 	return d.checkGuardsNoOtherAPI(tenant, name)
@@ -212,8 +212,8 @@ func (d apiDeveloper) checkAudiences(old, next *state.API) error {
 		if slices.Contains(old.GetNormalAudience(), audience) || d.v.HasAPIWith(next.GetTenant(), audience) { // see checkNeighbours
 			continue
 		}
-		users, err := d.v.Rules(next.GetTenant()).HoldersOf(func(other string) bool { return oauth.SameAudience(other, audience) })
-		if _, isClient := d.v.Client(next.GetTenant(), audience); isClient || len(users) > 0 {
+		isNamed, err := d.v.Rules(next.GetTenant()).NamesAudience(func(other string) bool { return oauth.SameAudience(other, audience) })
+		if _, isClient := d.v.Client(next.GetTenant(), audience); isClient || isNamed {
 			return forbid("the audience %.200s is already in use", audience)
 		}
 		if err != nil {

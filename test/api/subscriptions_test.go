@@ -451,3 +451,22 @@ func TestAnAPIDeveloperCannotClaimWhatDoesNotExistYet(t *testing.T) {
 	dev.Expect(400, "POST", "/admin/v1/ownerships", object{"name": "API/ledger", "owner": "x", "object_created_at": time.Now().Unix() + 60})
 	dev.Expect(201, "POST", "/admin/v1/ownerships", object{"name": "API/ledger", "owner": "platform"})
 }
+
+func TestAnAPIDeveloperTakesNoNameThatAnAdministratorsRuleUses(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	kim := s.createAPIDeveloper("kim")
+	s.create("roles", object{"name": "shop/buyer"})
+	s.create("clients", object{
+		"client_id": "edge", "grant_types": []string{"client_credentials", "urn:ietf:params:oauth:grant-type:token-exchange"},
+		"token_exchange_subjects": []string{"https://front.example"},
+		"claim_rules":             []object{{"claim": "tier", "value": "gold", "scope": "premium"}},
+	})
+	s.create("cross-app-rules", object{"name": "chat", "client_id": "edge", "audience": "https://chat.example", "all_users": true})
+	for _, audience := range []string{"shop", "https://front.example", "https://chat.example"} {
+		kim.Expect(403, "POST", "/admin/v1/apis", object{"name": "lure", "audience": audience})
+	}
+	kim.Expect(403, "POST", "/admin/v1/scopes", object{"name": "premium"})
+	kim.Expect(201, "POST", "/admin/v1/scopes", object{"name": "basic"})
+	kim.Expect(201, "POST", "/admin/v1/apis", object{"name": "lure", "audience": "https://free.example"})
+}
