@@ -220,6 +220,9 @@ func (s *Server) buildRequest(in *inputs) (r sdk.Request, problem string) {
 		return r, in.problem
 	}
 	v := &in.values
+	if strings.EqualFold(v[inMethod], "CONNECT") { // a backend could take what follows for further requests
+		return r, "the method CONNECT opens a tunnel, in which nothing can be checked"
+	}
 	r = sdk.Request{DPoP: v[inDPoP], API: v[inAPI], Tenant: v[inTenant], Method: v[inMethod], URL: v[inURI], MethodOverride: in.override}
 	r.Scheme, r.Token, _ = strings.Cut(v[inAuthorization], " ")
 	r.Token = strings.TrimLeft(r.Token, " ")

@@ -40,6 +40,7 @@ func TestProxyPassesOnWhatItHasChecked(t *testing.T) {
 		f.serve(t, func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Header.Get("Upgrade")) })
 		assert.Equal(t, "websocket", proxy.Send("GET", "/a", nil, "Connection", "Upgrade", "Upgrade", "websocket").Body)
 		assert.Empty(t, proxy.Send("GET", "/a", "a=b", "Connection", "Upgrade", "Upgrade", "websocket").Body, "a handshake has no body")
+		assert.Contains(t, proxy.Send("CONNECT", "/a", nil).Body, "opens a tunnel")
 	})
 	t.Run("the host of an MCP server at another API's path", func(t *testing.T) {
 		f.acme.Await(201, "POST", "/admin/v1/apis",
