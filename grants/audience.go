@@ -247,6 +247,11 @@ func (x *tokenRequest) checkConsented(policy *audiencePolicy, target string) err
 	if oauth.HasAudience(d.consentedResources, target) || wasShown && oauth.HasAudience(d.Authorization.GetResources(), target) {
 		return nil
 	}
+	for name := range strings.FieldsSeq(d.Scope) {
+		if scope, _ := policy.v.Scope(policy.tenant.GetId(), name); oauth.HasAudience(scope.GetAudiences(), target) {
+			return nil
+		}
+	}
 	audience, from := policy.defaultAudience("")
 	if from != fromApplication && oauth.SameAudience(audience, target) || oauth.SameAudience(policy.issuer, target) {
 		return nil
