@@ -4,6 +4,7 @@ import (
 	"slices"
 	"strings"
 	"unicode"
+	"unicode/utf8"
 )
 
 // Servers disagree about paths with encoded slashes, semicolons and the like. This file lists
@@ -50,7 +51,7 @@ func listReadings(path string) []string {
 	var readings []string
 	for i := 0; i < len(forms); i++ {
 		form := forms[i]
-		if form == "" || len(forms) > maxReadings || hasControl(decodeAll(form)) {
+		if form == "" || len(forms) > maxReadings || !isText(decodeAll(form)) {
 			return nil
 		}
 		if namesHost(form) || hasDotSegment(form) {
@@ -157,8 +158,9 @@ func hasEscape(s string) bool {
 	return false
 }
 
-func hasControl(s string) bool {
-	return strings.ContainsFunc(s, func(c rune) bool { return c < ' ' || c == 0x7f })
+// isText reports whether s is UTF-8 without control characters. Some backends drop all other bytes.
+func isText(s string) bool {
+	return utf8.ValidString(s) && !strings.ContainsFunc(s, func(c rune) bool { return c < ' ' || c == 0x7f })
 }
 
 // dropParameters removes the parameters (";name=value") of each segment, as Java servlet containers do.
@@ -199,6 +201,9 @@ func pathOf(url string) string {
 	if i := strings.IndexByte(url, '?'); i >= 0 {
 		url = url[:i]
 	}
+	if unicode.IsSpace(rune(url[len(url)-1])) { // in Latin-1, as some servers split the request line
+		return ""
+	}
 	return url
 }
 
@@ -224,7 +229,7 @@ func cleanPath(path string) (string, bool) {
 			return "", false
 		}
 	}
-	return path, !hasDotSegment(path)
+	return path, utf8.ValidString(path) && !hasDotSegment(path)
 }
 
 // decodePath percent-decodes a path. It returns false if servers could interpret the path differently: for a

@@ -68,6 +68,12 @@ func TestAmbiguityMattersOnlyWhereVerdictsDiffer(t *testing.T) {
 		{"read", "/v1/files/../../v2/files/a", match.AmbiguousPath},
 		{"read", "/v1/files/../../../v1/files/a", match.AmbiguousPath},
 		{"read", "/v1/items/a%2Fb", match.AmbiguousPath}, // one reading is no resource of the API
+		{"read", "/v1/files/caf%C3%A9", match.Allowed},
+		{"read", "/v1/files/café", match.Allowed},
+		{"read", "/v1/files/caf%E9", match.AmbiguousPath},
+		{"read", "/v1/files/caf\xe9", match.AmbiguousPath},
+		{"read", "/v1/files/voil%C3%A0", match.Allowed},
+		{"read", "/v1/files/voilà", match.AmbiguousPath}, // its last byte is a space in Latin-1
 		{"read", "/v1/files/a%00", match.AmbiguousPath},
 		{"read", "/v1/files/a%2500", match.AmbiguousPath},
 		{"read", "/v1/files/a%zz", match.AmbiguousPath},

@@ -378,10 +378,21 @@ func (a *API) AllowsPreflight(r Request) bool {
 	return v == Allowed
 }
 
-// checkURL decides whether the caller may access the request's URL. Backends decode paths differently, so it
-// checks each possible decoding. If the results differ, it returns AmbiguousPath. If the caller's scope is
-// insufficient, needs lists the scopes that would give access.
+// checkURL decides whether the caller may access the request's URL, with its method and with its method override. If the
+// caller's scope is insufficient, needs lists the scopes that would give access.
 func (t *routes) checkURL(who caller, r Request) (needs []string, v Verdict) {
+	if needs, v = t.checkDecodings(who, r); v != Allowed || r.Method == "" || r.Override == "" {
+		return needs, v
+	}
+	if !IsMethod(r.Override) { // a backend may trim it to any
+		return nil, UnknownResource
+	}
+	r.Method = r.Override
+	return t.checkDecodings(who, r)
+}
+
+// checkDecodings checks each way in which a backend may decode the path. If the results differ, it returns AmbiguousPath.
+func (t *routes) checkDecodings(who caller, r Request) (needs []string, v Verdict) {
 	raw := pathOf(r.URL)
 	needs, v = t.checkReadings(who, r, raw)
 	if v == closedResource {
@@ -429,9 +440,7 @@ func (t *routes) checkReadings(who caller, r Request, raw string) (needs []strin
 	return needs, v
 }
 
-// checkPath decides whether the caller may access one decoded path with r's HTTP method. It also checks r's
-// method override, if any. If the caller's scope is insufficient, needs lists the scopes that would give
-// access.
+// checkPath decides whether the caller may access one decoded path with r's HTTP method.
 func (t *routes) checkPath(who caller, r Request, path string) (needs []string, v Verdict) {
 	if !r.ContextRemoved {
 		var ok bool
@@ -442,13 +451,7 @@ func (t *routes) checkPath(who caller, r Request, path string) (needs []string, 
 	if r.Method == "" {
 		return t.checkAllMethods(who, path)
 	}
-	if needs, v = t.checkMethod(who, r.Method, path); v != Allowed || r.Override == "" || strings.EqualFold(r.Override, r.Method) {
-		return needs, v
-	}
-	if !IsMethod(r.Override) { // a backend may trim it to any
-		return nil, UnknownResource
-	}
-	return t.checkMethod(who, r.Override, path)
+	return t.checkMethod(who, r.Method, path)
 }
 
 // IsMethod reports whether text has only ASCII letters and hyphens, as all registered HTTP methods do.

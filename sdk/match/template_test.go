@@ -58,6 +58,17 @@ func TestPartialSegmentsSelectTheirRule(t *testing.T) {
 	}
 }
 
+func TestAnOverrideGetsTheVerdictOfItsMethod(t *testing.T) {
+	t.Parallel()
+	api := apiWith(t, match.Resource{Path: "/{id}:cancel"}, match.Resource{Method: "GET", Path: "/{id}", Scopes: []string{"id"}})
+	for url, want := range map[string]match.Verdict{"/5:cancel": match.Allowed, "/5%3acancel": match.AmbiguousPath} {
+		for _, request := range []match.Request{{Method: "GET", URL: url}, {Method: "POST", Override: "GET", URL: url}} {
+			_, got := api.CheckScopes("", request)
+			assert.Equal(t, want, got, request)
+		}
+	}
+}
+
 func TestATokenNeedsOneWholeScopeSet(t *testing.T) {
 	t.Parallel()
 	api := apiWith(t, match.Resource{Method: "GET", Path: "/a", ScopeSets: [][]string{{"a", "b"}, {"c", "d"}}})
