@@ -7,6 +7,13 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
+func TestCutQueryTokensKnowsTheSpellingsOfLenientBackends(t *testing.T) {
+	t.Parallel()
+	rest, tokens := CutQueryTokens("access.token=a&access_token[]=b&[access_token]=c&access_token_type=d")
+	assert.Equal(t, "access_token_type=d", rest)
+	assert.Equal(t, []string{"a", "b", "c"}, tokens)
+}
+
 func FuzzCutQueryTokens(f *testing.F) {
 	for _, query := range []string{"", "a=b&access_token=c", "access%5Ftoken=c&access_token", "a=%zz&access_token=%zz"} {
 		f.Add(query)
