@@ -152,13 +152,16 @@ without --sandbox for production.`,
 
 func newSubscriptionApproveCommand(dial dialer) *cobra.Command {
 	var sandbox bool
-	cmd := newSubscriptionChangeCommand(dial, "approve", "Grant what was asked for, or lift a block",
+	cmd := newSubscriptionChangeCommand(dial, "approve", "Grant a request, or lift a block",
 		func(ctx context.Context, x subscriptionChange) error {
 			if x.stored == nil {
 				return errNoSubscription
 			}
-			askedForAll := x.stored.Keys == "all" || x.stored.ProductionRequested
-			return x.run(ctx, x.buildDecision("active", chooseKeys(sandbox || !askedForAll)), asObject)
+			// Only the flag says what is granted, since the developer can change her request at any time.
+			if askedForAll := x.stored.Keys == "all" || x.stored.ProductionRequested; !askedForAll && !sandbox {
+				return errors.New("this would grant production keys, which nobody has asked for; add --sandbox")
+			}
+			return x.run(ctx, x.buildDecision("active", chooseKeys(sandbox)), asObject)
 		})
 	cmd.Flags().BoolVar(&sandbox, "sandbox", false, "grant only sandbox keys; a request for production stays open")
 	return cmd
