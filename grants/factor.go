@@ -14,8 +14,8 @@ import (
 func checkSecondFactor(v *state.View, user *state.User, d *Decision) (err error) {
 	a := d.Authorization
 	marks := a.GetFactors()
-	if marks == nil && slices.Contains(a.GetAmr(), identity.AMRFactors) { // a subject token tells only the time of its login
-		if marks, err = identity.MarkFactorsUpTo(v, user, a.GetAuthTime()); err != nil {
+	if marks == nil && slices.Contains(a.GetAmr(), identity.AMRFactors) { // a subject token has no marks
+		if marks, err = identity.FindMarks(v, user, a.GetSession(), a.GetAuthTime()); err != nil {
 			return err
 		}
 	}

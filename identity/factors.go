@@ -81,14 +81,26 @@ const markSize = 8
 
 // MarkFactors returns the marks of the user's second factors, for a login that has just passed one of them on v.
 func MarkFactors(v *state.View, user *state.User) ([]byte, error) {
-	return MarkFactorsUpTo(v, user, math.MaxInt64)
+	return markFactorsBefore(v, user, math.MaxInt64)
 }
 
-// MarkFactorsUpTo is MarkFactors for a login of which only authTime is known, in Unix seconds.
-func MarkFactorsUpTo(v *state.View, user *state.User, authTime int64) (marks []byte, err error) {
+// FindMarks returns the marks of the login that a token names by its sid and its auth_time, in Unix seconds. If the session
+// no longer holds that login, they are those of the factors that are surely older. It fails only if the store cannot be read.
+func FindMarks(v *state.View, user *state.User, sid string, authTime int64) ([]byte, error) {
+	s, err := v.Session(user.GetTenant(), sid)
+	if err != nil && !errors.Is(err, state.ErrNotFound) {
+		return nil, err
+	}
+	if s.GetAuthTime() == authTime {
+		return s.GetFactors(), nil
+	}
+	return markFactorsBefore(v, user, authTime)
+}
+
+func markFactorsBefore(v *state.View, user *state.User, second int64) (marks []byte, err error) {
 	have, err := v.CredentialsOf(user.GetTenant(), user.GetId())
 	for _, c := range have {
-		if c.IsFactor() && c.GetCreatedAt()/1000 <= authTime {
+		if c.IsFactor() && c.GetCreatedAt()/1000 < second {
 			sum := sha256.Sum256([]byte(c.GetId()))
 			marks = append(marks, sum[:markSize]...)
 		}
