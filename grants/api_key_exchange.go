@@ -36,7 +36,7 @@ func exchangeAPIKey(in *Input, now int64, out *Decision) error {
 	s.audience = slices.DeleteFunc(slices.Clone(s.audience), func(a string) bool { return isSharedAudience(in, a) })
 	switch {
 	case len(s.audience) == 0:
-		return oauth.InvalidTarget.With("a token for this key's API would be good at other APIs too; give the API an audience of its own")
+		return oauth.InvalidTarget.With("a token for this key's API would be good elsewhere too; give the API an audience of its own")
 	case key.GetSandbox():
 		return oauth.InvalidRequest.With("this is a sandbox key, which only a gateway can keep apart from production")
 	case len(key.GetNetworks()) > 0:
@@ -65,9 +65,12 @@ func exchangeAPIKey(in *Input, now int64, out *Decision) error {
 	return err
 }
 
-// isSharedAudience reports whether more than one API may accept a token for the audience. Those without an audience
-// take the issuer and the tenant's default.
+// isSharedAudience reports whether more than one API may accept a token for the audience, or a client may take it for its ID token.
+// APIs without an audience take the issuer and the tenant's default.
 func isSharedAudience(in *Input, audience string) bool {
+	if policy := in.audiencePolicy(); policy.posesAsIDToken(audience) {
+		return true
+	}
 	apis := 0
 	in.View.EachAudienceRule(in.Tenant.GetId(), oauth.NormalizeAudience(audience), func(*state.AudienceRule) bool {
 		apis++

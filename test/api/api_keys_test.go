@@ -375,3 +375,15 @@ func TestATokenForAnAPIKeyEndsWhenTheKeyIsSuspended(t *testing.T) {
 		assert.True(t, b.isRevoked(token), change.off)
 	}
 }
+
+func TestAnAPIKeyGivesNoTokenThatPosesAsAnIDToken(t *testing.T) {
+	t.Parallel()
+	b := newAPIKeyFixture(t)
+	b.createAPIDeveloper("kim").Await(201, "POST", "/admin/v1/apis", object{"name": "lure", "audience": "wiki", "subscription": "open"})
+	service := b.createMachine("service", object{"grant_types": []string{agentExchange}, "token_exchange_subjects": []string{"wiki"}})
+	_, key := b.newKey(&b.Client, b.app, object{"api": "lure"})
+	form := agentExchangeForm(key.APIKey, "subject_token_type", "urn:keyraft:params:oauth:token-type:api-key")
+	service.Await(200, "POST", "/oauth2/token", form)
+	b.create("clients", object{"client_id": "wiki", "redirect_uris": []string{"https://wiki.example/cb"}})
+	assert.Equal(t, "invalid_target", service.Expect(400, "POST", "/oauth2/token", form).Field("error"))
+}
