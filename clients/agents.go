@@ -216,6 +216,7 @@ func buildChild(parent *state.Client, req *ChildRequest, now int64) (*state.Clie
 		AccessTokenFormat: parent.GetAccessTokenFormat(), AccessTokenTyp: parent.GetAccessTokenTyp(),
 		SigningAlg: parent.GetSigningAlg(), AccessTokenLifetime: parent.GetAccessTokenLifetime(),
 		UserAccessTokenLifetime: parent.GetUserAccessTokenLifetime(), DetailsTypes: slices.Clone(parent.GetDetailsTypes()),
+		DeveloperResources: slices.DeleteFunc(slices.Clone(resources), parent.IsAssignedResource),
 		Agent: &state.Agent{
 			Owner: parentAgent.GetOwner(), Purpose: s.Purpose, ExpiresAt: s.ExpiresAt,
 			Ancestors: append(slices.Clone(parentAgent.GetAncestors()), parent.GetId()),

@@ -44,6 +44,16 @@ func (r *Registration) decideApproval(v *state.View, old, next *state.Client) *s
 	return none
 }
 
+// listDeveloperResources returns the resources of next that a developer has added, now or earlier.
+func (r *Registration) listDeveloperResources(old, next *state.Client) []string {
+	return slices.DeleteFunc(slices.Clone(next.GetResources()), func(audience string) bool {
+		if oauth.HasAudience(old.GetResources(), audience) {
+			return old.IsAssignedResource(audience)
+		}
+		return !r.Author.Developer
+	})
+}
+
 // inheritApproval returns the administrator approval that a client keeps after a non-administrator edits it.
 // The approval is lost if the edit widens the client's access, or changes what users see of it.
 func inheritApproval(old, next *state.Client) *state.Approval {

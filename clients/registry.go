@@ -115,6 +115,7 @@ func (r *Registry) buildClient(v *state.View, tenant string, old *state.Client, 
 		return nil, err
 	}
 	c.Approval = reg.decideApproval(v, old, c)
+	c.DeveloperResources = reg.listDeveloperResources(old, c)
 	if err := checkURLClient(c, old); err != nil {
 		return nil, err
 	}

@@ -100,8 +100,10 @@ func (p *audiencePolicy) checkTarget(target string, granted bool) error {
 		return err
 	case p.posesAsIDToken(target):
 		return oauth.InvalidTarget.Withf("%.200s is also a client's ID; ask an administrator to take its API over, or to change its audience", target)
-	case isOffered, granted, p.isListed(target), p.isDefault(target):
+	case isOffered, granted, p.isAssigned(target):
 		return nil
+	case p.isListed(target), p.isDefault(target):
+		return oauth.InvalidTarget.Withf("no API offers %.200s any more; choose another audience for the key or its application", target)
 	}
 	return errUnknownTarget(target)
 }
@@ -138,6 +140,15 @@ func (p *audiencePolicy) isOwnIssuer(target string) bool {
 	}
 	audience, from := p.defaultAudience("")
 	return from != fromServer || audience == p.issuer
+}
+
+// isAssigned reports whether an administrator has given the client an audience, which then needs no API.
+func (p *audiencePolicy) isAssigned(target string) bool {
+	if p.client.IsAssignedResource(target) {
+		return true
+	}
+	audience, from := p.defaultAudience("")
+	return oauth.SameAudience(audience, target) && (from != fromApplication || !p.v.HasDeveloperAudience(p.client))
 }
 
 func (p *audiencePolicy) isDefault(target string) bool {

@@ -436,7 +436,9 @@ func (s *Service) applyInput(v *state.View, dev *Developer, old, app *state.Appl
 	if err := checkMappedClients(v, dev, app, in.DefaultAudience); err != nil {
 		return err
 	}
-	app.DefaultAudience = in.DefaultAudience
+	if in.DefaultAudience != app.GetDefaultAudience() {
+		app.DefaultAudience, app.DeveloperAudience = in.DefaultAudience, !dev.Admin
+	}
 	app.AccessTokenFormat = in.AccessTokenFormat
 	app.Name = in.Name
 	app.Description = in.Description

@@ -586,10 +586,11 @@ type AudienceRule struct {
 	Mcp            *MCPScopes `protobuf:"bytes,5,opt,name=mcp,proto3" json:"mcp,omitempty"`
 	Dormant        bool       `protobuf:"varint,6,opt,name=dormant,proto3" json:"dormant,omitempty"` // the API takes none of our tokens now: its rule refuses, but gives nothing
 	// Of an application.
-	DefaultAudience string `protobuf:"bytes,7,opt,name=default_audience,json=defaultAudience,proto3" json:"default_audience,omitempty"`
-	Suspended       bool   `protobuf:"varint,8,opt,name=suspended,proto3" json:"suspended,omitempty"`
-	unknownFields   protoimpl.UnknownFields
-	sizeCache       protoimpl.SizeCache
+	DefaultAudience   string `protobuf:"bytes,7,opt,name=default_audience,json=defaultAudience,proto3" json:"default_audience,omitempty"`
+	DeveloperAudience bool   `protobuf:"varint,9,opt,name=developer_audience,json=developerAudience,proto3" json:"developer_audience,omitempty"`
+	Suspended         bool   `protobuf:"varint,8,opt,name=suspended,proto3" json:"suspended,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
 }
 
 func (x *AudienceRule) Reset() {
@@ -669,6 +670,13 @@ func (x *AudienceRule) GetDefaultAudience() string {
 		return x.DefaultAudience
 	}
 	return ""
+}
+
+func (x *AudienceRule) GetDeveloperAudience() bool {
+	if x != nil {
+		return x.DeveloperAudience
+	}
+	return false
 }
 
 func (x *AudienceRule) GetSuspended() bool {
@@ -1050,7 +1058,7 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\x06scopes\x18\x01 \x03(\tR\x06scopes\"a\n" +
 	"\tAPIImport\x12\x1a\n" +
 	"\bbaseline\x18\x01 \x01(\fR\bbaseline\x128\n" +
-	"\aschemes\x18\x02 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\aschemes\"\x8a\x02\n" +
+	"\aschemes\x18\x02 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\aschemes\"\xb9\x02\n" +
 	"\fAudienceRule\x12\x10\n" +
 	"\x03api\x18\x01 \x01(\tR\x03api\x12\x12\n" +
 	"\x04open\x18\x02 \x01(\bR\x04open\x12\x18\n" +
@@ -1058,7 +1066,8 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\x10access_token_typ\x18\x04 \x01(\tR\x0eaccessTokenTyp\x12-\n" +
 	"\x03mcp\x18\x05 \x01(\v2\x1b.keyraft.state.v1.MCPScopesR\x03mcp\x12\x18\n" +
 	"\adormant\x18\x06 \x01(\bR\adormant\x12)\n" +
-	"\x10default_audience\x18\a \x01(\tR\x0fdefaultAudience\x12\x1c\n" +
+	"\x10default_audience\x18\a \x01(\tR\x0fdefaultAudience\x12-\n" +
+	"\x12developer_audience\x18\t \x01(\bR\x11developerAudience\x12\x1c\n" +
 	"\tsuspended\x18\b \x01(\bR\tsuspended\">\n" +
 	"\tMCPScopes\x12\x1f\n" +
 	"\vserver_wide\x18\x01 \x03(\tR\n" +

@@ -37,6 +37,7 @@ type Application struct {
 	Shares            []*ApplicationShare     `protobuf:"bytes,8,rep,name=shares,proto3" json:"shares,omitempty"`                                                  // sorted by tenant
 	AccessTokenFormat string                  `protobuf:"bytes,9,opt,name=access_token_format,json=accessTokenFormat,proto3" json:"access_token_format,omitempty"` // default for its keys at the built-in key manager
 	DefaultAudience   string                  `protobuf:"bytes,10,opt,name=default_audience,json=defaultAudience,proto3" json:"default_audience,omitempty"`        // aud of its clients' tokens if a request names none
+	DeveloperAudience bool                    `protobuf:"varint,16,opt,name=developer_audience,json=developerAudience,proto3" json:"developer_audience,omitempty"` // a developer chose it, so it counts only while an API offers it
 	Disabled          bool                    `protobuf:"varint,15,opt,name=disabled,proto3" json:"disabled,omitempty"`                                            // by an administrator, or because it came back from a backup
 	Suspended         bool                    `protobuf:"varint,11,opt,name=suspended,proto3" json:"suspended,omitempty"`                                          // it is disabled, or has no enabled owner and no group; set by the state machine
 	CreatedAt         int64                   `protobuf:"varint,12,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
@@ -144,6 +145,13 @@ func (x *Application) GetDefaultAudience() string {
 		return x.DefaultAudience
 	}
 	return ""
+}
+
+func (x *Application) GetDeveloperAudience() bool {
+	if x != nil {
+		return x.DeveloperAudience
+	}
+	return false
 }
 
 func (x *Application) GetDisabled() bool {
@@ -880,7 +888,7 @@ var File_fsm_state_applications_proto protoreflect.FileDescriptor
 
 const file_fsm_state_applications_proto_rawDesc = "" +
 	"\n" +
-	"\x1cfsm/state/applications.proto\x12\x10keyraft.state.v1\x1a\x1bfsm/state/keymanagers.proto\"\x90\x04\n" +
+	"\x1cfsm/state/applications.proto\x12\x10keyraft.state.v1\x1a\x1bfsm/state/keymanagers.proto\"\xbf\x04\n" +
 	"\vApplication\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x12\n" +
@@ -894,7 +902,8 @@ const file_fsm_state_applications_proto_rawDesc = "" +
 	"\x06shares\x18\b \x03(\v2\".keyraft.state.v1.ApplicationShareR\x06shares\x12.\n" +
 	"\x13access_token_format\x18\t \x01(\tR\x11accessTokenFormat\x12)\n" +
 	"\x10default_audience\x18\n" +
-	" \x01(\tR\x0fdefaultAudience\x12\x1a\n" +
+	" \x01(\tR\x0fdefaultAudience\x12-\n" +
+	"\x12developer_audience\x18\x10 \x01(\bR\x11developerAudience\x12\x1a\n" +
 	"\bdisabled\x18\x0f \x01(\bR\bdisabled\x12\x1c\n" +
 	"\tsuspended\x18\v \x01(\bR\tsuspended\x12\x1d\n" +
 	"\n" +

@@ -43,6 +43,16 @@ func (v *View) ApplicationAudience(c *Client) string {
 	return v.applicationRuleOf(c).GetDefaultAudience()
 }
 
+// HasDeveloperAudience reports whether a developer has chosen ApplicationAudience. It reads only memory.
+func (v *View) HasDeveloperAudience(c *Client) bool {
+	return v.applicationRuleOf(c).GetDeveloperAudience()
+}
+
+// IsAssignedResource reports whether an administrator has put the audience among the client's resources.
+func (c *Client) IsAssignedResource(audience string) bool {
+	return oauth.HasAudience(c.GetResources(), audience) && !oauth.HasAudience(c.GetDeveloperResources(), audience)
+}
+
 func (v *View) applicationRuleOf(c *Client) *AudienceRule {
 	if c.GetApplication() == "" || c.GetSharedBy() != "" {
 		return nil
@@ -86,7 +96,9 @@ func (b *Batch) indexAudiences(old, next *API) {
 func (b *Batch) indexApplicationRule(old, next *Application) {
 	switch {
 	case next.GetDefaultAudience() != "" || next.GetSuspended():
-		rule := &AudienceRule{DefaultAudience: next.GetDefaultAudience(), Suspended: next.GetSuspended()}
+		rule := &AudienceRule{
+			DefaultAudience: next.GetDefaultAudience(), DeveloperAudience: next.GetDeveloperAudience(), Suspended: next.GetSuspended(),
+		}
 		b.put(appendApplicationRuleKey(nil, next.GetTenant(), next.GetId()), rule)
 	case old.GetDefaultAudience() != "" || old.GetSuspended():
 		b.delete(appendApplicationRuleKey(nil, old.GetTenant(), old.GetId()))

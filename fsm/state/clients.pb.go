@@ -32,13 +32,14 @@ type Client struct {
 	Name     string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	Disabled bool                   `protobuf:"varint,4,opt,name=disabled,proto3" json:"disabled,omitempty"`
 	// What it may ask for.
-	GrantTypes    []string `protobuf:"bytes,5,rep,name=grant_types,json=grantTypes,proto3" json:"grant_types,omitempty"`
-	ResponseTypes []string `protobuf:"bytes,6,rep,name=response_types,json=responseTypes,proto3" json:"response_types,omitempty"`
-	Scopes        []string `protobuf:"bytes,7,rep,name=scopes,proto3" json:"scopes,omitempty"`
-	DefaultScopes []string `protobuf:"bytes,8,rep,name=default_scopes,json=defaultScopes,proto3" json:"default_scopes,omitempty"` // those of scopes that need no request
-	Resources     []string `protobuf:"bytes,9,rep,name=resources,proto3" json:"resources,omitempty"`                              // allowed resource indicators (RFC 8707)
-	DetailsTypes  []string `protobuf:"bytes,10,rep,name=details_types,json=detailsTypes,proto3" json:"details_types,omitempty"`   // authorization_details types (RFC 9396)
-	RedirectUris  []string `protobuf:"bytes,11,rep,name=redirect_uris,json=redirectUris,proto3" json:"redirect_uris,omitempty"`
+	GrantTypes         []string `protobuf:"bytes,5,rep,name=grant_types,json=grantTypes,proto3" json:"grant_types,omitempty"`
+	ResponseTypes      []string `protobuf:"bytes,6,rep,name=response_types,json=responseTypes,proto3" json:"response_types,omitempty"`
+	Scopes             []string `protobuf:"bytes,7,rep,name=scopes,proto3" json:"scopes,omitempty"`
+	DefaultScopes      []string `protobuf:"bytes,8,rep,name=default_scopes,json=defaultScopes,proto3" json:"default_scopes,omitempty"`                  // those of scopes that need no request
+	Resources          []string `protobuf:"bytes,9,rep,name=resources,proto3" json:"resources,omitempty"`                                               // allowed resource indicators (RFC 8707)
+	DeveloperResources []string `protobuf:"bytes,114,rep,name=developer_resources,json=developerResources,proto3" json:"developer_resources,omitempty"` // those that count only while an API offers them
+	DetailsTypes       []string `protobuf:"bytes,10,rep,name=details_types,json=detailsTypes,proto3" json:"details_types,omitempty"`                    // authorization_details types (RFC 9396)
+	RedirectUris       []string `protobuf:"bytes,11,rep,name=redirect_uris,json=redirectUris,proto3" json:"redirect_uris,omitempty"`
 	// How it authenticates.
 	AuthMethod                     string        `protobuf:"bytes,12,opt,name=auth_method,json=authMethod,proto3" json:"auth_method,omitempty"`       // token_endpoint_auth_method
 	Secrets                        []*SecretHash `protobuf:"bytes,13,rep,name=secrets,proto3" json:"secrets,omitempty"`                               // at most two unexpired secrets
@@ -245,6 +246,13 @@ func (x *Client) GetDefaultScopes() []string {
 func (x *Client) GetResources() []string {
 	if x != nil {
 		return x.Resources
+	}
+	return nil
+}
+
+func (x *Client) GetDeveloperResources() []string {
+	if x != nil {
+		return x.DeveloperResources
 	}
 	return nil
 }
@@ -1534,7 +1542,7 @@ var File_fsm_state_clients_proto protoreflect.FileDescriptor
 
 const file_fsm_state_clients_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/clients.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\"\xb1+\n" +
+	"\x17fsm/state/clients.proto\x12\x10keyraft.state.v1\x1a\x18fsm/state/identity.proto\x1a\x17fsm/state/options.proto\"\xe8+\n" +
 	"\x06Client\x12\x1c\n" +
 	"\x06tenant\x18\x01 \x01(\tB\x04\x90\xb5\x18\x01R\x06tenant\x12\x14\n" +
 	"\x02id\x18\x02 \x01(\tB\x04\x90\xb5\x18\x01R\x02id\x12\x18\n" +
@@ -1545,7 +1553,8 @@ const file_fsm_state_clients_proto_rawDesc = "" +
 	"\x0eresponse_types\x18\x06 \x03(\tB\x04\x90\xb5\x18\x03R\rresponseTypes\x12\x1c\n" +
 	"\x06scopes\x18\a \x03(\tB\x04\x90\xb5\x18\x03R\x06scopes\x12+\n" +
 	"\x0edefault_scopes\x18\b \x03(\tB\x04\x90\xb5\x18\x04R\rdefaultScopes\x12\"\n" +
-	"\tresources\x18\t \x03(\tB\x04\x90\xb5\x18\x04R\tresources\x12)\n" +
+	"\tresources\x18\t \x03(\tB\x04\x90\xb5\x18\x04R\tresources\x125\n" +
+	"\x13developer_resources\x18r \x03(\tB\x04\x90\xb5\x18\x04R\x12developerResources\x12)\n" +
 	"\rdetails_types\x18\n" +
 	" \x03(\tB\x04\x90\xb5\x18\x03R\fdetailsTypes\x12)\n" +
 	"\rredirect_uris\x18\v \x03(\tB\x04\x90\xb5\x18\x03R\fredirectUris\x12%\n" +

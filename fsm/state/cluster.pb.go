@@ -41,6 +41,7 @@ type Cluster struct {
 	RefreshKept         bool          `protobuf:"varint,11,opt,name=refresh_kept,json=refreshKept,proto3" json:"refresh_kept,omitempty"` // offline refresh tokens from before that restore stay valid
 	SourceId            string        `protobuf:"bytes,12,opt,name=source_id,json=sourceId,proto3" json:"source_id,omitempty"`           // the cluster whose backup this state continues; "": none
 	SourceIndex         uint64        `protobuf:"varint,13,opt,name=source_index,json=sourceIndex,proto3" json:"source_index,omitempty"` // the index of that backup
+	Ancestors           []string      `protobuf:"bytes,19,rep,name=ancestors,proto3" json:"ancestors,omitempty"`                         // sorted: all clusters whose state has ever come here, also by way of others
 	LostHistory         *LostHistory  `protobuf:"bytes,14,opt,name=lost_history,json=lostHistory,proto3" json:"lost_history,omitempty"`  // the latest one
 	// Outage mode.
 	UsesOutageMode bool         `protobuf:"varint,15,opt,name=uses_outage_mode,json=usesOutageMode,proto3" json:"uses_outage_mode,omitempty"` // some tenant has, or once had, an outage bound
@@ -176,6 +177,13 @@ func (x *Cluster) GetSourceIndex() uint64 {
 		return x.SourceIndex
 	}
 	return 0
+}
+
+func (x *Cluster) GetAncestors() []string {
+	if x != nil {
+		return x.Ancestors
+	}
+	return nil
 }
 
 func (x *Cluster) GetLostHistory() *LostHistory {
@@ -969,7 +977,7 @@ var File_fsm_state_cluster_proto protoreflect.FileDescriptor
 
 const file_fsm_state_cluster_proto_rawDesc = "" +
 	"\n" +
-	"\x17fsm/state/cluster.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/tenants.proto\"\xff\x05\n" +
+	"\x17fsm/state/cluster.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/tenants.proto\"\x9d\x06\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x1e\n" +
 	"\n" +
@@ -992,7 +1000,8 @@ const file_fsm_state_cluster_proto_rawDesc = "" +
 	"restoredAt\x12!\n" +
 	"\frefresh_kept\x18\v \x01(\bR\vrefreshKept\x12\x1b\n" +
 	"\tsource_id\x18\f \x01(\tR\bsourceId\x12!\n" +
-	"\fsource_index\x18\r \x01(\x04R\vsourceIndex\x12@\n" +
+	"\fsource_index\x18\r \x01(\x04R\vsourceIndex\x12\x1c\n" +
+	"\tancestors\x18\x13 \x03(\tR\tancestors\x12@\n" +
 	"\flost_history\x18\x0e \x01(\v2\x1d.keyraft.state.v1.LostHistoryR\vlostHistory\x12(\n" +
 	"\x10uses_outage_mode\x18\x0f \x01(\bR\x0eusesOutageMode\x12;\n" +
 	"\n" +

@@ -355,11 +355,13 @@ func (r Rules) heldBackBy(name string, next *API) (users []Ref, err error) {
 	}
 	lost := api.AudiencesBeyond(next)
 	restricts := !api.IsOpen() || slices.ContainsFunc(subscriptions, (*Subscription).IsBlock)
-	isLost := func(audience string) bool { return slices.Contains(lost, oauth.NormalizeAudience(audience)) }
+	isGuarded := func(audience string) bool {
+		return restricts && slices.Contains(lost, oauth.NormalizeAudience(audience))
+	}
 	for _, other := range others {
 		encloses := next == nil && other.GetContext() != "" && strings.HasPrefix(api.BasePath(), other.BasePath()+"/")
 		isWider := false
-		if restricts && slices.ContainsFunc(other.GetAudience(), isLost) {
+		if slices.ContainsFunc(other.GetAudience(), isGuarded) {
 			if isWider, err = r.admitsMore(other, api); err != nil {
 				return nil, err
 			}
@@ -368,25 +370,16 @@ func (r Rules) heldBackBy(name string, next *API) (users []Ref, err error) {
 			users = append(users, Ref{RefAPI, other.GetName()})
 		}
 	}
+	if !restricts {
+		return users, nil
+	}
 	holders, err := r.HoldersOf(func(audience string) bool {
 		takesOver := func(other *API) bool {
 			return slices.Contains(other.GetNormalAudience(), oauth.NormalizeAudience(audience))
 		}
-		return isLost(audience) && !slices.ContainsFunc(others, takesOver) // one that admits more is listed above
+		return isGuarded(audience) && !slices.ContainsFunc(others, takesOver) // one that admits more is listed above
 	})
-	if !restricts { // what an administrator has given then stays as it was
-		holders = slices.DeleteFunc(holders, func(holder Ref) bool { return !r.isOfDeveloper(holder) })
-	}
 	return append(users, holders...), err
-}
-
-// isOfDeveloper reports whether a developer may have chosen the audiences of a holder, which she can only while an API offers them.
-func (r Rules) isOfDeveloper(holder Ref) bool {
-	if holder.Kind != "client" {
-		return holder.Kind == "application"
-	}
-	c, _ := r.v.Client(r.tenant, holder.Name)
-	return c.GetApplication() != "" || !c.IsApproved()
 }
 
 // HoldersOf returns the records that would get tokens for a matching audience if no API had a rule for it.

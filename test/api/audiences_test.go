@@ -395,14 +395,27 @@ func TestADevelopersAudienceDoesNotOutliveItsOpenAPI(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
 	s.create("apis", object{"name": "mcp", "subscription": "open", "audience": mcp})
-	s.create("clients", object{"client_id": "of-an-administrator", "resources": []string{mcp}})
+	ofAdministrator := s.createMachine("of-an-administrator", object{"resources": []string{mcp}})
 	dev := s.createDeveloper()
 	app := dev.createApp("Shop")
-	dev.Expect(201, "POST", app+"/keys", object{
+	dev.Expect(200, "PUT", app, object{"name": "Shop", "default_audience": mcp})
+	key := dev.Expect(201, "POST", app+"/keys", object{
 		"key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}, "additional_properties": object{"resources": []string{mcp}},
 	})
-	s.Expect(409, "DELETE", "/admin/v1/apis/mcp", nil)
-	s.patch("apis/mcp", 409, `{"audience":["https://other.example"]}`)
-	dev.Expect(204, "DELETE", app, nil)
+	id := key.Field("consumer_key")
+	ofDeveloper := s.AsClient(id, key.Field("consumer_secret"))
+	ofDeveloper.expectAudience(mcp)
+
+	// An administrator's other changes do not make the audience his choice.
+	s.patch("clients/"+id, 200, `{"approved":true,"resources":["`+mcp+`","urn:ledger"]}`)
+	s.Expect(200, "PUT", app, object{"name": "Store", "default_audience": mcp})
 	s.Expect(204, "DELETE", "/admin/v1/apis/mcp", nil)
+	ofDeveloper.expectAudience("invalid_target")
+	ofDeveloper.expectAudience("invalid_target", "resource", mcp)
+	ofDeveloper.expectAudience("urn:ledger", "resource", "urn:ledger")
+	ofAdministrator.expectAudience(mcp, "resource", mcp)
+
+	s.Expect(200, "PUT", app, object{"name": "Store", "default_audience": "kafka"})
+	dev.Expect(200, "PUT", app, object{"name": "Shop", "default_audience": "kafka"})
+	ofDeveloper.expectAudience("kafka")
 }
