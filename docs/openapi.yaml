@@ -7846,7 +7846,8 @@ paths:
       description: |-
         The server verifies the whole snapshot before it changes anything. Either all nodes restore it or none do. The
         epoch changes, and everything issued since the backup is revoked. `foreign` allows a snapshot from another
-        cluster. `keep_refresh` keeps the snapshot's `offline_access` refresh tokens valid.
+        cluster, unless the two have gone separate ways since an earlier restore.
+        `keep_refresh` keeps the snapshot's `offline_access` refresh tokens valid.
 
         The leader first saves a safety backup, and answers 503 `safety_backup_failed` if it cannot. Access that was
         withdrawn since the backup stays withdrawn, unless `exact` is set. `dry_run` only lists the changes.
@@ -8340,6 +8341,7 @@ paths:
       operationId: tryApplicationKey
       tags: [Applications]
       summary: Get a test token for a key
+      description: The answer is 403 while the application is suspended.
       x-keyraft-tenanted: true
       security: [{developer: []}]
       parameters:

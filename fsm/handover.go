@@ -148,12 +148,16 @@ func (s step) disableTrustIn(issuers []string) {
 	}
 }
 
-// acceptKey lets a key of a global key manager count in the tenants, and repeats there what its own tenant has revoked of it. The
-// caller must store k.
+// acceptKey lets a key of a global key manager count in the tenants. The caller must store k.
 func (s step) acceptKey(k *state.ApplicationKey, tenants []string) {
 	for _, tenant := range tenants {
 		k.Accept(tenant)
 	}
+	s.passRevocationsOn(k, tenants)
+}
+
+// passRevocationsOn repeats in the tenants what a key's own tenant has revoked of its client.
+func (s step) passRevocationsOn(k *state.ApplicationKey, tenants []string) {
 	m := s.FindKeyManager(k.GetTenant(), k.GetKeyManager(), k.GetKeyManagerId())
 	for _, issuer := range slices.Concat(m.RevocationIssuers(), m.HandoverIssuers()) {
 		home := outside.Local(k.GetTenant(), issuer)

@@ -136,17 +136,20 @@ func (r *rewrite) continues(tenant string) bool {
 	return ok && (tenant == state.GlobalTenant || older.GetCreatedAt() == running.GetCreatedAt())
 }
 
-// hasDiverged reports whether the backup is from the cluster that this one has parted from, by a restore into one of them. Each may
-// have ended access since, so neither state can take the place of the other.
+// hasDiverged reports whether the backup is from another cluster with which this one has a common past, by any number of restores.
+// Each may have ended access since, so neither state can take the place of the other.
 func (r *rewrite) hasDiverged() bool {
 	backed, _ := r.backup.Cluster()
 	running, _ := r.running.Cluster()
-	return !r.isOwnPast && (backed.GetId() == running.GetSourceId() || backed.GetSourceId() == running.GetId())
+	isCommon := func(id string) bool { return slices.Contains(lineageOf(running), id) }
+	return !r.isOwnPast && backed.GetId() != running.GetId() && slices.ContainsFunc(lineageOf(backed), isCommon)
 }
+
+func lineageOf(c *state.Cluster) []string { return append([]string{c.GetId()}, c.GetAncestors()...) }
 
 func (r *rewrite) run() error {
 	if r.hasDiverged() {
-		return errors.New("this cluster and the backup's have gone separate ways since one was restored from the other; restore it into a new cluster")
+		return errors.New("this cluster and the backup's have gone separate ways since an earlier restore; restore it into a new cluster")
 	}
 	if r.isKnown && !r.isOwnPast && !r.plan.Exact {
 		return errors.New("this cluster's state does not descend from this backup, so the two cannot be merged; " +
@@ -209,7 +212,7 @@ func (r *rewrite) run() error {
 			return err
 		}
 	}
-	if err := errors.Join(r.revokeRemovedClients(), r.markRemovedKeys(), r.CheckSealedKeys(r.checkSealed)); err != nil {
+	if err := errors.Join(r.revokeRemovedClients(), r.reviewShares(), r.markRemovedKeys(), r.CheckSealedKeys(r.checkSealed)); err != nil {
 		return err
 	}
 	return r.finishReport()
@@ -397,6 +400,7 @@ func (r *rewrite) keepCluster() error {
 	c.RestoredAt = r.now
 	c.RefreshKept = r.plan.KeepRefresh
 	if !r.isOwnPast {
+		c.Ancestors = slices.Compact(slices.Sorted(slices.Values(append(c.Ancestors, lineageOf(backed)...))))
 		c.SourceId = r.header.Cluster
 		c.SourceIndex = r.header.Index
 		if r.header.Cluster == c.GetId() { // it returns to an earlier history of its own

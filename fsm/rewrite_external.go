@@ -145,3 +145,23 @@ func (r *rewrite) holdIssuersBack(tenant string) {
 		}
 	}
 }
+
+// reviewShares gives the tenants that get a shared key back the revocations that they have missed.
+func (r *rewrite) reviewShares() error {
+	for _, t := range r.Tenants() {
+		err := r.eachApplication(t.GetId(), "", func(app *state.Application) error {
+			if len(app.ActiveShares()) == 0 {
+				return nil
+			}
+			offer, err := state.OfferOf(r.step, app)
+			for _, k := range offer.Keys {
+				r.passRevocationsOn(k, slices.DeleteFunc(app.ActiveShares(), func(tenant string) bool { return k.AcceptedIn(tenant) == nil }))
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

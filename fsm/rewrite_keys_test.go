@@ -30,15 +30,14 @@ func newOtherCluster(t *testing.T, id string) *testNode {
 	return n
 }
 
-// newNodeAfterForeignRestore returns a node whose records have come back to it by way of two other clusters, and its backup from before.
+// newNodeAfterForeignRestore returns a node that has restored another cluster with the same records, and its backup from before.
 func newNodeAfterForeignRestore(t *testing.T) (n *testNode, earlier []byte) {
 	n = newFilledNode(t)
 	earlier = n.snapshot()
-	moved := earlier
-	for _, next := range []*testNode{newOtherCluster(t, "c2"), newOtherCluster(t, "c3"), n} {
-		next.restoreWith(t, moved, exactly)
-		moved = next.snapshot()
-	}
+	twin := newOtherCluster(t, "c2")
+	twin.must(&command.PutClient{Client: client("app")})
+	fillTables(twin)
+	n.restoreWith(t, twin.snapshot(), exactly)
 	return n, earlier
 }
 
@@ -200,7 +199,11 @@ func TestClustersThatHavePartedRefuseEachOthersBackups(t *testing.T) {
 	common := source.snapshot()
 	successor.restoreWith(t, common, exactly)
 	source.must(&command.PutClient{Client: client("later")})
-	for from, to := range map[*testNode]*testNode{source: successor, successor: source} {
+	sibling, third := newOtherCluster(t, "c3"), newOtherCluster(t, "c4")
+	sibling.restoreWith(t, common, exactly)
+	third.restoreWith(t, successor.snapshot(), exactly)
+	for _, pair := range [][2]*testNode{{source, successor}, {successor, source}, {source, third}, {third, source}, {sibling, third}} {
+		from, to := pair[0], pair[1]
 		plan := to.plan()
 		plan.Foreign, plan.Exact, plan.Reseal = true, true, fakeReseal
 		_, err := RewriteBackup(bytes.NewReader(from.snapshot()), io.Discard, t.TempDir(), smallStoreOptions(), plan)
