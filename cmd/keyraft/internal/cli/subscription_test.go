@@ -111,7 +111,7 @@ func TestDevelopersApplyFiles(t *testing.T) {
 	dev.apply(2, asks("state: active")).says("leave it out to ask").wroteNothing()
 	dev.apply(2, joinDocuments(ownerB, asks(""))).says("remove the Owner")
 	dev.apply(0, asks("keys: sandbox")).says("waits for the approval")
-	ann.line(0, "subscription approve a/b --application Shop")
+	ann.line(0, "subscription approve a/b --application Shop --sandbox")
 	dev.apply(0, asks("keys: sandbox")).says("No changes").wroteNothing()
 	dev.apply(0, asks("keys: all")).says("waits for the approval")
 	dev.apply(0, asks("keys: all")).says("No changes").wroteNothing()
