@@ -10,9 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/valyala/fasthttp"
-
 	"github.com/keyraft/keyraft/internal/crypto/clientcert"
+	"github.com/keyraft/keyraft/internal/net/anyquery"
 	sdk "github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/match"
 )
@@ -154,20 +153,11 @@ var overrideParameter = regexp.MustCompile(`(?i)^[ _.[]+method(\W|$)`)
 
 // readQuery notes a method override in the raw query of the request.
 func (in *inputs) readQuery(query string) {
-	for pair := range strings.FieldsFuncSeq(query, func(r rune) bool { return r == '&' || r == ';' }) {
-		name, value, _ := strings.Cut(pair, "=")
-		if value != "" && overrideParameter.MatchString(decodeLeniently(name)) {
-			in.noteOverride(decodeLeniently(value))
+	for _, method := range anyquery.Find(query, overrideParameter) {
+		if method != "" {
+			in.noteOverride(method)
 		}
 	}
-}
-
-// decodeLeniently decodes a part of a query, and keeps the escapes that are not valid, as most backends do.
-func decodeLeniently(text string) string {
-	if !strings.ContainsAny(text, "%+") {
-		return text
-	}
-	return string(fasthttp.AppendUnquotedArg(nil, []byte(text)))
 }
 
 // plainInName marks the bytes that match.PlainHeaderName keeps.

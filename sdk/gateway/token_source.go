@@ -2,11 +2,11 @@ package gateway
 
 import (
 	"errors"
-	"net/url"
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/keyraft/keyraft/internal/net/anyquery"
 	"github.com/keyraft/keyraft/sdk/match"
 	"github.com/keyraft/keyraft/sdk/verify"
 )
@@ -102,13 +102,9 @@ var tokenParameter = regexp.MustCompile(`(?i)^[ []*access[_. []token([][\x00]|$)
 // CutQueryTokens removes TokenParameter from a raw query, and returns its values. The rest keeps its spelling.
 func CutQueryTokens(query string) (rest string, tokens []string) {
 	kept := slices.DeleteFunc(strings.Split(query, "&"), func(pair string) bool {
-		name, value, _ := strings.Cut(pair, "=")
-		if name, _ = url.QueryUnescape(name); !tokenParameter.MatchString(name) {
-			return false
-		}
-		token, _ := url.PathUnescape(value) // a damaged one counts as none
-		tokens = append(tokens, token)
-		return true
+		found := anyquery.Find(pair, tokenParameter)
+		tokens = append(tokens, found...)
+		return len(found) > 0
 	})
 	return strings.Join(kept, "&"), tokens
 }

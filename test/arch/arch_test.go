@@ -34,7 +34,7 @@ var allowedImports = map[string][]string{
 	// Other programs link whatever the SDK imports.
 	"sdk/...": {},
 	"sdk/gateway": {"sdk/gateway/wire", "sdk/verify", "sdk/match", "internal/crypto/clientcert", "internal/oauth", "internal/outside",
-		"internal/subscription"},
+		"internal/net/anyquery", "internal/subscription"},
 	"sdk/gateway/gossip": {"sdk/gateway", "internal/net/gossip", "internal/net/member"},
 	"sdk/gateway/wire":   {"sdk/match", "sdk/verify", "internal/outside"},
 	"sdk/match":          {"internal/oauth", "internal/outside", "internal/subscription"},
