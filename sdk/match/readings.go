@@ -35,6 +35,7 @@ var rewrites = [...]func(string) string{
 	},
 	func(p string) string { return strings.ReplaceAll(p, `\`, "/") },
 	func(p string) string { before, _, _ := strings.Cut(p, ";"); return before },
+	func(p string) string { return strings.ToValidUTF8(p, "") },
 	dropParameters,
 	mergeSlashes,
 }
@@ -44,14 +45,17 @@ var rewrites = [...]func(string) string{
 // has a dot segment or names a host, since that may lead to any API.
 func listReadings(path string) []string {
 	isPath := strings.HasPrefix(path, "/") && !strings.Contains(path, "#")
-	if !isPath || len(path) > maxUnclearPath || !hasValidEscapes(path) {
+	if !isPath || len(path) > maxUnclearPath {
+		return nil
+	}
+	if !hasValidEscapes(path) || !utf8.ValidString(decodeAll(path)) {
 		return nil
 	}
 	forms := []string{path}
 	var readings []string
 	for i := 0; i < len(forms); i++ {
 		form := forms[i]
-		if form == "" || len(forms) > maxReadings || !isText(decodeAll(form)) {
+		if form == "" || len(forms) > maxReadings || hasControl(decodeAll(form)) {
 			return nil
 		}
 		if namesHost(form) || hasDotSegment(form) {
@@ -158,9 +162,8 @@ func hasEscape(s string) bool {
 	return false
 }
 
-// isText reports whether s is UTF-8 without control characters. Some backends drop all other bytes.
-func isText(s string) bool {
-	return utf8.ValidString(s) && !strings.ContainsFunc(s, func(c rune) bool { return c < ' ' || c == 0x7f })
+func hasControl(s string) bool {
+	return strings.ContainsFunc(s, func(c rune) bool { return c < ' ' || c == 0x7f })
 }
 
 // dropParameters removes the parameters (";name=value") of each segment, as Java servlet containers do.

@@ -69,6 +69,7 @@ func TestAmbiguityMattersOnlyWhereVerdictsDiffer(t *testing.T) {
 		{"read", "/v1/files/../../../v1/files/a", match.AmbiguousPath},
 		{"read", "/v1/items/a%2Fb", match.AmbiguousPath}, // one reading is no resource of the API
 		{"read", "/v1/files/caf%C3%A9", match.Allowed},
+		{"read", "/v1/files/100%25acrylic", match.Allowed},
 		{"read", "/v1/files/café", match.Allowed},
 		{"read", "/v1/files/caf%E9", match.AmbiguousPath},
 		{"read", "/v1/files/caf\xe9", match.AmbiguousPath},

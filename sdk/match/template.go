@@ -96,7 +96,9 @@ func (n *node) addPartial(shape string) *node {
 }
 
 // matches reports whether segment has the texts in order, with at least one byte for each parameter.
-func (p *partial) matches(segment string) bool {
+func (p *partial) matches(segment string) bool { return p.matchesWith(segment, 1) }
+
+func (p *partial) matchesWith(segment string, minBytes int) bool {
 	last := len(p.texts) - 1
 	rest, begins := strings.CutPrefix(segment, p.texts[0])
 	rest, ends := strings.CutSuffix(rest, p.texts[last])
@@ -104,11 +106,12 @@ func (p *partial) matches(segment string) bool {
 		return false
 	}
 	for _, text := range p.texts[1:last] {
-		if rest != "" {
-			_, rest, _ = strings.Cut(rest[1:], text)
+		var found bool
+		if _, rest, found = strings.Cut(rest[min(minBytes, len(rest)):], text); !found {
+			return false
 		}
 	}
-	return rest != ""
+	return len(rest) >= minBytes
 }
 
 // findPartial is find for the partial segments. {name}.json is a special case of {name}.{ext}, and replaces
@@ -116,7 +119,7 @@ func (p *partial) matches(segment string) bool {
 func (n *node) findPartial(s search, segment, rest string) (found *Resource) {
 	closer := make([]string, 0, 8)
 	for _, branch := range n.partials {
-		if !branch.matches(segment) || slices.ContainsFunc(closer, branch.matches) {
+		if !branch.matchesWith(segment, 0) || slices.ContainsFunc(closer, branch.matches) {
 			continue
 		}
 		resource := branch.find(s, rest)
@@ -125,6 +128,9 @@ func (n *node) findPartial(s search, segment, rest string) (found *Resource) {
 		}
 		if !s.who.mayUse(resource) {
 			return resource
+		}
+		if !branch.matches(segment) { // only some routers take an empty value, so it allows nothing
+			continue
 		}
 		found = resource
 		if len(closer) < cap(closer) { // bounds the work; a forgotten shape only makes more rules apply

@@ -45,6 +45,8 @@ func TestPartialSegmentsSelectTheirRule(t *testing.T) {
 		{"/all:cancel", "cancel", match.InsufficientScope},
 		{"/a.tar.gz", "file", match.Allowed},
 		{"/.profile", "file", match.InsufficientScope},
+		{"/.profile", "id", match.InsufficientScope},
+		{"/.profile", "id file", match.Allowed},
 		{"/a.json", "json", match.Allowed},
 		{"/a.json", "file", match.InsufficientScope},
 		{"/a.b:cancel", "file", match.InsufficientScope},
