@@ -122,7 +122,7 @@ func (x *tokenRequest) decideAudience() error {
 	for i, target := range d.Audience {
 		var err error
 		if !x.hasChecked(target) {
-			err = policy.checkTarget(target, exchanged || oauth.HasAudience(defaults, target))
+			err = policy.checkTarget(target, exchanged && !d.fromIDToken || oauth.HasAudience(defaults, target))
 		}
 		if err == nil && (!exchanged || d.choosesAudience) {
 			err = x.checkConsented(&policy, target)

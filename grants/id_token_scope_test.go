@@ -125,6 +125,9 @@ func TestAnIDTokenKeepsTheResourcesOfItsGrant(t *testing.T) {
 	assert.Equal(t, "read", w.expectClaims(w.exchangeIDToken(login, "resource", api))["scope"])
 	out, err := w.exchangeIDToken(login, "resource", orders)
 	w.expectError("the default audience", out, err, oauth.InvalidTarget)
+	w.updateClient("app", func(c *state.Client) { c.Resources, c.ExchangeAudiences = nil, nil })
+	out, err = w.exchangeIDToken(login)
+	w.expectError("an audience that the client has lost", out, err, oauth.InvalidTarget)
 }
 
 func TestAnIDTokenEndsWithAllThatWasExchangedFromIt(t *testing.T) {

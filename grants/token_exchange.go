@@ -94,7 +94,7 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 	if out.Audience, err = exchangedAudience(in, s); err != nil {
 		return err
 	}
-	out.passesOn = !isOwnWorkloadJWT(in, s)
+	out.passesOn, out.fromIDToken = !isOwnWorkloadJWT(in, s), s.isIDToken
 	out.choosesAudience, out.isHandedOver = s.audience == nil, s.client != in.Client.GetId()
 	if err := narrowForAgents(in, s, actor, out); err != nil {
 		return err
