@@ -324,6 +324,7 @@ func (r *rewrite) finishTenant(tenant string) error {
 		} else if seq != 0 {
 			r.warn("the tenant %q has lost its revocations, so all tokens of its key managers end; lift that for those whose tokens have no iat", tenant)
 		}
+		r.Fail(r.eachApplication(tenant, "", r.revokeSharedKeys))
 	}
 	if err := errors.Join(r.stopUnfitAgents(tenant), r.dropRevokedAPIKeys(tenant)); err != nil {
 		return err

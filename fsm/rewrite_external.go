@@ -146,6 +146,23 @@ func (r *rewrite) holdIssuersBack(tenant string) {
 	}
 }
 
+// revokeSharedKeys stands in for the lost revocations of a shared application's clients at global key managers.
+func (r *rewrite) revokeSharedKeys(app *state.Application) error {
+	tenant := app.GetTenant()
+	if len(lookUp(r, tenant, app.GetId(), r.backup.Application).GetShares()) == 0 {
+		return nil
+	}
+	offer, err := state.OfferOf(r.step, app)
+	for _, k := range offer.Keys {
+		m := r.FindKeyManager(tenant, k.GetKeyManager(), k.GetKeyManagerId())
+		client := &state.Principal{Tenant: tenant, Manager: m, Kind: "client", Target: k.GetConsumerKey(), OnlyHere: true}
+		if _, err := r.endElsewhere(client, 0, 0); err != nil {
+			return err
+		}
+	}
+	return err
+}
+
 // reviewShares gives the tenants that get a shared key back the revocations that they have missed.
 func (r *rewrite) reviewShares() error {
 	for _, t := range r.Tenants() {

@@ -287,21 +287,28 @@ func TestTheRevocationOfASharedClientReachesItsReceiver(t *testing.T) {
 
 func TestARestoredShareBringsTheRevocationsOfItsClient(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"global": true})
-	owner, acme := f.addTenant("own"), f.addTenant("acme")
-	m, _ := f.node.LocalView().KeyManager("default", "world")
-	app := owner.createApp("shop", object{"tenants": []string{"acme"}})
-	f.commit(&command.PutApplicationKey{Key: &state.ApplicationKey{
-		Tenant: "own", Application: app[len(apps)+1:], Id: "k", KeyManager: "world", KeyManagerId: m.GetId(), KeyType: "PRODUCTION",
-		State: state.KeyCreated, ConsumerKey: "shop", Mapped: true,
-	}})
-	acme.Await(200, "POST", app+"/accept", nil)
-	backup, token := f.takeBackup(), f.jwt(object{"azp": "shop"})
-	acme.Await(204, "DELETE", app, nil)
-	revokeAndWait(owner, object{"key_manager": "world", "client_id": "shop"})
-	f.expectIn("acme", "", token, "a stranger there")
-	f.restoreBackup(backup, "?exact=true")
-	f.expectIn("acme", gateway.Revoked, token, "shared again")
+	for _, isDeleted := range []bool{false, true} {
+		f := newEndingFixture(t, object{"global": true})
+		owner, acme := f.addTenant("own"), f.addTenant("acme")
+		m, _ := f.node.LocalView().KeyManager("default", "world")
+		app := owner.createApp("shop", object{"tenants": []string{"acme"}})
+		f.commit(&command.PutApplicationKey{Key: &state.ApplicationKey{
+			Tenant: "own", Application: app[len(apps)+1:], Id: "k", KeyManager: "world", KeyManagerId: m.GetId(), KeyType: "PRODUCTION",
+			State: state.KeyCreated, ConsumerKey: "shop", Mapped: true,
+		}})
+		acme.Await(200, "POST", app+"/accept", nil)
+		backup, token := f.takeBackup(), f.jwt(object{"azp": "shop"})
+		acme.Await(204, "DELETE", app, nil)
+		revokeAndWait(owner, object{"key_manager": "world", "client_id": "shop"})
+		f.expectIn("acme", "", token, "a stranger there")
+		if isDeleted {
+			f.Await(200, "DELETE", "/admin/v1/tenants/own?force=true&wait=gateways", nil)
+			f.Await(404, "GET", "/admin/v1/tenants/own", nil)
+		}
+		f.restoreBackup(backup, "?exact=true")
+		f.patch("tenants/own", 200, `{"enabled":true}`)
+		f.expectIn("acme", gateway.Revoked, token, "shared again")
+	}
 }
 
 func TestASharedApplicationsNewKeyAtAGlobalKeyManagerWaitsToBeAccepted(t *testing.T) {
