@@ -113,6 +113,7 @@ func (x *tokenRequest) decideAudience() error {
 	// The rules of token exchange have already decided which audiences the client may pass on. A renewal passes
 	// nothing on.
 	exchanged := d.IssuedTokenType != "" && d.Authorization != nil
+	inherits := exchanged && !d.choosesAudience
 	var defaults []string
 	if d.IssuedTokenType != "" && !exchanged {
 		defaults = x.listDefaultAudiences(&policy)
@@ -122,9 +123,9 @@ func (x *tokenRequest) decideAudience() error {
 	for i, target := range d.Audience {
 		var err error
 		if !x.hasChecked(target) {
-			err = policy.checkTarget(target, exchanged && !d.fromIDToken || oauth.HasAudience(defaults, target))
+			err = policy.checkTarget(target, inherits || oauth.HasAudience(defaults, target))
 		}
-		if err == nil && (!exchanged || d.choosesAudience) {
+		if err == nil && !inherits {
 			err = x.checkConsented(&policy, target)
 		}
 		switch {

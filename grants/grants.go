@@ -140,8 +140,7 @@ type Decision struct {
 
 	skipsConsent     bool // an administrator decided in place of the user, or an agent continues a delegation
 	passesOn         bool // an exchange to which token_exchange_audiences applies
-	fromIDToken      bool // an exchange whose subject token names audiences only as a limit, as a refresh token does
-	choosesAudience  bool // an exchange of a token that has no audience to pass on
+	choosesAudience  bool // an exchange of a token that has no audience to pass on; an ID token's are only a limit
 	isHandedOver     bool // an exchange of a token that was issued to another client
 	fromIDJAG        bool // the grant is an ID-JAG
 	reportsResources bool // the response lists the audience as resource

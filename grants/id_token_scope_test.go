@@ -130,6 +130,18 @@ func TestAnIDTokenKeepsTheResourcesOfItsGrant(t *testing.T) {
 	w.expectError("an audience that the client has lost", out, err, oauth.InvalidTarget)
 }
 
+func TestAnIDTokenGivesAnUnapprovedClientOnlyWhatTheUserSaw(t *testing.T) {
+	t.Parallel()
+	w := newExchangeEnv(t)
+	seen := w.loginWith(func(a *state.Authorization) { a.Resources = []string{api} })
+	unseen := w.loginWith(func(a *state.Authorization) { a.Resources, a.Session = []string{api}, "" })
+	w.updateClient("app", func(c *state.Client) { c.Approval = &state.Approval{} })
+	w.putConsent("app", "openid", "read")
+	assert.Equal(t, api, w.expectClaims(w.exchangeIDToken(seen))["aud"])
+	out, err := w.exchangeIDToken(unseen)
+	w.expectError("a login without a browser", out, err, oauth.InvalidTarget)
+}
+
 func TestAnIDTokenEndsWithAllThatWasExchangedFromIt(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)

@@ -94,8 +94,8 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 	if out.Audience, err = exchangedAudience(in, s); err != nil {
 		return err
 	}
-	out.passesOn, out.fromIDToken = !isOwnWorkloadJWT(in, s), s.isIDToken
-	out.choosesAudience, out.isHandedOver = s.audience == nil, s.client != in.Client.GetId()
+	out.passesOn = !isOwnWorkloadJWT(in, s)
+	out.choosesAudience, out.isHandedOver = s.audience == nil || s.isIDToken, s.client != in.Client.GetId()
 	if err := narrowForAgents(in, s, actor, out); err != nil {
 		return err
 	}
@@ -125,7 +125,7 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 		}
 	}
 	if s.local != nil && s.isIDToken {
-		out.head = s.local.Head
+		out.head, out.Authorization.Resources = s.local.Head, s.audience
 	}
 	return nil
 }
