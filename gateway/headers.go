@@ -148,8 +148,8 @@ func (in *inputs) noteOverride(method string) {
 	in.override = method
 }
 
-// overrideParameter matches the name _method as PHP and Express read it.
-var overrideParameter = regexp.MustCompile(`(?i)^[ _.[]+method(\W|$)`)
+// overrideParameter matches the name _method as lenient backends read it.
+var overrideParameter = regexp.MustCompile(`(?i)^[] _.[]+method(\W|$)`)
 
 // readQuery notes a method override in the raw query of the request.
 func (in *inputs) readQuery(query string) {

@@ -97,7 +97,7 @@ func (g *Gateway) checkBesideAPIKey(r *Request) *Refusal {
 }
 
 // tokenParameter matches TokenParameter as lenient backends read it.
-var tokenParameter = regexp.MustCompile(`(?i)^[ []*access[_. []token([][\x00]|$)`)
+var tokenParameter = regexp.MustCompile(`(?i)^\W*access[_. []token(\W|$)`)
 
 // CutQueryTokens removes TokenParameter from a raw query, and returns its values. The rest keeps its spelling.
 func CutQueryTokens(query string) (rest string, tokens []string) {
