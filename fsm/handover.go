@@ -156,24 +156,30 @@ func (s step) acceptKey(k *state.ApplicationKey, tenants []string) {
 	s.passRevocationsOn(k, tenants)
 }
 
-// passRevocationsOn repeats in the tenants what a key's own tenant has revoked of its client.
+// passRevocationsOn revokes a key's client in the tenants as far as its own tenant has, by name or with all tokens.
 func (s step) passRevocationsOn(k *state.ApplicationKey, tenants []string) {
 	m := s.FindKeyManager(k.GetTenant(), k.GetKeyManager(), k.GetKeyManagerId())
-	for _, issuer := range slices.Concat(m.RevocationIssuers(), m.HandoverIssuers()) {
-		home := outside.Local(k.GetTenant(), issuer)
-		found, ok := s.Revocation(home.Tenant, home.Issuer, "client", k.GetConsumerKey(), 1)
-		if !ok {
-			continue
-		}
-		for _, tenant := range tenants {
-			e := &state.Event{Kind: "client", Target: k.GetConsumerKey(), IssuedBefore: found.IssuedBefore, ExpiresAt: found.ExpiresAt}
-			to := outside.Local(tenant, issuer)
-			known, _ := s.Revocation(to.Tenant, to.Issuer, e.GetKind(), e.GetTarget(), 1)
-			if known.IssuedBefore < found.IssuedBefore || known.ExpiresAt < found.ExpiresAt { // a repetition would undo that tenant's lift
-				s.repeatRevocation(e, to, s.cutoffIn(home.Lifts(), e) >= found.IssuedBefore)
-			}
+	for _, tenant := range tenants {
+		client := &state.Ending{Manager: m, Kind: "client", Target: k.GetConsumerKey(), Tenants: []string{tenant}}
+		for _, issuer := range slices.Concat(m.RevocationIssuers(), m.HandoverIssuers()) {
+			from, to := outside.Local(k.GetTenant(), issuer), outside.Local(tenant, issuer)
+			s.passRevocationOn(&state.Event{Kind: client.Kind, Target: client.Target}, from, to, client)
+			s.passRevocationOn(&state.Event{Kind: "keymanager", Target: outside.AllTokens}, from, to, client)
 		}
 	}
+}
+
+// passRevocationOn repeats the revocation of e's target, if one scope has any, as that of a client in another.
+func (s step) passRevocationOn(e *state.Event, from, to outside.Scope, client *state.Ending) {
+	found, _ := s.Revocation(from.Tenant, from.Issuer, e.GetKind(), e.GetTarget(), 1)
+	known, _ := s.Revocation(to.Tenant, to.Issuer, client.Kind, client.Target, 1)
+	if known.IssuedBefore >= found.IssuedBefore && known.ExpiresAt >= found.ExpiresAt { // a repetition would undo that tenant's lift
+		return
+	}
+	repeated := &state.Event{Kind: client.Kind, Target: client.Target, IssuedBefore: found.IssuedBefore, ExpiresAt: found.ExpiresAt}
+	s.repeatRevocation(repeated, to, s.cutoffIn(from.Lifts(), e) >= found.IssuedBefore)
+	_, err := s.revokeExchanged(client, found.ExpiresAt)
+	s.Fail(err)
 }
 
 // copyRevocations repeats the revocations of some scopes in another, with their lifts and for more seconds longer.

@@ -212,6 +212,7 @@ func (r *rewrite) run() error {
 			return err
 		}
 	}
+	r.revokeOrphanedTestTokens()
 	if err := errors.Join(r.revokeRemovedClients(), r.reviewShares(), r.markRemovedKeys(), r.CheckSealedKeys(r.checkSealed)); err != nil {
 		return err
 	}
@@ -319,12 +320,11 @@ func (r *rewrite) finishTenant(tenant string) error {
 		if _, err := r.revokeAll(&state.Event{Tenant: tenant, Kind: "keymanager", Target: state.ResidentKeyManager, ExpiresAt: end}); err != nil {
 			return err
 		}
-		if seq, err := r.endElsewhere(&state.Principal{Tenant: tenant, Kind: "keymanager"}, 0, 0); err != nil {
+		if seq, err := r.endElsewhere(&state.Principal{Tenant: tenant, Kind: "keymanager", ByAdmin: true}, 0, 0); err != nil {
 			return err
 		} else if seq != 0 {
 			r.warn("the tenant %q has lost its revocations, so all tokens of its key managers end; lift that for those whose tokens have no iat", tenant)
 		}
-		r.Fail(r.eachApplication(tenant, "", r.revokeSharedKeys))
 	}
 	if err := errors.Join(r.stopUnfitAgents(tenant), r.dropRevokedAPIKeys(tenant)); err != nil {
 		return err

@@ -146,21 +146,20 @@ func (r *rewrite) holdIssuersBack(tenant string) {
 	}
 }
 
-// revokeSharedKeys stands in for the lost revocations of a shared application's clients at global key managers.
-func (r *rewrite) revokeSharedKeys(app *state.Application) error {
-	tenant := app.GetTenant()
-	if len(lookUp(r, tenant, app.GetId(), r.backup.Application).GetShares()) == 0 {
-		return nil
-	}
-	offer, err := state.OfferOf(r.step, app)
-	for _, k := range offer.Keys {
-		m := r.FindKeyManager(tenant, k.GetKeyManager(), k.GetKeyManagerId())
-		client := &state.Principal{Tenant: tenant, Manager: m, Kind: "client", Target: k.GetConsumerKey(), OnlyHere: true}
-		if _, err := r.endElsewhere(client, 0, 0); err != nil {
-			return err
+// revokeOrphanedTestTokens revokes the test tokens of the tenants that the restore removes, since others may accept them.
+func (r *rewrite) revokeOrphanedTestTokens() {
+	for _, tenant := range r.running.Tenants() {
+		if r.continues(tenant.GetId()) {
+			continue
+		}
+		all, err := r.running.AllTestTokens(tenant.GetId())
+		r.Fail(err)
+		for _, t := range all {
+			for _, issuer := range t.GetIssuers() {
+				r.revokeTestToken(t, issuer)
+			}
 		}
 	}
-	return err
 }
 
 // reviewShares gives the tenants that get a shared key back the revocations that they have missed.

@@ -90,6 +90,7 @@ func (s step) followSuspension(old, next *state.Tenant) error {
 	}
 	if next.GetDisabled() {
 		s.revokeAtReceivers(next.GetId(), "keymanager", state.ResidentKeyManager)
+		s.Fail(s.revokeTestTokens(next.GetId(), "", anybody))
 	}
 	return s.eachApplication(next.GetId(), "", func(app *state.Application) error {
 		if len(app.ActiveShares()) == 0 {

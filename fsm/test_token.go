@@ -88,7 +88,10 @@ func (s step) revokeTestToken(t *state.TestToken, issuer string) {
 	in := func(tenant string) *state.Principal {
 		return s.principalOf(&command.Revoke{Tenant: tenant, Issuer: issuer, OnlyHere: true})
 	}
-	all := []*state.Principal{in(t.GetTenant())}
+	var all []*state.Principal
+	if s.HasTenant(t.GetTenant()) {
+		all = append(all, in(t.GetTenant()))
+	}
 	if t.GetGlobal() {
 		global, _ := s.KeyManagerOfRevocation(state.GlobalTenant, issuer)
 		if !global.GetGlobal() {

@@ -31,3 +31,8 @@ func (b *Batch) TestTokens(tenant, user string) (all []*TestToken, err error) {
 	})
 	return all, err
 }
+
+// AllTestTokens returns the test tokens of a tenant.
+func (v *View) AllTestTokens(tenant string) ([]*TestToken, error) {
+	return scanRecords[TestToken](v.db.Scan, tableTestTokens, tenant)
+}

@@ -285,6 +285,41 @@ func TestTheRevocationOfASharedClientReachesItsReceiver(t *testing.T) {
 	}
 }
 
+func TestAnAcceptedKeyEndsWhatWasExchangedFromItsRevokedTokens(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"global": true, "token_type": "both", "alias": "sts"})
+	owner := f.addTenant("own")
+	gate := f.createMachine("gate", object{"grant_types": []string{agentExchange}})
+	app := apps + "/" + f.addKey(owner, "own", "shop", true)
+	form := agentExchangeForm(f.jwt(object{"sub": "shop", "azp": "shop", "aud": "sts"}), "subject_token_type", agentJWT)
+	exchanged := gate.Await(200, "POST", "/oauth2/token", form).Field("access_token")
+	revokeAndWait(owner, object{"key_manager": "world", "client_id": "shop"})
+	assert.False(t, f.isRevoked(exchanged))
+	owner.Await(200, "PATCH", app, object{"tenants": []string{"default"}})
+	f.Await(200, "POST", app+"/accept", nil)
+	assert.True(t, f.isRevoked(exchanged))
+}
+
+func TestATestTokenEndsEverywhereWithItsTenant(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"global": true})
+	backup := f.takeBackup()
+	for tenant, end := range map[string]func(){
+		"suspended": func() { f.patch("tenants/suspended", 200, `{"enabled":false}`) },
+		"deleted":   func() { f.Await(200, "DELETE", "/admin/v1/tenants/deleted?force=true&wait=gateways", nil) },
+		"removed":   func() { f.restoreBackup(backup, "?exact=true") },
+	} {
+		user := f.addTenant(tenant).Await(201, "POST", "/admin/v1/users", object{"username": "dev"}).Field("id")
+		f.commit(&command.RecordTestToken{Token: &state.TestToken{
+			Tenant: tenant, User: user, Target: tenant, Issuers: []string{f.world.URL}, Global: true, ExpiresAt: time.Now().Unix() + 3600,
+		}})
+		token := f.jwt(object{"jti": tenant})
+		f.expect("", token, tenant)
+		end()
+		f.expect(gateway.Revoked, token, tenant)
+	}
+}
+
 func TestARestoredShareBringsTheRevocationsOfItsClient(t *testing.T) {
 	t.Parallel()
 	for _, isDeleted := range []bool{false, true} {
