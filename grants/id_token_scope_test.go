@@ -134,12 +134,15 @@ func TestAnIDTokenGivesAnUnapprovedClientOnlyWhatTheUserSaw(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)
 	seen := w.loginWith(func(a *state.Authorization) { a.Resources = []string{api} })
+	skipped := w.loginWith(func(a *state.Authorization) { a.Resources, a.SkippedConsent = []string{api}, true })
 	unseen := w.loginWith(func(a *state.Authorization) { a.Resources, a.Session = []string{api}, "" })
 	w.updateClient("app", func(c *state.Client) { c.Approval = &state.Approval{} })
 	w.putConsent("app", "openid", "read")
 	assert.Equal(t, api, w.expectClaims(w.exchangeIDToken(seen))["aud"])
 	out, err := w.exchangeIDToken(unseen)
 	w.expectError("a login without a browser", out, err, oauth.InvalidTarget)
+	out, err = w.exchangeIDToken(skipped)
+	w.expectError("a login without the consent page", out, err, oauth.InvalidGrant)
 }
 
 func TestAnIDTokenEndsWithAllThatWasExchangedFromIt(t *testing.T) {

@@ -73,7 +73,7 @@ func (p *Pipeline) mintIDToken(
 // of an assertion's issuer do not fit into it, so such an ID token gets no scope to pass on.
 func (x *tokenRequest) describeGrant() tokens.IDTokenGrant {
 	d, a := &x.out, x.out.Authorization
-	grant := tokens.IDTokenGrant{Grant: d.Grant, DerivedFrom: d.DerivedFrom}
+	grant := tokens.IDTokenGrant{Grant: d.Grant, DerivedFrom: d.DerivedFrom, SkippedConsent: a.GetSkippedConsent()}
 	if len(d.Details) == 0 && d.AssertedBy == nil {
 		grant.Scope = d.Scope
 	}

@@ -125,7 +125,8 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 		}
 	}
 	if s.local != nil && s.isIDToken {
-		out.head, out.Authorization.Resources = s.local.Head, s.audience
+		out.head = s.local.Head
+		out.Authorization.Resources, out.Authorization.SkippedConsent = s.audience, s.local.SkippedConsent
 	}
 	return nil
 }

@@ -197,6 +197,9 @@ func (p *Pipeline) checkConsent(v *state.View, client *state.Client, d *Decision
 	if client.SkipsConsent() || d.skipsConsent || hasNothingToApprove {
 		return nil
 	}
+	if a.GetSkippedConsent() { // her other consents do not cover its resources and details
+		return oauth.InvalidGrant.With("the user has not consented to this grant, and the client now has to ask; take them through the login page")
+	}
 	consent, err := v.ValidConsent(a.GetTenant(), a.GetUser(), client.GetId())
 	if errors.Is(err, state.ErrNotFound) {
 		return oauth.InvalidGrant.Withf("the user has not consented to this client, or no longer; %s", adviseOnConsent(client))

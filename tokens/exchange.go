@@ -14,6 +14,8 @@ type TokenInfo struct {
 	Login
 	SessionID string   // sid of an ID token
 	Resources []string // those that the grant of an ID token named
+
+	SkippedConsent bool // see IDTokenGrant
 }
 
 // IsOwnIssuer reports whether issuer is a current or former issuer identifier of this cluster.
@@ -73,7 +75,7 @@ func (i *Introspector) VerifyIDToken(v *state.View, tenant, token string) (*Toke
 	c.Epoch, c.Head, c.Grant, c.DerivedFrom = login.Epoch, login.Head, login.Grant, login.DerivedFrom
 	c.AddTarget(verify.KindGrant, grantOfIDToken(c.JTI))
 	c.JTI = ""
-	c.Scope, c.Resources = login.Scope, login.Resources
+	c.Scope, c.Resources, c.SkippedConsent = login.Scope, login.Resources, login.SkippedConsent
 	c.JKT, c.X5T, c.Bound = login.JKT, login.X5T, login.JKT != "" || login.X5T != ""
 	c.SessionID = cmp.Or(c.SessionID, login.Session)
 	client, ok := v.Client(tenant, c.Audience[0])

@@ -51,6 +51,8 @@ type IDTokenGrant struct {
 	Session string `json:"i,omitempty"`
 	// DerivedFrom is the origin of the access token that came with it.
 	DerivedFrom []string `json:"d,omitempty"`
+	// SkippedConsent is that of the grant's state.Authorization.
+	SkippedConsent bool `json:"n,omitempty"`
 }
 
 // sealedLogin holds what Keyraft needs when an ID token comes back. The values are encrypted into the

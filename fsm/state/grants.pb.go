@@ -43,16 +43,17 @@ type Authorization struct {
 	Jkt       string   `protobuf:"bytes,12,opt,name=jkt,proto3" json:"jkt,omitempty"` // DPoP key (RFC 9449 §6.1)
 	X5T       string   `protobuf:"bytes,13,opt,name=x5t,proto3" json:"x5t,omitempty"` // certificate, x5t#S256 (RFC 8705 §3.1)
 	// The login.
-	Session       string   `protobuf:"bytes,14,opt,name=session,proto3" json:"session,omitempty"`                       // sid; "": none
-	AtBrowser     bool     `protobuf:"varint,15,opt,name=at_browser,json=atBrowser,proto3" json:"at_browser,omitempty"` // granted in a browser session, which may have ended since
-	AuthTime      int64    `protobuf:"varint,16,opt,name=auth_time,json=authTime,proto3" json:"auth_time,omitempty"`    // seconds
-	Acr           string   `protobuf:"bytes,17,opt,name=acr,proto3" json:"acr,omitempty"`
-	Amr           []string `protobuf:"bytes,18,rep,name=amr,proto3" json:"amr,omitempty"`
-	Factors       []byte   `protobuf:"bytes,27,opt,name=factors,proto3" json:"factors,omitempty"`                                  // see Session
-	Provider      string   `protobuf:"bytes,19,opt,name=provider,proto3" json:"provider,omitempty"`                                // id of the identity provider or realm that the user signed in with
-	ProviderLogin string   `protobuf:"bytes,20,opt,name=provider_login,json=providerLogin,proto3" json:"provider_login,omitempty"` // id of the ProviderLogin
-	LoginIssuer   string   `protobuf:"bytes,21,opt,name=login_issuer,json=loginIssuer,proto3" json:"login_issuer,omitempty"`       // iss of its ID tokens, if the tenant has several issuers
-	Head          uint64   `protobuf:"varint,22,opt,name=head,proto3" json:"head,omitempty"`                                       // latest event number when a device or CIBA request was approved
+	Session        string   `protobuf:"bytes,14,opt,name=session,proto3" json:"session,omitempty"`                                      // sid; "": none
+	AtBrowser      bool     `protobuf:"varint,15,opt,name=at_browser,json=atBrowser,proto3" json:"at_browser,omitempty"`                // granted in a browser session, which may have ended since
+	SkippedConsent bool     `protobuf:"varint,28,opt,name=skipped_consent,json=skippedConsent,proto3" json:"skipped_consent,omitempty"` // its client did not have to ask the user
+	AuthTime       int64    `protobuf:"varint,16,opt,name=auth_time,json=authTime,proto3" json:"auth_time,omitempty"`                   // seconds
+	Acr            string   `protobuf:"bytes,17,opt,name=acr,proto3" json:"acr,omitempty"`
+	Amr            []string `protobuf:"bytes,18,rep,name=amr,proto3" json:"amr,omitempty"`
+	Factors        []byte   `protobuf:"bytes,27,opt,name=factors,proto3" json:"factors,omitempty"`                                  // see Session
+	Provider       string   `protobuf:"bytes,19,opt,name=provider,proto3" json:"provider,omitempty"`                                // id of the identity provider or realm that the user signed in with
+	ProviderLogin  string   `protobuf:"bytes,20,opt,name=provider_login,json=providerLogin,proto3" json:"provider_login,omitempty"` // id of the ProviderLogin
+	LoginIssuer    string   `protobuf:"bytes,21,opt,name=login_issuer,json=loginIssuer,proto3" json:"login_issuer,omitempty"`       // iss of its ID tokens, if the tenant has several issuers
+	Head           uint64   `protobuf:"varint,22,opt,name=head,proto3" json:"head,omitempty"`                                       // latest event number when a device or CIBA request was approved
 	// A trusted issuer or a delegation.
 	Issuer        string       `protobuf:"bytes,23,opt,name=issuer,proto3" json:"issuer,omitempty"`         // trusted issuer that asserted the subject
 	Attributes    []*Attribute `protobuf:"bytes,24,rep,name=attributes,proto3" json:"attributes,omitempty"` // claims from a trusted issuer
@@ -193,6 +194,13 @@ func (x *Authorization) GetSession() string {
 func (x *Authorization) GetAtBrowser() bool {
 	if x != nil {
 		return x.AtBrowser
+	}
+	return false
+}
+
+func (x *Authorization) GetSkippedConsent() bool {
+	if x != nil {
+		return x.SkippedConsent
 	}
 	return false
 }
@@ -1914,7 +1922,7 @@ var File_fsm_state_grants_proto protoreflect.FileDescriptor
 
 const file_fsm_state_grants_proto_rawDesc = "" +
 	"\n" +
-	"\x16fsm/state/grants.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/clients.proto\x1a\x18fsm/state/identity.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/tenants.proto\"\xc9\x05\n" +
+	"\x16fsm/state/grants.proto\x12\x10keyraft.state.v1\x1a\x17fsm/state/clients.proto\x1a\x18fsm/state/identity.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/tenants.proto\"\xf2\x05\n" +
 	"\rAuthorization\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x1b\n" +
 	"\tclient_id\x18\x02 \x01(\tR\bclientId\x12\x12\n" +
@@ -1932,7 +1940,8 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"\x03x5t\x18\r \x01(\tR\x03x5t\x12\x18\n" +
 	"\asession\x18\x0e \x01(\tR\asession\x12\x1d\n" +
 	"\n" +
-	"at_browser\x18\x0f \x01(\bR\tatBrowser\x12\x1b\n" +
+	"at_browser\x18\x0f \x01(\bR\tatBrowser\x12'\n" +
+	"\x0fskipped_consent\x18\x1c \x01(\bR\x0eskippedConsent\x12\x1b\n" +
 	"\tauth_time\x18\x10 \x01(\x03R\bauthTime\x12\x10\n" +
 	"\x03acr\x18\x11 \x01(\tR\x03acr\x12\x10\n" +
 	"\x03amr\x18\x12 \x03(\tR\x03amr\x12\x18\n" +

@@ -427,3 +427,19 @@ func TestAVerifierMayBePlainBase64(t *testing.T) {
 	code := w.mustGetCode("code_challenge", base64.RawURLEncoding.EncodeToString(sum[:]))
 	must(w.redeem("spa", code, "code_verifier", plain))(t)
 }
+
+func TestAGrantThatSkippedConsentEndsWhenItsClientHasToAsk(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	login, code := must(w.redeem("spa", w.mustGetCode()))(t), w.mustGetCode()
+	w.updateClient("spa", func(c *state.Client) { c.SkipConsent = false })
+	w.MustPropose(t, &command.PutConsent{Consent: &state.Consent{
+		Tenant: "default", User: "u1", ClientId: "spa", Scopes: []string{"openid", "offline_access", "read"},
+	}})
+	_, err := w.refresh("spa", string(login.Refresh))
+	w.assertError("its refresh token", err, oauth.InvalidGrant)
+	_, err = w.redeem("spa", code)
+	w.assertError("its code", err, oauth.InvalidGrant)
+	login = must(w.redeem("spa", w.mustGetCode()))(t)
+	must(w.refresh("spa", string(login.Refresh)))(t)
+}
