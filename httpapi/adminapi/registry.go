@@ -165,7 +165,7 @@ func (g *collection[T]) handleCreate(a *api, r *request) error {
 	case errors.Is(err, command.Exists) && key == g.defaultKey:
 		return conflictError("exists", key, "this %s already exists; update it, or give the new one a name", g.noun)
 	case errors.Is(err, command.Exists):
-		return conflictError("exists", key, "a %s with this name already exists; update it, or choose another name", g.noun)
+		return conflictError("exists", key, "another %s with this name already exists; update it, or choose another name", g.noun)
 	case errors.Is(err, command.NotReady):
 		return conflictError("conflict", "", "the tenant has reached its limit for this kind of resource; delete one first")
 	case err != nil:
@@ -314,7 +314,7 @@ func (g *collection[T]) changeRow(
 		var name string
 		key := keyOf(g.key)
 		if raw, ok := sent[key]; ok && (json.Unmarshal(raw, &name) != nil || name != line.Name) {
-			return invalidField(key, "a %s cannot be renamed; create a new one", g.noun)
+			return invalidField(key, "this %s cannot be renamed; create a new one", g.noun)
 		}
 		delete(sent, key)
 		if string(sent["created_at"]) == "0" { // a built-in entry that was read before its first change
