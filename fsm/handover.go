@@ -162,23 +162,25 @@ func (s step) passRevocationsOn(k *state.ApplicationKey, tenants []string) {
 	for _, tenant := range tenants {
 		client := &state.Ending{Manager: m, Kind: "client", Target: k.GetConsumerKey(), Tenants: []string{tenant}}
 		for _, issuer := range slices.Concat(m.RevocationIssuers(), m.HandoverIssuers()) {
-			from, to := outside.Local(k.GetTenant(), issuer), outside.Local(tenant, issuer)
-			s.passRevocationOn(&state.Event{Kind: client.Kind, Target: client.Target}, from, to, client)
-			s.passRevocationOn(&state.Event{Kind: "keymanager", Target: outside.AllTokens}, from, to, client)
+			s.passRevocationOn(client, outside.Local(k.GetTenant(), issuer), outside.Local(tenant, issuer))
 		}
 	}
 }
 
-// passRevocationOn repeats the revocation of e's target, if one scope has any, as that of a client in another.
-func (s step) passRevocationOn(e *state.Event, from, to outside.Scope, client *state.Ending) {
-	found, _ := s.Revocation(from.Tenant, from.Issuer, e.GetKind(), e.GetTarget(), 1)
+// passRevocationOn sums up the revocations of one scope that cover a client, and repeats that in another.
+func (s step) passRevocationOn(client *state.Ending, from, to outside.Scope) {
+	sum, isLifted := &state.Event{Kind: client.Kind, Target: client.Target}, true
+	for _, e := range []*state.Event{{Kind: client.Kind, Target: client.Target}, {Kind: "keymanager", Target: outside.AllTokens}} {
+		found, _ := s.Revocation(from.Tenant, from.Issuer, e.GetKind(), e.GetTarget(), 1)
+		sum.IssuedBefore, sum.ExpiresAt = max(sum.IssuedBefore, found.IssuedBefore), max(sum.ExpiresAt, found.ExpiresAt)
+		isLifted = isLifted && s.cutoffIn(from.Lifts(), e) >= found.IssuedBefore
+	}
 	known, _ := s.Revocation(to.Tenant, to.Issuer, client.Kind, client.Target, 1)
-	if known.IssuedBefore >= found.IssuedBefore && known.ExpiresAt >= found.ExpiresAt { // a repetition would undo that tenant's lift
+	if known.IssuedBefore >= sum.IssuedBefore && known.ExpiresAt >= sum.ExpiresAt { // a repetition would undo that tenant's lift
 		return
 	}
-	repeated := &state.Event{Kind: client.Kind, Target: client.Target, IssuedBefore: found.IssuedBefore, ExpiresAt: found.ExpiresAt}
-	s.repeatRevocation(repeated, to, s.cutoffIn(from.Lifts(), e) >= found.IssuedBefore)
-	_, err := s.revokeExchanged(client, found.ExpiresAt)
+	s.repeatRevocation(sum, to, isLifted)
+	_, err := s.revokeExchanged(client, sum.ExpiresAt)
 	s.Fail(err)
 }
 

@@ -155,8 +155,8 @@ func (r *rewrite) revokeOrphanedTestTokens() {
 		all, err := r.running.AllTestTokens(tenant.GetId())
 		r.Fail(err)
 		for _, t := range all {
-			for _, issuer := range t.GetIssuers() {
-				r.revokeTestToken(t, issuer)
+			if len(t.GetIssuers()) > 0 {
+				r.revokeForeignTestToken(t)
 			}
 		}
 	}

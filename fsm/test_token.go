@@ -60,17 +60,7 @@ func (s step) revokeTestTokens(tenant, user string, sparesHeld bool) error {
 			s.recordRevocation(&state.Event{Tenant: tenant, Kind: state.LinkKind, Target: t.GetTarget(), ExpiresAt: t.GetExpiresAt()})
 			continue
 		}
-		if m := s.FindKeyManager(tenant, t.GetKeyManager(), t.GetKeyManagerId()); m != nil { // it may have been changed since
-			t.Issuers, t.Global = append(t.Issuers, without(m.IssuersIn(tenant), t.GetIssuers())...), t.GetGlobal() || m.GetGlobal()
-		}
-		for _, m := range s.KeyManagers(tenant) { // another record of its server may take it now
-			if overlaps(m.IssuersIn(tenant), t.GetIssuers()) {
-				t.Issuers = append(t.Issuers, without(m.RevocationIssuers(), t.GetIssuers())...)
-			}
-		}
-		for _, issuer := range t.GetIssuers() {
-			s.revokeTestToken(t, issuer)
-		}
+		s.revokeForeignTestToken(t)
 	}
 	return err
 }
@@ -79,6 +69,22 @@ func (s step) revokeTestTokens(tenant, user string, sparesHeld bool) error {
 func (s step) revokeTestTokensOfProgram(tenant, client string) {
 	if owner := state.ClientOwner + client; fitsKey(owner) {
 		s.Fail(s.revokeTestTokens(tenant, owner, anybody))
+	}
+}
+
+// revokeForeignTestToken revokes another key manager's token at every issuer that may take it now.
+func (s step) revokeForeignTestToken(t *state.TestToken) {
+	tenant := t.GetTenant()
+	if m := s.FindKeyManager(tenant, t.GetKeyManager(), t.GetKeyManagerId()); m != nil { // it may have been changed since
+		t.Issuers, t.Global = append(t.Issuers, without(m.IssuersIn(tenant), t.GetIssuers())...), t.GetGlobal() || m.GetGlobal()
+	}
+	for _, m := range s.KeyManagers(tenant) { // another record of its server may take it now
+		if overlaps(m.IssuersIn(tenant), t.GetIssuers()) {
+			t.Issuers = append(t.Issuers, without(m.RevocationIssuers(), t.GetIssuers())...)
+		}
+	}
+	for _, issuer := range t.GetIssuers() {
+		s.revokeTestToken(t, issuer)
 	}
 }
 

@@ -300,6 +300,21 @@ func TestAnAcceptedKeyEndsWhatWasExchangedFromItsRevokedTokens(t *testing.T) {
 	assert.True(t, f.isRevoked(exchanged))
 }
 
+func TestAnAcceptedKeyStaysBlockedUntilItsOwnerHasLiftedEveryRevocation(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"global": true})
+	owner := f.addTenant("own")
+	app, client := apps+"/"+f.addKey(owner, "own", "shop", true), object{"key_manager": "world", "client_id": "shop"}
+	revokeAndWait(owner, object{"key_manager": "world", "all": true})
+	revokeAndWait(owner, client)
+	owner.Await(200, "POST", "/admin/v1/revocations/lift", client)
+	untimed := f.jwt(object{"azp": "shop", "iat": nil})
+	f.expect("", untimed, "a stranger")
+	owner.Await(200, "PATCH", app, object{"tenants": []string{"default"}})
+	f.Await(200, "POST", app+"/accept", nil)
+	f.expect(gateway.Revoked, untimed, "accepted")
+}
+
 func TestATestTokenEndsEverywhereWithItsTenant(t *testing.T) {
 	t.Parallel()
 	f := newEndingFixture(t, object{"global": true})
@@ -338,7 +353,7 @@ func TestARestoredShareBringsTheRevocationsOfItsClient(t *testing.T) {
 		f.expectIn("acme", "", token, "a stranger there")
 		if isDeleted {
 			f.Await(200, "DELETE", "/admin/v1/tenants/own?force=true&wait=gateways", nil)
-			f.Await(404, "GET", "/admin/v1/tenants/own", nil)
+			testwait.Until(t, "the tenant is gone", func() bool { return f.Send("GET", "/admin/v1/tenants/own", nil).Status == 404 })
 		}
 		f.restoreBackup(backup, "?exact=true")
 		f.patch("tenants/own", 200, `{"enabled":true}`)
