@@ -72,7 +72,7 @@ func (g idJAGExchange) readIDToken(in *Input, text string, out *Decision) error 
 	found := s.local
 	out.Authorization = &state.Authorization{
 		User: user.GetId(), Subject: found.Subject, Session: found.SessionID, AuthTime: found.AuthTime,
-		Acr: found.ACR, Amr: found.AMR, Act: found.Act,
+		Acr: found.ACR, Amr: found.AMR, Act: found.Act, SkippedConsent: found.SkippedConsent,
 	}
 	out.Subject = found.Subject
 	out.Grant = found.Grant

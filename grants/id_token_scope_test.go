@@ -134,15 +134,24 @@ func TestAnIDTokenGivesAnUnapprovedClientOnlyWhatTheUserSaw(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)
 	seen := w.loginWith(func(a *state.Authorization) { a.Resources = []string{api} })
-	skipped := w.loginWith(func(a *state.Authorization) { a.Resources, a.SkippedConsent = []string{api}, true })
 	unseen := w.loginWith(func(a *state.Authorization) { a.Resources, a.Session = []string{api}, "" })
 	w.updateClient("app", func(c *state.Client) { c.Approval = &state.Approval{} })
 	w.putConsent("app", "openid", "read")
 	assert.Equal(t, api, w.expectClaims(w.exchangeIDToken(seen))["aud"])
 	out, err := w.exchangeIDToken(unseen)
 	w.expectError("a login without a browser", out, err, oauth.InvalidTarget)
-	out, err = w.exchangeIDToken(skipped)
-	w.expectError("a login without the consent page", out, err, oauth.InvalidGrant)
+}
+
+func TestAnIDTokenThatSkippedConsentEndsWhenItsClientHasToAsk(t *testing.T) {
+	t.Parallel()
+	forEachIDTokenExchange(t, func(t *testing.T, w *testEnv, ask []string) {
+		login := w.loginWith(func(a *state.Authorization) { a.SkippedConsent = true })
+		w.putConsent("app", "openid", "read")
+		must(w.exchangeIDToken(login, ask...))(t)
+		w.updateClient("app", func(c *state.Client) { c.SkipConsent = false })
+		out, err := w.exchangeIDToken(login, ask...)
+		w.expectError("the client has to ask", out, err, oauth.InvalidGrant)
+	})
 }
 
 func TestAnIDTokenEndsWithAllThatWasExchangedFromIt(t *testing.T) {

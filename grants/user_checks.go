@@ -192,13 +192,13 @@ func (d *Decision) outlivesSession(client *state.Client) bool {
 // may skip consent. It stores the consent's version in seen.Consent, to detect a concurrent change.
 func (p *Pipeline) checkConsent(v *state.View, client *state.Client, d *Decision, seen *command.Decided) error {
 	a, scope := d.Authorization, d.Scope
+	if a.GetSkippedConsent() && !client.SkipsConsent() { // her other consents do not cover its resources and details
+		return oauth.InvalidGrant.With("the user has not consented to this grant, and the client now has to ask; take them through the login page")
+	}
 	// Even an empty scope needs consent if the client is not approved, or if the user has not seen the client.
 	hasNothingToApprove := scope == "" && !d.PreAuthenticated && client.IsApproved()
 	if client.SkipsConsent() || d.skipsConsent || hasNothingToApprove {
 		return nil
-	}
-	if a.GetSkippedConsent() { // her other consents do not cover its resources and details
-		return oauth.InvalidGrant.With("the user has not consented to this grant, and the client now has to ask; take them through the login page")
 	}
 	consent, err := v.ValidConsent(a.GetTenant(), a.GetUser(), client.GetId())
 	if errors.Is(err, state.ErrNotFound) {
