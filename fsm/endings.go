@@ -121,7 +121,7 @@ func (s step) liftBlock(c *command.LiftBlock) (r command.Result, err error) {
 	if !slices.ContainsFunc(scopes, isRevoked) { // a typing error must not lift the block of the tokens that name nobody
 		return reject(command.NotFound)
 	}
-	for _, scope := range slices.Concat(scopesOf(m.HandoverIssuers()), scopes) {
+	for _, scope := range slices.Concat(scopesOf(m.AllHandoverIssuers()), scopes) {
 		for _, t := range targets {
 			if block, ok := s.Revocation(scope.Tenant, scope.Issuer, t[0], t[1], 1); ok {
 				r.Seq = s.recordRevocation(&state.Event{
@@ -136,6 +136,9 @@ func (s step) liftBlock(c *command.LiftBlock) (r command.Result, err error) {
 	}
 	return r, nil
 }
+
+// maxFormerHandover bounds the events of one revocation.
+const maxFormerHandover = 16
 
 // keepEndings makes sure that no revoked token comes back when the key manager old, which may be nil, becomes next.
 func (s step) keepEndings(old, next *state.KeyManager) {
@@ -152,6 +155,10 @@ func (s step) keepEndings(old, next *state.KeyManager) {
 		s.inheritRevocations(next, server)
 	}
 	s.leaveRevocations(old, next)
+	if old != nil {
+		former := without(old.AllHandoverIssuers(), next.HandoverIssuers())
+		next.FormerHandover = former[:min(len(former), maxFormerHandover)]
+	}
 }
 
 // spreadRevocations prolongs the revocations if tokens may now live longer, and notes in next which tokens are too old for that.

@@ -31,6 +31,25 @@ func (s step) noteFormerIssuers(old, next *state.KeyManager) {
 			}
 		}
 		s.passClaimsToRules(tenant, old)
+		s.followEndpoint(tenant, next)
+	}
+}
+
+// followEndpoint lets m stay the successor of the key managers whose opaque tokens it took at an earlier endpoint. m may be nil.
+func (s step) followEndpoint(tenant string, m *state.KeyManager) {
+	endpoint, all := m.EndpointIssuer(), s.FormerIssuers(tenant)
+	if !slices.Contains(m.IssuersIn(tenant), endpoint) {
+		return
+	}
+	for _, f := range all {
+		isNoted := slices.ContainsFunc(all, func(other *state.FormerIssuer) bool {
+			return other.GetIssuer() == endpoint && other.GetKeyManagerId() == f.GetKeyManagerId()
+		})
+		if !isNoted && f.GetKeyManagerId() != m.GetId() && slices.Contains(m.GetFormerHandover(), f.GetIssuer()) {
+			f = cloneOf(f)
+			f.Issuer = endpoint
+			s.PutFormerIssuer(f)
+		}
 	}
 }
 

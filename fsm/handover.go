@@ -161,7 +161,7 @@ func (s step) passRevocationsOn(k *state.ApplicationKey, tenants []string) {
 	m := s.FindKeyManager(k.GetTenant(), k.GetKeyManager(), k.GetKeyManagerId())
 	for _, tenant := range tenants {
 		client := &state.Ending{Manager: m, Kind: "client", Target: k.GetConsumerKey(), Tenants: []string{tenant}}
-		for _, issuer := range slices.Concat(m.RevocationIssuers(), m.HandoverIssuers()) {
+		for _, issuer := range slices.Concat(m.RevocationIssuers(), m.AllHandoverIssuers()) {
 			s.passRevocationOn(client, outside.Local(k.GetTenant(), issuer), outside.Local(tenant, issuer))
 		}
 	}

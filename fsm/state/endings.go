@@ -40,6 +40,11 @@ func (m *KeyManager) HandoverIssuers() (issuers []string) {
 	return issuers
 }
 
+// AllHandoverIssuers adds those that the key manager has given up, since a later record or a restore may take their tokens again.
+func (m *KeyManager) AllHandoverIssuers() []string {
+	return append(m.HandoverIssuers(), m.GetFormerHandover()...)
+}
+
 // EndpointIssuer returns what identifies the key manager's server in place of an issuer, or "".
 func (m *KeyManager) EndpointIssuer() string {
 	return outside.EndpointIssuer(m.GetEndpoints().GetIntrospect())
@@ -188,7 +193,7 @@ const (
 
 // Scopes returns where the ending's events are stored.
 func (e *Ending) Scopes() (scopes []outside.Scope) {
-	for _, issuer := range slices.Concat(e.Manager.HandoverIssuers(), e.Manager.RevocationIssuers()) {
+	for _, issuer := range slices.Concat(e.Manager.AllHandoverIssuers(), e.Manager.RevocationIssuers()) {
 		if e.Tenants == nil {
 			scopes = append(scopes, outside.Main(e.Manager.GetTenant(), e.Manager.GetGlobal(), issuer))
 		}

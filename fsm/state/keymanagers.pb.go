@@ -55,6 +55,7 @@ type KeyManager struct {
 	ClaimMappings    []*ClaimMapping  `protobuf:"bytes,23,rep,name=claim_mappings,json=claimMappings,proto3" json:"claim_mappings,omitempty"`
 	MaxTokenLifetime int64            `protobuf:"varint,24,opt,name=max_token_lifetime,json=maxTokenLifetime,proto3" json:"max_token_lifetime,omitempty"` // seconds; 0: the default
 	TokensAfter      int64            `protobuf:"varint,25,opt,name=tokens_after,json=tokensAfter,proto3" json:"tokens_after,omitempty"`                  // seconds; older tokens are refused, as their revocations may be forgotten
+	FormerHandover   []string         `protobuf:"bytes,49,rep,name=former_handover,json=formerHandover,proto3" json:"former_handover,omitempty"`          // the HandoverIssuers that it has given up, newest first; set by the state machine
 	FormerClaims     []*NamingClaims  `protobuf:"bytes,48,rep,name=former_claims,json=formerClaims,proto3" json:"former_claims,omitempty"`                // its own, and those of earlier records of its server; set by the state machine
 	// Keys of applications.
 	Registration    bool               `protobuf:"varint,26,opt,name=registration,proto3" json:"registration,omitempty"` // applications may register clients there
@@ -284,6 +285,13 @@ func (x *KeyManager) GetTokensAfter() int64 {
 		return x.TokensAfter
 	}
 	return 0
+}
+
+func (x *KeyManager) GetFormerHandover() []string {
+	if x != nil {
+		return x.FormerHandover
+	}
+	return nil
 }
 
 func (x *KeyManager) GetFormerClaims() []*NamingClaims {
@@ -912,7 +920,7 @@ var File_fsm_state_keymanagers_proto protoreflect.FileDescriptor
 
 const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\n" +
-	"\x1bfsm/state/keymanagers.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/signals.proto\"\x80\f\n" +
+	"\x1bfsm/state/keymanagers.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\x1a\x1afsm/state/server_tls.proto\x1a\x17fsm/state/signals.proto\"\xa9\f\n" +
 	"\n" +
 	"KeyManager\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
@@ -946,7 +954,8 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\fscopes_claim\x18\x16 \x01(\tR\vscopesClaim\x12E\n" +
 	"\x0eclaim_mappings\x18\x17 \x03(\v2\x1e.keyraft.state.v1.ClaimMappingR\rclaimMappings\x12,\n" +
 	"\x12max_token_lifetime\x18\x18 \x01(\x03R\x10maxTokenLifetime\x12!\n" +
-	"\ftokens_after\x18\x19 \x01(\x03R\vtokensAfter\x12C\n" +
+	"\ftokens_after\x18\x19 \x01(\x03R\vtokensAfter\x12'\n" +
+	"\x0fformer_handover\x181 \x03(\tR\x0eformerHandover\x12C\n" +
 	"\rformer_claims\x180 \x03(\v2\x1e.keyraft.state.v1.NamingClaimsR\fformerClaims\x12\"\n" +
 	"\fregistration\x18\x1a \x01(\bR\fregistration\x12)\n" +
 	"\x10token_generation\x18\x1b \x01(\bR\x0ftokenGeneration\x12\x1e\n" +

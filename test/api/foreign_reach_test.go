@@ -428,6 +428,35 @@ func TestAQualifiedSubjectMeansHerPlainNameToo(t *testing.T) {
 	f.expect(gateway.Revoked, token, "her own issuer")
 }
 
+func TestOpaqueTokensStayRevokedThroughEveryStepOfAHandover(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	app, backup := f.addKey(&f.Client, "default", "shop", true), f.takeBackup()
+	world, _ := f.node.LocalView().KeyManager("default", "world")
+	endpoint := world.GetEndpoints().GetIntrospect()
+	expect := func(want gateway.Reason, clients ...string) {
+		for _, client := range clients {
+			f.expect(want, f.opaque(client, object{"client_id": client, "scope": "read"}), client)
+		}
+	}
+	f.patch("key-managers/world", 200, `{"token_handling":[]}`)
+	revokeAndWait(&f.Client, object{"key_manager": "world", "client_id": "between"})
+	heir := f.world.KeyManager(object{"kind": "reference", "value": "world_"})
+	heir["name"], heir["issuer"], heir["endpoints"] = "heir", otherIssuer, object{"introspect": endpoint}
+	f.create("key-managers", heir)
+	expect(gateway.Revoked, "between")
+
+	heir["endpoints"] = object{"introspect": endpoint + "/v2"}
+	f.Await(200, "PATCH", "/admin/v1/key-managers/heir", heir)
+	expect("", "shop", "later")
+	revokeAndWait(&f.Client, object{"application": app})
+	revokeAndWait(&f.Client, object{"key_manager": "heir", "client_id": "later"})
+	expect(gateway.Revoked, "shop", "later")
+	f.restoreBackup(backup, "?exact=true")
+	expect(gateway.Revoked, "between", "shop", "later")
+	expect("", "other")
+}
+
 func TestAnOpaqueTestTokenEndsInEverySpelling(t *testing.T) {
 	t.Parallel()
 	f := newEndingFixture(t, nil)
