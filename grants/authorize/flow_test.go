@@ -468,7 +468,7 @@ func TestConsentIsHeldToItsScope(t *testing.T) {
 	w.MustPropose(t, &command.PutConsent{
 		Consent: &state.Consent{Tenant: "default", User: "u1", ClientId: "spa", Scopes: []string{"openid", "offline_access", "read"}},
 	})
-	token := string(must(w.redeem("spa", code))(t).Refresh) // the rejection did not consume the code
+	token := string(must(w.redeem("spa", w.mustGetCode()))(t).Refresh)
 	w.MustPropose(t, &command.DeleteConsent{Tenant: "default", User: "u1", ClientId: "spa"})
 	_, err = w.refresh("spa", token)
 	w.assertError("consent withdrawn", err, oauth.InvalidGrant)

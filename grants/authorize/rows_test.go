@@ -442,4 +442,6 @@ func TestAGrantThatSkippedConsentEndsWhenItsClientHasToAsk(t *testing.T) {
 	w.assertError("its code", err, oauth.InvalidGrant)
 	login = must(w.redeem("spa", w.mustGetCode()))(t)
 	must(w.refresh("spa", string(login.Refresh)))(t)
+	w.updateClient("spa", func(c *state.Client) { c.SkipConsent = true })
+	must(w.redeem("spa", code))(t) // the refusal did not consume it
 }
