@@ -433,12 +433,13 @@ func TestOpaqueTokensStayRevokedThroughEveryStepOfAHandover(t *testing.T) {
 	f := newEndingFixture(t, nil)
 	app, backup := f.addKey(&f.Client, "default", "shop", true), f.takeBackup()
 	world, _ := f.node.LocalView().KeyManager("default", "world")
-	endpoint := world.GetEndpoints().GetIntrospect()
+	endpoint := world.GetEndpoints().GetIntrospect() + "/moved"
 	expect := func(want gateway.Reason, clients ...string) {
 		for _, client := range clients {
 			f.expect(want, f.opaque(client, object{"client_id": client, "scope": "read"}), client)
 		}
 	}
+	f.Await(200, "PATCH", "/admin/v1/key-managers/world", object{"endpoints": object{"introspect": endpoint}})
 	f.patch("key-managers/world", 200, `{"token_handling":[]}`)
 	revokeAndWait(&f.Client, object{"key_manager": "world", "client_id": "between"})
 	heir := f.world.KeyManager(object{"kind": "reference", "value": "world_"})
