@@ -151,36 +151,16 @@ func (s step) keepEndings(old, next *state.KeyManager) {
 		return a.GetKind() == b.GetKind() && a.GetValue() == b.GetValue()
 	}
 	takesTheSame := server == old.EndpointIssuer() && slices.EqualFunc(old.GetTokenHandling(), next.GetTokenHandling(), isSameRule)
-	known := slices.Concat(old.AllHandoverIssuers(), next.GetFormerHandover())
+	if old != nil {
+		former := without(old.AllHandoverIssuers(), next.HandoverIssuers())
+		next.FormerHandover = former[:min(len(former), maxFormerHandover)]
+	}
 	if slices.Contains(next.HandoverIssuers(), server) && (!takesTheSame || takesFurtherTokens(old, next)) {
-		known = append(known, s.listAliases(next.GetTenant(), server)...)
-		for _, endpoint := range without(dropRepeats(known), []string{outside.AnyIssuer}) {
+		for _, endpoint := range without(next.AllHandoverIssuers(), []string{outside.AnyIssuer}) {
 			s.inheritRevocations(next, endpoint)
 		}
 	}
-	former := without(dropRepeats(known), next.HandoverIssuers())
-	next.FormerHandover = former[:min(len(former), maxFormerHandover)]
 	s.leaveRevocations(old, next)
-}
-
-// listAliases returns an endpoint and the others that one of the tenant's key managers has had before or after it.
-func (s step) listAliases(tenant, endpoint string) []string {
-	all := []string{endpoint}
-	for _, m := range s.KeyManagers(tenant) {
-		if its := m.AllHandoverIssuers(); slices.Contains(its, endpoint) {
-			all = append(all, its...)
-		}
-	}
-	return without(all, []string{outside.AnyIssuer})
-}
-
-func dropRepeats(all []string) (distinct []string) {
-	for _, item := range all {
-		if !slices.Contains(distinct, item) {
-			distinct = append(distinct, item)
-		}
-	}
-	return distinct
 }
 
 // spreadRevocations prolongs the revocations if tokens may now live longer, and notes in next which tokens are too old for that.

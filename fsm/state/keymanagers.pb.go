@@ -55,7 +55,7 @@ type KeyManager struct {
 	ClaimMappings    []*ClaimMapping  `protobuf:"bytes,23,rep,name=claim_mappings,json=claimMappings,proto3" json:"claim_mappings,omitempty"`
 	MaxTokenLifetime int64            `protobuf:"varint,24,opt,name=max_token_lifetime,json=maxTokenLifetime,proto3" json:"max_token_lifetime,omitempty"` // seconds; 0: the default
 	TokensAfter      int64            `protobuf:"varint,25,opt,name=tokens_after,json=tokensAfter,proto3" json:"tokens_after,omitempty"`                  // seconds; older tokens are refused, as their revocations may be forgotten
-	FormerHandover   []string         `protobuf:"bytes,49,rep,name=former_handover,json=formerHandover,proto3" json:"former_handover,omitempty"`          // the HandoverIssuers that it or a predecessor has given up; set by the state machine
+	FormerHandover   []string         `protobuf:"bytes,49,rep,name=former_handover,json=formerHandover,proto3" json:"former_handover,omitempty"`          // the HandoverIssuers that it has given up, newest first; set by the state machine
 	FormerClaims     []*NamingClaims  `protobuf:"bytes,48,rep,name=former_claims,json=formerClaims,proto3" json:"former_claims,omitempty"`                // its own, and those of earlier records of its server; set by the state machine
 	// Keys of applications.
 	Registration    bool               `protobuf:"varint,26,opt,name=registration,proto3" json:"registration,omitempty"` // applications may register clients there
