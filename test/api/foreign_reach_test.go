@@ -439,16 +439,17 @@ func TestOpaqueTokensStayRevokedThroughEveryStepOfAHandover(t *testing.T) {
 			f.expect(want, f.opaque(client, object{"client_id": client, "scope": "read"}), client)
 		}
 	}
-	f.Await(200, "PATCH", "/admin/v1/key-managers/world", object{"endpoints": object{"introspect": endpoint}})
+	record := f.world.KeyManager(object{"kind": "reference", "value": "world_"})
+	record["endpoints"] = object{"introspect": endpoint}
+	f.Await(200, "PATCH", "/admin/v1/key-managers/world", record)
 	f.patch("key-managers/world", 200, `{"token_handling":[]}`)
 	revokeAndWait(&f.Client, object{"key_manager": "world", "client_id": "between"})
-	heir := f.world.KeyManager(object{"kind": "reference", "value": "world_"})
-	heir["name"], heir["issuer"], heir["endpoints"] = "heir", otherIssuer, object{"introspect": endpoint}
-	f.create("key-managers", heir)
+	record["name"], record["issuer"] = "heir", otherIssuer
+	f.create("key-managers", record)
 	expect(gateway.Revoked, "between")
 
-	heir["endpoints"] = object{"introspect": endpoint + "/v2"}
-	f.Await(200, "PATCH", "/admin/v1/key-managers/heir", heir)
+	record["endpoints"] = object{"introspect": endpoint + "/v2"}
+	f.Await(200, "PATCH", "/admin/v1/key-managers/heir", record)
 	expect("", "shop", "later")
 	revokeAndWait(&f.Client, object{"application": app})
 	revokeAndWait(&f.Client, object{"key_manager": "heir", "client_id": "later"})
