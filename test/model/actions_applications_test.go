@@ -84,7 +84,7 @@ func (w *world) createKey(a *application, k *manager, keyType string) {
 	c.id, c.key = got.Field("consumer_key"), got.Field("id")
 	w.clients = append(w.clients, c)
 	w.note("\tThe key is %s, with the ID %s.", c.name, c.id)
-	w.acceptNewKey(a)
+	w.acceptKeys(a)
 	if k != nil {
 		w.mint(c)
 		return
@@ -93,10 +93,16 @@ func (w *world) createKey(a *application, k *manager, keyType string) {
 	w.getTokenOf(c)
 }
 
-// acceptNewKey lets a new key count in the tenant that its application is shared with.
-func (w *world) acceptNewKey(a *application) {
-	if a.sharedWith != nil {
-		w.do(w.sites[a.sharedWith].admin, "acceptApplication", nil, a.id)
+// acceptKeys lets an application's keys count in the tenant that it is shared with.
+func (w *world) acceptKeys(a *application) {
+	if a.sharedWith == nil {
+		return
+	}
+	w.do(w.sites[a.sharedWith].admin, "acceptApplication", nil, a.id)
+	for _, c := range w.clientsOf(a) {
+		if c.manager != nil { // what its own tenant has revoked comes along
+			w.doubt(tokensOf(c, a.sharedWith))
+		}
 	}
 }
 
@@ -121,7 +127,7 @@ func (w *world) linkClient() {
 	body := object{"key_manager": managerID(k), "key_type": keyType, "consumer_key": c.id, "consumer_secret": secret}
 	c.key = w.do(w.here().admin, "mapApplicationKey", body, a.id).Field("id")
 	c.app, c.keyType, c.linked = a, keyType, true
-	w.acceptNewKey(a)
+	w.acceptKeys(a)
 	for _, api := range where(w.apis, func(api *api) bool { return api.find(holder{app: a}).state == blocked }) {
 		w.end(subscriptionOf(holder{client: c}, api, false)) // from before the link
 	}
@@ -237,12 +243,10 @@ func (w *world) share() {
 	w.tell("an administrator shares %s with tenant %s, which accepts it", a.name, other.name)
 	w.changed = true
 	w.do(w.here().admin, "changeApplication", object{"tenants": []string{w.sites[other].id}}, a.id)
-	w.do(w.sites[other].admin, "acceptApplication", nil, a.id)
 	a.sharedWith, a.wasShared, w.in = other, true, other
+	w.acceptKeys(a)
 	for _, c := range w.clientsOf(a) {
-		if c.manager != nil { // what its own tenant has revoked comes along
-			w.doubt(tokensOf(c, other))
-		} else if c.worksIn(other) {
+		if c.manager == nil && c.worksIn(other) {
 			w.getTokenOf(c)
 		}
 	}

@@ -389,10 +389,13 @@ func (m *model) settle(vouched bool) {
 	clear(m.unmatched)
 }
 
-// suspend pauses a tenant's own credentials. Another tenant's tokens cannot pause with it, so they end.
+// suspend pauses a tenant's own credentials. Test tokens and another tenant's tokens cannot pause with it, so they end.
 func (m *model) suspend(t *tenant) {
 	t.suspended = true
 	m.end(vouchedBy(t))
+	for _, c := range where(m.credentials, func(c *credential) bool { return c.tenant == t && c.keeper != nil && c.kind != apiKey }) {
+		m.end(c.name)
+	}
 	for _, a := range where(m.applications, func(a *application) bool { return a.tenant == t && a.sharedWith != nil }) {
 		for _, c := range m.clientsOf(a) { // also the linked ones, since an administrator has linked them
 			m.end(tokensOf(c, a.sharedWith))
@@ -504,6 +507,9 @@ func (m *model) endClient(c *client, t *tenant, byDeveloper bool) {
 // endForeignClient is an administrator's revocation of a key manager's client, whether or not an application has it.
 func (m *model) endForeignClient(c *client, t *tenant) {
 	m.end(tokensOf(c, t), nameAt(c.manager, t, "any client"))
+	if c.manager.isGlobal() && !c.deleted {
+		m.endClient(c, t, false)
+	}
 }
 
 func (m *model) endSubject(k *manager, t *tenant, subject string) {
