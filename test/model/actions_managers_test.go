@@ -257,6 +257,7 @@ func (w *world) changeLongest() {
 	w.tellChange("the tokens of %s may now live for %s", k.name, inWords(longest))
 	w.do(w.ownerOf(k), "patchKeyManager", object{"max_token_lifetime": longest}, k.id)
 	w.setLongest(k, longest)
+	w.askOwnerForReceipt(k)
 }
 
 func (w *world) replaceManager() {

@@ -539,6 +539,9 @@ func (m *model) setLongest(k *manager, longest int64) {
 			c.inDoubt = true
 		}
 	}
+	if longest < k.longest {
+		m.end(exchangedFrom(k))
+	}
 	k.longest = longest
 }
 
