@@ -44,9 +44,13 @@ func (a *api) serveAuditFeed(r *request) (err error) {
 		return err
 	}
 	deadline := time.Now().Add(min(wait, maxFeedWait))
+	checkAccess := a.watchAccess(r)
 	for {
 		p, err := audit.ReadFeed(r.view, q)
 		if err != nil {
+			return err
+		}
+		if err := checkAccess(); err != nil { // the log may have grown since the caller was admitted
 			return err
 		}
 		hasNews := len(p.Items) > 0 || p.More || p.Missed > 0

@@ -19,6 +19,7 @@ func (w *testEnv) startWaiting(t *testing.T, feed, token string) <-chan response
 	position := w.expectJSON(200, "GET", feed+"?after=now", "")["position"].(string)
 	answer, reads := make(chan response, 1), w.Reads.Load()
 	go func() {
+		defer close(answer) // a call that fails ends this goroutine
 		answer <- w.call("GET", feed+"?kind=role&wait=1m&after="+position, "", "Authorization", "Bearer "+token)
 	}()
 	testwait.Until(t, "the request has its view", func() bool { return w.Reads.Load() > reads })
