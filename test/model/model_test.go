@@ -368,12 +368,6 @@ func (m *model) settle(vouched bool) {
 		if a.suspended() && !a.wasSuspended {
 			m.revokeApplication(a, a.tenant)
 		}
-		if a.wasSuspended && !a.suspended() { // other key managers have gone on issuing
-			for _, c := range where(m.clientsOf(a), func(c *client) bool { return c.manager != nil }) {
-				m.endClient(c, a.tenant, true)
-			}
-		}
-		a.wasSuspended = a.suspended()
 	}
 	for _, c := range m.credentials {
 		if c.keeper != nil && c.endedWith == "" && !c.app.belongsTo(c.keeper) {
@@ -381,6 +375,19 @@ func (m *model) settle(vouched bool) {
 		}
 	}
 	m.settleSubscriptions()
+	m.settleUnmatched(vouched)
+	for _, a := range m.applications {
+		if a.wasSuspended && !a.suspended() { // other key managers have gone on issuing
+			for _, c := range where(m.clientsOf(a), func(c *client) bool { return c.manager != nil }) {
+				m.endClient(c, a.tenant, true)
+			}
+		}
+		a.wasSuspended = a.suspended()
+	}
+	m.settleUnmatched(false) // the receipt of an enabling promises no more than that of the suspension did
+}
+
+func (m *model) settleUnmatched(vouched bool) {
 	for c, ground := range m.unmatched {
 		if c.inDoubt = true; vouched {
 			c.endedWith = ground
