@@ -159,6 +159,7 @@ func (s step) keepEndings(old, next *state.KeyManager) {
 		for _, endpoint := range without(next.AllHandoverIssuers(), []string{outside.AnyIssuer}) {
 			s.inheritRevocations(next, endpoint)
 		}
+		s.inheritRevocations(next, outside.AnyEndpoint)
 	}
 	s.leaveRevocations(old, next)
 }

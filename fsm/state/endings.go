@@ -193,7 +193,11 @@ const (
 
 // Scopes returns where the ending's events are stored.
 func (e *Ending) Scopes() (scopes []outside.Scope) {
-	for _, issuer := range slices.Concat(e.Manager.AllHandoverIssuers(), e.Manager.RevocationIssuers()) {
+	handover := e.Manager.AllHandoverIssuers()
+	if e.Kind == "token" && len(handover) > 0 {
+		handover = append(handover, outside.AnyEndpoint)
+	}
+	for _, issuer := range slices.Concat(handover, e.Manager.RevocationIssuers()) {
 		if e.Tenants == nil {
 			scopes = append(scopes, outside.Main(e.Manager.GetTenant(), e.Manager.GetGlobal(), issuer))
 		}

@@ -44,6 +44,9 @@ func EndpointIssuer(url string) string {
 	return serverPrefix + Hashed(strings.ToLower(strings.TrimRight(url, "/")))
 }
 
+// AnyEndpoint is the EndpointIssuer for revocations of single tokens, which mean the same at every URL of their server.
+const AnyEndpoint = serverPrefix + "any"
+
 // IsHandover reports whether the issuer of an event stands for AnyIssuer or an EndpointIssuer.
 func IsHandover(issuer string) bool {
 	issuer = strings.TrimPrefix(strings.TrimPrefix(issuer, globalPrefix), localPrefix)

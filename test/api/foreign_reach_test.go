@@ -459,6 +459,23 @@ func TestOpaqueTokensStayRevokedThroughEveryStepOfAHandover(t *testing.T) {
 	expect("", "other")
 }
 
+func TestAnOpaqueTokenStaysRevokedAtAnotherURLOfItsServer(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	claims := object{"client_id": "shop", "scope": "read"}
+	stolen, other := f.opaque("stolen", claims), f.opaque("other", claims)
+	revokeAndWait(&f.Client, object{"key_manager": "world", "token": stolen})
+	f.patch("key-managers/world", 200, `{"token_handling":[]}`)
+
+	world, _ := f.node.LocalView().KeyManager("default", "world")
+	heir := f.world.KeyManager(object{"kind": "reference", "value": "world_"})
+	heir["name"], heir["issuer"] = "heir", otherIssuer
+	heir["endpoints"] = object{"introspect": world.GetEndpoints().GetIntrospect() + "/v2"}
+	f.create("key-managers", heir)
+	f.expect(gateway.Revoked, stolen, "the revoked token")
+	f.expect("", other, "another token of its client")
+}
+
 func TestAnOpaqueTestTokenEndsInEverySpelling(t *testing.T) {
 	t.Parallel()
 	f := newEndingFixture(t, nil)
