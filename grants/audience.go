@@ -201,7 +201,7 @@ func (x *tokenRequest) addAudiences(policy *audiencePolicy, isFallback bool) err
 	d, client := &x.out, policy.client
 	var offered []string
 	for _, target := range client.GetExtraAudiences() {
-		if client.IsApproved() && policy.isListed(target) {
+		if client.IsApproved() && policy.isListed(target) && !isRefusal(policy.checkTarget(target, false)) {
 			offered = append(offered, target)
 		}
 	}

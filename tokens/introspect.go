@@ -46,7 +46,7 @@ func (c *Caller) canSee(h *ownToken) bool {
 	}
 	return slices.ContainsFunc(h.claims.Audience, func(a string) bool {
 		return c.Client.IsAudience(a) ||
-			c.Client.GetIntrospectAudience() && approved && oauth.HasAudience(c.Client.GetResources(), a)
+			c.Client.GetIntrospectAudience() && approved && c.Client.IsAssignedResource(a)
 	})
 }
 

@@ -418,4 +418,13 @@ func TestADevelopersAudienceDoesNotOutliveItsOpenAPI(t *testing.T) {
 	s.Expect(200, "PUT", app, object{"name": "Store", "default_audience": "kafka"})
 	dev.Expect(200, "PUT", app, object{"name": "Shop", "default_audience": "kafka"})
 	ofDeveloper.expectAudience("kafka")
+
+	s.patch("clients/"+id, 200, `{"introspection":"audience","extra_audiences":["`+mcp+`"]}`)
+	ofDeveloper.expectAudience("kafka")
+	s.patch("clients/of-an-administrator", 200, `{"resources":["`+mcp+`","urn:ledger"]}`)
+	for audience, isVisible := range map[string]bool{mcp: false, "urn:ledger": true} {
+		issued := ofAdministrator.Expect(200, "POST", "/oauth2/token", newForm("grant_type", "client_credentials", "resource", audience))
+		answer := ofDeveloper.Expect(200, "POST", "/oauth2/introspect", newForm("token", issued.Field("access_token")))
+		assert.Equal(t, isVisible, answer.JSON["active"], audience)
+	}
 }
