@@ -6,7 +6,6 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -79,9 +78,22 @@ func FactorNeeded(v *state.View, user *state.User, amr []string) (bool, error) {
 // markSize is the length in bytes of the mark by which a login remembers a second factor.
 const markSize = 8
 
-// MarkFactors returns the marks of the user's second factors, for a login that has just passed one of them on v.
-func MarkFactors(v *state.View, user *state.User) ([]byte, error) {
-	return markFactorsBefore(v, user, math.MaxInt64)
+// MarkOf returns the mark by which a login remembers that it has passed the credential with this ID. Each method of Factors
+// that checks or stores a second factor returns its mark.
+func MarkOf(id string) []byte {
+	sum := sha256.Sum256([]byte(id))
+	return sum[:markSize]
+}
+
+// RemainingMarks returns those of a login's marks whose credentials the user still has. It fails only if the store cannot be read.
+func RemainingMarks(v *state.View, user *state.User, marks []byte) (remaining []byte, err error) {
+	have, err := v.CredentialsOf(user.GetTenant(), user.GetId())
+	for _, c := range have {
+		if mark := MarkOf(c.GetId()); bytes.Contains(marks, mark) {
+			remaining = append(remaining, mark...)
+		}
+	}
+	return remaining, err
 }
 
 // FindMarks returns the marks of the login that a token names by its sid and its auth_time, in Unix seconds. If the session
@@ -101,8 +113,7 @@ func markFactorsBefore(v *state.View, user *state.User, second int64) (marks []b
 	have, err := v.CredentialsOf(user.GetTenant(), user.GetId())
 	for _, c := range have {
 		if c.IsFactor() && c.GetCreatedAt()/1000 < second {
-			sum := sha256.Sum256([]byte(c.GetId()))
-			marks = append(marks, sum[:markSize]...)
+			marks = append(marks, MarkOf(c.GetId())...)
 		}
 	}
 	return marks, err
@@ -114,13 +125,8 @@ func HasLostFactor(v *state.View, user *state.User, amr []string, marks []byte) 
 	if !slices.Contains(amr, AMRFactors) {
 		return false, nil
 	}
-	present, err := MarkFactors(v, user)
-	for mark := range slices.Chunk(marks, markSize) {
-		if bytes.Contains(present, mark) {
-			return false, err
-		}
-	}
-	return true, err
+	remaining, err := RemainingMarks(v, user, marks)
+	return len(remaining) == 0, err
 }
 
 // WithOneFactor returns the acr and amr that are left of a login that has lost its second factor.

@@ -55,7 +55,7 @@ func (f *factorEnv) enrollTOTP(user *state.User) []byte {
 	require.NoError(f.t, err)
 	secret, err := base32.StdEncoding.WithPadding(base32.NoPadding).DecodeString(e.Secret())
 	require.NoError(f.t, err)
-	err = f.ConfirmTOTP(f.t.Context(), f.view(), user, testBrowser, e.Value, f.totpCode(secret, 0), false)
+	_, err = f.ConfirmTOTP(f.t.Context(), f.view(), user, testBrowser, e.Value, f.totpCode(secret, 0), false)
 	require.NoError(f.t, err)
 	return secret
 }
@@ -68,12 +68,12 @@ func (f *factorEnv) totpCode(secret []byte, steps int) string {
 // assertCodeAccepted checks that code is accepted for the user.
 func (f *factorEnv) assertCodeAccepted(code string) {
 	f.t.Helper()
-	assert.NoError(f.t, f.CheckCode(f.t.Context(), f.view(), f.user, code), "code %q", code)
+	assert.NoError(f.t, errorOf(f.CheckCode(f.t.Context(), f.view(), f.user, code)), "code %q", code)
 }
 
 func (f *factorEnv) assertCodeRejected(why, code string) {
 	f.t.Helper()
-	assert.ErrorIs(f.t, f.CheckCode(f.t.Context(), f.view(), f.user, code), oauth.InvalidGrant, why)
+	assert.ErrorIs(f.t, errorOf(f.CheckCode(f.t.Context(), f.view(), f.user, code)), oauth.InvalidGrant, why)
 }
 
 // TestHOTP checks the test vectors of RFC 4226, appendix D.
@@ -125,7 +125,7 @@ func TestOnlyOneConcurrentUseOfACodeSucceeds(t *testing.T) {
 	var wg sync.WaitGroup
 	results := make(chan error, 20)
 	for range cap(results) {
-		wg.Go(func() { results <- f.CheckCode(t.Context(), v, f.user, code) })
+		wg.Go(func() { results <- errorOf(f.CheckCode(t.Context(), v, f.user, code)) })
 	}
 	wg.Wait()
 	close(results)
@@ -156,7 +156,7 @@ func TestWrongCodesLockTOTPAndRecovery(t *testing.T) {
 	f.assertLoginSucceeds("alice", testPassword, "")
 	f.assertCodeRejected("a right code", f.totpCode(secret, 0))
 	f.assertCodeRejected("a recovery code", codes[0])
-	err = f.CheckCode(t.Context(), before, f.user, f.totpCode(secret, 0))
+	_, err = f.CheckCode(t.Context(), before, f.user, f.totpCode(secret, 0))
 	assert.ErrorIs(t, err, oauth.InvalidGrant, "a right code on a view of before")
 	f.AdvanceClock(4 * time.Minute)
 	f.assertCodeRejected("a guess during the lock", "000000")
@@ -218,7 +218,7 @@ func TestEnrolmentIsBoundToItsBrowser(t *testing.T) {
 	assert.Equal(t, e.Secret(), u.Query().Get("secret"))
 	assert.Equal(t, "id.example", u.Query().Get("issuer"))
 	confirm := func(user *state.User, browser, value, code string) error {
-		return f.ConfirmTOTP(t.Context(), f.view(), user, browser, value, code, false)
+		return errorOf(f.ConfirmTOTP(t.Context(), f.view(), user, browser, value, code, false))
 	}
 	assert.ErrorIs(t, confirm(f.user, testBrowser, e.Value, "000000"), oauth.InvalidGrant, "a wrong code")
 	again, err := f.ResumeTOTP(f.view(), f.user, testBrowser, e.Value)
@@ -385,3 +385,5 @@ func TestRevokingConsentEndsOnlyItsGrants(t *testing.T) {
 	assert.Len(t, ids, 2)
 	assert.ErrorIs(t, consents.RevokeConsent(t.Context(), tenant, alice.GetId(), "unknown"), command.NotFound)
 }
+
+func errorOf(_ []byte, err error) error { return err }

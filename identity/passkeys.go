@@ -151,37 +151,39 @@ func (f *Factors) BeginRegistration(v *state.View, user *state.User, browser str
 // is true, the passkey must be the user's first second factor, or the error is command.Stale. Other
 // errors: oauth.InvalidGrant for an invalid response or another user's passkey, oauth.InvalidRequest for a
 // different browser, *validation.FieldError for an invalid name.
-func (f *Factors) Register(ctx context.Context, v *state.View, user *state.User, browser, value, response, name string, first bool) error {
+func (f *Factors) Register(
+	ctx context.Context, v *state.View, user *state.User, browser, value, response, name string, first bool,
+) (mark []byte, err error) {
 	if len(name) > maxPasskeyName || !isPlainText(name) {
-		return validation.Errorf("name", "at most %d bytes without control characters", maxPasskeyName)
+		return nil, validation.Errorf("name", "at most %d bytes without control characters", maxPasskeyName)
 	}
 	c, err := f.openCeremony(v, registrationLabel(user), browser, value)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	party, err := f.relyingParty(v, user.GetTenant())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	h, err := f.loadWebAuthnUser(v, user)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if party == nil || len(response) > maxCeremony {
-		return errPasskey.Because("the passkey's response is too long, or the issuer allows no passkeys")
+		return nil, errPasskey.Because("the passkey's response is too long, or the issuer allows no passkeys")
 	}
 	parsed, err := protocol.ParseCredentialCreationResponseBytes([]byte(response))
 	if err != nil {
-		return errPasskey.Because("the passkey's response is malformed")
+		return nil, errPasskey.Because("the passkey's response is malformed")
 	}
 	key, err := party.CreateCredential(h, c.Data, parsed)
 	if err != nil {
-		return errPasskey.Because("the passkey does not verify: " + err.Error())
+		return nil, errPasskey.Because("the passkey does not verify: " + err.Error())
 	}
 	key.Attestation = webauthn.CredentialAttestation{} // attestation was not requested
 	public, err := json.Marshal(key)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	err = f.put(ctx, &command.PutCredential{
 		Credential: &state.Credential{
@@ -192,10 +194,10 @@ func (f *Factors) Register(ctx context.Context, v *state.View, user *state.User,
 	})
 	for _, reject := range []command.Reject{command.Conflict, command.Exists, command.AlreadyUsed, command.AlreadyExpired, command.Invalid} {
 		if errors.Is(err, reject) {
-			return errPasskey.Because("the passkey cannot be stored: " + reject.Error())
+			return nil, errPasskey.Because("the passkey cannot be stored: " + reject.Error())
 		}
 	}
-	return err
+	return MarkOf(passkeyID(key.ID)), err
 }
 
 // passkeyID returns the record ID for a WebAuthn credential ID. That may have 1,023 bytes, too many for a key, so it is hashed.
@@ -222,18 +224,20 @@ func (f *Factors) BeginLogin(v *state.View, tenant, browser string) (*Ceremony, 
 // FinishLogin completes a passkey login, which counts as two factors, and returns the user. response is the
 // WebAuthn response. value is the single-use encrypted state from BeginLogin, and browser must identify the
 // browser that got it. Errors: invalid_grant for a rejected passkey, invalid_request for a wrong browser.
-func (f *Factors) FinishLogin(ctx context.Context, v *state.View, tenant, browser, value, response string) (*state.User, error) {
+func (f *Factors) FinishLogin(
+	ctx context.Context, v *state.View, tenant, browser, value, response string,
+) (_ *state.User, mark []byte, err error) {
 	c, err := f.openCeremony(v, loginLabel(tenant, ""), browser, value)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	party, err := f.relyingParty(v, tenant)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	parsed, err := parseAssertion(party, response)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	var internalErr error // an internal error, kept apart from the library's errors
 	found, key, err := party.ValidatePasskeyLogin(func(rawID, handle []byte) (webauthn.User, error) {
@@ -247,22 +251,22 @@ func (f *Factors) FinishLogin(ctx context.Context, v *state.View, tenant, browse
 		return h, nil
 	}, c.Data, parsed)
 	if internalErr != nil {
-		return nil, internalErr
+		return nil, nil, internalErr
 	}
 	if err != nil {
-		return nil, errPasskey.Because("the passkey does not verify: " + err.Error())
+		return nil, nil, errPasskey.Because("the passkey does not verify: " + err.Error())
 	}
 	user := found.(*webAuthnUser).user
 	if NeedsExternalLogin(v, user) {
-		return nil, errPasskey.Because("the user must sign in at the identity provider")
+		return nil, nil, errPasskey.Because("the user must sign in at the identity provider")
 	}
 	if user, err = f.cfg.Users.RefreshUser(ctx, v, user); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if user.GetDisabled() {
-		return nil, errPasskey.Because("the user is disabled")
+		return nil, nil, errPasskey.Because("the user is disabled")
 	}
-	return user, f.usePasskey(ctx, user, key, c)
+	return user, MarkOf(passkeyID(key.ID)), f.usePasskey(ctx, user, key, c)
 }
 
 // passkeyOwner returns the owner of a passkey, or nil if the passkey is unknown.
@@ -318,28 +322,30 @@ func (f *Factors) BeginFactor(v *state.View, user *state.User, browser string) (
 // CheckPasskey verifies a passkey as the user's second factor. response is the browser's WebAuthn response.
 // value is the single-use encrypted state from BeginFactor, and browser is the browser ID that was passed to
 // it. The error is invalid_grant for a rejected passkey, and invalid_request for another browser's state.
-func (f *Factors) CheckPasskey(ctx context.Context, v *state.View, user *state.User, browser, value, response string) error {
+func (f *Factors) CheckPasskey(
+	ctx context.Context, v *state.View, user *state.User, browser, value, response string,
+) (mark []byte, err error) {
 	c, err := f.openCeremony(v, loginLabel(user.GetTenant(), user.GetId()), browser, value)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	party, err := f.relyingParty(v, user.GetTenant())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	parsed, err := parseAssertion(party, response)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	h, err := f.loadWebAuthnUser(v, user)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	key, err := party.ValidateLogin(h, c.Data, parsed)
 	if err != nil {
-		return errPasskey.Because("the passkey does not verify: " + err.Error())
+		return nil, errPasskey.Because("the passkey does not verify: " + err.Error())
 	}
-	return f.usePasskey(ctx, user, key, c)
+	return MarkOf(passkeyID(key.ID)), f.usePasskey(ctx, user, key, c)
 }
 
 // usePasskey consumes the challenge and stores the new signature counter. It rejects a counter that went

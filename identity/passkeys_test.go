@@ -24,7 +24,7 @@ func (f *factorEnv) mustRegisterPasskey(user *state.User, a *testfactor.Authenti
 	f.t.Helper()
 	c, err := f.BeginRegistration(f.view(), user, testBrowser)
 	require.NoError(f.t, err)
-	err = f.Register(f.t.Context(), f.view(), user, testBrowser, c.Value, a.Create(f.t, c.Options, forge...), name, false)
+	_, err = f.Register(f.t.Context(), f.view(), user, testBrowser, c.Value, a.Create(f.t, c.Options, forge...), name, false)
 	require.NoError(f.t, err)
 }
 
@@ -33,7 +33,8 @@ func (f *factorEnv) loginWithPasskey(a *testfactor.Authenticator, forge ...func(
 	f.t.Helper()
 	c, err := f.BeginLogin(f.view(), tenant, testBrowser)
 	require.NoError(f.t, err)
-	return f.FinishLogin(f.t.Context(), f.view(), tenant, testBrowser, c.Value, a.Get(f.t, c.Options, forge...))
+	user, _, err := f.FinishLogin(f.t.Context(), f.view(), tenant, testBrowser, c.Value, a.Get(f.t, c.Options, forge...))
+	return user, err
 }
 
 func TestPasskeyAloneAndAsAFactor(t *testing.T) {
@@ -49,7 +50,7 @@ func TestPasskeyAloneAndAsAFactor(t *testing.T) {
 	c, err := f.BeginFactor(f.view(), f.user, testBrowser)
 	require.NoError(t, err)
 	unverified := func(w *testfactor.Response) { w.Verified = false } // a touch, after a password
-	err = f.CheckPasskey(t.Context(), f.view(), f.user, testBrowser, c.Value, a.Get(t, c.Options, unverified))
+	_, err = f.CheckPasskey(t.Context(), f.view(), f.user, testBrowser, c.Value, a.Get(t, c.Options, unverified))
 	assert.NoError(t, err)
 	have, err := f.ListEnrolled(f.view(), f.user)
 	require.NoError(t, err)
@@ -78,7 +79,7 @@ func TestAPasskeyMayHaveTheLongestID(t *testing.T) {
 	assert.NoError(t, err, "alone")
 	c, err := f.BeginFactor(f.view(), f.user, testBrowser)
 	require.NoError(t, err)
-	assert.NoError(t, f.CheckPasskey(t.Context(), f.view(), f.user, testBrowser, c.Value, a.Get(t, c.Options)), "as a second factor")
+	assert.NoError(t, errorOf(f.CheckPasskey(t.Context(), f.view(), f.user, testBrowser, c.Value, a.Get(t, c.Options))), "as a second factor")
 }
 
 // TestForgedPasskeyLoginsAreRefusedAlike checks that all forged passkey responses are rejected with the same message.
@@ -124,7 +125,7 @@ func TestForgedPasskeyLoginsAreRefusedAlike(t *testing.T) {
 		"no JSON": "{", "none": "", "an array": "[]", "very long": `{"id":"` + strings.Repeat("A", 70_000) + `"}`,
 	} {
 		c, _ := f.BeginLogin(f.view(), tenant, testBrowser)
-		_, err := f.FinishLogin(t.Context(), f.view(), tenant, testBrowser, c.Value, answer)
+		_, _, err := f.FinishLogin(t.Context(), f.view(), tenant, testBrowser, c.Value, answer)
 		assert.ErrorIs(t, err, oauth.InvalidGrant, why)
 	}
 	_, err := f.loginWithPasskey(a)
@@ -148,19 +149,19 @@ func TestPasskeyChallengeWorksOnceInItsBrowser(t *testing.T) {
 	assert.NotContains(t, c.Options, "allowCredentials", "the page tells of passkeys")
 	answer, v := a.Get(t, c.Options), f.view()
 	login := func(browser, value string) error {
-		_, err := f.FinishLogin(t.Context(), v, tenant, browser, value, answer)
+		_, _, err := f.FinishLogin(t.Context(), v, tenant, browser, value, answer)
 		return err
 	}
 	assert.ErrorIs(t, login("another browser", c.Value), oauth.InvalidRequest, "another browser")
 	assert.ErrorIs(t, login(testBrowser, "A"+c.Value), oauth.InvalidRequest, "a changed value")
-	err = f.CheckPasskey(t.Context(), v, f.user, testBrowser, c.Value, answer)
+	_, err = f.CheckPasskey(t.Context(), v, f.user, testBrowser, c.Value, answer)
 	assert.ErrorIs(t, err, oauth.InvalidRequest, "as the answer to another page")
 	assert.NoError(t, login(testBrowser, c.Value))
 	assert.ErrorIs(t, login(testBrowser, c.Value), oauth.InvalidGrant, "once more, on the view of before")
 	c, _ = f.BeginLogin(f.view(), tenant, testBrowser)
 	late := a.Get(t, c.Options)
 	f.AdvanceClock(5 * time.Minute) // exactly the lifetime
-	_, err = f.FinishLogin(t.Context(), f.view(), tenant, testBrowser, c.Value, late)
+	_, _, err = f.FinishLogin(t.Context(), f.view(), tenant, testBrowser, c.Value, late)
 	assert.ErrorIs(t, err, oauth.InvalidRequest, "after its time")
 }
 
@@ -190,7 +191,7 @@ func TestForgedPasskeysAreNotStored(t *testing.T) {
 		c, err := f.BeginRegistration(f.view(), f.user, testBrowser)
 		require.NoError(t, err)
 		forger := &testfactor.Authenticator{Origin: origin}
-		err = f.Register(t.Context(), f.view(), f.user, testBrowser, c.Value, forger.Create(t, c.Options, forge), "", false)
+		_, err = f.Register(t.Context(), f.view(), f.user, testBrowser, c.Value, forger.Create(t, c.Options, forge), "", false)
 		assert.ErrorIs(t, err, oauth.InvalidGrant, why)
 	}
 	have, err := f.ListEnrolled(f.view(), f.user)
@@ -198,17 +199,17 @@ func TestForgedPasskeysAreNotStored(t *testing.T) {
 	assert.False(t, have.HasAny(), "a forged passkey is stored")
 	c, _ := f.BeginRegistration(f.view(), f.user, testBrowser)
 	answer := a.Create(t, c.Options)
-	err = f.Register(t.Context(), f.view(), bob, testBrowser, c.Value, answer, "", false)
+	_, err = f.Register(t.Context(), f.view(), bob, testBrowser, c.Value, answer, "", false)
 	assert.ErrorIs(t, err, oauth.InvalidRequest, "for another user")
-	err = f.Register(t.Context(), f.view(), f.user, "another", c.Value, answer, "", false)
+	_, err = f.Register(t.Context(), f.view(), f.user, "another", c.Value, answer, "", false)
 	assert.ErrorIs(t, err, oauth.InvalidRequest, "another browser")
 	var field *validation.FieldError
-	err = f.Register(t.Context(), f.view(), f.user, testBrowser, c.Value, answer, "a\u202ename", false)
+	_, err = f.Register(t.Context(), f.view(), f.user, testBrowser, c.Value, answer, "a\u202ename", false)
 	assert.ErrorAs(t, err, &field, "a name that turns round")
-	require.NoError(t, f.Register(t.Context(), f.view(), f.user, testBrowser, c.Value, answer, "mine", false))
+	require.NoError(t, errorOf(f.Register(t.Context(), f.view(), f.user, testBrowser, c.Value, answer, "mine", false)))
 	have, _ = f.ListEnrolled(f.view(), f.user)
 	require.NoError(t, f.Remove(t.Context(), f.user, have.Passkeys[0].GetId()))
-	err = f.Register(t.Context(), f.view(), f.user, testBrowser, c.Value, answer, "again", false)
+	_, err = f.Register(t.Context(), f.view(), f.user, testBrowser, c.Value, answer, "again", false)
 	assert.ErrorIs(t, err, oauth.InvalidGrant, "an answer of before brings a removed passkey back")
 	assert.ErrorIs(t, f.Remove(t.Context(), f.user, bobs), command.NotFound, "removing another user's")
 }
@@ -243,10 +244,10 @@ func FuzzPasskeyAnswers(f *testing.F) {
 	f.Add((&testfactor.Authenticator{Origin: origin}).Create(f, adding.Options, func(w *testfactor.Response) { w.Present = false }))
 	f.Add("{}")
 	f.Fuzz(func(t *testing.T, answer string) {
-		if user, err := w.FinishLogin(t.Context(), w.view(), tenant, testBrowser, login.Value, answer); err == nil {
+		if user, _, err := w.FinishLogin(t.Context(), w.view(), tenant, testBrowser, login.Value, answer); err == nil {
 			t.Errorf("%q signs %v in", answer, user.GetId())
 		}
-		err := w.Register(t.Context(), w.view(), w.user, testBrowser, adding.Value, answer, "", false)
+		_, err := w.Register(t.Context(), w.view(), w.user, testBrowser, adding.Value, answer, "", false)
 		assert.Error(t, err, "%q adds a passkey", answer)
 	})
 }
@@ -261,7 +262,7 @@ func FuzzCodes(f *testing.F) {
 	f.Fuzz(func(t *testing.T, code string) {
 		require.NoError(t, w.users.Unlock(t.Context(), tenant, w.user.GetId()))
 		plain := strings.NewReplacer(" ", "", "-", "").Replace(code)
-		if err := w.CheckCode(t.Context(), w.view(), w.user, code); err == nil && plain != w.totpCode(secret, 1) {
+		if _, err := w.CheckCode(t.Context(), w.view(), w.user, code); err == nil && plain != w.totpCode(secret, 1) {
 			t.Errorf("%q counts", code)
 		}
 	})

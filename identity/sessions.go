@@ -46,7 +46,7 @@ func NewSessions(cfg SessionsConfig) (*Sessions, error) {
 type Authentication struct {
 	AMR     []string // RFC 8176
 	ACR     string
-	Factors []byte // from MarkFactors
+	Factors []byte // see MarkOf
 	// Earlier means that the user authenticated at AuthTime (Unix seconds, 0 if unknown), not just now.
 	Earlier            bool
 	AuthTime           int64

@@ -164,26 +164,29 @@ func (f *Factors) openEnrolment(v *state.View, user *state.User, browser, value 
 // authenticator in place of any old one. value is the encrypted setup state from BeginTOTP. It returns
 // oauth.InvalidRequest if the setup began in another browser, and oauth.InvalidGrant for a wrong code. If
 // `first` is true, it returns command.Stale if the user already has a second factor.
-func (f *Factors) ConfirmTOTP(ctx context.Context, v *state.View, user *state.User, browser, value, code string, first bool) error {
+func (f *Factors) ConfirmTOTP(
+	ctx context.Context, v *state.View, user *state.User, browser, value, code string, first bool,
+) (mark []byte, err error) {
 	e, err := f.openEnrolment(v, user, browser, value)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	step, ok := stepOf(e.Secret, normalizeCode(code), f.clusterNow(v).Unix(), 0)
 	if !ok {
-		return errFactor
+		return nil, errFactor
 	}
 	have, err := f.ListEnrolled(v, user)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	sealed, err := f.cfg.Seal(v, totpLabel(user), e.Secret)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return f.put(ctx, &command.PutCredential{
+	id := randomID()
+	return MarkOf(id), f.put(ctx, &command.PutCredential{
 		Credential: &state.Credential{
-			Tenant: user.GetTenant(), User: user.GetId(), Id: randomID(), Kind: state.KindTOTP, Sealed: []byte(sealed), Counter: step,
+			Tenant: user.GetTenant(), User: user.GetId(), Id: id, Kind: state.KindTOTP, Sealed: []byte(sealed), Counter: step,
 		},
 		Replaces: have.TOTP.GetId(), First: first,
 	})
@@ -191,14 +194,14 @@ func (f *Factors) ConfirmTOTP(ctx context.Context, v *state.View, user *state.Us
 
 // CheckCode verifies a TOTP or recovery code and consumes it across all nodes. v should be linearizable.
 // Failures are counted before it returns. Every rejection is oauth.InvalidGrant with the same text.
-func (f *Factors) CheckCode(ctx context.Context, v *state.View, user *state.User, code string) error {
+func (f *Factors) CheckCode(ctx context.Context, v *state.View, user *state.User, code string) (mark []byte, err error) {
 	lock, err := f.cfg.Users.lockStatus(v, user.GetTenant(), user.GetId(), classFactor)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	have, err := f.ListEnrolled(v, user)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	proof := &command.UseCredential{Tenant: user.GetTenant(), User: user.GetId(), Attempts: classFactor}
 	var isCorrect bool
@@ -208,12 +211,12 @@ func (f *Factors) CheckCode(ctx context.Context, v *state.View, user *state.User
 		isCorrect, err = f.matchRecoveryCode(v, have.Recovery, code, proof)
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if lock.locked || !isCorrect {
-		return f.recordFailure(ctx, v, user, lock.locked)
+		return nil, f.recordFailure(ctx, v, user, lock.locked)
 	}
-	return f.useCredential(ctx, proof)
+	return MarkOf(proof.GetId()), f.useCredential(ctx, proof)
 }
 
 // matchTOTP reports whether code is a valid, unused TOTP code for the user's authenticator c. If so, it fills

@@ -186,6 +186,6 @@ func TestPasskeyDoesNotReplaceTheProvider(t *testing.T) {
 	assert.Error(t, err, "the passkey alone signs the user in")
 	c, err := f.BeginFactor(f.view(), user, testBrowser)
 	require.NoError(t, err)
-	err = f.CheckPasskey(t.Context(), f.view(), user, testBrowser, c.Value, a.Get(t, c.Options))
+	_, err = f.CheckPasskey(t.Context(), f.view(), user, testBrowser, c.Value, a.Get(t, c.Options))
 	assert.NoError(t, err, "the passkey as a second factor")
 }

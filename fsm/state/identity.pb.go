@@ -716,7 +716,7 @@ type Session struct {
 	AuthTime  int64    `protobuf:"varint,8,opt,name=auth_time,json=authTime,proto3" json:"auth_time,omitempty"` // seconds: time of the last authentication
 	Acr       string   `protobuf:"bytes,9,opt,name=acr,proto3" json:"acr,omitempty"`
 	Amr       []string `protobuf:"bytes,10,rep,name=amr,proto3" json:"amr,omitempty"`
-	Factors   []byte   `protobuf:"bytes,22,opt,name=factors,proto3" json:"factors,omitempty"`                      // marks of the second factors that she had when she passed one
+	Factors   []byte   `protobuf:"bytes,22,opt,name=factors,proto3" json:"factors,omitempty"`                      // marks of the second factors that this login has passed
 	UserAgent string   `protobuf:"bytes,11,opt,name=user_agent,json=userAgent,proto3" json:"user_agent,omitempty"` // truncated; shown in the user's list of sessions
 	Address   string   `protobuf:"bytes,12,opt,name=address,proto3" json:"address,omitempty"`                      // shown in the user's list of sessions
 	// At a provider.

@@ -30,7 +30,7 @@ func (w *testEnv) signInWith(amr ...string) authorize.CurrentLogin {
 	s := proto.CloneOf(must(w.FSM.View().Session("default", "s1"))(w.t))
 	s.Amr, s.AuthTime, s.Secret = amr, w.Now().Unix(), append([]byte{s.GetSecret()[0] + 1}, s.GetSecret()[1:]...)
 	user := must(w.FSM.View().User("default", "u1"))(w.t)
-	s.Factors = must(identity.MarkFactors(w.FSM.View(), user))(w.t)
+	s.Factors = identity.MarkOf("t1")
 	w.MustPropose(w.t, &command.PutSession{Session: s, Expect: s.GetGeneration(), UserGeneration: user.GetGeneration()})
 	return authorize.CurrentLogin{Session: must(w.FSM.View().Session("default", "s1"))(w.t), User: user}
 }

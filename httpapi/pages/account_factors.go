@@ -73,7 +73,7 @@ func (x *pageRequest) renderAuthenticator(login authorize.CurrentLogin, e *ident
 // addAuthenticator handles POST /account/authenticator, which confirms TOTP enrolment with the first code.
 func (p *pages) addAuthenticator(x *pageRequest, login authorize.CurrentLogin) error {
 	value := x.form.Get("enrolment")
-	err := p.Factors.ConfirmTOTP(x.ctx, x.view, login.User, x.browserID(), value, x.form.Get("code"), hasOneFactor(login))
+	mark, err := p.Factors.ConfirmTOTP(x.ctx, x.view, login.User, x.browserID(), value, x.form.Get("code"), hasOneFactor(login))
 	switch {
 	case errors.Is(err, oauth.InvalidGrant):
 		x.noteRefusal(err)
@@ -87,7 +87,7 @@ func (p *pages) addAuthenticator(x *pageRequest, login authorize.CurrentLogin) e
 	case err != nil:
 		return err
 	}
-	return x.finishEnrolment(login, amrCode)
+	return x.finishEnrolment(login, amrCode, mark)
 }
 
 // hasOneFactor reports whether the session lacks a second factor. Such a session may add only the account's first.
@@ -97,11 +97,11 @@ func hasOneFactor(login authorize.CurrentLogin) bool {
 
 // finishEnrolment upgrades the session to multi-factor after the user has set up a second factor. It then
 // redirects to the account page.
-func (x *pageRequest) finishEnrolment(login authorize.CurrentLogin, method string) error {
+func (x *pageRequest) finishEnrolment(login authorize.CurrentLogin, method string, mark []byte) error {
 	if err := x.renewView(); err != nil { // so that it has the new factor
 		return err
 	}
-	marks, err := identity.MarkFactors(x.view, login.User)
+	marks, err := identity.RemainingMarks(x.view, login.User, slices.Concat(login.Session.GetFactors(), mark))
 	if err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func (x *pageRequest) offerPasskey(login authorize.CurrentLogin, errKey string) 
 
 // addPasskey handles POST /account/passkey, which registers the passkey that the browser created.
 func (p *pages) addPasskey(x *pageRequest, login authorize.CurrentLogin) error {
-	err := p.Factors.Register(x.ctx, x.view, login.User, x.browserID(), x.form.Get("ceremony"),
+	mark, err := p.Factors.Register(x.ctx, x.view, login.User, x.browserID(), x.form.Get("ceremony"),
 		x.form.Get("answer"), x.form.Get("name"), hasOneFactor(login))
 	var field *validation.FieldError
 	switch {
@@ -150,7 +150,7 @@ func (p *pages) addPasskey(x *pageRequest, login authorize.CurrentLogin) error {
 	case err != nil:
 		return err
 	}
-	return x.finishEnrolment(login, amrPasskey)
+	return x.finishEnrolment(login, amrPasskey, mark)
 }
 
 // showRecovery handles GET /account/recovery, which offers to create recovery codes.

@@ -304,6 +304,37 @@ func TestASessionLosesAFactorThatIsReplacedAtTheSameTime(t *testing.T) {
 	s.Open(t, "/account/password").FormTo(t, "/factor")
 }
 
+func TestASessionCountsOnlyTheFactorsThatItHasPassed(t *testing.T) {
+	t.Parallel()
+	for name, pass := range map[string]func(s *site, secret string){
+		"an enrolment": func(s *site, _ string) { s.addPasskey(s.Open(s.t, "/account/passkey"), "/account/passkey") },
+		"a login": func(s *site, secret string) {
+			s.AdvanceClock(20 * time.Minute)
+			s.SubmitTo(s.t, s.Open(s.t, "/account/password"), "/factor", "code", testfactor.CodeAt(s.t, secret, s.Now()))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newSite(t, false)
+			page := s.Open(t, "/account/authenticator")
+			s.addAuthenticator(page, "/account/authenticator")
+			s.commit(&command.PutCredential{
+				Credential: &state.Credential{Tenant: "default", User: s.user, Id: "hers", Kind: state.KindPasskey, Public: []byte(`{"id":"AQ=="}`)},
+				Challenge:  "hers", ChallengeEndsAt: s.Now().Unix() + 60,
+			})
+			pass(s, regexp.MustCompile(`<code>([A-Z2-7]{32})</code>`).FindStringSubmatch(page.Text)[1])
+			all, err := s.FSM.View().CredentialsOf("default", s.user)
+			require.NoError(t, err)
+			for _, c := range all {
+				if c.GetId() != "hers" {
+					s.Open(t, "/account/password").FormTo(t, "/account/password")
+					s.commit(&command.DeleteCredential{Tenant: "default", User: s.user, Id: c.GetId()})
+				}
+			}
+			s.Open(t, "/account/password").FormTo(t, "/factor")
+		})
+	}
+}
+
 func TestATokenLosesAFactorThatIsReplacedAtTheSameTime(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, false)

@@ -168,11 +168,9 @@ func addFactorAMR(amr []string, method string) []string {
 	return out
 }
 
-// continueWithFactor continues the login of a user who has just passed a second factor that x.view has.
-func (x *pageRequest) continueWithFactor(r *state.AuthorizationRequest, user *state.User, amr []string, method string) (err error) {
-	if r.Factors, err = identity.MarkFactors(x.view, user); err != nil {
-		return err
-	}
+// continueWithFactor continues the login of a user who has just passed the second factor with this mark.
+func (x *pageRequest) continueWithFactor(r *state.AuthorizationRequest, user *state.User, amr []string, method string, mark []byte) error {
+	r.Factors = mark
 	return x.continueLogin(r, user, addFactorAMR(amr, method))
 }
 
@@ -190,12 +188,13 @@ func (p *pages) secondFactor(x *pageRequest) error {
 		return err
 	}
 	user := login.user
+	var mark []byte
 	method, errKey := amrCode, "factor.wrong"
 	if answer := x.form.Get("answer"); answer != "" {
 		method, errKey = amrPasskey, "passkey.wrong"
-		err = p.Factors.CheckPasskey(x.ctx, x.view, user, x.browserID(), x.form.Get("ceremony"), answer)
+		mark, err = p.Factors.CheckPasskey(x.ctx, x.view, user, x.browserID(), x.form.Get("ceremony"), answer)
 	} else {
-		err = p.Factors.CheckCode(x.ctx, x.view, user, x.form.Get("code"))
+		mark, err = p.Factors.CheckCode(x.ctx, x.view, user, x.form.Get("code"))
 	}
 	if isAuthFailure(err) {
 		x.noteRefusal(err)
@@ -204,7 +203,7 @@ func (p *pages) secondFactor(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
-	return x.continueWithFactor(r, user, login.amr, method)
+	return x.continueWithFactor(r, user, login.amr, method, mark)
 }
 
 // isAuthFailure reports whether err means invalid credentials rather than a server failure.
@@ -234,16 +233,17 @@ func (p *pages) setUp(x *pageRequest) error {
 	if factors.HasAny() || !login.isRecent {
 		return x.renderFactor(r, login, "")
 	}
+	var mark []byte
 	method, value := amrCode, x.form.Get("enrolment")
 	if answer := x.form.Get("answer"); answer != "" {
 		method = amrPasskey
-		err = p.Factors.Register(x.asUserOf(login), x.view, user, x.browserID(), x.form.Get("ceremony"), answer, "", true)
+		mark, err = p.Factors.Register(x.asUserOf(login), x.view, user, x.browserID(), x.form.Get("ceremony"), answer, "", true)
 		if isAuthFailure(err) {
 			x.noteRefusal(err)
 			return x.renderFactor(r, login, "passkey.wrong")
 		}
 	} else {
-		err = p.Factors.ConfirmTOTP(x.asUserOf(login), x.view, user, x.browserID(), value, x.form.Get("code"), true)
+		mark, err = p.Factors.ConfirmTOTP(x.asUserOf(login), x.view, user, x.browserID(), value, x.form.Get("code"), true)
 	}
 	switch {
 	case errors.Is(err, oauth.InvalidGrant):
@@ -265,7 +265,7 @@ func (p *pages) setUp(x *pageRequest) error {
 		return err
 	}
 	x.enrolled = login
-	return x.continueWithFactor(r, user, login.amr, method)
+	return x.continueWithFactor(r, user, login.amr, method, mark)
 }
 
 // passkeyLogin handles POST /passkey, a login with only a passkey and no username.
@@ -274,7 +274,7 @@ func (p *pages) passkeyLogin(x *pageRequest) error {
 	if err != nil {
 		return err
 	}
-	user, err := p.Factors.FinishLogin(x.ctx, x.view, x.tenant, x.browserID(), x.form.Get("ceremony"), x.form.Get("answer"))
+	user, mark, err := p.Factors.FinishLogin(x.ctx, x.view, x.tenant, x.browserID(), x.form.Get("ceremony"), x.form.Get("answer"))
 	if isAuthFailure(err) {
 		x.noteRefusal(err)
 		return x.showNextStep(r, authorize.CurrentLogin{}, "passkey.wrong")
@@ -283,5 +283,5 @@ func (p *pages) passkeyLogin(x *pageRequest) error {
 		return err
 	}
 	authorize.ForgetFirstFactor(r)
-	return x.continueWithFactor(r, user, nil, amrPasskey)
+	return x.continueWithFactor(r, user, nil, amrPasskey, mark)
 }
