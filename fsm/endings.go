@@ -28,7 +28,7 @@ func (s step) endElsewhere(p *state.Principal, issuedBefore, until int64) (seq u
 			return 0, err
 		}
 		seq = max(seq, linked)
-		for _, scope := range e.Scopes() {
+		for _, scope := range e.Scopes(p) {
 			seq = max(seq, s.recordRevocation(&state.Event{
 				Tenant: scope.Tenant, Issuer: scope.Issuer, Kind: e.Kind, Target: e.Target,
 				IssuedBefore: s.endingCutoff(&e, scope, issuedBefore), ExpiresAt: end,

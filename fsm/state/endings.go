@@ -191,10 +191,10 @@ const (
 	GapUnconfirmed Gap = "token_unconfirmed" // the text is revoked, but may not be the token that was meant
 )
 
-// Scopes returns where the ending's events are stored.
-func (e *Ending) Scopes() (scopes []outside.Scope) {
+// Scopes returns where the events are stored for e, which is one of the Endings of p.
+func (e *Ending) Scopes(p *Principal) (scopes []outside.Scope) {
 	handover := e.Manager.AllHandoverIssuers()
-	if e.Kind == "token" && len(handover) > 0 {
+	if p.ByAdmin && e.Kind == "token" && outside.IsHashed(e.Target) {
 		handover = append(handover, outside.AnyEndpoint)
 	}
 	for _, issuer := range slices.Concat(handover, e.Manager.RevocationIssuers()) {

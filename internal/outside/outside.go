@@ -26,8 +26,13 @@ func SessionsOf(subject string) string { return "of:" + subject }
 // Hashed returns the name for a text that may be a secret, and so must not be stored.
 func Hashed(text string) string {
 	sum := sha256.Sum256([]byte(text))
-	return "sha256-" + base64.RawURLEncoding.EncodeToString(sum[:])
+	return hashPrefix + base64.RawURLEncoding.EncodeToString(sum[:])
 }
+
+// IsHashed reports whether a name has the form that Hashed returns.
+func IsHashed(name string) bool { return strings.HasPrefix(name, hashPrefix) }
+
+const hashPrefix = "sha256-"
 
 // Reserved begins the issuers that Keyraft makes up. No key manager may have one.
 const Reserved = "urn:keyraft:"
@@ -44,7 +49,8 @@ func EndpointIssuer(url string) string {
 	return serverPrefix + Hashed(strings.ToLower(strings.TrimRight(url, "/")))
 }
 
-// AnyEndpoint is the EndpointIssuer for revocations of single tokens, which mean the same at every URL of their server.
+// AnyEndpoint is the EndpointIssuer for the tokens that an administrator has revoked by their text, which means the same at
+// every URL. A jti does not, and no server may end another one's tokens.
 const AnyEndpoint = serverPrefix + "any"
 
 // IsHandover reports whether the issuer of an event stands for AnyIssuer or an EndpointIssuer.

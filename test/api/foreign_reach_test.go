@@ -462,7 +462,7 @@ func TestOpaqueTokensStayRevokedThroughEveryStepOfAHandover(t *testing.T) {
 func TestAnOpaqueTokenStaysRevokedAtAnotherURLOfItsServer(t *testing.T) {
 	t.Parallel()
 	f := newEndingFixture(t, nil)
-	claims := object{"client_id": "shop", "scope": "read"}
+	claims := object{"client_id": "shop", "scope": "read", "jti": "5"}
 	stolen, other := f.opaque("stolen", claims), f.opaque("other", claims)
 	revokeAndWait(&f.Client, object{"key_manager": "world", "token": stolen})
 	f.patch("key-managers/world", 200, `{"token_handling":[]}`)
@@ -473,7 +473,7 @@ func TestAnOpaqueTokenStaysRevokedAtAnotherURLOfItsServer(t *testing.T) {
 	heir["endpoints"] = object{"introspect": world.GetEndpoints().GetIntrospect() + "/v2"}
 	f.create("key-managers", heir)
 	f.expect(gateway.Revoked, stolen, "the revoked token")
-	f.expect("", other, "another token of its client")
+	f.expect("", other, "an unrelated server may use the same jti")
 }
 
 func TestAnOpaqueTestTokenEndsInEverySpelling(t *testing.T) {
