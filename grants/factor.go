@@ -14,8 +14,9 @@ import (
 func checkSecondFactor(v *state.View, user *state.User, d *Decision) (err error) {
 	a := d.Authorization
 	marks := a.GetFactors()
-	if marks == nil && slices.Contains(a.GetAmr(), identity.AMRFactors) { // a subject token has no marks
-		if marks, err = identity.FindMarks(v, user, a.GetSession(), a.GetAuthTime()); err != nil {
+	if marks == nil && len(d.parents) > 0 && slices.Contains(a.GetAmr(), identity.AMRFactors) {
+		subjectToken := d.parents[0]
+		if marks, err = identity.FindMarks(v, user, subjectToken.Subject, subjectToken.DerivedFrom); err != nil {
 			return err
 		}
 	}

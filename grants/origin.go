@@ -11,6 +11,7 @@ import (
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/identity/saml"
 	"github.com/keyraft/keyraft/internal/limit/bounded"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -44,7 +45,7 @@ func recordOrigin(in *Input, d *Decision) error {
 	if in.View.HasEnded(in.Tenant.GetId(), &origin, d.head) || hasWithdrawnConsent(in, d) {
 		return errUserDenied.Because("the session, consent or issuer from which the grant comes has ended")
 	}
-	origin.Links = d.links
+	origin.Links = append(identity.FactorLinks(d.Subject, d.Authorization.GetFactors()), d.links...)
 	next := verify.Claims{
 		Subject: d.Subject, ClientID: in.Client.GetId(), Application: in.Client.GetApplication(),
 		Grant: d.Grant, Root: d.Root, RootClient: d.RootClient,

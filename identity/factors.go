@@ -96,24 +96,26 @@ func RemainingMarks(v *state.View, user *state.User, marks []byte) (remaining []
 	return remaining, err
 }
 
-// FindMarks returns the marks of the login that a token names by its sid and its auth_time, in Unix seconds. If the session
-// no longer holds that login, they are those of the factors that are surely older. It fails only if the store cannot be read.
-func FindMarks(v *state.View, user *state.User, sid string, authTime int64) ([]byte, error) {
-	s, err := v.Session(user.GetTenant(), sid)
-	if err != nil && !errors.Is(err, state.ErrNotFound) {
-		return nil, err
+// FactorLinks returns a login's marks as links for the origin of its tokens. subject is the sub that the client sees, so they tell
+// a pairwise client nothing new.
+func FactorLinks(subject string, marks []byte) (links []string) {
+	for mark := range slices.Chunk(marks, markSize) {
+		links = append(links, factorLink(subject, mark))
 	}
-	if s.GetAuthTime() == authTime {
-		return s.GetFactors(), nil
-	}
-	return markFactorsBefore(v, user, authTime)
+	return links
 }
 
-func markFactorsBefore(v *state.View, user *state.User, second int64) (marks []byte, err error) {
+func factorLink(subject string, mark []byte) string {
+	return state.SourceLink("", "factor of "+subject, string(mark))
+}
+
+// FindMarks returns the marks of the user's credentials that a token with this sub and derived_from has as FactorLinks.
+// It fails only if the store cannot be read.
+func FindMarks(v *state.View, user *state.User, subject string, derivedFrom []string) (marks []byte, err error) {
 	have, err := v.CredentialsOf(user.GetTenant(), user.GetId())
 	for _, c := range have {
-		if c.IsFactor() && c.GetCreatedAt()/1000 < second {
-			marks = append(marks, MarkOf(c.GetId())...)
+		if mark := MarkOf(c.GetId()); slices.Contains(derivedFrom, state.LinkKind+":"+factorLink(subject, mark)) {
+			marks = append(marks, mark...)
 		}
 	}
 	return marks, err

@@ -334,27 +334,3 @@ func TestASessionCountsOnlyTheFactorsThatItHasPassed(t *testing.T) {
 		})
 	}
 }
-
-func TestATokenLosesAFactorThatIsReplacedAtTheSameTime(t *testing.T) {
-	t.Parallel()
-	s := newSite(t, false)
-	s.addAuthenticator(s.Open(t, "/account/authenticator"), "/account/authenticator")
-	sessions, err := s.FSM.View().SessionsOf("default", s.user, "", 1)
-	require.NoError(t, err)
-	hasLost := func(sid string, authTime int64) bool {
-		v, user := s.FSM.View(), &state.User{Tenant: "default", Id: s.user}
-		marks, err := identity.FindMarks(v, user, sid, authTime)
-		require.NoError(t, err)
-		hasLost, err := identity.HasLostFactor(v, user, []string{identity.AMRFactors}, marks)
-		require.NoError(t, err)
-		return hasLost
-	}
-	now := s.Now().Unix()
-	assert.False(t, hasLost(sessions[0], now))
-	s.commit(&command.PutCredential{Replaces: s.account()[0], Credential: &state.Credential{
-		Tenant: "default", User: s.user, Id: "hers", Kind: state.KindTOTP, Sealed: []byte("secret"),
-	}})
-	assert.True(t, hasLost(sessions[0], now))
-	assert.True(t, hasLost("expired", now))
-	assert.False(t, hasLost("expired", now+1))
-}

@@ -626,3 +626,28 @@ func TestALoginLosesARemovedFactor(t *testing.T) {
 	assert.Equal(t, "urn:keyraft:acr:1fa", jwtClaims(t, refreshed["access_token"])["acr"])
 	expectAccountPage(t, s.Open(t, "/account"))
 }
+
+func TestAnExchangeCountsOnlyTheFactorThatItsLoginHasPassed(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.patch("tenants/default", 200, `{"grant_types":null}`)
+	s.patch("clients/web", 200, `{"grant_types":["authorization_code","`+agentExchange+`"]}`)
+	exchange := func(status int, token any, kind string) any {
+		t.Helper()
+		return s.webToken(status, "grant_type", agentExchange, "subject_token", token.(string),
+			"subject_token_type", "urn:ietf:params:oauth:token-type:"+kind)["access_token"]
+	}
+	_, _, codes := s.enrollFactors()
+	hers := s.redeem(200, s.giveConsent(s.Browser, s.Open(t, authorizePath())).Get("code"))
+	thief := s.newBrowser()
+	page := thief.SubmitForm(t, thief.Open(t, authorizePath()), "username", "alice", "password", phrase)
+	stolen := s.redeem(200, callbackParams(t, thief.SubmitTo(t, page, "/factor", "code", codes[0])).Get("code"))
+	exchanged := exchange(200, exchange(200, stolen["id_token"], "id_token"), "access_token")
+
+	s.SubmitTo(t, s.Open(t, "/account/recovery"), "/account/recovery")
+	exchange(400, exchanged, "access_token")
+	for _, kind := range []string{"access_token", "id_token"} {
+		exchange(400, stolen[kind], kind)
+		assert.Equal(t, "urn:keyraft:acr:2fa", jwtClaims(t, exchange(200, hers[kind], kind))["acr"], kind)
+	}
+}
