@@ -13,14 +13,13 @@ import (
 // factor mandatory for the user.
 func checkSecondFactor(v *state.View, user *state.User, d *Decision) (err error) {
 	a := d.Authorization
-	marks := a.GetFactors()
-	if marks == nil && len(d.parents) > 0 && slices.Contains(a.GetAmr(), identity.AMRFactors) {
+	if len(d.parents) > 0 && slices.Contains(a.GetAmr(), identity.AMRFactors) {
 		subjectToken := d.parents[0]
-		if marks, err = identity.FindMarks(v, user, subjectToken.Subject, subjectToken.DerivedFrom); err != nil {
+		if a.Factors, err = identity.FindMarks(v, user, subjectToken.Subject, subjectToken.DerivedFrom); err != nil {
 			return err
 		}
 	}
-	hasLost, err := identity.HasLostFactor(v, user, a.GetAmr(), marks)
+	hasLost, err := identity.HasLostFactor(v, user, a.GetAmr(), a.GetFactors())
 	if err != nil {
 		return err
 	}

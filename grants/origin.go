@@ -53,6 +53,7 @@ func recordOrigin(in *Input, d *Decision) error {
 	for _, parent := range d.parents {
 		next.InheritTargets(parent)
 	}
+	next.DerivedFrom = slices.DeleteFunc(next.DerivedFrom, identity.NamesFactor) // an actor's factors prove nothing for the subject
 	for _, client := range d.outsideClients {
 		next.AddTarget(verify.KindClient, client)
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -105,8 +106,15 @@ func FactorLinks(subject string, marks []byte) (links []string) {
 	return links
 }
 
+const factorLinkPrefix = "f."
+
 func factorLink(subject string, mark []byte) string {
-	return state.SourceLink("", "factor of "+subject, string(mark))
+	return factorLinkPrefix + state.SourceLink("", "factor of "+subject, string(mark))
+}
+
+// NamesFactor reports whether an entry of derived_from is one of FactorLinks.
+func NamesFactor(entry string) bool {
+	return strings.HasPrefix(entry, state.LinkKind+":"+factorLinkPrefix)
 }
 
 // FindMarks returns the marks of the user's credentials that a token with this sub and derived_from has as FactorLinks.

@@ -643,9 +643,13 @@ func TestAnExchangeCountsOnlyTheFactorThatItsLoginHasPassed(t *testing.T) {
 	page := thief.SubmitForm(t, thief.Open(t, authorizePath()), "username", "alice", "password", phrase)
 	stolen := s.redeem(200, callbackParams(t, thief.SubmitTo(t, page, "/factor", "code", codes[0])).Get("code"))
 	exchanged := exchange(200, exchange(200, stolen["id_token"], "id_token"), "access_token")
+	withHerAsActor := s.webToken(200, "grant_type", agentExchange, "subject_token", exchanged.(string), "subject_token_type", agentAccess,
+		"actor_token", text(hers, "access_token"), "actor_token_type", agentAccess)["access_token"]
+	exchange(200, withHerAsActor, "access_token")
 
 	s.SubmitTo(t, s.Open(t, "/account/recovery"), "/account/recovery")
 	exchange(400, exchanged, "access_token")
+	exchange(400, withHerAsActor, "access_token")
 	for _, kind := range []string{"access_token", "id_token"} {
 		exchange(400, stolen[kind], kind)
 		assert.Equal(t, "urn:keyraft:acr:2fa", jwtClaims(t, exchange(200, hers[kind], kind))["acr"], kind)
