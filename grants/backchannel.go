@@ -8,6 +8,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants/pending"
 	"github.com/keyraft/keyraft/identity"
@@ -69,7 +70,7 @@ func (p *Pipeline) StartBackchannel(ctx context.Context, v *state.View, req *Sta
 	if b.Resources, err = p.parseStartTargets(v, client, form); err != nil {
 		return nil, err
 	}
-	if b.User, err = p.resolveUserHint(v, client, form); err != nil {
+	if b.User, err = p.resolveUserHint(ctx, v, client, form); err != nil {
 		return nil, err
 	}
 	if err := p.cfg.Clients.ConsumeAssertion(ctx, start.auth); err != nil {
@@ -111,7 +112,7 @@ var errHint = oauth.UnknownUserID.With("the hint names no user who may sign in h
 
 // resolveUserHint returns the id of the user identified by login_hint or id_token_hint. Exactly one hint is
 // required (CIBA Core §7.1).
-func (p *Pipeline) resolveUserHint(v *state.View, client *state.Client, form Form) (string, error) {
+func (p *Pipeline) resolveUserHint(ctx context.Context, v *state.View, client *state.Client, form Form) (string, error) {
 	name, token := form.Get("login_hint"), form.Get("id_token_hint")
 	switch {
 	case form.Get("login_hint_token") != "":
@@ -122,6 +123,12 @@ func (p *Pipeline) resolveUserHint(v *state.View, client *state.Client, form For
 	user, err := p.userOfHint(v, client, name, token)
 	if errors.Is(err, state.ErrNotFound) {
 		return "", errHint.Because("unknown user")
+	}
+	if err == nil && user.GetStore() != "" {
+		user, err = p.cfg.refreshUser(ctx, v, user, name != "")
+	}
+	if errors.Is(err, command.Stale) || errors.Is(err, oauth.InvalidGrant) {
+		return "", errHint.Because("the user's directory has renamed her, or refuses her")
 	}
 	if err != nil {
 		return "", err

@@ -88,13 +88,19 @@ func forEachIDTokenExchange(t *testing.T, test func(t *testing.T, w *testEnv, as
 	}
 }
 
-func TestAnIDTokenPassesNoScopeOnThatDetailsHaveLimited(t *testing.T) {
+func TestAnIDTokenGivesNoAccessTokenIfItCannotCarryItsLimits(t *testing.T) {
 	t.Parallel()
 	w := newExchangeEnv(t)
 	w.updateTenant(func(t *state.Tenant) { t.Settings = &state.TenantSettings{DetailsTypes: []string{"pay"}} })
 	w.updateClient("app", func(c *state.Client) { c.DetailsTypes = []string{"pay"} })
-	login := w.loginWith(func(a *state.Authorization) { a.Details = []byte(`[{"type":"pay","max":5}]`) })
-	assert.Nil(t, w.expectClaims(w.exchangeIDToken(login))["scope"])
+	for name, login := range map[string]*grants.Response{
+		"details":      w.loginWith(func(a *state.Authorization) { a.Details = []byte(`[{"type":"pay","max":5}]`) }),
+		"an assertion": must(w.requestJWTBearer(w.signAssertion(), "scope", "openid write"))(t),
+	} {
+		assert.NotEmpty(t, login.ID, name)
+		out, err := w.exchangeIDToken(login)
+		w.expectError(name, out, err, oauth.InvalidRequest)
+	}
 }
 
 func TestAnIDTokenKeepsTheKeyOfItsGrant(t *testing.T) {
@@ -102,9 +108,12 @@ func TestAnIDTokenKeepsTheKeyOfItsGrant(t *testing.T) {
 	forEachIDTokenExchange(t, func(t *testing.T, w *testEnv, ask []string) {
 		key := testproof.New(t)
 		w.useDPoPKey(key)
-		asserted := must(w.requestJWTBearer(w.signAssertion(), "scope", "openid write"))(t)
-		w.useDPoPKey(key)
-		for _, login := range []*grants.Response{w.login("app", "openid read"), asserted} {
+		logins := []*grants.Response{w.login("app", "openid read")}
+		if ask != nil { // that of an assertion gives only an ID-JAG
+			w.useDPoPKey(key)
+			logins = append(logins, must(w.requestJWTBearer(w.signAssertion(), "scope", "openid write"))(t))
+		}
+		for _, login := range logins {
 			for name, other := range map[string]*testproof.Key{"without a proof": nil, "with another key": testproof.New(t)} {
 				w.useDPoPKey(other)
 				out, err := w.exchangeIDToken(login, ask...)

@@ -11,7 +11,7 @@ func DefaultGrants(cfg *Config) []Grant {
 		refreshToken{cfg.Refresh},
 		jwtBearer{trusted, cfg.Subject, cfg.Sealer},
 		newSAMLBearer(cfg, trusted),
-		tokenExchange{trusted, cfg.Introspector, cfg.Subject, cfg.nowUnix},
+		tokenExchange{trusted, cfg.Introspector, cfg},
 		password{cfg.Check, cfg.Subject, cfg.nowUnix},
 		kerberosTicket{cfg.Ticket, cfg.Subject},
 		ntlmGrant{cfg.NTLM, cfg.Subject},

@@ -70,7 +70,7 @@ func (p *Pipeline) mintIDToken(
 }
 
 // describeGrant returns the limits that an exchange of the ID token must keep. Those of authorization_details and
-// of an assertion's issuer do not fit into it, so such an ID token gets no scope to pass on.
+// of an assertion's issuer do not fit into it, so such an ID token gets no scope, not even openid, and gives no access token.
 func (x *tokenRequest) describeGrant() tokens.IDTokenGrant {
 	d, a := &x.out, x.out.Authorization
 	grant := tokens.IDTokenGrant{Grant: d.Grant, DerivedFrom: d.DerivedFrom, SkippedConsent: a.GetSkippedConsent()}

@@ -22,8 +22,7 @@ import (
 type tokenExchange struct {
 	assertions *assertions
 	tokens     *tokens.Introspector
-	subject    SubjectFunc
-	now        func(*state.View) int64
+	cfg        *Config
 }
 
 func (tokenExchange) Type() oauth.GrantType { return oauth.GrantTokenExchange }
@@ -62,18 +61,21 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 	}
 	if in.Form.Get("subject_token_type") == typeAPIKey {
 		out.IssuedTokenType = issued
-		return exchangeAPIKey(in, g.now(in.View), out)
+		return exchangeAPIKey(in, g.cfg.nowUnix(in.View), out)
 	}
 	s, err := g.readPresented(ctx, in, "subject")
 	if err != nil {
 		return err
+	}
+	if s.isIDToken && s.local.Scope == "" {
+		return oauth.InvalidRequest.With("this ID token's login was an assertion or had authorization_details; exchange its access token instead")
 	}
 	var actor *presentedToken
 	if in.Form.Get("actor_token") != "" || in.Form.Get("actor_token_type") != "" {
 		if actor, err = g.readPresented(ctx, in, "actor"); err != nil {
 			return err
 		}
-		if err := g.checkActor(in, actor); err != nil {
+		if err := g.checkActor(ctx, in, actor); err != nil {
 			return err
 		}
 	}
@@ -345,16 +347,21 @@ func mayExchange(client *state.Client, s *presentedToken) bool {
 	})
 }
 
-// checkActor verifies that the user or client behind the actor token is still enabled.
-func (g tokenExchange) checkActor(in *Input, actor *presentedToken) error {
+// checkActor verifies that the user or client behind the actor token is still enabled, also in her directory.
+func (g tokenExchange) checkActor(ctx context.Context, in *Input, actor *presentedToken) (err error) {
+	var user *state.User
 	if actor.external != nil {
-		user := actor.external.user
-		if user != nil && !in.View.IsActive(user) {
-			return errNotExchangeable("actor", "belongs to a disabled user")
-		}
-		return nil
+		user = actor.external.user
+	} else if user, _, err = g.resolvePrincipal(in, actor, "actor"); err != nil {
+		return err
 	}
-	_, _, err := g.resolvePrincipal(in, actor, "actor")
+	if user.GetStore() != "" {
+		user, err = g.cfg.refreshUser(ctx, in.View, user, actor.external != nil)
+	}
+	isDisabled := user != nil && !in.View.IsActive(user)
+	if isDisabled || errors.Is(err, oauth.InvalidGrant) {
+		return errNotExchangeable("actor", "belongs to a disabled user")
+	}
 	return err
 }
 
@@ -399,7 +406,7 @@ func (g tokenExchange) setAuthorization(in *Input, s *presentedToken, out *Decis
 		if out.Details, err = narrowDetails(in, s.external.findLimit("authorization_details")); err != nil {
 			return nil, err
 		}
-		out.Authorization, err = s.external.newAuthorization(in, g.subject)
+		out.Authorization, err = s.external.newAuthorization(in, g.cfg.Subject)
 		return s.external.user, err
 	}
 	a := &state.Authorization{Subject: s.subject, AuthTime: s.local.AuthTime, Acr: s.local.ACR, Amr: s.local.AMR, Session: s.local.SessionID}

@@ -49,7 +49,7 @@ func (p *Pipeline) checkAuthorization(
 		return err
 	}
 	if user.GetStore() != "" { // even if she is disabled, since her directory may accept her again
-		if user, err = p.cfg.RefreshUser(ctx, v, user); err != nil {
+		if user, err = p.cfg.refreshUser(ctx, v, user, d.AssertedBy != nil); err != nil {
 			return err
 		}
 	}
@@ -90,6 +90,16 @@ func (p *Pipeline) checkAuthorization(
 		return err
 	}
 	return p.checkConsent(v, client, d, seen)
+}
+
+// refreshUser is RefreshUser for a user whom the request may have found by her name. If her directory has renamed her, that
+// name may be somebody else's by now, and the error is command.Stale.
+func (c *Config) refreshUser(ctx context.Context, v *state.View, user *state.User, isByName bool) (*state.User, error) {
+	fresh, err := c.RefreshUser(ctx, v, user)
+	if err == nil && isByName && fresh.GetUsername() != user.GetUsername() {
+		return nil, command.Stale
+	}
+	return fresh, err
 }
 
 func wasInBrowser(a *state.Authorization) bool { return a.GetSession() != "" || a.GetAtBrowser() }

@@ -120,6 +120,52 @@ func TestARefusalOfTheDirectoryEndsAccessTokensToo(t *testing.T) {
 	assert.False(t, s.isRevoked(text(carol, "access_token")), "a filter that finds nobody is a mistake")
 }
 
+// newAssertedDirectory returns a node whose users bob and carol have signed in, and an issuer whose assertions name such users.
+func newAssertedDirectory(t *testing.T) (*fixture, *testpeer.Directory, func(name string) string) {
+	d, idp, s := testpeer.StartLDAP(t, 0), testpeer.NewIssuer(t, "idp", "none"), newDirectoryFixture(t)
+	s.addOpenLDAP(d)
+	s.passwordLogin(200, "bob", phrase, "openid")
+	s.passwordLogin(200, "carol", phrase, "openid")
+	s.patch("tenants/default", 200, `{"grant_types":null}`)
+	s.create("trusted-issuers", object{
+		"issuer": idp.URL, "jwks_uri": idp.URL + "/jwks", "audiences": []string{"sts"}, "map_to_user": true, "token_exchange": true,
+	})
+	return s, d, func(name string) string {
+		return idp.Token("k1", object{"sub": "CORP/" + name, "aud": "sts", "scp": nil, "exp": time.Now().Unix() + 200})
+	}
+}
+
+func TestTheOldNameOfARenamedUserDoesNotLeadToHer(t *testing.T) {
+	testsuite.Join(t, "directories")
+	t.Parallel()
+	s, d, assertionOf := newAssertedDirectory(t)
+	gate := s.createMachine("gate", object{
+		"grant_types": []string{agentExchange, "urn:openid:params:grant-type:ciba"}, "scope": "openid", "skip_consent": true,
+		"backchannel_token_delivery_mode": "poll",
+	})
+	exchange := agentExchangeForm(assertionOf("bob"), "subject_token_type", agentJWT)
+	gate.Await(200, "POST", "/oauth2/token", exchange)
+	gate.Await(200, "POST", "/oauth2/bc-authorize", "scope=openid&login_hint=CORP/carol")
+	for _, name := range []string{"bob", "carol"} {
+		d.ApplyLDIF(t, "dn: uid="+name+",ou=people,"+testpeer.BaseDN+"\nchangetype: modrdn\nnewrdn: uid="+name+".smith\ndeleteoldrdn: 1\n")
+	}
+	gate.Expect(400, "POST", "/oauth2/token", exchange)
+	assert.Equal(t, "unknown_user_id", gate.Expect(400, "POST", "/oauth2/bc-authorize", "scope=openid&login_hint=CORP/carol").Field("error"))
+	gate.Await(200, "POST", "/oauth2/token", agentExchangeForm(assertionOf("bob.smith"), "subject_token_type", agentJWT))
+}
+
+func TestAUserWhomHerDirectoryHasDeletedIsNoActor(t *testing.T) {
+	testsuite.Join(t, "directories")
+	t.Parallel()
+	s, d, assertionOf := newAssertedDirectory(t)
+	gate := s.createMachine("gate", object{"grant_types": []string{agentExchange}, "skip_consent": true})
+	exchange := agentExchangeForm(assertionOf("carol"), "subject_token_type", agentJWT,
+		"actor_token", assertionOf("bob"), "actor_token_type", agentJWT)
+	gate.Await(200, "POST", "/oauth2/token", exchange)
+	d.ApplyLDIF(t, "dn: uid=bob,ou=people,"+testpeer.BaseDN+"\nchangetype: delete\n")
+	assert.Equal(t, "invalid_request", gate.Expect(400, "POST", "/oauth2/token", exchange).Field("error"))
+}
+
 // The limit of 500 results is the default of OpenLDAP 2.5 (slapd.conf(5), sizelimit), and counts across pages.
 func TestNoOddEntryKeepsALostRole(t *testing.T) {
 	testsuite.Join(t, "directories")
