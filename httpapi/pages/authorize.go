@@ -419,11 +419,5 @@ func (p *pages) handleConsent(x *pageRequest) error {
 	if err := x.storeConsent(r, login.User); err != nil {
 		return err
 	}
-	if err := x.renewView(); err != nil {
-		return err
-	}
-	if err := p.Engine.MarkConsented(x.view, r, login.User); err != nil {
-		return err
-	}
 	return x.advanceFlow(r, login)
 }

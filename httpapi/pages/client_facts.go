@@ -65,8 +65,8 @@ func describeDestination(uri string) string {
 	return originOf(uri)
 }
 
-// storeConsent stores the user's consent to r. If r's client is a client by document without a row, it first
-// stores the client, and x.view then includes it.
+// storeConsent stores the user's consent to r, and notes it in r. If r's client is a client by document without a row, it
+// first stores the client. x.view then includes both.
 func (x *pageRequest) storeConsent(r *state.AuthorizationRequest, user *state.User) error {
 	consent := &state.Consent{
 		Tenant: x.tenant, User: user.GetId(), ClientId: r.GetClientId(), Scopes: strings.Fields(r.GetScope()), Resources: r.GetResources(),
@@ -85,5 +85,11 @@ func (x *pageRequest) storeConsent(r *state.AuthorizationRequest, user *state.Us
 		return err
 	}
 	x.view = v
-	return x.p.Consents.AddConsent(x.ctx, consent)
+	if err := x.p.Consents.AddConsent(x.ctx, consent); err != nil {
+		return err
+	}
+	if err := x.renewView(); err != nil {
+		return err
+	}
+	return x.p.Engine.MarkConsented(x.view, r, user)
 }

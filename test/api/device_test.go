@@ -90,6 +90,18 @@ func TestADeviceIsAllowedAtABrowser(t *testing.T) {
 	assert.Contains(t, again.Text, "code is unknown", "a code that was used: %d", again.Status)
 }
 
+func TestApprovingADeviceCountsAsConsent(t *testing.T) {
+	t.Parallel()
+	p := newDeviceFixture(t)
+	p.Await(200, "PATCH", "/admin/v1/clients/tv", map[string]any{"skip_consent": true})
+	device, _, link := p.beginDeviceFlow()
+	ask := p.signIn(p.SubmitForm(t, p.Open(t, link)))
+	expectTexts(t, p.SubmitForm(t, ask, "decision", "allow"), "Access allowed")
+	refresh, _ := p.poll(device, 200)["refresh_token"].(string)
+	p.Await(200, "PATCH", "/admin/v1/clients/tv", map[string]any{"skip_consent": false})
+	p.As("").Await(200, "POST", "/oauth2/token", url.Values{"grant_type": {"refresh_token"}, "client_id": {"tv"}, "refresh_token": {refresh}})
+}
+
 // TestUserCodeLinkAlwaysNeedsConfirmation checks that a link with a user code always requires confirmation, even with a
 // session and earlier consent. Cross-site forms have no effect.
 func TestUserCodeLinkAlwaysNeedsConfirmation(t *testing.T) {
