@@ -87,14 +87,19 @@ func MarkOf(id string) []byte {
 }
 
 // RemainingMarks returns those of a login's marks whose credentials the user still has. It fails only if the store cannot be read.
-func RemainingMarks(v *state.View, user *state.User, marks []byte) (remaining []byte, err error) {
+func RemainingMarks(v *state.View, user *state.User, marks []byte) ([]byte, error) {
+	return selectMarks(v, user, func(mark []byte) bool { return bytes.Contains(marks, mark) })
+}
+
+// selectMarks returns the marks of the user's second factors and recovery codes for which keep is true.
+func selectMarks(v *state.View, user *state.User, keep func(mark []byte) bool) (marks []byte, err error) {
 	have, err := v.CredentialsOf(user.GetTenant(), user.GetId())
 	for _, c := range have {
-		if mark := MarkOf(c.GetId()); bytes.Contains(marks, mark) {
-			remaining = append(remaining, mark...)
+		if mark := MarkOf(c.GetId()); c.GetKind() != state.KindExternal && keep(mark) {
+			marks = append(marks, mark...)
 		}
 	}
-	return remaining, err
+	return marks, err
 }
 
 // FactorLinks returns a login's marks as links for the origin of its tokens. subject is the sub that the client sees, so they tell
@@ -119,14 +124,10 @@ func NamesFactor(entry string) bool {
 
 // FindMarks returns the marks of the user's credentials that a token with this sub and derived_from has as FactorLinks.
 // It fails only if the store cannot be read.
-func FindMarks(v *state.View, user *state.User, subject string, derivedFrom []string) (marks []byte, err error) {
-	have, err := v.CredentialsOf(user.GetTenant(), user.GetId())
-	for _, c := range have {
-		if mark := MarkOf(c.GetId()); slices.Contains(derivedFrom, state.LinkKind+":"+factorLink(subject, mark)) {
-			marks = append(marks, mark...)
-		}
-	}
-	return marks, err
+func FindMarks(v *state.View, user *state.User, subject string, derivedFrom []string) ([]byte, error) {
+	return selectMarks(v, user, func(mark []byte) bool {
+		return slices.Contains(derivedFrom, state.LinkKind+":"+factorLink(subject, mark))
+	})
 }
 
 // HasLostFactor reports whether a login passed a second factor that no longer counts, because the user has since removed all that

@@ -268,6 +268,16 @@ func TestFactorIsNeededIfDemandedOrEnrolled(t *testing.T) {
 	assert.False(t, needed(bob, "mfa"), "an administrator's wish does not count")
 }
 
+func TestALinkedAccountDoesNotStandInForARemovedFactor(t *testing.T) {
+	t.Parallel()
+	f := newFactorEnv(t)
+	link := &state.Credential{Tenant: f.user.GetTenant(), User: f.user.GetId(), Id: "same", Kind: state.KindExternal, Public: []byte("{}")}
+	f.MustPropose(t, &command.PutCredential{Credential: link})
+	hasLost, err := identity.HasLostFactor(f.view(), f.user, []string{identity.AMRFactors}, identity.MarkOf("same"))
+	require.NoError(t, err)
+	assert.True(t, hasLost)
+}
+
 // TestStepUpReplacesSecretAndKeepsSessionID checks that a step-up changes the session's secret and authentication time but not its ID.
 // The old cookie becomes invalid.
 func TestStepUpReplacesSecretAndKeepsSessionID(t *testing.T) {
