@@ -54,7 +54,7 @@ func (ad *admission) acceptJoins(l net.Listener) {
 				_ = writeMessage(conn, ad.handleJoinCheck(ctx, req, conn.RemoteAddr()))
 				return
 			}
-			a, err := ad.handleJoin(ctx, req)
+			a, err := ad.handleJoin(ctx, req, conn.RemoteAddr())
 			if err != nil {
 				ad.log.Warn("rejected a join request", "node", req.NodeID, "from", conn.RemoteAddr().String(), "reason", err)
 				a = &joinResponse{Error: err.Error()}
@@ -65,7 +65,7 @@ func (ad *admission) acceptJoins(l net.Listener) {
 }
 
 // handleJoin validates a join request, consumes its token through raft and issues the node's certificate.
-func (ad *admission) handleJoin(ctx context.Context, req joinRequest) (*joinResponse, error) {
+func (ad *admission) handleJoin(ctx context.Context, req joinRequest, from net.Addr) (*joinResponse, error) {
 	if err := ca.ValidID(req.NodeID); err != nil {
 		return nil, fmt.Errorf("node id: %w", err)
 	}
@@ -121,7 +121,7 @@ func (ad *admission) handleJoin(ctx context.Context, req joinRequest) (*joinResp
 		PublicKey: public[:], Serial: cert.serial, FeatureLevel: req.FeatureLevel, Version: req.Version,
 	}}
 	join.CaVersion = newestActiveKey(v.ClusterKeys(keyCA)).GetVersion()
-	r, err := ad.proposeJoin(ctx, join)
+	r, err := ad.proposeJoin(ctx, join, from)
 	if err != nil {
 		return nil, err
 	}
@@ -146,8 +146,15 @@ func (ad *admission) handleJoin(ctx context.Context, req joinRequest) (*joinResp
 
 // proposeJoin commits a new node's Join command. If an earlier, unfinished join reserved the node ID, it
 // frees the ID and retries. Only a caller with a valid, unused join token can trigger this.
-func (ad *admission) proposeJoin(ctx context.Context, join *command.Join) (command.Result, error) {
-	r, err := ad.writer.propose(ctx, join)
+func (ad *admission) proposeJoin(ctx context.Context, join *command.Join, from net.Addr) (r command.Result, err error) {
+	var c command.Command = join
+	if ad.cfg.AuditJoin != nil {
+		host, _, _ := net.SplitHostPort(from.String())
+		if c, err = ad.cfg.AuditJoin(join, host); err != nil {
+			return r, err
+		}
+	}
+	r, err = ad.writer.propose(ctx, c)
 	if err != nil || r.Reject != command.Exists {
 		return r, err
 	}
@@ -155,7 +162,7 @@ func (ad *admission) proposeJoin(ctx context.Context, join *command.Join) (comma
 	if err != nil || !freed {
 		return r, err
 	}
-	return ad.writer.propose(ctx, join)
+	return ad.writer.propose(ctx, c)
 }
 
 // clearHalfJoined frees the ID of a node that was admitted but never contacted the leader. Call it only after

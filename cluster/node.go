@@ -103,6 +103,8 @@ type Config struct {
 	Registerer prometheus.Registerer // nil: metrics are not exported
 	Fatal      func(error)           // called when the node must stop at once; should exit the process
 	Removed    func()                // called once when this node has applied its own removal
+	// AuditJoin, if set, wraps the command that admits a node in its audit row. from is the address of the request.
+	AuditJoin func(join *command.Join, from string) (command.Command, error)
 	// Tracer, if set, continues the traces of other nodes.
 	Tracer *tracing.Tracer
 	// ReportedHead returns the highest head that a gateway has reported to any node. It may be nil.

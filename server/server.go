@@ -41,6 +41,7 @@ import (
 	"github.com/keyraft/keyraft/server/config"
 	"github.com/keyraft/keyraft/server/process"
 	"github.com/keyraft/keyraft/storage"
+	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/tokens"
 )
 
@@ -273,7 +274,7 @@ func (s *Server) startNode(ctx context.Context) error {
 		Storage:     storage.Options{CacheBytes: int64(s.cfg.Storage.Cache), Stall: s.cfg.Storage.StallLimit},
 		SnapshotLog: int64(s.cfg.Raft.SnapshotLog), TrailingLogs: uint64(s.cfg.Raft.TrailingLogs),
 		Jobs: s.leaderJobs(), Topics: s.topicHandlers(), ReportedHead: s.reportedHead, Version: s.cfg.Version,
-		Logger: s.log, Registerer: s.reg, Tracer: s.tracer, Disk: diskSpace,
+		Logger: s.log, Registerer: s.reg, Tracer: s.tracer, Disk: diskSpace, AuditJoin: audit.WrapJoin,
 		Now: s.cfg.Now, Reserve: reserveOf(s.cfg.Storage), ScrubEvery: s.cfg.Storage.ScrubInterval,
 		Fatal: func(err error) {
 			if s.requestRejoin(err) {

@@ -206,6 +206,13 @@ func WrapCommand(ctx context.Context, view func() *state.View, c command.Command
 	return command.WithAudit(chain, r.encodeLine(), c)
 }
 
+// WrapJoin is WrapCommand for a node that joins from the given address. Its only credential is its join token.
+func WrapJoin(join *command.Join, from string) (command.Command, error) {
+	id := join.GetNode().GetId()
+	r := row{Actor: "node " + id, Address: from, Action: "join", Kind: "node", Target: id}
+	return command.WithAudit(state.GlobalTenant, r.encodeLine(), join)
+}
+
 // isRoutine reports whether c needs no audit row. That applies to steps of authentication, and to steps of a
 // tenant deletion that was audited when it began.
 func isRoutine(c command.Command) bool {

@@ -148,10 +148,12 @@ func TestRotateAllAfterABreakIn(t *testing.T) {
 	})
 	assert.Equal(t, before, listKeys())
 	w.awaitLeader(nodes[:2]...)
+	assert.Regexp(t, `node n3 .*join +node +n3`, w.mustCLI(0, n1, "audit", "list", "--action", "join"), "a join must count as a change by others")
 	w.mustCLI(0, n1, "operator", "remove", "n3", "--yes")
 
 	report := rotateAll(0, "--yes", "--token-out", tokenFile, "--timeout", "30s")
 	assert.Contains(t, report, "of the tenant acme")
+	assert.Regexp(t, `members are all yours.*: n1 at \S+, n2 at \S+ Remove`, report)
 	w.mustCLI(1, n1, "client", "list")
 	w.admin = strings.TrimSpace(string(must(os.ReadFile(tokenFile))(t)))
 	require.NotEqual(t, stolenAdmin, w.admin)

@@ -25,7 +25,8 @@ type fullRotation struct {
 	*api
 	dryRun   bool
 	tokenOut string
-	timeout  string // for the gateways' confirmation
+	timeout  string   // for the gateways' confirmation
+	members  []string // each with its address
 	tenants  []string
 	tokenIDs []string // of the admin tokens that the run has created
 
@@ -87,13 +88,20 @@ After a failure or an interruption, repeat it: an old key may have exposed a new
 }
 
 func (r *fullRotation) runAll(ctx context.Context, confirm func(warning string) error) error {
-	members, err := r.checkMembers(ctx)
+	var start admin.AuditFeed
+	if err := r.sendAs(ctx, admin.ReadClusterAuditFeed(&admin.ReadClusterAuditFeedParams{After: "now"}), &start); err != nil {
+		return err
+	}
+	// After start, so that a new member or tenant is either listed or noticed.
+	if err := r.checkMembers(ctx); err != nil {
+		return err
+	}
+	steps, err := r.plan(ctx)
 	if err != nil {
 		return err
 	}
-	var start admin.AuditFeed
 	if !r.dryRun {
-		warning := "This replaces all keys of the cluster with the members " + oneLine(strings.Join(members, ", ")) +
+		warning := "This replaces all keys of the cluster with the members " + oneLine(strings.Join(r.members, ", ")) +
 			". None of them may be compromised. All API keys end, clients will need new tokens, and users must sign in again."
 		if r.tokenOut != "" {
 			warning += " All present admin tokens end."
@@ -101,13 +109,6 @@ func (r *fullRotation) runAll(ctx context.Context, confirm func(warning string) 
 		if err := confirm(warning); err != nil {
 			return err
 		}
-		if err := r.sendAs(ctx, admin.ReadClusterAuditFeed(&admin.ReadClusterAuditFeedParams{After: "now"}), &start); err != nil {
-			return err
-		}
-	}
-	steps, err := r.plan(ctx) // after start, so that a new tenant is either planned or noticed
-	if err != nil {
-		return err
 	}
 	steps = append(steps, rotationStep{"check that nobody else has changed anything meanwhile", func(ctx context.Context) error {
 		return r.checkAudit(ctx, start.Position)
@@ -131,17 +132,17 @@ func (r *fullRotation) runAll(ctx context.Context, confirm func(warning string) 
 	return fmt.Errorf("%d of %d steps have failed; mend the cause, and repeat the command", failed, len(steps))
 }
 
-// checkMembers returns the IDs of all members. A stolen node that was only switched off must not stay one.
-func (r *fullRotation) checkMembers(ctx context.Context) (ids []string, err error) {
+// checkMembers lists the members, which all get the new keys. A stolen node that was only switched off must not stay one.
+func (r *fullRotation) checkMembers(ctx context.Context) error {
 	members, err := listAs[admin.Member](ctx, r.api, admin.ListMembers(nil))
 	for _, m := range members {
 		if m.State == "unreachable" || m.State == "joining" {
-			return nil, fmt.Errorf("the member %s does not answer, so nothing was changed; start it, or run 'keyraft operator remove %[1]s'. "+
+			return fmt.Errorf("the member %s does not answer, so nothing was changed; start it, or run 'keyraft operator remove %[1]s'. "+
 				"If forged tokens cannot wait, run 'keyraft operator key rotate --emergency' now", m.ID)
 		}
-		ids = append(ids, m.ID)
+		r.members = append(r.members, m.ID+" at "+m.ClusterAddr)
 	}
-	return ids, err
+	return err
 }
 
 func (r *fullRotation) runStep(ctx context.Context, step rotationStep) stepResult {

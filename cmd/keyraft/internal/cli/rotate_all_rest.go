@@ -49,6 +49,8 @@ func (r *fullRotation) listRest(ctx context.Context) (tasks []string, err error)
 	if err := r.sendAs(ctx, admin.ListSealingKeys(), &sealing); err != nil {
 		return nil, err
 	}
+	tasks = append(tasks, "Check that these members are all yours, since they get the new keys and the intruder may have joined again: "+
+		strings.Join(r.members, ", ")+". Remove any other, and run this command again.")
 	for _, k := range sealing.Items {
 		if k.State == "active" {
 			tasks = append(tasks, "If the intruder has had the sealing key "+k.ID+", he can read the new keys in any backup. Give the nodes a new one, "+
