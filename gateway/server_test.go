@@ -220,6 +220,7 @@ func TestMethodAndOverrideAreBothValidated(t *testing.T) {
 		"X-HTTP-Method-Override: DELETE\r\nX-Method-Override: GET": 401,
 		"X-Forwarded-Uri: /a?%5Fmethod%=DELETE":                    204,
 		"X-Forwarded-Uri: /a?b=1&_method=DELETE":                   204,
+		"X-Forwarded-Uri: /a?-_method=DELETE":                      204,
 		"X_Original_Method: DELETE":                                401,
 		"X-Forwarded-Uri: /a?_method=DELETE&_method=GET":           401,
 	} {

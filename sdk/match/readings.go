@@ -121,6 +121,19 @@ func foldCase(s string) string {
 	return strings.Map(func(c rune) rune { return unicode.ToLower(unicode.ToUpper(c)) }, s)
 }
 
+// foldASCII is foldCase for a server that routes before it decodes, and so knows the case only of ASCII letters.
+func foldASCII(s string) string {
+	return strings.Map(func(c rune) rune {
+		if c > unicode.MaxASCII {
+			return c
+		}
+		return unicode.ToLower(c)
+	}, s)
+}
+
+// caseFolds lists the ways in which servers ignore case.
+var caseFolds = [...]func(string) string{foldCase, foldASCII}
+
 // namesHost reports whether a URL parser reads path as //host/path, which may belong to any API.
 func namesHost(path string) bool { return len(path) > 1 && (path[1] == '/' || path[1] == '\\') }
 
@@ -186,20 +199,18 @@ func mergeSlashes(path string) string {
 // if the URL has no clear path.
 func pathOf(url string) string {
 	if url[0] != '/' {
-		i := strings.Index(url, "://")
-		if i < 0 {
+		scheme, rest, isAbsolute := strings.Cut(url, "://")
+		if !isAbsolute || strings.ContainsFunc(scheme, func(c rune) bool { return !unicode.IsLetter(c) }) {
 			return ""
 		}
-		url = url[i+3:]
-		if i = strings.IndexAny(url, "/?#"); i < 0 {
+		switch i := strings.IndexAny(rest, "/?#"); {
+		case !strings.Contains(rest, "/"):
 			return "/"
-		} else if url[i] != '/' {
-			if strings.Contains(url[i:], "/") {
-				return "" // the proxy may have put the path behind a Host header that ends in "?"
-			}
-			return "/"
+		case rest[i] != '/':
+			return "" // the proxy may have put the path behind a Host header that ends in "?"
+		default:
+			url = rest[i:]
 		}
-		url = url[i:]
 	}
 	if i := strings.IndexByte(url, '?'); i >= 0 {
 		url = url[:i]

@@ -80,6 +80,7 @@ func TestAmbiguityMattersOnlyWhereVerdictsDiffer(t *testing.T) {
 		{"read", "/v1/files/a%zz", match.AmbiguousPath},
 		{"read", "/v1/files/a%2F" + strings.Repeat("b", 4000), match.AmbiguousPath},
 		{"read", "https://api.example?/v1/files/secret", match.AmbiguousPath},
+		{"read", "no scheme://api.example/v1/files/a", match.AmbiguousPath},
 	} {
 		_, got := api.CheckScopes(tt.scope, match.Request{Method: "GET", URL: tt.url})
 		assert.Equal(t, tt.want, got, "%.60s with %q", tt.url, tt.scope)
@@ -120,6 +121,15 @@ func TestPublicResourcesNeedNoToken(t *testing.T) {
 	r := (match.Request{Method: "GET", URL: "/v1/health"})
 	assert.False(t, api.IsPublic(r), "a disabled API has a public resource")
 	assert.False(t, api.AllowsPreflight(r), "a disabled API has a public resource")
+}
+
+func TestAPathCountsAlsoWithOnlyItsASCIILettersInLowerCase(t *testing.T) {
+	t.Parallel()
+	api := apiWith(t, []match.Resource{
+		{Path: "/*", Public: true}, {Path: "/menu/*", Scopes: []string{"read"}}, {Path: "/menu/café", Public: true},
+	}...)
+	assert.True(t, api.IsPublic(match.Request{Method: "GET", URL: "/Menu/café", ContextRemoved: true}))
+	assert.False(t, api.IsPublic(match.Request{Method: "GET", URL: "/Menu/cafÉ", ContextRemoved: true}))
 }
 
 // FuzzReadings compares the check with Go's own reading of a path: a request without a token must never be

@@ -258,7 +258,7 @@ func foldPath(api *state.API) string {
 	if decoded, err := url.PathUnescape(path); err == nil {
 		path = decoded
 	}
-	return strings.ToLower(path) + "/"
+	return strings.ToLower(strings.ToUpper(path)) + "/" // some compare capitals, in which ı is I
 }
 
 // eachOtherAPI calls check with each API that is not hers, and with the words for it. Deleted ones count, because their

@@ -481,6 +481,8 @@ func TestAnAPIDeveloperTakesNothingThatAnotherAPIHasLeft(t *testing.T) {
 	b.create("apis", object{"name": "pay", "context": "/pay/{version}", "version": "v1", "audience": []string{"urn:pay"}})
 	b.patch("apis/pay", 200, `{"version":"v2","audience":["urn:payments"]}`)
 	kim.Expect(403, "POST", "/admin/v1/apis", object{"name": "hers", "context": "/pay/v1/x"})
+	b.create("apis", object{"name": "bills", "context": "/bills"})
+	kim.Expect(403, "POST", "/admin/v1/apis", object{"name": "hers", "context": "/b%C4%B1lls"}) // in capitals, ı is I
 	kim.Expect(403, "POST", "/admin/v1/apis", object{"name": "hers", "audience": []string{"urn:pay"}})
 
 	b.patch("apis/pay", 200, `{"owner":"`+b.userID("kim")+`"}`)
