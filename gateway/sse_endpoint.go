@@ -25,11 +25,11 @@ const (
 	maxSessionTokens = 100     // that may post to one stream
 )
 
-// sseSession identifies a stream. Only the caller who has opened it can use its endpoint.
-type sseSession struct{ id, api, path, issuer, subject, client, keyType string }
+// sseSession identifies a stream. Only the caller who has opened it can use its endpoint, and only at that upstream.
+type sseSession struct{ id, api, upstream, path, issuer, subject, client, keyType string }
 
 func newSSESession(id string, route sdk.Route, who *sdk.Identity) sseSession {
-	s := sseSession{id: id, api: route.API.Name, path: route.Path}
+	s := sseSession{id: id, api: route.API.Name, upstream: route.Upstream.String(), path: route.Path}
 	if who.Anonymous {
 		return s
 	}

@@ -2,6 +2,9 @@ package gateway
 
 import (
 	"io"
+	"net/http"
+	"net/http/httptest"
+	"net/url"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -61,7 +64,7 @@ func FuzzEndpointStream(f *testing.F) {
 // The MCP SDK for Python 2.4.1 gets a new client ID for a step-up, as TestGuideMCPPython shows.
 func TestASessionBelongsToOneSubjectAndKeyType(t *testing.T) {
 	t.Parallel()
-	route := sdk.Route{Mount: match.Mount{API: &match.API{Name: "shop"}}}
+	route := sdk.Route{Mount: match.Mount{API: &match.API{Name: "shop"}, Upstream: &url.URL{Host: "production"}}}
 	of := func(subject, client, keyType string) sseSession {
 		return newSSESession("1", route, &sdk.Identity{Subject: subject, ClientID: client, KeyType: keyType})
 	}
@@ -69,4 +72,20 @@ func TestASessionBelongsToOneSubjectAndKeyType(t *testing.T) {
 	assert.NotEqual(t, of("ann", "desk", ""), of("bob", "desk", ""))
 	assert.NotEqual(t, of("", "desk", ""), of("", "other", ""))
 	assert.NotEqual(t, of("ann", "desk", "PRODUCTION"), of("ann", "desk", "SANDBOX"))
+}
+
+func TestASandboxKeyCannotPostToAnAnonymousStreamOfProduction(t *testing.T) {
+	t.Parallel()
+	at := func(host string) sdk.Route {
+		return sdk.Route{Mount: match.Mount{API: &match.API{Name: "shop", MCP: &match.MCPServer{}}, Upstream: &url.URL{Host: host}}}
+	}
+	var endpoints sseEndpoints
+	stream := &sseStream{target: &url.URL{Host: "production"}, tokens: map[[2]string]bool{{}: true}}
+	endpoints.open.Store(newSSESession("1", at("production"), &sdk.Identity{Anonymous: true}), stream)
+	post := httptest.NewRequestWithContext(t.Context(), http.MethodPost, "/sse?"+sessionParameter+"=1", nil)
+
+	_, refusal := endpoints.admit(post, at("production"), &sdk.Identity{ClientID: "desk"}, sdk.Request{})
+	assert.Nil(t, refusal)
+	_, refusal = endpoints.admit(post, at("sandbox"), &sdk.Identity{ClientID: "desk", KeyType: "SANDBOX"}, sdk.Request{})
+	assert.Equal(t, errNoSession, refusal)
 }

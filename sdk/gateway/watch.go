@@ -52,7 +52,7 @@ func (g *Gateway) Watch(ctx context.Context, r Request, stop func(*Refusal)) (re
 	if refusal != nil {
 		return nil, refusal
 	}
-	s := &stream{g: g, request: r, scope: e.identity.Scope, stop: stop, ended: make(chan struct{})}
+	s := &stream{g: g, request: r, scope: e.identity.Scope, keyType: e.identity.KeyType, stop: stop, ended: make(chan struct{})}
 	s.entry.Store(e)
 	g.streams.add(s)
 	if refusal := s.checkLocally(); refusal != nil { // an event may have arrived before the stream was listed
@@ -66,6 +66,7 @@ type stream struct {
 	g       *Gateway
 	request Request
 	scope   string                // as the backend was told it
+	keyType string                // likewise; it may also have chosen the backend
 	entry   atomic.Pointer[entry] // from the last check that passed
 	stop    func(*Refusal)
 	ending  atomic.Bool   // stop or release has been called
@@ -127,19 +128,24 @@ func (s *stream) checkLocally() *Refusal {
 	return refusal
 }
 
-// check also refuses a token that has lost a scope, since a backend may check each message against those of the handshake.
+// check also refuses a token that has lost a scope or its key's type, since a backend goes by those of the handshake.
 func (s *stream) check(r Request) (*entry, *Refusal) {
 	e, refusal := s.g.recheck(context.Background(), r)
-	if refusal != nil || e.identity.Scope == s.scope {
+	if refusal != nil {
 		return e, refusal
 	}
-	present := strings.Fields(e.identity.Scope)
-	for scope := range strings.FieldsSeq(s.scope) {
-		if !slices.Contains(present, scope) {
-			return nil, newRefusal(Revoked).withClient(e.identity.Tenant, e.identity.ClientID)
-		}
+	if e.identity.KeyType != s.keyType || hasLostScope(s.scope, e.identity.Scope) {
+		return nil, newRefusal(Revoked).withClient(e.identity.Tenant, e.identity.ClientID)
 	}
 	return e, nil
+}
+
+func hasLostScope(before, now string) bool {
+	if before == now {
+		return false
+	}
+	present := strings.Fields(now)
+	return slices.ContainsFunc(strings.Fields(before), func(scope string) bool { return !slices.Contains(present, scope) })
 }
 
 // end stops the stream. It returns when the stream has stopped, even if another goroutine came first.

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/test/testutil/testwait"
@@ -387,6 +388,20 @@ func TestAnExchangedTokenEndsWithAScopeOfAnotherServersKey(t *testing.T) {
 	assert.False(t, f.isRevoked(read))
 	exchange(400, "shop", "pay")
 	exchange(200, "bob", "pay")
+}
+
+func TestAStreamEndsWhenItsClientBecomesASandboxKey(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	stopped := make(chan *gateway.Refusal, 1)
+	_, err := f.g.Watch(t.Context(), gateway.Request{Token: f.jwt(object{"azp": "shop"})}, func(r *gateway.Refusal) { stopped <- r })
+	require.NoError(t, err)
+	m, _ := f.node.LocalView().KeyManager("default", "world")
+	f.commit(&command.PutApplicationKey{Key: &state.ApplicationKey{
+		Tenant: "default", Application: f.createApp("shop")[len(apps)+1:], Id: "k", KeyManager: "world", KeyManagerId: m.GetId(),
+		KeyType: "SANDBOX", State: state.KeyCreated, ConsumerKey: "shop", Mapped: true,
+	}})
+	assert.Equal(t, gateway.Revoked, testwait.Receive(t, "the end of the stream", stopped).Reason)
 }
 
 func TestAnAPIDeveloperOffersNoAudienceThatBecomesAClientsID(t *testing.T) {
