@@ -338,11 +338,21 @@ func (r *rewrite) finishTenant(tenant string) error {
 		r.disownAPIs(tenant, r.losesClient), r.reviewMergedRoles(tenant), r.stopLostNames(tenant), r.publishChanges()); err != nil {
 		return err
 	}
-	if err := r.revokeTestTokens(tenant, "", onlyLeavers); err != nil {
+	if err := errors.Join(r.followRestoredSuspension(tenant), r.revokeTestTokens(tenant, "", onlyLeavers), r.publishChanges()); err != nil {
 		return err
 	}
 	r.keysChanged(tenant)
 	return r.auditRestore(tenant)
+}
+
+// followRestoredSuspension is followSuspension for a tenant that the restore suspends, or lets work again.
+func (r *rewrite) followRestoredSuspension(tenant string) error {
+	if !r.continues(tenant) {
+		return nil
+	}
+	running, _ := r.running.Tenant(tenant)
+	restored, _ := r.Tenant(tenant)
+	return r.followSuspension(running, restored)
 }
 
 // reviewMergedRoles ends the tokens from before the backup that rest on a role which the merge has taken away. No earlier

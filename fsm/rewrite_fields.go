@@ -31,7 +31,7 @@ func ruleOf(f protoreflect.FieldDescriptor) fieldRule {
 		"longest_lifetime", "longest_access_lifetime", "longest_session", "sessions_after", "sessions_head", "link_version",
 		"password_changed_at", "key", "email_key", "lease", "idle_before", "unlinked_until",
 		"last_import", "former_outage", "switch_over", "key_set", "alg_changes", "tokens_after", "former_claims",
-		"former_handover", "suspended", "disabled_by", "developer_resources", "developer_audience":
+		"former_handover", "suspended", "disabled_by":
 		return keepQuietly
 	case "display_name", "description":
 		return takeOlder
@@ -89,6 +89,10 @@ func withEndings(backup, merged proto.Message) proto.Message {
 		m.SessionsAfter, m.SessionsHead = max(m.SessionsAfter, newer.GetSessionsAfter()), max(m.SessionsHead, newer.GetSessionsHead())
 		if m.Disabled {
 			m.DisabledBy = append(m.DisabledBy, without(newer.GetDisabledBy(), m.DisabledBy)...)
+		}
+	case *state.Application:
+		if newer := merged.(*state.Application); newer != nil { // so that the restore sees a suspension begin or end
+			m.Suspended = newer.GetSuspended()
 		}
 	case *state.Credential:
 		if used := merged.(*state.Credential).GetCounter(); m.Kind == state.KindRecovery { // a bit for each code

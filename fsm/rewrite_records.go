@@ -234,11 +234,11 @@ func (r *rewrite) mergeTenant(backup, running *state.Tenant) *state.Tenant {
 
 func (r *rewrite) mergeKeyManager(backup, running *state.KeyManager) *state.KeyManager {
 	switch {
+	case backup == nil && running.GetName() == state.ResidentKeyManager: // the defaults would apply without it
+		return running
+	case backup == nil && r.shieldsTokens(running):
+		return mergeRecord(running, nil)
 	case backup == nil:
-		// Without this row, the built-in defaults or a global key manager of the same name would apply.
-		if _, hides := r.backup.KeyManager(running.GetTenant(), running.GetName()); hides || running.GetName() == state.ResidentKeyManager {
-			return running
-		}
 		return nil
 	case running != nil && running.GetId() == backup.GetId():
 		return mergeFields(backup, running)
@@ -251,6 +251,7 @@ func (r *rewrite) mergeKeyManager(backup, running *state.KeyManager) *state.KeyM
 			owner, _ := r.running.KeyManager(tenant, name)
 			older, stays := r.backup.KeyManager(tenant, name)
 			collides := tenant == backup.GetTenant() || backup.GetGlobal() || owner.GetGlobal()
+			stays = stays || r.shieldsTokens(owner)
 			isRival := stays && collides && older.GetId() != backup.GetId()
 			taken = taken || isRival
 			return !taken
@@ -260,6 +261,15 @@ func (r *rewrite) mergeKeyManager(backup, running *state.KeyManager) *state.KeyM
 		return nil
 	}
 	return mergeRecord(backup, nil)
+}
+
+// shieldsTokens reports whether removing the newer key manager m could let another accept tokens that it now cannot: a global one
+// of the same name, or one with a jwt rule.
+func (r *rewrite) shieldsTokens(m *state.KeyManager) bool {
+	return slices.ContainsFunc(r.running.KeyManagersBeside(m), func(other *state.KeyManager) bool {
+		isHidden := other.GetGlobal() && other.GetName() == m.GetName()
+		return isHidden || hasOtherJWTRule(other, nil)
+	})
 }
 
 // keepFetchedKeys gives each key manager the public keys that the running cluster has last fetched for it, because

@@ -148,27 +148,14 @@ func (r *Registry) checkOverlap(v *state.View, m *state.KeyManager, options []op
 	if err := against(fmt.Sprintf("the key manager %s", match.Resident), option{program: own}); err != nil {
 		return err
 	}
-	tenants := []string{m.GetTenant()}
-	if m.GetGlobal() {
-		tenants = nil
-		for _, t := range v.Tenants() {
-			tenants = append(tenants, t.GetId())
-		}
-	}
-	for _, tenant := range tenants {
-		for _, other := range v.KeyManagers(tenant) {
-			isSelf := other.GetName() == m.GetName() && other.GetTenant() == m.GetTenant()
-			if isSelf || tenant != m.GetTenant() && other.GetTenant() != tenant {
-				continue
+	for _, other := range v.KeyManagersBeside(m) {
+		for _, h := range other.GetTokenHandling() {
+			o, err := newOption(h)
+			if err != nil {
+				continue // from another version; gateways skip it too
 			}
-			for _, h := range other.GetTokenHandling() {
-				o, err := newOption(h)
-				if err != nil {
-					continue // from another version; gateways skip it too
-				}
-				if err := against(describeManager(m, other.GetTenant(), other.GetName()), o); err != nil {
-					return err
-				}
+			if err := against(describeManager(m, other.GetTenant(), other.GetName()), o); err != nil {
+				return err
 			}
 		}
 	}

@@ -47,6 +47,22 @@ func (v *View) KeyManagers(tenant string) []*KeyManager {
 	return out
 }
 
+// KeyManagersBeside returns the other key managers of the tenants that can use m. A global one counts even where a namesake hides
+// it, since it would get that one's tokens back without being changed itself.
+func (v *View) KeyManagersBeside(m *KeyManager) (others []*KeyManager) {
+	v.EachKeyManager(func(other *KeyManager) bool {
+		isBeside := m.GetGlobal() || other.GetGlobal()
+		if other.GetTenant() == m.GetTenant() {
+			isBeside = other.GetName() != m.GetName()
+		}
+		if isBeside {
+			others = append(others, other)
+		}
+		return true
+	})
+	return others
+}
+
 // EachKeyManager calls fn for every stored key manager of every tenant, until fn returns false.
 func (v *View) EachKeyManager(fn func(m *KeyManager) bool) {
 	eachRecord(v, storage.Key(tableKeyManagers), fn)

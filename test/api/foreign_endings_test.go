@@ -644,6 +644,63 @@ func TestTheKeysAtAHiddenKeyManagerStayInHand(t *testing.T) {
 	acme.Await(202, "DELETE", app+"/keys/k", nil) // the server has no endpoint for that, so the deletion is still owed
 }
 
+func TestNoKeyManagerTakesTheTokensOfAHiddenOne(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"global": true})
+	acme := f.addTenant("acme")
+	f.hideWorldIn("acme")
+	rule := object{"kind": "reference", "value": "world_"}
+	refused := acme.Expect(409, "PATCH", "/admin/v1/key-managers/world", object{"token_handling": []object{rule}})
+	assert.Contains(t, refused.Field("detail"), "the global key manager world")
+	acme.Expect(409, "POST", "/admin/v1/key-managers", testpeer.NewIssuer(t, "other", "none").KeyManager(rule))
+}
+
+func TestARestoreKeepsTheKeyManagerThatHidesAGlobalOne(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	f.createTenant("acme")
+	backup := f.takeBackup()
+	f.patch("key-managers/world", 200, `{"global":true}`)
+	f.expectIn("acme", "", f.jwt(nil), "global")
+	f.hideWorldIn("acme")
+	f.restoreBackup(backup, "")
+	f.expectIn("acme", gateway.UnknownIssuer, f.jwt(nil), "restored")
+}
+
+func TestARestoreKeepsTheKeyManagerWhoseTokensARuleWouldTake(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"token_handling": []object{{"kind": "jwt", "value": object{"realm": "world"}}}})
+	backup, token := f.takeBackup(), f.jwt(object{"iss": "https://other.example", "realm": "world"})
+	f.expect("", token, "by the rule")
+	f.addWorldAs("other", "https://other.example", false)
+	f.patch("key-managers/other", 200, `{"enabled":false}`)
+	f.restoreBackup(backup, "")
+	f.expect(gateway.KeyManagerDisabled, token, "restored")
+}
+
+func TestARestoreThatEndsASuspensionEndsTheTokensFromDuringIt(t *testing.T) {
+	t.Parallel()
+	for _, isTenant := range []bool{false, true} {
+		f := newEndingFixture(t, object{"global": true})
+		acme := f.addTenant("acme")
+		app := apps + "/" + f.addKey(acme, "acme", "shop", false)
+		acme.Await(200, "PATCH", app, object{"tenants": []string{"default"}})
+		f.Await(200, "POST", app+"/accept", nil)
+		backup := f.takeBackup()
+		if isTenant {
+			f.Expect(200, "POST", "/admin/v1/tenants/acme/suspend", nil)
+		} else {
+			acme.Await(200, "PATCH", app, object{"enabled": false})
+		}
+		issuedAt := time.Now().Unix() + 2 // after the cutoff of the suspension
+		testwait.Until(t, "the token's time has come", func() bool { return time.Now().Unix() > issuedAt })
+		token := f.jwt(object{"azp": "shop", "iat": issuedAt})
+		f.restoreBackup(backup, "?exact=true")
+		f.expect(gateway.Revoked, token, "from during the suspension")
+		f.expect("", f.jwt(object{"azp": "shop", "iat": time.Now().Unix() + 5}), "a later one")
+	}
+}
+
 func TestATenantThatHidesAGlobalKeyManagerExchangesNoneOfItsTokens(t *testing.T) {
 	t.Parallel()
 	f := newEndingFixture(t, object{"global": true, "token_type": "both", "alias": "sts"})
