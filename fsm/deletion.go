@@ -318,7 +318,7 @@ func listsRights(f protoreflect.FieldDescriptor) bool {
 		return true
 	}
 	return f.Parent().Name() == "Client" &&
-		slices.Contains([]protoreflect.Name{"secrets", "grant_types", "resources", "exchange_audiences"}, f.Name())
+		slices.Contains([]protoreflect.Name{"secrets", "grant_types", "resources", "developer_resources", "exchange_audiences"}, f.Name())
 }
 
 // valuesOf returns the items of a list, or the one value of another field.

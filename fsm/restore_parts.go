@@ -134,9 +134,15 @@ func (p *recordPlan) checkUnchanged(kind, name string, record proto.Message) err
 // narrowField makes a changed field allow no more than it did at the deletion, and reports whether it could.
 func narrowField(m protoreflect.Message, f protoreflect.FieldDescriptor, d *state.Deletion) bool {
 	switch name := f.Name(); {
-	case ruleOf(f) == takeEither, name == "second_factor", name == "must_change_password":
+	case ruleOf(f) == takeEither, name == "second_factor", name == "must_change_password", name == "developer_audience":
 		m.Set(f, protoreflect.ValueOfBool(true))
 		return d.Has(partOfField(f))
+	case name == "developer_resources":
+		c := m.Interface().(*state.Client)
+		c.DeveloperResources = slices.DeleteFunc(slices.Clone(c.GetResources()), func(audience string) bool {
+			return c.IsAssignedResource(audience) && !d.Has(partOfItem(f, protoreflect.ValueOfString(audience)))
+		})
+		return true
 	case name == "owner": // or she could use it before anybody has checked it; an application without one has all roles
 		m.Set(f, protoreflect.ValueOfString(formerOwner+cmp.Or(m.Get(f).String(), "administrators")))
 		return true
@@ -255,7 +261,7 @@ func (p *recordPlan) addApplication(a *state.Application) error {
 		client, hasClient := p.backup.Client(p.tenant, k.GetConsumerKey())
 		switch {
 		case k.GetMapped():
-			p.leaveOut(k, "its client "+k.GetConsumerKey()+" was only linked, and lives on; link it again")
+			p.leaveOut(k, "its client "+k.GetConsumerKey()+" was only mapped, and lives on; map it again")
 		case k.GetKeyManagerId() != 0:
 			p.leaveOut(k, "its client was deleted at the key manager "+k.GetKeyManager()+"; generate a new key")
 		case !hasClient || !k.HasClient():
@@ -382,7 +388,8 @@ func (p *recordPlan) addAPI(api *state.API) error {
 		p.warn("the API's keys stay revoked; applications must create new ones")
 	}
 	for _, scope := range p.backup.Scopes(p.tenant) {
-		if _, exists := p.running.Scope(p.tenant, scope.GetName()); !exists && slices.Contains(api.AllScopes(), scope.GetName()) {
+		wasItsOwn := slices.Contains(api.AllScopes(), scope.GetName()) && slices.Contains(d.GetApi().GetScopes(), scope.GetName())
+		if _, exists := p.running.Scope(p.tenant, scope.GetName()); !exists && wasItsOwn {
 			p.c.Scopes = append(p.c.Scopes, scope)
 		}
 	}

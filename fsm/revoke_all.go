@@ -178,7 +178,7 @@ func (s step) endTenantSessions(e *state.Event) {
 	s.PutTenant(next)
 }
 
-// revokeDeletedApplication revokes the tokens of the clients that were only linked to an application that an administrator
+// revokeDeletedApplication revokes the tokens of the clients that were only mapped to an application that an administrator
 // deletes. It returns the last revocation's event number, or 0 if none.
 func (s step) revokeDeletedApplication(a *state.Application, keys []*state.ApplicationKey) (seq uint64) {
 	tenant, _ := s.Tenant(a.GetTenant())

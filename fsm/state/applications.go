@@ -233,7 +233,7 @@ func (k *ApplicationKey) IsOwnClient(id string) bool {
 }
 
 // EndsWithSuspension reports whether the key's client stops while its application is suspended. One that a developer has
-// only linked may be anybody's, so it goes on by itself.
+// only mapped may be anybody's, so it goes on by itself.
 func (k *ApplicationKey) EndsWithSuspension() bool {
 	return !k.GetMapped() || k.GetManaged() || k.GetApprovedBy() != ""
 }

@@ -483,6 +483,47 @@ func TestAnAPIForOtherKeyManagersComesBackWithItsScopes(t *testing.T) {
 	assert.Contains(t, b.Expect(200, "GET", "/admin/v1/scopes/pay", nil).Body, "boss")
 }
 
+func TestAnAPIBringsNoScopeBackThatWasDeletedBeforeIt(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	b.create("scopes", object{"name": "pay"})
+	b.patch("apis/ledger", 200, `{"resources":[{"path":"/*","scopes":["pay"]}]}`)
+	backup := b.takeBackup()
+	b.patch("apis/ledger", 200, `{"resources":null}`)
+	b.Await(204, "DELETE", "/admin/v1/scopes/pay", nil)
+	b.Await(204, "DELETE", "/admin/v1/apis/ledger", nil)
+	assert.Contains(t, b.askToRestore(409, backup, "api", "ledger").Body, "restore that first")
+	b.Expect(404, "GET", "/admin/v1/scopes/pay", nil)
+}
+
+func TestAnAudienceThatHadBecomeADevelopersComesBackAsHers(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	dev := s.createDeveloper()
+	app := dev.createApp("Shop")
+	key := dev.Expect(201, "POST", app+"/keys", object{"key_type": "PRODUCTION", "grant_types": []string{"client_credentials"}})
+	id := key.Field("consumer_key")
+	client := s.AsClient(id, key.Field("consumer_secret"))
+	s.Expect(200, "PUT", app, object{"name": "Shop", "default_audience": mcp})
+	s.patch("clients/"+id, 200, `{"resources":["urn:ledger","urn:kept"]}`)
+	backup := s.takeBackup()
+
+	s.Expect(200, "PUT", app, object{"name": "Shop"})
+	s.patch("clients/"+id, 200, `{"resources":["urn:kept"]}`)
+	s.create("apis", object{"name": "mcp", "subscription": "open", "audience": []string{mcp, "urn:ledger"}})
+	dev.Expect(200, "PUT", app, object{"name": "Shop", "default_audience": mcp})
+	chosen := object{"resources": []string{"urn:ledger", "urn:kept"}}
+	dev.Expect(200, "PUT", app+"/keys/"+key.Field("id"), object{"additional_properties": chosen})
+	s.Expect(204, "DELETE", "/admin/v1/apis/mcp", nil)
+	dev.Expect(204, "DELETE", app, nil)
+
+	s.restoreRecord(backup, "application", "Shop")
+	s.Await(200, "PATCH", app, object{"enabled": true})
+	client.expectAudience("invalid_target")
+	client.expectAudience("invalid_target", "resource", "urn:ledger")
+	client.expectAudience("urn:kept", "resource", "urn:kept")
+}
+
 func TestADeletedKeyManagerComesBack(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
