@@ -39,6 +39,7 @@ func (s *Services) buildKeyManagers() (err error) {
 	s.apps, err = applications.New(applications.Config{
 		Registry: s.managers, View: s.View, Propose: s.Propose, Now: s.cfg.Now,
 		Seal: s.storageSealer.Seal, Open: s.storageSealer.Open, Log: s.log, LockWait: 5 * time.Second,
+		IsDryRun: s.cfg.forkOf != nil,
 	})
 	s.apiKeys = &applications.APIKeys{Applications: s.apps, EachSecret: func(v *state.View, fn func(*seal.Key) bool) error {
 		return s.ClusterKeys.ForEachVersion(v, tokens.KeyHash, func(_ uint32, key *seal.Key) bool { return fn(key) })

@@ -41,6 +41,8 @@ type Config struct {
 	Log  *slog.Logger
 	// LockWait is how long a change of a key waits for another one to end.
 	LockWait time.Duration
+	// IsDryRun hides the stored client secrets, since nothing would record that somebody has seen one.
+	IsDryRun bool
 }
 
 // Service manages developers' applications and their keys, which are OAuth clients at key managers
@@ -418,7 +420,7 @@ func (s *Service) applyInput(v *state.View, dev *Developer, old, app *state.Appl
 		}
 		if _, err := v.User(dev.Tenant, in.Owner); err != nil {
 			if errors.Is(err, state.ErrNotFound) {
-				err = validation.Errorf("owner", "must be the id of a user of this tenant")
+				err = validation.Errorf("owner", "this tenant has no such user")
 			}
 			return err
 		}

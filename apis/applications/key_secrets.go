@@ -74,7 +74,19 @@ func (s *Service) open(v *state.View, k *state.ApplicationKey) (*keySecrets, err
 	if err != nil {
 		return nil, fmt.Errorf("unseal the secrets of key %q: %w", k.GetId(), err)
 	}
+	if s.cfg.IsDryRun {
+		out.hide()
+	}
 	return out, nil
+}
+
+// hide replaces each client secret by a placeholder.
+func (k *keySecrets) hide() {
+	for _, secret := range []*string{&k.Secret, &k.New, k.First} {
+		if secret != nil && *secret != "" {
+			*secret = "hidden-in-a-dry-run"
+		}
+	}
 }
 
 func (s *Service) sealSecrets(v *state.View, k *state.ApplicationKey, what *keySecrets) error {

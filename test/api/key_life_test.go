@@ -624,6 +624,16 @@ func TestRetryNeitherShowsNorSkipsALaterSecret(t *testing.T) {
 	f.Expect(409, "POST", f.app+"/keys", habitKey("read"), "Idempotency-Key", "create")
 }
 
+func TestADryRunShowsNoStoredSecret(t *testing.T) {
+	t.Parallel()
+	f := newHabitFixture(t, habits{})
+	secret := f.Expect(201, "POST", f.app+"/keys", habitKey("read"), "Idempotency-Key", "create").Field("consumer_secret")
+	require.NotEmpty(t, secret)
+	dry := "?dry_run_id=" + f.Expect(201, "POST", "/admin/v1/dry-runs", `{}`).Field("id")
+	assert.NotContains(t, f.Expect(201, "POST", f.app+"/keys"+dry, habitKey("read"), "Idempotency-Key", "create").Body, secret)
+	assert.Contains(t, f.Expect(201, "POST", f.app+"/keys", habitKey("read"), "Idempotency-Key", "create").Body, secret)
+}
+
 func TestKeyGetsNoGrantTypeByDefaultThatIsNotOffered(t *testing.T) {
 	t.Parallel()
 	root := adminOf(t, apitest.StartDev(t))
