@@ -479,7 +479,7 @@ func mayLinkAgain(v *state.View, dev *Developer, k *state.ApplicationKey) error 
 	}
 	row, err := v.Subscriber(k.ClientIn(k.GetTenant()))
 	if row != nil && row.GetHolder() == row.GetName() {
-		return &Refused{CodeConflict, "this client is an application's key already; if its key manager was replaced, ask an administrator to link it again"}
+		return &Refused{CodeConflict, "this client is an application's key already; if its key manager was replaced, ask an administrator to map it again"}
 	}
 	if errors.Is(err, state.ErrNotFound) {
 		return nil

@@ -58,7 +58,7 @@ func (a *api) keyManagers(path string) *collection[keyManagerBody] {
 		},
 		remove: removeKeyManager,
 		inUse: "APIs, application keys, or subscriptions or blocks of its clients use this key manager: remove those uses first; " +
-			"to delete it anyway, use the option force; its clients' blocks and suspensions are then lost, even if you add it again",
+			"to delete it anyway, use the option force; its clients' subscriptions are then lost, even if you add it again",
 		uses: usesOfKeyManager,
 	}
 }

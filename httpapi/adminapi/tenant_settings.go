@@ -217,8 +217,11 @@ func checkPatterns(patterns []string) error {
 func checkGrantTypes(types []string) error {
 	known := append(grants.SupportedTypes(), oauth.GrantImplicit)
 	for i, t := range types {
-		if !slices.Contains(known, oauth.GrantType(t)) || slices.Contains(types[:i], t) {
-			return invalidField("grant_types", "each entry must be a supported grant type and appear once; omit the field for the default grant types")
+		if !slices.Contains(known, oauth.GrantType(t)) {
+			return invalidField("grant_types", "%s is no grant type; choose from %s", access.SanitizeName(t), known)
+		}
+		if slices.Contains(types[:i], t) {
+			return invalidField("grant_types", "%s appears twice; name it once", t)
 		}
 	}
 	return nil

@@ -335,6 +335,6 @@ func TestNoToolTakesASharedClientForTheTenantsOwn(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "client.yaml")
 	require.NoError(t, os.WriteFile(file, []byte("{kind: Client, name: '"+id+"', spec: {introspection: any}}"), 0o600))
 	assert.Contains(t, s.runCLI("apply", "-f", file).err, "which shares it")
-	assert.Contains(t, s.runCLI("application", "get", "Orders").err, "somebody else has chosen that name")
-	assert.Contains(t, s.runCLI("client", "get", "Orders").err, "somebody else has chosen that name")
+	assert.Contains(t, s.runCLI("application", "get", "Orders").err, "need not come from an administrator")
+	assert.Contains(t, s.runCLI("client", "get", "Orders").err, "need not come from an administrator")
 }

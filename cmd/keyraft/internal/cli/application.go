@@ -123,7 +123,8 @@ func newApplicationCreateCommand(dial dialer) *cobra.Command {
 func newApplicationListCommand(dial dialer) *cobra.Command {
 	return newListCommand(dial, "application", applicationRequest("GET", nil), []column{
 		{"ID", "id", nil}, {"NAME", "name", nil}, {"OWNER", "owner", nil}, {"SHARED WITH", "tenants", nil},
-		{"OWNER TENANT", "owner_tenant", nil}, {"SUSPENDED", "suspended", nil}, {"CREATED", "created_at", formatUnixTime},
+		{"OWNER TENANT", "owner_tenant", nil}, {"ENABLED", "enabled", nil}, {"SUSPENDED", "suspended", nil},
+		{"CREATED", "created_at", formatUnixTime},
 	}, listFilter{"suspended", "show only applications that get no tokens, because they are disabled or have no enabled owner and no group"})
 }
 

@@ -146,6 +146,9 @@ For the sealing key, see 'keyraft operator key reseal'. After a break-in, run
 		Args:      requireArgs("[KIND]"),
 		ValidArgs: kinds,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if slices.Contains(args, "sealing") {
+				return usage.Errorf("you give the nodes a new sealing key yourself; 'keyraft operator key reseal --help' has the steps")
+			}
 			kind, err := chooseKind(args, kinds)
 			if err != nil {
 				return err

@@ -279,7 +279,7 @@ func (r resolver) chooseOne(kind namedKind, text string, found []namedRecord) (s
 	case len(found) > 1:
 		return "", fmt.Errorf("%q is ambiguous: it fits %d %ss; give one of the IDs %s", text, len(found), kind.noun(), strings.Join(candidates, ", "))
 	case found[0].isNamedByStranger() && !strings.HasPrefix(text, "@"):
-		return "", fmt.Errorf("only %s is named %q, and somebody else has chosen that name; if you mean it, give its ID or @%[2]s", found[0], text)
+		return "", fmt.Errorf("only %s is named %q, and that name need not come from an administrator; if you mean it, give its ID or @%[2]s", found[0], text)
 	case r.io.Interactive && kind != kindUser:
 		r.cmd.PrintErrln(oneLine(fmt.Sprintf("%s is the %s %s", text, kind.noun(), found[0])))
 	}

@@ -166,7 +166,7 @@ func (a *api) printRestore(answer json.RawMessage, path string, isOfRecord bool)
 		return a.out.write(text + "This was a dry run; nothing was changed.\n")
 	}
 	if isOfRecord {
-		return a.out.write(text + "Restored. Check what is disabled, and enable it with its command 'update --enabled'.\n")
+		return a.out.write(text + "Restored. If a record is listed as disabled, check it, and then run its command 'enable'.\n")
 	}
 	if saved := result.SafetyBackup; saved != nil {
 		text += oneLine("The safety backup is "+saved.File+" in the data folder of node "+saved.Node) + ".\n"
