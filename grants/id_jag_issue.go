@@ -113,6 +113,9 @@ func (g idJAGExchange) readRefreshToken(ctx context.Context, in *Input, text str
 	if out.Authorization.GetUser() == "" || !hasScope(out.Scope, "openid") {
 		return oauth.InvalidRequest.With("the refresh token is not from a login with the scope openid; sign the user in with that scope")
 	}
+	if len(out.Authorization.GetDetails()) > 0 {
+		return errLimitedLogin
+	}
 	out.Scope = "openid" // the client and the user's consent must still have it
 	out.Until = out.Rotated.family.GetExpiresAt()
 	return nil

@@ -88,19 +88,24 @@ func forEachIDTokenExchange(t *testing.T, test func(t *testing.T, w *testEnv, as
 	}
 }
 
-func TestAnIDTokenGivesNoAccessTokenIfItCannotCarryItsLimits(t *testing.T) {
+func TestALoginWithLimitsIsExchangedOnlyByItsAccessToken(t *testing.T) {
 	t.Parallel()
-	w := newExchangeEnv(t)
-	w.updateTenant(func(t *state.Tenant) { t.Settings = &state.TenantSettings{DetailsTypes: []string{"pay"}} })
-	w.updateClient("app", func(c *state.Client) { c.DetailsTypes = []string{"pay"} })
-	for name, login := range map[string]*grants.Response{
-		"details":      w.loginWith(func(a *state.Authorization) { a.Details = []byte(`[{"type":"pay","max":5}]`) }),
-		"an assertion": must(w.requestJWTBearer(w.signAssertion(), "scope", "openid write"))(t),
-	} {
-		assert.NotEmpty(t, login.ID, name)
-		out, err := w.exchangeIDToken(login)
-		w.expectError(name, out, err, oauth.InvalidRequest)
-	}
+	forEachIDTokenExchange(t, func(t *testing.T, w *testEnv, ask []string) {
+		w.updateTenant(func(t *state.Tenant) { t.Settings = &state.TenantSettings{DetailsTypes: []string{"pay"}} })
+		w.updateClient("app", func(c *state.Client) { c.DetailsTypes = []string{"pay"} })
+		detailed := w.loginWith(func(a *state.Authorization) { a.Details = []byte(`[{"type":"pay","max":5}]`) })
+		w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.Scopes = []string{"openid"} })
+		asserted := must(w.requestJWTBearer(w.signAssertion(), "scope", "openid"))(t)
+		byRefresh := []string{"subject_token", string(detailed.Refresh), "subject_token_type", string(oauth.TypeRefreshToken)}
+		for name, login := range map[string]*grants.Response{"details": detailed, "an issuer's scopes": asserted} {
+			_, err := w.exchangeIDToken(login, ask...)
+			assert.ErrorContains(t, err, "only its access token", name)
+		}
+		if ask != nil {
+			_, err := w.requestToken("app", exchange, append(byRefresh, ask...)...)
+			assert.ErrorContains(t, err, "only its access token", "a refresh token")
+		}
+	})
 }
 
 func TestAnIDTokenKeepsTheKeyOfItsGrant(t *testing.T) {
@@ -108,12 +113,9 @@ func TestAnIDTokenKeepsTheKeyOfItsGrant(t *testing.T) {
 	forEachIDTokenExchange(t, func(t *testing.T, w *testEnv, ask []string) {
 		key := testproof.New(t)
 		w.useDPoPKey(key)
-		logins := []*grants.Response{w.login("app", "openid read")}
-		if ask != nil { // that of an assertion gives only an ID-JAG
-			w.useDPoPKey(key)
-			logins = append(logins, must(w.requestJWTBearer(w.signAssertion(), "scope", "openid write"))(t))
-		}
-		for _, login := range logins {
+		asserted := must(w.requestJWTBearer(w.signAssertion(), "scope", "openid write"))(t)
+		w.useDPoPKey(key)
+		for _, login := range []*grants.Response{w.login("app", "openid read"), asserted} {
 			for name, other := range map[string]*testproof.Key{"without a proof": nil, "with another key": testproof.New(t)} {
 				w.useDPoPKey(other)
 				out, err := w.exchangeIDToken(login, ask...)

@@ -38,13 +38,15 @@ func (w *testEnv) requestJWTBearer(assertion string, pairs ...string) (*grants.R
 	return w.requestToken("app", jwtBearer, append([]string{"assertion", assertion}, pairs...)...)
 }
 
-func TestAnAssertionLosesNoActor(t *testing.T) {
+func TestAnAssertionLosesNoActorAndItsIDTokenPassesNoScopeOn(t *testing.T) {
 	t.Parallel()
 	w := newAssertionEnv(t)
 	for _, name := range []string{"act", "may_act"} {
 		out, err := w.requestJWTBearer(w.signAssertion(name, map[string]any{"sub": "robot"}))
 		w.expectError(name, out, err, oauth.InvalidGrant)
 	}
+	login := must(w.requestJWTBearer(w.signAssertion(), "scope", "openid write"))(t)
+	assert.Nil(t, w.expectClaims(w.requestToken("app", exchange, "subject_token", string(login.ID), "subject_token_type", idToken))["scope"])
 }
 
 // TestAssertionOfAUser tests a JWT assertion for a user of the tenant (RFC 7523 §2.1).

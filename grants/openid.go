@@ -69,12 +69,16 @@ func (p *Pipeline) mintIDToken(
 	return err
 }
 
-// describeGrant returns the limits that an exchange of the ID token must keep. Those of authorization_details and
-// of an assertion's issuer do not fit into it, so such an ID token gets no scope, not even openid, and gives no access token.
+// describeGrant returns the limits that an exchange of the ID token must keep. Those of authorization_details and of an
+// issuer's scopes do not fit into it, so such an ID token gets no scope, not even openid, and cannot be exchanged.
 func (x *tokenRequest) describeGrant() tokens.IDTokenGrant {
 	d, a := &x.out, x.out.Authorization
 	grant := tokens.IDTokenGrant{Grant: d.Grant, DerivedFrom: d.DerivedFrom, SkippedConsent: a.GetSkippedConsent()}
-	if len(d.Details) == 0 && d.AssertedBy == nil {
+	switch {
+	case len(d.Details) > 0 || len(d.AssertedBy.GetScopes()) > 0:
+	case d.AssertedBy != nil: // its other scopes may rest on the roles that the assertion has named
+		grant.Scope = "openid"
+	default:
 		grant.Scope = d.Scope
 	}
 	grant.JKT, grant.X5T = cmp.Or(x.in.Binding.JKT, a.GetJkt()), x.in.Binding.X5T // the authorization endpoint has only dpop_jkt

@@ -67,9 +67,6 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 	if err != nil {
 		return err
 	}
-	if s.isIDToken && s.local.Scope == "" {
-		return oauth.InvalidRequest.With("this ID token's login was an assertion or had authorization_details; exchange its access token instead")
-	}
 	var actor *presentedToken
 	if in.Form.Get("actor_token") != "" || in.Form.Get("actor_token_type") != "" {
 		if actor, err = g.readPresented(ctx, in, "actor"); err != nil {
@@ -243,6 +240,9 @@ func presentOwn(found *tokens.TokenInfo, audience []string) *presentedToken {
 	}
 }
 
+var errLimitedLogin = oauth.InvalidRequest.With(
+	"authorization_details or an issuer's scopes limit this login, and only its access token passes that on; exchange that instead")
+
 // readOwnIDToken validates one of the tenant's ID tokens for any exchange, also for an ID-JAG. Only its own client can
 // exchange it, and only within its grant; see describeGrant.
 func readOwnIDToken(introspector *tokens.Introspector, in *Input, role, text string) (*presentedToken, error) {
@@ -252,6 +252,9 @@ func readOwnIDToken(introspector *tokens.Introspector, in *Input, role, text str
 	}
 	if found == nil || found.ClientID != in.Client.GetId() {
 		return nil, errNotExchangeable(role, "is no active ID token of this client")
+	}
+	if found.Scope == "" {
+		return nil, errLimitedLogin
 	}
 	s := presentOwn(found, found.Resources)
 	s.isIDToken = true

@@ -99,13 +99,13 @@ type Request struct {
 // use, because a gateway usually serves only a few of the registered APIs.
 type routes struct {
 	once    sync.Once
-	context string               // decoded, without a slash at its end
-	top     *node                // tree of the path segments as written
-	folded  [len(caseFolds)]node // the same in lower case
-	upper   bool                 // a path has a capital letter
-	public  bool                 // a resource is public
-	users   bool                 // a resource is for users only
-	methods []string             // the methods that resources name
+	context string   // decoded, without a slash at its end
+	top     *node    // tree of the path segments as written
+	folded  *node    // the same in lower case
+	upper   bool     // a path has a capital letter
+	public  bool     // a resource is public
+	users   bool     // a resource is for users only
+	methods []string // the methods that resources name
 	mcp     mcpRoutes
 }
 
@@ -122,16 +122,14 @@ type node struct {
 func (a *API) routeTree() *routes {
 	a.routes.once.Do(func() {
 		t := a.routes
-		t.top = &node{}
+		t.top, t.folded = &node{}, &node{}
 		t.context = strings.TrimSuffix(a.Context, "/")
 		if plain, ok := decodePath(t.context); ok { // it was checked when it was saved
 			t.context = plain
 		}
 		for _, r := range a.Resources {
 			t.top.add(r.Path, r, shapeOf)
-			for i, fold := range caseFolds {
-				t.folded[i].add(r.Path, r, func(segment string) string { return fold(shapeOf(segment)) })
-			}
+			t.folded.add(r.Path, r, func(segment string) string { return foldCase(shapeOf(segment)) })
 			t.upper = t.upper || hasUpper(Shape(r.Path))
 			t.public = t.public || r.Public
 			t.users = t.users || r.UsersOnly
@@ -492,10 +490,8 @@ func (t *routes) checkMethod(who caller, method, path string) (needs []string, v
 	case !t.upper && !hasUpper(path), !strings.ContainsAny(r.Path, "{*"):
 		return nil, Allowed
 	}
-	for i, fold := range caseFolds {
-		if r = t.folded[i].findResource(who, method, fold(path)); r != nil && !who.mayUse(r) {
-			return who.refuseAt(r)
-		}
+	if r = t.folded.findResource(who, method, foldCase(path)); r != nil && !who.mayUse(r) {
+		return who.refuseAt(r)
 	}
 	return nil, Allowed
 }
