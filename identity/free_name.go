@@ -29,6 +29,9 @@ func (u *Users) freeName(ctx context.Context, v *state.View, p *ExternalUser, ol
 		if old == nil {
 			return "", fmt.Errorf("%w: %w", errNameNotAllowed, err)
 		}
+		if p.renamed != nil { // her directory may give the old name to somebody else
+			return placeholderName(old), nil
+		}
 		return old.GetUsername(), nil // her roles must still be updated
 	}
 	for n := range maxFreeNames {
@@ -99,12 +102,17 @@ func numberedName(name, id string, n int) string {
 	return name + number
 }
 
+// placeholderName returns the name of a directory's user who has lost hers.
+func placeholderName(user *state.User) string {
+	domain, _, _ := strings.Cut(user.GetUsername(), "/")
+	return domain + "/formerly-" + user.GetId()
+}
+
 // releaseName frees the name of a user who was renamed or deleted in their directory. The user has a
 // placeholder name until their next login.
 func (u *Users) releaseName(ctx context.Context, owner *state.User) error {
 	row := proto.CloneOf(owner)
-	domain, _, _ := strings.Cut(owner.GetUsername(), "/")
-	row.Username = domain + "/formerly-" + owner.GetId()
+	row.Username = placeholderName(owner)
 	var err error
 	if row.Key, err = FoldName(row.Username); err != nil {
 		return err

@@ -146,8 +146,8 @@ func TestTheOldNameOfARenamedUserDoesNotLeadToHer(t *testing.T) {
 	exchange := agentExchangeForm(assertionOf("bob"), "subject_token_type", agentJWT)
 	gate.Await(200, "POST", "/oauth2/token", exchange)
 	gate.Await(200, "POST", "/oauth2/bc-authorize", "scope=openid&login_hint=CORP/carol")
-	for _, name := range []string{"bob", "carol"} {
-		d.ApplyLDIF(t, "dn: uid="+name+",ou=people,"+testpeer.BaseDN+"\nchangetype: modrdn\nnewrdn: uid="+name+".smith\ndeleteoldrdn: 1\n")
+	for old, next := range map[string]string{"bob": "bob.smith", "carol": "carol smith"} { // only LDAP allows the second
+		d.ApplyLDIF(t, "dn: uid="+old+",ou=people,"+testpeer.BaseDN+"\nchangetype: modrdn\nnewrdn: uid="+next+"\ndeleteoldrdn: 1\n")
 	}
 	gate.Expect(400, "POST", "/oauth2/token", exchange)
 	assert.Equal(t, "unknown_user_id", gate.Expect(400, "POST", "/oauth2/bc-authorize", "scope=openid&login_hint=CORP/carol").Field("error"))

@@ -492,7 +492,7 @@ func TestAnAPIBringsNoScopeBackThatWasDeletedBeforeIt(t *testing.T) {
 	b.patch("apis/ledger", 200, `{"resources":null}`)
 	b.Await(204, "DELETE", "/admin/v1/scopes/pay", nil)
 	b.Await(204, "DELETE", "/admin/v1/apis/ledger", nil)
-	assert.Contains(t, b.askToRestore(409, backup, "api", "ledger").Body, "restore that first")
+	b.restoreRecord(backup, "api", "ledger")
 	b.Expect(404, "GET", "/admin/v1/scopes/pay", nil)
 }
 
