@@ -121,18 +121,10 @@ func foldCase(s string) string {
 	return strings.Map(func(c rune) rune { return unicode.ToLower(unicode.ToUpper(c)) }, s)
 }
 
-// foldASCII is foldCase for a server that routes before it decodes, and so knows the case only of ASCII letters.
-func foldASCII(s string) string {
-	return strings.Map(func(c rune) rune {
-		if c > unicode.MaxASCII {
-			return c
-		}
-		return unicode.ToLower(c)
-	}, s)
+// hasUnclearCase reports whether foldCase changes a character beyond ASCII. Servers that ignore case disagree about those.
+func hasUnclearCase(s string) bool {
+	return strings.ContainsFunc(s, func(c rune) bool { return c > unicode.MaxASCII && unicode.ToLower(unicode.ToUpper(c)) != c })
 }
-
-// caseFolds lists the ways in which servers ignore case.
-var caseFolds = [...]func(string) string{foldCase, foldASCII}
 
 // namesHost reports whether a URL parser reads path as //host/path, which may belong to any API.
 func namesHost(path string) bool { return len(path) > 1 && (path[1] == '/' || path[1] == '\\') }
@@ -200,7 +192,7 @@ func mergeSlashes(path string) string {
 func pathOf(url string) string {
 	if url[0] != '/' {
 		scheme, rest, isAbsolute := strings.Cut(url, "://")
-		if !isAbsolute || strings.ContainsFunc(scheme, func(c rune) bool { return !unicode.IsLetter(c) }) {
+		if !isAbsolute || strings.ContainsAny(scheme, `/?#\`) {
 			return ""
 		}
 		switch i := strings.IndexAny(rest, "/?#"); {

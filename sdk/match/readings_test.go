@@ -80,7 +80,8 @@ func TestAmbiguityMattersOnlyWhereVerdictsDiffer(t *testing.T) {
 		{"read", "/v1/files/a%zz", match.AmbiguousPath},
 		{"read", "/v1/files/a%2F" + strings.Repeat("b", 4000), match.AmbiguousPath},
 		{"read", "https://api.example?/v1/files/secret", match.AmbiguousPath},
-		{"read", "no scheme://api.example/v1/files/a", match.AmbiguousPath},
+		{"read", "no/scheme://api.example/v1/files/a", match.AmbiguousPath},
+		{"read", "https, http://api.example/v1/files/a", match.Allowed}, // two proxies have named their protocol
 	} {
 		_, got := api.CheckScopes(tt.scope, match.Request{Method: "GET", URL: tt.url})
 		assert.Equal(t, tt.want, got, "%.60s with %q", tt.url, tt.scope)
@@ -123,12 +124,13 @@ func TestPublicResourcesNeedNoToken(t *testing.T) {
 	assert.False(t, api.AllowsPreflight(r), "a disabled API has a public resource")
 }
 
-func TestAPathCountsAlsoWithOnlyItsASCIILettersInLowerCase(t *testing.T) {
+func TestAPathIsAmbiguousIfItsRuleDependsOnCaseBeyondASCII(t *testing.T) {
 	t.Parallel()
 	api := apiWith(t, []match.Resource{
 		{Path: "/*", Public: true}, {Path: "/menu/*", Scopes: []string{"read"}}, {Path: "/menu/café", Public: true},
 	}...)
 	assert.True(t, api.IsPublic(match.Request{Method: "GET", URL: "/Menu/café", ContextRemoved: true}))
+	assert.True(t, api.IsPublic(match.Request{Method: "GET", URL: "/École", ContextRemoved: true}))
 	assert.False(t, api.IsPublic(match.Request{Method: "GET", URL: "/Menu/cafÉ", ContextRemoved: true}))
 }
 
