@@ -39,7 +39,7 @@ const refusals: Source = {
   },
 }
 
-const sources = [...(['apis', 'catalogue', 'applications', 'clients', 'users', 'managers', 'scopes', 'gateways'] as const).map(ofKind), refusals]
+const sources = [...(['apis', 'catalogue', 'applications', 'clients', 'users', 'managers', 'scopes', 'roles', 'groups', 'gateways', 'tenants'] as const).map(ofKind), refusals]
 
 /** useMatches searches the portal's pages, and every kind of record that the user may list. */
 const useMatches = (text: string) => {

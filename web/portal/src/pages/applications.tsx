@@ -69,10 +69,11 @@ const All = () => {
 const Suspended = () => {
   const t = useText()
   const list = useQuery({ queryKey: ['applications', 'suspended'], queryFn: ({ signal }) => call('get', '/devportal/v1/applications', { query: { suspended: true, limit: 50 }, signal }) })
-  if (!list.data?.items.length) return null
+  const ownerless = list.data?.items.filter((a) => a.enabled !== false)
+  if (!ownerless?.length) return null
   return (
     <Section title={t('apps.suspended')} intro={t('apps.suspended_help')}>
-      <Rows rows={list.data.items} rowKey={(a) => a.id} columns={[
+      <Rows rows={ownerless} rowKey={(a) => a.id} columns={[
         { head: t('common.name'), cell: (a) => <Anchor component={Link} href={at(a.id)}>{a.name}</Anchor> },
         { head: t('apps.owner'), cell: (a) => <Owner of={a} /> },
       ]} />
@@ -182,7 +183,7 @@ const Ours = ({ a }: { a: Application }) => {
   }
   return (
     <RecordPage
-      title={a.name} intro={a.description} back={back} state={<State on={!a.suspended} yes={t('api_keys.active')} no={t('apps.suspended')} />}
+      title={a.name} intro={a.description} back={back} state={<State on={!a.suspended} no={a.enabled === false ? undefined : t('apps.suspended')} />}
       actions={<>
         {admin ? <RevokeThese of={{ application: id }} /> : keys.data?.some((k) => k.consumer_key) && (
           <Danger plain label={t('revoke.these')} title={a.name} text={t('apps.revoke_all_help')} act={revoke} changes={lists} />

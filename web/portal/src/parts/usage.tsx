@@ -4,12 +4,22 @@ import { Link } from 'wouter'
 import { call } from '../api/client'
 import { count, moment, useText } from '../text/text'
 import { Empty, Failure, Rows, Section } from './parts'
+import { Ref } from './record'
+import { kinds } from './references'
 import { TrafficChart } from './traffic'
 
 const readUsage = (id: string, signal: AbortSignal) => call('get', '/admin/v1/clients/{id}/usage', { path: { id }, signal })
 type Refused = Awaited<ReturnType<typeof readUsage>>['refusals'][number]
 
 const Small = ({ of }: { of: (string | undefined)[] }) => <Text size="xs" c="dimmed">{of.filter(Boolean).join(' · ')}</Text>
+
+/** Client shows an ID that a caller has sent, with a link if the tenant has such a client. */
+const Client = ({ id }: { id: string }) => {
+  const t = useText()
+  const { data } = useQuery({ queryKey: ['clients', 'named', id], queryFn: ({ signal }) => kinds.clients.find(id, 10, signal, t), staleTime: 60_000 })
+  const known = data?.find((c) => c.value === id)
+  return known ? <><Ref of="clients" value={id} name={known.name} /><Small of={[known.detail]} /></> : id
+}
 
 /** isRequestID reports whether a text has the form of a request ID. */
 export const isRequestID = (text: string) => /^[A-Za-z\d-]{1,64}$/.test(text)
@@ -23,7 +33,7 @@ export const RefusalRows = ({ rows, complete }: { rows: Refused[]; complete: boo
       {rows.length === 0 ? <Empty>{t('refusals.empty')}</Empty> : <Rows rows={rows} rowKey={(r) => String(rows.indexOf(r))} columns={[
         { head: t('audit.time'), cell: (r) => <div style={{ minWidth: '11rem' }}>{new Date(r.at_ms).toLocaleString(t.language, { dateStyle: 'medium', timeStyle: 'medium' })}<Small of={[r.request_id]} /></div> },
         { head: t('refusals.where'), cell: (r) => (r.gateway ? t('refusals.gateway', { name: r.gateway }) : t('refusals.node', { name: r.node })) },
-        { head: t('audit.actor'), cell: (r) => <>{r.client_id ?? r.caller ?? '–'}<Small of={[r.tenant, r.user, r.remote]} /></> },
+        { head: t('audit.actor'), cell: (r) => <>{r.client_id ? <Client id={r.client_id} /> : r.caller ?? '–'}<Small of={[r.tenant, r.user, r.remote]} /></> },
         { head: t('refusals.request'), cell: (r) => <>{r.method} {r.route ?? r.path}<Small of={[r.grant_type, r.api]} /></> },
         { head: t('refusals.cause'), cell: (r) => <div lang="en">{r.cause}<Small of={[r.reason ?? r.error, r.detail]} /></div> },
       ]} />}

@@ -1,1 +1,0 @@
-import{Kt as e,Qn as t,ft as n,kn as r,lt as i,pt as a,rr as o}from"./index-BdgzHhjk.js";var s=o(t(),1),c=r(),l=``,u=()=>{let[e]=s.useState(l);return s.useEffect(()=>{l=``},[]),e},d=({token:t})=>{let r=i();return n().apis&&c.jsx(e,{component:a,href:`/explain`,variant:`light`,onClick:()=>l=t,children:r(`explain.title`)})};export{u as n,d as t};

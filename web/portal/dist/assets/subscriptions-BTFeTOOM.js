@@ -1,1 +1,0 @@
-import{t as e}from"./decisions-CdoyZbpk.js";import{b as t,kn as n,lt as r}from"./index-BdgzHhjk.js";var i=n(),a=()=>{let n=r();return i.jsx(t,{title:n(`subs.title`),intro:n(`subs.intro`),children:i.jsx(e,{})})};export{a as default};

@@ -1,1 +1,0 @@
-import{Vt as e,kn as t,lt as n}from"./index-BdgzHhjk.js";var r=t(),i=({value:t,onChange:i,error:a})=>{let o=n(),s=[{value:``,label:o(`common.default`)},`at+jwt`,`JWT`];return r.jsx(e,{label:o(`typ.label`),description:o(t===`JWT`?`typ.risk`:`typ.help`),data:s,value:t,onChange:e=>i(e.currentTarget.value),error:a})};export{i as t};
