@@ -138,10 +138,11 @@ func (t *Table) ByForm(tenant, token string) *Manager {
 
 // ByClaims finds the key manager for a JWT with an unknown issuer. A key manager can have rules that list
 // claim values to identify its tokens. ByClaims returns the first key manager with a rule that the JWT's JSON
-// payload fully matches, or nil.
+// payload fully matches, or nil. No rule gets the JWTs of a global key manager that the tenant hides, since that one would take them
+// back without their revocations.
 func (t *Table) ByClaims(tenant, payload string) *Manager {
 	var claims map[string]any
-	return t.firstMatch(tenant, func(o *option) bool {
+	m := t.firstMatch(tenant, func(o *option) bool {
 		if o.claims == nil {
 			return false
 		}
@@ -154,6 +155,11 @@ func (t *Table) ByClaims(tenant, payload string) *Manager {
 		}
 		return o.matchesClaims(claims)
 	})
+	issuer, _ := claims["iss"].(string)
+	if _, isTaken := t.issuers.get(key{everyone, issuer}); isTaken {
+		return nil
+	}
+	return m
 }
 
 // firstMatch calls fits for the rules that assign tokens to key managers, both the tenant's and the global
