@@ -11,8 +11,8 @@ import (
 
 func (s step) recordTestToken(c *command.RecordTestToken) (command.Result, error) {
 	t := c.GetToken()
-	hasValidNames := validNames(t.GetIssuers()) && fitsKey(t.GetApplication())
-	if !validIDs(t.GetTenant(), t.GetUser(), t.GetTarget()) || !hasValidNames || t.GetExpiresAt() > state.KeptForGood {
+	hasValidNames := validNames(t.GetIssuers()) && fitsKey(t.GetApplication(), t.GetUser())
+	if !validIDs(t.GetTenant(), t.GetTarget()) || !hasValidNames || t.GetExpiresAt() > state.KeptForGood {
 		return reject(command.Invalid)
 	}
 	if s.hasExpired(t.GetExpiresAt()) {

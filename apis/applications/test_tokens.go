@@ -60,7 +60,7 @@ func (s *Service) Token(
 	if err != nil {
 		return keymanagers.Token{}, &KeyError{r.manager.GetName(), nil, err}
 	}
-	if client.Tester == "" {
+	if client.Tester == "" && r.key.GetKeyManagerId() == 0 { // it ends with its tenant anyway
 		return token, nil
 	}
 	if _, err := s.proposeWithNewKey(ctx, &command.RecordTestToken{Token: s.describeTestToken(ctx, v, dev, r, token)}); err != nil {
@@ -69,12 +69,12 @@ func (s *Service) Token(
 	return token, nil
 }
 
-// describeTestToken returns the record by which a user's test token ends when she leaves.
+// describeTestToken returns the record by which a test token ends with its user and its tenant. An admin token is no user.
 func (s *Service) describeTestToken(
 	ctx context.Context, v *state.View, dev *Developer, r readyKey, token keymanagers.Token,
 ) *state.TestToken {
 	t := &state.TestToken{Tenant: dev.Tenant, User: dev.Owner}
-	if r.app.BelongsTo(dev.Owner, dev.Groups) {
+	if dev.Owner != "" && r.app.BelongsTo(dev.Owner, dev.Groups) {
 		t.Application = r.app.GetId()
 	}
 	lifetime := r.manager.TokenLifetime()

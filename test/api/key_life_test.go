@@ -624,6 +624,17 @@ func TestRetryNeitherShowsNorSkipsALaterSecret(t *testing.T) {
 	f.Expect(409, "POST", f.app+"/keys", habitKey("read"), "Idempotency-Key", "create")
 }
 
+func TestAnAdminTokensTestTokenIsRecorded(t *testing.T) {
+	t.Parallel()
+	node := apitest.StartDev(t)
+	f := newHabitFixtureAt(t, node, habits{})
+	path, _ := f.createKey()
+	f.Expect(200, "POST", path+"/token", nil)
+	recorded, err := node.LocalView().AllTestTokens("default")
+	require.NoError(t, err)
+	assert.Len(t, recorded, 1)
+}
+
 func TestADryRunShowsNoStoredSecret(t *testing.T) {
 	t.Parallel()
 	f := newHabitFixture(t, habits{})
