@@ -147,9 +147,6 @@ func (s step) keepEndings(old, next *state.KeyManager) {
 		s.inheritRevocations(next, outside.AnyIssuer)
 	}
 	server := next.EndpointIssuer()
-	isSameRule := func(a, b *state.TokenHandling) bool {
-		return a.GetKind() == b.GetKind() && a.GetValue() == b.GetValue()
-	}
 	takesTheSame := server == old.EndpointIssuer() && slices.EqualFunc(old.GetTokenHandling(), next.GetTokenHandling(), isSameRule)
 	if old != nil {
 		former := without(old.AllHandoverIssuers(), next.HandoverIssuers())

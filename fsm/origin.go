@@ -255,9 +255,16 @@ func asSeenBy(tenant string, m *state.KeyManager) *state.KeyManager {
 // hasOtherJWTRule reports whether m takes JWTs of unknown issuers by a rule that than lacks. Each may be nil.
 func hasOtherJWTRule(m, than *state.KeyManager) bool {
 	return slices.ContainsFunc(m.GetTokenHandling(), func(h *state.TokenHandling) bool {
-		isSame := func(o *state.TokenHandling) bool { return o.GetKind() == h.GetKind() && o.GetValue() == h.GetValue() }
-		return h.GetKind() == "jwt" && !slices.ContainsFunc(than.GetTokenHandling(), isSame)
+		return h.GetKind() == "jwt" && !hasRule(than, h)
 	})
+}
+
+func hasRule(m *state.KeyManager, rule *state.TokenHandling) bool {
+	return slices.ContainsFunc(m.GetTokenHandling(), func(h *state.TokenHandling) bool { return isSameRule(h, rule) })
+}
+
+func isSameRule(a, b *state.TokenHandling) bool {
+	return a.GetKind() == b.GetKind() && a.GetValue() == b.GetValue()
 }
 
 func (s step) trustedIssuersWithoutManager(tenant string) []*state.TrustedIssuer {

@@ -223,6 +223,9 @@ func (p *recordPlan) add(record proto.Message) error {
 			}
 		}
 	}
+	if m := p.c.GetKeyManager(); m != nil {
+		p.dropOvertakenRules(m, p.running.KeyManagersBeside(m))
+	}
 	if len(p.c.GetKeyManager().GetNotifyCredential()) > 0 {
 		p.warn("the credential with which its server reports revocations may have been replaced, so make a new one")
 	}

@@ -236,7 +236,7 @@ func (r *rewrite) mergeKeyManager(backup, running *state.KeyManager) *state.KeyM
 	switch {
 	case backup == nil && running.GetName() == state.ResidentKeyManager: // the defaults would apply without it
 		return running
-	case backup == nil && r.shieldsTokens(running):
+	case running != nil && running.GetId() != backup.GetId() && r.shieldsTokens(running):
 		return mergeRecord(running, nil)
 	case backup == nil:
 		return nil
@@ -272,6 +272,20 @@ func (r *rewrite) shieldsTokens(m *state.KeyManager) bool {
 	})
 }
 
+// dropOvertakenRules takes its token handling from a key manager that comes back, if one of the others has got a rule since the
+// backup. Nothing has checked that the two claim different tokens.
+func (r *rewrite) dropOvertakenRules(m *state.KeyManager, others []*state.KeyManager) {
+	hasNewRule := func(other *state.KeyManager) bool {
+		older := r.backup.FindKeyManager(other.GetTenant(), other.GetName(), other.GetId())
+		return slices.ContainsFunc(other.GetTokenHandling(), func(h *state.TokenHandling) bool { return !hasRule(older, h) })
+	}
+	if len(m.GetTokenHandling()) > 0 && slices.ContainsFunc(others, hasNewRule) {
+		m.TokenHandling = nil
+		r.warn("the key manager %q of the tenant %q comes back without its token handling, since another has got a rule that may "+
+			"claim the same tokens; set it again", m.GetName(), m.GetTenant())
+	}
+}
+
 // keepFetchedKeys gives each key manager the public keys that the running cluster has last fetched for it, because
 // their owner may have withdrawn those in the backup. The leader fetches missing keys.
 func (r *rewrite) keepFetchedKeys(tenant string) {
@@ -299,6 +313,9 @@ func (r *rewrite) keepEndingsOf(tenant string) {
 			continue
 		}
 		next := cloneOf(m)
+		if running == nil {
+			r.dropOvertakenRules(next, r.KeyManagersBeside(m))
+		}
 		r.keepEndings(running, next)
 		r.succeedFormerIssuers(running, next)
 		r.keepFormerClaims(running, next)

@@ -62,7 +62,7 @@ func (r *rewrite) listMerged(table *state.Table, tenant string, backup, running,
 			r.list(table.Name, tenant, running, outcomeRemoved, nil)
 		}
 		if exists(result) { // it restricts access, as a block does
-			heldBack(running, outcomeKept, nil)
+			heldBack(running, outcomeKept, changedFields(running.ProtoReflect(), result.ProtoReflect()))
 		}
 	case !exists(result):
 		heldBack(backup, outcomeDeleted, nil)

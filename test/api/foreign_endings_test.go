@@ -325,13 +325,18 @@ func TestATestTokenEndsEverywhereWithItsTenant(t *testing.T) {
 		"removed":   func() { f.restoreBackup(backup, "?exact=true") },
 	} {
 		user := f.addTenant(tenant).Await(201, "POST", "/admin/v1/users", object{"username": "dev"}).Field("id")
-		f.commit(&command.RecordTestToken{Token: &state.TestToken{
-			Tenant: tenant, User: user, Target: tenant, Issuers: []string{f.world.URL}, Global: true, ExpiresAt: time.Now().Unix() + 3600,
-		}})
-		token := f.jwt(object{"jti": tenant})
-		f.expect("", token, tenant)
+		var issued []string
+		for _, holder := range []string{user, ""} {
+			id := tenant + "-" + holder
+			f.commit(&command.RecordTestToken{Token: &state.TestToken{
+				Tenant: tenant, User: holder, Target: id, Issuers: []string{f.world.URL}, Global: true, ExpiresAt: time.Now().Unix() + 3600,
+			}})
+			issued = append(issued, f.jwt(object{"jti": id}))
+			f.expect("", issued[len(issued)-1], id)
+		}
 		end()
-		f.expect(gateway.Revoked, token, tenant)
+		f.expect(gateway.Revoked, issued[0], tenant+", a user's")
+		f.expect(gateway.Revoked, issued[1], tenant+", an admin token's")
 	}
 }
 
@@ -653,6 +658,10 @@ func TestNoKeyManagerTakesTheTokensOfAHiddenOne(t *testing.T) {
 	refused := acme.Expect(409, "PATCH", "/admin/v1/key-managers/world", object{"token_handling": []object{rule}})
 	assert.Contains(t, refused.Field("detail"), "the global key manager world")
 	acme.Expect(409, "POST", "/admin/v1/key-managers", testpeer.NewIssuer(t, "other", "none").KeyManager(rule))
+
+	rule = object{"kind": "jwt", "value": object{"realm": "world"}}
+	acme.Await(200, "PATCH", "/admin/v1/key-managers/world", object{"token_handling": []object{rule}})
+	f.expectIn("acme", gateway.UnknownIssuer, f.jwt(object{"realm": "world"}), "a JWT of the hidden one")
 }
 
 func TestARestoreKeepsTheKeyManagerThatHidesAGlobalOne(t *testing.T) {
@@ -669,13 +678,39 @@ func TestARestoreKeepsTheKeyManagerThatHidesAGlobalOne(t *testing.T) {
 
 func TestARestoreKeepsTheKeyManagerWhoseTokensARuleWouldTake(t *testing.T) {
 	t.Parallel()
-	f := newEndingFixture(t, object{"token_handling": []object{{"kind": "jwt", "value": object{"realm": "world"}}}})
-	backup, token := f.takeBackup(), f.jwt(object{"iss": "https://other.example", "realm": "world"})
-	f.expect("", token, "by the rule")
-	f.addWorldAs("other", "https://other.example", false)
-	f.patch("key-managers/other", 200, `{"enabled":false}`)
-	f.restoreBackup(backup, "")
-	f.expect(gateway.KeyManagerDisabled, token, "restored")
+	for _, hasNamesake := range []bool{false, true} {
+		f := newEndingFixture(t, object{"token_handling": []object{{"kind": "jwt", "value": object{"realm": "world"}}}})
+		if hasNamesake {
+			f.addWorldAs("other", "https://earlier.example", false)
+		}
+		backup, token := f.takeBackup(), f.jwt(object{"iss": "https://other.example", "realm": "world"})
+		f.expect("", token, "by the rule")
+		if hasNamesake {
+			f.Await(204, "DELETE", "/admin/v1/key-managers/other", nil)
+		}
+		f.addWorldAs("other", "https://other.example", false)
+		f.patch("key-managers/other", 200, `{"enabled":false}`)
+		f.restoreBackup(backup, "")
+		f.expect(gateway.KeyManagerDisabled, token, "restored")
+	}
+}
+
+func TestAKeyManagerComesBackWithoutTheRuleThatAnotherHasTaken(t *testing.T) {
+	t.Parallel()
+	for name, restore := range map[string]func(f *endingFixture, backup string){
+		"alone": func(f *endingFixture, backup string) { f.restoreRecord(backup, "key-manager", "other") },
+		"whole": func(f *endingFixture, backup string) { f.restoreBackup(backup, "") },
+	} {
+		f := newEndingFixture(t, nil)
+		rule := object{"kind": "reference", "value": "other_"}
+		f.create("key-managers", testpeer.NewIssuer(t, "other", "none").KeyManager(rule))
+		backup := f.takeBackup()
+		f.Await(204, "DELETE", "/admin/v1/key-managers/other", nil)
+		f.Await(200, "PATCH", "/admin/v1/key-managers/world", object{"token_handling": []object{rule}})
+		restore(f, backup)
+		assert.Empty(t, f.Expect(200, "GET", "/admin/v1/key-managers/other", nil).JSON["token_handling"], name)
+		f.patch("key-managers/world", 200, `{"enabled":false}`)
+	}
 }
 
 func TestARestoreThatEndsASuspensionEndsTheTokensFromDuringIt(t *testing.T) {
