@@ -142,6 +142,7 @@ type Decision struct {
 	passesOn         bool // an exchange to which token_exchange_audiences applies
 	choosesAudience  bool // an exchange of a token that has no audience to pass on; an ID token's are only a limit
 	isHandedOver     bool // an exchange of a token that was issued to another client
+	isLimited        bool // the assertion's issuer, its own scopes or its client's key allow only certain scopes
 	fromIDJAG        bool // the grant is an ID-JAG
 	reportsResources bool // the response lists the audience as resource
 

@@ -90,6 +90,7 @@ func (x *assertion) authorize(in *Input, out *Decision, subject SubjectFunc, key
 	}
 	out.Subject = out.Authorization.GetSubject()
 	out.AssertedBy = x.issuer
+	out.isLimited = len(x.issuer.GetScopes()) > 0 || x.limit != nil || key != nil
 	out.SubjectClient = x.client
 	out.PreAuthenticated = true
 	out.Use = x.use

@@ -70,12 +70,12 @@ func (p *Pipeline) mintIDToken(
 }
 
 // describeGrant returns the limits that an exchange of the ID token must keep. Those of authorization_details and of an
-// issuer's scopes do not fit into it, so such an ID token gets no scope, not even openid, and cannot be exchanged.
+// assertion's scopes do not fit into it, so such an ID token gets no scope, not even openid, and cannot be exchanged.
 func (x *tokenRequest) describeGrant() tokens.IDTokenGrant {
 	d, a := &x.out, x.out.Authorization
 	grant := tokens.IDTokenGrant{Grant: d.Grant, DerivedFrom: d.DerivedFrom, SkippedConsent: a.GetSkippedConsent()}
 	switch {
-	case len(d.Details) > 0 || len(d.AssertedBy.GetScopes()) > 0:
+	case len(d.Details) > 0 || d.isLimited:
 	case d.AssertedBy != nil: // its other scopes may rest on the roles that the assertion has named
 		grant.Scope = "openid"
 	default:

@@ -241,7 +241,7 @@ func presentOwn(found *tokens.TokenInfo, audience []string) *presentedToken {
 }
 
 var errLimitedLogin = oauth.InvalidRequest.With(
-	"authorization_details or an issuer's scopes limit this login, and only its access token passes that on; exchange that instead")
+	"authorization_details or an assertion's scopes limit this login, and only its access token passes that on; exchange that instead")
 
 // readOwnIDToken validates one of the tenant's ID tokens for any exchange, also for an ID-JAG. Only its own client can
 // exchange it, and only within its grant; see describeGrant.
