@@ -154,6 +154,10 @@ func (a *api) rulesFor(r *request, q *explainQuery) error {
 			rules.Disabled = rules.Disabled || t.GetDisabled()
 			c.Managers = append(c.Managers, rules)
 		}
+		if hidden, _ := r.view.KeyManager(state.GlobalTenant, m.GetName()); hidden.GetGlobal() && m.GetTenant() != state.GlobalTenant {
+			form := keymanagers.PublishedManager(hidden, nil, a.KeyManagers.ClaimsOf)
+			c.Managers = append(c.Managers, form.BuildRules().Match)
+		}
 	}
 	if q.API != "" {
 		row, err := r.view.API(r.tenant, q.API)
