@@ -272,12 +272,15 @@ func (r *rewrite) shieldsTokens(m *state.KeyManager) bool {
 	})
 }
 
-// dropOvertakenRules takes its token handling from a key manager that comes back, if one of the others has got a rule since the
-// backup. Nothing has checked that the two claim different tokens.
+// dropOvertakenRules takes its token handling from a key manager that comes back, if one of the others has a rule that was not
+// beside it in the backup. Nothing has checked that the two claim different tokens.
 func (r *rewrite) dropOvertakenRules(m *state.KeyManager, others []*state.KeyManager) {
+	checked := &state.KeyManager{}
+	for _, older := range r.backup.KeyManagersBeside(m) {
+		checked.TokenHandling = append(checked.TokenHandling, older.GetTokenHandling()...)
+	}
 	hasNewRule := func(other *state.KeyManager) bool {
-		older := r.backup.FindKeyManager(other.GetTenant(), other.GetName(), other.GetId())
-		return slices.ContainsFunc(other.GetTokenHandling(), func(h *state.TokenHandling) bool { return !hasRule(older, h) })
+		return slices.ContainsFunc(other.GetTokenHandling(), func(h *state.TokenHandling) bool { return !hasRule(checked, h) })
 	}
 	if len(m.GetTokenHandling()) > 0 && slices.ContainsFunc(others, hasNewRule) {
 		m.TokenHandling = nil

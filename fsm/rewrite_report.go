@@ -56,13 +56,21 @@ func (r *rewrite) listMerged(table *state.Table, tenant string, backup, running,
 		}
 		r.list(table.Name, tenant, record, outcome, fields)
 	}
+	listReverted := func() {
+		if fields := changedFields(running.ProtoReflect(), result.ProtoReflect()); fields != nil {
+			r.list(table.Name, tenant, result, outcomeReverted, fields)
+		}
+	}
 	switch {
 	case !exists(backup):
 		if !exists(result) || r.plan.Exact {
 			r.list(table.Name, tenant, running, outcomeRemoved, nil)
 		}
 		if exists(result) { // it restricts access, as a block does
-			heldBack(running, outcomeKept, changedFields(running.ProtoReflect(), result.ProtoReflect()))
+			heldBack(running, outcomeKept, nil)
+		}
+		if exists(result) && !r.plan.Exact {
+			listReverted()
 		}
 	case !exists(result):
 		heldBack(backup, outcomeDeleted, nil)
@@ -75,9 +83,7 @@ func (r *rewrite) listMerged(table *state.Table, tenant string, backup, running,
 		if fields := changedFields(backup.ProtoReflect(), result.ProtoReflect()); fields != nil {
 			heldBack(result, outcomeKept, fields)
 		}
-		if fields := changedFields(running.ProtoReflect(), result.ProtoReflect()); fields != nil {
-			r.list(table.Name, tenant, result, outcomeReverted, fields)
-		}
+		listReverted()
 	}
 }
 

@@ -452,6 +452,21 @@ func TestATrustedIssuerGivesNoMoreForAKeyManagersToken(t *testing.T) {
 	gate.Expect(400, "POST", "/oauth2/token", newForm("grant_type", grant, "assertion", jwt, "scope", "write"))
 }
 
+func TestAnIDTokenDoesNotShedTheScopesOfAKeyManagersToken(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	f.create("trusted-issuers", object{
+		"issuer": f.world.URL, "jwks_uri": f.world.URL + "/jwks", "audiences": []string{"sts"}, "map_to_user": true,
+	})
+	gate := f.createMachine("gate", object{
+		"grant_types": []string{string(oauth.GrantJWTBearer), agentExchange}, "scope": "openid read", "skip_consent": true,
+	})
+	jwt := f.jwt(object{"aud": "sts", "scp": "openid", "sub": "alice"})
+	form := newForm("grant_type", string(oauth.GrantJWTBearer), "assertion", jwt, "scope", "openid")
+	login := gate.Await(200, "POST", "/oauth2/token", form)
+	assert.Contains(t, gate.Expect(400, "POST", "/oauth2/token", idTokenForm(login)).Body, "only its access token")
+}
+
 func TestATrustedIssuerBringsNoRevokedJWTBack(t *testing.T) {
 	t.Parallel()
 	const other = "https://other.example"
@@ -662,6 +677,7 @@ func TestNoKeyManagerTakesTheTokensOfAHiddenOne(t *testing.T) {
 	rule = object{"kind": "jwt", "value": object{"realm": "world"}}
 	acme.Await(200, "PATCH", "/admin/v1/key-managers/world", object{"token_handling": []object{rule}})
 	f.expectIn("acme", gateway.UnknownIssuer, f.jwt(object{"realm": "world"}), "a JWT of the hidden one")
+	acme.Expect(400, "POST", "/admin/v1/revocations", object{"key_manager": "world", "token": f.jwt(object{"realm": "world"})})
 }
 
 func TestARestoreKeepsTheKeyManagerThatHidesAGlobalOne(t *testing.T) {
@@ -711,6 +727,19 @@ func TestAKeyManagerComesBackWithoutTheRuleThatAnotherHasTaken(t *testing.T) {
 		assert.Empty(t, f.Expect(200, "GET", "/admin/v1/key-managers/other", nil).JSON["token_handling"], name)
 		f.patch("key-managers/world", 200, `{"enabled":false}`)
 	}
+}
+
+func TestAKeyManagerComesBackWithoutTheRuleOfOneThatHasBecomeGlobal(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	acme := f.createTenant("acme")
+	own := testpeer.NewIssuer(t, "own", "none").KeyManager(object{"kind": "reference", "value": "world_"})
+	acme.Await(201, "POST", "/admin/v1/key-managers", own)
+	backup := f.takeBackup()
+	acme.Await(204, "DELETE", "/admin/v1/key-managers/own", nil)
+	f.patch("key-managers/world", 200, `{"global":true}`)
+	f.restoreBackup(backup, "")
+	assert.Empty(t, f.Expect(200, "GET", "/t/acme/admin/v1/key-managers/own", nil).JSON["token_handling"])
 }
 
 func TestARestoreThatEndsASuspensionEndsTheTokensFromDuringIt(t *testing.T) {
