@@ -75,11 +75,11 @@ func (f answerFilter) apply(response *http.Response) *http.Response {
 
 func (f answerFilter) isSafeHeader(name, value string, isSuccess bool) bool {
 	switch {
-	case f.resemblesKey(value):
+	case f.holdsKey(value):
 		return false
 	case limitHeader.MatchString(name):
 		hasSafeForm := numberForm.MatchString(value) || timeForm.MatchString(value) || flagForm.MatchString(value)
-		return hasSafeForm && !f.resemblesKey(name)
+		return hasSafeForm && !f.holdsKey(name)
 	}
 	switch name {
 	case "X-Request-Id", "Request-Id":
@@ -110,19 +110,13 @@ func (f answerFilter) isSafeLocation(location string) bool {
 	return true
 }
 
-// resemblesKey reports whether a value shares a stretch with the key. It is for a key that happens to have a safe form.
-func (f answerFilter) resemblesKey(value string) bool {
+// holdsKey reports whether a value has the key in it, which may happen to have a safe form. It must not look for parts: a caller
+// whose text the backend repeats could then guess the key letter by letter, from what is withheld.
+func (f answerFilter) holdsKey(value string) bool {
 	if plain, err := url.PathUnescape(value); err == nil {
 		value = plain
 	}
-	value = skeleton(value)
-	stretch := min(len(f.key), 10)
-	for i := 0; stretch > 0 && i+stretch <= len(f.key); i++ {
-		if strings.Contains(value, f.key[i:i+stretch]) {
-			return true
-		}
-	}
-	return false
+	return f.key != "" && strings.Contains(skeleton(value), f.key)
 }
 
 // skeleton returns the letters and digits of a text, in lower case.
@@ -150,7 +144,7 @@ func (f answerFilter) describeError(response *http.Response) []byte {
 	for _, name := range [...]string{"type", "code", "param", "status"} {
 		switch value := sent.Error[name].(type) {
 		case string:
-			if wordsForm.MatchString(value) && !f.resemblesKey(value) {
+			if wordsForm.MatchString(value) && !f.holdsKey(value) {
 				detail[name] = value
 			}
 		case float64:

@@ -98,6 +98,15 @@ func TestNoEncodingCarriesTheCredentialInAnError(t *testing.T) {
 	}
 }
 
+func TestNoAnswerTellsWhetherAPartOfTheCredentialIsRight(t *testing.T) {
+	const key = "sk-0123456789abcdefghij"
+	for _, guess := range []string{key[:len(key)-1], "sk-wrong"} {
+		request := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://backend/", nil)
+		request.Header.Set("Origin", guess)
+		assert.True(t, newAnswerFilter(request, key).isSafeHeader("Access-Control-Allow-Origin", guess, true), guess)
+	}
+}
+
 func TestClientsOfModelsKeepWhatTheyNeedOfAnError(t *testing.T) {
 	header := http.Header{
 		"Retry-After": {"20"}, "X-Should-Retry": {"true"}, "X-Ratelimit-Reset-Tokens": {"6m0.5s"}, "X-Request-Id": {"req_011CS"},

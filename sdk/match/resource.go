@@ -468,7 +468,7 @@ func (t *routes) checkAllMethods(who caller, path string) (needs []string, v Ver
 	}
 	for _, method := range t.methods {
 		switch scopes, verdict := t.checkMethod(who, method, path); {
-		case verdict != Allowed && verdict != UnknownResource:
+		case verdict == InsufficientScope, verdict == UsersOnly, verdict == closedResource:
 			return scopes, verdict
 		case verdict == Allowed && v == UnknownResource:
 			v = Allowed
@@ -490,12 +490,8 @@ func (t *routes) checkMethod(who caller, method, path string) (needs []string, v
 	case !t.upper && !hasUpper(path), !strings.ContainsAny(r.Path, "{*"):
 		return nil, Allowed
 	}
-	switch folded := t.folded.findResource(who, method, foldCase(path)); {
-	case folded == nil:
-	case !who.mayUse(folded):
-		return who.refuseAt(folded)
-	case folded.Path != r.Path && hasUnclearCase(path): // folding only a part of it may lead to a third route
-		return nil, AmbiguousPath
+	if r = t.folded.findResource(who, method, foldCase(path)); r != nil && !who.mayUse(r) {
+		return who.refuseAt(r)
 	}
 	return nil, Allowed
 }
