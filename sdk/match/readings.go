@@ -121,11 +121,6 @@ func foldCase(s string) string {
 	return strings.Map(func(c rune) rune { return unicode.ToLower(unicode.ToUpper(c)) }, s)
 }
 
-// hasUnclearCase reports whether foldCase changes a character beyond ASCII. Servers that ignore case disagree about those.
-func hasUnclearCase(s string) bool {
-	return strings.ContainsFunc(s, func(c rune) bool { return c > unicode.MaxASCII && unicode.ToLower(unicode.ToUpper(c)) != c })
-}
-
 // namesHost reports whether a URL parser reads path as //host/path, which may belong to any API.
 func namesHost(path string) bool { return len(path) > 1 && (path[1] == '/' || path[1] == '\\') }
 

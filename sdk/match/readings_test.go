@@ -124,14 +124,18 @@ func TestPublicResourcesNeedNoToken(t *testing.T) {
 	assert.False(t, api.AllowsPreflight(r), "a disabled API has a public resource")
 }
 
-func TestAPathIsAmbiguousIfItsRuleDependsOnCaseBeyondASCII(t *testing.T) {
+func TestAPathNeedsEveryRuleThatAPartOfItFitsInAnotherCase(t *testing.T) {
 	t.Parallel()
-	api := apiWith(t, []match.Resource{
-		{Path: "/*", Public: true}, {Path: "/menu/*", Scopes: []string{"read"}}, {Path: "/menu/café", Public: true},
-	}...)
-	assert.True(t, api.IsPublic(match.Request{Method: "GET", URL: "/Menu/café", ContextRemoved: true}))
-	assert.True(t, api.IsPublic(match.Request{Method: "GET", URL: "/École", ContextRemoved: true}))
-	assert.False(t, api.IsPublic(match.Request{Method: "GET", URL: "/Menu/cafÉ", ContextRemoved: true}))
+	api := apiWith(t, match.Resource{Path: "/*", Public: true}, match.Resource{Path: "/menu/*", Scopes: []string{"read"}},
+		match.Resource{Path: "/menu/café", Public: true}, match.Resource{Path: "/menu/open/*", Public: true})
+	for path, isPublic := range map[string]bool{
+		"/menu/café": true, "/menu/open/Tea": true, "/École": true, "/Menu/cafÉ": false, "/Menu/Open/tea": false,
+	} {
+		r := match.Request{Method: "GET", URL: path}
+		assert.Equal(t, isPublic, api.IsPublic(r), path)
+		_, verdict := api.CheckScopes("read", r)
+		assert.Equal(t, match.Allowed, verdict, path)
+	}
 }
 
 // FuzzReadings compares the check with Go's own reading of a path: a request without a token must never be

@@ -176,19 +176,35 @@ type search struct {
 	who    caller
 	method string
 	strict bool // a final slash counts, and may end in an empty value of {name}
+	// written, if set, is the resource of the path as it was written. A backend may ignore the case of only some segments or
+	// letters, so the walk passes over closer resources unless they refuse.
+	written *Resource
+}
+
+// pick returns the resource among those of one path pattern at which the walk ends, or nil.
+func (s search) pick(all []Resource) *Resource {
+	r := pickByMethod(all, s.method)
+	if r == nil || s.written == nil || r.Path == s.written.Path {
+		return r
+	}
+	if s.who.mayUse(r) && foldCase(Shape(r.Path)) != foldCase(Shape(s.written.Path)) {
+		return nil
+	}
+	return r
 }
 
 // findResource returns the resource that decides a request, or nil. Some routers ignore a final slash, and others take a wider
 // route if it differs from that of the closest one, so a refusal by either counts.
-func (n *node) findResource(who caller, method, path string) *Resource {
-	r := n.find(search{who: who, method: method}, path)
-	if r == nil || !who.mayUse(r) {
+func (n *node) findResource(s search, path string) *Resource {
+	r := n.find(s, path)
+	if r == nil || !s.who.mayUse(r) {
 		return r
 	}
 	if path == "" || hasFinalSlash(path) == hasFinalSlash(r.Path) { // an API's context alone stands for its path /
 		return r
 	}
-	return cmp.Or(n.find(search{who: who, method: method, strict: true}, path), r)
+	s.strict = true
+	return cmp.Or(n.find(s, path), r)
 }
 
 func hasFinalSlash(path string) bool { return strings.HasSuffix(path, "/") }
@@ -198,7 +214,7 @@ func hasFinalSlash(path string) bool { return strings.HasSuffix(path, "/") }
 func (n *node) find(s search, path string) *Resource {
 	segment, rest := cutSegment(path)
 	if segment == "" {
-		return cmp.Or(n.findHere(s, path), pickByMethod(n.rest, s.method))
+		return cmp.Or(n.findHere(s, path), s.pick(n.rest))
 	}
 	if next := n.next[segment]; next != nil {
 		if r := next.find(s, rest); r != nil {
@@ -215,16 +231,16 @@ func (n *node) find(s search, path string) *Resource {
 			return r
 		}
 	}
-	return pickByMethod(n.rest, s.method)
+	return s.pick(n.rest)
 }
 
 // findHere returns the resource of a path that ends at n. end is "" or "/".
 func (n *node) findHere(s search, end string) *Resource {
 	if !s.strict {
-		return pickByMethod(n.here, s.method)
+		return s.pick(n.here)
 	}
 	alike := slices.DeleteFunc(slices.Clone(n.here), func(r Resource) bool { return hasFinalSlash(r.Path) != hasFinalSlash(end) })
-	if r := pickByMethod(alike, s.method); r != nil || end == "" || n.name == nil {
+	if r := s.pick(alike); r != nil || end == "" || n.name == nil {
 		return r
 	}
 	return n.name.findHere(s, "")
@@ -481,7 +497,7 @@ func (t *routes) checkAllMethods(who caller, path string) (needs []string, v Ver
 // InsufficientScope, needs lists the scopes that the route requires. A path that matches a wildcard route is
 // also checked in lower case, because some backends ignore case.
 func (t *routes) checkMethod(who caller, method, path string) (needs []string, v Verdict) {
-	r := t.top.findResource(who, method, path)
+	r := t.top.findResource(search{who: who, method: method}, path)
 	switch {
 	case r == nil:
 		return nil, UnknownResource
@@ -490,7 +506,7 @@ func (t *routes) checkMethod(who caller, method, path string) (needs []string, v
 	case !t.upper && !hasUpper(path), !strings.ContainsAny(r.Path, "{*"):
 		return nil, Allowed
 	}
-	if r = t.folded.findResource(who, method, foldCase(path)); r != nil && !who.mayUse(r) {
+	if r = t.folded.findResource(search{who: who, method: method, written: r}, foldCase(path)); r != nil && !who.mayUse(r) {
 		return who.refuseAt(r)
 	}
 	return nil, Allowed
