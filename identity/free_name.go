@@ -14,6 +14,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/validation"
 )
 
 // maxFreeNames is the maximum number of user names tried for an external user.
@@ -25,7 +26,7 @@ var errNameNotAllowed = errors.New("the user name is not allowed here")
 // user ID, and old is p's existing record or nil. An LDAP user may take the name from another user who was
 // renamed or deleted in the same directory, or whose user store was deleted.
 func (u *Users) freeName(ctx context.Context, v *state.View, p *ExternalUser, old *state.User, id string) (string, error) {
-	if _, err := FoldName(p.Username); err != nil {
+	if err := checkExternalName(p.Username); err != nil {
 		if old == nil {
 			return "", fmt.Errorf("%w: %w", errNameNotAllowed, err)
 		}
@@ -102,10 +103,22 @@ func numberedName(name, id string, n int) string {
 	return name + number
 }
 
+// placeholderMark stands between the domain and the user's ID in a placeholderName.
+const placeholderMark = "/formerly-"
+
+// checkExternalName refuses the names that FoldName does, and those that could take another user's placeholderName.
+func checkExternalName(name string) error {
+	key, err := FoldName(name)
+	if err == nil && strings.Contains(key, placeholderMark) {
+		return validation.Errorf("username", "names with %s are reserved", placeholderMark)
+	}
+	return err
+}
+
 // placeholderName returns the name of a directory's user who has lost hers.
 func placeholderName(user *state.User) string {
 	domain, _, _ := strings.Cut(user.GetUsername(), "/")
-	return domain + "/formerly-" + user.GetId()
+	return domain + placeholderMark + user.GetId()
 }
 
 // releaseName frees the name of a user who was renamed or deleted in their directory. The user has a

@@ -146,9 +146,13 @@ func TestTheOldNameOfARenamedUserDoesNotLeadToHer(t *testing.T) {
 	exchange := agentExchangeForm(assertionOf("bob"), "subject_token_type", agentJWT)
 	gate.Await(200, "POST", "/oauth2/token", exchange)
 	gate.Await(200, "POST", "/oauth2/bc-authorize", "scope=openid&login_hint=CORP/carol")
-	for old, next := range map[string]string{"bob": "bob.smith", "carol": "carol smith"} { // only LDAP allows the second
+	// Only LDAP allows carol's new name, so she gets a placeholder, which alice tries to take.
+	placeholder := "formerly-" + s.userID("CORP/carol")
+	for old, next := range map[string]string{"bob": "bob.smith", "carol": "carol smith", "alice": placeholder} {
 		d.ApplyLDIF(t, "dn: uid="+old+",ou=people,"+testpeer.BaseDN+"\nchangetype: modrdn\nnewrdn: uid="+next+"\ndeleteoldrdn: 1\n")
 	}
+	s.patch("tenants/default", 200, `{"grant_types":["password","`+agentExchange+`","urn:openid:params:grant-type:ciba"]}`)
+	s.passwordLogin(400, "CORP/"+placeholder, phrase, "openid")
 	gate.Expect(400, "POST", "/oauth2/token", exchange)
 	assert.Equal(t, "unknown_user_id", gate.Expect(400, "POST", "/oauth2/bc-authorize", "scope=openid&login_hint=CORP/carol").Field("error"))
 	gate.Await(200, "POST", "/oauth2/token", agentExchangeForm(assertionOf("bob.smith"), "subject_token_type", agentJWT))
