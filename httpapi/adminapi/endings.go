@@ -71,7 +71,8 @@ func (a *api) checkTokenOf(r *request, m *state.KeyManager, token string) (isOpa
 	if err == nil {
 		owner = cmp.Or(q.rules.ByIssuer(r.tenant, jwt.Claims.Issuer), q.rules.ByClaims(r.tenant, jwt.Claims.Raw))
 	}
-	mayBeItsOwn := owner == nil && err != nil // an opaque one may be revoked before a rule takes it
+	// An opaque one may be revoked before a rule takes it, unless that of a hidden key manager already does.
+	mayBeItsOwn := owner == nil && err != nil && q.rules.ByForm("", token) == nil
 	if isItsOwn := owner != nil && owner.Name == m.GetName(); !isItsOwn && !mayBeItsOwn || ownSecret.MatchString(token) {
 		return false, invalidField("key_manager", "the token is not one of this key manager's; have it explained to see whose it is")
 	}

@@ -132,6 +132,7 @@ func (o *option) matchesClaims(payload map[string]any) bool {
 
 // ByForm finds the key manager of an opaque token by the token's prefix or pattern, or returns nil. Disabled
 // key managers match too, so that their tokens are never sent to another server.
+// The tenant "" has all global key managers, and no others.
 func (t *Table) ByForm(tenant, token string) *Manager {
 	return t.firstMatch(tenant, func(o *option) bool { return o.matchesToken(token) })
 }

@@ -677,7 +677,9 @@ func TestNoKeyManagerTakesTheTokensOfAHiddenOne(t *testing.T) {
 	rule = object{"kind": "jwt", "value": object{"realm": "world"}}
 	acme.Await(200, "PATCH", "/admin/v1/key-managers/world", object{"token_handling": []object{rule}})
 	f.expectIn("acme", gateway.UnknownIssuer, f.jwt(object{"realm": "world"}), "a JWT of the hidden one")
-	acme.Expect(400, "POST", "/admin/v1/revocations", object{"key_manager": "world", "token": f.jwt(object{"realm": "world"})})
+	for _, token := range []string{f.jwt(object{"realm": "world"}), "world_opaque"} {
+		acme.Expect(400, "POST", "/admin/v1/revocations", object{"key_manager": "world", "token": token})
+	}
 }
 
 func TestARestoreKeepsTheKeyManagerThatHidesAGlobalOne(t *testing.T) {
