@@ -164,13 +164,25 @@ func (a *API) appendCallScopes(needs []string, call mcpCall) []string {
 	if rank == wholeName {
 		return needs
 	}
+	written := call
 	call.method = strings.ToLower(call.method)
 	call.name = normalizeName(call.name)
 	if call.method == resourcesRead {
 		needs = appendLooseScopes(needs, a.mcpRoutes().normal, call)
 	}
 	call.name = foldCase(call.name)
-	return appendLooseScopes(needs, a.mcpRoutes().folded, call)
+	folded, floor := a.mcpRoutes().folded, -1 // the rank that the rule of the written name has among these
+	for i := range folded {
+		if rank >= 0 && a.MCP.Rules[i].rank(written) == rank {
+			floor = max(floor, folded[i].rank(call))
+		}
+	}
+	for i := range folded { // a server may respell only a part of the name, which then meets any closer rule
+		if folded[i].rank(call) > floor {
+			needs = appendMissing(needs, folded[i].Scopes...)
+		}
+	}
+	return appendLooseScopes(needs, folded, call)
 }
 
 // MCPScopes returns the server-wide scopes of an MCP server, followed by those of the operations that r names. If

@@ -188,7 +188,7 @@ func TestRuleCoversEveryMethodThatNamesItsTarget(t *testing.T) {
 		"use": {"file:///open/a b", "file:///secrets", "docs://plans", "other://a//b%2F#c", "file:///secret/open/a"},
 		"use secret": {
 			"file:///secret/a", "file:///secret", "file:///SECRET/a", "docs://plan/", "docs://plan?a", "docs://PLAN",
-			"file:///secret/open/", "file:///secret/open/?a", "docs://why/a%3Fb?c", "docs://why/a%3Fb/",
+			"file:///secret/open/", "file:///secret/open/?a", "docs://why/a%3Fb?c", "docs://why/a%3Fb/", "file:///Secret/Open/a",
 		},
 		"refused": {
 			"file:/secret/a", "file://localhost/secret/a", "file://x/secret/a", "file:////secret/a", "FILE:///open/../%73ecret/a",

@@ -138,6 +138,14 @@ func TestAPathNeedsEveryRuleThatAPartOfItFitsInAnotherCase(t *testing.T) {
 	}
 }
 
+func TestAPathNeedsAllRulesThatDifferOnlyInCase(t *testing.T) {
+	t.Parallel()
+	api := apiWith(t, match.Resource{Path: "/*", Public: true}, match.Resource{Path: "/README", Public: true},
+		match.Resource{Path: "/readme", Scopes: []string{"read"}})
+	assert.True(t, api.IsPublic(match.Request{Method: "GET", URL: "/README"}))
+	assert.False(t, api.IsPublic(match.Request{Method: "GET", URL: "/Readme"}))
+}
+
 // FuzzReadings compares the check with Go's own reading of a path: a request without a token must never be
 // allowed if a Go server would serve it from outside the public folder.
 func FuzzReadings(f *testing.F) {

@@ -184,10 +184,16 @@ type search struct {
 // pick returns the resource among those of one path pattern at which the walk ends, or nil.
 func (s search) pick(all []Resource) *Resource {
 	r := pickByMethod(all, s.method)
-	if r == nil || s.written == nil || r.Path == s.written.Path {
+	if r == nil || s.written == nil || !s.who.mayUse(r) {
 		return r
 	}
-	if s.who.mayUse(r) && foldCase(Shape(r.Path)) != foldCase(Shape(s.written.Path)) {
+	for i := range all {
+		isTwin := all[i].Path != r.Path && strings.EqualFold(all[i].Path, r.Path)
+		if isTwin && pickByMethod(all[i:i+1], s.method) != nil && !s.who.mayUse(&all[i]) {
+			return &all[i]
+		}
+	}
+	if r.Path != s.written.Path && foldCase(Shape(r.Path)) != foldCase(Shape(s.written.Path)) {
 		return nil
 	}
 	return r
