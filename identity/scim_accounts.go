@@ -158,7 +158,7 @@ func (u *Users) StoreFromSCIM(ctx context.Context, v *state.View, base *state.Us
 			return nil, err
 		}
 	}
-	return u.put(ctx, row, base.GetGeneration(), !isSame)
+	return u.put(ctx, row, base.GetGeneration(), !isSame && base.GetGeneration() != 0)
 }
 
 // DeactivateWith disables an account together with the SCIM user whose ID is given, or lifts that. It returns command.Stale

@@ -690,6 +690,14 @@ func TestSCIMRemovesMembersBesideOneWithoutAValue(t *testing.T) {
 	}
 }
 
+func TestANewSCIMUsersPasswordRevokesNothing(t *testing.T) {
+	t.Parallel()
+	s := startSCIM(t)
+	head := s.admin.node.LocalView().Head()
+	s.addUser("ann", `"password":"`+phrase+`"`)
+	assert.Equal(t, head, s.admin.node.LocalView().Head())
+}
+
 func TestSCIMDropsAPasswordOnlyWithAProvider(t *testing.T) {
 	t.Parallel()
 	const placeholder = `"password":"1mz050nq"`
