@@ -22,7 +22,7 @@ import (
 const (
 	deletedApplication = "application"
 	deletedClient      = "client"
-	deletedUser        = "user"
+	deletedUser        = state.DeletedUser
 	deletedAPI         = "api"
 	deletedScope       = "scope"
 	deletedGroup       = "group"
@@ -43,10 +43,8 @@ func (s step) noteDeletion(tenant, kind, id string, d *state.Deletion) {
 // deletedAt returns when a record was last deleted, in Unix milliseconds that are rounded down to seconds, or 0.
 func (s step) deletedAt(tenant, kind, id string) int64 {
 	d, err := s.Deletion(tenant, kind, id)
-	if s.Fail(err); d == nil {
-		return 0
-	}
-	return min(d.GetExpiresAt()-state.DeletionRetention, s.now/1000) * 1000
+	s.Fail(err)
+	return min(d.DeletedAt(), s.now/1000) * 1000
 }
 
 // storeDeletion keeps the blocks and the head of an earlier record with that ID, which may be the one that comes back.

@@ -39,6 +39,9 @@ type ExternalUser struct {
 	Claims        map[string]json.RawMessage // null removes a claim
 
 	RolesInUserinfo bool // and not in the ID token
+	// ProvedAt is set if all this comes from a ticket, which she may have kept for hours: it is when she signed in to her realm,
+	// in Unix seconds.
+	ProvedAt int64
 
 	// renamed reports whether owner was renamed or deleted in the store. It is nil if the store cannot be
 	// queried.
@@ -66,6 +69,9 @@ func (u *Users) ProvisionUser(ctx context.Context, v *state.View, p *ExternalUse
 	for range maxProvisions {
 		old, err := v.User(p.Tenant, id)
 		if err != nil && !errors.Is(err, state.ErrNotFound) {
+			return nil, err
+		}
+		if err := p.checkNotEnded(v, old, id); err != nil {
 			return nil, err
 		}
 		name, err := u.freeName(ctx, v, p, old, id)
@@ -99,6 +105,21 @@ func (u *Users) ProvisionUser(ctx context.Context, v *state.View, p *ExternalUse
 		}
 	}
 	return nil, fmt.Errorf("store a user of a directory: %w", command.ErrUnavailable)
+}
+
+// checkNotEnded refuses a ticket from before the end of its user's logins, before it can change her record old, which may be nil.
+func (p *ExternalUser) checkNotEnded(v *state.View, old *state.User, id string) error {
+	if p.ProvedAt == 0 {
+		return nil
+	}
+	if old == nil {
+		d, err := v.Deletion(p.Tenant, state.DeletedUser, id)
+		if err != nil {
+			return err
+		}
+		old = &state.User{Tenant: p.Tenant, SessionsAfter: min(d.DeletedAt()*1000, v.Clock())}
+	}
+	return checkTicketTime(v, old, p.ProvedAt)
 }
 
 // LimitStoreRoles takes from a user the roles of her store that a roles claim no longer gives by this mapping. claim may be nil.
@@ -166,6 +187,9 @@ func (p *ExternalUser) toRecord(old *state.User, id, username string) (*state.Us
 	next.EmailVerified = p.EmailVerified && next.Email != ""
 	var roles, groups []string
 	next.Roles, roles = splitBySource(old.GetRoles(), old.GetStoreRoles(), normalizeNames(p.Roles))
+	if p.ProvedAt < old.GetProvedAt() { // a newer ticket has shown which she still has
+		roles = slices.DeleteFunc(roles, func(role string) bool { return !slices.Contains(old.GetStoreRoles(), role) })
+	}
 	next.Groups, groups = splitBySource(old.GetGroups(), old.GetStoreGroups(), normalizeNames(p.Groups))
 	for _, name := range old.GetStoreClaims() { // its rule may be gone
 		delete(before.Claims, name)
@@ -179,6 +203,7 @@ func (p *ExternalUser) toRecord(old *state.User, id, username string) (*state.Us
 	row.Id = id
 	row.Store = p.Store
 	row.StoreUser = p.ID
+	row.ProvedAt = max(old.GetProvedAt(), p.ProvedAt)
 	row.Roles = slices.Concat(next.Roles, roles)
 	row.Groups = slices.Concat(next.Groups, groups)
 	row.StoreRoles, row.RoleSource, row.RolesInUserinfo = roles, p.RoleSource, p.RolesInUserinfo

@@ -91,9 +91,8 @@ func (r *Realms) Accept(ctx context.Context, v *state.View, tenant, realm string
 		if err != nil {
 			return nil, err
 		}
-		if ticket.AuthTime.Unix() < v.SessionsAfter(user)/1000 {
-			refusal = errors.New("the user's logins were ended after she had signed in to her domain")
-			break
+		if err := checkTicketTime(v, user, ticket.AuthTime.Unix()); err != nil {
+			return nil, err
 		}
 		ids := []string{row.GetId()}
 		for _, name := range ticket.Path {
@@ -106,6 +105,14 @@ func (r *Realms) Accept(ctx context.Context, v *state.View, tenant, realm string
 		}, nil
 	}
 	return nil, errTicket.Because(fmt.Sprint("the ticket was refused: ", refusal))
+}
+
+// checkTicketTime refuses a ticket if its user's logins were ended after authTime, in Unix seconds.
+func checkTicketTime(v *state.View, user *state.User, authTime int64) error {
+	if authTime < v.SessionsAfter(user)/1000 {
+		return errTicket.Because("the user's logins were ended after she had signed in to her domain")
+	}
+	return nil
 }
 
 // clusterNow returns the later of this node's local time and the time recorded in the replicated state.
@@ -217,7 +224,7 @@ func isTicketOf(e *directory.Entry, t *kerberos.Ticket) bool {
 func principalOf(row *state.KerberosRealm, t *kerberos.Ticket) *ExternalUser {
 	p := &ExternalUser{
 		Tenant: row.GetTenant(), Store: row.GetId(), ID: t.Name, Username: row.GetName() + "/" + t.Name,
-		Mapped: true, Claims: map[string]json.RawMessage{},
+		Mapped: true, Claims: map[string]json.RawMessage{}, ProvedAt: max(t.AuthTime.Unix(), 1),
 	}
 	if t.PAC == nil {
 		return p

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -13,6 +14,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/test/testutil/testfactor"
 )
 
@@ -51,6 +53,36 @@ func TestExternalUserCannotTakeAnotherName(t *testing.T) {
 	now, err := w.view().User(tenant, builtin.GetId())
 	require.NoError(t, err, "the built-in user has changed")
 	assert.Equal(t, builtin.GetGeneration(), now.GetGeneration(), "the built-in user has changed")
+}
+
+func TestAnOldTicketGivesNoRoleAndNoAccountBack(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.MustPropose(t, &command.PutRole{Role: &state.Role{Tenant: tenant, Name: "payroll"}})
+	ticket := func(roles ...string) identity.ExternalUser {
+		w.AdvanceClock(time.Minute)
+		return identity.ExternalUser{Tenant: tenant, Store: "realm", ID: "1", Username: "CORP/ada", Roles: roles, ProvedAt: w.Now().Unix()}
+	}
+	older := ticket("payroll")
+	user := w.mustProvision(older)
+	require.Equal(t, []string{"payroll"}, user.GetRoles())
+	assert.Empty(t, w.mustProvision(ticket()).GetRoles())
+	assert.Empty(t, w.mustProvision(older).GetRoles())
+
+	for name, end := range map[string]func() error{
+		"logins ended": func() error { return w.users.EndLogins(t.Context(), w.view(), tenant, user.GetId()) },
+		"deleted":      func() error { return w.users.Delete(t.Context(), w.view(), tenant, user.GetId(), 0) },
+	} {
+		w.mustProvision(ticket())
+		unseen := ticket("payroll")
+		w.AdvanceClock(time.Minute)
+		require.NoError(t, end(), name)
+		index := w.view().Index()
+		_, err := w.users.ProvisionUser(t.Context(), w.view(), &unseen)
+		assert.ErrorIs(t, err, oauth.InvalidGrant, name)
+		assert.Equal(t, index, w.view().Index(), "%s: the ticket has caused a write", name)
+	}
+	assert.Equal(t, []string{"payroll"}, w.mustProvision(ticket("payroll")).GetRoles())
 }
 
 // TestGrantedRolesAreToldFromExternalOnes checks which roles of an external user count as granted by an administrator.

@@ -11,6 +11,9 @@ import (
 // DeletionRetention is how many seconds a Deletion stays in the store.
 const DeletionRetention = 90 * 86_400
 
+// DeletedUser is the kind of a user's Deletion.
+const DeletedUser = "user"
+
 // LeftByAPI is the kind of a Deletion for a context or audiences that an API has given up.
 const LeftByAPI = "left by api"
 
@@ -18,6 +21,9 @@ const LeftByAPI = "left by api"
 func (v *View) Deletion(tenant, kind, id string) (*Deletion, error) {
 	return nilIfNotFound(rowAt(v, &Deletion{}, tableDeletions, tenant, kind, id))
 }
+
+// DeletedAt returns when the record was deleted, in Unix seconds, or 0 if d is nil.
+func (d *Deletion) DeletedAt() int64 { return max(d.GetExpiresAt()-DeletionRetention, 0) }
 
 // Deletion is like View.Deletion, but sees the batch's own writes.
 func (b *Batch) Deletion(tenant, kind, id string) (*Deletion, error) {

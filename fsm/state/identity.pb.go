@@ -117,6 +117,7 @@ type User struct {
 	MappedBy        []*MappingRule `protobuf:"bytes,31,rep,name=mapped_by,json=mappedBy,proto3" json:"mapped_by,omitempty"`                         // the rules of role_mapping that matched at the last login
 	RoleSource      string         `protobuf:"bytes,39,opt,name=role_source,json=roleSource,proto3" json:"role_source,omitempty"`                   // her identity provider's RoleSource at the last login
 	RolesInUserinfo bool           `protobuf:"varint,41,opt,name=roles_in_userinfo,json=rolesInUserinfo,proto3" json:"roles_in_userinfo,omitempty"` // that login found her roles there, and not in its ID token
+	ProvedAt        int64          `protobuf:"varint,42,opt,name=proved_at,json=provedAt,proto3" json:"proved_at,omitempty"`                        // seconds: when she signed in to her realm, by the newest ticket that she has shown
 	StoreClaims     []string       `protobuf:"bytes,40,rep,name=store_claims,json=storeClaims,proto3" json:"store_claims,omitempty"`                // the names of the attributes that come from that store
 	Scim            *ScimUser      `protobuf:"bytes,32,opt,name=scim,proto3" json:"scim,omitempty"`                                                 // set if a SCIM source manages the user
 	DisabledBy      []string       `protobuf:"bytes,33,rep,name=disabled_by,json=disabledBy,proto3" json:"disabled_by,omitempty"`                   // the authors of her disabling; see state.ByAdministrator
@@ -389,6 +390,13 @@ func (x *User) GetRolesInUserinfo() bool {
 		return x.RolesInUserinfo
 	}
 	return false
+}
+
+func (x *User) GetProvedAt() int64 {
+	if x != nil {
+		return x.ProvedAt
+	}
+	return 0
 }
 
 func (x *User) GetStoreClaims() []string {
@@ -1694,8 +1702,7 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\x18fsm/state/identity.proto\x12\x10keyraft.state.v1\x1a\x14fsm/state/scim.proto\"3\n" +
 	"\tAttribute\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x12\n" +
-	"\x04json\x18\x02 \x01(\fR\x04json\"\xed\n" +
-	"\n" +
+	"\x04json\x18\x02 \x01(\fR\x04json\"\x8a\v\n" +
 	"\x04User\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x1a\n" +
@@ -1739,7 +1746,8 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\tmapped_by\x18\x1f \x03(\v2\x1d.keyraft.state.v1.MappingRuleR\bmappedBy\x12\x1f\n" +
 	"\vrole_source\x18' \x01(\tR\n" +
 	"roleSource\x12*\n" +
-	"\x11roles_in_userinfo\x18) \x01(\bR\x0frolesInUserinfo\x12!\n" +
+	"\x11roles_in_userinfo\x18) \x01(\bR\x0frolesInUserinfo\x12\x1b\n" +
+	"\tproved_at\x18* \x01(\x03R\bprovedAt\x12!\n" +
 	"\fstore_claims\x18( \x03(\tR\vstoreClaims\x12.\n" +
 	"\x04scim\x18  \x01(\v2\x1a.keyraft.state.v1.ScimUserR\x04scim\x12\x1f\n" +
 	"\vdisabled_by\x18! \x03(\tR\n" +
