@@ -140,10 +140,12 @@ func TestAPathNeedsEveryRuleThatAPartOfItFitsInAnotherCase(t *testing.T) {
 
 func TestAPathNeedsAllRulesThatDifferOnlyInCase(t *testing.T) {
 	t.Parallel()
-	api := apiWith(t, match.Resource{Path: "/*", Public: true}, match.Resource{Path: "/README", Public: true},
-		match.Resource{Path: "/readme", Scopes: []string{"read"}})
-	assert.True(t, api.IsPublic(match.Request{Method: "GET", URL: "/README"}))
-	assert.False(t, api.IsPublic(match.Request{Method: "GET", URL: "/Readme"}))
+	read := []string{"read"}
+	api := apiWith(t, match.Resource{Path: "/*", Public: true},
+		match.Resource{Path: "/README/{a}", Public: true}, match.Resource{Path: "/readme/{b}", Scopes: read},
+		match.Resource{Method: "GET", Path: "/users/{userId}", Public: true}, match.Resource{Path: "/users/{userID}", Scopes: read})
+	assert.False(t, api.IsPublic(match.Request{Method: "GET", URL: "/Readme/1"}))
+	assert.True(t, api.IsPublic(match.Request{Method: "GET", URL: "/users/Ann"}), "the names of placeholders do not count")
 }
 
 // FuzzReadings compares the check with Go's own reading of a path: a request without a token must never be

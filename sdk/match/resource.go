@@ -188,9 +188,13 @@ func (s search) pick(all []Resource) *Resource {
 		return r
 	}
 	for i := range all {
-		isTwin := all[i].Path != r.Path && strings.EqualFold(all[i].Path, r.Path)
-		if isTwin && pickByMethod(all[i:i+1], s.method) != nil && !s.who.mayUse(&all[i]) {
-			return &all[i]
+		if all[i].Path == r.Path || hasFinalSlash(all[i].Path) != hasFinalSlash(r.Path) {
+			continue
+		}
+		shape := Shape(all[i].Path) // it may differ from r's in case
+		alike := slices.DeleteFunc(slices.Clone(all), func(other Resource) bool { return Shape(other.Path) != shape })
+		if twin := pickByMethod(alike, s.method); twin != nil && !s.who.mayUse(twin) {
+			return twin
 		}
 	}
 	if r.Path != s.written.Path && foldCase(Shape(r.Path)) != foldCase(Shape(s.written.Path)) {
