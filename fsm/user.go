@@ -122,7 +122,7 @@ func (s step) deleteUser(c *command.DeleteUser) (command.Result, error) {
 	if err := s.stopAgentsOf(c.GetTenant(), c.GetId()); err != nil {
 		return command.Result{}, err
 	}
-	s.noteDeletion(c.GetTenant(), deletedUser, c.GetId(), s.describeUser(old))
+	deletion := s.describeUser(old)
 	s.markDeleted(old)
 	s.DeleteUser(old, subjects[1:])
 	if err := s.DeleteProviderRecords(c.GetTenant(), c.GetId()); err != nil {
@@ -133,7 +133,9 @@ func (s step) deleteUser(c *command.DeleteUser) (command.Result, error) {
 	}
 	s.endFormerTokensOf(old, 0)
 	s.stopMappedNames(old, state.AssertedName.StopLink, 0)
-	return command.Result{Seq: s.revokeSubjects(c.GetTenant(), subjects, c.GetRevokeUntil())}, nil
+	seq := s.revokeSubjects(c.GetTenant(), subjects, c.GetRevokeUntil())
+	s.noteDeletion(c.GetTenant(), deletedUser, c.GetId(), deletion)
+	return command.Result{Seq: seq}, nil
 }
 
 // subjectsOf returns all sub values of a user: the user ID, followed by the pairwise subjects.

@@ -71,7 +71,7 @@ func (u *Users) ProvisionUser(ctx context.Context, v *state.View, p *ExternalUse
 		if err != nil && !errors.Is(err, state.ErrNotFound) {
 			return nil, err
 		}
-		if err := p.checkNotEnded(v, old, id); err != nil {
+		if err := p.checkNotEnded(v, old); err != nil {
 			return nil, err
 		}
 		name, err := u.freeName(ctx, v, p, old, id)
@@ -108,18 +108,23 @@ func (u *Users) ProvisionUser(ctx context.Context, v *state.View, p *ExternalUse
 }
 
 // checkNotEnded refuses a ticket from before the end of its user's logins, before it can change her record old, which may be nil.
-func (p *ExternalUser) checkNotEnded(v *state.View, old *state.User, id string) error {
+func (p *ExternalUser) checkNotEnded(v *state.View, old *state.User) (err error) {
 	if p.ProvedAt == 0 {
 		return nil
 	}
 	if old == nil {
-		d, err := v.Deletion(p.Tenant, state.DeletedUser, id)
-		if err != nil {
+		if old, err = FormerAccount(v, p); err != nil {
 			return err
 		}
-		old = &state.User{Tenant: p.Tenant, SessionsAfter: min(d.DeletedAt()*1000, v.Clock())}
 	}
 	return checkTicketTime(v, old, p.ProvedAt)
+}
+
+// FormerAccount stands for the account of an external user who has none. It tells only when her logins have ended, which is at
+// its deletion, if there was one. It fails only if the store cannot be read.
+func FormerAccount(v *state.View, p *ExternalUser) (*state.User, error) {
+	d, err := v.Deletion(p.Tenant, state.DeletedUser, externalUserID(p))
+	return &state.User{Tenant: p.Tenant, SessionsAfter: min(d.DeletedAt()*1000, v.Clock()), SessionsHead: d.GetHead()}, err
 }
 
 // LimitStoreRoles takes from a user the roles of her store that a roles claim no longer gives by this mapping. claim may be nil.

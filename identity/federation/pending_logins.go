@@ -2,6 +2,7 @@ package federation
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -54,7 +55,7 @@ func personLinks(provider, subject, email string, onlyWithoutSession bool) (link
 	return links
 }
 
-// checkNotSignedOut sets a.Pending and returns a, unless the provider has ended the login since it began. Its roles and profile
+// checkNotSignedOut sets a.Pending and returns a, unless either side has ended the login since it began. Its roles and profile
 // must not count then. issuedAt is its time by the provider's clock, in Unix seconds.
 func (l *Broker) checkNotSignedOut(ctx context.Context, k *loginState, a *ExternalLogin, issuedAt int64) (*ExternalLogin, error) {
 	id, email := a.Provider.GetId(), l.mapUser(a).Email
@@ -75,5 +76,27 @@ func (l *Broker) checkNotSignedOut(ctx context.Context, k *loginState, a *Extern
 	if v.HasSignedOut(k.Tenant, a.Pending) {
 		return nil, errLoginState
 	}
+	if err := l.checkNotEnded(v, a); err != nil {
+		return nil, err
+	}
 	return a, nil
+}
+
+// checkNotEnded refuses a login if those of its person were ended here after it began. She may have held the provider's answer back.
+func (l *Broker) checkNotEnded(v *state.View, a *ExternalLogin) error {
+	accounts, err := l.AccountsOf(v, a.Provider, a.externalID)
+	if err != nil {
+		return err
+	}
+	if len(accounts) == 0 {
+		former, err := identity.FormerAccount(v, l.mapUser(a))
+		if err != nil {
+			return err
+		}
+		accounts = append(accounts, former)
+	}
+	if slices.ContainsFunc(accounts, func(u *state.User) bool { return v.HaveLoginsEnded(u, a.Pending.GetHead()) }) {
+		return errLoginState
+	}
+	return nil
 }

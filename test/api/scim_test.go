@@ -692,10 +692,11 @@ func TestSCIMRemovesMembersBesideOneWithoutAValue(t *testing.T) {
 
 func TestANewSCIMUsersPasswordRevokesNothing(t *testing.T) {
 	t.Parallel()
-	s := startSCIM(t)
-	head := s.admin.node.LocalView().Head()
+	f := newFixture(t)
+	s := newSCIMClient(&f.Client, "hr")
+	head := f.node.LocalView().Head()
 	s.addUser("ann", `"password":"`+phrase+`"`)
-	assert.Equal(t, head, s.admin.node.LocalView().Head())
+	assert.Equal(t, head, f.node.LocalView().Head())
 }
 
 func TestSCIMDropsAPasswordOnlyWithAProvider(t *testing.T) {

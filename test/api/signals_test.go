@@ -168,6 +168,36 @@ func TestALogoutEndsALoginThatIsUnderWay(t *testing.T) {
 	}
 }
 
+func TestAnEndingHereEndsALoginThatIsUnderWay(t *testing.T) {
+	t.Parallel()
+	p := newFakeProvider(t, nil)
+	for name, end := range map[string]func(id string){
+		"her tokens": func(id string) { revokeAndWait(&p.fixture.Client, object{"subject": id}) },
+		"all tokens": func(string) { revokeAndWait(&p.fixture.Client, object{"all": true}) },
+		"deleted":    func(id string) { p.Await(204, "DELETE", "/admin/v1/users/"+id, nil) },
+	} {
+		id := text(p.login(nil), "sub")
+		p.Browser = p.newBrowser()
+		atProvider := p.Open(t, findLink(t, p.Open(t, authorizePath()), "provider=corp"))
+		end(id)
+		p.respond(atProvider, object{"name": "Late"})
+		assert.Empty(t, p.Cookies["keyraft-session"], name)
+		assert.NotContains(t, p.Send("GET", "/admin/v1/users/"+id, nil).Body, "Late", name)
+	}
+	p.login(nil)
+}
+
+func TestASCIMUserIsNotLinkedByALoginFromBeforeHerTime(t *testing.T) {
+	t.Parallel()
+	s, p := startSCIMWithProvider(t)
+	p.patch("scim-sources/hr", 200, `{"link_username":true}`)
+	atProvider := p.Open(t, findLink(t, p.Open(t, authorizePath()), "provider=corp"))
+	s.Expect(204, "DELETE", "/Users/"+s.addUser("ann", `"externalId":"1"`), nil)
+	newcomer := s.addUser("ann", `"externalId":"2"`)
+	p.respond(atProvider, object{"sub": "leaver", "preferred_username": "ann"})
+	assert.Equal(t, newcomer, p.login(object{"sub": "newcomer", "preferred_username": "ann"})["sub"])
+}
+
 func TestASignalEndsALoginUnderWayByAnyOfItsNames(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, nil)
