@@ -149,7 +149,7 @@ func (in *inputs) noteOverride(method string) {
 }
 
 // overrideParameter matches the name _method as lenient backends read it.
-var overrideParameter = regexp.MustCompile(`(?i)^[\W_]*[] _.[]method(\W|$)`)
+var overrideParameter = regexp.MustCompile(`(?i)^[^\pL\pN]*[] _.[]method(\W|$)`)
 
 // readQuery notes a method override in the raw query of the request.
 func (in *inputs) readQuery(query string) {

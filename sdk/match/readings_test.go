@@ -3,6 +3,7 @@ package match_test
 import (
 	"net/url"
 	"path"
+	"slices"
 	"strings"
 	"testing"
 
@@ -146,6 +147,36 @@ func TestAPathNeedsAllRulesThatDifferOnlyInCase(t *testing.T) {
 		match.Resource{Method: "GET", Path: "/users/{userId}", Public: true}, match.Resource{Path: "/users/{userID}", Scopes: read})
 	assert.False(t, api.IsPublic(match.Request{Method: "GET", URL: "/Readme/1"}))
 	assert.True(t, api.IsPublic(match.Request{Method: "GET", URL: "/users/Ann"}), "the names of placeholders do not count")
+}
+
+// The test tries all sets of one protected and two open rules from a small family.
+func TestNoCapitalLetterAvoidsARule(t *testing.T) {
+	t.Parallel()
+	var family []match.Resource
+	for _, pattern := range []string{"/*", "/a", "/a/", "/a/*", "/a/b", "/a/b/", "/a/{x}", "/a/{x}/", "/{x}", "/{x}/", "/{x}/b"} {
+		family = append(family, match.Resource{Path: pattern}, match.Resource{Method: "GET", Path: pattern})
+	}
+	lowerForms := map[string][]string{
+		"/A": {"/a"}, "/A/": {"/a/"}, "/A/B": {"/a/B", "/A/b", "/a/b"}, "/A/B/": {"/a/B/", "/A/b/", "/a/b/"}, "/A/b": {"/a/b"}, "/a/B": {"/a/b"},
+	}
+	for _, protected := range family {
+		protected.Scopes = []string{"admin"}
+		for i, first := range family {
+			for _, second := range family[:i] {
+				api := apiWith(t, protected, first, second)
+				check := func(path string) match.Verdict {
+					_, verdict := api.CheckScopes("", match.Request{Method: "GET", URL: path})
+					return verdict
+				}
+				isProtected := func(path string) bool { return check(path) == match.InsufficientScope }
+				for path, lower := range lowerForms {
+					if check(path) == match.Allowed && slices.ContainsFunc(lower, isProtected) {
+						t.Fatalf("%s avoids %v beside %v and %v", path, protected, first, second)
+					}
+				}
+			}
+		}
+	}
 }
 
 // FuzzReadings compares the check with Go's own reading of a path: a request without a token must never be

@@ -207,10 +207,10 @@ func (s search) pick(all []Resource) *Resource {
 // route if it differs from that of the closest one, so a refusal by either counts.
 func (n *node) findResource(s search, path string) *Resource {
 	r := n.find(s, path)
-	if r == nil || !s.who.mayUse(r) {
+	if r == nil || !s.who.mayUse(r) || path == "" { // an API's context alone stands for its path /
 		return r
 	}
-	if path == "" || hasFinalSlash(path) == hasFinalSlash(r.Path) { // an API's context alone stands for its path /
+	if s.written == nil && hasFinalSlash(path) == hasFinalSlash(r.Path) { // otherwise r need not be the closest
 		return r
 	}
 	s.strict = true
