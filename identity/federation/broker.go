@@ -146,6 +146,7 @@ type loginState struct {
 	Link     string `json:"l,omitempty"` // see LoginOptions.Link
 	Ends     int64  `json:"e"`
 	Head     uint64 `json:"h,omitempty"` // of the event log at the start
+	Index    uint64 `json:"x,omitempty"` // of the Raft log at the start
 
 	provider *state.IdentityProvider // set by openLoginState; not sealed
 }
@@ -162,7 +163,7 @@ func (l *Broker) BeginLogin(ctx context.Context, v *state.View, tenant, provider
 	}
 	k := &loginState{
 		Tenant: tenant, Provider: p.GetId(), ID: "_" + randomToken(), Flow: flow, Link: opts.Link, Ends: l.nowSeconds(v) + providerTimeout,
-		Head: v.Head(),
+		Head: v.Head(), Index: v.Index(),
 	}
 	begin := l.beginOIDCLogin
 	if p.GetKind() == KindSAML {
@@ -241,6 +242,14 @@ type ExternalLogin struct {
 	verified   bool           // the provider has verified the email claim
 	issued     *tokenResponse // of an OpenID provider
 	issuedAt   int64          // from when the login counts, in Unix seconds by the provider's clock
+	// began and returned are the Raft indexes at which the browser left for the provider, and came back.
+	began, returned uint64
+}
+
+// mayBeOlderThan reports whether the user's record was written while the browser was away. The provider's answer may have been
+// held back meanwhile, so it must get her no new link or role.
+func (a *ExternalLogin) mayBeOlderThan(user *state.User) bool {
+	return a.began < user.GetGeneration() && user.GetGeneration() <= a.returned
 }
 
 // ErrDenied means that the user returned from the provider without signing in.

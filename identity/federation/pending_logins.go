@@ -76,27 +76,34 @@ func (l *Broker) checkNotSignedOut(ctx context.Context, k *loginState, a *Extern
 	if v.HasSignedOut(k.Tenant, a.Pending) {
 		return nil, errLoginState
 	}
-	if err := l.checkNotEnded(v, a); err != nil {
+	a.began, a.returned = k.Index, v.Index()
+	if err := l.checkNotOutdated(v, a); err != nil {
 		return nil, err
 	}
 	return a, nil
 }
 
-// checkNotEnded refuses a login if those of its person were ended here after it began. She may have held the provider's answer back.
-func (l *Broker) checkNotEnded(v *state.View, a *ExternalLogin) error {
+// checkNotOutdated refuses a login if those of its person were ended here after it began, or if it would give back a role that a
+// later one may have taken.
+func (l *Broker) checkNotOutdated(v *state.View, a *ExternalLogin) error {
+	person := l.mapUser(a)
 	accounts, err := l.AccountsOf(v, a.Provider, a.externalID)
 	if err != nil {
 		return err
 	}
 	if len(accounts) == 0 {
-		former, err := identity.FormerAccount(v, l.mapUser(a))
+		former, err := identity.FormerAccount(v, person)
 		if err != nil {
 			return err
 		}
 		accounts = append(accounts, former)
 	}
-	if slices.ContainsFunc(accounts, func(u *state.User) bool { return v.HaveLoginsEnded(u, a.Pending.GetHead()) }) {
-		return errLoginState
+	for _, user := range accounts {
+		isNew := func(role string) bool { return !slices.Contains(user.GetRoles(), role) }
+		addsRole := user.GetStore() == person.Store && slices.ContainsFunc(person.Roles, isNew)
+		if v.HaveLoginsEnded(user, a.Pending.GetHead()) || addsRole && a.mayBeOlderThan(user) {
+			return errLoginState
+		}
 	}
 	return nil
 }

@@ -31,9 +31,6 @@ func (l *Broker) resolveWithSCIM(ctx context.Context, a *ExternalLogin, sources 
 		if err == nil && len(accounts) == 0 && user == nil {
 			user, err = l.findSCIMUser(v, source, person)
 		}
-		if user != nil && a.Pending != nil && v.HaveLoginsEnded(user, a.Pending.GetHead()) { // the name may have been another's then
-			return nil, errLoginState
-		}
 		if err == nil {
 			err = l.tieLogin(ctx, v, source, cmp.Or(user, cmp.Or(accounts...)), person)
 		}

@@ -187,13 +187,31 @@ func TestAnEndingHereEndsALoginThatIsUnderWay(t *testing.T) {
 	p.login(nil)
 }
 
+func TestALoginThatIsUnderWayGivesNoRoleBack(t *testing.T) {
+	t.Parallel()
+	p := newFakeProvider(t, nil)
+	p.create("roles", object{"name": "payroll"})
+	p.patch("identity-providers/corp", 200, `{"roles_claim":"groups","role_mapping":[{"remote":"hr","local":"payroll"}]}`)
+	inGroup := object{"groups": []string{"hr"}}
+	id := text(p.login(inGroup), "sub")
+	held := p.newBrowser()
+	p.Browser = held
+	atProvider := p.Open(t, findLink(t, p.Open(t, authorizePath()), "provider=corp"))
+	p.login(nil)
+	p.Browser = held
+	p.respond(atProvider, inGroup)
+	assert.Empty(t, p.Expect(200, "GET", "/admin/v1/users/"+id, nil).JSON["roles"])
+	p.login(inGroup)
+	assert.Equal(t, []any{"payroll"}, p.Expect(200, "GET", "/admin/v1/users/"+id, nil).JSON["roles"])
+}
+
 func TestASCIMUserIsNotLinkedByALoginFromBeforeHerTime(t *testing.T) {
 	t.Parallel()
 	s, p := startSCIMWithProvider(t)
 	p.patch("scim-sources/hr", 200, `{"link_username":true}`)
+	newcomer := s.addUser("bea", `"externalId":"2"`)
 	atProvider := p.Open(t, findLink(t, p.Open(t, authorizePath()), "provider=corp"))
-	s.Expect(204, "DELETE", "/Users/"+s.addUser("ann", `"externalId":"1"`), nil)
-	newcomer := s.addUser("ann", `"externalId":"2"`)
+	s.Expect(200, "PUT", "/Users/"+newcomer, scimUser("ann", `"externalId":"2"`))
 	p.respond(atProvider, object{"sub": "leaver", "preferred_username": "ann"})
 	assert.Equal(t, newcomer, p.login(object{"sub": "newcomer", "preferred_username": "ann"})["sub"])
 }
