@@ -107,6 +107,12 @@ func (u *Users) ProvisionUser(ctx context.Context, v *state.View, p *ExternalUse
 	return nil, fmt.Errorf("store a user of a directory: %w", command.ErrUnavailable)
 }
 
+// DiffersFrom reports whether ProvisionUser would change more of her stored record than its name.
+func (p *ExternalUser) DiffersFrom(user *state.User) bool {
+	next, err := p.toRecord(user, user.GetId(), user.GetUsername())
+	return err != nil || !proto.Equal(user, next)
+}
+
 // checkNotEnded refuses a ticket from before the end of its user's logins, before it can change her record old, which may be nil.
 func (p *ExternalUser) checkNotEnded(v *state.View, old *state.User) (err error) {
 	if p.ProvedAt == 0 {

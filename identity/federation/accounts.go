@@ -246,8 +246,10 @@ func (l *Broker) newLink(a *ExternalLogin, earlierNames []string) (*state.Creden
 
 // storeLink links the account of a to the user. replaces is the link's ID if it must exist already, and otherwise "".
 func (l *Broker) storeLink(ctx context.Context, user *state.User, a *ExternalLogin, replaces string, earlierNames ...string) error {
-	if replaces == "" && a.mayBeOlderThan(user) { // her name or address may have been another's then
-		return errLoginState
+	if replaces == "" { // her name or address may have been another's when the provider answered
+		if err := l.checkUnchanged(ctx, a, user); err != nil {
+			return err
+		}
 	}
 	link, err := l.newLink(a, earlierNames)
 	if err != nil {

@@ -242,14 +242,7 @@ type ExternalLogin struct {
 	verified   bool           // the provider has verified the email claim
 	issued     *tokenResponse // of an OpenID provider
 	issuedAt   int64          // from when the login counts, in Unix seconds by the provider's clock
-	// began and returned are the Raft indexes at which the browser left for the provider, and came back.
-	began, returned uint64
-}
-
-// mayBeOlderThan reports whether the user's record was written while the browser was away. The provider's answer may have been
-// held back meanwhile, so it must get her no new link or role.
-func (a *ExternalLogin) mayBeOlderThan(user *state.User) bool {
-	return a.began < user.GetGeneration() && user.GetGeneration() <= a.returned
+	began      uint64         // the Raft index at which the browser left for the provider
 }
 
 // ErrDenied means that the user returned from the provider without signing in.

@@ -2,7 +2,6 @@ package federation
 
 import (
 	"context"
-	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/command"
@@ -76,16 +75,16 @@ func (l *Broker) checkNotSignedOut(ctx context.Context, k *loginState, a *Extern
 	if v.HasSignedOut(k.Tenant, a.Pending) {
 		return nil, errLoginState
 	}
-	a.began, a.returned = k.Index, v.Index()
-	if err := l.checkNotOutdated(v, a); err != nil {
+	a.began = k.Index
+	if err := l.checkNotOutdated(ctx, v, a); err != nil {
 		return nil, err
 	}
 	return a, nil
 }
 
-// checkNotOutdated refuses a login if those of its person were ended here after it began, or if it would give back a role that a
-// later one may have taken.
-func (l *Broker) checkNotOutdated(v *state.View, a *ExternalLogin) error {
+// checkNotOutdated refuses a login if those of its person were ended here after it began, or if it would undo a later change of her
+// account. She may have held the provider's answer back.
+func (l *Broker) checkNotOutdated(ctx context.Context, v *state.View, a *ExternalLogin) error {
 	person := l.mapUser(a)
 	accounts, err := l.AccountsOf(v, a.Provider, a.externalID)
 	if err != nil {
@@ -99,11 +98,24 @@ func (l *Broker) checkNotOutdated(v *state.View, a *ExternalLogin) error {
 		accounts = append(accounts, former)
 	}
 	for _, user := range accounts {
-		isNew := func(role string) bool { return !slices.Contains(user.GetRoles(), role) }
-		addsRole := user.GetStore() == person.Store && slices.ContainsFunc(person.Roles, isNew)
-		if v.HaveLoginsEnded(user, a.Pending.GetHead()) || addsRole && a.mayBeOlderThan(user) {
+		if v.HaveLoginsEnded(user, a.Pending.GetHead()) {
 			return errLoginState
+		}
+		if user.GetStore() == person.Store && person.DiffersFrom(user) {
+			return l.checkUnchanged(ctx, a, user)
 		}
 	}
 	return nil
+}
+
+// checkUnchanged refuses a login if the user's record was written after it began.
+func (l *Broker) checkUnchanged(ctx context.Context, a *ExternalLogin, user *state.User) error {
+	if user.GetGeneration() <= a.began {
+		return nil
+	}
+	v, err := l.cfg.View(ctx, state.Linearizable)
+	if err == nil && user.GetGeneration() <= v.Index() { // a higher one has come with another cluster's backup
+		return errLoginState
+	}
+	return err
 }
