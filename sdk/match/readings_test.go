@@ -149,32 +149,42 @@ func TestAPathNeedsAllRulesThatDifferOnlyInCase(t *testing.T) {
 	assert.True(t, api.IsPublic(match.Request{Method: "GET", URL: "/users/Ann"}), "the names of placeholders do not count")
 }
 
-// The test tries all sets of one protected and two open rules from a small family.
-func TestNoCapitalLetterAvoidsARule(t *testing.T) {
+// The test tries all sets of one protected and three open rules from a small family. No rule has a z, so its case must not matter.
+func TestCapitalLettersAvoidNoRuleAndAddNone(t *testing.T) {
 	t.Parallel()
-	var family []match.Resource
-	for _, pattern := range []string{"/*", "/a", "/a/", "/a/*", "/a/b", "/a/b/", "/a/{x}", "/a/{x}/", "/{x}", "/{x}/", "/{x}/b"} {
-		family = append(family, match.Resource{Path: pattern}, match.Resource{Method: "GET", Path: pattern})
-	}
-	lowerForms := map[string][]string{
-		"/A": {"/a"}, "/A/": {"/a/"}, "/A/B": {"/a/B", "/A/b", "/a/b"}, "/A/B/": {"/a/B/", "/A/b/", "/a/b/"}, "/A/b": {"/a/b"}, "/a/B": {"/a/b"},
-	}
-	for _, protected := range family {
-		protected.Scopes = []string{"admin"}
-		for i, first := range family {
-			for _, second := range family[:i] {
-				api := apiWith(t, protected, first, second)
-				check := func(path string) match.Verdict {
-					_, verdict := api.CheckScopes("", match.Request{Method: "GET", URL: path})
-					return verdict
-				}
-				isProtected := func(path string) bool { return check(path) == match.InsufficientScope }
-				for path, lower := range lowerForms {
-					if check(path) == match.Allowed && slices.ContainsFunc(lower, isProtected) {
-						t.Fatalf("%s avoids %v beside %v and %v", path, protected, first, second)
+	patterns := []string{"/*", "/a", "/a/", "/a/*", "/a/b", "/a/b/", "/a/{x}", "/a/{x}/", "/{x}", "/{x}/", "/{x}/b", "/{x}/{y}", "/{x}/b/{y}"}
+	for _, pattern := range patterns {
+		for _, method := range []string{"", "GET"} {
+			protected := match.Resource{Method: method, Path: pattern, Scopes: []string{"admin"}}
+			for i, first := range patterns {
+				for j, second := range patterns[:i] {
+					for _, third := range patterns[:j] {
+						checkCapitalLetters(t, protected, match.Resource{Method: "GET", Path: first},
+							match.Resource{Method: "GET", Path: second}, match.Resource{Method: "GET", Path: third})
 					}
 				}
 			}
+		}
+	}
+}
+
+func checkCapitalLetters(t *testing.T, rules ...match.Resource) {
+	api := apiWith(t, rules...)
+	check := func(path string) match.Verdict {
+		_, verdict := api.CheckScopes("", match.Request{Method: "GET", URL: path})
+		return verdict
+	}
+	isProtected := func(path string) bool { return check(path) == match.InsufficientScope }
+	for path, lower := range map[string][]string{
+		"/A": {"/a"}, "/A/": {"/a/"}, "/A/B": {"/a/B", "/A/b", "/a/b"}, "/A/B/": {"/a/B/", "/A/b/", "/a/b/"}, "/A/b": {"/a/b"}, "/a/B": {"/a/b"},
+	} {
+		if check(path) == match.Allowed && slices.ContainsFunc(lower, isProtected) {
+			t.Fatalf("%s avoids a rule of %v", path, rules)
+		}
+	}
+	for _, path := range []string{"/Z", "/Z/", "/a/Z", "/a/Z/", "/Z/b", "/Z/b/"} {
+		if check(path) != check(strings.ToLower(path)) {
+			t.Fatalf("the case of %s matters under %v", path, rules)
 		}
 	}
 }

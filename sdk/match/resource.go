@@ -203,20 +203,6 @@ func (s search) pick(all []Resource) *Resource {
 	return r
 }
 
-// findResource returns the resource that decides a request, or nil. Some routers ignore a final slash, and others take a wider
-// route if it differs from that of the closest one, so a refusal by either counts.
-func (n *node) findResource(s search, path string) *Resource {
-	r := n.find(s, path)
-	if r == nil || !s.who.mayUse(r) || path == "" { // an API's context alone stands for its path /
-		return r
-	}
-	if s.written == nil && hasFinalSlash(path) == hasFinalSlash(r.Path) { // otherwise r need not be the closest
-		return r
-	}
-	s.strict = true
-	return cmp.Or(n.find(s, path), r)
-}
-
 func hasFinalSlash(path string) bool { return strings.HasSuffix(path, "/") }
 
 // find returns the most specific resource for a path: literals, then partial segments, then {name}, then *. It visits each
@@ -504,22 +490,42 @@ func (t *routes) checkAllMethods(who caller, path string) (needs []string, v Ver
 }
 
 // checkMethod decides whether the caller's scopes allow an HTTP method on an API path. If the verdict is
-// InsufficientScope, needs lists the scopes that the route requires. A path that matches a wildcard route is
-// also checked in lower case, because some backends ignore case.
+// InsufficientScope, needs lists the scopes that the route requires. Some routers ignore a final slash, and others take a wider
+// route if it differs from that of the closest one, so a refusal by either counts.
 func (t *routes) checkMethod(who caller, method, path string) (needs []string, v Verdict) {
-	r := t.top.findResource(search{who: who, method: method}, path)
-	switch {
-	case r == nil:
+	s := search{who: who, method: method}
+	r := t.top.find(s, path)
+	if r == nil {
 		return nil, UnknownResource
-	case !who.mayUse(r):
-		return who.refuseAt(r)
-	case !t.upper && !hasUpper(path), !strings.ContainsAny(r.Path, "{*"):
-		return nil, Allowed
 	}
-	if r = t.folded.findResource(search{who: who, method: method, written: r}, foldCase(path)); r != nil && !who.mayUse(r) {
-		return who.refuseAt(r)
+	refusing := t.findRefusing(s, path, r)
+	if refusing == nil && path != "" { // an API's context alone stands for its path /
+		s.strict = true
+		if hasFinalSlash(path) != hasFinalSlash(r.Path) {
+			r = cmp.Or(t.top.find(s, path), r)
+		}
+		refusing = t.findRefusing(s, path, r)
+	}
+	if refusing != nil {
+		return who.refuseAt(refusing)
 	}
 	return nil, Allowed
+}
+
+// findRefusing returns the resource that keeps the caller from a path, or nil. written is the one that fits the path as it is. If
+// that has a wildcard, the path is also checked in lower case, because some backends ignore case.
+func (t *routes) findRefusing(s search, path string, written *Resource) *Resource {
+	switch {
+	case !s.who.mayUse(written):
+		return written
+	case !t.upper && !hasUpper(path), !strings.ContainsAny(written.Path, "{*"):
+		return nil
+	}
+	s.written = written
+	if r := t.folded.find(s, foldCase(path)); r != nil && !s.who.mayUse(r) {
+		return r
+	}
+	return nil
 }
 
 func hasUpper(path string) bool {
