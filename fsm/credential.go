@@ -162,10 +162,23 @@ func (s step) deleteCredential(c *command.DeleteCredential) (command.Result, err
 		err = s.dropLoneRecoveryCodes(user)
 	}
 	if old.GetKind() == state.KindExternal {
+		s.endPendingLogins(old)
 		end := s.tokensEnd(old.GetTenant()) + state.RevocationGrace
 		r.Seq, err = s.revokeAll(&state.Event{Tenant: old.GetTenant(), Kind: "subject", Target: old.GetUser(), ExpiresAt: end})
 	}
 	return r, err
+}
+
+// endPendingLogins ends the logins that are under way for those of the credentials that are linked accounts. They would no longer find
+// the user whose logins have ended, and get a new account.
+func (s step) endPendingLogins(deleted ...*state.Credential) {
+	for _, c := range deleted {
+		if c.GetKind() == state.KindExternal {
+			s.recordRevocation(&state.Event{
+				Tenant: c.GetTenant(), Kind: state.LinkKind, Target: state.UnlinkingLink(c.GetId()), ExpiresAt: s.now/1000 + state.MaxLoginTime,
+			})
+		}
+	}
 }
 
 // dropLoneRecoveryCodes deletes the recovery codes of a user who has no factor. They would stand in for her next.

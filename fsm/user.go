@@ -122,6 +122,11 @@ func (s step) deleteUser(c *command.DeleteUser) (command.Result, error) {
 	if err := s.stopAgentsOf(c.GetTenant(), c.GetId()); err != nil {
 		return command.Result{}, err
 	}
+	credentials, err := s.CredentialsOf(c.GetTenant(), c.GetId())
+	if err != nil {
+		return command.Result{}, err
+	}
+	s.endPendingLogins(credentials...)
 	deletion := s.describeUser(old)
 	s.markDeleted(old)
 	s.DeleteUser(old, subjects[1:])

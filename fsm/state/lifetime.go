@@ -8,6 +8,8 @@ const (
 	// DefaultLifetime is the lifetime of an access token if neither its client nor its tenant
 	// sets one.
 	DefaultLifetime = 3600
+	// MaxLoginTime is the longest that a login takes at a provider and then waits for a second factor, with a margin.
+	MaxLoginTime = 2700
 	// DefaultSessionLifetime and DefaultSessionIdle apply to login sessions unless their tenant has its own values.
 	DefaultSessionLifetime = 12 * 3600
 	DefaultSessionIdle     = 2 * 3600

@@ -129,7 +129,11 @@ func LogoutLink(provider, kind, name string) string {
 	return SourceLink(provider, "logout of "+kind, name)
 }
 
-// HasSignedOut reports whether the provider has sent a logout since a login began (SAML Core §3.7.3.1). l may be nil.
+// UnlinkingLink returns the target that ends the logins under way of the linked account with this ID. No token carries it.
+func UnlinkingLink(account string) string { return SourceLink("", "linked account", account) }
+
+// HasSignedOut reports whether the provider has sent a logout since a login began (SAML Core §3.7.3.1), or its account has been
+// unlinked. l may be nil.
 func (v *View) HasSignedOut(tenant string, l *PendingLogin) bool {
 	return slices.ContainsFunc(l.GetLinks(), func(link string) bool {
 		_, revoked := v.IsRevoked(tenant, "", LinkKind, link, l.GetHead(), l.GetIssuedAt())

@@ -145,6 +145,7 @@ type loginState struct {
 	Flow     string `json:"f"`           // the flow to resume afterwards, sealed separately
 	Link     string `json:"l,omitempty"` // see LoginOptions.Link
 	Ends     int64  `json:"e"`
+	Epoch    uint64 `json:"o,omitempty"` // at the start; a restore gives Head and Index another meaning
 	Head     uint64 `json:"h,omitempty"` // of the event log at the start
 	Index    uint64 `json:"x,omitempty"` // of the Raft log at the start
 
@@ -163,7 +164,7 @@ func (l *Broker) BeginLogin(ctx context.Context, v *state.View, tenant, provider
 	}
 	k := &loginState{
 		Tenant: tenant, Provider: p.GetId(), ID: "_" + randomToken(), Flow: flow, Link: opts.Link, Ends: l.nowSeconds(v) + providerTimeout,
-		Head: v.Head(), Index: v.Index(),
+		Epoch: v.Epoch(), Head: v.Head(), Index: v.Index(),
 	}
 	begin := l.beginOIDCLogin
 	if p.GetKind() == KindSAML {

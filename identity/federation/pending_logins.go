@@ -11,9 +11,6 @@ import (
 
 // A logout ends the sessions that it finds. This file makes it end the logins that are still under way too.
 
-// maxWait is the longest that a login takes at the provider and then waits for a second factor, with a margin, in seconds.
-const maxWait = providerTimeout + 900
-
 // recordLogout keeps the logins that s is about from getting a session. It returns a view with all that have got one before.
 func (l *Broker) recordLogout(ctx context.Context, p *state.IdentityProvider, s Signal) (*state.View, error) {
 	v, err := l.cfg.View(ctx, state.Local)
@@ -24,7 +21,7 @@ func (l *Broker) recordLogout(ctx context.Context, p *state.IdentityProvider, s 
 		if err == nil {
 			err = l.cfg.Propose.Commit(ctx, &command.Revoke{
 				Tenant: p.GetTenant(), TargetKind: state.LinkKind, Target: link, IssuedBefore: issuedBefore,
-				Signalled: true, ExpiresAt: l.nowSeconds(v) + maxWait,
+				Signalled: true, ExpiresAt: l.nowSeconds(v) + state.MaxLoginTime,
 			})
 		}
 	}
@@ -58,7 +55,7 @@ func personLinks(provider, subject, email string, onlyWithoutSession bool) (link
 // must not count then. issuedAt is its time by the provider's clock, in Unix seconds.
 func (l *Broker) checkNotSignedOut(ctx context.Context, k *loginState, a *ExternalLogin, issuedAt int64) (*ExternalLogin, error) {
 	id, email := a.Provider.GetId(), l.mapUser(a).Email
-	links := personLinks(id, a.Subject, email, false)
+	links := append(personLinks(id, a.Subject, email, false), state.UnlinkingLink(state.LinkedAccountID(id, a.externalID)))
 	if a.Session != "" {
 		links = append(links, state.LogoutLink(id, state.NameSession, a.Session))
 	} else {
@@ -72,7 +69,7 @@ func (l *Broker) checkNotSignedOut(ctx context.Context, k *loginState, a *Extern
 	if err != nil {
 		return nil, err
 	}
-	if v.HasSignedOut(k.Tenant, a.Pending) {
+	if v.Epoch() != k.Epoch || v.HasSignedOut(k.Tenant, a.Pending) {
 		return nil, errLoginState
 	}
 	a.began = k.Index

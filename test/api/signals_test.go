@@ -175,6 +175,7 @@ func TestAnEndingHereEndsALoginThatIsUnderWay(t *testing.T) {
 		"her tokens": func(id string) { revokeAndWait(&p.fixture.Client, object{"subject": id}) },
 		"all tokens": func(string) { revokeAndWait(&p.fixture.Client, object{"all": true}) },
 		"deleted":    func(id string) { p.Await(204, "DELETE", "/admin/v1/users/"+id, nil) },
+		"restored":   func(string) { p.restoreBackup(p.takeBackup(), "") },
 	} {
 		id := text(p.login(nil), "sub")
 		p.Browser = p.newBrowser()
@@ -185,6 +186,22 @@ func TestAnEndingHereEndsALoginThatIsUnderWay(t *testing.T) {
 		assert.NotContains(t, p.Send("GET", "/admin/v1/users/"+id, nil).Body, "Late", name)
 	}
 	p.login(nil)
+}
+
+func TestALoginThatIsUnderWayGivesADeletedLinkedUserNoNewAccount(t *testing.T) {
+	t.Parallel()
+	p := newFakeProvider(t, nil)
+	p.patch("identity-providers/corp", 200, `{"link_email":true}`)
+	ann := object{"email": "ann@example.com", "email_verified": true}
+	id := p.Expect(201, "POST", "/admin/v1/users", object{"username": "ann@example.com", "email": "ann@example.com", "email_verified": true}).Field("id")
+	require.Equal(t, id, p.login(ann)["sub"])
+	p.Browser = p.newBrowser()
+	atProvider := p.Open(t, findLink(t, p.Open(t, authorizePath()), "provider=corp"))
+	p.Await(204, "DELETE", "/admin/v1/users/"+id, nil)
+	p.respond(atProvider, ann)
+	assert.Empty(t, p.Cookies["keyraft-session"])
+	assert.NotContains(t, p.Send("GET", "/admin/v1/users", nil).Body, "ann@example.com")
+	assert.NotEqual(t, id, p.login(ann)["sub"])
 }
 
 func TestALoginThatIsUnderWayGivesNoRoleBack(t *testing.T) {
