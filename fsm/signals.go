@@ -36,10 +36,13 @@ func (s step) putProviderLogin(c *command.PutProviderLogin) (command.Result, err
 		return reject(command.Disabled)
 	case existing != nil:
 		return reject(command.Exists)
+	case old.Outdates(c.GetAnswer(), c.GetBegan(), s.index):
+		return reject(command.Stale)
 	}
 	s.ReplaceProviderAccount(old, &state.ProviderAccount{
 		Tenant: l.GetTenant(), User: l.GetUser(), Provider: l.GetProvider(), Subject: l.GetSubject(),
 		ExternalId: c.GetExternalId(), Email: c.GetEmail(), KnownAt: max(old.GetKnownAt(), l.GetIssuedAt()),
+		Answer: c.GetAnswer(), AnsweredAt: s.index,
 	})
 	l.Sessions, l.Clients = nil, nil
 	tenant, _ := s.Tenant(l.GetTenant())
@@ -163,6 +166,7 @@ func (s step) switchProviderAccount(c *command.SwitchProviderAccount) (r command
 	account := &state.ProviderAccount{
 		Tenant: c.GetTenant(), User: c.GetUser(), Provider: c.GetProvider(), Subject: c.GetSubject(),
 		ExternalId: cmp.Or(old.GetExternalId(), c.GetSubject()), Email: old.GetEmail(), KnownAt: c.GetAt(), Disabled: c.GetDisabled(),
+		Answer: old.GetAnswer(), AnsweredAt: old.GetAnsweredAt(),
 	}
 	isOtherDisabled := func(a *state.ProviderAccount) bool { return a.GetDisabled() && a.GetSubject() != c.GetSubject() }
 	if isDisabled := c.GetDisabled() || isOwn && slices.ContainsFunc(all, isOtherDisabled); isDisabled != isOwn {

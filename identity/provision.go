@@ -107,9 +107,16 @@ func (u *Users) ProvisionUser(ctx context.Context, v *state.View, p *ExternalUse
 	return nil, fmt.Errorf("store a user of a directory: %w", command.ErrUnavailable)
 }
 
-// DiffersFrom reports whether ProvisionUser would change more of her stored record than its name.
-func (p *ExternalUser) DiffersFrom(user *state.User) bool {
-	next, err := p.toRecord(user, user.GetId(), user.GetUsername())
+// WouldChange reports whether ProvisionUser would change the record of this user for p. In doubt, it says yes.
+func (u *Users) WouldChange(ctx context.Context, v *state.View, p *ExternalUser, user *state.User) bool {
+	if user.GetStore() != p.Store {
+		return false
+	}
+	name, err := u.freeName(ctx, v, p, user, user.GetId())
+	if err != nil {
+		return true
+	}
+	next, err := p.toRecord(user, user.GetId(), name)
 	return err != nil || !proto.Equal(user, next)
 }
 

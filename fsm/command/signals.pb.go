@@ -30,6 +30,8 @@ type PutProviderLogin struct {
 	Login         *state.ProviderLogin   `protobuf:"bytes,1,opt,name=login,proto3" json:"login,omitempty"`
 	ExternalId    string                 `protobuf:"bytes,2,opt,name=external_id,json=externalId,proto3" json:"external_id,omitempty"`
 	Email         string                 `protobuf:"bytes,3,opt,name=email,proto3" json:"email,omitempty"`
+	Answer        string                 `protobuf:"bytes,4,opt,name=answer,proto3" json:"answer,omitempty"` // see ProviderAccount
+	Began         uint64                 `protobuf:"varint,5,opt,name=began,proto3" json:"began,omitempty"`  // Raft index at the start of the login; the result is Stale if a later answer has said otherwise
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -83,6 +85,20 @@ func (x *PutProviderLogin) GetEmail() string {
 		return x.Email
 	}
 	return ""
+}
+
+func (x *PutProviderLogin) GetAnswer() string {
+	if x != nil {
+		return x.Answer
+	}
+	return ""
+}
+
+func (x *PutProviderLogin) GetBegan() uint64 {
+	if x != nil {
+		return x.Began
+	}
+	return 0
 }
 
 // EndProviderLogin marks a login as signed out. With offline, it revokes all that came from it.
@@ -500,12 +516,14 @@ var File_fsm_command_signals_proto protoreflect.FileDescriptor
 
 const file_fsm_command_signals_proto_rawDesc = "" +
 	"\n" +
-	"\x19fsm/command/signals.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/signals.proto\"\x86\x01\n" +
+	"\x19fsm/command/signals.proto\x12\x12keyraft.command.v1\x1a\x19fsm/command/options.proto\x1a\x17fsm/state/signals.proto\"\xb4\x01\n" +
 	"\x10PutProviderLogin\x125\n" +
 	"\x05login\x18\x01 \x01(\v2\x1f.keyraft.state.v1.ProviderLoginR\x05login\x12\x1f\n" +
 	"\vexternal_id\x18\x02 \x01(\tR\n" +
 	"externalId\x12\x14\n" +
-	"\x05email\x18\x03 \x01(\tR\x05email:\x04\x88\xb5\x18F\"\x95\x01\n" +
+	"\x05email\x18\x03 \x01(\tR\x05email\x12\x16\n" +
+	"\x06answer\x18\x04 \x01(\tR\x06answer\x12\x14\n" +
+	"\x05began\x18\x05 \x01(\x04R\x05began:\x04\x88\xb5\x18F\"\x95\x01\n" +
 	"\x10EndProviderLogin\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x0e\n" +

@@ -166,3 +166,14 @@ func (b *Batch) PutSignalStream(s *SignalStream) {
 	}
 	b.set(key, encode(s), nil)
 }
+
+// WasWrittenBetween reports whether a record of this generation was written after the Raft index began, and up to the present one. A
+// higher generation has come with another cluster's backup, and says nothing.
+func WasWrittenBetween(generation, began, present uint64) bool {
+	return began < generation && generation <= present
+}
+
+// Outdates reports whether the provider has given another answer about the account between two Raft indexes. a may be nil.
+func (a *ProviderAccount) Outdates(answer string, began, present uint64) bool {
+	return a.GetAnswer() != answer && WasWrittenBetween(a.GetAnsweredAt(), began, present)
+}

@@ -498,9 +498,11 @@ type ProviderAccount struct {
 	ExternalId string                 `protobuf:"bytes,5,opt,name=external_id,json=externalId,proto3" json:"external_id,omitempty"` // the value of subject_claim, or else subject
 	Email      string                 `protobuf:"bytes,6,opt,name=email,proto3" json:"email,omitempty"`                             // in lower case
 	// The state machine sets the rest.
-	KnownAt       int64 `protobuf:"varint,7,opt,name=known_at,json=knownAt,proto3" json:"known_at,omitempty"`          // seconds by the provider's clock: its last login or change; older events are outdated
-	UntilLogin    bool  `protobuf:"varint,8,opt,name=until_login,json=untilLogin,proto3" json:"until_login,omitempty"` // the provider has disabled her, and her next login there lifts that
-	Disabled      bool  `protobuf:"varint,9,opt,name=disabled,proto3" json:"disabled,omitempty"`                       // the provider has disabled this account
+	KnownAt       int64  `protobuf:"varint,7,opt,name=known_at,json=knownAt,proto3" json:"known_at,omitempty"`           // seconds by the provider's clock: its last login or change; older events are outdated
+	UntilLogin    bool   `protobuf:"varint,8,opt,name=until_login,json=untilLogin,proto3" json:"until_login,omitempty"`  // the provider has disabled her, and her next login there lifts that
+	Disabled      bool   `protobuf:"varint,9,opt,name=disabled,proto3" json:"disabled,omitempty"`                        // the provider has disabled this account
+	Answer        string `protobuf:"bytes,10,opt,name=answer,proto3" json:"answer,omitempty"`                            // hash of what the provider said about her at her last login
+	AnsweredAt    uint64 `protobuf:"varint,11,opt,name=answered_at,json=answeredAt,proto3" json:"answered_at,omitempty"` // Raft index of that login
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -598,6 +600,20 @@ func (x *ProviderAccount) GetDisabled() bool {
 	return false
 }
 
+func (x *ProviderAccount) GetAnswer() string {
+	if x != nil {
+		return x.Answer
+	}
+	return ""
+}
+
+func (x *ProviderAccount) GetAnsweredAt() uint64 {
+	if x != nil {
+		return x.AnsweredAt
+	}
+	return 0
+}
+
 var File_fsm_state_signals_proto protoreflect.FileDescriptor
 
 const file_fsm_state_signals_proto_rawDesc = "" +
@@ -655,7 +671,7 @@ const file_fsm_state_signals_proto_rawDesc = "" +
 	"\arenewed\x18\x11 \x01(\bR\arenewed\x12\x14\n" +
 	"\x05round\x18\x0f \x01(\x04R\x05round\x12\x1d\n" +
 	"\n" +
-	"expires_at\x18\x10 \x01(\x03R\texpiresAt\"\x82\x02\n" +
+	"expires_at\x18\x10 \x01(\x03R\texpiresAt\"\xbb\x02\n" +
 	"\x0fProviderAccount\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04user\x18\x02 \x01(\tR\x04user\x12\x1a\n" +
@@ -667,7 +683,11 @@ const file_fsm_state_signals_proto_rawDesc = "" +
 	"\bknown_at\x18\a \x01(\x03R\aknownAt\x12\x1f\n" +
 	"\vuntil_login\x18\b \x01(\bR\n" +
 	"untilLogin\x12\x1a\n" +
-	"\bdisabled\x18\t \x01(\bR\bdisabledB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	"\bdisabled\x18\t \x01(\bR\bdisabled\x12\x16\n" +
+	"\x06answer\x18\n" +
+	" \x01(\tR\x06answer\x12\x1f\n" +
+	"\vanswered_at\x18\v \x01(\x04R\n" +
+	"answeredAtB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_signals_proto_rawDescOnce sync.Once

@@ -73,11 +73,11 @@ func (l *Logins) Admit(ctx context.Context, v *state.View, a *ExternalLogin) (us
 			l.reportFailure(p, errNoRefreshToken)
 		}
 	}
-	c := &command.PutProviderLogin{Login: login, ExternalId: a.externalID}
+	c := &command.PutProviderLogin{Login: login, ExternalId: a.externalID, Answer: a.answer, Began: a.began}
 	if email := l.mapUser(a).Email; len(email) <= maxSubject {
 		c.Email = strings.ToLower(email)
 	}
-	if err = l.cfg.Propose.Commit(ctx, c); errors.Is(err, command.Disabled) {
+	if err = l.cfg.Propose.Commit(ctx, c); errors.Is(err, command.Disabled) || errors.Is(err, command.Stale) {
 		err = oauth.InvalidGrant.With("the user was changed during the login; sign in again").ShownAs("refusal.user_changed")
 	}
 	return user, login.GetId(), err

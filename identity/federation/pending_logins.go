@@ -2,11 +2,14 @@ package federation
 
 import (
 	"context"
+	"encoding/json"
+	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/identity"
+	"github.com/keyraft/keyraft/internal/outside"
 )
 
 // A logout ends the sessions that it finds. This file makes it end the logins that are still under way too.
@@ -72,15 +75,19 @@ func (l *Broker) checkNotSignedOut(ctx context.Context, k *loginState, a *Extern
 	if v.Epoch() != k.Epoch || v.HasSignedOut(k.Tenant, a.Pending) {
 		return nil, errLoginState
 	}
-	a.began = k.Index
+	said, err := json.Marshal(l.mapUser(a))
+	if err != nil {
+		return nil, err
+	}
+	a.began, a.answer = k.Index, outside.Hashed(string(said))
 	if err := l.checkNotOutdated(ctx, v, a); err != nil {
 		return nil, err
 	}
 	return a, nil
 }
 
-// checkNotOutdated refuses a login if those of its person were ended here after it began, or if it would undo a later change of her
-// account. She may have held the provider's answer back.
+// checkNotOutdated refuses a login if those of its person were ended here after it began, if a later login has said otherwise
+// about her, or if it would undo a later change of her account. She may have held the provider's answer back.
 func (l *Broker) checkNotOutdated(ctx context.Context, v *state.View, a *ExternalLogin) error {
 	person := l.mapUser(a)
 	accounts, err := l.AccountsOf(v, a.Provider, a.externalID)
@@ -94,12 +101,18 @@ func (l *Broker) checkNotOutdated(ctx context.Context, v *state.View, a *Externa
 		}
 		accounts = append(accounts, former)
 	}
+	saysOtherwise := func(known *state.ProviderAccount) bool {
+		return known.GetExternalId() == a.externalID && known.Outdates(a.answer, a.began, v.Index())
+	}
 	for _, user := range accounts {
-		if v.HaveLoginsEnded(user, a.Pending.GetHead()) {
+		known, err := v.ProviderAccounts(user.GetTenant(), user.GetId(), a.Provider.GetId())
+		switch {
+		case err != nil:
+			return err
+		case v.HaveLoginsEnded(user, a.Pending.GetHead()), slices.ContainsFunc(known, saysOtherwise):
 			return errLoginState
-		}
-		if user.GetStore() == person.Store && person.DiffersFrom(user) {
-			return l.checkUnchanged(ctx, a, user)
+		case state.WasWrittenBetween(user.GetGeneration(), a.began, v.Index()) && l.cfg.Users.WouldChange(ctx, v, person, user):
+			return errLoginState
 		}
 	}
 	return nil
@@ -111,7 +124,7 @@ func (l *Broker) checkUnchanged(ctx context.Context, a *ExternalLogin, user *sta
 		return nil
 	}
 	v, err := l.cfg.View(ctx, state.Linearizable)
-	if err == nil && user.GetGeneration() <= v.Index() { // a higher one has come with another cluster's backup
+	if err == nil && state.WasWrittenBetween(user.GetGeneration(), a.began, v.Index()) {
 		return errLoginState
 	}
 	return err

@@ -222,6 +222,36 @@ func TestALoginThatIsUnderWayGivesNoRoleBack(t *testing.T) {
 	assert.Equal(t, []any{"payroll"}, p.Expect(200, "GET", "/admin/v1/users/"+id, nil).JSON["roles"])
 }
 
+func TestALoginThatIsUnderWayDoesNotUndoALaterOne(t *testing.T) {
+	t.Parallel()
+	p := newFakeProvider(t, nil)
+	p.create("roles", object{"name": "payroll"})
+	p.patch("identity-providers/corp", 200, `{"link_email":true,"roles_claim":"groups","role_mapping":[{"remote":"hr","local":"payroll"}]}`)
+	p.create("users", object{"username": "ann@example.com", "email": "ann@example.com", "email_verified": true})
+	linked := object{"sub": "ann", "email": "ann@example.com", "email_verified": true}
+	for name, c := range map[string]struct {
+		first, held, later object
+		signsIn            bool
+	}{
+		"a linked account's address": {first: linked, held: linked, later: object{"sub": "ann", "email": "new@example.com"}},
+		"a name": {
+			first: object{"sub": "1", "preferred_username": "cfo"}, held: object{"sub": "1", "preferred_username": "cfo"},
+			later: object{"sub": "1", "preferred_username": "mallory"},
+		},
+		"a role that was never stored": {first: object{"sub": "2"}, held: object{"sub": "2", "groups": []string{"hr"}}, later: object{"sub": "2"}},
+		"two tabs":                     {first: object{"sub": "3"}, held: object{"sub": "3", "name": "C"}, later: object{"sub": "3", "name": "C"}, signsIn: true},
+	} {
+		p.login(c.first)
+		held := p.newBrowser()
+		p.Browser = held
+		atProvider := p.Open(t, findLink(t, p.Open(t, authorizePath()), "provider=corp"))
+		p.login(c.later)
+		p.Browser = held
+		p.respond(atProvider, c.held)
+		assert.Equal(t, c.signsIn, p.Cookies["keyraft-session"] != "", name)
+	}
+}
+
 func TestASCIMUserIsNotLinkedByALoginFromBeforeHerTime(t *testing.T) {
 	t.Parallel()
 	s, p := startSCIMWithProvider(t)
