@@ -23,19 +23,30 @@ func (s step) endElsewhere(p *state.Principal, issuedBefore, until int64) (seq u
 			continue
 		}
 		end := s.endingExpiry(p, &e, until)
-		linked, err := s.revokeExchanged(&e, end)
-		if err != nil {
-			return 0, err
-		}
-		seq = max(seq, linked)
-		for _, scope := range e.Scopes(p) {
-			seq = max(seq, s.recordRevocation(&state.Event{
-				Tenant: scope.Tenant, Issuer: scope.Issuer, Kind: e.Kind, Target: e.Target,
-				IssuedBefore: s.endingCutoff(&e, scope, issuedBefore), ExpiresAt: end,
-			}))
+		scopes := e.Scopes(p)
+		for _, e.Target = range targetsOf(&e) {
+			linked, err := s.revokeExchanged(&e, end)
+			if err != nil {
+				return 0, err
+			}
+			seq = max(seq, linked)
+			for _, scope := range scopes {
+				seq = max(seq, s.recordRevocation(&state.Event{
+					Tenant: scope.Tenant, Issuer: scope.Issuer, Kind: e.Kind, Target: e.Target,
+					IssuedBefore: s.endingCutoff(&e, scope, issuedBefore), ExpiresAt: end,
+				}))
+			}
 		}
 	}
 	return seq, nil
+}
+
+// targetsOf returns the target of e. A jti also ends as an opaque token, because a server may take it for one, as WSO2 does.
+func targetsOf(e *state.Ending) []string {
+	if e.Kind == "token" && !outside.IsHashed(e.Target) && len(e.Manager.GetTokenHandling()) > 0 {
+		return []string{outside.Hashed(e.Target), e.Target}
+	}
+	return []string{e.Target}
 }
 
 // endingExpiry returns when the events of e may be deleted. Nothing bounds the life of a token without iat, so what

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/valyala/fasthttp"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -61,15 +60,7 @@ func (a *api) handleNotify(c *fasthttp.RequestCtx, v *state.View, manager *state
 		Tenant: r.GetTenant(), Actor: "key manager " + manager.GetName(),
 		Address: httpapi.ClientIP(c), Request: httpapi.RequestID(c), Counted: true,
 	})
-	err = a.Propose.Commit(ctx, r)
-	// WSO2's opaque tokens look like its jtis, so what is called a jti may be either.
-	mayBeOpaque := r.GetTargetKind() == verify.KindToken && r.GetTarget() == n.AccessToken && len(manager.GetTokenHandling()) > 0
-	if err == nil && mayBeOpaque {
-		r = proto.CloneOf(r)
-		r.Target = wire.OpaqueTarget(n.AccessToken)
-		err = a.Propose.Commit(command.WithoutKey(ctx), r)
-	}
-	return a.writeNotifyResult(c, err)
+	return a.writeNotifyResult(c, a.Propose.Commit(ctx, r))
 }
 
 var errNotifier = oauth.InvalidToken.With("the credential is not known; create a notify credential for the key manager")

@@ -644,6 +644,20 @@ func TestRevokingOneTokenEndsThatTokenOrFails(t *testing.T) {
 	f.expect(gateway.Revoked, upper, "another spelling")
 }
 
+func TestARevokedJWTDoesNotPassAsItsID(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	for name, target := range map[string]func(id string) object{
+		"token": func(id string) object { return object{"key_manager": "world", "token": f.jwt(object{"jti": id})} },
+		"root":  func(id string) object { return object{"root": id} },
+	} {
+		id := f.opaque(name, object{"scope": "read"})
+		f.expect("", id, name)
+		revokeAndWait(&f.Client, target(id))
+		f.expect(gateway.Revoked, id, name)
+	}
+}
+
 // hideWorldIn gives a tenant a key manager of its own with the global one's name.
 func (f *endingFixture) hideWorldIn(tenant string) {
 	own := testpeer.NewIssuer(f.t, "world", "none").KeyManager(object{"kind": "reference", "value": "own_"})
