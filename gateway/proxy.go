@@ -238,6 +238,9 @@ func (p *proxy) readRequest(r *http.Request, route sdk.Route) *inputs {
 	}
 	in.setTarget(r.Method, scheme, host, r.URL.EscapedPath())
 	in.readQuery(r.URL.RawQuery)
+	if r.Method != strings.ToUpper(r.Method) { // a backend may take it for a method that this proxy treats with more care
+		in.problem = "the method must be in capital letters"
+	}
 	if r.ContentLength != 0 { // it is no preflight
 		in.values[inRequestMethod] = ""
 	}

@@ -17,6 +17,9 @@ const (
 	headerMCPSession = "Mcp-Session-Id"
 )
 
+// headerSocketKey shows a WebSocket handshake (RFC 6455 §4.1). Proxies keep Upgrade to themselves.
+const headerSocketKey = "Sec-WebSocket-Key"
+
 const (
 	// ToolsCall is the MCP method that runs a tool.
 	ToolsCall = "tools/call"
@@ -63,6 +66,7 @@ func nameMember(method string) string {
 type MCPRequest struct {
 	method, name, version string // header values as they were sent
 	session               bool
+	socket                bool   // it opens a WebSocket, on which any operation may follow
 	complete              bool   // no unseen body can hold another operation
 	problem               string // why the request must be refused; never quotes the request
 
@@ -83,6 +87,9 @@ func NewMCPRequest(method, name string) *MCPRequest {
 
 // IsMCPHeader reports whether a request header must be passed to WithHeader.
 func IsMCPHeader[Text string | []byte](name Text) bool {
+	if len(name) == len(headerSocketKey) && name[0]|0x20 == 's' {
+		return strings.EqualFold(PlainHeaderName(string(name)), headerSocketKey)
+	}
 	return len(name) > 4 && name[0]|0x20 == 'm' && strings.EqualFold(PlainHeaderName(string(name[:4])), "Mcp-")
 }
 
@@ -103,6 +110,7 @@ func (m *MCPRequest) WithHeader(name, value string) *MCPRequest {
 		field = &m.version
 	default:
 		m.session = m.session || strings.EqualFold(plain, headerMCPSession)
+		m.socket = m.socket || strings.EqualFold(plain, headerSocketKey)
 		return m
 	}
 	value = strings.Trim(value, " \t")
@@ -121,14 +129,14 @@ func (m *MCPRequest) WithHeader(name, value string) *MCPRequest {
 // HasSession reports whether the request has the header Mcp-Session-Id.
 func (m *MCPRequest) HasSession() bool { return m != nil && m.session }
 
-// mayHideCalls reports whether the request may have a body with operations that the gateway does not know.
+// mayHideCalls reports whether the request may have a body or a WebSocket with operations that the gateway does not know.
 // Headers vouch for a body only since MCP 2026-07-28: a server must compare them, or refuse the version.
 func (r *Request) mayHideCalls() bool {
 	if r.TrustMCPHeaders {
 		return false
 	}
-	if m := r.MCP; m != nil && (m.complete || m.vouchesForBody()) {
-		return false
+	if m := r.MCP; m != nil && (m.socket || m.complete || m.vouchesForBody()) {
+		return m.socket
 	}
 	return mayHaveBody(r.Method) || r.Override != "" && mayHaveBody(r.Override)
 }

@@ -265,3 +265,14 @@ func FuzzMCPBody(f *testing.F) {
 		}
 	})
 }
+
+func TestAWebSocketNeedsTheScopesOfAllMCPRules(t *testing.T) {
+	t.Parallel()
+	api := newMCPServer(t)
+	for _, headers := range []string{"Sec-WebSocket-Key: a", "sec-websocket-key: a|MCP-Protocol-Version: 2026-07-28|Mcp-Method: tools/list"} {
+		handshake := Request{Method: "GET", URL: "/health", MCP: withHeaders(headers)}
+		needs, _ := api.CheckScopes("use", handshake)
+		assert.Subset(t, needs, []string{"admin", "secret"}, headers)
+		assert.False(t, api.IsPublic(handshake), headers)
+	}
+}

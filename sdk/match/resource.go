@@ -175,6 +175,7 @@ func (n *node) add(path string, r Resource, shape func(segment string) string) {
 type search struct {
 	who    caller
 	method string
+	exact  bool // the method fits only a resource that names it in the same letters
 	strict bool // a final slash counts, and may end in an empty value of {name}
 	// written, if set, is the resource of the path as it was written. A backend may ignore the case of only some segments or
 	// letters, so the walk passes over closer resources unless they refuse.
@@ -183,7 +184,7 @@ type search struct {
 
 // pick returns the resource among those of one path pattern at which the walk ends, or nil.
 func (s search) pick(all []Resource) *Resource {
-	r := pickByMethod(all, s.method)
+	r := s.pickByMethod(all)
 	if r == nil || s.written == nil || !s.who.mayUse(r) {
 		return r
 	}
@@ -193,7 +194,7 @@ func (s search) pick(all []Resource) *Resource {
 		}
 		shape := Shape(all[i].Path) // it may differ from r's in case
 		alike := slices.DeleteFunc(slices.Clone(all), func(other Resource) bool { return Shape(other.Path) != shape })
-		if twin := pickByMethod(alike, s.method); twin != nil && !s.who.mayUse(twin) {
+		if twin := s.pickByMethod(alike); twin != nil && !s.who.mayUse(twin) {
 			return twin
 		}
 	}
@@ -242,17 +243,17 @@ func (n *node) findHere(s search, end string) *Resource {
 	return n.name.findHere(s, "")
 }
 
-// pickByMethod returns the resource that names method, or else the resource for any method, or nil. A GET
-// resource also matches HEAD.
-func pickByMethod(all []Resource, method string) *Resource {
+// pickByMethod returns the resource that names the method, or else the resource for any method, or nil. Unless the search is
+// exact, a GET resource also matches HEAD.
+func (s search) pickByMethod(all []Resource) *Resource {
 	var found *Resource
 	best := 0
 	for i := range all {
 		rank := 0
 		switch m := all[i].Method; {
-		case strings.EqualFold(m, method):
+		case m == s.method, !s.exact && strings.EqualFold(m, s.method):
 			rank = 3
-		case m == "GET" && strings.EqualFold(method, "HEAD"):
+		case !s.exact && m == "GET" && strings.EqualFold(s.method, "HEAD"):
 			rank = 2
 		case m == "" || m == "*":
 			rank = 1
@@ -399,7 +400,7 @@ func (t *routes) checkURL(who caller, r Request) (needs []string, v Verdict) {
 	if !IsMethod(r.Override) { // a backend may trim it to any
 		return nil, UnknownResource
 	}
-	r.Method = r.Override
+	r.Method = strings.ToUpper(r.Override)
 	return t.checkDecodings(who, r)
 }
 
@@ -463,7 +464,15 @@ func (t *routes) checkPath(who caller, r Request, path string) (needs []string, 
 	if r.Method == "" {
 		return t.checkAllMethods(who, path)
 	}
-	return t.checkMethod(who, r.Method, path)
+	s := search{who: who, method: r.Method}
+	if needs, v = t.checkMethod(s, path); v != Allowed || r.Method != "HEAD" && r.Method == strings.ToUpper(r.Method) {
+		return needs, v
+	}
+	s.exact = true // FastAPI, for one, gives HEAD and get not to its route for GET, but to one for any method
+	if needs, v = t.checkMethod(s, path); v != UnknownResource {
+		return needs, v
+	}
+	return nil, Allowed
 }
 
 // IsMethod reports whether text has only ASCII letters and hyphens, as all registered HTTP methods do.
@@ -474,12 +483,12 @@ func IsMethod(text string) bool {
 // checkAllMethods checks the caller against every HTTP method defined for path, for a request whose method
 // is unknown. If scopes are missing, it returns the required scopes.
 func (t *routes) checkAllMethods(who caller, path string) (needs []string, v Verdict) {
-	needs, v = t.checkMethod(who, "", path)
+	needs, v = t.checkMethod(search{who: who}, path)
 	if who.anonymous && v != Allowed {
 		return needs, v // without a token, a public GET must not open the other methods
 	}
 	for _, method := range t.methods {
-		switch scopes, verdict := t.checkMethod(who, method, path); {
+		switch scopes, verdict := t.checkMethod(search{who: who, method: method}, path); {
 		case verdict == InsufficientScope, verdict == UsersOnly, verdict == closedResource:
 			return scopes, verdict
 		case verdict == Allowed && v == UnknownResource:
@@ -492,8 +501,7 @@ func (t *routes) checkAllMethods(who caller, path string) (needs []string, v Ver
 // checkMethod decides whether the caller's scopes allow an HTTP method on an API path. If the verdict is
 // InsufficientScope, needs lists the scopes that the route requires. Some routers ignore a final slash, and others take a wider
 // route if it differs from that of the closest one, so a refusal by either counts.
-func (t *routes) checkMethod(who caller, method, path string) (needs []string, v Verdict) {
-	s := search{who: who, method: method}
+func (t *routes) checkMethod(s search, path string) (needs []string, v Verdict) {
 	r := t.top.find(s, path)
 	if r == nil {
 		return nil, UnknownResource
@@ -507,7 +515,7 @@ func (t *routes) checkMethod(who caller, method, path string) (needs []string, v
 		refusing = t.findRefusing(s, path, r)
 	}
 	if refusing != nil {
-		return who.refuseAt(refusing)
+		return s.who.refuseAt(refusing)
 	}
 	return nil, Allowed
 }

@@ -268,3 +268,19 @@ func TestAnOverrideThatIsNoMethodMatchesNoResource(t *testing.T) {
 		assert.Equal(t, want, got, override)
 	}
 }
+
+func TestAMethodThatABackendMayNotKnowNeedsTheRuleForAnyMethod(t *testing.T) {
+	t.Parallel()
+	api := mustBuildTable(t, nil, []match.API{{Name: "shop", Resources: []match.Resource{
+		{Method: "GET", Path: "/items", Public: true}, {Path: "/*", Scopes: []string{"admin"}},
+		{Method: "GET", Path: "/health", Public: true}, {Method: "HEAD", Path: "/health", Public: true},
+	}}}).API("default", "shop")
+	for request, isOpen := range map[match.Request]bool{
+		{Method: "GET", URL: "/items"}: true, {Method: "HEAD", URL: "/health"}: true, {Method: "GET", Override: "get", URL: "/items"}: true,
+		{Method: "get", URL: "/items"}: false, {Method: "HEAD", URL: "/items"}: false, {Method: "head", URL: "/health"}: false,
+	} {
+		assert.Equal(t, isOpen, api.IsPublic(request), "%v", request)
+		_, verdict := api.CheckScopes("admin", request)
+		assert.Equal(t, match.Allowed, verdict, "%v", request)
+	}
+}
