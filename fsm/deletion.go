@@ -258,7 +258,7 @@ func limitBlocks(blocks []*state.Subscription) (kept []*state.Subscription) {
 func partOf(record proto.Message) uint64 {
 	switch m := record.(type) {
 	case *state.Subscription:
-		return hashPart("subscription", m.Name(), m.GetState(), m.GetSandboxOnly())
+		return hashPart("subscription", m.Name(), m.GetState(), m.GetSandboxOnly(), m.GetSelfMade(), m.GetRole())
 	case *state.ApplicationKey:
 		return hashPart("key", m.GetId(), m.GetConsumerKey())
 	case *state.Credential:

@@ -62,23 +62,29 @@ func (r *rewrite) warnOfOldValues(kind, id string, fields []string) {
 func narrowDeleted[M proto.Message](r *rewrite, kind, id string, backup M) (M, *state.Deletion) {
 	record := cloneOf(backup)
 	d, err := r.running.Deletion(firstText(record, "tenant"), kind, id)
-	r.Fail(err)
+	if r.Fail(err); d != nil {
+		r.narrowTo(d, kind, id, record)
+	}
+	setField(record, "disabled", true)
+	r.dropDeletedGroups(record)
+	return record, d
+}
+
+// narrowTo takes from a record the rights and secrets that d lacks, and warns of all other differences.
+func (r *rewrite) narrowTo(d *state.Deletion, kind, id string, record proto.Message) {
 	var others []string
-	m := record.ProtoReflect()
+	m, before := record.ProtoReflect(), proto.Clone(record).ProtoReflect()
 	for _, f := range comparedFields(m) {
 		switch {
-		case d == nil || isAsDeleted(m, f, d):
+		case isAsDeleted(m, f, d):
 		case !narrowField(m, f, d):
 			others = append(others, string(f.Name()))
 		case !m.Has(f) && allowsMoreIfEmpty(f):
-			m.Set(f, cloneOf(backup).ProtoReflect().Get(f))
+			m.Set(f, before.Get(f))
 			r.warn("the %s %q has the backup's %s, which it had all lost; change them before you enable it", kind, id, f.Name())
 		}
 	}
 	r.warnOfOldValues(kind, id, others)
-	setField(record, "disabled", true)
-	r.dropDeletedGroups(record)
-	return record, d
 }
 
 // dropNamesakes takes a record from an owning client and from groups that were deleted, since others may get their names.
@@ -195,24 +201,6 @@ func forgetLostAddress(u *state.User) {
 	}
 }
 
-// warnOfNewNamesakes names the user's groups and roles that were deleted after the backup, and exist again. They may have been
-// restored for her, or be others with more rights.
-func (p *recordPlan) warnOfNewNamesakes(u *state.User) {
-	const warning = "her %s %q was deleted and created again after the backup; check it before you enable her"
-	for _, name := range u.GetGroups() {
-		older, _ := p.backup.Group(p.tenant, name)
-		if newer, exists := p.running.Group(p.tenant, name); exists && newer.GetCreatedAt() != older.GetCreatedAt() {
-			p.warn(warning, "group", name)
-		}
-	}
-	for _, name := range u.GetRoles() {
-		older, _ := p.backup.Role(p.tenant, name)
-		if newer, exists := p.running.Role(p.tenant, name); exists && newer.GetCreatedAt() != older.GetCreatedAt() {
-			p.warn(warning, "role", name)
-		}
-	}
-}
-
 func (p *recordPlan) addUser(u *state.User) error {
 	if lookUp(p.rewrite, p.tenant, u.GetKey(), p.running.UserByName) != nil {
 		return refuseRecord(RecordConflicts, "another user has the name %q now; rename or delete that one first", u.GetUsername())
@@ -220,7 +208,6 @@ func (p *recordPlan) addUser(u *state.User) error {
 	d := p.narrow(deletedUser, u.GetId(), u)
 	forgetLostAddress(u)
 	dropStoreRights(u, d)
-	p.warnOfNewNamesakes(u)
 	older, errOlder := p.backup.UsersByAddress(p.tenant, u.GetEmailKey(), maxNames)
 	newer, errNewer := p.running.UsersByAddress(p.tenant, u.GetEmailKey(), maxNames)
 	credentials, err := p.backup.CredentialsOf(p.tenant, u.GetId())
@@ -243,7 +230,7 @@ func (p *recordPlan) addUser(u *state.User) error {
 		u.Password, u.SecondFactor = "", true
 	}
 	p.c.User, p.c.ProviderAccounts = u, p.providerAccountsOf(u)
-	return nil
+	return p.checkNames(u)
 }
 
 func (p *recordPlan) addApplication(a *state.Application) error {

@@ -238,7 +238,20 @@ func (p *recordPlan) add(record proto.Message) error {
 }
 
 // checkNames refuses a record that names a missing role, group or scope. The command's own scopes count as present.
+// A namesake of one may give more, so it warns of that, or refuses a record that cannot be disabled.
 func (p *recordPlan) checkNames(record proto.Message) error {
+	for _, ref := range state.NamedBy(record) {
+		older, existed := p.backup.Rules(p.tenant).CreatedAt(ref)
+		newer, exists := p.running.Rules(p.tenant).CreatedAt(ref)
+		switch {
+		case !existed || !exists || newer == older:
+		case setField(proto.Clone(record), "disabled", true):
+			p.warn("the %s %q was deleted and created again after the backup; check it before you enable what names it", ref.Kind, ref.Name)
+		default:
+			return refuseRecord(RecordConflicts, "it needs the %s %q, which was deleted and created again after the backup, and may give more; "+
+				"create the record anew", ref.Kind, ref.Name)
+		}
+	}
 	var scopes []string
 	for _, scope := range p.c.GetScopes() {
 		scopes = append(scopes, scope.GetName())

@@ -75,9 +75,9 @@ func (r *revival) reviveRecord() bool {
 	case c.KeyManager != nil:
 		return r.reviveKeyManager(c.KeyManager)
 	case c.Role != nil:
-		return r.create(c.Role, &command.PutRole{Role: c.Role})
+		return createAsOld(r, c.Role, &command.PutRole{Role: c.Role}, r.PutRole)
 	case c.Group != nil:
-		return r.create(c.Group, &command.PutGroup{Group: c.Group})
+		return createAsOld(r, c.Group, &command.PutGroup{Group: c.Group}, r.PutGroup)
 	case c.CrossAppRule != nil:
 		return r.create(c.CrossAppRule, &command.PutCrossAppRule{Rule: c.CrossAppRule})
 	case c.TrustedIssuer != nil:
@@ -91,7 +91,7 @@ func (r *revival) reviveRecord() bool {
 	case c.KerberosRealm != nil:
 		return r.create(c.KerberosRealm, &command.PutKerberosRealm{Realm: c.KerberosRealm})
 	case len(c.Scopes) == 1:
-		return r.create(c.Scopes[0], &command.PutScope{Scope: c.Scopes[0]})
+		return createAsOld(r, c.Scopes[0], &command.PutScope{Scope: c.Scopes[0]}, r.PutScope)
 	case len(c.Clients) == 1:
 		c.Clients[0].Disabled = true
 		return r.areClientsFree() && r.reviveClient(c.Clients[0])
@@ -114,6 +114,25 @@ func (r *revival) create(record proto.Message, put command.Command) bool {
 		return false
 	}
 	r.note(record, "")
+	return true
+}
+
+// dated is a record that knows when it was created.
+type dated interface {
+	proto.Message
+	GetCreatedAt() int64
+}
+
+// createAsOld is create for a record that others name. It keeps its time of creation, which tells it from a namesake when one of
+// those comes back later.
+func createAsOld[M dated](r *revival, record M, put command.Command, store func(M)) bool {
+	createdAt := record.GetCreatedAt()
+	if !r.create(record, put) {
+		return false
+	}
+	next := cloneOf(record)
+	setField(next, "created_at", createdAt)
+	store(next)
 	return true
 }
 
@@ -197,16 +216,12 @@ func (r *revival) reviveCredential(u *state.User, c *state.Credential) (reason s
 }
 
 func (r *revival) reviveAPI(api *state.API) bool {
-	createdAt, scopes := api.GetCreatedAt(), r.c.GetScopes()
-	if !r.create(api, &command.PutAPI{Api: api, NewScopes: scopes}) {
+	scopes := r.c.GetScopes()
+	if !createAsOld(r, api, &command.PutAPI{Api: api, NewScopes: scopes}, func(next *state.API) { r.PutAPI(api, next) }) {
 		return false
 	}
-	next := cloneOf(api)
-	next.CreatedAt = createdAt // it tells the API from a namesake when a subscriber comes back later
-	r.PutAPI(api, next)
-	for _, scope := range scopes {
-		r.accepts(&command.PutScope{Scope: scope, Expect: r.index}) // adds the fields that PutAPI leaves out
-		r.note(scope, "")
+	for _, scope := range scopes { // adds the fields that PutAPI leaves out
+		createAsOld(r, scope, &command.PutScope{Scope: scope, Expect: r.index}, r.PutScope)
 	}
 	return true
 }

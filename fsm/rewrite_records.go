@@ -438,6 +438,10 @@ func (r *rewrite) mergeApplication(backup, running *state.Application) *state.Ap
 func (r *rewrite) mergeApplicationKey(backup, running *state.ApplicationKey) *state.ApplicationKey {
 	hasOwnClient := backup != nil && backup.GetKeyManagerId() == 0 && !backup.GetMapped()
 	if hasOwnClient && lookUp(r, backup.GetTenant(), backup.GetApplication(), r.running.Application) == nil {
+		d, err := r.running.Deletion(backup.GetTenant(), deletedApplication, backup.GetApplication())
+		if r.Fail(err); d != nil && !d.Has(partOf(backup)) {
+			return nil
+		}
 		return backup
 	}
 	if backup == nil && lookUp(r, running.GetTenant(), running.GetApplication(), r.Application) != nil {
@@ -510,6 +514,9 @@ func (r *rewrite) mergeClient(backup, running *state.Client) *state.Client {
 	case backup == nil, backup.GetSharedBy() != "" && !r.continues(backup.GetSharedBy()):
 	case running == nil || running.GetCreatedAt() != backup.GetCreatedAt():
 		c, _ = narrowDeleted(r, deletedClient, backup.GetId(), backup)
+		if running != nil { // it may be the same client, which came back and has lost more since
+			r.narrowTo(&state.Deletion{Parts: slices.Sorted(slices.Values(partsOfFields(running)))}, deletedClient, c.GetId(), c)
+		}
 		if c = withoutShares(c).(*state.Client); c != nil { // a copy stays deleted
 			r.dropRetiredSecrets(c)
 		}

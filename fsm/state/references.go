@@ -71,6 +71,36 @@ func describeRule(record proto.Message) (Ref, []reference) {
 	return Ref{}, nil
 }
 
+// NamedBy returns the roles, groups and scopes that a rule or a user names.
+func NamedBy(record proto.Message) (named []Ref) {
+	_, references := describeRule(record)
+	if u, ok := record.(*User); ok {
+		references = []reference{{"roles", RefRole, u.GetRoles()}, {"groups", RefGroup, u.GetGroups()}}
+	}
+	for _, reference := range references {
+		for _, name := range reference.names {
+			if ref := (Ref{reference.kind, name}); !slices.Contains(named, ref) {
+				named = append(named, ref)
+			}
+		}
+	}
+	return named
+}
+
+// CreatedAt returns when a role, a group or a scope was created, in Unix milliseconds. ok is false if there is none.
+func (r Rules) CreatedAt(ref Ref) (at int64, ok bool) {
+	switch ref.Kind {
+	case RefRole:
+		role, ok := r.v.Role(r.tenant, ref.Name)
+		return role.GetCreatedAt(), ok
+	case RefGroup:
+		group, ok := r.v.Group(r.tenant, ref.Name)
+		return group.GetCreatedAt(), ok
+	}
+	scope, ok := r.v.Scope(r.tenant, ref.Name)
+	return scope.GetCreatedAt(), ok
+}
+
 func (a *API) references() []reference {
 	var all []reference
 	if role := a.GetSubscriptionRole(); role != "" {

@@ -405,7 +405,7 @@ func TestARestoreWarnsOfNamesakesAndOfABreakIn(t *testing.T) {
 	s.create("groups", object{"name": "staff", "roles": []string{"admin"}})
 	s.Await(200, "POST", "/admin/v1/cluster/keys/hash/rotate", "{}")
 	_, notes = s.restoreRecord(backup, "user", "alice")
-	assert.Contains(t, notes, `her group "staff" was deleted and created again`)
+	assert.Contains(t, notes, `the group "staff" was deleted and created again`)
 	assert.Contains(t, notes, "break-in")
 }
 
@@ -733,4 +733,68 @@ func TestARestoredIssuersEarlierAssertionOpensNoNamesakesAccount(t *testing.T) {
 	s.restoreRecord(backup, "trusted-issuer", peer.URL)
 	s.Await(200, "PATCH", path, object{"enabled": true})
 	s.webToken(400, "grant_type", grant, "assertion", earlier, "scope", "profile")
+}
+
+func TestWhatCountsAtOnceDoesNotComeBackToANamesake(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("roles", object{"name": "ops"})
+	s.create("groups", object{"name": "staff", "roles": []string{"ops"}})
+	s.create("scopes", object{"name": "pay"})
+	s.create("scopes", object{"name": "all", "includes": []string{"pay"}})
+	backup := s.takeBackup()
+	for _, c := range []struct{ kind, name, partKind, part string }{{"group", "staff", "role", "ops"}, {"scope", "all", "scope", "pay"}} {
+		part := pathOfKind(c.partKind) + "/" + c.part
+		s.Await(204, "DELETE", pathOfKind(c.kind)+"/"+c.name, nil)
+		s.Await(204, "DELETE", part, nil)
+		s.create(c.partKind+"s", object{"name": c.part})
+		assert.Contains(t, s.askToRestore(409, backup, c.kind, c.name).Body, "created again")
+		if s.Await(204, "DELETE", part, nil); c.kind == "group" {
+			s.restoreRecord(backup, c.partKind, c.part)
+			s.restoreRecord(backup, c.kind, c.name)
+		}
+	}
+}
+
+func TestAWholeRestoreReturnsNothingThatAClientHasLostSinceItCameBack(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.createMachine("job", object{"scope": "read write"})
+	backup := s.takeBackup()
+	s.Await(204, "DELETE", "/admin/v1/clients/job", nil)
+	s.restoreRecord(backup, "client", "job")
+	s.patch("clients/job", 200, `{"scope":"read"}`)
+	s.restoreBackup(backup, "")
+	assert.Equal(t, "read", s.Await(200, "GET", "/admin/v1/clients/job", nil).Field("scope"))
+}
+
+func TestAWholeRestoreReturnsNoKeyThatWasDeletedBeforeItsApplication(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	app := s.createApp("Shop")
+	deleted := s.Await(201, "POST", app+"/keys", keyRequest("resident", "PRODUCTION")).Field("id")
+	kept := s.Await(201, "POST", app+"/keys", keyRequest("resident", "SANDBOX")).Field("id")
+	backup := s.takeBackup()
+	s.Await(204, "DELETE", app+"/keys/"+deleted, nil)
+	s.Await(204, "DELETE", app, nil)
+	s.restoreBackup(backup, "")
+	s.Await(200, "GET", app+"/keys/"+kept, nil)
+	s.Expect(404, "GET", app+"/keys/"+deleted, nil)
+}
+
+func TestAWithdrawnApprovalDoesNotComeBackForASubscriptionThatRestedOnARole(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	b.patch("apis/ledger", 200, `{"subscription":"self_service","subscription_role":"boss"}`)
+	ann := text(b.create("users", object{"username": "ann", "roles": []string{"boss"}}), "id")
+	app := b.createApp("Shop", object{"owner": ann})
+	request := object{"api": "ledger", "application": path.Base(app)}
+	approved := "subscriptions/" + b.Send("POST", subscriptions, request).Field("id")
+	b.patch(approved, 200, `{"state":"active"}`)
+	backup := b.takeBackup()
+	b.Await(204, "DELETE", "/admin/v1/"+approved, nil)
+	b.Expect(201, "POST", subscriptions, request)
+	b.Await(204, "DELETE", app, nil)
+	changes, _ := b.restoreRecord(backup, "application", path.Base(app))
+	assert.Contains(t, changes, "subscription: deleted")
 }
