@@ -2,6 +2,7 @@ package adminapi
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/net/member"
@@ -188,18 +190,23 @@ func (a *api) issueJoinToken(r *request, nodeID, suffrage string, rawTTL json.Ra
 	if suffrage != "" && suffrage != "voter" && suffrage != "nonvoter" {
 		return invalidField("suffrage", "voter or nonvoter")
 	}
+	if hash := command.CallerFrom(r.ctx).GetAdminToken(); len(hash) == sha256.Size { // once that has expired, nobody can revoke it
+		if maker, _ := r.view.AdminOrBackupToken([sha256.Size]byte(hash)); maker.GetExpiresAt() != 0 {
+			ttl = max(min(ttl, time.UnixMilli(maker.GetExpiresAt()).Sub(a.Now())), time.Second)
+		}
+	}
 	token, expires, err := a.Cluster.JoinToken(r.ctx, ttl, suffrage == "nonvoter")
 	if err != nil {
 		return err
 	}
 	here, _ := r.view.Node(a.Cluster.Status().NodeID)
-	command := a.Cluster.Setup.formatCommand(here.GetApiAddr(), token, nodeID, suffrage == "nonvoter")
+	line := a.Cluster.Setup.formatCommand(here.GetApiAddr(), token, nodeID, suffrage == "nonvoter")
 	warnings := a.Cluster.Setup.listWarnings()
 	if voters := countVoters(r.view); suffrage != "nonvoter" && voters > 1 && voters%2 == 1 {
 		warnings = append(warnings, fmt.Sprintf("%d voters survive no more failures than %d; add two, or a non-voter, unless this one replaces a node",
 			voters+1, voters))
 	}
-	return r.writeJSON(fasthttp.StatusCreated, joinToken{token, expires.Unix(), command, warnings})
+	return r.writeJSON(fasthttp.StatusCreated, joinToken{token, expires.Unix(), line, warnings})
 }
 
 func countVoters(v *state.View) (voters int) {

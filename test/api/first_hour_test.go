@@ -203,6 +203,14 @@ func TestAuditNamesPeopleAndMessagesAreAccurate(t *testing.T) {
 	})
 }
 
+func TestAJoinTokenExpiresWithTheAdminTokenThatMadeIt(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	short := s.Expect(201, "POST", "/admin/v1/admin-tokens", object{"name": "short", "ttl": "1h"})
+	join := s.As("Bearer "+short.Field("token")).Await(201, "POST", "/admin/v1/cluster/join-tokens", object{"ttl": "24h"})
+	assert.InDelta(t, short.JSON["expires_at"], join.JSON["expires_at"], 60)
+}
+
 func TestAJoinTokenEndsWithTheUserWhoMadeIt(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
