@@ -58,7 +58,8 @@ func findForeignKey(readClaims claimsReader, in *Input, x *assertion, code oauth
 	return client, key, err
 }
 
-// noteOutsideClient records the client of x, under each of its names, as one that stands behind the new token. Most assertions name none.
+// noteOutsideClient records the client of x, under each of its names, as one that stands behind the new token.
+// Most assertions have none. An access token that names none could be a blocked client's, so that is recorded too.
 func (p *Pipeline) noteOutsideClient(in *Input, x *assertion, out *Decision, code oauth.Code) error {
 	if x.claims == nil || x.isIDJAG() { // the client that an ID-JAG names is ours
 		return nil
@@ -68,10 +69,18 @@ func (p *Pipeline) noteOutsideClient(in *Input, x *assertion, out *Decision, cod
 		return err
 	}
 	m, _ := in.View.KeyManagerOf(in.Tenant.GetId(), x.issuer.GetIssuer())
-	verify.ForEachTarget(new(x.readBy(p.cfg.ReadExternal, m)), func(kind, name string) bool {
-		client := subscription.ForeignRootClient(m.GetId(), name)
-		if kind == verify.KindClient && client != out.RootClient && len(name) <= maxRootClientID {
+	note := func(client string) {
+		if client != out.RootClient && !slices.Contains(out.outsideClients, client) {
 			out.outsideClients = append(out.outsideClients, client)
+		}
+	}
+	read := x.readBy(p.cfg.ReadExternal, m)
+	if read.GrantsAccess() || read.Kind() == verify.AccessToken {
+		note(client)
+	}
+	verify.ForEachTarget(&read, func(kind, name string) bool {
+		if kind == verify.KindClient && len(name) <= maxRootClientID {
+			note(subscription.ForeignRootClient(m.GetId(), name))
 		}
 		return true
 	})

@@ -74,15 +74,16 @@ type Caller struct {
 	holders [4]string // whose subscriptions count; the rest is empty
 	behind  string    // of whom only a block counts, each followed by a NUL byte
 	guess   string    // the audience that was taken for its client
+
+	hasUnnamedSource bool // it was issued for a token that names no client
 }
 
 // KeyType returns PRODUCTION or SANDBOX.
 func (c *Caller) KeyType() string { return subscription.KeyType(c.IsSandbox) }
 
-// IsUnnamedAt reports whether the token, or the one that it was issued for, names no client, so that it could be anybody's.
+// IsUnnamedAt reports whether the token, or one that it was issued for, names no client, so that it could be anybody's.
 func (c *Caller) IsUnnamedAt(a *API) bool {
-	hasUnnamedRoot := c.holders[2] != "" && subscription.IsUnnamed(c.holders[2])
-	return c.holders[0] == "" || hasUnnamedRoot || c.isMistakenFor(a)
+	return c.holders[0] == "" || c.hasUnnamedSource || c.isMistakenFor(a)
 }
 
 // isMistakenFor reports whether the audience that was taken for the client is that of the API.
@@ -94,6 +95,7 @@ func (c *Caller) isMistakenFor(a *API) bool {
 // that decides about a scope.
 func (t *Table) FindCaller(tenant string, m *Manager, token Token, isUser func() bool) Caller {
 	c := t.findHolders(tenant, m, token, isUser)
+	c.hasUnnamedSource = subscription.IsUnnamed(c.holders[2])
 	if token.IsGuessed {
 		c.guess = token.ClientID
 	}
@@ -106,6 +108,7 @@ func (t *Table) FindCaller(tenant string, m *Manager, token Token, isUser func()
 			name = subscription.OfClient(m.ID, client)
 		}
 		c.behind += name + "\x00"
+		c.hasUnnamedSource = c.hasUnnamedSource || subscription.IsUnnamed(name)
 		if s, ok := t.subscribers.get(key{tenant, name}); ok {
 			c.behind += s.Holder + "\x00"
 		}
