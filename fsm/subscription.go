@@ -85,7 +85,8 @@ func (s step) putSubscription(c *command.PutSubscription) (command.Result, error
 		return reject(r)
 	}
 	next.SandboxOnly = next.GetSandboxOnly() || replaces && old.GetSandboxOnly()
-	next.SelfMade, next.Role = next.GetSelfMade() && old.GetSelfMade() && next.Access() == old.Access(), old.GetRole()
+	grantsNoMore := next.GetState() == old.GetState() && next.Access() <= old.Access()
+	next.SelfMade, next.Role = next.GetSelfMade() && old.GetSelfMade() && grantsNoMore, old.GetRole()
 	if !next.GetSelfMade() { // somebody has decided, so it rests on that
 		next.Role = ""
 	}

@@ -261,6 +261,22 @@ func TestABlockCountsForAClientAssertionFromAnotherServer(t *testing.T) {
 	}
 }
 
+func TestABlockEndsWhatWasIssuedForAnAccessTokenThatNamesNoClient(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	f.create("apis", object{"name": "ledger", "audience": ledger, "subscription": "open"})
+	f.createMachine("job", object{"resources": []string{ledger}})
+	f.create("trusted-issuers", object{
+		"issuer": f.world.URL, "jwks_uri": f.world.URL + "/jwks", "client_id": "job", "bound_claims": object{"sub": []string{"job"}},
+	})
+	form := newForm("grant_type", "client_credentials", "resource", ledger, "client_assertion_type", oauth.ClientAssertionJWT,
+		"client_assertion", f.jwt(object{"sub": "job", "azp": nil, "aud": f.issuer, "scope": "read"}))
+	call := gateway.Request{API: "ledger", Token: f.As("").Expect(200, "POST", "/oauth2/token", form).Field("access_token")}
+	f.awaitReason("", call)
+	f.subscribe("ledger", object{"client_id": "shop", "key_manager": "world", "state": "blocked"})
+	f.awaitReason(gateway.SubscriptionBlocked, call)
+}
+
 func TestABlockReachesASharedKeyAtAServerThatBothTenantsHaveAdded(t *testing.T) {
 	t.Parallel()
 	f := newEndingFixture(t, nil)
@@ -378,10 +394,12 @@ func TestASandboxTokenSaysSo(t *testing.T) {
 func TestOnlyADecisionFreesASubscriptionFromItsRole(t *testing.T) {
 	t.Parallel()
 	b := newLedgerFixture(t)
-	b.patch("apis/ledger", 200, `{"subscription":"self_service","subscription_role":"boss"}`)
+	b.patch("apis/ledger", 200, `{"subscription":"self_service","subscription_role":"boss","sandbox":true}`)
 	ann := text(b.create("users", object{"username": "ann"}), "id")
 	app := b.createApp("Shop", object{"owner": ann})
-	for _, step := range []struct{ patch, want string }{{`{}`, "requested"}, {`{"state":"active"}`, "active"}} {
+	for _, step := range []struct{ patch, want string }{
+		{`{}`, "requested"}, {`{"keys":"sandbox"}`, "requested"}, {`{"state":"active"}`, "active"},
+	} {
 		b.patch("users/"+ann, 200, `{"roles":["boss"]}`)
 		id := b.Send("POST", subscriptions, object{"api": "ledger", "application": path.Base(app)}).Field("id")
 		b.patch("subscriptions/"+id, 200, step.patch)
