@@ -12556,7 +12556,7 @@ components:
     Subscription:
       type: object
       description: Lets an application, or a client that has none, call an API. After a change with `wait=gateways`, it has the members of a receipt too
-      required: [id, api, state, keys, created_at, updated_at]
+      required: [id, api, state, keys, generation, created_at, updated_at]
       properties:
         id: {type: string}
         api: {type: string}
@@ -12569,6 +12569,7 @@ components:
         keys: {type: string, enum: [all, sandbox]}
         production_requested: {type: boolean, description: 'It covers the sandbox, and its developer has asked for all keys'}
         role: {type: string, description: "Nobody has approved it. It is active while the application's owner has this role"}
+        generation: {type: integer, format: int64, description: 'The version number in the ETag. Send it as `If-Match`, or an approval or a deletion lifts a block that was set meanwhile'}
         created_at: {type: integer, format: int64}
         updated_at: {type: integer, format: int64}
         seq: {type: integer, format: int64}

@@ -37,8 +37,9 @@ type SubscriptionInfo struct {
 	ProductionRequested bool   `json:"production_requested,omitempty"`
 	Role                string `json:"role,omitempty"` // it is active while the application's owner has this role
 
-	CreatedAt int64 `json:"created_at"`
-	UpdatedAt int64 `json:"updated_at"`
+	Generation uint64 `json:"generation"` // the number in the ETag
+	CreatedAt  int64  `json:"created_at"`
+	UpdatedAt  int64  `json:"updated_at"`
 }
 
 // DescribeSubscription returns the JSON form of a subscription.
@@ -46,7 +47,7 @@ func DescribeSubscription(v *state.View, s *state.Subscription) SubscriptionInfo
 	info := SubscriptionInfo{
 		ID: base64.RawURLEncoding.EncodeToString([]byte(s.Name())), API: s.GetApi(),
 		State: s.GetState(), Keys: AllKeys, ProductionRequested: s.GetWantsProduction(), Role: s.GetRole(),
-		CreatedAt: s.GetCreatedAt() / 1000, UpdatedAt: s.GetUpdatedAt() / 1000,
+		Generation: s.GetGeneration(), CreatedAt: s.GetCreatedAt() / 1000, UpdatedAt: s.GetUpdatedAt() / 1000,
 	}
 	if s.GetSandboxOnly() {
 		info.Keys = SandboxKeys

@@ -3982,8 +3982,11 @@ type Subscription struct {
 	ClientID        string `json:"client_id,omitzero"`
 	Complete        *bool  `json:"complete,omitzero"`
 	CreatedAt       int64  `json:"created_at"`
-	Head            *int64 `json:"head,omitzero"`
-	ID              string `json:"id"`
+
+	// Generation The version number in the ETag. Send it as `If-Match`, or an approval or a deletion lifts a block that was set meanwhile
+	Generation int64  `json:"generation"`
+	Head       *int64 `json:"head,omitzero"`
+	ID         string `json:"id"`
 
 	// KeyManager Of the client. Absent if it has been deleted
 	KeyManager string `json:"key_manager,omitzero"`

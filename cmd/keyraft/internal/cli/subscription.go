@@ -96,7 +96,11 @@ func newSubscriptionChangeCommand(dial dialer, verb, short string, change func(c
 // buildDecision returns the request that creates or changes the subscription. keys may be "".
 func (x subscriptionChange) buildDecision(state, keys string) admin.Request {
 	if x.stored != nil {
-		return admin.DecideSubscription(x.stored.ID, nil, admin.SubscriptionDecision{State: state, Keys: keys}).Request
+		r := admin.DecideSubscription(x.stored.ID, nil, admin.SubscriptionDecision{State: state, Keys: keys}).Request
+		if state != "blocked" {
+			r.IfMatch = x.stored.etag()
+		}
+		return r
 	}
 	return admin.CreateSubscription(nil, admin.SubscriptionMembers{
 		API: x.filter.API, Application: x.filter.Application, ClientID: x.filter.ClientID, KeyManager: x.filter.KeyManager,
@@ -206,6 +210,7 @@ func newSubscriptionDeleteCommand(c console, dial dialer) *cobra.Command {
 				return err
 			}
 			r := admin.Request{Method: http.MethodDelete, Path: x.stored.collection + "/" + url.PathEscape(x.stored.ID), Query: query}
+			r.IfMatch = x.stored.etag()
 			return x.run(ctx, r, wait.asReceiptOr("deleted"))
 		})
 	wait.add(cmd)
@@ -253,10 +258,14 @@ func newSubscriptionListCommand(dial dialer) *cobra.Command {
 type visibleSubscription struct {
 	ID, API, State, Keys string
 	ProductionRequested  bool `json:"production_requested"`
+	Generation           uint64
 
 	collection string // decisionsPath or requestsPath
 	raw        json.RawMessage
 }
+
+// etag returns the If-Match for a change that would lift a block, if somebody has set one since s was read.
+func (s *visibleSubscription) etag() string { return fmt.Sprintf(`"%d"`, s.Generation) }
 
 // findSubscriptions returns the subscriptions about which the caller decides, and then the others of her applications.
 func (a *api) findSubscriptions(ctx context.Context, filter admin.ListSubscriptionsParams) (found []visibleSubscription, err error) {

@@ -194,3 +194,20 @@ func TestAUsersDepartureSaysWhatItCannotEnd(t *testing.T) {
 		assert.Contains(t, n.runCLI(t, cliCall{args: strings.Fields(line)}).err, "Shop.\nNOT ended at kc: client c1", line)
 	}
 }
+
+func TestAStaleDecisionLiftsNoBlock(t *testing.T) {
+	t.Parallel()
+	w := startWatchedNode(t)
+	e, direct := w.newEnv(t), w.node.Admin(t)
+	e.line(0, "api create orders")
+	for verb, method := range map[string]string{"approve": "PATCH", "delete": "DELETE"} {
+		e.line(0, "client create --id "+verb)
+		id := direct.Expect(201, "POST", "/admin/v1/subscriptions", map[string]any{"api": "orders", "client_id": verb}).Field("id")
+		w.interfere(method+" /admin/v1/subscriptions/", func() bool {
+			direct.Send("PATCH", "/admin/v1/subscriptions/"+id, `{"state":"blocked"}`)
+			return false
+		})
+		e.line(1, "subscription "+verb+" orders --client-id "+verb)
+		assert.Equal(t, "blocked", direct.Expect(200, "GET", "/admin/v1/subscriptions/"+id, nil).Field("state"))
+	}
+}

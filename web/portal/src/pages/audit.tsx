@@ -1,4 +1,5 @@
 import { Button, Checkbox, Code, Group, SimpleGrid, Stack, Text, TextInput } from '@mantine/core'
+import { useQuery } from '@tanstack/react-query'
 import { useState, type ChangeEvent } from 'react'
 import { call, save, stamp } from '../api/client'
 import { Failure, Listing, Page, useAct } from '../parts/parts'
@@ -20,6 +21,8 @@ const Audit = () => {
   const [hideLogins, setHideLogins] = useState(false)
   const query = new URLSearchParams({ ...asked, ...(hideLogins && { hide_logins: 'true' }) }).toString()
   const download = useAct(() => save(`/admin/v1/audit/export${query && `?${query}`}`, `keyraft-audit-${stamp()}.ndjson`), [])
+  // A filter takes any text, since the log outlives its records. The latest rows suggest some.
+  const latest = useQuery({ queryKey: ['audit', 'choices'], queryFn: ({ signal }) => call('get', '/admin/v1/audit', { query: { limit: 200 }, signal }) }).data?.items ?? []
   const field = (name: keyof Filter) => ({ label: t(`audit.${name}`), value: typed[name] ?? '', onChange: (e: ChangeEvent<HTMLInputElement>) => setTyped({ ...typed, [name]: e.currentTarget.value }) })
   return (
     <Page title={t('audit.title')} intro={t('audit.intro')} actions={<Button variant="default" loading={download.isPending} onClick={() => download.mutate()}>{t(query ? 'audit.export_found' : 'audit.export')}</Button>}>
@@ -28,8 +31,9 @@ const Audit = () => {
         <Stack>
           <SimpleGrid cols={{ base: 1, xs: 2, md: 3 }}>
             {times.map((name) => <TextInput key={name} type="datetime-local" max="9999-12-31T23:59" {...field(name)} />)}
-            {filters.map((name) => <TextInput key={name} {...field(name)} />)}
+            {filters.map((name) => <TextInput key={name} list={`audit-${name}`} {...field(name)} />)}
           </SimpleGrid>
+          {filters.map((name) => <datalist key={name} id={`audit-${name}`}>{[...new Set(latest.map((r) => r[name]))].sort().map((value) => value && <option key={value} value={value} />)}</datalist>)}
           <Group><Button type="submit" variant="light">{t('common.search')}</Button><Checkbox label={t('audit.hide_logins')} checked={hideLogins} onChange={(e) => setHideLogins(e.currentTarget.checked)} /></Group>
         </Stack>
       </form>

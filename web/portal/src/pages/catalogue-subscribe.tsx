@@ -60,7 +60,7 @@ export const Subscribe = ({ api, onClose }: { api: Entry; onClose: () => void })
   const subscribe = async (application: string) => {
     const s = await call('post', '/devportal/v1/subscriptions', { body: { application, api: api.name, keys: v.keys } })
     if (!admin || (s.state === 'active' && !s.production_requested)) return s
-    return call('patch', '/admin/v1/subscriptions/{id}', { path: { id: s.id }, body: { state: 'active', keys: v.keys } })
+    return call('patch', '/admin/v1/subscriptions/{id}', { path: { id: s.id }, body: { state: 'active', keys: v.keys }, match: `"${s.generation}"` })
   }
   const created = useRef<string>(undefined) // a second attempt must not create it again
   const create = useAct(async () => {

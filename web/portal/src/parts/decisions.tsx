@@ -87,7 +87,8 @@ const Actions = ({ of: s, report }: { of: Subscription; report: Report }) => {
     queryKey: ['apis', 'has sandbox', s.api], enabled: s.state === 'requested' || mayNarrow,
     queryFn: async ({ signal }) => Boolean((await call('get', '/admin/v1/apis/{id}', { path: { id: idOf(s.api) }, signal })).sandbox),
   }).data
-  const patch = (body: Decision, query?: typeof withReceipt) => call('patch', '/admin/v1/subscriptions/{id}', { path, query, body })
+  const match = `"${s.generation}"` // or an approval or a deletion would lift a block that somebody has set meanwhile
+  const patch = (body: Decision, query?: typeof withReceipt) => call('patch', '/admin/v1/subscriptions/{id}', { path, query, body, match: body.state === 'active' ? match : undefined })
   const decide = useAct(async (body: Decision) => {
     // It may have been blocked while it was only a request, so the user must know what it will give.
     if (s.state === 'blocked') await question.ask({ title, body: <Text>{t(`subs.unblock_${s.keys}`)}</Text>, label: t('subs.unblock') })
@@ -99,7 +100,7 @@ const Actions = ({ of: s, report }: { of: Subscription; report: Report }) => {
   const replace = () => call('post', '/admin/v1/subscriptions', { query: withReceipt, body: { api: s.api, application: s.application, state: 'blocked' } })
   const block = async () => report((await (s.application ? replace() : patch({ state: 'blocked' }, withReceipt))) as Revocation)
   const narrow = async () => report((await patch({ keys: 'sandbox' }, withReceipt)) as Revocation)
-  const remove = async (query?: typeof withReceipt) => report(await call('delete', '/admin/v1/subscriptions/{id}', { path, query }))
+  const remove = async (query?: typeof withReceipt) => report(await call('delete', '/admin/v1/subscriptions/{id}', { path, query, match }))
   const danger = (label: string, text: string, act: () => Promise<unknown>) => <Danger subtle label={label} title={title} text={text} act={act} changes={subscriptionLists} />
   const isRequest = s.state === 'requested'
   const mayWiden = isRequest ? s.keys === 'all' : s.state === 'active' && s.keys === 'sandbox'
