@@ -41,14 +41,14 @@ func writeMetadata(c *fasthttp.RequestCtx, response *sdk.MetadataResponse, statu
 // which then needs a token as usual.
 //
 // A proxy may send such a request on to the MCP server, and some servers ignore the path. The request must
-// therefore have the exact path and no query, and must not belong to a session.
+// therefore have the exact path and no query, and must ask nothing of that server.
 func (s *Server) findMetadata(in *inputs) *sdk.MetadataResponse {
 	v := &in.values
 	if s.cfg.Metadata == nil || !sdk.IsMetadataPath(v[inURI]) {
 		return nil
 	}
 	isUnclear := in.problem != "" || in.override != "" || len(in.claimHeaders) > 0
-	if isUnclear || in.mcp.HasSession() {
+	if isUnclear || in.mcp.IsForServer() {
 		return nil
 	}
 	r := sdk.MetadataRequest{Method: v[inMethod], Host: v[inHost], Path: v[inURI], Tenant: v[inTenant], ExactHost: v[inAPI] == ""}

@@ -152,8 +152,9 @@ func (in *apiBody) checkPublishedMCP(tenant, name string) error {
 		return err
 	}
 	// GET reads the events of a session, and DELETE ends it.
+	api.MCP = nil // only its paths count here
 	isPublic := func(method string) bool {
-		return api.IsPublic(match.Request{Method: method, URL: in.Audience[0], TrustMCPHeaders: true})
+		return api.IsPublic(match.Request{Method: method, URL: in.Audience[0]})
 	}
 	if slices.ContainsFunc([]string{"POST", "GET", "DELETE"}, isPublic) {
 		return invalidField("resources", "a public resource covers the MCP server's address, so no rule would apply; make only other paths public")

@@ -17,8 +17,12 @@ const (
 	headerMCPSession = "Mcp-Session-Id"
 )
 
-// headerSocketKey shows a WebSocket handshake (RFC 6455 §4.1). Proxies keep Upgrade to themselves.
-const headerSocketKey = "Sec-WebSocket-Key"
+// isSocketHeader reports whether a header shows a WebSocket handshake. Proxies keep Upgrade to themselves, and HTTP/2 sends no key
+// (RFC 6455 §4.1, RFC 8441 §5).
+func isSocketHeader(name string) bool {
+	name = PlainHeaderName(name)
+	return strings.EqualFold(name, "Sec-WebSocket-Key") || strings.EqualFold(name, "Sec-WebSocket-Version")
+}
 
 const (
 	// ToolsCall is the MCP method that runs a tool.
@@ -87,8 +91,8 @@ func NewMCPRequest(method, name string) *MCPRequest {
 
 // IsMCPHeader reports whether a request header must be passed to WithHeader.
 func IsMCPHeader[Text string | []byte](name Text) bool {
-	if len(name) == len(headerSocketKey) && name[0]|0x20 == 's' {
-		return strings.EqualFold(PlainHeaderName(string(name)), headerSocketKey)
+	if len(name) >= len("Sec-WebSocket-Key") && name[0]|0x20 == 's' && name[4]|0x20 == 'w' {
+		return isSocketHeader(string(name))
 	}
 	return len(name) > 4 && name[0]|0x20 == 'm' && strings.EqualFold(PlainHeaderName(string(name[:4])), "Mcp-")
 }
@@ -110,7 +114,7 @@ func (m *MCPRequest) WithHeader(name, value string) *MCPRequest {
 		field = &m.version
 	default:
 		m.session = m.session || strings.EqualFold(plain, headerMCPSession)
-		m.socket = m.socket || strings.EqualFold(plain, headerSocketKey)
+		m.socket = m.socket || isSocketHeader(name)
 		return m
 	}
 	value = strings.Trim(value, " \t")
@@ -126,8 +130,14 @@ func (m *MCPRequest) WithHeader(name, value string) *MCPRequest {
 	return m
 }
 
-// HasSession reports whether the request has the header Mcp-Session-Id.
-func (m *MCPRequest) HasSession() bool { return m != nil && m.session }
+// IsForServer reports whether the request belongs to a session, names a call or opens a WebSocket. A server that ignores the path
+// would act on it.
+func (m *MCPRequest) IsForServer() bool {
+	if m == nil {
+		return false
+	}
+	return m.session || m.socket || m.method != ""
+}
 
 // mayHideCalls reports whether the request may have a body or a WebSocket with operations that the gateway does not know.
 // Headers vouch for a body only since MCP 2026-07-28: a server must compare them, or refuse the version.
@@ -135,8 +145,12 @@ func (r *Request) mayHideCalls() bool {
 	if r.TrustMCPHeaders {
 		return false
 	}
-	if m := r.MCP; m != nil && (m.socket || m.complete || m.vouchesForBody()) {
-		return m.socket
+	switch m := r.MCP; {
+	case m == nil:
+	case m.socket:
+		return true
+	case m.complete || m.vouchesForBody():
+		return false
 	}
 	return mayHaveBody(r.Method) || r.Override != "" && mayHaveBody(r.Override)
 }

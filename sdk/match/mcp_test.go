@@ -168,9 +168,9 @@ func TestUnseenBodyNeedsEveryScopeThatItMightNeed(t *testing.T) {
 			t.Errorf("%s at a public path passes: got %v, want %v", method, got, want)
 		}
 	}
-	for call, want := range map[string]bool{"resources/list": true, "subscriptions/listen": false} {
-		assert.Equal(t, want, api.IsPublic(Request{Method: "POST", URL: "/health", MCP: withHeaders(modern + call)}), call)
-	}
+	assert.False(t, api.IsPublic(Request{Method: "POST", URL: "/health", MCP: withHeaders(modern + "resources/list")}))
+	assert.False(t, api.IsPublic(Request{Method: "POST", URL: "/health", TrustMCPHeaders: true}))
+	assert.False(t, api.IsPublic(Request{Method: "GET", URL: "/health", MCP: withHeaders("Mcp-Session-Id: 1")}))
 }
 
 func TestRuleCoversEveryMethodThatNamesItsTarget(t *testing.T) {
@@ -269,7 +269,7 @@ func FuzzMCPBody(f *testing.F) {
 func TestAWebSocketNeedsTheScopesOfAllMCPRules(t *testing.T) {
 	t.Parallel()
 	api := newMCPServer(t)
-	for _, headers := range []string{"Sec-WebSocket-Key: a", "sec-websocket-key: a|MCP-Protocol-Version: 2026-07-28|Mcp-Method: tools/list"} {
+	for _, headers := range []string{"Sec-WebSocket-Version: 13", "sec-websocket-key: a|MCP-Protocol-Version: 2026-07-28|Mcp-Method: tools/list"} {
 		handshake := Request{Method: "GET", URL: "/health", MCP: withHeaders(headers)}
 		needs, _ := api.CheckScopes("use", handshake)
 		assert.Subset(t, needs, []string{"admin", "secret"}, headers)

@@ -370,8 +370,11 @@ func (a *API) IsPublic(r Request) bool {
 	if a.Disabled || r.URL == "" || !a.routeTree().public {
 		return false
 	}
-	if a.MCP != nil && len(a.mcpRoutes().strictest) > len(a.Scopes) { // a server that ignores the path would run the calls
-		if needs, problem := a.MCPScopes(r); r.mayHideCalls() || problem != "" || len(needs) > len(a.Scopes) {
+	if a.MCP != nil { // a server that ignores the path would run the calls
+		r.TrustMCPHeaders = false
+		calls, problem := r.MCP.listCalls(a.MCP, r.Method, nil)
+		mayCall := len(calls) > 0 || r.mayHideCalls()
+		if mayCall || problem != "" || r.MCP.IsForServer() {
 			return false
 		}
 	}

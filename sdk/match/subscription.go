@@ -67,15 +67,15 @@ type Token struct {
 // Caller says who calls with a token or an API key. Equal values mean the same.
 type Caller struct {
 	Application string // its ID, or ""
-	IsSandbox   bool
-	IsSuspended bool   // another key manager has issued the token to a suspended application
 	Scope       string // the token's scopes that count
+	IsSandbox   bool
+	IsSuspended bool // another key manager has issued the token to a suspended application
+
+	hasUnnamedSource bool // it was issued for a token that names no client
 
 	holders [4]string // whose subscriptions count; the rest is empty
 	behind  string    // of whom only a block counts, each followed by a NUL byte
 	guess   string    // the audience that was taken for its client
-
-	hasUnnamedSource bool // it was issued for a token that names no client
 }
 
 // KeyType returns PRODUCTION or SANDBOX.

@@ -291,6 +291,7 @@ func TestMCPServerBehindTheGateway(t *testing.T) {
 		f.checkMode(t, 204, false, ask)
 		expectChallenge(t, "a POST to the metadata", ask("POST", sdk.MetadataPath), 401)
 		expectChallenge(t, "the metadata's path with a session", ask("GET", sdk.MetadataPath, "Mcp-Session-Id", "1"), 401)
+		expectChallenge(t, "the metadata's path as a WebSocket", ask("GET", sdk.MetadataPath, "Sec-WebSocket-Version", "13"), 401)
 		expectChallenge(t, "a path behind the metadata", ask("GET", sdk.MetadataPath+"/../../mcp"), 401)
 	})
 	t.Run("ext_authz", func(t *testing.T) {
