@@ -68,6 +68,8 @@ type assertion struct {
 	isLogin bool                     // a SAML provider issued it to an application, not to the token endpoint
 	own     *federation.OwnAssertion // set if that provider is the tenant itself
 
+	samlLoginAt int64 // AuthnInstant in Unix seconds, or 0
+
 	// resolveSubject fills in the following fields.
 	subject      string      // as its issuer names it
 	sub          string      // as a new token names it, unless it is a local user; see chooseSubject

@@ -248,10 +248,11 @@ func isStopped(in *Input, x *assertion, issuer string) bool {
 	return isEarlier || x.claims != nil && isRevoked(state.SourceLink(issuer, verify.KindToken, x.claims.TokenID()))
 }
 
-// dateOfLogin returns the assertion's auth_time if that is before issuedAt. What ends a person's access also ends her logins,
-// from which another server may go on issuing. Both are Unix seconds.
+// dateOfLogin returns the assertion's AuthnInstant or auth_time if that is before issuedAt. What ends a person's access also ends her
+// logins, from which another server may go on issuing. Both are Unix seconds.
 func (x *assertion) dateOfLogin(issuedAt int64) int64 {
-	return (&verify.Claims{IssuedAt: issuedAt, LoginAt: verify.DateOf(x.fields["auth_time"])}).DateFor(verify.KindSubject)
+	loginAt := cmp.Or(x.samlLoginAt, verify.DateOf(x.fields["auth_time"]))
+	return (&verify.Claims{IssuedAt: issuedAt, LoginAt: loginAt}).DateFor(verify.KindSubject)
 }
 
 // isStoppedAt reports whether the stop with this link covers an assertion from issuedAt, in Unix seconds.

@@ -40,6 +40,8 @@ func TestAStopSparesLaterSAMLAssertions(t *testing.T) {
 	w.AdvanceClock(2 * time.Second)
 	out, err := w.requestSAMLBearer(earlier)
 	w.expectError("an assertion from before the stop", out, err, oauth.InvalidGrant)
+	out, err = w.requestSAMLBearer(w.samlAssertion(func(g *saml.Grant) { g.Login.At = g.Now - 600 }))
+	w.expectError("a new assertion of a login from before the stop", out, err, oauth.InvalidGrant)
 	w.expectClaims(w.requestSAMLBearer(w.samlAssertion()))
 }
 

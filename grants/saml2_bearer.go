@@ -109,6 +109,9 @@ func (g samlBearer) verifyAssertion(ctx context.Context, v *state.View, tenant, 
 		return nil, oauth.InvalidGrant.Withf("%s", saml.ErrNoSubject)
 	}
 	x.issuedAt = a.IssuedAt
+	if x.own == nil { // or else its session decides
+		x.samlLoginAt = a.Login.At
+	}
 	x.use = OneTime{Kind: saml.ConsumedKind, ID: a.UsedID(), ExpiresAt: a.LastUse() + assertionSkew}
 	return x, x.checkBoundClaims(oauth.InvalidGrant)
 }
