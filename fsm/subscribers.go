@@ -277,9 +277,11 @@ func (s step) limitScopes(row *state.Subscriber, app *state.Application, key *st
 	tenant, _ := s.Tenant(row.GetTenant())
 	owner, _, err := s.findOwner(app)
 	names, isLimited := key.ScopesIn(row.GetTenant())
+	// An administrator who creates a key for a developer approves only what it names. A mapped client had its scopes before.
+	isLeftToDeveloper := !isLimited && !key.GetMapped() && app.GetOwner() != ""
 	holder := policy.ForKey(&s.View, tenant, policy.Key{
 		Application: app, Owner: owner, Scopes: names,
-		IsApproved: app.GetTenant() == row.GetTenant() && key.GetApprovedBy() != "",
+		IsApproved: app.GetTenant() == row.GetTenant() && key.GetApprovedBy() != "" && !isLeftToDeveloper,
 		HasNoRoles: key.GetRolesUnchecked(),
 	})
 	// Its tokens for itself outlive a change of its grant types, so these do not tell that a token is a user's.

@@ -467,6 +467,8 @@ func TestAMembersKeyWithoutScopesHasNoRestrictedOnes(t *testing.T) {
 	assert.Empty(t, withheldFrom(&b.Client, "SANDBOX"))
 	edited := b.Await(200, "PUT", app+"/keys/"+ids["PRODUCTION"], object{"redirect_uris": []string{callback}})
 	assert.ElementsMatch(t, []string{"audit", "pay"}, rowOf(edited).GetWithheld(), "after an administrator's edit")
+	hers := b.createApp("Till", object{"owner": b.userID("ann")})
+	assert.Contains(t, rowOf(b.Await(201, "POST", hers+"/keys", keyRequest("corp", "PRODUCTION"))).GetWithheld(), "audit")
 
 	forUsers := object{"grant_types": []string{"authorization_code"}, "redirect_uris": []string{callback}, "scopes": []string{"pay"}}
 	row := rowOf(member.Await(200, "PUT", app+"/keys/"+ids["PRODUCTION"], forUsers))
