@@ -171,6 +171,9 @@ func (a *api) createSubscription(r *request) error {
 	if err != nil {
 		return err
 	}
+	if !r.mayDecideFor(in.API) { // before an error tells her anything about the subscriber
+		return httpapi.NewProblem(fasthttp.StatusForbidden, "forbidden", "api", "the API %s is not yours", in.API)
+	}
 	s := &state.Subscription{Tenant: r.tenant, Api: in.API, State: state.SubscriptionActive}
 	if s.Holder, err = a.findHolder(r, in.subscriber); err != nil {
 		return err
