@@ -75,7 +75,9 @@ func (l *Broker) checkNotSignedOut(ctx context.Context, k *loginState, a *Extern
 	if v.Epoch() != k.Epoch || v.HasSignedOut(k.Tenant, a.Pending) {
 		return nil, errLoginState
 	}
-	said, err := json.Marshal(l.mapUser(a))
+	person := l.mapUser(a)
+	slices.Sort(person.Roles)
+	said, err := json.Marshal(person)
 	if err != nil {
 		return nil, err
 	}

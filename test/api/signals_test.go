@@ -193,7 +193,7 @@ func TestALoginThatIsUnderWayGivesADeletedLinkedUserNoNewAccount(t *testing.T) {
 	p := newFakeProvider(t, nil)
 	p.patch("identity-providers/corp", 200, `{"link_email":true}`)
 	ann := object{"email": "ann@example.com", "email_verified": true}
-	id := p.Expect(201, "POST", "/admin/v1/users", object{"username": "ann@example.com", "email": "ann@example.com", "email_verified": true}).Field("id")
+	id := text(p.create("users", object{"username": "ann@example.com", "email": "ann@example.com", "email_verified": true}), "id")
 	require.Equal(t, id, p.login(ann)["sub"])
 	p.Browser = p.newBrowser()
 	atProvider := p.Open(t, findLink(t, p.Open(t, authorizePath()), "provider=corp"))
@@ -238,8 +238,10 @@ func TestALoginThatIsUnderWayDoesNotUndoALaterOne(t *testing.T) {
 			first: object{"sub": "1", "preferred_username": "cfo"}, held: object{"sub": "1", "preferred_username": "cfo"},
 			later: object{"sub": "1", "preferred_username": "mallory"},
 		},
-		"a role that was never stored": {first: object{"sub": "2"}, held: object{"sub": "2", "groups": []string{"hr"}}, later: object{"sub": "2"}},
-		"two tabs":                     {first: object{"sub": "3"}, held: object{"sub": "3", "name": "C"}, later: object{"sub": "3", "name": "C"}, signsIn: true},
+		"a role that was never stored": {
+			first: object{"sub": "2"}, held: object{"sub": "2", "groups": []string{"hr"}}, later: object{"sub": "2"},
+		},
+		"two tabs": {first: object{"sub": "3"}, held: object{"sub": "3", "name": "C"}, later: object{"sub": "3", "name": "C"}, signsIn: true},
 	} {
 		p.login(c.first)
 		held := p.newBrowser()
