@@ -43,7 +43,7 @@ func (s step) endElsewhere(p *state.Principal, issuedBefore, until int64) (seq u
 
 // targetsOf returns the target of e. A jti also ends as an opaque token, because a server may take it for one, as WSO2 does.
 func targetsOf(e *state.Ending) []string {
-	if e.Kind == "token" && !outside.IsHashed(e.Target) && len(e.Manager.GetTokenHandling()) > 0 {
+	if e.Kind == "token" && !outside.IsHashed(e.Target) {
 		return []string{outside.Hashed(e.Target), e.Target}
 	}
 	return []string{e.Target}
