@@ -26,6 +26,7 @@ const (
 	deletedAPI         = "api"
 	deletedScope       = "scope"
 	deletedGroup       = "group"
+	deletedRole        = "role"
 )
 
 // These limits keep a state.Deletion within a row of a snapshot. Parts beyond them cannot come back.
@@ -168,7 +169,7 @@ func (s step) describeApplication(a *state.Application, keys []*state.Applicatio
 }
 
 // describeHolder describes an application or a client with its subscriptions.
-func (s step) describeHolder(record proto.Message, tenant, holder string) *state.Deletion {
+func (s step) describeHolder(record dated, tenant, holder string) *state.Deletion {
 	all, err := s.SubscriptionsOf(tenant, holder)
 	s.Fail(err)
 	return describeWith(record, all)
@@ -229,8 +230,17 @@ func (s step) noteLeftPlace(old, next *state.API) {
 	}
 }
 
-func describeWith(record proto.Message, subscriptions []*state.Subscription) *state.Deletion {
-	d := &state.Deletion{Parts: partsOfFields(record)}
+// dated is a record that knows when it was created.
+type dated interface {
+	proto.Message
+	GetCreatedAt() int64
+}
+
+// partOfCreation tells a record from a namesake.
+func partOfCreation(record dated) uint64 { return hashPart("created", record.GetCreatedAt()) }
+
+func describeWith(record dated, subscriptions []*state.Subscription) *state.Deletion {
+	d := &state.Deletion{Parts: append(partsOfFields(record), partOfCreation(record))}
 	for _, s := range subscriptions {
 		if s.GetState() != state.SubscriptionBlocked {
 			d.Parts = append(d.Parts, partOf(s))

@@ -35,11 +35,13 @@ func (p *recordPlan) narrow(kind, id string, record proto.Message) *state.Deleti
 		switch {
 		case isAsDeleted(m, f, d):
 		case narrowField(m, f, d):
-			if hasLostAll := !m.Has(f) && d.Has(partOfField(f)); hasLostAll && allowsMoreIfEmpty(f) {
+			if hasLostAll := !m.Has(f) && d.Has(partOfField(f)); hasLostAll && allowsMoreIfEmpty(m, f) {
 				p.Fail(refuseRecord(RecordConflicts, "the %s %q had other %s when it was deleted than any in the backup; "+
 					"use a newer backup, or create it anew", kind, id, f.Name()))
 			}
-			narrowed = append(narrowed, string(f.Name()))
+			if narrowed = append(narrowed, string(f.Name())); lacksLaterItems(m, f, d) {
+				others = append(others, string(f.Name()))
+			}
 		default:
 			others = append(others, string(f.Name()))
 		}
@@ -67,6 +69,7 @@ func narrowDeleted[M proto.Message](r *rewrite, kind, id string, backup M) (M, *
 	}
 	setField(record, "disabled", true)
 	r.dropDeletedGroups(record)
+	r.warnOfNamesakes(record)
 	return record, d
 }
 
@@ -79,9 +82,11 @@ func (r *rewrite) narrowTo(d *state.Deletion, kind, id string, record proto.Mess
 		case isAsDeleted(m, f, d):
 		case !narrowField(m, f, d):
 			others = append(others, string(f.Name()))
-		case !m.Has(f) && allowsMoreIfEmpty(f):
+		case !m.Has(f) && allowsMoreIfEmpty(m, f):
 			m.Set(f, before.Get(f))
 			r.warn("the %s %q has the backup's %s, which it had all lost; change them before you enable it", kind, id, f.Name())
+		case lacksLaterItems(m, f, d):
+			others = append(others, string(f.Name()))
 		}
 	}
 	r.warnOfOldValues(kind, id, others)
@@ -121,10 +126,13 @@ func isAsDeleted(m protoreflect.Message, f protoreflect.FieldDescriptor, d *stat
 
 // checkUnchanged refuses a scope or a group unless the backup has it as it was deleted. It cannot be disabled, so nobody
 // could check it before it counts.
-func (p *recordPlan) checkUnchanged(kind, name string, record proto.Message) error {
+func (p *recordPlan) checkUnchanged(kind, name string, record dated) error {
 	d, err := p.running.Deletion(p.tenant, kind, name)
 	if p.Fail(err); d == nil {
 		return refuseRecord(RecordConflicts, "the cluster no longer knows what the %s %q allowed when it was deleted; create it anew", kind, name)
+	}
+	if !d.Has(partOfCreation(record)) {
+		return refuseRecord(RecordConflicts, "another %s has had the name %q since the backup; use a newer backup, or create it anew", kind, name)
 	}
 	m := record.ProtoReflect()
 	for _, f := range comparedFields(m) {
@@ -173,7 +181,15 @@ func narrowField(m protoreflect.Message, f protoreflect.FieldDescriptor, d *stat
 	return true
 }
 
-func allowsMoreIfEmpty(f protoreflect.FieldDescriptor) bool {
+// lacksLaterItems reports whether a record has got roles or groups after the backup. One of them may have shut it out.
+func lacksLaterItems(m protoreflect.Message, f protoreflect.FieldDescriptor, d *state.Deletion) bool {
+	return (f.Name() == "roles" || f.Name() == "groups") && !isAsDeleted(m, f, d)
+}
+
+func allowsMoreIfEmpty(m protoreflect.Message, f protoreflect.FieldDescriptor) bool {
+	if c, ok := m.Interface().(*state.Client); ok && f.Name() == "resources" {
+		return c.GetAgent() != nil
+	}
 	return ruleOf(f) == takeOverlap && !strings.HasSuffix(string(f.Name()), "redirect_uris")
 }
 
@@ -268,6 +284,7 @@ func (p *recordPlan) addApplication(a *state.Application) error {
 // addKey adds the key of a built-in client. It drops an unfinished update, because nothing would finish it.
 func (p *recordPlan) addKey(k *state.ApplicationKey) {
 	k.State, k.Step, k.Error, k.Until = state.KeyCreated, "", "", 0
+	k.Managed = false // an administrator may have taken the mapped client's secret from the developers since
 	p.c.Keys = append(p.c.Keys, k)
 }
 
@@ -341,6 +358,9 @@ func (p *recordPlan) addClient(c *state.Client) error {
 	if _, isTaken := p.running.Client(p.tenant, c.GetId()); isTaken {
 		return refuseRecord(RecordConflicts, "another client has the ID %q now; delete that one first", c.GetId())
 	}
+	if parent := c.GetAgent().Parent(); parent != "" && p.hasLostClient(parent) {
+		p.warn("its parent %q was deleted after the backup, and may be another agent now; check that before you enable it", parent)
+	}
 	hadSecrets := len(c.GetSecrets()) > 0
 	d := p.narrow(deletedClient, c.GetId(), c)
 	p.warnOfDetachedIssuers(c.GetId())
@@ -349,7 +369,7 @@ func (p *recordPlan) addClient(c *state.Client) error {
 		p.warn("the secret of the client %q was replaced after the backup, so give it a new one", c.GetId())
 	}
 	p.c.Clients = append(p.c.Clients, c)
-	p.addSubscriptions(d, "", subscription.OfClient(0, c.GetId()))
+	p.addSubscriptions(ownDeletion(d, c), "", subscription.OfClient(0, c.GetId()))
 	return p.checkNames(c)
 }
 
@@ -381,13 +401,21 @@ func (p *recordPlan) addAPI(api *state.API) error {
 		}
 	}
 	p.c.Api = api
-	p.addSubscriptions(d, api.GetName(), "")
+	p.addSubscriptions(ownDeletion(d, api), api.GetName(), "")
 	for _, scope := range p.c.GetScopes() {
 		if err := cmp.Or(p.checkUnchanged(deletedScope, scope.GetName(), scope), p.checkNames(scope)); err != nil {
 			return err
 		}
 	}
 	return p.checkNames(api)
+}
+
+// ownDeletion returns d, or one without parts if a namesake has left it. That cannot tell what the record had. d may be nil.
+func ownDeletion(d *state.Deletion, record dated) *state.Deletion {
+	if d != nil && !d.Has(partOfCreation(record)) {
+		return &state.Deletion{}
+	}
+	return d
 }
 
 // addSubscriptions adds the subscriptions to an API or those of a holder, as they were at the deletion. Every block that the

@@ -206,6 +206,12 @@ func (p *recordPlan) add(record proto.Message) error {
 		if err := p.checkUnchanged(deletedScope, m.GetName(), m); err != nil {
 			return err
 		}
+	case *state.Role:
+		p.c.Role = m
+		d, err := p.running.Deletion(p.tenant, deletedRole, m.GetName())
+		if p.Fail(err); !d.Has(partOfCreation(m)) { // rules that were made for a namesake may still name it
+			m.CreatedAt = p.now
+		}
 	case *state.Group:
 		if err := p.addGroup(m); err != nil {
 			return err
@@ -240,17 +246,11 @@ func (p *recordPlan) add(record proto.Message) error {
 // checkNames refuses a record that names a missing role, group or scope. The command's own scopes count as present.
 // A namesake of one may give more, so it warns of that, or refuses a record that cannot be disabled.
 func (p *recordPlan) checkNames(record proto.Message) error {
-	for _, ref := range state.NamedBy(record) {
-		older, existed := p.backup.Rules(p.tenant).CreatedAt(ref)
-		newer, exists := p.running.Rules(p.tenant).CreatedAt(ref)
-		switch {
-		case !existed || !exists || newer == older:
-		case setField(proto.Clone(record), "disabled", true):
-			p.warn("the %s %q was deleted and created again after the backup; check it before you enable what names it", ref.Kind, ref.Name)
-		default:
-			return refuseRecord(RecordConflicts, "it needs the %s %q, which was deleted and created again after the backup, and may give more; "+
-				"create the record anew", ref.Kind, ref.Name)
-		}
+	if setField(proto.Clone(record), "disabled", true) {
+		p.warnOfNamesakes(record)
+	} else if refs := p.findNamesakes(record); refs != nil {
+		return refuseRecord(RecordConflicts, "it needs the %s %q, which was deleted and created again after the backup, and may give more; "+
+			"create the record anew", refs[0].Kind, refs[0].Name)
 	}
 	var scopes []string
 	for _, scope := range p.c.GetScopes() {
@@ -262,6 +262,25 @@ func (p *recordPlan) checkNames(record proto.Message) error {
 		return refuseRecord(RecordConflicts, "it needs the %s %q, which is deleted too; restore that first", first.Kind, first.Name)
 	}
 	return err
+}
+
+// findNamesakes returns the roles, groups and scopes that a record names, and that were deleted and created again after the backup.
+func (r *rewrite) findNamesakes(record proto.Message) (found []state.Ref) {
+	tenant := firstText(record, "tenant")
+	for _, ref := range state.NamedBy(record) {
+		older, existed := r.backup.Rules(tenant).CreatedAt(ref)
+		if newer, exists := r.running.Rules(tenant).CreatedAt(ref); existed && exists && newer != older {
+			found = append(found, ref)
+		}
+	}
+	return found
+}
+
+func (r *rewrite) warnOfNamesakes(record proto.Message) {
+	for _, ref := range r.findNamesakes(record) {
+		r.warn("the %s %q was deleted and created again after the backup; check it before you enable %q",
+			ref.Kind, ref.Name, firstText(record, "username", "name", "id", "entity_id", "issuer"))
+	}
 }
 
 // rehearse applies a copy of the command to the running state without a commit, and reports what it does.

@@ -117,12 +117,6 @@ func (r *revival) create(record proto.Message, put command.Command) bool {
 	return true
 }
 
-// dated is a record that knows when it was created.
-type dated interface {
-	proto.Message
-	GetCreatedAt() int64
-}
-
 // createAsOld is create for a record that others name. It keeps its time of creation, which tells it from a namesake when one of
 // those comes back later.
 func createAsOld[M dated](r *revival, record M, put command.Command, store func(M)) bool {
@@ -217,6 +211,7 @@ func (r *revival) reviveCredential(u *state.User, c *state.Credential) (reason s
 
 func (r *revival) reviveAPI(api *state.API) bool {
 	scopes := r.c.GetScopes()
+	api.Restored = true
 	if !createAsOld(r, api, &command.PutAPI{Api: api, NewScopes: scopes}, func(next *state.API) { r.PutAPI(api, next) }) {
 		return false
 	}

@@ -38,6 +38,7 @@ func (s step) deleteRole(c *command.DeleteRole) (command.Result, error) {
 		return reject(command.Conflict)
 	}
 	s.DeleteRole(c.GetTenant(), c.GetName())
+	s.noteDeletion(c.GetTenant(), deletedRole, c.GetName(), describeWith(old, nil))
 	return command.Result{}, nil
 }
 

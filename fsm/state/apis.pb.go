@@ -34,7 +34,8 @@ type API struct {
 	Description string                 `protobuf:"bytes,6,opt,name=description,proto3" json:"description,omitempty"` // for the catalogue
 	Address     string                 `protobuf:"bytes,7,opt,name=address,proto3" json:"address,omitempty"`         // URL at which developers call the API
 	Disabled    bool                   `protobuf:"varint,8,opt,name=disabled,proto3" json:"disabled,omitempty"`
-	Owner       string                 `protobuf:"bytes,23,opt,name=owner,proto3" json:"owner,omitempty"` // the API developer, in the form of Application.owner; "": the tenant's administrators
+	Restored    bool                   `protobuf:"varint,27,opt,name=restored,proto3" json:"restored,omitempty"` // it has come back from a backup, and no administrator has changed it since
+	Owner       string                 `protobuf:"bytes,23,opt,name=owner,proto3" json:"owner,omitempty"`        // the API developer, in the form of Application.owner; "": the tenant's administrators
 	// Which tokens it takes.
 	EveryKeyManager bool             `protobuf:"varint,9,opt,name=every_key_manager,json=everyKeyManager,proto3" json:"every_key_manager,omitempty"`
 	KeyManagers     []*KeyManagerRef `protobuf:"bytes,10,rep,name=key_managers,json=keyManagers,proto3" json:"key_managers,omitempty"`            // accepted key managers unless every_key_manager is set; empty: none
@@ -148,6 +149,13 @@ func (x *API) GetAddress() string {
 func (x *API) GetDisabled() bool {
 	if x != nil {
 		return x.Disabled
+	}
+	return false
+}
+
+func (x *API) GetRestored() bool {
+	if x != nil {
+		return x.Restored
 	}
 	return false
 }
@@ -995,7 +1003,7 @@ var File_fsm_state_apis_proto protoreflect.FileDescriptor
 
 const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
-	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\"\x8f\b\n" +
+	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\"\xab\b\n" +
 	"\x03API\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1004,7 +1012,8 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\acontext\x18\x05 \x01(\tR\acontext\x12 \n" +
 	"\vdescription\x18\x06 \x01(\tR\vdescription\x12\x18\n" +
 	"\aaddress\x18\a \x01(\tR\aaddress\x12\x1a\n" +
-	"\bdisabled\x18\b \x01(\bR\bdisabled\x12\x14\n" +
+	"\bdisabled\x18\b \x01(\bR\bdisabled\x12\x1a\n" +
+	"\brestored\x18\x1b \x01(\bR\brestored\x12\x14\n" +
 	"\x05owner\x18\x17 \x01(\tR\x05owner\x12*\n" +
 	"\x11every_key_manager\x18\t \x01(\bR\x0feveryKeyManager\x12B\n" +
 	"\fkey_managers\x18\n" +

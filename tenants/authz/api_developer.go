@@ -173,6 +173,8 @@ func (d apiDeveloper) checkAPI(c *command.PutAPI) error {
 		return err
 	case old != nil && !d.owns(old):
 		return forbid("the API %.100s is not yours", next.GetName())
+	case old.GetRestored(): // its audience, path and scopes may have become another's meanwhile
+		return forbid("the API %.100s has come back from a backup, so ask an administrator to check and enable it", next.GetName())
 	case !d.owns(next):
 		return forbid("you cannot give an API to somebody else")
 	case len(c.GetNewRoles()) > 0:

@@ -744,16 +744,21 @@ func TestWhatCountsAtOnceDoesNotComeBackToANamesake(t *testing.T) {
 	s.create("scopes", object{"name": "all", "includes": []string{"pay"}})
 	backup := s.takeBackup()
 	for _, c := range []struct{ kind, name, partKind, part string }{{"group", "staff", "role", "ops"}, {"scope", "all", "scope", "pay"}} {
-		part := pathOfKind(c.partKind) + "/" + c.part
-		s.Await(204, "DELETE", pathOfKind(c.kind)+"/"+c.name, nil)
+		whole, part := pathOfKind(c.kind)+"/"+c.name, pathOfKind(c.partKind)+"/"+c.part
+		s.Await(204, "DELETE", whole, nil)
+		s.Await(204, "DELETE", part, nil)
+		s.restoreRecord(backup, c.partKind, c.part)
+		s.restoreRecord(backup, c.kind, c.name)
+
+		s.Await(204, "DELETE", whole, nil)
 		s.Await(204, "DELETE", part, nil)
 		s.create(c.partKind+"s", object{"name": c.part})
 		assert.Contains(t, s.askToRestore(409, backup, c.kind, c.name).Body, "created again")
-		if s.Await(204, "DELETE", part, nil); c.kind == "group" {
-			s.restoreRecord(backup, c.partKind, c.part)
-			s.restoreRecord(backup, c.kind, c.name)
-		}
+		s.Await(204, "DELETE", part, nil)
 	}
+	assert.Contains(t, s.askToRestore(409, backup, "scope", "pay").Body, "another scope has had the name")
+	s.restoreRecord(backup, "role", "ops")
+	assert.Contains(t, s.askToRestore(409, backup, "group", "staff").Body, "created again")
 }
 
 func TestAWholeRestoreReturnsNothingThatAClientHasLostSinceItCameBack(t *testing.T) {
@@ -797,4 +802,64 @@ func TestAWithdrawnApprovalDoesNotComeBackForASubscriptionThatRestedOnARole(t *t
 	b.Await(204, "DELETE", app, nil)
 	changes, _ := b.restoreRecord(backup, "application", path.Base(app))
 	assert.Contains(t, changes, "subscription: deleted")
+}
+
+func TestADeveloperCannotEnableARestoredAPI(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("users", object{"username": "ann", "password": phrase, "roles": []string{"api-developer"}})
+	s.patch("tenants/default", 200, `{"grant_types":["password","client_credentials"]}`)
+	tool := s.createMachine("tool", object{"grant_types": []string{"password"}, "scope": "keyraft:apis", "skip_consent": true})
+	ann := func() *Client {
+		return s.As("Bearer " + passwordGrant(tool, "ann", "keyraft:apis").Field("access_token"))
+	}
+	ann().Await(201, "POST", "/admin/v1/apis", object{"name": "hers"})
+	backup := s.takeBackup()
+	for _, restore := range []func(){func() { s.restoreRecord(backup, "api", "hers") }, func() { s.restoreBackup(backup, "") }} {
+		s.Await(204, "DELETE", "/admin/v1/apis/hers", nil)
+		restore()
+		assert.Contains(t, ann().Await(403, "PATCH", "/admin/v1/apis/hers", `{"enabled":true}`).Body, "ask an administrator")
+		s.patch("apis/hers", 200, `{"enabled":true}`)
+		ann().Await(200, "PATCH", "/admin/v1/apis/hers", `{"description":"hers again"}`)
+	}
+}
+
+func TestASubscriptionToANamesakeBringsNoneBack(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.createMachine("job", nil)
+	subscribe := func() string {
+		s.create("apis", object{"name": "pay"})
+		return s.Expect(201, "POST", "/admin/v1/subscriptions", object{"api": "pay", "client_id": "job"}).Field("id")
+	}
+	id, backup := subscribe(), s.takeBackup()
+	s.Await(204, "DELETE", "/admin/v1/subscriptions/"+id, nil)
+	s.Await(204, "DELETE", "/admin/v1/apis/pay", nil)
+	subscribe()
+	s.Await(204, "DELETE", "/admin/v1/apis/pay", nil)
+	changes, _ := s.restoreRecord(backup, "api", "pay")
+	assert.Equal(t, []string{"api: disabled", "subscription: deleted"}, changes)
+}
+
+func TestARestoreWarnsOfWhatMayHaveLimitedARecord(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("roles", object{"name": "early"})
+	s.create("roles", object{"name": "late"})
+	s.patchUser("alice", object{"roles": []string{"early"}})
+	s.create("scopes", object{"name": "pay", "roles": []string{"early"}})
+	s.create("apis", object{"name": "bank", "resources": []object{{"path": "/*", "scopes": []string{"pay"}}}})
+	app := s.createApp("Shop")
+	key := s.Await(201, "POST", app+"/keys", keyRequest("resident", "SANDBOX"))
+	backup := s.takeBackup()
+	s.patchUser("alice", object{"roles": []string{"late"}})
+	for _, path := range []string{"users/" + s.userID("alice"), "apis/bank", "scopes/pay"} {
+		s.Await(204, "DELETE", "/admin/v1/"+path, nil)
+	}
+	s.Await(204, "DELETE", app+"/keys/"+key.Field("id"), nil)
+	s.create("scopes", object{"name": "pay"})
+	warnings := strings.Join(s.restoreBackup(backup, "").Warnings, "\n")
+	for _, want := range []string{"before you enable it: roles", `the scope "pay" was deleted and created again`, "no longer an application's key"} {
+		assert.Contains(t, warnings, want)
+	}
 }
