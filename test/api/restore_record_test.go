@@ -847,7 +847,7 @@ func TestARestoreWarnsOfWhatMayHaveLimitedARecord(t *testing.T) {
 	s.create("roles", object{"name": "early"})
 	s.create("roles", object{"name": "late"})
 	s.patchUser("alice", object{"roles": []string{"early"}})
-	s.create("scopes", object{"name": "pay", "roles": []string{"early"}})
+	s.create("scopes", object{"name": "pay"})
 	s.create("apis", object{"name": "bank", "resources": []object{{"path": "/*", "scopes": []string{"pay"}}}})
 	app := s.createApp("Shop")
 	key := s.Await(201, "POST", app+"/keys", keyRequest("resident", "SANDBOX"))
