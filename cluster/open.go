@@ -175,7 +175,7 @@ func (n *Node) openPort() error {
 	n.group.peers = newPeers(n.group.mux, &n.group.addrs)
 	n.group.transport, err = transport.NewRaft(n.group.mux.RaftLayer(), transport.RaftConfig{
 		Logger: raftLogger(n.log), Route: n.locator.routeRaft, Ballot: n.integrity.mayVoteFor,
-		LeaderTimeout: n.integrity.rejoinLeaderTimeout, Room: n.space.AdmitFromLeader,
+		LeaderTimeout: n.integrity.rejoinLeaderTimeout, Room: n.space.AdmitFromLeader, Log: n.folder.logs,
 	})
 	return err
 }

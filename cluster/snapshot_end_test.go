@@ -1,6 +1,8 @@
 package cluster_test
 
 import (
+	"net"
+	"strings"
 	"testing"
 	"time"
 
@@ -8,6 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/cluster/transport"
 )
 
 // TestAnUncommittedEntryAfterTheSnapshotIsReplaced starts a follower with a snapshot up to index 907, and a log
@@ -50,5 +54,41 @@ func TestAnUncommittedEntryAfterTheSnapshotIsReplaced(t *testing.T) {
 		require.NoError(t, store.GetLog(908, &stored))
 		assert.Equal(t, tt.accepted, response.Success, "after %d in term %d", tt.prevIndex, tt.prevTerm)
 		assert.Equal(t, tt.storedTerm, stored.Term, "after %d in term %d", tt.prevIndex, tt.prevTerm)
+	}
+}
+
+// TestAnOlderSnapshotDeletesNoEntry sends a follower a snapshot that ends within its log. hashicorp/raft v1.8.0 alone installs it, and
+// with a monotonic log store deletes the entries that follow.
+func TestAnOlderSnapshotDeletesNoEntry(t *testing.T) {
+	t.Parallel()
+	store, snapshots := raft.NewInmemStore(), raft.NewInmemSnapshotStore()
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	trans, err := transport.NewRaft(tcpLayer{l}, transport.RaftConfig{Log: store})
+	require.NoError(t, err)
+	leader := openTestTransport(t)
+	defer func() { _ = leader.Close() }()
+	members := raft.Configuration{Servers: []raft.Server{{ID: "a", Address: trans.LocalAddr()}, {ID: "b", Address: leader.LocalAddr()}}}
+	config := raft.DefaultConfig()
+	config.LocalID, config.Logger = "a", hclog.NewNullLogger()
+	config.HeartbeatTimeout, config.ElectionTimeout = time.Hour, time.Hour
+	require.NoError(t, raft.BootstrapCluster(config, store, store, snapshots, trans, members))
+	require.NoError(t, store.StoreLogs([]*raft.Log{{Index: 2, Term: 1, Type: raft.LogNoop}, {Index: 3, Term: 1, Type: raft.LogNoop}}))
+	follower, err := raft.NewRaft(config, noopFSM{}, store, store, snapshots, trans)
+	require.NoError(t, err)
+	defer func() { _ = follower.Shutdown().Error() }()
+	trans.Attach(follower)
+
+	for _, tt := range []struct{ index, installed int }{{2, 0}, {4, 1}} {
+		var response raft.InstallSnapshotResponse
+		require.NoError(t, leader.InstallSnapshot("a", trans.LocalAddr(), &raft.InstallSnapshotRequest{
+			RPCHeader:       raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte("b"), Addr: []byte(leader.LocalAddr())},
+			SnapshotVersion: raft.SnapshotVersionMax, Term: 1, LastLogIndex: uint64(tt.index), LastLogTerm: 1, Size: 3,
+			Configuration: raft.EncodeConfiguration(members), ConfigurationIndex: 1,
+		}, &response, strings.NewReader("abc")))
+		assert.True(t, response.Success, "up to %d", tt.index)
+		installed, err := snapshots.List()
+		require.NoError(t, err)
+		assert.Len(t, installed, tt.installed, "up to %d", tt.index)
 	}
 }

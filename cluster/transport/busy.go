@@ -41,7 +41,7 @@ func (t *RaftTransport) forwardRPCs() {
 			if req, ok := rpc.Command.(*raft.AppendEntriesRequest); ok && len(req.ID) > 0 {
 				t.contacts.note(string(req.ID))
 			}
-			if t.answerTermQuery(rpc) {
+			if t.answerTermQuery(rpc) || t.skipKnownSnapshot(rpc) {
 				continue
 			}
 			if t.refuseVote(rpc) || t.forgetSilentLeader(rpc) || t.refuseData(rpc) {

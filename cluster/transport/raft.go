@@ -64,6 +64,8 @@ type RaftConfig struct {
 	LeaderTimeout func() time.Duration
 	// Room, when set, refuses entries and snapshots before raft stores them.
 	Room Room
+	// Log, when set, is raft's log. The transport then spares it a snapshot whose last entry it has.
+	Log raft.LogStore
 }
 
 // RaftTransport is raft's network transport without the heartbeat fast path. That path races with the
@@ -95,6 +97,7 @@ type RaftTransport struct {
 	out        chan raft.RPC        // to raft's main loop
 	sends      snapshotSends
 	room       Room
+	entries    raft.LogStore
 	raft       atomic.Pointer[raft.Raft] // nil before Attach
 	installing atomic.Pointer[install]
 	done       chan struct{}
@@ -138,7 +141,7 @@ func NewRaft(layer raft.StreamLayer, cfg RaftConfig) (*RaftTransport, error) {
 	t.route = cfg.Route
 	t.ballot = cfg.Ballot
 	t.timeout = cfg.LeaderTimeout
-	t.room = cfg.Room
+	t.room, t.entries = cfg.Room, cfg.Log
 	t.wg.Go(t.forwardRPCs)
 	return t, nil
 }

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"io"
 	"strconv"
 
 	"github.com/hashicorp/raft"
@@ -28,4 +29,27 @@ func (t *RaftTransport) matchSnapshotEnd(rpc raft.RPC) {
 		req.PrevLogEntry = 0
 		req.PrevLogTerm = 0
 	}
+}
+
+// skipKnownSnapshot accepts a snapshot without installing it if the log has its last entry (Raft paper, figure 13, step 6). It reports
+// whether it has answered.
+//
+// Raft v1.8.0 would delete the later entries too, which this node has acknowledged. Its leader sends such a snapshot to a member that
+// was removed and has joined again, because it still retries the replication to the removed one.
+func (t *RaftTransport) skipKnownSnapshot(rpc raft.RPC) bool {
+	req, ok := rpc.Command.(*raft.InstallSnapshotRequest)
+	r := t.raft.Load()
+	if !ok || r == nil || t.entries == nil {
+		return false
+	}
+	var last raft.Log
+	if req.Term != r.CurrentTerm() || t.entries.GetLog(req.LastLogIndex, &last) != nil || last.Term != req.LastLogTerm {
+		return false
+	}
+	t.wg.Go(func() {
+		_, err := io.Copy(io.Discard, rpc.Reader) // the leader reads the answer only after it has sent everything
+		header := raft.RPCHeader{ProtocolVersion: req.ProtocolVersion}
+		rpc.Respond(&raft.InstallSnapshotResponse{RPCHeader: header, Term: req.Term, Success: r.CurrentTerm() == req.Term}, err)
+	})
+	return true
 }
