@@ -19,6 +19,15 @@ function afterUpload(req, socket, done) {
   })
 }
 
+/**
+ * Lets data through a stream's method only while `mayPass` agrees. A timer would come too late after the process was paused.
+ * @param {any} stream @param {string} method @param {() => boolean} mayPass
+ */
+function guard(stream, method, mayPass) {
+  const pass = stream[method]
+  stream[method] = (/** @type {unknown[]} */ ...args) => (mayPass() ? pass.apply(stream, args) : method === 'end' && stream)
+}
+
 /** @type {typeof api.requireToken} */
 export function requireToken(follower, { jwtVerify, issuer, audience, scopes = [], metadata = false }) {
   const [resource] = [audience].flat()
@@ -53,7 +62,18 @@ export function requireToken(follower, { jwtVerify, issuer, audience, scopes = [
       req.auth = { token, clientId: claims.client_id, scopes: granted, expiresAt: claims.exp, claims, extra: claims }
       if (socket.destroyed) return
       const release = follower.watch(verified, () => socket.destroy())
-      exchange.once('close', () => afterUpload(req, socket, release))
+      let isWatched = true
+      const mayPass = () => {
+        if (isWatched && !follower.fresh) socket.destroy()
+        return !isWatched || follower.fresh
+      }
+      guard(exchange === socket ? socket : req, 'push', mayPass)
+      guard(exchange, 'write', mayPass)
+      guard(exchange, 'end', mayPass)
+      exchange.once('close', () => afterUpload(req, socket, () => {
+        isWatched = false
+        release()
+      }))
     } catch (/** @type {any} */ error) {
       const reason = error.code === 'ERR_JWT_EXPIRED' ? 'expired' : 'invalid'
       const { status, message } = error instanceof TokenRefusedError ? error : new TokenRefusedError(reason)

@@ -110,6 +110,23 @@ test('connections end when the data goes stale', async (t) => {
   assert.equal((await ended).reason, 'stale')
 })
 
+test('no data passes between a pause and the timer that ends the connection', async (t) => {
+  const { follower } = await start(t)
+  const guard = requireToken(follower, { jwtVerify: async () => token, issuer: 'sts', audience: 'orders' })
+  const server = createServer().listen(0, '127.0.0.1')
+  t.after(() => server.close().closeAllConnections())
+  await once(server, 'listening')
+  const client = connect(server.address().port, '127.0.0.1').on('error', () => {})
+  client.write('POST / HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer a\r\nTransfer-Encoding: chunked\r\n\r\n')
+  const [req, res] = await once(server, 'request')
+  await guard(req, res, () => {})
+  const later = Date.now() + page.fresh_ms
+  t.mock.method(Date, 'now', () => later)
+  client.write('4\r\nlate\r\n')
+  const first = await new Promise((resolve) => req.on('error', () => {}).on('data', resolve).on('close', resolve))
+  assert.equal(first, undefined)
+})
+
 test('data goes stale while the machine sleeps', () => {
   const state = new State()
   state.apply(page, { ...readClocks(), wall: Date.now() - page.fresh_ms })
