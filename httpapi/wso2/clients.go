@@ -13,6 +13,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/identity"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
@@ -42,7 +43,7 @@ type client struct {
 	RedirectURIs []string `json:"redirect_uris"`
 	GrantTypes   []string `json:"grant_types"`
 	Scopes       []string `json:"application_scopes,omitempty"`
-	Owner        string   `json:"ext_application_owner,omitempty"` // echoed but not used
+	Owner        string   `json:"ext_application_owner,omitempty"` // not stored
 	TokenType    string   `json:"token_type_extension,omitempty"`  // JWT, Default
 	NewID        string   `json:"ext_param_client_id,omitempty"`
 	NewSecret    string   `json:"ext_param_client_secret,omitempty"`
@@ -99,6 +100,27 @@ func (in *client) applyTo(reg *clients.Registration) error {
 	return nil
 }
 
+// checkClientScopes refuses Keyraft's own scopes. If the client can act for itself and its owner is a user here, she needs their roles,
+// as at WSO2.
+func (r *AdminRequest) checkClientScopes(in *client, reg *clients.Registration) error {
+	err := r.refuseOwnScopes("application_scopes", in.Scopes...)
+	actsForItself := len(reg.GrantTypes) == 0 || slices.Contains(reg.GrantTypes, string(oauth.GrantClientCredentials))
+	if err != nil || in.Owner == "" || !actsForItself {
+		return err
+	}
+	name, err := identity.TrimWSO2Name(r.View, r.Tenant, in.Owner)
+	if err != nil {
+		return err
+	}
+	owner, err := r.UserByName(name)
+	for _, scope := range in.Scopes {
+		if owner != nil && !r.View.HasRoleForScope(r.Tenant, owner, scope) {
+			return access.InvalidField("application_scopes", "the application's owner lacks the role for the scope %.100s", scope)
+		}
+	}
+	return err
+}
+
 // lifetimeOr returns the requested lifetime, or the previous lifetime if the request is nil or 0.
 func lifetimeOr(lifetime, before *clients.Seconds) *clients.Seconds {
 	if lifetime == nil || *lifetime == 0 {
@@ -127,7 +149,7 @@ func CreateClient(r *AdminRequest) error {
 	if err := decodeKnown(r.RequestCtx, in); err != nil {
 		return err
 	}
-	if err := in.applyTo(reg); err != nil {
+	if err := cmp.Or(in.applyTo(reg), r.checkClientScopes(in, reg)); err != nil {
 		return err
 	}
 	reg.ClientID = in.NewID
@@ -173,7 +195,7 @@ func PutClient(r *AdminRequest) error {
 	if err := decodeKnown(r.RequestCtx, in); err != nil {
 		return err
 	}
-	if err := in.applyTo(&c.Registration); err != nil {
+	if err := cmp.Or(in.applyTo(&c.Registration), r.checkClientScopes(in, &c.Registration)); err != nil {
 		return err
 	}
 	c.Author.Name, c.Approved = r.CallerID, nil

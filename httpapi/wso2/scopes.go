@@ -1,14 +1,17 @@
 package wso2
 
 import (
+	"cmp"
 	"errors"
 	"strconv"
+	"strings"
 
 	"github.com/valyala/fasthttp"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi/access"
+	"github.com/keyraft/keyraft/internal/oauth"
 )
 
 // Scope is a scope in WSO2's JSON format. Bindings lists the roles whose users may be granted it.
@@ -72,6 +75,9 @@ func CreateScope(r *AdminRequest) error {
 	if err := decodeKnown(r.RequestCtx, in); err != nil {
 		return err
 	}
+	if err := r.refuseOwnScopes("name", in.Name); err != nil {
+		return err
+	}
 	err := r.StoreScope(&state.Scope{Tenant: r.Tenant, Name: in.Name}, in, 0)
 	if errors.Is(err, command.Exists) {
 		return access.ConflictError("exists", "name", "a scope with this name already exists")
@@ -89,7 +95,7 @@ func PutScope(r *AdminRequest) error {
 		return err
 	}
 	in := new(Scope)
-	if err := decodeKnown(r.RequestCtx, in); err != nil {
+	if err := cmp.Or(r.refuseOwnScopes("name", s.GetName()), decodeKnown(r.RequestCtx, in)); err != nil {
 		return err
 	}
 	in.Name = s.GetName()
@@ -106,5 +112,19 @@ func DeleteScope(r *AdminRequest) error {
 	if err != nil {
 		return err
 	}
+	if err := r.refuseOwnScopes("name", s.GetName()); err != nil {
+		return err
+	}
 	return r.Propose.Commit(r.Context, &command.DeleteScope{Tenant: r.Tenant, Name: s.GetName()})
+}
+
+// refuseOwnScopes refuses the scopes that lead to Keyraft's own APIs. API Manager passes on, with an administrator's token, the names
+// that its publishers and developers choose.
+func (r *AdminRequest) refuseOwnScopes(field string, names ...string) error {
+	for _, name := range r.View.WithIncluded(r.Tenant, names) {
+		if strings.HasPrefix(name, oauth.OwnScopes) {
+			return access.InvalidField(field, "the scope %.100s is for Keyraft's own APIs, so manage it in /admin/v1", name)
+		}
+	}
+	return nil
 }
