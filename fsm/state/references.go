@@ -257,6 +257,19 @@ func (r Rules) findMissing(tenant *Tenant, references, excused []reference) erro
 	return found
 }
 
+// WasDeleted reports whether a role or a group is gone, as far as the cluster remembers. Its members and rules may still name it, so
+// nothing may create it as a side effect.
+func (r Rules) WasDeleted(target Ref) (bool, error) {
+	if _, exists := r.CreatedAt(target); exists {
+		return false, nil
+	}
+	if d, err := r.v.Deletion(r.tenant, target.Kind, target.Name); d != nil || err != nil {
+		return d != nil, err
+	}
+	users, err := r.UsersOf(target)
+	return len(users) > 0, err
+}
+
 // UsersOf returns the rules that name a scope, a role or a group. It reads all rules of the tenant.
 func (r Rules) UsersOf(target Ref) (users []Ref, err error) {
 	visit := func(record proto.Message) {

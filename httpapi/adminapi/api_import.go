@@ -344,11 +344,11 @@ func (x *apiImport) planRole(name string) error {
 		return nil
 	}
 	role := state.Ref{Kind: state.RefRole, Name: name}
-	rules, err := x.view.Rules(x.tenant).UsersOf(role)
+	wasDeleted, err := x.view.Rules(x.tenant).WasDeleted(role)
 	if err != nil {
 		return err
 	}
-	if len(rules) > 0 {
+	if wasDeleted {
 		return &state.MissingError{Field: "document", Missing: []state.Ref{role}}
 	}
 	x.put.NewRoles = append(x.put.NewRoles, name)

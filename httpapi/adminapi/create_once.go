@@ -1,6 +1,8 @@
 package adminapi
 
 import (
+	"cmp"
+	"encoding/json"
 	"errors"
 	"slices"
 
@@ -44,6 +46,9 @@ func (a *api) withOnce(e endpoint) endpoint {
 		case wasCreated:
 			return conflictError("exists", onceParam, "this record has been created before")
 		}
+		if wasDeleted, err := r.namesDeletedRecord(e.path); err != nil || wasDeleted {
+			return cmp.Or(err, conflictError("exists", onceParam, "a record of this name has been deleted, and its members would get this one"))
+		}
 		// A record that exists gets its mark too: it may have been made by hand, or just before a crash.
 		refusal := create(r)
 		if problem, _ := httpapi.AsProblem(refusal); refusal != nil && problem.Code != "exists" {
@@ -56,4 +61,14 @@ func (a *api) withOnce(e endpoint) endpoint {
 		return refusal
 	}
 	return e
+}
+
+// namesDeletedRecord reports whether the request would create a role or a group anew in the collection at path.
+func (r *request) namesDeletedRecord(path string) (bool, error) {
+	kind := map[string]string{"/admin/v1/roles": state.RefRole, "/admin/v1/groups": state.RefGroup}[path]
+	var in struct{ Name string }
+	if kind == "" || json.Unmarshal(r.PostBody(), &in) != nil || len(in.Name) > maxNameLength { // the creation refuses a bad body
+		return false, nil
+	}
+	return r.view.Rules(r.tenant).WasDeleted(state.Ref{Kind: kind, Name: in.Name})
 }

@@ -93,10 +93,18 @@ func (a *api) wso2StoreScope(r *request, old *state.Scope, in *wso2.Scope, expec
 	if err := checkScope(r, in.Name, body); err != nil {
 		return err
 	}
+	var missing []string
 	for _, name := range in.Bindings {
-		if _, ok := r.view.Role(r.tenant, name); ok {
+		role := state.Ref{Kind: state.RefRole, Name: name}
+		if _, exists := r.view.Role(r.tenant, name); exists || slices.Contains(old.GetRoles(), name) {
 			continue
 		}
+		if wasDeleted, err := r.view.Rules(r.tenant).WasDeleted(role); err != nil || wasDeleted {
+			return cmp.Or[error](err, &state.MissingError{Field: "bindings", Missing: []state.Ref{role}})
+		}
+		missing = append(missing, name)
+	}
+	for _, name := range missing {
 		result, err := a.Propose(r.ctx, &command.PutRole{Role: &state.Role{Tenant: r.tenant, Name: name}})
 		if err == nil && !errors.Is(result.Err(), command.Exists) {
 			err = result.Err()

@@ -3,6 +3,7 @@ package api
 import (
 	"net/url"
 	"strings"
+	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -180,4 +181,42 @@ func wso2ClientRows() []wso2Row {
 			}
 		}},
 	}
+}
+
+func TestWSO2sPathsGiveNoRightsOverKeyraft(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	const scopes, clients = "/api/identity/oauth2/v1.0/scopes", "/keymanager-operations/dcr/register"
+	s.Expect(400, "POST", scopes, object{"name": "keyraft:admin", "bindings": []string{"Internal/creator"}})
+	s.create("scopes", object{"name": "keyraft:apis", "roles": []string{}})
+	s.Expect(400, "PUT", scopes+"/name/keyraft:apis", object{"bindings": []string{"Internal/creator"}})
+	s.Expect(400, "DELETE", scopes+"/name/keyraft:apis", nil)
+	client := object{"client_name": "shop", "grant_types": []string{"client_credentials"}}
+	id := s.Expect(201, "POST", clients, client).Field("client_id")
+	client["application_scopes"] = []string{"keyraft:admin"}
+	s.Expect(400, "POST", clients, client)
+	s.Expect(400, "PUT", clients+"/"+id, client)
+	s.Expect(201, "POST", scopes, object{"name": "payroll", "bindings": []string{"hr"}})
+	client["application_scopes"], client["ext_application_owner"] = []string{"payroll"}, "alice@carbon.super"
+	s.Expect(400, "POST", clients, client)
+	s.patchUser("alice", object{"roles": []string{"hr"}})
+	s.Expect(201, "POST", clients, client)
+
+	s.patchUser("alice", object{"claims": object{"role": "admin", "floor": "2"}})
+	claims := s.Expect(200, "GET", "/keymanager-operations/user-info/claims?username=alice", nil).Body
+	assert.Contains(t, claims, "claims/floor")
+	assert.NotContains(t, claims, "admin")
+}
+
+func TestNothingCreatesADeletedRoleOrGroupAsASideEffect(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	for _, kind := range []string{"roles", "groups"} {
+		s.create(kind, object{"name": "staff"})
+		s.Await(204, "DELETE", "/admin/v1/"+kind+"/staff", nil)
+		assert.Equal(t, "once", s.Expect(409, "POST", "/admin/v1/"+kind+"?once=import", object{"name": "staff"}).Field("field"))
+	}
+	assert.Contains(t, s.Send("POST", "/api/identity/oauth2/v1.0/scopes", object{"name": "pay", "bindings": []string{"staff"}}).Body, "bindings")
+	s.Expect(404, "GET", "/admin/v1/roles/staff", nil)
+	s.create("roles", object{"name": "staff"})
 }

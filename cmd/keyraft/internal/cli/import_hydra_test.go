@@ -20,6 +20,17 @@ const (
 	hydraSecret = "Zx4~hV0.pQ9-tLw2_KcM7eRb1s"
 )
 
+func TestAHydraClientGetsNoScopeWithRulesOfItsOwn(t *testing.T) {
+	t.Parallel()
+	o := apitest.StartDev(t).Admin(t)
+	o.Expect(201, "POST", "/admin/v1/roles", `{"name":"hr"}`)
+	o.Expect(201, "POST", "/admin/v1/scopes", `{"name":"payroll","roles":["hr"]}`)
+	o.Expect(201, "POST", "/admin/v1/scopes", `{"name":"vault","assigned_only":true,"audiences":["https://vault.example"]}`)
+	export := `[{"client_id":"job","client_secret":"` + hydraSecret + `","grant_types":["client_credentials"],"scope":"payroll vault own"}]`
+	expectGaps(t, runMigration(t, o, 0, "hydra", writeTempCSV(t, export)), map[string][]string{"job": {"payroll", "vault"}})
+	expectFields(t, o, "clients/job", `"scope":"own"`)
+}
+
 func TestImportHydra(t *testing.T) {
 	t.Parallel()
 	const billing = "billing"

@@ -17,7 +17,7 @@ import (
 	"github.com/keyraft/keyraft/sdk/admin"
 )
 
-var errDeleted = errors.New("an earlier import created or found it, and it has been deleted or renamed here")
+var errDeleted = errors.New("the tenant has had it before, and it has been deleted or renamed here")
 
 // qualifyName returns the form KIND/NAME, by which --recreate names one record.
 func qualifyName(kind, name string) string { return strings.ReplaceAll(kind, " ", "-") + "/" + name }

@@ -356,7 +356,7 @@ func convertScope(r *importer.Row, scope string, defined map[string]importer.Nam
 		switch {
 		case name == "offline":
 			kept = append(kept, "offline_access")
-		case strings.HasPrefix(name, oauth.OwnScopes) || len(defined[name].Includes) > 0:
+		case strings.HasPrefix(name, oauth.OwnScopes) || defined[name].HasOwnRules():
 			r.NoteGap(fmt.Sprintf("the scope %.100s is left out, because it gives other rights here", name), "add it by hand if you intend that")
 		case strings.Contains(name, "*") || !oauth.ValidScope(name):
 			r.NoteGap(fmt.Sprintf("the scope %.100q is a pattern or no valid name", name), "add the exact scopes with 'keyraft client update ID --scope'")
