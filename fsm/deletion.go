@@ -24,9 +24,9 @@ const (
 	deletedClient      = "client"
 	deletedUser        = state.DeletedUser
 	deletedAPI         = "api"
-	deletedScope       = "scope"
-	deletedGroup       = "group"
-	deletedRole        = "role"
+	deletedScope       = state.RefScope
+	deletedGroup       = state.RefGroup
+	deletedRole        = state.RefRole
 )
 
 // These limits keep a state.Deletion within a row of a snapshot. Parts beyond them cannot come back.
@@ -93,6 +93,11 @@ func (r *rewrite) noteRemovals() error {
 		eachRemoved(r, func(s *state.Scope) error {
 			_, stays := r.Scope(s.GetTenant(), s.GetName())
 			note(stays, s.GetTenant(), deletedScope, s.GetName(), describeWith(s, nil))
+			return nil
+		}),
+		eachRemoved(r, func(role *state.Role) error {
+			_, stays := r.Role(role.GetTenant(), role.GetName())
+			note(stays, role.GetTenant(), deletedRole, role.GetName(), describeWith(role, nil))
 			return nil
 		}),
 		eachRemoved(r, func(g *state.Group) error {

@@ -258,6 +258,7 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 	next.CreatedAt = s.creationTime(old, old != nil)
 	next.UpdatedAt = s.now
 	next.KeyBinding = old.GetKeyBinding()
+	next.Restored = (next.GetRestored() || old.GetRestored()) && next.GetDisabled()
 	s.PutAPI(old, next)
 	s.noteLeftPlace(old, next)
 	if old.GetKeyBinding() != 0 && old.TakesKeys() && !next.TakesKeys() {

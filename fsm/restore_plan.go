@@ -231,9 +231,7 @@ func (p *recordPlan) add(record proto.Message) error {
 	}
 	if m := p.c.GetKeyManager(); m != nil {
 		p.dropOvertakenRules(m, p.running.KeyManagersBeside(m))
-	}
-	if len(p.c.GetKeyManager().GetNotifyCredential()) > 0 {
-		p.warn("the credential with which its server reports revocations may have been replaced, so make a new one")
+		p.dropNotifyCredential(m)
 	}
 	if setField(proto.Clone(record), "disabled", true) {
 		p.warn("it has the settings and keys of the backup; check them before you enable it")

@@ -137,15 +137,13 @@ func (r *revival) note(record proto.Message, reason string) {
 	r.report(record, reason)
 }
 
-// reviveKeyManager gives a key manager its old ID, by which APIs and keys name it. Its earlier tokens are revoked,
-// because nobody could revoke them while it was gone.
+// reviveKeyManager gives a key manager its old ID, by which APIs and keys name it.
 func (r *revival) reviveKeyManager(m *state.KeyManager) bool {
 	id := m.GetId()
 	if _, isTaken := r.KeyManager(m.GetTenant(), m.GetName()); isTaken || id == 0 { // also by a global one
 		r.verdict = command.Exists
 		return false
 	}
-	m.NotifyCredential = nil // it may have been replaced
 	m.Disabled = true
 	result, err := r.storeKeyManager(&command.PutKeyManager{KeyManager: m}, id)
 	r.Fail(err)
@@ -153,15 +151,20 @@ func (r *revival) reviveKeyManager(m *state.KeyManager) bool {
 		return false
 	}
 	r.note(m, "")
-	all := &state.Principal{Tenant: m.GetTenant(), Manager: m, Kind: "keymanager", Target: outside.AllTokens, ByAdmin: true}
-	_, err = r.endElsewhere(all, 0, 0)
-	r.Fail(err)
+	r.endEarlierTokens(m)
 	for _, t := range r.Tenants() {
 		if m.GetGlobal() || t.GetId() == m.GetTenant() {
 			r.Fail(r.reviewSubscribers(t.GetId()))
 		}
 	}
 	return true
+}
+
+// endEarlierTokens revokes the tokens so far of a key manager that comes back, because nobody could revoke them while it was gone.
+func (s step) endEarlierTokens(m *state.KeyManager) {
+	all := &state.Principal{Tenant: m.GetTenant(), Manager: m, Kind: "keymanager", Target: outside.AllTokens, ByAdmin: true}
+	_, err := s.endElsewhere(all, 0, 0)
+	s.Fail(err)
 }
 
 // reviveTrustedIssuer stops an issuer's earlier assertions, because no ending could reach them while it was gone.

@@ -315,6 +315,7 @@ func (r *rewrite) finishTenant(tenant string) error {
 			r.DeleteSigningKey(tenant, k.GetId())
 		}
 		r.setStatus(r.ClusterKeys(state.SAMLKeyPrefix+tenant), statusRevoked)
+		r.dropScimTokens(tenant)
 		r.stopAssertions(tenant, state.StopAllLink, 0)
 		r.revokeAnyIssuer(tenant, 0)
 		if _, err := r.revokeAll(&state.Event{Tenant: tenant, Kind: "keymanager", Target: state.ResidentKeyManager, ExpiresAt: end}); err != nil {
@@ -545,6 +546,17 @@ func (r *rewrite) disableChangedSources() error {
 		}
 	}
 	return nil
+}
+
+// dropScimTokens ends the tokens of a returning tenant's SCIM sources, which may have been replaced.
+func (r *rewrite) dropScimTokens(tenant string) {
+	sources, err := r.backup.ScimSources(tenant)
+	r.Fail(err)
+	for _, source := range sources {
+		source.TokenHash, source.Generation = nil, r.index
+		r.PutScimSource(source)
+		r.warn("the SCIM source %q of the tenant %q needs a new token", source.GetName(), tenant)
+	}
 }
 
 // restoreRevocation adds a revocation to a backup. It keeps the revocation of a restore apart from all

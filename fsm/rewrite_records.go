@@ -316,6 +316,7 @@ func (r *rewrite) keepEndingsOf(tenant string) {
 		next := cloneOf(m)
 		if running == nil {
 			r.dropOvertakenRules(next, r.KeyManagersBeside(m))
+			r.dropNotifyCredential(next)
 		}
 		r.keepEndings(running, next)
 		r.succeedFormerIssuers(running, next)
@@ -324,6 +325,17 @@ func (r *rewrite) keepEndingsOf(tenant string) {
 		if !proto.Equal(m, next) {
 			r.PutKeyManager(m, next)
 		}
+		if running == nil && m.GetId() != 0 && r.continues(tenant) { // finishTenant ends all of a tenant that comes back
+			r.endEarlierTokens(next)
+		}
+	}
+}
+
+// dropNotifyCredential takes from a key manager that comes back the credential of its server, which may have been replaced.
+func (r *rewrite) dropNotifyCredential(m *state.KeyManager) {
+	if len(m.GetNotifyCredential()) > 0 {
+		m.NotifyCredential = nil
+		r.warn("the credential with which the key manager %q reports revocations may have been replaced, so make a new one", m.GetName())
 	}
 }
 

@@ -34,7 +34,7 @@ type API struct {
 	Description string                 `protobuf:"bytes,6,opt,name=description,proto3" json:"description,omitempty"` // for the catalogue
 	Address     string                 `protobuf:"bytes,7,opt,name=address,proto3" json:"address,omitempty"`         // URL at which developers call the API
 	Disabled    bool                   `protobuf:"varint,8,opt,name=disabled,proto3" json:"disabled,omitempty"`
-	Restored    bool                   `protobuf:"varint,27,opt,name=restored,proto3" json:"restored,omitempty"` // it has come back from a backup, and no administrator has changed it since
+	Restored    bool                   `protobuf:"varint,27,opt,name=restored,proto3" json:"restored,omitempty"` // it has come back from a backup, and no administrator has enabled it since
 	Owner       string                 `protobuf:"bytes,23,opt,name=owner,proto3" json:"owner,omitempty"`        // the API developer, in the form of Application.owner; "": the tenant's administrators
 	// Which tokens it takes.
 	EveryKeyManager bool             `protobuf:"varint,9,opt,name=every_key_manager,json=everyKeyManager,proto3" json:"every_key_manager,omitempty"`

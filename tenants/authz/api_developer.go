@@ -264,10 +264,10 @@ func foldPath(api *state.API) string {
 }
 
 // eachOtherAPI calls check with each API that is not hers, and with the words for it. Deleted ones count, because their
-// services and proxies may still run, and a restore may bring them back.
+// services and proxies may still run, and a restore may bring them back. So do her own until an administrator has checked such a return.
 func (d apiDeveloper) eachOtherAPI(tenant string, check func(api *state.API, which string) error) error {
 	visit := func(api *state.API, kind string) error {
-		if d.owns(api) {
+		if d.owns(api) && !api.GetRestored() {
 			return nil
 		}
 		return check(api, fmt.Sprintf("the %s %.100s", kind, api.GetName()))

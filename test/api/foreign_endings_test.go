@@ -658,6 +658,18 @@ func TestARevokedJWTDoesNotPassAsItsID(t *testing.T) {
 	}
 }
 
+func TestAWholeRestoreGivesADeletedKeyManagerNoEarlierTokenBack(t *testing.T) {
+	t.Parallel()
+	for _, query := range []string{"", "?exact=true"} {
+		f := newEndingFixture(t, nil)
+		token, backup := f.jwt(nil), f.takeBackup()
+		f.Await(204, "DELETE", "/admin/v1/key-managers/world", nil)
+		f.restoreBackup(backup, query)
+		f.Await(200, "PATCH", "/admin/v1/key-managers/world", `{"enabled":true}`)
+		f.awaitReason(gateway.Revoked, gateway.Request{Token: token})
+	}
+}
+
 // hideWorldIn gives a tenant a key manager of its own with the global one's name.
 func (f *endingFixture) hideWorldIn(tenant string) {
 	own := testpeer.NewIssuer(f.t, "world", "none").KeyManager(object{"kind": "reference", "value": "own_"})

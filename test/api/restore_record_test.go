@@ -813,11 +813,13 @@ func TestADeveloperCannotEnableARestoredAPI(t *testing.T) {
 	ann := func() *Client {
 		return s.As("Bearer " + passwordGrant(tool, "ann", "keyraft:apis").Field("access_token"))
 	}
-	ann().Await(201, "POST", "/admin/v1/apis", object{"name": "hers"})
+	ann().Await(201, "POST", "/admin/v1/apis", object{"name": "hers", "audience": ledger})
 	backup := s.takeBackup()
 	for _, restore := range []func(){func() { s.restoreRecord(backup, "api", "hers") }, func() { s.restoreBackup(backup, "") }} {
 		s.Await(204, "DELETE", "/admin/v1/apis/hers", nil)
 		restore()
+		s.Await(200, "PATCH", "/admin/v1/apis/hers", `{"description":"not checked yet"}`)
+		ann().Await(403, "POST", "/admin/v1/apis", object{"name": "twin", "audience": ledger})
 		assert.Contains(t, ann().Await(403, "PATCH", "/admin/v1/apis/hers", `{"enabled":true}`).Body, "ask an administrator")
 		s.patch("apis/hers", 200, `{"enabled":true}`)
 		ann().Await(200, "PATCH", "/admin/v1/apis/hers", `{"description":"hers again"}`)

@@ -98,6 +98,9 @@ func TestADeletedTenantComesBackSuspendedWithNewKeys(t *testing.T) {
 		return regexp.MustCompile(`X509Certificate>[^<]+`).FindString(root.Await(200, "GET", "/t/acme/saml/metadata", nil).Body)
 	}
 	oldSAMLKey := samlKey()
+	root.Expect(201, "POST", "/t/acme/admin/v1/scim-sources", `{"name":"hr"}`)
+	source := root.As("Bearer " + root.Expect(201, "POST", "/t/acme/admin/v1/scim-sources/hr/token", nil).Field("token"))
+	source.Await(200, "GET", "/t/acme/scim/v2/Users", nil)
 	backup := root.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
 	root.Send("DELETE", "/admin/v1/tenants/acme?force=true", nil)
 	testwait.Until(t, "the tenant to be erased", func() bool { return root.Send("GET", "/admin/v1/tenants/acme", nil).Status == 404 })
@@ -108,6 +111,7 @@ func TestADeletedTenantComesBackSuspendedWithNewKeys(t *testing.T) {
 	header, _, _ := strings.Cut(job.Await(200, "POST", "/t/acme/oauth2/token", form).Field("access_token"), ".")
 	assert.False(t, strings.HasPrefix(old, header), "the backup's key signs, want a new one")
 	assert.NotEqual(t, oldSAMLKey, samlKey())
+	source.Expect(401, "GET", "/t/acme/scim/v2/Users", nil)
 }
 
 func TestKeepRefreshKeepsOnlyTheCurrentToken(t *testing.T) {
