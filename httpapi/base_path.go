@@ -60,6 +60,9 @@ func cutIssuerPath(path []byte, issuer string) (rest []byte, ok bool) {
 	return path[len(base):], true
 }
 
+// LoginCookie names the cookie that identifies a login session, without its prefix and its tenant.
+const LoginCookie = "keyraft-session"
+
 // CookieScope holds the attributes that limit where a browser sends a cookie of the server.
 type CookieScope struct {
 	Prefix string // "__Host-", "__Secure-" or "" (RFC 6265bis §4.1.3)

@@ -18,15 +18,15 @@ import (
 
 // Names of the cookies, without their prefix.
 const (
-	flowCookie          = "keyraft-flow"    // binds a login in progress to this browser
-	sessionCookie       = "keyraft-session" // identifies the session
-	knownCookie         = "keyraft-known"   // users who have signed in with this browser before
-	stateCookiePrefix   = "keyraft-away-"   // state of an external login; a digit follows
-	hintCookie          = "keyraft-hint"    // hint for logout at the external provider
-	maxCookie           = 4096              // bytes
-	maxHint             = 3072              // bytes; sent with every request, along with all other cookies
-	knownCookieLifetime = 400 * 86_400      // seconds; the maximum that browsers allow
-	stateCookieLifetime = 1800              // seconds; the content expires then too
+	flowCookie          = "keyraft-flow" // binds a login in progress to this browser
+	sessionCookie       = httpapi.LoginCookie
+	knownCookie         = "keyraft-known" // users who have signed in with this browser before
+	stateCookiePrefix   = "keyraft-away-" // state of an external login; a digit follows
+	hintCookie          = "keyraft-hint"  // hint for logout at the external provider
+	maxCookie           = 4096            // bytes
+	maxHint             = 3072            // bytes; sent with every request, along with all other cookies
+	knownCookieLifetime = 400 * 86_400    // seconds; the maximum that browsers allow
+	stateCookieLifetime = 1800            // seconds; the content expires then too
 )
 
 // cookieName returns the full name of a cookie. With HTTPS it has a security prefix; plain HTTP is

@@ -134,7 +134,7 @@ func (p *Portal) handleCallback(c *fasthttp.RequestCtx, v *state.View) error {
 	if err != nil {
 		return err
 	}
-	if err := p.saveSession(c, v, tenant, issuer, s); err != nil {
+	if err := p.startSession(c, v, tenant, issuer, s); err != nil {
 		return err
 	}
 	httpapi.SeeOther(c, oauth.EndpointURL(issuer, Path)+f.To)

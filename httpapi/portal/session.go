@@ -271,7 +271,7 @@ func (p *Portal) signInWithToken(c *fasthttp.RequestCtx, v *state.View) error {
 		return err
 	}
 	s := &session{Access: strings.TrimSpace(in.Token), Operator: rand.Text()}
-	if err := p.saveSession(c, v, tenant, issuer, s); err != nil {
+	if err := p.startSession(c, v, tenant, issuer, s); err != nil {
 		return err
 	}
 	if p.SignedIn != nil {
@@ -299,26 +299,47 @@ func (p *Portal) endSession(c *fasthttp.RequestCtx, v *state.View) error {
 	answer := struct {
 		Logout string `json:"logout,omitempty"`
 	}{}
-	switch {
-	case s == nil:
-	case s.Operator != "": // her admin token stays valid, so a copy of the cookie would too
-		end := &command.Consume{
-			Tenant: state.GlobalTenant, ValueKind: httpapi.EndedSessionKind, Id: s.Operator, ExpiresAt: p.Now().Unix() + sessionLifetime,
-		}
-		if _, err := p.Propose(httpapi.Context(c), end); err != nil { // a rejection means that it has ended already
+	isUser := s != nil && s.Operator == ""
+	if isUser || cookieOf(c, httpapi.LoginCookie, issuer) != "" { // the login outlasts a session that has idled out or was replaced
+		if answer.Logout, err = p.logoutURL(v, tenant, issuer, cmp.Or(s, &session{})); err != nil {
 			return err
-		}
-	default:
-		if answer.Logout, err = p.logoutURL(v, tenant, issuer, s); err != nil {
-			return err
-		}
-		if client, ok := v.Client(tenant, oauth.PortalClient); ok {
-			if err := p.Revoker.RevokeToken(signOutContext(c, v, s), v, client, cmp.Or(s.Refresh, s.Access)); err != nil {
-				return err
-			}
 		}
 	}
+	if err := p.revokeSession(c, v, s); err != nil {
+		return err
+	}
 	return httpapi.WriteJSON(c, fasthttp.StatusOK, answer)
+}
+
+// revokeSession makes every copy of a session's cookie worthless. s may be nil.
+func (p *Portal) revokeSession(c *fasthttp.RequestCtx, v *state.View, s *session) error {
+	if s == nil {
+		return nil
+	}
+	if s.Operator != "" { // her admin token stays valid
+		_, err := p.Propose(httpapi.Context(c), &command.Consume{ // a rejection means that it has ended already
+			Tenant: state.GlobalTenant, ValueKind: httpapi.EndedSessionKind, Id: s.Operator, ExpiresAt: p.Now().Unix() + sessionLifetime,
+		})
+		return err
+	}
+	client, ok := v.Client(httpapi.TenantID(c), oauth.PortalClient)
+	if !ok {
+		return nil
+	}
+	return p.Revoker.RevokeToken(signOutContext(c, v, s), v, client, cmp.Or(s.Refresh, s.Access))
+}
+
+// startSession saves a new session, and ends the one that it replaces, which no sign-out could reach any more. Two sessions of users
+// need none of that, because they end with the browser's login.
+func (p *Portal) startSession(c *fasthttp.RequestCtx, v *state.View, tenant, issuer string, s *session) error {
+	old, err := p.sessionOf(c, v)
+	if old != nil && old.Operator+s.Operator != "" {
+		err = p.revokeSession(c, v, old)
+	}
+	if err != nil {
+		return err
+	}
+	return p.saveSession(c, v, tenant, issuer, s)
 }
 
 // cookieName returns the full name of a cookie, with a tenant suffix and, for HTTPS, a security prefix.

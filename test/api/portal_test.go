@@ -103,6 +103,27 @@ func TestPortalSession(t *testing.T) {
 	assert.Equal(t, false, who["signed_in"])
 }
 
+func TestPortalSignOutReachesWhatAnotherSignInHasReplaced(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.signInToPortal(s.Browser)
+	var copies []*testbrowser.Browser
+	for range 2 {
+		thief := s.newBrowser()
+		maps.Copy(thief.Cookies, s.Cookies)
+		copies = append(copies, thief)
+		sendAsPortal(t, s.Browser, "POST", "/portal/session/token", `{"token":"`+s.node.AdminToken()+`"}`)
+	}
+	for _, thief := range copies {
+		status, _ := sendAsPortal(t, thief, "GET", "/admin/v1/users", "")
+		assert.Equal(t, 401, status)
+	}
+	for _, when := range []string{"with an admin token", "without a session"} {
+		_, answer := sendAsPortal(t, s.Browser, "POST", "/portal/session/end", "")
+		assert.Contains(t, answer["logout"], "/oauth2/logout", when)
+	}
+}
+
 func TestOnlyThePortalCanUseItsClient(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
