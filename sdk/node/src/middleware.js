@@ -20,12 +20,17 @@ function afterUpload(req, socket, done) {
 }
 
 /**
- * Lets data through a stream's method only while `mayPass` agrees. A timer would come too late after the process was paused.
- * @param {any} stream @param {string} method @param {() => boolean} mayPass
+ * Runs `check` before data passes through a stream's methods. It may destroy the socket, so that a write fails as usual.
+ * @param {any} stream @param {string[]} methods @param {() => void} check
  */
-function guard(stream, method, mayPass) {
-  const pass = stream[method]
-  stream[method] = (/** @type {unknown[]} */ ...args) => (mayPass() ? pass.apply(stream, args) : method === 'end' && stream)
+function checkBefore(stream, methods, check) {
+  for (const method of methods.filter((name) => name in stream)) {
+    const pass = stream[method]
+    stream[method] = (/** @type {unknown[]} */ ...args) => {
+      check()
+      return pass.apply(stream, args)
+    }
+  }
 }
 
 /** @type {typeof api.requireToken} */
@@ -63,13 +68,15 @@ export function requireToken(follower, { jwtVerify, issuer, audience, scopes = [
       if (socket.destroyed) return
       const release = follower.watch(verified, () => socket.destroy())
       let isWatched = true
-      const mayPass = () => {
-        if (isWatched && !follower.fresh) socket.destroy()
-        return !isWatched || follower.fresh
+      const isCut = () => { // the follower's timer would come too late after the process was paused
+        if (!isWatched || follower.fresh) return false
+        socket.destroy()
+        return true
       }
-      guard(exchange === socket ? socket : req, 'push', mayPass)
-      guard(exchange, 'write', mayPass)
-      guard(exchange, 'end', mayPass)
+      const incoming = exchange === socket ? socket : req
+      const { push } = incoming
+      incoming.push = (...args) => !isCut() && push.apply(incoming, args)
+      checkBefore(exchange, ['write', 'end', 'flushHeaders', 'writeEarlyHints'], isCut)
       exchange.once('close', () => afterUpload(req, socket, () => {
         isWatched = false
         release()
