@@ -257,17 +257,35 @@ func (r Rules) findMissing(tenant *Tenant, references, excused []reference) erro
 	return found
 }
 
-// WasDeleted reports whether a role or a group is gone, as far as the cluster remembers. Its members and rules may still name it, so
-// nothing may create it as a side effect.
-func (r Rules) WasDeleted(target Ref) (bool, error) {
-	if _, exists := r.CreatedAt(target); exists {
+// IsLeftOver reports whether a role, a group or a scope was deleted, but users, clients or rules still name it. Creating it would give
+// it back to them, so nothing may do that as a side effect. After a deletion, it reads all users or clients of the tenant.
+func (r Rules) IsLeftOver(target Ref) (isNamed bool, err error) {
+	if r.has(target) {
 		return false, nil
 	}
-	if d, err := r.v.Deletion(r.tenant, target.Kind, target.Name); d != nil || err != nil {
-		return d != nil, err
+	if target.Kind != RefScope { // rules may name a scope that has no record
+		if rules, err := r.UsersOf(target); len(rules) > 0 || err != nil {
+			return len(rules) > 0, err
+		}
 	}
-	users, err := r.UsersOf(target)
-	return len(users) > 0, err
+	if d, err := r.v.Deletion(r.tenant, target.Kind, target.Name); d == nil || err != nil {
+		return false, err
+	}
+	if target.Kind == RefScope {
+		err = r.eachIn(tableClients, func(m proto.Message) { isNamed = isNamed || slices.Contains(m.(*Client).GetScopes(), target.Name) })
+	} else {
+		err = r.eachIn(tableUsers, func(m proto.Message) { isNamed = isNamed || slices.Contains(NamedBy(m), target) })
+	}
+	return isNamed, err
+}
+
+// RefuseLeftOver returns a *MissingError for the field if IsLeftOver is true. Any other error is a failed read.
+func (r Rules) RefuseLeftOver(field string, target Ref) error {
+	isLeftOver, err := r.IsLeftOver(target)
+	if isLeftOver {
+		return &MissingError{Field: field, Missing: []Ref{target}}
+	}
+	return err
 }
 
 // UsersOf returns the rules that name a scope, a role or a group. It reads all rules of the tenant.

@@ -315,6 +315,9 @@ func (x *apiImport) planScopes() error {
 }
 
 func (x *apiImport) planScope(name string, wanted apiimport.Scope) error {
+	if err := x.view.Rules(x.tenant).RefuseLeftOver("document", state.Ref{Kind: state.RefScope, Name: name}); err != nil {
+		return err
+	}
 	for _, role := range wanted.Roles {
 		if err := x.planRole(role); err != nil {
 			return err
@@ -343,13 +346,8 @@ func (x *apiImport) planRole(name string) error {
 	if _, exists := x.view.Role(x.tenant, name); exists || slices.Contains(x.put.GetNewRoles(), name) {
 		return nil
 	}
-	role := state.Ref{Kind: state.RefRole, Name: name}
-	wasDeleted, err := x.view.Rules(x.tenant).WasDeleted(role)
-	if err != nil {
+	if err := x.view.Rules(x.tenant).RefuseLeftOver("document", state.Ref{Kind: state.RefRole, Name: name}); err != nil {
 		return err
-	}
-	if wasDeleted {
-		return &state.MissingError{Field: "document", Missing: []state.Ref{role}}
 	}
 	x.put.NewRoles = append(x.put.NewRoles, name)
 	x.report.Changes = append(x.report.Changes, apiimport.Change{Action: "add", Kind: "role", Name: name})

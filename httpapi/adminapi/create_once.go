@@ -46,8 +46,8 @@ func (a *api) withOnce(e endpoint) endpoint {
 		case wasCreated:
 			return conflictError("exists", onceParam, "this record has been created before")
 		}
-		if wasDeleted, err := r.namesDeletedRecord(e.path); err != nil || wasDeleted {
-			return cmp.Or(err, conflictError("exists", onceParam, "a record of this name has been deleted, and its members would get this one"))
+		if isLeftOver, err := r.namesDeletedRecord(e.path); err != nil || isLeftOver {
+			return cmp.Or(err, conflictError("exists", onceParam, "a record of this name has been deleted, and those who had it would get this one"))
 		}
 		// A record that exists gets its mark too: it may have been made by hand, or just before a crash.
 		refusal := create(r)
@@ -63,12 +63,12 @@ func (a *api) withOnce(e endpoint) endpoint {
 	return e
 }
 
-// namesDeletedRecord reports whether the request would create a role or a group anew in the collection at path.
+// namesDeletedRecord reports whether the request would give a deleted role, group or scope back. path is its collection.
 func (r *request) namesDeletedRecord(path string) (bool, error) {
-	kind := map[string]string{"/admin/v1/roles": state.RefRole, "/admin/v1/groups": state.RefGroup}[path]
+	kind := map[string]string{"/admin/v1/roles": state.RefRole, "/admin/v1/groups": state.RefGroup, "/admin/v1/scopes": state.RefScope}[path]
 	var in struct{ Name string }
 	if kind == "" || json.Unmarshal(r.PostBody(), &in) != nil || len(in.Name) > maxNameLength { // the creation refuses a bad body
 		return false, nil
 	}
-	return r.view.Rules(r.tenant).WasDeleted(state.Ref{Kind: kind, Name: in.Name})
+	return r.view.Rules(r.tenant).IsLeftOver(state.Ref{Kind: kind, Name: in.Name})
 }

@@ -113,8 +113,10 @@ func (r *AdminRequest) checkClientScopes(in *client, reg *clients.Registration) 
 		return err
 	}
 	owner, err := r.UserByName(name)
-	for _, scope := range in.Scopes {
-		if owner != nil && !r.View.HasRoleForScope(r.Tenant, owner, scope) {
+	for scope := range strings.FieldsSeq(reg.Scope) {
+		isFree := owner == nil || len(r.View.RolesForScope(r.Tenant, scope)) == 0
+		hasRole := r.View.IsActive(owner) && r.View.HasRoleForScope(r.Tenant, owner, scope)
+		if !isFree && !hasRole {
 			return access.InvalidField("application_scopes", "the application's owner lacks the role for the scope %.100s", scope)
 		}
 	}

@@ -119,6 +119,9 @@ func (s groupStore) isNamed(name string) (bool, error) {
 // checkUnused keeps a source from gaining access by its choice of a name.
 func (s groupStore) checkUnused(name string) error {
 	isNamed, err := s.isNamed(name)
+	if err == nil && !isNamed { // it could neither see nor remove the members of a deleted group
+		isNamed, err = s.View.Rules(s.Source.GetTenant()).IsLeftOver(state.Ref{Kind: state.RefGroup, Name: name})
+	}
 	looksTaken := slices.ContainsFunc(s.View.Groups(s.Source.GetTenant()), func(g *state.Group) bool {
 		return g.GetName() == name || strings.EqualFold(g.GetName(), name) && g.GetScim().GetSource() != s.Source.GetName()
 	})

@@ -199,6 +199,10 @@ func TestWSO2sPathsGiveNoRightsOverKeyraft(t *testing.T) {
 	s.Expect(201, "POST", scopes, object{"name": "payroll", "bindings": []string{"hr"}})
 	client["application_scopes"], client["ext_application_owner"] = []string{"payroll"}, "alice@carbon.super"
 	s.Expect(400, "POST", clients, client)
+	client["grant_types"], client["redirect_uris"] = []string{"authorization_code"}, []string{callback}
+	s.Expect(400, "PUT", clients+"/"+s.Expect(201, "POST", clients, client).Field("client_id"),
+		object{"client_name": "shop", "ext_application_owner": "alice", "grant_types": []string{"client_credentials"}})
+	client["grant_types"] = []string{"client_credentials"}
 	s.patchUser("alice", object{"roles": []string{"hr"}})
 	s.Expect(201, "POST", clients, client)
 
@@ -208,15 +212,27 @@ func TestWSO2sPathsGiveNoRightsOverKeyraft(t *testing.T) {
 	assert.NotContains(t, claims, "admin")
 }
 
-func TestNothingCreatesADeletedRoleOrGroupAsASideEffect(t *testing.T) {
+func TestNothingGivesADeletedNameBackAsASideEffect(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
-	for _, kind := range []string{"roles", "groups"} {
+	const wso2Scopes = "/api/identity/oauth2/v1.0/scopes"
+	kinds := []string{"roles", "groups", "scopes"}
+	for _, kind := range kinds {
 		s.create(kind, object{"name": "staff"})
-		s.Await(204, "DELETE", "/admin/v1/"+kind+"/staff", nil)
-		assert.Equal(t, "once", s.Expect(409, "POST", "/admin/v1/"+kind+"?once=import", object{"name": "staff"}).Field("field"))
+		s.create(kind, object{"name": "unused"})
 	}
-	assert.Contains(t, s.Send("POST", "/api/identity/oauth2/v1.0/scopes", object{"name": "pay", "bindings": []string{"staff"}}).Body, "bindings")
-	s.Expect(404, "GET", "/admin/v1/roles/staff", nil)
-	s.create("roles", object{"name": "staff"})
+	s.patchUser("alice", object{"roles": []string{"staff"}, "groups": []string{"staff"}})
+	s.createMachine("job", object{"scope": "staff"})
+	for _, kind := range kinds {
+		for name, status := range map[string]int{"staff": 409, "unused": 201} {
+			s.Await(204, "DELETE", "/admin/v1/"+kind+"/"+name, nil)
+			s.Expect(status, "POST", "/admin/v1/"+kind+"?once="+name, object{"name": name})
+		}
+	}
+	assert.Equal(t, "bindings", s.Send("POST", wso2Scopes, object{"name": "pay", "bindings": []string{"staff"}}).Field("field"))
+	assert.Equal(t, "name", s.Send("POST", wso2Scopes, object{"name": "staff"}).Field("field"))
+	newSCIMClient(&s.Client, "hr").Expect(409, "POST", "/Groups", scimGroup("staff"))
+	for _, kind := range kinds {
+		s.create(kind, object{"name": "staff"})
+	}
 }
