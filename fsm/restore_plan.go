@@ -230,8 +230,7 @@ func (p *recordPlan) add(record proto.Message) error {
 		}
 	}
 	if m := p.c.GetKeyManager(); m != nil {
-		p.dropOvertakenRules(m, p.running.KeyManagersBeside(m))
-		p.dropNotifyCredential(m)
+		p.prepareReturn(m, p.running.KeyManagersBeside(m))
 	}
 	if setField(proto.Clone(record), "disabled", true) {
 		p.warn("it has the settings and keys of the backup; check them before you enable it")

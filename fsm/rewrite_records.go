@@ -314,9 +314,8 @@ func (r *rewrite) keepEndingsOf(tenant string) {
 			continue
 		}
 		next := cloneOf(m)
-		if running == nil {
-			r.dropOvertakenRules(next, r.KeyManagersBeside(m))
-			r.dropNotifyCredential(next)
+		if running == nil && m.GetId() != 0 {
+			r.prepareReturn(next, r.KeyManagersBeside(m))
 		}
 		r.keepEndings(running, next)
 		r.succeedFormerIssuers(running, next)
@@ -331,8 +330,10 @@ func (r *rewrite) keepEndingsOf(tenant string) {
 	}
 }
 
-// dropNotifyCredential takes from a key manager that comes back the credential of its server, which may have been replaced.
-func (r *rewrite) dropNotifyCredential(m *state.KeyManager) {
+// prepareReturn takes from a key manager that comes back what may be outdated. others are the key managers beside it.
+func (r *rewrite) prepareReturn(m *state.KeyManager, others []*state.KeyManager) {
+	r.dropOvertakenRules(m, others)
+	r.warn("the key manager %q refuses its earlier tokens; if its tokens have no iat, lift that", m.GetName())
 	if len(m.GetNotifyCredential()) > 0 {
 		m.NotifyCredential = nil
 		r.warn("the credential with which the key manager %q reports revocations may have been replaced, so make a new one", m.GetName())
