@@ -40,12 +40,12 @@ func changedTenant(c command.Command) string {
 	return tenantOf(c)
 }
 
-// reachesBeyond reports whether e can end tokens at gateways that do not serve the tenant.
+// reachesBeyond reports whether e can end access at gateways that do not serve the tenant. A changed subscriber can, like a revocation.
 func reachesBeyond(tenant string, e *state.Event) bool {
-	if !isRevocationKind(e.GetKind()) {
-		return e.GetTenant() == "" && e.GetKind() == eventKeyManager // a global one may have been disabled
-	}
-	if e.GetKind() == state.LinkKind && e.GetIssuedBefore() != 0 { // a stop of assertions, which only nodes read
+	switch {
+	case e.GetTenant() == "" && !isRevocationKind(e.GetKind()):
+		return e.GetKind() == eventKeyManager // a global one may have been disabled
+	case e.GetKind() == state.LinkKind && e.GetIssuedBefore() != 0: // a stop of assertions, which only nodes read
 		return false
 	}
 	return e.GetTenant() != tenant || outside.Scope{Tenant: e.GetTenant(), Issuer: e.GetIssuer()}.IsGlobal()

@@ -113,6 +113,16 @@ func TestReceiptCoversTheTenantsThatEarlierChangesHaveReached(t *testing.T) {
 			}})
 			n.must(&command.DeleteApplication{Tenant: "default", Id: "a1"})
 		},
+		"a client that becomes a sandbox key, which revokes nothing": func(n *testServer) {
+			app := &state.Application{Tenant: "default", Id: "a1", Name: "a1", Owner: "u"}
+			app.Shares = []*state.ApplicationShare{{Tenant: "acme", State: state.ShareActive}}
+			n.must(&command.PutApplication{Application: app})
+			n.must(&command.PutClient{Client: &state.Client{Tenant: "default", Id: "web", Application: "a1"}})
+			n.must(&command.PutApplicationKey{Key: &state.ApplicationKey{
+				Tenant: "default", Application: "a1", Id: "k", KeyManager: state.ResidentKeyManager, KeyType: "SANDBOX",
+				State: state.KeyCreated, ClientName: "web", ConsumerKey: "web", Mapped: true,
+			}})
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
