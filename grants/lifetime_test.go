@@ -6,8 +6,10 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/clients"
+	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -173,6 +175,29 @@ func TestBoundRefreshTokenSurvivesALostResponse(t *testing.T) {
 	w.useDPoPKey(key)
 	out, err := w.requestToken("fapi", "refresh_token", "refresh_token", token)
 	w.expectError("a token that was idle for its idle lifetime", out, err, oauth.InvalidGrant)
+}
+
+func TestRequiringAProofEndsAPublicClientsUnboundRefreshTokens(t *testing.T) {
+	t.Parallel()
+	w := newTestEnv(t)
+	w.createClient("app", func(*clients.Registration) {})
+	public, _ := w.FSM.View().Client("default", "app")
+	public = proto.CloneOf(public)
+	public.AuthMethod = string(oauth.AuthNone)
+	w.MustPropose(t, &command.PutClient{Client: public, Expect: public.GetGeneration()})
+	w.allowPassword()
+	login := func(key *testproof.Key) string {
+		w.useDPoPKey(key)
+		return string(must(w.requestWithoutSecret("password", "client_id", "app", "username", "alice", "password", phrase))(t).Refresh)
+	}
+	key := testproof.New(t)
+	unbound, bound := login(nil), login(key)
+	w.updateTenant(func(t *state.Tenant) { t.Settings = &state.TenantSettings{GrantTypes: t.Settings.GetGrantTypes(), DpopBound: true} })
+	w.useDPoPKey(key)
+	out, err := w.requestWithoutSecret("refresh_token", "client_id", "app", "refresh_token", unbound)
+	w.expectError("a token from a login without a proof", out, err, oauth.InvalidGrant)
+	w.useDPoPKey(key)
+	must(w.requestWithoutSecret("refresh_token", "client_id", "app", "refresh_token", bound))(t)
 }
 
 func TestOnlyOfflineTokensGetTheOfflineLifetimes(t *testing.T) {

@@ -59,6 +59,7 @@ func (g refreshToken) Authorize(_ context.Context, in *Input, out *Decision) err
 	isOtherClient := auth.GetClientId() != in.Client.GetId() || in.Client.GetCreatedAt() > family.GetCreatedAt()
 	isOtherKey := auth.GetJkt() != "" && auth.GetJkt() != in.Binding.JKT
 	isOtherCert := auth.GetX5T() != "" && auth.GetX5T() != in.Binding.X5T
+	needsBinding := in.Client.GetAuthMethod() == string(oauth.AuthNone) && (requiresDPoP(in.Tenant, in.Client) || in.Client.GetTlsBound())
 	switch {
 	case isOtherClient:
 		return errRefresh.Because("the refresh token was issued to another client")
@@ -66,6 +67,8 @@ func (g refreshToken) Authorize(_ context.Context, in *Input, out *Decision) err
 		return errRefresh.Because("the refresh token is bound to another DPoP key")
 	case isOtherCert:
 		return errRefresh.Because("the refresh token is bound to another certificate")
+	case needsBinding && auth.GetJkt()+auth.GetX5T() == "": // binding it now would give it to whoever comes first
+		return errRefresh.Because("the refresh token is from before the client had to bind its tokens")
 	case isFamilyRevoked(in, family):
 		return errRefresh.Because("the refresh token was revoked")
 	}
