@@ -185,8 +185,10 @@ func (e *Export) addCandidates(ctx context.Context, all []*candidate) error {
 			if c.kind.name == kindIssuer && members["issuer"] == c.name { // the default
 				delete(members, "issuer")
 			}
-			if members["enabled"] == true { // or else the file would undo a later stop
-				delete(members, "enabled")
+			for _, name := range []string{"enabled", "approved"} { // or else the file would undo a later withdrawal
+				if members[name] == true {
+					delete(members, name)
+				}
 			}
 			if c.hasNoKeyManager() { // a cluster creates such an API only if it is disabled
 				members["enabled"] = false

@@ -181,7 +181,7 @@ func (p *Plan) checkSubscriptions(context.Context, *Folder) error {
 		switch state := s.live.members["state"]; {
 		case s.Action == Delete && state == "blocked":
 			s.Action = Keep // and not Release, as it may become active again
-			s.addNote("it stays as long as its API, because it is blocked; delete it by hand to lift the block")
+			s.addNote("it stays as long as its API and its subscriber, because it is blocked; delete it by hand to lift the block")
 		case s.doc != nil && s.doc.spec["state"] == nil && state != "active":
 			s.addNote("it is %s, and stays so until the API's developer makes it active", state)
 		}
@@ -213,6 +213,9 @@ func (e *Export) readSubscriptions(ctx context.Context, tenant string) ([]object
 		}
 		if raw["state"] == "active" { // or else the file would lift a later block
 			delete(raw, "state")
+		}
+		if raw["keys"] == "all" { // or undo a later narrowing
+			delete(raw, "keys")
 		}
 		raw[k.key] = nameSubscription(raw)
 	}

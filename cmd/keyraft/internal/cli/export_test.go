@@ -171,9 +171,11 @@ func TestExportWithStoppedAgent(t *testing.T) {
 func TestAnExportUndoesNoLaterStop(t *testing.T) {
 	t.Parallel()
 	e := startWatchedNode(t).newEnv(t)
-	e.apply(0, "{kind: Client, name: till}")
+	e.apply(0, joinDocuments("{kind: Client, name: till}", "{kind: API, name: orders, spec: {sandbox: true}}",
+		"{kind: Subscription, spec: {api: orders, client_id: till}}"))
 	dir := t.TempDir()
 	e.run(0, "export", "--dir", dir)
-	e.Expect(200, "PATCH", "/admin/v1/clients/till", `{"enabled":false}`)
+	e.Expect(200, "PATCH", "/admin/v1/clients/till", `{"enabled":false,"approved":false}`)
+	e.line(0, "subscription approve orders --client-id till --sandbox")
 	e.run(0, "apply", "-f", dir).wroteNothing()
 }
