@@ -258,9 +258,9 @@ func (r Rules) findMissing(tenant *Tenant, references, excused []reference) erro
 }
 
 // IsLeftOver reports whether a role, a group or a scope was deleted, but users, clients or rules still name it. Creating it would give
-// it back to them, so nothing may do that as a side effect. After a deletion, it reads all users or clients of the tenant.
+// it back to them, so nothing may do that as a side effect. After a deletion, it reads all clients and users of the tenant.
 func (r Rules) IsLeftOver(target Ref) (isNamed bool, err error) {
-	if r.has(target) {
+	if tenant, _ := r.v.Tenant(r.tenant); r.has(target) || target.Kind == RefScope && r.v.AllowsUnregistered(tenant, target.Name) {
 		return false, nil
 	}
 	if target.Kind != RefScope { // rules may name a scope that has no record
@@ -271,9 +271,12 @@ func (r Rules) IsLeftOver(target Ref) (isNamed bool, err error) {
 	if d, err := r.v.Deletion(r.tenant, target.Kind, target.Name); d == nil || err != nil {
 		return false, err
 	}
-	if target.Kind == RefScope {
-		err = r.eachIn(tableClients, func(m proto.Message) { isNamed = isNamed || slices.Contains(m.(*Client).GetScopes(), target.Name) })
-	} else {
+	err = r.eachIn(tableClients, func(m proto.Message) {
+		c := m.(*Client)
+		has := []reference{{"scope", RefScope, c.GetScopes()}, {"roles", RefRole, c.GetRoles()}, {"groups", RefGroup, c.GetGroups()}}
+		isNamed = isNamed || refersTo(has, target)
+	})
+	if err == nil && !isNamed && target.Kind != RefScope {
 		err = r.eachIn(tableUsers, func(m proto.Message) { isNamed = isNamed || slices.Contains(NamedBy(m), target) })
 	}
 	return isNamed, err

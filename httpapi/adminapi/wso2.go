@@ -93,16 +93,12 @@ func (a *api) wso2StoreScope(r *request, old *state.Scope, in *wso2.Scope, expec
 	if err := checkScope(r, in.Name, body); err != nil {
 		return err
 	}
-	rules := r.view.Rules(r.tenant)
-	if err := rules.RefuseLeftOver("name", state.Ref{Kind: state.RefScope, Name: in.Name}); err != nil {
-		return err
-	}
 	var missing []string
 	for _, name := range in.Bindings {
 		if _, exists := r.view.Role(r.tenant, name); exists || slices.Contains(old.GetRoles(), name) {
 			continue
 		}
-		if err := rules.RefuseLeftOver("bindings", state.Ref{Kind: state.RefRole, Name: name}); err != nil {
+		if err := r.view.Rules(r.tenant).RefuseLeftOver("bindings", state.Ref{Kind: state.RefRole, Name: name}); err != nil {
 			return err
 		}
 		missing = append(missing, name)

@@ -123,7 +123,7 @@ func DeleteScope(r *AdminRequest) error {
 func (r *AdminRequest) refuseOwnScopes(field string, names ...string) error {
 	for _, name := range r.View.WithIncluded(r.Tenant, names) {
 		if strings.HasPrefix(name, oauth.OwnScopes) {
-			return access.InvalidField(field, "the scope %.100s is for Keyraft's own APIs, so manage it in /admin/v1", name)
+			return access.InvalidField(field, "the scope %.100s is for Keyraft's own APIs, so only Keyraft's administrators can manage it", name)
 		}
 	}
 	return nil

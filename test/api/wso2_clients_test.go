@@ -221,8 +221,9 @@ func TestNothingGivesADeletedNameBackAsASideEffect(t *testing.T) {
 		s.create(kind, object{"name": "staff"})
 		s.create(kind, object{"name": "unused"})
 	}
-	s.patchUser("alice", object{"roles": []string{"staff"}, "groups": []string{"staff"}})
-	s.createMachine("job", object{"scope": "staff"})
+	s.patch("tenants/default", 200, `{"refuse_unknown_scopes":true}`)
+	s.patchUser("alice", object{"groups": []string{"staff"}})
+	s.createMachine("job", object{"scope": "staff", "roles": []string{"staff"}})
 	for _, kind := range kinds {
 		for name, status := range map[string]int{"staff": 409, "unused": 201} {
 			s.Await(204, "DELETE", "/admin/v1/"+kind+"/"+name, nil)
@@ -230,7 +231,6 @@ func TestNothingGivesADeletedNameBackAsASideEffect(t *testing.T) {
 		}
 	}
 	assert.Equal(t, "bindings", s.Send("POST", wso2Scopes, object{"name": "pay", "bindings": []string{"staff"}}).Field("field"))
-	assert.Equal(t, "name", s.Send("POST", wso2Scopes, object{"name": "staff"}).Field("field"))
 	newSCIMClient(&s.Client, "hr").Expect(409, "POST", "/Groups", scimGroup("staff"))
 	for _, kind := range kinds {
 		s.create(kind, object{"name": "staff"})
