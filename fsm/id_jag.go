@@ -63,10 +63,11 @@ func (s step) revokeAtReceivers(tenant, kind, target string) {
 	links, err := s.IDJAGLinks(tenant)
 	s.Fail(err)
 	for _, link := range slices.Compact(links) {
+		end := state.RevocationExpiry(s.now/1000, state.IDJAGLifetime) // such a token expires with its ID-JAG
 		if t, ok := s.Tenant(link.Receiver); ok && t.GetDeletion() == nil {
-			// Such a token expires with its ID-JAG.
-			end := state.RevocationExpiry(s.now/1000, state.IDJAGLifetime)
 			s.mergeRevocation(&state.Event{Tenant: link.Receiver, Kind: state.LinkKind, Target: link.Target(kind, target), ExpiresAt: end})
+		} else {
+			s.Fail(s.noteParting(tenant, link.Receiver, end))
 		}
 	}
 }

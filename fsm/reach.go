@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"cmp"
+
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/outside"
@@ -11,6 +13,9 @@ import (
 func (s step) runAndRecord(c command.Command) (command.Result, error) {
 	r, err := s.runAndReview(c)
 	events := s.TakeEvents()
+	for _, share := range s.TakeEndedShares() { // whoever has ended it, the owner's later endings no longer go there
+		err = cmp.Or(err, s.noteParting(share.Owner, share.Receiver, 0))
+	}
 	if err != nil || len(events) == 0 {
 		return r, err
 	}
@@ -25,6 +30,12 @@ func (s step) runAndRecord(c command.Command) (command.Result, error) {
 		}
 	}
 	return r, nil
+}
+
+// noteParting makes a tenant's receipts wait until the gateways of another have all events so far, since those have ended what it had
+// got from the tenant. until is when that has expired anyway, in Unix seconds, or 0.
+func (s step) noteParting(tenant, other string, until int64) error {
+	return s.PutReach(tenant, &state.Event{Tenant: other, Kind: eventTenant, Seq: s.Head(), ExpiresAt: until})
 }
 
 // changedTenant is tenantOf, also for the commands that change the tenant's own record.

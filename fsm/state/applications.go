@@ -299,6 +299,21 @@ func (b *Batch) PutApplication(old, a *Application) {
 	for _, s := range a.GetShares() {
 		b.set(sharedKey(a, s), nil, nil)
 	}
+	for _, receiver := range old.ActiveShares() {
+		if !slices.Contains(a.ActiveShares(), receiver) {
+			b.endedShares = append(b.endedShares, EndedShare{a.GetTenant(), receiver})
+		}
+	}
+}
+
+// EndedShare names the two tenants of a share that has ended.
+type EndedShare struct{ Owner, Receiver string }
+
+// TakeEndedShares returns the shares that PutApplication has ended since the last call.
+func (b *Batch) TakeEndedShares() []EndedShare {
+	ended := b.endedShares
+	b.endedShares = nil
+	return ended
 }
 
 func sharedKey(a *Application, s *ApplicationShare) []byte {

@@ -29,6 +29,7 @@ type Batch struct {
 
 	subscriberChanges SubscriberChanges
 	ownerChanges      []OwnerChange
+	endedShares       []EndedShare
 }
 
 // Fail makes Commit return err, unless it is nil. It is for a failed read whose caller returns no error.

@@ -113,16 +113,6 @@ func TestReceiptCoversTheTenantsThatEarlierChangesHaveReached(t *testing.T) {
 			}})
 			n.must(&command.DeleteApplication{Tenant: "default", Id: "a1"})
 		},
-		"a client that becomes a sandbox key, which revokes nothing": func(n *testServer) {
-			app := &state.Application{Tenant: "default", Id: "a1", Name: "a1", Owner: "u"}
-			app.Shares = []*state.ApplicationShare{{Tenant: "acme", State: state.ShareActive}}
-			n.must(&command.PutApplication{Application: app})
-			n.must(&command.PutClient{Client: &state.Client{Tenant: "default", Id: "web", Application: "a1"}})
-			n.must(&command.PutApplicationKey{Key: &state.ApplicationKey{
-				Tenant: "default", Application: "a1", Id: "k", KeyManager: state.ResidentKeyManager, KeyType: "SANDBOX",
-				State: state.KeyCreated, ClientName: "web", ConsumerKey: "web", Mapped: true,
-			}})
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -146,6 +136,32 @@ func TestReceiptCoversTheTenantsThatEarlierChangesHaveReached(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestReceiptCoversASharedClientsChangeThatRevokesNothing(t *testing.T) {
+	t.Parallel()
+	faketime.Run(t, func(t *testing.T) {
+		n := startServer(newTestEnv(t), options{})
+		n.mustCreateTenant("acme")
+		reached := n.mustCreateGateway("g1", "acme")
+		n.pollHead(reached, "instance=reached")
+		app := &state.Application{Tenant: "default", Id: "a1", Name: "a1", Owner: "u"}
+		app.Shares = []*state.ApplicationShare{{Tenant: "acme", State: state.ShareActive}}
+		n.must(&command.PutApplication{Application: app})
+		n.must(&command.PutClient{Client: &state.Client{Tenant: "default", Id: "web", Application: "a1"}})
+		n.must(&command.PutApplicationKey{Key: &state.ApplicationKey{
+			Tenant: "default", Application: "a1", Id: "k", KeyManager: state.ResidentKeyManager, KeyType: "SANDBOX",
+			State: state.KeyCreated, ClientName: "web", ConsumerKey: "web", Mapped: true,
+		}})
+		n.assertMissing(0, "reached unconfirmed")
+		n.pollHead(reached, "instance=reached")
+		n.assertMissing(0)
+
+		n.must(&command.DecideShare{Tenant: "acme", Owner: "default", Application: "a1", State: "ended"})
+		n.assertMissing(0, "reached unconfirmed") // although the receiver has left by itself
+		n.pollHead(reached, "instance=reached")
+		n.assertMissing(0)
+	})
 }
 
 func TestReceiptCoversAllTenantsAfterAGlobalKeyManagerIsDisabled(t *testing.T) {
