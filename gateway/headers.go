@@ -226,6 +226,9 @@ func (s *Server) buildRequest(in *inputs) (r sdk.Request, problem string) {
 		return r, in.problem
 	}
 	v := &in.values
+	if in.seen[inURI] && v[inURI] == "" { // or it would count as a proxy that does not tell the path
+		return r, "the request has no path"
+	}
 	if strings.EqualFold(v[inMethod], "CONNECT") { // a backend could take what follows for further requests
 		return r, "the method CONNECT opens a tunnel, in which nothing can be checked"
 	}

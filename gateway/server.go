@@ -37,6 +37,7 @@
 package gateway
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -233,6 +234,11 @@ type redactingLogger struct{ log *slog.Logger }
 func (q redactingLogger) Printf(string, ...any) { q.log.Debug("a connection failed") }
 
 func (s *Server) route(c *fasthttp.RequestCtx) {
+	if !bytes.HasPrefix(c.Request.Header.RequestURI(), []byte("/")) { // a proxy may have let its client choose such a target
+		setIdentityHeaders(c, &sdk.Identity{})
+		writeText(c, fasthttp.StatusBadRequest, "the request's target must be a path\n")
+		return
+	}
 	path := string(c.URI().PathOriginal()) // as it was sent: nothing here is decoded
 	if s.cfg.Metadata != nil && sdk.IsMetadataPath(path) {
 		s.handleMetadata(c)

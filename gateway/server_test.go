@@ -210,6 +210,15 @@ func TestRequestReachesGatewayUndecoded(t *testing.T) {
 	assert.Equal(t, fmt.Sprint(want), fmt.Sprint(f.requests[0]))
 }
 
+func TestOnlyARequestWithAPathGetsAnAnswerThatAProxyAccepts(t *testing.T) {
+	t.Parallel()
+	f := start(t)
+	resp, _ := f.sendRaw(t, get("http://gateway.example/livez"))
+	assert.Equal(t, 400, resp.StatusCode)
+	resp, _ = f.sendRaw(t, get("/validate", "Authorization: Bearer good", "X-Forwarded-Uri: "))
+	assert.Equal(t, 401, resp.StatusCode)
+}
+
 // TestMethodAndOverrideAreBothValidated checks that both the request method and an override header's method are validated,
 // because some frameworks honor the override.
 func TestMethodAndOverrideAreBothValidated(t *testing.T) {
