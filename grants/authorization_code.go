@@ -9,6 +9,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/tokens"
@@ -77,6 +78,10 @@ func (g authorizationCode) Authorize(_ context.Context, in *Input, out *Decision
 	}
 	if code.GetRedirectUri() != in.Form.Get("redirect_uri") {
 		return oauth.InvalidGrant.With("redirect_uri must exactly match the authorization request, and must be omitted if that request had none")
+	}
+	isCheckable := code.GetRedirectUri() != "" && in.Client.GetId() != oauth.PortalClient // its URI changes with the host
+	if isCheckable && !clients.RedirectMatches(in.Client.GetRedirectUris(), code.GetRedirectUri()) {
+		return errCode.Because("the code went to a redirect URI that the client no longer has")
 	}
 	if err := verifyPKCE(code.GetChallenge(), in.Form.Get("code_verifier")); err != nil {
 		return err

@@ -115,6 +115,15 @@ func (p *relyingParty) checkFrontChannelIDToken(q, params url.Values, alone bool
 	return c["sub"]
 }
 
+func TestACodeEndsWithItsRedirectURI(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.patch("clients/web", 200, `{"skip_consent":true}`)
+	code := callbackParams(t, s.signIn(s.Open(t, authorizePath()))).Get("code")
+	s.patch("clients/web", 200, `{"redirect_uris":["https://elsewhere.example/cb"]}`)
+	s.redeem(400, code)
+}
+
 func TestTheBrowsersTokenEndsWithTheGrantOfItsCode(t *testing.T) {
 	t.Parallel()
 	p := newRelyingParty(t)
