@@ -198,7 +198,7 @@ func (l *Logins) findAccounts(v *state.View, p *state.IdentityProvider, s Signal
 		})...)
 	}
 	if kind == state.NameEmail {
-		provisioned, err := findProvisionedAccounts(v, p, name)
+		provisioned, err := findProvisionedAccounts(v, p, identity.KnownByAddress(name))
 		if err != nil {
 			return nil, err
 		}
@@ -218,18 +218,27 @@ func (l *Logins) findAccounts(v *state.View, p *state.IdentityProvider, s Signal
 			})
 		}
 	}
-	return found, err
+	if err != nil || len(found) > 0 {
+		return found, err
+	}
+	provisioned, err := findProvisionedAccounts(v, p, identity.KnownBySubject(name))
+	return slices.DeleteFunc(provisioned, func(a *state.ProviderAccount) bool { return a.GetExternalId() != name }), err
 }
 
-// findProvisionedAccounts returns the accounts at p of the users who have an address from one of its SCIM sources. Their last
-// login may have had another address, or none.
-func findProvisionedAccounts(v *state.View, p *state.IdentityProvider, address string) (found []*state.ProviderAccount, err error) {
+// findProvisionedAccounts returns the accounts at p of the users whom one of its SCIM sources knows by this term. Their last login may
+// have had other names. Until her first, a user's externalId stands for her subject.
+func findProvisionedAccounts(v *state.View, p *state.IdentityProvider, term string) (found []*state.ProviderAccount, err error) {
 	sources, err := sourcesOf(v, p)
 	for _, source := range sources {
-		users, errUsers := identity.FindSCIMUsers(v, source, identity.KnownByAddress(address))
+		users, errUsers := identity.FindSCIMUsers(v, source, term)
 		err = errors.Join(err, errUsers)
 		for _, user := range users {
 			accounts, errAccounts := v.ProviderAccounts(p.GetTenant(), user.GetId(), p.GetId())
+			if id := user.GetScim().GetExternalId(); len(accounts) == 0 && id != "" && len(id) <= maxSubject {
+				accounts = append(accounts, &state.ProviderAccount{
+					Tenant: p.GetTenant(), User: user.GetId(), Provider: p.GetId(), Subject: id, ExternalId: id,
+				})
+			}
 			found, err = append(found, accounts...), errors.Join(err, errAccounts)
 		}
 	}
@@ -239,7 +248,8 @@ func findProvisionedAccounts(v *state.View, p *state.IdentityProvider, address s
 // switchAccount completes c and proposes it, unless the user has unlinked the account.
 func (l *Logins) switchAccount(ctx context.Context, v *state.View, a *state.ProviderAccount, c *command.SwitchProviderAccount) error {
 	user, err := v.User(a.GetTenant(), a.GetUser())
-	if err == nil && user.GetStore() != a.GetProvider() {
+	isFromSource := v.MasterOf(user) == a.GetProvider() && user.GetScim().GetExternalId() == a.GetExternalId() // she needs no link
+	if err == nil && user.GetStore() != a.GetProvider() && !isFromSource {
 		_, err = v.Credential(a.GetTenant(), a.GetUser(), state.LinkedAccountID(a.GetProvider(), a.GetExternalId()))
 	}
 	if err != nil {

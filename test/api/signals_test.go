@@ -284,6 +284,19 @@ func TestASignalEndsALoginUnderWayByAnyOfItsNames(t *testing.T) {
 	}
 }
 
+func TestASignalReachesASCIMUserWhoHasNeverSignedIn(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, nil)
+	id := newSCIMClient(&f.fixture.Client, "hr", `"identity_provider":"corp"`).addUser("ann", `"externalId":"7"`)
+	for _, step := range []struct {
+		event     string
+		isEnabled bool
+	}{{accountDisabled, false}, {accountEnabled, true}} {
+		f.pushEvent(202, f.event("k1", step.event, object{"sub_id": object{"format": "opaque", "id": "7"}}))
+		assert.Equal(t, step.isEnabled, f.Expect(200, "GET", "/admin/v1/users/"+id, nil).JSON["enabled"])
+	}
+}
+
 func TestAnIDJAGForARefreshTokenAsksTheProviderToo(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, object{"recheck_after": 1})
