@@ -2,6 +2,8 @@ package fsm
 
 import (
 	"cmp"
+	"errors"
+	"math"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -35,7 +37,28 @@ func (s step) runAndRecord(c command.Command) (command.Result, error) {
 // noteParting makes a tenant's receipts wait until the gateways of another have all events so far, since those have ended what it had
 // got from the tenant. until is when that has expired anyway, in Unix seconds, or 0.
 func (s step) noteParting(tenant, other string, until int64) error {
-	return s.PutReach(tenant, &state.Event{Tenant: other, Kind: eventTenant, Seq: s.Head(), ExpiresAt: until})
+	return s.PutReach(tenant, &state.Event{Tenant: other, Kind: state.KindParting, Seq: s.Head(), ExpiresAt: until})
+}
+
+// noteTies is noteParting for every tenant that had an application or ID-JAGs from another, since a restore may have ended that.
+func (r *rewrite) noteTies() error {
+	was := state.NewBatch(r.running)
+	defer was.Close()
+	for _, t := range r.running.Tenants() {
+		shared, errShared := was.SharedWith(t.GetId(), math.MaxInt)
+		links, errLinks := was.IDJAGLinks(t.GetId())
+		err := errors.Join(errShared, errLinks)
+		for _, app := range shared {
+			err = cmp.Or(err, r.noteParting(app.Owner, t.GetId(), 0))
+		}
+		for _, link := range links {
+			err = cmp.Or(err, r.noteParting(t.GetId(), link.Receiver, state.RevocationExpiry(r.now/1000, state.IDJAGLifetime)))
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // changedTenant is tenantOf, also for the commands that change the tenant's own record.

@@ -216,6 +216,9 @@ func (r *rewrite) run() error {
 	if err := errors.Join(r.revokeRemovedClients(), r.reviewShares(), r.markRemovedKeys(), r.CheckSealedKeys(r.checkSealed)); err != nil {
 		return err
 	}
+	if err := r.noteTies(); err != nil {
+		return err
+	}
 	return r.finishReport()
 }
 

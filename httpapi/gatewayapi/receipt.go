@@ -259,14 +259,23 @@ func sampleEvents(v *state.View, tenant string, first, last uint64) (sample []*s
 }
 
 // listReach returns the last event of each sort that the tenant's changes have caused elsewhere, under the number
-// that a gateway must confirm for it.
+// that a gateway must confirm for it. That includes what a tenant that has parted from it had passed on by then.
 func listReach(v *state.View, tenant string) (events []*state.Event, err error) {
-	rows, err := v.Reach(tenant)
-	for _, row := range rows {
-		seq := min(max(row.GetSeq(), resumedAt(v)), v.Head()) // the rows may be newer than the view
-		events = append(events, &state.Event{Seq: seq, Tenant: row.GetTenant(), Issuer: row.GetIssuer(), Kind: row.GetKind()})
+	upTo := map[string]uint64{tenant: v.Head()} // the rows may be newer than the view
+	for queue := []string{tenant}; len(queue) > 0; queue = queue[1:] {
+		rows, err := v.Reach(queue[0])
+		if err != nil {
+			return nil, err
+		}
+		for _, row := range rows {
+			seq := min(max(row.GetSeq(), resumedAt(v)), upTo[queue[0]])
+			events = append(events, &state.Event{Seq: seq, Tenant: row.GetTenant(), Issuer: row.GetIssuer(), Kind: row.GetKind()})
+			if row.GetKind() == state.KindParting && seq > upTo[row.GetTenant()] {
+				upTo[row.GetTenant()], queue = seq, append(queue, row.GetTenant())
+			}
+		}
 	}
-	return events, err
+	return events, nil
 }
 
 // resumedAt returns the head from which the cluster went on after it last lost events, or 0.

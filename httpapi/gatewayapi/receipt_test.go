@@ -157,9 +157,15 @@ func TestReceiptCoversASharedClientsChangeThatRevokesNothing(t *testing.T) {
 		n.pollHead(reached, "instance=reached")
 		n.assertMissing(0)
 
+		n.mustCreateTenant("globex")
+		further := n.mustCreateGateway("g2", "globex")
+		n.pollHead(further, "instance=further")
+		kind, id, end := state.IDJAGLink{Provider: "acme", Receiver: "globex"}.Row(time.Now().Unix() + 300)
+		n.must(&command.Consume{Tenant: "acme", ValueKind: kind, Id: id, ExpiresAt: end})
 		n.must(&command.DecideShare{Tenant: "acme", Owner: "default", Application: "a1", State: "ended"})
-		n.assertMissing(0, "reached unconfirmed") // although the receiver has left by itself
+		n.assertMissing(0, "reached unconfirmed", "further unconfirmed") // although the receiver has left by itself
 		n.pollHead(reached, "instance=reached")
+		n.pollHead(further, "instance=further")
 		n.assertMissing(0)
 	})
 }

@@ -138,3 +138,16 @@ func TestKeepRefreshKeepsOnlyTheCurrentToken(t *testing.T) {
 	s.restoreBackup(backup, "?keep_refresh=true&exact=true")
 	refresh(400, used)
 }
+
+func TestReceiptsWaitForATenantWhoseShareARestoreHasEnded(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	acme, backup := s.createTenant("acme"), s.takeBackup()
+	acme.Await(200, "POST", s.createApp("Shop", object{"tenants": []string{"acme"}})+"/accept", nil)
+	s.restoreBackup(backup, "")
+	v := s.node.LocalView()
+	reach, err := v.Reach("default")
+	require.NoError(t, err)
+	require.Len(t, reach, 1)
+	assert.Equal(t, []any{"acme", v.Head()}, []any{reach[0].GetTenant(), reach[0].GetSeq()})
+}
