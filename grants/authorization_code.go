@@ -79,8 +79,8 @@ func (g authorizationCode) Authorize(_ context.Context, in *Input, out *Decision
 	if code.GetRedirectUri() != in.Form.Get("redirect_uri") {
 		return oauth.InvalidGrant.With("redirect_uri must exactly match the authorization request, and must be omitted if that request had none")
 	}
-	isCheckable := code.GetRedirectUri() != "" && in.Client.GetId() != oauth.PortalClient // its URI changes with the host
-	if isCheckable && !clients.RedirectMatches(in.Client.GetRedirectUris(), code.GetRedirectUri()) {
+	isCheckable := code.GetSentTo() != "" && in.Client.GetId() != oauth.PortalClient // its URI changes with the host
+	if isCheckable && !clients.RedirectMatches(in.Client.GetRedirectUris(), code.GetSentTo()) {
 		return errCode.Because("the code went to a redirect URI that the client no longer has")
 	}
 	if err := verifyPKCE(code.GetChallenge(), in.Form.Get("code_verifier")); err != nil {

@@ -1814,6 +1814,7 @@ type AuthorizationCode struct {
 	Offline          bool                   `protobuf:"varint,8,opt,name=offline,proto3" json:"offline,omitempty"`
 	SessionCreatedAt int64                  `protobuf:"varint,9,opt,name=session_created_at,json=sessionCreatedAt,proto3" json:"session_created_at,omitempty"` // milliseconds
 	Head             uint64                 `protobuf:"varint,10,opt,name=head,proto3" json:"head,omitempty"`                                                  // head of the event log at grant time; a revocation with a later seq applies
+	SentTo           string                 `protobuf:"bytes,11,opt,name=sent_to,json=sentTo,proto3" json:"sent_to,omitempty"`                                 // the redirect URI, even if the request has left it out
 	unknownFields    protoimpl.UnknownFields
 	sizeCache        protoimpl.SizeCache
 }
@@ -1916,6 +1917,13 @@ func (x *AuthorizationCode) GetHead() uint64 {
 		return x.Head
 	}
 	return 0
+}
+
+func (x *AuthorizationCode) GetSentTo() string {
+	if x != nil {
+		return x.SentTo
+	}
+	return ""
 }
 
 var File_fsm_state_grants_proto protoreflect.FileDescriptor
@@ -2149,7 +2157,7 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"\rprovider_name\x18. \x01(\tR\fproviderName\x12#\n" +
 	"\rprovider_ends\x18/ \x01(\x03R\fproviderEnds\x128\n" +
 	"\apending\x181 \x01(\v2\x1e.keyraft.state.v1.PendingLoginR\apending\x12*\n" +
-	"\x11first_factor_head\x180 \x01(\x04R\x0ffirstFactorHead\"\xe8\x02\n" +
+	"\x11first_factor_head\x180 \x01(\x04R\x0ffirstFactorHead\"\x81\x03\n" +
 	"\x11AuthorizationCode\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12E\n" +
 	"\rauthorization\x18\x02 \x01(\v2\x1f.keyraft.state.v1.AuthorizationR\rauthorization\x12!\n" +
@@ -2162,7 +2170,8 @@ const file_fsm_state_grants_proto_rawDesc = "" +
 	"\aoffline\x18\b \x01(\bR\aoffline\x12,\n" +
 	"\x12session_created_at\x18\t \x01(\x03R\x10sessionCreatedAt\x12\x12\n" +
 	"\x04head\x18\n" +
-	" \x01(\x04R\x04headB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	" \x01(\x04R\x04head\x12\x17\n" +
+	"\asent_to\x18\v \x01(\tR\x06sentToB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_grants_proto_rawDescOnce sync.Once

@@ -341,7 +341,7 @@ func (e *Engine) issueCodeAndTokens(
 		codeAuth.LoginIssuer = tokens.LoginIssuer(v, r.GetTenant())
 		c := &state.AuthorizationCode{
 			Id: codeAuth.Grant, ExpiresAt: e.nowUnix(v) + grants.CodeLifetime, ClientCreatedAt: client.GetCreatedAt(),
-			Epoch: v.Epoch(), Challenge: r.GetChallenge(),
+			Epoch: v.Epoch(), Challenge: r.GetChallenge(), SentTo: r.GetRedirectUri(),
 			Offline: slices.Contains(strings.Fields(r.GetScope()), "offline_access"), Authorization: codeAuth,
 		}
 		if r.GetRedirectUriGiven() {
