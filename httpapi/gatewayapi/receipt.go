@@ -416,7 +416,8 @@ func (b *receiptBuilder) dutyOf(record *state.GatewayInstance) duty {
 			continue
 		}
 		d.concerned, d.seq = true, max(d.seq, e.GetSeq())
-		if e.GetTenant() != "" && e.GetIssuer() == "" && wire.HasKind(endingKinds, e.GetKind()) {
+		isEnding := e.GetTenant() != "" && e.GetIssuer() == "" && wire.HasKind(endingKinds, e.GetKind())
+		if isEnding || e.GetKind() == state.KindParting && e.GetSeq() > b.view.Counters().Floor { // nothing tells the time of an older one
 			d.lastEnding = max(d.lastEnding, e.GetSeq())
 		}
 		if wire.HasKind(revocationKinds, e.GetKind()) {
