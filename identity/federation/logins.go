@@ -198,7 +198,7 @@ func (l *Logins) findAccounts(v *state.View, p *state.IdentityProvider, s Signal
 		})...)
 	}
 	if kind == state.NameEmail {
-		provisioned, err := findProvisionedAccounts(v, p, identity.KnownByAddress(name))
+		provisioned, err := findProvisionedAccounts(v, p, identity.KnownByAddress(name), "")
 		if err != nil {
 			return nil, err
 		}
@@ -206,37 +206,45 @@ func (l *Logins) findAccounts(v *state.View, p *state.IdentityProvider, s Signal
 		found = append(found, slices.DeleteFunc(provisioned, isFound)...)
 	}
 	// A user who was imported or linked has no record until she signs in.
-	isExternalID := p.GetSubjectClaim() == kind || p.GetSubjectClaim() == "" && kind == state.NameSubject
-	if !isExternalID {
-		return found, nil
-	}
-	others, err := l.AccountsOf(v, p, name)
-	for _, user := range others {
-		if !slices.Contains(users, user.GetId()) {
-			found = append(found, &state.ProviderAccount{
-				Tenant: p.GetTenant(), User: user.GetId(), Provider: p.GetId(), Subject: name, ExternalId: name,
-			})
+	if isExternalID := p.GetSubjectClaim() == kind || p.GetSubjectClaim() == "" && kind == state.NameSubject; isExternalID {
+		others, err := l.AccountsOf(v, p, name)
+		if err != nil {
+			return nil, err
+		}
+		for _, user := range others {
+			if !slices.Contains(users, user.GetId()) {
+				found = append(found, &state.ProviderAccount{
+					Tenant: p.GetTenant(), User: user.GetId(), Provider: p.GetId(), Subject: name, ExternalId: name,
+				})
+			}
 		}
 	}
-	if err != nil || len(found) > 0 {
-		return found, err
+	if len(found) > 0 || kind != state.NameSubject {
+		return found, nil
 	}
-	provisioned, err := findProvisionedAccounts(v, p, identity.KnownBySubject(name))
-	return slices.DeleteFunc(provisioned, func(a *state.ProviderAccount) bool { return a.GetExternalId() != name }), err
+	return findProvisionedAccounts(v, p, identity.KnownBySubject(name), name)
 }
 
-// findProvisionedAccounts returns the accounts at p of the users whom one of its SCIM sources knows by this term. Their last login may
-// have had other names. Until her first, a user's externalId stands for her subject.
-func findProvisionedAccounts(v *state.View, p *state.IdentityProvider, term string) (found []*state.ProviderAccount, err error) {
+// standIn, followed by her ID, is the subject of a SCIM user's account at her provider until her first login.
+const standIn = "SCIM user "
+
+// findProvisionedAccounts returns the accounts at p of the users whom one of its SCIM sources knows by this term, and by externalID
+// unless that is "". Their last login may have had other names.
+func findProvisionedAccounts(v *state.View, p *state.IdentityProvider, term, externalID string) ([]*state.ProviderAccount, error) {
+	var found []*state.ProviderAccount
 	sources, err := sourcesOf(v, p)
 	for _, source := range sources {
 		users, errUsers := identity.FindSCIMUsers(v, source, term)
 		err = errors.Join(err, errUsers)
 		for _, user := range users {
+			if externalID != "" && user.GetScim().GetExternalId() != externalID {
+				continue
+			}
 			accounts, errAccounts := v.ProviderAccounts(p.GetTenant(), user.GetId(), p.GetId())
-			if id := user.GetScim().GetExternalId(); len(accounts) == 0 && id != "" && len(id) <= maxSubject {
+			if len(accounts) == 0 {
+				subject := standIn + user.GetId()
 				accounts = append(accounts, &state.ProviderAccount{
-					Tenant: p.GetTenant(), User: user.GetId(), Provider: p.GetId(), Subject: id, ExternalId: id,
+					Tenant: p.GetTenant(), User: user.GetId(), Provider: p.GetId(), Subject: subject, ExternalId: subject,
 				})
 			}
 			found, err = append(found, accounts...), errors.Join(err, errAccounts)
@@ -248,7 +256,7 @@ func findProvisionedAccounts(v *state.View, p *state.IdentityProvider, term stri
 // switchAccount completes c and proposes it, unless the user has unlinked the account.
 func (l *Logins) switchAccount(ctx context.Context, v *state.View, a *state.ProviderAccount, c *command.SwitchProviderAccount) error {
 	user, err := v.User(a.GetTenant(), a.GetUser())
-	isFromSource := v.MasterOf(user) == a.GetProvider() && user.GetScim().GetExternalId() == a.GetExternalId() // she needs no link
+	isFromSource := v.MasterOf(user) == a.GetProvider() && a.GetSubject() == standIn+a.GetUser() // she needs no link
 	if err == nil && user.GetStore() != a.GetProvider() && !isFromSource {
 		_, err = v.Credential(a.GetTenant(), a.GetUser(), state.LinkedAccountID(a.GetProvider(), a.GetExternalId()))
 	}

@@ -287,12 +287,14 @@ func TestASignalEndsALoginUnderWayByAnyOfItsNames(t *testing.T) {
 func TestASignalReachesASCIMUserWhoHasNeverSignedIn(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, nil)
-	id := newSCIMClient(&f.fixture.Client, "hr", `"identity_provider":"corp"`).addUser("ann", `"externalId":"7"`)
+	source := newSCIMClient(&f.fixture.Client, "hr", `"identity_provider":"corp"`)
+	id := source.addUser("ann")
 	for _, step := range []struct {
-		event     string
-		isEnabled bool
-	}{{accountDisabled, false}, {accountEnabled, true}} {
-		f.pushEvent(202, f.event("k1", step.event, object{"sub_id": object{"format": "opaque", "id": "7"}}))
+		event, externalID string
+		isEnabled         bool
+	}{{accountDisabled, "7", false}, {accountEnabled, "8", true}} {
+		source.Expect(200, "PUT", "/Users/"+id, scimUser("ann", `"externalId":"`+step.externalID+`"`))
+		f.pushEvent(202, f.event("k1", step.event, object{"sub_id": object{"format": "opaque", "id": step.externalID}}))
 		assert.Equal(t, step.isEnabled, f.Expect(200, "GET", "/admin/v1/users/"+id, nil).JSON["enabled"])
 	}
 }
