@@ -306,3 +306,17 @@ func (m *KeyManager) RolesClaim() (claim string) {
 	}
 	return claim
 }
+
+// KeysVersion returns a text that changes with the stored keys of the tenant's key manager for this issuer, or "" if there are none. A
+// node's own copy of those keys must not outlast it, or a key that gateways refuse would still count there.
+func (v *View) KeysVersion(tenant, issuer string) string {
+	m, ok := v.KeyManagerOf(tenant, issuer)
+	if !ok {
+		return ""
+	}
+	keys, ok := v.KeyManagerKeys(m.GetTenant(), m.GetName())
+	if !ok {
+		return ""
+	}
+	return " " + strconv.FormatInt(keys.GetFetchedAt(), 10)
+}

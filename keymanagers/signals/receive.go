@@ -203,6 +203,7 @@ func (r *Receiver) verifySignature(ctx context.Context, v *state.View, want expe
 	s := want.source
 	from := r.keySource(v, s, want.keysURL)
 	if s.manager != nil {
+		from.Variant += v.KeysVersion(s.tenant, s.manager.GetIssuer())
 		stored, _ := v.KeyManagerKeys(s.tenant, s.manager.GetName())
 		published := keymanagers.PublishedManager(s.manager, stored, nil)
 		set, _ := verify.ReadJWKS(published.JWKS) // there may be none yet

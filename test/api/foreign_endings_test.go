@@ -530,6 +530,19 @@ func (f *endingFixture) addExchanger() *Client {
 	return f.AsClient("gate", text(made, "client_secret"))
 }
 
+func TestNoKeyThatGatewaysRefuseCountsForAnExchange(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	gate := f.addExchanger()
+	form := agentExchangeForm(f.jwt(object{"aud": "sts", "scp": nil}), "subject_token_type", agentJWT)
+	gate.Await(200, "POST", "/oauth2/token", form)
+	f.world.AddKey("k2")
+	f.world.DropKey("k1")
+	f.patch("key-managers/world", 200, `{"description":"a change has the keys fetched again"}`)
+	f.awaitReason("", gateway.Request{Token: f.world.Token("k2", nil)})
+	gate.Expect(400, "POST", "/oauth2/token", form)
+}
+
 func TestExchangedTokensEndWhenTheirSourceIsReadOtherwise(t *testing.T) {
 	t.Parallel()
 	const other = "https://other.example"
