@@ -150,6 +150,17 @@ func (d apiDeveloper) checkScope(next *state.Scope) error {
 	if !exists && (!mayBeHers || d.v.Rules(tenant).GivesClaims(name)) {
 		return forbid("the scope %.100s cannot be yours", name)
 	}
+	switch isLeftOver, err := d.v.Rules(tenant).IsLeftOver(state.Ref{Kind: state.RefScope, Name: name}); {
+	case err != nil:
+		return err
+	case isLeftOver:
+		return forbid("the scope %.100s was deleted, and its former clients would get it back; ask an administrator to create it", name)
+	}
+	for _, included := range d.v.WithIncluded(tenant, old.GetIncludes()) {
+		if err := d.checkOwnsScope(tenant, included); err != nil {
+			return err
+		}
+	}
 	return d.checkGuardsNoOtherAPI(tenant, name)
 }
 

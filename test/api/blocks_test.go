@@ -408,6 +408,24 @@ func TestOnlyADecisionFreesASubscriptionFromItsRole(t *testing.T) {
 	}
 }
 
+func TestAnAPIDeveloperOpensNoScopeOfAnother(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("users", object{"username": "ann", "password": phrase, "roles": []string{"api-developer"}})
+	s.patch("tenants/default", 200, `{"grant_types":["password","client_credentials"],"refuse_unknown_scopes":true}`)
+	tool := s.createMachine("tool", object{"grant_types": []string{"password"}, "scope": "keyraft:apis", "skip_consent": true})
+	ann := s.As("Bearer " + passwordGrant(tool, "ann", "keyraft:apis").Field("access_token"))
+	s.create("scopes", object{"name": "pay"})
+	s.createMachine("bank", object{"scope": "pay"})
+	s.Await(204, "DELETE", "/admin/v1/scopes/pay", nil)
+	ann.Expect(403, "POST", "/admin/v1/scopes", object{"name": "pay"})
+
+	ann.Expect(201, "POST", "/admin/v1/scopes", object{"name": "hers", "assigned_only": true})
+	s.create("scopes", object{"name": "salary"})
+	s.patch("scopes/hers", 200, `{"includes":["salary"]}`)
+	ann.Expect(403, "PATCH", "/admin/v1/scopes/hers", `{"assigned_only":false}`)
+}
+
 func TestAnAPIDeveloperCannotOpenAnothersAPI(t *testing.T) {
 	t.Parallel()
 	b := newLedgerFixture(t)
