@@ -152,24 +152,25 @@ func (l *Logins) addOtherAccounts(
 	v *state.View, p *state.IdentityProvider, all []*state.ProviderAccount,
 ) ([]*state.ProviderAccount, error) {
 	for _, a := range slices.Clone(all) {
-		others, errSubject := l.findAccounts(v, p, Signal{Subject: a.GetSubject()})
-		users, errID := l.AccountsOf(v, p, a.GetExternalId())
-		if err := errors.Join(errSubject, errID); err != nil {
+		subject, externalID := a.GetSubject(), a.GetExternalId()
+		if user, _ := v.User(a.GetTenant(), a.GetUser()); isStandIn(a) && user.GetScim().GetExternalId() != "" {
+			subject, externalID = user.GetScim().GetExternalId(), user.GetScim().GetExternalId()
+		}
+		others, errSubject := l.findAccounts(v, p, Signal{Subject: subject})
+		users, errID := l.AccountsOf(v, p, externalID)
+		own, errOwn := v.ProviderAccounts(p.GetTenant(), a.GetUser(), p.GetId())
+		if err := errors.Join(errSubject, errID, errOwn); err != nil {
 			return nil, err
 		}
 		for _, user := range users {
 			others = append(others, &state.ProviderAccount{
-				Tenant: p.GetTenant(), User: user.GetId(), Provider: p.GetId(), Subject: a.GetSubject(), ExternalId: a.GetExternalId(),
+				Tenant: p.GetTenant(), User: user.GetId(), Provider: p.GetId(), Subject: subject, ExternalId: externalID,
 			})
 		}
-		for _, other := range others {
-			isSame := func(b *state.ProviderAccount) bool {
-				return b.GetUser() == other.GetUser() && b.GetSubject() == other.GetSubject()
-			}
-			if !slices.ContainsFunc(all, isSame) {
-				all = append(all, other)
-			}
+		if at := slices.IndexFunc(own, isStandIn); at >= 0 {
+			others = append(others, own[at])
 		}
+		all = addAccounts(all, others...)
 	}
 	return all, nil
 }
@@ -197,14 +198,6 @@ func (l *Logins) findAccounts(v *state.View, p *state.IdentityProvider, s Signal
 			return kind != state.NameSession && a.GetSubject() != name && a.GetEmail() != name
 		})...)
 	}
-	if kind == state.NameEmail {
-		provisioned, err := findProvisionedAccounts(v, p, identity.KnownByAddress(name), "")
-		if err != nil {
-			return nil, err
-		}
-		isFound := func(a *state.ProviderAccount) bool { return a.GetEmail() == name }
-		found = append(found, slices.DeleteFunc(provisioned, isFound)...)
-	}
 	// A user who was imported or linked has no record until she signs in.
 	if isExternalID := p.GetSubjectClaim() == kind || p.GetSubjectClaim() == "" && kind == state.NameSubject; isExternalID {
 		others, err := l.AccountsOf(v, p, name)
@@ -219,14 +212,36 @@ func (l *Logins) findAccounts(v *state.View, p *state.IdentityProvider, s Signal
 			}
 		}
 	}
-	if len(found) > 0 || kind != state.NameSubject {
+	if kind == state.NameSession {
 		return found, nil
 	}
-	return findProvisionedAccounts(v, p, identity.KnownBySubject(name), name)
+	provisioned, err := findProvisionedAccounts(v, p, identity.KnownBySubject(name), name)
+	if kind == state.NameEmail {
+		for _, term := range []string{identity.KnownByAddress(name), identity.KnownByName(name)} {
+			more, errMore := findProvisionedAccounts(v, p, term, "")
+			provisioned, err = append(provisioned, more...), errors.Join(err, errMore)
+		}
+	}
+	return addAccounts(found, provisioned...), err
+}
+
+// addAccounts appends those of the others that all lacks.
+func addAccounts(all []*state.ProviderAccount, others ...*state.ProviderAccount) []*state.ProviderAccount {
+	for _, other := range others {
+		isSame := func(a *state.ProviderAccount) bool {
+			return a.GetUser() == other.GetUser() && a.GetSubject() == other.GetSubject()
+		}
+		if !slices.ContainsFunc(all, isSame) {
+			all = append(all, other)
+		}
+	}
+	return all
 }
 
 // standIn, followed by her ID, is the subject of a SCIM user's account at her provider until her first login.
 const standIn = "SCIM user "
+
+func isStandIn(a *state.ProviderAccount) bool { return a.GetSubject() == standIn+a.GetUser() }
 
 // findProvisionedAccounts returns the accounts at p of the users whom one of its SCIM sources knows by this term, and by externalID
 // unless that is "". Their last login may have had other names.
@@ -256,7 +271,7 @@ func findProvisionedAccounts(v *state.View, p *state.IdentityProvider, term, ext
 // switchAccount completes c and proposes it, unless the user has unlinked the account.
 func (l *Logins) switchAccount(ctx context.Context, v *state.View, a *state.ProviderAccount, c *command.SwitchProviderAccount) error {
 	user, err := v.User(a.GetTenant(), a.GetUser())
-	isFromSource := v.MasterOf(user) == a.GetProvider() && a.GetSubject() == standIn+a.GetUser() // she needs no link
+	isFromSource := v.MasterOf(user) == a.GetProvider() && isStandIn(a) // she needs no link
 	if err == nil && user.GetStore() != a.GetProvider() && !isFromSource {
 		_, err = v.Credential(a.GetTenant(), a.GetUser(), state.LinkedAccountID(a.GetProvider(), a.GetExternalId()))
 	}

@@ -108,7 +108,8 @@ func (a *Access) fetchWith(client *outbound.Client, access outbound.Access) Fetc
 
 // keySource returns the source for the jwks_uri of i. If a is nil, the source has no keys.
 func (a *Access) keySource(v *state.View, i *state.TrustedIssuer) verify.Source {
-	source := verify.Source{Tenant: i.GetTenant(), URL: i.GetJwksUri(), Variant: accessVariant(i) + v.KeysVersion(i.GetTenant(), i.GetIssuer())}
+	variant := accessVariant(i) + v.KeysVersion(i.GetTenant(), i.GetIssuer())
+	source := verify.Source{Tenant: i.GetTenant(), URL: i.GetJwksUri(), Variant: variant}
 	if a != nil {
 		source.Fetch = func(ctx context.Context, url string, limit int64) ([]byte, error) {
 			client, access, err := a.open(v, i)

@@ -299,6 +299,19 @@ func TestASignalReachesASCIMUserWhoHasNeverSignedIn(t *testing.T) {
 	}
 }
 
+func TestAnEventFromBeforeHerFirstLoginKeepsNoSCIMUserDisabled(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, nil)
+	id := newSCIMClient(&f.fixture.Client, "hr", `"identity_provider":"corp"`).addUser("bob", `"externalId":"bob"`)
+	f.pushEvent(202, f.event("k1", accountDisabled, object{"iat": time.Now().Unix() - 5}))
+	f.patch("users/"+id, 200, `{"enabled":true}`)
+	f.loginAtCorp(nil)
+	for _, event := range []string{accountDisabled, accountEnabled} {
+		f.pushEvent(202, f.event("k1", event, nil))
+		assert.Equal(t, event == accountEnabled, f.Expect(200, "GET", "/admin/v1/users/"+id, nil).JSON["enabled"])
+	}
+}
+
 func TestAnIDJAGForARefreshTokenAsksTheProviderToo(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, object{"recheck_after": 1})
