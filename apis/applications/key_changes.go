@@ -90,6 +90,9 @@ func (s *Service) UpdateKey(ctx context.Context, v *state.View, dev *Developer, 
 	if err := authz.CheckEffectsIn(ctx, r.key.GetTenant(), authz.Register|authz.RedirectURIs); err != nil {
 		return nil, err // checked before the key manager is called
 	}
+	if !dev.Admin && r.key.GetState() == state.KeyPending { // hers could fail, and take an administrator's narrowing with it
+		return nil, ErrKeyBusy
+	}
 	namesScopes := len(in.Scopes) > 0
 	if r.key, in, err = s.checkUpdate(ctx, v, dev, r, *in); err != nil {
 		return nil, err

@@ -210,6 +210,20 @@ func TestSlowKeyCreationContinuesInBackground(t *testing.T) {
 	d.expectJSON(409, "POST", app+"/keys", keyRequest("corp", "PRODUCTION"))
 }
 
+func TestADeveloperCannotReplaceAPendingUpdate(t *testing.T) {
+	t.Parallel()
+	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
+	road := contract.NewProxy(t, other.URL)
+	d.addOkta("corp", road.URL)
+	dev := d.createDeveloper()
+	app := dev.createApp("Orders")
+	key := app + "/keys/" + dev.Await(201, "POST", app+"/keys", keyRequest("corp", "PRODUCTION")).Field("id")
+	road.InterceptAll(contract.StatusHandler(http.StatusTooManyRequests))
+	change := object{"grant_types": []string{"authorization_code"}, "redirect_uris": []string{callback}}
+	d.Expect(202, "PUT", key, change)
+	dev.Expect(409, "PUT", key, change)
+}
+
 // TestRemoteClientIsDeletedAfterAnOutage checks that a key is deleted immediately while its key manager is down. The
 // remote client is deleted when the key manager recovers.
 func TestRemoteClientIsDeletedAfterAnOutage(t *testing.T) {
