@@ -121,6 +121,8 @@ func (s step) deleteScope(c *command.DeleteScope) (command.Result, error) {
 		}
 	}
 	s.DeleteScope(c.GetTenant(), c.GetName())
-	s.noteDeletion(c.GetTenant(), deletedScope, c.GetName(), describeWith(old, nil))
+	deletion := describeWith(old, nil)
+	deletion.Owner = old.GetOwner()
+	s.noteDeletion(c.GetTenant(), deletedScope, c.GetName(), deletion)
 	return command.Result{}, nil
 }

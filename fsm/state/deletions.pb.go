@@ -33,6 +33,7 @@ type Deletion struct {
 	Epoch         uint64                 `protobuf:"varint,6,opt,name=epoch,proto3" json:"epoch,omitempty"`                          // in which it was deleted
 	ExpiresAt     int64                  `protobuf:"varint,4,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"` // seconds
 	Api           *API                   `protobuf:"bytes,5,opt,name=api,proto3" json:"api,omitempty"`                               // only its owner, name, context, audiences and scopes, which other API developers leave alone
+	Owner         string                 `protobuf:"bytes,7,opt,name=owner,proto3" json:"owner,omitempty"`                           // of a scope; she may create it again
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -109,11 +110,18 @@ func (x *Deletion) GetApi() *API {
 	return nil
 }
 
+func (x *Deletion) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
 var File_fsm_state_deletions_proto protoreflect.FileDescriptor
 
 const file_fsm_state_deletions_proto_rawDesc = "" +
 	"\n" +
-	"\x19fsm/state/deletions.proto\x12\x10keyraft.state.v1\x1a\x14fsm/state/apis.proto\"\xca\x01\n" +
+	"\x19fsm/state/deletions.proto\x12\x10keyraft.state.v1\x1a\x14fsm/state/apis.proto\"\xe0\x01\n" +
 	"\bDeletion\x12\x14\n" +
 	"\x05parts\x18\x01 \x03(\x06R\x05parts\x126\n" +
 	"\x06blocks\x18\x02 \x03(\v2\x1e.keyraft.state.v1.SubscriptionR\x06blocks\x12\x12\n" +
@@ -121,7 +129,8 @@ const file_fsm_state_deletions_proto_rawDesc = "" +
 	"\x05epoch\x18\x06 \x01(\x04R\x05epoch\x12\x1d\n" +
 	"\n" +
 	"expires_at\x18\x04 \x01(\x03R\texpiresAt\x12'\n" +
-	"\x03api\x18\x05 \x01(\v2\x15.keyraft.state.v1.APIR\x03apiB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
+	"\x03api\x18\x05 \x01(\v2\x15.keyraft.state.v1.APIR\x03api\x12\x14\n" +
+	"\x05owner\x18\a \x01(\tR\x05ownerB&Z$github.com/keyraft/keyraft/fsm/stateb\x06proto3"
 
 var (
 	file_fsm_state_deletions_proto_rawDescOnce sync.Once

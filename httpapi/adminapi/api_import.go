@@ -315,8 +315,12 @@ func (x *apiImport) planScopes() error {
 }
 
 func (x *apiImport) planScope(name string, wanted apiimport.Scope) error {
-	if err := x.view.Rules(x.tenant).RefuseLeftOver("document", state.Ref{Kind: state.RefScope, Name: name}); err != nil {
+	switch isLeftOver, err := x.view.Rules(x.tenant).IsLeftOver(state.Ref{Kind: state.RefScope, Name: name}); {
+	case err != nil:
 		return err
+	case isLeftOver:
+		return invalidField("document", "the scope %.100s was deleted, and its former clients would get it back; "+
+			"create it first if you intend that", name)
 	}
 	for _, role := range wanted.Roles {
 		if err := x.planRole(role); err != nil {

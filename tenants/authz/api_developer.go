@@ -150,11 +150,8 @@ func (d apiDeveloper) checkScope(next *state.Scope) error {
 	if !exists && (!mayBeHers || d.v.Rules(tenant).GivesClaims(name)) {
 		return forbid("the scope %.100s cannot be yours", name)
 	}
-	switch isLeftOver, err := d.v.Rules(tenant).IsLeftOver(state.Ref{Kind: state.RefScope, Name: name}); {
-	case err != nil:
+	if err := d.checkNotLeftOver(tenant, name); err != nil {
 		return err
-	case isLeftOver:
-		return forbid("the scope %.100s was deleted, and its former clients would get it back; ask an administrator to create it", name)
 	}
 	for _, included := range d.v.WithIncluded(tenant, old.GetIncludes()) {
 		if err := d.checkOwnsScope(tenant, included); err != nil {
@@ -162,6 +159,19 @@ func (d apiDeveloper) checkScope(next *state.Scope) error {
 		}
 	}
 	return d.checkGuardsNoOtherAPI(tenant, name)
+}
+
+// checkNotLeftOver refuses another's deleted scope, if its former clients would get it back.
+func (d apiDeveloper) checkNotLeftOver(tenant, name string) error {
+	deletion, err := d.v.Deletion(tenant, state.RefScope, name)
+	if err != nil || d.owns(deletion) {
+		return err
+	}
+	isLeftOver, err := d.v.Rules(tenant).IsLeftOver(state.Ref{Kind: state.RefScope, Name: name})
+	if isLeftOver {
+		return forbid("the scope %.100s was not yours when it was deleted, and its former clients would get it back", name)
+	}
+	return err
 }
 
 // checkGuardsNoOtherAPI refuses a scope that another's API names, or that includes such a scope.
@@ -185,7 +195,7 @@ func (d apiDeveloper) checkAPI(c *command.PutAPI) error {
 	case old != nil && !d.owns(old):
 		return forbid("the API %.100s is not yours", next.GetName())
 	case old.GetRestored(): // its audience, path and scopes may have become another's meanwhile
-		return forbid("the API %.100s has come back from a backup, so ask an administrator to check and enable it", next.GetName())
+		return forbid("the API %.100s has come back from a backup, and nobody has checked it yet", next.GetName())
 	case !d.owns(next):
 		return forbid("you cannot give an API to somebody else")
 	case len(c.GetNewRoles()) > 0:

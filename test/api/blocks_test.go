@@ -420,6 +420,9 @@ func TestAnAPIDeveloperOpensNoScopeOfAnother(t *testing.T) {
 	s.Await(204, "DELETE", "/admin/v1/scopes/pay", nil)
 	ann.Expect(403, "POST", "/admin/v1/scopes", object{"name": "pay"})
 
+	ann.Expect(201, "POST", "/admin/v1/scopes", object{"name": "hers"})
+	s.patch("clients/bank", 200, `{"scope":"hers"}`)
+	ann.Await(204, "DELETE", "/admin/v1/scopes/hers", nil)
 	ann.Expect(201, "POST", "/admin/v1/scopes", object{"name": "hers", "assigned_only": true})
 	s.create("scopes", object{"name": "salary"})
 	s.patch("scopes/hers", 200, `{"includes":["salary"]}`)
