@@ -66,7 +66,7 @@ func (s step) revokeAtReceivers(tenant, kind, target string) {
 		end := state.RevocationExpiry(s.now/1000, state.IDJAGLifetime) // such a token expires with its ID-JAG
 		if t, ok := s.Tenant(link.Receiver); ok && t.GetDeletion() == nil {
 			s.mergeRevocation(&state.Event{Tenant: link.Receiver, Kind: state.LinkKind, Target: link.Target(kind, target), ExpiresAt: end})
-		} else {
+		} else if link.Receiver != tenant {
 			s.Fail(s.noteParting(tenant, link.Receiver, end))
 		}
 	}

@@ -243,8 +243,8 @@ const standIn = "SCIM user "
 
 func isStandIn(a *state.ProviderAccount) bool { return a.GetSubject() == standIn+a.GetUser() }
 
-// findProvisionedAccounts returns the accounts at p of the users whom one of its SCIM sources knows by this term, and by externalID
-// unless that is "". Their last login may have had other names.
+// findProvisionedAccounts returns the accounts at p of the users whom one of its SCIM sources knows by this term. Their last login may
+// have had other names. externalID, unless it is "", must be theirs, and they must not have signed in under another.
 func findProvisionedAccounts(v *state.View, p *state.IdentityProvider, term, externalID string) ([]*state.ProviderAccount, error) {
 	var found []*state.ProviderAccount
 	sources, err := sourcesOf(v, p)
@@ -252,10 +252,12 @@ func findProvisionedAccounts(v *state.View, p *state.IdentityProvider, term, ext
 		users, errUsers := identity.FindSCIMUsers(v, source, term)
 		err = errors.Join(err, errUsers)
 		for _, user := range users {
-			if externalID != "" && user.GetScim().GetExternalId() != externalID {
+			accounts, errAccounts := v.ProviderAccounts(p.GetTenant(), user.GetId(), p.GetId())
+			isOthers := func(a *state.ProviderAccount) bool { return !isStandIn(a) && a.GetExternalId() != externalID }
+			if externalID != "" && (user.GetScim().GetExternalId() != externalID || slices.ContainsFunc(accounts, isOthers)) {
+				err = errors.Join(err, errAccounts)
 				continue
 			}
-			accounts, errAccounts := v.ProviderAccounts(p.GetTenant(), user.GetId(), p.GetId())
 			if len(accounts) == 0 {
 				subject := standIn + user.GetId()
 				accounts = append(accounts, &state.ProviderAccount{

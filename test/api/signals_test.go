@@ -312,6 +312,18 @@ func TestAnEventFromBeforeHerFirstLoginKeepsNoSCIMUserDisabled(t *testing.T) {
 	}
 }
 
+func TestAnEventSparesASCIMUserWhoseExternalIDIsAnothersSubject(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, nil)
+	source := newSCIMClient(&f.fixture.Client, "hr", `"identity_provider":"corp"`, `"link_username":true`)
+	id := source.addUser("xena", `"externalId":"1009"`)
+	f.loginAtCorp(object{"preferred_username": "xena"})
+	for _, subject := range []string{"1009", "bob"} {
+		f.pushEvent(202, f.event("k1", accountDisabled, object{"sub_id": object{"format": "opaque", "id": subject}}))
+		assert.Equal(t, subject != "bob", f.Expect(200, "GET", "/admin/v1/users/"+id, nil).JSON["enabled"], subject)
+	}
+}
+
 func TestAnIDJAGForARefreshTokenAsksTheProviderToo(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, object{"recheck_after": 1})
