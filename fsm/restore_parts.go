@@ -69,7 +69,7 @@ func narrowDeleted[M proto.Message](r *rewrite, kind, id string, backup M) (M, *
 	}
 	setField(record, "disabled", true)
 	r.dropDeletedGroups(record)
-	r.warnOfNamesakes(record)
+	r.warnOfDoubts(record, r.findDoubts(record, nil))
 	return record, d
 }
 
@@ -254,6 +254,7 @@ func (p *recordPlan) addApplication(a *state.Application) error {
 		return err
 	}
 	d := p.narrow(deletedApplication, a.GetId(), a)
+	p.warnOfDoubts(a, p.findDoubts(a, p.c))
 	if len(a.GetShares()) > 0 {
 		p.warn("the application is no longer shared with other tenants; offer it to them again")
 	}

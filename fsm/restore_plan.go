@@ -14,6 +14,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/storage"
 )
 
@@ -241,13 +242,12 @@ func (p *recordPlan) add(record proto.Message) error {
 }
 
 // checkNames refuses a record that names a missing role, group or scope. The command's own scopes count as present.
-// A namesake of one may give more, so it warns of that, or refuses a record that cannot be disabled.
+// It warns of what findDoubts finds, or refuses a record that cannot be disabled.
 func (p *recordPlan) checkNames(record proto.Message) error {
-	if setField(proto.Clone(record), "disabled", true) {
-		p.warnOfNamesakes(record)
-	} else if refs := p.findNamesakes(record); refs != nil {
-		return refuseRecord(RecordConflicts, "it needs the %s %q, which was deleted and created again after the backup, and may give more; "+
-			"create the record anew", refs[0].Kind, refs[0].Name)
+	if doubts := p.findDoubts(record, p.c); setField(proto.Clone(record), "disabled", true) {
+		p.warnOfDoubts(record, doubts)
+	} else if doubts != nil {
+		return refuseRecord(RecordConflicts, "%s, so it may give more than it did; restore that first, or create the record anew", doubts[0])
 	}
 	var scopes []string
 	for _, scope := range p.c.GetScopes() {
@@ -261,22 +261,50 @@ func (p *recordPlan) checkNames(record proto.Message) error {
 	return err
 }
 
-// findNamesakes returns the roles, groups and scopes that a record names, and that were deleted and created again after the backup.
-func (r *rewrite) findNamesakes(record proto.Message) (found []state.Ref) {
+// findDoubts says why a record may give more when it comes back than it did in the backup: what it names has a namesake now, or what has
+// limited it is gone. with holds what comes back beside it, and may be nil.
+func (r *rewrite) findDoubts(record proto.Message, with *command.RestoreRecord) (doubts []string) {
 	tenant := firstText(record, "tenant")
 	for _, ref := range state.NamedBy(record) {
 		older, existed := r.backup.Rules(tenant).CreatedAt(ref)
 		if newer, exists := r.running.Rules(tenant).CreatedAt(ref); existed && exists && newer != older {
-			found = append(found, ref)
+			doubts = append(doubts, fmt.Sprintf("the %s %q was deleted and created again after the backup", ref.Kind, ref.Name))
 		}
 	}
-	return found
+	for _, audience := range audiencesOf(record) {
+		hasAPI := r.running.HasAPIWith(tenant, audience) || oauth.HasAudience(with.GetApi().GetAudience(), audience)
+		if !hasAPI && r.backup.HasAPIWith(tenant, audience) {
+			doubts = append(doubts, fmt.Sprintf("the audience %q has lost its API after the backup", audience))
+		}
+	}
+	api, _ := record.(*state.API)
+	for _, name := range api.AllScopes() {
+		older, _ := r.backup.Scope(tenant, name)
+		_, exists := r.running.Scope(tenant, name)
+		comesBack := slices.ContainsFunc(with.GetScopes(), func(s *state.Scope) bool { return s.GetName() == name })
+		if older.IsRestricted() && !exists && !comesBack {
+			doubts = append(doubts, fmt.Sprintf("the restricted scope %q was deleted after the backup", name))
+		}
+	}
+	return doubts
 }
 
-func (r *rewrite) warnOfNamesakes(record proto.Message) {
-	for _, ref := range r.findNamesakes(record) {
-		r.warn("the %s %q was deleted and created again after the backup; check it before you enable %q",
-			ref.Kind, ref.Name, firstText(record, "username", "name", "id", "entity_id", "issuer"))
+// audiencesOf returns the audiences for which a record gets tokens unless an API has a rule for them.
+func audiencesOf(record proto.Message) []string {
+	switch m := record.(type) {
+	case *state.Client:
+		return append(slices.Clone(m.GetResources()), m.GetDefaultAudience())
+	case *state.Application:
+		return []string{m.GetDefaultAudience()}
+	case *state.Scope:
+		return m.GetAudiences()
+	}
+	return nil
+}
+
+func (r *rewrite) warnOfDoubts(record proto.Message, doubts []string) {
+	for _, doubt := range doubts {
+		r.warn("%s; check that before you enable %q", doubt, firstText(record, "username", "name", "id", "entity_id", "issuer"))
 	}
 }
 

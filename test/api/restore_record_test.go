@@ -865,3 +865,21 @@ func TestARestoreWarnsOfWhatMayHaveLimitedARecord(t *testing.T) {
 		assert.Contains(t, warnings, want)
 	}
 }
+
+func TestARestoreNamesWhatHasLimitedARecordAndIsGone(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.patch("tenants/default", 200, `{"refuse_unknown_scopes":true}`)
+	s.create("scopes", object{"name": "pay", "assigned_only": true})
+	s.create("apis", object{"name": "ledger", "audience": ledger, "resources": []object{{"path": "/*", "scopes": []string{"pay"}}}})
+	s.create("scopes", object{"name": "books", "audiences": []string{ledger}})
+	s.createMachine("job", object{"resources": []string{ledger}})
+	backup := s.takeBackup()
+	for _, path := range []string{"scopes/books", "clients/job", "apis/ledger", "scopes/pay"} {
+		s.Await(204, "DELETE", "/admin/v1/"+path, nil)
+	}
+	assert.Contains(t, s.askToRestore(409, backup, "scope", "books").Body, "has lost its API")
+	_, notes := s.restoreRecord(backup, "client", "job", "dry_run", "true")
+	assert.Contains(t, notes, "has lost its API")
+	assert.Contains(t, strings.Join(s.restoreBackup(backup, "").Warnings, "\n"), `the restricted scope "pay" was deleted`)
+}
