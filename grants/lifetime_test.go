@@ -192,7 +192,9 @@ func TestRequiringAProofEndsAPublicClientsUnboundRefreshTokens(t *testing.T) {
 	}
 	key := testproof.New(t)
 	unbound, bound := login(nil), login(key)
-	w.updateTenant(func(t *state.Tenant) { t.Settings = &state.TenantSettings{GrantTypes: t.Settings.GetGrantTypes(), DpopBound: true} })
+	w.updateTenant(func(t *state.Tenant) {
+		t.Settings = &state.TenantSettings{GrantTypes: t.Settings.GetGrantTypes(), DpopBound: true}
+	})
 	w.useDPoPKey(key)
 	out, err := w.requestWithoutSecret("refresh_token", "client_id", "app", "refresh_token", unbound)
 	w.expectError("a token from a login without a proof", out, err, oauth.InvalidGrant)
