@@ -67,6 +67,7 @@ func runPage(t *testing.T, name string, commands int, prints []string) {
 	require.NoError(t, err)
 	w, n := startSingleNode(t)
 	env := append(os.Environ(), "KEYRAFT_ADDR="+n.Base, "KEYRAFT_TOKEN="+w.admin)
+	mustWrite(w, n, admin.PatchClient(n.ready.ClientID, admin.ClientPatch{"scope": "openid"}))
 	for _, scope := range []string{"read", "write"} { // only --dev has them, so no guide may rely on them
 		mustWrite(w, n, admin.DeleteScope(scope))
 	}
