@@ -28,7 +28,7 @@ info:
 
     **Imports.** An administrator may add `?once=NAME` to the creation of a user, client, role, group, scope or identity
     provider. Once the record has been created or found to exist, that name gets 409 `exists` in that collection, even
-    after a deletion.
+    after a deletion. So does a role, group or scope that was deleted in the last 90 days and that somebody still has.
 
     **Units.** Timestamps are seconds since 1970 UTC and durations are seconds, unless the field name ends in `_ms`.
 servers:
@@ -5111,6 +5111,7 @@ paths:
         Reads OpenAPI 2 and 3, and the api.yaml of apictl 4. The API and its missing scopes are stored together or not at all.
         Only administrators can import a document with new scopes. References to other files are never followed.
         An administrator's import answers 409 at a developer's API or scope, unless `owner` names her.
+        The answer is 400 if the import would create a scope or role that was deleted in the last 90 days and that somebody still has.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
@@ -5152,6 +5153,7 @@ paths:
       summary: Replace an API
       description: |-
         Omitted fields are reset to their defaults. The name does not change.
+        An API developer gets 403 for a restored API until an administrator has enabled it.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
@@ -5177,6 +5179,7 @@ paths:
       summary: Update fields of an API (RFC 7396)
       description: |-
         Omitted fields keep their values. `null` resets a field to its default.
+        An API developer gets 403 for a restored API until an administrator has enabled it.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
@@ -7884,7 +7887,7 @@ paths:
         The record comes back in one write, disabled, with what it still had when it was deleted. Nothing else changes,
         and its earlier tokens and sessions stay revoked. `changes` lists its parts, with a `reason` for those that stay
         deleted. The answer is 404 if the snapshot lacks the record, and 409 if the record exists, if another one has
-        taken its place, or if the snapshot is another cluster's.
+        taken its place, or if the snapshot is another cluster's. Only an administrator can enable a restored API.
       security: [{adminToken: []}]
       parameters:
         - {name: tenant, in: query, description: 'The ID of the record''s tenant, if it is not `default`', schema: {type: string}}
@@ -8206,6 +8209,7 @@ paths:
       description: |-
         Omitted lists keep their values. Fields omitted from `additional_properties` are reset to their defaults.
         At another key manager, taking away all scopes gets 400, because that server would keep them.
+        While an update is pending, only an administrator can replace it. A developer gets 409 `in_progress`.
       x-keyraft-tenanted: true
       security: [{developer: []}]
       parameters:
@@ -9270,7 +9274,7 @@ paths:
       summary: Register a scope
       description: |-
         `bindings` lists the roles whose users can get the scope. Missing roles are created and are not assigned to any
-        user.
+        user. A role that was deleted in the last 90 days and that somebody still has gets 400.
       x-keyraft-tenanted: true
       security: [{adminToken: []}, {userAndAdmin: []}]
       requestBody:
