@@ -126,16 +126,29 @@ func Subscribe(r *DeveloperRequest) error {
 	if _, err := access.ApplicationID("applicationId", in.ApplicationID); err != nil {
 		return err
 	}
+	present, err := r.Applications.ListSubscriptions(r.View, r.Developer, in.ApplicationID)
+	if err != nil {
+		return err
+	}
+	for _, s := range present { // asking again would widen one for the sandbox
+		if s.GetApi() == in.APIID && s.GetState() != state.SubscriptionBlocked {
+			return subscribedError(r.subscriptionOf(s))
+		}
+	}
 	s, _, err := r.Applications.Subscribe(r.Context, r.View, r.Developer, in.ApplicationID, in.APIID, applications.AllKeys)
 	if err != nil {
 		return err
 	}
 	line := r.subscriptionOf(s.Subscription)
 	if !s.IsNew {
-		return access.ConflictError("subscribed", "", "the application has a subscription to this API already, which is %s", line.Status)
+		return subscribedError(line)
 	}
 	r.Response.Header.Set(fasthttp.HeaderLocation, httpapi.TenantPrefix(r.RequestCtx)+SubscriptionsPath+"/"+line.ID)
 	return r.writeJSON(fasthttp.StatusCreated, line)
+}
+
+func subscribedError(line subscriptionLine) error {
+	return access.ConflictError("subscribed", "", "the application has a subscription to this API already, which is %s", line.Status)
 }
 
 // Unsubscribe deletes the subscription in the path. WSO2 answers 200 without a body.

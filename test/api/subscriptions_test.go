@@ -92,6 +92,18 @@ func TestANewAPIAdmitsNobody(t *testing.T) {
 	assert.Equal(t, []string{"subscription"}, published.Items[0].Requires, "a gateway that does not know the rule would serve the API")
 }
 
+func TestARefusedRequestAtWSO2sPathWidensNoSubscription(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	b.Await(200, "PATCH", "/admin/v1/apis/ledger", object{"subscription": "self_service", "sandbox": true})
+	b.Await(200, "PATCH", "/admin/v1/tenants/default", object{"wso2_compatibility": true})
+	dev := b.createDeveloper()
+	app := path.Base(dev.createApp("Shop"))
+	id := dev.Await(201, "POST", subscriptions, object{"application": app, "api": "ledger", "keys": "sandbox"}).Field("id")
+	dev.Expect(409, "POST", "/api/am/devportal/v3/subscriptions", object{"applicationId": app, "apiId": "ledger"})
+	assert.Equal(t, "sandbox", dev.Expect(200, "GET", subscriptions+"/"+id, nil).Field("keys"))
+}
+
 func TestSubscriptionsCountForEveryKeyManager(t *testing.T) {
 	t.Parallel()
 	b := newLedgerFixture(t)
