@@ -215,7 +215,11 @@ func (l *Logins) findAccounts(v *state.View, p *state.IdentityProvider, s Signal
 	if kind == state.NameSession {
 		return found, nil
 	}
+	// The name may be another person's subject, so it can only end the access of somebody who has signed in under a different one.
 	provisioned, err := findProvisionedAccounts(v, p, identity.KnownBySubject(name), name)
+	if s.Effect == EnableAccount || len(found) > 0 {
+		provisioned = slices.DeleteFunc(provisioned, func(a *state.ProviderAccount) bool { return !isStandIn(a) && a.GetExternalId() != name })
+	}
 	if kind == state.NameEmail {
 		for _, term := range []string{identity.KnownByAddress(name), identity.KnownByName(name)} {
 			more, errMore := findProvisionedAccounts(v, p, term, "")
@@ -243,8 +247,8 @@ const standIn = "SCIM user "
 
 func isStandIn(a *state.ProviderAccount) bool { return a.GetSubject() == standIn+a.GetUser() }
 
-// findProvisionedAccounts returns the accounts at p of the users whom one of its SCIM sources knows by this term. Their last login may
-// have had other names. externalID, unless it is "", must be theirs, and they must not have signed in under another.
+// findProvisionedAccounts returns the accounts at p of the users whom one of its SCIM sources knows by this term, and by externalID
+// unless that is "". Their last login may have had other names.
 func findProvisionedAccounts(v *state.View, p *state.IdentityProvider, term, externalID string) ([]*state.ProviderAccount, error) {
 	var found []*state.ProviderAccount
 	sources, err := sourcesOf(v, p)
@@ -252,12 +256,10 @@ func findProvisionedAccounts(v *state.View, p *state.IdentityProvider, term, ext
 		users, errUsers := identity.FindSCIMUsers(v, source, term)
 		err = errors.Join(err, errUsers)
 		for _, user := range users {
-			accounts, errAccounts := v.ProviderAccounts(p.GetTenant(), user.GetId(), p.GetId())
-			isOthers := func(a *state.ProviderAccount) bool { return !isStandIn(a) && a.GetExternalId() != externalID }
-			if externalID != "" && (user.GetScim().GetExternalId() != externalID || slices.ContainsFunc(accounts, isOthers)) {
-				err = errors.Join(err, errAccounts)
+			if externalID != "" && user.GetScim().GetExternalId() != externalID {
 				continue
 			}
+			accounts, errAccounts := v.ProviderAccounts(p.GetTenant(), user.GetId(), p.GetId())
 			if len(accounts) == 0 {
 				subject := standIn + user.GetId()
 				accounts = append(accounts, &state.ProviderAccount{

@@ -312,15 +312,15 @@ func TestAnEventFromBeforeHerFirstLoginKeepsNoSCIMUserDisabled(t *testing.T) {
 	}
 }
 
-func TestAnEventSparesASCIMUserWhoseExternalIDIsAnothersSubject(t *testing.T) {
+func TestAnExternalIDThatIsNotHerSubjectCanOnlyEndHerAccess(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, nil)
 	source := newSCIMClient(&f.fixture.Client, "hr", `"identity_provider":"corp"`, `"link_username":true`)
 	id := source.addUser("xena", `"externalId":"1009"`)
 	f.loginAtCorp(object{"preferred_username": "xena"})
-	for _, subject := range []string{"1009", "bob"} {
-		f.pushEvent(202, f.event("k1", accountDisabled, object{"sub_id": object{"format": "opaque", "id": subject}}))
-		assert.Equal(t, subject != "bob", f.Expect(200, "GET", "/admin/v1/users/"+id, nil).JSON["enabled"], subject)
+	for _, kind := range []string{accountDisabled, accountEnabled} {
+		f.pushEvent(202, f.event("k1", kind, object{"sub_id": object{"format": "opaque", "id": "1009"}}))
+		assert.Equal(t, false, f.Expect(200, "GET", "/admin/v1/users/"+id, nil).JSON["enabled"], kind)
 	}
 }
 
