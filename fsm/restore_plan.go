@@ -265,6 +265,7 @@ func (p *recordPlan) checkNames(record proto.Message) error {
 // limited it is gone. with holds what comes back beside it, and may be nil.
 func (r *rewrite) findDoubts(record proto.Message, with *command.RestoreRecord) (doubts []string) {
 	tenant := firstText(record, "tenant")
+	api, _ := record.(*state.API)
 	for _, ref := range state.NamedBy(record) {
 		older, existed := r.backup.Rules(tenant).CreatedAt(ref)
 		if newer, exists := r.running.Rules(tenant).CreatedAt(ref); existed && exists && newer != older {
@@ -272,12 +273,19 @@ func (r *rewrite) findDoubts(record proto.Message, with *command.RestoreRecord) 
 		}
 	}
 	for _, audience := range audiencesOf(record) {
-		hasAPI := r.running.HasAPIWith(tenant, audience) || oauth.HasAudience(with.GetApi().GetAudience(), audience)
-		if !hasAPI && r.backup.HasAPIWith(tenant, audience) {
-			doubts = append(doubts, fmt.Sprintf("the audience %q has lost its API after the backup", audience))
+		for _, name := range without(listAPIsWith(r.backup, tenant, audience), listAPIsWith(r.running, tenant, audience)) {
+			if name != with.GetApi().GetName() && name != api.GetName() {
+				doubts = append(doubts, fmt.Sprintf("the audience %q has lost its API %q after the backup", audience, name))
+			}
 		}
 	}
-	api, _ := record.(*state.API)
+	if with != nil { // a whole restore brings these back
+		lost, err := r.running.Rules(tenant).FindLostLimits(record, r.backup)
+		r.Fail(err)
+		for _, ref := range lost {
+			doubts = append(doubts, fmt.Sprintf("the %s %q has limited it, and was deleted after the backup", ref.Kind, ref.Name))
+		}
+	}
 	for _, name := range api.AllScopes() {
 		older, _ := r.backup.Scope(tenant, name)
 		_, exists := r.running.Scope(tenant, name)
@@ -289,9 +297,19 @@ func (r *rewrite) findDoubts(record proto.Message, with *command.RestoreRecord) 
 	return doubts
 }
 
-// audiencesOf returns the audiences for which a record gets tokens unless an API has a rule for them.
+func listAPIsWith(v *state.View, tenant, audience string) (names []string) {
+	v.EachAudienceRule(tenant, oauth.NormalizeAudience(audience), func(rule *state.AudienceRule) bool {
+		names = append(names, rule.GetApi())
+		return true
+	})
+	return names
+}
+
+// audiencesOf returns the audiences for which a record gives tokens unless an API has a rule against that.
 func audiencesOf(record proto.Message) []string {
 	switch m := record.(type) {
+	case *state.API:
+		return m.GetAudience()
 	case *state.Client:
 		return append(slices.Clone(m.GetResources()), m.GetDefaultAudience())
 	case *state.Application:

@@ -333,6 +333,46 @@ func (r Rules) CheckDeletion(target Ref) (err error) {
 	return &InUseError{target, r.tenant, users[:min(len(users), maxReported)]}
 }
 
+// FindLostLimits returns what an earlier state had and this one lacks, although CheckDeletion would have kept it for the sake of record:
+// the APIs inside an API's path, and the trusted issuers and groups that limit a key manager. The error is a failed read.
+func (r Rules) FindLostLimits(record proto.Message, earlier *View) (lost []Ref, err error) {
+	then := earlier.Rules(r.tenant)
+	switch m := record.(type) {
+	case *API:
+		err = then.eachIn(tableAPIs, func(record proto.Message) {
+			if inner := record.(*API); m.encloses(inner) {
+				lost = append(lost, Ref{RefAPI, inner.GetName()})
+			}
+		})
+		return slices.DeleteFunc(lost, func(ref Ref) bool {
+			api, _ := r.v.API(r.tenant, ref.Name) // when in doubt, it is named
+			return api != nil
+		}), err
+	case *KeyManager:
+		for _, i := range earlier.TrustedIssuers(r.tenant) {
+			if m.AllowsExchange() && slices.Contains(m.AllIssuers(), i.GetIssuer()) {
+				lost = append(lost, Ref{RefIssuer, i.RecordName()})
+			}
+		}
+		for _, group := range earlier.Groups(r.tenant) {
+			if m.deniesMembersOf(group) {
+				lost = append(lost, Ref{RefGroup, group.GetName()})
+			}
+		}
+	}
+	return slices.DeleteFunc(lost, r.has), nil
+}
+
+// encloses reports whether a would get the requests for inner if that were gone.
+func (a *API) encloses(inner *API) bool {
+	return a.GetContext() != "" && strings.HasPrefix(inner.BasePath(), a.BasePath()+"/")
+}
+
+func (m *KeyManager) deniesMembersOf(group *Group) bool {
+	isGiven := func(role string) bool { return slices.Contains(group.GetRoles(), role) }
+	return m.GetPermission() == "deny" && slices.ContainsFunc(m.GetRoles(), isGiven)
+}
+
 // wouldOpen reports whether target is a restricted scope that is also available without its record.
 func (r Rules) wouldOpen(target Ref) bool {
 	if target.Kind != RefScope {
@@ -363,9 +403,8 @@ func (r Rules) denyingMembersOf(target Ref) (users []Ref) {
 		return nil
 	}
 	group, _ := r.v.Group(r.tenant, target.Name)
-	isGiven := func(role string) bool { return slices.Contains(group.GetRoles(), role) }
 	for _, m := range r.v.KeyManagers(r.tenant) {
-		if m.GetPermission() == "deny" && slices.ContainsFunc(m.GetRoles(), isGiven) {
+		if m.deniesMembersOf(group) {
 			ref, _ := describeRule(m)
 			users = append(users, ref)
 		}
@@ -423,7 +462,7 @@ func (r Rules) heldBackBy(name string, next *API) (users []Ref, err error) {
 		return restricts && slices.Contains(lost, oauth.NormalizeAudience(audience))
 	}
 	for _, other := range others {
-		encloses := next == nil && other.GetContext() != "" && strings.HasPrefix(api.BasePath(), other.BasePath()+"/")
+		encloses := next == nil && other.encloses(api)
 		isWider := false
 		if slices.ContainsFunc(other.GetAudience(), isGuarded) {
 			if isWider, err = r.admitsMore(other, api); err != nil {

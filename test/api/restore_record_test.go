@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"encoding/base64"
 	"encoding/json"
 	"os"
 	"path"
@@ -882,4 +883,39 @@ func TestARestoreNamesWhatHasLimitedARecordAndIsGone(t *testing.T) {
 	_, notes := s.restoreRecord(backup, "client", "job", "dry_run", "true")
 	assert.Contains(t, notes, "has lost its API")
 	assert.Contains(t, strings.Join(s.restoreBackup(backup, "").Warnings, "\n"), `the restricted scope "pay" was deleted`)
+}
+
+func TestAnOpenAPIDoesNotStandInForAStrictOneInARestore(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("apis", object{"name": "strict", "audience": ledger, "context": "/shop/admin"})
+	s.create("apis", object{"name": "open", "audience": ledger, "context": "/shop", "subscription": "open"})
+	s.create("scopes", object{"name": "books", "audiences": []string{ledger}})
+	backup := s.takeBackup()
+	for _, path := range []string{"scopes/books", "apis/open", "apis/strict"} {
+		s.Await(204, "DELETE", "/admin/v1/"+path, nil)
+	}
+	_, notes := s.restoreRecord(backup, "api", "open")
+	assert.Contains(t, notes, `has lost its API "strict"`)
+	assert.Contains(t, notes, `"strict" has limited it`)
+	assert.Contains(t, s.askToRestore(409, backup, "scope", "books").Body, "has lost its API")
+	s.restoreRecord(backup, "api", "strict")
+	s.restoreRecord(backup, "scope", "books")
+}
+
+func TestARestoreNamesTheGroupAndTheIssuerThatHaveLimitedAKeyManager(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	f.trustWorld(f.world.URL)
+	f.create("roles", object{"name": "guest"})
+	f.create("groups", object{"name": "guests", "roles": []string{"guest"}})
+	f.patch("key-managers/world", 200, `{"permissions":{"kind":"deny","roles":["guest"]}}`)
+	backup := f.takeBackup()
+	issuer := "trusted-issuers/~" + base64.RawURLEncoding.EncodeToString([]byte(f.world.URL))
+	for _, path := range []string{"key-managers/world", issuer, "groups/guests"} {
+		f.Await(204, "DELETE", "/admin/v1/"+path, nil)
+	}
+	_, notes := f.restoreRecord(backup, "key-manager", "world")
+	assert.Contains(t, notes, `"guests" has limited it`)
+	assert.Contains(t, notes, f.world.URL+`" has limited it`)
 }
