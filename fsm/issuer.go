@@ -58,7 +58,7 @@ func (s step) putTrustedIssuer(c *command.PutTrustedIssuer) (command.Result, err
 	if !ok && hasRevocations && !hasManager { // see stopLeftIssuers
 		s.stopAssertions(next.GetTenant(), state.StopIssuerLink(next.GetIssuer()), 0)
 	}
-	if wasTrusted := ok && !old.GetDisabled(); wasTrusted && (admitsLess(old, next) || takesRolesAway(old, next)) {
+	if wasTrusted := ok && !old.GetDisabled(); wasTrusted && cmp.Or(admitsLess(old, next), takesRolesAway(old, next), replacesKeys(old, next)) {
 		s.revokeTrustedIssuer(old)
 	}
 	var err error
@@ -66,6 +66,15 @@ func (s step) putTrustedIssuer(c *command.PutTrustedIssuer) (command.Result, err
 		err = s.revokeIssuerLink(next.GetIssuer(), next.GetTenant()) // its rules take the place of the key manager's
 	}
 	return command.Result{Generation: s.index}, err
+}
+
+// replacesKeys reports whether next may refuse a signing key that old has accepted.
+func replacesKeys(old, next *state.TrustedIssuer) bool {
+	source := func(i *state.TrustedIssuer) [3]string {
+		return [3]string{i.GetJwksUri(), string(i.GetJwks()), i.GetMetadataUri()}
+	}
+	return source(old) != source(next) || dropsCertificate(old.GetCertificates(), next.GetCertificates()) ||
+		dropsCA(old.GetTls().GetCaCertificates(), next.GetTls().GetCaCertificates())
 }
 
 // admitsLess reports whether next may refuse a workload, a client, a scope or a claim that old has admitted.

@@ -145,11 +145,19 @@ func keepsKeySource(old, next *state.KeyManager) bool {
 	source := func(m *state.KeyManager) [3]string {
 		return [3]string{m.GetCertificatesKind(), m.GetCertificates(), m.GetEndpoints().GetJwks()}
 	}
-	isGone := func(ca []byte) bool {
-		return !slices.ContainsFunc(next.GetTls().GetCaCertificates(), func(kept []byte) bool { return bytes.Equal(kept, ca) })
-	}
-	dropsSystemCAs := len(old.GetTls().GetCaCertificates()) == 0 && len(next.GetTls().GetCaCertificates()) > 0
-	return source(old) == source(next) && !dropsSystemCAs && !slices.ContainsFunc(old.GetTls().GetCaCertificates(), isGone)
+	return source(old) == source(next) && !dropsCA(old.GetTls().GetCaCertificates(), next.GetTls().GetCaCertificates())
+}
+
+// dropsCA is dropsCertificate for lists of CAs, where an empty one stands for the system's.
+func dropsCA(old, next [][]byte) bool {
+	return len(old) == 0 && len(next) > 0 || dropsCertificate(old, next)
+}
+
+// dropsCertificate reports whether next lacks a certificate of old.
+func dropsCertificate(old, next [][]byte) bool {
+	return slices.ContainsFunc(old, func(had []byte) bool {
+		return !slices.ContainsFunc(next, func(kept []byte) bool { return bytes.Equal(kept, had) })
+	})
 }
 
 // ownKeyManager returns the tenant's own key manager with this name, or nil. It ignores inherited global key

@@ -296,7 +296,8 @@ func (s step) revokeUntrustedIssuers(old, next *state.KeyManager) error {
 	endsSharing := old.GetGlobal() && !next.GetGlobal()
 	losesAlias := old.GetAlias() != "" && old.GetAlias() != next.GetAlias()
 	isNarrower := cmp.Or(losesAlias, next.TokenLifetime() < old.TokenLifetime(), dropsMapping(old.GetClaimMappings(), next.GetClaimMappings()))
-	ended := cmp.Or(endsExchange, losesRoles, endsSharing, readsOtherwise, isNarrower)
+	asksElsewhere := old.GetIntrospect() && old.GetEndpoints().GetIntrospect() != next.GetEndpoints().GetIntrospect()
+	ended := cmp.Or(endsExchange, losesRoles, endsSharing, readsOtherwise, isNarrower, asksElsewhere, !keepsKeySource(old, next))
 	for _, issuer := range old.AllIssuers() {
 		if !ended && slices.Contains(next.AllIssuers(), issuer) {
 			continue

@@ -571,6 +571,28 @@ func TestExchangedTokensEndWhenTheirSourceIsReadOtherwise(t *testing.T) {
 	}
 }
 
+func TestExchangedTokensEndWhenAThiefsKeysAreTakenAway(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	f.trustWorld(otherIssuer)
+	gate, thief := f.addExchanger(), testpeer.NewIssuer(t, "thief", "none")
+	for issuer, setKeys := range map[string]func(url string){
+		f.world.URL: func(url string) {
+			f.patch("key-managers/world", 200, apitest.ToJSON(object{"certificates": object{"kind": "jwks", "value": url}}))
+		},
+		otherIssuer: func(url string) {
+			f.patch("trusted-issuers/~"+base64.RawURLEncoding.EncodeToString([]byte(otherIssuer)), 200, apitest.ToJSON(object{"jwks_uri": url}))
+		},
+	} {
+		setKeys(thief.URL + "/jwks")
+		forged := thief.Token("k1", object{"iss": issuer, "aud": "sts", "scp": nil})
+		token := gate.Await(200, "POST", "/oauth2/token", agentExchangeForm(forged, "subject_token_type", agentJWT)).Field("access_token")
+		require.False(t, f.isRevoked(token), issuer)
+		setKeys(f.world.URL + "/jwks")
+		assert.True(t, f.isRevoked(token), issuer)
+	}
+}
+
 func TestExchangedTokensEndWhenATrustedIssuerTakesTheirKeyManagersPlace(t *testing.T) {
 	t.Parallel()
 	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
