@@ -113,6 +113,7 @@ func (s *Service) UpdateKey(ctx context.Context, v *state.View, dev *Developer, 
 		noteAuthor(ctx, dev, r.app, next)
 	}
 	next.ClientGeneration = builtInClient(v, next).GetGeneration()
+	next.Added = subtract(listValues(clientOf("", next, &keySecrets{})), listKept(r.key))
 	next.State = state.KeyPending
 	next.Step = state.KeyStepUpdate
 	next.Error = ""
@@ -138,7 +139,7 @@ func (s *Service) update(ctx context.Context, v *state.View, r readyKey, next *s
 		end, pending = proto.CloneOf(r.key), r.key.GetState() == state.KeyPending // the previous change was pending too
 		end.Sealed, end.SecretExpiresAt = next.GetSealed(), next.GetSecretExpiresAt()
 	default:
-		end.State, end.Step = state.KeyCreated, ""
+		end.State, end.Step, end.Added = state.KeyCreated, "", nil
 		warnings = takeAnswer(end, client)
 	}
 	end.Until = remainingLock()

@@ -248,12 +248,15 @@ func (s *Service) sendUpdate(ctx context.Context, e *state.PendingChange) error 
 	if now := builtInClient(v, k).GetGeneration(); now != k.GetClientGeneration() { // the update has arrived, or a later one
 		followClient(v, k).ClientGeneration = now
 	}
-	k, client, err := s.updateClient(ctx, v, connector, app.GetName(), k)
+	var client keymanagers.Client
+	if k, err = s.checkNothingLost(ctx, v, connector, k); err == nil {
+		k, client, err = s.updateClient(ctx, v, connector, app.GetName(), k)
+	}
 	if isOutcomeUnknown(ctx, err) {
 		return err
 	}
 	next := proto.CloneOf(k)
-	next.Until = remainingLock()
+	next.Until, next.Added = remainingLock(), nil
 	if err != nil { // a definite rejection needs manual attention
 		next.State = state.KeyFailed
 		next.Step = state.KeyStepUpdate

@@ -325,6 +325,7 @@ type ApplicationKey struct {
 	SecretExpiresAt  int64               `protobuf:"varint,23,opt,name=secret_expires_at,json=secretExpiresAt,proto3" json:"secret_expires_at,omitempty"`  // seconds; 0: never
 	CheckedScopes    []string            `protobuf:"bytes,40,rep,name=checked_scopes,json=checkedScopes,proto3" json:"checked_scopes,omitempty"`           // that were asked for here and allowed, whatever the server has made of them
 	ClientGeneration uint64              `protobuf:"varint,43,opt,name=client_generation,json=clientGeneration,proto3" json:"client_generation,omitempty"` // of a built-in client, against which the last update was checked
+	Added            []string            `protobuf:"bytes,44,rep,name=added,proto3" json:"added,omitempty"`                                                // the values that a pending update adds, each as "field: value"
 	Accepted         []*AcceptedKey      `protobuf:"bytes,42,rep,name=accepted,proto3" json:"accepted,omitempty"`                                          // at a global key manager only; set by the state machine
 	CreatedAt        int64               `protobuf:"varint,24,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	UpdatedAt        int64               `protobuf:"varint,25,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
@@ -543,6 +544,13 @@ func (x *ApplicationKey) GetClientGeneration() uint64 {
 		return x.ClientGeneration
 	}
 	return 0
+}
+
+func (x *ApplicationKey) GetAdded() []string {
+	if x != nil {
+		return x.Added
+	}
+	return nil
 }
 
 func (x *ApplicationKey) GetAccepted() []*AcceptedKey {
@@ -918,7 +926,7 @@ const file_fsm_state_applications_proto_rawDesc = "" +
 	"\x05value\x18\x02 \x01(\tR\x05value\"@\n" +
 	"\x10ApplicationShare\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x14\n" +
-	"\x05state\x18\x02 \x01(\tR\x05state\"\xd7\a\n" +
+	"\x05state\x18\x02 \x01(\tR\x05state\"\xed\a\n" +
 	"\x0eApplicationKey\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12 \n" +
 	"\vapplication\x18\x02 \x01(\tR\vapplication\x12\x0e\n" +
@@ -950,7 +958,8 @@ const file_fsm_state_applications_proto_rawDesc = "" +
 	"\x06sealed\x18\x16 \x01(\tR\x06sealed\x12*\n" +
 	"\x11secret_expires_at\x18\x17 \x01(\x03R\x0fsecretExpiresAt\x12%\n" +
 	"\x0echecked_scopes\x18( \x03(\tR\rcheckedScopes\x12+\n" +
-	"\x11client_generation\x18+ \x01(\x04R\x10clientGeneration\x129\n" +
+	"\x11client_generation\x18+ \x01(\x04R\x10clientGeneration\x12\x14\n" +
+	"\x05added\x18, \x03(\tR\x05added\x129\n" +
 	"\baccepted\x18* \x03(\v2\x1d.keyraft.state.v1.AcceptedKeyR\baccepted\x12\x1d\n" +
 	"\n" +
 	"created_at\x18\x18 \x01(\x03R\tcreatedAt\x12\x1d\n" +

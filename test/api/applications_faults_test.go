@@ -226,6 +226,33 @@ func TestADeveloperCannotReplaceAPendingUpdate(t *testing.T) {
 
 // TestRemoteClientIsDeletedAfterAnOutage checks that a key is deleted immediately while its key manager is down. The
 // remote client is deleted when the key manager recovers.
+func TestAPendingUpdateGivesBackNothingThatTheClientHasLostMeanwhile(t *testing.T) {
+	t.Parallel()
+	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
+	road := contract.NewProxy(t, other.URL)
+	d.addOkta("corp", road.URL)
+	app := d.createApp("Orders")
+	request := keyRequest("corp", "PRODUCTION")
+	request["grant_types"], request["redirect_uris"] = []string{"authorization_code", "refresh_token"}, []string{callback}
+	created := d.Expect(201, "POST", app+"/keys", request)
+	key, id := app+"/keys/"+created.Field("id"), created.Field("consumer_key")
+	road.InterceptAll(contract.StatusHandler(http.StatusTooManyRequests))
+	d.Expect(202, "PUT", key, object{"redirect_uris": []string{callback + "/new"}})
+
+	client, _ := other.Clients.Get(id)
+	client["grant_types"] = []any{"authorization_code"}
+	other.Clients.Replace(id, client)
+	road.ForwardAll()
+	d.awaitPendingChanges(0)
+
+	client, _ = other.Clients.Get(id)
+	assert.JSONEq(t, `["authorization_code"]`, apitest.ToJSON(client["grant_types"]))
+	failed := d.Expect(200, "GET", key, nil)
+	assert.Equal(t, "failed", failed.Field("state"))
+	assert.Contains(t, failed.Field("error"), "grant_types: refresh_token")
+	assert.Equal(t, "created", d.Expect(200, "PUT", key, object{"grant_types": []string{"authorization_code"}}).Field("state"))
+}
+
 func TestRemoteClientIsDeletedAfterAnOutage(t *testing.T) {
 	t.Parallel()
 	d, other := adminOf(t, apitest.StartDev(t)), testokta.Start(t)
