@@ -176,9 +176,14 @@ func (s step) keepEndings(old, next *state.KeyManager) {
 // If next gets an issuer, or begins or ceases to be global, each of its issuers gets the revocations of all.
 func (s step) spreadRevocations(old, next *state.KeyManager) {
 	more := max(next.TokenLifetime()-old.TokenLifetime(), 0)
-	next.TokensAfter = old.GetTokensAfter()
-	if forgotten := s.now/1000 - old.TokenLifetime(); old != nil && more > 0 && forgotten > old.GetCreatedAt()/1000 {
-		next.TokensAfter = max(next.GetTokensAfter(), forgotten)
+	next.TokensAfter = 0
+	if old != nil {
+		next.TokensAfter = s.tokensAfter(s.formerOf(old), next.TokenLifetime())
+	}
+	for _, f := range s.FormerIssuers(next.GetTenant()) {
+		if slices.Contains(next.IssuersIn(next.GetTenant()), f.GetIssuer()) {
+			next.TokensAfter = max(next.GetTokensAfter(), s.tokensAfter(f, next.TokenLifetime()))
+		}
 	}
 	issuers, former := next.RevocationIssuers(), outside.Issuers(next.GetName(), old.AllIssuers())
 	isNew := func(issuer string) bool { return !slices.Contains(former, issuer) }
@@ -218,6 +223,16 @@ func (s step) spreadRevocations(old, next *state.KeyManager) {
 		}
 		s.shareRevocations(localScopes(tenant, known), localScopes(tenant, kept), more)
 	}
+}
+
+// tokensAfter returns the time, in Unix seconds, up to which the tokens of f must be refused if they may now live for this many
+// seconds, because their revocations may have expired. It is 0 if there are none.
+func (s step) tokensAfter(f *state.FormerIssuer, lifetime int64) int64 {
+	forgotten := min(s.now/1000-f.GetTokenLifetime(), f.GetLeftAt()/1000)
+	if lifetime <= f.GetTokenLifetime() || forgotten <= f.GetCreatedAt()/1000 {
+		return f.GetTokensAfter()
+	}
+	return max(f.GetTokensAfter(), forgotten)
 }
 
 func localScopes(tenant string, issuers []string) (scopes []outside.Scope) {

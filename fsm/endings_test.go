@@ -54,6 +54,20 @@ func TestRaisingTheLifetimeRevivesNoToken(t *testing.T) {
 	}
 }
 
+func TestAddingAKeyManagerAgainWithALongerLifetimeRevivesNoToken(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	addAgain := func(lifetime int64) *state.KeyManager {
+		n.must(&command.DeleteKeyManager{Tenant: "default", Name: "world"})
+		return n.changeWorld(func(m *state.KeyManager) { m.MaxTokenLifetime = lifetime })
+	}
+	n.changeWorld(func(m *state.KeyManager) { m.MaxTokenLifetime = 10 })
+	n.now += 20_000
+	assert.Zero(t, addAgain(10).GetTokensAfter())
+	n.now += 1000
+	assert.Equal(t, n.now/1000-10, addAgain(86_400).GetTokensAfter(), "older tokens may have lost their revocation")
+}
+
 func TestALiftDoesNotReachTheRevocationsOfAnIssuerThatJoins(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)

@@ -18,14 +18,13 @@ func (s step) noteFormerIssuers(old, next *state.KeyManager) {
 	}
 	for _, tenant := range s.tenantsSeeing(old) {
 		for _, issuer := range without(old.IssuersIn(tenant), next.IssuersIn(tenant)) {
-			s.PutFormerIssuer(&state.FormerIssuer{
-				Tenant: tenant, Issuer: issuer, KeyManagerId: old.GetId(), LeftAt: s.now, Global: old.GetGlobal(),
-				Claims: claimsIn(tenant, allNamingClaims(old)),
-			})
+			f := s.formerOf(old)
+			f.Tenant, f.Issuer, f.Claims = tenant, issuer, claimsIn(tenant, allNamingClaims(old))
+			s.PutFormerIssuer(f)
 		}
 		for _, f := range s.FormerIssuers(tenant) {
 			isUsed, err := s.KeyManagerUsed(f.GetKeyManagerId())
-			isUsed = isUsed || slices.ContainsFunc(outside.IssuerScopes(tenant, f.GetIssuer()), s.HasRevocationsIn)
+			isUsed = isUsed || s.tokensAfter(f, state.KeptForGood) != 0 || slices.ContainsFunc(outside.IssuerScopes(tenant, f.GetIssuer()), s.HasRevocationsIn)
 			if s.Fail(err); !isUsed && f.GetLeftAt() < s.now { // a restore has yet to end the keys that it removes
 				s.DeleteFormerIssuer(f)
 			}
@@ -50,6 +49,14 @@ func (s step) followEndpoint(tenant string, m *state.KeyManager) {
 			f.Issuer = endpoint
 			s.PutFormerIssuer(f)
 		}
+	}
+}
+
+// formerOf returns what all issuers that m gives up now have in common.
+func (s step) formerOf(m *state.KeyManager) *state.FormerIssuer {
+	return &state.FormerIssuer{
+		KeyManagerId: m.GetId(), LeftAt: s.now, Global: m.GetGlobal(),
+		CreatedAt: m.GetCreatedAt(), TokenLifetime: m.TokenLifetime(), TokensAfter: m.GetTokensAfter(),
 	}
 }
 

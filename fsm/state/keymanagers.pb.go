@@ -754,15 +754,19 @@ func (x *FieldConstraint) GetValues() []string {
 	return nil
 }
 
-// FormerIssuer is an issuer that a key manager has had in a tenant, and whose clients may still be blocked or suspended there.
+// FormerIssuer is an issuer that a key manager has had in a tenant, and whose clients or tokens may still have to be refused.
 type FormerIssuer struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Tenant        string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
-	Issuer        string                 `protobuf:"bytes,2,opt,name=issuer,proto3" json:"issuer,omitempty"`
-	KeyManagerId  uint64                 `protobuf:"varint,3,opt,name=key_manager_id,json=keyManagerId,proto3" json:"key_manager_id,omitempty"`
-	LeftAt        int64                  `protobuf:"varint,4,opt,name=left_at,json=leftAt,proto3" json:"left_at,omitempty"`
-	Global        bool                   `protobuf:"varint,5,opt,name=global,proto3" json:"global,omitempty"` // the key manager was
-	Claims        []*NamingClaims        `protobuf:"bytes,6,rep,name=claims,proto3" json:"claims,omitempty"`  // all that it has had
+	state        protoimpl.MessageState `protogen:"open.v1"`
+	Tenant       string                 `protobuf:"bytes,1,opt,name=tenant,proto3" json:"tenant,omitempty"`
+	Issuer       string                 `protobuf:"bytes,2,opt,name=issuer,proto3" json:"issuer,omitempty"`
+	KeyManagerId uint64                 `protobuf:"varint,3,opt,name=key_manager_id,json=keyManagerId,proto3" json:"key_manager_id,omitempty"`
+	LeftAt       int64                  `protobuf:"varint,4,opt,name=left_at,json=leftAt,proto3" json:"left_at,omitempty"`
+	Global       bool                   `protobuf:"varint,5,opt,name=global,proto3" json:"global,omitempty"` // the key manager was
+	Claims       []*NamingClaims        `protobuf:"bytes,6,rep,name=claims,proto3" json:"claims,omitempty"`  // all that it has had
+	// Of the key manager, for the tokens_after of a successor.
+	CreatedAt     int64 `protobuf:"varint,7,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
+	TokenLifetime int64 `protobuf:"varint,8,opt,name=token_lifetime,json=tokenLifetime,proto3" json:"token_lifetime,omitempty"` // seconds
+	TokensAfter   int64 `protobuf:"varint,9,opt,name=tokens_after,json=tokensAfter,proto3" json:"tokens_after,omitempty"`       // seconds
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -837,6 +841,27 @@ func (x *FormerIssuer) GetClaims() []*NamingClaims {
 		return x.Claims
 	}
 	return nil
+}
+
+func (x *FormerIssuer) GetCreatedAt() int64 {
+	if x != nil {
+		return x.CreatedAt
+	}
+	return 0
+}
+
+func (x *FormerIssuer) GetTokenLifetime() int64 {
+	if x != nil {
+		return x.TokenLifetime
+	}
+	return 0
+}
+
+func (x *FormerIssuer) GetTokensAfter() int64 {
+	if x != nil {
+		return x.TokensAfter
+	}
+	return 0
 }
 
 // KeyManagerKeys holds the public keys of a key manager, as last fetched by the leader.
@@ -1006,14 +1031,18 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\x0fFieldConstraint\x12\x14\n" +
 	"\x05field\x18\x01 \x01(\tR\x05field\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +
-	"\x06values\x18\x03 \x03(\tR\x06values\"\xcd\x01\n" +
+	"\x06values\x18\x03 \x03(\tR\x06values\"\xb6\x02\n" +
 	"\fFormerIssuer\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06issuer\x18\x02 \x01(\tR\x06issuer\x12$\n" +
 	"\x0ekey_manager_id\x18\x03 \x01(\x04R\fkeyManagerId\x12\x17\n" +
 	"\aleft_at\x18\x04 \x01(\x03R\x06leftAt\x12\x16\n" +
 	"\x06global\x18\x05 \x01(\bR\x06global\x126\n" +
-	"\x06claims\x18\x06 \x03(\v2\x1e.keyraft.state.v1.NamingClaimsR\x06claims\"\x7f\n" +
+	"\x06claims\x18\x06 \x03(\v2\x1e.keyraft.state.v1.NamingClaimsR\x06claims\x12\x1d\n" +
+	"\n" +
+	"created_at\x18\a \x01(\x03R\tcreatedAt\x12%\n" +
+	"\x0etoken_lifetime\x18\b \x01(\x03R\rtokenLifetime\x12!\n" +
+	"\ftokens_after\x18\t \x01(\x03R\vtokensAfter\"\x7f\n" +
 	"\x0eKeyManagerKeys\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
