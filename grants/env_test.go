@@ -182,6 +182,16 @@ func (w *testEnv) createClient(id string, change func(*clients.Registration)) {
 	w.secrets[id] = made.Secret()
 }
 
+// createPublicClient creates a client that has no secret, but all the grant types of one that has.
+func (w *testEnv) createPublicClient(id string) {
+	w.t.Helper()
+	w.createClient(id, func(*clients.Registration) {})
+	public, _ := w.FSM.View().Client("default", id)
+	public = proto.CloneOf(public)
+	public.AuthMethod = string(oauth.AuthNone)
+	w.MustPropose(w.t, &command.PutClient{Client: public, Expect: public.GetGeneration()})
+}
+
 // allowPassword lets the tenant's clients use the password grant, too.
 func (w *testEnv) allowPassword() {
 	w.t.Helper()

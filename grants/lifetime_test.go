@@ -6,10 +6,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/clients"
-	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -180,11 +178,7 @@ func TestBoundRefreshTokenSurvivesALostResponse(t *testing.T) {
 func TestRequiringAProofEndsAPublicClientsUnboundRefreshTokens(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
-	w.createClient("app", func(*clients.Registration) {})
-	public, _ := w.FSM.View().Client("default", "app")
-	public = proto.CloneOf(public)
-	public.AuthMethod = string(oauth.AuthNone)
-	w.MustPropose(t, &command.PutClient{Client: public, Expect: public.GetGeneration()})
+	w.createPublicClient("app")
 	w.allowPassword()
 	login := func(key *testproof.Key) string {
 		w.useDPoPKey(key)

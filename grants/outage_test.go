@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
-	"google.golang.org/protobuf/proto"
 
 	"github.com/keyraft/keyraft/clients"
 	"github.com/keyraft/keyraft/cluster/space"
@@ -143,11 +142,7 @@ func TestOutageModeRefreshesAPublicClientOnlyWithItsKey(t *testing.T) {
 	t.Parallel()
 	for key, want := range map[*testproof.Key]error{nil: command.ErrUnavailable, testproof.New(t): nil} {
 		w := newTestEnv(t)
-		w.createClient("app", func(*clients.Registration) {})
-		public, _ := w.FSM.View().Client("default", "app")
-		public = proto.CloneOf(public)
-		public.AuthMethod = string(oauth.AuthNone)
-		w.MustPropose(t, &command.PutClient{Client: public, Expect: public.GetGeneration()})
+		w.createPublicClient("app")
 		w.allowPassword()
 		w.updateTenant(func(t *state.Tenant) {
 			t.Settings = &state.TenantSettings{GrantTypes: t.Settings.GetGrantTypes(), OutageBound: 60}

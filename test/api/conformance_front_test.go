@@ -120,6 +120,9 @@ func TestACodeEndsWithItsRedirectURI(t *testing.T) {
 	s := newFixture(t)
 	s.patch("clients/web", 200, `{"skip_consent":true}`)
 	code := callbackParams(t, s.signIn(s.Open(t, authorizePath()))).Get("code")
+	control := callbackParams(t, s.Open(t, authorizePath())).Get("code")
+	s.patch("clients/web", 200, `{"redirect_uris":["https://elsewhere.example/cb","`+callback+`"]}`)
+	s.redeem(200, control)
 	s.patch("clients/web", 200, `{"redirect_uris":["https://elsewhere.example/cb"]}`)
 	s.redeem(400, code)
 }

@@ -48,6 +48,7 @@ func TestProxyPassesOnWhatItHasChecked(t *testing.T) {
 			assert.Equal(t, closes, known.Send(method, "/plain/a", "a=b").Body, "%s: Python 3.11's http.server skips no body", method)
 		}
 		assert.Contains(t, proxy.Send("CONNECT", "/a", nil).Body, "opens a tunnel")
+		assert.Contains(t, proxy.Send("connect", "/a", nil).Body, "capital letters")
 	})
 	t.Run("the host of an MCP server at another API's path", func(t *testing.T) {
 		f.acme.Await(201, "POST", "/admin/v1/apis",
