@@ -196,6 +196,32 @@ func TestRequiringAProofEndsAPublicClientsUnboundRefreshTokens(t *testing.T) {
 	must(w.requestWithoutSecret("refresh_token", "client_id", "app", "refresh_token", bound))(t)
 }
 
+func TestAnOfflineTokenWithoutASessionEndsWithItsScope(t *testing.T) {
+	t.Parallel()
+	const scope = "read offline_access"
+	w := newTestEnv(t)
+	w.createClient("app", func(*clients.Registration) {})
+	w.allowPassword()
+	refresh := func(out *grants.Response) (*grants.Response, error) {
+		return w.requestToken("app", "refresh_token", "refresh_token", string(out.Refresh), "scope", "read")
+	}
+	byPassword := func(scope string) *grants.Response {
+		return must(w.requestToken("app", "password", "username", "alice", "password", phrase, "scope", scope))(t)
+	}
+	online := byPassword("read")
+	offline := map[string]*grants.Response{
+		"password": must(refresh(byPassword(scope)))(t),
+		"device":   must(w.requestToken("app", string(oauth.GrantDeviceCode), "device_code", w.approvedDeviceCode("app", scope)))(t),
+		"CIBA":     must(w.requestToken("app", string(oauth.GrantCIBA), "auth_req_id", w.approvedCIBARequest("app", scope)))(t),
+	}
+	w.updateClient("app", func(c *state.Client) { c.Scopes = []string{"read"} })
+	for grant, token := range offline {
+		out, err := refresh(token)
+		w.expectError(grant, out, err, oauth.InvalidGrant)
+	}
+	must(refresh(online))(t)
+}
+
 func TestOnlyOfflineTokensGetTheOfflineLifetimes(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)

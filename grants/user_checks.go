@@ -131,16 +131,22 @@ func (x *tokenRequest) checkOnlyRoles(v *state.View, client *state.Client) error
 }
 
 // downgradeOffline makes the refresh token end with the login session if the client or the user is no longer
-// allowed the offline_access scope.
+// allowed the offline_access scope. One that has no session ends at once.
 func downgradeOffline(v *state.View, tenant *state.Tenant, client *state.Client, user *state.User, d *Decision) error {
-	if !d.Offline {
+	restsOnScope := d.Rotated != nil && d.Authorization.GetSession() == "" &&
+		hasScope(d.Rotated.family.GetAuthorization().GetScope(), "offline_access")
+	if !d.Offline && !restsOnScope {
 		return nil
 	}
 	_, err := remainingScope(v, tenant, client, user, "offline_access", d.Audience)
-	if errors.Is(err, oauth.InvalidScope) {
-		d.Offline, err = false, nil
+	if !errors.Is(err, oauth.InvalidScope) {
+		return err
 	}
-	return err
+	if restsOnScope {
+		return errUserDenied.Because("the client or the user may no longer have offline_access")
+	}
+	d.Offline = false
+	return nil
 }
 
 // checkSubjectClient checks a token exchange whose subject token represents a client, d.SubjectClient. It
