@@ -181,7 +181,7 @@ func (s step) spreadRevocations(old, next *state.KeyManager) {
 		next.TokensAfter = s.tokensAfter(s.formerOf(old), next.TokenLifetime())
 	}
 	for _, f := range s.FormerIssuers(next.GetTenant()) {
-		if slices.Contains(next.IssuersIn(next.GetTenant()), f.GetIssuer()) {
+		if slices.Contains(slices.Concat(next.RevocationIssuers(), next.HandoverIssuers()), f.GetIssuer()) {
 			next.TokensAfter = max(next.GetTokensAfter(), s.tokensAfter(f, next.TokenLifetime()))
 		}
 	}

@@ -24,7 +24,8 @@ func (s step) noteFormerIssuers(old, next *state.KeyManager) {
 		}
 		for _, f := range s.FormerIssuers(tenant) {
 			isUsed, err := s.KeyManagerUsed(f.GetKeyManagerId())
-			isUsed = isUsed || s.tokensAfter(f, state.KeptForGood) != 0 || slices.ContainsFunc(outside.IssuerScopes(tenant, f.GetIssuer()), s.HasRevocationsIn)
+			isUsed = isUsed || slices.ContainsFunc(outside.IssuerScopes(tenant, f.GetIssuer()), s.HasRevocationsIn)
+			isUsed = isUsed || s.tokensAfter(f, state.KeptForGood) != 0
 			if s.Fail(err); !isUsed && f.GetLeftAt() < s.now { // a restore has yet to end the keys that it removes
 				s.DeleteFormerIssuer(f)
 			}

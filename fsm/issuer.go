@@ -58,7 +58,8 @@ func (s step) putTrustedIssuer(c *command.PutTrustedIssuer) (command.Result, err
 	if !ok && hasRevocations && !hasManager { // see stopLeftIssuers
 		s.stopAssertions(next.GetTenant(), state.StopIssuerLink(next.GetIssuer()), 0)
 	}
-	if wasTrusted := ok && !old.GetDisabled(); wasTrusted && cmp.Or(admitsLess(old, next), takesRolesAway(old, next), replacesKeys(old, next)) {
+	wasTrusted := ok && !old.GetDisabled()
+	if wasTrusted && cmp.Or(admitsLess(old, next), takesRolesAway(old, next), replacesKeys(old, next)) {
 		s.revokeTrustedIssuer(old)
 	}
 	var err error
