@@ -176,15 +176,7 @@ func (s step) keepEndings(old, next *state.KeyManager) {
 // If next gets an issuer, or begins or ceases to be global, each of its issuers gets the revocations of all.
 func (s step) spreadRevocations(old, next *state.KeyManager) {
 	more := max(next.TokenLifetime()-old.TokenLifetime(), 0)
-	next.TokensAfter = 0
-	if old != nil {
-		next.TokensAfter = s.tokensAfter(s.formerOf(old), next.TokenLifetime())
-	}
-	for _, f := range s.FormerIssuers(next.GetTenant()) {
-		if slices.Contains(slices.Concat(next.RevocationIssuers(), next.HandoverIssuers()), f.GetIssuer()) {
-			next.TokensAfter = max(next.GetTokensAfter(), s.tokensAfter(f, next.TokenLifetime()))
-		}
-	}
+	next.TokensAfter = s.findForgotten(old, next)
 	issuers, former := next.RevocationIssuers(), outside.Issuers(next.GetName(), old.AllIssuers())
 	isNew := func(issuer string) bool { return !slices.Contains(former, issuer) }
 	if old == nil || old.GetGlobal() != next.GetGlobal() || slices.ContainsFunc(issuers, isNew) {
@@ -223,6 +215,23 @@ func (s step) spreadRevocations(old, next *state.KeyManager) {
 		}
 		s.shareRevocations(localScopes(tenant, known), localScopes(tenant, kept), more)
 	}
+}
+
+// findForgotten returns the tokens_after of next: the latest of old, which may be nil, and of the earlier records of its server.
+func (s step) findForgotten(old, next *state.KeyManager) (after int64) {
+	lifetime, issuers := next.TokenLifetime(), slices.Concat(next.RevocationIssuers(), next.HandoverIssuers())
+	if old != nil {
+		after = s.tokensAfter(s.formerOf(old), lifetime)
+	}
+	for _, tenant := range s.tenantsSeeing(next) {
+		for _, f := range s.FormerIssuers(tenant) {
+			admitsMore := lifetime > old.TokenLifetime() || !slices.Contains(old.IssuersIn(tenant), f.GetIssuer())
+			if admitsMore && slices.Contains(issuers, f.GetIssuer()) {
+				after = max(after, s.tokensAfter(f, lifetime))
+			}
+		}
+	}
+	return after
 }
 
 // tokensAfter returns the time, in Unix seconds, up to which the tokens of f must be refused if they may now live for this many

@@ -66,6 +66,22 @@ func TestAddingAKeyManagerAgainWithALongerLifetimeRevivesNoToken(t *testing.T) {
 	assert.Zero(t, addAgain(10).GetTokensAfter())
 	n.now += 1000
 	assert.Equal(t, n.now/1000-10, addAgain(86_400).GetTokensAfter(), "older tokens may have lost their revocation")
+
+	after := n.now/1000 - 10
+	n.now += 60_000
+	assert.Equal(t, after, n.changeWorld(func(m *state.KeyManager) { m.Description = "new" }).GetTokensAfter())
+}
+
+func TestAGlobalSuccessorWithALongerLifetimeRevivesNoToken(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
+	own := keyManager("world")
+	own.Tenant, own.MaxTokenLifetime = "acme", 10
+	n.must(&command.PutKeyManager{KeyManager: own})
+	n.now += 20_000
+	n.must(&command.DeleteKeyManager{Tenant: "acme", Name: "world"})
+	assert.Equal(t, n.now/1000-10, n.changeWorld(func(m *state.KeyManager) { m.Global = true }).GetTokensAfter())
 }
 
 func TestALiftDoesNotReachTheRevocationsOfAnIssuerThatJoins(t *testing.T) {
