@@ -86,7 +86,7 @@ func (l *Logins) Admit(ctx context.Context, v *state.View, a *ExternalLogin) (us
 // welcomeBack enables a user whom a recheck has disabled, since her provider vouches for her again. It returns a view
 // that shows the change.
 func (l *Logins) welcomeBack(ctx context.Context, v *state.View, a *ExternalLogin) (*state.View, error) {
-	accounts, err := l.findAccounts(v, a.Provider, Signal{Subject: a.Subject})
+	accounts, err := l.findAccounts(v, a.Provider, Signal{Effect: EnableAccount, Subject: a.Subject})
 	accounts = slices.DeleteFunc(accounts, func(account *state.ProviderAccount) bool { return !account.GetUntilLogin() })
 	if err != nil || len(accounts) == 0 {
 		return v, err
@@ -108,15 +108,11 @@ func (l *Logins) Apply(ctx context.Context, v *state.View, p *state.IdentityProv
 			return err
 		}
 	}
-	accounts, err := l.findAccounts(v, p, s)
-	if err == nil && len(accounts) == 0 && s.Email != "" { // its other names may be ones that no ID token has
-		accounts, err = l.findAccounts(v, p, Signal{Email: s.Email})
-	}
-	if s.Effect == EnableAccount {
-		accounts = slices.DeleteFunc(accounts, func(a *state.ProviderAccount) bool { return !s.isSurelyAbout(v, a) })
-	}
-	if err == nil {
-		accounts, err = l.addOtherAccounts(v, p, accounts)
+	accounts, names, err := l.findPerson(v, p, s)
+	if err == nil && len(names) > 0 { // a login that is under way may have only those
+		if v, err = l.recordLogout(ctx, p, s, names...); err == nil {
+			accounts, _, err = l.findPerson(v, p, s)
+		}
 	}
 	if err != nil {
 		return err
@@ -136,6 +132,37 @@ func (l *Logins) Apply(ctx context.Context, v *state.View, p *state.IdentityProv
 	return nil
 }
 
+// findPerson returns all accounts of the person whom s is about. If s ends access, and has found a SCIM user by a name that her logins
+// need not have, names holds what her source knows her as.
+func (l *Logins) findPerson(
+	v *state.View, p *state.IdentityProvider, s Signal,
+) (accounts []*state.ProviderAccount, names []string, err error) {
+	accounts, err = l.findAccounts(v, p, s)
+	if err == nil && len(accounts) == 0 && s.Email != "" { // its other names may be ones that no ID token has
+		accounts, err = l.findAccounts(v, p, Signal{Email: s.Email})
+	}
+	if s.Effect == EnableAccount {
+		accounts = slices.DeleteFunc(accounts, func(a *state.ProviderAccount) bool { return !s.isSurelyAbout(v, a) })
+	} else if s.Subject != "" || s.Email != "" {
+		for _, a := range slices.Clone(accounts) {
+			user, _ := v.User(a.GetTenant(), a.GetUser())
+			isNamedAsAtLogin := a.GetSubject() == s.Subject || s.Email != "" && strings.EqualFold(a.GetEmail(), s.Email)
+			if user.GetScim() == nil || isNamedAsAtLogin {
+				continue
+			}
+			tied, errTied := l.findTiedAccounts(v, p, user)
+			accounts, names, err = addAccounts(accounts, tied...), append(names, user.GetScim().GetKnownAs()...), errors.Join(err, errTied)
+			for _, account := range append(tied, a) {
+				names = append(names, identity.KnownBySubject(account.GetExternalId()))
+			}
+		}
+	}
+	if err == nil {
+		accounts, err = l.addOtherAccounts(v, p, accounts, s.Effect)
+	}
+	return accounts, slices.Compact(slices.Sorted(slices.Values(slices.DeleteFunc(names, identity.IsTie)))), err
+}
+
 // isSurelyAbout reports whether s names an account by more than an address that anybody could have claimed.
 func (s Signal) isSurelyAbout(v *state.View, a *state.ProviderAccount) bool {
 	if s.Email == "" || s.Subject == a.GetSubject() || identity.SameAddress(s.Email, a.GetExternalId()) {
@@ -149,14 +176,14 @@ func (s Signal) isSurelyAbout(v *state.View, a *state.ProviderAccount) bool {
 // addOtherAccounts adds the accounts that the same people have at p as other users here. Only the one that she has last signed in
 // with knows a person's present address.
 func (l *Logins) addOtherAccounts(
-	v *state.View, p *state.IdentityProvider, all []*state.ProviderAccount,
+	v *state.View, p *state.IdentityProvider, all []*state.ProviderAccount, effect Effect,
 ) ([]*state.ProviderAccount, error) {
 	for _, a := range slices.Clone(all) {
 		subject, externalID := a.GetSubject(), a.GetExternalId()
 		if user, _ := v.User(a.GetTenant(), a.GetUser()); isStandIn(a) && user.GetScim().GetExternalId() != "" {
 			subject, externalID = user.GetScim().GetExternalId(), user.GetScim().GetExternalId()
 		}
-		others, errSubject := l.findAccounts(v, p, Signal{Subject: subject})
+		others, errSubject := l.findAccounts(v, p, Signal{Effect: effect, Subject: subject})
 		users, errID := l.AccountsOf(v, p, externalID)
 		own, errOwn := v.ProviderAccounts(p.GetTenant(), a.GetUser(), p.GetId())
 		if err := errors.Join(errSubject, errID, errOwn); err != nil {

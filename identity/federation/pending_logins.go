@@ -15,7 +15,8 @@ import (
 // A logout ends the sessions that it finds. This file makes it end the logins that are still under way too.
 
 // recordLogout keeps the logins that s is about from getting a session. It returns a view with all that have got one before.
-func (l *Broker) recordLogout(ctx context.Context, p *state.IdentityProvider, s Signal) (*state.View, error) {
+// With knownAs, it is about the logins that have one of these entries of identity.ExternalUser.KnownAs instead.
+func (l *Broker) recordLogout(ctx context.Context, p *state.IdentityProvider, s Signal, knownAs ...string) (*state.View, error) {
 	v, err := l.cfg.View(ctx, state.Local)
 	if err != nil {
 		return nil, err
@@ -28,10 +29,14 @@ func (l *Broker) recordLogout(ctx context.Context, p *state.IdentityProvider, s 
 			})
 		}
 	}
-	if s.Session != "" {
-		record(state.LogoutLink(p.GetId(), state.NameSession, s.Session), s.At+providerClockSkew)
+	links := knownAsLinks(p.GetId(), knownAs, s.Session != "")
+	if len(knownAs) == 0 {
+		links = personLinks(p.GetId(), s.Subject, s.Email, s.Session != "")
+		if s.Session != "" {
+			record(state.LogoutLink(p.GetId(), state.NameSession, s.Session), s.At+providerClockSkew)
+		}
 	}
-	for _, link := range personLinks(p.GetId(), s.Subject, s.Email, s.Session != "") {
+	for _, link := range links {
 		record(link, s.At)
 	}
 	if err != nil {
@@ -54,15 +59,25 @@ func personLinks(provider, subject, email string, onlyWithoutSession bool) (link
 	return links
 }
 
+// knownAsLinks is personLinks for the names by which a SCIM source knows a person.
+func knownAsLinks(provider string, knownAs []string, onlyWithoutSession bool) (links []string) {
+	for _, hash := range knownAs {
+		links = append(links, personLinks(provider, "known as "+hash, "", onlyWithoutSession)...)
+	}
+	return links
+}
+
 // checkNotSignedOut sets a.Pending and returns a, unless either side has ended the login since it began. Its roles and profile
 // must not count then. issuedAt is its time by the provider's clock, in Unix seconds.
 func (l *Broker) checkNotSignedOut(ctx context.Context, k *loginState, a *ExternalLogin, issuedAt int64) (*ExternalLogin, error) {
-	id, email := a.Provider.GetId(), l.mapUser(a).Email
+	person := l.mapUser(a)
+	id, email := a.Provider.GetId(), person.Email
 	links := append(personLinks(id, a.Subject, email, false), state.UnlinkingLink(state.LinkedAccountID(id, a.externalID)))
+	links = append(links, knownAsLinks(id, person.KnownAs(), false)...)
 	if a.Session != "" {
 		links = append(links, state.LogoutLink(id, state.NameSession, a.Session))
 	} else {
-		links = append(links, personLinks(id, a.Subject, email, true)...)
+		links = slices.Concat(links, personLinks(id, a.Subject, email, true), knownAsLinks(id, person.KnownAs(), true))
 	}
 	if a.Name == identity.NoNameID {
 		links = append(links, personLinks(id, identity.NameOfIndex(a.Session), "", false)...)
@@ -75,7 +90,6 @@ func (l *Broker) checkNotSignedOut(ctx context.Context, k *loginState, a *Extern
 	if v.Epoch() != k.Epoch || v.HasSignedOut(k.Tenant, a.Pending) {
 		return nil, errLoginState
 	}
-	person := l.mapUser(a)
 	slices.Sort(person.Roles)
 	said, err := json.Marshal(person)
 	if err != nil {

@@ -292,7 +292,7 @@ func (l *Logins) disableIfGone(ctx context.Context, p *state.IdentityProvider, l
 	if v, err = l.recordLogout(ctx, p, Signal{Subject: account.GetSubject()}); err != nil {
 		return err
 	}
-	accounts, err = l.addOtherAccounts(v, p, []*state.ProviderAccount{account})
+	accounts, err = l.addOtherAccounts(v, p, []*state.ProviderAccount{account}, DisableAccount)
 	for _, account := range accounts {
 		disable := &command.SwitchProviderAccount{Disabled: true, UntilLogin: true, At: max(now, account.GetKnownAt())}
 		err = errors.Join(err, l.switchAccount(ctx, v, account, disable))

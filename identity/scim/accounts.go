@@ -111,7 +111,7 @@ func (s userStore) tiesOf(old *state.User, names []string) (ties []string, err e
 	if len(dropped) == 0 || s.provider() == nil {
 		return ties, nil
 	}
-	people, err := s.findPeople(old, dropped)
+	people, err := s.cfg.Broker.FindPeople(s.View, s.Source, old, dropped)
 	for _, knownAs := range people {
 		match, by, err := identity.MatchUntied(s.View, s.Source, knownAs)
 		if err != nil {
@@ -122,32 +122,6 @@ func (s userStore) tiesOf(old *state.User, names []string) (ties []string, err e
 		}
 	}
 	return ties, err
-}
-
-// findPeople returns what the provider's subjects are known as, for those with one of the hashes, or with an account that was
-// disabled together with u. It reads all users of the tenant.
-func (s userStore) findPeople(u *state.User, hashes []string) (map[string][]string, error) {
-	people := map[string][]string{}
-	isListed := func(hash string) bool { return slices.Contains(hashes, hash) }
-	var errMarks error
-	matches := func(knownAs []string) bool {
-		tie := identity.TieOf(knownAs)
-		mark, err := identity.FindEarlierRecord(s.View, s.Source, knownAs)
-		errMarks = cmp.Or(errMarks, err)
-		return slices.ContainsFunc(knownAs, isListed) || isListed(tie) || isListed(mark.GetPerson())
-	}
-	errCreated := s.View.EachUserOfStore(u.GetTenant(), s.provider().GetId(), func(account *state.User) error {
-		if knownAs := identity.AccountKnownAs(account); account.IsDisabledBy(state.ByScim+u.GetId()) || matches(knownAs) {
-			people[account.GetStoreUser()] = knownAs
-		}
-		return nil
-	})
-	errLinked := s.cfg.Broker.EachLink(s.View, s.provider(), func(subject string, knownAs []string) {
-		if matches(knownAs) {
-			people[subject] = knownAs
-		}
-	})
-	return people, errors.Join(errCreated, errLinked, errMarks)
 }
 
 // takesHeldIdentity reports whether a user gets the userName or externalId of one whom an administrator has disabled.
@@ -270,7 +244,7 @@ func (s userStore) findOtherAccounts(u *state.User) (accounts []*state.User, err
 	if p == nil {
 		return nil, nil
 	}
-	candidates, err := s.findPeople(u, u.GetScim().GetKnownAs())
+	candidates, err := s.cfg.Broker.FindPeople(s.View, s.Source, u, u.GetScim().GetKnownAs())
 	if err != nil {
 		return nil, err
 	}

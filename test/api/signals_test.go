@@ -312,6 +312,47 @@ func TestAnEventFromBeforeHerFirstLoginKeepsNoSCIMUserDisabled(t *testing.T) {
 	}
 }
 
+func TestAnEventByHerSCIMNamesReachesTheAccountThatSheSignsInWith(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, nil)
+	source := newSCIMClient(&f.fixture.Client, "hr", `"identity_provider":"corp"`)
+	source.addUser("b.smith", `"externalId":"1009"`, `"emails":[{"value":"bob@corp.example"}]`)
+	claims := object{"email": "bob@corp.example", "email_verified": true}
+	_, offline := f.loginAtCorp(claims)
+	f.webToken(200, "grant_type", "refresh_token", "refresh_token", text(offline, "refresh_token"))
+	_, offline = f.loginAtCorp(claims)
+
+	f.pushEvent(202, f.event("k1", accountDisabled, object{"sub_id": object{"format": "opaque", "id": "1009"}}))
+	f.webToken(400, "grant_type", "refresh_token", "refresh_token", text(offline, "refresh_token"))
+}
+
+func TestAnEventByHerSCIMNamesEndsALoginThatIsUnderWay(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, nil)
+	newSCIMClient(&f.fixture.Client, "hr", `"identity_provider":"corp"`, `"link_username":true`).addUser("xena", `"externalId":"1009"`)
+	for _, which := range []string{"her first login", "a later one"} {
+		f.Browser = f.newBrowser()
+		asked := f.Open(t, findLink(t, f.Open(t, authorizePath()), "provider=corp")).ExternalURL.Query()
+		f.pushEvent(202, f.event("k1", sessionRevoked, object{"sub_id": object{"format": "opaque", "id": "1009"}}))
+		f.Open(t, f.corp.Authorize(asked, object{"preferred_username": "xena", "auth_time": time.Now().Unix() - 600}))
+		assert.Empty(t, f.Cookies["keyraft-session"], which)
+		f.loginAtCorp(object{"preferred_username": "xena"})
+	}
+}
+
+func TestAnEventFromBeforeHerFirstLoginLetsNoStrangersSubjectEnableHer(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, nil)
+	source := newSCIMClient(&f.fixture.Client, "hr", `"identity_provider":"corp"`, `"link_username":true`)
+	id, stranger := source.addUser("xena", `"externalId":"1009"`), object{"format": "opaque", "id": "1009"}
+	f.pushEvent(202, f.event("k1", accountDisabled, object{"sub_id": stranger, "iat": time.Now().Unix() - 5}))
+	f.patch("users/"+id, 200, `{"enabled":true}`)
+	f.loginAtCorp(object{"preferred_username": "xena"})
+	f.pushEvent(202, f.event("k1", accountDisabled, nil))
+	f.pushEvent(202, f.event("k1", accountEnabled, object{"sub_id": stranger}))
+	assert.Equal(t, false, f.Expect(200, "GET", "/admin/v1/users/"+id, nil).JSON["enabled"])
+}
+
 func TestAnExternalIDThatIsNotHerSubjectCanOnlyEndHerAccess(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, nil)
