@@ -225,7 +225,8 @@ func (s step) findForgotten(old, next *state.KeyManager) (after int64) {
 	}
 	for _, tenant := range s.tenantsSeeing(next) {
 		for _, f := range s.FormerIssuers(tenant) {
-			admitsMore := lifetime > old.TokenLifetime() || !slices.Contains(old.IssuersIn(tenant), f.GetIssuer())
+			isRaised := lifetime > old.TokenLifetime() && tenant == next.GetTenant() // another's record may have stood beside it
+			admitsMore := isRaised || !slices.Contains(old.IssuersIn(tenant), f.GetIssuer())
 			if admitsMore && slices.Contains(issuers, f.GetIssuer()) {
 				after = max(after, s.tokensAfter(f, lifetime))
 			}
