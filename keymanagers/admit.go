@@ -139,6 +139,9 @@ func (r *Registry) checkNames(_ *state.View, old, m *state.KeyManager) error {
 	if name := m.GetName(); strings.Trim(name, ".") == "" || len(name) > maxName || strings.Trim(name, alphabet) != "" {
 		return validation.Errorf("name", "1 to %d letters, digits and . _ - @ :, without spaces; use display_name for a readable name", maxName)
 	}
+	if m.GetName() == "all" {
+		return validation.Errorf("name", "in an API, \"all\" stands for every key manager; choose another name")
+	}
 	if len(m.GetDisplayName()) > maxDisplayName || !isPlainText(m.GetDisplayName()) {
 		return validation.Errorf("display_name", "at most %d bytes without control characters", maxDisplayName)
 	}

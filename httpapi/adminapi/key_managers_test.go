@@ -164,13 +164,13 @@ func TestOnlyOperatorsChangeAGlobalKeyManager(t *testing.T) {
 	w.expectJSON(201, "POST", "/admin/v1/roles", `{"name":"clerk"}`)
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/roles", `{"name":"clerk"}`)
 	const acmePath = "/t/acme/admin/v1/key-managers"
-	global := strings.Replace(acme, `"name":"acme"`, `"name":"all","global":true`, 1)
+	global := strings.Replace(acme, `"name":"acme"`, `"name":"common","global":true`, 1)
 	w.expectProblem(403, "forbidden", "global", "POST", acmePath, global, "Authorization", "Bearer "+acmeToken)
 	w.expectProblem(400, "invalid_request", "global", "POST", acmePath, global)
 	w.expectJSON(201, "POST", "/admin/v1/key-managers", global)
-	assert.Equal(t, true, w.expectJSON(200, "GET", acmePath+"/all", "", "Authorization", "Bearer "+acmeToken)["global"])
+	assert.Equal(t, true, w.expectJSON(200, "GET", acmePath+"/common", "", "Authorization", "Bearer "+acmeToken)["global"])
 	for method, body := range map[string]string{"PATCH": `{"enabled":false}`, "DELETE": ""} {
-		w.expectProblem(403, "forbidden", "name", method, acmePath+"/all", body, "Authorization", "Bearer "+acmeToken)
+		w.expectProblem(403, "forbidden", "name", method, acmePath+"/common", body, "Authorization", "Bearer "+acmeToken)
 	}
 	w.expectProblem(409, "taken", "issuer", "POST", acmePath, acme)
 	w.expectJSON(200, "PATCH", "/admin/v1/tenants/acme", `{"hosts":["login.acme.example"]}`)
@@ -178,8 +178,8 @@ func TestOnlyOperatorsChangeAGlobalKeyManager(t *testing.T) {
 	w.expectProblem(409, "taken", "issuer", "POST", acmePath,
 		strings.Replace(acme, "https://idp.acme.example\"", "https://login.acme.example\"", 1))
 	w.expectJSON(201, "POST", acmePath,
-		strings.NewReplacer("idp.acme", "own.acme", `"name":"acme"`, `"name":"all"`, "acme_", "own_", `"tid":"7"`, `"tid":"8"`).Replace(acme))
-	assert.Equal(t, false, w.expectJSON(200, "GET", acmePath+"/all", "")["global"], "the tenant's own takes its place")
+		strings.NewReplacer("idp.acme", "own.acme", `"name":"acme"`, `"name":"common"`, "acme_", "own_", `"tid":"7"`, `"tid":"8"`).Replace(acme))
+	assert.Equal(t, false, w.expectJSON(200, "GET", acmePath+"/common", "")["global"], "the tenant's own takes its place")
 }
 
 // TestOwnHostCannotBeAnExternalIssuer checks that a tenant cannot both own a host and trust an external issuer on it, in
@@ -194,11 +194,11 @@ func TestOwnHostCannotBeAnExternalIssuer(t *testing.T) {
 	own := strings.NewReplacer("https://idp.acme.example\"", "https://login.acme.example\"").Replace(acme)
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/key-managers", own)
 	w.expectJSON(201, "POST", "/admin/v1/key-managers",
-		strings.NewReplacer(`"name":"acme"`, `"name":"all","global":true`, "idp.acme", "idp.all", "acme_",
+		strings.NewReplacer(`"name":"acme"`, `"name":"common","global":true`, "idp.acme", "idp.all", "acme_",
 			"all_", `"tid":"7"`, `"tid":"8"`).Replace(acme))
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/trusted-issuers", trusted("partner.example"))
 	for host, names := range map[string]string{
-		"login.acme.example": "key manager acme", "idp.all.example": "key manager all", "partner.example": "trusted issuer https://partner.example",
+		"login.acme.example": "key manager acme", "idp.all.example": "key manager common", "partner.example": "trusted issuer https://partner.example",
 	} {
 		resp := w.call("PATCH", "/admin/v1/tenants/acme", `{"hosts":["id.acme.example","`+host+`"]}`)
 		assert.Equal(t, 409, resp.status, "%s: %s", host, resp.body)
@@ -238,7 +238,7 @@ func TestOverlappingTokenHandlingIsRefused(t *testing.T) {
 		`"value":"third_"`, `{"tid":"7"}`, `{"tid":"9"}`).Replace(acme)
 	w.expectJSON(201, "POST", "/t/acme/admin/v1/key-managers", third)
 	resp := w.call("POST", "/admin/v1/key-managers",
-		strings.NewReplacer(`"name":"third"`, `"name":"all","global":true`, "idp.third", "idp.all").Replace(third))
+		strings.NewReplacer(`"name":"third"`, `"name":"common","global":true`, "idp.third", "idp.all").Replace(third))
 	assert.Equal(t, 409, resp.status, "one for all tenants: %s", resp.body)
 	assert.Contains(t, string(resp.body), "a key manager of the tenant acme matches such tokens too", "one for all tenants")
 }

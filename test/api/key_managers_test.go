@@ -31,6 +31,8 @@ func TestProductIsDetectedFromItsURL(t *testing.T) {
 	assert.Contains(t, apitest.ToJSON(found["warnings"]), advice, "as another type")
 	delete(found, "recognised")
 	delete(found, "warnings")
+	found["name"] = "all"
+	assert.Contains(t, root.Expect(400, "POST", "/admin/v1/key-managers", found).Body, "stands for every key manager")
 	found["name"] = "corp"
 	root.expectJSON(201, "POST", "/admin/v1/key-managers", found)
 	got := root.runCLI("key-manager", "check", "corp")

@@ -58,10 +58,10 @@ func checkApplyAddresses(e *applyEnv) {
 	e.apply(0, "{kind: IdentityProvider, name: p, spec: {display_name: P}}") // no secret is sent
 
 	// An administrator of the default tenant has prepared a key manager that the operator's file makes global.
-	e.node.Admin(e.t).Expect(201, "POST", "/admin/v1/key-managers", `{"name":"all","type":"oidc","token_type":"exchanged","issuer":"https://all.example","endpoints":{"jwks":`+thief+`}}`)
-	e.apply(2, "{kind: KeyManager, name: all, tenant: default, spec: {global: true, issuer: 'https://all.example'}}").says("endpoints.jwks", "all tenants would trust it").wroteNothing()
+	e.node.Admin(e.t).Expect(201, "POST", "/admin/v1/key-managers", `{"name":"common","type":"oidc","token_type":"exchanged","issuer":"https://all.example","endpoints":{"jwks":`+thief+`}}`)
+	e.apply(2, "{kind: KeyManager, name: common, tenant: default, spec: {global: true, issuer: 'https://all.example'}}").says("endpoints.jwks", "all tenants would trust it").wroteNothing()
 	const withCertificate = "{issuer: 'https://all.example', client_certificate: x, client_key: {env: CORP_SECRET}}"
-	e.apply(2, "{kind: KeyManager, name: all, tenant: default, spec: "+withCertificate+"}").says("endpoints.jwks", "could go there")
+	e.apply(2, "{kind: KeyManager, name: common, tenant: default, spec: "+withCertificate+"}").says("endpoints.jwks", "could go there")
 }
 
 // checkApplySignals adds a stream to an existing provider, and changes one by flags.
