@@ -220,14 +220,20 @@ func (s step) spreadRevocations(old, next *state.KeyManager) {
 // findForgotten returns the tokens_after of next: the latest of old, which may be nil, and of the earlier records of its server.
 func (s step) findForgotten(old, next *state.KeyManager) (after int64) {
 	lifetime, issuers := next.TokenLifetime(), slices.Concat(next.RevocationIssuers(), next.HandoverIssuers())
+	if next.GetName() == state.ResidentKeyManager {
+		return 0
+	}
 	if old != nil {
 		after = s.tokensAfter(s.formerOf(old), lifetime)
 	}
 	for _, tenant := range s.tenantsSeeing(next) {
+		mayPrecede := tenant == next.GetTenant() || !old.GetGlobal() // otherwise its records have stood beside this one
+		admitsMore := mayPrecede && (lifetime > old.TokenLifetime() || takesFurtherTokens(old, next))
 		for _, f := range s.FormerIssuers(tenant) {
-			isRaised := lifetime > old.TokenLifetime() && tenant == next.GetTenant() // another's record may have stood beside it
-			admitsMore := isRaised || !slices.Contains(old.IssuersIn(tenant), f.GetIssuer())
-			if admitsMore && slices.Contains(issuers, f.GetIssuer()) {
+			isSame := slices.Contains(issuers, f.GetIssuer())
+			isGained := isSame && !slices.Contains(old.IssuersIn(tenant), f.GetIssuer())
+			mayBeSame := isSame || f.GetHadJwtRule() || hasOtherJWTRule(next, nil)
+			if isGained || admitsMore && mayBeSame {
 				after = max(after, s.tokensAfter(f, lifetime))
 			}
 		}

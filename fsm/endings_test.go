@@ -72,6 +72,24 @@ func TestAddingAKeyManagerAgainWithALongerLifetimeRevivesNoToken(t *testing.T) {
 	assert.Equal(t, after, n.changeWorld(func(m *state.KeyManager) { m.Description = "new" }).GetTokensAfter())
 }
 
+func TestASuccessorRevivesNoTokenThatEitherRecordKnowsByARule(t *testing.T) {
+	t.Parallel()
+	byRule := func(m *state.KeyManager) {
+		m.Issuer, m.TokenHandling = "https://common.example", []*state.TokenHandling{{Kind: "jwt", Value: `{"realm":"world"}`}}
+	}
+	byIssuer := func(*state.KeyManager) {}
+	for _, records := range [][2]func(*state.KeyManager){{byRule, byIssuer}, {byIssuer, byRule}} {
+		n := newBootedNode(t)
+		n.changeWorld(func(m *state.KeyManager) {
+			records[0](m)
+			m.MaxTokenLifetime = 10
+		})
+		n.now += 20_000
+		n.must(&command.DeleteKeyManager{Tenant: "default", Name: "world"})
+		assert.Equal(t, n.now/1000-10, n.changeWorld(records[1]).GetTokensAfter())
+	}
+}
+
 func TestAGlobalSuccessorWithALongerLifetimeRevivesNoToken(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)

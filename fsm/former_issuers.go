@@ -56,7 +56,7 @@ func (s step) followEndpoint(tenant string, m *state.KeyManager) {
 // formerOf returns what all issuers that m gives up now have in common.
 func (s step) formerOf(m *state.KeyManager) *state.FormerIssuer {
 	return &state.FormerIssuer{
-		KeyManagerId: m.GetId(), LeftAt: s.now, Global: m.GetGlobal(),
+		KeyManagerId: m.GetId(), LeftAt: s.now, Global: m.GetGlobal(), HadJwtRule: hasOtherJWTRule(m, nil),
 		CreatedAt: m.GetCreatedAt(), TokenLifetime: m.TokenLifetime(), TokensAfter: m.GetTokensAfter(),
 	}
 }

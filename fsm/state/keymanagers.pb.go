@@ -767,6 +767,7 @@ type FormerIssuer struct {
 	CreatedAt     int64 `protobuf:"varint,7,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	TokenLifetime int64 `protobuf:"varint,8,opt,name=token_lifetime,json=tokenLifetime,proto3" json:"token_lifetime,omitempty"` // seconds
 	TokensAfter   int64 `protobuf:"varint,9,opt,name=tokens_after,json=tokensAfter,proto3" json:"tokens_after,omitempty"`       // seconds
+	HadJwtRule    bool  `protobuf:"varint,10,opt,name=had_jwt_rule,json=hadJwtRule,proto3" json:"had_jwt_rule,omitempty"`       // so it may have taken the tokens of any issuer
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -862,6 +863,13 @@ func (x *FormerIssuer) GetTokensAfter() int64 {
 		return x.TokensAfter
 	}
 	return 0
+}
+
+func (x *FormerIssuer) GetHadJwtRule() bool {
+	if x != nil {
+		return x.HadJwtRule
+	}
+	return false
 }
 
 // KeyManagerKeys holds the public keys of a key manager, as last fetched by the leader.
@@ -1031,7 +1039,7 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\x0fFieldConstraint\x12\x14\n" +
 	"\x05field\x18\x01 \x01(\tR\x05field\x12\x12\n" +
 	"\x04kind\x18\x02 \x01(\tR\x04kind\x12\x16\n" +
-	"\x06values\x18\x03 \x03(\tR\x06values\"\xb6\x02\n" +
+	"\x06values\x18\x03 \x03(\tR\x06values\"\xd8\x02\n" +
 	"\fFormerIssuer\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x16\n" +
 	"\x06issuer\x18\x02 \x01(\tR\x06issuer\x12$\n" +
@@ -1042,7 +1050,10 @@ const file_fsm_state_keymanagers_proto_rawDesc = "" +
 	"\n" +
 	"created_at\x18\a \x01(\x03R\tcreatedAt\x12%\n" +
 	"\x0etoken_lifetime\x18\b \x01(\x03R\rtokenLifetime\x12!\n" +
-	"\ftokens_after\x18\t \x01(\x03R\vtokensAfter\"\x7f\n" +
+	"\ftokens_after\x18\t \x01(\x03R\vtokensAfter\x12 \n" +
+	"\fhad_jwt_rule\x18\n" +
+	" \x01(\bR\n" +
+	"hadJwtRule\"\x7f\n" +
 	"\x0eKeyManagerKeys\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x0e\n" +
