@@ -226,14 +226,15 @@ func (s step) findForgotten(old, next *state.KeyManager) (after int64) {
 	if old != nil {
 		after = s.tokensAfter(s.formerOf(old), lifetime)
 	}
+	admitsMore := lifetime > old.TokenLifetime() || takesFurtherTokens(old, next)
 	for _, tenant := range s.tenantsSeeing(next) {
-		mayPrecede := tenant == next.GetTenant() || !old.GetGlobal() // otherwise its records have stood beside this one
-		admitsMore := mayPrecede && (lifetime > old.TokenLifetime() || takesFurtherTokens(old, next))
 		for _, f := range s.FormerIssuers(tenant) {
+			stoodBeside := old.GetGlobal() && tenant != next.GetTenant() && f.GetLeftAt() > old.GetCreatedAt()
 			isSame := slices.Contains(issuers, f.GetIssuer())
 			isGained := isSame && !slices.Contains(old.IssuersIn(tenant), f.GetIssuer())
 			mayBeSame := isSame || f.GetHadJwtRule() || hasOtherJWTRule(next, nil)
-			if isGained || admitsMore && mayBeSame {
+			mayPrecede := mayBeSame && !stoodBeside
+			if isGained || admitsMore && mayPrecede {
 				after = max(after, s.tokensAfter(f, lifetime))
 			}
 		}

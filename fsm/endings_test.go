@@ -99,7 +99,8 @@ func TestAGlobalSuccessorWithALongerLifetimeRevivesNoToken(t *testing.T) {
 	n.must(&command.PutKeyManager{KeyManager: own})
 	n.now += 20_000
 	n.must(&command.DeleteKeyManager{Tenant: "acme", Name: "world"})
-	assert.Equal(t, n.now/1000-10, n.changeWorld(func(m *state.KeyManager) { m.Global = true }).GetTokensAfter())
+	assert.Zero(t, n.changeWorld(func(m *state.KeyManager) { m.Global, m.MaxTokenLifetime = true, 10 }).GetTokensAfter())
+	assert.Equal(t, n.now/1000-10, n.changeWorld(func(m *state.KeyManager) { m.MaxTokenLifetime = 3600 }).GetTokensAfter())
 }
 
 func TestALiftDoesNotReachTheRevocationsOfAnIssuerThatJoins(t *testing.T) {
