@@ -67,6 +67,13 @@ func MatchUntied(v *state.View, source *state.ScimSource, knownAs []string) (use
 	return matchUser(v, source, knownAs)
 }
 
+// IsKnownAs reports whether a person is the user u of the source, by a clear match or by a tie. knownAs is her ExternalUser.KnownAs.
+func IsKnownAs(v *state.View, source *state.ScimSource, u *state.User, knownAs []string) (bool, error) {
+	match, by, err := matchUser(v, source, knownAs)
+	isTied := by != knownAs[0] && slices.Contains(u.GetScim().GetKnownAs(), TieOf(knownAs))
+	return match.GetId() == u.GetId() || isTied, err
+}
+
 // matchUser returns the one user of the source whom a person matches, or nil, and the entry of knownAs that decides it.
 func matchUser(v *state.View, source *state.ScimSource, knownAs []string) (user *state.User, by string, err error) {
 	for _, hash := range knownAs {

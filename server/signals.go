@@ -16,7 +16,7 @@ import (
 // buildSignals creates the services by which key managers and identity providers end access here.
 func (s *Services) buildSignals() {
 	s.providerLogins = &federation.Logins{
-		Broker: s.broker, Sessions: s.Sessions, TokensEnd: s.Revoker.TokensEnd,
+		Broker: s.broker, Sessions: s.Sessions, TokensEnd: s.Revoker.TokensEnd, UpdateOtherAccounts: s.newSCIM().UpdateOtherAccounts,
 		AsProvider: func(ctx context.Context, p *state.IdentityProvider) context.Context {
 			origin := audit.Origin{Tenant: p.GetTenant(), Actor: "identity provider " + p.GetName(), Address: httpapi.ClientIPFrom(ctx)}
 			return audit.WithOrigin(ctx, origin)

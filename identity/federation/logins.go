@@ -21,6 +21,8 @@ type Logins struct {
 	Sessions *identity.Sessions
 	// TokensEnd returns when the tenant's present tokens have all expired, in Unix seconds.
 	TokensEnd func(v *state.View, tenant string) int64
+	// UpdateOtherAccounts makes the other accounts of a SCIM user follow her. It does nothing for other users.
+	UpdateOtherAccounts func(ctx context.Context, u *state.User) error
 	// AsProvider returns a context in which the audit log names p as the actor.
 	AsProvider func(ctx context.Context, p *state.IdentityProvider) context.Context
 }
@@ -108,59 +110,92 @@ func (l *Logins) Apply(ctx context.Context, v *state.View, p *state.IdentityProv
 			return err
 		}
 	}
-	accounts, names, err := l.findPerson(v, p, s)
-	if err == nil && len(names) > 0 { // a login that is under way may have only those
-		if v, err = l.recordLogout(ctx, p, s, names...); err == nil {
-			accounts, _, err = l.findPerson(v, p, s)
+	found, err := l.findPerson(v, p, s)
+	if err == nil && len(found.knownAs) > 0 {
+		if v, err = l.recordLogout(ctx, p, s, found.knownAs...); err == nil {
+			found, err = l.findPerson(v, p, s)
 		}
 	}
-	if err != nil {
+	if err == nil && (s.Effect == DisableAccount || s.Effect == EnableAccount) {
+		err = l.switchPerson(ctx, v, found, s)
+	}
+	if err != nil || s.Effect == EnableAccount {
 		return err
 	}
-	for _, account := range accounts {
-		if s.Effect == DisableAccount || s.Effect == EnableAccount {
-			err = l.switchAccount(ctx, v, account, &command.SwitchProviderAccount{Disabled: s.Effect == DisableAccount, At: s.At})
-		}
-		// A user who has signed in since stays enabled, but loses her earlier logins.
-		if err == nil && s.Effect != EnableAccount {
-			err = l.endLoginsOf(ctx, v, account, s)
-		}
-		if err != nil {
+	// A user who has signed in since stays enabled, but loses her earlier logins.
+	for _, account := range addAccounts(found.accounts, found.tied...) {
+		if err := l.endLoginsOf(ctx, v, account, s); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// findPerson returns all accounts of the person whom s is about. If s ends access, and has found a SCIM user by a name that her logins
-// need not have, names holds what her source knows her as.
-func (l *Logins) findPerson(
-	v *state.View, p *state.IdentityProvider, s Signal,
-) (accounts []*state.ProviderAccount, names []string, err error) {
-	accounts, err = l.findAccounts(v, p, s)
+// person is whom a signal is about.
+type person struct {
+	accounts []*state.ProviderAccount
+	// If she is a SCIM user, and the signal ends access:
+	tied    []*state.ProviderAccount // the further accounts that follow that user
+	knownAs []string                 // the names that a login under way may have instead of the signal's
+}
+
+func (l *Logins) findPerson(v *state.View, p *state.IdentityProvider, s Signal) (found person, err error) {
+	accounts, err := l.findAccounts(v, p, s)
 	if err == nil && len(accounts) == 0 && s.Email != "" { // its other names may be ones that no ID token has
 		accounts, err = l.findAccounts(v, p, Signal{Email: s.Email})
 	}
 	if s.Effect == EnableAccount {
 		accounts = slices.DeleteFunc(accounts, func(a *state.ProviderAccount) bool { return !s.isSurelyAbout(v, a) })
-	} else if s.Subject != "" || s.Email != "" {
-		for _, a := range slices.Clone(accounts) {
-			user, _ := v.User(a.GetTenant(), a.GetUser())
-			isNamedAsAtLogin := a.GetSubject() == s.Subject || s.Email != "" && strings.EqualFold(a.GetEmail(), s.Email)
-			if user.GetScim() == nil || isNamedAsAtLogin {
-				continue
-			}
-			tied, errTied := l.findTiedAccounts(v, p, user)
-			accounts, names, err = addAccounts(accounts, tied...), append(names, user.GetScim().GetKnownAs()...), errors.Join(err, errTied)
-			for _, account := range append(tied, a) {
-				names = append(names, identity.KnownBySubject(account.GetExternalId()))
-			}
-		}
 	}
 	if err == nil {
-		accounts, err = l.addOtherAccounts(v, p, accounts, s.Effect)
+		found.accounts, err = l.addOtherAccounts(v, p, accounts, s.Effect)
 	}
-	return accounts, slices.Compact(slices.Sorted(slices.Values(slices.DeleteFunc(names, identity.IsTie)))), err
+	if namesPerson := s.Subject != "" || s.Email != ""; err != nil || s.Effect == EnableAccount || !namesPerson {
+		return found, err
+	}
+	for _, a := range accounts {
+		user, _ := v.User(a.GetTenant(), a.GetUser())
+		isOwnLogout := s.Effect == EndSessions && a.GetSubject() == s.Subject // frequent, and about no other subject
+		if user.GetScim() == nil || isOwnLogout {
+			continue
+		}
+		tied, err := l.findTiedAccounts(v, p, user)
+		if err != nil {
+			return found, err
+		}
+		found.tied, found.knownAs = addAccounts(found.tied, tied...), append(found.knownAs, user.GetScim().GetKnownAs()...)
+		for _, account := range append(tied, a) {
+			found.knownAs = append(found.knownAs, identity.KnownBySubject(account.GetExternalId()))
+		}
+	}
+	found.knownAs = slices.Compact(slices.Sorted(slices.Values(slices.DeleteFunc(found.knownAs, identity.IsTie))))
+	return found, nil
+}
+
+// switchPerson disables or enables her accounts, and then those that follow a SCIM user among them.
+func (l *Logins) switchPerson(ctx context.Context, v *state.View, who person, s Signal) error {
+	var users []string
+	for _, account := range who.accounts {
+		c := &command.SwitchProviderAccount{Disabled: s.Effect == DisableAccount, At: s.At}
+		if err := l.switchAccount(ctx, v, account, c); err != nil {
+			return err
+		}
+		users = append(users, account.GetUser())
+	}
+	after, err := l.cfg.View(ctx, state.Stale) // this node has applied the changes
+	if err != nil {
+		return err
+	}
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(users))) {
+		user, err := after.User(who.accounts[0].GetTenant(), id)
+		if err == nil {
+			err = l.UpdateOtherAccounts(ctx, user)
+		}
+		if err := ignoreMissing(err); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // isSurelyAbout reports whether s names an account by more than an address that anybody could have claimed.

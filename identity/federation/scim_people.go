@@ -48,7 +48,7 @@ func (l *Broker) findTiedAccounts(v *state.View, p *state.IdentityProvider, u *s
 	}
 	people, err := l.FindPeople(v, sources[at], u, u.GetScim().GetKnownAs())
 	for _, id := range slices.Sorted(maps.Keys(people)) {
-		isHers, errMatch := isKnownAs(v, sources[at], u, people[id])
+		isHers, errMatch := identity.IsKnownAs(v, sources[at], u, people[id])
 		users, errUsers := l.AccountsOf(v, p, id)
 		if err = errors.Join(err, errMatch, errUsers); !isHers {
 			continue
@@ -65,18 +65,4 @@ func (l *Broker) findTiedAccounts(v *state.View, p *state.IdentityProvider, u *s
 		}
 	}
 	return found, err
-}
-
-// isKnownAs reports whether a person is the user u of a source. Her names count in the order of identity.HasLeft.
-func isKnownAs(v *state.View, source *state.ScimSource, u *state.User, knownAs []string) (bool, error) {
-	for i, hash := range knownAs {
-		users, err := identity.FindSCIMUsers(v, source, hash)
-		if err != nil || len(users) > 0 {
-			return slices.ContainsFunc(users, func(other *state.User) bool { return other.GetId() == u.GetId() }), err
-		}
-		if i == 0 && slices.Contains(u.GetScim().GetKnownAs(), identity.TieOf(knownAs)) {
-			return true, nil
-		}
-	}
-	return false, nil
 }

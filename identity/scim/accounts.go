@@ -141,8 +141,8 @@ func (s userStore) takesHeldIdentity(old *state.User, next *state.ScimUser, isAc
 	return false, nil
 }
 
-// UpdateOtherAccounts makes a person's other accounts follow u, whom an administrator has disabled or enabled. It does nothing
-// unless u is from a source.
+// UpdateOtherAccounts makes a person's other accounts follow u, whom an administrator or her provider has disabled or enabled.
+// It does nothing unless u is from a source.
 func (s *Service) UpdateOtherAccounts(ctx context.Context, u *state.User) error {
 	if u.GetScim() == nil {
 		return nil

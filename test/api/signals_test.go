@@ -324,6 +324,21 @@ func TestAnEventByHerSCIMNamesReachesTheAccountThatSheSignsInWith(t *testing.T) 
 
 	f.pushEvent(202, f.event("k1", accountDisabled, object{"sub_id": object{"format": "opaque", "id": "1009"}}))
 	f.webToken(400, "grant_type", "refresh_token", "refresh_token", text(offline, "refresh_token"))
+	f.pushEvent(202, f.event("k1", accountEnabled, object{"sub_id": object{"format": "opaque", "id": "1009"}}))
+	f.loginAtCorp(claims)
+}
+
+func TestAnEventAboutALeaverSparesWhoeverHasHerAddressNow(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, nil)
+	source := newSCIMClient(&f.fixture.Client, "hr", `"identity_provider":"corp"`)
+	const address = `"emails":[{"value":"bob@corp.example"}]`
+	id := source.addUser("b.smith", `"externalId":"1009"`, address)
+	source.Expect(200, "PUT", "/Users/"+id, scimUser("left", `"externalId":"1009"`, `"active":false`))
+	source.addUser("b.jones", `"externalId":"1010"`, address)
+	_, offline := f.loginAtCorp(object{"email": "bob@corp.example", "email_verified": true})
+	f.pushEvent(202, f.event("k1", accountDisabled, object{"sub_id": object{"format": "opaque", "id": "1009"}}))
+	f.webToken(200, "grant_type", "refresh_token", "refresh_token", text(offline, "refresh_token"))
 }
 
 func TestAnEventByHerSCIMNamesEndsALoginThatIsUnderWay(t *testing.T) {
