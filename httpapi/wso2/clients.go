@@ -113,7 +113,7 @@ func (r *AdminRequest) checkClientScopes(in *client, reg *clients.Registration) 
 		return err
 	}
 	owner, err := r.UserByName(name)
-	for scope := range strings.FieldsSeq(reg.Scope) {
+	for _, scope := range r.View.WithIncluded(r.Tenant, strings.Fields(reg.Scope)) {
 		isFree := owner == nil || len(r.View.RolesForScope(r.Tenant, scope)) == 0
 		hasRole := r.View.IsActive(owner) && r.View.HasRoleForScope(r.Tenant, owner, scope)
 		if !isFree && !hasRole {

@@ -199,6 +199,8 @@ func TestWSO2sPathsGiveNoRightsOverKeyraft(t *testing.T) {
 	s.Expect(201, "POST", scopes, object{"name": "payroll", "bindings": []string{"hr"}})
 	client["application_scopes"], client["ext_application_owner"] = []string{"payroll"}, "alice@carbon.super"
 	s.Expect(400, "POST", clients, client)
+	s.create("scopes", object{"name": "everything", "includes": []string{"payroll"}})
+	s.Expect(400, "POST", clients, object{"client_name": "w", "ext_application_owner": "alice", "application_scopes": []string{"everything"}})
 	client["grant_types"], client["redirect_uris"] = []string{"authorization_code"}, []string{callback}
 	s.Expect(400, "PUT", clients+"/"+s.Expect(201, "POST", clients, client).Field("client_id"),
 		object{"client_name": "shop", "ext_application_owner": "alice", "grant_types": []string{"client_credentials"}})
