@@ -322,7 +322,7 @@ func findProvisionedAccounts(v *state.View, p *state.IdentityProvider, term, ext
 				continue
 			}
 			accounts, errAccounts := v.ProviderAccounts(p.GetTenant(), user.GetId(), p.GetId())
-			if len(accounts) == 0 {
+			if !slices.ContainsFunc(accounts, func(a *state.ProviderAccount) bool { return checkLinked(v, user, a) == nil }) {
 				subject := standIn + user.GetId()
 				accounts = append(accounts, &state.ProviderAccount{
 					Tenant: p.GetTenant(), User: user.GetId(), Provider: p.GetId(), Subject: subject, ExternalId: subject,
@@ -337,9 +337,8 @@ func findProvisionedAccounts(v *state.View, p *state.IdentityProvider, term, ext
 // switchAccount completes c and proposes it, unless the user has unlinked the account.
 func (l *Logins) switchAccount(ctx context.Context, v *state.View, a *state.ProviderAccount, c *command.SwitchProviderAccount) error {
 	user, err := v.User(a.GetTenant(), a.GetUser())
-	isFromSource := v.MasterOf(user) == a.GetProvider() && isStandIn(a) // she needs no link
-	if err == nil && user.GetStore() != a.GetProvider() && !isFromSource {
-		_, err = v.Credential(a.GetTenant(), a.GetUser(), state.LinkedAccountID(a.GetProvider(), a.GetExternalId()))
+	if err == nil {
+		err = checkLinked(v, user, a)
 	}
 	if err != nil {
 		return ignoreMissing(err)
@@ -351,6 +350,16 @@ func (l *Logins) switchAccount(ctx context.Context, v *state.View, a *state.Prov
 		return fmt.Errorf("change a user for her provider: %w", err)
 	}
 	return l.cfg.Users.NotifyEndedSessions(ctx, user)
+}
+
+// checkLinked returns state.ErrNotFound if a is no longer the user's account.
+func checkLinked(v *state.View, user *state.User, a *state.ProviderAccount) error {
+	isFromSource := v.MasterOf(user) == a.GetProvider() && isStandIn(a) // she needs no link
+	if user.GetStore() == a.GetProvider() || isFromSource {
+		return nil
+	}
+	_, err := v.Credential(a.GetTenant(), a.GetUser(), state.LinkedAccountID(a.GetProvider(), a.GetExternalId()))
+	return err
 }
 
 func ignoreMissing(err error) error {

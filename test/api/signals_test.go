@@ -328,6 +328,18 @@ func TestAnEventByHerSCIMNamesReachesTheAccountThatSheSignsInWith(t *testing.T) 
 	f.loginAtCorp(claims)
 }
 
+func TestAnEventDisablesASCIMUserWhoseLinkWasRemoved(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, nil)
+	source := newSCIMClient(&f.fixture.Client, "hr", `"identity_provider":"corp"`, `"link_username":true`)
+	user := "/admin/v1/users/" + source.addUser("xena", `"externalId":"1009"`)
+	f.loginAtCorp(object{"preferred_username": "xena"})
+	link := f.Expect(200, "GET", user+"/credentials", nil).JSON["items"].([]any)[0].(map[string]any)
+	f.Expect(204, "DELETE", user+"/credentials/"+text(link, "id"), nil)
+	f.pushEvent(202, f.event("k1", accountDisabled, object{"sub_id": object{"format": "opaque", "id": "1009"}}))
+	assert.Equal(t, false, f.Expect(200, "GET", user, nil).JSON["enabled"])
+}
+
 func TestAnEventAboutALeaverSparesWhoeverHasHerAddressNow(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, nil)
