@@ -232,7 +232,8 @@ func (s step) findForgotten(old, next *state.KeyManager) (after int64) {
 			stoodBeside := old.GetGlobal() && tenant != next.GetTenant() && f.GetLeftAt() > old.GetCreatedAt()
 			isSame := slices.Contains(issuers, f.GetIssuer())
 			isGained := isSame && !slices.Contains(old.IssuersIn(tenant), f.GetIssuer())
-			mayBeSame := isSame || f.GetHadJwtRule() || hasOtherJWTRule(next, nil)
+			hasRule := f.GetHadJwtRule() || hasOtherJWTRule(next, nil)
+			mayBeSame := isSame || hasRule && tenant == next.GetTenant() // a guess must not reach other tenants
 			mayPrecede := mayBeSame && !stoodBeside
 			if isGained || admitsMore && mayPrecede {
 				after = max(after, s.tokensAfter(f, lifetime))

@@ -90,6 +90,19 @@ func TestASuccessorRevivesNoTokenThatEitherRecordKnowsByARule(t *testing.T) {
 	}
 }
 
+func TestATenantsRuleCutsOffNoTokenOfAGlobalKeyManager(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
+	other := keyManager("other")
+	other.Tenant, other.MaxTokenLifetime = "acme", 10
+	other.TokenHandling = []*state.TokenHandling{{Kind: "jwt", Value: `{"realm":"other"}`}}
+	n.must(&command.PutKeyManager{KeyManager: other})
+	n.now += 20_000
+	n.must(&command.DeleteKeyManager{Tenant: "acme", Name: "other"})
+	assert.Zero(t, n.changeWorld(func(m *state.KeyManager) { m.Global = true }).GetTokensAfter())
+}
+
 func TestAGlobalSuccessorWithALongerLifetimeRevivesNoToken(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
