@@ -85,6 +85,8 @@ func (s step) putSubscription(c *command.PutSubscription) (command.Result, error
 		return reject(r)
 	}
 	next.SandboxOnly = next.GetSandboxOnly() || replaces && old.GetSandboxOnly()
+	hadProduction := old != nil && old.GetState() != state.SubscriptionRequested && !old.GetSandboxOnly()
+	next.Narrowed = next.GetSandboxOnly() && (old.GetNarrowed() || hadProduction)
 	grantsNoMore := next.GetState() == old.GetState() && next.Access() <= old.Access()
 	next.SelfMade, next.Role = next.GetSelfMade() && old.GetSelfMade() && grantsNoMore, old.GetRole()
 	if !next.GetSelfMade() { // somebody has decided, so it rests on that
@@ -133,7 +135,7 @@ func (s step) deleteSubscription(c *command.DeleteSubscription) (command.Result,
 	if r := checkRemovable(c.GetExpect(), old.GetGeneration()); r != command.Accepted {
 		return reject(r)
 	}
-	if c.GetBySubscriber() && old.IsBlock() {
+	if c.GetBySubscriber() && (old.IsBlock() || old.GetNarrowed()) { // or a file that describes it would create it without that limit
 		return reject(command.Disabled)
 	}
 	s.revokeUncovered(old, nil)

@@ -529,6 +529,8 @@ func (s *Service) Delete(ctx context.Context, v *state.View, dev *Developer, id 
 		return err
 	case err == nil && app.GetTenant() != dev.Tenant:
 		return s.decideShare(ctx, v, dev, id, state.ShareEnded, expect)
+	case err == nil && !dev.Admin && app.GetOwner() == "": // their files would create it anew, without its suspension and blocks
+		return &Refused{CodeForbidden, "an application without an owner belongs to the administrators; ask one to delete it"}
 	case err == nil && !dev.Admin:
 		if err := checkNothingPlacedByAdmin(v, app); err != nil {
 			return err

@@ -164,7 +164,7 @@ func (s *Service) Subscribe(
 	return Subscribed{stored, old == nil}, result, err
 }
 
-// Unsubscribe deletes a subscription that GetSubscription returns, unless it is blocked.
+// Unsubscribe deletes a subscription that GetSubscription returns, unless an approver has blocked or narrowed it.
 func (s *Service) Unsubscribe(ctx context.Context, v *state.View, dev *Developer, id string) (command.Result, error) {
 	old, err := s.GetSubscription(v, dev, id)
 	if err != nil {
@@ -172,6 +172,9 @@ func (s *Service) Unsubscribe(ctx context.Context, v *state.View, dev *Developer
 	}
 	deletion := &command.DeleteSubscription{Tenant: dev.Tenant, Api: old.GetApi(), Holder: old.GetHolder(), BySubscriber: true}
 	result, err := s.cfg.Propose(ctx, deletion)
+	if err == nil && result.Reject == command.Disabled && !old.IsBlock() {
+		err = &Refused{CodeForbidden, fmt.Sprintf("the developer of the API %q has limited this subscription; ask her to delete it", old.GetApi())}
+	}
 	return result, cmp.Or(err, explainBlock(result, old.GetApi()))
 }
 

@@ -756,6 +756,7 @@ type Subscription struct {
 	State           string                 `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`   // requested, active, blocked
 	SandboxOnly     bool                   `protobuf:"varint,5,opt,name=sandbox_only,json=sandboxOnly,proto3" json:"sandbox_only,omitempty"`
 	WantsProduction bool                   `protobuf:"varint,6,opt,name=wants_production,json=wantsProduction,proto3" json:"wants_production,omitempty"` // with sandbox_only: its developer has asked for all keys
+	Narrowed        bool                   `protobuf:"varint,14,opt,name=narrowed,proto3" json:"narrowed,omitempty"`                                     // with sandbox_only: an approver has taken production away
 	SelfMade        bool                   `protobuf:"varint,11,opt,name=self_made,json=selfMade,proto3" json:"self_made,omitempty"`                     // nobody has approved it
 	Role            string                 `protobuf:"bytes,7,opt,name=role,proto3" json:"role,omitempty"`                                               // with self_made: it is active while the application's owner has this role
 	PassedFrom      string                 `protobuf:"bytes,12,opt,name=passed_from,json=passedFrom,proto3" json:"passed_from,omitempty"`                // for a client's block: the application, as a holder, from which it has it
@@ -835,6 +836,13 @@ func (x *Subscription) GetSandboxOnly() bool {
 func (x *Subscription) GetWantsProduction() bool {
 	if x != nil {
 		return x.WantsProduction
+	}
+	return false
+}
+
+func (x *Subscription) GetNarrowed() bool {
+	if x != nil {
+		return x.Narrowed
 	}
 	return false
 }
@@ -1081,14 +1089,15 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\tMCPScopes\x12\x1f\n" +
 	"\vserver_wide\x18\x01 \x03(\tR\n" +
 	"serverWide\x12\x10\n" +
-	"\x03all\x18\x02 \x03(\tR\x03all\"\x81\x03\n" +
+	"\x03all\x18\x02 \x03(\tR\x03all\"\x9d\x03\n" +
 	"\fSubscription\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
 	"\x03api\x18\x02 \x01(\tR\x03api\x12\x16\n" +
 	"\x06holder\x18\x03 \x01(\tR\x06holder\x12\x14\n" +
 	"\x05state\x18\x04 \x01(\tR\x05state\x12!\n" +
 	"\fsandbox_only\x18\x05 \x01(\bR\vsandboxOnly\x12)\n" +
-	"\x10wants_production\x18\x06 \x01(\bR\x0fwantsProduction\x12\x1b\n" +
+	"\x10wants_production\x18\x06 \x01(\bR\x0fwantsProduction\x12\x1a\n" +
+	"\bnarrowed\x18\x0e \x01(\bR\bnarrowed\x12\x1b\n" +
 	"\tself_made\x18\v \x01(\bR\bselfMade\x12\x12\n" +
 	"\x04role\x18\a \x01(\tR\x04role\x12\x1f\n" +
 	"\vpassed_from\x18\f \x01(\tR\n" +

@@ -32,6 +32,16 @@ func (b teamFixture) addBoss(name string, groups ...string) (*Client, string) {
 	return b.As("Bearer " + passwordGrant(b.tool, name, "keyraft:applications").Field("access_token")), text(user, "id")
 }
 
+func TestOnlyAdministratorsDeleteAnApplicationWithoutAnOwner(t *testing.T) {
+	t.Parallel()
+	b := newTeamFixture(t)
+	member, _ := b.addBoss("mia", "team")
+	app := b.createApp("Till", object{"groups": []string{"team"}})
+	member.Expect(200, "GET", app, nil)
+	member.Expect(403, "DELETE", app, nil)
+	b.Expect(204, "DELETE", app, nil)
+}
+
 func TestAPIKeysAndTestTokensEndWhenTheirHolderLosesTheApplication(t *testing.T) {
 	t.Parallel()
 	b := newTeamFixture(t)

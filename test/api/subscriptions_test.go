@@ -92,6 +92,20 @@ func TestANewAPIAdmitsNobody(t *testing.T) {
 	assert.Equal(t, []string{"subscription"}, published.Items[0].Requires, "a gateway that does not know the rule would serve the API")
 }
 
+func TestADeveloperCannotDeleteASubscriptionThatWasNarrowed(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	b.Await(200, "PATCH", "/admin/v1/apis/ledger", object{"subscription": "approval", "sandbox": true})
+	dev := b.createDeveloper()
+	app := path.Base(dev.createApp("Shop"))
+	for keys, status := range map[string]int{"sandbox": 204, "all": 403} {
+		at := b.subscribe("ledger", object{"application": app, "keys": keys})
+		b.Await(200, "PATCH", at, object{"keys": "sandbox"})
+		dev.Expect(status, "DELETE", subscriptions+"/"+path.Base(at), nil)
+		b.Send("DELETE", at, nil)
+	}
+}
+
 func TestARefusedRequestAtWSO2sPathWidensNoSubscription(t *testing.T) {
 	t.Parallel()
 	b := newLedgerFixture(t)
