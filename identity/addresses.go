@@ -14,10 +14,14 @@ const maxAddress = 254
 // FoldAddress returns an email address in lower case, or "" if Keyraft cannot send mail to it.
 //
 // Only ASCII is allowed, because Unicode case folding maps different mailboxes to one text. Quotes, "%" and "!"
-// are not allowed, because mail servers may route such an address to another domain (RFC 5321 §3.6.1).
+// are not allowed, because mail servers may route such an address to another domain (RFC 5321 §3.6.1). Nor is "=?", with
+// which an encoded word begins (RFC 2047).
 func FoldAddress(address string) string {
 	local, domain, _ := strings.Cut(address, "@")
 	if len(address) > maxAddress || !isDotted(local, "#$&'*+-/=?^_`{|}~") || !isDotted(domain, "-") {
+		return ""
+	}
+	if strings.Contains(local, "=?") {
 		return ""
 	}
 	return strings.ToLower(address)

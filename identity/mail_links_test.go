@@ -185,6 +185,12 @@ func TestLogoutTicketsExpire(t *testing.T) {
 	assert.False(t, allows("u1"), "a ticket works after a minute")
 }
 
+func TestAnAddressHasNoEncodedWord(t *testing.T) {
+	t.Parallel()
+	assert.Empty(t, identity.FoldAddress("=?utf-8?q?ann?=@corp.example"))
+	assert.Equal(t, "a=b?@corp.example", identity.FoldAddress("a=b?@corp.example"))
+}
+
 // FuzzFoldAddress checks that an accepted address is exactly one plain mailbox.
 func FuzzFoldAddress(f *testing.F) {
 	for _, seed := range []string{
