@@ -156,7 +156,7 @@ func (l *Logins) findPerson(v *state.View, p *state.IdentityProvider, s Signal) 
 	for _, a := range accounts {
 		user, _ := v.User(a.GetTenant(), a.GetUser())
 		isOwnLogout := s.Effect == EndSessions && a.GetSubject() == s.Subject // frequent, and about no other subject
-		if user.GetScim() == nil || isOwnLogout {
+		if user.GetScim() == nil || isOwnLogout || isUnlinked(v, a) {
 			continue
 		}
 		tied, err := l.findTiedAccounts(v, p, user)
@@ -229,7 +229,7 @@ func (l *Logins) addOtherAccounts(
 				Tenant: p.GetTenant(), User: user.GetId(), Provider: p.GetId(), Subject: subject, ExternalId: externalID,
 			})
 		}
-		if at := slices.IndexFunc(own, isStandIn); at >= 0 {
+		if at := slices.IndexFunc(own, isStandIn); at >= 0 && !isUnlinked(v, a) {
 			others = append(others, own[at])
 		}
 		all = addAccounts(all, others...)
@@ -322,7 +322,8 @@ func findProvisionedAccounts(v *state.View, p *state.IdentityProvider, term, ext
 				continue
 			}
 			accounts, errAccounts := v.ProviderAccounts(p.GetTenant(), user.GetId(), p.GetId())
-			if !slices.ContainsFunc(accounts, func(a *state.ProviderAccount) bool { return checkLinked(v, user, a) == nil }) {
+			accounts = slices.DeleteFunc(accounts, func(a *state.ProviderAccount) bool { return isUnlinked(v, a) })
+			if len(accounts) == 0 {
 				subject := standIn + user.GetId()
 				accounts = append(accounts, &state.ProviderAccount{
 					Tenant: p.GetTenant(), User: user.GetId(), Provider: p.GetId(), Subject: subject, ExternalId: subject,
@@ -360,6 +361,12 @@ func checkLinked(v *state.View, user *state.User, a *state.ProviderAccount) erro
 	}
 	_, err := v.Credential(a.GetTenant(), a.GetUser(), state.LinkedAccountID(a.GetProvider(), a.GetExternalId()))
 	return err
+}
+
+// isUnlinked reports whether a is known to be no longer its user's account.
+func isUnlinked(v *state.View, a *state.ProviderAccount) bool {
+	user, err := v.User(a.GetTenant(), a.GetUser())
+	return err == nil && errors.Is(checkLinked(v, user, a), state.ErrNotFound)
 }
 
 func ignoreMissing(err error) error {

@@ -338,6 +338,8 @@ func TestAnEventDisablesASCIMUserWhoseLinkWasRemoved(t *testing.T) {
 	f.Expect(204, "DELETE", user+"/credentials/"+text(link, "id"), nil)
 	f.pushEvent(202, f.event("k1", accountDisabled, object{"sub_id": object{"format": "opaque", "id": "1009"}}))
 	assert.Equal(t, false, f.Expect(200, "GET", user, nil).JSON["enabled"])
+	f.pushEvent(202, f.event("k1", accountEnabled, nil))
+	assert.Equal(t, false, f.Expect(200, "GET", user, nil).JSON["enabled"], "the unlinked account is no longer hers")
 }
 
 func TestAnEventAboutALeaverSparesWhoeverHasHerAddressNow(t *testing.T) {
