@@ -232,8 +232,7 @@ func (s step) findForgotten(old, next *state.KeyManager) (after int64) {
 			stoodBeside := old.GetGlobal() && tenant != next.GetTenant() && f.GetLeftAt() > old.GetCreatedAt()
 			isSame := slices.Contains(issuers, f.GetIssuer())
 			isGained := isSame && !slices.Contains(old.IssuersIn(tenant), f.GetIssuer())
-			hasRule := f.GetHadJwtRule() || hasOtherJWTRule(next, nil)
-			mayBeSame := isSame || hasRule && tenant == next.GetTenant() // a guess must not reach other tenants
+			mayBeSame := isSame || f.GetHadJwtRule() || hasOtherJWTRule(next, nil)
 			mayPrecede := mayBeSame && !stoodBeside
 			if isGained || admitsMore && mayPrecede {
 				after = max(after, s.tokensAfter(f, lifetime))

@@ -90,9 +90,10 @@ func TestASuccessorRevivesNoTokenThatEitherRecordKnowsByARule(t *testing.T) {
 	}
 }
 
-func TestATenantsRuleCutsOffNoTokenOfAGlobalKeyManager(t *testing.T) {
+func TestARecordBesideAGlobalKeyManagerCutsOffNoneOfItsTokens(t *testing.T) {
 	t.Parallel()
 	n := newBootedNode(t)
+	n.changeWorld(func(m *state.KeyManager) { m.Global, m.MaxTokenLifetime = true, 3600 })
 	n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
 	other := keyManager("other")
 	other.Tenant, other.MaxTokenLifetime = "acme", 10
@@ -100,7 +101,7 @@ func TestATenantsRuleCutsOffNoTokenOfAGlobalKeyManager(t *testing.T) {
 	n.must(&command.PutKeyManager{KeyManager: other})
 	n.now += 20_000
 	n.must(&command.DeleteKeyManager{Tenant: "acme", Name: "other"})
-	assert.Zero(t, n.changeWorld(func(m *state.KeyManager) { m.Global = true }).GetTokensAfter())
+	assert.Zero(t, n.changeWorld(func(m *state.KeyManager) { m.MaxTokenLifetime = 7200 }).GetTokensAfter())
 }
 
 func TestAGlobalSuccessorWithALongerLifetimeRevivesNoToken(t *testing.T) {
