@@ -48,6 +48,7 @@ func (s step) requestSubscription(c *command.RequestSubscription) (command.Resul
 		next = cloneOf(old)
 		next.WantsProduction = true
 	}
+	next.Narrowed = old.GetNarrowed() && !next.Access().Covers(false)
 	// A repetition writes nothing, or a flood of them could keep overtaking a block.
 	isAsked := old.GetState() == state.SubscriptionRequested && (next.GetSandboxOnly() || !old.GetSandboxOnly())
 	if isAsked && next.GetState() == state.SubscriptionRequested || proto.Equal(old, next) {
@@ -85,8 +86,9 @@ func (s step) putSubscription(c *command.PutSubscription) (command.Result, error
 		return reject(r)
 	}
 	next.SandboxOnly = next.GetSandboxOnly() || replaces && old.GetSandboxOnly()
-	hadProduction := old != nil && old.GetState() != state.SubscriptionRequested && !old.GetSandboxOnly()
-	next.Narrowed = next.GetSandboxOnly() && (old.GetNarrowed() || hadProduction)
+	loses := func(sandbox bool) bool { return old.Access().Covers(sandbox) && !next.Access().Covers(sandbox) }
+	staysNarrowed := old.GetNarrowed() && !next.Access().Covers(false)
+	next.Narrowed = staysNarrowed || loses(false) || loses(true)
 	grantsNoMore := next.GetState() == old.GetState() && next.Access() <= old.Access()
 	next.SelfMade, next.Role = next.GetSelfMade() && old.GetSelfMade() && grantsNoMore, old.GetRole()
 	if !next.GetSelfMade() { // somebody has decided, so it rests on that

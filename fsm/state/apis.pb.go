@@ -756,7 +756,7 @@ type Subscription struct {
 	State           string                 `protobuf:"bytes,4,opt,name=state,proto3" json:"state,omitempty"`   // requested, active, blocked
 	SandboxOnly     bool                   `protobuf:"varint,5,opt,name=sandbox_only,json=sandboxOnly,proto3" json:"sandbox_only,omitempty"`
 	WantsProduction bool                   `protobuf:"varint,6,opt,name=wants_production,json=wantsProduction,proto3" json:"wants_production,omitempty"` // with sandbox_only: its developer has asked for all keys
-	Narrowed        bool                   `protobuf:"varint,14,opt,name=narrowed,proto3" json:"narrowed,omitempty"`                                     // with sandbox_only: an approver has taken production away
+	Narrowed        bool                   `protobuf:"varint,14,opt,name=narrowed,proto3" json:"narrowed,omitempty"`                                     // an approver has taken access away, and it does not cover all keys again
 	SelfMade        bool                   `protobuf:"varint,11,opt,name=self_made,json=selfMade,proto3" json:"self_made,omitempty"`                     // nobody has approved it
 	Role            string                 `protobuf:"bytes,7,opt,name=role,proto3" json:"role,omitempty"`                                               // with self_made: it is active while the application's owner has this role
 	PassedFrom      string                 `protobuf:"bytes,12,opt,name=passed_from,json=passedFrom,proto3" json:"passed_from,omitempty"`                // for a client's block: the application, as a holder, from which it has it

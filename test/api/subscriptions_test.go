@@ -104,6 +104,10 @@ func TestADeveloperCannotDeleteASubscriptionThatWasNarrowed(t *testing.T) {
 		dev.Expect(status, "DELETE", subscriptions+"/"+path.Base(at), nil)
 		b.Send("DELETE", at, nil)
 	}
+	at := b.subscribe("ledger", object{"application": app, "keys": "sandbox"})
+	b.Await(200, "PATCH", at, object{"state": "requested"})
+	dev.Send("POST", subscriptions, object{"application": app, "api": "ledger", "keys": "all"})
+	dev.Expect(403, "DELETE", subscriptions+"/"+path.Base(at), nil)
 }
 
 func TestARefusedRequestAtWSO2sPathWidensNoSubscription(t *testing.T) {
