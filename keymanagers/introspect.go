@@ -50,10 +50,15 @@ func (r *Registry) IntrospectToken(
 	if err != nil || !info.Active {
 		return nil, false, err
 	}
-	// Some servers write every member that they know, and leave the unknown values null or empty.
+	// Some servers write every member that they know, and leave the unknown values null, empty or 0.
 	for _, name := range [...]string{"iss", "sub", "aud", "jti", "client_id", "scope", "exp", "nbf", "iat", "cnf"} {
 		restrictsToken := name == "cnf" || name == "exp"
 		if value := info.Claims[name]; value == nil || value == "" && !restrictsToken {
+			delete(info.Claims, name)
+		}
+	}
+	for name, zero := range map[string]string{"aud": "[]", "exp": "0", "nbf": "0", "iat": "0"} {
+		if text, _ := json.Marshal(info.Claims[name]); string(text) == zero {
 			delete(info.Claims, name)
 		}
 	}

@@ -644,10 +644,14 @@ func TestAnIntrospectedTokenKeepsItsOwnLimits(t *testing.T) {
 		"":                       nil,
 		gateway.Bound:            {"cnf": object{"jkt": strings.Repeat("A", 43)}},
 		gateway.LifetimeExceeded: {"exp": time.Now().Unix() + 90*86_400},
+		gateway.NotYetValid:      {"nbf": time.Now().Unix() + 600},
 	} {
-		jwt := f.jwt(claims)
+		jwt, withZeros := f.jwt(claims), f.jwt(claims)
 		f.answers.Store(jwt, object{"active": true, "scope": "read"})
 		f.awaitReason(want, gateway.Request{Token: jwt})
+		require.NotEqual(t, jwt, withZeros)
+		f.answers.Store(withZeros, object{"active": true, "scope": "read", "aud": []string{}, "exp": 0, "nbf": 0})
+		f.awaitReason(want, gateway.Request{Token: withZeros})
 	}
 	jwt := f.jwt(object{"azp": "till"})
 	f.answers.Store(jwt, object{"active": true, "scope": "read"})
