@@ -22,6 +22,7 @@ const upstreamTimeout = 12 * time.Second
 // standard claim names, even if that issuer uses others.
 type introspection struct {
 	Active    bool          `json:"active"`
+	Issuer    string        `json:"iss,omitempty"`
 	Subject   string        `json:"sub,omitempty"`
 	ClientID  string        `json:"client_id,omitempty"`
 	Scope     string        `json:"scope,omitempty"`
@@ -48,7 +49,7 @@ type confirmation struct {
 
 func introspectionOf(c *verify.Claims) introspection {
 	out := introspection{
-		Active: true, Subject: c.Subject, ClientID: c.ClientID, Scope: c.Scope, Audience: c.Audience, JTI: c.JTI,
+		Active: true, Issuer: c.Issuer, Subject: c.Subject, ClientID: c.ClientID, Scope: c.Scope, Audience: c.Audience, JTI: c.JTI,
 		IssuedAt: c.IssuedAt, AuthTime: c.LoginAt, NotBefore: c.NotBefore, Expires: c.Expires, DerivedFrom: c.DerivedFrom,
 	}
 	if len(c.Raw) <= maxClaims {

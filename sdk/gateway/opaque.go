@@ -106,8 +106,8 @@ func (g *Gateway) introspectAndCache(ctx context.Context, id digest, u *resolved
 	now := u.now.Unix()
 	ttl, told := g.cfg.OpaqueTTL, c
 	if m != nil {
-		if stated, err := verify.ParseClaims(c.Raw); err == nil && !slices.Contains(m.Issuers, stated.Issuer) {
-			c.Issuer = stated.Issuer // which may have revocations from another record
+		if slices.Contains(m.Issuers, c.Issuer) { // any other may have revocations from another record
+			c.Issuer = ""
 		}
 		ttl = g.cfg.ForeignTTL
 		c.Own = false

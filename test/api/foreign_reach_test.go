@@ -171,6 +171,23 @@ func TestRevocationsFollowARulesTokensToAnotherRecord(t *testing.T) {
 	}
 }
 
+func TestARuleThatIntrospectsFindsTheIssuerOfAJWTInALargeAnswer(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	record := f.Expect(200, "GET", "/admin/v1/key-managers/world", nil).JSON
+	revoked, other := f.jwt(object{"sub": "bob", "realm": "world"}), f.jwt(object{"sub": "ann", "realm": "world"})
+	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "bob"})
+	f.Expect(204, "DELETE", "/admin/v1/key-managers/world", nil)
+	body := f.world.KeyManager(object{"kind": "jwt", "value": `{"realm":"world"}`})
+	body["issuer"], body["self_validate_jwt"], body["endpoints"] = otherIssuer, false, record["endpoints"]
+	f.create("key-managers", body)
+	for token, subject := range map[string]string{revoked: "bob", other: "ann"} {
+		f.answers.Store(token, object{"active": true, "scope": "read", "sub": subject, "note": strings.Repeat("x", 40_000)})
+	}
+	f.expect("", other, "another user")
+	f.expect(gateway.Revoked, revoked, "the revoked user")
+}
+
 func TestARuleBringsNoRevokedJWTOfAnIssuerBack(t *testing.T) {
 	t.Parallel()
 	f := newEndingFixture(t, nil)
