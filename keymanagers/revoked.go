@@ -26,7 +26,12 @@ func (r *Registry) CheckToken(v *state.View, tenant string, claims *verify.Claim
 		return fmt.Errorf("its issuer is the key manager %s, which is disabled", m.GetName())
 	}
 	read := r.ReadTargets(m.AsReadIn(tenant), claims)
-	if _, found := FindRevocation(v, tenant, m, &read); found || v.IsSuspendedAt(tenant, m.GetId(), read.ClientID) {
+	isSuspended := false
+	verify.ForEachTarget(&read, func(kind, target string) bool {
+		isSuspended = isSuspended || kind == verify.KindClient && v.IsSuspendedAt(tenant, m.GetId(), target)
+		return !isSuspended
+	})
+	if _, found := FindRevocation(v, tenant, m, &read); found || isSuspended {
 		return errRevoked
 	}
 	return LifetimeOf(m).Check(claims, now)

@@ -212,7 +212,11 @@ func (q *explainQuery) findCaller(v *state.View, c *verify.Claims) (match.Caller
 	token := gateway.TokenOf(c)
 	refs := []state.ClientRef{{Tenant: q.tenant, KeyManager: q.manager.ID, ID: c.ClientID}}
 	for _, client := range append([]string{c.RootClient}, token.Behind...) {
-		refs = append(refs, state.RootClientRef(q.tenant, client))
+		ref := state.ClientRef{Tenant: q.tenant, KeyManager: q.manager.ID, ID: client}
+		if q.manager.Own {
+			ref = state.RootClientRef(q.tenant, client)
+		}
+		refs = append(refs, ref)
 	}
 	for _, ref := range refs {
 		row, err := v.Subscriber(ref)

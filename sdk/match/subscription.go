@@ -111,6 +111,7 @@ func (t *Table) FindCaller(tenant string, m *Manager, token Token, isUser func()
 		c.hasUnnamedSource = c.hasUnnamedSource || subscription.IsUnnamed(name)
 		if s, ok := t.subscribers.get(key{tenant, name}); ok {
 			c.behind += s.Holder + "\x00"
+			c.IsSuspended = c.IsSuspended || !m.Own && s.Suspended // it is a further name of the token's client
 		}
 	}
 	return c

@@ -422,6 +422,8 @@ func TestGatewayRefusesNewTokensOfASuspendedApplicationFromAnotherKeyManager(t *
 	f.expect(gateway.Revoked, earlier, "at once")
 	later := f.jwt(object{"client_id": "shop", "iat": time.Now().Unix() + 20})
 	f.expect(gateway.Revoked, later, "while it is suspended")
+	f.expect(gateway.Revoked, f.jwt(object{"azp": "other", "client_id": "shop", "iat": time.Now().Unix() + 20}), "by its second name")
+	f.expect(gateway.Revoked, f.jwt(object{"azp": "shop", "client_id": "other", "iat": time.Now().Unix() + 20}), "by its other name")
 	f.expectIn("acme", gateway.Revoked, later, "where it is shared")
 	f.restoreBackup(backup, "")
 	f.close()
