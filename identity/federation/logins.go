@@ -279,7 +279,8 @@ func (l *Logins) findAccounts(v *state.View, p *state.IdentityProvider, s Signal
 	}
 	// The name may be another person's subject, so it can only end the access of somebody who has signed in under a different one.
 	provisioned, err := findProvisionedAccounts(v, p, identity.KnownBySubject(name), name)
-	if s.Effect == EnableAccount || len(found) > 0 {
+	isLinked := func(a *state.ProviderAccount) bool { return !isUnlinked(v, a) }
+	if s.Effect == EnableAccount || slices.ContainsFunc(found, isLinked) {
 		provisioned = slices.DeleteFunc(provisioned, func(a *state.ProviderAccount) bool { return !isStandIn(a) && a.GetExternalId() != name })
 	}
 	if kind == state.NameEmail {

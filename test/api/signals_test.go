@@ -342,6 +342,19 @@ func TestAnEventDisablesASCIMUserWhoseLinkWasRemoved(t *testing.T) {
 	assert.Equal(t, false, f.Expect(200, "GET", user, nil).JSON["enabled"], "the unlinked account is no longer hers")
 }
 
+func TestAnUnlinkedAccountHidesNoSCIMUserFromAnEvent(t *testing.T) {
+	t.Parallel()
+	f := newSignalFixture(t, nil)
+	source := newSCIMClient(&f.fixture.Client, "hr", `"identity_provider":"corp"`, `"link_username":true`)
+	user := "/admin/v1/users/" + source.addUser("xena", `"externalId":"bob"`)
+	f.loginAtCorp(object{"preferred_username": "xena"})
+	link := f.Expect(200, "GET", user+"/credentials", nil).JSON["items"].([]any)[0].(map[string]any)
+	f.Expect(204, "DELETE", user+"/credentials/"+text(link, "id"), nil)
+	f.loginAtCorp(object{"sub": "second", "preferred_username": "xena"})
+	f.pushEvent(202, f.event("k1", accountDisabled, nil))
+	assert.Equal(t, false, f.Expect(200, "GET", user, nil).JSON["enabled"])
+}
+
 func TestAnEventAboutALeaverSparesWhoeverHasHerAddressNow(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, nil)
