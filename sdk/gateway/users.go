@@ -3,7 +3,6 @@ package gateway
 import (
 	"encoding/json"
 	"slices"
-	"strings"
 
 	"github.com/keyraft/keyraft/sdk/verify"
 )
@@ -34,24 +33,11 @@ func StandsForClient(c *verify.Claims) bool {
 	return json.Unmarshal([]byte(c.Raw), &all) == nil && showsClient(c, all)
 }
 
-// showsClient reports whether another server's token has a mark of a client that acts for itself. Some have the claims
-// of a login too.
+// showsClient reports whether another server's token has a mark of a client that acts for itself, or its client as its subject.
 func showsClient(c *verify.Claims, all map[string]any) bool {
-	text := func(name string) string {
-		value, _ := all[name].(string)
-		return value
-	}
-	for _, name := range []string{"gty", "grant_type"} { // Auth0 and OpenAM
-		if strings.ReplaceAll(text(name), "-", "_") == "client_credentials" {
-			return true
-		}
-	}
-	isSubject := func(client string) bool { return client != "" && (client == c.Subject || client == text("sub")) }
-	return slices.ContainsFunc([]string{c.ClientID, text("azp"), text("cid"), text("appid")}, isSubject) || // RFC 9068 §2.2
-		text("aut") == "APPLICATION" || // WSO2
-		text("idtyp") == "app" || // Entra
-		strings.HasPrefix(text("sub"), "(age!") || // OpenAM
-		strings.HasPrefix(text("preferred_username"), "service-account-") || text("clientHost") != "" // Keycloak
+	isSubject := func(client any) bool { return client != nil && client != "" && client == c.Subject }
+	isMapped := c.ClientID != "" && all["sub"] == c.ClientID
+	return c.HasMarkOfClient() || isMapped || slices.ContainsFunc([]any{c.ClientID, all["azp"], all["cid"], all["appid"]}, isSubject)
 }
 
 // The values of entry.user.

@@ -56,6 +56,12 @@ type FurtherClaims struct {
 // that it reaches gateways in an introspection response.
 const guessedClient = "*audience"
 
+// forItself marks, in the same way, a token whose claims showed before any renaming that a client has got it for itself.
+const forItself = "*for itself"
+
+// limiting lists the claims that limit a token's use, so a renaming only copies them.
+var limiting = []string{"act", "may_act", "authorization_details", "email_verified"}
+
 // Rename maps the name of an external issuer's claim (Remote) to the name that Keyraft uses (Local).
 type Rename struct{ Remote, Local string }
 
@@ -95,6 +101,9 @@ func (r *ClaimMapping) Apply(c *Claims) (subject string, err error) {
 	if r.addNames(c, all); err != nil {
 		return "", err
 	}
+	if hasMarkOfClient(all) {
+		c.AddName(KindKeyManager, forItself)
+	}
 	// An ID token may list roles too. They must not make it look like an access token.
 	if (r.Further.NeedsClient || len(r.Further.Scope) > 0) && c.Kind() != IDToken {
 		if r.Further.NeedsClient && c.ClientID == "" {
@@ -126,6 +135,29 @@ func (c *Claims) StatedClient() string {
 		return ""
 	}
 	return c.ClientID
+}
+
+// hasMarkOfClient reports whether claims show, in some vendor's way, that a client has got the token for itself.
+func hasMarkOfClient(all map[string]json.RawMessage) bool {
+	text := func(name string) string { return textOf(all[name]) }
+	for _, name := range []string{"gty", "grant_type"} { // Auth0 and OpenAM
+		if strings.ReplaceAll(text(name), "-", "_") == "client_credentials" {
+			return true
+		}
+	}
+	isSubject := func(name string) bool { return text(name) != "" && text(name) == text("sub") }
+	return slices.ContainsFunc([]string{"azp", "cid", "appid"}, isSubject) || // RFC 9068 §2.2
+		text("aut") == "APPLICATION" || // WSO2
+		text("idtyp") == "app" || // Entra
+		strings.HasPrefix(text("sub"), "(age!") || // OpenAM
+		strings.HasPrefix(text("preferred_username"), "service-account-") || text("clientHost") != "" // Keycloak
+}
+
+// HasMarkOfClient reports whether another server's claims show, or did before ClaimMapping.Apply, that a client has got the token for
+// itself. Some such tokens have the claims of a login too. It parses Raw.
+func (c *Claims) HasMarkOfClient() bool {
+	var all map[string]json.RawMessage
+	return slices.Contains(c.DerivedFrom, KindKeyManager+":"+forItself) || json.Unmarshal([]byte(c.Raw), &all) == nil && hasMarkOfClient(all)
 }
 
 // textOf returns a JSON string, a whole number or the only string of a list as text, and otherwise "".
@@ -284,7 +316,7 @@ func (c *Claims) AddNamesOf(other *Claims) {
 		return !c.hasTarget(KindKeyManager, class) || !other.hasTarget(KindKeyManager, class)
 	})
 	ForEachTarget(other, func(kind, target string) bool {
-		if kind != KindKeyManager {
+		if kind != KindKeyManager || target == forItself {
 			c.AddName(kind, target)
 		}
 		return true
@@ -344,7 +376,9 @@ func (r *ClaimMapping) renameClaims(c *Claims, all map[string]json.RawMessage, s
 		}
 	}
 	for _, m := range r.Renamed {
-		delete(all, m.Remote)
+		if !slices.Contains(limiting, m.Remote) {
+			delete(all, m.Remote)
+		}
 	}
 	maps.Copy(all, values)
 	if raw, ok := values["sub"]; ok && json.Unmarshal(raw, &subject) != nil {
