@@ -14,6 +14,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/anybase64"
+	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/internal/outside"
 	"github.com/keyraft/keyraft/sdk/gateway/wire"
 	"github.com/keyraft/keyraft/sdk/verify"
@@ -28,6 +29,10 @@ var accessTokenTypes = []string{
 	"access_token", "accesstoken", "access", "urn:ietf:params:oauth:token-type:access_token", "at+jwt", "jwt",
 	"urn:pingidentity.com:oauth2:validated_token",
 }
+
+// namesOfScope lists what JWTs call the claim that an introspection response calls scope (RFC 7662 §2.2). Any other claim, such as
+// one with roles, says something else.
+var namesOfScope = []string{"", "scope", "scp", "scopes"}
 
 // IntrospectToken asks the key manager m about a token and applies m's claim rules to the response. active is
 // true only for an active access token. claims.JTI is the token's wire.TokenTarget. The claims have the
@@ -62,7 +67,9 @@ func (r *Registry) IntrospectToken(
 			delete(info.Claims, name)
 		}
 	}
-	keepRestrictions(info.Claims, token)
+	form := PublishedManager(m, nil, r.ClaimsOf)
+	reading := form.BuildRules().Claims
+	keepRestrictions(info.Claims, token, reading.Scope)
 	text, err := json.Marshal(info.Claims)
 	if err != nil {
 		return nil, false, fmt.Errorf("%w: %w", ErrBadResponse, err)
@@ -74,10 +81,8 @@ func (r *Registry) IntrospectToken(
 	if kind != verify.Unknown && kind != verify.AccessToken {
 		return nil, false, nil // some servers call their ID and refresh tokens active, too
 	}
-	form := PublishedManager(m, nil, r.ClaimsOf)
-	reading := form.BuildRules().Claims
-	if _, exists := info.Claims[reading.Scope]; !exists {
-		reading.Scope = "" // RFC 7662 §2.2 calls it scope, whatever the server's JWTs do
+	if _, exists := info.Claims[reading.Scope]; !exists && slices.Contains(namesOfScope, reading.Scope) {
+		reading.Scope = ""
 	}
 	toldID, toldSubject := claims.JTI, claims.Subject
 	if claims.Subject, err = reading.Apply(claims); err != nil {
@@ -148,13 +153,24 @@ func IsBrokenJWT(token string) bool {
 
 var notBase64 = regexp.MustCompile(`[^\w+/-]`)
 
-// keepRestrictions adds to an introspection response what limits the token, but the server has not repeated.
-func keepRestrictions(response map[string]any, token string) {
+// keepRestrictions adds to an introspection response what limits the token, but the server has not repeated. scopeClaim is
+// the setting that names the claim with the scopes.
+func keepRestrictions(response map[string]any, token, scopeClaim string) {
 	var own map[string]json.RawMessage
 	if jwt, err := verify.Parse(token); err == nil && json.Unmarshal([]byte(jwt.Claims.Raw), &own) == nil {
 		for _, name := range [...]string{"iss", "aud", "cnf", "exp", "nbf", "iat"} {
 			if own[name] != nil && (response[name] == nil || name == "iss") { // its own issuer may have revocations
 				response[name] = own[name]
+			}
+		}
+		if oauth.StatusOfEmail(own, "email") == oauth.EmailUnverified && response["email_verified"] == nil {
+			response["email_verified"] = false
+		}
+		if scopes := oauth.FindClaim(own, scopeClaim); scopes != nil && !slices.Contains(namesOfScope, scopeClaim) {
+			var told map[string]json.RawMessage
+			text, _ := json.Marshal(response) // a failure shows when the caller does the same
+			if _ = json.Unmarshal(text, &told); oauth.FindClaim(told, scopeClaim) == nil {
+				response[scopeClaim] = scopes
 			}
 		}
 	}
