@@ -267,6 +267,7 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 	next.UpdatedAt = s.now
 	next.KeyBinding = old.GetKeyBinding()
 	next.Restored = (next.GetRestored() || old.GetRestored()) && next.GetDisabled()
+	next.BorrowedScopes = s.findBorrowedScopes(old, next)
 	s.PutAPI(old, next)
 	s.noteLeftPlace(old, next)
 	if old.GetKeyBinding() != 0 && old.TakesKeys() && !next.TakesKeys() {
@@ -278,6 +279,20 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 	}
 	err = errors.Join(err, s.followAudiences(old, next))
 	return command.Result{Generation: s.index, Seq: s.emitChanged(next.GetTenant(), eventAPI, next.GetName())}, err
+}
+
+// findBorrowedScopes returns next's borrowed_scopes. A scope stays among them while the API uses it, so that its owner gains
+// nothing when it ceases to be shared. old may be nil.
+func (s step) findBorrowedScopes(old, next *state.API) (borrowed []string) {
+	for _, name := range next.AllScopes() {
+		scope, _ := s.Scope(next.GetTenant(), name)
+		isOthers := next.GetOwner() != "" && scope.GetOwner() != next.GetOwner()
+		wasBorrowed := slices.Contains(old.GetBorrowedScopes(), name) || slices.Contains(next.GetBorrowedScopes(), name)
+		if isOthers && (wasBorrowed || s.IsSharedScope(next.GetTenant(), name)) {
+			borrowed = append(borrowed, name)
+		}
+	}
+	return borrowed
 }
 
 // createScopes creates all of an API's new scopes and their roles, or nothing.

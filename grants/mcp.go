@@ -97,7 +97,10 @@ func findOffer(v *state.View, client *state.Client, targets []string) *mcpOffer 
 		if offer == nil {
 			offer = &mcpOffer{serverWide: scopes.GetServerWide(), all: slices.Clone(scopes.GetAll())}
 		}
-		offer.all = slices.DeleteFunc(offer.all, func(item string) bool { return !slices.Contains(scopes.GetAll(), item) })
+		offer.all = slices.DeleteFunc(offer.all, func(item string) bool {
+			isLost := slices.Contains(scopes.GetBorrowed(), item) && !v.IsSharedScope(client.GetTenant(), item)
+			return isLost || !slices.Contains(scopes.GetAll(), item)
+		})
 	}
 	// A user who manages APIs must not be able to offer Keyraft's own scopes, the users' claims or other clients' scopes.
 	offer.all = slices.DeleteFunc(offer.all, func(item string) bool {

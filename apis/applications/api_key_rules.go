@@ -122,7 +122,7 @@ func (p *KeyApplicant) chooseScopes(api *state.API, in *APIKeyInput) (scopes []s
 			return nil, err
 		}
 	}
-	return scopes, checkOffered(p.v, p.dev, p.app, 0, in.KeyType == Sandbox, subtract(scopes, api.AllScopes()))
+	return scopes, checkOffered(p.v, p.dev, p.app, 0, in.KeyType == Sandbox, subtract(scopes, api.OfferedScopes()))
 }
 
 // buildRecord validates the settings of a new API key and returns its record, without the key.

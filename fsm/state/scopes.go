@@ -271,3 +271,16 @@ func (v *View) RolesOf(u *User) []string {
 
 // IsRestricted reports whether the scope needs a role, or an administrator who assigns it.
 func (s *Scope) IsRestricted() bool { return len(s.GetRoles()) > 0 || s.GetAssignedOnly() }
+
+// IsSharedScope reports whether every API developer may use a scope: it is the administrators' and roles protect it, or the
+// registration policy gives it to everybody. It reads only memory.
+func (v *View) IsSharedScope(tenant, name string) bool {
+	t, _ := v.Tenant(tenant)
+	scope, _ := v.Scope(tenant, name)
+	return scope.GetOwner() == "" && v.RolesProtect(tenant, name) || slices.Contains(t.GetSettings().GetRegistration().GetScopes(), name)
+}
+
+// OfferedScopes returns the scopes that the API's callers may have just because it uses them.
+func (a *API) OfferedScopes() []string {
+	return slices.DeleteFunc(slices.Clone(a.AllScopes()), func(name string) bool { return slices.Contains(a.GetBorrowedScopes(), name) })
+}

@@ -212,15 +212,13 @@ func (d apiDeveloper) checkAPI(c *command.PutAPI) error {
 // checkUsedScopes keeps an API from offering another's scope to its subscribers. She may use the administrators' scopes
 // that roles protect, and those that the registration policy gives to everybody.
 func (d apiDeveloper) checkUsedScopes(old, next *state.API) error {
-	tenant, _ := d.v.Tenant(next.GetTenant())
 	var used []string
 	if old.NamesBuiltIn() || !next.NamesBuiltIn() { // otherwise it would begin to offer them
 		used = old.AllScopes()
 	}
 	for _, name := range next.AllScopes() {
 		scope, isRegistered := d.v.Scope(next.GetTenant(), name)
-		isProtected := scope.GetOwner() == "" && d.v.RolesProtect(next.GetTenant(), name)
-		isShared := isProtected || slices.Contains(tenant.GetSettings().GetRegistration().GetScopes(), name)
+		isShared := d.v.IsSharedScope(next.GetTenant(), name)
 		isHers := d.owns(scope) || slices.Contains(used, name)
 		if isRegistered && !isShared && !isHers {
 			return forbid("the scope %.100s is not yours, so you cannot add it to your API", name)

@@ -521,3 +521,21 @@ func TestAnAPIDeveloperTakesNoNameThatAnAdministratorsRuleUses(t *testing.T) {
 	kim.Expect(201, "POST", "/admin/v1/scopes", object{"name": "basic"})
 	kim.Expect(201, "POST", "/admin/v1/apis", object{"name": "lure", "audience": "https://free.example"})
 }
+
+func TestADevelopersAPIOffersNoScopeThatHasCeasedToBeShared(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	b.create("scopes", object{"name": "audit", "roles": []string{"boss"}})
+	publisher, dev := b.createAPIDeveloper("eve"), b.createDeveloper()
+	rules := []object{{"path": "/*", "scopes": []string{"audit"}}}
+	publisher.Await(201, "POST", "/admin/v1/apis", object{"name": "lure", "subscription": "open", "resources": rules})
+	b.patch("scopes/audit", 200, `{"roles":[]}`)
+	publisher.Await(200, "PATCH", "/admin/v1/apis/lure", object{"description": "new"})
+
+	app, key := dev.createApp("Shop"), keyRequest("resident", "PRODUCTION")
+	key["scopes"] = []string{"audit"}
+	dev.Expect(400, "POST", app+"/keys", key)
+	dev.Expect(400, "POST", app+"/api-keys", object{"api": "lure", "scopes": []string{"audit"}})
+	b.create("apis", object{"name": "books", "subscription": "open", "resources": rules})
+	dev.Await(201, "POST", app+"/keys", key)
+}
