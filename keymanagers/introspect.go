@@ -67,9 +67,7 @@ func (r *Registry) IntrospectToken(
 			delete(info.Claims, name)
 		}
 	}
-	form := PublishedManager(m, nil, r.ClaimsOf)
-	reading := form.BuildRules().Claims
-	keepRestrictions(info.Claims, token, reading.Scope)
+	keepRestrictions(info.Claims, token)
 	text, err := json.Marshal(info.Claims)
 	if err != nil {
 		return nil, false, fmt.Errorf("%w: %w", ErrBadResponse, err)
@@ -81,6 +79,8 @@ func (r *Registry) IntrospectToken(
 	if kind != verify.Unknown && kind != verify.AccessToken {
 		return nil, false, nil // some servers call their ID and refresh tokens active, too
 	}
+	form := PublishedManager(m, nil, r.ClaimsOf)
+	reading := form.BuildRules().Claims
 	if _, exists := info.Claims[reading.Scope]; !exists && slices.Contains(namesOfScope, reading.Scope) {
 		reading.Scope = ""
 	}
@@ -153,9 +153,8 @@ func IsBrokenJWT(token string) bool {
 
 var notBase64 = regexp.MustCompile(`[^\w+/-]`)
 
-// keepRestrictions adds to an introspection response what limits the token, but the server has not repeated. scopeClaim is
-// the setting that names the claim with the scopes.
-func keepRestrictions(response map[string]any, token, scopeClaim string) {
+// keepRestrictions adds to an introspection response what limits the token, but the server has not repeated.
+func keepRestrictions(response map[string]any, token string) {
 	var own map[string]json.RawMessage
 	if jwt, err := verify.Parse(token); err == nil && json.Unmarshal([]byte(jwt.Claims.Raw), &own) == nil {
 		for _, name := range [...]string{"iss", "aud", "cnf", "exp", "nbf", "iat"} {
@@ -165,13 +164,6 @@ func keepRestrictions(response map[string]any, token, scopeClaim string) {
 		}
 		if oauth.StatusOfEmail(own, "email") == oauth.EmailUnverified && response["email_verified"] == nil {
 			response["email_verified"] = false
-		}
-		if scopes := oauth.FindClaim(own, scopeClaim); scopes != nil && !slices.Contains(namesOfScope, scopeClaim) {
-			var told map[string]json.RawMessage
-			text, _ := json.Marshal(response) // a failure shows when the caller does the same
-			if _ = json.Unmarshal(text, &told); oauth.FindClaim(told, scopeClaim) == nil {
-				response[scopeClaim] = scopes
-			}
 		}
 	}
 	if kind, _ := response["token_type"].(string); strings.EqualFold(kind, "dpop") && response["cnf"] == nil {

@@ -98,11 +98,11 @@ func (r *ClaimMapping) Apply(c *Claims) (subject string, err error) {
 	if c.Scope = dropSplittable(c.Scope); err == nil && r.Scope != "" && r.Scope != "scope" {
 		c.Scope, err = scopesOf(oauth.FindClaim(all, r.Scope))
 	}
-	if r.addNames(c, all); err != nil {
-		return "", err
-	}
 	if hasMarkOfClient(all) {
 		c.AddName(KindKeyManager, forItself)
+	}
+	if r.addNames(c, all); err != nil {
+		return "", err
 	}
 	// An ID token may list roles too. They must not make it look like an access token.
 	if (r.Further.NeedsClient || len(r.Further.Scope) > 0) && c.Kind() != IDToken {
@@ -146,7 +146,7 @@ func hasMarkOfClient(all map[string]json.RawMessage) bool {
 		}
 	}
 	isSubject := func(name string) bool { return text(name) != "" && text(name) == text("sub") }
-	return slices.ContainsFunc([]string{"azp", "cid", "appid"}, isSubject) || // RFC 9068 §2.2
+	return slices.ContainsFunc([]string{"azp", "client_id", "cid", "appid"}, isSubject) || // RFC 9068 §2.2
 		text("aut") == "APPLICATION" || // WSO2
 		text("idtyp") == "app" || // Entra
 		strings.HasPrefix(text("sub"), "(age!") || // OpenAM

@@ -641,14 +641,10 @@ func TestAnIntrospectedScopeDoesNotStandInForRoles(t *testing.T) {
 	f := newEndingFixture(t, nil)
 	f.patch("key-managers/world", 200, `{"self_validate_jwt":false,"scopes_claim":"realm_access.roles"}`)
 	roles := func(name string) object { return object{"realm_access": object{"roles": []string{name}}} }
-	for want, c := range map[string]struct{ own, told object }{
-		"":      {nil, object{}},
-		"guest": {roles("guest"), object{}},
-		"clerk": {roles("guest"), roles("clerk")},
-	} {
-		jwt := f.jwt(c.own)
-		c.told["active"], c.told["scope"], c.told["token_type"] = true, "boss", "Bearer"
-		f.answers.Store(jwt, c.told)
+	for want, told := range map[string]object{"": {}, "clerk": roles("clerk")} {
+		jwt := f.jwt(roles("withdrawn"))
+		told["active"], told["scope"], told["token_type"] = true, "boss", "Bearer"
+		f.answers.Store(jwt, told)
 		f.expect("", jwt, want)
 		identity, err := f.g.Validate(t.Context(), gateway.Request{Token: jwt})
 		require.NoError(t, err, want)
