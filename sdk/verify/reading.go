@@ -59,8 +59,8 @@ const guessedClient = "*audience"
 // forItself marks, in the same way, a token whose claims showed before any renaming that a client has got it for itself.
 const forItself = "*for itself"
 
-// limiting lists the claims that limit a token's use, so a renaming only copies them.
-var limiting = []string{"act", "may_act", "authorization_details", "email_verified"}
+// limiting lists the claims that limit a token's use or name it in a revocation, so a renaming only copies them.
+var limiting = []string{"jti", "act", "may_act", "authorization_details", "email_verified"}
 
 // Rename maps the name of an external issuer's claim (Remote) to the name that Keyraft uses (Local).
 type Rename struct{ Remote, Local string }
