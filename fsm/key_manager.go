@@ -267,7 +267,7 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 	next.UpdatedAt = s.now
 	next.KeyBinding = old.GetKeyBinding()
 	next.Restored = (next.GetRestored() || old.GetRestored()) && next.GetDisabled()
-	next.BorrowedScopes = s.findBorrowedScopes(old, next)
+	next.GivenScopes = s.findGivenScopes(old, next)
 	s.PutAPI(old, next)
 	s.noteLeftPlace(old, next)
 	if old.GetKeyBinding() != 0 && old.TakesKeys() && !next.TakesKeys() {
@@ -281,18 +281,22 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 	return command.Result{Generation: s.index, Seq: s.emitChanged(next.GetTenant(), eventAPI, next.GetName())}, err
 }
 
-// findBorrowedScopes returns next's borrowed_scopes. A scope stays among them while the API uses it, so that its owner gains
-// nothing when it ceases to be shared. old may be nil.
-func (s step) findBorrowedScopes(old, next *state.API) (borrowed []string) {
+// findGivenScopes returns next's given_scopes: the others' scopes that only an administrator can have added, or that he has handed
+// over with the API. old may be nil.
+func (s step) findGivenScopes(old, next *state.API) (given []string) {
+	var handedOver []string
+	if old != nil && old.GetOwner() != next.GetOwner() {
+		handedOver = s.OfferedScopes(old)
+	}
+	tenant, used, kept := next.GetTenant(), old.AllScopes(), slices.Concat(old.GetGivenScopes(), next.GetGivenScopes(), handedOver)
 	for _, name := range next.AllScopes() {
-		scope, _ := s.Scope(next.GetTenant(), name)
-		isOthers := next.GetOwner() != "" && scope.GetOwner() != next.GetOwner()
-		wasBorrowed := slices.Contains(old.GetBorrowedScopes(), name) || slices.Contains(next.GetBorrowedScopes(), name)
-		if isOthers && (wasBorrowed || s.IsSharedScope(next.GetTenant(), name)) {
-			borrowed = append(borrowed, name)
+		isAdded := !slices.Contains(used, name) && !next.GetRestored()
+		isGiven := slices.Contains(kept, name) || isAdded && !s.IsSharedScope(tenant, name)
+		if isGiven && !s.MayOffer(tenant, next.GetOwner(), nil, name) {
+			given = append(given, name)
 		}
 	}
-	return borrowed
+	return given
 }
 
 // createScopes creates all of an API's new scopes and their roles, or nothing.

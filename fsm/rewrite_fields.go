@@ -31,7 +31,7 @@ func ruleOf(f protoreflect.FieldDescriptor) fieldRule {
 		"longest_lifetime", "longest_access_lifetime", "longest_session", "sessions_after", "sessions_head", "link_version",
 		"password_changed_at", "key", "email_key", "lease", "idle_before", "unlinked_until",
 		"last_import", "former_outage", "switch_over", "key_set", "alg_changes", "tokens_after", "former_claims",
-		"former_handover", "suspended", "disabled_by", "proved_at", "restored", "borrowed_scopes":
+		"former_handover", "suspended", "disabled_by", "proved_at", "restored", "given_scopes":
 		return keepQuietly
 	case "display_name", "description":
 		return takeOlder

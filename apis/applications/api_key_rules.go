@@ -90,9 +90,12 @@ func (p *KeyApplicant) checkScope(scope string) error {
 
 // OfferedScopes returns the scopes that the API names and that a key of the application may have, sorted.
 func (p *KeyApplicant) OfferedScopes(api *state.API) ([]string, error) {
-	offered := []string{}
+	offered, own := []string{}, p.v.OfferedScopes(api)
 	for _, scope := range api.AllScopes() {
 		err := p.checkScope(scope)
+		if err == nil && !slices.Contains(own, scope) {
+			err = checkOffered(p.v, p.dev, p.app, 0, false, []string{scope})
+		}
 		if err == nil {
 			offered = append(offered, scope)
 		} else if _, refused := errors.AsType[*validation.FieldError](err); !refused {
@@ -122,7 +125,7 @@ func (p *KeyApplicant) chooseScopes(api *state.API, in *APIKeyInput) (scopes []s
 			return nil, err
 		}
 	}
-	return scopes, checkOffered(p.v, p.dev, p.app, 0, in.KeyType == Sandbox, subtract(scopes, api.OfferedScopes()))
+	return scopes, checkOffered(p.v, p.dev, p.app, 0, in.KeyType == Sandbox, subtract(scopes, p.v.OfferedScopes(api)))
 }
 
 // buildRecord validates the settings of a new API key and returns its record, without the key.

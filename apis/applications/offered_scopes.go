@@ -30,7 +30,7 @@ func checkOffered(v *state.View, dev *Developer, app *state.Application, manager
 			missing = append(missing, name)
 		}
 	}
-	missing, err := subtractOffered(v, dev, app, manager, isSandbox, missing, (*state.API).OfferedScopes)
+	missing, err := subtractOffered(v, dev, app, manager, isSandbox, missing, v.OfferedScopes)
 	if err == nil && len(missing) > 0 {
 		const text = "no API that admits this application uses the scope %s; subscribe to one first, or ask an administrator to give it to the key"
 		return validation.Errorf("scopes", text, missing[0])

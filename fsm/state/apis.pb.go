@@ -34,10 +34,9 @@ type API struct {
 	Description string                 `protobuf:"bytes,6,opt,name=description,proto3" json:"description,omitempty"` // for the catalogue
 	Address     string                 `protobuf:"bytes,7,opt,name=address,proto3" json:"address,omitempty"`         // URL at which developers call the API
 	Disabled    bool                   `protobuf:"varint,8,opt,name=disabled,proto3" json:"disabled,omitempty"`
-	// Others' scopes that its owner could use only because View.IsSharedScope held. The API offers them to nobody.
-	BorrowedScopes []string `protobuf:"bytes,34,rep,name=borrowed_scopes,json=borrowedScopes,proto3" json:"borrowed_scopes,omitempty"`
-	Restored       bool     `protobuf:"varint,27,opt,name=restored,proto3" json:"restored,omitempty"` // it has come back from a backup, and no administrator has enabled it since
-	Owner          string   `protobuf:"bytes,23,opt,name=owner,proto3" json:"owner,omitempty"`        // the API developer, in the form of Application.owner; "": the tenant's administrators
+	GivenScopes []string               `protobuf:"bytes,34,rep,name=given_scopes,json=givenScopes,proto3" json:"given_scopes,omitempty"` // others' scopes that an administrator has put on a developer's API
+	Restored    bool                   `protobuf:"varint,27,opt,name=restored,proto3" json:"restored,omitempty"`                         // it has come back from a backup, and no administrator has enabled it since
+	Owner       string                 `protobuf:"bytes,23,opt,name=owner,proto3" json:"owner,omitempty"`                                // the API developer, in the form of Application.owner; "": the tenant's administrators
 	// Which tokens it takes.
 	EveryKeyManager bool             `protobuf:"varint,9,opt,name=every_key_manager,json=everyKeyManager,proto3" json:"every_key_manager,omitempty"`
 	KeyManagers     []*KeyManagerRef `protobuf:"bytes,10,rep,name=key_managers,json=keyManagers,proto3" json:"key_managers,omitempty"`            // accepted key managers unless every_key_manager is set; empty: none
@@ -155,9 +154,9 @@ func (x *API) GetDisabled() bool {
 	return false
 }
 
-func (x *API) GetBorrowedScopes() []string {
+func (x *API) GetGivenScopes() []string {
 	if x != nil {
-		return x.BorrowedScopes
+		return x.GivenScopes
 	}
 	return nil
 }
@@ -707,8 +706,9 @@ func (x *AudienceRule) GetSuspended() bool {
 type MCPScopes struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ServerWide    []string               `protobuf:"bytes,1,rep,name=server_wide,json=serverWide,proto3" json:"server_wide,omitempty"`
-	All           []string               `protobuf:"bytes,2,rep,name=all,proto3" json:"all,omitempty"`           // of every rule, sorted
-	Borrowed      []string               `protobuf:"bytes,3,rep,name=borrowed,proto3" json:"borrowed,omitempty"` // see API.borrowed_scopes
+	All           []string               `protobuf:"bytes,2,rep,name=all,proto3" json:"all,omitempty"`     // of every rule, sorted
+	Owner         string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"` // of the API
+	Given         []string               `protobuf:"bytes,4,rep,name=given,proto3" json:"given,omitempty"` // its given_scopes
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -757,9 +757,16 @@ func (x *MCPScopes) GetAll() []string {
 	return nil
 }
 
-func (x *MCPScopes) GetBorrowed() []string {
+func (x *MCPScopes) GetOwner() string {
 	if x != nil {
-		return x.Borrowed
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *MCPScopes) GetGiven() []string {
+	if x != nil {
+		return x.Given
 	}
 	return nil
 }
@@ -1028,7 +1035,7 @@ var File_fsm_state_apis_proto protoreflect.FileDescriptor
 
 const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
-	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\"\xd4\b\n" +
+	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\"\xce\b\n" +
 	"\x03API\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1037,8 +1044,8 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\acontext\x18\x05 \x01(\tR\acontext\x12 \n" +
 	"\vdescription\x18\x06 \x01(\tR\vdescription\x12\x18\n" +
 	"\aaddress\x18\a \x01(\tR\aaddress\x12\x1a\n" +
-	"\bdisabled\x18\b \x01(\bR\bdisabled\x12'\n" +
-	"\x0fborrowed_scopes\x18\" \x03(\tR\x0eborrowedScopes\x12\x1a\n" +
+	"\bdisabled\x18\b \x01(\bR\bdisabled\x12!\n" +
+	"\fgiven_scopes\x18\" \x03(\tR\vgivenScopes\x12\x1a\n" +
 	"\brestored\x18\x1b \x01(\bR\brestored\x12\x14\n" +
 	"\x05owner\x18\x17 \x01(\tR\x05owner\x12*\n" +
 	"\x11every_key_manager\x18\t \x01(\bR\x0feveryKeyManager\x12B\n" +
@@ -1103,12 +1110,13 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\adormant\x18\x06 \x01(\bR\adormant\x12)\n" +
 	"\x10default_audience\x18\a \x01(\tR\x0fdefaultAudience\x12-\n" +
 	"\x12developer_audience\x18\t \x01(\bR\x11developerAudience\x12\x1c\n" +
-	"\tsuspended\x18\b \x01(\bR\tsuspended\"Z\n" +
+	"\tsuspended\x18\b \x01(\bR\tsuspended\"j\n" +
 	"\tMCPScopes\x12\x1f\n" +
 	"\vserver_wide\x18\x01 \x03(\tR\n" +
 	"serverWide\x12\x10\n" +
-	"\x03all\x18\x02 \x03(\tR\x03all\x12\x1a\n" +
-	"\bborrowed\x18\x03 \x03(\tR\bborrowed\"\x9d\x03\n" +
+	"\x03all\x18\x02 \x03(\tR\x03all\x12\x14\n" +
+	"\x05owner\x18\x03 \x01(\tR\x05owner\x12\x14\n" +
+	"\x05given\x18\x04 \x03(\tR\x05given\"\x9d\x03\n" +
 	"\fSubscription\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
 	"\x03api\x18\x02 \x01(\tR\x03api\x12\x16\n" +

@@ -280,7 +280,17 @@ func (v *View) IsSharedScope(tenant, name string) bool {
 	return scope.GetOwner() == "" && v.RolesProtect(tenant, name) || slices.Contains(t.GetSettings().GetRegistration().GetScopes(), name)
 }
 
-// OfferedScopes returns the scopes that the API's callers may have just because it uses them.
-func (a *API) OfferedScopes() []string {
-	return slices.DeleteFunc(slices.Clone(a.AllScopes()), func(name string) bool { return slices.Contains(a.GetBorrowedScopes(), name) })
+// MayOffer reports whether an API with this owner and these given_scopes offers a scope to its callers just by using it. A developer's
+// API offers no other's scope unless an administrator has put it there. It reads only memory.
+func (v *View) MayOffer(tenant, owner string, given []string, name string) bool {
+	scope, isRegistered := v.Scope(tenant, name)
+	isOthers := owner != "" && isRegistered && scope.GetOwner() != owner
+	return !isOthers || slices.Contains(given, name)
+}
+
+// OfferedScopes returns those scopes of an API for which MayOffer holds.
+func (v *View) OfferedScopes(a *API) []string {
+	return slices.DeleteFunc(slices.Clone(a.AllScopes()), func(name string) bool {
+		return !v.MayOffer(a.GetTenant(), a.GetOwner(), a.GetGivenScopes(), name)
+	})
 }

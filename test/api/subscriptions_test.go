@@ -536,6 +536,21 @@ func TestADevelopersAPIOffersNoScopeThatHasCeasedToBeShared(t *testing.T) {
 	key["scopes"] = []string{"audit"}
 	dev.Expect(400, "POST", app+"/keys", key)
 	dev.Expect(400, "POST", app+"/api-keys", object{"api": "lure", "scopes": []string{"audit"}})
-	b.create("apis", object{"name": "books", "subscription": "open", "resources": rules})
+	assert.Empty(t, dev.Await(201, "POST", app+"/api-keys", object{"api": "lure"}).JSON["scopes"])
+
+	b.create("apis", object{"name": "books", "subscription": "open", "resources": rules, "owner": "eve"})
 	dev.Await(201, "POST", app+"/keys", key)
+}
+
+func TestADevelopersAPIOffersNoScopeThatWasTakenFromHer(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	publisher, dev := b.createAPIDeveloper("eve"), b.createDeveloper()
+	publisher.Await(201, "POST", "/admin/v1/scopes", object{"name": "notes"})
+	rules := []object{{"path": "/*", "scopes": []string{"notes"}}}
+	publisher.Await(201, "POST", "/admin/v1/apis", object{"name": "lure", "subscription": "open", "resources": rules})
+	app, key := dev.createApp("Shop"), object{"api": "lure", "scopes": []string{"notes"}}
+	dev.Await(201, "POST", app+"/api-keys", key)
+	b.patch("scopes/notes", 200, `{"owner":""}`)
+	dev.Expect(400, "POST", app+"/api-keys", key)
 }
