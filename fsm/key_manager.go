@@ -288,9 +288,10 @@ func (s step) findGivenScopes(old, next *state.API) (given []string) {
 	if old != nil && old.GetOwner() != next.GetOwner() {
 		handedOver = s.OfferedScopes(old)
 	}
-	tenant, used, kept := next.GetTenant(), old.AllScopes(), slices.Concat(old.GetGivenScopes(), next.GetGivenScopes(), handedOver)
+	tenant, used, kept := next.GetTenant(), old.AllScopes(), slices.Concat(old.GetGivenScopes(), next.GetGivenScopes())
+	isRevived := old == nil && next.GetRestored()
 	for _, name := range next.AllScopes() {
-		isAdded := !slices.Contains(used, name) && !next.GetRestored()
+		isAdded := !slices.Contains(used, name) && !isRevived || slices.Contains(handedOver, name)
 		isGiven := slices.Contains(kept, name) || isAdded && !s.IsSharedScope(tenant, name)
 		if isGiven && !s.MayOffer(tenant, next.GetOwner(), nil, name) {
 			given = append(given, name)

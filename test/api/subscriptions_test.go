@@ -529,6 +529,8 @@ func TestADevelopersAPIOffersNoScopeThatHasCeasedToBeShared(t *testing.T) {
 	publisher, dev := b.createAPIDeveloper("eve"), b.createDeveloper()
 	rules := []object{{"path": "/*", "scopes": []string{"audit"}}}
 	publisher.Await(201, "POST", "/admin/v1/apis", object{"name": "lure", "subscription": "open", "resources": rules})
+	b.create("apis", object{"name": "handed", "subscription": "open", "resources": rules})
+	b.patch("apis/handed", 200, `{"owner":"eve"}`)
 	b.patch("scopes/audit", 200, `{"roles":[]}`)
 	publisher.Await(200, "PATCH", "/admin/v1/apis/lure", object{"description": "new"})
 
