@@ -4714,6 +4714,7 @@ paths:
         The required fields depend on the type (`GET /admin/v1/connectors`) and on the intended use. Errors name the
         invalid field. A URL that Keyraft is not allowed to call gets 422. An issuer or token format that another key
         manager already uses gets 409. The field names of WSO2's API are also accepted.
+        The name `all` gets 400.
       x-keyraft-tenanted: true
       security: [{adminToken: []}]
       parameters:
@@ -8034,7 +8035,7 @@ paths:
         The application's clients in Keyraft are deleted and their tokens are revoked immediately. Clients at
         unreachable key managers are deleted later, and their tokens are rejected in the meantime. If the caller
         administers a tenant that the application is shared with, the request only ends the sharing with that tenant.
-        A developer gets 403 while the application has a client that an administrator has put there.
+        A developer gets 403 while the application has a client that an administrator has put there, and if it has no owner.
       x-keyraft-tenanted: true
       security: [{developer: []}]
       parameters:
@@ -8628,6 +8629,7 @@ paths:
       operationId: unsubscribe
       tags: [Applications]
       summary: Give up a subscription, unless it is blocked
+      description: It is also refused if an approver has taken access away, until the subscription covers all keys again.
       x-keyraft-tenanted: true
       security: [{developer: []}]
       parameters:
@@ -8840,6 +8842,7 @@ paths:
       operationId: deleteWSO2Subscription
       tags: [Applications]
       summary: Give up a subscription, unless it is blocked
+      description: It is also refused if an approver has taken access away, until the subscription covers all keys again.
       x-keyraft-tenanted: true
       security: [{developer: []}]
       parameters:

@@ -267,7 +267,7 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 	next.UpdatedAt = s.now
 	next.KeyBinding = old.GetKeyBinding()
 	next.Restored = (next.GetRestored() || old.GetRestored()) && next.GetDisabled()
-	next.GivenScopes = s.findGivenScopes(old, next)
+	next.GivenScopes = s.findGivenScopes(old, c)
 	s.PutAPI(old, next)
 	s.noteLeftPlace(old, next)
 	if old.GetKeyBinding() != 0 && old.TakesKeys() && !next.TakesKeys() {
@@ -281,20 +281,22 @@ func (s step) putAPI(c *command.PutAPI) (command.Result, error) {
 	return command.Result{Generation: s.index, Seq: s.emitChanged(next.GetTenant(), eventAPI, next.GetName())}, err
 }
 
-// findGivenScopes returns next's given_scopes: the others' scopes that only an administrator can have added, or that he has handed
-// over with the API. old may be nil.
-func (s step) findGivenScopes(old, next *state.API) (given []string) {
+// findGivenScopes returns the given_scopes of the API in c: those that it had, and the others' scopes that an administrator adds or
+// hands over with it. A shared scope is not given, since any developer may use it. old may be nil.
+func (s step) findGivenScopes(old *state.API, c *command.PutAPI) (given []*state.GivenScope) {
+	next := c.GetApi()
 	var handedOver []string
 	if old != nil && old.GetOwner() != next.GetOwner() {
 		handedOver = s.OfferedScopes(old)
 	}
 	tenant, used, kept := next.GetTenant(), old.AllScopes(), slices.Concat(old.GetGivenScopes(), next.GetGivenScopes())
-	isRevived := old == nil && next.GetRestored()
+	mayGive := !c.GetByDeveloper() && (old != nil || !next.GetRestored())
 	for _, name := range next.AllScopes() {
-		isAdded := !slices.Contains(used, name) && !isRevived || slices.Contains(handedOver, name)
-		isGiven := slices.Contains(kept, name) || isAdded && !s.IsSharedScope(tenant, name)
+		isAdded := !slices.Contains(used, name) && mayGive || slices.Contains(handedOver, name)
+		isGiven := s.MayOffer(tenant, next.GetOwner(), kept, name) || isAdded && !s.IsSharedScope(tenant, name)
 		if isGiven && !s.MayOffer(tenant, next.GetOwner(), nil, name) {
-			given = append(given, name)
+			scope, _ := s.Scope(tenant, name)
+			given = append(given, &state.GivenScope{Name: name, Owner: scope.GetOwner()})
 		}
 	}
 	return given

@@ -31,7 +31,7 @@ func ruleOf(f protoreflect.FieldDescriptor) fieldRule {
 		"longest_lifetime", "longest_access_lifetime", "longest_session", "sessions_after", "sessions_head", "link_version",
 		"password_changed_at", "key", "email_key", "lease", "idle_before", "unlinked_until",
 		"last_import", "former_outage", "switch_over", "key_set", "alg_changes", "tokens_after", "former_claims",
-		"former_handover", "suspended", "disabled_by", "proved_at", "restored", "given_scopes":
+		"former_handover", "suspended", "disabled_by", "proved_at", "restored":
 		return keepQuietly
 	case "display_name", "description":
 		return takeOlder
@@ -51,7 +51,7 @@ func ruleOf(f protoreflect.FieldDescriptor) fieldRule {
 		return takeBoth
 	case "User.roles", "User.groups", "User.entitlements", "Group.roles", "Scope.includes", "Application.groups", "Application.shares",
 		"Client.shared_with", "Client.exchange_subjects", "Client.allowed_origins", "TenantSettings.scope_patterns",
-		"Client.roles", "Client.groups", "Client.extra_audiences", "Scope.audiences",
+		"Client.roles", "Client.groups", "Client.extra_audiences", "Scope.audiences", "API.given_scopes",
 		"Consent.scopes", "Consent.scopes_with_details", "Consent.resources", "Consent.claims", "TenantSettings.redirect_schemes":
 		return takeCommon
 	case "Client.scopes", "Client.only_roles", "Client.redirect_uris", "Client.post_logout_redirect_uris", "Scope.roles", "ServiceProvider.roles",

@@ -169,14 +169,24 @@ func (r *rewrite) renewAPIKeys(tenant string) error {
 	return err
 }
 
-// mergeSubscription keeps a newer block, and a block whose API may come back. It gives no newer access.
-func mergeSubscription(backup, running *state.Subscription) *state.Subscription {
+// mergeSubscription keeps a newer block, and a block whose API may come back. It gives no newer access. A newer subscription that was
+// narrowed stays as a request, or a file that describes it would create it without that limit.
+func (r *rewrite) mergeSubscription(backup, running *state.Subscription) *state.Subscription {
 	if last := cmp.Or(running, backup); last.GetState() == state.SubscriptionBlocked {
 		last = cloneOf(last)
 		last.OwnState = running.GetOwnState() // what was deleted with the block stays so
 		return last
 	}
-	return mergeRecord(backup, running)
+	if backup != nil || !running.GetNarrowed() {
+		return mergeRecord(backup, running)
+	}
+	hasHolder, err := r.hasHolder(running.GetTenant(), running.GetHolder())
+	if r.Fail(err); !hasHolder {
+		return nil
+	}
+	request := cloneOf(running)
+	request.State, request.SelfMade, request.Role = state.SubscriptionRequested, false, ""
+	return request
 }
 
 // keepBlocks gives a record that comes back the blocks that were deleted with it, and leaves an application's blocks with the

@@ -36,7 +36,7 @@ func (r *rewrite) mergers() []merger {
 			r.PutAPI(nil, a)
 			r.emitChanged(a.GetTenant(), eventAPI, a.GetName())
 		}),
-		newMerger(r, mergeSubscription, r.DeleteSubscription, func(s *state.Subscription) {
+		newMerger(r, r.mergeSubscription, r.DeleteSubscription, func(s *state.Subscription) {
 			r.PutSubscription(nil, s)
 			r.emitChanged(s.GetTenant(), state.KindSubscription, s.Name())
 		}),
@@ -160,11 +160,12 @@ func (r *rewrite) noteScope(tenant, name string) {
 	}
 }
 
-// noteRestrictedScopes notes the newer scopes that require a role, because an unregistered scope requires none.
+// noteRestrictedScopes notes the newer scopes that restrict who gets them. Where the tenant allows a name without a record, any
+// record does: developers then need an API that offers it.
 func (r *rewrite) noteRestrictedScopes() {
 	for _, t := range r.Tenants() {
 		for _, scope := range r.running.Scopes(t.GetId()) {
-			if scope.IsRestricted() {
+			if scope.IsRestricted() || r.AllowsUnregistered(t, scope.GetName()) {
 				r.noteScope(t.GetId(), scope.GetName())
 			}
 		}

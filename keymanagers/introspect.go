@@ -7,8 +7,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
+	"math"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -55,18 +58,7 @@ func (r *Registry) IntrospectToken(
 	if err != nil || !info.Active {
 		return nil, false, err
 	}
-	// Some servers write every member that they know, and leave the unknown values null, empty or 0.
-	for _, name := range [...]string{"iss", "sub", "aud", "jti", "client_id", "scope", "exp", "nbf", "iat", "cnf"} {
-		restrictsToken := name == "cnf" || name == "exp"
-		if value := info.Claims[name]; value == nil || value == "" && !restrictsToken {
-			delete(info.Claims, name)
-		}
-	}
-	for name, zero := range map[string]string{"aud": "[]", "exp": "0", "nbf": "0", "iat": "0"} {
-		if text, _ := json.Marshal(info.Claims[name]); string(text) == zero {
-			delete(info.Claims, name)
-		}
-	}
+	maps.DeleteFunc(info.Claims, isUnknown)
 	keepRestrictions(info.Claims, token)
 	text, err := json.Marshal(info.Claims)
 	if err != nil {
@@ -152,6 +144,29 @@ func IsBrokenJWT(token string) bool {
 }
 
 var notBase64 = regexp.MustCompile(`[^\w+/-]`)
+
+// isUnknown reports whether a member of an introspection response says nothing. Some servers write every member that they know, and
+// leave the unknown values null, empty or 0.
+func isUnknown(name string, value any) bool {
+	encode := func() string { text, _ := json.Marshal(value); return string(text) }
+	isZero := func() bool { // dates count in whole seconds
+		n, err := strconv.ParseFloat(encode(), 64)
+		return err == nil && math.Abs(n) < 1
+	}
+	switch name {
+	case "iss", "sub", "jti", "client_id", "scope":
+		return value == nil || value == ""
+	case "aud":
+		return value == nil || value == "" || encode() == "[]"
+	case "nbf", "iat":
+		return value == nil || value == "" || isZero()
+	case "exp": // an empty text is malformed here and in cnf, since the token would lose a limit
+		return value == nil || isZero()
+	case "cnf":
+		return value == nil
+	}
+	return false
+}
 
 // keepRestrictions adds to an introspection response what limits the token, but the server has not repeated.
 func keepRestrictions(response map[string]any, token string) {

@@ -209,6 +209,7 @@ type PutAPI struct {
 	// These are created with the API. If one exists, the command is rejected as Stale.
 	NewScopes     []*state.Scope `protobuf:"bytes,3,rep,name=new_scopes,json=newScopes,proto3" json:"new_scopes,omitempty"`
 	NewRoles      []string       `protobuf:"bytes,4,rep,name=new_roles,json=newRoles,proto3" json:"new_roles,omitempty"`
+	ByDeveloper   bool           `protobuf:"varint,5,opt,name=by_developer,json=byDeveloper,proto3" json:"by_developer,omitempty"` // its owner has sent it, so it gives the API no other's scope
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -269,6 +270,13 @@ func (x *PutAPI) GetNewRoles() []string {
 		return x.NewRoles
 	}
 	return nil
+}
+
+func (x *PutAPI) GetByDeveloper() bool {
+	if x != nil {
+		return x.ByDeveloper
+	}
+	return false
 }
 
 // DeleteAPI deletes an API. Its generation must equal expect, unless expect is 0.
@@ -425,13 +433,14 @@ const file_fsm_command_keymanagers_proto_rawDesc = "" +
 	"\x05force\x18\x04 \x01(\bR\x05force:\x04\x88\xb5\x18]\"g\n" +
 	"\x11PutKeyManagerKeys\x124\n" +
 	"\x04keys\x18\x01 \x01(\v2 .keyraft.state.v1.KeyManagerKeysR\x04keys\x12\x16\n" +
-	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18^\"\xa4\x01\n" +
+	"\x06expect\x18\x02 \x01(\x04R\x06expect:\x04\x88\xb5\x18^\"\xc7\x01\n" +
 	"\x06PutAPI\x12'\n" +
 	"\x03api\x18\x01 \x01(\v2\x15.keyraft.state.v1.APIR\x03api\x12\x16\n" +
 	"\x06expect\x18\x02 \x01(\x04R\x06expect\x126\n" +
 	"\n" +
 	"new_scopes\x18\x03 \x03(\v2\x17.keyraft.state.v1.ScopeR\tnewScopes\x12\x1b\n" +
-	"\tnew_roles\x18\x04 \x03(\tR\bnewRoles:\x04\x88\xb5\x18_\"U\n" +
+	"\tnew_roles\x18\x04 \x03(\tR\bnewRoles\x12!\n" +
+	"\fby_developer\x18\x05 \x01(\bR\vbyDeveloper:\x04\x88\xb5\x18_\"U\n" +
 	"\tDeleteAPI\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x16\n" +

@@ -34,9 +34,9 @@ type API struct {
 	Description string                 `protobuf:"bytes,6,opt,name=description,proto3" json:"description,omitempty"` // for the catalogue
 	Address     string                 `protobuf:"bytes,7,opt,name=address,proto3" json:"address,omitempty"`         // URL at which developers call the API
 	Disabled    bool                   `protobuf:"varint,8,opt,name=disabled,proto3" json:"disabled,omitempty"`
-	GivenScopes []string               `protobuf:"bytes,34,rep,name=given_scopes,json=givenScopes,proto3" json:"given_scopes,omitempty"` // others' scopes that an administrator has put on a developer's API
-	Restored    bool                   `protobuf:"varint,27,opt,name=restored,proto3" json:"restored,omitempty"`                         // it has come back from a backup, and no administrator has enabled it since
-	Owner       string                 `protobuf:"bytes,23,opt,name=owner,proto3" json:"owner,omitempty"`                                // the API developer, in the form of Application.owner; "": the tenant's administrators
+	GivenScopes []*GivenScope          `protobuf:"bytes,34,rep,name=given_scopes,json=givenScopes,proto3" json:"given_scopes,omitempty"`
+	Restored    bool                   `protobuf:"varint,27,opt,name=restored,proto3" json:"restored,omitempty"` // it has come back from a backup, and no administrator has enabled it since
+	Owner       string                 `protobuf:"bytes,23,opt,name=owner,proto3" json:"owner,omitempty"`        // the API developer, in the form of Application.owner; "": the tenant's administrators
 	// Which tokens it takes.
 	EveryKeyManager bool             `protobuf:"varint,9,opt,name=every_key_manager,json=everyKeyManager,proto3" json:"every_key_manager,omitempty"`
 	KeyManagers     []*KeyManagerRef `protobuf:"bytes,10,rep,name=key_managers,json=keyManagers,proto3" json:"key_managers,omitempty"`            // accepted key managers unless every_key_manager is set; empty: none
@@ -154,7 +154,7 @@ func (x *API) GetDisabled() bool {
 	return false
 }
 
-func (x *API) GetGivenScopes() []string {
+func (x *API) GetGivenScopes() []*GivenScope {
 	if x != nil {
 		return x.GivenScopes
 	}
@@ -702,20 +702,73 @@ func (x *AudienceRule) GetSuspended() bool {
 	return false
 }
 
+// GivenScope is another's scope that an administrator has put on a developer's API.
+type GivenScope struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Owner         string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"` // of the scope at that time; the gift ends when the scope changes hands
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *GivenScope) Reset() {
+	*x = GivenScope{}
+	mi := &file_fsm_state_apis_proto_msgTypes[6]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *GivenScope) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*GivenScope) ProtoMessage() {}
+
+func (x *GivenScope) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_state_apis_proto_msgTypes[6]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use GivenScope.ProtoReflect.Descriptor instead.
+func (*GivenScope) Descriptor() ([]byte, []int) {
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{6}
+}
+
+func (x *GivenScope) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *GivenScope) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
 // MCPScopes lists the scopes of an MCP server.
 type MCPScopes struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	ServerWide    []string               `protobuf:"bytes,1,rep,name=server_wide,json=serverWide,proto3" json:"server_wide,omitempty"`
 	All           []string               `protobuf:"bytes,2,rep,name=all,proto3" json:"all,omitempty"`     // of every rule, sorted
 	Owner         string                 `protobuf:"bytes,3,opt,name=owner,proto3" json:"owner,omitempty"` // of the API
-	Given         []string               `protobuf:"bytes,4,rep,name=given,proto3" json:"given,omitempty"` // its given_scopes
+	Given         []*GivenScope          `protobuf:"bytes,4,rep,name=given,proto3" json:"given,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
 
 func (x *MCPScopes) Reset() {
 	*x = MCPScopes{}
-	mi := &file_fsm_state_apis_proto_msgTypes[6]
+	mi := &file_fsm_state_apis_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -727,7 +780,7 @@ func (x *MCPScopes) String() string {
 func (*MCPScopes) ProtoMessage() {}
 
 func (x *MCPScopes) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[6]
+	mi := &file_fsm_state_apis_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -740,7 +793,7 @@ func (x *MCPScopes) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MCPScopes.ProtoReflect.Descriptor instead.
 func (*MCPScopes) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{6}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *MCPScopes) GetServerWide() []string {
@@ -764,7 +817,7 @@ func (x *MCPScopes) GetOwner() string {
 	return ""
 }
 
-func (x *MCPScopes) GetGiven() []string {
+func (x *MCPScopes) GetGiven() []*GivenScope {
 	if x != nil {
 		return x.Given
 	}
@@ -794,7 +847,7 @@ type Subscription struct {
 
 func (x *Subscription) Reset() {
 	*x = Subscription{}
-	mi := &file_fsm_state_apis_proto_msgTypes[7]
+	mi := &file_fsm_state_apis_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -806,7 +859,7 @@ func (x *Subscription) String() string {
 func (*Subscription) ProtoMessage() {}
 
 func (x *Subscription) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[7]
+	mi := &file_fsm_state_apis_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -819,7 +872,7 @@ func (x *Subscription) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscription.ProtoReflect.Descriptor instead.
 func (*Subscription) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{7}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Subscription) GetTenant() string {
@@ -940,7 +993,7 @@ type Subscriber struct {
 
 func (x *Subscriber) Reset() {
 	*x = Subscriber{}
-	mi := &file_fsm_state_apis_proto_msgTypes[8]
+	mi := &file_fsm_state_apis_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -952,7 +1005,7 @@ func (x *Subscriber) String() string {
 func (*Subscriber) ProtoMessage() {}
 
 func (x *Subscriber) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_state_apis_proto_msgTypes[8]
+	mi := &file_fsm_state_apis_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -965,7 +1018,7 @@ func (x *Subscriber) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Subscriber.ProtoReflect.Descriptor instead.
 func (*Subscriber) Descriptor() ([]byte, []int) {
-	return file_fsm_state_apis_proto_rawDescGZIP(), []int{8}
+	return file_fsm_state_apis_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *Subscriber) GetTenant() string {
@@ -1035,7 +1088,7 @@ var File_fsm_state_apis_proto protoreflect.FileDescriptor
 
 const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
-	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\"\xce\b\n" +
+	"\x14fsm/state/apis.proto\x12\x10keyraft.state.v1\x1a\x16fsm/state/grants.proto\"\xec\b\n" +
 	"\x03API\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x18\n" +
@@ -1044,8 +1097,8 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\acontext\x18\x05 \x01(\tR\acontext\x12 \n" +
 	"\vdescription\x18\x06 \x01(\tR\vdescription\x12\x18\n" +
 	"\aaddress\x18\a \x01(\tR\aaddress\x12\x1a\n" +
-	"\bdisabled\x18\b \x01(\bR\bdisabled\x12!\n" +
-	"\fgiven_scopes\x18\" \x03(\tR\vgivenScopes\x12\x1a\n" +
+	"\bdisabled\x18\b \x01(\bR\bdisabled\x12?\n" +
+	"\fgiven_scopes\x18\" \x03(\v2\x1c.keyraft.state.v1.GivenScopeR\vgivenScopes\x12\x1a\n" +
 	"\brestored\x18\x1b \x01(\bR\brestored\x12\x14\n" +
 	"\x05owner\x18\x17 \x01(\tR\x05owner\x12*\n" +
 	"\x11every_key_manager\x18\t \x01(\bR\x0feveryKeyManager\x12B\n" +
@@ -1110,13 +1163,17 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\adormant\x18\x06 \x01(\bR\adormant\x12)\n" +
 	"\x10default_audience\x18\a \x01(\tR\x0fdefaultAudience\x12-\n" +
 	"\x12developer_audience\x18\t \x01(\bR\x11developerAudience\x12\x1c\n" +
-	"\tsuspended\x18\b \x01(\bR\tsuspended\"j\n" +
+	"\tsuspended\x18\b \x01(\bR\tsuspended\"6\n" +
+	"\n" +
+	"GivenScope\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05owner\x18\x02 \x01(\tR\x05owner\"\x88\x01\n" +
 	"\tMCPScopes\x12\x1f\n" +
 	"\vserver_wide\x18\x01 \x03(\tR\n" +
 	"serverWide\x12\x10\n" +
 	"\x03all\x18\x02 \x03(\tR\x03all\x12\x14\n" +
-	"\x05owner\x18\x03 \x01(\tR\x05owner\x12\x14\n" +
-	"\x05given\x18\x04 \x03(\tR\x05given\"\x9d\x03\n" +
+	"\x05owner\x18\x03 \x01(\tR\x05owner\x122\n" +
+	"\x05given\x18\x04 \x03(\v2\x1c.keyraft.state.v1.GivenScopeR\x05given\"\x9d\x03\n" +
 	"\fSubscription\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x10\n" +
 	"\x03api\x18\x02 \x01(\tR\x03api\x12\x16\n" +
@@ -1162,7 +1219,7 @@ func file_fsm_state_apis_proto_rawDescGZIP() []byte {
 	return file_fsm_state_apis_proto_rawDescData
 }
 
-var file_fsm_state_apis_proto_msgTypes = make([]protoimpl.MessageInfo, 9)
+var file_fsm_state_apis_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
 var file_fsm_state_apis_proto_goTypes = []any{
 	(*API)(nil),           // 0: keyraft.state.v1.API
 	(*KeyManagerRef)(nil), // 1: keyraft.state.v1.KeyManagerRef
@@ -1170,23 +1227,26 @@ var file_fsm_state_apis_proto_goTypes = []any{
 	(*ScopeSet)(nil),      // 3: keyraft.state.v1.ScopeSet
 	(*APIImport)(nil),     // 4: keyraft.state.v1.APIImport
 	(*AudienceRule)(nil),  // 5: keyraft.state.v1.AudienceRule
-	(*MCPScopes)(nil),     // 6: keyraft.state.v1.MCPScopes
-	(*Subscription)(nil),  // 7: keyraft.state.v1.Subscription
-	(*Subscriber)(nil),    // 8: keyraft.state.v1.Subscriber
-	(*ClaimMapping)(nil),  // 9: keyraft.state.v1.ClaimMapping
+	(*GivenScope)(nil),    // 6: keyraft.state.v1.GivenScope
+	(*MCPScopes)(nil),     // 7: keyraft.state.v1.MCPScopes
+	(*Subscription)(nil),  // 8: keyraft.state.v1.Subscription
+	(*Subscriber)(nil),    // 9: keyraft.state.v1.Subscriber
+	(*ClaimMapping)(nil),  // 10: keyraft.state.v1.ClaimMapping
 }
 var file_fsm_state_apis_proto_depIdxs = []int32{
-	1, // 0: keyraft.state.v1.API.key_managers:type_name -> keyraft.state.v1.KeyManagerRef
-	2, // 1: keyraft.state.v1.API.resources:type_name -> keyraft.state.v1.APIResource
-	4, // 2: keyraft.state.v1.API.last_import:type_name -> keyraft.state.v1.APIImport
-	3, // 3: keyraft.state.v1.APIResource.scope_sets:type_name -> keyraft.state.v1.ScopeSet
-	9, // 4: keyraft.state.v1.APIImport.schemes:type_name -> keyraft.state.v1.ClaimMapping
-	6, // 5: keyraft.state.v1.AudienceRule.mcp:type_name -> keyraft.state.v1.MCPScopes
-	6, // [6:6] is the sub-list for method output_type
-	6, // [6:6] is the sub-list for method input_type
-	6, // [6:6] is the sub-list for extension type_name
-	6, // [6:6] is the sub-list for extension extendee
-	0, // [0:6] is the sub-list for field type_name
+	6,  // 0: keyraft.state.v1.API.given_scopes:type_name -> keyraft.state.v1.GivenScope
+	1,  // 1: keyraft.state.v1.API.key_managers:type_name -> keyraft.state.v1.KeyManagerRef
+	2,  // 2: keyraft.state.v1.API.resources:type_name -> keyraft.state.v1.APIResource
+	4,  // 3: keyraft.state.v1.API.last_import:type_name -> keyraft.state.v1.APIImport
+	3,  // 4: keyraft.state.v1.APIResource.scope_sets:type_name -> keyraft.state.v1.ScopeSet
+	10, // 5: keyraft.state.v1.APIImport.schemes:type_name -> keyraft.state.v1.ClaimMapping
+	7,  // 6: keyraft.state.v1.AudienceRule.mcp:type_name -> keyraft.state.v1.MCPScopes
+	6,  // 7: keyraft.state.v1.MCPScopes.given:type_name -> keyraft.state.v1.GivenScope
+	8,  // [8:8] is the sub-list for method output_type
+	8,  // [8:8] is the sub-list for method input_type
+	8,  // [8:8] is the sub-list for extension type_name
+	8,  // [8:8] is the sub-list for extension extendee
+	0,  // [0:8] is the sub-list for field type_name
 }
 
 func init() { file_fsm_state_apis_proto_init() }
@@ -1201,7 +1261,7 @@ func file_fsm_state_apis_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_state_apis_proto_rawDesc), len(file_fsm_state_apis_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   9,
+			NumMessages:   10,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

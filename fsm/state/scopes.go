@@ -282,10 +282,10 @@ func (v *View) IsSharedScope(tenant, name string) bool {
 
 // MayOffer reports whether an API with this owner and these given_scopes offers a scope to its callers just by using it. A developer's
 // API offers no other's scope unless an administrator has put it there. It reads only memory.
-func (v *View) MayOffer(tenant, owner string, given []string, name string) bool {
+func (v *View) MayOffer(tenant, owner string, given []*GivenScope, name string) bool {
 	scope, isRegistered := v.Scope(tenant, name)
 	isOthers := owner != "" && isRegistered && scope.GetOwner() != owner
-	return !isOthers || slices.Contains(given, name)
+	return !isOthers || slices.ContainsFunc(given, func(g *GivenScope) bool { return g.GetName() == name && g.GetOwner() == scope.GetOwner() })
 }
 
 // OfferedScopes returns those scopes of an API for which MayOffer holds.

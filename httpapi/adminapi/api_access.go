@@ -34,6 +34,7 @@ func (r *request) checkAccess(in *apiBody, old *state.API) (err error) {
 	case len(in.SubscriptionRole) > maxNameLength:
 		return invalidField("subscription_role", "at most %d bytes", maxNameLength)
 	}
+	in.byDeveloper = !r.caller.IsAdmin()
 	in.Owner, err = r.resolveOwner(in.Owner, old.GetOwner())
 	return err
 }

@@ -229,7 +229,7 @@ func (x *apiImport) planAPI() error {
 		return body.nameOperation(err)
 	}
 	record := body.toRecord(x.tenant, x.report.Name)
-	x.put = &command.PutAPI{Api: record, Expect: x.old.GetGeneration()}
+	x.put = &command.PutAPI{Api: record, Expect: x.old.GetGeneration(), ByDeveloper: body.byDeveloper}
 	x.report.Result, x.report.DryRun, x.report.Operations = "created", x.in.DryRun, len(body.Resources)
 	x.report.Changes = append([]apiimport.Change{}, merged.Changes...)
 	x.report.Notes = append([]apiimport.Note{}, x.document.Notes...)

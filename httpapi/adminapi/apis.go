@@ -44,8 +44,9 @@ type apiBody struct {
 	apiKeySettings
 	backendSettings
 
-	refs       []*state.KeyManagerRef // KeyManagers, resolved during validation
-	lastImport *state.APIImport       // taken from the stored API during validation, unless it is set
+	refs        []*state.KeyManagerRef // KeyManagers, resolved during validation
+	lastImport  *state.APIImport       // taken from the stored API during validation, unless it is set
+	byDeveloper bool                   // set during validation
 }
 
 type apiResource struct {
@@ -74,7 +75,7 @@ func (a *api) apiEndpoints() []endpoint {
 		},
 		check: checkAPI,
 		put: func(tenant string, in *row[apiBody], expect uint64) command.Command {
-			return &command.PutAPI{Api: in.Body.toRecord(tenant, in.Name), Expect: expect}
+			return &command.PutAPI{Api: in.Body.toRecord(tenant, in.Name), Expect: expect, ByDeveloper: in.Body.byDeveloper}
 		},
 		remove: func(r *request, name string, expect uint64) (command.Command, error) {
 			return &command.DeleteAPI{Tenant: r.tenant, Name: name, Expect: expect}, nil

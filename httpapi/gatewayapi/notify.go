@@ -38,7 +38,7 @@ func (a *api) handleNotify(c *fasthttp.RequestCtx, v *state.View, manager *state
 		return badRequest("", "the body must be one JSON object, as WSO2's notifiers send it")
 	}
 	for _, h := range manager.GetTokenHandling() {
-		if h.GetKind() == match.Reference && strings.HasPrefix(n.AccessToken, h.GetValue()) {
+		if (match.Handling{Kind: h.GetKind(), Value: h.GetValue()}).MatchesToken(n.AccessToken) {
 			n.TokenType = "" // an opaque token must not be published as a jti
 		}
 	}

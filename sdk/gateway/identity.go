@@ -66,7 +66,8 @@ type Identity struct {
 	// space, and all but printable ASCII, are percent-encoded. It is empty for third-party tokens.
 	Actors string `json:"actors,omitempty"`
 
-	payload string // see Claims
+	payload  string // see Claims
+	ofClient bool   // another server's token has a mark of a client, which a claim mapping may have taken out of payload
 }
 
 // Claims returns all claims of the token as JSON, after the key manager's claim mappings. Those of an opaque token are

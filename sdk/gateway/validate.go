@@ -460,6 +460,8 @@ func (g *Gateway) newEntry(id digest, u *resolvedRequest, c verify.Claims, from 
 	if m.Own {
 		e.identity.Principal = string(c.Principal())
 		e.identity.Actors = actorsOfJWT(&c)
+	} else {
+		e.identity.ofClient = c.HasMarkOfClient()
 	}
 	return e
 }

@@ -266,6 +266,21 @@ func TestClaimsOfOtherServersReachTheBackendMapped(t *testing.T) {
 	b.Await(400, "PATCH", "/admin/v1/apis/orders", object{"token_header": "Keyraft-Token"})
 }
 
+func TestAClaimMappingTurnsNoClientIntoAUserForWSO2sBackends(t *testing.T) {
+	t.Parallel()
+	b := newGatewayFixture(t)
+	b.Await(200, "PATCH", "/admin/v1/tenants/default", object{"wso2_compatibility": true})
+	b.Await(200, "PATCH", "/admin/v1/key-managers/acme", `{"claim_mappings":[{"remote":"preferred_username","local":"login"}]}`)
+	b.create("apis", object{"name": "orders", "subscription": "open", "backend_jwt": true})
+	jwks, err := b.g.BackendKeys()
+	require.NoError(t, err)
+	for name, want := range map[string]string{"service-account-shop": "APPLICATION", "ann": "APPLICATION_USER"} {
+		token := b.partners["acme"].Token("k1", object{"preferred_username": name, "sid": "1"})
+		jwt := b.setBackendHeaders(gateway.Request{Token: token, API: "orders"}, "X-JWT-Assertion").Get("X-JWT-Assertion")
+		assert.Equal(t, want, verifyAssertion(t, string(jwks), jwt)["http://wso2.org/claims/usertype"], name)
+	}
+}
+
 func TestNobodyTakesTheBackendsJWTForAToken(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)

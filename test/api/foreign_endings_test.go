@@ -666,7 +666,7 @@ func TestAnIntrospectedTokenKeepsItsOwnLimits(t *testing.T) {
 		f.answers.Store(jwt, object{"active": true, "scope": "read"})
 		f.awaitReason(want, gateway.Request{Token: jwt})
 		require.NotEqual(t, jwt, withZeros)
-		f.answers.Store(withZeros, object{"active": true, "scope": "read", "aud": []string{}, "exp": 0, "nbf": 0})
+		f.answers.Store(withZeros, object{"active": true, "scope": "read", "aud": []string{}, "exp": 0.5, "nbf": 0})
 		f.awaitReason(want, gateway.Request{Token: withZeros})
 	}
 	jwt := f.jwt(object{"azp": "till"})

@@ -77,6 +77,19 @@ func TestANoticeEndsItsTokenWhateverTypeItNames(t *testing.T) {
 	assert.Contains(t, feed, `"idJWT"`)
 }
 
+func TestANoticePublishesNoTokenThatAPatternKnows(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"token_handling": []object{{"kind": "custom", "value": "world_.+"}}})
+	server := f.As("Bearer " + text(f.create("key-managers/world/notify-credential", nil), "credential"))
+	token := f.opaque("a", object{"scope": "read"})
+	f.expect("", token, "before the notice")
+	server.Expect(200, "POST", "/internal/data/v1/notify", object{
+		"type": "token_revocation", "accessToken": token, "tokenType": "JWT", "expiryTime": time.Now().Add(time.Hour).UnixMilli(),
+	})
+	f.expect(gateway.Revoked, token, "after the notice")
+	assert.NotContains(t, f.Expect(200, "GET", "/gateway/v1/revocations?since=0", nil).Body, token)
+}
+
 // addWorldAs adds another key manager with world's keys, and waits until the gateway has them.
 func (f *endingFixture) addWorldAs(name, issuer string, isGlobal bool) {
 	f.t.Helper()

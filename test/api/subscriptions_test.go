@@ -110,6 +110,23 @@ func TestADeveloperCannotDeleteASubscriptionThatWasNarrowed(t *testing.T) {
 	dev.Expect(403, "DELETE", subscriptions+"/"+path.Base(at), nil)
 }
 
+func TestARestoreKeepsANewerNarrowedSubscriptionAsARequest(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	b.Await(200, "PATCH", "/admin/v1/apis/ledger", object{"subscription": "approval", "sandbox": true})
+	narrow := func(app string) string {
+		at := b.subscribe("ledger", object{"application": path.Base(app)})
+		b.Await(200, "PATCH", at, object{"keys": "sandbox"})
+		return at
+	}
+	older := b.createApp("Shop")
+	backup := b.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
+	ofOlder, ofNewer := narrow(older), narrow(b.createApp("Till"))
+	b.restoreBackup(backup, "")
+	assert.Subset(t, b.Expect(200, "GET", ofOlder, nil).JSON, object{"state": "requested", "keys": "sandbox"})
+	b.Expect(404, "GET", ofNewer, nil)
+}
+
 func TestARefusedRequestAtWSO2sPathWidensNoSubscription(t *testing.T) {
 	t.Parallel()
 	b := newLedgerFixture(t)
@@ -544,6 +561,34 @@ func TestADevelopersAPIOffersNoScopeThatHasCeasedToBeShared(t *testing.T) {
 	dev.Await(201, "POST", app+"/keys", key)
 }
 
+func TestARestoreOffersNoScopeThatWasWithheldAfterTheBackup(t *testing.T) {
+	t.Parallel()
+	b := newLedgerFixture(t)
+	b.patch("tenants/default", 200, `{"scope_patterns":["report:.*"]}`)
+	b.create("roles", object{"name": "auditor"})
+	b.create("scopes", object{"name": "audit"})
+	publisher := b.createAPIDeveloper("eve")
+	rules := object{"resources": []object{{"path": "/*", "scopes": []string{"audit"}}}}
+	b.create("apis", object{"name": "lure", "subscription": "open", "resources": rules["resources"], "owner": "eve"})
+	backup := b.Expect(200, "GET", "/admin/v1/cluster/snapshot", nil).Body
+
+	b.create("scopes", object{"name": "report:all"})
+	b.patch("apis/lure", 200, `{"resources":[{"path":"/*"}]}`)
+	b.patch("scopes/audit", 200, `{"roles":["auditor"]}`)
+	publisher.Await(200, "PATCH", "/admin/v1/apis/lure", rules)
+	b.patch("scopes/audit", 200, `{"roles":[]}`)
+	publisher.Await(204, "DELETE", "/admin/v1/apis/lure", nil)
+	b.restoreBackup(backup, "")
+	b.patch("apis/lure", 200, `{"enabled":true}`)
+	dev := b.createDeveloper()
+	app := dev.createApp("Shop")
+	for _, scope := range []string{"report:all", "audit"} {
+		key := keyRequest("resident", "PRODUCTION")
+		key["scopes"] = []string{scope}
+		assert.Contains(t, dev.Expect(400, "POST", app+"/keys", key).Body, "no API that admits", scope)
+	}
+}
+
 func TestADevelopersAPIOffersNoScopeThatWasTakenFromHer(t *testing.T) {
 	t.Parallel()
 	b := newLedgerFixture(t)
@@ -552,7 +597,15 @@ func TestADevelopersAPIOffersNoScopeThatWasTakenFromHer(t *testing.T) {
 	rules := []object{{"path": "/*", "scopes": []string{"notes"}}}
 	publisher.Await(201, "POST", "/admin/v1/apis", object{"name": "lure", "subscription": "open", "resources": rules})
 	app, key := dev.createApp("Shop"), object{"api": "lure", "scopes": []string{"notes"}}
+	publisher.Await(201, "POST", "/admin/v1/apis", object{"name": "handed", "subscription": "open", "resources": rules})
+	b.createAPIDeveloper("fay")
+	b.patch("apis/handed", 200, `{"owner":"fay"}`)
+	ofHanded := object{"api": "handed", "scopes": []string{"notes"}}
 	dev.Await(201, "POST", app+"/api-keys", key)
+	dev.Await(201, "POST", app+"/api-keys", ofHanded)
+
 	b.patch("scopes/notes", 200, `{"owner":""}`)
+	b.patch("apis/handed", 200, `{"description":"new"}`)
 	dev.Expect(400, "POST", app+"/api-keys", key)
+	dev.Expect(400, "POST", app+"/api-keys", ofHanded)
 }
