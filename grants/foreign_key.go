@@ -29,9 +29,12 @@ func (x *assertion) readBy(readClaims claimsReader, m *state.KeyManager) verify.
 	return readClaims(m.AsReadIn(x.issuer.GetTenant()), x.claims)
 }
 
-// findForeignKey returns the client of x in the form of the claim root_client if x is another key manager's token, and its row if it
-// is an application's key. The row withholds what only a user's token may have, unless x is one. x may be nil. It refuses with code.
-func findForeignKey(readClaims claimsReader, in *Input, x *assertion, code oauth.Code) (client string, key *state.Subscriber, err error) {
+// foreignKeys holds the rows of the applications' keys that another key manager's token belongs to, under any name of its client.
+type foreignKeys []*state.Subscriber
+
+// findForeignKeys returns the client of x in the form of the claim root_client if x is another key manager's token, and its keys.
+// They withhold what only a user's token may have, unless x is one. x may be nil. It refuses with code.
+func findForeignKeys(readClaims claimsReader, in *Input, x *assertion, code oauth.Code) (client string, keys foreignKeys, err error) {
 	if x == nil || readClaims == nil {
 		return "", nil, nil
 	}
@@ -43,19 +46,37 @@ func findForeignKey(readClaims claimsReader, in *Input, x *assertion, code oauth
 	if len(read.ClientID) > maxRootClientID {
 		return "", nil, code.Withf("the presented token names a client whose ID has more than %d bytes", maxRootClientID)
 	}
+	for _, name := range listClientNames(&read) {
+		key, err := in.View.Subscriber(state.ClientRef{Tenant: in.Tenant.GetId(), KeyManager: m.GetId(), ID: name})
+		switch {
+		case err != nil:
+			return "", nil, err
+		case key == nil:
+			continue
+		case key.GetSuspended():
+			return "", nil, code.With("the presented token belongs to a suspended application")
+		case len(key.GetForUsers()) > 0 && !gateway.StandsForUser(&read, false):
+			key = proto.CloneOf(key)
+			key.Withheld = append(key.Withheld, key.GetForUsers()...)
+		}
+		keys = append(keys, key)
+	}
 	client = subscription.ForeignRootClient(m.GetId(), read.ClientID) // also if it names none
-	key, err = in.View.Subscriber(state.RootClientRef(in.Tenant.GetId(), client))
-	if key.GetSuspended() {
-		return "", nil, code.With("the presented token belongs to a suspended application")
-	}
-	if len(key.GetForUsers()) > 0 && !gateway.StandsForUser(&read, false) {
-		key = proto.CloneOf(key)
-		key.Withheld = append(key.Withheld, key.GetForUsers()...)
-	}
 	if read.StatedClient() == "" && in.View.HasAPIWith(in.Tenant.GetId(), read.ClientID) { // that audience is no client after all
 		client = subscription.ForeignRootClient(m.GetId(), "")
 	}
-	return client, key, err
+	return client, keys, nil
+}
+
+// listClientNames returns each name that a token has for its client, unless it is too long to be recorded.
+func listClientNames(read *verify.Claims) (names []string) {
+	verify.ForEachTarget(read, func(kind, name string) bool {
+		if kind == verify.KindClient && len(name) <= maxRootClientID {
+			names = append(names, name)
+		}
+		return true
+	})
+	return names
 }
 
 // noteOutsideClient records the client of x, under each of its names, as one that stands behind the new token.
@@ -64,7 +85,7 @@ func (p *Pipeline) noteOutsideClient(in *Input, x *assertion, out *Decision, cod
 	if x.claims == nil || x.isIDJAG() { // the client that an ID-JAG names is ours
 		return nil
 	}
-	client, _, err := findForeignKey(p.cfg.ReadExternal, in, x, code)
+	client, _, err := findForeignKeys(p.cfg.ReadExternal, in, x, code)
 	if client == "" || err != nil {
 		return err
 	}
@@ -78,12 +99,9 @@ func (p *Pipeline) noteOutsideClient(in *Input, x *assertion, out *Decision, cod
 	if read.GrantsAccess() || read.Kind() == verify.AccessToken {
 		note(client)
 	}
-	verify.ForEachTarget(&read, func(kind, name string) bool {
-		if kind == verify.KindClient && len(name) <= maxRootClientID {
-			note(subscription.ForeignRootClient(m.GetId(), name))
-		}
-		return true
-	})
+	for _, name := range listClientNames(&read) {
+		note(subscription.ForeignRootClient(m.GetId(), name))
+	}
 	return nil
 }
 
@@ -130,9 +148,9 @@ func (p *Pipeline) linkForeignKeys(x *tokenRequest) (entries []string, err error
 	return entries, nil
 }
 
-// limitToKey leaves the scopes for which the tokens of an application's key count. key may be nil. r checks roles by itself.
-func (r *scopeRequest) limitToKey(key *state.Subscriber) {
-	if key != nil {
+// limitToKeys leaves the scopes for which the tokens of these keys count. r checks roles by itself.
+func (r *scopeRequest) limitToKeys(keys foreignKeys) {
+	for _, key := range keys {
 		limits := tokens.PublishedSubscriber(key)
 		r.limitTo(func(scope string) bool { return limits.Allows(scope, true) })
 	}

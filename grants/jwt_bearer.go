@@ -52,7 +52,7 @@ func (g jwtBearer) Authorize(ctx context.Context, in *Input, out *Decision) erro
 	if x.namesActors() {
 		return oauth.InvalidGrant.With("this grant would drop the claims act and may_act; use a token exchange")
 	}
-	foreign, key, err := findForeignKey(g.assertions.readClaims, in, x, oauth.InvalidGrant)
+	foreign, keys, err := findForeignKeys(g.assertions.readClaims, in, x, oauth.InvalidGrant)
 	if err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func (g jwtBearer) Authorize(ctx context.Context, in *Input, out *Decision) erro
 			x.limit = func(name string) bool { return hasScope(scope, name) }
 		}
 	}
-	return x.authorize(in, out, g.subject, key)
+	return x.authorize(in, out, g.subject, keys)
 }
 
 func (g jwtBearer) verifyWithoutClient(ctx context.Context, v *state.View, tenant string, form Form) (*assertion, error) {
@@ -72,13 +72,13 @@ func (g jwtBearer) verifyWithoutClient(ctx context.Context, v *state.View, tenan
 }
 
 // authorize sets the subject, scope and expiry limit in out from the verified assertion of a JWT or SAML
-// bearer grant. key is the result of findForeignKey, or nil.
-func (x *assertion) authorize(in *Input, out *Decision, subject SubjectFunc, key *state.Subscriber) (err error) {
+// bearer grant. keys is the result of findForeignKeys, or nil.
+func (x *assertion) authorize(in *Input, out *Decision, subject SubjectFunc, keys foreignKeys) (err error) {
 	if _, err := narrowDetails(in, nil); err != nil { // no user has approved any details
 		return err
 	}
 	scopes := x.scopeRequest(in)
-	scopes.limitToKey(key)
+	scopes.limitToKeys(keys)
 	if x.limit != nil {
 		scopes.limitTo(x.limit)
 	}
@@ -90,7 +90,7 @@ func (x *assertion) authorize(in *Input, out *Decision, subject SubjectFunc, key
 	}
 	out.Subject = out.Authorization.GetSubject()
 	out.AssertedBy = x.issuer
-	out.isLimited = len(x.issuer.GetScopes()) > 0 || x.limit != nil || key != nil
+	out.isLimited = len(x.issuer.GetScopes()) > 0 || x.limit != nil || len(keys) > 0
 	out.SubjectClient = x.client
 	out.PreAuthenticated = true
 	out.Use = x.use

@@ -221,7 +221,7 @@ func (x *assertion) checkNotEnded(readClaims claimsReader, in *Input, code oauth
 	if x.claims == nil || x.isIDJAG() { // neither belongs to another server's client
 		return nil
 	}
-	_, _, err := findForeignKey(readClaims, in, x, code)
+	_, _, err := findForeignKeys(readClaims, in, x, code)
 	return err
 }
 

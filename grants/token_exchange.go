@@ -83,11 +83,11 @@ func (g tokenExchange) Authorize(ctx context.Context, in *Input, out *Decision) 
 	if out.Authorization.Act, err = buildActClaim(in, s, actor); err != nil {
 		return err
 	}
-	var key *state.Subscriber
-	if out.RootClient, key, err = findForeignKey(g.assertions.readClaims, in, s.external, oauth.InvalidRequest); err != nil {
+	var keys foreignKeys
+	if out.RootClient, keys, err = findForeignKeys(g.assertions.readClaims, in, s.external, oauth.InvalidRequest); err != nil {
 		return err
 	}
-	if out.Scope, err = exchangedScope(in, s, user, key); err != nil {
+	if out.Scope, err = exchangedScope(in, s, user, keys); err != nil {
 		return err
 	}
 	if out.Audience, err = exchangedAudience(in, s); err != nil {
@@ -427,8 +427,8 @@ func (g tokenExchange) setAuthorization(in *Input, s *presentedToken, out *Decis
 }
 
 // exchangedScope returns the requested scopes that the client, the user and the subject token all allow,
-// without openid and offline_access. An external token without a scope claim adds no restriction. key may be nil.
-func exchangedScope(in *Input, s *presentedToken, user *state.User, key *state.Subscriber) (string, error) {
+// without openid and offline_access. An external token without a scope claim adds no restriction.
+func exchangedScope(in *Input, s *presentedToken, user *state.User, keys foreignKeys) (string, error) {
 	var r *scopeRequest
 	var parent string
 	switch {
@@ -439,7 +439,7 @@ func exchangedScope(in *Input, s *presentedToken, user *state.User, key *state.S
 	default:
 		r, parent = new(scopesForUser(in.View, in.Tenant, in.Client, user)), s.local.Scope
 	}
-	r.limitToKey(key)
+	r.limitToKeys(keys)
 	r.limitTo(func(scope string) bool {
 		return !isUserOnlyScope(scope) && (s.isUnlimited || coversScope(parent, scope, in))
 	})

@@ -3,7 +3,6 @@ package keymanagers
 import (
 	"cmp"
 	"context"
-	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -93,7 +92,7 @@ func (r *Registry) IntrospectToken(
 		return nil, false, nil
 	}
 	showsAccess := kind == verify.AccessToken || strings.TrimSpace(tokenType+claims.Scope+claims.Subject) != "" || len(claims.Audience) > 0
-	if jwt, err := verify.Parse(token); err == nil {
+	if jwt, err := verify.ParseAnyAlgorithm(token); err == nil {
 		showsAccess = showsAccess || jwt.Claims.Kind() == verify.AccessToken
 		if isWrongKind(&jwt.Claims, claims) {
 			return nil, false, nil
@@ -123,24 +122,25 @@ func (r *Registry) FindTokenID(ctx context.Context, v *state.View, m *state.KeyM
 	if isActive {
 		_ = json.Unmarshal([]byte(claims.Raw), &told) // IntrospectToken has written it
 	}
+	if jwt, err := verify.ParseAnyAlgorithm(token); err == nil { // gateways take it for opaque
+		return jwt.Claims.TokenID(), isActive
+	}
 	return told.JTI, isActive
 }
 
-// IsBrokenJWT reports whether token is no JWT, but has the header and the claims of one for a decoder that skips what is not base64.
+// IsBrokenJWT reports whether we cannot read token as a JWT, although a lenient decoder would find the header and the claims of one.
 func IsBrokenJWT(token string) bool {
 	parts := strings.SplitN(token, ".", 3)
-	if _, err := verify.Parse(token); err == nil || len(parts) < 2 {
+	if _, err := verify.ParseAnyAlgorithm(token); err == nil || len(parts) < 2 {
 		return false
 	}
-	for i, part := range parts[:2] {
-		plain, err := anybase64.Decode(notBase64.ReplaceAllString(part, ""))
-		if err != nil {
-			return false
+	decode := func(part string) (object map[string]json.RawMessage) {
+		if plain, err := anybase64.Decode(notBase64.ReplaceAllString(part, "")); err == nil {
+			_ = json.Unmarshal(plain, &object) // what is no object stays nil
 		}
-		parts[i] = base64.RawURLEncoding.EncodeToString(plain)
+		return object
 	}
-	_, err := verify.Parse(parts[0] + "." + parts[1] + ".AAAA")
-	return err == nil
+	return decode(parts[0])["alg"] != nil && decode(parts[1]) != nil
 }
 
 var notBase64 = regexp.MustCompile(`[^\w+/-]`)
@@ -171,7 +171,7 @@ func isUnknown(name string, value any) bool {
 // keepRestrictions adds to an introspection response what limits the token, but the server has not repeated.
 func keepRestrictions(response map[string]any, token string) {
 	var own map[string]json.RawMessage
-	if jwt, err := verify.Parse(token); err == nil && json.Unmarshal([]byte(jwt.Claims.Raw), &own) == nil {
+	if jwt, err := verify.ParseAnyAlgorithm(token); err == nil && json.Unmarshal([]byte(jwt.Claims.Raw), &own) == nil {
 		for _, name := range [...]string{"iss", "aud", "cnf", "exp", "nbf", "iat"} {
 			if own[name] != nil && (response[name] == nil || name == "iss") { // its own issuer may have revocations
 				response[name] = own[name]

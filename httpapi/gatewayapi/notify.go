@@ -139,7 +139,7 @@ func (n *notice) toRevocation(now time.Time) (*command.Revoke, error) {
 		}
 		r.ExpiresAt = min(tokens.RevocationEnd(end, now.Unix()), state.KeptForGood)
 		r.TargetKind, r.Target = verify.KindToken, wire.TokenTarget(n.AccessToken)
-		if _, err := verify.Parse(n.AccessToken); err != nil && strings.EqualFold(n.TokenType, "JWT") {
+		if _, err := verify.ParseAnyAlgorithm(n.AccessToken); err != nil && strings.EqualFold(n.TokenType, "JWT") {
 			r.Target = n.AccessToken // most notifiers send only the jti of a JWT
 		}
 		return r, nil

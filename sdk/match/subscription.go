@@ -111,7 +111,9 @@ func (t *Table) FindCaller(tenant string, m *Manager, token Token, isUser func()
 		c.hasUnnamedSource = c.hasUnnamedSource || subscription.IsUnnamed(name)
 		if s, ok := t.subscribers.get(key{tenant, name}); ok {
 			c.behind += s.Holder + "\x00"
-			c.IsSuspended = c.IsSuspended || !m.Own && s.Suspended // it is a further name of the token's client
+			if !m.Own { // it is a further name of the token's client
+				c.limitTo(s, isUser)
+			}
 		}
 	}
 	return c
@@ -127,12 +129,9 @@ func (t *Table) findHolders(tenant string, m *Manager, token Token, isUser func(
 	}
 	c.holders[0] = subscription.OfClient(m.ID, token.ClientID)
 	if s, ok := t.subscribers.get(key{tenant, c.holders[0]}); ok {
-		c.holders[1], c.IsSandbox, c.IsSuspended = s.Holder, s.Sandbox, s.Suspended
+		c.holders[1] = s.Holder
 		_, c.Application = subscription.ApplicationIn(s.Holder)
-		if s.Limited || len(s.Withheld)+len(s.ForUsers) > 0 {
-			isCut := func(scope string) bool { return !s.Allows(scope, slices.Contains(s.ForUsers, scope) && isUser()) }
-			c.Scope = strings.Join(slices.DeleteFunc(strings.Fields(c.Scope), isCut), " ")
-		}
+		c.limitTo(s, isUser)
 	}
 	if !m.Own || token.RootClient == "" {
 		return c
@@ -142,6 +141,15 @@ func (t *Table) findHolders(tenant string, m *Manager, token Token, isUser func(
 		c.holders[3], c.IsSandbox = s.Holder, c.IsSandbox || s.Sandbox
 	}
 	return c
+}
+
+// limitTo adds the limits of a key that the token belongs to.
+func (c *Caller) limitTo(s *Subscriber, isUser func() bool) {
+	c.IsSandbox, c.IsSuspended = c.IsSandbox || s.Sandbox, c.IsSuspended || s.Suspended
+	if s.Limited || len(s.Withheld)+len(s.ForUsers) > 0 {
+		isCut := func(scope string) bool { return !s.Allows(scope, slices.Contains(s.ForUsers, scope) && isUser()) }
+		c.Scope = strings.Join(slices.DeleteFunc(strings.Fields(c.Scope), isCut), " ")
+	}
 }
 
 func callerOfKey(application, scope string, isSandbox bool) Caller {

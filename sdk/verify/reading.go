@@ -310,7 +310,7 @@ func (c *Claims) AddName(kind, target string) {
 // AddNamesOf adds the revocation targets of another description of the same token, such as the JWT that an
 // introspection response is about, and its time of login. Apply must have read both.
 func (c *Claims) AddNamesOf(other *Claims) {
-	c.LoginAt = cmp.Or(other.LoginAt, c.LoginAt)
+	c.LoginAt = cmp.Or(min(other.LoginAt, c.LoginAt), other.LoginAt, c.LoginAt) // the earlier of those that are known
 	// A name in a former claim takes the token out of no class.
 	shared := slices.DeleteFunc([]string{outside.NoClient, outside.Nobody}, func(class string) bool {
 		return !c.hasTarget(KindKeyManager, class) || !other.hasTarget(KindKeyManager, class)

@@ -69,6 +69,11 @@ type Header struct {
 // wraps ErrMalformed.
 func Parse(token string) (*Token, error) { return parse(token, knownAlg) }
 
+// ParseAnyAlgorithm is Parse for a token that its own server will check, so that it may have an algorithm that this package lacks.
+func ParseAnyAlgorithm(token string) (*Token, error) {
+	return parse(token, func(alg string) bool { return alg != "" })
+}
+
 func parse(token string, accepts func(alg string) bool) (*Token, error) {
 	header, payload, t, err := decodeParts(token)
 	if err != nil {

@@ -6,13 +6,17 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"path"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
 
+	"github.com/keyraft/keyraft/fsm/command"
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/sdk/gateway"
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
@@ -88,6 +92,69 @@ func TestANoticePublishesNoTokenThatAPatternKnows(t *testing.T) {
 	})
 	f.expect(gateway.Revoked, token, "after the notice")
 	assert.NotContains(t, f.Expect(200, "GET", "/gateway/v1/revocations?since=0", nil).Body, token)
+}
+
+// withAlgorithm returns a JWT with another header. Only a server that introspects it can tell that the signature does not fit.
+func withAlgorithm(jwt, alg string) string {
+	return base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"`+alg+`"}`)) + jwt[strings.Index(jwt, "."):]
+}
+
+func TestAJWTThatOnlyItsServerCanVerifyKeepsItsLimitsAndItsID(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	f.patch("key-managers/world", 200, `{"self_validate_jwt":false,"token_handling":[{"kind":"reference","value":"eyJ"}]}`)
+	active := func(jwt, alg string) string {
+		jwt = withAlgorithm(jwt, alg)
+		f.answers.Store(jwt, object{"active": true, "scope": "read"})
+		return jwt
+	}
+	jwt := f.jwt(nil)
+	f.expect("", active(jwt, "HS256"), "plain")
+	f.awaitReason(gateway.Bound, gateway.Request{Token: active(f.jwt(object{"cnf": object{"jkt": strings.Repeat("A", 43)}}), "HS256")})
+	f.awaitReason(gateway.Inactive, gateway.Request{Token: active(f.jwt(object{"sub": 7}), "HS256")})
+	revokeAndWait(&f.Client, object{"key_manager": "world", "token": active(jwt, "HS256")})
+	f.expect(gateway.Revoked, active(jwt, "HS384"), "another text with its jti")
+}
+
+func TestAnIntrospectedTokenCountsFromItsEarlierLogin(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	f.patch("key-managers/world", 200, `{"self_validate_jwt":false}`)
+	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "bob"})
+	later := time.Now().Unix() + 20
+	for want, told := range map[gateway.Reason]int64{"": later, gateway.Revoked: later - 600} {
+		jwt := f.jwt(object{"sub": "bob", "iat": later, "auth_time": later})
+		f.answers.Store(jwt, object{"active": true, "scope": "read", "auth_time": told})
+		f.expect(want, jwt, "the answer has the earlier login")
+	}
+}
+
+func TestAKeyLimitsATokenUnderAnyNameOfItsClient(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
+	f.patch("key-managers/world", 200, `{"self_validate_jwt":false}`)
+	gate, app := f.addExchanger(), f.createApp("Shop")
+	m, _ := f.node.LocalView().KeyManager("default", "world")
+	for client, keyType := range map[string]string{"live": "PRODUCTION", "trial": "SANDBOX"} {
+		f.commit(&command.PutApplicationKey{Key: &state.ApplicationKey{
+			Tenant: "default", Application: path.Base(app), Id: client, KeyManager: "world", KeyManagerId: m.GetId(), KeyType: keyType,
+			State: state.KeyCreated, ConsumerKey: client,
+		}})
+	}
+	tokenOf := func(client string) string {
+		jwt := f.jwt(object{"azp": "front", "aud": "sts", "scp": nil, "iat": time.Now().Unix() + 20})
+		f.answers.Store(jwt, object{"active": true, "token_type": "Bearer", "azp": "front", "client_id": client})
+		return jwt
+	}
+	trial := tokenOf("trial")
+	f.expect("", trial, "of the sandbox key")
+	identity, err := f.g.Validate(t.Context(), gateway.Request{Token: trial})
+	require.NoError(t, err)
+	assert.Equal(t, "SANDBOX", identity.KeyType)
+
+	gate.exchangeJWT(200, tokenOf("live"))
+	f.Await(200, "PATCH", app, object{"enabled": false})
+	gate.exchangeJWT(400, tokenOf("live"))
 }
 
 // addWorldAs adds another key manager with world's keys, and waits until the gateway has them.
