@@ -131,7 +131,7 @@ func (x *tokenRequest) checkOnlyRoles(v *state.View, client *state.Client) error
 }
 
 // downgradeOffline makes the refresh token end with the login session if the client or the user is no longer
-// allowed the offline_access scope. One that has no session ends at once.
+// allowed the offline_access scope. One that has no session is refused.
 func downgradeOffline(v *state.View, tenant *state.Tenant, client *state.Client, user *state.User, d *Decision) error {
 	restsOnScope := d.Rotated != nil && d.Authorization.GetSession() == "" &&
 		hasScope(d.Rotated.family.GetAuthorization().GetScope(), "offline_access")
