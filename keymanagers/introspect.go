@@ -122,9 +122,6 @@ func (r *Registry) FindTokenID(ctx context.Context, v *state.View, m *state.KeyM
 	if isActive {
 		_ = json.Unmarshal([]byte(claims.Raw), &told) // IntrospectToken has written it
 	}
-	if jwt, err := verify.ParseAnyAlgorithm(token); err == nil { // gateways take it for opaque
-		return jwt.Claims.TokenID(), isActive
-	}
 	return told.JTI, isActive
 }
 

@@ -128,7 +128,7 @@ func (a *api) revokeAtManager(ctx context.Context, r *request, t *tokens.Target)
 
 // tokenExpiry returns when the revocation of another issuer's token may be deleted, in Unix seconds.
 func tokenExpiry(token string, now time.Time) int64 {
-	jwt, err := verify.Parse(token)
+	jwt, err := verify.ParseAnyAlgorithm(token)
 	if err != nil || jwt.Claims.Expires == 0 {
 		return state.KeptForGood
 	}

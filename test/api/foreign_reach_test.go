@@ -114,6 +114,13 @@ func TestAJWTThatOnlyItsServerCanVerifyKeepsItsLimitsAndItsID(t *testing.T) {
 	f.awaitReason(gateway.Inactive, gateway.Request{Token: active(f.jwt(object{"sub": 7}), "HS256")})
 	revokeAndWait(&f.Client, object{"key_manager": "world", "token": active(jwt, "HS256")})
 	f.expect(gateway.Revoked, active(jwt, "HS384"), "another text with its jti")
+
+	jwt = f.jwt(nil)
+	server := f.As("Bearer " + text(f.create("key-managers/world/notify-credential", nil), "credential"))
+	server.Expect(200, "POST", "/internal/data/v1/notify", object{
+		"type": "token_revocation", "accessToken": active(jwt, "HS256"), "expiryTime": time.Now().Add(time.Hour).UnixMilli(),
+	})
+	f.expect(gateway.Revoked, active(jwt, "HS384"), "after a notice")
 }
 
 func TestAnIntrospectedTokenCountsFromItsEarlierLogin(t *testing.T) {

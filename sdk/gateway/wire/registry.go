@@ -88,7 +88,7 @@ func EncodeData(v any) (data []byte, ok bool) {
 
 // TokenTarget returns the revocation target for a third-party token of any form.
 func TokenTarget(token string) string {
-	if jwt, err := verify.Parse(token); err == nil {
+	if jwt, err := verify.ParseAnyAlgorithm(token); err == nil {
 		return jwt.Claims.TokenID()
 	}
 	return OpaqueTarget(token)
