@@ -9132,7 +9132,8 @@ paths:
       tags: [Clients]
       summary: Get a client
       description: |-
-        The ID in the path may also be base64url-encoded.
+        The ID in the path may also be base64url-encoded. One that fits two clients gets 409.
+        These paths cannot change or delete a client that has a `keyraft:` scope.
       x-keyraft-tenanted: true
       security: [{adminToken: []}, {userAndAdmin: []}]
       parameters:
@@ -9144,7 +9145,7 @@ paths:
           content:
             application/json:
               schema: {$ref: '#/components/schemas/WSO2OperationsClient'}
-        <<: *read-problems
+        <<: *action-problems
     put:
       operationId: wso2PutClient
       tags: [Clients]

@@ -61,7 +61,7 @@ func findForeignKeys(readClaims claimsReader, in *Input, x *assertion, code oaut
 		}
 		keys = append(keys, key)
 	}
-	client = subscription.ForeignRootClient(m.GetId(), read.ClientID) // also if it names none
+	client = subscription.ForeignRootClient(m.GetId(), read.ClientID)                      // also if it names none
 	if read.StatedClient() == "" && in.View.HasAPIWith(in.Tenant.GetId(), read.ClientID) { // that audience is no client after all
 		client = subscription.ForeignRootClient(m.GetId(), "")
 	}

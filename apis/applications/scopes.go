@@ -19,8 +19,8 @@ type ScopeStatus struct {
 }
 
 // SyncScopes reports which of a tenant's scopes exist at a key manager. If put is true, it also writes each
-// scope there, with its roles where supported. Other scopes at the server are not changed. An unreachable
-// server aborts the call; other failures are reported per scope.
+// scope there, with its roles where supported, but a developer's only if it is new there. Other scopes at the server
+// are not changed. An unreachable server aborts the call; other failures are reported per scope.
 func (s *Service) SyncScopes(ctx context.Context, v *state.View, tenant, manager string, put bool) ([]ScopeStatus, error) {
 	m, ok := s.cfg.Registry.Get(v, tenant, manager)
 	if !ok {
@@ -46,7 +46,9 @@ func (s *Service) SyncScopes(ctx context.Context, v *state.View, tenant, manager
 	out := []ScopeStatus{}
 	for _, scope := range v.Scopes(tenant) {
 		status := ScopeStatus{Name: scope.GetName(), There: slices.Contains(remoteScopes, scope.GetName())}
-		if put {
+		if put && status.There && scope.GetOwner() != "" { // or she could lift the roles of any scope there by creating a namesake
+			status.Detail = "it exists there already and belongs to a developer here; check its roles there"
+		} else if put {
 			err := registrar.PutScope(ctx, scope.GetName(), scope.GetDescription(), scope.GetRoles())
 			if ctx.Err() != nil || errors.Is(err, keymanagers.ErrUnreachable) || errors.Is(err, keymanagers.ErrBusy) {
 				return nil, &KeyError{m.GetName(), nil, err}

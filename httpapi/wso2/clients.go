@@ -167,13 +167,26 @@ func CreateClient(r *AdminRequest) error {
 func (r *AdminRequest) pathClient() (*clients.Registered, error) {
 	id := httpapi.PathParam(r.RequestCtx, "id")
 	c, ok := r.View.Client(r.Tenant, id)
-	if raw, err := base64.URLEncoding.DecodeString(id); !ok && err == nil {
-		c, ok = r.View.Client(r.Tenant, string(raw))
+	if raw, err := base64.URLEncoding.DecodeString(id); err == nil {
+		if decoded, exists := r.View.Client(r.Tenant, string(raw)); exists && ok {
+			return nil, access.ConflictError("conflict", "", "this is one client's ID and another's in base64; use Keyraft's admin API")
+		} else if exists {
+			c, ok = decoded, true
+		}
 	}
 	if !ok {
 		return nil, access.NotFound("there is no such client")
 	}
 	return clients.FromClient(c), nil
+}
+
+// pathClientToChange is pathClient, but refuses a client that has one of Keyraft's own scopes.
+func (r *AdminRequest) pathClientToChange() (*clients.Registered, error) {
+	c, err := r.pathClient()
+	if err != nil {
+		return nil, err
+	}
+	return c, r.refuseOwnScopes("client_id", strings.Fields(c.Scope)...)
 }
 
 // GetClient responds with an OAuth client in WSO2's JSON format. It also handles WSO2's change-owner
@@ -189,7 +202,7 @@ func GetClient(r *AdminRequest) error {
 // PutClient updates a client. It ignores client_id in the body, because WSO2 sends the secret in that
 // field.
 func PutClient(r *AdminRequest) error {
-	c, err := r.pathClient()
+	c, err := r.pathClientToChange()
 	if err != nil {
 		return err
 	}
@@ -200,7 +213,7 @@ func PutClient(r *AdminRequest) error {
 	if err := cmp.Or(in.applyTo(&c.Registration), r.checkClientScopes(in, &c.Registration)); err != nil {
 		return err
 	}
-	c.Author.Name, c.Approved = r.CallerID, nil
+	c.Author.Name = r.CallerID
 	changed, err := r.Clients.Update(r.Context, r.View, r.Tenant, c.ClientID, &c.Registration, c.Generation)
 	if err != nil {
 		return err
@@ -210,7 +223,7 @@ func PutClient(r *AdminRequest) error {
 
 // DeleteClient deletes the client in the path.
 func DeleteClient(r *AdminRequest) error {
-	c, err := r.pathClient()
+	c, err := r.pathClientToChange()
 	if err != nil {
 		return err
 	}
@@ -223,7 +236,7 @@ func DeleteClient(r *AdminRequest) error {
 
 // RotateSecret replaces the secret of the client in the path at once.
 func RotateSecret(r *AdminRequest) error {
-	c, err := r.pathClient()
+	c, err := r.pathClientToChange()
 	if err != nil {
 		return err
 	}

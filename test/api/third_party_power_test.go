@@ -322,3 +322,20 @@ func TestDeveloperGetsNoClientThatWSO2sAdministratorWouldOwn(t *testing.T) {
 		assert.Contains(t, dev.Expect(400, "POST", key+path, object{}).Body, "client_owner", path)
 	}
 }
+
+func TestWSO2sClientPathsGiveNothingThatAnAdministratorWithholds(t *testing.T) {
+	t.Parallel()
+	f := newFixture(t)
+	f.patch("tenants/default", 200, `{"wso2_compatibility":true}`)
+	const register = "/keymanager-operations/dcr/register/"
+	f.createMachine("deployer", object{"scope": "keyraft:admin"})
+	f.Expect(400, "POST", register+"deployer/regenerate-consumer-secret", nil)
+
+	f.create("scopes", object{"name": "pay", "assigned_only": true})
+	f.createMachine("abcdef", object{"approved": false})
+	f.Expect(200, "PUT", register+"abcdef", object{"client_name": "m", "application_scopes": []string{"pay"}})
+	assert.Equal(t, false, f.Expect(200, "GET", "/admin/v1/clients/abcdef", nil).JSON["approved"])
+
+	f.createMachine("YWJjZGVm", nil) // abcdef in base64
+	f.Expect(409, "DELETE", register+"YWJjZGVm", nil)
+}
