@@ -3,6 +3,7 @@ package fsm
 import (
 	"cmp"
 	"errors"
+	"math"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -160,10 +161,17 @@ func (r *rewrite) noteScope(tenant, name string) {
 	}
 }
 
-// noteRestrictedScopes notes the newer scopes that restrict who gets them. Where the tenant allows a name without a record, any
-// record does: developers then need an API that offers it.
+// noteRestrictedScopes notes the newer scopes that restrict who gets them. Any record does if its name could be used without one,
+// because the tenant allows that, or because an API names it for another key manager.
 func (r *rewrite) noteRestrictedScopes() {
 	for _, t := range r.Tenants() {
+		apis, err := r.backup.ListAPIs(t.GetId(), "", math.MaxInt32)
+		r.Fail(err)
+		for _, api := range apis {
+			for _, name := range api.AllScopes() {
+				r.noteScope(t.GetId(), name)
+			}
+		}
 		for _, scope := range r.running.Scopes(t.GetId()) {
 			if scope.IsRestricted() || r.AllowsUnregistered(t, scope.GetName()) {
 				r.noteScope(t.GetId(), scope.GetName())

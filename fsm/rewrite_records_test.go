@@ -271,6 +271,11 @@ func TestARestoreKeepsWhatKeptRecordsName(t *testing.T) {
 	m.Permission = "deny"
 	m.Roles = list("clerk")
 	n.must(&command.PutKeyManager{KeyManager: m})
+	n.refuseUnknownScopes()
+	strict, _ := n.View().KeyManager("default", "strict")
+	n.must(&command.PutAPI{Api: &state.API{
+		Tenant: "default", Name: "hr", Scopes: list("foreign"), KeyManagers: []*state.KeyManagerRef{{Name: "strict", Id: strict.GetId()}},
+	}})
 	backup := n.snapshot()
 	for _, name := range list("payer guest unused") {
 		n.must(&command.PutRole{Role: &state.Role{Tenant: "default", Name: name}})
@@ -278,6 +283,7 @@ func TestARestoreKeepsWhatKeptRecordsName(t *testing.T) {
 	n.must(&command.PutGroup{Group: &state.Group{Tenant: "default", Name: "guests", Roles: list("guest")}})
 	for _, s := range []*state.Scope{
 		{Name: "a"}, {Name: "b", Includes: list("a")}, {Name: "c", Includes: list("b"), Roles: list("payer")}, {Name: "d"},
+		{Name: "foreign"},
 	} {
 		s.Tenant = "default"
 		n.must(&command.PutScope{Scope: s})
@@ -288,7 +294,7 @@ func TestARestoreKeepsWhatKeptRecordsName(t *testing.T) {
 	denied.Groups, denied.StoreGroups = list("guests staff"), list("guests")
 	n.must(&command.PutUser{User: denied})
 	assertListed(t, n.restoreWith(t, backup, nil), "user u2 kept", "group guests kept", "role guest kept",
-		"scope a kept", "scope b kept", "role payer kept", "scope d removed", "role unused removed")
+		"scope a kept", "scope b kept", "scope foreign kept", "role payer kept", "scope d removed", "role unused removed")
 }
 
 func TestRestoredClientInheritsNothingFromItsNamesake(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
@@ -46,7 +47,8 @@ func (s *Service) SyncScopes(ctx context.Context, v *state.View, tenant, manager
 	out := []ScopeStatus{}
 	for _, scope := range v.Scopes(tenant) {
 		status := ScopeStatus{Name: scope.GetName(), There: slices.Contains(remoteScopes, scope.GetName())}
-		if put && status.There && scope.GetOwner() != "" { // or she could lift the roles of any scope there by creating a namesake
+		isNamesake := func(remote string) bool { return strings.EqualFold(remote, scope.GetName()) } // as in a database that ignores case
+		if put && scope.GetOwner() != "" && slices.ContainsFunc(remoteScopes, isNamesake) { // or she could lift any scope's roles there
 			status.Detail = "it exists there already and belongs to a developer here; check its roles there"
 		} else if put {
 			err := registrar.PutScope(ctx, scope.GetName(), scope.GetDescription(), scope.GetRoles())

@@ -418,3 +418,14 @@ func TestRemovedSettingsReachKeycloak(t *testing.T) {
 	require.NoError(t, err)
 	assert.Empty(t, client.Settings["jwks_uri"], "an update would switch this URL on again")
 }
+
+func TestKeycloakShowsThatAClientHasLostItsLastGrantType(t *testing.T) {
+	t.Parallel()
+	r, c := startKeycloak(t)
+	client, err := c.Create(t.Context(), keymanagers.Client{Name: "new", GrantTypes: []string{"client_credentials"}})
+	require.NoError(t, err)
+	r.clients.Set(client.ID, map[string]any{"serviceAccountsEnabled": false})
+	read, err := c.Read(t.Context(), client)
+	require.NoError(t, err)
+	assert.Empty(t, client.WithAnswer(read).GrantTypes)
+}

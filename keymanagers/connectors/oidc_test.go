@@ -165,3 +165,13 @@ func TestOIDCSecondsAreParsedLeniently(t *testing.T) {
 	}
 	assert.True(t, strings.HasPrefix(oidc.Seconds(60).Duration().String(), "1m"), "sixty seconds are a minute")
 }
+
+func TestAnEmptyListInAnAnswerEmptiesTheClients(t *testing.T) {
+	t.Parallel()
+	had := keymanagers.Client{Scopes: []string{"pay"}, Settings: keymanagers.Settings{"default_scopes": {"pay"}}}
+	fields := []keymanagers.Field{{Name: "default_scopes", Multiple: true}}
+	left := had.WithAnswer(oidc.Metadata{"scope": "", "default_scopes": []any{}}.ToClient(fields))
+	assert.Empty(t, left.Scopes)
+	assert.Empty(t, left.Settings["default_scopes"])
+	assert.Equal(t, had, had.WithAnswer(oidc.Metadata{}.ToClient(fields)), "an answer without them says nothing")
+}

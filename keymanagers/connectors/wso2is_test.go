@@ -279,3 +279,21 @@ func wso2isSubject(s *fakeWSO2IS, url string) contract.Subject {
 		},
 	}
 }
+
+// ExtendedDCRMUtils copies a client's application_scopes into every answer.
+func TestWSO2ISShowsThatAClientHasLostItsScopes(t *testing.T) {
+	t.Parallel()
+	s := &fakeWSO2IS{}
+	subject := wso2isSubject(s, startWSO2IS(t, s))
+	c := connect(t, subject, subject.Config(subject.Server))
+	client, err := c.Create(t.Context(), keymanagers.Client{Name: "quiz", GrantTypes: []string{"client_credentials"}})
+	require.NoError(t, err)
+	for _, scopes := range [][]string{{"orders"}, {}} {
+		client.Scopes = scopes
+		_, err = c.Update(t.Context(), client)
+		require.NoError(t, err)
+		read, err := c.Read(t.Context(), client)
+		require.NoError(t, err)
+		assert.Equal(t, scopes, read.Scopes)
+	}
+}

@@ -61,13 +61,13 @@ type Identity struct {
 	IssuedAt    int64    `json:"issued_at"`
 	Expires     int64    `json:"expires"`
 	Opaque      bool     `json:"opaque,omitempty"`
+	ofClient    bool     // another server's token has a mark of a client, which a claim mapping may have hidden
 	// Actors lists who acts for the subject, from the act claim (RFC 8693 §4.1). The current actor is first, and
 	// spaces separate the actors. An actor of another issuer has the form issuer|subject. The characters %, | and
 	// space, and all but printable ASCII, are percent-encoded. It is empty for third-party tokens.
 	Actors string `json:"actors,omitempty"`
 
-	payload  string // see Claims
-	ofClient bool   // another server's token has a mark of a client, which a claim mapping may have taken out of payload
+	payload string // see Claims
 }
 
 // Claims returns all claims of the token as JSON, after the key manager's claim mappings. Those of an opaque token are

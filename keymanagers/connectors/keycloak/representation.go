@@ -102,6 +102,7 @@ func formatBool(v bool) string {
 func (r *representation) toClient() keymanagers.Client {
 	c := keymanagers.Client{
 		ID: r.ClientID, Secret: r.Secret, Name: r.Name, RedirectURIs: r.RedirectURIs, Scopes: r.Optional, Settings: keymanagers.Settings{},
+		GrantTypes: []string{},
 	}
 	for _, g := range []struct {
 		name string

@@ -68,18 +68,18 @@ func responseTypes(grants []string) []string {
 // list returns a non-nil copy of values, because a server would read JSON null as "unchanged".
 func list(values []string) []string { return append([]string{}, values...) }
 
-// ToClient converts a server's client metadata to a keymanagers.Client.
+// ToClient converts a server's client metadata to a keymanagers.Client. A list is nil only if the server has left it out.
 func (m Metadata) ToClient(fields []keymanagers.Field) keymanagers.Client {
 	c := keymanagers.Client{
 		ID: m.GetString("client_id"), Secret: seal.Secret(m.GetString("client_secret")), Name: m.GetString("client_name"),
 		GrantTypes: m.List("grant_types"), RedirectURIs: m.List("redirect_uris"), Scopes: strings.Fields(m.GetString("scope")),
 		Settings: keymanagers.Settings{},
 	}
-	if len(c.Scopes) == 0 {
+	if m["scope"] == nil {
 		c.Scopes = nil
 	}
 	for _, f := range fields {
-		if values := m.List(f.Name); len(values) > 0 {
+		if values := m.List(f.Name); values != nil {
 			c.Settings[f.Name] = values
 		}
 	}

@@ -47,7 +47,8 @@ func Vendor5() keymanagers.Vendor {
 // connector5 manages clients and scopes of WSO2 Identity Server 5 or 6. It is safe for concurrent use.
 type connector5 struct {
 	*connector
-	scopes string // .../api/identity/oauth2/v1.0/scopes
+	scopes      string // .../api/identity/oauth2/v1.0/scopes
+	sendsScopes bool   // the setting enable_application_scopes
 }
 
 // The optional interfaces that connector5 implements in addition to oidc.Standard.
@@ -70,19 +71,20 @@ func newConnector5(cfg keymanagers.Config) (keymanagers.Connector, error) {
 	chosen := strings.TrimSpace(cfg.Settings.Get("client_owner"))
 	namesOwner := chosen != "" || isExtension(cfg.Endpoints.Register) || cfg.Settings.Get("km_admin_as_app_owner") != "false"
 	owner := strings.TrimSuffix(cmp.Or(chosen, cfg.Settings.Get("Username")), "@"+cmp.Or(tenant, "carbon.super")) // the server adds the tenant
+	sendsScopes := cfg.Settings.Get("enable_application_scopes") == "true"
 	adapt := func(m oidc.Metadata) {
 		adaptRequest(m)
 		if isNew(m) && namesOwner {
 			m["ext_application_owner"] = owner
 		}
-		if scope := m.GetString("scope"); scope != "" && cfg.Settings.Get("enable_application_scopes") == "true" {
-			m["application_scopes"] = strings.Fields(scope)
+		if scopes := strings.Fields(m.GetString("scope")); sendsScopes && (len(scopes) > 0 || m[applicationScopes] != nil) {
+			m[applicationScopes] = scopes
 		}
 		delete(m, "scope")
 	}
 	scopes := cmp.Or(cfg.Endpoints.Scopes, base[1]+"/api/identity/oauth2/v1.0/scopes")
 	shared, err := newConnector(cfg, Vendor5().Application, scopes+"?startIndex=1&count=1", adapt)
-	return &connector5{connector: shared, scopes: scopes}, err
+	return &connector5{connector: shared, scopes: scopes, sendsScopes: sendsScopes}, err
 }
 
 // checkOwner returns a *validation.FieldError if new clients would belong to the connection's administrator. With client
@@ -102,6 +104,22 @@ func checkOwner(connection keymanagers.Settings, register string) error {
 // Create registers the client with an ID derived from its name.
 func (c *connector5) Create(ctx context.Context, want keymanagers.Client) (keymanagers.Client, error) {
 	return c.create(ctx, want, c)
+}
+
+// applicationScopes is the member that lists a client's scopes.
+const applicationScopes = "application_scopes"
+
+// Read returns a client from the server, with its scopes if the server keeps those.
+func (c *connector5) Read(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
+	_, current, err := c.Find(ctx, client.ID)
+	if err != nil {
+		return keymanagers.Client{}, err
+	}
+	found := current.ToClient(c.Fields)
+	if c.sendsScopes {
+		found.Scopes = current.List(applicationScopes)
+	}
+	return found, nil
 }
 
 // RotateSecret has the server generate a new secret. The old secret becomes invalid immediately.
