@@ -174,6 +174,10 @@ func keepRestrictions(response map[string]any, token string) {
 				response[name] = own[name]
 			}
 		}
+		// A revocation of the token is kept only until its own exp.
+		if told, _ := json.Marshal(response["exp"]); jwt.Claims.Expires != 0 && verify.DateOf(told) > jwt.Claims.Expires {
+			response["exp"] = own["exp"]
+		}
 		if oauth.StatusOfEmail(own, "email") == oauth.EmailUnverified && response["email_verified"] == nil {
 			response["email_verified"] = false
 		}

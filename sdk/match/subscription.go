@@ -111,6 +111,7 @@ func (t *Table) FindCaller(tenant string, m *Manager, token Token, isUser func()
 		c.hasUnnamedSource = c.hasUnnamedSource || subscription.IsUnnamed(name)
 		if s, ok := t.subscribers.get(key{tenant, name}); ok {
 			c.behind += s.Holder + "\x00"
+			c.IsSandbox = c.IsSandbox || s.Sandbox
 			if !m.Own { // it is a further name of the token's client
 				c.limitTo(s, isUser)
 			}

@@ -136,11 +136,33 @@ func TestAnIntrospectedTokenCountsFromItsEarlierLogin(t *testing.T) {
 	}
 }
 
+func TestAnIntrospectionDoesNotProlongAJWT(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	f.patch("key-managers/world", 200, `{"self_validate_jwt":false}`)
+	end := time.Now().Unix() + 300
+	for told, want := range map[int64]int64{end + 100: end, end - 100: end - 100} {
+		jwt := f.jwt(object{"exp": end})
+		f.answers.Store(jwt, object{"active": true, "scope": "read", "exp": told})
+		f.expect("", jwt, "it is valid")
+		identity, err := f.g.Validate(t.Context(), gateway.Request{Token: jwt})
+		require.NoError(t, err)
+		assert.Equal(t, want, identity.Expires)
+	}
+}
+
 func TestAKeyLimitsATokenUnderAnyNameOfItsClient(t *testing.T) {
 	t.Parallel()
 	f := newEndingFixture(t, object{"token_type": "both", "alias": "sts"})
 	f.patch("key-managers/world", 200, `{"self_validate_jwt":false}`)
 	gate, app := f.addExchanger(), f.createApp("Shop")
+	tokenOf := func(client string) string {
+		jwt := f.jwt(object{"azp": "front", "aud": "sts", "scp": nil, "iat": time.Now().Unix() + 20})
+		f.answers.Store(jwt, object{"active": true, "token_type": "Bearer", "azp": "front", "client_id": client})
+		return jwt
+	}
+	trial := tokenOf("trial")
+	exchanged := gate.exchangeJWT(200, trial)
 	m, _ := f.node.LocalView().KeyManager("default", "world")
 	for client, keyType := range map[string]string{"live": "PRODUCTION", "trial": "SANDBOX"} {
 		f.commit(&command.PutApplicationKey{Key: &state.ApplicationKey{
@@ -148,16 +170,12 @@ func TestAKeyLimitsATokenUnderAnyNameOfItsClient(t *testing.T) {
 			State: state.KeyCreated, ConsumerKey: client,
 		}})
 	}
-	tokenOf := func(client string) string {
-		jwt := f.jwt(object{"azp": "front", "aud": "sts", "scp": nil, "iat": time.Now().Unix() + 20})
-		f.answers.Store(jwt, object{"active": true, "token_type": "Bearer", "azp": "front", "client_id": client})
-		return jwt
+	for what, token := range map[string]string{"of the sandbox key": trial, "exchanged before it became one": exchanged} {
+		f.expect("", token, what)
+		identity, err := f.g.Validate(t.Context(), gateway.Request{Token: token})
+		require.NoError(t, err)
+		assert.Equal(t, "SANDBOX", identity.KeyType, what)
 	}
-	trial := tokenOf("trial")
-	f.expect("", trial, "of the sandbox key")
-	identity, err := f.g.Validate(t.Context(), gateway.Request{Token: trial})
-	require.NoError(t, err)
-	assert.Equal(t, "SANDBOX", identity.KeyType)
 
 	gate.exchangeJWT(200, tokenOf("live"))
 	f.Await(200, "PATCH", app, object{"enabled": false})
