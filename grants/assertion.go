@@ -157,7 +157,8 @@ func (a *assertions) askKeyManager(ctx context.Context, v *state.View, tenant, t
 	if x.introspected != nil && x.introspected.Expires != 0 {
 		x.expires = min(x.expires, x.introspected.Expires)
 	}
-	if x.introspected == nil || x.expires <= max(a.now().Unix(), v.Clock()/1000) {
+	now := max(a.now().Unix(), v.Clock()/1000)
+	if x.introspected == nil || x.expires <= now || x.introspected.NotBefore > now+assertionSkew {
 		return code.With("it is not active at its key manager, or was revoked; get a new token from its issuer")
 	}
 	return nil

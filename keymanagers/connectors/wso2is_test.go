@@ -289,9 +289,7 @@ func TestWSO2ISShowsThatAClientHasLostItsScopes(t *testing.T) {
 	client, err := c.Create(t.Context(), keymanagers.Client{Name: "quiz", GrantTypes: []string{"client_credentials"}})
 	require.NoError(t, err)
 	for _, scopes := range [][]string{{"orders"}, {}} {
-		client.Scopes = scopes
-		_, err = c.Update(t.Context(), client)
-		require.NoError(t, err)
+		s.clients.Set(client.ID, map[string]any{"application_scopes": scopes})
 		read, err := c.Read(t.Context(), client)
 		require.NoError(t, err)
 		assert.Equal(t, scopes, read.Scopes)

@@ -52,6 +52,7 @@ type ConnectorClient interface {
 	Describe(ctx context.Context, in *DescribeRequest, opts ...grpc.CallOption) (*Declaration, error)
 	// Create creates a client. A repeated call with the same name returns the same client.
 	Create(ctx context.Context, in *ClientRequest, opts ...grpc.CallOption) (*Client, error)
+	// Read returns a client with all of its grant types, redirect URIs and scopes. Keyraft takes what is missing for removed.
 	Read(ctx context.Context, in *ClientRequest, opts ...grpc.CallOption) (*Client, error)
 	// Update changes the fields that the request sets and leaves the others unchanged.
 	Update(ctx context.Context, in *ClientRequest, opts ...grpc.CallOption) (*Client, error)
@@ -171,6 +172,7 @@ type ConnectorServer interface {
 	Describe(context.Context, *DescribeRequest) (*Declaration, error)
 	// Create creates a client. A repeated call with the same name returns the same client.
 	Create(context.Context, *ClientRequest) (*Client, error)
+	// Read returns a client with all of its grant types, redirect URIs and scopes. Keyraft takes what is missing for removed.
 	Read(context.Context, *ClientRequest) (*Client, error)
 	// Update changes the fields that the request sets and leaves the others unchanged.
 	Update(context.Context, *ClientRequest) (*Client, error)

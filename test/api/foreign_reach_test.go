@@ -177,6 +177,9 @@ func TestAKeyLimitsATokenUnderAnyNameOfItsClient(t *testing.T) {
 		assert.Equal(t, "SANDBOX", identity.KeyType, what)
 	}
 
+	early := tokenOf("live")
+	f.answers.Store(early, object{"active": true, "token_type": "Bearer", "nbf": time.Now().Unix() + 600})
+	gate.exchangeJWT(400, early)
 	gate.exchangeJWT(200, tokenOf("live"))
 	f.Await(200, "PATCH", app, object{"enabled": false})
 	gate.exchangeJWT(400, tokenOf("live"))

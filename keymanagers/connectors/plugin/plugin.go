@@ -195,7 +195,7 @@ func fromSDKClient(r *sdk.Client, err error) (keymanagers.Client, error) {
 		RedirectURIs: r.GetRedirectUris(), Scopes: r.GetScopes(), Settings: keymanagers.Settings{},
 	}
 	for _, s := range r.GetSettings() {
-		c.Settings[s.GetName()] = s.GetValues()
+		c.Settings[s.GetName()] = append([]string{}, s.GetValues()...)
 	}
 	if len(r.GetManagement()) > 0 { // nil keeps the stored values
 		c.Management = map[string]string{}
@@ -232,8 +232,13 @@ func (c connector) Recreate(ctx context.Context, want keymanagers.Client) (keyma
 	return c.Create(ctx, want)
 }
 
+// Read returns the client as the plug-in describes it. Protobuf cannot tell an empty list from a missing one, so both count as empty.
 func (c connector) Read(ctx context.Context, client keymanagers.Client) (keymanagers.Client, error) {
-	return fromSDKClient(invoke(ctx, c, sdk.ConnectorClient.Read, c.newRequest(client), client.Secret.Reveal()))
+	found, err := fromSDKClient(invoke(ctx, c, sdk.ConnectorClient.Read, c.newRequest(client), client.Secret.Reveal()))
+	for _, list := range []*[]string{&found.GrantTypes, &found.RedirectURIs, &found.Scopes} {
+		*list = append([]string{}, *list...)
+	}
+	return found, err
 }
 
 // Update updates the client through the plug-in. If want.Name is empty, it first reads the current name,

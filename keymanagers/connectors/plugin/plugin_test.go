@@ -92,6 +92,7 @@ func TestMisbehavingPluginIsKilled(t *testing.T) {
 	got, err := read("knows the environment")
 	require.NoError(t, err)
 	assert.Empty(t, got.Name)
+	assert.Empty(t, keymanagers.Client{Scopes: []string{"pay"}}.WithAnswer(got).Scopes, "a scope that the answer lacks is gone")
 	assert.Nil(t, got.Management, "an answer without values must not replace the stored ones")
 	assert.Implements(t, (*keymanagers.Recreator)(nil), c)
 	if _, err := read("is huge"); !errors.Is(err, keymanagers.ErrBusy) && !errors.Is(err, keymanagers.ErrBadResponse) {

@@ -77,8 +77,8 @@ func newConnector5(cfg keymanagers.Config) (keymanagers.Connector, error) {
 		if isNew(m) && namesOwner {
 			m["ext_application_owner"] = owner
 		}
-		if scopes := strings.Fields(m.GetString("scope")); sendsScopes && (len(scopes) > 0 || m[applicationScopes] != nil) {
-			m[applicationScopes] = scopes
+		if scope := m.GetString("scope"); scope != "" && sendsScopes {
+			m[applicationScopes] = strings.Fields(scope)
 		}
 		delete(m, "scope")
 	}
