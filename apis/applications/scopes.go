@@ -47,8 +47,9 @@ func (s *Service) SyncScopes(ctx context.Context, v *state.View, tenant, manager
 	out := []ScopeStatus{}
 	for _, scope := range v.Scopes(tenant) {
 		status := ScopeStatus{Name: scope.GetName(), There: slices.Contains(remoteScopes, scope.GetName())}
-		isNamesake := func(remote string) bool { return strings.EqualFold(remote, scope.GetName()) } // as in a database that ignores case
-		if put && scope.GetOwner() != "" && slices.ContainsFunc(remoteScopes, isNamesake) { // or she could lift any scope's roles there
+		// A developer could lift the roles of any scope there by creating a namesake. Some servers' databases ignore case.
+		isNamesake := func(remote string) bool { return strings.EqualFold(remote, scope.GetName()) }
+		if put && scope.GetOwner() != "" && slices.ContainsFunc(remoteScopes, isNamesake) {
 			status.Detail = "it exists there already and belongs to a developer here; check its roles there"
 		} else if put {
 			err := registrar.PutScope(ctx, scope.GetName(), scope.GetDescription(), scope.GetRoles())
