@@ -133,7 +133,7 @@ type Client struct {
 	GrantTypes   []string
 	RedirectURIs []string
 	Scopes       []string
-	Settings     Settings // the vendor's application fields
+	Settings     Settings // the vendor's application fields; an update removes one that is named without values
 
 	// ApprovedBy is the administrator who requested these settings, or "" for a developer. Mapped means that
 	// the client existed before its key.

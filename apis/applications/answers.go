@@ -36,6 +36,7 @@ func takeAnswer(k *state.ApplicationKey, answer keymanagers.Client) (warnings []
 	for _, setting := range k.GetSettings() {
 		take(setting.GetName(), &setting.Values, told.Settings[setting.GetName()])
 	}
+	dropEmptySettings(k)
 	return warnings
 }
 

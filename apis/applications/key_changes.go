@@ -109,6 +109,7 @@ func (s *Service) UpdateKey(ctx context.Context, v *state.View, dev *Developer, 
 	if err := in.applyTo(next, in.Settings); err != nil {
 		return nil, err
 	}
+	noteRemovedSettings(r.key, next)
 	if !dev.Admin || !keepsScopes { // an administrator's other edits approve no scopes
 		noteAuthor(ctx, dev, r.app, next)
 	}

@@ -76,6 +76,26 @@ func (in KeyInput) completeFrom(vendor *keymanagers.Vendor, k *state.Application
 	return &in
 }
 
+// noteRemovedSettings gives next, without values, each setting that only old has. That tells another key manager's connector to
+// remove it, and takeAnswer to see whether it is gone.
+func noteRemovedSettings(old, next *state.ApplicationKey) {
+	if next.GetKeyManagerId() == 0 {
+		return
+	}
+	dropEmptySettings(next)
+	settings := clientOf("", next, &keySecrets{}).Settings
+	for _, setting := range old.GetSettings() {
+		if settings[setting.GetName()] == nil {
+			settings[setting.GetName()] = nil
+		}
+	}
+	setSettings(next, settings)
+}
+
+func dropEmptySettings(k *state.ApplicationKey) {
+	k.Settings = slices.DeleteFunc(k.Settings, func(s *state.ConnectorSetting) bool { return len(s.GetValues()) == 0 })
+}
+
 // subtractLost returns a copy of k without the values that its client no longer has, going by the key manager's answer.
 func subtractLost(vendor *keymanagers.Vendor, k *state.ApplicationKey, answer keymanagers.Client) *state.ApplicationKey {
 	now, left := clientOf("", k, &keySecrets{}).WithAnswer(answer), proto.CloneOf(k)

@@ -339,3 +339,38 @@ func TestWSO2sClientPathsGiveNothingThatAnAdministratorWithholds(t *testing.T) {
 	f.createMachine("YWJjZGVm", nil) // abcdef in base64
 	f.Expect(409, "DELETE", register+"YWJjZGVm", nil)
 }
+
+func TestASettingThatLeavesAKeyLeavesItsClientOrStaysVisible(t *testing.T) {
+	t.Parallel()
+	root := adminOf(t, apitest.StartDev(t))
+	var stored atomic.Pointer[object]
+	var merges atomic.Bool // against RFC 7592 §2.2, it keeps what an update omits
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		client := object{}
+		if old := stored.Load(); old != nil && (r.Method == http.MethodGet || merges.Load()) {
+			client = maps.Clone(*old)
+		}
+		_ = json.NewDecoder(r.Body).Decode(&client) // a read has no body
+		maps.Copy(client, object{
+			"client_id": "quiz", "client_secret": "s3cret",
+			"registration_access_token": "token", "registration_client_uri": "http://" + r.Host + "/register/quiz",
+		})
+		if strings.HasPrefix(r.URL.Path, "/register") {
+			stored.Store(&client)
+		}
+		contract.WriteJSON(w, http.StatusOK, client)
+	}))
+	t.Cleanup(server.Close)
+	root.Expect(201, "POST", "/admin/v1/key-managers", agreeableManager(server.URL, "oidc", nil))
+	app := root.createApp("Quiz")
+	key := app + "/keys/" + root.Expect(201, "POST", app+"/keys", keyRequest("oidc", "PRODUCTION")).Field("id")
+	for _, stays := range []bool{false, true} {
+		merges.Store(stays)
+		root.Expect(200, "PUT", key, object{"additional_properties": object{"jwks_uri": "https://app.example/jwks"}})
+		require.Contains(t, *stored.Load(), "jwks_uri")
+		changed := root.Expect(200, "PUT", key, object{"additional_properties": object{}}).JSON
+		for what, shown := range map[string]any{"client": stored.Load(), "key": changed["additional_properties"], "warning": changed["warnings"]} {
+			assert.Equal(t, stays, strings.Contains(apitest.ToJSON(shown), "jwks_uri"), what)
+		}
+	}
+}

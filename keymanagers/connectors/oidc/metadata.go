@@ -18,6 +18,11 @@ type Metadata map[string]any
 // Describe writes c's name, grant types, response types, redirect URIs, scopes and vendor-specific settings
 // into m. Other entries of m stay unchanged. fields gives the JSON type of each vendor-specific setting.
 func (m Metadata) Describe(c keymanagers.Client, fields []keymanagers.Field) {
+	for _, f := range fields {
+		if values, isNamed := c.Settings[f.Name]; isNamed && len(values) == 0 && !f.Fixed {
+			delete(m, f.Name) // the server removes what an update omits (RFC 7592 §2.2)
+		}
+	}
 	if c.Name != "" {
 		m["client_name"] = c.Name
 	}
