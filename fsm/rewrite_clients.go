@@ -7,6 +7,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/oauth"
 )
 
 // This file merges applications, their keys and clients in a whole restore.
@@ -107,6 +108,8 @@ func (r *rewrite) mergeClient(backup, running *state.Client) *state.Client {
 	case running.HasDocument() && (backup.HasDocument() || isNewAndEdited): // the record must match its document
 		c = cloneOf(running)
 		c.Disabled = running.GetDisabled() || backup.GetDisabled()
+	case backup == nil && running.GetId() == oauth.PortalClient: // the next visitor would create it with the defaults
+		c = cloneOf(running)
 	case isNewAndEdited && state.DocumentHost(running.GetId()) != "":
 		if !r.plan.Exact && !running.GetDisabled() {
 			r.warn("the newer client %q of the tenant %q is disabled; if you delete it, a document at that URL can take its place",

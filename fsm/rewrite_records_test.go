@@ -297,6 +297,18 @@ func TestARestoreKeepsWhatKeptRecordsName(t *testing.T) {
 		"scope a kept", "scope b kept", "scope foreign kept", "role payer kept", "scope d removed", "role unused removed")
 }
 
+func TestARestoreDoesNotTurnThePortalBackOn(t *testing.T) {
+	t.Parallel()
+	n := newBootedNode(t)
+	backup := n.snapshot()
+	portal := client("keyraft-portal")
+	portal.Disabled = true
+	n.must(&command.PutClient{Client: portal})
+	n.restoreWith(t, backup, nil)
+	kept, _ := n.View().Client("default", "keyraft-portal")
+	assert.True(t, kept.GetDisabled())
+}
+
 func TestRestoredClientInheritsNothingFromItsNamesake(t *testing.T) {
 	t.Parallel()
 	const tenant, owner = "default", state.ClientOwner + "native"

@@ -127,7 +127,7 @@ func (r *Registry) FindTokenID(ctx context.Context, v *state.View, m *state.KeyM
 
 // IsBrokenJWT reports whether we cannot read token as a JWT, although a lenient decoder would find the header and the claims of one.
 func IsBrokenJWT(token string) bool {
-	parts := strings.SplitN(token, ".", 3)
+	parts := strings.FieldsFunc(token, func(c rune) bool { return c == '.' })
 	if _, err := verify.ParseAnyAlgorithm(token); err == nil || len(parts) < 2 {
 		return false
 	}
@@ -174,9 +174,12 @@ func keepRestrictions(response map[string]any, token string) {
 				response[name] = own[name]
 			}
 		}
-		// A revocation of the token is kept only until its own exp.
-		if told, _ := json.Marshal(response["exp"]); jwt.Claims.Expires != 0 && verify.DateOf(told) > jwt.Claims.Expires {
-			response["exp"] = own["exp"]
+		// Of two dates, the stricter one counts. A later exp would outlast the token's revocation, and a later iat would escape one.
+		for name, stricter := range map[string]int{"exp": -1, "iat": -1, "nbf": +1} {
+			told, _ := json.Marshal(response[name])
+			if date := verify.DateOf(own[name]); date != 0 && cmp.Compare(date, verify.DateOf(told)) == stricter {
+				response[name] = own[name]
+			}
 		}
 		if oauth.StatusOfEmail(own, "email") == oauth.EmailUnverified && response["email_verified"] == nil {
 			response["email_verified"] = false

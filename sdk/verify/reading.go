@@ -330,6 +330,10 @@ func (c *Claims) AddNamesOf(other *Claims) {
 // TokenID returns the target by which a third party's JWT is revoked: its jti, or else a hash of its payload.
 // The signature is left out, because anyone can turn an ECDSA signature into another valid one.
 func (c *Claims) TokenID() string {
+	const maxTarget = 1024 // bytes that a revocation can name
+	if len(c.JTI) > maxTarget {
+		return outside.Hashed(c.JTI)
+	}
 	if c.JTI != "" {
 		return c.JTI
 	}

@@ -112,6 +112,7 @@ func TestAJWTThatOnlyItsServerCanVerifyKeepsItsLimitsAndItsID(t *testing.T) {
 	f.expect("", active(jwt, "HS256"), "plain")
 	f.awaitReason(gateway.Bound, gateway.Request{Token: active(f.jwt(object{"cnf": object{"jkt": strings.Repeat("A", 43)}}), "HS256")})
 	f.awaitReason(gateway.Inactive, gateway.Request{Token: active(f.jwt(object{"sub": 7}), "HS256")})
+	f.awaitReason(gateway.Inactive, gateway.Request{Token: active(strings.Replace(jwt, ".", "..", 1), "HS256")})
 	revokeAndWait(&f.Client, object{"key_manager": "world", "token": active(jwt, "HS256")})
 	f.expect(gateway.Revoked, active(jwt, "HS384"), "another text with its jti")
 
@@ -134,6 +135,28 @@ func TestAnIntrospectedTokenCountsFromItsEarlierLogin(t *testing.T) {
 		f.answers.Store(jwt, object{"active": true, "scope": "read", "auth_time": told})
 		f.expect(want, jwt, "the answer has the earlier login")
 	}
+}
+
+func TestAnIntrospectionMakesNoJWTLookNewerOrValidSooner(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	f.patch("key-managers/world", 200, `{"self_validate_jwt":false}`)
+	now := time.Now().Unix()
+	older, early := f.jwt(object{"sub": "ann", "iat": now - 100}), f.jwt(object{"nbf": now + 300})
+	f.answers.Store(older, object{"active": true, "scope": "read", "iat": now + 20})
+	f.answers.Store(early, object{"active": true, "scope": "read", "nbf": now - 100})
+	revokeAndWait(&f.Client, object{"key_manager": "world", "subject": "ann"})
+	f.expect(gateway.Revoked, older, "it was issued before the revocation")
+	f.awaitReason(gateway.NotYetValid, gateway.Request{Token: early})
+}
+
+func TestAJWTWithAVeryLongIDCanBeRevoked(t *testing.T) {
+	t.Parallel()
+	f := newEndingFixture(t, nil)
+	jwt := f.jwt(object{"jti": strings.Repeat("x", 1025)})
+	f.expect("", jwt, "before")
+	revokeAndWait(&f.Client, object{"key_manager": "world", "token": jwt})
+	f.expect(gateway.Revoked, jwt, "after")
 }
 
 func TestAnIntrospectionDoesNotProlongAJWT(t *testing.T) {
