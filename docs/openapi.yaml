@@ -8209,6 +8209,7 @@ paths:
       summary: Update a key in Keyraft and at its key manager
       description: |-
         Omitted lists keep their values. Fields omitted from `additional_properties` are reset to their defaults.
+        A mapped key, or one at another key manager, keeps them if that whole member is omitted.
         At another key manager, taking away all scopes gets 400, because that server would keep them.
         While an update is pending, only an administrator can replace it. A developer gets 409 `in_progress`.
       x-keyraft-tenanted: true

@@ -23,9 +23,9 @@ func (s *Service) checkUpdate(
 		}
 		return client, nil
 	}
-	if asked.Settings == nil && k.GetMapped() {
+	if asked.Settings == nil && (k.GetMapped() || k.GetKeyManagerId() != 0) {
 		asked.Settings = clientOf("", k, &keySecrets{}).Settings
-		if len(asked.Settings) == 0 {
+		if len(asked.Settings) == 0 && k.GetMapped() {
 			client, err := read()
 			if err != nil {
 				return nil, nil, err

@@ -429,3 +429,17 @@ func TestKeycloakShowsThatAClientHasLostItsLastGrantType(t *testing.T) {
 	require.NoError(t, err)
 	assert.Empty(t, client.WithAnswer(read).GrantTypes)
 }
+
+func TestAMappedKeycloakClientAsksForConsentAgainWhenItsExemptionIsRemoved(t *testing.T) {
+	t.Parallel()
+	r, c := startKeycloak(t)
+	client, err := c.Create(t.Context(), keymanagers.Client{
+		Name: "new", GrantTypes: []string{"authorization_code"}, Settings: keymanagers.Settings{"skip_consent": {"true"}},
+	})
+	require.NoError(t, err)
+	client.Mapped, client.Settings = true, keymanagers.Settings{"skip_consent": nil}
+	_, err = c.Update(t.Context(), client)
+	require.NoError(t, err)
+	row, _ := r.clients.Get(client.ID)
+	assert.Equal(t, true, row["consentRequired"])
+}

@@ -367,7 +367,8 @@ func TestASettingThatLeavesAKeyLeavesItsClientOrStaysVisible(t *testing.T) {
 	for _, stays := range []bool{false, true} {
 		merges.Store(stays)
 		root.Expect(200, "PUT", key, object{"additional_properties": object{"jwks_uri": "https://app.example/jwks"}})
-		require.Contains(t, *stored.Load(), "jwks_uri")
+		root.Expect(200, "PUT", key, object{})
+		require.Contains(t, *stored.Load(), "jwks_uri", "an update that does not speak of settings")
 		changed := root.Expect(200, "PUT", key, object{"additional_properties": object{}}).JSON
 		for what, shown := range map[string]any{"client": stored.Load(), "key": changed["additional_properties"], "warning": changed["warnings"]} {
 			assert.Equal(t, stays, strings.Contains(apitest.ToJSON(shown), "jwks_uri"), what)

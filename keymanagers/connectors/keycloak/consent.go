@@ -25,10 +25,10 @@ func privilegedField(_, client keymanagers.Settings) string {
 func (r *representation) protectUsers(want keymanagers.Client, current *representation) error {
 	keepsOwn := want.Mapped && !widensAccessToUsers(current.toClient(), want)
 	r.FullScope = keepsOwn && current.FullScope
-	switch choice := want.Settings.Get(skipConsent); {
-	case choice == "true":
+	switch _, isChosen := want.Settings[skipConsent]; {
+	case want.Settings.Get(skipConsent) == "true":
 		r.Consent = false
-	case choice == "" && keepsOwn:
+	case !isChosen && keepsOwn:
 		r.Consent = current.Consent
 	default:
 		// Refresh tokens and logins under way outlast the grant type that they came from.
