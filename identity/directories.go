@@ -154,6 +154,31 @@ func (r *directoryStore) verifyPassword(ctx context.Context, v *state.View, name
 	return passwordMatch{user: user}, err
 }
 
+// queryProvenUser is queryUser for a ticket or an NTLM response, which its holder may have kept since provedAt. It returns
+// errLoginsEnded if her logins were ended after that, before her account can change or come back.
+func (r *directoryStore) queryProvenUser(
+	ctx context.Context, v *state.View, provedAt time.Time, question func(*directory.Directory) (*directory.Entry, error),
+) (*state.User, error) {
+	var refusal error
+	user, err := r.queryUser(ctx, v, func(d *directory.Directory) (*directory.Entry, error) {
+		entry, err := question(d)
+		if err != nil {
+			return nil, err
+		}
+		person := userFromEntry(v, r.row, entry)
+		person.ProvedAt = max(provedAt.Unix(), 1)
+		old, err := v.User(person.Tenant, externalUserID(person))
+		if refusal = err; err == nil || errors.Is(err, state.ErrNotFound) {
+			refusal = person.checkNotEnded(v, old)
+		}
+		if refusal != nil {
+			return nil, directory.ErrRefused
+		}
+		return entry, nil
+	})
+	return user, cmp.Or(refusal, err)
+}
+
 // queryUser runs a directory query and creates or updates the local user record from the result.
 func (r *directoryStore) queryUser(
 	ctx context.Context, v *state.View, question func(*directory.Directory) (*directory.Entry, error),

@@ -165,7 +165,10 @@ func (n *NTLM) verifyResponse(
 		return nil, err
 	}
 	byName := func(d *directory.Directory) (*directory.Entry, error) { return d.ByName(ctx, a.User) }
-	user, err := (&directoryStore{n.Users, s}).queryUser(ctx, v, byName)
+	user, err := (&directoryStore{n.Users, s}).queryProvenUser(ctx, v, time.UnixMilli(c.Made), byName)
+	if errors.Is(err, errLoginsEnded) {
+		return refuse("the user's logins were ended after the challenge was given")
+	}
 	if errors.Is(err, errUnknownUser) || errors.Is(err, errBadCredentials) {
 		return refuse("the user store rejects the user")
 	}

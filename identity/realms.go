@@ -110,10 +110,12 @@ func (r *Realms) Accept(ctx context.Context, v *state.View, tenant, realm string
 // checkTicketTime refuses a ticket if its user's logins were ended after authTime, in Unix seconds.
 func checkTicketTime(v *state.View, user *state.User, authTime int64) error {
 	if authTime < v.SessionsAfter(user)/1000 {
-		return errTicket.Because("the user's logins were ended after she had signed in to her domain")
+		return errLoginsEnded
 	}
 	return nil
 }
+
+var errLoginsEnded = errTicket.Because("the user's logins were ended after she had signed in to her domain")
 
 // clusterNow returns the later of this node's local time and the time recorded in the replicated state.
 func (u *Users) clusterNow(v *state.View) time.Time {
@@ -192,7 +194,8 @@ func (r *Realms) userForTicket(ctx context.Context, v *state.View, row *state.Ke
 	if !ok {
 		return nil, errTicket.Because("the realm's user store was removed")
 	}
-	user, err := (&directoryStore{r.Users, s}).queryUser(ctx, v, func(d *directory.Directory) (*directory.Entry, error) {
+	store := &directoryStore{r.Users, s}
+	user, err := store.queryProvenUser(ctx, v, t.AuthTime, func(d *directory.Directory) (*directory.Entry, error) {
 		e, err := d.ByName(ctx, t.Name)
 		if err == nil && !isTicketOf(e, t) {
 			return nil, fmt.Errorf("%w: the ticket belongs to another account with this or a similar name", directory.ErrRefused)
@@ -202,7 +205,7 @@ func (r *Realms) userForTicket(ctx context.Context, v *state.View, row *state.Ke
 	switch {
 	case errors.Is(err, errUnknownUser) || errors.Is(err, errBadCredentials):
 		return nil, errTicket.Because("the user store rejects the user of a Kerberos ticket")
-	case errors.Is(err, ErrTooManyGroups):
+	case errors.Is(err, ErrTooManyGroups), errors.Is(err, errLoginsEnded):
 		return nil, err
 	case err != nil:
 		return nil, errDirectory

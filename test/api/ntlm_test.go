@@ -9,12 +9,14 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/keyraft/keyraft/test/testutil/testpeer"
 	"github.com/keyraft/keyraft/test/testutil/testsuite"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 // TestActiveDirectory signs in users of a Samba domain with a password, Kerberos and
@@ -111,6 +113,19 @@ func TestActiveDirectory(t *testing.T) {
 	d.RunTool(t, "user", "enable", "alice")
 	back := testpeer.NewNTLMClient(t, d.Name, "alice", phrase)
 	got = ask(200, back.AuthenticateMessage(t, s.ntlmChallenge(back.NegotiateMessage(t))))
+
+	// What bob has prepared before his logins end is worth nothing afterwards.
+	for _, ending := range []string{"/logins", ""} {
+		d.SignIn(t, "bob", "10m")
+		bob := who(s.webToken(200, "grant_type", "kerberos", "kerberos_realm", d.Realm, "kerberos_token", d.Token(t), "scope", "openid"))
+		held := testpeer.NewNTLMClient(t, d.Name, "bob", phrase)
+		answer = held.AuthenticateMessage(t, s.ntlmChallenge(held.NegotiateMessage(t)))
+		second := time.Now().Unix()
+		testwait.Until(t, "the next second", func() bool { return time.Now().Unix() > second })
+		require.Less(t, s.Send("DELETE", "/admin/v1/users/"+bob+ending, nil).Status, 300)
+		ask(400, answer)
+		s.webToken(400, "grant_type", "kerberos", "kerberos_realm", d.Realm, "kerberos_token", d.Token(t), "scope", "openid")
+	}
 
 	// A recreated account is a different user, and the old ticket does not apply to it.
 	ticket := func(status int) {
