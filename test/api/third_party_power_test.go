@@ -370,7 +370,8 @@ func TestASettingThatLeavesAKeyLeavesItsClientOrStaysVisible(t *testing.T) {
 		root.Expect(200, "PUT", key, object{})
 		require.Contains(t, *stored.Load(), "jwks_uri", "an update that does not speak of settings")
 		changed := root.Expect(200, "PUT", key, object{"additional_properties": object{}}).JSON
-		for what, shown := range map[string]any{"client": stored.Load(), "key": changed["additional_properties"], "warning": changed["warnings"]} {
+		places := map[string]any{"client": stored.Load(), "key": changed["additional_properties"], "warning": changed["warnings"]}
+		for what, shown := range places {
 			assert.Equal(t, stays, strings.Contains(apitest.ToJSON(shown), "jwks_uri"), what)
 		}
 	}
