@@ -186,10 +186,13 @@ func (k *kubelet) exec(i int, args string) (string, error) {
 	return try(k.commandIn(i, env, strings.Fields(args))...)
 }
 
-// replaceAdminToken follows the chart's notes, after which no pod holds a valid admin token.
-func (k *kubelet) replaceAdminToken() {
+// replaceAdminToken follows the chart's notes, after which no pod holds a valid admin token. It first waits for
+// the given pods, because deleting the token would end the join token of a pod that is still joining.
+func (k *kubelet) replaceAdminToken(pods ...int) {
 	const flags = " --output json --token-file /var/lib/keyraft/admin.token"
-	k.awaitProbes(0)
+	for _, i := range pods {
+		k.awaitProbes(i)
+	}
 	answer, err := k.exec(0, "operator admin-token create --name ops"+flags)
 	check(k.t, err)
 	var created struct{ Token string }
@@ -254,8 +257,7 @@ func TestPodsOfOptionalParts(t *testing.T) {
 	const voter, gateway, nonVoter = 0, 1, 2
 	leader := k.startPod(voter)
 	k.startPod(nonVoter)
-	k.replaceAdminToken()
-	k.awaitProbes(nonVoter)
+	k.replaceAdminToken(voter, nonVoter)
 	members, err := k.exec(nonVoter, "operator members --output json")
 	check(t, err)
 	wantText(t, members, `"nonvoter"`, `"eu"`, `"us"`)
@@ -294,7 +296,7 @@ func testPods(t *testing.T, older, newer dist) {
 	}
 	k.apply(older)
 	pods := []*process{k.startPod(0), k.startPod(1), k.startPod(2)}
-	k.replaceAdminToken()
+	k.replaceAdminToken(0, 1, 2)
 	k.awaitVoters(older.version)
 	programs := strings.Fields(run(t, "find", k.roots[0], "-type", "f", "-perm", "/111", "!", "-name", "ld-linux*", "-printf", "%P\n"))
 	if slices.Sort(programs); !slices.Equal(programs, []string{"usr/bin/keyraft", "usr/bin/keyraft-signer"}) {
