@@ -88,9 +88,14 @@ CLUSTER_PACKAGES = ./test/cluster ./test/e2e ./test/e2e/upgrade ./test/sim
 # Tests spend much of their time waiting, so more of them run at once than a small machine has cores.
 PARALLEL ?= 8
 
+# AREA=saml chooses one area of test/api.
+ifdef AREA
+AREA_TESTS := $(or $(shell tools/area.sh '$(AREA)'),$(error unknown AREA))
+endif
+
 test: PACKAGES = $(filter-out $(shell $(GO) list $(CLUSTER_PACKAGES)),$(shell $(GO) list ./...))
-test: build ## run the quick tests, which need only Go; PACKAGES=./fsm chooses some, GOFLAGS=-count=1 ignores cached results
-	@$(GOTEST) -timeout 30m -parallel $(PARALLEL) $(PACKAGES)
+test: build ## run the quick tests, which need only Go; PACKAGES=./fsm or AREA=saml chooses some, GOFLAGS=-count=1 ignores cached results
+	@$(GOTEST) -timeout 30m -parallel $(PARALLEL) $(if $(AREA),-run '$(AREA_TESTS)' ./test/api,$(PACKAGES))
 
 cluster-test: build ## run the tests of whole clusters, in one process and as real processes
 	$(GOTEST) -timeout 30m -parallel $(PARALLEL) -p 1 $(CLUSTER_PACKAGES)

@@ -89,7 +89,7 @@ func (h *openAPISuite) checkFederation() {
 }
 
 // needsExternalLogin reports whether an operation succeeds only during an external login.
-// federation_test.go and signals_test.go cover these operations.
+// federation_test.go and federation_signals_test.go cover these operations.
 func needsExternalLogin(id string) bool {
 	return slices.Contains([]string{
 		"leaveForProvider", "returnFromProvider", "loginEndedElsewhere", "returnFromLogout", "connectAccount",
