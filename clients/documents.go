@@ -312,8 +312,8 @@ func (a *Authenticator) authenticateByURL(ctx context.Context, v *state.View, r 
 		return Authenticated{}, err
 	}
 	// Each accepted assertion is a write, and anybody can publish a key.
-	isStranger := c.assertion != nil && found.Client.GetGeneration() == 0
-	if now := a.cfg.Now(); isStranger &&
+	isUnknown := c.assertion != nil && found.Client.GetGeneration() == 0
+	if now := a.cfg.Now(); isUnknown &&
 		(d.assertions.Add(now, "", d.address(ctx)) > maxAssertionsPerAddress || d.assertions.Add(now, r.Tenant, "") > maxAssertionsPerTenant) {
 		return Authenticated{}, errDocumentBusy
 	}

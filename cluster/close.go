@@ -36,7 +36,7 @@ func (n *Node) prepareStop(ctx context.Context) {
 	if voters, err := n.group.voters(); err == nil && len(voters) > 1 && n.group.isLeader() {
 		ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 		defer cancel()
-		if err := n.handover.transferTo(ctx, ""); err != nil {
+		if err := n.transferrer.transferTo(ctx, ""); err != nil {
 			n.log.Warn("leadership could not be handed over before the stop", "error", err)
 		}
 	}

@@ -17,12 +17,12 @@ import (
 // leader starts each term that this node wins, and runs the jobs until the term ends.
 type leader struct {
 	*env
-	clock      *clock.Clock
-	group      *group
-	batcher    *batcher
-	writer     *writer
-	handover   *handover
-	timekeeper *timekeeper
+	clock       *clock.Clock
+	group       *group
+	batcher     *batcher
+	writer      *writer
+	transferrer *transferrer
+	timekeeper  *timekeeper
 
 	jobs         func() []Job
 	failedStarts atomic.Int32
@@ -146,7 +146,7 @@ func (l *leader) startTerm(ctx context.Context) (uint64, error) {
 		if time.Now().After(deadline) {
 			return 0, err
 		}
-		if errors.Is(err, raft.ErrLeadershipTransferInProgress) && time.Now().After(begun.Add(l.handover.transferPatience())) {
+		if errors.Is(err, raft.ErrLeadershipTransferInProgress) && time.Now().After(begun.Add(l.transferrer.transferPatience())) {
 			l.cfg.Fatal(errTransferStuck)
 			return 0, err
 		}
@@ -175,7 +175,7 @@ func (l *leader) stepDown(ctx context.Context) {
 		l.cfg.Fatal(errors.New("this node was elected twice and could not commit either time: check its disk; another node takes over"))
 		return
 	}
-	if err := l.handover.resign(ctx, ""); err != nil {
+	if err := l.transferrer.resign(ctx, ""); err != nil {
 		l.log.Warn("leadership could not be handed over", "error", err)
 	}
 }
@@ -191,9 +191,9 @@ func (n *Node) leaderJobs() []Job {
 		{Name: "gossip-keys", Every: time.Second, Run: n.gossiper.gossipKeyJob},
 		{Name: "rotate-ca", Every: 2 * followCAEvery, Run: n.certificates.rotateCAJob},
 		{Name: "renew-snapshot", Every: time.Second, Run: n.snapshotter.renewSnapshotJob},
-		{Name: "disk-space", Every: time.Second, Run: n.handover.diskSpaceJob},
-		{Name: "hand-over", Every: time.Second, Run: n.handover.handOverJob},
-		n.handover.newRegionJob(),
+		{Name: "disk-space", Every: time.Second, Run: n.transferrer.diskSpaceJob},
+		{Name: "transfer-leadership", Every: time.Second, Run: n.transferrer.transferJob},
+		n.transferrer.newRegionJob(),
 		{Name: "dead-voters", Every: time.Second, Run: n.membership.demoteDeadJob},
 	}, n.cfg.Jobs...)
 }

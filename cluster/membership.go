@@ -32,12 +32,12 @@ const (
 // membership adds, promotes and removes members, and keeps this node's own record up to date.
 type membership struct {
 	*env
-	group    *group
-	writer   *writer
-	handover *handover
-	gossiper *gossiper
-	removal  *removal
-	locator  *locator
+	group       *group
+	writer      *writer
+	transferrer *transferrer
+	gossiper    *gossiper
+	removal     *removal
+	locator     *locator
 
 	healthySince sync.Map // raft.ServerID → time.Duration
 	// voting is full while a node is promoted, or demoted and removed. Its holder waits for other nodes, and a
@@ -138,7 +138,7 @@ func (m *membership) changeAsLeader(ctx context.Context, req *peer.ChangeRequest
 		if req.GetNodeId() == m.id.NodeID {
 			return nil // already the leader; this may be a retry
 		}
-		return m.handover.transferTo(ctx, req.GetNodeId())
+		return m.transferrer.transferTo(ctx, req.GetNodeId())
 	default:
 		return member.Refuse(member.Invalid, "unknown_change", "unknown change %q", req.GetKind())
 	}

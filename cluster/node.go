@@ -17,7 +17,7 @@
 //   - The node and its parts: node, env, group, open, close, stores, reconcile, adapter, identity and sealing.
 //   - Writes: propose, queue, gather, batcher, forward, commits and fastwait.
 //   - Reads: readindex, quorum, freshness, age and outage.
-//   - The leader: leader, leadership, handover, regions and timekeeper.
+//   - The leader: leader, leadership, transfer, regions and timekeeper.
 //   - Members: bootstrap, join*, admission, announce, membership, removed, heal, addresses, search and contacts.
 //   - Talking to other nodes: server, peers, wire, gossip*, and the certificates in authority and renew.
 //   - Snapshots and backups: snapshot*, backup*, safety_backup and restore_commit.
@@ -156,7 +156,7 @@ type Node struct {
 	batcher      *batcher
 	forwarder    *forwarder
 	writer       *writer
-	handover     *handover
+	transferrer  *transferrer
 	timekeeper   *timekeeper
 	snapshotter  *snapshotter
 	scrubber     *scrubber
@@ -204,11 +204,11 @@ func newNode(cfg Config) *Node {
 		env: e, space: n.space, group: n.group, batcher: n.batcher, forwarder: n.forwarder,
 		units: units{new(sync.Pool)},
 	}
-	n.handover = &handover{env: e, space: n.space, health: n.health, group: n.group, batcher: n.batcher}
+	n.transferrer = &transferrer{env: e, space: n.space, health: n.health, group: n.group, batcher: n.batcher}
 	n.timekeeper = &timekeeper{
-		env: e, clock: n.clock, space: n.space, group: n.group, reader: n.reader, batcher: n.batcher, handover: n.handover,
+		env: e, clock: n.clock, space: n.space, group: n.group, reader: n.reader, batcher: n.batcher, transferrer: n.transferrer,
 	}
-	n.snapshotter = &snapshotter{env: e, space: n.space, group: n.group, folder: n.folder, handover: n.handover}
+	n.snapshotter = &snapshotter{env: e, space: n.space, group: n.group, folder: n.folder, transferrer: n.transferrer}
 	n.scrubber = &scrubber{
 		env: e, group: n.group, folder: n.folder, integrity: n.integrity, batcher: n.batcher, snapshotter: n.snapshotter,
 	}
@@ -222,14 +222,14 @@ func newNode(cfg Config) *Node {
 	}
 	n.locator = &locator{env: e, group: n.group, integrity: n.integrity, reader: n.reader, removal: n.removal}
 	n.membership = &membership{
-		env: e, group: n.group, writer: n.writer, handover: n.handover, gossiper: n.gossiper, removal: n.removal, locator: n.locator,
+		env: e, group: n.group, writer: n.writer, transferrer: n.transferrer, gossiper: n.gossiper, removal: n.removal, locator: n.locator,
 		voting: make(chan struct{}, 1),
 	}
 	n.admission = &admission{
 		env: e, clock: n.clock, group: n.group, reader: n.reader, writer: n.writer, certificates: n.certificates, removal: n.removal,
 	}
 	n.leader = &leader{
-		env: e, clock: n.clock, group: n.group, batcher: n.batcher, writer: n.writer, handover: n.handover, timekeeper: n.timekeeper,
+		env: e, clock: n.clock, group: n.group, batcher: n.batcher, writer: n.writer, transferrer: n.transferrer, timekeeper: n.timekeeper,
 		jobs: n.leaderJobs,
 	}
 	return n

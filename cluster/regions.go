@@ -37,7 +37,7 @@ func (e *env) regionRank(id string) int {
 
 // listSuccessors returns the other voters that answer and have caught up, the best leader first. Ready voters
 // come first. Then the preferred regions decide, then this leader's own region, and then the longer log.
-func (h *handover) listSuccessors(ctx context.Context, wanted func(id string) bool) ([]*peer.StatusAnswer, error) {
+func (h *transferrer) listSuccessors(ctx context.Context, wanted func(id string) bool) ([]*peer.StatusAnswer, error) {
 	voters, err := h.group.voters()
 	if err != nil {
 		return nil, err
@@ -67,7 +67,7 @@ func trueFirst(a, b bool) int {
 
 // newRegionJob returns the job that moves the leadership to a better region, once a voter there has been fit to
 // lead for Config.LeaderHold without a break (ADR 11). Each term needs a new job.
-func (h *handover) newRegionJob() Job {
+func (h *transferrer) newRegionJob() Job {
 	hold := h.cfg.LeaderHold
 	var fitSince map[string]time.Time // by process, so that a restart begins anew
 	return Job{Name: "leader-region", Every: time.Second, Run: func(ctx context.Context) error {
@@ -94,14 +94,14 @@ func (h *handover) newRegionJob() Job {
 }
 
 // isFitToLead reports whether a voter's status shows none of the reasons for which a leader hands over.
-func (h *handover) isFitToLead(s *peer.StatusAnswer) bool {
+func (h *transferrer) isFitToLead(s *peer.StatusAnswer) bool {
 	follows := s.GetTerm() == h.group.raft.CurrentTerm() && s.GetLeaderSilentMs() == 0
 	hasGoodDisk := s.GetLogWriteMs() < slowWrite.Milliseconds() && !h.space.HasLessSpace(s.GetNodeId())
 	return s.GetReady() && follows && hasGoodDisk
 }
 
 // askCandidacy reports whether a voter agrees to lead.
-func (h *handover) askCandidacy(ctx context.Context, id string) (agrees bool) {
+func (h *transferrer) askCandidacy(ctx context.Context, id string) (agrees bool) {
 	ctx, cancel := context.WithTimeout(ctx, 2*statusTimeout) // the voter waits for the others in turn
 	defer cancel()
 	return h.group.askJSON(ctx, id, topicCandidacy, h.cfg.LeaderRegions, &agrees) == nil && agrees
@@ -109,7 +109,7 @@ func (h *handover) askCandidacy(ctx context.Context, id string) (agrees bool) {
 
 // answerCandidacy says whether this node would win an election and then stay the leader. body holds the leader's
 // preferred regions: nodes with different lists could hand over in circles.
-func (h *handover) answerCandidacy(ctx context.Context, _ string, body []byte) ([]byte, error) {
+func (h *transferrer) answerCandidacy(ctx context.Context, _ string, body []byte) ([]byte, error) {
 	var preferred []string
 	if err := json.Unmarshal(body, &preferred); err != nil {
 		return nil, err

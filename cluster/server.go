@@ -102,7 +102,7 @@ func (n *Node) topicHandler(name string) Topic {
 	case topicContacts:
 		return n.group.answerContacts
 	case topicCandidacy:
-		return n.handover.answerCandidacy
+		return n.transferrer.answerCandidacy
 	case topicLeft:
 		return n.answerLeft
 	case topicCopy:

@@ -25,10 +25,10 @@ const (
 // snapshotter decides when raft takes a snapshot.
 type snapshotter struct {
 	*env
-	space    *space.Guard
-	group    *group
-	folder   *folder
-	handover *handover
+	space       *space.Guard
+	group       *group
+	folder      *folder
+	transferrer *transferrer
 }
 
 // snapshotLoop takes a snapshot when the raft log has grown by enough bytes. The threshold grows with the
@@ -105,7 +105,7 @@ func (s *snapshotter) renewSnapshotJob(ctx context.Context) error {
 		err = s.folder.checkNewestSnapshot(true)
 	}
 	if err != nil && ctx.Err() == nil {
-		return errors.Join(fmt.Errorf("replace a damaged snapshot: %w; check this node's disk", err), s.handover.resign(ctx, ""))
+		return errors.Join(fmt.Errorf("replace a damaged snapshot: %w; check this node's disk", err), s.transferrer.resign(ctx, ""))
 	}
 	return nil
 }

@@ -19,20 +19,20 @@ const (
 	// clockInterval is how often a node reads the clock of each voter. clockTimeout limits one reading.
 	clockInterval = time.Second
 	clockTimeout  = 10 * time.Second
-	// handOverAfter is how long a leader's clock must be wrong before the leader hands over. The delay lets
+	// transferAfter is how long a leader's clock must be wrong before the leader hands over. The delay lets
 	// new readings arrive, in case all clocks were corrected together.
-	handOverAfter = 1500 * time.Millisecond
+	transferAfter = 1500 * time.Millisecond
 )
 
 // timekeeper reads the voters' clocks. On the leader, it keeps the cluster time close to the time on which they agree.
 type timekeeper struct {
 	*env
-	clock    *clock.Clock
-	space    *space.Guard
-	group    *group
-	reader   *reader
-	batcher  *batcher
-	handover *handover
+	clock       *clock.Clock
+	space       *space.Guard
+	group       *group
+	reader      *reader
+	batcher     *batcher
+	transferrer *transferrer
 }
 
 // clockLoop reads the clock of each voter, and logs when the time becomes wrong or right again. It needs no
@@ -142,10 +142,10 @@ func (t *timekeeper) newClockJob() Job {
 		if r := t.clock.Read(); !r.IsWrong() || r.Jumped {
 			rightAt = now
 		}
-		if now-rightAt < handOverAfter {
+		if now-rightAt < transferAfter {
 			return t.advanceClock(now - time.Duration(t.progress.last.Load()))
 		}
 		rightAt = now
-		return t.handover.handOverToReady(ctx)
+		return t.transferrer.transferToReady(ctx)
 	}}
 }

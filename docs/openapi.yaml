@@ -2815,6 +2815,7 @@ paths:
       operationId: wso2KeyManagers
       tags: [Gateway]
       summary: List key managers without their credentials (WSO2 gateway format)
+      description: Covers only tenants with `wso2_gateways`.
       security: [{gatewayCredential: []}, {userAndGateway: []}]
       parameters:
         - $ref: '#/components/parameters/WSO2Tenant'
@@ -2834,8 +2835,8 @@ paths:
       tags: [Gateway]
       summary: List active revocations of tokens, users and clients (WSO2 gateway format)
       description: |-
-        Without a tenant, it covers all tenants of the credential. The end of an application, or of all tokens, is listed for each
-        client. The server streams the whole list, with no size limit. It sends at most 16 of these responses at the same time.
+        Without a tenant, it covers all of the credential's tenants that have `wso2_gateways`. The end of an application, or of all
+        tokens, is listed for each client. The server streams the whole list, with no size limit. It sends at most 16 of these responses at the same time.
       security: [{gatewayCredential: []}, {userAndGateway: []}]
       parameters:
         - $ref: '#/components/parameters/WSO2Tenant'
@@ -2854,6 +2855,7 @@ paths:
       operationId: wso2APIs
       tags: [Gateway]
       summary: List up to 10,000 registered APIs (WSO2 gateway format)
+      description: Covers only tenants with `wso2_gateways`.
       security: [{gatewayCredential: []}, {userAndGateway: []}]
       parameters:
         - $ref: '#/components/parameters/WSO2Tenant'
@@ -2872,6 +2874,7 @@ paths:
       operationId: wso2Scopes
       tags: [Gateway]
       summary: List scopes and their roles (WSO2 gateway format)
+      description: Covers only tenants with `wso2_gateways`.
       security: [{gatewayCredential: []}, {userAndGateway: []}]
       parameters:
         - $ref: '#/components/parameters/WSO2Tenant'
@@ -12620,7 +12623,7 @@ components:
         issued_before: {type: integer, format: int64, minimum: 0, description: Limits the revocation to tokens issued (iat) and sessions started at or before this time}
         key_manager: {type: string, description: 'The key manager that the token, client or subject belongs to; by default the built-in one. At a global key manager, the revocation counts in this tenant, or in all if an operator sends it in the tenant `default`'}
       additionalProperties: false
-    Ending:
+    ExternalRevocation:
       type: object
       required: [key_manager, kind]
       properties:
@@ -12651,8 +12654,8 @@ components:
         seq: {type: integer, format: int64, description: Position in the event log. The revocation covers tokens issued at a lower head}
         head: {type: integer, format: int64}
         found: {$ref: '#/components/schemas/Found'}
-        ended: {type: array, items: {$ref: '#/components/schemas/Ending'}, description: What ends at other key managers}
-        not_ended: {type: array, items: {$ref: '#/components/schemas/Ending'}, description: What cannot be ended there. A receipt is then not complete}
+        ended: {type: array, items: {$ref: '#/components/schemas/ExternalRevocation'}, description: What ends at other key managers}
+        not_ended: {type: array, items: {$ref: '#/components/schemas/ExternalRevocation'}, description: What cannot be ended there. A receipt is then not complete}
         warnings: {type: array, items: {type: string}}
         receipt: {type: array, items: {$ref: '#/components/schemas/Confirmation'}}
         complete: {type: boolean, description: "Every recorded gateway process has confirmed the revocation, has signed off or has closed, and none may have a connection of the tokens open, and `not_ended` is empty"}
@@ -12705,8 +12708,8 @@ components:
         users: {$ref: '#/components/schemas/Party'}
         sessions: {type: integer, description: The user's sessions that would end}
         refresh_tokens: {type: integer, description: Refresh tokens that would be revoked}
-        ended: {type: array, items: {$ref: '#/components/schemas/Ending'}, description: What ends at other key managers}
-        not_ended: {type: array, items: {$ref: '#/components/schemas/Ending'}, description: What cannot be ended there. A receipt is then not complete}
+        ended: {type: array, items: {$ref: '#/components/schemas/ExternalRevocation'}, description: What ends at other key managers}
+        not_ended: {type: array, items: {$ref: '#/components/schemas/ExternalRevocation'}, description: What cannot be ended there. A receipt is then not complete}
         warnings: {type: array, items: {type: string}}
         owned_apis: {$ref: '#/components/schemas/Party'}
         suspends:
@@ -12716,8 +12719,8 @@ components:
           properties:
             count: {type: integer}
             names: {type: array, maxItems: 20, items: {type: string}}
-            ended: {type: array, items: {$ref: '#/components/schemas/Ending'}, description: What that ends at other key managers}
-            not_ended: {type: array, items: {$ref: '#/components/schemas/Ending'}}
+            ended: {type: array, items: {$ref: '#/components/schemas/ExternalRevocation'}, description: What that ends at other key managers}
+            not_ended: {type: array, items: {$ref: '#/components/schemas/ExternalRevocation'}}
             warnings: {type: array, items: {type: string}}
         complete: {type: boolean, description: 'If false, the actual numbers may be higher'}
     Party:
@@ -13919,8 +13922,8 @@ components:
       type: object
       description: What revoking the tokens of a key has done. It has a receipt if one was requested
       properties:
-        ended: {type: array, items: {$ref: '#/components/schemas/Ending'}, description: What ends at another key manager}
-        not_ended: {type: array, items: {$ref: '#/components/schemas/Ending'}, description: What cannot be ended there}
+        ended: {type: array, items: {$ref: '#/components/schemas/ExternalRevocation'}, description: What ends at another key manager}
+        not_ended: {type: array, items: {$ref: '#/components/schemas/ExternalRevocation'}, description: What cannot be ended there}
         warnings: {type: array, items: {type: string}}
         error: {type: string, description: 'After a leak: why tokens may still be valid, although the secret is new'}
         seq: {type: integer, format: int64}
@@ -14587,8 +14590,8 @@ components:
         disabled: {type: integer, description: How many accounts this request has disabled}
         seq: {type: integer, format: int64}
         head: {type: integer, format: int64}
-        ended: {type: array, items: {$ref: '#/components/schemas/Ending'}}
-        not_ended: {type: array, items: {$ref: '#/components/schemas/Ending'}}
+        ended: {type: array, items: {$ref: '#/components/schemas/ExternalRevocation'}}
+        not_ended: {type: array, items: {$ref: '#/components/schemas/ExternalRevocation'}}
         warnings: {type: array, items: {type: string}}
         receipt: {type: array, items: {$ref: '#/components/schemas/Confirmation'}}
         complete: {type: boolean}
@@ -14915,6 +14918,8 @@ components:
         dpop_bound_access_tokens: {type: boolean, nullable: true, description: 'Requires DPoP from all clients, except clients that bind their tokens to a certificate'}
         wso2_compatibility: {type: boolean, nullable: true, description: 'Enables features that only WSO2 clients need, such as old paths, revocation headers and `aut` in introspection. docs/guides/migrate/from-wso2.md lists them'}
         session_management: {type: boolean, nullable: true, description: 'Enables `session_state` and the `check_session_iframe` of OpenID Connect Session Management'}
+        wso2_gateways: {type: boolean, nullable: true, description: "Preview. Lets WSO2's own gateways load the tenant's lists under `/internal/data/v1`"}
+        id_jag: {type: boolean, nullable: true, description: Preview. Lets the tenant issue and accept ID-JAGs}
         remember_me: {type: string, nullable: true, description: 'Whether a user stays signed in after she has closed her browser: `off` (the default), `ask` with a checkbox, or `always`'}
         client_id_metadata_documents: {$ref: '#/components/schemas/ClientDocumentPolicy'}
         operates_cluster: {type: boolean, nullable: true, description: "Lets the tenant's administrators operate the whole cluster with the scope `keyraft:cluster`. Applies only to the default tenant. Only operators can change it"}
@@ -14972,6 +14977,8 @@ components:
         dpop_bound_access_tokens: {type: boolean, nullable: true, description: 'Requires DPoP from all clients, except clients that bind their tokens to a certificate'}
         wso2_compatibility: {type: boolean, nullable: true, description: 'Enables features that only WSO2 clients need, such as old paths, revocation headers and `aut` in introspection. docs/guides/migrate/from-wso2.md lists them'}
         session_management: {type: boolean, nullable: true, description: 'Enables `session_state` and the `check_session_iframe` of OpenID Connect Session Management'}
+        wso2_gateways: {type: boolean, nullable: true, description: "Preview. Lets WSO2's own gateways load the tenant's lists under `/internal/data/v1`"}
+        id_jag: {type: boolean, nullable: true, description: Preview. Lets the tenant issue and accept ID-JAGs}
         remember_me: {type: string, nullable: true, description: 'Whether a user stays signed in after she has closed her browser: `off` (the default), `ask` with a checkbox, or `always`'}
         client_id_metadata_documents: {$ref: '#/components/schemas/ClientDocumentPolicy'}
         operates_cluster: {type: boolean, nullable: true, description: "Lets the tenant's administrators operate the whole cluster with the scope `keyraft:cluster`. Applies only to the default tenant. Only operators can change it"}
@@ -15037,6 +15044,8 @@ components:
         dpop_bound_access_tokens: {type: boolean, nullable: true, description: 'Requires DPoP from all clients, except clients that bind their tokens to a certificate'}
         wso2_compatibility: {type: boolean, nullable: true, description: 'Enables features that only WSO2 clients need, such as old paths, revocation headers and `aut` in introspection. docs/guides/migrate/from-wso2.md lists them'}
         session_management: {type: boolean, nullable: true, description: 'Enables `session_state` and the `check_session_iframe` of OpenID Connect Session Management'}
+        wso2_gateways: {type: boolean, nullable: true, description: "Preview. Lets WSO2's own gateways load the tenant's lists under `/internal/data/v1`"}
+        id_jag: {type: boolean, nullable: true, description: Preview. Lets the tenant issue and accept ID-JAGs}
         remember_me: {type: string, nullable: true, description: 'Whether a user stays signed in after she has closed her browser: `off` (the default), `ask` with a checkbox, or `always`'}
         client_id_metadata_documents: {$ref: '#/components/schemas/ClientDocumentPolicy'}
         operates_cluster: {type: boolean, nullable: true, description: "Lets the tenant's administrators operate the whole cluster with the scope `keyraft:cluster`. Applies only to the default tenant. Only operators can change it"}
@@ -15087,6 +15096,8 @@ components:
         dpop_bound_access_tokens: {type: boolean}
         wso2_compatibility: {type: boolean}
         session_management: {type: boolean}
+        wso2_gateways: {type: boolean}
+        id_jag: {type: boolean}
         remember_me: {type: string, description: 'Whether a user stays signed in after she has closed her browser: `off` (the default), `ask` with a checkbox, or `always`'}
         client_id_metadata_documents: {$ref: '#/components/schemas/ClientDocumentPolicy'}
         operates_cluster: {type: boolean}
@@ -15175,6 +15186,8 @@ components:
         dpop_bound_access_tokens: {type: boolean}
         wso2_compatibility: {type: boolean}
         session_management: {type: boolean}
+        wso2_gateways: {type: boolean}
+        id_jag: {type: boolean}
         remember_me: {type: string, description: 'Whether a user stays signed in after she has closed her browser: `off` (the default), `ask` with a checkbox, or `always`'}
         client_id_metadata_documents: {$ref: '#/components/schemas/ClientDocumentPolicy'}
         operates_cluster: {type: boolean}

@@ -284,12 +284,12 @@ func (s step) stopUserAgents(c *command.StopUserAgents) (r command.Result, err e
 	if names == nil {
 		names = s.assertedNamesOf(c.GetTenant(), c.GetUser())
 	}
-	s.stopNames(c.GetTenant(), names, state.AssertedName.StopLink, 0)
+	s.stopNames(c.GetTenant(), names, state.AssertedName.StopMarker, 0)
 	for _, name := range names {
-		s.recordRevocation(&state.Event{Tenant: c.GetTenant(), Kind: state.LinkKind, Target: name.Link(), ExpiresAt: until})
+		s.recordRevocation(&state.Event{Tenant: c.GetTenant(), Kind: state.MarkerKind, Target: name.Marker(), ExpiresAt: until})
 	}
 	for _, subject := range subjects {
-		s.stopAssertions(c.GetTenant(), state.StopLink(subject), 0)
+		s.stopAssertions(c.GetTenant(), state.StopMarker(subject), 0)
 		if r.Seq, err = s.revokeAll(&state.Event{Tenant: c.GetTenant(), Kind: "subject", Target: subject, ExpiresAt: until}); err != nil {
 			return command.Result{}, err
 		}

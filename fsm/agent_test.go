@@ -32,8 +32,8 @@ func childCommand(parent *state.Client, id string, generation uint64) *command.P
 }
 
 func linkCommand(tenant, issuer string) *command.Consume {
-	id, expires := state.LinkedIssuerRecord(issuer, seconds(0))
-	return &command.Consume{Tenant: tenant, ValueKind: state.LinkedIssuerKind, Id: id, ExpiresAt: expires}
+	id, expires := state.UsedIssuerRecord(issuer, seconds(0))
+	return &command.Consume{Tenant: tenant, ValueKind: state.UsedIssuerKind, Id: id, ExpiresAt: expires}
 }
 
 func (n *testNode) childOf(parent, id string) *command.PutAgent {
@@ -228,7 +228,7 @@ func TestLinksAreRevokedOnlyWhereTheyExist(t *testing.T) {
 		n.must(&command.Revoke{Tenant: tt.by, KeyManager: m.GetName(), TargetKind: "token", Target: "j", ExpiresAt: seconds(600)})
 		got := ""
 		for _, tenant := range n.View().Tenants() {
-			if _, ok := n.View().Revocation(tenant.GetId(), "", state.LinkKind, state.SourceLink(m.GetIssuer(), "token", "j"), 0); ok {
+			if _, ok := n.View().Revocation(tenant.GetId(), "", state.MarkerKind, state.SourceMarker(m.GetIssuer(), "token", "j"), 0); ok {
 				got += tenant.GetId()
 			}
 		}

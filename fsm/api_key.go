@@ -133,17 +133,17 @@ func (s step) revokeAPIKey(k *state.APIKey) error {
 	return s.DeleteAPIKey(k)
 }
 
-// revokeTokensOfKeys ends the tokens with this link, which were exchanged from API keys.
-func (s step) revokeTokensOfKeys(tenant, link string) {
+// revokeTokensOfKeys ends the tokens with this marker, which were exchanged from API keys.
+func (s step) revokeTokensOfKeys(tenant, marker string) {
 	end := state.RevocationExpiry(s.now/1000, state.APIKeyTokenLife)
-	s.recordRevocation(&state.Event{Tenant: tenant, Kind: state.LinkKind, Target: link, ExpiresAt: end})
+	s.recordRevocation(&state.Event{Tenant: tenant, Kind: state.MarkerKind, Target: marker, ExpiresAt: end})
 }
 
 // closeToKeys ends the tokens that were exchanged from API keys for an API which no longer takes keys. old or next may be nil.
 func (s step) closeToKeys(old, next *state.API) {
 	took, takes := old != nil && old.TakesKeys(), next != nil && next.TakesKeys()
 	if took && !takes && s.hasAPIKeys(old.GetTenant()) {
-		s.revokeTokensOfKeys(old.GetTenant(), old.KeysLink())
+		s.revokeTokensOfKeys(old.GetTenant(), old.KeysMarker())
 	}
 }
 

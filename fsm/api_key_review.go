@@ -147,7 +147,7 @@ func (s step) updateAPIKey(k *state.APIKey) error {
 		return err
 	}
 	if next.GetSuspended() && !k.GetSuspended() || len(without(k.GrantedScopes(), next.GrantedScopes())) > 0 {
-		s.revokeTokensOfKeys(k.GetTenant(), k.Link())
+		s.revokeTokensOfKeys(k.GetTenant(), k.Marker())
 	}
 	return s.PutAPIKey(k, next)
 }

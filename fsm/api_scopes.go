@@ -97,12 +97,12 @@ func (s step) passScopesOn(deleted *state.API) error {
 
 // revokeMovedScope ends the tokens that know a scope only by its former API, since no later change of it would find them.
 func (s step) revokeMovedScope(old *state.Scope) {
-	link := state.ManyScopesLink
+	marker := state.ManyScopesMarker
 	if old.GetApi() != "" {
-		link = state.APIScopesLink(old.GetApi())
+		marker = state.APIScopesMarker(old.GetApi())
 	}
 	end := s.accessTokensEnd(old.GetTenant())
-	s.recordRevocation(&state.Event{Tenant: old.GetTenant(), Kind: state.LinkKind, Target: link, ExpiresAt: end})
+	s.recordRevocation(&state.Event{Tenant: old.GetTenant(), Kind: state.MarkerKind, Target: marker, ExpiresAt: end})
 }
 
 // followScopes publishes the keys of an API's subscribers after its scopes have changed. old may be nil.

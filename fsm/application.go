@@ -118,9 +118,9 @@ func (s step) storeApplication(old, next *state.Application) (command.Result, er
 	return command.Result{Generation: s.index, Seq: seq}, nil
 }
 
-// residentClient returns the client of the built-in key manager that k is linked to, if any.
+// residentClient returns the client of the built-in key manager that k is mapped to, if any.
 func (s step) residentClient(k *state.ApplicationKey) (*state.Client, bool) {
-	if client, _ := s.Client(k.GetTenant(), k.GetConsumerKey()); k.IsLinkedTo(client) {
+	if client, _ := s.Client(k.GetTenant(), k.GetConsumerKey()); k.IsKeyOf(client) {
 		return client, true
 	}
 	return nil, false
@@ -149,7 +149,7 @@ func (s step) deleteApplication(c *command.DeleteApplication) (command.Result, e
 	if err != nil {
 		return command.Result{}, err
 	}
-	if p.ByAdmin { // anybody who knows a client's secret can link it
+	if p.ByAdmin { // anybody who knows a client's secret can map it
 		seq = max(seq, s.revokeDeletedApplication(old, keys))
 	}
 	for _, k := range keys {

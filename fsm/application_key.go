@@ -9,7 +9,7 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// putApplicationKey creates or replaces an application key, which links an application to an OAuth client. An
+// putApplicationKey creates or replaces an application key, which gives an application an OAuth client. An
 // application has one key per key manager and key type. A client belongs to at most one key.
 func (s step) putApplicationKey(c *command.PutApplicationKey) (command.Result, error) {
 	next := c.GetKey()
@@ -53,7 +53,7 @@ func (s step) putApplicationKey(c *command.PutApplicationKey) (command.Result, e
 		return reject(command.NotReady)
 	}
 	client, exists := s.Client(next.GetTenant(), next.GetConsumerKey())
-	if exists && next.GetKeyManagerId() == 0 { // also one that is about to be linked
+	if exists && next.GetKeyManagerId() == 0 { // also one that is about to be mapped
 		recipients, err := s.copyableTo(client, application.ActiveShares())
 		if err != nil {
 			return command.Result{}, err
@@ -76,7 +76,7 @@ func (s step) putApplicationKey(c *command.PutApplicationKey) (command.Result, e
 	}
 	s.PutApplicationKey(old, next)
 	r := command.Result{Generation: s.index}
-	if next.IsLinkedTo(client) {
+	if next.IsKeyOf(client) {
 		shares := application.ActiveShares()
 		var accepted []string
 		if c.GetAccepted() {
@@ -129,7 +129,7 @@ func (s step) deleteApplicationKey(c *command.DeleteApplicationKey) (command.Res
 		return reject(r)
 	}
 	p := &state.Principal{Tenant: c.GetTenant(), IsDeleted: true, ByAdmin: !c.GetByDeveloper()}
-	if !old.GetMapped() { // a linked client is only unlinked
+	if !old.GetMapped() { // a mapped client is only unmapped
 		p.Keys = []*state.ApplicationKey{old}
 	}
 	ended, err := s.endElsewhere(p, 0, 0)
@@ -149,7 +149,7 @@ func (s step) revokeApplicationKey(c *command.RevokeApplicationKey) (r command.R
 	if err := errors.Join(errApp, errKey); err != nil || app == nil || k == nil {
 		return command.Result{Reject: command.NotFound}, err
 	}
-	if c.GetByDeveloper() && k.GetMapped() && !k.GetManaged() { // anybody who knows a client's secret can link it
+	if c.GetByDeveloper() && k.GetMapped() && !k.GetManaged() { // anybody who knows a client's secret can map it
 		return reject(command.Disabled)
 	}
 	p := state.PrincipalOf(c.GetTenant(), []*state.ApplicationKey{k})
@@ -161,9 +161,9 @@ func (s step) revokeApplicationKey(c *command.RevokeApplicationKey) (r command.R
 	return r, err
 }
 
-// dropKey removes k, the record that links an application to an OAuth client. It also deletes the client
+// dropKey removes k, the record that gives an application an OAuth client. It also deletes the client
 // (later, if on an external server), and revokes its tokens if they are Keyraft's. An imported client is only
-// unlinked from the application. It returns the sequence number of the revocation event, or 0 if there is none.
+// unmapped from the application. It returns the sequence number of the revocation event, or 0 if there is none.
 func (s step) dropKey(k *state.ApplicationKey) uint64 {
 	s.removeKeyRow(k)
 	client, resident := s.residentClient(k)

@@ -136,7 +136,7 @@ func TestDeletingAnApplicationEndsAll(t *testing.T) {
 		assert.True(t, n.isClientRevoked(tenant, "shop"), "%s has the client or its tokens yet", tenant)
 	}
 	assert.True(t, n.isEnded("default", "okta", "client", "k1"), "the tokens of the client at okta are taken yet")
-	assert.True(t, n.isEnded("default", "okta", "client", "k2"), "an administrator ends those of a linked client too")
+	assert.True(t, n.isEnded("default", "okta", "client", "k2"), "an administrator ends those of a mapped client too")
 	owed := v.PendingChanges("default")
 	require.Len(t, owed, 1)
 	assert.Equal(t, "k1", owed[0].GetKeyId())

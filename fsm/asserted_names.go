@@ -31,8 +31,8 @@ func (s step) assertedNamesOf(tenant, subject string) []state.AssertedName {
 }
 
 // stopMappedNames is stopNames for the assertions that stand for a user, whose name may pass to somebody else.
-func (s step) stopMappedNames(user *state.User, link func(state.AssertedName) string, issuedBefore int64) {
-	s.stopNames(user.GetTenant(), mappedNames(s.TrustedIssuers(user.GetTenant()), user), link, issuedBefore)
+func (s step) stopMappedNames(user *state.User, marker func(state.AssertedName) string, issuedBefore int64) {
+	s.stopNames(user.GetTenant(), mappedNames(s.TrustedIssuers(user.GetTenant()), user), marker, issuedBefore)
 }
 
 func mappedNames(issuers []*state.TrustedIssuer, user *state.User) (names []state.AssertedName) {
@@ -54,20 +54,20 @@ func namesAt(values []string, issuers ...string) (names []state.AssertedName) {
 }
 
 // stopNames is stopAssertions for those with one of these names as their subject, by the present settings or by later ones.
-func (s step) stopNames(tenant string, names []state.AssertedName, link func(state.AssertedName) string, issuedBefore int64) {
+func (s step) stopNames(tenant string, names []state.AssertedName, marker func(state.AssertedName) string, issuedBefore int64) {
 	if len(names) > 0 {
-		s.stopAssertions(tenant, link(state.AssertedName{}), issuedBefore)
+		s.stopAssertions(tenant, marker(state.AssertedName{}), issuedBefore)
 	}
 	for _, name := range names {
 		for _, name.Claim = range append(s.SubjectClaims(tenant, name.Issuer), "") {
-			s.stopAssertions(tenant, link(name), issuedBefore)
+			s.stopAssertions(tenant, marker(name), issuedBefore)
 		}
 	}
 }
 
-// revokeUnlinkedTokens is for a provider that is about to be stored. If it names people by a new claim, it ends what was
+// revokeTokensOfOldNames is for a provider that is about to be stored. If it names people by a new claim, it ends what was
 // exchanged from other issuers' tokens, since no stop could find those by that name.
-func (s step) revokeUnlinkedTokens(p *state.IdentityProvider) {
+func (s step) revokeTokensOfOldNames(p *state.IdentityProvider) {
 	tenant := p.GetTenant()
 	for _, name := range s.OutsideIssuers(tenant) {
 		record, _ := s.TrustedIssuer(tenant, name)

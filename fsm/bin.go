@@ -143,7 +143,7 @@ func (s step) binAPI(c deletion, api *state.API) {
 		if !found.IsBlock() || !isHere {
 			continue
 		}
-		for _, client := range s.linkedClients(tenant, holder) { // they may leave their application before the API comes back
+		for _, client := range s.mappedClients(tenant, holder) { // they may leave their application before the API comes back
 			for _, block := range copyBlocks([]*state.Subscription{found}, client) {
 				parts = append(parts, s.subscriptionPart(block, api))
 			}

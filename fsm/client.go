@@ -96,9 +96,9 @@ func (s step) updateLifetimes(tenant *state.Tenant, old, next *state.Client) {
 	next.LongestAccessLifetime = state.LongestAccessLifetime(tenant, old)
 	next.LongestAccessLifetime = state.LongestAccessLifetime(tenant, next)
 	next.LongestLifetime = max(next.GetLongestLifetime(), next.GetLongestAccessLifetime()) // it counts ID tokens
-	next.UnlinkedUntil = old.GetUnlinkedUntil()
+	next.UnmarkedUntil = old.GetUnmarkedUntil()
 	if old != nil && !old.NeedsRolesForItself() && next.NeedsRolesForItself() {
-		next.UnlinkedUntil = state.RevocationExpiry(s.now/1000, next.GetLongestAccessLifetime())
+		next.UnmarkedUntil = state.RevocationExpiry(s.now/1000, next.GetLongestAccessLifetime())
 	}
 }
 

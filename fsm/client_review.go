@@ -72,9 +72,9 @@ func (r *roleReview) passLossesOn() {
 // endOwnTokens ends the tokens that a client has for itself with one of the scopes, unless it can still get that.
 func (r *roleReview) endOwnTokens(c *state.Client, scopes []string) {
 	lost := r.findDenied(&r.View, c, scopes)
-	r.otherLinks = appendLinks(r.otherLinks, c.GetId(), needsOf(nil, lost))
-	if len(lost) > 0 && !r.hasExpired(c.GetUnlinkedUntil()) {
-		r.unlinked = append(r.unlinked, c.GetId())
+	r.otherMarkers = appendMarkers(r.otherMarkers, c.GetId(), needsOf(nil, lost))
+	if len(lost) > 0 && !r.hasExpired(c.GetUnmarkedUntil()) {
+		r.unmarked = append(r.unmarked, c.GetId())
 	}
 }
 

@@ -171,7 +171,7 @@ func (s step) endPendingLogins(deleted ...*state.Credential) {
 	for _, c := range deleted {
 		if c.GetKind() == state.KindExternal {
 			s.recordRevocation(&state.Event{
-				Tenant: c.GetTenant(), Kind: state.LinkKind, Target: state.UnlinkingLink(c.GetId()), ExpiresAt: s.now/1000 + state.MaxLoginTime,
+				Tenant: c.GetTenant(), Kind: state.MarkerKind, Target: state.UnlinkingMarker(c.GetId()), ExpiresAt: s.now/1000 + state.MaxLoginTime,
 			})
 		}
 	}

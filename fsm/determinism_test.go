@@ -359,7 +359,7 @@ func (d commandGen) provider(tenant string) command.Command {
 	case 6:
 		return &command.DeleteCrossAppRule{Tenant: tenant, Name: name}
 	case 7:
-		return idJAGLinkCommand()
+		return idJAGRouteCommand()
 	case 0:
 		return &command.DeleteIdentityProvider{Tenant: tenant, Name: name, Expect: d.generation() % 3}
 	case 1:

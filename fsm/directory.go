@@ -114,7 +114,7 @@ func (s step) putKerberosRealm(c *command.PutKerberosRealm) (command.Result, err
 func (s step) revokeLostTrust(old, next *state.KerberosRealm) (seq uint64) {
 	for _, name := range old.GetTrustedRealms() {
 		if other, ok := s.KerberosRealm(old.GetTenant(), name); ok && !slices.Contains(next.GetTrustedRealms(), name) {
-			seq = s.revokeLogins(old.GetTenant(), state.TrustLink(old.GetId(), other.GetId()))
+			seq = s.revokeLogins(old.GetTenant(), state.TrustMarker(old.GetId(), other.GetId()))
 		}
 	}
 	return seq

@@ -47,7 +47,7 @@ func (s step) putIdentityProvider(c *command.PutIdentityProvider) (command.Resul
 			next.Id = old.GetId()
 		}
 	}
-	s.revokeUnlinkedTokens(next)
+	s.revokeTokensOfOldNames(next)
 	s.PutIdentityProvider(next)
 	return s.providerReplaced(old, next)
 }

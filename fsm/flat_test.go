@@ -257,7 +257,7 @@ func TestOneRevocationReplacesThoseOfManyRoleHolders(t *testing.T) {
 	t.Parallel()
 	const p = tenantPart(0)
 	acts := actsOnFirstPart()
-	for name, wantsRolesLink := range map[string]bool{"narrow a scope": false, "delete a role": true} {
+	for name, wantsRolesMarker := range map[string]bool{"narrow a scope": false, "delete a role": true} {
 		t.Run(name, func(t *testing.T) {
 			n := newEmptyNode(t)
 			n.must(bootstrap())
@@ -269,17 +269,17 @@ func TestOneRevocationReplacesThoseOfManyRoleHolders(t *testing.T) {
 			n.do(users...)
 			head := n.View().Head()
 			n.must(acts[name])
-			isRevoked := func(link string) bool {
-				_, ok := n.View().IsRevoked("default", "", state.LinkKind, link, head, 0)
+			isRevoked := func(marker string) bool {
+				_, ok := n.View().IsRevoked("default", "", state.MarkerKind, marker, head, 0)
 				return ok
 			}
 			lost := state.NeedOfScope(p.name("read"))
-			assert.True(t, isRevoked(state.ScopeLink(p.name("read"))), "all users' tokens with the scope")
-			assert.False(t, isRevoked(lost.LinkOf(p.name("member"))), "those of one user")
-			assert.True(t, isRevoked(lost.LinkOf(p.name("key"))), "those of an application whose owner has lost it")
-			assert.False(t, isRevoked(state.ScopeLink(tenantPart(1).name("read"))), "those with another scope")
-			assert.Equal(t, wantsRolesLink, isRevoked(state.RolesLink), "those that rest on any role")
-			assert.Equal(t, wantsRolesLink, isRevoked(state.ManyScopesLink), "those with many scopes of other APIs")
+			assert.True(t, isRevoked(state.ScopeMarker(p.name("read"))), "all users' tokens with the scope")
+			assert.False(t, isRevoked(lost.MarkerOf(p.name("member"))), "those of one user")
+			assert.True(t, isRevoked(lost.MarkerOf(p.name("key"))), "those of an application whose owner has lost it")
+			assert.False(t, isRevoked(state.ScopeMarker(tenantPart(1).name("read"))), "those with another scope")
+			assert.Equal(t, wantsRolesMarker, isRevoked(state.RolesMarker), "those that rest on any role")
+			assert.Equal(t, wantsRolesMarker, isRevoked(state.ManyScopesMarker), "those with many scopes of other APIs")
 		})
 	}
 }
@@ -292,7 +292,7 @@ func TestAScopeThatNoTokenCanHaveEndsNoTokenWithOtherScopes(t *testing.T) {
 	n.addRole("clerk")
 	head := n.View().Head()
 	n.must(&command.PutScope{Scope: &state.Scope{Tenant: "default", Name: "new", Roles: []string{"clerk"}, Api: "orders"}})
-	_, isRevoked := n.View().Revocation("default", "", state.LinkKind, state.ScopeLink("new"), 0)
+	_, isRevoked := n.View().Revocation("default", "", state.MarkerKind, state.ScopeMarker("new"), 0)
 	assert.True(t, isRevoked)
 	assert.Equal(t, head+1, n.View().Head())
 }

@@ -37,7 +37,7 @@ func goldenCases() []goldenCase {
 	shared := linkedClient("app")
 	shared.Scopes, shared.RedirectUris, shared.SkipConsent, shared.Approval = []string{"read",
 		"email"}, []string{"https://app.example/cb"}, true, &state.Approval{By: "token dev"}
-	const sharing = "bootstrap put_tenant put_linked_client put_shared_application put_resident_application_key"
+	const sharing = "bootstrap put_tenant put_mapped_client put_shared_application put_resident_application_key"
 	elsewhere := identityProvider("corp")
 	elsewhere.Id, elsewhere.Issuer = "another id", "https://elsewhere.example"
 	return []goldenCase{
@@ -55,7 +55,7 @@ func goldenCases() []goldenCase {
 				SigningAlg: "EdDSA", AccessTokenLifetime: 900, NarrowScopes: true, DefaultAudience: "https://api.example",
 			}}}, rem: true},
 		{name: "put_client", after: "bootstrap", make: &command.PutClient{Client: client("app")}},
-		{name: "put_linked_client", after: "bootstrap", make: &command.PutClient{Client: linkedClient("app")}},
+		{name: "put_mapped_client", after: "bootstrap", make: &command.PutClient{Client: linkedClient("app")}},
 		{name: "disable_client", after: "bootstrap put_client", make: &command.PutClient{Client: disabled, Expect: 2}},
 		{name: "delete_client", after: "bootstrap put_client", make: &command.DeleteClient{Tenant: "default", Id: "app", Expect: 2}},
 		{name: "undelete", after: "bootstrap put_client delete_client",
@@ -407,7 +407,7 @@ func goldenCases() []goldenCase {
 			make: &command.PutApplicationKey{Key: applicationKey("k1", "okta", 1)}, rem: true,
 		},
 		{
-			name: "put_resident_application_key", after: "bootstrap put_tenant put_linked_client put_shared_application",
+			name: "put_resident_application_key", after: "bootstrap put_tenant put_mapped_client put_shared_application",
 			make: &command.PutApplicationKey{Key: applicationKey("app", "resident", 0)},
 		},
 		{
@@ -419,13 +419,13 @@ func goldenCases() []goldenCase {
 			make: &command.DeleteApplicationKey{Tenant: "default", Application: "a1", Id: "k1"},
 		},
 		{
-			name: "end_share", after: "bootstrap put_tenant put_linked_client put_shared_application put_resident_application_key", make: &command.DecideShare{
+			name: "end_share", after: "bootstrap put_tenant put_mapped_client put_shared_application put_resident_application_key", make: &command.DecideShare{
 				Owner: "default", Application: "a1", Tenant: "acme", State: state.ShareEnded,
 			},
 		},
 		{name: "change_shared_client", after: sharing + " term_start", make: &command.PutClient{Client: shared, Expect: 5}},
 		{
-			name: "put_accepted_key", after: "bootstrap put_tenant put_linked_client put_shared_application term_start",
+			name: "put_accepted_key", after: "bootstrap put_tenant put_mapped_client put_shared_application term_start",
 			make: &command.PutApplicationKey{Key: applicationKey("app", "resident", 0), Accepted: true},
 		},
 		{name: "accept_changes", after: sharing + " term_start change_shared_client",
@@ -476,7 +476,7 @@ func goldenCases() []goldenCase {
 		{name: "disable_scim_user", after: "bootstrap put_scim_user", make: &command.PutUser{User: scimUser("u1", "ann", true), Expect: 2}},
 		{name: "delete_scim_user", after: "bootstrap put_scim_user", make: &command.DeleteUser{Tenant: "default", Id: "u1"}},
 		{
-			name: "give_scim_users_a_master", after: "bootstrap put_scim_user put_identity_provider",
+			name: "give_scim_users_a_provider", after: "bootstrap put_scim_user put_identity_provider",
 			make: &command.PutScimSource{Source: &state.ScimSource{Tenant: "default", Name: "hr", IdentityProvider: "corp"}},
 		},
 		{name: "put_scim_group", after: "bootstrap put_scim_user", make: scimGroup("sales", "", 0, "u1", "nobody")},
@@ -503,8 +503,8 @@ func goldenCases() []goldenCase {
 			make: &command.DeleteOwnership{Tenant: "default", Name: "Client/app", Expect: 2},
 		},
 		{name: "id_jag_user", after: "bootstrap", make: &command.PutUser{User: testUser("u1", "alice")}},
-		{name: "id_jag_link", after: "bootstrap", make: idJAGLinkCommand()},
-		{name: "delete_linked_user", after: "bootstrap put_tenant_with_hosts id_jag_user id_jag_link", make: &command.DeleteUser{Tenant: "default", Id: "u1"}},
+		{name: "id_jag_route", after: "bootstrap", make: idJAGRouteCommand()},
+		{name: "delete_linked_user", after: "bootstrap put_tenant_with_hosts id_jag_user id_jag_route", make: &command.DeleteUser{Tenant: "default", Id: "u1"}},
 		{name: "put_tenant_with_hosts", after: "bootstrap",
 			make: &command.PutTenant{Tenant: &state.Tenant{Id: "acme", Hosts: []string{"login.acme.example"},
 				Branding: &state.Branding{Name: "ACME", Accent: "#0a7d32"}}}, rem: true},
@@ -545,9 +545,9 @@ func goldenCases() []goldenCase {
 		},
 		{name: "revoke_user_before", after: "bootstrap put_client put_user redeem term_start",
 			make: &command.Revoke{Tenant: "default", TargetKind: "subject", Target: "u1", IssuedBefore: seconds(-60), ExpiresAt: seconds(7200)}},
-		{name: "revoke_shared_client", after: "bootstrap put_tenant put_linked_client put_shared_application put_resident_application_key term_start",
+		{name: "revoke_shared_client", after: "bootstrap put_tenant put_mapped_client put_shared_application put_resident_application_key term_start",
 			make: &command.Revoke{Tenant: "default", TargetKind: "client", Target: "app", ExpiresAt: seconds(7200)}},
-		{name: "revoke_shared_application", after: "bootstrap put_tenant put_linked_client put_shared_application put_resident_application_key term_start",
+		{name: "revoke_shared_application", after: "bootstrap put_tenant put_mapped_client put_shared_application put_resident_application_key term_start",
 			make: &command.Revoke{Tenant: "default", TargetKind: "application", Target: "a1", ExpiresAt: seconds(7200)}},
 		{
 			name: "revoke_tenant_whole", after: "bootstrap term_start", make: &command.Revoke{
@@ -576,9 +576,9 @@ func goldenCases() []goldenCase {
 				Tenant: "default", User: "u1", Subjects: []string{"00u7"}, RevokeUntil: seconds(7200),
 			},
 		},
-		{name: "link_issuer", after: "bootstrap", make: linkCommand("default", keyManager("okta").GetIssuer())},
+		{name: "use_issuer", after: "bootstrap", make: linkCommand("default", keyManager("okta").GetIssuer())},
 		{
-			name: "revoke_linked", after: "bootstrap put_key_manager link_issuer", make: &command.Revoke{
+			name: "revoke_exchanged", after: "bootstrap put_key_manager link_issuer", make: &command.Revoke{
 				Tenant: "default", KeyManager: "okta", TargetKind: "subject", Target: "bob",
 				IssuedBefore: seconds(-1), ExpiresAt: seconds(600),
 			},

@@ -107,7 +107,7 @@ func (s step) redeemGrant(c *command.Redeem) (command.Result, error) {
 		return command.Result{Reject: command.Stale}, err
 	}
 	if a.GetSector() != "" { // the loss of a role has ended only the tokens of those subjects that were on record
-		if _, hasLost := s.IsRevoked(a.GetTenant(), "", state.LinkKind, state.AnyNeed.LinkOf(a.GetUser()), c.GetDecided().GetHead(), 0); hasLost {
+		if _, hasLost := s.IsRevoked(a.GetTenant(), "", state.MarkerKind, state.AnyNeed.MarkerOf(a.GetUser()), c.GetDecided().GetHead(), 0); hasLost {
 			return reject(command.Stale)
 		}
 	}
@@ -173,8 +173,8 @@ func (s step) wasEndedSince(head uint64, a *state.Authorization, client *state.C
 	user, err := s.User(a.GetTenant(), a.GetUser())
 	s.Fail(err)
 	origin := state.Origin{
-		Store: s.MasterOf(user), Provider: a.GetProvider(), Consent: state.ConsentLink(a.GetUser(), a.GetClientId()),
-		Links: []string{a.GetGrant()},
+		Store: s.IdentitySourceOf(user), Provider: a.GetProvider(), Consent: state.ConsentMarker(a.GetUser(), a.GetClientId()),
+		Markers: []string{a.GetGrant()},
 	}
 	for kind, target := range origin.Targets {
 		if isRevoked(kind, target) {

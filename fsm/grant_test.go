@@ -193,7 +193,7 @@ func TestAPairwiseGrantIsDecidedAgainIfItsUserHasLostARoleMeanwhile(t *testing.T
 	n, redeem := newNodeWithCode(t)
 	redeem.Authorization.User, redeem.Authorization.Sector, redeem.Authorization.Subject = "u1", "app.example", "pairwise"
 	redeem.Decided.Head = n.View().Head()
-	n.must(revocation(state.LinkKind, state.AnyNeed.LinkOf("u1"), 0, seconds(600)))
+	n.must(revocation(state.MarkerKind, state.AnyNeed.MarkerOf("u1"), 0, seconds(600)))
 	n.mustReject(redeem, command.Stale)
 	redeem.Decided.Head = n.View().Head()
 	n.must(redeem)

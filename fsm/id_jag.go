@@ -60,14 +60,14 @@ func (s step) deleteCrossAppRule(c *command.DeleteCrossAppRule) (command.Result,
 
 // revokeAtReceivers passes a tenant's revocation on to the tenants that have lately got its ID-JAGs.
 func (s step) revokeAtReceivers(tenant, kind, target string) {
-	links, err := s.IDJAGLinks(tenant)
+	routes, err := s.IDJAGRoutes(tenant)
 	s.Fail(err)
-	for _, link := range slices.Compact(links) {
+	for _, route := range slices.Compact(routes) {
 		end := state.RevocationExpiry(s.now/1000, state.IDJAGLifetime) // such a token expires with its ID-JAG
-		if t, ok := s.Tenant(link.Receiver); ok && t.GetDeletion() == nil {
-			s.mergeRevocation(&state.Event{Tenant: link.Receiver, Kind: state.LinkKind, Target: link.Target(kind, target), ExpiresAt: end})
-		} else if link.Receiver != tenant {
-			s.Fail(s.awaitGatewaysOf(tenant, link.Receiver, end))
+		if t, ok := s.Tenant(route.Receiver); ok && t.GetDeletion() == nil {
+			s.mergeRevocation(&state.Event{Tenant: route.Receiver, Kind: state.MarkerKind, Target: route.Target(kind, target), ExpiresAt: end})
+		} else if route.Receiver != tenant {
+			s.Fail(s.awaitGatewaysOf(tenant, route.Receiver, end))
 		}
 	}
 }

@@ -16,9 +16,9 @@ func crossAppRule(name, client string) *state.CrossAppRule {
 	}
 }
 
-// idJAGLinkCommand returns the command that links the default tenant to the tenant acme.
-func idJAGLinkCommand() *command.Consume {
-	kind, id, end := state.IDJAGLink{Provider: "default", Receiver: "acme"}.Row(seconds(300))
+// idJAGRouteCommand returns the command that records a route from the default tenant to the tenant acme.
+func idJAGRouteCommand() *command.Consume {
+	kind, id, end := state.IDJAGRoute{Provider: "default", Receiver: "acme"}.Row(seconds(300))
 	return &command.Consume{Tenant: "default", ValueKind: kind, Id: id, ExpiresAt: end}
 }
 

@@ -59,7 +59,7 @@ func (s step) putTrustedIssuer(c *command.PutTrustedIssuer) (command.Result, err
 	}
 	var err error
 	if !ok && m.AllowsExchange() && len(s.TrustedIssuersOf(next.GetTenant(), next.GetIssuer())) == 1 {
-		err = s.revokeIssuerLink(next.GetIssuer(), next.GetTenant()) // its rules take the place of the key manager's
+		err = s.revokeIssuerMarker(next.GetIssuer(), next.GetTenant()) // its rules take the place of the key manager's
 	}
 	return command.Result{Generation: s.index}, err
 }

@@ -164,7 +164,7 @@ func (s step) deleteKeyManager(c *command.DeleteKeyManager) (command.Result, err
 	s.emitDeleted(eventTenantOf(old), eventKeyManager, old.GetName()) // first, or gateways would admit the clients whose blocks go
 	if c.GetPurge() {
 		s.forgetKeyManager(old)
-	} else { // it takes the place of any namesake in the bin
+	} else { // it takes the place of any of that name in the bin
 		replaced, err := s.BinEntry(c.GetTenant(), state.BinKeyManager, c.GetName())
 		s.Fail(err)
 		s.forgetKeyManager(replaced.GetKeyManager())

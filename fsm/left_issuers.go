@@ -13,10 +13,10 @@ import (
 // This file refuses the earlier assertions of an issuer that a key manager or a tenant gives up, since a trusted issuer would take
 // them without knowing their revocations (ADR 33).
 
-// stopAssertions refuses the assertions that link stands for, up to issuedBefore (Unix seconds), or up to now if that is 0.
-func (s step) stopAssertions(tenant, link string, issuedBefore int64) {
+// stopAssertions refuses the assertions that marker stands for, up to issuedBefore (Unix seconds), or up to now if that is 0.
+func (s step) stopAssertions(tenant, marker string, issuedBefore int64) {
 	s.mergeRevocation(&state.Event{
-		Tenant: tenant, Kind: state.LinkKind, Target: link,
+		Tenant: tenant, Kind: state.MarkerKind, Target: marker,
 		IssuedBefore: cmp.Or(issuedBefore, max(s.now/1000, 1)), ExpiresAt: state.RevocationExpiry(s.now/1000, state.MaxAssertionLifetime),
 	})
 }
@@ -25,23 +25,23 @@ func (s step) stopAssertions(tenant, link string, issuedBefore int64) {
 // a deletion.
 func (s step) stopLeftIssuers(old, next *state.KeyManager) {
 	for _, issuer := range without(old.AllIssuers(), next.AllIssuers()) {
-		link := state.StopIssuerLink(issuer)
+		marker := state.StopIssuerMarker(issuer)
 		if old.GetGlobal() {
-			link = state.StopGlobalIssuerLink(issuer)
+			marker = state.StopGlobalIssuerMarker(issuer)
 		}
-		s.stopAssertions(old.GetTenant(), link, 0)
+		s.stopAssertions(old.GetTenant(), marker, 0)
 	}
 }
 
 // stopLeftAddresses refuses what a tenant has signed at the addresses that it gives up. Other tenants that trust them would take
-// it for a stranger's, and miss its revocations. next is nil if the tenant is gone.
+// it for an outside issuer's, and miss its revocations. next is nil if the tenant is gone.
 func (s step) stopLeftAddresses(old, next *state.Tenant) {
 	cutoff := s.now/1000 + state.RevocationGrace // nodes learn of it a little later
 	if next == nil {
-		s.stopAssertions(state.GlobalTenant, state.StopTenantLink(old.GetId()), cutoff)
+		s.stopAssertions(state.GlobalTenant, state.StopTenantMarker(old.GetId()), cutoff)
 	}
 	for _, host := range without(old.GetHosts(), next.GetHosts()) {
-		s.stopAssertions(state.GlobalTenant, state.StopHostLink(host), cutoff)
+		s.stopAssertions(state.GlobalTenant, state.StopHostMarker(host), cutoff)
 	}
 	cluster, _ := s.Cluster()
 	if left := without(cluster.IssuersOf(old), cluster.IssuersOf(next)); old != nil && len(left) > 0 {

@@ -31,7 +31,7 @@ func (s step) revokeConsent(c *command.DeleteConsent) (seq uint64, err error) {
 	subjects, err := s.subjectsOf(c.GetTenant(), c.GetUser())
 	for _, subject := range subjects {
 		seq = s.recordRevocation(&state.Event{
-			Tenant: c.GetTenant(), Kind: state.LinkKind, Target: state.ConsentLink(subject, c.GetClientId()),
+			Tenant: c.GetTenant(), Kind: state.MarkerKind, Target: state.ConsentMarker(subject, c.GetClientId()),
 			ExpiresAt: s.accessEnd(c.GetTenant(), c.GetClientId()),
 		})
 	}
@@ -58,10 +58,10 @@ type provider interface {
 	GetGeneration() uint64
 }
 
-// hasEnded reports whether the master of the user's account, or the provider that she signs in with, is disabled or
+// hasEnded reports whether the identity source of the user's account, or the provider that she signs in with, is disabled or
 // deleted. signedInWith may be "".
 func (s step) hasEnded(user *state.User, signedInWith string) bool {
-	return s.HasEnded(user.GetTenant(), &state.Origin{Store: s.MasterOf(user), Provider: signedInWith}, s.Head())
+	return s.HasEnded(user.GetTenant(), &state.Origin{Store: s.IdentitySourceOf(user), Provider: signedInWith}, s.Head())
 }
 
 // providerReplaced returns the result of storing next in place of old, which may hold nil. It ends what came from
@@ -101,15 +101,15 @@ func (s step) revokeProvider(p provider) (uint64, error) {
 	if err := s.stopOrphanedAgents(tenant); err != nil {
 		return 0, err
 	}
-	return s.revokeLogins(tenant, state.ProviderLink(p.GetId())), nil
+	return s.revokeLogins(tenant, state.ProviderMarker(p.GetId())), nil
 }
 
-// revokeLogins revokes a link for as long as any session or token can carry it, and returns the event number.
-func (s step) revokeLogins(tenant, link string) uint64 {
+// revokeLogins revokes a marker for as long as any session or token can carry it, and returns the event number.
+func (s step) revokeLogins(tenant, marker string) uint64 {
 	t, _ := s.Tenant(tenant)
 	longest := max(s.LongestTenantLifetime(tenant), s.LongestTenantAccessLifetime(tenant), t.LongestSessionLifetime())
 	return s.recordRevocation(&state.Event{
-		Tenant: tenant, Kind: state.LinkKind, Target: link,
+		Tenant: tenant, Kind: state.MarkerKind, Target: marker,
 		ExpiresAt: state.RevocationExpiry(s.now/1000, max(longest, state.APIKeyRetention)),
 	})
 }
@@ -138,47 +138,47 @@ func (s step) revokeTrustedIssuer(i *state.TrustedIssuer) {
 	if i.GetUpdatedAt() != i.GetCreatedAt() { // before the last change, its tokens may have lived longer
 		end = max(end, state.RevocationExpiry(i.GetUpdatedAt()/1000, state.MaxAssertionLifetime))
 	}
-	s.recordRevocation(&state.Event{Tenant: i.GetTenant(), Kind: state.LinkKind, Target: state.IssuerLink(i.RecordName()), ExpiresAt: end})
+	s.recordRevocation(&state.Event{Tenant: i.GetTenant(), Kind: state.MarkerKind, Target: state.IssuerMarker(i.RecordName()), ExpiresAt: end})
 }
 
 // revokeServiceProvider revokes the assertions of a SAML application, and the tokens that were issued for them,
 // which expire no later.
 func (s step) revokeServiceProvider(tenant, entity string) {
 	end := state.RevocationExpiry(s.now/1000, state.DefaultAssertionLifetime)
-	s.recordRevocation(&state.Event{Tenant: tenant, Kind: state.LinkKind, Target: state.ServiceProviderLink(entity), ExpiresAt: end})
+	s.recordRevocation(&state.Event{Tenant: tenant, Kind: state.MarkerKind, Target: state.ServiceProviderMarker(entity), ExpiresAt: end})
 }
 
-// revokeLink revokes link in each of the tenants that has tokens linked to issuer. until is in Unix seconds. It
+// revokeMarker revokes marker in each of the tenants that has exchanged tokens of issuer. until is in Unix seconds. It
 // returns the last sequence number, or 0.
-func (s step) revokeLink(tenants []string, issuer, link string, until int64) (seq uint64, err error) {
+func (s step) revokeMarker(tenants []string, issuer, marker string, until int64) (seq uint64, err error) {
 	until = min(until, state.RevocationExpiry(s.now/1000, state.MaxAssertionLifetime))
 	for _, tenant := range tenants {
-		linked, err := s.HasLinkedIssuer(tenant, issuer)
+		isUsed, err := s.HasUsedIssuer(tenant, issuer)
 		if err != nil {
 			return 0, err
 		}
-		if linked || s.HasTrustedIssuer(tenant, issuer) {
-			seq = s.recordRevocation(&state.Event{Tenant: tenant, Kind: state.LinkKind, Target: link, ExpiresAt: until})
+		if isUsed || s.HasTrustedIssuer(tenant, issuer) {
+			seq = s.recordRevocation(&state.Event{Tenant: tenant, Kind: state.MarkerKind, Target: marker, ExpiresAt: until})
 		}
 	}
 	return seq, nil
 }
 
-// revokeIssuerLink revokes the tenants' tokens that were exchanged from any token of issuer.
-func (s step) revokeIssuerLink(issuer string, tenants ...string) error {
-	_, err := s.revokeLink(tenants, issuer, state.IssuerLink(issuer), state.KeptForGood)
+// revokeIssuerMarker revokes the tenants' tokens that were exchanged from any token of issuer.
+func (s step) revokeIssuerMarker(issuer string, tenants ...string) error {
+	_, err := s.revokeMarker(tenants, issuer, state.IssuerMarker(issuer), state.KeptForGood)
 	return err
 }
 
-// revokeExchangedFrom is revokeIssuerLink for an issuer of a key manager. It also covers the trusted issuers that have that
+// revokeExchangedFrom is revokeIssuerMarker for an issuer of a key manager. It also covers the trusted issuers that have that
 // iss under a name of their own.
 func (s step) revokeExchangedFrom(issuer string, tenants ...string) error {
-	err := s.revokeIssuerLink(issuer, tenants...)
+	err := s.revokeIssuerMarker(issuer, tenants...)
 	for _, tenant := range tenants {
 		for _, record := range s.TrustedIssuersOf(tenant, issuer) {
 			if record.RecordName() != issuer {
-				_, errLink := s.revokeLink([]string{tenant}, issuer, state.IssuerLink(record.RecordName()), state.KeptForGood)
-				err = errors.Join(err, errLink)
+				_, errMarker := s.revokeMarker([]string{tenant}, issuer, state.IssuerMarker(record.RecordName()), state.KeptForGood)
+				err = errors.Join(err, errMarker)
 			}
 		}
 	}
@@ -186,7 +186,7 @@ func (s step) revokeExchangedFrom(issuer string, tenants ...string) error {
 }
 
 // revokeGainedIssuers revokes the tokens that were exchanged from an issuer before a tenant knew it as one of the key
-// manager next. They are linked to no client or subject, so its revocations would miss them. old may be nil.
+// manager next. They have no marker of a client or subject, so its revocations would miss them. old may be nil.
 func (s step) revokeGainedIssuers(old, next *state.KeyManager) (err error) {
 	for _, issuer := range without(next.AllIssuers(), old.AllIssuers()) {
 		err = errors.Join(err, s.revokeExchangedFrom(issuer, s.tenantsSeeing(next)...))
@@ -202,7 +202,7 @@ func (s step) trustedIssuersWithoutManager(tenant string) []*state.TrustedIssuer
 }
 
 // findsSameNames reports whether two records of a key manager find the same client and user in a token. What was exchanged
-// from that token is linked to these, so that their revocation ends it.
+// from that token has the markers of these, so that their revocation ends it.
 func findsSameNames(a, b *state.KeyManager) bool {
 	return a.GetType() == b.GetType() && hasSameNamingClaims(a, b) && a.GetIntrospect() == b.GetIntrospect()
 }

@@ -35,7 +35,7 @@ func (n *testNode) signInToApp() {
 
 func TestNoRefreshTokenIsStoredAfterAnEndingThatItsNodeHasMissed(t *testing.T) {
 	t.Parallel()
-	for name, ending := range map[string]command.Command{
+	for name, revocation := range map[string]command.Command{
 		"nothing":     nil,
 		"the consent": &command.DeleteConsent{Tenant: "default", User: "u1", ClientId: "app"},
 		"the client":  revocation("client", "app", 0, seconds(3600)),
@@ -49,8 +49,8 @@ func TestNoRefreshTokenIsStoredAfterAnEndingThatItsNodeHasMissed(t *testing.T) {
 		n.must(&command.PutUser{User: testUser("u1", "alice")})
 		n.must(&command.PutConsent{Consent: testConsent("read")})
 		head, want := n.View().Head(), command.Accepted
-		if ending != nil {
-			n.must(ending)
+		if revocation != nil {
+			n.must(revocation)
 			want = command.Stale
 		}
 		tenant, _ := n.View().Tenant("default")
@@ -89,19 +89,19 @@ func TestEventsLastAsLongAsTheirTokens(t *testing.T) {
 			n.expectEventLife("session", "s1", tt.want)
 			n.expectEventLife("grant", "g1", tt.want)
 			n.must(&command.DeleteConsent{Tenant: "default", User: "u1", ClientId: "app"})
-			n.expectEventLife("grant", state.ConsentLink("u1", "app"), tt.want)
+			n.expectEventLife("grant", state.ConsentMarker("u1", "app"), tt.want)
 
 			n.addRole("b")
 			corp := identityProvider("corp")
 			n.must(&command.PutIdentityProvider{Provider: corp})
 			n.must(&command.DeleteIdentityProvider{Tenant: "default", Name: "corp"})
-			n.expectEventLife("grant", state.ProviderLink(corp.GetId()), 30*86_400) // a restore may bring it back
+			n.expectEventLife("grant", state.ProviderMarker(corp.GetId()), 30*86_400) // a restore may bring it back
 
 			paused := identityProvider("paused")
 			expect := n.must(&command.PutIdentityProvider{Provider: paused}).Generation
 			paused.Disabled = true
 			n.must(&command.PutIdentityProvider{Provider: paused, Expect: expect})
-			n.expectEventLife("grant", state.ProviderLink(paused.GetId()), n.mustGetClient("default", "app").GetLongestLifetime())
+			n.expectEventLife("grant", state.ProviderMarker(paused.GetId()), n.mustGetClient("default", "app").GetLongestLifetime())
 		})
 	}
 }
@@ -111,13 +111,13 @@ func TestAnIssuersEventLastsAsLongAsItsTokens(t *testing.T) {
 	n := newBootedNode(t)
 	n.must(&command.PutTrustedIssuer{Issuer: testIssuer("https://short.example", 600)})
 	n.must(&command.DeleteTrustedIssuer{Tenant: "default", Issuer: "https://short.example"})
-	n.expectEventLife("grant", state.IssuerLink("https://short.example"), 600)
+	n.expectEventLife("grant", state.IssuerMarker("https://short.example"), 600)
 
 	expect := n.must(&command.PutTrustedIssuer{Issuer: testIssuer("https://lowered.example", 86_400)}).Generation
 	n.must(&command.ClockAdvance{To: n.View().Clock() + 1000})
 	n.must(&command.PutTrustedIssuer{Issuer: testIssuer("https://lowered.example", 600), Expect: expect})
 	n.must(&command.DeleteTrustedIssuer{Tenant: "default", Issuer: "https://lowered.example"})
-	n.expectEventLife("grant", state.IssuerLink("https://lowered.example"), 86_400)
+	n.expectEventLife("grant", state.IssuerMarker("https://lowered.example"), 86_400)
 }
 
 func TestAnotherIssuersLaterTokensStayValid(t *testing.T) {
@@ -168,7 +168,7 @@ func TestNoSessionStartsAtAProviderThatHasEnded(t *testing.T) {
 	n.mustReject(login, command.Disabled)
 }
 
-// TestASessionEndsByTheOrderOfWrites starts a session between two endings, all in one millisecond. The session must
+// TestASessionEndsByTheOrderOfWrites starts a session between two revocations, all in one millisecond. The session must
 // stay ended after their events have expired.
 func TestASessionEndsByTheOrderOfWrites(t *testing.T) {
 	t.Parallel()
@@ -176,7 +176,7 @@ func TestASessionEndsByTheOrderOfWrites(t *testing.T) {
 		found, _ := n.View().User("default", "u1")
 		return found
 	}
-	endings := map[string]func(n *testNode){
+	revocations := map[string]func(n *testNode){
 		"tenant":         func(n *testNode) { n.must(revocation("keymanager", state.ResidentKeyManager, 0, seconds(600))) },
 		"user":           func(n *testNode) { n.must(revocation("subject", "u1", 0, seconds(600))) },
 		"user until now": func(n *testNode) { n.must(revocation("subject", "u1", seconds(600), seconds(600))) },
@@ -188,8 +188,8 @@ func TestASessionEndsByTheOrderOfWrites(t *testing.T) {
 			n.must(&command.PutUser{User: testUser("u1", "alice")})
 		},
 	}
-	for first, before := range endings {
-		for second, after := range endings {
+	for first, before := range revocations {
+		for second, after := range revocations {
 			n := newBootedNode(t)
 			n.must(&command.PutUser{User: testUser("u1", "alice")})
 			n.must(&command.ClockAdvance{To: n.View().Clock() + 30_000}) // the cluster's time stands until the leader's has caught up

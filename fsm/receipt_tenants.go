@@ -35,7 +35,7 @@ func (s step) noteEndedAccess(c command.Command) (err error) {
 // awaitGatewaysOf makes a tenant's receipts wait until the gateways of another have all events so far, since those have ended what it had
 // got from the tenant. until is when that has expired anyway, in Unix seconds, or 0.
 func (s step) awaitGatewaysOf(tenant, other string, until int64) error {
-	return s.PutReach(tenant, &state.Event{Tenant: other, Kind: state.KindParting, Seq: s.Head(), ExpiresAt: until})
+	return s.PutReach(tenant, &state.Event{Tenant: other, Kind: state.KindUnshared, Seq: s.Head(), ExpiresAt: until})
 }
 
 // awaitDependentTenants is awaitGatewaysOf for every tenant that had an application or ID-JAGs from another, since a restore may have
@@ -45,13 +45,13 @@ func (r *restore) awaitDependentTenants() error {
 	defer was.Close()
 	for _, t := range r.running.Tenants() {
 		shared, errShared := was.SharedWith(t.GetId(), math.MaxInt)
-		links, errLinks := was.IDJAGLinks(t.GetId())
-		err := errors.Join(errShared, errLinks)
+		routes, errRoutes := was.IDJAGRoutes(t.GetId())
+		err := errors.Join(errShared, errRoutes)
 		for _, app := range shared {
 			err = cmp.Or(err, r.awaitGatewaysOf(app.Owner, t.GetId(), 0))
 		}
-		for _, link := range links {
-			err = cmp.Or(err, r.awaitGatewaysOf(t.GetId(), link.Receiver, state.RevocationExpiry(r.now/1000, state.IDJAGLifetime)))
+		for _, route := range routes {
+			err = cmp.Or(err, r.awaitGatewaysOf(t.GetId(), route.Receiver, state.RevocationExpiry(r.now/1000, state.IDJAGLifetime)))
 		}
 		if err != nil {
 			return err
@@ -78,8 +78,8 @@ func reachesBeyond(tenant string, e *state.Event) bool {
 	switch {
 	case e.GetTenant() == "" && !isRevocationKind(e.GetKind()):
 		return e.GetKind() == eventKeyManager // a global one may have been disabled
-	case e.GetKind() == state.LinkKind && e.GetIssuedBefore() != 0: // a stop of assertions, which only nodes read
+	case e.GetKind() == state.MarkerKind && e.GetIssuedBefore() != 0: // a stop of assertions, which only nodes read
 		return false
 	}
-	return e.GetTenant() != tenant || outside.Scope{Tenant: e.GetTenant(), Issuer: e.GetIssuer()}.IsGlobal()
+	return e.GetTenant() != tenant || outside.Namespace{Tenant: e.GetTenant(), Issuer: e.GetIssuer()}.IsGlobal()
 }

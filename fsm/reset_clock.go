@@ -34,7 +34,7 @@ func (s step) resetClock(c *command.ResetClock) (command.Result, error) {
 		s.PutTenant(t)
 		// s.now is still the wrong time, so the revocations outlive tokens that are dated in the future.
 		s.recordRevocation(&state.Event{
-			Tenant: t.GetId(), Kind: state.LinkKind, Target: state.StopAllLink,
+			Tenant: t.GetId(), Kind: state.MarkerKind, Target: state.StopAllMarker,
 			IssuedBefore: to / 1000, ExpiresAt: state.RevocationExpiry(s.now/1000, state.MaxAssertionLifetime),
 		})
 		r.Seq = s.recordRevocation(&state.Event{

@@ -60,7 +60,7 @@ func TestResetClockEndsWhatTheWrongTimeIssued(t *testing.T) {
 	assert.True(t, ok, "a token from before the reset is valid, although its revocation may be forgotten")
 	assert.True(t, n.isEnded("default", "partner", "keymanager", "*"), "another server's earlier token is valid")
 	for issuedAt, want := range map[int64]bool{n.now / 1000: true, n.now/1000 + 1: false} {
-		_, ok = v.IsRevoked("default", "", state.LinkKind, state.StopAllLink, 0, issuedAt)
+		_, ok = v.IsRevoked("default", "", state.MarkerKind, state.StopAllMarker, 0, issuedAt)
 		assert.Equal(t, want, ok, "an assertion's stop may be forgotten too")
 	}
 	tenant, _ = v.Tenant("default")

@@ -190,7 +190,7 @@ func (r *restore) finishTenants() error {
 		r.keepOutageBound(tenant)
 		r.keepFetchedKeys(tenant)
 		err := errors.Join(r.replaceKeysOfReturning(tenant), r.publishChanges(), r.reviewSubscribers(tenant), r.keepBlocks(tenant))
-		r.keepEndingsOf(tenant)
+		r.keepExternalTokensRevoked(tenant)
 		err = errors.Join(err, r.updateSuspensions(tenant), r.followRestoredSuspension(tenant),
 			r.disownDeletedClients(tenant, ""), r.disownAPIs(tenant, r.LookUpAll(tenant, state.APIsByOwner)),
 			r.endTokens(tenant), r.publishChanges(), r.auditRestore(tenant))

@@ -30,7 +30,7 @@ func (set fieldSet) has(f protoreflect.FieldDescriptor) bool {
 var (
 	// The state machine keeps these about the past, which no restore undoes. A number keeps the higher value.
 	highWaterMarks = fieldSet(strings.Fields(`longest_lifetime longest_access_lifetime longest_session sessions_after sessions_head
-		link_version idle_before unlinked_until tokens_after proved_at`))
+		link_version idle_before unmarked_until tokens_after proved_at`))
 	presentState = fieldSet(strings.Fields(`unused_until lease former_outage switch_over key_set
 		Application.suspended`))
 	// These change by themselves, or with another field.

@@ -325,7 +325,7 @@ func (r *restore) carriesRestriction(record proto.Message) bool {
 	return isDisabled(record)
 }
 
-// isKeyRestricted reports whether a newer key belongs to a newer client that stays, or links a client to an application that stops it.
+// isKeyRestricted reports whether a newer key belongs to a newer client that stays, or maps a client to an application that stops it.
 func (r *restore) isKeyRestricted(k *state.ApplicationKey) bool {
 	tenant := k.GetTenant()
 	holder, err := r.ConsumerKeyOf(k)

@@ -145,7 +145,7 @@ func restrictsAccess(record proto.Message) bool {
 		return m.IsFactor()
 	case *state.User: // her next login elsewhere creates an account without them
 		isHeldToRules := m.GetSecondFactor() || m.GetScim() != nil
-		return m.GetDisabled() || m.HasMaster() && isHeldToRules
+		return m.GetDisabled() || m.HasIdentitySource() && isHeldToRules
 	case *state.Client: // the next request creates it with the defaults
 		isEdited := state.DocumentHost(m.GetId()) != "" && m.GetUnusedUntil() == 0
 		return m.GetDisabled() || isEdited || m.GetId() == oauth.PortalClient

@@ -35,7 +35,7 @@ func (r *restore) stopLostNames(tenant string) error {
 	return r.running.EachUserOfStore(tenant, "", func(old *state.User) error {
 		next, err := r.User(tenant, old.GetId())
 		if next.GetUsername() != old.GetUsername() {
-			r.stopNames(tenant, mappedNames(issuers, old), state.AssertedName.StopLink, 0)
+			r.stopNames(tenant, mappedNames(issuers, old), state.AssertedName.StopMarker, 0)
 		}
 		return err
 	})
@@ -57,8 +57,8 @@ func (r *restore) replaceKeysOfReturning(tenant string) error {
 		r.PutScimSource(source)
 		r.warn("the SCIM source %q of the tenant %q needs a new token", source.GetName(), tenant)
 	}
-	r.stopAssertions(tenant, state.StopAllLink, 0)
-	r.stopAssertions(tenant, state.StopIDJAGLink(""), 0)
+	r.stopAssertions(tenant, state.StopAllMarker, 0)
+	r.stopAssertions(tenant, state.StopIDJAGMarker(""), 0)
 	seq, err := r.endElsewhere(&state.Principal{Tenant: tenant, Kind: "keymanager", ByAdmin: true}, 0, 0)
 	if seq != 0 {
 		r.warn("the tenant %q has lost its revocations, so all tokens of its key managers end", tenant)

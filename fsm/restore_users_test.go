@@ -113,7 +113,7 @@ func newNodeWithProvider(t *testing.T) (*testNode, *state.User) {
 func TestAnExactRestoreKeepsLoginsEnded(t *testing.T) {
 	t.Parallel()
 	const end = t0/1000 + 3600
-	for name, ending := range map[string]command.Command{
+	for name, revocation := range map[string]command.Command{
 		"the user":   &command.Revoke{Tenant: "default", TargetKind: "subject", Target: "u", ExpiresAt: end},
 		"all tokens": &command.Revoke{Tenant: "default", TargetKind: "keymanager", Target: state.ResidentKeyManager, ExpiresAt: end},
 		"a deletion": &command.DeleteUser{Tenant: "default", Id: "u"},
@@ -123,7 +123,7 @@ func TestAnExactRestoreKeepsLoginsEnded(t *testing.T) {
 		backup := n.snapshot()
 		n.now += 5000
 		endedAt := n.now
-		n.must(ending)
+		n.must(revocation)
 		n.restoreWith(t, backup, func(p *RestorePlan) { p.Exact = true })
 		assert.GreaterOrEqual(t, n.View().SessionsAfter(recordOnly(n.View().UserByName("default", "alice"))), endedAt, name)
 	}

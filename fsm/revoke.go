@@ -67,7 +67,7 @@ func (s step) revokeOutsideID(tenant, id string, issuedBefore int64) uint64 {
 	seq, err := s.endElsewhere(&state.Principal{Tenant: tenant, Kind: "token", Target: id, ByAdmin: true}, issuedBefore, state.KeptForGood)
 	s.Fail(err)
 	for _, i := range s.trustedIssuersWithoutManager(tenant) {
-		seq, err = s.revokeLink([]string{tenant}, i.GetIssuer(), state.SourceLink(i.GetIssuer(), "token", id), state.KeptForGood)
+		seq, err = s.revokeMarker([]string{tenant}, i.GetIssuer(), state.SourceMarker(i.GetIssuer(), "token", id), state.KeptForGood)
 		s.Fail(err)
 	}
 	return seq

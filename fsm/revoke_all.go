@@ -29,7 +29,7 @@ func (s step) revokeAll(e *state.Event) (seq uint64, err error) {
 	case "keymanager":
 		if e.GetTarget() == outside.AllTokens {
 			e.Target = state.ResidentKeyManager
-			s.stopAssertions(e.GetTenant(), state.StopIDJAGLink(""), e.GetIssuedBefore())
+			s.stopAssertions(e.GetTenant(), state.StopIDJAGMarker(""), e.GetIssuedBefore())
 			_, err = s.endElsewhere(&state.Principal{Tenant: e.GetTenant(), Kind: e.GetKind(), ByAdmin: true}, e.GetIssuedBefore(), 0)
 		}
 		s.endTenantSessions(e)
@@ -54,8 +54,8 @@ func (s step) revokeUser(e *state.Event) error {
 	if user == nil {
 		issuer, err := s.IssuerOfSubject(e.GetTenant(), e.GetTarget())
 		if issuer != "" || len(s.TrustedIssuers(e.GetTenant())) > 0 { // she may not have presented one yet
-			s.stopAssertions(e.GetTenant(), state.StopIDJAGLink(e.GetTarget()), e.GetIssuedBefore())
-			s.stopNames(e.GetTenant(), s.assertedNamesOf(e.GetTenant(), e.GetTarget()), state.AssertedName.StopIDJAGLink, e.GetIssuedBefore())
+			s.stopAssertions(e.GetTenant(), state.StopIDJAGMarker(e.GetTarget()), e.GetIssuedBefore())
+			s.stopNames(e.GetTenant(), s.assertedNamesOf(e.GetTenant(), e.GetTarget()), state.AssertedName.StopIDJAGMarker, e.GetIssuedBefore())
 		}
 		return err
 	}
@@ -72,7 +72,7 @@ func (s step) revokeUser(e *state.Event) error {
 		s.recordRevocation(other)
 	}
 	s.endFormerTokensOf(user, e.GetIssuedBefore())
-	s.stopMappedNames(user, state.AssertedName.StopIDJAGLink, e.GetIssuedBefore())
+	s.stopMappedNames(user, state.AssertedName.StopIDJAGMarker, e.GetIssuedBefore())
 	next := cloneOf(user)
 	next.SessionsAfter = s.sessionsEnd(user.GetSessionsAfter(), e.GetIssuedBefore())
 	next.SessionsHead = s.sessionsHead(user.GetSessionsHead(), e.GetIssuedBefore())
@@ -132,8 +132,8 @@ func (s step) revokeApplicationClients(e *state.Event) error {
 func (s step) revokeKeys(p *state.Principal, issuedBefore int64) error {
 	tenant, _ := s.Tenant(p.Tenant)
 	for _, k := range p.Keys {
-		_, isLinked := s.residentClient(k)
-		if client, ok := s.Client(p.Tenant, k.GetConsumerKey()); ok && isLinked { // the original, or its copy
+		_, isUsed := s.residentClient(k)
+		if client, ok := s.Client(p.Tenant, k.GetConsumerKey()); ok && isUsed { // the original, or its copy
 			s.revokeClientBefore(tenant, client, issuedBefore)
 			s.revokeCopies(client, issuedBefore)
 		}
@@ -178,7 +178,7 @@ func (s step) revokeDeletedApplication(a *state.Application, keys []*state.Appli
 	for _, k := range keys {
 		if client, ok := s.residentClient(k); ok && k.GetMapped() {
 			lifetime = max(lifetime, state.LongestLifetime(tenant, client))
-			s.revokeClient(tenant, client) // its tokens from before the link do not name the application
+			s.revokeClient(tenant, client) // its tokens from before it was mapped do not name the application
 		}
 	}
 	if lifetime == 0 {

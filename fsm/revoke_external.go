@@ -18,18 +18,18 @@ const deletionTime = 7 * 86_400
 // covers those issued up to issuedBefore, or up to now if that is 0. until is when they have all expired, or 0 if
 // only their key manager's record tells. Both are Unix seconds. It returns the last event's number, or 0.
 func (s step) endElsewhere(p *state.Principal, issuedBefore, until int64) (seq uint64, err error) {
-	for _, e := range s.Endings(p) {
+	for _, e := range s.ExternalRevocations(p) {
 		if e.Manager == nil {
 			continue
 		}
-		scope, end, cutoff := e.Scope(p), s.endingExpiry(p, &e, until), s.endingCutoff(&e, issuedBefore)
+		namespace, end, cutoff := e.Namespace(p), s.externalExpiry(p, &e, until), s.externalCutoff(&e, issuedBefore)
 		for _, e.Target = range targetsOf(p, &e) {
 			linked, err := s.revokeExchanged(p, &e, end)
 			if err != nil {
 				return 0, err
 			}
 			seq = max(seq, linked, s.recordRevocation(&state.Event{
-				Tenant: scope.Tenant, Issuer: scope.Issuer, Kind: e.Kind, Target: e.Target, IssuedBefore: cutoff, ExpiresAt: end,
+				Tenant: namespace.Tenant, Issuer: namespace.Issuer, Kind: e.Kind, Target: e.Target, IssuedBefore: cutoff, ExpiresAt: end,
 			}))
 		}
 	}
@@ -38,7 +38,7 @@ func (s step) endElsewhere(p *state.Principal, issuedBefore, until int64) (seq u
 
 // targetsOf returns the spellings of e's target. A jti also ends as an opaque token, because a server may take it for one, as
 // WSO2 does. An address, and a name that somebody may have typed, also end in lower case.
-func targetsOf(p *state.Principal, e *state.Ending) []string {
+func targetsOf(p *state.Principal, e *state.ExternalRevocation) []string {
 	switch {
 	case e.Kind == "token" && !outside.IsHashed(e.Target):
 		return []string{outside.Hashed(e.Target), e.Target}
@@ -64,9 +64,9 @@ func (s step) endAccountsElsewhere(u *state.User) {
 	}
 }
 
-// endingExpiry returns when the events of e may be deleted. Nothing bounds the life of a token without iat, so what
+// externalExpiry returns when the events of e may be deleted. Nothing bounds the life of a token without iat, so what
 // an administrator ends stays ended for good. Signals and developers could fill the memory that way.
-func (s step) endingExpiry(p *state.Principal, e *state.Ending, until int64) int64 {
+func (s step) externalExpiry(p *state.Principal, e *state.ExternalRevocation, until int64) int64 {
 	end := state.RevocationExpiry(s.now/1000+state.MaxSignalLead, e.Manager.TokenLifetime())
 	switch {
 	case e.IsDeleted && p.Remains:
@@ -81,9 +81,9 @@ func (s step) endingExpiry(p *state.Principal, e *state.Ending, until int64) int
 	return state.KeptForGood
 }
 
-// endingCutoff returns the issued_before of e's event. The tokens carry no event number, so only their iat tells
+// externalCutoff returns the issued_before of e's event. The tokens carry no event number, so only their iat tells
 // that they were issued later.
-func (s step) endingCutoff(e *state.Ending, issuedBefore int64) int64 {
+func (s step) externalCutoff(e *state.ExternalRevocation, issuedBefore int64) int64 {
 	if e.IsDeleted || e.Kind == "token" {
 		return issuedBefore
 	}
@@ -92,7 +92,7 @@ func (s step) endingCutoff(e *state.Ending, issuedBefore int64) int64 {
 
 // revokeExchanged revokes the tokens that were exchanged from those that e ends. They are newer than their source,
 // so no issued_before applies to them.
-func (s step) revokeExchanged(p *state.Principal, e *state.Ending, until int64) (seq uint64, err error) {
+func (s step) revokeExchanged(p *state.Principal, e *state.ExternalRevocation, until int64) (seq uint64, err error) {
 	tenants := []string{p.Tenant}
 	if e.Everywhere {
 		tenants = s.tenantsSeeing(e.Manager)
@@ -101,7 +101,7 @@ func (s step) revokeExchanged(p *state.Principal, e *state.Ending, until int64) 
 		until = state.KeptForGood // they may be from a time when the key manager allowed longer lifetimes
 	}
 	for _, issuer := range e.Manager.AllIssuers() {
-		last, err := s.revokeLink(tenants, issuer, state.SourceLink(issuer, e.Kind, e.Target), until)
+		last, err := s.revokeMarker(tenants, issuer, state.SourceMarker(issuer, e.Kind, e.Target), until)
 		if err != nil {
 			return 0, err
 		}

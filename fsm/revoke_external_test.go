@@ -31,8 +31,8 @@ func (n *testNode) isEnded(tenant, manager, kind, target string) bool {
 	n.t.Helper()
 	m, ok := n.View().KeyManager(tenant, manager)
 	require.True(n.t, ok, manager)
-	return slices.ContainsFunc(outside.Scopes(tenant, m.GetId(), m.GetGlobal()), func(scope outside.Scope) bool {
-		_, revoked := n.View().IsRevoked(scope.Tenant, scope.Issuer, kind, target, 0, 1)
+	return slices.ContainsFunc(outside.Namespaces(tenant, m.GetId(), m.GetGlobal()), func(namespace outside.Namespace) bool {
+		_, revoked := n.View().IsRevoked(namespace.Tenant, namespace.Issuer, kind, target, 0, 1)
 		return revoked
 	})
 }
@@ -191,8 +191,8 @@ func TestOnlyAPurgeForgetsAKeyManagersRevocationsAndBlocks(t *testing.T) {
 		}
 		countRows := func() int {
 			rows := len(recordOnly(n.View().KeyManagerUses(id, state.UseSubscription, "", 10)))
-			for _, scope := range outside.Scopes("default", id, true) {
-				rows += len(recordOnly(n.View().RevocationsIn(scope)))
+			for _, namespace := range outside.Namespaces("default", id, true) {
+				rows += len(recordOnly(n.View().RevocationsIn(namespace)))
 			}
 			return rows
 		}

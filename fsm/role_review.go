@@ -17,7 +17,7 @@ import (
 // These limits keep one command from stalling Apply and flooding gateways. Beyond them, the tokens of all users end that
 // rest on the roles in question.
 const (
-	maxUserLinks = 4096
+	maxUserMarkers = 4096
 	// maxRoleHolders is how many users are compared if a scope is narrowed or a role is deleted. It is far lower, because an API
 	// developer can narrow her scopes again and again.
 	maxRoleHolders = 250
@@ -37,12 +37,12 @@ type roleReview struct {
 	scopes   []*state.Scope // see restrictedScopes
 	api      string         // to which the scopes belong that the command changes, if it changes nothing else
 
-	userLinks  []string
-	isTooMuch  bool // userLinks is incomplete
-	hasLostAny bool // a user has lost a group or an entitlement
-	otherLinks []string
-	unlinked   []string // clients that lose all their own tokens
-	losses     []applicationLoss
+	userMarkers  []string
+	isTooMuch    bool // userMarkers is incomplete
+	hasLostAny   bool // a user has lost a group or an entitlement
+	otherMarkers []string
+	unmarked     []string // clients that lose all their own tokens
+	losses       []applicationLoss
 }
 
 // applicationLoss lists the scopes that an application had by its owner's roles.
@@ -84,7 +84,7 @@ func (s step) revokeLostScopes(c command.Command, r command.Result, before *stat
 			err = errors.Join(err, review.compareRules(c, app))
 		}
 		err = errors.Join(err, review.compareOwners(changes))
-		review.revokeLinks()
+		review.revokeMarkers()
 	}
 	if s.Head() > head {
 		r.Seq = s.Head()
@@ -123,7 +123,7 @@ func (r *roleReview) compareOwners(changes []state.OwnerChange) (err error) {
 func (r *roleReview) compareRules(c command.Command, app *state.Application) error {
 	switch c := c.(type) {
 	case *command.PutApplication:
-		return r.compareHandover(app, c.GetApplication().GetId())
+		return r.compareWritten(app, c.GetApplication().GetId())
 	case *command.PutAPI:
 		r.api = c.GetApi().GetName()
 		for _, scope := range c.GetNewScopes() {
@@ -150,7 +150,7 @@ func (r *roleReview) compareRules(c command.Command, app *state.Application) err
 		return r.compareGroup(c.GetName())
 	default: // a provider, directory or realm, with which any owner may have become active or inactive
 		r.compareMappings()
-		err := r.compareHolders(r.roles, r.groupsGiving(r.roles), maxUserLinks)
+		err := r.compareHolders(r.roles, r.groupsGiving(r.roles), maxUserMarkers)
 		return errors.Join(err, r.eachApplication(r.tenant, "", r.compareUnchanged))
 	}
 	r.compareChangedScopes()
@@ -185,12 +185,12 @@ func (r *roleReview) compareScope(name string) {
 		case len(next) == 0:
 		case len(old) == 0: // any user may have it
 			r.narrowed = append(r.narrowed, name)
-			r.otherLinks = append(r.otherLinks, r.linksOfScope(name)...)
+			r.otherMarkers = append(r.otherMarkers, r.markersOfScope(name)...)
 		case len(lost) > 0:
 			r.narrowed, r.dropped = append(r.narrowed, name), append(r.dropped, lost...)
-			r.otherLinks = r.appendUserLinks(r.otherLinks, state.Workloads, needsOf(nil, []string{name}))
+			r.otherMarkers = r.appendUserMarkers(r.otherMarkers, state.Workloads, needsOf(nil, []string{name}))
 			if r.api != "" { // in place of AnyNeed
-				r.otherLinks = append(r.otherLinks, r.linksOfUnlisted()...)
+				r.otherMarkers = append(r.otherMarkers, r.markersOfUnlisted()...)
 			}
 		}
 	}
@@ -205,7 +205,7 @@ func (r *roleReview) compareRestrictions(name string) {
 	isClosed := next.GetAssignedOnly() && !old.GetAssignedOnly()
 	isGone := !exists && (len(old.GetRoles()) > 0 || !r.KnowsScope(tenant, name))
 	if existed && (isClosed || isGone) {
-		r.otherLinks = append(r.otherLinks, r.linksOfScope(name)...)
+		r.otherMarkers = append(r.otherMarkers, r.markersOfScope(name)...)
 	}
 	keepsLists := slices.Equal(old.GetRoles(), next.GetRoles()) && slices.Equal(old.GetIncludes(), next.GetIncludes())
 	if isClosed || existed != exists || !keepsLists {
@@ -213,29 +213,29 @@ func (r *roleReview) compareRestrictions(name string) {
 	}
 }
 
-// linksOfScope returns the links of all tokens that users and workloads may have with a scope that the command changes.
-func (r *roleReview) linksOfScope(name string) []string {
+// markersOfScope returns the markers of all tokens that users and workloads may have with a scope that the command changes.
+func (r *roleReview) markersOfScope(name string) []string {
 	if tenant, _ := r.Tenant(r.tenant); !r.before.KnowsScope(tenant, name) { // so a new scope spares the tokens with many others
-		return []string{state.ScopeLink(name)}
+		return []string{state.ScopeMarker(name)}
 	}
-	return append(r.linksOfUnlisted(), state.ScopeLink(name))
+	return append(r.markersOfUnlisted(), state.ScopeMarker(name))
 }
 
-// linksOfUnlisted returns the links of the tokens that may have such a scope, but have too many to list them.
-func (r *roleReview) linksOfUnlisted() []string {
+// markersOfUnlisted returns the markers of the tokens that may have such a scope, but have too many to list them.
+func (r *roleReview) markersOfUnlisted() []string {
 	if r.api == "" {
-		return []string{state.ManyScopesLink}
+		return []string{state.ManyScopesMarker}
 	}
-	return []string{state.APIScopesLink(r.api), state.ManyAPIsLink}
+	return []string{state.APIScopesMarker(r.api), state.ManyAPIsMarker}
 }
 
-// appendUserLinks is appendLinks for a user or for workloads. A change of an API's scope spares their tokens for other APIs.
-func (r *roleReview) appendUserLinks(links []string, holder string, needs []state.Need) []string {
+// appendUserMarkers is appendMarkers for a user or for workloads. A change of an API's scope spares their tokens for other APIs.
+func (r *roleReview) appendUserMarkers(markers []string, holder string, needs []state.Need) []string {
 	if r.api == "" {
-		return appendLinks(links, holder, needs)
+		return appendMarkers(markers, holder, needs)
 	}
 	isAny := func(need state.Need) bool { return need == state.AnyNeed }
-	return appendLinks(links, holder, slices.DeleteFunc(slices.Clone(needs), isAny))
+	return appendMarkers(markers, holder, slices.DeleteFunc(slices.Clone(needs), isAny))
 }
 
 // compareIncludes ends the tokens that have a scope only because another included it, until the scope name was changed.
@@ -247,7 +247,7 @@ func (r *roleReview) compareIncludes(name string) {
 	}
 	for _, scope := range r.before.Scopes(r.tenant) {
 		if wide := []string{scope.GetName()}; len(r.findDroppedScopes(wide, wide)) > 0 {
-			r.otherLinks = append(r.otherLinks, state.ScopeLink(scope.GetName()), state.ManyScopesLink)
+			r.otherMarkers = append(r.otherMarkers, state.ScopeMarker(scope.GetName()), state.ManyScopesMarker)
 		}
 	}
 }
@@ -259,7 +259,7 @@ func (r *roleReview) findDroppedScopes(old, next []string) []string {
 
 func (r *roleReview) compareDeletedRole(name string) {
 	r.roles = []string{name}
-	r.otherLinks = appendLinks(r.otherLinks, state.Workloads, needsOf(r.roles, r.scopesGivenBy(r.roles)))
+	r.otherMarkers = appendMarkers(r.otherMarkers, state.Workloads, needsOf(r.roles, r.scopesGivenBy(r.roles)))
 }
 
 // compareGroup compares the members of a group that is gone, or gives fewer roles.
@@ -273,7 +273,7 @@ func (r *roleReview) compareGroup(name string) error {
 	if len(r.roles)+len(r.groups) == 0 {
 		return nil
 	}
-	return errors.Join(r.compareHolders(nil, []string{name}, maxUserLinks), r.compareApplications())
+	return errors.Join(r.compareHolders(nil, []string{name}, maxUserMarkers), r.compareApplications())
 }
 
 // compareMappings finds the roles of the rules that have left a role_mapping, or all if a provider reads them in another way.
@@ -365,9 +365,9 @@ func (r *roleReview) compareUser(old, next *state.User) error {
 	}
 	subjects, err := r.subjectsOf(r.tenant, next.GetId())
 	for _, subject := range subjects {
-		r.userLinks = r.appendUserLinks(r.userLinks, subject, needs)
+		r.userMarkers = r.appendUserMarkers(r.userMarkers, subject, needs)
 	}
-	r.isTooMuch = len(r.userLinks) > maxUserLinks
+	r.isTooMuch = len(r.userMarkers) > maxUserMarkers
 	return err
 }
 
@@ -415,7 +415,7 @@ func (r *roleReview) findShortenedLists(old, next *state.User) (needs []state.Ne
 	return needs
 }
 
-// compareClient notes the links of the tokens that name the roles or the groups of a client, if it has lost one.
+// compareClient notes the markers of the tokens that name the roles or the groups of a client, if it has lost one.
 func (r *roleReview) compareClient(old, next *state.Client) {
 	if !old.HasMemberships() {
 		return
@@ -431,7 +431,7 @@ func (r *roleReview) compareClient(old, next *state.Client) {
 	if slices.ContainsFunc(r.before.RolesOf(had), isLost) {
 		needs = append(needs, state.NeedOfAll(state.ListOfRoles))
 	}
-	r.otherLinks = appendLinks(r.otherLinks, old.GetId(), needs)
+	r.otherMarkers = appendMarkers(r.otherMarkers, old.GetId(), needs)
 }
 
 // compareAdmission ends the users' access tokens of a client that admits fewer roles, and those of the agents below it.
@@ -442,7 +442,7 @@ func (r *roleReview) compareAdmission(old, next *state.Client) {
 	below, err := r.DescendantIDs(r.tenant, next.GetId())
 	r.Fail(err)
 	for _, id := range append(below, next.GetId()) {
-		r.otherLinks = append(r.otherLinks, state.AdmissionLink(id))
+		r.otherMarkers = append(r.otherMarkers, state.AdmissionMarker(id))
 	}
 }
 
@@ -491,8 +491,8 @@ func (r *roleReview) listScopesAtStake(old, next *state.Application, oldOwner *s
 	return state.SortedIDs(names)
 }
 
-// compareHandover compares an application that was written with its old record, which may be nil.
-func (r *roleReview) compareHandover(old *state.Application, id string) error {
+// compareWritten compares an application that was written with its old record, which may be nil.
+func (r *roleReview) compareWritten(old *state.Application, id string) error {
 	next, errApp := r.Application(r.tenant, id)
 	owner, errOwner := r.User(r.tenant, old.GetOwner())
 	if err := errors.Join(errApp, errOwner); err != nil || next == nil {
@@ -522,7 +522,7 @@ func (r *roleReview) compareApplication(old, next *state.Application, oldOwner *
 	}
 	r.losses = append(r.losses, applicationLoss{next.GetId(), lost})
 	if len(r.listAPIKeys(r.tenant, next.GetId())) > 0 {
-		r.otherLinks = appendLinks(r.otherLinks, state.APIKeySubject(next.GetId()), needsOf(nil, lost))
+		r.otherMarkers = appendMarkers(r.otherMarkers, state.APIKeySubject(next.GetId()), needsOf(nil, lost))
 	}
 	return r.updateAPIKeysOf(r.tenant, next.GetId())
 }
@@ -536,32 +536,32 @@ func hasByOwner(v *state.View, app *state.Application, owner *state.User, name s
 	return v.IsActive(owner) && v.HasRoleForScope(app.GetTenant(), owner, name)
 }
 
-// revokeLinks records a revocation for each link that the review has found.
-func (r *roleReview) revokeLinks() {
+// revokeMarkers records a revocation for each marker that the review has found.
+func (r *roleReview) revokeMarkers() {
 	if r.isTooMuch {
-		r.userLinks = r.linksOfUnlisted()
+		r.userMarkers = r.markersOfUnlisted()
 		if r.api == "" && (len(r.roles)+len(r.groups) > 0 || r.hasLostAny) {
-			r.userLinks = append(r.userLinks, state.RolesLink)
+			r.userMarkers = append(r.userMarkers, state.RolesMarker)
 		}
 		scopes := r.narrowed
 		if r.api == "" {
 			scopes = append(r.scopesGivenBy(r.roles), scopes...)
 		}
 		for _, scope := range scopes {
-			r.userLinks = append(r.userLinks, state.ScopeLink(scope))
+			r.userMarkers = append(r.userMarkers, state.ScopeMarker(scope))
 		}
 	}
 	r.passLossesOn()
-	links := slices.Concat(r.userLinks, r.otherLinks)
-	if len(links) == 0 {
+	markers := slices.Concat(r.userMarkers, r.otherMarkers)
+	if len(markers) == 0 {
 		return
 	}
 	end := r.accessTokensEnd(r.tenant)
-	slices.Sort(links)
-	for _, link := range slices.Compact(links) {
-		r.recordRevocation(&state.Event{Tenant: r.tenant, Kind: state.LinkKind, Target: link, ExpiresAt: end})
+	slices.Sort(markers)
+	for _, marker := range slices.Compact(markers) {
+		r.recordRevocation(&state.Event{Tenant: r.tenant, Kind: state.MarkerKind, Target: marker, ExpiresAt: end})
 	}
-	for _, client := range slices.Compact(r.unlinked) { // a client is the subject of its own tokens only
+	for _, client := range slices.Compact(r.unmarked) { // a client is the subject of its own tokens only
 		r.recordRevocation(&state.Event{Tenant: r.tenant, Kind: "subject", Target: client, ExpiresAt: end})
 	}
 }
@@ -580,9 +580,9 @@ func needsOf(roles, scopes []string, needs ...state.Need) []state.Need {
 	return needs
 }
 
-func appendLinks(links []string, holder string, needs []state.Need) []string {
+func appendMarkers(markers []string, holder string, needs []state.Need) []string {
 	for _, need := range needs {
-		links = append(links, need.LinkOf(holder))
+		markers = append(markers, need.MarkerOf(holder))
 	}
-	return links
+	return markers
 }

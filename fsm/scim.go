@@ -98,7 +98,7 @@ func (s step) markDeleted(old *state.User) {
 	s.Fail(err)
 	subjects := []string{old.GetStoreUser()}
 	for _, c := range credentials {
-		subjects = append(subjects, c.Link().Subject)
+		subjects = append(subjects, c.LinkedAccount().Subject)
 	}
 	ofSubject := &state.ScimLeaver{Held: leaver.IsHeld(), NameTerm: state.ScimNamed(old.GetScim().GetKey())}
 	for _, subject := range subjects {

@@ -8,11 +8,11 @@ import (
 	"github.com/keyraft/keyraft/fsm/state"
 )
 
-// An account has one master (ADR 32). A user of a SCIM source that names an identity provider belongs to that provider: she
+// An account has one identity source (ADR 32). A user of a SCIM source that names an identity provider belongs to that provider: she
 // has no password here, and one link, which her first login makes and which no later change by the source moves.
 
 // joinSourceProvider gives next, which replaces old, the provider of her source, and removes every other way to sign in. It
-// reports whether her logins must end, because they came from another master.
+// reports whether her logins must end, because they came from another identity source.
 func (s step) joinSourceProvider(old, next *state.User) (endsLogins bool, err error) {
 	if next.GetScim() == nil {
 		return false, nil
@@ -47,7 +47,7 @@ func (s step) joinSourceProvider(old, next *state.User) (endsLogins bool, err er
 		return false, nil
 	}
 	for _, c := range links {
-		isAtProvider := provider != nil && c.Link().Provider == provider.GetId()
+		isAtProvider := provider != nil && c.LinkedAccount().Provider == provider.GetId()
 		standsIn := !hasHerSubject && scim.GetAdopted() && isAtProvider
 		if !isHerSubject(c) && !standsIn {
 			s.DeleteCredential(c)

@@ -124,7 +124,7 @@ func (s step) hasLoginEnded(c command.Command) (bool, error) {
 			return true, err
 		}
 	}
-	origin := &state.Origin{Store: s.MasterOf(user), Provider: l.GetProvider()}
+	origin := &state.Origin{Store: s.IdentitySourceOf(user), Provider: l.GetProvider()}
 	hasEndedAtSource := s.HasEnded(l.GetTenant(), origin, l.GetHead()) || s.HasSignedOut(l.GetTenant(), l.GetPending())
 	return hasEndedAtSource || s.HaveLoginsEnded(user, l.GetHead()), nil
 }

@@ -112,7 +112,7 @@ func (s step) endProviderLogin(c *command.EndProviderLogin) (r command.Result, e
 	s.DeleteProviderLogin(l)
 	if len(l.GetClients()) > 0 {
 		r.Seq = s.recordRevocation(&state.Event{
-			Tenant: l.GetTenant(), Kind: state.LinkKind, Target: state.LoginLink(l.GetId()),
+			Tenant: l.GetTenant(), Kind: state.MarkerKind, Target: state.LoginMarker(l.GetId()),
 			ExpiresAt: s.accessEnd(l.GetTenant(), l.GetClients()...),
 		})
 	}

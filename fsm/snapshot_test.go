@@ -111,7 +111,7 @@ func fillTables(n *testNode) {
 	n.must(recordCalls(0, 1, callsAt(t0/1000-3600, 1), callsAt(t0/1000, 1)))
 	n.applyWithKey(&command.PutTenant{Tenant: &state.Tenant{Id: "acme", Hosts: []string{"login.acme.example"}}}, "k", "b")
 	n.must(tenantToken("acme", "ops"))
-	n.must(idJAGLinkCommand())
+	n.must(idJAGRouteCommand())
 	n.must(revocation("client", "gone", 0, seconds(600)))
 	edge, _ := n.View().Gateway("g")
 	n.must(&command.PutGateway{Gateway: &state.Gateway{Id: "g", Credential: digest("g2")}, Expect: edge.GetGeneration()})

@@ -226,8 +226,8 @@ func (s step) endLostScopes(old, next *state.Subscriber) {
 		return
 	}
 	end := s.accessTokensEnd(next.GetTenant())
-	for _, link := range appendLinks(nil, next.GetName(), needs) {
-		s.recordRevocation(&state.Event{Tenant: next.GetTenant(), Kind: state.LinkKind, Target: link, ExpiresAt: end})
+	for _, marker := range appendMarkers(nil, next.GetName(), needs) {
+		s.recordRevocation(&state.Event{Tenant: next.GetTenant(), Kind: state.MarkerKind, Target: marker, ExpiresAt: end})
 	}
 }
 

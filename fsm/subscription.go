@@ -174,7 +174,7 @@ func (s step) deleteSubscription(c *command.DeleteSubscription) (command.Result,
 		return reject(command.Disabled)
 	}
 	s.revokeUncovered(old, nil)
-	s.updateLinkedClients(old, nil)
+	s.updateMappedClients(old, nil)
 	return command.Result{Seq: s.dropSubscription(old)}, nil
 }
 
@@ -185,7 +185,7 @@ func (s step) storeSubscription(old, next *state.Subscription) uint64 {
 	next.ResetAt = old.GetResetAt()
 	s.PutSubscription(old, next)
 	s.revokeUncovered(old, next)
-	s.updateLinkedClients(old, next)
+	s.updateMappedClients(old, next)
 	s.followSubscription(next)
 	return s.emitChanged(next.GetTenant(), state.KindSubscription, next.Name())
 }
@@ -222,8 +222,8 @@ func (s step) revokeUncoveredFor(audiences []string, rule subscription.Rule, old
 			continue
 		}
 		for _, audience := range audiences {
-			link := state.SubscriptionLink(audience, changed.GetHolder(), isSandbox)
-			s.recordRevocation(&state.Event{Tenant: changed.GetTenant(), Kind: state.LinkKind, Target: link, ExpiresAt: end})
+			marker := state.SubscriptionMarker(audience, changed.GetHolder(), isSandbox)
+			s.recordRevocation(&state.Event{Tenant: changed.GetTenant(), Kind: state.MarkerKind, Target: marker, ExpiresAt: end})
 		}
 	}
 }
@@ -246,7 +246,7 @@ func (s step) followAudiences(old, next *state.API) error {
 			continue
 		}
 		s.revokeUncovered(nil, found)
-		for _, client := range s.linkedClients(tenant, holder) {
+		for _, client := range s.mappedClients(tenant, holder) {
 			s.endBlockedTokens([]*state.Subscription{found}, client)
 		}
 	}
@@ -298,7 +298,7 @@ func copyBlocks(all []*state.Subscription, client state.ClientRef) (blocks []*st
 	return blocks
 }
 
-// passBlocksOn gives a client the blocks among the subscriptions of an application that it leaves. Otherwise, unlinking,
+// passBlocksOn gives a client the blocks among the subscriptions of an application that it leaves. Otherwise, unmapping,
 // unsharing, suspending or deleting the application would lift them.
 func (s step) passBlocksOn(all []*state.Subscription, client state.ClientRef) {
 	for _, block := range copyBlocks(all, client) {
@@ -336,8 +336,8 @@ func (s step) addBlock(block *state.Subscription) {
 	}
 }
 
-// liftPassedBlock leaves a client with the subscription that it had before its application's block, if any.
-func (s step) liftPassedBlock(block *state.Subscription) {
+// removePassedBlock leaves a client with the subscription that it had before its application's block, if any.
+func (s step) removePassedBlock(block *state.Subscription) {
 	if block.GetOwnState() == "" {
 		s.dropSubscription(block)
 		return
@@ -359,14 +359,14 @@ func (s step) takeBlocksBack(client state.ClientRef) {
 		}
 		source, err := s.Subscription(client.Tenant, block.GetApi(), row.GetHolder())
 		if s.Fail(err); source.IsBlock() {
-			s.liftPassedBlock(block)
+			s.removePassedBlock(block)
 		}
 	}
 }
 
-// linkedClients returns the clients of a holder that can be in the tenant without it: those that were linked or assigned to an
+// mappedClients returns the clients of a holder that can be in the tenant without it: those that were mapped or assigned to an
 // application.
-func (s step) linkedClients(tenant, holder string) (clients []state.ClientRef) {
+func (s step) mappedClients(tenant, holder string) (clients []state.ClientRef) {
 	owner, id := subscription.ApplicationIn(holder)
 	if id == "" {
 		return nil
@@ -390,9 +390,9 @@ func (s step) linkedClients(tenant, holder string) (clients []state.ClientRef) {
 	return clients
 }
 
-// updateLinkedClients makes an application's block, or its end, reach what linked clients have by themselves: their tokens from
-// before the link, and their access while they do not count as the application's. One of old and next may be nil.
-func (s step) updateLinkedClients(old, next *state.Subscription) {
+// updateMappedClients makes an application's block, or its end, reach what mapped clients have by themselves: their tokens from
+// before they were mapped, and their access while they do not count as the application's. One of old and next may be nil.
+func (s step) updateMappedClients(old, next *state.Subscription) {
 	if !old.IsBlock() && !next.IsBlock() {
 		return
 	}
@@ -401,14 +401,14 @@ func (s step) updateLinkedClients(old, next *state.Subscription) {
 	if s.Fail(err); !isHere && next.IsBlock() { // a share has ended, so the application's keys are no longer this tenant's business
 		return
 	}
-	for _, client := range s.linkedClients(changed.GetTenant(), changed.GetHolder()) {
+	for _, client := range s.mappedClients(changed.GetTenant(), changed.GetHolder()) {
 		row, errRow := s.Subscriber(client.Tenant, client.Holder())
 		own, errOwn := s.Subscription(client.Tenant, changed.GetApi(), client.Holder())
 		s.Fail(errors.Join(errRow, errOwn))
 		switch {
 		case !next.IsBlock():
 			if own.GetPassedFrom() == changed.GetHolder() {
-				s.liftPassedBlock(own)
+				s.removePassedBlock(own)
 			}
 		case row.GetHolder() == changed.GetHolder():
 			s.endBlockedTokens([]*state.Subscription{next}, client)
@@ -443,7 +443,7 @@ func (s step) reviewSubscriptionsOf(tenant, holder string) error {
 	}
 	all = slices.DeleteFunc(all, outlastsHolder)
 	for _, old := range all {
-		if application != "" { // its linked clients live on
+		if application != "" { // its mapped clients live on
 			s.revokeUncovered(old, nil)
 		}
 		s.dropSubscription(old)

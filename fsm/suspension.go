@@ -34,7 +34,7 @@ func (s step) updateSuspension(app *state.Application) (bool, error) {
 		p.ByAdmin = false // so the revocation lasts only as long as those tokens
 		for i, k := range p.Keys {
 			p.Keys[i] = cloneOf(k)
-			p.Keys[i].Managed = true // a client that an administrator has linked was stopped too
+			p.Keys[i].Managed = true // a client that an administrator has mapped was stopped too
 		}
 		_, errEnd := s.endElsewhere(p, 0, 0)
 		return false, errors.Join(err, errEnd, s.renewAll(apiKeys))

@@ -21,7 +21,7 @@ func (s step) trackSwitchOver(old, next *state.Tenant) error {
 	if now >= state.RevocationExpiry(was.GetUntil(), 0) { // the first one, or the revocations of the last may be gone
 		next.SwitchOver.Head, next.SwitchOver.TokensAfter = s.Head(), was.GetUntil()
 	}
-	events, err := s.RevocationsIn(outside.Scope{Tenant: next.GetId()})
+	events, err := s.RevocationsIn(outside.Namespace{Tenant: next.GetId()})
 	for _, e := range events {
 		if !reachesFormerTokens(e) || e.GetExpiresAt() >= state.RevocationExpiry(until, 0) {
 			continue
@@ -37,7 +37,7 @@ func (s step) trackSwitchOver(old, next *state.Tenant) error {
 // of a single token lasts until its exp.
 func reachesFormerTokens(e *state.Event) bool {
 	switch e.GetKind() {
-	case "client", "subject", "application", "keymanager", state.LinkKind:
+	case "client", "subject", "application", "keymanager", state.MarkerKind:
 		return e.GetIssuer() == "" && e.GetExpiresAt() != 0
 	}
 	return false
@@ -63,7 +63,7 @@ func (s step) endFormerTokensOf(user *state.User, issuedBefore int64) {
 func (s step) endFormerName(tenant, name string, issuedBefore int64) {
 	t, _ := s.Tenant(tenant)
 	if end := state.RevocationExpiry(t.GetSwitchOver().GetUntil(), 0); end > s.now/1000 {
-		link := state.FormerNameLink(name)
-		s.mergeRevocation(&state.Event{Tenant: tenant, Kind: state.LinkKind, Target: link, IssuedBefore: issuedBefore, ExpiresAt: end})
+		marker := state.FormerNameMarker(name)
+		s.mergeRevocation(&state.Event{Tenant: tenant, Kind: state.MarkerKind, Target: marker, IssuedBefore: issuedBefore, ExpiresAt: end})
 	}
 }

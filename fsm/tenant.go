@@ -97,9 +97,9 @@ func (s step) putTenant(c *command.PutTenant) (command.Result, error) {
 		r.Seq = s.keysChanged(t.GetId()) // gateways receive these settings together with the keys
 	}
 	if old.OperatesCluster() && !t.OperatesCluster() { // or they would come back with the setting
-		for _, link := range []string{state.ScopeLink(oauth.ScopeCluster), state.ManyScopesLink} {
+		for _, marker := range []string{state.ScopeMarker(oauth.ScopeCluster), state.ManyScopesMarker} {
 			r.Seq = s.recordRevocation(&state.Event{
-				Tenant: t.GetId(), Kind: state.LinkKind, Target: link,
+				Tenant: t.GetId(), Kind: state.MarkerKind, Target: marker,
 				ExpiresAt: s.accessTokensEnd(t.GetId()),
 			})
 		}

@@ -136,7 +136,7 @@ func (u undeletion) undeleteClient(c *state.Client) command.Reject {
 			continue
 		}
 		key, err := u.ApplicationKey(c.GetTenant(), c.GetApplication(), p.GetKey().GetId())
-		if u.Fail(err); !key.IsLinkedTo(c) {
+		if u.Fail(err); !key.IsKeyOf(c) {
 			return command.Disabled
 		}
 	}
@@ -244,7 +244,7 @@ func (u undeletion) returnSubscriptions() {
 	}
 }
 
-// returnSubscription hands a subscription to its API or its holder if that is in the bin too. Only a block passes to a namesake.
+// returnSubscription hands a subscription to its API or its holder if that is in the bin too. Only a block passes to one of the same name.
 func (u undeletion) returnSubscription(p *state.BinPart) {
 	next := p.GetSubscription()
 	tenant := next.GetTenant()

@@ -60,7 +60,7 @@ func (s step) putUser(c *command.PutUser) (command.Result, error) {
 	}
 	r := command.Result{Generation: s.index}
 	settleAuthors(next)
-	changesMaster, err := s.joinSourceProvider(old, next)
+	changesSource, err := s.joinSourceProvider(old, next)
 	if err != nil {
 		return command.Result{}, err
 	}
@@ -70,25 +70,25 @@ func (s step) putUser(c *command.PutUser) (command.Result, error) {
 		}
 	}
 	until := c.GetRevokeUntil()
-	if changesMaster && until == 0 { // the caller could not know
+	if changesSource && until == 0 { // the caller could not know
 		until = s.tokensEnd(next.GetTenant())
 	}
 	if old != nil && old.GetKey() != next.GetKey() {
 		s.endFormerName(old.GetTenant(), old.GetKey(), 0)
 	}
 	if old != nil && old.GetUsername() != next.GetUsername() {
-		s.stopMappedNames(old, state.AssertedName.StopLink, 0)
+		s.stopMappedNames(old, state.AssertedName.StopMarker, 0)
 	}
 	disables := next.GetDisabled() && !old.GetDisabled()
 	if disables && old != nil {
 		s.endAccountsElsewhere(old)
 	}
-	losesLogins := old != nil && (disables || changesMaster)
+	losesLogins := old != nil && (disables || changesSource)
 	if c.GetEndLogins() || losesLogins { // a new user may have the ID of a deleted one
 		next.SessionsAfter = s.sessionsEnd(old.GetSessionsAfter(), 0)
 		next.SessionsHead = s.sessionsHead(old.GetSessionsHead(), 0)
 		s.endFormerTokensOf(cmp.Or(old, next), 0)
-		s.stopMappedNames(cmp.Or(old, next), state.AssertedName.StopIDJAGLink, 0)
+		s.stopMappedNames(cmp.Or(old, next), state.AssertedName.StopIDJAGMarker, 0)
 		r.Seq = s.revokeSubjects(next.GetTenant(), subjects, until)
 	}
 	s.markHeld(old, next)
@@ -138,7 +138,7 @@ func (s step) deleteUser(c *command.DeleteUser) (command.Result, error) {
 		return command.Result{}, err
 	}
 	s.endFormerTokensOf(old, 0)
-	s.stopMappedNames(old, state.AssertedName.StopLink, 0)
+	s.stopMappedNames(old, state.AssertedName.StopMarker, 0)
 	seq := s.revokeSubjects(c.GetTenant(), subjects, c.GetRevokeUntil())
 	s.noteDeletion(c.GetTenant(), state.DeletedUser, c.GetId(), &state.Deletion{})
 	return command.Result{Seq: seq}, nil

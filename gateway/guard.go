@@ -258,8 +258,8 @@ func (g *guard) watchResponse(response *http.Response) error {
 	if listens || g.request.MCP.IsSubscription() {
 		g.cutAfter(g.proxy.server.running)
 	}
-	hasEnding := listens || len(g.request.MCP.RequestIDs()) > 0
-	if g.isMCP() && isEditable(response) && hasEnding {
+	needsLastMessage := listens || len(g.request.MCP.RequestIDs()) > 0
+	if g.isMCP() && isEditable(response) && needsLastMessage {
 		response.Body = &mcpStream{ReadCloser: response.Body, guard: g, tail: "\n\n"}
 	}
 	return g.recheck()
@@ -322,12 +322,12 @@ type mcpStream struct {
 	guard   *guard
 	tail    string        // the last bytes that have passed
 	inEvent bool          // they do not end an event
-	ending  *bytes.Buffer // what is left to send after the cut
+	trailer *bytes.Buffer // what is left to send after the cut
 }
 
 func (s *mcpStream) Read(into []byte) (int, error) {
-	if s.ending != nil {
-		return s.ending.Read(into)
+	if s.trailer != nil {
+		return s.trailer.Read(into)
 	}
 	n, err := s.ReadCloser.Read(into)
 	s.tail = s.tail[len(s.tail)-2:] + string(into[max(0, n-3):n])
@@ -338,14 +338,14 @@ func (s *mcpStream) Read(into []byte) (int, error) {
 	if !isCut || s.inEvent || !errors.Is(err, context.Canceled) {
 		return n, err
 	}
-	s.ending = &bytes.Buffer{}
+	s.trailer = &bytes.Buffer{}
 	for _, id := range s.guard.request.MCP.RequestIDs() {
 		message, _ := json.Marshal(map[string]any{ // the ID is valid JSON
 			"jsonrpc": "2.0", "id": id, "error": map[string]any{"code": codeInternalError, "message": "the answer was cut: " + refused.Message},
 		})
-		fmt.Fprintf(s.ending, "event: message\ndata: %s\n\n", message)
+		fmt.Fprintf(s.trailer, "event: message\ndata: %s\n\n", message)
 	}
-	return s.ending.Read(into)
+	return s.trailer.Read(into)
 }
 
 // guardedSocket is the upstream's side of a WebSocket.

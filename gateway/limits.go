@@ -16,11 +16,6 @@ const (
 	figureNames  = "X-RateLimit-Limit, X-RateLimit-Remaining, X-RateLimit-Reset"
 )
 
-// canonicalFigures has net/http's spelling of each of figureNames.
-var canonicalFigures = map[string]string{
-	"X-RateLimit-Limit": "X-Ratelimit-Limit", "X-RateLimit-Remaining": "X-Ratelimit-Remaining", "X-RateLimit-Reset": "X-Ratelimit-Reset",
-}
-
 // nginx asks again after an internal redirect, such as that of try_files. It therefore asks at countedPath, followed by the
 // headerCounted of its last answer for the same request. That is a path, because behind some proxies a client can add any header or query.
 const (
@@ -62,10 +57,8 @@ func replaceFigures(response *http.Response, in *inputs) {
 			delete(response.Header, name)
 		}
 	}
-	values := make([]string, len(in.figures)) // one allocation for all, where Header.Set would take two for each
-	for i, h := range in.figures {
-		values[i] = h.Value
-		response.Header[canonicalFigures[h.Name]] = values[i : i+1 : i+1]
+	for _, h := range in.figures {
+		response.Header.Set(h.Name, h.Value)
 	}
 	if in.exposesFigures() {
 		response.Header.Add(headerExpose, figureNames)

@@ -55,8 +55,8 @@ var errNoSession = &sdk.Refusal{
 	Message: "you have no open event stream with this session at this gateway; connect again",
 }
 
-// tie makes the stream end with the token or API key of a message.
-func (s *sseStream) tie(request sdk.Request) *sdk.Refusal {
+// endWith makes the stream end with the token or API key of a message.
+func (s *sseStream) endWith(request sdk.Request) *sdk.Refusal {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	key := [2]string{request.Token, request.APIKey}
@@ -104,7 +104,7 @@ func (e *sseEndpoints) admit(r *http.Request, route sdk.Route, who *sdk.Identity
 			if who.Anonymous {
 				return new(*stream.target), nil
 			}
-			return new(*stream.target), stream.tie(request)
+			return new(*stream.target), stream.endWith(request)
 		}
 	}
 	return nil, errNoSession

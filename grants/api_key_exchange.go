@@ -54,7 +54,7 @@ func exchangeAPIKey(in *Input, now int64, out *Decision) error {
 	out.Authorization = &state.Authorization{Subject: out.Subject}
 	out.Until = min(now+state.APIKeyTokenLife, cmp.Or(key.GetExpiresAt(), now+state.APIKeyTokenLife))
 	out.parents = []*verify.Claims{&parent.Claims}
-	out.links = append(out.links, key.Link(), api.KeysLink())
+	out.markers = append(out.markers, key.Marker(), api.KeysMarker())
 	out.skipsConsent, out.apiKey = true, key
 	if out.Audience, err = exchangedAudience(in, s); err != nil {
 		return err

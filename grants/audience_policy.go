@@ -148,7 +148,7 @@ func (p *audiencePolicy) isAssigned(target string) bool {
 		return true
 	}
 	audience, from := p.defaultAudience("")
-	return oauth.SameAudience(audience, target) && (from != fromApplication || !p.v.HasDeveloperAudience(p.client))
+	return oauth.SameAudience(audience, target) && (from != fromApplication || !p.v.AudienceNeedsAPI(p.client))
 }
 
 func (p *audiencePolicy) isDefault(target string) bool {

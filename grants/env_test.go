@@ -1,6 +1,7 @@
 package grants_test
 
 import (
+	"cmp"
 	"context"
 	"crypto/rsa"
 	"encoding/base64"
@@ -373,4 +374,16 @@ func (w *testEnv) assertionClaims(pairs ...any) map[string]any {
 // signAssertion returns a signed assertion whose default claims are overridden by pairs.
 func (w *testEnv) signAssertion(pairs ...any) string {
 	return w.idp.sign(w.t, map[string]any{"alg": "ES256", "kid": w.idp.kid}, w.assertionClaims(pairs...))
+}
+
+// allowIDJAGs lets the client "app" get ID-JAGs for a server.
+func (w *testEnv) allowIDJAGs(server string) {
+	w.t.Helper()
+	w.updateTenant(func(t *state.Tenant) {
+		t.Settings = cmp.Or(proto.CloneOf(t.GetSettings()), &state.TenantSettings{})
+		t.Settings.IdJag = true
+	})
+	w.MustPropose(w.t, &command.PutCrossAppRule{
+		Rule: &state.CrossAppRule{Tenant: "default", Name: "chat", ClientId: "app", Audience: server, AllUsers: true},
+	})
 }

@@ -116,8 +116,8 @@ func (x *tokenRequest) findCallersBehind() (all []*policy.Caller, err error) {
 	return all, nil
 }
 
-// linkForeignKeys returns the entries by which a token ends when another server's key that it comes from loses one of its scopes.
-func (p *Pipeline) linkForeignKeys(x *tokenRequest) (entries []string, err error) {
+// markForeignKeys returns the entries by which a token ends when another server's key that it comes from loses one of its scopes.
+func (p *Pipeline) markForeignKeys(x *tokenRequest) (entries []string, err error) {
 	clients := []string{x.out.RootClient}
 	for _, entry := range x.out.DerivedFrom {
 		if client, ok := strings.CutPrefix(entry, verify.KindClient+":"); ok {
@@ -131,10 +131,10 @@ func (p *Pipeline) linkForeignKeys(x *tokenRequest) (entries []string, err error
 				return nil, err
 			}
 			if key != nil {
-				entries = append(entries, p.linkClient(key.GetName(), x.out.Scope)...)
+				entries = append(entries, p.markClient(key.GetName(), x.out.Scope)...)
 			}
 			if key != nil && !key.GetLimited() {
-				entries = append(entries, linkEntry(state.NeedOfNoLimit.LinkOf(key.GetName())))
+				entries = append(entries, markerEntry(state.NeedOfNoLimit.MarkerOf(key.GetName())))
 			}
 		}
 	}

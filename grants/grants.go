@@ -129,9 +129,9 @@ type Decision struct {
 	// head is the latest event number when the presented code, token or approval was made. Its origin must not
 	// have ended since. It starts as the current number.
 	head    uint64
-	links   []string         // to the tokens of other issuers; see state.Origin
+	markers []string         // of the tokens of other issuers; see state.Origin
 	parents []*verify.Claims // the tenant's own tokens that are exchanged
-	// accessOrigin is DerivedFrom with what the access token has by a role; set by linkRoles.
+	// accessOrigin is DerivedFrom with what the access token has by a role; set by markRoles.
 	accessOrigin  []string
 	crossAppRules []*state.CrossAppRule // that allow an ID-JAG
 	// outsideActor is the actor token of an exchange, if another issuer made it.

@@ -26,10 +26,13 @@ var asGrantOrIDJAG = jwtUse{findIssuer: asGrant.findIssuer, code: asGrant.code, 
 // authorizeIDJAG fills in out from an ID-JAG that has passed all checks of an ordinary assertion. The token gets
 // at most what the ID-JAG, the request and the tenant's own rules all allow.
 func (g jwtBearer) authorizeIDJAG(in *Input, x *assertion, out *Decision) (err error) {
+	if !in.Tenant.GetSettings().GetIdJag() {
+		return oauth.InvalidGrant.With(idJAGIsOff)
+	}
 	if err := checkIDJAG(in, x); err != nil {
 		return err
 	}
-	if out.links, err = g.findIDJAGSource(in, x.claims); err != nil {
+	if out.markers, err = g.findIDJAGSource(in, x.claims); err != nil {
 		return err
 	}
 	if out.Audience, err = narrowIDJAGResources(in, x.fields["resource"]); err != nil {
@@ -74,8 +77,8 @@ func (g jwtBearer) authorizeIDJAG(in *Input, x *assertion, out *Decision) (err e
 func checkIDJAG(in *Input, x *assertion) error {
 	c := x.claims
 	login := x.dateOfLogin(c.IssuedAt)
-	isRevoked := isStoppedAt(in, state.StopIDJAGLink(""), c.IssuedAt) || isStoppedAt(in, state.StopIDJAGLink(x.sub), login) ||
-		x.hasStoppedName(in, state.AssertedName.StopIDJAGLink, login)
+	isRevoked := isStoppedAt(in, state.StopIDJAGMarker(""), c.IssuedAt) || isStoppedAt(in, state.StopIDJAGMarker(x.sub), login) ||
+		x.hasStoppedName(in, state.AssertedName.StopIDJAGMarker, login)
 	switch {
 	case c.Issuer == "", c.Subject == "", c.JTI == "", c.IssuedAt == 0:
 		return oauth.InvalidGrant.With("an ID-JAG needs the claims iss, sub, jti and iat; have its issuer add them")
@@ -98,7 +101,7 @@ func isNamedByIssuer(in *Input, x *assertion) bool {
 	return slices.Contains(x.issuer.GetClients(), in.Client.GetId())
 }
 
-// findIDJAGSource returns the links for a token that is made from the ID-JAG of another tenant of
+// findIDJAGSource returns the markers for a token that is made from the ID-JAG of another tenant of
 // this cluster. It refuses the ID-JAG if that tenant has revoked it. It returns nil for other issuers.
 func (g jwtBearer) findIDJAGSource(in *Input, c *verify.Claims) ([]string, error) {
 	provider, isOwn := tokens.TenantOf(in.View, c.Issuer)
@@ -115,22 +118,22 @@ func (g jwtBearer) findIDJAGSource(in *Input, c *verify.Claims) ([]string, error
 	if origin == nil {
 		return nil, errIDJAGRevoked
 	}
-	link := state.IDJAGLink{Provider: provider, Receiver: in.Tenant.GetId()}
-	var links []string
-	kind, id, _ := link.Row(c.Expires)
-	// With the link in this view, every later revocation at the provider reaches the new token.
-	linked, err := in.View.IsConsumed(provider, kind, id)
+	route := state.IDJAGRoute{Provider: provider, Receiver: in.Tenant.GetId()}
+	var markers []string
+	kind, id, _ := route.Row(c.Expires)
+	// With the route in this view, every later revocation at the provider reaches the new token.
+	isKnown, err := in.View.IsConsumed(provider, kind, id)
 	if err != nil {
 		return nil, err
 	}
-	if !linked {
+	if !isKnown {
 		return nil, errIDJAGRevoked
 	}
 	verify.ForEachTarget(origin.Claims(in.View, provider, c), func(kind, target string) bool {
-		links = append(links, link.Target(kind, target))
+		markers = append(markers, route.Target(kind, target))
 		return true
 	})
-	return links, nil
+	return markers, nil
 }
 
 // narrowIDJAGResources returns the token's audience: the resources of the ID-JAG, or those of them that the

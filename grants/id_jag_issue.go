@@ -22,6 +22,8 @@ func asksForIDJAG(grant Grant, form Form) bool {
 	return grant.Type() == oauth.GrantTokenExchange && form.Get("requested_token_type") == string(oauth.TypeIDJAG)
 }
 
+const idJAGIsOff = "ID-JAGs are a preview that is off in this tenant; an administrator can turn on its setting id_jag"
+
 // idJAGExchange replaces tokenExchange for a request that asks for an ID-JAG. It only identifies the user's
 // login. The pipeline checks that login as for any grant, and then calls issueIDJAG.
 type idJAGExchange struct{ cfg *Config }
@@ -34,6 +36,9 @@ func (idJAGExchange) Freshness() state.Freshness { return state.Linearizable }
 // Authorize validates the subject token, which is the client's own ID token or refresh token. It returns
 // invalid_request for an invalid subject token (RFC 8693 §2.2.2), or unauthorized_client.
 func (g idJAGExchange) Authorize(ctx context.Context, in *Input, out *Decision) (err error) {
+	if !in.Tenant.GetSettings().GetIdJag() {
+		return oauth.InvalidRequest.With(idJAGIsOff)
+	}
 	if in.Form.Get("actor_token") != "" || in.Form.Get("actor_token_type") != "" {
 		return oauth.InvalidRequest.With("a request for an ID-JAG takes no actor_token; leave it out")
 	}
@@ -140,7 +145,7 @@ func (p *Pipeline) issueIDJAG(ctx context.Context, x *tokenRequest, out *Respons
 		return err
 	}
 	d.crossAppRules = access.rules
-	if err := p.linkRoles(x); err != nil {
+	if err := p.markRoles(x); err != nil {
 		return err
 	}
 	claims, err := p.buildIDJAGClaims(in, d, access)
@@ -165,7 +170,7 @@ func (p *Pipeline) issueIDJAG(ctx context.Context, x *tokenRequest, out *Respons
 	if err := p.commitGrant(ctx, x, out); err != nil {
 		return err
 	}
-	if err := p.linkIDJAG(ctx, in, d, claims); err != nil {
+	if err := p.routeIDJAG(ctx, in, d, claims); err != nil {
 		return err
 	}
 	if err := p.markClientUsed(ctx, in, d); err != nil {
@@ -217,9 +222,9 @@ func (p *Pipeline) buildIDJAGClaims(in *Input, d *Decision, access *crossAppAcce
 	return c, nil
 }
 
-// linkIDJAG prepares an ID-JAG for another tenant of this cluster, so that the end of its origin
-// also ends the tokens made from it. It replaces c.ID. It costs one write an hour for each link.
-func (p *Pipeline) linkIDJAG(ctx context.Context, in *Input, d *Decision, c *tokens.IDJAGClaims) (err error) {
+// routeIDJAG prepares an ID-JAG for another tenant of this cluster, so that the end of its origin
+// also ends the tokens made from it. It replaces c.ID. It costs one write an hour for each route.
+func (p *Pipeline) routeIDJAG(ctx context.Context, in *Input, d *Decision, c *tokens.IDJAGClaims) (err error) {
 	receiver, isOwn := tokens.TenantOf(in.View, c.Audience)
 	if !isOwn {
 		return nil
@@ -234,21 +239,21 @@ func (p *Pipeline) linkIDJAG(ctx context.Context, in *Input, d *Decision, c *tok
 	if c.ID, err = tokens.SealIDJAGOrigin(p.cfg.Sealer, in.View, c.Tenant, origin); err != nil {
 		return err
 	}
-	return p.storeIDJAGLink(ctx, in.View, state.IDJAGLink{Provider: c.Tenant, Receiver: receiver}, c.Expires)
+	return p.storeIDJAGRoute(ctx, in.View, state.IDJAGRoute{Provider: c.Tenant, Receiver: receiver}, c.Expires)
 }
 
-// storeIDJAGLink writes the row that covers an ID-JAG with the given exp, unless it exists.
-func (p *Pipeline) storeIDJAGLink(ctx context.Context, v *state.View, link state.IDJAGLink, exp int64) error {
-	kind, id, end := link.Row(exp)
-	if known, err := v.IsConsumed(link.Provider, kind, id); known || err != nil {
+// storeIDJAGRoute writes the row that covers an ID-JAG with the given exp, unless it exists.
+func (p *Pipeline) storeIDJAGRoute(ctx context.Context, v *state.View, route state.IDJAGRoute, exp int64) error {
+	kind, id, end := route.Row(exp)
+	if known, err := v.IsConsumed(route.Provider, kind, id); known || err != nil {
 		return err
 	}
-	result, err := p.cfg.Propose(ctx, &command.Consume{Tenant: link.Provider, ValueKind: kind, Id: id, ExpiresAt: end})
+	result, err := p.cfg.Propose(ctx, &command.Consume{Tenant: route.Provider, ValueKind: kind, Id: id, ExpiresAt: end})
 	if err == nil && result.Reject != command.Accepted && result.Reject != command.AlreadyUsed {
 		err = result.Reject
 	}
 	if err != nil {
-		return fmt.Errorf("link an ID-JAG to its origin: %w", err)
+		return fmt.Errorf("route an ID-JAG to its origin: %w", err)
 	}
 	return nil
 }

@@ -80,9 +80,7 @@ func forEachIDTokenExchange(t *testing.T, test func(t *testing.T, w *testEnv, as
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := newExchangeEnv(t)
-			w.MustPropose(t, &command.PutCrossAppRule{
-				Rule: &state.CrossAppRule{Tenant: "default", Name: "chat", ClientId: "app", Audience: server, AllUsers: true},
-			})
+			w.allowIDJAGs(server)
 			test(t, w, ask)
 		})
 	}

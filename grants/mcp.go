@@ -131,7 +131,7 @@ func (o *mcpOffer) scopes() []string {
 	return append(slices.Clip(o.all), "offline_access")
 }
 
-// respellTargets returns the requested audiences. If one names an MCP server of the grant with another ending,
+// respellTargets returns the requested audiences. If one names an MCP server of the grant but for a trailing slash,
 // the grant's spelling replaces it.
 func respellTargets(in *Input, allowed []string) []string {
 	targets := in.Audience
@@ -139,7 +139,7 @@ func respellTargets(in *Input, allowed []string) []string {
 		if oauth.HasAudience(allowed, target) {
 			continue
 		}
-		if other := oauth.OtherEnding(target); oauth.HasAudience(allowed, other) && findMCPScopes(in.View, in.Tenant.GetId(), other) != nil {
+		if other := oauth.ToggleTrailingSlash(target); oauth.HasAudience(allowed, other) && findMCPScopes(in.View, in.Tenant.GetId(), other) != nil {
 			targets = slices.Clone(targets)
 			targets[i] = other
 		}

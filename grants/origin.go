@@ -20,10 +20,10 @@ import (
 	"github.com/keyraft/keyraft/tokens"
 )
 
-// linkedIssuers remembers the Raft index from which a tenant's record of a linked issuer is known to exist.
-type linkedIssuers = bounded.Map[linkedIssuer, uint64]
+// usedIssuers remembers the Raft index from which a tenant's record of a linked issuer is known to exist.
+type usedIssuers = bounded.Map[usedIssuer, uint64]
 
-type linkedIssuer struct {
+type usedIssuer struct {
 	tenant, record string
 	tenantCreated  int64  // a new tenant of the same name lacks the record
 	epoch          uint64 // a restore may have lost the record
@@ -35,7 +35,7 @@ var errLongChain = oauth.InvalidRequest.With("the chain of token exchanges is to
 // (ADR 2). Every grant passes here, after checkAuthorization. It returns invalid_grant if a part of the origin
 // has ended since the presented grant was made.
 func recordOrigin(in *Input, d *Decision) error {
-	if d.Authorization == nil && d.links == nil {
+	if d.Authorization == nil && d.markers == nil {
 		return nil
 	}
 	origin, err := findOrigin(in, d)
@@ -45,7 +45,7 @@ func recordOrigin(in *Input, d *Decision) error {
 	if in.View.HasEnded(in.Tenant.GetId(), &origin, d.head) || hasWithdrawnConsent(in, d) {
 		return errUserDenied.Because("the session, consent or issuer from which the grant comes has ended")
 	}
-	origin.Links = append(identity.FactorLinks(d.Subject, d.Authorization.GetFactors()), d.links...)
+	origin.Markers = append(identity.FactorMarkers(d.Subject, d.Authorization.GetFactors()), d.markers...)
 	next := verify.Claims{
 		Subject: d.Subject, ClientID: in.Client.GetId(), Application: in.Client.GetApplication(),
 		Grant: d.Grant, Root: d.Root, RootClient: d.RootClient,
@@ -75,14 +75,14 @@ func hasWithdrawnConsent(in *Input, d *Decision) bool {
 	if d.user == nil || d.Subject == d.user.GetId() {
 		return false
 	}
-	return in.View.HasEnded(in.Tenant.GetId(), &state.Origin{Consent: state.ConsentLink(d.user.GetId(), in.Client.GetId())}, d.head)
+	return in.View.HasEnded(in.Tenant.GetId(), &state.Origin{Consent: state.ConsentMarker(d.user.GetId(), in.Client.GetId())}, d.head)
 }
 
 // addPerson makes the token c end with somebody who is not its subject. user is nil if she has no account here.
 func addPerson(v *state.View, c *verify.Claims, subject string, user *state.User) {
 	c.AddTarget(verify.KindSubject, subject)
-	if user.HasMaster() {
-		c.AddTarget(state.LinkKind, state.ProviderLink(v.MasterOf(user)))
+	if user.HasIdentitySource() {
+		c.AddTarget(state.MarkerKind, state.ProviderMarker(v.IdentitySourceOf(user)))
 	}
 }
 
@@ -92,7 +92,7 @@ func findOrigin(in *Input, d *Decision) (origin state.Origin, err error) {
 	if d.user == nil {
 		return origin, nil
 	}
-	origin.Store, origin.Provider = in.View.MasterOf(d.user), a.GetProvider()
+	origin.Store, origin.Provider = in.View.IdentitySourceOf(d.user), a.GetProvider()
 	if origin.Login = a.GetProviderLogin(); origin.Login != "" { // its revocation lasts only as long as access tokens
 		if login, err := in.View.ProviderLogin(in.Tenant.GetId(), a.GetUser(), origin.Login); login == nil {
 			return origin, cmp.Or[error](err, errUserDenied.Because("the identity provider has ended the login"))
@@ -102,14 +102,14 @@ func findOrigin(in *Input, d *Decision) (origin state.Origin, err error) {
 		origin.Session = a.GetSession()
 	}
 	// Even if the client needs no consent, a user who withdraws hers expects its access to end.
-	origin.Consent = state.ConsentLink(d.Subject, in.Client.GetId())
+	origin.Consent = state.ConsentMarker(d.Subject, in.Client.GetId())
 	return origin, nil
 }
 
-// linkOutsiders adds the links to the other issuers' tokens in the request, whether they are its grant or
+// markOutsiders adds the markers of the other issuers' tokens in the request, whether they are its grant or
 // authenticate its client. Revoking such a token, its client, its subject or its issuer then revokes the new
 // token too. It returns command.Stale if the request must be decided again.
-func (p *Pipeline) linkOutsiders(ctx context.Context, in *Input, d *Decision, grant oauth.GrantType) error {
+func (p *Pipeline) markOutsiders(ctx context.Context, in *Input, d *Decision, grant oauth.GrantType) error {
 	code := oauth.InvalidGrant
 	if grant == oauth.GrantTokenExchange {
 		code = oauth.InvalidRequest
@@ -127,18 +127,18 @@ func (p *Pipeline) linkOutsiders(ctx context.Context, in *Input, d *Decision, gr
 	if len(presented) == 0 {
 		return nil
 	}
-	var unknown []string // the issuers whose links the state machine revokes only if it is told of them
+	var unknown []string // the issuers whose markers the state machine revokes only if it is told of them
 	for _, x := range presented {
-		issuer, links := x.issuer.GetIssuer(), p.buildLinks(in, x)
+		issuer, markers := x.issuer.GetIssuer(), p.buildMarkers(in, x)
 		if err := p.noteOutsideClient(in, x, d, code); err != nil {
 			return err
 		}
-		d.links = append(d.links, links...)
+		d.markers = append(d.markers, markers...)
 		if !in.View.HasTrustedIssuer(in.Tenant.GetId(), issuer) {
 			unknown = append(unknown, issuer)
 		}
 	}
-	return p.recordLinkedIssuers(ctx, in, slices.Compact(unknown))
+	return p.recordUsedIssuers(ctx, in, slices.Compact(unknown))
 }
 
 // assertionOf returns the assertion with which a client has authenticated.
@@ -153,15 +153,15 @@ func assertionOf(w *clients.Workload) *assertion {
 	return x
 }
 
-// buildLinks returns the links for a third party's token. They name its own issuer, which no change of a key manager moves.
-func (p *Pipeline) buildLinks(in *Input, x *assertion) (links []string) {
+// buildMarkers returns the markers for a third party's token. They name its own issuer, which no change of a key manager moves.
+func (p *Pipeline) buildMarkers(in *Input, x *assertion) (markers []string) {
 	issuer := x.issuer.GetIssuer()
-	links = []string{state.IssuerLink(x.issuer.RecordName())}
+	markers = []string{state.IssuerMarker(x.issuer.RecordName())}
 	if x.user == nil && x.client == "" {
-		links = append(links, x.nameLinks(in.View)...)
+		markers = append(markers, x.nameMarkers(in.View)...)
 	}
 	if x.claims == nil { // a SAML assertion
-		return links
+		return markers
 	}
 	read := verify.Claims{JTI: x.claims.TokenID()} // only a key manager has revocations of clients and subjects
 	if m, ok := in.View.KeyManagerOf(in.Tenant.GetId(), issuer); ok && p.cfg.ReadExternal != nil {
@@ -170,28 +170,28 @@ func (p *Pipeline) buildLinks(in *Input, x *assertion) (links []string) {
 	verify.ForEachTarget(&read, func(kind, target string) bool {
 		switch kind {
 		case verify.KindToken, verify.KindClient, verify.KindSubject, verify.KindSession:
-			links = append(links, state.SourceLink(issuer, kind, target))
+			markers = append(markers, state.SourceMarker(issuer, kind, target))
 		case verify.KindKeyManager:
 			if target == outside.AllTokens {
-				links = append(links, state.SourceLink(issuer, kind, target))
+				markers = append(markers, state.SourceMarker(issuer, kind, target))
 			}
 		}
 		return true
 	})
-	return links
+	return markers
 }
 
-// nameLinks returns the links by which the stop of a person finds a token that does not name her account.
-func (x *assertion) nameLinks(v *state.View) []string {
+// nameMarkers returns the markers by which the stop of a person finds a token that does not name her account.
+func (x *assertion) nameMarkers(v *state.View) []string {
 	issuer := x.issuer.GetIssuer()
-	links := []string{state.AssertedName{Issuer: issuer, Value: x.subject}.Link(), state.AssertedName{Value: x.subject}.Link()}
+	markers := []string{state.AssertedName{Issuer: issuer, Value: x.subject}.Marker(), state.AssertedName{Value: x.subject}.Marker()}
 	for _, claim := range v.SubjectClaims(x.issuer.GetTenant(), issuer) {
 		var name string
 		if json.Unmarshal(oauth.FindClaim(x.fields, claim), &name) == nil && name != x.subject {
-			links = append(links, state.AssertedName{Value: name}.Link())
+			markers = append(markers, state.AssertedName{Value: name}.Marker())
 		}
 	}
-	return links
+	return markers
 }
 
 // localSubject returns the name under which the tenant revokes the assertion's subject.
@@ -224,10 +224,10 @@ func (x *assertion) checkNotEnded(readClaims claimsReader, in *Input, code oauth
 func isStopped(in *Input, x *assertion, issuer string) bool {
 	// A token without iat may be as old as its issuer's longest lifetime.
 	issuedAt := cmp.Or(x.issuedAt, x.expires-firstPositive(x.issuer.GetMaxLife(), state.DefaultAssertionLifetime)-assertionSkew)
-	isRevoked := func(link string) bool { return isStoppedAt(in, link, issuedAt) }
+	isRevoked := func(marker string) bool { return isStoppedAt(in, marker, issuedAt) }
 	isIssuerStopped := func(name string) bool {
-		_, inAllTenants := in.View.IsRevoked(state.GlobalTenant, "", state.LinkKind, state.StopGlobalIssuerLink(name), 0, issuedAt)
-		return inAllTenants || isRevoked(state.StopIssuerLink(name))
+		_, inAllTenants := in.View.IsRevoked(state.GlobalTenant, "", state.MarkerKind, state.StopGlobalIssuerMarker(name), 0, issuedAt)
+		return inAllTenants || isRevoked(state.StopIssuerMarker(name))
 	}
 	var hasManager bool // whose revocations count in place of its issuer's stops
 	if x.claims != nil {
@@ -237,9 +237,9 @@ func isStopped(in *Input, x *assertion, issuer string) bool {
 	hasStop = hasStop || tokens.WasOwnIssuer(in.View, strings.TrimSuffix(issuer, saml.MetadataPath), issuedAt)
 	oldest := cmp.Or(x.issuedAt, x.expires-state.MaxAssertionLifetime-assertionSkew) // the issuer's limit may have been higher
 	oldest = x.dateOfLogin(oldest)
-	isPersonStopped := isStoppedAt(in, state.StopLink(x.localSubject()), oldest) || x.hasStoppedName(in, state.AssertedName.StopLink, oldest)
-	isEarlier := hasStop || isPersonStopped || isRevoked(state.StopAllLink)
-	return isEarlier || x.claims != nil && isRevoked(state.SourceLink(issuer, verify.KindToken, x.claims.TokenID()))
+	isPersonStopped := isStoppedAt(in, state.StopMarker(x.localSubject()), oldest) || x.hasStoppedName(in, state.AssertedName.StopMarker, oldest)
+	isEarlier := hasStop || isPersonStopped || isRevoked(state.StopAllMarker)
+	return isEarlier || x.claims != nil && isRevoked(state.SourceMarker(issuer, verify.KindToken, x.claims.TokenID()))
 }
 
 // dateOfLogin returns the assertion's AuthnInstant or auth_time if that is before issuedAt. What ends a person's access also ends her
@@ -249,20 +249,20 @@ func (x *assertion) dateOfLogin(issuedAt int64) int64 {
 	return (&verify.Claims{IssuedAt: issuedAt, LoginAt: loginAt}).DateFor(verify.KindSubject)
 }
 
-// isStoppedAt reports whether the stop with this link covers an assertion from issuedAt, in Unix seconds.
-func isStoppedAt(in *Input, link string, issuedAt int64) bool {
-	_, revoked := in.View.IsRevoked(in.Tenant.GetId(), "", state.LinkKind, link, 0, issuedAt)
+// isStoppedAt reports whether the stop with this marker covers an assertion from issuedAt, in Unix seconds.
+func isStoppedAt(in *Input, marker string, issuedAt int64) bool {
+	_, revoked := in.View.IsRevoked(in.Tenant.GetId(), "", state.MarkerKind, marker, 0, issuedAt)
 	return revoked
 }
 
 // hasStoppedName reports whether the assertion names a stopped person, as its subject or in the claim that was that at the stop.
-func (x *assertion) hasStoppedName(in *Input, link func(state.AssertedName) string, issuedAt int64) bool {
-	if x.client != "" || !isStoppedAt(in, link(state.AssertedName{}), issuedAt) {
+func (x *assertion) hasStoppedName(in *Input, marker func(state.AssertedName) string, issuedAt int64) bool {
+	if x.client != "" || !isStoppedAt(in, marker(state.AssertedName{}), issuedAt) {
 		return false
 	}
 	isStoppedName := func(claim, value string) bool {
 		return value != "" && slices.ContainsFunc([]string{"", x.issuer.GetIssuer()}, func(issuer string) bool {
-			return isStoppedAt(in, link(state.AssertedName{Issuer: issuer, Claim: claim, Value: value}), issuedAt)
+			return isStoppedAt(in, marker(state.AssertedName{Issuer: issuer, Claim: claim, Value: value}), issuedAt)
 		})
 	}
 	return isStoppedName("", x.subject) || containsText(x.fields, "", isStoppedName)
@@ -283,32 +283,32 @@ func containsText(claims map[string]json.RawMessage, prefix string, matches func
 	return false
 }
 
-// recordLinkedIssuers tells the state machine that the tenant links tokens to these issuers. Each node writes
+// recordUsedIssuers tells the state machine that the tenant exchanges tokens of these issuers. Each node writes
 // about once a month for each issuer.
 //
-// A revocation that is applied before the record revokes no links. The request must therefore be decided on a
+// A revocation that is applied before the record revokes no markers. The request must therefore be decided on a
 // view that includes the record, and so shows such a revocation. Otherwise the error is command.Stale.
-func (p *Pipeline) recordLinkedIssuers(ctx context.Context, in *Input, issuers []string) error {
+func (p *Pipeline) recordUsedIssuers(ctx context.Context, in *Input, issuers []string) error {
 	var needed uint64
 	for _, issuer := range issuers {
-		id, expires := state.LinkedIssuerRecord(issuer, p.nowUnix(in.View))
-		key := linkedIssuer{in.Tenant.GetId(), id, in.Tenant.GetCreatedAt(), in.View.Epoch()}
-		index, known := p.linked.Load(key)
+		id, expires := state.UsedIssuerRecord(issuer, p.nowUnix(in.View))
+		key := usedIssuer{in.Tenant.GetId(), id, in.Tenant.GetCreatedAt(), in.View.Epoch()}
+		index, known := p.used.Load(key)
 		if !known && in.inOutage { // revocations wait anyway, and the record will make them cover the token
 			var err error
-			if known, err = in.View.IsConsumed(key.tenant, state.LinkedIssuerKind, id); err != nil {
+			if known, err = in.View.IsConsumed(key.tenant, state.UsedIssuerKind, id); err != nil {
 				return err
 			}
 		}
 		if !known {
-			result, err := p.cfg.Propose(ctx, &command.Consume{Tenant: key.tenant, ValueKind: state.LinkedIssuerKind, Id: id, ExpiresAt: expires})
+			result, err := p.cfg.Propose(ctx, &command.Consume{Tenant: key.tenant, ValueKind: state.UsedIssuerKind, Id: id, ExpiresAt: expires})
 			if err == nil && result.Reject != command.AlreadyUsed {
 				err = result.Err()
 			}
 			if err != nil {
 				return fmt.Errorf("note an issuer whose tokens are exchanged: %w", err)
 			}
-			index, _ = p.linked.LoadOrStore(key, result.Index)
+			index, _ = p.used.LoadOrStore(key, result.Index)
 		}
 		needed = max(needed, index)
 	}

@@ -17,9 +17,7 @@ import (
 func TestAnIDJAGNeedsTheOriginOfItsIDToken(t *testing.T) {
 	t.Parallel()
 	w := newAssertionEnv(t)
-	w.MustPropose(t, &command.PutCrossAppRule{
-		Rule: &state.CrossAppRule{Tenant: "default", Name: "chat", ClientId: "app", Audience: "https://chat.example", AllUsers: true},
-	})
+	w.allowIDJAGs("https://chat.example")
 	login := must(w.requestJWTBearer(w.signAssertion(), "scope", "openid read"))(t)
 	request := []string{
 		"subject_token", string(login.ID), "subject_token_type", string(oauth.TypeIDToken),

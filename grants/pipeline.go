@@ -21,9 +21,9 @@ type Pipeline struct {
 	cfg    Config
 	grants map[string]Grant
 	pool   *sync.Pool // *tokenRequest
-	linked linkedIssuers
+	used   usedIssuers
 
-	clientLinks clientLinks
+	clientMarkers clientMarkers
 
 	reusable    *tokens.Reusable
 	unconfirmed confirmations
@@ -69,9 +69,9 @@ func New(cfg Config) (*Pipeline, error) {
 		}
 		p.grants[string(g.Type())] = g
 	}
-	p.clientLinks.Max = maxCachedLinks
-	p.clientLinks.Weigh = func(key clientScope, entries []string) int {
-		return len(key.client) + len(key.scope) + linkSize*(len(entries)+2)
+	p.clientMarkers.Max = maxCachedMarkers
+	p.clientMarkers.Weigh = func(key clientScope, entries []string) int {
+		return len(key.client) + len(key.scope) + markerSize*(len(entries)+2)
 	}
 	p.unconfirmed.added = make(chan struct{}, 1)
 	p.pool = &sync.Pool{New: func() any { return new(tokenRequest) }}
@@ -242,7 +242,7 @@ func (p *Pipeline) authorize(
 		return err
 	}
 	// Both steps run, because each may ask for the request's only retry.
-	if err := cmp.Or(p.storeDocumentClient(ctx, &x.in, &x.out), p.linkOutsiders(ctx, &x.in, &x.out, grant.Type())); err != nil {
+	if err := cmp.Or(p.storeDocumentClient(ctx, &x.in, &x.out), p.markOutsiders(ctx, &x.in, &x.out, grant.Type())); err != nil {
 		return err
 	}
 	// These rules hold whatever the grant has decided, so that no grant can forget one.
@@ -297,7 +297,7 @@ func (p *Pipeline) prepareClaims(x *tokenRequest) error {
 		if err := x.decideAudience(); err != nil {
 			return err
 		}
-		if err := p.linkRoles(x); err != nil {
+		if err := p.markRoles(x); err != nil {
 			return err
 		}
 	}

@@ -66,7 +66,7 @@ func (g samlBearer) Authorize(ctx context.Context, in *Input, out *Decision) err
 	continueSession(x.own, out)
 	// The ID token can be exchanged, so the role that has admitted her belongs to the origin of both tokens.
 	if at := slices.IndexFunc(x.own.Roles, func(role string) bool { return in.View.HasRole(in.Tenant.GetId(), x.user, role) }); at >= 0 {
-		out.links = append(out.links, state.NeedOfRole(x.own.Roles[at]).LinkOf(out.Subject), state.RolesLink)
+		out.markers = append(out.markers, state.NeedOfRole(x.own.Roles[at]).MarkerOf(out.Subject), state.RolesMarker)
 	}
 	return nil
 }
@@ -195,7 +195,7 @@ func continueSession(own *federation.OwnAssertion, out *Decision) {
 	a.Session, a.AuthTime, a.Acr, a.Amr, a.Factors = s.GetId(), s.GetAuthTime(), s.GetAcr(), s.GetAmr(), s.GetFactors()
 	a.Provider, a.ProviderLogin = s.GetIdentityProvider(), s.GetProviderLogin()
 	out.head = own.Head
-	out.links = append(out.links, state.ServiceProviderLink(own.Application))
+	out.markers = append(out.markers, state.ServiceProviderMarker(own.Application))
 }
 
 // open parses a SAML assertion, finds its trusted issuer and verifies the signature. It returns a new

@@ -330,8 +330,8 @@ func TestAStoppedJWTAuthenticatesNoClient(t *testing.T) {
 	t.Parallel()
 	for name, stop := range map[string]func(until int64) command.Command{
 		"the JWT": func(until int64) command.Command {
-			link := state.SourceLink("https://idp.example", "token", "j1")
-			return &command.Revoke{Tenant: "default", TargetKind: state.LinkKind, Target: link, ExpiresAt: until}
+			marker := state.SourceMarker("https://idp.example", "token", "j1")
+			return &command.Revoke{Tenant: "default", TargetKind: state.MarkerKind, Target: marker, ExpiresAt: until}
 		},
 		"its jti": func(until int64) command.Command {
 			return &command.Revoke{Tenant: "default", TargetKind: "token", Target: "j1", ByAdmin: true, ExpiresAt: until}

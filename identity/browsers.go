@@ -31,17 +31,17 @@ type browserCookie struct {
 type knownUser struct {
 	ID      string `json:"i"`
 	Browser string `json:"b"` // random ID under which this browser's failed logins are counted
-	Changed int64  `json:"p"` // lastEnding at the time of the login
+	Changed int64  `json:"p"` // loginsEndedAt at the time of the login
 }
 
-func lastEnding(v *state.View, user *state.User) int64 {
+func loginsEndedAt(v *state.View, user *state.User) int64 {
 	return max(user.GetPasswordChangedAt(), v.SessionsAfter(user))
 }
 
 // indexOf returns the index of the user's entry in the cookie, or -1 if there is no valid one.
 func (k *browserCookie) indexOf(v *state.View, user *state.User) int {
 	return slices.IndexFunc(k.Users, func(u knownUser) bool {
-		return u.ID == user.GetId() && u.Changed == lastEnding(v, user) && u.Browser != ""
+		return u.ID == user.GetId() && u.Changed == loginsEndedAt(v, user) && u.Browser != ""
 	})
 }
 
@@ -86,7 +86,7 @@ func (b *Browsers) RememberUser(v *state.View, tenant, cookie string, user *stat
 			return "", err
 		}
 	}
-	entry := knownUser{ID: user.GetId(), Browser: randomID(), Changed: lastEnding(v, user)}
+	entry := knownUser{ID: user.GetId(), Browser: randomID(), Changed: loginsEndedAt(v, user)}
 	if i := k.indexOf(v, user); i >= 0 {
 		if i == len(k.Users)-1 {
 			return "", nil

@@ -337,5 +337,5 @@ func (u *Users) RefreshUser(ctx context.Context, v *state.View, user *state.User
 // is different, because RefreshUser can ask it at any time.
 func NeedsExternalLogin(v *state.View, user *state.User) bool {
 	_, inDirectory := v.UserStoreByID(user.GetTenant(), user.GetStore())
-	return user.HasMaster() && !inDirectory
+	return user.HasIdentitySource() && !inDirectory
 }

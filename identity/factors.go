@@ -102,31 +102,31 @@ func selectMarks(v *state.View, user *state.User, keep func(mark []byte) bool) (
 	return marks, err
 }
 
-// FactorLinks returns a login's marks as links for the origin of its tokens. subject is the sub that the client sees, so they tell
+// FactorMarkers returns a login's marks as markers for the origin of its tokens. subject is the sub that the client sees, so they tell
 // a pairwise client nothing new.
-func FactorLinks(subject string, marks []byte) (links []string) {
+func FactorMarkers(subject string, marks []byte) (markers []string) {
 	for mark := range slices.Chunk(marks, markSize) {
-		links = append(links, factorLink(subject, mark))
+		markers = append(markers, factorMarker(subject, mark))
 	}
-	return links
+	return markers
 }
 
-const factorLinkPrefix = "f."
+const factorMarkerPrefix = "f."
 
-func factorLink(subject string, mark []byte) string {
-	return factorLinkPrefix + state.SourceLink("", "factor of "+subject, string(mark))
+func factorMarker(subject string, mark []byte) string {
+	return factorMarkerPrefix + state.SourceMarker("", "factor of "+subject, string(mark))
 }
 
-// NamesFactor reports whether an entry of derived_from is one of FactorLinks.
+// NamesFactor reports whether an entry of derived_from is one of FactorMarkers.
 func NamesFactor(entry string) bool {
-	return strings.HasPrefix(entry, state.LinkKind+":"+factorLinkPrefix)
+	return strings.HasPrefix(entry, state.MarkerKind+":"+factorMarkerPrefix)
 }
 
-// FindMarks returns the marks of the user's credentials that a token with this sub and derived_from has as FactorLinks.
+// FindMarks returns the marks of the user's credentials that a token with this sub and derived_from has as FactorMarkers.
 // It fails only if the store cannot be read.
 func FindMarks(v *state.View, user *state.User, subject string, derivedFrom []string) ([]byte, error) {
 	return selectMarks(v, user, func(mark []byte) bool {
-		return slices.Contains(derivedFrom, state.LinkKind+":"+factorLink(subject, mark))
+		return slices.Contains(derivedFrom, state.MarkerKind+":"+factorMarker(subject, mark))
 	})
 }
 

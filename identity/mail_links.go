@@ -141,7 +141,7 @@ func (s *Resets) userForMailLink(v *state.View, tenant, token string) (*state.Us
 	if link.Kind != LinkPasswordReset && link.Kind != LinkInvitation {
 		return nil, errReset.Because("the link has another purpose")
 	}
-	if user.HasMaster() {
+	if user.HasIdentitySource() {
 		return nil, errReset.Because("the user signs in at an identity provider")
 	}
 	user = proto.CloneOf(user)

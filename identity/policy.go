@@ -152,7 +152,7 @@ func (u *Users) applyPassword(ctx context.Context, v *state.View, tenant string,
 	switch {
 	case p.PasswordHash == "" && p.Password == "":
 		return false, nil
-	case p.isRetry && p.PasswordHash == "" && !row.HasMaster():
+	case p.isRetry && p.PasswordHash == "" && !row.HasIdentitySource():
 		u.setHash(row, p.hash)
 		return true, nil
 	case p.PasswordHash == "":
@@ -163,7 +163,7 @@ func (u *Users) applyPassword(ctx context.Context, v *state.View, tenant string,
 		return true, nil
 	case p.Password != "":
 		return false, validation.Errorf("password_hash", "the password is given too; keep one of them")
-	case row.HasMaster():
+	case row.HasIdentitySource():
 		return false, errDirectoryManaged("password_hash")
 	}
 	err = seal.CheckPasswordHash(p.PasswordHash)
@@ -183,7 +183,7 @@ func errDirectoryManaged(field string) error {
 
 // setPassword validates a new password and stores its hash in row. This invalidates any password reset link.
 func (u *Users) setPassword(ctx context.Context, v *state.View, tenant string, row *state.User, password string) error {
-	if row.HasMaster() {
+	if row.HasIdentitySource() {
 		return errDirectoryManaged("password")
 	}
 	p := u.PolicyFor(v, tenant)

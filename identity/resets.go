@@ -59,7 +59,7 @@ func (s *Resets) New(ctx context.Context, v *state.View, tenant, id string) (Res
 	if user.GetDisabled() {
 		return ResetToken{}, command.Disabled
 	}
-	if user.HasMaster() {
+	if user.HasIdentitySource() {
 		return ResetToken{}, errDirectoryManaged("password")
 	}
 	var raw [32]byte

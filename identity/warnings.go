@@ -51,7 +51,7 @@ func findOtherSubject(v *state.View, u *state.User) string {
 	}
 	credentials, _ := v.CredentialsOf(u.GetTenant(), u.GetId()) // a warning is no reason to fail
 	for _, c := range credentials {
-		if subject := c.Link().Subject; subject != "" && subject != u.GetScim().GetExternalId() {
+		if subject := c.LinkedAccount().Subject; subject != "" && subject != u.GetScim().GetExternalId() {
 			return subject
 		}
 	}

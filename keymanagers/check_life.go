@@ -155,7 +155,7 @@ func (l *life) live(ctx context.Context) {
 	case l.in.ClientID != "":
 		l.skip("run the check without a client", "the check uses the client that it was given", StepRegistration)
 	case !l.draft.GetRegistration():
-		f := l.add(StepRegistration, WorksNo, "developers must link clients that exist there", "registration is off, so Keyraft creates no clients there")
+		f := l.add(StepRegistration, WorksNo, "developers must map clients that exist there", "registration is off, so Keyraft creates no clients there")
 		if l.draft.GetType() == genericType && l.draft.GetEndpoints().GetRegister() == "" {
 			f.Fix += ", unless the server has a registration endpoint that it does not publish"
 			f.Command = l.setEndpointCommand("register", patch{"registration": true})

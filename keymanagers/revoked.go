@@ -72,7 +72,7 @@ type Revocation struct {
 // FindRevocation returns a revocation that covers, in the tenant, a token of the external key manager m. m's claim
 // mapping must have read the claims.
 func FindRevocation(v *state.View, tenant string, m *state.KeyManager, claims *verify.Claims) (r Revocation, found bool) {
-	scopes := outside.Scopes(tenant, m.GetId(), m.GetGlobal())
+	scopes := outside.Namespaces(tenant, m.GetId(), m.GetGlobal())
 	verify.ForEachTarget(claims, func(kind, target string) bool {
 		for _, scope := range scopes {
 			if seq, hit := v.IsRevoked(scope.Tenant, scope.Issuer, kind, target, 0, claims.DateFor(kind)); hit {

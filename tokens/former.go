@@ -98,7 +98,7 @@ func (h *ownToken) placeFormer(v *state.View, original *verify.Claims) error {
 	client, _ := v.Client(h.tenant, c.ClientID)
 	c.Application = client.GetApplication()
 	c.AddName(verify.KindToken, outside.Hashed(c.JTI)) // for the notices of its server
-	addLink := func(link string) { c.AddTarget(state.LinkKind, link) }
+	addMarker := func(marker string) { c.AddTarget(state.MarkerKind, marker) }
 	if !match.NamesRecipient(c.Audience, c.ClientID) {
 		c.Audience = append(slices.Clip(c.Audience), c.Issuer)
 	}
@@ -112,7 +112,7 @@ func (h *ownToken) placeFormer(v *state.View, original *verify.Claims) error {
 	if isClient {
 		c.Subject, c.Grant = c.ClientID, c.JTI
 		c.AddName(verify.KindSubject, subject)
-		addLink(state.AnyNeed.LinkOf(c.ClientID))
+		addMarker(state.AnyNeed.MarkerOf(c.ClientID))
 		return nil
 	}
 	c.Grant = "former." + c.JTI
@@ -121,25 +121,25 @@ func (h *ownToken) placeFormer(v *state.View, original *verify.Claims) error {
 		return err
 	}
 	for scope := range strings.FieldsSeq(c.Scope) {
-		addLink(state.ScopeLink(scope))
+		addMarker(state.ScopeMarker(scope))
 	}
 	if !v.ClientAdmits(client, user) {
 		h.former.refusal = "the token's user has none of its client's only_roles"
 	}
-	addLink(state.AdmissionLink(c.ClientID))
+	addMarker(state.AdmissionMarker(c.ClientID))
 	if user == nil {
-		addLink(state.FormerNameLink(""))
+		addMarker(state.FormerNameMarker(""))
 		return nil
 	}
-	if master := v.MasterOf(user); user.GetDisabled() || v.HasEnded(h.tenant, &state.Origin{Store: master}, v.Head()) {
+	if source := v.IdentitySourceOf(user); user.GetDisabled() || v.HasEnded(h.tenant, &state.Origin{Store: source}, v.Head()) {
 		h.former.refusal = "the token's user is disabled"
-	} else if master != "" {
-		addLink(state.ProviderLink(master))
+	} else if source != "" {
+		addMarker(state.ProviderMarker(source))
 	}
 	c.Scope = limitToRoles(v, user, c.Scope)
 	c.AddName(verify.KindSubject, user.GetId()) // sub stays as APIs know it
-	addLink(state.ConsentLink(user.GetId(), c.ClientID))
-	addLink(state.AnyNeed.LinkOf(user.GetId()))
+	addMarker(state.ConsentMarker(user.GetId(), c.ClientID))
+	addMarker(state.AnyNeed.MarkerOf(user.GetId()))
 	return nil
 }
 
@@ -151,7 +151,7 @@ func limitToRoles(v *state.View, user *state.User, scope string) string {
 }
 
 // findFormerUser returns the user with the ID subject, or else with one of the two names, or nil. WSO2 may put the user
-// store before a name, and the tenant behind it. The token gets a link to each name that was tried.
+// store before a name, and the tenant behind it. The token gets a marker of each name that was tried.
 func (h *ownToken) findFormerUser(v *state.View, subject, username string) (*state.User, error) {
 	user, err := v.UserBySubject(h.tenant, subject)
 	for _, name := range []string{subject, username} {
@@ -159,7 +159,7 @@ func (h *ownToken) findFormerUser(v *state.View, subject, username string) (*sta
 		for _, form := range slices.Compact([]string{name, bare}) {
 			key, foldErr := precis.UsernameCaseMapped.String(form)
 			if foldErr == nil && key != "" && errors.Is(err, state.ErrNotFound) {
-				h.claims.AddTarget(state.LinkKind, state.FormerNameLink(key))
+				h.claims.AddTarget(state.MarkerKind, state.FormerNameMarker(key))
 				user, err = v.UserByName(h.tenant, key)
 			}
 		}
@@ -183,12 +183,12 @@ func (h *ownToken) dropRefusedAudiences(v *state.View, client *state.Client) {
 
 // explainFormer says why a former server's token is not active, beyond the reasons that any token can have.
 func explainFormer(v *state.View, h *ownToken) string {
-	// A revocation from before the switch-over counts too, as the token may be older still. Not so the links, because
+	// A revocation from before the switch-over counts too, as the token may be older still. Not so the markers, because
 	// a mere definition of a scope revokes one.
 	earlier := h.claims
 	earlier.Head = 0
 	earlier.DerivedFrom = slices.DeleteFunc(slices.Clone(earlier.DerivedFrom), func(target string) bool {
-		return strings.HasPrefix(target, state.LinkKind+":")
+		return strings.HasPrefix(target, state.MarkerKind+":")
 	})
 	if h.former.refusal == "" && IsRevoked(v, h.tenant, &earlier) {
 		return "the token was revoked"

@@ -362,8 +362,8 @@ func (p *apiPair) compareAudiences(ref state.ClientRef) (loss, gain *change, err
 // assigns reports whether one of our clients has an audience without an API: by its resources, a default, or one of its scopes.
 func (s *side) assigns(id, audience string) bool {
 	client, _ := s.v.Client(s.id, id)
-	isChosenByDeveloper := client.GetDefaultAudience() == "" && s.v.HasDeveloperAudience(client)
-	isDefault := oauth.SameAudience(s.defaultAudience(client), audience) && !isChosenByDeveloper
+	needsAPI := client.GetDefaultAudience() == "" && s.v.AudienceNeedsAPI(client)
+	isDefault := oauth.SameAudience(s.defaultAudience(client), audience) && !needsAPI
 	return isDefault || client.IsAssignedResource(audience) || slices.ContainsFunc(client.GetScopes(), func(name string) bool {
 		scope, _ := s.v.Scope(s.id, name)
 		return oauth.HasAudience(scope.GetAudiences(), audience)

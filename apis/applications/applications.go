@@ -472,7 +472,8 @@ func (s *Service) applyInput(v *state.View, dev *Developer, old, app *state.Appl
 		return err
 	}
 	if in.DefaultAudience != app.GetDefaultAudience() {
-		app.DefaultAudience, app.DeveloperAudience = in.DefaultAudience, !dev.Admin
+		app.DefaultAudience = in.DefaultAudience
+		app.AudienceNeedsApi = !dev.Admin || v.HasAPIWith(app.GetTenant(), in.DefaultAudience)
 	}
 	app.AccessTokenFormat = in.AccessTokenFormat
 	app.Name = in.Name
@@ -493,7 +494,7 @@ func setShares(v *state.View, dev *Developer, old, app *state.Application, tenan
 	if err := keymanagers.CheckNameList("tenants", tenants, maxApplicationName); err != nil {
 		return err
 	}
-	if !dev.Admin && old.GetSuspended() && len(subtract(old.ActiveShares(), tenants)) > 0 { // its keys would be strangers there
+	if !dev.Admin && old.GetSuspended() && len(subtract(old.ActiveShares(), tenants)) > 0 { // its keys would be unknown there
 		return &Refused{CodeForbidden, "only an administrator can end a share while the application is suspended"}
 	}
 	app.Shares = nil

@@ -104,7 +104,7 @@ func errNotAdmitted(field, audience string) error {
 }
 
 // checkMappedClients returns an error if a developer may not change app's default audience to audience. The
-// change would affect any existing Keyraft client that was linked ("mapped") to app. It then needs an
+// change would affect any existing Keyraft client that was mapped to app. It then needs an
 // administrator, unless one has allowed developers to manage that client.
 func checkMappedClients(v *state.View, dev *Developer, app *state.Application, audience string) error {
 	if dev.Admin || audience == app.GetDefaultAudience() {

@@ -39,7 +39,7 @@ func (s *Service) connectorFor(v *state.View, k *state.ApplicationKey) (*state.K
 	return m, connector, err
 }
 
-var errNoManager = &Refused{CodeConflict, "the key manager of this key no longer exists; have an administrator link its client again, or delete the key"}
+var errNoManager = &Refused{CodeConflict, "the key manager of this key no longer exists; have an administrator map its client again, or delete the key"}
 
 // loadReadyKey loads the record of an application's OAuth client (an application key), with its key manager
 // and connector. It fails if the client is not created yet. It does not check the
@@ -393,9 +393,9 @@ func (s *Service) secretKeeperFor(v *state.View, dev *Developer, application, id
 	return &multiSecretKey{r, keeper, clientOf(r.app.GetName(), r.key, secrets)}, nil
 }
 
-// MapKey links an OAuth client that already exists at a key manager to an application, and returns the link
+// MapKey maps an OAuth client that already exists at a key manager to an application, and returns the key
 // (an application key). consumerKey is the client ID. secret must be the client's secret; only an
-// administrator may omit it. Deleting the link later does not delete the client.
+// administrator may omit it. Deleting the key later does not delete the client.
 func (s *Service) MapKey(
 	ctx context.Context, v *state.View, dev *Developer, application string, in *KeyInput, consumerKey string, secret seal.Secret,
 ) (*Key, error) {
@@ -507,7 +507,7 @@ func (s *Service) adoptClient(
 	if err != nil {
 		return nil, &KeyError{k.GetKeyManager(), nil, err}
 	}
-	if len(app.ActiveShares()) > 0 { // only a linked client is shared
+	if len(app.ActiveShares()) > 0 { // only a mapped client is shared
 		k, err = s.storeKey(ctx, k, k.GetGeneration())
 	}
 	return &Key{ApplicationKey: k}, err
@@ -532,7 +532,7 @@ func (s *Service) DeleteKey(
 	if err != nil {
 		return nil, err
 	}
-	if !dev.Admin && isLinkedByAdmin(k) {
+	if !dev.Admin && isMappedByAdmin(k) {
 		return nil, errPlacedByAdmin(k.GetConsumerKey())
 	}
 	if k.GetState() == state.KeyPending && k.GetStep() == state.KeyStepRegister {

@@ -196,7 +196,7 @@ func (s *Service) reloadKey(ctx context.Context, k *state.ApplicationKey) (*stat
 // isWaiting reports whether the key manager has replaced the secret by itself, and nobody has seen the new one.
 func (k *keySecrets) isWaiting() bool { return k.Unasked && k.New != "" && !k.Shown }
 
-// mayKeepSecret reports whether a new secret of k's client may be stored for test tokens. A linked client gives them
+// mayKeepSecret reports whether a new secret of k's client may be stored for test tokens. A mapped client gives them
 // only if its developers may manage it, because they may be the thieves of the old secret.
 func mayKeepSecret(k *state.ApplicationKey) bool { return !k.GetMapped() || k.GetManaged() }
 
@@ -211,7 +211,7 @@ func (s *Service) callClient(
 		return k, keymanagers.Client{}, err
 	}
 	sent := clientOf(title, k, secrets)
-	// Servers also return the secret that a client has had all along. Whoever has linked a client may see another
+	// Servers also return the secret that a client has had all along. Whoever has mapped a client may see another
 	// secret only in place of one that has worked until this call.
 	_, knowsSecret := connector.(keymanagers.TokenIssuer) // see copyFrom
 	knowsSecret = knowsSecret && !secrets.moved

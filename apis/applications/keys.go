@@ -160,7 +160,7 @@ func (s *Service) ListKeys(v *state.View, dev *Developer, application string) ([
 // builtInClient returns the client of a key at the built-in key manager, or nil.
 func builtInClient(v *state.View, k *state.ApplicationKey) *state.Client {
 	client, _ := v.Client(k.GetTenant(), k.GetConsumerKey())
-	if !k.IsLinkedTo(client) {
+	if !k.IsKeyOf(client) {
 		return nil
 	}
 	return client
@@ -354,7 +354,7 @@ func (s *Service) storePendingKey(
 		k = proto.CloneOf(old)
 	} else {
 		k.ClientName = clientName(v, app, k)
-		// With its ID, endings reach the client even if its creation fails halfway.
+		// With its ID, revocations reach the client even if its creation fails halfway.
 		if vendor, _ := s.cfg.Registry.Vendor(m.GetType()); k.GetKeyManagerId() == 0 {
 			k.ConsumerKey = k.GetId()
 		} else if vendor.ClientID != nil {

@@ -154,7 +154,7 @@ func (s *Service) sendDeletion(ctx context.Context, v *state.View, k *state.Appl
 		if c, err = findUnfinished(ctx, connector, c, mayExist); err != nil || c.ID == "" {
 			return err
 		}
-		if c.ID != k.GetConsumerKey() { // no ending has reached it
+		if c.ID != k.GetConsumerKey() { // no revocation has reached it
 			found := proto.CloneOf(k)
 			found.ConsumerKey = c.ID
 			if err := s.keepForDeletion(ctx, found); err != nil {

@@ -35,12 +35,12 @@ func errPlacedByAdmin(client string) error {
 	return &Refused{CodeForbidden, fmt.Sprintf(text, client)}
 }
 
-func isLinkedByAdmin(k *state.ApplicationKey) bool { return k.GetMapped() && k.EndsWithSuspension() }
+func isMappedByAdmin(k *state.ApplicationKey) bool { return k.GetMapped() && k.EndsWithSuspension() }
 
 // checkNothingPlacedByAdmin returns an error if deleting the application would release such a client.
 func checkNothingPlacedByAdmin(v *state.View, app *state.Application) error {
 	keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
-	if at := slices.IndexFunc(keys, isLinkedByAdmin); at >= 0 {
+	if at := slices.IndexFunc(keys, isMappedByAdmin); at >= 0 {
 		return errPlacedByAdmin(keys[at].GetConsumerKey())
 	}
 	assigned, errAssigned := v.ClientsAssignedTo(app.GetTenant(), app.GetId())
@@ -103,7 +103,7 @@ func mayAdopt(
 	if dev.Admin {
 		return nil
 	}
-	if c.Application != "" { // or she could unlink it
+	if c.Application != "" { // or she could unmap it
 		return &Refused{CodeForbidden, "the client already names an application; ask an administrator to map it"}
 	}
 	if app.GetDefaultAudience() != "" {

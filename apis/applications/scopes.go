@@ -50,8 +50,8 @@ func (s *Service) SyncScopes(ctx context.Context, v *state.View, tenant, manager
 	out := []ScopeStatus{}
 	for _, scope := range v.Scopes(tenant) {
 		status := ScopeStatus{Name: scope.GetName(), There: slices.Contains(remoteScopes, scope.GetName())}
-		// A developer could lift the roles of any scope there by creating a namesake.
-		if put && (!isDevelopers(v, scope) || !hasNamesake(remoteScopes, scope.GetName())) {
+		// A developer could lift the roles of any scope there by creating one of the same name.
+		if put && (!isDevelopers(v, scope) || !containsName(remoteScopes, scope.GetName())) {
 			err := registrar.PutScope(ctx, scope.GetName(), scope.GetDescription(), scope.GetRoles())
 			if ctx.Err() != nil || errors.Is(err, keymanagers.ErrUnreachable) || errors.Is(err, keymanagers.ErrBusy) {
 				return nil, &KeyError{m.GetName(), nil, err}
@@ -75,8 +75,8 @@ func isDevelopers(v *state.View, scope *state.Scope) bool {
 	return owner != "" || !exists || err != nil
 }
 
-// hasNamesake reports whether a server may take name for one of its scopes. Some servers' databases ignore case.
-func hasNamesake(remote []string, name string) bool {
+// containsName reports whether a server may take name for one of its scopes. Some servers' databases ignore case.
+func containsName(remote []string, name string) bool {
 	return slices.ContainsFunc(remote, func(other string) bool { return strings.EqualFold(other, name) })
 }
 
@@ -98,7 +98,7 @@ func createScopes(
 		var failure error
 		switch scope, _ := v.Scope(tenant, name); {
 		case slices.Contains(remote, name), oauth.IsStandardScope(name):
-		case hasNamesake(remote, name):
+		case containsName(remote, name):
 			failure = errors.New("the key manager has it in another spelling; rename one of the two")
 		case !byAdmin && len(scope.GetRoles()) > 0 && isDevelopers(v, scope):
 			failure = errors.New("it has roles that a developer has chosen; ask an administrator to confirm its API")

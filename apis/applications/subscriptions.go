@@ -284,10 +284,10 @@ func explainBlock(r command.Result, api string) error {
 	return r.Err()
 }
 
-// RevokeTokens revokes the tokens that a key has got so far. endings says what that does at another key manager.
+// RevokeTokens revokes the tokens that a key has got so far. external says what that does at another key manager.
 func (s *Service) RevokeTokens(
 	ctx context.Context, v *state.View, dev *Developer, application, id string,
-) (result command.Result, endings []state.Ending, err error) {
+) (result command.Result, external []state.ExternalRevocation, err error) {
 	app, err := s.getForUpdate(v, dev, application)
 	if err != nil {
 		return result, nil, err
@@ -304,5 +304,5 @@ func (s *Service) RevokeTokens(
 	if result, err = s.proposeWithNewKey(ctx, c); errors.Is(err, command.Disabled) {
 		err = &Refused{CodeForbidden, "this key maps an existing client, whose tokens may be somebody else's; ask an administrator to revoke them"}
 	}
-	return result, v.Endings(p), err
+	return result, v.ExternalRevocations(p), err
 }

@@ -631,7 +631,7 @@ type Revoke struct {
 	Target        string                 `protobuf:"bytes,4,opt,name=target,proto3" json:"target,omitempty"`
 	IssuedBefore  int64                  `protobuf:"varint,5,opt,name=issued_before,json=issuedBefore,proto3" json:"issued_before,omitempty"` // seconds; 0: all tokens granted before this revocation
 	ExpiresAt     int64                  `protobuf:"varint,6,opt,name=expires_at,json=expiresAt,proto3" json:"expires_at,omitempty"`          // seconds; with key_manager, 0 means as long as its tokens may live
-	Signalled     bool                   `protobuf:"varint,7,opt,name=signalled,proto3" json:"signalled,omitempty"`                           // key_manager has sent it: it may name a session, and issued_before is by that clock. Without one: a LogoutLink
+	Signalled     bool                   `protobuf:"varint,7,opt,name=signalled,proto3" json:"signalled,omitempty"`                           // key_manager has sent it: it may name a session, and issued_before is by that clock. Without one: a LogoutMarker
 	ByAdmin       bool                   `protobuf:"varint,8,opt,name=by_admin,json=byAdmin,proto3" json:"by_admin,omitempty"`                // with key_manager: see state.Principal. Without: the target is a jti that may be any issuer's
 	OnlyHere      bool                   `protobuf:"varint,9,opt,name=only_here,json=onlyHere,proto3" json:"only_here,omitempty"`             // see state.Principal
 	unknownFields protoimpl.UnknownFields

@@ -50,7 +50,7 @@ func (h *Holder) IsAudienceOffered(audience string) (isOffered bool, err error) 
 }
 
 // isServedBy reports whether an API, which may be nil, offers its scopes and audiences to keys at the holder's key manager. A
-// developer's API must be confirmed for another server, where these may have namesakes.
+// developer's API must be confirmed for another server, where these names may be taken.
 func (h *Holder) isServedBy(api *state.API) bool {
 	isUnconfirmed := h.manager != 0 && api.GetChosenByDeveloper() && !slices.Contains(api.GetConfirmedFor(), h.manager)
 	return api.Accepts(h.manager) && !api.IsOffline() && !isUnconfirmed

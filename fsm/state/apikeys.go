@@ -78,11 +78,11 @@ func (v *View) AdmitsAPIKey(api *API, k *APIKey) bool {
 	return api.TakesKeys() && api.Rule().Decide(s.Access(), k.GetSandbox()) == subscription.Admitted
 }
 
-// KeysLink returns the link of the tokens that were exchanged from any key for this API.
-func (a *API) KeysLink() string { return SourceLink("", "keys of API", a.GetName()) }
+// KeysMarker returns the marker of the tokens that were exchanged from any key for this API.
+func (a *API) KeysMarker() string { return SourceMarker("", "keys of API", a.GetName()) }
 
-// Link returns the link of the tokens that were exchanged from the key, by which they can end without it.
-func (k *APIKey) Link() string { return SourceLink("", "API key", k.GetId()) }
+// Marker returns the marker of the tokens that were exchanged from the key, by which they can end without it.
+func (k *APIKey) Marker() string { return SourceMarker("", "API key", k.GetId()) }
 
 // IsFor reports whether the key was made for all APIs, or for this one.
 func (k *APIKey) IsFor(api string) bool {

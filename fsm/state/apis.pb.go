@@ -885,12 +885,12 @@ type AudienceRule struct {
 	Dormant        bool       `protobuf:"varint,6,opt,name=dormant,proto3" json:"dormant,omitempty"` // the API takes none of our tokens now: its rule refuses, but gives nothing
 	Scopes         []string   `protobuf:"bytes,10,rep,name=scopes,proto3" json:"scopes,omitempty"`   // that a subscription can give, sorted; only in the row by its name
 	// Of an application.
-	DefaultAudience   string        `protobuf:"bytes,7,opt,name=default_audience,json=defaultAudience,proto3" json:"default_audience,omitempty"`
-	DeveloperAudience bool          `protobuf:"varint,9,opt,name=developer_audience,json=developerAudience,proto3" json:"developer_audience,omitempty"`
-	Suspended         bool          `protobuf:"varint,8,opt,name=suspended,proto3" json:"suspended,omitempty"`
-	Subscription      *Subscription `protobuf:"bytes,11,opt,name=subscription,proto3" json:"subscription,omitempty"` // only what decides about access and scopes
-	unknownFields     protoimpl.UnknownFields
-	sizeCache         protoimpl.SizeCache
+	DefaultAudience  string        `protobuf:"bytes,7,opt,name=default_audience,json=defaultAudience,proto3" json:"default_audience,omitempty"`
+	AudienceNeedsApi bool          `protobuf:"varint,9,opt,name=audience_needs_api,json=audienceNeedsApi,proto3" json:"audience_needs_api,omitempty"`
+	Suspended        bool          `protobuf:"varint,8,opt,name=suspended,proto3" json:"suspended,omitempty"`
+	Subscription     *Subscription `protobuf:"bytes,11,opt,name=subscription,proto3" json:"subscription,omitempty"` // only what decides about access and scopes
+	unknownFields    protoimpl.UnknownFields
+	sizeCache        protoimpl.SizeCache
 }
 
 func (x *AudienceRule) Reset() {
@@ -986,9 +986,9 @@ func (x *AudienceRule) GetDefaultAudience() string {
 	return ""
 }
 
-func (x *AudienceRule) GetDeveloperAudience() bool {
+func (x *AudienceRule) GetAudienceNeedsApi() bool {
 	if x != nil {
-		return x.DeveloperAudience
+		return x.AudienceNeedsApi
 	}
 	return false
 }
@@ -1485,7 +1485,7 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\n" +
 	"operations\x18\x01 \x01(\fR\n" +
 	"operations\x12\x1a\n" +
-	"\bdocument\x18\x02 \x01(\fR\bdocument\"\xad\x03\n" +
+	"\bdocument\x18\x02 \x01(\fR\bdocument\"\xac\x03\n" +
 	"\fAudienceRule\x12\x10\n" +
 	"\x03api\x18\x01 \x01(\tR\x03api\x12\x12\n" +
 	"\x04open\x18\x02 \x01(\bR\x04open\x12\x18\n" +
@@ -1496,8 +1496,8 @@ const file_fsm_state_apis_proto_rawDesc = "" +
 	"\adormant\x18\x06 \x01(\bR\adormant\x12\x16\n" +
 	"\x06scopes\x18\n" +
 	" \x03(\tR\x06scopes\x12)\n" +
-	"\x10default_audience\x18\a \x01(\tR\x0fdefaultAudience\x12-\n" +
-	"\x12developer_audience\x18\t \x01(\bR\x11developerAudience\x12\x1c\n" +
+	"\x10default_audience\x18\a \x01(\tR\x0fdefaultAudience\x12,\n" +
+	"\x12audience_needs_api\x18\t \x01(\bR\x10audienceNeedsApi\x12\x1c\n" +
 	"\tsuspended\x18\b \x01(\bR\tsuspended\x12B\n" +
 	"\fsubscription\x18\v \x01(\v2\x1e.keyraft.state.v1.SubscriptionR\fsubscription\">\n" +
 	"\tMCPScopes\x12\x1f\n" +

@@ -36,9 +36,9 @@ const KeyStepRegister = "register"
 // HasClient reports whether the key's OAuth client has been created at the key manager.
 func (k *ApplicationKey) HasClient() bool { return k.GetState() == KeyCreated }
 
-// IsLinkedTo reports whether c is the key's client at the built-in key manager, and names its application in turn. A client that only
+// IsKeyOf reports whether c is the key's client at the built-in key manager, and names its application in turn. A client that only
 // has the same ID, because it was created after the key's was deleted, is not.
-func (k *ApplicationKey) IsLinkedTo(c *Client) bool {
+func (k *ApplicationKey) IsKeyOf(c *Client) bool {
 	isNamed := c != nil && k.GetKeyManagerId() == 0 && c.GetId() == k.GetConsumerKey()
 	return isNamed && c.GetApplication() == k.GetApplication()
 }
@@ -121,8 +121,8 @@ func (c *Client) NeedsRolesForItself() bool {
 
 // HasRolesOfOwner reports whether the client acts for itself with the roles of its application's owner.
 func (c *Client) HasRolesOfOwner() bool {
-	isStranger := c.GetSelfRegistered() && !c.IsApproved()
-	return c.GetSharedBy() == "" && c.GetApplication() != "" && !isStranger
+	isUnreviewed := c.GetSelfRegistered() && !c.IsApproved()
+	return c.GetSharedBy() == "" && c.GetApplication() != "" && !isUnreviewed
 }
 
 // IsSuspended reports whether the client belongs to a suspended application, in this tenant or in the one that shares it, or
@@ -458,7 +458,7 @@ func OfferOf(r OfferReader, a *Application) (Offer, error) {
 	keys, err := r.ApplicationKeys(a.GetTenant(), a.GetId())
 	offer := Offer{Generation: a.GetGeneration()}
 	for _, k := range keys {
-		if c, ok := r.Client(a.GetTenant(), k.GetConsumerKey()); ok && k.IsLinkedTo(c) {
+		if c, ok := r.Client(a.GetTenant(), k.GetConsumerKey()); ok && k.IsKeyOf(c) {
 			offer.Clients = append(offer.Clients, c)
 			offer.Generation = max(offer.Generation, k.GetGeneration(), c.GetGeneration())
 		}

@@ -37,7 +37,7 @@ type Application struct {
 	Shares            []*ApplicationShare     `protobuf:"bytes,8,rep,name=shares,proto3" json:"shares,omitempty"`                                                  // sorted by tenant
 	AccessTokenFormat string                  `protobuf:"bytes,9,opt,name=access_token_format,json=accessTokenFormat,proto3" json:"access_token_format,omitempty"` // default for its keys at the built-in key manager
 	DefaultAudience   string                  `protobuf:"bytes,10,opt,name=default_audience,json=defaultAudience,proto3" json:"default_audience,omitempty"`        // aud of its clients' tokens if a request names none
-	DeveloperAudience bool                    `protobuf:"varint,16,opt,name=developer_audience,json=developerAudience,proto3" json:"developer_audience,omitempty"` // a developer chose it, so it counts only while an API offers it
+	AudienceNeedsApi  bool                    `protobuf:"varint,16,opt,name=audience_needs_api,json=audienceNeedsApi,proto3" json:"audience_needs_api,omitempty"`  // default_audience counts only while an API has it; only an administrator can set another
 	Disabled          bool                    `protobuf:"varint,15,opt,name=disabled,proto3" json:"disabled,omitempty"`                                            // by an administrator, or because it came back from the bin or a backup
 	Undeleted         bool                    `protobuf:"varint,17,opt,name=undeleted,proto3" json:"undeleted,omitempty"`                                          // it is disabled only because it came from the bin, so its developers may enable it
 	Suspended         bool                    `protobuf:"varint,11,opt,name=suspended,proto3" json:"suspended,omitempty"`                                          // it is disabled, or has no enabled owner and no group; set by the state machine
@@ -148,9 +148,9 @@ func (x *Application) GetDefaultAudience() string {
 	return ""
 }
 
-func (x *Application) GetDeveloperAudience() bool {
+func (x *Application) GetAudienceNeedsApi() bool {
 	if x != nil {
-		return x.DeveloperAudience
+		return x.AudienceNeedsApi
 	}
 	return false
 }
@@ -804,7 +804,7 @@ var File_fsm_state_applications_proto protoreflect.FileDescriptor
 
 const file_fsm_state_applications_proto_rawDesc = "" +
 	"\n" +
-	"\x1cfsm/state/applications.proto\x12\x10keyraft.state.v1\x1a\x1bfsm/state/keymanagers.proto\"\xdd\x04\n" +
+	"\x1cfsm/state/applications.proto\x12\x10keyraft.state.v1\x1a\x1bfsm/state/keymanagers.proto\"\xdc\x04\n" +
 	"\vApplication\x12\x16\n" +
 	"\x06tenant\x18\x01 \x01(\tR\x06tenant\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\tR\x02id\x12\x12\n" +
@@ -818,8 +818,8 @@ const file_fsm_state_applications_proto_rawDesc = "" +
 	"\x06shares\x18\b \x03(\v2\".keyraft.state.v1.ApplicationShareR\x06shares\x12.\n" +
 	"\x13access_token_format\x18\t \x01(\tR\x11accessTokenFormat\x12)\n" +
 	"\x10default_audience\x18\n" +
-	" \x01(\tR\x0fdefaultAudience\x12-\n" +
-	"\x12developer_audience\x18\x10 \x01(\bR\x11developerAudience\x12\x1a\n" +
+	" \x01(\tR\x0fdefaultAudience\x12,\n" +
+	"\x12audience_needs_api\x18\x10 \x01(\bR\x10audienceNeedsApi\x12\x1a\n" +
 	"\bdisabled\x18\x0f \x01(\bR\bdisabled\x12\x1c\n" +
 	"\tundeleted\x18\x11 \x01(\bR\tundeleted\x12\x1c\n" +
 	"\tsuspended\x18\v \x01(\bR\tsuspended\x12\x1d\n" +

@@ -13,24 +13,24 @@ type AssertedName struct {
 	Value  string // an address counts in any case of letters
 }
 
-// Link returns the link of the tokens that were issued for assertions with this name.
-func (n AssertedName) Link() string { return n.link("name") }
+// Marker returns the marker of the tokens that were issued for assertions with this name.
+func (n AssertedName) Marker() string { return n.marker("name") }
 
-// StopLink returns the target whose issued_before tells which assertions with this name are refused. No token carries it.
+// StopMarker returns the target whose issued_before tells which assertions with this name are refused. No token carries it.
 // That of the zero name has the time of the latest such stop, which spares later assertions the search.
-func (n AssertedName) StopLink() string { return n.link("stop") }
+func (n AssertedName) StopMarker() string { return n.marker("stop") }
 
-// StopIDJAGLink is StopLink for ID-JAGs only.
-func (n AssertedName) StopIDJAGLink() string { return n.link("id-jag stop") }
+// StopIDJAGMarker is StopMarker for ID-JAGs only.
+func (n AssertedName) StopIDJAGMarker() string { return n.marker("id-jag stop") }
 
 // claimSeparators gives a path with dots and a JSON pointer (RFC 6901) the same spelling.
 var claimSeparators = strings.NewReplacer("/", ".", "~1", ".", "~0", "~")
 
-func (n AssertedName) link(kind string) string {
+func (n AssertedName) marker(kind string) string {
 	if strings.Contains(n.Value, "@") {
 		n.Value = strings.ToLower(n.Value)
 	}
-	return SourceLink(n.Issuer, kind+" in "+strings.TrimLeft(claimSeparators.Replace(n.Claim), "."), n.Value)
+	return SourceMarker(n.Issuer, kind+" in "+strings.TrimLeft(claimSeparators.Replace(n.Claim), "."), n.Value)
 }
 
 // SubjectClaims returns the claims by which a tenant may know the people of an issuer, or with "" those of all issuers. The

@@ -46,9 +46,9 @@ func (v *View) ApplicationAudience(c *Client) string {
 	return v.applicationRuleOf(c).GetDefaultAudience()
 }
 
-// HasDeveloperAudience reports whether a developer has chosen ApplicationAudience. It reads only memory.
-func (v *View) HasDeveloperAudience(c *Client) bool {
-	return v.applicationRuleOf(c).GetDeveloperAudience()
+// AudienceNeedsAPI reports whether ApplicationAudience counts only while an API has it. It reads only memory.
+func (v *View) AudienceNeedsAPI(c *Client) bool {
+	return v.applicationRuleOf(c).GetAudienceNeedsApi()
 }
 
 // IsAssignedResource reports whether an administrator has put the audience among the client's resources.
@@ -102,7 +102,7 @@ func (b *Batch) indexApplicationRule(old, next *Application) {
 	switch {
 	case next.GetDefaultAudience() != "" || next.GetSuspended():
 		rule := &AudienceRule{
-			DefaultAudience: next.GetDefaultAudience(), DeveloperAudience: next.GetDeveloperAudience(), Suspended: next.GetSuspended(),
+			DefaultAudience: next.GetDefaultAudience(), AudienceNeedsApi: next.GetAudienceNeedsApi(), Suspended: next.GetSuspended(),
 		}
 		b.put(appendApplicationRuleKey(nil, next.GetTenant(), next.GetId()), rule)
 	case old.GetDefaultAudience() != "" || old.GetSuspended():

@@ -148,7 +148,7 @@ type Client struct {
 	// The state machine sets the rest.
 	LongestLifetime       int64        `protobuf:"varint,107,opt,name=longest_lifetime,json=longestLifetime,proto3" json:"longest_lifetime,omitempty"`                     // seconds: longest token lifetime that the client ever had
 	LongestAccessLifetime int64        `protobuf:"varint,108,opt,name=longest_access_lifetime,json=longestAccessLifetime,proto3" json:"longest_access_lifetime,omitempty"` // the same without refresh tokens
-	UnlinkedUntil         int64        `protobuf:"varint,113,opt,name=unlinked_until,json=unlinkedUntil,proto3" json:"unlinked_until,omitempty"`                           // seconds: its own tokens may be from before they named their scopes
+	UnmarkedUntil         int64        `protobuf:"varint,113,opt,name=unmarked_until,json=unmarkedUntil,proto3" json:"unmarked_until,omitempty"`                           // seconds: its own tokens may be from before they named their scopes
 	CreatedAt             int64        `protobuf:"varint,109,opt,name=created_at,json=createdAt,proto3" json:"created_at,omitempty"`
 	UpdatedAt             int64        `protobuf:"varint,110,opt,name=updated_at,json=updatedAt,proto3" json:"updated_at,omitempty"`
 	Generation            uint64       `protobuf:"varint,111,opt,name=generation,proto3" json:"generation,omitempty"` // grows with every change (ETag)
@@ -950,9 +950,9 @@ func (x *Client) GetLongestAccessLifetime() int64 {
 	return 0
 }
 
-func (x *Client) GetUnlinkedUntil() int64 {
+func (x *Client) GetUnmarkedUntil() int64 {
 	if x != nil {
-		return x.UnlinkedUntil
+		return x.UnmarkedUntil
 	}
 	return 0
 }
@@ -1677,7 +1677,7 @@ const file_fsm_state_clients_proto_rawDesc = "" +
 	"\x16exchange_impersonation\x18j \x01(\bB\x04\x90\xb5\x18\x04R\x15exchangeImpersonation\x12/\n" +
 	"\x10longest_lifetime\x18k \x01(\x03B\x04\x90\xb5\x18\x01R\x0flongestLifetime\x12<\n" +
 	"\x17longest_access_lifetime\x18l \x01(\x03B\x04\x90\xb5\x18\x01R\x15longestAccessLifetime\x12+\n" +
-	"\x0eunlinked_until\x18q \x01(\x03B\x04\x90\xb5\x18\x01R\runlinkedUntil\x12#\n" +
+	"\x0eunmarked_until\x18q \x01(\x03B\x04\x90\xb5\x18\x01R\runmarkedUntil\x12#\n" +
 	"\n" +
 	"created_at\x18m \x01(\x03B\x04\x90\xb5\x18\x01R\tcreatedAt\x12#\n" +
 	"\n" +

@@ -35,7 +35,7 @@ func (b *Batch) SetClockBack(ms int64) error {
 	return errors.Join(err, b.redateProviderRows(ms), b.redateCredentials(ms), b.redateClients(ms))
 }
 
-// redateClients makes each client older than its next grants, since those from before its creation count as a namesake's. For the
+// redateClients makes each client older than its next grants, since those from before its creation count as a former client's. For the
 // same reason, it deletes the consents from the future.
 func (b *Batch) redateClients(ms int64) error {
 	for _, t := range b.Tenants() {

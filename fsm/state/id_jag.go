@@ -77,10 +77,10 @@ func crossAppIndexKey(r *CrossAppRule) []byte {
 	return storage.Key(tableCrossAppByClient, r.GetTenant(), r.GetClientId(), r.GetName())
 }
 
-// IDJAGLink records that a tenant has issued ID-JAGs for another tenant of this cluster. Its revocations follow
-// the link, and end the tokens that the other tenant made from those ID-JAGs. A link is a row among the
+// IDJAGRoute records that a tenant has issued ID-JAGs for another tenant of this cluster. Its revocations follow
+// the route, and end the tokens that the other tenant made from those ID-JAGs. A route is a row among the
 // provider's used one-time values, so it expires by itself.
-type IDJAGLink struct {
+type IDJAGRoute struct {
 	Provider string // the tenant that issued the ID-JAGs
 	Receiver string // the tenant that accepts them
 }
@@ -88,34 +88,34 @@ type IDJAGLink struct {
 const (
 	// IDJAGLifetime is the longest lifetime of an ID-JAG, in seconds. Another server cannot learn of a revocation.
 	IDJAGLifetime = 300
-	// idJAGLinkPeriod is the time in seconds for which one row covers the ID-JAGs of a link.
-	idJAGLinkPeriod = 3600
-	// maxIDJAGLinks limits the rows that one revocation follows. A link has at most three rows at a time.
-	maxIDJAGLinks = 3 * MaxCrossAppRules
-	// idJAGLinkKind marks the links among the one-time values.
-	idJAGLinkKind = "id-jag"
+	// idJAGRoutePeriod is the time in seconds for which one row covers the ID-JAGs of a route.
+	idJAGRoutePeriod = 3600
+	// maxIDJAGRoutes limits the rows that one revocation follows. A route has at most three rows at a time.
+	maxIDJAGRoutes = 3 * MaxCrossAppRules
+	// idJAGRouteKind marks the routes among the one-time values.
+	idJAGRouteKind = "id-jag"
 )
 
 // Row returns the kind, the ID and the expiry of the one-time value that covers an ID-JAG with the given exp.
 // Times are Unix seconds.
-func (l IDJAGLink) Row(exp int64) (kind, id string, expiresAt int64) {
-	period := exp / idJAGLinkPeriod
+func (l IDJAGRoute) Row(exp int64) (kind, id string, expiresAt int64) {
+	period := exp / idJAGRoutePeriod
 	id = l.Receiver + " " + strconv.FormatInt(period, 10)
-	return idJAGLinkKind, id, (period+1)*idJAGLinkPeriod + RevocationGrace
+	return idJAGRouteKind, id, (period+1)*idJAGRoutePeriod + RevocationGrace
 }
 
-// Target returns the link that stands at the receiver for a revocation target of the provider.
-func (l IDJAGLink) Target(kind, target string) string {
-	return SourceLink("id-jag "+l.Provider+" "+l.Receiver, kind, target)
+// Target returns the marker that stands at the receiver for a revocation target of the provider.
+func (l IDJAGRoute) Target(kind, target string) string {
+	return SourceMarker("id-jag "+l.Provider+" "+l.Receiver, kind, target)
 }
 
-// IDJAGLinks returns a tenant's links. A link can appear more than once.
-func (b *Batch) IDJAGLinks(tenant string) ([]IDJAGLink, error) {
-	ids, err := lastParts(b.w.Scan, tableConsumed, "", maxIDJAGLinks, tenant, idJAGLinkKind)
-	links := make([]IDJAGLink, 0, len(ids))
+// IDJAGRoutes returns a tenant's routes. A route can appear more than once.
+func (b *Batch) IDJAGRoutes(tenant string) ([]IDJAGRoute, error) {
+	ids, err := lastParts(b.w.Scan, tableConsumed, "", maxIDJAGRoutes, tenant, idJAGRouteKind)
+	routes := make([]IDJAGRoute, 0, len(ids))
 	for _, id := range ids {
 		receiver, _, _ := strings.Cut(id, " ")
-		links = append(links, IDJAGLink{Provider: tenant, Receiver: receiver})
+		routes = append(routes, IDJAGRoute{Provider: tenant, Receiver: receiver})
 	}
-	return links, err
+	return routes, err
 }

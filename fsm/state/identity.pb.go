@@ -954,7 +954,7 @@ func (x *Session) GetSamlLogins() []*SAMLLogin {
 // PendingLogin says which logouts end a login at a provider that has no session here yet.
 type PendingLogin struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	Links         []string               `protobuf:"bytes,1,rep,name=links,proto3" json:"links,omitempty"`                        // the LogoutLink of each of its names
+	Markers       []string               `protobuf:"bytes,1,rep,name=markers,proto3" json:"markers,omitempty"`                    // the LogoutMarker of each of its names
 	Head          uint64                 `protobuf:"varint,2,opt,name=head,proto3" json:"head,omitempty"`                         // of the event log when it began
 	IssuedAt      int64                  `protobuf:"varint,3,opt,name=issued_at,json=issuedAt,proto3" json:"issued_at,omitempty"` // seconds by the provider's clock; an earlier logout spares it
 	unknownFields protoimpl.UnknownFields
@@ -991,9 +991,9 @@ func (*PendingLogin) Descriptor() ([]byte, []int) {
 	return file_fsm_state_identity_proto_rawDescGZIP(), []int{6}
 }
 
-func (x *PendingLogin) GetLinks() []string {
+func (x *PendingLogin) GetMarkers() []string {
 	if x != nil {
-		return x.Links
+		return x.Markers
 	}
 	return nil
 }
@@ -1845,9 +1845,9 @@ const file_fsm_state_identity_proto_rawDesc = "" +
 	"\x0frefreshed_since\x18\x17 \x01(\x03R\x0erefreshedSince\x12!\n" +
 	"\frefreshed_at\x18\x18 \x01(\x03R\vrefreshedAt\x12<\n" +
 	"\vsaml_logins\x18\x15 \x03(\v2\x1b.keyraft.state.v1.SAMLLoginR\n" +
-	"samlLogins\"U\n" +
-	"\fPendingLogin\x12\x14\n" +
-	"\x05links\x18\x01 \x03(\tR\x05links\x12\x12\n" +
+	"samlLogins\"Y\n" +
+	"\fPendingLogin\x12\x18\n" +
+	"\amarkers\x18\x01 \x03(\tR\amarkers\x12\x12\n" +
 	"\x04head\x18\x02 \x01(\x04R\x04head\x12\x1b\n" +
 	"\tissued_at\x18\x03 \x01(\x03R\bissuedAt\"x\n" +
 	"\tSAMLLogin\x12\x1a\n" +

@@ -37,15 +37,15 @@ func (v *View) KeyManagerBehind(p *IdentityProvider) *KeyManager {
 // AccountsElsewhere returns a user as the subject of each key manager at which she signs in. credentials and source are
 // hers; source may be nil. What ends with these counts only in her tenant.
 func (v *View) AccountsElsewhere(u *User, credentials []*Credential, source *ScimSource) (accounts []*Principal) {
-	links := []Link{{Provider: u.GetStore(), Subject: u.GetStoreUser()}}
+	links := []LinkedAccount{{Provider: u.GetStore(), Subject: u.GetStoreUser()}}
 	for _, c := range credentials {
-		if link := c.Link(); !slices.Contains(links, link) {
+		if link := c.LinkedAccount(); !slices.Contains(links, link) {
 			links = append(links, link)
 		}
 	}
-	master := v.MasterOf(u)
-	if !slices.ContainsFunc(links, func(link Link) bool { return link.Provider == master }) { // she has not signed in here yet
-		link := Link{Provider: master, Subject: u.GetScim().GetExternalId()}
+	home := v.IdentitySourceOf(u)
+	if !slices.ContainsFunc(links, func(link LinkedAccount) bool { return link.Provider == home }) { // she has not signed in here yet
+		link := LinkedAccount{Provider: home, Subject: u.GetScim().GetExternalId()}
 		if source.JoinsByUserName() {
 			link.Subject = u.GetScim().GetUserName()
 		}

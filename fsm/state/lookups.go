@@ -85,7 +85,9 @@ func lookupKeys(key []byte, record proto.Message) (keys []string) {
 	case *Client:
 		r.listNames(add)
 	case *Application:
-		add(applicationsByAudience, normalAudiences(r.GetDefaultAudience())...)
+		if !r.GetAudienceNeedsApi() {
+			add(applicationsByAudience, normalAudiences(r.GetDefaultAudience())...)
+		}
 		if len(r.ActiveShares()) > 0 {
 			add(ApplicationsByShare, "")
 		}

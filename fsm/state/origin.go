@@ -15,19 +15,19 @@ import (
 // tokens that it was exchanged from. For a stored credential, the origin follows from its record. An empty field
 // is no part of the origin.
 type Origin struct {
-	Store    string   // see View.MasterOf
+	Store    string   // see View.IdentitySourceOf
 	Provider string   // ID of the identity provider that the user signed in with, or JoinRealms of her ticket's realms
 	Login    string   // ID of the ProviderLogin
 	Session  string   // sid
-	Consent  string   // see ConsentLink
-	Links    []string // to the tokens of other issuers that the credential was issued for
+	Consent  string   // see ConsentMarker
+	Markers  []string // of the tokens of other issuers that the credential was issued for
 }
 
-// Kinds of the revocations that end a part of an origin. All parts but the session are links: hashes that are
+// Kinds of the revocations that end a part of an origin. All parts but the session are markers: hashes that are
 // revoked like the ID of a grant.
 const (
 	SessionKind = "session"
-	LinkKind    = "grant"
+	MarkerKind  = "grant"
 )
 
 // JoinRealms returns the Origin.Provider of a login by ticket. The first ID is that of the realm that trusts the others.
@@ -48,27 +48,27 @@ func (o *Origin) providers(yield func(id string) bool) {
 // Targets yields the kind and the target of each revocation that ends a part of the origin.
 func (o *Origin) Targets(yield func(kind, target string) bool) {
 	for id := range o.providers {
-		if !yield(LinkKind, ProviderLink(id)) {
+		if !yield(MarkerKind, ProviderMarker(id)) {
 			return
 		}
 	}
 	realm, trusted, _ := strings.Cut(o.Provider, " ")
 	for id := range strings.FieldsSeq(trusted) {
-		if !yield(LinkKind, TrustLink(realm, id)) {
+		if !yield(MarkerKind, TrustMarker(realm, id)) {
 			return
 		}
 	}
-	if o.Login != "" && !yield(LinkKind, LoginLink(o.Login)) {
+	if o.Login != "" && !yield(MarkerKind, LoginMarker(o.Login)) {
 		return
 	}
 	if o.Session != "" && !yield(SessionKind, o.Session) {
 		return
 	}
-	if o.Consent != "" && !yield(LinkKind, o.Consent) {
+	if o.Consent != "" && !yield(MarkerKind, o.Consent) {
 		return
 	}
-	for _, link := range o.Links {
-		if !yield(LinkKind, link) {
+	for _, marker := range o.Markers {
+		if !yield(MarkerKind, marker) {
 			return
 		}
 	}
@@ -106,7 +106,7 @@ func (v *View) HasSessionEnded(s *Session, user *User) bool {
 	if s.GetUser() != user.GetId() || s.GetCreatedAt() <= v.SessionsAfter(user) || v.HaveLoginsEnded(user, s.GetHead()) {
 		return true
 	}
-	return v.HasEnded(s.GetTenant(), &Origin{Store: v.MasterOf(user), Provider: s.GetIdentityProvider()}, s.GetHead())
+	return v.HasEnded(s.GetTenant(), &Origin{Store: v.IdentitySourceOf(user), Provider: s.GetIdentityProvider()}, s.GetHead())
 }
 
 // HaveLoginsEnded reports whether all logins of the user or of her tenant were ended after the event number head.
@@ -117,94 +117,96 @@ func (v *View) HaveLoginsEnded(user *User, head uint64) bool {
 	return head < max(user.GetSessionsHead(), tenant.GetSessionsHead())
 }
 
-// ProviderLink returns the link to an identity provider, a directory or a realm.
-func ProviderLink(id string) string { return SourceLink("", "provider", id) }
+// ProviderMarker returns the marker of an identity provider, a directory or a realm.
+func ProviderMarker(id string) string { return SourceMarker("", "provider", id) }
 
-// TrustLink returns the link to a realm's trust in another, both by ID.
-func TrustLink(realm, trusted string) string { return SourceLink("", "trust of "+realm, trusted) }
+// TrustMarker returns the marker of a realm's trust in another, both by ID.
+func TrustMarker(realm, trusted string) string { return SourceMarker("", "trust of "+realm, trusted) }
 
-// LogoutLink returns the target under which a provider's logout is recorded for the logins that are under way. kind is
+// LogoutMarker returns the target under which a provider's logout is recorded for the logins that are under way. kind is
 // NameSubject, NameSession or NameEmail. No token carries it.
-func LogoutLink(provider, kind, name string) string {
-	return SourceLink(provider, "logout of "+kind, name)
+func LogoutMarker(provider, kind, name string) string {
+	return SourceMarker(provider, "logout of "+kind, name)
 }
 
-// UnlinkingLink returns the target that ends the logins under way of the linked account with this ID. No token carries it.
-func UnlinkingLink(account string) string { return SourceLink("", "linked account", account) }
+// UnlinkingMarker returns the target that ends the logins under way of the linked account with this ID. No token carries it.
+func UnlinkingMarker(account string) string { return SourceMarker("", "linked account", account) }
 
 // HasSignedOut reports whether the provider has sent a logout since a login began (SAML Core §3.7.3.1), or its account has been
 // unlinked. l may be nil.
 func (v *View) HasSignedOut(tenant string, l *PendingLogin) bool {
-	return slices.ContainsFunc(l.GetLinks(), func(link string) bool {
-		_, revoked := v.IsRevoked(tenant, "", LinkKind, link, l.GetHead(), l.GetIssuedAt())
+	return slices.ContainsFunc(l.GetMarkers(), func(marker string) bool {
+		_, revoked := v.IsRevoked(tenant, "", MarkerKind, marker, l.GetHead(), l.GetIssuedAt())
 		return revoked
 	})
 }
 
-// ServiceProviderLink returns the link of the tokens that were issued for the assertions of a SAML application.
-func ServiceProviderLink(entity string) string { return SourceLink("", "service provider", entity) }
+// ServiceProviderMarker returns the marker of the tokens that were issued for the assertions of a SAML application.
+func ServiceProviderMarker(entity string) string { return SourceMarker("", "service provider", entity) }
 
-// ConsentLink returns the link to a user's consent for a client. subject is the sub that the client sees, so the
-// link tells a pairwise client nothing new.
-func ConsentLink(subject, client string) string { return SourceLink("", "consent of "+subject, client) }
+// ConsentMarker returns the marker of a user's consent for a client. subject is the sub that the client sees, so the
+// marker tells a pairwise client nothing new.
+func ConsentMarker(subject, client string) string {
+	return SourceMarker("", "consent of "+subject, client)
+}
 
-// FormerNameLink returns the link to a former server's tokens for a folded user name. "" stands for the users who
+// FormerNameMarker returns the marker of a former server's tokens for a folded user name. "" stands for the users who
 // are not known here.
-func FormerNameLink(name string) string { return SourceLink("", "former user", name) }
+func FormerNameMarker(name string) string { return SourceMarker("", "former user", name) }
 
-// SourceLink returns the link for a revocation target of another issuer. kind is "token", "client",
-// "subject" or "session". The link is a hash, so it reveals none of the issuer's names.
-func SourceLink(issuer, kind, target string) string {
+// SourceMarker returns the marker for a revocation target of another issuer. kind is "token", "client",
+// "subject" or "session". The marker is a hash, so it reveals none of the issuer's names.
+func SourceMarker(issuer, kind, target string) string {
 	var buf [192]byte
 	sum := sha256.Sum256(storage.AppendString(appendKey(buf[:0], 0, issuer, kind), target))
 	return string(base64.RawURLEncoding.AppendEncode(append(buf[:0], "x."...), sum[:16]))
 }
 
-// IssuerLink returns the link that all tokens have that were issued for one issuer's tokens.
-func IssuerLink(issuer string) string { return SourceLink(issuer, "issuer", "") }
+// IssuerMarker returns the marker that all tokens have that were issued for one issuer's tokens.
+func IssuerMarker(issuer string) string { return SourceMarker(issuer, "issuer", "") }
 
-// StopLink returns the target under which the stop of a person is recorded. No token carries it. Its
+// StopMarker returns the target under which the stop of a person is recorded. No token carries it. Its
 // issued_before tells which of the person's tokens from other issuers can no longer be exchanged.
-func StopLink(subject string) string { return SourceLink("", "stop", subject) }
+func StopMarker(subject string) string { return SourceMarker("", "stop", subject) }
 
-// StopIDJAGLink is StopLink for the ID-JAGs of a subject who has no account, or with "" for those of everybody.
-func StopIDJAGLink(subject string) string { return SourceLink("", "id-jag stop", subject) }
+// StopIDJAGMarker is StopMarker for the ID-JAGs of a subject who has no account, or with "" for those of everybody.
+func StopIDJAGMarker(subject string) string { return SourceMarker("", "id-jag stop", subject) }
 
-// StopIssuerLink is StopLink for all assertions of this issuer.
-func StopIssuerLink(issuer string) string { return SourceLink(issuer, "stop", "") }
+// StopIssuerMarker is StopMarker for all assertions of this issuer.
+func StopIssuerMarker(issuer string) string { return SourceMarker(issuer, "stop", "") }
 
-// StopGlobalIssuerLink is a StopIssuerLink in GlobalTenant that counts in all tenants, also in later ones.
-func StopGlobalIssuerLink(issuer string) string { return SourceLink(issuer, "global stop", "") }
+// StopGlobalIssuerMarker is a StopIssuerMarker in GlobalTenant that counts in all tenants, also in later ones.
+func StopGlobalIssuerMarker(issuer string) string { return SourceMarker(issuer, "global stop", "") }
 
-// StopTenantLink is a StopLink in GlobalTenant for all that a deleted tenant has signed.
-func StopTenantLink(tenant string) string { return SourceLink("", "stop tenant", tenant) }
+// StopTenantMarker is a StopMarker in GlobalTenant for all that a deleted tenant has signed.
+func StopTenantMarker(tenant string) string { return SourceMarker("", "stop tenant", tenant) }
 
-// StopHostLink is StopTenantLink for a host that a tenant has given up.
-func StopHostLink(host string) string { return SourceLink("", "stop host", host) }
+// StopHostMarker is StopTenantMarker for a host that a tenant has given up.
+func StopHostMarker(host string) string { return SourceMarker("", "stop host", host) }
 
-// StopAllLink is the StopLink of everybody.
-const StopAllLink = "stop"
+// StopAllMarker is the StopMarker of everybody.
+const StopAllMarker = "stop"
 
 const (
-	// LinkedIssuerKind marks the one-time values that record which key managers a tenant has linked tokens to.
+	// UsedIssuerKind marks the one-time values that record from which key managers a tenant has exchanged tokens.
 	// Without such a record, a revocation at the key manager needs no second event.
-	LinkedIssuerKind = "linked issuer"
-	// linkPeriod is how often the record is renewed, in seconds. No linked token lives that long.
-	linkPeriod = 30 * 86_400
+	UsedIssuerKind = "linked issuer"
+	// usedIssuerPeriod is how often the record is renewed, in seconds. No exchanged token lives that long.
+	usedIssuerPeriod = 30 * 86_400
 )
 
-// LinkedIssuerRecord returns the ID and the expiry of the record that a node must write before it links a token
-// to issuer. now and expires are Unix seconds.
-func LinkedIssuerRecord(issuer string, now int64) (id string, expires int64) {
-	period := now / linkPeriod
-	return IssuerLink(issuer) + " " + strconv.FormatInt(period, 10), (period + 2) * linkPeriod
+// UsedIssuerRecord returns the ID and the expiry of the record that a node must write before it exchanges a token
+// of issuer. now and expires are Unix seconds.
+func UsedIssuerRecord(issuer string, now int64) (id string, expires int64) {
+	period := now / usedIssuerPeriod
+	return IssuerMarker(issuer) + " " + strconv.FormatInt(period, 10), (period + 2) * usedIssuerPeriod
 }
 
-// HasLinkedIssuer reports whether the tenant may have unexpired tokens that are linked to issuer.
-func (b *Batch) HasLinkedIssuer(tenant, issuer string) (bool, error) {
-	for _, shift := range [...]int64{0, -linkPeriod, linkPeriod} { // a node's clock may be ahead
-		id, _ := LinkedIssuerRecord(issuer, b.Clock()/1000+shift)
-		if found, err := b.ConsumedValue(tenant, LinkedIssuerKind, id); found != nil || err != nil {
+// HasUsedIssuer reports whether the tenant may have unexpired tokens that were exchanged from those of issuer.
+func (b *Batch) HasUsedIssuer(tenant, issuer string) (bool, error) {
+	for _, shift := range [...]int64{0, -usedIssuerPeriod, usedIssuerPeriod} { // a node's clock may be ahead
+		id, _ := UsedIssuerRecord(issuer, b.Clock()/1000+shift)
+		if found, err := b.ConsumedValue(tenant, UsedIssuerKind, id); found != nil || err != nil {
 			return found != nil, err
 		}
 	}

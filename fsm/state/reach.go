@@ -28,8 +28,8 @@ func (v *View) Reach(tenant string) (all []*Reach, err error) {
 	return all, err
 }
 
-// KindParting is the kind of a Reach that stands for all events so far of a tenant that has lost what it had from another.
-const KindParting = "parting"
+// KindUnshared is the kind of a Reach that stands for all events so far of a tenant that has lost what it had from another.
+const KindUnshared = "unshared"
 
 // TakeEvents returns the events that the batch has written since the last call.
 func (b *Batch) TakeEvents() []*Event {

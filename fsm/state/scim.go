@@ -189,7 +189,7 @@ func (v *View) IsAdministrator(u *User) bool {
 // HasPasswordOfSource reports whether a SCIM source can set the user's password. She then never administers, because the
 // source could sign in as her (ADR 32).
 func (u *User) HasPasswordOfSource() bool {
-	return u.GetScim() != nil && !u.GetScim().GetAdopted() && !u.HasMaster()
+	return u.GetScim() != nil && !u.GetScim().GetAdopted() && !u.HasIdentitySource()
 }
 
 func (v *View) isRoleWithheld(u *User, role string) bool {

@@ -166,7 +166,7 @@ type ScimUser struct {
 	Document      []byte                 `protobuf:"bytes,5,opt,name=document,proto3" json:"document,omitempty"`                    // all attributes but the password, as JSON
 	EmailKeys     []string               `protobuf:"bytes,6,rep,name=email_keys,json=emailKeys,proto3" json:"email_keys,omitempty"` // her email addresses in lower case
 	Adopted       bool                   `protobuf:"varint,7,opt,name=adopted,proto3" json:"adopted,omitempty"`                     // the source did not create the account
-	Provider      string                 `protobuf:"bytes,8,opt,name=provider,proto3" json:"provider,omitempty"`                    // name of the identity provider that is her master; set by the state machine
+	Provider      string                 `protobuf:"bytes,8,opt,name=provider,proto3" json:"provider,omitempty"`                    // name of the identity provider that is her identity source; set by the state machine
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }

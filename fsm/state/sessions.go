@@ -249,24 +249,24 @@ func (s *Session) AddSAMLLogin(l *SAMLLogin) {
 
 // SessionsAtProvider returns the IDs of the sessions that a SAML provider has started or renewed for a NameID.
 func (v *View) SessionsAtProvider(tenant, provider, subject string) ([]string, error) {
-	return v.lastParts(tableSessionsAtProvider, "", math.MaxInt, tenant, SourceLink(provider, NameSubject, subject))
+	return v.lastParts(tableSessionsAtProvider, "", math.MaxInt, tenant, SourceMarker(provider, NameSubject, subject))
 }
 
 // SessionsAtApplication returns the IDs of the sessions that have signed in to a SAML service provider with a NameID.
 func (v *View) SessionsAtApplication(tenant, entity, name string) ([]string, error) {
-	return v.SessionsAtProvider(tenant, ServiceProviderLink(entity), name)
+	return v.SessionsAtProvider(tenant, ServiceProviderMarker(entity), name)
 }
 
 // keysOfNames returns the rows by which the logouts of identity providers and service providers find the session.
 func (s *Session) keysOfNames() (keys [][]byte) {
 	add := func(provider, name string) {
-		keys = append(keys, storage.Key(tableSessionsAtProvider, s.GetTenant(), SourceLink(provider, NameSubject, name), s.GetId()))
+		keys = append(keys, storage.Key(tableSessionsAtProvider, s.GetTenant(), SourceMarker(provider, NameSubject, name), s.GetId()))
 	}
 	for _, l := range s.GetSamlLogins() {
 		add(l.GetProvider(), l.GetSubject())
 	}
 	for _, a := range s.GetApplications() {
-		add(ServiceProviderLink(a.GetEntityId()), a.GetName())
+		add(ServiceProviderMarker(a.GetEntityId()), a.GetName())
 	}
 	return keys
 }

@@ -18,8 +18,8 @@ const (
 	NameSession = "sid"
 )
 
-// LoginLink returns the link to a ProviderLogin.
-func LoginLink(id string) string { return SourceLink("", "login", id) }
+// LoginMarker returns the marker of a ProviderLogin.
+func LoginMarker(id string) string { return SourceMarker("", "login", id) }
 
 // EachIdentityProvider calls fn for the identity providers of all tenants, until it returns false.
 func (v *View) EachIdentityProvider(fn func(*IdentityProvider) bool) {
@@ -39,7 +39,7 @@ func scanRecords[T any, P recordPointer[T]](scan scanner, table byte, parts ...s
 
 // UsersAtProvider returns the IDs of the users whom a provider knows by a name. An ID may be listed twice.
 func (v *View) UsersAtProvider(tenant, provider, kind, name string) ([]string, error) {
-	return v.lastParts(tableUsersAtProvider, "", math.MaxInt, tenant, SourceLink(provider, kind, name))
+	return v.lastParts(tableUsersAtProvider, "", math.MaxInt, tenant, SourceMarker(provider, kind, name))
 }
 
 // ProviderLogin returns a login, or nil if it has ended.
@@ -59,7 +59,7 @@ func (b *Batch) ProviderLogin(tenant, user, id string) (*ProviderLogin, error) {
 }
 
 func (l *ProviderLogin) keys() (row, index []byte) {
-	name := SourceLink(l.GetProvider(), NameSession, l.GetProviderSession())
+	name := SourceMarker(l.GetProvider(), NameSession, l.GetProviderSession())
 	return storage.Key(tableProviderLogins, l.GetTenant(), l.GetUser(), l.GetId()),
 		storage.Key(tableUsersAtProvider, l.GetTenant(), name, l.GetUser(), l.GetId())
 }
@@ -102,7 +102,7 @@ func (a *ProviderAccount) keys() [][]byte {
 	keys := [][]byte{storage.Key(tableProviderAccounts, a.GetTenant(), a.GetUser(), a.GetProvider(), a.GetSubject())}
 	for _, name := range [...][2]string{{NameSubject, a.GetSubject()}, {NameEmail, a.GetEmail()}} {
 		if name[1] != "" {
-			hash := SourceLink(a.GetProvider(), name[0], name[1])
+			hash := SourceMarker(a.GetProvider(), name[0], name[1])
 			keys = append(keys, storage.Key(tableUsersAtProvider, a.GetTenant(), hash, a.GetUser(), a.GetSubject()))
 		}
 	}

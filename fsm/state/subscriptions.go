@@ -72,10 +72,10 @@ func (s *Subscription) IsWaiting() bool {
 	return s.GetState() == SubscriptionRequested || s.GetState() == SubscriptionActive && wantsMore
 }
 
-// SubscriptionLink returns the link of the tokens that a holder's keys of one type have for a normalized audience. It lets the
+// SubscriptionMarker returns the marker of the tokens that a holder's keys of one type have for a normalized audience. It lets the
 // end of a subscription reach the services that verify tokens by themselves. It names no API, since one may get the audience later.
-func SubscriptionLink(audience, holder string, isSandbox bool) string {
-	return SourceLink(audience, subscription.KeyType(isSandbox), holder)
+func SubscriptionMarker(audience, holder string, isSandbox bool) string {
+	return SourceMarker(audience, subscription.KeyType(isSandbox), holder)
 }
 
 // Subscription returns a holder's subscription to an API, or nil.

@@ -317,6 +317,8 @@ type TenantSettings struct {
 	FormerKeys        []byte `protobuf:"bytes,34,opt,name=former_keys,json=formerKeys,proto3" json:"former_keys,omitempty"`                       // its public keys, as a JWK set
 	FormerKeysUntil   int64  `protobuf:"varint,35,opt,name=former_keys_until,json=formerKeysUntil,proto3" json:"former_keys_until,omitempty"`     // seconds: when they stop counting
 	Wso2Compatibility bool   `protobuf:"varint,31,opt,name=wso2_compatibility,json=wso2Compatibility,proto3" json:"wso2_compatibility,omitempty"` // enable behavior that only clients written for WSO2 servers need
+	Wso2Gateways      bool   `protobuf:"varint,47,opt,name=wso2_gateways,json=wso2Gateways,proto3" json:"wso2_gateways,omitempty"`                // preview: WSO2's own gateways may load the tenant's data
+	IdJag             bool   `protobuf:"varint,48,opt,name=id_jag,json=idJag,proto3" json:"id_jag,omitempty"`                                     // preview: the tenant issues and accepts ID-JAGs
 	OperatesCluster   bool   `protobuf:"varint,32,opt,name=operates_cluster,json=operatesCluster,proto3" json:"operates_cluster,omitempty"`       // default tenant only: its administrators are cluster operators
 	OutageBound       int64  `protobuf:"varint,33,opt,name=outage_bound,json=outageBound,proto3" json:"outage_bound,omitempty"`                   // seconds for which cut-off nodes and gateways go on; 0: off
 	unknownFields     protoimpl.UnknownFields
@@ -629,6 +631,20 @@ func (x *TenantSettings) GetFormerKeysUntil() int64 {
 func (x *TenantSettings) GetWso2Compatibility() bool {
 	if x != nil {
 		return x.Wso2Compatibility
+	}
+	return false
+}
+
+func (x *TenantSettings) GetWso2Gateways() bool {
+	if x != nil {
+		return x.Wso2Gateways
+	}
+	return false
+}
+
+func (x *TenantSettings) GetIdJag() bool {
+	if x != nil {
+		return x.IdJag
 	}
 	return false
 }
@@ -1282,7 +1298,7 @@ const file_fsm_state_tenants_proto_rawDesc = "" +
 	"\n" +
 	"former_alg\x18\x02 \x01(\tR\tformerAlg\x12\x1f\n" +
 	"\vclient_algs\x18\x03 \x03(\tR\n" +
-	"clientAlgs\"\xf7\x0e\n" +
+	"clientAlgs\"\xb3\x0f\n" +
 	"\x0eTenantSettings\x12\x1f\n" +
 	"\vsigning_alg\x18\x01 \x01(\tR\n" +
 	"signingAlg\x12)\n" +
@@ -1331,7 +1347,9 @@ const file_fsm_state_tenants_proto_rawDesc = "" +
 	"\vformer_keys\x18\" \x01(\fR\n" +
 	"formerKeys\x12*\n" +
 	"\x11former_keys_until\x18# \x01(\x03R\x0fformerKeysUntil\x12-\n" +
-	"\x12wso2_compatibility\x18\x1f \x01(\bR\x11wso2Compatibility\x12)\n" +
+	"\x12wso2_compatibility\x18\x1f \x01(\bR\x11wso2Compatibility\x12#\n" +
+	"\rwso2_gateways\x18/ \x01(\bR\fwso2Gateways\x12\x15\n" +
+	"\x06id_jag\x180 \x01(\bR\x05idJag\x12)\n" +
 	"\x10operates_cluster\x18  \x01(\bR\x0foperatesCluster\x12!\n" +
 	"\foutage_bound\x18! \x01(\x03R\voutageBoundB\x13\n" +
 	"\x11_refresh_rotationB\x10\n" +

@@ -67,7 +67,7 @@ func DescribeFirstFactor(r *state.AuthorizationRequest) *command.Login {
 // hasEndedAtSource reports whether the provider, directory or realm no longer stands behind the first factor. The state machine
 // would refuse the session too, but by then the user may have enrolled a passkey.
 func (e *Engine) hasEndedAtSource(v *state.View, r *state.AuthorizationRequest, user *state.User) (bool, error) {
-	tenant, origin := r.GetTenant(), &state.Origin{Store: v.MasterOf(user), Provider: r.GetProvider()}
+	tenant, origin := r.GetTenant(), &state.Origin{Store: v.IdentitySourceOf(user), Provider: r.GetProvider()}
 	switch {
 	case v.HasEnded(tenant, origin, r.GetFirstFactorHead()),
 		v.HasSignedOut(tenant, r.GetPending()),

@@ -188,7 +188,7 @@ func (b Bin) explainMissing(e *state.BinEntry) error {
 // people, files and gateways could not tell them apart.
 func (b Bin) checkPlaceFree(e *state.BinEntry) error {
 	find := map[string]func(*state.BinEntry) (string, error){
-		state.BinApplication: b.findNamesake, state.BinUser: b.findUserWithAddress, state.BinAPI: b.findAPIAtContext,
+		state.BinApplication: b.findApplicationWithName, state.BinUser: b.findUserWithAddress, state.BinAPI: b.findAPIAtContext,
 		state.BinIdentityProvider: b.findStoreWithName,
 	}[e.GetKind()]
 	if find == nil {
@@ -201,7 +201,7 @@ func (b Bin) checkPlaceFree(e *state.BinEntry) error {
 	return err
 }
 
-func (b Bin) findNamesake(e *state.BinEntry) (string, error) {
+func (b Bin) findApplicationWithName(e *state.BinEntry) (string, error) {
 	q := state.Query{Limit: math.MaxInt32, Search: state.NewSearch(e.GetName())}
 	all, _, err := b.View.FindApplications(b.Tenant, q)
 	for _, app := range all {

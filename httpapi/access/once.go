@@ -34,7 +34,7 @@ func (o Once) Create(ctx context.Context, create func() error) error {
 	if !o.ByAdmin {
 		return InvalidField(OnceParam, "only an administrator can import records")
 	}
-	id := state.SourceLink("", o.Collection, o.Name)
+	id := state.SourceMarker("", o.Collection, o.Name)
 	switch wasCreated, err := o.View.IsConsumed(o.Tenant, createdKind, id); {
 	case err != nil:
 		return err

@@ -213,7 +213,7 @@ func (a *api) stopExternalTree(ctx context.Context, r *request, token string, cl
 		c.KeyManager, c.TargetKind, c.Target = m.GetName(), verify.KindToken, claims.TokenID()
 		c.ByAdmin, c.OnlyHere = true, true
 	} else {
-		c.TargetKind, c.Target = state.LinkKind, state.SourceLink(issuer, verify.KindToken, claims.TokenID())
+		c.TargetKind, c.Target = state.MarkerKind, state.SourceMarker(issuer, verify.KindToken, claims.TokenID())
 	}
 	return a.commitStop(ctx, c)
 }

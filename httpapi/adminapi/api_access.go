@@ -69,7 +69,7 @@ func (b *apiBody) storeAccess(s *state.API) {
 	s.Subscription, s.SubscriptionRole, s.Sandbox, s.Owner = b.Subscription, b.SubscriptionRole, b.Sandbox, b.Owner
 	audiences := b.Audience
 	if s.IsMCP() {
-		audiences = oauth.WithBothEndings(audiences)
+		audiences = oauth.WithAndWithoutSlash(audiences)
 	}
 	for _, audience := range audiences {
 		if normal := oauth.NormalizeAudience(audience); !slices.Contains(s.NormalAudience, normal) {

@@ -164,7 +164,7 @@ func (in *apiBody) checkPublishedMCP(tenant, name string) error {
 
 // isIssuer reports whether audience is a spelling of the issuer of any tenant.
 func (r *request) isIssuer(audience string) bool {
-	return slices.ContainsFunc(oauth.WithBothEndings([]string{oauth.NormalizeAudience(audience)}), func(form string) bool {
+	return slices.ContainsFunc(oauth.WithAndWithoutSlash([]string{oauth.NormalizeAudience(audience)}), func(form string) bool {
 		_, found := tokens.TenantOf(r.view, form)
 		return found
 	})

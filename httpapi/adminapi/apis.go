@@ -151,7 +151,7 @@ func apiRow(v *state.View, stored *state.API) row[apiBody] {
 }
 
 // splitKeyManagers returns the names of the key managers that an API accepts, and of those that were deleted. The API's
-// JSON form has only the first. Otherwise whoever sends it back, as an update or an export does, would trust a namesake.
+// JSON form has only the first. Otherwise whoever sends it back, as an update or an export does, would trust another of that name.
 func splitKeyManagers(v *state.View, s *state.API) (accepted wire.KeyManagers, deleted []string) {
 	if s.GetEveryKeyManager() {
 		return nil, nil

@@ -119,10 +119,10 @@ func TestSigningKeysRotate(t *testing.T) {
 		}
 	}
 	require.NoError(t, json.Unmarshal(resp.body, &list))
-	handOver := map[string]int64{}
+	retiresAt := map[string]int64{}
 	for _, k := range list.Items {
 		if k.State == "active" {
-			handOver[k.Alg] = k.RetiresAt
+			retiresAt[k.Alg] = k.RetiresAt
 		}
 	}
 	for _, k := range list.Items {
@@ -131,7 +131,7 @@ func TestSigningKeysRotate(t *testing.T) {
 		case "active":
 			assert.Greater(t, k.RetiresAt, time.Now().Unix(), "retirement of key %s", k.KID)
 		case "next":
-			assert.Equal(t, handOver[k.Alg], k.ActiveAt, "activation of key %s", k.KID)
+			assert.Equal(t, retiresAt[k.Alg], k.ActiveAt, "activation of key %s", k.KID)
 		}
 		assert.Equal(t, k.State == "revoked", k.JWK == nil, "%+v", k)
 		assert.NotZero(t, k.CreatedAt, "%+v", k)

@@ -389,14 +389,14 @@ func (a *api) writeOffInstance(r *request) error {
 
 // withoutSuccessors picks the dead among processes that share a name, as after a crash and a restart. It spares
 // the one that polled last and all that are live, but always returns the one that has been silent longest.
-func withoutSuccessors(namesakes []Instance) []Instance {
-	if len(namesakes) < 2 {
-		return namesakes
+func withoutSuccessors(sameName []Instance) []Instance {
+	if len(sameName) < 2 {
+		return sameName
 	}
-	slices.SortStableFunc(namesakes, func(a, b Instance) int {
+	slices.SortStableFunc(sameName, func(a, b Instance) int {
 		return cmp.Compare(uint64(b.SeenMS), uint64(a.SeenMS)) // -1, for never, comes first
 	})
-	return append(namesakes[:1], slices.DeleteFunc(namesakes[1:len(namesakes)-1], func(i Instance) bool { return i.Live })...)
+	return append(sameName[:1], slices.DeleteFunc(sameName[1:len(sameName)-1], func(i Instance) bool { return i.Live })...)
 }
 
 // gatewayName returns the name from which createGateway has made the ID.

@@ -45,7 +45,7 @@ func (a *api) tryIssuerKeys(r *request, i *state.TrustedIssuer) []federation.Fin
 	if err != nil {
 		return findings
 	}
-	return append(findings, a.compareNamesakes(r, i, set.Keys)...)
+	return append(findings, a.compareKeysOfSameIssuer(r, i, set.Keys)...)
 }
 
 // compareStoredKeys reports whether uploaded keys are still those of their issuer, as far as that can be known.
@@ -54,7 +54,7 @@ func (a *api) compareStoredKeys(r *request, i *state.TrustedIssuer, keys []verif
 		Step: "keys", OK: true, Detail: "not verified: the keys are a stored copy, and the issuer may have changed its own",
 		Fix: "set jwks_uri, so that a change of keys is followed; a private server may need ca_certificates and bearer_token",
 	}
-	if i.GetName() != "" || len(issuers.Namesakes(r.view, i)) > 0 { // the issuer's URL may lead to another cluster
+	if i.GetName() != "" || len(issuers.WithSameIssuer(r.view, i)) > 0 { // the issuer's URL may lead to another cluster
 		return f
 	}
 	published, err := a.IssuerAccess.LoadPublishedKeys(r.ctx, i.GetIssuer())
@@ -68,9 +68,9 @@ func (a *api) compareStoredKeys(r *request, i *state.TrustedIssuer, keys []verif
 	return f
 }
 
-// compareNamesakes reports for each other record with the iss of i whether it has one of these keys.
-func (a *api) compareNamesakes(r *request, i *state.TrustedIssuer, keys []verify.Key) []federation.Finding {
-	others := issuers.Namesakes(r.view, i)
+// compareKeysOfSameIssuer reports for each other record with the iss of i whether it has one of these keys.
+func (a *api) compareKeysOfSameIssuer(r *request, i *state.TrustedIssuer, keys []verify.Key) []federation.Finding {
+	others := issuers.WithSameIssuer(r.view, i)
 	findings := make([]federation.Finding, len(others))
 	var fetches sync.WaitGroup
 	for n, other := range others {

@@ -201,7 +201,7 @@ func (a *api) checkIssuerRecord(r *request, i *state.TrustedIssuer, own string, 
 	if err := a.IssuerAccess.Prepare(r.ctx, r.view, i, in.Settings, in.BearerToken, discover); err != nil {
 		return err
 	}
-	return cmp.Or(issuers.Check(i, own, a.OutboundURL), issuers.CheckNamesakes(r.view, i, a.Now().Unix()))
+	return cmp.Or(issuers.Check(i, own, a.OutboundURL), issuers.CheckSameIssuer(r.view, i, a.Now().Unix()))
 }
 
 // toRecord converts the body to a stored record. now (Unix seconds) is used to reject expired SAML metadata.

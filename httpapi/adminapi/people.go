@@ -40,7 +40,7 @@ func (r *request) findAccountsElsewhere(u *state.User) (people []person, err err
 	return people, err
 }
 
-// findPersonAt adds to the subject p what is known here of a namesake who has signed in at p's server. Her name may have the
+// findPersonAt adds to the subject p what is known here of a user of that name who has signed in at p's server. Her name may have the
 // provider's in front, as in corp/erin.
 func (r *request) findPersonAt(p *state.Principal) (person, error) {
 	found := person{Principal: p}
@@ -85,21 +85,21 @@ func (a *api) revokePeople(ctx context.Context, r *request, people []person, iss
 	calls, cancel := context.WithTimeout(r.ctx, signOutTimeout)
 	defer cancel()
 	for _, p := range people {
-		ending := r.view.Endings(p.Principal)[0]
-		user := a.signOut(calls, r, p, &ending, issuedBefore == 0)
+		external := r.view.ExternalRevocations(p.Principal)[0]
+		user := a.signOut(calls, r, p, &external, issuedBefore == 0)
 		for _, subject := range user.Subjects {
 			if err := revoke(command.WithoutKey(r.ctx), p, subject); err != nil && !errors.Is(err, command.Invalid) {
 				return err
 			}
 		}
-		done.Add(ending, user)
+		done.Add(external, user)
 	}
 	return nil
 }
 
 // signOut looks a person up at her server if the connector can, and ends her sessions there if endsSessions is set. All tenants
 // share the users of a global key manager, so that is asked only if the revocation counts in all of them.
-func (a *api) signOut(ctx context.Context, r *request, p person, e *state.Ending, endsSessions bool) *access.EndedUser {
+func (a *api) signOut(ctx context.Context, r *request, p person, e *state.ExternalRevocation, endsSessions bool) *access.EndedUser {
 	user := &access.EndedUser{Status: access.UserUnconfirmed, Subjects: slices.Compact(p.known)}
 	if len(p.known) > 0 {
 		user.Status = access.UserConfirmed

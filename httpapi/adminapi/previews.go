@@ -42,7 +42,7 @@ type revocationImpact struct {
 	Sessions      int       `json:"sessions"`
 	RefreshTokens int       `json:"refresh_tokens"`
 	Complete      bool      `json:"complete"` // false: there may be more
-	access.Endings
+	access.ExternalRevocations
 	// Suspends lists the applications that disabling or deleting the user would suspend. A revocation does not.
 	Suspends *suspensions `json:"suspends,omitempty"`
 	// OwnedAPIs lists the APIs that only administrators could manage without the user.
@@ -55,7 +55,7 @@ type revocationImpact struct {
 // suspensions counts applications, and says what suspending them does at other key managers.
 type suspensions struct {
 	nameCount
-	access.Endings
+	access.ExternalRevocations
 }
 
 // revocationCounts summarizes what a revocation affected, as counts without names.
@@ -117,9 +117,9 @@ func (x *revocationImpact) addClient(id string) {
 	})
 }
 
-// addEndings notes what happens at other key managers, and counts the clients that end there.
-func (x *revocationImpact) addEndings(all []state.Ending) {
-	x.Endings = access.DescribeEndings(all)
+// addExternalRevocations notes what happens at other key managers, and counts the clients that end there.
+func (x *revocationImpact) addExternalRevocations(all []state.ExternalRevocation) {
+	x.ExternalRevocations = access.DescribeExternalRevocations(all)
 	for _, e := range x.Ended {
 		if e.Kind == verify.KindClient {
 			x.Clients.add(e.KeyManager+"\x00"+e.Target, func() string { return e.Target })
@@ -169,7 +169,7 @@ func (a *api) previewRevocation(r *request) error {
 		if err != nil {
 			return err
 		}
-		x.addEndings(r.view.Endings(p))
+		x.addExternalRevocations(r.view.ExternalRevocations(p))
 		return r.writeJSON(fasthttp.StatusOK, x) // the holders of external tokens are unknown
 	}
 	n, err := a.resolveTarget(r, t, false)
@@ -177,7 +177,7 @@ func (a *api) previewRevocation(r *request) error {
 		return err
 	}
 	for _, p := range n.people {
-		n.elsewhere = append(n.elsewhere, r.view.Endings(p.Principal)...)
+		n.elsewhere = append(n.elsewhere, r.view.ExternalRevocations(p.Principal)...)
 	}
 	if err := errors.Join(a.countAffected(x, t, n), x.addSuspended(n.user), x.addOwnedAPIs(n.user)); err != nil {
 		return err
@@ -203,7 +203,7 @@ func (x *revocationImpact) addSuspended(u *state.User) error {
 	if u == nil {
 		return nil
 	}
-	var elsewhere []state.Ending
+	var elsewhere []state.ExternalRevocation
 	ids, err := x.r.view.ApplicationsHeldBy(x.r.tenant, state.HeldByOwner(u.GetId()), "", x.limit)
 	for _, id := range ids {
 		app, err := x.r.view.Application(x.r.tenant, id)
@@ -213,15 +213,15 @@ func (x *revocationImpact) addSuspended(u *state.User) error {
 		if err == nil && len(app.GetGroups()) == 0 && !app.GetSuspended() {
 			x.Suspends = cmp.Or(x.Suspends, &suspensions{nameCount: nameCount{seen: map[string]bool{}}})
 			x.Suspends.add(id, app.GetName)
-			endings, err := x.r.view.SuspensionEndings(app)
+			external, err := x.r.view.RevocationsOfSuspension(app)
 			if err != nil {
 				return err
 			}
-			elsewhere = append(elsewhere, endings...)
+			elsewhere = append(elsewhere, external...)
 		}
 	}
 	if x.Suspends != nil {
-		x.Suspends.Endings = access.DescribeEndings(elsewhere)
+		x.Suspends.ExternalRevocations = access.DescribeExternalRevocations(elsewhere)
 	}
 	return err
 }
@@ -230,7 +230,7 @@ func (a *api) countAffected(x *revocationImpact, t *tokens.Target, n *resolvedTa
 	for _, id := range n.clients {
 		x.addClient(id)
 	}
-	x.addEndings(n.elsewhere)
+	x.addExternalRevocations(n.elsewhere)
 	switch {
 	case t.Token != "":
 		return a.countToken(x, t.Token)

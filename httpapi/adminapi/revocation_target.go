@@ -23,9 +23,9 @@ type resolvedTarget struct {
 	user      *state.User     // nil: none
 	session   *state.Session
 	clients   []string
-	elsewhere []state.Ending // at other key managers
-	people    []person       // the user at other key managers
-	subjects  int            // number of sub values that tokens may use for the user, client or external subject
+	elsewhere []state.ExternalRevocation // at other key managers
+	people    []person                   // the user at other key managers
+	subjects  int                        // number of sub values that tokens may use for the user, client or external subject
 }
 
 // resolveTarget looks up the user, client, application or key that a revocation targets. An unknown target is
@@ -66,7 +66,7 @@ func (a *api) resolveTarget(r *request, t *tokens.Target, force bool) (*resolved
 	case t.Session != "":
 		return n, r.findSession(n, t)
 	case t.All && t.KeyManager == "":
-		n.elsewhere = r.view.Endings(&state.Principal{Tenant: r.tenant, Kind: verify.KindKeyManager, ByAdmin: true})
+		n.elsewhere = r.view.ExternalRevocations(&state.Principal{Tenant: r.tenant, Kind: verify.KindKeyManager, ByAdmin: true})
 	}
 	return n, nil
 }
@@ -168,7 +168,7 @@ func (a *api) findApplication(r *request, n *resolvedTarget, t *tokens.Target) e
 				n.clients = append(n.clients, k.GetConsumerKey())
 			}
 		}
-		n.elsewhere = r.view.Endings(state.PrincipalOf(r.tenant, keys))
+		n.elsewhere = r.view.ExternalRevocations(state.PrincipalOf(r.tenant, keys))
 		return err
 	}
 	for after, looked := "", 0; looked < maxClientScan; {

@@ -45,7 +45,7 @@ type revokeResponse struct {
 	*rotatedKey // only after an emergency rotation
 
 	tokens.Revoked
-	access.Endings
+	access.ExternalRevocations
 	Found    *revocationCounts `json:"found,omitempty"` // omitted for external tokens, whose holders are unknown
 	Receipt  *[]Confirmation   `json:"receipt,omitempty"`
 	Complete *bool             `json:"complete,omitempty"`
@@ -194,18 +194,18 @@ func (a *api) revokeOwn(ctx context.Context, r *request, t *tokens.Target, force
 		return revokeResponse{Revoked: done, Found: met}, err
 	}
 	done, err := a.revokeTargets(ctx, r, n.targets)
-	out := revokeResponse{Revoked: done, Found: met, Endings: access.DescribeEndings(n.elsewhere)}
+	out := revokeResponse{Revoked: done, Found: met, ExternalRevocations: access.DescribeExternalRevocations(n.elsewhere)}
 	if err == nil && n.user != nil {
 		err = cmp.Or(a.Users.NotifyEndedSessions(ctx, n.user), a.revokePeople(command.WithoutKey(r.ctx), r, n.people, t.IssuedBefore, &out))
 	}
 	if t.Subject != "" && t.KeyManager == "" {
-		out.Warnings = append(out.Warnings, r.warnOfNamesakes(n.people)...)
+		out.Warnings = append(out.Warnings, r.warnOfOtherKeyManagers(n.people)...)
 	}
 	return out, err
 }
 
-// warnOfNamesakes names the tenant's other key managers at which a subject of Keyraft has no known account, if there are any.
-func (r *request) warnOfNamesakes(accounts []person) []string {
+// warnOfOtherKeyManagers names the tenant's other key managers at which a subject of Keyraft has no known account, if there are any.
+func (r *request) warnOfOtherKeyManagers(accounts []person) []string {
 	var names []string
 	for _, m := range r.view.KeyManagers(r.tenant) {
 		isReached := slices.ContainsFunc(accounts, func(p person) bool { return p.Manager.GetId() == m.GetId() })

@@ -45,6 +45,8 @@ func settingSetters() map[string]setter {
 
 		"wso2_compatibility": valueSetter(func(s *state.TenantSettings, on bool) error { s.Wso2Compatibility = on; return nil }),
 		"session_management": valueSetter(func(s *state.TenantSettings, on bool) error { s.SessionManagement = on; return nil }),
+		"wso2_gateways":      valueSetter(func(s *state.TenantSettings, on bool) error { s.Wso2Gateways = on; return nil }),
+		"id_jag":             valueSetter(func(s *state.TenantSettings, on bool) error { s.IdJag = on; return nil }),
 
 		"session_lifetime":      sessionSetter(func(s *state.TenantSettings, n int64) { s.SessionLifetime = n }),
 		"session_idle_lifetime": sessionSetter(func(s *state.TenantSettings, n int64) { s.SessionIdleLifetime = n }),
@@ -316,6 +318,8 @@ type settingsLine struct {
 	DPoPBound            bool     `json:"dpop_bound_access_tokens" store:"DpopBound"`
 	WSO2Compatibility    bool     `json:"wso2_compatibility" store:"Wso2Compatibility"`
 	SessionManagement    bool     `json:"session_management" store:"SessionManagement"`
+	WSO2Gateways         bool     `json:"wso2_gateways" store:"Wso2Gateways"`
+	IDJAG                bool     `json:"id_jag" store:"IdJag"`
 	OperatesCluster      bool     `json:"operates_cluster" store:"OperatesCluster"`
 	MaxApplications      uint32   `json:"max_applications,omitempty" store:"MaxApplications"`
 	MaxApplicationKeys   uint32   `json:"max_application_keys,omitempty" store:"MaxApplicationKeys"`

@@ -325,7 +325,7 @@ func (a *api) regenerateSecret(r *request) error {
 
 // keyRevocation says what revoking a key's tokens has done.
 type keyRevocation struct {
-	access.Endings
+	access.ExternalRevocations
 	*receipt
 	Error string `json:"error,omitempty"`
 }
@@ -345,11 +345,11 @@ func (a *api) revokeTokens(r *request) error {
 // revokeKey revokes the tokens of the key in the path, and waits up to timeout for a receipt. 0 leaves that out.
 func (a *api) revokeKey(r *request, timeout time.Duration) (*keyRevocation, error) {
 	start := time.Now()
-	result, endings, err := a.Applications.RevokeTokens(r.ctx, r.view, r.developer, r.applicationID(), r.keyID())
+	result, external, err := a.Applications.RevokeTokens(r.ctx, r.view, r.developer, r.applicationID(), r.keyID())
 	if err != nil {
 		return nil, err
 	}
-	done := &keyRevocation{Endings: access.DescribeEndings(endings)}
+	done := &keyRevocation{ExternalRevocations: access.DescribeExternalRevocations(external)}
 	if timeout != 0 {
 		done.receipt = a.awaitReceipt(r, result, start, timeout)
 		done.Complete = done.Complete && len(done.NotEnded) == 0

@@ -270,7 +270,7 @@ func listReach(v *state.View, tenant string) (events []*state.Event, err error) 
 		for _, row := range rows {
 			seq := min(max(row.GetSeq(), resumedAt(v)), upTo[queue[0]])
 			events = append(events, &state.Event{Seq: seq, Tenant: row.GetTenant(), Issuer: row.GetIssuer(), Kind: row.GetKind()})
-			if row.GetKind() == state.KindParting && seq > upTo[row.GetTenant()] {
+			if row.GetKind() == state.KindUnshared && seq > upTo[row.GetTenant()] {
 				upTo[row.GetTenant()], queue = seq, append(queue, row.GetTenant())
 			}
 		}
@@ -343,9 +343,9 @@ func (b *receiptBuilder) judgeProcess(
 	case !line.OK:
 		return line, true
 	}
-	if record.GetLinger() != 0 && owed.lastEnding != 0 {
+	if record.GetLinger() != 0 && owed.lastRevocation != 0 {
 		// Without the event, it would have gone stale. That limit stays put while the process confirms later events.
-		line.LingersUntil = lingersUntil(record, earlier(lastAccepted, b.writtenBy(owed.lastEnding).Add(closingTime(record))))
+		line.LingersUntil = lingersUntil(record, earlier(lastAccepted, b.writtenBy(owed.lastRevocation).Add(closingTime(record))))
 		if record.GetLinger() == wire.Unbounded || now.Before(line.LingersUntil) {
 			line.OK, line.Reason = false, wire.Lingering
 			return line, true
@@ -388,16 +388,16 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// endingKinds lists the kinds of event that can end tokens: a tenant or its key manager may also be disabled.
-const endingKinds = defaultKinds + "," + wire.KindManager
+// revokingKinds lists the kinds of event that can end tokens: a tenant or its key manager may also be disabled.
+const revokingKinds = defaultKinds + "," + wire.KindManager
 
 // duty is what a receipt needs from one process.
 type duty struct {
-	concerned  bool
-	understood bool   // it enforces every kind of revocation that concerns it
-	seq        uint64 // the event that it must confirm
-	lastEnding uint64 // the last event that may have ended one of the cluster's own tokens there; 0: none
-	isNews     bool   // the revocation itself concerns it, and not only an earlier change of the tenant
+	concerned      bool
+	understood     bool   // it enforces every kind of revocation that concerns it
+	seq            uint64 // the event that it must confirm
+	lastRevocation uint64 // the last event that may have ended one of the cluster's own tokens there; 0: none
+	isNews         bool   // the revocation itself concerns it, and not only an earlier change of the tenant
 }
 
 // dutyOf returns what the revocation needs from a process. One of another tenant must confirm only the last event
@@ -408,7 +408,7 @@ func (b *receiptBuilder) dutyOf(record *state.GatewayInstance) duty {
 	if servesTenant(gw.tenants, b.revocation.Tenant) {
 		d.concerned, d.isNews, d.seq = true, true, b.query.Seq
 		if b.first == 0 { // a connection may outlive the revocation of its token
-			d.lastEnding = b.view.Counters().Floor
+			d.lastRevocation = b.view.Counters().Floor
 		}
 	}
 	for _, e := range slices.Concat(b.events, b.reach) {
@@ -416,9 +416,9 @@ func (b *receiptBuilder) dutyOf(record *state.GatewayInstance) duty {
 			continue
 		}
 		d.concerned, d.seq = true, max(d.seq, e.GetSeq())
-		isEnding := e.GetTenant() != "" && e.GetIssuer() == "" && wire.HasKind(endingKinds, e.GetKind())
-		if isEnding || e.GetKind() == state.KindParting && e.GetSeq() > b.view.Counters().Floor { // nothing tells the time of an older one
-			d.lastEnding = max(d.lastEnding, e.GetSeq())
+		isRevocation := e.GetTenant() != "" && e.GetIssuer() == "" && wire.HasKind(revokingKinds, e.GetKind())
+		if isRevocation || e.GetKind() == state.KindUnshared && e.GetSeq() > b.view.Counters().Floor { // nothing tells the time of an older one
+			d.lastRevocation = max(d.lastRevocation, e.GetSeq())
 		}
 		if wire.HasKind(revocationKinds, e.GetKind()) {
 			d.isNews = d.isNews || e.GetSeq() >= b.first

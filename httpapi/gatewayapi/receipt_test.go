@@ -98,7 +98,7 @@ func TestReceiptCoversTheTenantsThatEarlierChangesHaveReached(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]func(n *testServer){
 		"an ID-JAG": func(n *testServer) {
-			kind, id, end := state.IDJAGLink{Provider: "default", Receiver: "acme"}.Row(time.Now().Unix() + 300)
+			kind, id, end := state.IDJAGRoute{Provider: "default", Receiver: "acme"}.Row(time.Now().Unix() + 300)
 			n.must(&command.Consume{Tenant: "default", ValueKind: kind, Id: id, ExpiresAt: end})
 			n.mustRevokeClient("default", "web")
 		},
@@ -160,7 +160,7 @@ func TestReceiptCoversASharedClientsChangeThatRevokesNothing(t *testing.T) {
 		n.mustCreateTenant("globex")
 		further := n.mustCreateGateway("g2", "globex")
 		n.pollHead(further, "instance=further")
-		kind, id, end := state.IDJAGLink{Provider: "acme", Receiver: "globex"}.Row(time.Now().Unix() + 300)
+		kind, id, end := state.IDJAGRoute{Provider: "acme", Receiver: "globex"}.Row(time.Now().Unix() + 300)
 		n.must(&command.Consume{Tenant: "acme", ValueKind: kind, Id: id, ExpiresAt: end})
 		n.must(&command.DecideShare{Tenant: "acme", Owner: "default", Application: "a1", State: "ended"})
 		n.assertMissing(0, "reached unconfirmed", "further unconfirmed") // although the receiver has left by itself

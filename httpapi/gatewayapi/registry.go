@@ -90,7 +90,7 @@ func fillSubscriber(l *state.Log, item *wire.Event) error {
 // canSeeEvent reports whether the caller may receive e. Every gateway may see events without a tenant and
 // revocations for a global key manager.
 func (w *caller) canSeeEvent(e *state.Event) bool {
-	return e.GetTenant() == "" || w.servesTenant(e.GetTenant()) || outside.Scope{Tenant: e.GetTenant(), Issuer: e.GetIssuer()}.IsGlobal()
+	return e.GetTenant() == "" || w.servesTenant(e.GetTenant()) || outside.Namespace{Tenant: e.GetTenant(), Issuer: e.GetIssuer()}.IsGlobal()
 }
 
 // keyManager is one item of GET /gateway/v1/key-managers.

@@ -32,8 +32,8 @@ func passwordAsToken(c *fasthttp.RequestCtx) {
 }
 
 // requestedTenants returns the tenant that a WSO2 request names, every tenant for "ALL", or the default
-// tenant. It omits tenants that the caller may not see, and returns 404 if none is left. WSO2's gateways ask for revocations
-// once and name no tenant, so that request means all.
+// tenant. It omits tenants that the caller may not see or that lack wso2_gateways, and returns 404 if none is left. WSO2's
+// gateways ask for revocations once and name no tenant, so that request means all.
 func (a *api) requestedTenants(c *fasthttp.RequestCtx, v *state.View, gw *caller) ([]string, error) {
 	domain, err := domainOf(c)
 	if err != nil {
@@ -43,13 +43,18 @@ func (a *api) requestedTenants(c *fasthttp.RequestCtx, v *state.View, gw *caller
 		domain = "ALL"
 	}
 	var out []string
+	detail := "there is no such tenant"
 	for _, t := range v.Tenants() {
-		if gw.servesTenant(t.GetId()) && (domain == "ALL" || t.GetId() == oauth.FromWSO2Domain(domain)) {
+		switch {
+		case !gw.servesTenant(t.GetId()), domain != "ALL" && t.GetId() != oauth.FromWSO2Domain(domain):
+		case t.GetSettings().GetWso2Gateways():
 			out = append(out, t.GetId())
+		default:
+			detail = "the lists for WSO2's gateways are a preview that is off; an administrator can turn on the tenant's setting wso2_gateways"
 		}
 	}
 	if len(out) == 0 {
-		return nil, httpapi.NewProblem(fasthttp.StatusNotFound, "not_found", "tenantDomain", "there is no such tenant")
+		return nil, httpapi.NewProblem(fasthttp.StatusNotFound, "not_found", "tenantDomain", detail)
 	}
 	return out, nil
 }

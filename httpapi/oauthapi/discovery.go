@@ -179,7 +179,7 @@ func (p *discovery) describe(t *state.Tenant, issuer string) *metadata {
 		SubjectTypes: []string{"public", tokens.SubjectPairwise}, IDTokenAlgs: t.AllowedAlgs(),
 		DPoPAlgs: verify.ProofAlgs(), CertificateBound: p.certs, RequestURI: true, RequestURINamed: true,
 		openIDMetadata:    newOpenIDMetadata(issuer, t, allowed),
-		idJAGMetadata:     newIDJAGMetadata(allowed),
+		idJAGMetadata:     newIDJAGMetadata(t, allowed),
 		authorizeMetadata: newAuthorizeMetadata(issuer, t, p.pages),
 		decoupledMetadata: newDecoupledMetadata(issuer),
 	}

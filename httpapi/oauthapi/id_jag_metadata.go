@@ -3,18 +3,22 @@ package oauthapi
 import (
 	"slices"
 
+	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/oauth"
 )
 
 // idJAGMetadata announces both halves of the Identity Assertion JWT Authorization Grant
 // (draft-ietf-oauth-identity-assertion-authz-grant §7). It must not reveal whom a tenant trusts, so it depends
-// only on the tenant's grant types.
+// only on the tenant's settings.
 type idJAGMetadata struct {
 	ChainingTypes []oauth.TokenType `json:"identity_chaining_requested_token_types_supported,omitempty"`
 	GrantProfiles []string          `json:"authorization_grant_profiles_supported,omitempty"`
 }
 
-func newIDJAGMetadata(allowed []oauth.GrantType) (m idJAGMetadata) {
+func newIDJAGMetadata(t *state.Tenant, allowed []oauth.GrantType) (m idJAGMetadata) {
+	if !t.GetSettings().GetIdJag() {
+		return m
+	}
 	if slices.Contains(allowed, oauth.GrantTokenExchange) {
 		m.ChainingTypes = []oauth.TokenType{oauth.TypeIDJAG}
 	}

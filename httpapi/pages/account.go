@@ -199,7 +199,7 @@ func (p *pages) handleAccount(x *pageRequest, login authorize.CurrentLogin) erro
 	m := &accountPage{
 		Base: x.tenantPath(AccountPath), Token: x.csrfToken(login.Session), User: login.User.GetUsername(), Done: x.form.Get("done"),
 		HasPassword: login.User.GetPassword() != "", PasswordChanged: instant(login.User.GetPasswordChangedAt()),
-		CanPassword: !login.User.HasMaster(),
+		CanPassword: !login.User.HasIdentitySource(),
 		Name:        cmp.Or(login.User.GetName(), strings.TrimSpace(login.User.GetGivenName()+" "+login.User.GetFamilyName())),
 		Email:       x.describeEmail(login.User), Logout: x.tenantPath(LogoutPath),
 	}

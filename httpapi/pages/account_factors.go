@@ -256,7 +256,7 @@ var errNoPasswordHere = oauth.AccessDenied.With("the user signs in at a director
 
 // showPassword handles GET /account/password, which shows the change password form.
 func (p *pages) showPassword(x *pageRequest, login authorize.CurrentLogin) error {
-	if login.User.HasMaster() {
+	if login.User.HasIdentitySource() {
 		return errNoPasswordHere
 	}
 	return x.renderPassword(login, "")
@@ -273,7 +273,7 @@ func (x *pageRequest) renderPassword(login authorize.CurrentLogin, errKey string
 // this browser.
 func (p *pages) changePassword(x *pageRequest, login authorize.CurrentLogin) error {
 	user := login.User
-	if user.HasMaster() {
+	if user.HasIdentitySource() {
 		return errNoPasswordHere
 	}
 	if user.GetPassword() != "" {

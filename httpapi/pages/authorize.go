@@ -232,7 +232,7 @@ func (p *pages) handleLogin(x *pageRequest) error {
 	if err := x.renewView(); err != nil {
 		return err
 	}
-	x.provedAt = x.view.Head() // the first view may have been old, and a password outlasts the endings since
+	x.provedAt = x.view.Head() // the first view may have been old, and a password outlasts the revocations since
 	x.noteRefusal(err)
 	if errors.Is(err, oauth.InvalidGrant) {
 		r.LoginHint = truncateString(username, 256)
@@ -363,7 +363,7 @@ func (x *pageRequest) signIn(user *state.User, a identity.Authentication) (*stat
 	if err := cmp.Or(err, x.renewView()); err != nil {
 		return nil, err
 	}
-	if err := x.checkProofHolds(user, a.Provider); err != nil { // the session is later than that ending
+	if err := x.checkProofHolds(user, a.Provider); err != nil { // the session is later than that revocation
 		return nil, cmp.Or(x.p.Sessions.EndSession(x.ctx, x.tenant, s.Session.GetId()), err)
 	}
 	x.setSessionCookie(s)
@@ -371,10 +371,10 @@ func (x *pageRequest) signIn(user *state.User, a identity.Authentication) (*stat
 }
 
 // checkProofHolds returns command.Stale if all logins of the tenant, or those of the user's provider, were ended after the
-// request's proof was checked. An ending of the user's own changes her record, which the later steps compare.
+// request's proof was checked. A revocation of the user's own changes her record, which the later steps compare.
 func (x *pageRequest) checkProofHolds(user *state.User, provider string) error {
 	tenant, _ := x.view.Tenant(x.tenant)
-	origin := &state.Origin{Store: x.view.MasterOf(user), Provider: provider}
+	origin := &state.Origin{Store: x.view.IdentitySourceOf(user), Provider: provider}
 	if tenant.GetSessionsHead() > x.provedAt || x.view.HasEnded(x.tenant, origin, x.provedAt) {
 		return command.Stale
 	}

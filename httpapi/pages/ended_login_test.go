@@ -135,7 +135,7 @@ func TestAnAccountDoesNotChangeAfterItsLoginHasEnded(t *testing.T) {
 		}},
 		{name: "first passkey", isDuringLogin: true, submit: func(s *site) { s.addPasskey(s.first, "/factor/setup") }},
 	}
-	endings := map[string]func(*site){
+	revocations := map[string]func(*site){
 		"nothing": func(*site) {},
 		"session": (*site).endSessions,
 		"user":    func(s *site) { s.revoke("subject", s.user) },
@@ -143,11 +143,11 @@ func TestAnAccountDoesNotChangeAfterItsLoginHasEnded(t *testing.T) {
 		"tenant":  (*site).suspendTenant,
 	}
 	for _, change := range changes {
-		for ending, end := range endings {
-			if change.isDuringLogin && ending == "session" {
+		for revocation, end := range revocations {
+			if change.isDuringLogin && revocation == "session" {
 				continue
 			}
-			t.Run(change.name+"/"+ending, func(t *testing.T) {
+			t.Run(change.name+"/"+revocation, func(t *testing.T) {
 				t.Parallel()
 				s := newSite(t, change.isDuringLogin)
 				if change.prepare != nil {
@@ -157,7 +157,7 @@ func TestAnAccountDoesNotChangeAfterItsLoginHasEnded(t *testing.T) {
 				s.meanwhile.Store(new(func() { end(s) }))
 				change.submit(s)
 				require.Nil(t, s.meanwhile.Load(), "the page has proposed nothing")
-				if ending == "nothing" {
+				if revocation == "nothing" {
 					assert.NotEqual(t, before, s.account())
 				} else {
 					assert.Equal(t, before, s.account())

@@ -114,7 +114,7 @@ func (p *Portal) sessionOf(c *fasthttp.RequestCtx, v *state.View) (*session, err
 // sessionContext follows sessionLabel. It changes with each reset of the clock, which thus ends all sessions: the records of ended
 // ones may have expired too early. A restore keeps those records.
 func sessionContext(v *state.View, tenant string) string {
-	reset, _ := v.Revocation(state.GlobalTenant, "", state.LinkKind, state.StopAllLink, 1)
+	reset, _ := v.Revocation(state.GlobalTenant, "", state.MarkerKind, state.StopAllMarker, 1)
 	return tenant + "\x00" + strconv.FormatInt(reset.IssuedBefore, 10)
 }
 

@@ -16,7 +16,7 @@ import (
 )
 
 // WSO2's gateways refuse a JWT by its jti, or if its iat is earlier than the time that is listed for its client or its subject.
-// This file turns Keyraft's endings into those three lists.
+// This file turns Keyraft's revocations into those three lists.
 
 type (
 	revokedJWT struct {
@@ -54,12 +54,12 @@ func (all cutoffs) raise(name, tenant string, at int64) {
 
 // group is the target of a revocation that stands for many clients: an application or a key manager.
 type group struct {
-	scope        outside.Scope
+	scope        outside.Namespace
 	kind, target string
 }
 
-// endings collects what has ended in some tenants.
-type endings struct {
+// revokedLists collects what has ended in some tenants.
+type revokedLists struct {
 	view    *state.View
 	tenants map[string]bool
 	now     int64 // Unix milliseconds
@@ -70,8 +70,8 @@ type endings struct {
 }
 
 // concerns reports whether a revocation can end a token in one of the tenants.
-func (n *endings) concerns(e *state.Event) bool {
-	scope := outside.Scope{Tenant: e.GetTenant(), Issuer: e.GetIssuer()}
+func (n *revokedLists) concerns(e *state.Event) bool {
+	scope := outside.Namespace{Tenant: e.GetTenant(), Issuer: e.GetIssuer()}
 	return n.tenants[scope.Tenant] || scope.IsGlobal()
 }
 
@@ -79,7 +79,7 @@ func (n *endings) concerns(e *state.Event) bool {
 func endOf(second int64) int64 { return (second + 1) * 1000 }
 
 // cutoffOf returns the time before which a revocation ends all tokens.
-func (n *endings) cutoffOf(e *state.Event) int64 {
+func (n *revokedLists) cutoffOf(e *state.Event) int64 {
 	switch {
 	case e.GetIssuedBefore() != 0:
 		return endOf(e.GetIssuedBefore())
@@ -90,7 +90,7 @@ func (n *endings) cutoffOf(e *state.Event) int64 {
 }
 
 // addRevocation notes a revocation of anything but a single token.
-func (n *endings) addRevocation(e *state.Event) {
+func (n *revokedLists) addRevocation(e *state.Event) {
 	if !n.concerns(e) {
 		return
 	}
@@ -104,14 +104,14 @@ func (n *endings) addRevocation(e *state.Event) {
 			n.programs.raise(name, tenant, at)
 		}
 	default:
-		g := group{outside.Scope{Tenant: tenant, Issuer: e.GetIssuer()}, e.GetKind(), name}
+		g := group{outside.Namespace{Tenant: tenant, Issuer: e.GetIssuer()}, e.GetKind(), name}
 		n.groups[g] = max(n.groups[g], at)
 	}
 }
 
 // addOwnClients adds the tenant's clients whose tokens have ended with their application, or with all others, as in a restore.
-func (n *endings) addOwnClients(tenant string) {
-	scope := outside.Scope{Tenant: tenant}
+func (n *revokedLists) addOwnClients(tenant string) {
+	scope := outside.Namespace{Tenant: tenant}
 	all := n.groups[group{scope, verify.KindKeyManager, state.ResidentKeyManager}]
 	n.view.EachClient(tenant, func(c *state.Client) {
 		n.clients.raise(c.GetId(), tenant, max(all, n.groups[group{scope, verify.KindApplication, c.GetApplication()}]))
@@ -120,11 +120,11 @@ func (n *endings) addOwnClients(tenant string) {
 
 // addKeysElsewhere adds the applications' keys at other key managers, if they are suspended or all tokens there have ended. Keyraft
 // does not know the other clients of those servers.
-func (n *endings) addKeysElsewhere(tenant string) error {
+func (n *revokedLists) addKeysElsewhere(tenant string) error {
 	const pageSize = 1000
 	all := map[uint64]int64{}
 	for _, m := range n.view.KeyManagers(tenant) {
-		for _, scope := range outside.Scopes(tenant, m.GetId(), m.GetGlobal()) {
+		for _, scope := range outside.Namespaces(tenant, m.GetId(), m.GetGlobal()) {
 			all[m.GetId()] = max(all[m.GetId()], n.groups[group{scope, verify.KindKeyManager, outside.AllTokens}])
 		}
 	}
@@ -146,7 +146,7 @@ func (n *endings) addKeysElsewhere(tenant string) error {
 	}
 }
 
-func (n *endings) collect() (err error) {
+func (n *revokedLists) collect() (err error) {
 	for _, kind := range [...]string{verify.KindClient, verify.KindSubject, verify.KindApplication, verify.KindKeyManager} {
 		err = errors.Join(err, n.view.EachRevocation(kind, n.addRevocation))
 	}
@@ -189,7 +189,7 @@ func (w *listWriter) writeCutoffs(all cutoffs, item func(name string, at int64, 
 // WriteRevoked writes the ended tokens, subjects and clients of the given tenants as the JSON response of WSO2's revokedjwt
 // endpoint. now is in Unix milliseconds. The tokens are streamed from memory, where v stays consistent even if writing is slow.
 func WriteRevoked(to io.Writer, v *state.View, tenants map[string]bool, now int64) error {
-	n := &endings{view: v, tenants: tenants, now: now, clients: cutoffs{}, users: cutoffs{}, programs: cutoffs{}, groups: map[group]int64{}}
+	n := &revokedLists{view: v, tenants: tenants, now: now, clients: cutoffs{}, users: cutoffs{}, programs: cutoffs{}, groups: map[group]int64{}}
 	if err := n.collect(); err != nil {
 		return err
 	}

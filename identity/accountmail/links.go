@@ -19,7 +19,7 @@ import (
 // checkRecipient returns an error unless the user may get a link of this kind at their stored address.
 func checkRecipient(user *state.User, kind identity.LinkKind) error {
 	switch {
-	case user.GetStore() != "", user.HasMaster() && kind != identity.LinkVerification:
+	case user.GetStore() != "", user.HasIdentitySource() && kind != identity.LinkVerification:
 		return ErrExternal
 	case user.GetDisabled():
 		return ErrDisabled

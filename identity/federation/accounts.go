@@ -129,7 +129,7 @@ func (l *Broker) byEmail(v *state.View, a *ExternalLogin, person *identity.Exter
 		return nil, err
 	}
 	for _, c := range links {
-		if link := c.Link(); link.Provider == p.GetId() && link.Subject != a.externalID {
+		if link := c.LinkedAccount(); link.Provider == p.GetId() && link.Subject != a.externalID {
 			return nil, nil
 		}
 	}
@@ -143,15 +143,15 @@ func (l *Broker) LinkedSubjects(v *state.View, user *state.User) (subjects []str
 	}
 	links, err := l.LinkedAccounts(v, user)
 	for _, c := range links {
-		if link := c.Link(); link.Subject != "" {
+		if link := c.LinkedAccount(); link.Subject != "" {
 			subjects = append(subjects, link.Subject)
 		}
 	}
 	return subjects, err
 }
 
-// errMaster refuses a change to the links of an account that belongs to a provider.
-var errMaster = oauth.AccessDenied.With("your account belongs to an identity provider, so you cannot connect or remove other accounts").
+// errProviderAccount refuses a change to the links of an account that belongs to a provider.
+var errProviderAccount = oauth.AccessDenied.With("your account belongs to an identity provider, so you cannot connect or remove other accounts").
 	ShownAs("refusal.provider_account")
 
 // maySignInAt reports whether a link at the provider p may lead to the user.
@@ -166,7 +166,7 @@ func (l *Broker) LinkAccount(ctx context.Context, v *state.View, user *state.Use
 		return errLoginState
 	}
 	if identity.NeedsExternalLogin(v, user) {
-		return errMaster
+		return errProviderAccount
 	}
 	if !a.Fresh {
 		if a.AuthTime == 0 {
@@ -194,7 +194,7 @@ func (l *Broker) LinkAccount(ctx context.Context, v *state.View, user *state.Use
 
 // newLink returns the credential that stands for a subject at p. The caller fills in its tenant and user.
 func newLink(p *state.IdentityProvider, subject string) (*state.Credential, error) {
-	account, err := json.Marshal(state.Link{Provider: p.GetId(), Subject: subject})
+	account, err := json.Marshal(state.LinkedAccount{Provider: p.GetId(), Subject: subject})
 	id := state.LinkedAccountID(p.GetId(), subject)
 	return &state.Credential{Id: id, Kind: state.KindExternal, Name: p.GetName(), Public: account}, err
 }
@@ -234,7 +234,7 @@ func (l *Broker) LinkedAccounts(v *state.View, user *state.User) ([]*state.Crede
 // that, or 0 if she has no such account.
 func (l *Broker) UnlinkAccount(ctx context.Context, v *state.View, user *state.User, id string) (generation uint64, err error) {
 	if identity.NeedsExternalLogin(v, user) {
-		return 0, errMaster
+		return 0, errProviderAccount
 	}
 	all, err := l.LinkedAccounts(v, user)
 	if err != nil || !slices.ContainsFunc(all, func(c *state.Credential) bool { return c.GetId() == id }) {

@@ -346,7 +346,7 @@ func (l *Logins) switchAccount(ctx context.Context, v *state.View, a *state.Prov
 
 // checkLinked returns state.ErrNotFound if a is no longer the user's account.
 func checkLinked(v *state.View, user *state.User, a *state.ProviderAccount) error {
-	isFromSource := v.MasterOf(user) == a.GetProvider() && isStandIn(a) // she needs no link
+	isFromSource := v.IdentitySourceOf(user) == a.GetProvider() && isStandIn(a) // she needs no link
 	if user.GetStore() == a.GetProvider() || isFromSource {
 		return nil
 	}

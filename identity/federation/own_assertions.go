@@ -83,7 +83,7 @@ func (l *Broker) OpenOwnAssertion(v *state.View, tenant string, m *saml.Message)
 // It sets a.Roles.
 func checkStillAdmitted(v *state.View, tenant string, a *OwnAssertion) error {
 	p, ok := v.ServiceProvider(tenant, a.Application)
-	_, wasEnded := v.IsRevoked(tenant, "", state.LinkKind, state.ServiceProviderLink(a.Application), a.Head, 0)
+	_, wasEnded := v.IsRevoked(tenant, "", state.MarkerKind, state.ServiceProviderMarker(a.Application), a.Head, 0)
 	switch {
 	case !ok || p.GetDisabled() || wasEnded:
 		return oauth.InvalidGrant.With("the service provider that it was issued to was disabled, deleted or limited to fewer roles; ask the tenant's administrator")

@@ -21,23 +21,23 @@ func (l *Broker) recordLogout(ctx context.Context, p *state.IdentityProvider, s 
 	if err != nil {
 		return nil, err
 	}
-	record := func(link string, issuedBefore int64) {
+	record := func(marker string, issuedBefore int64) {
 		if err == nil {
 			err = l.cfg.Propose.Commit(ctx, &command.Revoke{
-				Tenant: p.GetTenant(), TargetKind: state.LinkKind, Target: link, IssuedBefore: issuedBefore,
+				Tenant: p.GetTenant(), TargetKind: state.MarkerKind, Target: marker, IssuedBefore: issuedBefore,
 				Signalled: true, ExpiresAt: l.nowSeconds(v) + state.MaxLoginTime,
 			})
 		}
 	}
-	links := keyLinks(p.GetId(), keys, s.Session != "")
+	markers := keyMarkers(p.GetId(), keys, s.Session != "")
 	if len(keys) == 0 {
-		links = personLinks(p.GetId(), s.Subject, s.Email, s.Session != "")
+		markers = personMarkers(p.GetId(), s.Subject, s.Email, s.Session != "")
 		if s.Session != "" {
-			record(state.LogoutLink(p.GetId(), state.NameSession, s.Session), s.At+providerClockSkew)
+			record(state.LogoutMarker(p.GetId(), state.NameSession, s.Session), s.At+providerClockSkew)
 		}
 	}
-	for _, link := range links {
-		record(link, s.At)
+	for _, marker := range markers {
+		record(marker, s.At)
 	}
 	if err != nil {
 		return nil, err
@@ -45,26 +45,26 @@ func (l *Broker) recordLogout(ctx context.Context, p *state.IdentityProvider, s 
 	return l.cfg.View(ctx, state.Local)
 }
 
-// personLinks returns a link for each name of a person. With onlyWithoutSession, they stand for those of her logins that name no
+// personMarkers returns a marker for each name of a person. With onlyWithoutSession, they stand for those of her logins that name no
 // session, which a logout of any session may be about; see Signal.covers.
-func personLinks(provider, subject, email string, onlyWithoutSession bool) (links []string) {
+func personMarkers(provider, subject, email string, onlyWithoutSession bool) (markers []string) {
 	for _, name := range [...][2]string{{state.NameSubject, subject}, {state.NameEmail, strings.ToLower(email)}} {
 		if onlyWithoutSession {
 			name[0] += " without session"
 		}
 		if name[1] != "" {
-			links = append(links, state.LogoutLink(provider, name[0], name[1]))
+			markers = append(markers, state.LogoutMarker(provider, name[0], name[1]))
 		}
 	}
-	return links
+	return markers
 }
 
-// keyLinks is personLinks for the keys by which a SCIM source may join a person.
-func keyLinks(provider string, keys []string, onlyWithoutSession bool) (links []string) {
+// keyMarkers is personMarkers for the keys by which a SCIM source may join a person.
+func keyMarkers(provider string, keys []string, onlyWithoutSession bool) (markers []string) {
 	for _, key := range keys {
-		links = append(links, personLinks(provider, "SCIM key "+key, "", onlyWithoutSession)...)
+		markers = append(markers, personMarkers(provider, "SCIM key "+key, "", onlyWithoutSession)...)
 	}
-	return links
+	return markers
 }
 
 // checkNotSignedOut sets a.Pending and returns a, unless either side has ended the login since it began. Its roles and profile
@@ -72,19 +72,19 @@ func keyLinks(provider string, keys []string, onlyWithoutSession bool) (links []
 func (l *Broker) checkNotSignedOut(ctx context.Context, k *loginState, a *ExternalLogin, issuedAt int64) (*ExternalLogin, error) {
 	person := l.mapUser(a)
 	id, email := a.Provider.GetId(), person.Email
-	links := append(personLinks(id, a.Subject, email, false), state.UnlinkingLink(state.LinkedAccountID(id, a.externalID)))
+	markers := append(personMarkers(id, a.Subject, email, false), state.UnlinkingMarker(state.LinkedAccountID(id, a.externalID)))
 	name, subject := person.SCIMTerms()
 	keys := []string{name, subject}
-	links = append(links, keyLinks(id, keys, false)...)
+	markers = append(markers, keyMarkers(id, keys, false)...)
 	if a.Session != "" {
-		links = append(links, state.LogoutLink(id, state.NameSession, a.Session))
+		markers = append(markers, state.LogoutMarker(id, state.NameSession, a.Session))
 	} else {
-		links = slices.Concat(links, personLinks(id, a.Subject, email, true), keyLinks(id, keys, true))
+		markers = slices.Concat(markers, personMarkers(id, a.Subject, email, true), keyMarkers(id, keys, true))
 	}
 	if a.Name == identity.NoNameID {
-		links = append(links, personLinks(id, identity.NameOfIndex(a.Session), "", false)...)
+		markers = append(markers, personMarkers(id, identity.NameOfIndex(a.Session), "", false)...)
 	}
-	a.Pending = &state.PendingLogin{Head: k.Head, IssuedAt: issuedAt, Links: links}
+	a.Pending = &state.PendingLogin{Head: k.Head, IssuedAt: issuedAt, Markers: markers}
 	v, err := l.cfg.View(ctx, state.Linearizable) // the provider may have taken long to answer
 	if err != nil {
 		return nil, err

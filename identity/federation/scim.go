@@ -206,7 +206,7 @@ func (l *Broker) SubjectsAt(v *state.View, user *state.User, provider string) (s
 	}
 	links, err := l.LinkedAccounts(v, user)
 	for _, c := range links {
-		if link := c.Link(); link.Provider == provider {
+		if link := c.LinkedAccount(); link.Provider == provider {
 			subjects = append(subjects, link.Subject)
 		}
 	}

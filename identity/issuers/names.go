@@ -32,20 +32,20 @@ func CheckName(v *state.View, i *state.TrustedIssuer) error {
 	return nil
 }
 
-// Namesakes returns the other enabled records for the JWTs with the iss of i.
-func Namesakes(v *state.View, i *state.TrustedIssuer) []*state.TrustedIssuer {
+// WithSameIssuer returns the other enabled records for the JWTs with the iss of i.
+func WithSameIssuer(v *state.View, i *state.TrustedIssuer) []*state.TrustedIssuer {
 	return slices.DeleteFunc(v.TrustedIssuersOf(i.GetTenant(), i.GetIssuer()), func(other *state.TrustedIssuer) bool {
 		return TakesNoJWTs(other) || other.RecordName() == i.RecordName()
 	})
 }
 
-// CheckNamesakes refuses a record that visibly has the keys of another one with its iss, since the tokens of both
+// CheckSameIssuer refuses a record that visibly has the keys of another one with its iss, since the tokens of both
 // would then be refused. It fetches nothing. now is in Unix seconds. The error is a *validation.FieldError.
-func CheckNamesakes(v *state.View, i *state.TrustedIssuer, now int64) error {
+func CheckSameIssuer(v *state.View, i *state.TrustedIssuer, now int64) error {
 	if TakesNoJWTs(i) {
 		return nil
 	}
-	others := Namesakes(v, i)
+	others := WithSameIssuer(v, i)
 	if len(others) >= maxRecordsOfIssuer {
 		return validation.Errorf("issuer", "at most %d enabled records may have one issuer; give further clusters their own", maxRecordsOfIssuer)
 	}

@@ -33,9 +33,9 @@ type change struct {
 	value any
 }
 
-// patch returns doc with the operations of body applied. It may modify doc, but not body. ending is the part of the operations
+// patch returns doc with the operations of body applied. It may modify doc, but not body. lossOfAccess is the part of the operations
 // that ends access, or nil. It is also valid beside an error.
-func (k *Kind) patch(ctx context.Context, id string, doc, body Object) (_ Object, ending edit, refusal error) {
+func (k *Kind) patch(ctx context.Context, id string, doc, body Object) (_ Object, lossOfAccess edit, refusal error) {
 	operations := listOf(memberOf(body, "Operations"))
 	if len(operations) == 0 || len(operations) > maxOperations {
 		return nil, nil, invalidSyntax.Withf("Operations must be a list of 1 to %d operations", maxOperations)
@@ -62,15 +62,15 @@ func (k *Kind) patch(ctx context.Context, id string, doc, body Object) (_ Object
 		}
 	}
 	if k == Groups {
-		ending = keepOnly(doc["members"])
+		lossOfAccess = keepOnly(doc["members"])
 	} else if deactivates {
-		ending = deactivate
+		lossOfAccess = deactivate
 	}
 	if refusal != nil {
-		return nil, ending, refusal
+		return nil, lossOfAccess, refusal
 	}
 	doc, err := k.normalize(doc)
-	return doc, ending, err
+	return doc, lossOfAccess, err
 }
 
 // errOtherID is for a request that may mean another resource than its URL does.

@@ -250,8 +250,8 @@ func (k *Kind) parseResource(body Object) (doc Object, err error) {
 	return k.normalize(body)
 }
 
-// findEnding returns the part of a PUT that ends access, or nil. doc is the parsed body, or nil if that was refused.
-func (k *Kind) findEnding(body, doc Object) edit {
+// findLossOfAccess returns the part of a PUT that ends access, or nil. doc is the parsed body, or nil if that was refused.
+func (k *Kind) findLossOfAccess(body, doc Object) edit {
 	if k == Groups && doc != nil {
 		return keepOnly(doc["members"])
 	}

@@ -167,7 +167,7 @@ func (r *Request) Replace(ctx context.Context, k *Kind, id string, body Object) 
 		if err == nil && k == Users && doc["externalId"] == nil {
 			assign(doc, "externalId", current["externalId"])
 		}
-		return doc, k.findEnding(body, doc), err
+		return doc, k.findLossOfAccess(body, doc), err
 	})
 }
 
@@ -185,18 +185,18 @@ func (r *Request) Delete(ctx context.Context, k *Kind, id string) error {
 // its other changes again with every attempt, so one that cannot be stored would keep that access for ever.
 func (r *Request) change(ctx context.Context, k *Kind, id string, apply func(current Object) (Object, edit, error)) (Result, error) {
 	err := r.inTurn(ctx, id, func() error {
-		var ending edit
+		var lossOfAccess edit
 		var wasInactive bool
 		refusal := r.storeOf(k).update(ctx, id, func(current Object) (doc Object, err error) {
 			wasInactive = current["active"] == false
-			doc, ending, err = apply(current)
+			doc, lossOfAccess, err = apply(current)
 			return doc, err
 		})
-		if ending == nil || !isRefusal(refusal) {
+		if lossOfAccess == nil || !isRefusal(refusal) {
 			return refusal
 		}
 		isPasswordChange := wasInactive && isAboutPassword(refusal)
-		if err := r.storeOf(k).update(ctx, id, ending); err != nil || k == Users && !isPasswordChange {
+		if err := r.storeOf(k).update(ctx, id, lossOfAccess); err != nil || k == Users && !isPasswordChange {
 			return err
 		}
 		return refusal // the source must not believe that its new members have joined, or that her old password has ended

@@ -185,7 +185,7 @@ func (s userStore) write(ctx context.Context, old *state.User, doc Object) (*sta
 // protectSignIn refuses the changes with which a source could take over an account. A deactivation must succeed, so
 // there it takes them out of doc.
 func (s userStore) protectSignIn(old *state.User, before, doc Object) error {
-	if old.HasMaster() || s.Source.GetIdentityProvider() != "" { // she has none here, but Okta sends one for everybody
+	if old.HasIdentitySource() || s.Source.GetIdentityProvider() != "" { // she has none here, but Okta sends one for everybody
 		delete(doc, "password")
 	}
 	if old.GetScim() == nil {

@@ -16,20 +16,20 @@ func SplitAddress(address string) (origin, path string) {
 	return address[:len(address)-len(path)], path
 }
 
-// OtherEnding removes the slash at the end of an address, or adds one if there is none. Clients of an MCP server
+// ToggleTrailingSlash removes the slash at the end of an address, or adds one if there is none. Clients of an MCP server
 // use both forms for the same server.
-func OtherEnding(address string) string {
+func ToggleTrailingSlash(address string) string {
 	if bare, found := strings.CutSuffix(address, "/"); found {
 		return bare
 	}
 	return address + "/"
 }
 
-// WithBothEndings returns the addresses, followed by the OtherEnding of each.
-func WithBothEndings(addresses []string) []string {
+// WithAndWithoutSlash returns the addresses, followed by the ToggleTrailingSlash of each.
+func WithAndWithoutSlash(addresses []string) []string {
 	all := slices.Clone(addresses)
 	for _, address := range addresses {
-		all = append(all, OtherEnding(address))
+		all = append(all, ToggleTrailingSlash(address))
 	}
 	return all
 }

@@ -36,29 +36,29 @@ const (
 	globalTenant = "default"
 )
 
-// Scope is the tenant and the issuer of an event. For another key manager, that issuer is made from the ID of its record, so
+// Namespace is the tenant and the issuer of an event. For another key manager, that issuer is made from the ID of its record, so
 // revocations stay with the record however it is changed.
-type Scope struct{ Tenant, Issuer string }
+type Namespace struct{ Tenant, Issuer string }
 
-// InTenant returns the scope of the revocations that count in one tenant, at the key manager with this ID.
-func InTenant(tenant string, manager uint64) Scope {
-	return Scope{tenant, recordPrefix + strconv.FormatUint(manager, 10)}
+// InTenant returns the namespace of the revocations that count in one tenant, at the key manager with this ID.
+func InTenant(tenant string, manager uint64) Namespace {
+	return Namespace{tenant, recordPrefix + strconv.FormatUint(manager, 10)}
 }
 
-// Everywhere returns the scope of the revocations that count in all tenants, at the global key manager with this ID.
-func Everywhere(manager uint64) Scope {
-	return Scope{globalTenant, globalPrefix + strconv.FormatUint(manager, 10)}
+// Everywhere returns the namespace of the revocations that count in all tenants, at the global key manager with this ID.
+func Everywhere(manager uint64) Namespace {
+	return Namespace{globalTenant, globalPrefix + strconv.FormatUint(manager, 10)}
 }
 
-// Scopes returns all scopes that count in a tenant, for the key manager with this ID.
-func Scopes(tenant string, manager uint64, isGlobal bool) []Scope {
+// Namespaces returns all namespaces that count in a tenant, for the key manager with this ID.
+func Namespaces(tenant string, manager uint64, isGlobal bool) []Namespace {
 	if isGlobal {
-		return []Scope{InTenant(tenant, manager), Everywhere(manager)}
+		return []Namespace{InTenant(tenant, manager), Everywhere(manager)}
 	}
-	return []Scope{InTenant(tenant, manager)}
+	return []Namespace{InTenant(tenant, manager)}
 }
 
 // IsGlobal reports whether s is the result of Everywhere.
-func (s Scope) IsGlobal() bool {
+func (s Namespace) IsGlobal() bool {
 	return s.Tenant == globalTenant && strings.HasPrefix(s.Issuer, globalPrefix)
 }

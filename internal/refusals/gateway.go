@@ -76,7 +76,7 @@ func (o *Outbox) Take(limit int) (taken []*Record, more bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for len(taken) < limit && o.waiting.count() > 0 {
-		for _, p := range [...]*pool{&o.waiting.registered, &o.waiting.strangers} {
+		for _, p := range [...]*pool{&o.waiting.registered, &o.waiting.unregistered} {
 			if p.count > 0 && len(taken) < limit {
 				taken = append(taken, p.takeRarest())
 			}

@@ -26,10 +26,10 @@ type Log struct {
 	to      *slog.Logger
 	writing sync.Mutex // held while lines are written; taken before mu
 
-	mu                    sync.Mutex
-	registered, strangers budget
-	queue                 []Record
-	writer, ending        *time.Timer // nil unless they are pending
+	mu                       sync.Mutex
+	registered, unregistered budget
+	queue                    []Record
+	writer, flusher          *time.Timer // nil unless they are pending
 }
 
 // budget counts the lines of a period.
@@ -57,10 +57,10 @@ func (l *Log) Add(r *Record) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.ending == nil {
-		l.ending = time.AfterFunc(period, l.Flush)
+	if l.flusher == nil {
+		l.flusher = time.AfterFunc(period, l.Flush)
 	}
-	b := &l.strangers
+	b := &l.unregistered
 	if r.IsRegistered {
 		b = &l.registered
 	}
@@ -110,9 +110,9 @@ func (l *Log) Flush() {
 	defer l.writing.Unlock()
 	l.writeQueue()
 	l.mu.Lock()
-	ended := [...]budget{l.registered, l.strangers}
-	l.registered, l.strangers = budget{}, budget{}
-	stopTimer(&l.ending)
+	ended := [...]budget{l.registered, l.unregistered}
+	l.registered, l.unregistered = budget{}, budget{}
+	stopTimer(&l.flusher)
 	l.mu.Unlock()
 	const message = "further refusals were not logged"
 	for _, b := range ended {

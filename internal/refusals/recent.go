@@ -29,23 +29,23 @@ type Recent struct {
 }
 
 // pools keeps registered clients apart from other callers, who can invent any number of sources.
-type pools struct{ registered, strangers pool }
+type pools struct{ registered, unregistered pool }
 
 func (p *pools) of(r *Record) *pool {
 	if r.IsRegistered {
 		return &p.registered
 	}
-	return &p.strangers
+	return &p.unregistered
 }
 
-func (p *pools) count() int { return p.registered.count + p.strangers.count }
+func (p *pools) count() int { return p.registered.count + p.unregistered.count }
 
 // evict drops one record of the larger pool.
 func (p *pools) evict() {
-	if p.registered.count > p.strangers.count {
+	if p.registered.count > p.unregistered.count {
 		p.registered.evict()
 	} else {
-		p.strangers.evict()
+		p.unregistered.evict()
 	}
 }
 
@@ -168,7 +168,7 @@ func (f *Filter) matches(r *Record) bool {
 }
 
 func (p *pools) find(f *Filter) (found []*Record) {
-	for _, one := range [...]*pool{&p.registered, &p.strangers} {
+	for _, one := range [...]*pool{&p.registered, &p.unregistered} {
 		for _, element := range one.sources {
 			for _, r := range element.Value.(*history).records {
 				if f.matches(r) {

@@ -37,7 +37,7 @@ func TestFloodHidesNoOtherRefusalAndIsCounted(t *testing.T) {
 		assert.Contains(t, out.String(), "suppressed=9900 client=varied")
 		assert.Contains(t, out.String(), "suppressed=9500\n")
 		assert.Equal(t, linesPerKind+linesPerSource+maxSources+2, strings.Count(out.String(), "request refused"))
-		assert.Nil(t, log.ending, "a timer while idle")
+		assert.Nil(t, log.flusher, "a timer while idle")
 
 		log.Add(&Record{Client: "loud", Cause: "same", IsRegistered: true, RequestID: "next-period"})
 		log.Flush()
@@ -54,7 +54,7 @@ func TestFloodEvictsOnlyItsOwnRecords(t *testing.T) {
 	}
 	assert.Len(t, recent.Find(Filter{Client: "quiet", Limit: 5}), 1)
 	assert.Len(t, recent.Find(Filter{Limit: 100_000}), 2*maxKept)
-	assert.Len(t, recent.own.strangers.sources, maxKept)
+	assert.Len(t, recent.own.unregistered.sources, maxKept)
 }
 
 func TestRareCauseOutlastsARepeatedOne(t *testing.T) {

@@ -25,8 +25,8 @@ func (x *suite) testUsers(t *testing.T) {
 			t.Errorf("the users named %q: got %q and %v, want %q", name, ids, err, user.ID)
 		}
 	}
-	strangers := []string{user.Names[0][:3], "nobody@example.com", "no|body", "00000000-0000-4000-8000-000000000000", "count", "me", "*", `a"&b/c`}
-	for _, name := range strangers {
+	unknown := []string{user.Names[0][:3], "nobody@example.com", "no|body", "00000000-0000-4000-8000-000000000000", "count", "me", "*", `a"&b/c`}
+	for _, name := range unknown {
 		if ids, err := keeper.FindUsers(t.Context(), name); err != nil || len(ids) > 0 {
 			t.Errorf("the users named %q: got %q and %v, want none", name, ids, err)
 		}

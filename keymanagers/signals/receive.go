@@ -256,11 +256,11 @@ func (r *Receiver) apply(ctx context.Context, s *Source, m *message) error {
 	if err != nil {
 		return err
 	}
-	id := state.SourceLink(s.issuers[0], s.id+" "+m.stream, m.id)
+	id := state.SourceMarker(s.issuers[0], s.id+" "+m.stream, m.id)
 	if isReplay, err := v.IsConsumed(s.tenant, state.SignalKind, id); isReplay || err != nil {
 		return err
 	}
-	// A time beyond maxLead would outrank all events until then. So an ending counts as of that limit, and nobody is enabled.
+	// A time beyond maxLead would outrank all events until then. So a revocation counts as of that limit, and nobody is enabled.
 	latest := max(r.Now().Unix(), v.Clock()/1000) + maxLead
 	var refusal error
 	for _, signal := range m.signals {
@@ -284,7 +284,7 @@ func (r *Receiver) apply(ctx context.Context, s *Source, m *message) error {
 	err = r.Propose.Commit(ctx, &command.RecordSignal{
 		Tenant: s.tenant, Id: id, ExpiresAt: m.keepUntil + state.RevocationGrace, Source: m.stream, Verifies: m.verifies,
 	})
-	return cmp.Or(err, refusal) // recorded all the same, or a replay could outrank a later ending
+	return cmp.Or(err, refusal) // recorded all the same, or a replay could outrank a later revocation
 }
 
 // revokeTokens revokes a key manager's tokens from up to the time of its signal, and those exchanged from them.

@@ -175,9 +175,9 @@ func (i *jwtLoad) stopAndCollect() (served float64, err error) {
 	return float64(i.r.OK()) / float64(i.r.OK()+failed), nil
 }
 
-// measureHandover transfers leadership under write load. The result "gap_ms" is the longest time without an
+// measureTransfer transfers leadership under write load. The result "gap_ms" is the longest time without an
 // acknowledged write, and is at least the latency of one write.
-func (t *threeNodes) measureHandover(ctx context.Context) (f loadgen.Metrics, err error) {
+func (t *threeNodes) measureTransfer(ctx context.Context) (f loadgen.Metrics, err error) {
 	leader, err := t.awaitLeader(ctx)
 	if err != nil {
 		return nil, err

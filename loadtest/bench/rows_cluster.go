@@ -108,10 +108,10 @@ func clusterMetrics() []metricSpec {
 		share("failover_writes", "served", "of JWTs"),
 		lan, share("failover_lan", "kept", "of writes"),
 		{
-			name: "handover", unit: "ms", limit: "150 ms", floor: 1, needs: []string{"handover"},
-			value: rowMetric("handover", "gap_ms"), bound: constantMetric(150), less: true,
+			name: "transfer", unit: "ms", limit: "150 ms", floor: 1, needs: []string{"transfer"},
+			value: rowMetric("transfer", "gap_ms"), bound: constantMetric(150), less: true,
 		},
-		share("handover", "served", "of JWTs"),
+		share("transfer", "served", "of JWTs"),
 	}
 }
 
@@ -156,7 +156,7 @@ func (s *testbed) clusterSetups() []rowSetup {
 		{"delta_100_gateways", t.prepareDelta},
 		{"propagation_p99", t.preparePropagation},
 		{"propagation_tree_p99", t.prepareTreeStops},
-		{"handover", three(t.measureHandover)},
+		{"transfer", three(t.measureTransfer)},
 		{"failover_writes", three(t.measureFailover)},
 		{"failover_lan", s.prepareLANFailover},
 	}

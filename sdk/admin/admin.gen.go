@@ -2430,27 +2430,6 @@ type EndedUser struct {
 	Subjects []string `json:"subjects,omitzero"`
 }
 
-// Ending defines model for Ending.
-type Ending struct {
-	// AllTenants It counts in every tenant that uses this global key manager
-	AllTenants *bool `json:"all_tenants,omitzero"`
-
-	// Claims The claims with which a subject is compared
-	Claims []string `json:"claims,omitzero"`
-
-	// Detail What to do about that
-	Detail     string `json:"detail,omitzero"`
-	KeyManager string `json:"key_manager"`
-	Kind       string `json:"kind"`
-
-	// Reason Why the tokens stay valid
-	Reason string `json:"reason,omitzero"`
-	Target string `json:"target,omitzero"`
-
-	// User What has become of a revoked subject at her own server. A preview asks no other server, and leaves this out
-	User EndedUser `json:"user,omitzero"`
-}
-
 // EndlessLifetime A Lifetime, or -1 for no expiry. -1 requires that a cluster operator has set `allow_never_expires` for the tenant
 type EndlessLifetime = any
 
@@ -2528,6 +2507,27 @@ type Explanation struct {
 
 	// Seq Sequence number of the revocation that covers the token
 	Seq *int64 `json:"seq,omitzero"`
+}
+
+// ExternalRevocation defines model for ExternalRevocation.
+type ExternalRevocation struct {
+	// AllTenants It counts in every tenant that uses this global key manager
+	AllTenants *bool `json:"all_tenants,omitzero"`
+
+	// Claims The claims with which a subject is compared
+	Claims []string `json:"claims,omitzero"`
+
+	// Detail What to do about that
+	Detail     string `json:"detail,omitzero"`
+	KeyManager string `json:"key_manager"`
+	Kind       string `json:"kind"`
+
+	// Reason Why the tokens stay valid
+	Reason string `json:"reason,omitzero"`
+	Target string `json:"target,omitzero"`
+
+	// User What has become of a revoked subject at her own server. A preview asks no other server, and leaves this out
+	User EndedUser `json:"user,omitzero"`
 }
 
 // FieldRemark defines model for FieldRemark.
@@ -3816,7 +3816,7 @@ type Revocation struct {
 	Complete *bool `json:"complete,omitzero"`
 
 	// Ended What ends at other key managers
-	Ended []Ending `json:"ended,omitzero"`
+	Ended []ExternalRevocation `json:"ended,omitzero"`
 
 	// Found The objects that were active for the target when it was revoked. Omitted for a token, signing key, delegation
 	// tree or third-party tokens, because Keyraft does not know their holders
@@ -3824,8 +3824,8 @@ type Revocation struct {
 	Head  int64  `json:"head"`
 
 	// NotEnded What cannot be ended there. A receipt is then not complete
-	NotEnded []Ending       `json:"not_ended,omitzero"`
-	Receipt  []Confirmation `json:"receipt,omitzero"`
+	NotEnded []ExternalRevocation `json:"not_ended,omitzero"`
+	Receipt  []Confirmation       `json:"receipt,omitzero"`
 
 	// Seq Position in the event log. The revocation covers tokens issued at a lower head
 	Seq      int64    `json:"seq"`
@@ -3840,11 +3840,11 @@ type RevocationPreview struct {
 	Complete bool `json:"complete"`
 
 	// Ended What ends at other key managers
-	Ended []Ending `json:"ended,omitzero"`
+	Ended []ExternalRevocation `json:"ended,omitzero"`
 
 	// NotEnded What cannot be ended there. A receipt is then not complete
-	NotEnded  []Ending `json:"not_ended,omitzero"`
-	OwnedApis Party    `json:"owned_apis,omitzero"`
+	NotEnded  []ExternalRevocation `json:"not_ended,omitzero"`
+	OwnedApis Party                `json:"owned_apis,omitzero"`
 
 	// RefreshTokens Refresh tokens that would be revoked
 	RefreshTokens int `json:"refresh_tokens"`
@@ -3857,10 +3857,10 @@ type RevocationPreview struct {
 		Count int `json:"count"`
 
 		// Ended What that ends at other key managers
-		Ended    []Ending `json:"ended,omitzero"`
-		Names    []string `json:"names"`
-		NotEnded []Ending `json:"not_ended,omitzero"`
-		Warnings []string `json:"warnings,omitzero"`
+		Ended    []ExternalRevocation `json:"ended,omitzero"`
+		Names    []string             `json:"names"`
+		NotEnded []ExternalRevocation `json:"not_ended,omitzero"`
+		Warnings []string             `json:"warnings,omitzero"`
 	} `json:"suspends,omitzero"`
 	Users    Party    `json:"users"`
 	Warnings []string `json:"warnings,omitzero"`
@@ -4680,6 +4680,7 @@ type Tenant struct {
 	GrantTypes []string `json:"grant_types,omitzero"`
 	Hosts      []string `json:"hosts"`
 	ID         string   `json:"id"`
+	IDJag      *bool    `json:"id_jag,omitzero"`
 
 	// IDTokenLifetime In seconds. Omitted if the default applies
 	IDTokenLifetime *int64 `json:"id_token_lifetime,omitzero"`
@@ -4764,6 +4765,7 @@ type Tenant struct {
 	// Warnings Settings that are not in force yet. Not included in list responses
 	Warnings          []string `json:"warnings,omitzero"`
 	Wso2Compatibility *bool    `json:"wso2_compatibility,omitzero"`
+	Wso2Gateways      *bool    `json:"wso2_gateways,omitzero"`
 }
 
 // TenantChange Settings can be nested under `settings` or given at the top level
@@ -4828,6 +4830,9 @@ type TenantChange struct {
 
 	// ID The current value
 	ID string `json:"id,omitzero"`
+
+	// IDJag Preview. Lets the tenant issue and accept ID-JAGs
+	IDJag *bool `json:"id_jag,omitzero"`
 
 	// IDTokenLifetime Seconds, or a duration such as `24h`. null selects the default
 	IDTokenLifetime any `json:"id_token_lifetime,omitzero"`
@@ -4940,6 +4945,9 @@ type TenantChange struct {
 
 	// Wso2Compatibility Enables features that only WSO2 clients need, such as old paths, revocation headers and `aut` in introspection. docs/guides/migrate/from-wso2.md lists them
 	Wso2Compatibility *bool `json:"wso2_compatibility,omitzero"`
+
+	// Wso2Gateways Preview. Lets WSO2's own gateways load the tenant's lists under `/internal/data/v1`
+	Wso2Gateways *bool `json:"wso2_gateways,omitzero"`
 }
 
 // TenantCreation Settings can be nested under `settings` or given at the top level
@@ -4992,6 +5000,9 @@ type TenantCreation struct {
 
 	// ID Appears in the tenant's paths and issuer. It cannot be changed
 	ID string `json:"id"`
+
+	// IDJag Preview. Lets the tenant issue and accept ID-JAGs
+	IDJag *bool `json:"id_jag,omitzero"`
 
 	// IDTokenLifetime Seconds, or a duration such as `24h`. null selects the default
 	IDTokenLifetime any `json:"id_token_lifetime,omitzero"`
@@ -5095,6 +5106,9 @@ type TenantCreation struct {
 
 	// Wso2Compatibility Enables features that only WSO2 clients need, such as old paths, revocation headers and `aut` in introspection. docs/guides/migrate/from-wso2.md lists them
 	Wso2Compatibility *bool `json:"wso2_compatibility,omitzero"`
+
+	// Wso2Gateways Preview. Lets WSO2's own gateways load the tenant's lists under `/internal/data/v1`
+	Wso2Gateways *bool `json:"wso2_gateways,omitzero"`
 }
 
 // TenantList defines model for TenantList.
@@ -5138,6 +5152,9 @@ type TenantSettings struct {
 
 	// GrantTypes Allowed grant types. If omitted, the default grant types are allowed
 	GrantTypes []string `json:"grant_types,omitzero"`
+
+	// IDJag Preview. Lets the tenant issue and accept ID-JAGs
+	IDJag *bool `json:"id_jag,omitzero"`
 
 	// IDTokenLifetime Seconds, or a duration such as `24h`. null selects the default
 	IDTokenLifetime any `json:"id_token_lifetime,omitzero"`
@@ -5240,6 +5257,9 @@ type TenantSettings struct {
 
 	// Wso2Compatibility Enables features that only WSO2 clients need, such as old paths, revocation headers and `aut` in introspection. docs/guides/migrate/from-wso2.md lists them
 	Wso2Compatibility *bool `json:"wso2_compatibility,omitzero"`
+
+	// Wso2Gateways Preview. Lets WSO2's own gateways load the tenant's lists under `/internal/data/v1`
+	Wso2Gateways *bool `json:"wso2_gateways,omitzero"`
 }
 
 // TenantSettingsNow defines model for TenantSettingsNow.
@@ -5269,6 +5289,7 @@ type TenantSettingsNow struct {
 	// FormerKeysUntil When `former_keys` stop counting, in seconds since 1970
 	FormerKeysUntil *int64   `json:"former_keys_until,omitzero"`
 	GrantTypes      []string `json:"grant_types,omitzero"`
+	IDJag           *bool    `json:"id_jag,omitzero"`
 
 	// IDTokenLifetime In seconds. Omitted if the default applies
 	IDTokenLifetime *int64 `json:"id_token_lifetime,omitzero"`
@@ -5347,6 +5368,7 @@ type TenantSettingsNow struct {
 	// UserAccessTokenLifetime In seconds. Omitted if the default applies. -1 means no expiry
 	UserAccessTokenLifetime *int64 `json:"user_access_token_lifetime,omitzero"`
 	Wso2Compatibility       *bool  `json:"wso2_compatibility,omitzero"`
+	Wso2Gateways            *bool  `json:"wso2_gateways,omitzero"`
 }
 
 // TenantToken defines model for TenantToken.
@@ -5660,13 +5682,13 @@ type UnjoinedDisabled struct {
 	Complete *bool `json:"complete,omitzero"`
 
 	// Disabled How many accounts this request has disabled
-	Disabled int            `json:"disabled"`
-	Ended    []Ending       `json:"ended,omitzero"`
-	Head     int64          `json:"head"`
-	NotEnded []Ending       `json:"not_ended,omitzero"`
-	Receipt  []Confirmation `json:"receipt,omitzero"`
-	Seq      int64          `json:"seq"`
-	Warnings []string       `json:"warnings,omitzero"`
+	Disabled int                  `json:"disabled"`
+	Ended    []ExternalRevocation `json:"ended,omitzero"`
+	Head     int64                `json:"head"`
+	NotEnded []ExternalRevocation `json:"not_ended,omitzero"`
+	Receipt  []Confirmation       `json:"receipt,omitzero"`
+	Seq      int64                `json:"seq"`
+	Warnings []string             `json:"warnings,omitzero"`
 }
 
 // Usage defines model for Usage.

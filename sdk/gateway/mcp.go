@@ -62,8 +62,8 @@ func (g *Gateway) addMCPChallenge(refusal *Refusal, r *Request) *Refusal {
 // matchEnding adds or removes the slash at the end of an address, if the client's path differs only in that.
 // A client compares the metadata's resource with the URL that it uses (RFC 9728 §3.3).
 func matchEnding(address, path string) string {
-	if _, own := oauth.SplitAddress(address); len(path) > 1 && oauth.OtherEnding(own) == path {
-		return oauth.OtherEnding(address)
+	if _, own := oauth.SplitAddress(address); len(path) > 1 && oauth.ToggleTrailingSlash(own) == path {
+		return oauth.ToggleTrailingSlash(address)
 	}
 	return address
 }

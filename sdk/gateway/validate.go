@@ -458,7 +458,7 @@ func (g *Gateway) newEntry(id digest, u *resolvedRequest, c verify.Claims, from 
 // addForeignTargets gives the entry of another issuer's token its targets in every scope that counts in its tenant.
 func (g *Gateway) addForeignTargets(e *entry) {
 	c, m := &e.claims, e.claims.verifier.manager
-	scopes := outside.Scopes(e.tenant, m.ID, m.Global)
+	scopes := outside.Namespaces(e.tenant, m.ID, m.Global)
 	c.Issuer = scopes[0].Issuer
 	verify.ForEachTarget(&c.Claims, func(kind, value string) bool {
 		isName := kind == verify.KindKeyManager && value == m.Name

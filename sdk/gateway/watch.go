@@ -69,7 +69,7 @@ type stream struct {
 	keyType string                // likewise; it may also have chosen the backend
 	entry   atomic.Pointer[entry] // from the last check that passed
 	stop    func(*Refusal)
-	ending  atomic.Bool   // stop or release has been called
+	isEnded atomic.Bool   // stop or release has been called
 	ended   chan struct{} // closed when that call has returned
 }
 
@@ -89,7 +89,7 @@ func (l *streams) add(s *stream) {
 }
 
 func (s *stream) release() {
-	if !s.ending.Swap(true) {
+	if !s.isEnded.Swap(true) {
 		s.remove()
 	}
 }
@@ -150,7 +150,7 @@ func hasLostScope(before, now string) bool {
 
 // end stops the stream. It returns when the stream has stopped, even if another goroutine came first.
 func (s *stream) end(refusal *Refusal) {
-	if !s.ending.Swap(true) {
+	if !s.isEnded.Swap(true) {
 		s.stop(refusal)
 		s.remove()
 	}

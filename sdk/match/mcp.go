@@ -98,7 +98,7 @@ type mcpRoutes struct {
 func (a *API) mcpRoutes() *mcpRoutes {
 	t := &a.routes.mcp
 	t.once.Do(func() {
-		t.audiences = oauth.WithBothEndings(a.Audience)
+		t.audiences = oauth.WithAndWithoutSlash(a.Audience)
 		for _, r := range a.MCP.Rules {
 			method, name := strings.ToLower(r.Method), normalizeName(r.Name)
 			t.normal = append(t.normal, MCPRule{Method: method, Name: name, Scopes: r.Scopes})

@@ -102,5 +102,5 @@ func isCanonicalAuthority(scheme, host string) bool {
 
 // beginsCanonicalURI reports whether a canonical URI can begin with prefix.
 func beginsCanonicalURI(prefix string) bool {
-	return slices.ContainsFunc([]string{"x", "/x", "//x", ":x"}, func(ending string) bool { return isCanonicalURI(prefix + ending) })
+	return slices.ContainsFunc([]string{"x", "/x", "//x", ":x"}, func(suffix string) bool { return isCanonicalURI(prefix + suffix) })
 }

@@ -27,11 +27,11 @@ const (
 type ReplayCache struct {
 	limit int
 
-	mu     sync.Mutex
-	seen   map[ProofID]struct{}
-	ending map[int64][]ProofID // by expiry second
-	next   int64               // earliest expiry second that may still have entries
-	swept  int64               // latest expiry second from which an entry was removed
+	mu       sync.Mutex
+	seen     map[ProofID]struct{}
+	expiring map[int64][]ProofID // by expiry second
+	next     int64               // earliest expiry second that may still have entries
+	swept    int64               // latest expiry second from which an entry was removed
 }
 
 // NewReplayCache returns a cache for up to limit proofs. A limit of 0 means DefaultReplays.
@@ -39,7 +39,7 @@ func NewReplayCache(limit int) *ReplayCache {
 	if limit <= 0 {
 		limit = DefaultReplays
 	}
-	return &ReplayCache{limit: limit, seen: make(map[ProofID]struct{}), ending: make(map[int64][]ProofID)}
+	return &ReplayCache{limit: limit, seen: make(map[ProofID]struct{}), expiring: make(map[int64][]ProofID)}
 }
 
 // MarkUsed records a proof until the given time. It returns ErrReplayed on a second use and ErrFull if the
@@ -58,7 +58,7 @@ func (r *ReplayCache) MarkUsed(id ProofID, until, now int64) error {
 		r.next = until
 	}
 	r.seen[id] = struct{}{}
-	r.ending[until] = append(r.ending[until], id)
+	r.expiring[until] = append(r.expiring[until], id)
 	return nil
 }
 
@@ -71,7 +71,7 @@ func (r *ReplayCache) Len() int {
 
 func (r *ReplayCache) removeExpired(now int64) {
 	for left := sweepAtOnce; len(r.seen) > 0 && r.next < now; r.next++ {
-		ids := r.ending[r.next]
+		ids := r.expiring[r.next]
 		n := min(left, len(ids))
 		for _, id := range ids[:n] {
 			delete(r.seen, id)
@@ -80,9 +80,9 @@ func (r *ReplayCache) removeExpired(now int64) {
 			r.swept = max(r.swept, r.next)
 		}
 		if n < len(ids) {
-			r.ending[r.next] = ids[n:]
+			r.expiring[r.next] = ids[n:]
 			return
 		}
-		delete(r.ending, r.next)
+		delete(r.expiring, r.next)
 	}
 }

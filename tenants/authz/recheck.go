@@ -9,7 +9,7 @@ import (
 )
 
 // Recheck authenticates a request's caller again when its commands are written. Otherwise a request that has waited, is
-// retried or is on its way through Raft could undo its caller's own ending. It is safe for concurrent use.
+// retried or is on its way through Raft could undo its caller's own revocation. It is safe for concurrent use.
 type Recheck struct {
 	// Authenticate must fail unless the caller still has its power in this state.
 	Authenticate func(*state.View) error
@@ -26,7 +26,7 @@ func (r *Recheck) covers(effects Effect) bool {
 	return r != nil && (effects&granting != 0 || !r.isUnderWay.Load())
 }
 
-// Guard returns the token that must not have ended when the state machine applies c, or nil. That catches an ending which Raft
+// Guard returns the token that must not have ended when the state machine applies c, or nil. That catches a revocation which Raft
 // orders just before the command. c has passed Check.
 func Guard(ctx context.Context, view func() *state.View, c command.Command) *state.CallerToken {
 	if p, _ := PrincipalFrom(ctx); p.Recheck != nil && p.Recheck.covers(changeOf(view, c).effects) {

@@ -36,7 +36,7 @@ type tenantHash [4]byte
 func oneTimeValueOf(c command.Command) *command.Consume {
 	switch c := c.(type) {
 	case *command.Consume:
-		if c.GetValueKind() != state.LinkedIssuerKind { // that one is a note, which the whole cluster must see
+		if c.GetValueKind() != state.UsedIssuerKind { // that one is a note, which the whole cluster must see
 			return c
 		}
 	case *command.Redeem:

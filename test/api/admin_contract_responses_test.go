@@ -79,6 +79,7 @@ func (c *Client) checkEvents(*apitest.Node) {
 // and the credential is a password or a bearer token.
 func (c *Client) checkWSO2Gateways(node *apitest.Node) {
 	credential := node.Ready["gateway_credential"]
+	c.turnOn("wso2_gateways", "default", "acme")
 	c.Expect(201, "POST", "/t/acme/admin/v1/apis", `{"subscription":"open","name":"of-acme","context":"/of-acme","version":"v1"}`)
 	c.Expect(201, "POST", "/t/acme/admin/v1/scopes", `{"name":"of-acme"}`)
 	for _, auth := range []string{"Bearer " + credential, apitest.BasicAuth("admin", credential)} {

@@ -14,6 +14,7 @@ func checkIDJAGsOfAgents(s idJAGProvider, acme *Client, edge *gatewayFixture) {
 	acme.Await(201, "POST", "/admin/v1/users", jsonObject{"username": "owner"})
 	taker := acme.newAgent("taker", "owner",
 		jsonObject{"grant_types": []oauth.GrantType{oauth.GrantJWTBearer}, "resources": []string{chatAPI}})
+	s.turnOn("id_jag", "default", "acme")
 	browser, end := s.newBrowser(), time.Now().Unix()+280
 	for id, stop := range map[string]func(id, jag string){
 		"stopped-agent":  func(id, _ string) { s.Await(200, "POST", "/admin/v1/agents/"+id+"/stop", nil) },

@@ -32,6 +32,7 @@ type idJAGProvider struct{ *fixture }
 
 func newIDJAGProvider(t *testing.T) idJAGProvider {
 	s := idJAGProvider{newFixture(t)}
+	s.turnOn("id_jag", "default")
 	s.patch("clients/web", 200, apitest.ToJSON(jsonObject{"grant_types": []oauth.GrantType{
 		oauth.GrantAuthorizationCode, oauth.GrantRefreshToken, oauth.GrantTokenExchange, oauth.GrantJWTBearer,
 	}}))
@@ -371,7 +372,7 @@ func TestIDJAGBetweenTenants(t *testing.T) {
 	keys := json.RawMessage(s.getText("/oauth2/jwks"))
 	receivers := map[string]*Client{}
 	for _, name := range []string{"acme", "globex"} {
-		s.create("tenants", jsonObject{"id": name})
+		s.create("tenants", jsonObject{"id": name, "id_jag": true})
 		admin := s.forTenant(name)
 		admin.register("scopes", "read", "write")
 		secret := admin.Await(201, "POST", "/admin/v1/clients", jsonObject{
@@ -477,11 +478,12 @@ func TestIDJAGBetweenTenants(t *testing.T) {
 func TestANewTenantInheritsNothingFromADeletedNamesake(t *testing.T) {
 	t.Parallel()
 	s := newFixture(t)
+	s.turnOn("id_jag", "default")
 	receiver := s.createMachine("editor", object{"grant_types": []oauth.GrantType{oauth.GrantJWTBearer}, "resources": []string{chatAPI}})
 	acme := s.forTenant("acme")
 	createAcme := func() *Client {
 		grants := []oauth.GrantType{oauth.GrantPassword, oauth.GrantRefreshToken, oauth.GrantTokenExchange}
-		s.create("tenants", object{"id": "acme", "grant_types": grants})
+		s.create("tenants", object{"id": "acme", "grant_types": grants, "id_jag": true})
 		client := object{"client_id": "web", "grant_types": grants, "skip_consent": true}
 		secret := acme.expectJSON(201, "POST", "/admin/v1/clients", client, "Idempotency-Key", "the-same")
 		acme.Await(201, "POST", "/admin/v1/users", object{"username": "ann", "password": phrase})
@@ -510,4 +512,22 @@ func TestANewTenantInheritsNothingFromADeletedNamesake(t *testing.T) {
 	assert.Equal(t, "invalid_grant", redeem().Field("error"))
 	s.patch("trusted-issuers/acme", 200, `{"enabled":true}`)
 	eventually(t, func() bool { return redeem().Status == 200 }, func() string { return "the administrator cannot renew the trust" })
+}
+
+func TestIDJAGsAreOffUntilATenantTurnsThemOn(t *testing.T) {
+	t.Parallel()
+	s := newIDJAGProvider(t)
+	receiver := idJAGReceiver{fixture: s.fixture, key: testproof.New(t)}
+	editor := s.As(receiver.addClient("editor", nil))
+	s.create("trusted-issuers", jsonObject{"issuer": corpIssuer, "jwks": json.RawMessage(receiver.key.JWKS(t, "k1"))})
+	s.create("cross-app-rules", jsonObject{"name": "chat", "client_id": "web", "audience": chatServer, "resources": []string{chatAPI}, "all_users": true})
+	issue := idJAGForm(text(s.redeem(200, s.signInAs(s.Browser, "alice")), "id_token"))
+	accept := assertionForm(receiver.sign(nil))
+	s.web().Expect(200, "POST", "/oauth2/token", issue)
+	editor.Expect(200, "POST", "/oauth2/token", accept)
+
+	s.patch("tenants/default", 200, `{"id_jag":null}`)
+	assert.Contains(t, s.web().Expect(400, "POST", "/oauth2/token", issue).Body, "turn on its setting id_jag")
+	assert.Contains(t, editor.Expect(400, "POST", "/oauth2/token", accept).Body, "turn on its setting id_jag")
+	assert.NotContains(t, s.getText("/.well-known/oauth-authorization-server"), "id-jag")
 }

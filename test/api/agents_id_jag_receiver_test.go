@@ -49,7 +49,7 @@ func (s idJAGReceiver) addClient(id string, more jsonObject) string {
 func TestIDJAGAsReceiver(t *testing.T) {
 	t.Parallel()
 	s := idJAGReceiver{fixture: newFixture(t), key: testproof.New(t)}
-	s.patch("tenants/default", 200, `{"settings":{"authorization_details_types":["channel"]}}`)
+	s.patch("tenants/default", 200, `{"settings":{"id_jag":true,"authorization_details_types":["channel"]}}`)
 	s.editor = s.addClient("editor", jsonObject{"authorization_details_types": []string{"channel"}})
 	s.create("trusted-issuers", jsonObject{
 		"issuer": corpIssuer, "jwks": json.RawMessage(s.key.JWKS(t, "k1")), "audiences": []string{"keyraft"}, "token_exchange": true,
@@ -215,6 +215,7 @@ func checkRevokedIDJAGs(s idJAGReceiver) {
 // trusted issuer lists the client.
 func checkDocumentIDJAGs(t *testing.T, w *documentWorld) {
 	s, id := idJAGReceiver{fixture: w.fixture, key: testproof.New(t)}, w.publish("/enterprise", `{}`)
+	s.turnOn("id_jag", "default")
 	w.create("apis", jsonObject{"name": "chat", "kind": "mcp", "audience": chatAPI, "scopes": []string{"chat.read"}, "subscription": "open"})
 	w.create("trusted-issuers", jsonObject{"issuer": corpIssuer, "jwks": json.RawMessage(s.key.JWKS(t, "k1"))})
 	claims := jsonObject{"client_id": id, "scope": "chat.read chat.unknown"}

@@ -289,6 +289,7 @@ func testAgentActClaim(_ *testing.T, f agentFixture) {
 // testAgentActClaimOfIDJAG checks that another server's actors do not hide the agent.
 func testAgentActClaimOfIDJAG(t *testing.T, f agentFixture) {
 	s := idJAGReceiver{fixture: f.fixture, key: testproof.New(t)}
+	s.turnOn("id_jag", "default")
 	f.create("trusted-issuers", jsonObject{"issuer": corpIssuer, "jwks": json.RawMessage(s.key.JWKS(t, "k1"))})
 	agent := f.newAgent("receiver", "alice",
 		map[string]any{"grant_types": []oauth.GrantType{oauth.GrantJWTBearer}, "resources": []string{chatAPI}})

@@ -398,6 +398,7 @@ func TestAnIDJAGForARefreshTokenAsksTheProviderToo(t *testing.T) {
 	t.Parallel()
 	f := newSignalFixture(t, object{"recheck_after": 1})
 	f.patch("clients/web", 200, apitest.ToJSON(object{"grant_types": []string{"authorization_code", "refresh_token", agentExchange}}))
+	f.turnOn("id_jag", "default")
 	f.create("cross-app-rules", object{
 		"name": "chat", "client_id": "web", "all_users": true, "audience": chatServer, "resources": []string{chatAPI},
 	})

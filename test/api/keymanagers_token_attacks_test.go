@@ -129,6 +129,7 @@ func TestTenantHeaderOpensNoOtherTenant(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
 	b.create("tenants", map[string]any{"id": "umbrella"})
+	b.turnOn("wso2_gateways", "default", "umbrella")
 	credential := b.create("gateways", map[string]any{"name": "theirs", "tenants": []string{"umbrella"}})["credential"].(string)
 	ask := func(method, path, tenant, body string) (int, string) {
 		t.Helper()

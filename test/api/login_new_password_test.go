@@ -29,6 +29,14 @@ func (s *fixture) patch(path string, status int, body string) map[string]any {
 	return s.Await(status, "PATCH", "/admin/v1/"+path, apitest.MergePatch(body)).JSON
 }
 
+// turnOn sets a setting of the tenants to true.
+func (c *Client) turnOn(setting string, tenants ...string) {
+	c.t.Helper()
+	for _, tenant := range tenants {
+		c.Await(200, "PATCH", "/admin/v1/tenants/"+tenant, object{setting: true})
+	}
+}
+
 // expectFormError fails unless the page shows the error text.
 func expectFormError(t *testing.T, p *testbrowser.Page, text string) {
 	t.Helper()

@@ -51,3 +51,24 @@ func TestDefaultAudienceLeavesMappedClientsAlone(t *testing.T) {
 	dev.expectJSON(400, "PATCH", app, map[string]any{"default_audience": mcp})
 	payroll.expectAudience(s.issuer)
 }
+
+func TestAnApplicationsDefaultAudienceDoesNotKeepItsAPI(t *testing.T) {
+	t.Parallel()
+	for _, who := range []string{"developer", "administrator"} {
+		t.Run(who, func(t *testing.T) {
+			t.Parallel()
+			s := newFixture(t)
+			s.create("apis", object{"name": "orders", "subscription": "self_service", "audience": mcp})
+			dev := s.createDeveloper()
+			at, key := createDeveloperKey(dev, nil)
+			app, _, _ := strings.Cut(at, "/keys/")
+			dev.Expect(201, "POST", app+"/subscriptions", object{"api": "orders"})
+			chooser := map[string]*Client{"developer": dev, "administrator": &s.Client}[who]
+			chooser.Expect(200, "PATCH", app, object{"default_audience": mcp})
+			s.As(keyAuth(key)).expectAudience(mcp)
+
+			s.Expect(204, "DELETE", "/admin/v1/apis/orders", nil)
+			expectTokenError(s.As(keyAuth(key)), "once the API is gone", "invalid_target", newForm("grant_type", "client_credentials"))
+		})
+	}
+}

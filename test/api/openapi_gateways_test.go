@@ -88,6 +88,7 @@ func (h *openAPISuite) checkExternalTokens(credential string) {
 	h.check(apiCall{method: "POST", path: introspect, body: "tenant=default&key_manager=acme&token=acme_2", auth: auth, status: 502, code: "upstream"})
 
 	const data = "/internal/data/v1/"
+	h.checkAdmin("PATCH", "tenants/default", object{"wso2_gateways": true}, 200)
 	basic := apitest.BasicAuth("admin", credential)
 	for _, path := range []string{"keymanagers", "revokedjwt", "apis", "scopes"} {
 		h.check(apiCall{method: "GET", path: data + path, auth: basic, status: 200})

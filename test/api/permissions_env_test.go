@@ -166,7 +166,8 @@ var userKinds = map[string]struct{ role, scope string }{
 // populateTenant creates a tenant with one principal of each kind.
 func (w *permissionEnv) populateTenant(id string) *permissionTenant {
 	w.t.Helper()
-	w.mustSend("POST", "/admin/v1/tenants", `{"id":"`+id+`","settings":{"wso2_compatibility":true,"session_management":true,"scope_patterns":["open:.*"]}}`)
+	w.mustSend("POST", "/admin/v1/tenants", `{"id":"`+id+`","settings":{"wso2_compatibility":true,"wso2_gateways":true,
+		"session_management":true,"scope_patterns":["open:.*"]}}`)
 	at := &permissionTenant{id: id, path: "/t/" + id, principals: map[string]*principal{}, values: map[string]string{"tenant": id}}
 	admin := at.path + "/admin/v1/"
 	add := func(p *principal) { at.principals[p.name] = p }

@@ -88,7 +88,8 @@ func (w *isolationSuite) mustSend(method, path, body string) map[string]any {
 
 // populateTenant creates a tenant with one object of each kind. All names contain word.
 func (w *isolationSuite) populateTenant(tenant, word string) {
-	w.mustSend("POST", "/admin/v1/tenants", `{"id":"`+tenant+`","display_name":"`+word+`","wso2_compatibility":true}`)
+	w.mustSend("POST", "/admin/v1/tenants",
+		`{"id":"`+tenant+`","display_name":"`+word+`","wso2_compatibility":true,"wso2_gateways":true}`)
 	at := "/t/" + tenant + "/admin/v1/"
 	secret := w.mustSend("POST", at+"clients", `{"client_id":"client-`+word+`","scope":"read keyraft:admin keyraft:applications","grant_types":["client_credentials"],"introspection":"any"}`)["client_secret"].(string)
 	w.mustSend("POST", at+"users", `{"username":"user-`+word+`","password":"correct horse battery staple"}`)

@@ -315,6 +315,7 @@ func TestEveryWayToEndAccessOnEveryCredential(t *testing.T) {
 	t.Parallel()
 	provider := newFakeProvider(t, nil)
 	provider.patch("tenants/default", 200, apitest.ToJSON(object{"grant_types": append(grants.SupportedTypes(), oauth.GrantImplicit)}))
+	provider.turnOn("id_jag", "default")
 	provider.create("apis", object{"name": "orders", "subscription": "open", "context": "/orders"})
 	edge := &gatewayFixture{fixture: provider.fixture, file: filepath.Join(t.TempDir(), "gateway.cache")}
 	edge.credential = text(edge.create("gateways", object{"name": "edge"}), "credential")

@@ -217,6 +217,7 @@ func (f *endingFixture) addWorldAs(name, issuer string, isGlobal bool) {
 
 // addIDJAGClient returns a client, and a function that signs ID-JAGs of otherIssuer for it.
 func (f *endingFixture) addIDJAGClient() (*Client, func(subject string, ahead int64) string) {
+	f.turnOn("id_jag", "default")
 	f.trustWorld(otherIssuer)
 	made := f.create("clients", object{"client_id": "editor", "grant_types": []oauth.GrantType{oauth.GrantJWTBearer}})
 	return f.AsClient("editor", text(made, "client_secret")), func(subject string, ahead int64) string {

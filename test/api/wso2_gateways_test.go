@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"encoding/json"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ import (
 // loadAsWSO2 decodes a list that WSO2's gateways load. They name no tenant when they ask for revocations.
 func (f *endingFixture) loadAsWSO2(list, tenant string, into any) {
 	f.t.Helper()
+	f.turnOn("wso2_gateways", cmp.Or(tenant, "default"))
 	answer := f.AsClient("gateway", f.credential).Expect(200, "GET", "/internal/data/v1/"+list+"?tenantDomain="+tenant, nil)
 	require.NoError(f.t, json.Unmarshal([]byte(answer.Body), into))
 }
@@ -192,4 +194,19 @@ func TestWSO2GatewaysAdmitNoNamesakeOfAnAPIsKeyManager(t *testing.T) {
 	status, managers = f.apiAtWSO2()
 	assert.Equal(t, "BLOCKED", status)
 	assert.Empty(t, managers)
+}
+
+func TestWSO2GatewaysSeeOnlyTheTenantsThatHaveTurnedThemOn(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("tenants", object{"id": "acme"})
+	wso2 := s.AsClient("gateway", text(s.create("gateways", object{"name": "wso2"}), "credential"))
+	for _, list := range []string{"keymanagers", "revokedjwt", "apis", "scopes"} {
+		assert.Contains(t, wso2.Expect(404, "GET", "/internal/data/v1/"+list, nil).Body, "wso2_gateways")
+	}
+	s.turnOn("wso2_gateways", "acme")
+	wso2.Expect(404, "GET", "/internal/data/v1/keymanagers", nil)
+	all := wso2.Expect(200, "GET", "/internal/data/v1/keymanagers?tenantDomain=ALL", nil).Body
+	assert.Contains(t, all, "acme")
+	assert.NotContains(t, all, "carbon.super")
 }

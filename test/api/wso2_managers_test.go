@@ -67,6 +67,7 @@ func wso2ManagerRows() []wso2Row {
 			m.expectContains(ours(m, "exchanged"), `"token_type":"both"`, `"alias":"us"`)
 		}},
 		{name: "GET /internal/data/v1/keymanagers", on: func(m *wso2Fixture) {
+			m.turnOn("wso2_gateways", "default")
 			m.addKeyManager("told", `"consumerKeyClaim":"azp"`)
 			w := m.AsClient("admin", m.node.Ready["gateway_credential"]).Send("GET", internal+"keymanagers", nil, "xWSO2Tenant", "carbon.super")
 			m.expectContains(w, `"name":"told"`, `"consumer_key_claim":"azp"`, `"name":"Resident Key Manager"`)
@@ -74,6 +75,7 @@ func wso2ManagerRows() []wso2Row {
 		}},
 		{name: "POST /internal/data/v1/notify and GET /internal/data/v1/revokedjwt", on: func(m *wso2Fixture) {
 			gateway := apitest.BasicAuth("admin", m.node.Ready["gateway_credential"])
+			m.turnOn("wso2_gateways", "default")
 			m.addKeyManager("notifies", `"consumerKeyClaim":"azp"`)
 			notifier := func(at, of string) string {
 				return apitest.BasicAuth("admin",

@@ -23,7 +23,7 @@ func TestRevokeOnFollowerSurvivesLeader(t *testing.T) {
 		c := testcluster.Start(t, 3)
 		asked, other := c.Followers()[0], c.Followers()[1]
 		mustRevoke(t, asked, "c1")
-		c.AwaitLeader().Kill() // no hand-over, no flush
+		c.AwaitLeader().Kill() // no transfer, no flush
 		assertRevokedAt(t, other, "c1")
 		c.EqualChecksums()
 	})

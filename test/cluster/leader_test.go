@@ -168,9 +168,9 @@ func TestTransferBesideStepDownLeavesNoStuckLeader(t *testing.T) {
 	})
 }
 
-// TestHandOverToTheLeaderIsDone checks that transferring leadership to the current leader, as a retry would,
+// TestTransferToTheLeaderIsDone checks that transferring leadership to the current leader, as a retry would,
 // succeeds and changes nothing.
-func TestHandOverToTheLeaderIsDone(t *testing.T) {
+func TestTransferToTheLeaderIsDone(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		c := testcluster.Start(t, 3)

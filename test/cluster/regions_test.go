@@ -81,7 +81,7 @@ func TestAPreferredVoterThatCannotWinDoesNotTry(t *testing.T) {
 	})
 }
 
-func TestNodesThatPreferEachOtherDoNotHandOver(t *testing.T) {
+func TestNodesThatPreferEachOtherDoNotTransferLeadership(t *testing.T) {
 	t.Parallel()
 	faketime.Run(t, func(t *testing.T) {
 		_, nodes := startInRegions(t, "abc", func(cfg *cluster.Config) {

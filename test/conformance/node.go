@@ -81,8 +81,6 @@ func (n *node) configure(ctx context.Context, p plan) (object, error) {
 		"alias": n.alias, "description": "Keyraft",
 		"server": object{
 			"discoveryUrl": n.issuer + "/.well-known/openid-configuration", "login_hint": username,
-			// Version 5.2.4 of the suite does not know the metadata of ID-JAG. RFC 8414 §2 allows extensions.
-			"allow_unexpected_metadata_fields": []string{"identity_chaining_requested_token_types_supported", "authorization_grant_profiles_supported"},
 		},
 		"resource": object{"resourceUrl": n.issuer + "/oauth2/userinfo"},
 	}

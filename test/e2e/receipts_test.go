@@ -43,7 +43,7 @@ func TestReceiptsFollowFailOpenGatewaysToTheirEnd(t *testing.T) {
 			t.Errorf("the receipt misses %s: %t, want %t\n%s", name, got, want, receipt.out)
 		}
 	}
-	for _, want := range []int{0, 0, 1} { // a namesake may be the living successor, so it takes a command of its own
+	for _, want := range []int{0, 0, 1} { // one of that name may be the living successor, so it takes a command of its own
 		got := w.cli(n, "", "gateway", "write-off", "dev-gateway", "dead", "--yes")
 		require.Equal(t, want, got.code, "write-off: %+v", got)
 	}

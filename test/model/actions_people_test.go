@@ -153,12 +153,12 @@ func anyUser(*user) bool { return true }
 
 func (w *world) addUser() {
 	u := &user{name: w.newName("user"), tenant: w.in, disabledBy: map[party]bool{}}
-	u.master, u.username = oneOf(w, administrator, provider, source, source, passwordSource), strings.ReplaceAll(u.name, " ", "")
-	u.subject, u.firstMaster = "s"+u.username, u.master
+	u.keeper, u.username = oneOf(w, administrator, provider, source, source, passwordSource), strings.ReplaceAll(u.name, " ", "")
+	u.subject, u.firstKeeper = "s"+u.username, u.keeper
 	u.externalID, u.nickname = u.subject, u.username
-	w.tell("%s creates %s", u.master, u.name)
+	w.tell("%s creates %s", u.keeper, u.name)
 	s, text := w.here(), rand.Text()
-	switch u.master {
+	switch u.keeper {
 	case administrator:
 		u.id = w.do(s.admin, "createUser", object{"username": u.username, "password": text}).Field("id")
 	case source:
@@ -251,10 +251,10 @@ func (w *world) forgetConsent() {
 
 // pickAuthor returns somebody who can disable and enable a user.
 func (w *world) pickAuthor(u *user) party {
-	if u.master == source {
+	if u.keeper == source {
 		return oneOf(w, administrator, source, provider)
 	}
-	return oneOf(w, administrator, u.master)
+	return oneOf(w, administrator, u.keeper)
 }
 
 func (w *world) disableUser() {
@@ -307,9 +307,9 @@ func (w *world) setEnabled(u *user, author party, enabled bool) {
 func (w *world) removeUser() {
 	u := w.pickUser(anyUser)
 	if u.isProvisioned() && !w.oneIn(3) {
-		w.tellChange("%s deletes %s", u.master, u.name)
-		w.doWithReceipt(w.here().sources[u.master], "scimDeleteUser", nil, u.id)
-		w.deleteUser(u, u.master)
+		w.tellChange("%s deletes %s", u.keeper, u.name)
+		w.doWithReceipt(w.here().sources[u.keeper], "scimDeleteUser", nil, u.id)
+		w.deleteUser(u, u.keeper)
 		w.signIn(u)
 		return
 	}
@@ -326,9 +326,9 @@ func (w *world) changePassword() {
 		call = w.attempt
 	}
 	switch way := w.dice.IntN(3); {
-	case way == 0 && u.isProvisioned() && u.master == u.firstMaster:
-		w.tellChange("%s sets a password for %s", u.master, u.name)
-		call(s.sources[u.master], "scimPatchUser", scimPatch("replace", "password", text), u.id)
+	case way == 0 && u.isProvisioned() && u.keeper == u.firstKeeper:
+		w.tellChange("%s sets a password for %s", u.keeper, u.name)
+		call(s.sources[u.keeper], "scimPatchUser", scimPatch("replace", "password", text), u.id)
 	case way == 1:
 		w.tellChange("an administrator sets a password for %s", u.name)
 		call(s.admin, "setUserPassword", object{"password": text}, u.id)
@@ -353,7 +353,7 @@ func (w *world) giveRole(u *user) {
 		w.do(s.admin, "patchUser", object{"roles": []string{"payer"}}, u.id)
 		u.isPayer = true
 	case u.group != nil:
-	case u.master == source:
+	case u.keeper == source:
 		w.do(s.sources[source], "scimPatchGroup", scimPatch("add", "members", []object{{"value": u.id}}), w.in.payers.id)
 		u.group = w.in.payers
 	default:
@@ -411,7 +411,7 @@ func (w *world) promote() {
 	w.tellChange("%s has the role admin for a moment, and no other", u.name)
 	w.attempt(s.admin, "patchUser", object{"roles": []string{"admin"}}, u.id)
 	got := w.attempt(s.as("prober"), "token", form(passwordGrant(u, u.password.text, "keyraft:admin")...))
-	if want := u.master == administrator; (got.Status == 200) != want {
+	if want := u.keeper == administrator; (got.Status == 200) != want {
 		w.fail(fmt.Sprintf("the password of %s administers: %t, want %t", u.name, !want, want), "%s", got.Body)
 	}
 	w.do(s.admin, "patchUser", object{"roles": []string{}}, u.id)
@@ -431,7 +431,7 @@ func (w *world) provision(u *user) {
 
 // rename changes a name of a joined user, which must end nothing.
 func (w *world) rename() {
-	u, hr := w.pickUser(func(u *user) bool { return u.master == source }), w.here().sources[source]
+	u, hr := w.pickUser(func(u *user) bool { return u.keeper == source }), w.here().sources[source]
 	switch w.dice.IntN(3) {
 	case 0:
 		w.tellChange("%s gives %s another externalId", source, u.name)
@@ -455,7 +455,7 @@ func (w *world) rehire() {
 		return u.tenant == w.in && hasLeft && !u.isRehired
 	}))
 	former.isRehired = true
-	u := &user{name: w.newName("user"), tenant: w.in, master: source, firstMaster: source, disabledBy: map[party]bool{}}
+	u := &user{name: w.newName("user"), tenant: w.in, keeper: source, firstKeeper: source, disabledBy: map[party]bool{}}
 	u.subject, u.externalID = former.subject, former.subject
 	u.username, u.nickname = former.nickname, former.nickname
 	w.tellChange("%s creates %s again, as %s", source, former.name, u.name)

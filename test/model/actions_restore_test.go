@@ -20,7 +20,7 @@ func actionsAfterBackup(exact bool) []func(*world) {
 	if exact { // whom her provider or her source has disabled stays out even then
 		return all
 	}
-	needsNoAdoption := func(u *user) bool { return u.master != provider } // a restore would undo that
+	needsNoAdoption := func(u *user) bool { return u.keeper != provider } // a restore would undo that
 	return append(all, (*world).disableUser, func(w *world) { w.enableOneOf(needsNoAdoption) })
 }
 
@@ -51,7 +51,7 @@ func (w *world) catchUpUnlessSilent() {
 	}
 }
 
-func isLocal(u *user) bool { return u.master == administrator }
+func isLocal(u *user) bool { return u.keeper == administrator }
 
 func (w *world) switchLocalUser() {
 	u := w.pickUser(isLocal)

@@ -176,7 +176,7 @@ func exchangeOf(c *credential, scope string) []string {
 }
 
 func (u *user) loginName() string {
-	if u.firstMaster == provider {
+	if u.firstKeeper == provider {
 		return "corp/" + u.username
 	}
 	return u.username

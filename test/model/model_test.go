@@ -39,7 +39,7 @@ type group struct {
 
 func (g *group) givesRole() bool { return g != nil && g.pays }
 
-// A party can be the master of an account, or the author of a disabling.
+// A party can keep an account, or the author of a disabling.
 type party string
 
 const (
@@ -58,10 +58,10 @@ type user struct {
 	nickname    string // her user name at the provider
 	isRehired   bool   // the source has created her again, as another user
 	tenant      *tenant
-	master      party
+	keeper      party
 	disabledBy  map[party]bool
 	deleted     bool
-	firstMaster party
+	firstKeeper party
 	isPayer     bool
 	group       *group
 	password    *credential
@@ -75,7 +75,7 @@ func (u *user) enabled() bool {
 func (u *user) hasRole() bool { return u.enabled() && (u.isPayer || u.group.givesRole()) }
 func (u *user) pays() bool    { return u.hasRole() && !u.tenant.payClosed }
 func (u *user) maySignIn() bool {
-	isKeptOut := u.master == provider && u.tenant.provisionedOnly
+	isKeptOut := u.keeper == provider && u.tenant.provisionedOnly
 	return u.enabled() && !isKeptOut
 }
 
@@ -84,8 +84,8 @@ func (u *user) isDisabledOnlyBy(author party) bool {
 	return len(u.disabledBy) == 0 || len(u.disabledBy) == 1 && u.disabledBy[author]
 }
 
-func (u *user) signsInAtProvider() bool { return u.master == provider || u.master == source }
-func (u *user) isProvisioned() bool     { return u.master == source || u.master == passwordSource }
+func (u *user) signsInAtProvider() bool { return u.keeper == provider || u.keeper == source }
+func (u *user) isProvisioned() bool     { return u.keeper == source || u.keeper == passwordSource }
 
 type application struct {
 	name, id     string
@@ -215,7 +215,7 @@ func sessionsOf(u *user) string            { return "the sessions of " + u.name 
 func roleOf(u *user) string                { return "the role of " + u.name }
 func consentOf(u *user, c *client) string  { return "the consent of " + u.name + " to " + c.name }
 func keysOf(a *application) string         { return "the API keys of " + a.name }
-func issuedFor(a *application) string      { return "the tokens that linked clients got for " + a.name }
+func issuedFor(a *application) string      { return "the tokens that mapped clients got for " + a.name }
 func tokensOf(c *client, t *tenant) string { return "the tokens of " + c.name + " in tenant " + t.name }
 func exchangedFrom(k *manager) string      { return "what was exchanged from " + k.name }
 
@@ -460,12 +460,12 @@ func (m *model) setPassword(u *user) *credential {
 	return c
 }
 
-// adopt makes the provider's source the master of an account.
+// adopt makes the provider's source the keeper of an account.
 func (m *model) adopt(u *user) {
 	if u.password != nil {
 		m.end(u.password.name, loginsOf(u))
 	}
-	u.master, u.password = source, nil
+	u.keeper, u.password = source, nil
 	delete(u.disabledBy, notJoined)
 }
 
@@ -473,7 +473,7 @@ func (m *model) adopt(u *user) {
 func (m *model) disableUnjoined(t *tenant) {
 	t.provisionedOnly = true
 	for _, u := range m.users {
-		if u.tenant == t && u.master == provider && !u.deleted {
+		if u.tenant == t && u.keeper == provider && !u.deleted {
 			m.disable(u, notJoined)
 		}
 	}

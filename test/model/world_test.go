@@ -112,7 +112,7 @@ func (w *world) buildTenant() {
 	rotates := w.oneIn(2)
 	w.note("Tenant %s is %s, as buildTenant makes it. Its refresh tokens rotate: %t.", t.name, s.id, rotates)
 	w.do(operator, "createTenant", object{
-		"id": s.id, "lockout_failures": 1000, "refresh_token_rotation": rotates,
+		"id": s.id, "lockout_failures": 1000, "refresh_token_rotation": rotates, "id_jag": true,
 		"grant_types": []string{"authorization_code", "refresh_token", "client_credentials", "password", exchangeGrant, bearerGrant},
 	})
 	w.removeLater("tenants/" + s.id + "?force=true")

@@ -18,7 +18,7 @@ const password = 'tea-for-two-at-noon'
 export async function openTenant(name) {
   const isDefault = name === 'default'
   if (!isDefault) await admin('POST', '/tenants', { id: name })
-  await admin('PATCH', `/tenants/${name}`, { client_id_metadata_documents: 'all' })
+  await admin('PATCH', `/tenants/${name}`, { client_id_metadata_documents: 'all', id_jag: true })
   const call = (method, path, body) => admin(method, path, body, isDefault ? undefined : name)
   await call('PUT', '/registration-policy', { open: true })
   let users = 0

@@ -276,11 +276,11 @@ func TestANameNeverCapturesAnotherRecord(t *testing.T) {
 	t.Parallel()
 	e := startWatchedNode(t).newEnv(t)
 	e.line(0, "client create --id c1")
-	e.line(0, "client create --id namesake --name c1")
+	e.line(0, "client create --id other --name c1")
 	e.line(0, "client delete c1")
 	e.line(1, "client delete c1").says("the ID of a deleted client")
-	assert.False(t, e.line(0, "token revoke --client-id c1").sent("namesake"))
-	e.line(0, "client get @c1").says("namesake")
+	assert.False(t, e.line(0, "token revoke --client-id c1").sent("other"))
+	e.line(0, "client get @c1").says("other")
 
 	for noun, flags := range map[string]string{"user": " --no-password", "application": ""} {
 		id := e.object(noun + " create first" + flags)["id"].(string)

@@ -114,9 +114,9 @@ func (r namedRecord) hasRegisteredItself() bool {
 	return (r.SelfRegistered || r.ByDocument) && !r.Approved
 }
 
-// isNamedByStranger reports whether the name could pass for one that an administrator has chosen, although somebody outside the
+// isSelfNamed reports whether the name could pass for one that an administrator has chosen, although somebody outside the
 // tenant has, or the developer whose key this client is.
-func (r namedRecord) isNamedByStranger() bool {
+func (r namedRecord) isSelfNamed() bool {
 	isKey := r.ClientID != "" && r.Application != ""
 	return r.hasRegisteredItself() || isKey || r.SharedBy+r.OwnerTenant != ""
 }
@@ -278,7 +278,7 @@ func (r resolver) chooseOne(kind namedKind, text string, found []namedRecord) (s
 	switch {
 	case len(found) > 1:
 		return "", fmt.Errorf("%q is ambiguous: it fits %d %ss; give one of the IDs %s", text, len(found), kind.noun(), strings.Join(candidates, ", "))
-	case found[0].isNamedByStranger() && !strings.HasPrefix(text, "@"):
+	case found[0].isSelfNamed() && !strings.HasPrefix(text, "@"):
 		return "", fmt.Errorf("only %s is named %q, and that name need not come from an administrator; if you mean it, give its ID or @%[2]s", found[0], text)
 	case r.io.Interactive && kind != kindUser:
 		r.cmd.PrintErrln(oneLine(fmt.Sprintf("%s is the %s %s", text, kind.noun(), found[0])))

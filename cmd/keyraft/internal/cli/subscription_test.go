@@ -57,15 +57,15 @@ func TestThreeRolesManageSubscriptions(t *testing.T) {
 	has(ann.object("subscription approve orders --application Shop"), "active", "all")
 
 	// Developers choose names, and may take another application's name or ID.
-	namesake := both.object("application create Shop")["id"].(string)
+	other := both.object("application create Shop")["id"].(string)
 	both.line(0, "subscription request orders --application Shop --sandbox")
-	ann.line(1, "subscription approve orders --application Shop").says("ambiguous", shop, namesake).wroteNothing()
-	ann.line(1, "subscription approve orders --application="+namesake).says("add --sandbox").wroteNothing()
-	has(ann.object("subscription approve orders --sandbox --application="+namesake), "active", "sandbox")
+	ann.line(1, "subscription approve orders --application Shop").says("ambiguous", shop, other).wroteNothing()
+	ann.line(1, "subscription approve orders --application="+other).says("add --sandbox").wroteNothing()
+	has(ann.object("subscription approve orders --sandbox --application="+other), "active", "sandbox")
 	dev.line(0, "subscription delete orders --application Shop --wait gateways").says("revoked: seq")
 	both.line(0, "application update Shop --name="+shop)
 	assert.Equal(t, shop, ann.object("subscription create orders --application=" + shop)["application"])
-	both.line(0, "subscription delete orders --application="+namesake)
+	both.line(0, "subscription delete orders --application="+other)
 
 	root.line(0, `key-manager create kc --type oidc --issuer https://kc.example --set registration=false --set endpoints={"jwks":"https://kc.example/k"}`)
 	has(ann.object("subscription block orders --client-id batch --key-manager kc"), "blocked", "all")

@@ -372,7 +372,7 @@ func printReceipt(out printer, answer json.RawMessage, waited bool, note string)
 		if revocation.Head == 0 { // developers get these numbers only with a receipt
 			position = "revoked\n"
 		}
-		if err := out.write(position + formatFound(revocation.Found) + formatEndings(revocation.Revocation) + note); err != nil {
+		if err := out.write(position + formatFound(revocation.Found) + formatExternalRevocations(revocation.Revocation) + note); err != nil {
 			return err
 		}
 		if waited {
@@ -399,10 +399,10 @@ func printReceipt(out printer, answer json.RawMessage, waited bool, note string)
 	return nil
 }
 
-// formatEndings returns a line for each thing that a revocation has ended or missed at another key manager.
-func formatEndings(r admin.Revocation) string {
+// formatExternalRevocations returns a line for each thing that a revocation has ended or missed at another key manager.
+func formatExternalRevocations(r admin.Revocation) string {
 	classes := map[string]string{"all": "all tokens"}
-	describe := func(e admin.Ending) string {
+	describe := func(e admin.ExternalRevocation) string {
 		return e.KeyManager + ": " + cmp.Or(classes[e.Kind], e.Kind+" "+e.Target)
 	}
 	var text strings.Builder
@@ -426,7 +426,7 @@ func formatEndings(r admin.Revocation) string {
 }
 
 // formatEndedUser returns the lines for what has ended with a subject at her own server.
-func formatEndedUser(e admin.Ending) (text string) {
+func formatEndedUser(e admin.ExternalRevocation) (text string) {
 	for _, subject := range e.User.Subjects {
 		if subject != e.Target {
 			text += oneLine("ended at "+e.KeyManager+": subject "+subject+", which is her ID there") + "\n"

@@ -146,12 +146,12 @@ func describeDeparture(cmd *cobra.Command, dial dialer, user string) string {
 		return ""
 	}
 	var preview struct {
-		Ended     []admin.Ending
-		NotEnded  []admin.Ending `json:"not_ended"`
-		OwnedAPIs admin.Party    `json:"owned_apis"`
+		Ended     []admin.ExternalRevocation
+		NotEnded  []admin.ExternalRevocation `json:"not_ended"`
+		OwnedAPIs admin.Party                `json:"owned_apis"`
 		Suspends  struct {
 			admin.Party
-			NotEnded []admin.Ending `json:"not_ended"`
+			NotEnded []admin.ExternalRevocation `json:"not_ended"`
 		}
 	}
 	answer, err := api.send(cmd.Context(), admin.PreviewRevocation(admin.RevocationRequest{Subject: user}))
@@ -172,6 +172,6 @@ func describeDeparture(cmd *cobra.Command, dial dialer, user string) string {
 		lines = append(lines, fmt.Sprintf("Their APIs (%d) go on, but only administrators can manage them: %s. "+
 			"Hand each over with 'keyraft api update NAME --owner USER'.", apis.Count, oneLine(strings.Join(apis.Names, ", "))))
 	}
-	gaps := formatEndings(admin.Revocation{NotEnded: slices.Concat(preview.NotEnded, found.NotEnded)})
+	gaps := formatExternalRevocations(admin.Revocation{NotEnded: slices.Concat(preview.NotEnded, found.NotEnded)})
 	return strings.TrimSpace(strings.Join(append(slices.Compact(lines), gaps), "\n"))
 }

@@ -104,9 +104,9 @@ func (m *Importer) NewSubscriptionRow(app *Row, api string, fields map[string]an
 	return r
 }
 
-// RefuseNamesake refuses the row of an application that exists with other API keys or subscriptions than these. It may stand for a
+// RefuseOtherApplication refuses the row of an application that exists with other API keys or subscriptions than these. It may stand for a
 // consumer of another gateway, and neither's keys may open the other's APIs.
-func (m *Importer) RefuseNamesake(ctx context.Context, r *Row, keys, apis []string) error {
+func (m *Importer) RefuseOtherApplication(ctx context.Context, r *Row, keys, apis []string) error {
 	app, err := r.find(ctx)
 	if app == nil || r.Result != "" {
 		return err

@@ -415,7 +415,7 @@ func (r *Row) listDifferences(existing map[string]any) (differs []string, err er
 			wanted["has_password"] = true
 		}
 	}
-	for _, name := range []string{"owner", "api", "shared_by"} { // a namesake that somebody else controls is never the same
+	for _, name := range []string{"owner", "api", "shared_by"} { // a record that somebody else controls is never the same
 		wanted[name] = cmp.Or(wanted[name], any(""))
 	}
 	unseen := []string{

@@ -11,7 +11,7 @@ import { kinds } from '../parts/references'
 import { ScopeBoxes } from '../parts/scope-choice'
 import { useRights } from '../parts/session'
 import { isWaiting, listSubscriptions, subscriptionLists, useStateColumns } from '../parts/subscriptions'
-import { handOver, keyWork } from '../parts/work'
+import { leaveResult, keyWork } from '../parts/work'
 import { useText } from '../text/text'
 
 const pageOf = kinds.applications.page
@@ -82,7 +82,7 @@ export const Subscribe = ({ api, application, onClose }: { api: Entry; applicati
     // If the usual key is refused, the full form says why, and offers the other choices.
     const key = !v.custom && !v.application && await createUsualKey(id, api, type).catch(() => undefined)
     if (!key) return keyPage(id, api.name, type)
-    handOver(queries, keyWork(id), key)
+    leaveResult(queries, keyWork(id), key)
     return pageOf(id)
   }, subscriptionLists, (page) => go(page))
   const choices = [{ value: '', label: t('apps.new') }, ...existing.map((a) => ({ value: a.id, label: a.name }))]

@@ -52,13 +52,13 @@ const One = ({ id }: { id: string }) => {
   const rule = useQuery({ queryKey: [...lists, id], queryFn: ({ signal }) => call('get', '/admin/v1/cross-app-rules/{id}', { path, signal }) })
   if (!rule.isSuccess) return <Unloaded query={rule} title={id} back={back} />
   const r = rule.data
-  const ending = { title: r.name, text: t('cross.delete_help'), changes: lists }
+  const warning = { title: r.name, text: t('cross.delete_help'), changes: lists }
   return (
     <RecordPage
       title={r.name} intro={r.description} back={back} state={<State on={r.enabled} />}
       actions={<>
-        <Toggle enabled={r.enabled} {...ending} set={(enabled) => call('patch', '/admin/v1/cross-app-rules/{id}', { path, body: { enabled } })} />
-        <Delete back={back} {...ending} act={() => call('delete', '/admin/v1/cross-app-rules/{id}', { path })} />
+        <Toggle enabled={r.enabled} {...warning} set={(enabled) => call('patch', '/admin/v1/cross-app-rules/{id}', { path, body: { enabled } })} />
+        <Delete back={back} {...warning} act={() => call('delete', '/admin/v1/cross-app-rules/{id}', { path })} />
       </>}
       facts={[
         [t('cross.client'), <Ref of="clients" value={r.client_id} />], [t('cross.users'), r.all_users && t('cross.all_users')],

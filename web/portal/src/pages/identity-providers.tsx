@@ -166,13 +166,13 @@ const OneService = ({ id }: { id: string }) => {
   const service = useQuery({ queryKey: ['services', id], queryFn: ({ signal }) => call('get', '/admin/v1/service-providers/{id}', { path, signal }) })
   if (!service.isSuccess) return <Unloaded query={service} title={id} back={back} />
   const s = service.data
-  const ending = { title: s.entity_id, text: t('providers.delete_service_help'), changes: lists }
+  const warning = { title: s.entity_id, text: t('providers.delete_service_help'), changes: lists }
   return (
     <RecordPage
       title={s.display_name || s.entity_id} back={back} state={<State on={s.enabled} />}
       actions={<>
-        <Toggle enabled={s.enabled} {...ending} set={(enabled) => call('patch', '/admin/v1/service-providers/{id}', { path, body: { enabled } })} />
-        <Delete back={back} {...ending} act={() => call('delete', '/admin/v1/service-providers/{id}', { path })} />
+        <Toggle enabled={s.enabled} {...warning} set={(enabled) => call('patch', '/admin/v1/service-providers/{id}', { path, body: { enabled } })} />
+        <Delete back={back} {...warning} act={() => call('delete', '/admin/v1/service-providers/{id}', { path })} />
       </>}
       facts={[
         [t('providers.entity'), s.entity_id], [t('providers.name_format'), t(`providers.format.${s.name_format ?? 'automatic'}`)],

@@ -51,13 +51,13 @@ const One = ({ id }: { id: string }) => {
   const realm = useQuery({ queryKey: ['realms', id], queryFn: ({ signal }) => call('get', '/admin/v1/kerberos-realms/{id}', { path, signal }) })
   if (!realm.isSuccess) return <Unloaded query={realm} title={id} back={back} />
   const r = realm.data
-  const ending = { title: r.name, text: t('kerberos.delete_help'), changes: lists }
+  const warning = { title: r.name, text: t('kerberos.delete_help'), changes: lists }
   return (
     <RecordPage
       title={r.name} back={back} state={<State on={r.enabled} />}
       actions={<>
-        <Toggle enabled={r.enabled} {...ending} set={(enabled) => call('patch', '/admin/v1/kerberos-realms/{id}', { path, body: { enabled } })} />
-        <Delete back={back} {...ending} word={r.name} act={() => call('delete', '/admin/v1/kerberos-realms/{id}', { path })} />
+        <Toggle enabled={r.enabled} {...warning} set={(enabled) => call('patch', '/admin/v1/kerberos-realms/{id}', { path, body: { enabled } })} />
+        <Delete back={back} {...warning} word={r.name} act={() => call('delete', '/admin/v1/kerberos-realms/{id}', { path })} />
       </>}
       facts={[
         [t('kerberos.services'), r.services.join(', ')], [t('kerberos.keytab'), r.keys?.join(', ')], [t('kerberos.trusted'), refs('realms', r.trusted_realms)],

@@ -15,7 +15,7 @@ const times = ['access_token_lifetime', 'user_access_token_lifetime', 'refresh_t
 const sessions = ['session_lifetime', 'session_idle_lifetime'] as const
 const demands = ['require_pkce', 'require_pushed_authorization_requests', 'require_signed_request_object', 'dpop_bound_access_tokens'] as const
 const scopes = ['narrow_scopes', 'refuse_unknown_scopes'] as const
-const others = ['wso2_compatibility', 'session_management'] as const
+const others = ['wso2_compatibility', 'session_management', 'id_jag', 'wso2_gateways'] as const
 
 const lists = ['tenants'] as const
 const read = (id: string) => call('get', '/admin/v1/tenants/{id}', { path: { id } })

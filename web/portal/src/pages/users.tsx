@@ -141,14 +141,14 @@ const One = ({ id }: { id: string }) => {
   const reset = useAct(() => call('post', '/admin/v1/users/{id}/reset-link', { path }), lists, (r) => setLink(r.url))
   if (!user.isSuccess) return <Unloaded query={user} title={id} back={back} />
   const u = user.data
-  const ending = (text: Key) => ({ title: u.username, text: <Stack gap="xs">{t(text)}<Suspends id={id} /></Stack>, changes: lists })
+  const warning = (text: Key) => ({ title: u.username, text: <Stack gap="xs">{t(text)}<Suspends id={id} /></Stack>, changes: lists })
   return (
     <RecordPage
       title={u.name || u.username} back={back} state={<State on={u.enabled} />}
       actions={<>
         <RevokeThese of={{ subject: id }} />
-        <Toggle enabled={u.enabled} {...ending('users.disable_help')} set={(enabled, query) => call('patch', '/admin/v1/users/{id}', { path, query, body: { enabled } })} />
-        <Delete toBin back={back} {...ending('users.delete_help')} word={u.username} act={(query) => call('delete', '/admin/v1/users/{id}', { path, query })} />
+        <Toggle enabled={u.enabled} {...warning('users.disable_help')} set={(enabled, query) => call('patch', '/admin/v1/users/{id}', { path, query, body: { enabled } })} />
+        <Delete toBin back={back} {...warning('users.delete_help')} word={u.username} act={(query) => call('delete', '/admin/v1/users/{id}', { path, query })} />
       </>}
       notices={<>
         <SignedUp user={u} />

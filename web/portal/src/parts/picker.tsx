@@ -64,8 +64,8 @@ export const Picker = ({ of, value, onChange, find, known, takesNames, several, 
   const store = useCombobox({ opened: isAsked && choices.length > 0 && !isFinished, onOpenedChange: ask })
 
   // Developers choose the names of their applications, so a name counts only if it is no ID and no other record has it.
-  const namesakes = nameOf && !takesNames && isWhole && !isValue ? choices.filter((c) => c.name === search) : []
-  const meant = namesakes.length === 1 ? namesakes[0].value : value
+  const matches = nameOf && !takesNames && isWhole && !isValue ? choices.filter((c) => c.name === search) : []
+  const meant = matches.length === 1 ? matches[0].value : value
   const change = (value: string, text: string) => {
     show({ value, text })
     onChange(value)

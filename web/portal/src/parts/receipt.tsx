@@ -8,10 +8,10 @@ type Revocation = components['schemas']['Revocation']
 
 const reveal = (element: HTMLElement | null) => void element?.scrollIntoView({ block: 'nearest' })
 
-type Ending = components['schemas']['Ending']
+type ExternalRevocation = components['schemas']['ExternalRevocation']
 
 /** EndedUser says what has become of a revoked subject at her own server. */
-const EndedUser = ({ of: { user, key_manager: name, target = '' } }: { of: Ending }) => {
+const EndedUser = ({ of: { user, key_manager: name, target = '' } }: { of: ExternalRevocation }) => {
   const t = useText()
   if (!user) return null
   const ids = (user.subjects ?? []).filter((id) => id !== target).join(', ')
@@ -34,8 +34,8 @@ export const Endings = ({ of }: { of: Pick<Revocation, 'ended' | 'not_ended'> })
   const t = useText()
   const ended = of.ended ?? []
   const missed = of.not_ended ?? []
-  const what = (e: Ending) => `${e.key_manager}: ${t(`revoke.ending.${e.kind}`, { target: e.target ?? '' })}`
-  const claims = (e: Ending) => e.claims && ` ${t('revoke.claims', { claims: e.claims.join(', ') })}`
+  const what = (e: ExternalRevocation) => `${e.key_manager}: ${t(`revoke.external.${e.kind}`, { target: e.target ?? '' })}`
+  const claims = (e: ExternalRevocation) => e.claims && ` ${t('revoke.claims', { claims: e.claims.join(', ') })}`
   return (
     <>
       {missed.map((e, i) => <Text size="sm" fw={600} key={i}>{t('revoke.not_ended', { what: what(e) })} {e.reason && t(`revoke.gap.${e.reason}`)}</Text>)}

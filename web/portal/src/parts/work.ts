@@ -33,5 +33,5 @@ export const useWork = <A, T>(name: string, work: (argument: A, tell: (soFar: T)
 /** keyWork names the task that creates an application's key. */
 export const keyWork = (application: string) => `key of ${application}`
 
-/** handOver leaves a result for the page that shows the task of this name. */
-export const handOver = <T>(queries: QueryClient, name: string, told: T) => queries.setQueryData<Work<T>>(['work', name], { running: false, told })
+/** leaveResult leaves a result for the page that shows the task of this name. */
+export const leaveResult = <T>(queries: QueryClient, name: string, told: T) => queries.setQueryData<Work<T>>(['work', name], { running: false, told })

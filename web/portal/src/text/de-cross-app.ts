@@ -1,7 +1,7 @@
 // Texts for cross-app rules (ID-JAG).
 export const crossApp = {
   'cross.title': 'Zugriff zwischen Anwendungen',
-  'cross.intro': 'Eine Regel erlaubt einer Anwendung, für angemeldete Benutzer ohne Rückfrage auf einen anderen Server zuzugreifen. Die Anwendung erhält dafür eine kurzlebige Assertion (ID-JAG).',
+  'cross.intro': 'Eine Regel erlaubt einer Anwendung, für angemeldete Benutzer ohne Rückfrage auf einen anderen Server zuzugreifen. Die Anwendung erhält dafür eine kurzlebige Assertion (ID-JAG). Dies ist eine Vorschau: Regeln gelten erst, wenn ID-JAGs in den Token-Regeln eingeschaltet sind.',
   'cross.empty': 'Noch keine Regel. Deshalb erhält keine Anwendung eine Assertion für einen anderen Server.',
   'cross.new': 'Neue Regel',
   'cross.rule': 'Regel',

@@ -1,7 +1,7 @@
 // Texts for cross-app rules (ID-JAG).
 export const crossApp = {
   'cross.title': 'Cross-app access',
-  'cross.intro': 'A rule lets an application reach another server for a signed-in user, without asking that user. The application gets a short-lived assertion (ID-JAG) for that server.',
+  'cross.intro': 'A rule lets an application reach another server for a signed-in user, without asking that user. The application gets a short-lived assertion (ID-JAG) for that server. This is a preview: rules count only once ID-JAGs are turned on in the token policy.',
   'cross.empty': 'No rule yet, so no application gets an assertion for another server.',
   'cross.new': 'New rule',
   'cross.rule': 'Rule',

@@ -43,8 +43,8 @@ type converter struct {
 	// limitsOffline is true if some user lacks the role offline_access. Only then must the scope require it.
 	limitsOffline bool
 	usesOffline   bool // some user has that role
-	// hasNamesakes is true if a role of the tenant would look like one of the realm in tokens.
-	hasNamesakes bool
+	// hasSameRoleNames is true if a role of the tenant would look like one of the realm in tokens.
+	hasSameRoleNames bool
 	// sessionLifetime is the tenant's, in seconds, or 0 if it is not known.
 	sessionLifetime int64
 	tenantGroups    map[string]importer.NamedRecord
@@ -330,7 +330,7 @@ func (k *converter) convertRoles(ctx context.Context) (rows []*importer.Row, err
 		taken, err := isTaken(r.Name)
 		if err == nil && taken {
 			r.NoteGap(fmt.Sprintf("the name %.100s, because a role of this name has its own rights here", r.Name), "use the new name when you assign it; tokens keep the old one")
-			k.hasNamesakes = k.hasNamesakes || r.Name != "admin" // administrators can give themselves any role anyway
+			k.hasSameRoleNames = k.hasSameRoleNames || r.Name != "admin" // administrators can give themselves any role anyway
 			r.Name = k.realm.Realm + "/" + r.Name
 			taken, err = isTaken(r.Name)
 		}

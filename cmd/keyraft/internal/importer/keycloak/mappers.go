@@ -382,7 +382,7 @@ func (p *mapping) convertRoleMapper(m realmMapper, rule clients.ClaimRule) {
 // addRoles adds a rule for roles, limited to those that the client may see. isRead tells which roles the rule reads.
 func (p *mapping) addRoles(rule clients.ClaimRule, isRead func(roleRef) bool) {
 	renamed := p.listRenamedRoles()
-	if *p.client.FullScopeAllowed && !p.hasNamesakes && len(renamed) == 0 {
+	if *p.client.FullScopeAllowed && !p.hasSameRoleNames && len(renamed) == 0 {
 		p.add(rule)
 		return
 	}

@@ -243,7 +243,7 @@ func (g *Gateway) storeApplications(ctx context.Context, m *importer.Migration, 
 		inFile[c.Name] = true
 		r := existing.NewRow(c.Name, g.Product+"/"+c.Name, map[string]any{"name": c.Name})
 		r.Gaps = c.Gaps
-		if err := m.RefuseNamesake(ctx, r, c.Keys, names); err != nil {
+		if err := m.RefuseOtherApplication(ctx, r, c.Keys, names); err != nil {
 			return nil, err
 		}
 		apps[c], rows = r, append(rows, r)

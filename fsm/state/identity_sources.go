@@ -13,9 +13,9 @@ import (
 // deletedProvider is the ID of no provider.
 const deletedProvider = "deleted"
 
-// MasterOf returns the ID of the directory, realm or identity provider that the user's account belongs to, or "" if it is
-// the built-in store's. Such an account has no password here, and all that its user has made ends with the master (ADR 32).
-func (v *View) MasterOf(u *User) string {
+// IdentitySourceOf returns the ID of the directory, realm or identity provider that the user's account belongs to, or "" if it is
+// the built-in store's. Such an account has no password here, and all that its user has made ends with that source (ADR 32).
+func (v *View) IdentitySourceOf(u *User) string {
 	if u.GetScim().GetProvider() == "" {
 		return u.GetStore()
 	}
@@ -25,13 +25,13 @@ func (v *View) MasterOf(u *User) string {
 	return deletedProvider
 }
 
-// HasMaster reports whether View.MasterOf names one.
-func (u *User) HasMaster() bool { return u.GetStore() != "" || u.GetScim().GetProvider() != "" }
+// HasIdentitySource reports whether View.IdentitySourceOf names one.
+func (u *User) HasIdentitySource() bool { return u.GetStore() != "" || u.GetScim().GetProvider() != "" }
 
-// IsActive reports whether the user exists, and neither she nor her master is disabled.
+// IsActive reports whether the user exists, and neither she nor her identity source is disabled.
 func (v *View) IsActive(u *User) bool {
-	hasLostMaster := u.HasMaster() && !v.isProviderEnabled(u.GetTenant(), v.MasterOf(u))
-	return u != nil && !u.GetDisabled() && !hasLostMaster
+	hasLostSource := u.HasIdentitySource() && !v.isProviderEnabled(u.GetTenant(), v.IdentitySourceOf(u))
+	return u != nil && !u.GetDisabled() && !hasLostSource
 }
 
 // LinkedAccountID returns the ID of the credential that links a provider's subject to a user. The same account always
@@ -42,16 +42,16 @@ func LinkedAccountID(provider, subject string) string {
 	return "x." + base64.RawURLEncoding.EncodeToString(sum[:])
 }
 
-// Link names an account at an identity provider. As JSON, it is the Public of a credential of KindExternal.
-type Link struct {
+// LinkedAccount names an account at an identity provider. As JSON, it is the Public of a credential of KindExternal.
+type LinkedAccount struct {
 	Provider string `json:"provider"` // the ID
 	Subject  string `json:"subject"`
 }
 
-// Link returns the account that a credential links to its user. It is empty for other kinds of credential.
-func (c *Credential) Link() (link Link) {
+// LinkedAccount returns the account that a credential links to its user. It is empty for other kinds of credential.
+func (c *Credential) LinkedAccount() (link LinkedAccount) {
 	if c.GetKind() != KindExternal || json.Unmarshal(c.GetPublic(), &link) != nil {
-		return Link{}
+		return LinkedAccount{}
 	}
 	return link
 }
@@ -71,7 +71,7 @@ func (b *Batch) indexStore(old, next *User) {
 
 // keyAtProvider returns the row by which UsersOfStore finds the user of a link, or nil for other kinds of credential.
 func (c *Credential) keyAtProvider() []byte {
-	provider := c.Link().Provider
+	provider := c.LinkedAccount().Provider
 	if provider == "" {
 		return nil
 	}
@@ -90,14 +90,14 @@ const (
 	ByAdministrator = "administrator"
 	ByScim          = "scim "     // and the ID of the source's user who was deactivated
 	ByProvider      = "provider " // and the ID of an identity provider or a directory
-	// ByNotJoined is the author if an account was disabled because no SCIM source had joined it. A source lifts that by joining it.
+	// ByNotJoined is the author if an account was disabled because no SCIM source had joined it. A source undoes that by joining it.
 	ByNotJoined = ByScim + "not joined"
 )
 
 // IsDisabledBy reports whether this author has disabled the user.
 func (u *User) IsDisabledBy(author string) bool { return slices.Contains(u.GetDisabledBy(), author) }
 
-// SetDisabledBy adds or lifts the disabling of one author. The user is enabled once none is left.
+// SetDisabledBy adds or removes the disabling of one author. The user is enabled once none is left.
 func (u *User) SetDisabledBy(author string, isDisabled bool) {
 	if u.IsDisabledBy(author) == isDisabled {
 		return

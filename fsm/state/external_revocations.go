@@ -22,15 +22,15 @@ func (m *KeyManager) TokenLifetime() int64 {
 	return cmp.Or(m.GetMaxTokenLifetime(), DefaultForeignLifetime)
 }
 
-// RevocationsIn returns the stored revocations of one scope.
-func (v *View) RevocationsIn(scope outside.Scope) (all []*Event, err error) {
-	err = v.eachRevocationAt(storage.Key(tableRevocations, scope.Tenant, scope.Issuer), "", func(e *Event) { all = append(all, e) })
+// RevocationsIn returns the stored revocations of one namespace.
+func (v *View) RevocationsIn(namespace outside.Namespace) (all []*Event, err error) {
+	err = v.eachRevocationAt(storage.Key(tableRevocations, namespace.Tenant, namespace.Issuer), "", func(e *Event) { all = append(all, e) })
 	return all, err
 }
 
-// DeleteRevocationsIn removes the revocations of a scope in which no token is looked up any more.
-func (b *Batch) DeleteRevocationsIn(scope outside.Scope) {
-	all, err := b.RevocationsIn(scope)
+// DeleteRevocationsIn removes the revocations of a namespace in which no token is looked up any more.
+func (b *Batch) DeleteRevocationsIn(namespace outside.Namespace) {
+	all, err := b.RevocationsIn(namespace)
 	b.Fail(err)
 	for _, e := range all {
 		b.DeleteEvent(e.GetSeq())
@@ -54,7 +54,7 @@ type Principal struct {
 	OnlyHere     bool // even if Tenant owns the global Manager
 	IsOwnClient  bool // Target is a client that Keyraft has created for Tenant; see NoteOwnClient
 
-	// ByAdmin lets the ending reach the tokens of a linked client, which may be another's.
+	// ByAdmin lets the revocation reach the tokens of a mapped client, which may be another's.
 	ByAdmin bool
 }
 
@@ -69,14 +69,14 @@ func (a *Application) AsSuspended(keys []*ApplicationKey) *Principal {
 	return PrincipalOf(a.GetTenant(), keys)
 }
 
-// SuspensionEndings returns the result of Endings for the suspension of one application.
-func (v *View) SuspensionEndings(app *Application) ([]Ending, error) {
+// RevocationsOfSuspension returns the result of ExternalRevocations for the suspension of one application.
+func (v *View) RevocationsOfSuspension(app *Application) ([]ExternalRevocation, error) {
 	keys, err := v.ApplicationKeys(app.GetTenant(), app.GetId())
-	return v.Endings(app.AsSuspended(keys)), err
+	return v.ExternalRevocations(app.AsSuspended(keys)), err
 }
 
-// Ending is one thing that ends at one key manager, or that cannot be ended there.
-type Ending struct {
+// ExternalRevocation is one thing that ends at one key manager, or that cannot be ended there.
+type ExternalRevocation struct {
 	KeyManager   string
 	Manager      *KeyManager // nil if it is gone
 	Kind, Target string
@@ -88,32 +88,32 @@ type Ending struct {
 // Gap says why tokens stay valid. It is empty if none does.
 type Gap string
 
-// The gaps of an Ending.
+// The gaps of an ExternalRevocation.
 const (
 	GapManagerGone Gap = "key_manager_gone" // its server may be trusted again under another record
 	GapNoSubject   Gap = "no_subject_claim"
 	GapUnconfirmed Gap = "token_unconfirmed" // the text is revoked, but may not be the token that was meant
 )
 
-// Scope returns where the events are stored for e, which is one of the Endings of p.
-func (e *Ending) Scope(p *Principal) outside.Scope {
+// Namespace returns where the events are stored for e, which is one of the ExternalRevocations of p.
+func (e *ExternalRevocation) Namespace(p *Principal) outside.Namespace {
 	if e.Everywhere {
 		return outside.Everywhere(e.Manager.GetId())
 	}
 	return outside.InTenant(p.Tenant, e.Manager.GetId())
 }
 
-// Endings returns all that it takes to end p at the other key managers. The state machine writes its events from
+// ExternalRevocations returns all that it takes to end p at the other key managers. The state machine writes its events from
 // this list, and previews, counts and receipts report it.
-func (v *View) Endings(p *Principal) (all []Ending) {
-	add := func(e Ending) {
+func (v *View) ExternalRevocations(p *Principal) (all []ExternalRevocation) {
+	add := func(e ExternalRevocation) {
 		if !slices.Contains(all, e) {
 			all = append(all, e)
 		}
 	}
 	switch {
 	case p.Manager != nil:
-		e := endingAt(p.Manager, p.Kind, p.Target)
+		e := revocationAt(p.Manager, p.Kind, p.Target)
 		speaksForAll := p.Manager.GetTenant() == p.Tenant && !p.OnlyHere
 		e.Everywhere = p.Manager.GetGlobal() && (speaksForAll || p.IsOwnClient)
 		if p.Kind == "subject" && !p.Manager.NamesUsers() {
@@ -123,29 +123,29 @@ func (v *View) Endings(p *Principal) (all []Ending) {
 	case p.Kind != "":
 		for _, m := range v.KeyManagers(p.Tenant) {
 			if m.GetName() != ResidentKeyManager {
-				all = append(all, endingAt(m, p.Kind, cmp.Or(p.Target, outside.AllTokens)))
+				all = append(all, revocationAt(m, p.Kind, cmp.Or(p.Target, outside.AllTokens)))
 			}
 		}
 	}
 	for _, k := range p.Keys {
-		v.addEndingsOfKey(p, k, add)
+		v.addRevocationOfKey(p, k, add)
 	}
 	return all
 }
 
-func endingAt(m *KeyManager, kind, target string) Ending {
-	return Ending{KeyManager: m.GetName(), Manager: m, Kind: kind, Target: target}
+func revocationAt(m *KeyManager, kind, target string) ExternalRevocation {
+	return ExternalRevocation{KeyManager: m.GetName(), Manager: m, Kind: kind, Target: target}
 }
 
-// addEndingsOfKey ends a key's client at another key manager. Sharing an application does not share such a client.
-func (v *View) addEndingsOfKey(p *Principal, k *ApplicationKey, add func(Ending)) {
+// addRevocationOfKey ends a key's client at another key manager. Sharing an application does not share such a client.
+func (v *View) addRevocationOfKey(p *Principal, k *ApplicationKey, add func(ExternalRevocation)) {
 	isElsewhere := k.GetKeyManagerId() != 0 && k.GetConsumerKey() != ""
-	mayEnd := p.ByAdmin || !k.GetMapped() || k.GetManaged() // anybody who knows a client's secret can link it
+	mayEnd := p.ByAdmin || !k.GetMapped() || k.GetManaged() // anybody who knows a client's secret can map it
 	if !isElsewhere || !mayEnd || k.GetTenant() != p.Tenant {
 		return
 	}
 	m := v.FindKeyManager(k.GetTenant(), k.GetKeyManager(), k.GetKeyManagerId())
-	e := Ending{KeyManager: k.GetKeyManager(), Manager: m, Kind: "client", Target: k.GetConsumerKey()}
+	e := ExternalRevocation{KeyManager: k.GetKeyManager(), Manager: m, Kind: "client", Target: k.GetConsumerKey()}
 	e.Everywhere, e.IsDeleted = m.GetGlobal() && !k.GetMapped(), p.IsDeleted && !k.GetMapped()
 	switch {
 	case m != nil:

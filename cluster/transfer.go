@@ -24,7 +24,7 @@ const (
 	recentWrites   = 4
 	quickerBy      = 5               // the other voters write at least this many times as quickly
 	leaderSilence  = 5 * time.Second // all read index requests of a voter have failed for this long
-	handOverPause  = 10 * time.Second
+	transferPause  = 10 * time.Second
 	opStoreEntries = "store_logs"
 )
 
@@ -39,7 +39,7 @@ type leaderHealth struct {
 	firstError time.Time // zero if the last request succeeded
 	lastError  time.Time
 
-	resignedAt atomic.Pointer[time.Time] // see handover.resign
+	resignedAt atomic.Pointer[time.Time] // see transferrer.resign
 }
 
 // observeDisk records the duration of a log store operation.
@@ -89,8 +89,8 @@ func (h *leaderHealth) addTo(s *peer.StatusAnswer) *peer.StatusAnswer {
 	return s
 }
 
-// handover transfers leadership, on request or because another voter would lead better.
-type handover struct {
+// transferrer transfers leadership, on request or because another voter would lead better.
+type transferrer struct {
 	*env
 	space   *space.Guard
 	health  *leaderHealth
@@ -98,9 +98,9 @@ type handover struct {
 	batcher *batcher
 }
 
-// handOverJob transfers leadership if a majority of the voters cannot ask this leader, or if a
+// transferJob transfers leadership if a majority of the voters cannot ask this leader, or if a
 // majority writes its log far more quickly than this leader. That majority can work on its own.
-func (h *handover) handOverJob(ctx context.Context) error {
+func (h *transferrer) transferJob(ctx context.Context) error {
 	voters, err := h.group.voters()
 	if err != nil || len(voters) < 3 {
 		return err
@@ -128,14 +128,14 @@ func (h *handover) handOverJob(ctx context.Context) error {
 		err = h.resign(ctx, successor)
 	}
 	if err != nil { // each attempt interrupts writes
-		restFor(ctx, handOverPause)
+		restFor(ctx, transferPause)
 	}
 	return err
 }
 
 // diskSpaceJob transfers leadership to a ready voter whose disk has passed fewer watermarks. If there is no
 // such voter, this node goes on leading, because the other nodes need a leader to issue JWTs.
-func (h *handover) diskSpaceJob(ctx context.Context) error {
+func (h *transferrer) diskSpaceJob(ctx context.Context) error {
 	best := h.space.OwnLevel()
 	if best == space.Enough {
 		return nil
@@ -156,14 +156,14 @@ func (h *handover) diskSpaceJob(ctx context.Context) error {
 	}
 	h.log.Warn("this leader's disk is nearly full, so it hands over", "to", successor)
 	if err = h.transferTo(ctx, successor); err != nil { // each attempt interrupts writes
-		restFor(ctx, handOverPause)
+		restFor(ctx, transferPause)
 	}
 	return err
 }
 
-// handOverToReady transfers leadership to a voter that is ready, and whose clock is therefore right. If there
+// transferToReady transfers leadership to a voter that is ready, and whose clock is therefore right. If there
 // is no such voter, this node goes on leading, and stamps its entries with the agreed time.
-func (h *handover) handOverToReady(ctx context.Context) error {
+func (h *transferrer) transferToReady(ctx context.Context) error {
 	voters, err := h.group.voters()
 	if err != nil {
 		return err
@@ -180,7 +180,7 @@ func (h *handover) handOverToReady(ctx context.Context) error {
 // transferTo transfers leadership to the node with ID `to`, or to the first of listSuccessors if
 // the ID is empty. A failed transfer can block all writes permanently (hashicorp/raft #696), so after a
 // failure the node checks that it can still write.
-func (h *handover) transferTo(ctx context.Context, to string) error {
+func (h *transferrer) transferTo(ctx context.Context, to string) error {
 	target, err := h.transferTarget(ctx, to)
 	if err != nil {
 		return err
@@ -201,7 +201,7 @@ func (h *handover) transferTo(ctx context.Context, to string) error {
 }
 
 // transferTarget selects a healthy voter as the next leader. It uses node id, or the best one if id is empty.
-func (h *handover) transferTarget(ctx context.Context, id string) (*raft.Server, error) {
+func (h *transferrer) transferTarget(ctx context.Context, id string) (*raft.Server, error) {
 	found, err := h.listSuccessors(ctx, func(voter string) bool { return id == "" || voter == id })
 	if err != nil {
 		return nil, err
@@ -219,7 +219,7 @@ func (h *handover) transferTarget(ctx context.Context, id string) (*raft.Server,
 
 // resign is transferTo for a leader with a fault that may show only while it leads. Its region does not bring the
 // leadership back for resignedFor.
-func (h *handover) resign(ctx context.Context, to string) error {
+func (h *transferrer) resign(ctx context.Context, to string) error {
 	h.health.resignedAt.Store(new(time.Now()))
 	return h.transferTo(ctx, to)
 }
@@ -235,13 +235,13 @@ var errTransferStuck = errors.New("a leadership transfer never ended and blocks 
 
 // transferPatience returns how long a leadership transfer may block writes before the node exits. The lower
 // limit keeps a short pause from ending a node that has short timeouts.
-func (h *handover) transferPatience() time.Duration {
+func (h *transferrer) transferPatience() time.Duration {
 	return max(2*h.cfg.ElectionTimeout, 2*time.Second)
 }
 
 // checkTransferEnded runs after a failed leadership transfer. It stops the process if raft still rejects
 // writes with "transfer in progress" after transferPatience.
-func (h *handover) checkTransferEnded() {
+func (h *transferrer) checkTransferEnded() {
 	deadline := time.Now().Add(h.transferPatience())
 	for h.ctx.Err() == nil && h.group.isLeader() {
 		err := h.batcher.proposeAsLeader(&command.TermStart{

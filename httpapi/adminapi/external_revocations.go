@@ -95,8 +95,8 @@ func (a *api) revokeAtManager(ctx context.Context, r *request, t *tokens.Target)
 		}
 		return done, err
 	}
-	endings := r.view.Endings(p)
-	done.Endings = access.DescribeEndings(endings)
+	external := r.view.ExternalRevocations(p)
+	done.ExternalRevocations = access.DescribeExternalRevocations(external)
 	revoke := func(ctx context.Context, target string) (tokens.Revoked, error) {
 		return a.commitStop(ctx, newRevoke(p, target, t.IssuedBefore, tokenExpiry(t.Token, a.Now())))
 	}
@@ -108,8 +108,8 @@ func (a *api) revokeAtManager(ctx context.Context, r *request, t *tokens.Target)
 		}
 		if isOpaque { // the server may take it in other spellings too
 			if id, client = a.KeyManagers.FindTokenID(ctx, r.view, p.Manager, t.Token); id == "" {
-				endings[0].Gap = state.GapUnconfirmed
-				done.Endings = access.DescribeEndings(endings)
+				external[0].Gap = state.GapUnconfirmed
+				done.ExternalRevocations = access.DescribeExternalRevocations(external)
 				done.Warnings = append(done.Warnings, p.Manager.GetName()+explainMissingID(client != ""))
 			}
 		}

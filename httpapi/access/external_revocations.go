@@ -8,15 +8,15 @@ import (
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-// Endings says what a revocation does at other key managers.
-type Endings struct {
-	Ended    []Ending `json:"ended,omitempty"`
-	NotEnded []Ending `json:"not_ended,omitempty"` // a receipt with any is not complete
-	Warnings []string `json:"warnings,omitempty"`
+// ExternalRevocations says what a revocation does at other key managers.
+type ExternalRevocations struct {
+	Ended    []ExternalRevocation `json:"ended,omitempty"`
+	NotEnded []ExternalRevocation `json:"not_ended,omitempty"` // a receipt with any is not complete
+	Warnings []string             `json:"warnings,omitempty"`
 }
 
-// Ending is the JSON form of a state.Ending.
-type Ending struct {
+// ExternalRevocation is the JSON form of a state.ExternalRevocation.
+type ExternalRevocation struct {
 	KeyManager string    `json:"key_manager"`
 	Kind       string    `json:"kind"`
 	Target     string    `json:"target,omitempty"`
@@ -52,8 +52,8 @@ var gapDetails = map[state.Gap]string{
 	state.GapUnconfirmed: "only this exact text is refused, since its server has not identified the token; another spelling of it could pass",
 }
 
-// DescribeEndings returns the JSON form of the result of state.View.Endings.
-func DescribeEndings(all []state.Ending) (out Endings) {
+// DescribeExternalRevocations returns the JSON form of the result of state.View.ExternalRevocations.
+func DescribeExternalRevocations(all []state.ExternalRevocation) (out ExternalRevocations) {
 	for _, e := range all {
 		out.Add(e, nil)
 	}
@@ -61,8 +61,8 @@ func DescribeEndings(all []state.Ending) (out Endings) {
 }
 
 // Add adds the line for e, and the notes that follow from user. That is nil unless a subject has been revoked.
-func (out *Endings) Add(e state.Ending, user *EndedUser) {
-	line := Ending{KeyManager: e.KeyManager, Kind: e.Kind, Target: e.Target, AllTenants: e.Everywhere, User: user}
+func (out *ExternalRevocations) Add(e state.ExternalRevocation, user *EndedUser) {
+	line := ExternalRevocation{KeyManager: e.KeyManager, Kind: e.Kind, Target: e.Target, AllTenants: e.Everywhere, User: user}
 	if e.Kind == verify.KindKeyManager {
 		line.Kind, line.Target = "all", ""
 	}

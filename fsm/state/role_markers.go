@@ -9,7 +9,7 @@ import (
 )
 
 // An access token names in its origin what it has by a role, so that losing the role ends it (ADR 24). Refresh tokens,
-// ID tokens and sessions have none of these links.
+// ID tokens and sessions have none of these markers.
 
 // A Need is something that a token has only as long as its holder has a role, a group or an entitlement.
 type Need string
@@ -33,12 +33,12 @@ const (
 	ListOfEntitlements = "entitlements"
 )
 
-// NeedOfAll returns the need to keep every item of a list. One link thus stands for hundreds of groups.
+// NeedOfAll returns the need to keep every item of a list. One marker thus stands for hundreds of groups.
 func NeedOfAll(list string) Need { return Need("all " + list) }
 
-// LinkOf returns the link to what a holder has by this need. The holder is a user's sub, a client's ID, Workloads, or the
+// MarkerOf returns the marker of what a holder has by this need. The holder is a user's sub, a client's ID, Workloads, or the
 // result of APIKeySubject.
-func (n Need) LinkOf(holder string) string { return SourceLink("", "need of "+holder, string(n)) }
+func (n Need) MarkerOf(holder string) string { return SourceMarker("", "need of "+holder, string(n)) }
 
 // Workloads is the holder of all tokens whose roles a trusted issuer has asserted.
 const Workloads = ""
@@ -47,28 +47,28 @@ const Workloads = ""
 // may look like that.
 func APIKeySubject(application string) string { return "apikey:" + application }
 
-// Links that the tokens of all users and workloads share.
+// Markers that the tokens of all users and workloads share.
 const (
-	ManyScopesLink = "scopes" // in place of ScopeLink, if the scopes are too many to list
-	ManyAPIsLink   = "apis"   // in place of APIScopesLink, if the APIs are too many to list
-	RolesLink      = "roles"  // the token has a need that no ScopeLink covers
+	ManyScopesMarker = "scopes" // in place of ScopeMarker, if the scopes are too many to list
+	ManyAPIsMarker   = "apis"   // in place of APIScopesMarker, if the APIs are too many to list
+	RolesMarker      = "roles"  // the token has a need that no ScopeMarker covers
 )
 
-// ScopeLink returns the link of the tokens that users and workloads have with a scope.
-func ScopeLink(scope string) string {
+// ScopeMarker returns the marker of the tokens that users and workloads have with a scope.
+func ScopeMarker(scope string) string {
 	const longestPlain = 22 // as long as a hash
 	if len(scope) > longestPlain {
-		return SourceLink("", "scope", scope)
+		return SourceMarker("", "scope", scope)
 	}
 	return "s." + scope
 }
 
-// APIScopesLink returns the link that stands for all scopes of an API in a token that cannot list its scopes or needs. So a change
+// APIScopesMarker returns the marker that stands for all scopes of an API in a token that cannot list its scopes or needs. So a change
 // by its developer ends no token that has only the scopes of others.
-func APIScopesLink(api string) string { return SourceLink("", "scopes of", api) }
+func APIScopesMarker(api string) string { return SourceMarker("", "scopes of", api) }
 
-// AdmissionLink returns the link of the access tokens that a client has for users and workloads, whom its only_roles has let in.
-func AdmissionLink(client string) string { return SourceLink("", "admission", client) }
+// AdmissionMarker returns the marker of the access tokens that a client has for users and workloads, whom its only_roles has let in.
+func AdmissionMarker(client string) string { return SourceMarker("", "admission", client) }
 
 // AllowsLess reports whether the list next refuses something that old has allowed. An empty list allows everything.
 func AllowsLess(old, next []string) bool {

@@ -14,26 +14,26 @@ import (
 	"github.com/keyraft/keyraft/sdk/verify"
 )
 
-// maxListedLinks limits the scopes, and separately the needs, that a token lists. One link stands for more, and ends the
+// maxListedMarkers limits the scopes, and separately the needs, that a token lists. One marker stands for more, and ends the
 // token with any of them.
-const maxListedLinks = 12
+const maxListedMarkers = 12
 
-// clientLinks caches what a client's own tokens add to derived_from, so that they need no hashing and no allocation.
-type clientLinks = bounded.Map[clientScope, []string]
+// clientMarkers caches what a client's own tokens add to derived_from, so that they need no hashing and no allocation.
+type clientMarkers = bounded.Map[clientScope, []string]
 
 // Sizes in bytes.
 const (
-	maxCachedLinks = 16 << 20
-	linkSize       = 48
+	maxCachedMarkers = 16 << 20
+	markerSize       = 48
 )
 
 type clientScope struct{ client, scope string }
 
-// linkRoles sets d.accessOrigin to the access token's origin with all that the token has by a role, or a subscription, so that
+// markRoles sets d.accessOrigin to the access token's origin with all that the token has by a role, or a subscription, so that
 // it ends with them (ADR 24). The audience must be final, and decides which of the scopes stay.
-func (p *Pipeline) linkRoles(x *tokenRequest) error {
+func (p *Pipeline) markRoles(x *tokenRequest) error {
 	in, d := &x.in, &x.out
-	subscribed, err := x.linkSubscriptions()
+	subscribed, err := x.markSubscriptions()
 	if err != nil {
 		return err
 	}
@@ -41,14 +41,14 @@ func (p *Pipeline) linkRoles(x *tokenRequest) error {
 	named := x.findNamedRights()
 	switch {
 	case d.user != nil:
-		entries = x.linkUser(d.user, d.Subject, named)
+		entries = x.markUser(d.user, d.Subject, named)
 	case in.assertedUser != nil:
-		entries = x.linkUser(in.assertedUser, state.Workloads, named)
+		entries = x.markUser(in.assertedUser, state.Workloads, named)
 	case d.Scope != "" && in.Client.NeedsRolesForItself():
-		entries = p.linkClient(in.Client.GetId(), d.Scope)
+		entries = p.markClient(in.Client.GetId(), d.Scope)
 	}
 	for _, l := range named.OfClients {
-		if entry := linkEntry(state.NeedOfAll(l.List).LinkOf(l.Client)); !slices.Contains(entries, entry) {
+		if entry := markerEntry(state.NeedOfAll(l.List).MarkerOf(l.Client)); !slices.Contains(entries, entry) {
 			entries = append(slices.Clip(entries), entry)
 		}
 	}
@@ -56,10 +56,10 @@ func (p *Pipeline) linkRoles(x *tokenRequest) error {
 		entries = slices.Concat(entries, subscribed)
 	}
 	if d.apiKey != nil {
-		entries = slices.Concat(entries, p.linkClient(d.Subject, d.Scope))
+		entries = slices.Concat(entries, p.markClient(d.Subject, d.Scope))
 	}
 	if d.RootClient != "" || len(d.DerivedFrom) > 0 {
-		ofKeys, err := p.linkForeignKeys(x)
+		ofKeys, err := p.markForeignKeys(x)
 		if err != nil {
 			return err
 		}
@@ -94,9 +94,9 @@ func (x *tokenRequest) findNamedRights() claims.Named {
 	return token.NamedRights()
 }
 
-// linkSubscriptions returns the entries for each of the token's audiences, sets x.isSandbox, and drops the scopes that would not count
+// markSubscriptions returns the entries for each of the token's audiences, sets x.isSandbox, and drops the scopes that would not count
 // at their APIs. It refuses a token by which a client further back in a chain would get round a block or the sandbox.
-func (x *tokenRequest) linkSubscriptions() (entries []string, err error) {
+func (x *tokenRequest) markSubscriptions() (entries []string, err error) {
 	in, d := &x.in, &x.out
 	tenant := in.Tenant.GetId()
 	isForService := slices.ContainsFunc(d.Audience, func(audience string) bool { return audience != in.Issuer })
@@ -127,11 +127,11 @@ func (x *tokenRequest) linkSubscriptions() (entries []string, err error) {
 			return nil, err
 		}
 		for _, holder := range caller.Holders {
-			entries = append(entries, linkEntry(state.SubscriptionLink(audience, holder, caller.IsSandbox)))
+			entries = append(entries, markerEntry(state.SubscriptionMarker(audience, holder, caller.IsSandbox)))
 		}
 		for _, c := range behind {
 			for _, holder := range c.Holders {
-				entries = append(entries, linkEntry(state.SubscriptionLink(audience, holder, false)))
+				entries = append(entries, markerEntry(state.SubscriptionMarker(audience, holder, false)))
 			}
 			err = cmp.Or(err, c.CheckBlocks(audience))
 		}
@@ -159,10 +159,10 @@ func (x *tokenRequest) narrowScopeAt(caller *policy.Caller, audience string) err
 	return nil
 }
 
-// linkClient returns the entries of a token without a user. It names every scope, since each may come to need a role. The
+// markClient returns the entries of a token without a user. It names every scope, since each may come to need a role. The
 // caller must not modify the result.
-func (p *Pipeline) linkClient(holder, scope string) []string {
-	entries, ok := p.clientLinks.Load(clientScope{holder, scope})
+func (p *Pipeline) markClient(holder, scope string) []string {
+	entries, ok := p.clientMarkers.Load(clientScope{holder, scope})
 	if ok {
 		return entries
 	}
@@ -171,12 +171,12 @@ func (p *Pipeline) linkClient(holder, scope string) []string {
 		needs = append(needs, state.NeedOfScope(item))
 	}
 	entries = slices.Clip(appendNeeds(nil, holder, needs))
-	p.clientLinks.Store(clientScope{strings.Clone(holder), strings.Clone(scope)}, entries)
+	p.clientMarkers.Store(clientScope{strings.Clone(holder), strings.Clone(scope)}, entries)
 	return entries
 }
 
-// linkUser returns the entries of a token whose subject has the roles of user.
-func (x *tokenRequest) linkUser(user *state.User, holder string, named claims.Named) (entries []string) {
+// markUser returns the entries of a token whose subject has the roles of user.
+func (x *tokenRequest) markUser(user *state.User, holder string, named claims.Named) (entries []string) {
 	v, tenant := x.in.View, x.in.Tenant.GetId()
 	scopes := strings.Fields(x.out.Scope)
 	for item := range strings.FieldsSeq(x.out.Scope) {
@@ -186,15 +186,15 @@ func (x *tokenRequest) linkUser(user *state.User, holder string, named claims.Na
 	}
 	var needs []state.Need
 	for _, scope := range scopes {
-		entries = append(entries, linkEntry(state.ScopeLink(scope)))
-		if len(v.RolesForScope(tenant, scope)) > 0 { // if it gets its first role, its ScopeLink is revoked
+		entries = append(entries, markerEntry(state.ScopeMarker(scope)))
+		if len(v.RolesForScope(tenant, scope)) > 0 { // if it gets its first role, its ScopeMarker is revoked
 			needs = append(needs, state.NeedOfScope(scope))
 		}
 	}
-	if len(entries) > maxListedLinks {
-		entries = []string{linkEntry(state.ManyScopesLink)}
+	if len(entries) > maxListedMarkers {
+		entries = []string{markerEntry(state.ManyScopesMarker)}
 	}
-	entries = append(entries, linkEntry(state.AdmissionLink(x.in.Client.GetId())))
+	entries = append(entries, markerEntry(state.AdmissionMarker(x.in.Client.GetId())))
 	roles := append(x.findAdmittingRoles(user), named.Roles...)
 	slices.Sort(roles)
 	for _, role := range slices.Compact(roles) {
@@ -210,27 +210,27 @@ func (x *tokenRequest) linkUser(user *state.User, holder string, named claims.Na
 		needs = append(needs, state.NeedOfAll(list))
 	}
 	if len(roles)+len(named.Lists) > 0 {
-		entries = append(entries, linkEntry(state.RolesLink))
+		entries = append(entries, markerEntry(state.RolesMarker))
 	}
-	if max(len(scopes), len(needs)) > maxListedLinks {
-		entries = append(entries, x.linkAPIsOf(scopes)...)
+	if max(len(scopes), len(needs)) > maxListedMarkers {
+		entries = append(entries, x.markAPIsOf(scopes)...)
 	}
 	return appendNeeds(entries, holder, needs)
 }
 
-// linkAPIsOf returns an entry for each API to which one of the scopes belongs.
-func (x *tokenRequest) linkAPIsOf(scopes []string) (entries []string) {
+// markAPIsOf returns an entry for each API to which one of the scopes belongs.
+func (x *tokenRequest) markAPIsOf(scopes []string) (entries []string) {
 	var apis []string
 	for _, name := range scopes {
 		if scope, _ := x.in.View.Scope(x.in.Tenant.GetId(), name); scope.GetApi() != "" && !slices.Contains(apis, scope.GetApi()) {
 			apis = append(apis, scope.GetApi())
 		}
 	}
-	if len(apis) > maxListedLinks {
-		return []string{linkEntry(state.ManyAPIsLink)}
+	if len(apis) > maxListedMarkers {
+		return []string{markerEntry(state.ManyAPIsMarker)}
 	}
 	for _, api := range apis {
-		entries = append(entries, linkEntry(state.APIScopesLink(api)))
+		entries = append(entries, markerEntry(state.APIScopesMarker(api)))
 	}
 	return entries
 }
@@ -275,14 +275,14 @@ func (x *tokenRequest) findAdmittingRoles(user *state.User) (roles []string) {
 }
 
 func appendNeeds(entries []string, holder string, needs []state.Need) []string {
-	if len(needs) > maxListedLinks {
+	if len(needs) > maxListedMarkers {
 		needs = []state.Need{state.AnyNeed}
 	}
 	for _, need := range needs {
-		entries = append(entries, linkEntry(need.LinkOf(holder)))
+		entries = append(entries, markerEntry(need.MarkerOf(holder)))
 	}
 	return entries
 }
 
-// linkEntry returns the entry of derived_from for a link.
-func linkEntry(link string) string { return state.LinkKind + ":" + link }
+// markerEntry returns the entry of derived_from for a marker.
+func markerEntry(marker string) string { return state.MarkerKind + ":" + marker }
