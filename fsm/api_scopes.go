@@ -41,9 +41,66 @@ func (s step) publishAssignedScope(tenant, scope string) (seq uint64, err error)
 		next := cloneOf(old)
 		next.AssignedScopes = s.listAssignedScopes(next)
 		s.PutAPI(old, next)
+		if err := s.withdrawChosenScopes(next); err != nil {
+			return 0, err
+		}
 		seq = s.emitChanged(tenant, eventAPI, next.GetName())
 	}
 	return seq, nil
+}
+
+// withdrawChosenScopes turns the assigned_only scopes that developers have chosen without an approver into requests.
+func (s step) withdrawChosenScopes(api *state.API) error {
+	holders, err := s.HoldersOf(api.GetTenant(), api.GetName())
+	for _, holder := range holders {
+		old, err := s.Subscription(api.GetTenant(), api.GetName(), holder)
+		if err != nil {
+			return err
+		}
+		if kept := without(old.GetScopes(), api.GetAssignedScopes()); old.GetSelfMade() && len(kept) < len(old.GetScopes()) {
+			next := cloneOf(old)
+			next.Scopes, next.WantedScopes = kept, slices.Concat(old.GetWantedScopes(), without(old.GetScopes(), kept))
+			s.storeSubscription(old, next)
+		}
+	}
+	return err
+}
+
+// revokeAssignedScopes ends the tokens in which an application may have an assigned_only scope that its subscription to api has lost,
+// if an open API names that scope. Gateways count every scope there. old and next may be nil.
+func (s step) revokeAssignedScopes(api *state.API, old, next *state.Subscription) {
+	_, application := subscription.ApplicationIn(old.GetHolder())
+	if application == "" || old.GetState() != state.SubscriptionActive {
+		return
+	}
+	lost := old.ScopesAt(api)
+	if next.GetState() == state.SubscriptionActive {
+		lost = without(lost, next.ScopesAt(api))
+	}
+	tenant := old.GetTenant()
+	lost = slices.DeleteFunc(lost, func(scope string) bool {
+		return !slices.Contains(api.GetAssignedScopes(), scope) || !s.isAtOpenAPI(tenant, scope)
+	})
+	if len(lost) == 0 {
+		return
+	}
+	needs, end := needsOf(nil, s.WithIncluded(tenant, lost)), s.accessTokensEnd(tenant)
+	markers := appendMarkers(nil, state.APIKeySubject(application), needs)
+	for _, client := range s.LookUp(tenant, state.ClientsByApplication, application) {
+		markers = append(appendMarkers(markers, client, needs), state.AdmissionMarker(client))
+	}
+	for _, marker := range markers {
+		s.recordRevocation(&state.Event{Tenant: tenant, Kind: state.MarkerKind, Target: marker, ExpiresAt: end})
+	}
+}
+
+// isAtOpenAPI reports whether an open API names a scope, or one that it includes.
+func (s step) isAtOpenAPI(tenant, scope string) bool {
+	return slices.ContainsFunc(s.WithIncluded(tenant, []string{scope}), func(name string) bool {
+		apis, err := s.listAPIsWith(tenant, name)
+		s.Fail(err)
+		return slices.ContainsFunc(apis, (*state.API).IsOpen)
+	})
 }
 
 // reserveAPIName keeps other API developers from a free name to which a scope belongs, as if the owner had deleted that API.

@@ -578,7 +578,7 @@ func goldenCases() []goldenCase {
 		},
 		{name: "use_issuer", after: "bootstrap", make: linkCommand("default", keyManager("okta").GetIssuer())},
 		{
-			name: "revoke_exchanged", after: "bootstrap put_key_manager link_issuer", make: &command.Revoke{
+			name: "revoke_exchanged", after: "bootstrap put_key_manager use_issuer", make: &command.Revoke{
 				Tenant: "default", KeyManager: "okta", TargetKind: "subject", Target: "bob",
 				IssuedBefore: seconds(-1), ExpiresAt: seconds(600),
 			},

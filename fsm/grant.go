@@ -107,7 +107,8 @@ func (s step) redeemGrant(c *command.Redeem) (command.Result, error) {
 		return command.Result{Reject: command.Stale}, err
 	}
 	if a.GetSector() != "" { // the loss of a role has ended only the tokens of those subjects that were on record
-		if _, hasLost := s.IsRevoked(a.GetTenant(), "", state.MarkerKind, state.AnyNeed.MarkerOf(a.GetUser()), c.GetDecided().GetHead(), 0); hasLost {
+		marker := state.AnyNeed.MarkerOf(a.GetUser())
+		if _, hasLost := s.IsRevoked(a.GetTenant(), "", state.MarkerKind, marker, c.GetDecided().GetHead(), 0); hasLost {
 			return reject(command.Stale)
 		}
 	}

@@ -282,10 +282,10 @@ func (w *revocationModel) isRevoked(m *modelToken) bool {
 	return false
 }
 
-var generations = regexp.MustCompile(` ?generation:\d+`)
+var generations = regexp.MustCompile(` ?(generation|\brun):\d+`)
 
 // TestGroupingChangesNothing checks that commands give the same rows, sequence numbers and results in one
-// entry as in many. Only generations differ, because they are entry indexes.
+// entry as in many. Only generations and the runs of webhooks differ, because they are entry indexes.
 func TestGroupingChangesNothing(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {

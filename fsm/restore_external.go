@@ -121,7 +121,8 @@ func (r *restore) keepFetchedKeys(tenant string) {
 	}
 }
 
-// keepExternalTokensRevoked refuses the earlier tokens of the tenant's key managers that come back, or that read other claims in the backup.
+// keepExternalTokensRevoked refuses the earlier tokens of the tenant's key managers that come back, or that read other claims
+// in the backup.
 func (r *restore) keepExternalTokensRevoked(tenant string) {
 	if !r.continues(tenant) { // a tenant that comes back ends them all
 		return

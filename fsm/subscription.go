@@ -202,6 +202,7 @@ func (s step) revokeUncovered(old, next *state.Subscription) {
 	record := cmp.Or(next, old)
 	api, err := s.API(record.GetTenant(), record.GetApi())
 	s.Fail(err)
+	s.revokeAssignedScopes(api, old, next)
 	if next.GetState() == state.SubscriptionActive && losesScopes(api, old, next) {
 		next = nil // a token does not tell by which subscription it has a scope
 	}

@@ -89,7 +89,7 @@ func forEachIDTokenExchange(t *testing.T, test func(t *testing.T, w *testEnv, as
 func TestALoginWithLimitsIsExchangedOnlyByItsAccessToken(t *testing.T) {
 	t.Parallel()
 	forEachIDTokenExchange(t, func(t *testing.T, w *testEnv, ask []string) {
-		w.updateTenant(func(t *state.Tenant) { t.Settings = &state.TenantSettings{DetailsTypes: []string{"pay"}} })
+		w.updateTenant(func(t *state.Tenant) { t.Settings = &state.TenantSettings{DetailsTypes: []string{"pay"}, IdJag: true} })
 		w.updateClient("app", func(c *state.Client) { c.DetailsTypes = []string{"pay"} })
 		detailed := w.loginWith(func(a *state.Authorization) { a.Details = []byte(`[{"type":"pay","max":5}]`) })
 		w.putTrustedIssuer(func(i *state.TrustedIssuer) { i.Scopes = []string{"openid"} })

@@ -139,7 +139,8 @@ func respellTargets(in *Input, allowed []string) []string {
 		if oauth.HasAudience(allowed, target) {
 			continue
 		}
-		if other := oauth.ToggleTrailingSlash(target); oauth.HasAudience(allowed, other) && findMCPScopes(in.View, in.Tenant.GetId(), other) != nil {
+		other := oauth.ToggleTrailingSlash(target)
+		if oauth.HasAudience(allowed, other) && findMCPScopes(in.View, in.Tenant.GetId(), other) != nil {
 			targets = slices.Clone(targets)
 			targets[i] = other
 		}

@@ -237,7 +237,8 @@ func isStopped(in *Input, x *assertion, issuer string) bool {
 	hasStop = hasStop || tokens.WasOwnIssuer(in.View, strings.TrimSuffix(issuer, saml.MetadataPath), issuedAt)
 	oldest := cmp.Or(x.issuedAt, x.expires-state.MaxAssertionLifetime-assertionSkew) // the issuer's limit may have been higher
 	oldest = x.dateOfLogin(oldest)
-	isPersonStopped := isStoppedAt(in, state.StopMarker(x.localSubject()), oldest) || x.hasStoppedName(in, state.AssertedName.StopMarker, oldest)
+	isPersonStopped := isStoppedAt(in, state.StopMarker(x.localSubject()), oldest) ||
+		x.hasStoppedName(in, state.AssertedName.StopMarker, oldest)
 	isEarlier := hasStop || isPersonStopped || isRevoked(state.StopAllMarker)
 	return isEarlier || x.claims != nil && isRevoked(state.SourceMarker(issuer, verify.KindToken, x.claims.TokenID()))
 }

@@ -112,9 +112,8 @@ func DescribeSubscriber(v *state.View, s *state.Subscription) SubscriptionInfo {
 		app, _ := v.Application(cmp.Or(info.SharedBy, s.GetTenant()), info.Application) // the ID will do
 		info.ApplicationName = app.GetName()
 		// An API developer can subscribe any application, and must not learn its people that way. Nor those of another tenant.
-		hasAsked := s.GetRequester() != "" || s.GetState() == state.SubscriptionRequested
-		if info.SharedBy == "" && hasAsked {
-			info.Requester, info.Groups = describeRequester(v, s.GetTenant(), cmp.Or(s.GetRequester(), app.GetOwner())), app.GetGroups()
+		if info.SharedBy == "" && s.GetRequester() != "" {
+			info.Requester, info.Groups = describeRequester(v, s.GetTenant(), s.GetRequester()), app.GetGroups()
 		}
 		return info
 	}

@@ -40,15 +40,17 @@ func (a *API) AsWritten() *API {
 }
 
 // HoldBack prepares a, which replaces the confirmed API old. An API developer's change of the backends, audiences or scopes moves
-// to Waiting, and those of old stay in force. An administrator's change of them is in force at once, but she confirms nothing by
-// sending back what waits.
+// to Waiting, and those of old stay in force. An administrator's change of them is in force at once, unless a developer's
+// change of the same waits, which she would otherwise confirm unawares.
 func (a *API) HoldBack(old *API, byDeveloper bool) {
 	written := &APIChange{
 		Backend: a.GetBackend(), SandboxBackend: a.GetSandboxBackend(), Audience: a.GetAudience(), NormalAudience: a.GetNormalAudience(),
 		Scopes: a.GetScopes(), Resources: a.GetResources(),
 	}
 	before := old.AsWritten()
-	waits := func(isSame func(a, b *API) bool) bool { return !isSame(a, old) && (byDeveloper || isSame(a, before)) }
+	waits := func(isSame func(a, b *API) bool) bool {
+		return !isSame(a, old) && (byDeveloper || !isSame(before, old))
+	}
 	if a.IsMCP() {
 		written.Context = a.GetContext()
 	}

@@ -189,7 +189,9 @@ func (w *listWriter) writeCutoffs(all cutoffs, item func(name string, at int64, 
 // WriteRevoked writes the ended tokens, subjects and clients of the given tenants as the JSON response of WSO2's revokedjwt
 // endpoint. now is in Unix milliseconds. The tokens are streamed from memory, where v stays consistent even if writing is slow.
 func WriteRevoked(to io.Writer, v *state.View, tenants map[string]bool, now int64) error {
-	n := &revokedLists{view: v, tenants: tenants, now: now, clients: cutoffs{}, users: cutoffs{}, programs: cutoffs{}, groups: map[group]int64{}}
+	n := &revokedLists{
+		view: v, tenants: tenants, now: now, clients: cutoffs{}, users: cutoffs{}, programs: cutoffs{}, groups: map[group]int64{},
+	}
 	if err := n.collect(); err != nil {
 		return err
 	}

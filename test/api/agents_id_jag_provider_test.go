@@ -520,7 +520,9 @@ func TestIDJAGsAreOffUntilATenantTurnsThemOn(t *testing.T) {
 	receiver := idJAGReceiver{fixture: s.fixture, key: testproof.New(t)}
 	editor := s.As(receiver.addClient("editor", nil))
 	s.create("trusted-issuers", jsonObject{"issuer": corpIssuer, "jwks": json.RawMessage(receiver.key.JWKS(t, "k1"))})
-	s.create("cross-app-rules", jsonObject{"name": "chat", "client_id": "web", "audience": chatServer, "resources": []string{chatAPI}, "all_users": true})
+	s.create("cross-app-rules", jsonObject{
+		"name": "chat", "client_id": "web", "audience": chatServer, "resources": []string{chatAPI}, "all_users": true,
+	})
 	issue := idJAGForm(text(s.redeem(200, s.signInAs(s.Browser, "alice")), "id_token"))
 	accept := assertionForm(receiver.sign(nil))
 	s.web().Expect(200, "POST", "/oauth2/token", issue)

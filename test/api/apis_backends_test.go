@@ -126,6 +126,12 @@ func TestADevelopersAPIWaitsForAnAdministrator(t *testing.T) {
 	const before = "one /orders/5 "
 	require.Equal(t, before, s.getCurrent(proxy, "/orders/5"))
 
+	ann.Expect(403, "PATCH", orders, object{"context": "/internal"})
+	ann.Expect(200, "PATCH", orders, object{"backend": two})
+	s.Expect(200, "PATCH", orders, object{"sandbox": true, "sandbox_backend": one})
+	assert.Equal(t, before, s.getCurrent(proxy, "/orders/5"), "after an administrator's edit of the other backend")
+	s.Expect(200, "PATCH", orders, object{"backend": one, "sandbox": false, "sandbox_backend": nil})
+
 	ann.Expect(201, "POST", "/admin/v1/scopes", object{"name": "orders:read", "api": "orders"})
 	for _, step := range []struct {
 		change, undo object

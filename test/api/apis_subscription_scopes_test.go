@@ -238,3 +238,47 @@ func TestAnUndeletedAPIGivesNoScopeThatHasBecomeAnothers(t *testing.T) {
 	f.publisher.Await(201, "POST", "/admin/v1/scopes", object{"name": "ledger:write", "api": "ledger"})
 	f.publisher.Expect(200, "POST", "/admin/v1/apis/ledger/undelete", nil)
 }
+
+func TestAnOpenAPIRefusesTheAssignedScopeThatASubscriptionHasLost(t *testing.T) {
+	t.Parallel()
+	for name, takeAway := range map[string]func(f *scopeFixture, at string){
+		"narrowed": func(f *scopeFixture, at string) { f.decide(at, object{"scopes": []string{"ledger:read"}}) },
+		"deleted":  func(f *scopeFixture, at string) { f.publisher.Expect(200, "DELETE", at+awaitGateways, nil) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			f := newScopeFixture(t)
+			f.publisher.Await(200, "PATCH", "/admin/v1/apis/ledger", object{"subscription": "open"})
+			_, at := f.ask(nil)
+			f.decide(at, object{"state": "active", "scopes": []string{"ledger:read", "ledger:erase"}})
+			ask := func(scope string) gateway.Request {
+				form := newForm("grant_type", "client_credentials", "scope", scope, "resource", ledger)
+				return gateway.Request{Token: f.key.Expect(200, "POST", "/oauth2/token", form).Field("access_token")}
+			}
+			erasing, reading := ask("ledger:erase"), ask("ledger:read")
+			require.Equal(t, "DELETE", f.listMethods(erasing))
+
+			takeAway(f, at)
+			assert.Empty(t, f.listMethods(erasing))
+			assert.Equal(t, "GET", f.listMethods(reading))
+		})
+	}
+}
+
+func TestAChosenScopeNeedsAnApproverOnceItIsAssignedOnly(t *testing.T) {
+	t.Parallel()
+	f := newScopeFixture(t)
+	f.publisher.Await(200, "PATCH", "/admin/v1/apis/ledger", object{"subscription": "self_service"})
+	_, at := f.ask([]string{"ledger:read", "ledger:write"})
+	f.publisher.Await(200, "PATCH", "/admin/v1/scopes/ledger:write", object{"assigned_only": true})
+	assert.Subset(t, f.publisher.Expect(200, "GET", at, nil).JSON,
+		object{"state": "active", "scopes": []any{"ledger:read"}, "requested_scopes": []any{"ledger:write"}})
+	expectTokenError(f.key, "a new token", "invalid_scope", newForm("grant_type", "client_credentials", "scope", "ledger:write"))
+}
+
+func TestAnAPIDeveloperCannotAskInADevelopersName(t *testing.T) {
+	t.Parallel()
+	f := newScopeFixture(t)
+	made := f.publisher.Expect(201, "POST", "/admin/v1/subscriptions", object{"api": "ledger", "application": path.Base(f.app)})
+	assert.NotContains(t, f.decide("/admin/v1/subscriptions/"+made.Field("id"), object{"state": "requested"}).Body, "requester")
+}

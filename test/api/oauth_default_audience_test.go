@@ -1,6 +1,7 @@
 package api
 
 import (
+	"path"
 	"strings"
 	"testing"
 
@@ -60,9 +61,9 @@ func TestAnApplicationsDefaultAudienceDoesNotKeepItsAPI(t *testing.T) {
 			s := newFixture(t)
 			s.create("apis", object{"name": "orders", "subscription": "self_service", "audience": mcp})
 			dev := s.createDeveloper()
-			at, key := createDeveloperKey(dev, nil)
-			app, _, _ := strings.Cut(at, "/keys/")
-			dev.Expect(201, "POST", app+"/subscriptions", object{"api": "orders"})
+			app := dev.createApp("Shop")
+			key := dev.expectJSON(201, "POST", app+"/keys", object{"key_type": "PRODUCTION"})
+			dev.Expect(201, "POST", subscriptions, object{"api": "orders", "application": path.Base(app)})
 			chooser := map[string]*Client{"developer": dev, "administrator": &s.Client}[who]
 			chooser.Expect(200, "PATCH", app, object{"default_audience": mcp})
 			s.As(keyAuth(key)).expectAudience(mcp)

@@ -1,7 +1,6 @@
 package api
 
 import (
-	"cmp"
 	"encoding/json"
 	"testing"
 	"time"
@@ -16,7 +15,9 @@ import (
 // loadAsWSO2 decodes a list that WSO2's gateways load. They name no tenant when they ask for revocations.
 func (f *endingFixture) loadAsWSO2(list, tenant string, into any) {
 	f.t.Helper()
-	f.turnOn("wso2_gateways", cmp.Or(tenant, "default"))
+	for _, item := range f.Expect(200, "GET", "/admin/v1/tenants", nil).JSON["items"].([]any) {
+		f.turnOn("wso2_gateways", text(item.(object), "id"))
+	}
 	answer := f.AsClient("gateway", f.credential).Expect(200, "GET", "/internal/data/v1/"+list+"?tenantDomain="+tenant, nil)
 	require.NoError(f.t, json.Unmarshal([]byte(answer.Body), into))
 }

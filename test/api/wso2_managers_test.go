@@ -75,7 +75,7 @@ func wso2ManagerRows() []wso2Row {
 		}},
 		{name: "POST /internal/data/v1/notify and GET /internal/data/v1/revokedjwt", on: func(m *wso2Fixture) {
 			gateway := apitest.BasicAuth("admin", m.node.Ready["gateway_credential"])
-			m.turnOn("wso2_gateways", "default")
+			m.turnOn("wso2_gateways", "default", "acme.com")
 			m.addKeyManager("notifies", `"consumerKeyClaim":"azp"`)
 			notifier := func(at, of string) string {
 				return apitest.BasicAuth("admin",
