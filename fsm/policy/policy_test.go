@@ -8,7 +8,7 @@ import (
 
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/subscription"
-	"github.com/keyraft/keyraft/storage"
+	"github.com/keyraft/keyraft/test/testutil/teststate"
 )
 
 const (
@@ -16,9 +16,12 @@ const (
 	shopID   = "aaaaaaaaaaaaaaaaa"
 	corpID   = 7 // another key manager
 	audience = "https://orders.example"
+
+	openAudience = "https://news.example"
 )
 
-// world is a tenant whose application Shop belongs to a user without roles. The API orders needs an approval, and maps is open.
+// world is a tenant whose application Shop belongs to a user without roles. The API orders needs an approval,
+// while maps and news are open.
 type world struct {
 	*state.View
 	tenant *state.Tenant
@@ -28,48 +31,53 @@ type world struct {
 
 // newWorld gives Shop the subscriptions, by default to orders.
 func newWorld(t *testing.T, subscriptions ...*state.Subscription) world {
-	db, err := storage.Open(t.TempDir(), storage.Options{MemTableBytes: 256 << 10, CacheBytes: 1 << 20})
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = db.CloseDirty() })
-	empty, err := state.Load(db)
-	require.NoError(t, err)
-	b := state.NewBatch(empty)
-	defer b.Close()
 	w := world{
 		tenant: &state.Tenant{Id: tenantID, Settings: state.NewTenantSettings()},
 		shop:   &state.Application{Tenant: tenantID, Id: shopID, Owner: "ann"},
 		owner:  &state.User{Tenant: tenantID, Id: "ann", Key: "ann"},
 	}
+	w.View = teststate.New(t, func(b *state.Batch) { w.fill(b, subscriptions) })
+	return w
+}
+
+func (w world) fill(b *state.Batch, subscriptions []*state.Subscription) {
 	b.PutTenant(w.tenant)
 	b.PutUser(nil, w.owner)
 	b.PutApplication(nil, w.shop)
 	b.PutRole(&state.Role{Tenant: tenantID, Name: "boss"})
-	b.PutSubscriber(&state.Subscriber{Tenant: tenantID, Name: subscription.OfClient(0, "sandbox"), Sandbox: true})
+	for id, isSandbox := range map[string]bool{"production": false, "sandbox": true} {
+		name := subscription.OfClient(0, id)
+		b.PutSubscriber(&state.Subscriber{Tenant: tenantID, Name: name, Holder: w.shop.HolderIn(tenantID), Sandbox: isSandbox})
+	}
 	for _, scope := range []*state.Scope{
 		{Name: "read", Api: "orders"}, {Name: "write", Api: "orders"}, {Name: "refund", Api: "orders", AssignedOnly: true},
 		{Name: "audit", Api: "orders", Roles: []string{"boss"}},
 		{Name: "tiles", Api: "maps"}, {Name: "edit", Api: "maps", AssignedOnly: true}, {Name: "planned", Api: "later"},
 		{Name: "shared"}, {Name: "guarded", Roles: []string{"boss"}}, {Name: "groups", Claims: []string{"groups"}},
+		{Name: "all", Includes: []string{"shared", "guarded"}}, {Name: "root", Includes: []string{"keyraft:admin"}},
 	} {
 		scope.Tenant = tenantID
 		b.PutScope(scope)
 	}
 	b.PutAPI(nil, &state.API{
 		Tenant: tenantID, Name: "orders", Owner: "kim", ChosenByDeveloper: true, EveryKeyManager: true, Sandbox: true,
-		NormalAudience: []string{audience}, Scopes: []string{"read", "write", "refund", "audit", "openid"},
+		Audience: []string{audience}, NormalAudience: []string{audience}, Scopes: []string{"read", "write", "refund", "audit", "openid"},
 	})
 	b.PutAPI(nil, &state.API{
 		Tenant: tenantID, Name: "maps", Subscription: state.Open, EveryKeyManager: true, Scopes: []string{"tiles", "edit"},
 	})
+	b.PutAPI(nil, &state.API{
+		Tenant: tenantID, Name: "news", Subscription: state.Open, EveryKeyManager: true,
+		Audience: []string{openAudience}, NormalAudience: []string{openAudience},
+	})
+	b.PutClient(key())
+	b.PutClient(&state.Client{Tenant: tenantID, Id: "parent", Agent: &state.Agent{}, Resources: []string{audience}})
 	for _, s := range subscriptions {
 		if s.Tenant, s.Holder = tenantID, w.shop.HolderIn(tenantID); s.GetApi() == "" {
 			s.Api = "orders"
 		}
 		b.PutSubscription(nil, s)
 	}
-	w.View, err = b.Commit(1, 1)
-	require.NoError(t, err)
-	return w
 }
 
 func active(scopes ...string) []*state.Subscription {

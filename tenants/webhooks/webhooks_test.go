@@ -36,6 +36,40 @@ func TestFilter(t *testing.T) {
 	}
 }
 
+func TestPatternsOfEvents(t *testing.T) {
+	for _, tt := range []struct {
+		name, pattern string
+		want          bool
+	}{
+		{"a star alone is one", "*", true},
+		{"a kind and an action may be excluded", "!api_key.*", true},
+		{"a kind needs an action", "client", false},
+		{"there are no capitals", "Client.create", false},
+		{"there are no classes of characters", "client.[a", false},
+	} {
+		assert.Equal(t, tt.want, IsPattern(tt.pattern), tt.name)
+	}
+}
+
+func TestSecretsHaveTheFormOfStandardWebhooks(t *testing.T) {
+	const secret = "whsec_+/+/MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSwAA=="
+	for _, tt := range []struct {
+		name, secret string
+		want         bool
+	}{
+		{"padded base64 follows the prefix", secret, true},
+		{"the prefix is needed", strings.TrimPrefix(secret, "whsec_"), false},
+		{"the padding is needed", strings.TrimRight(secret, "="), false},
+		{"base64url will not do", strings.ReplaceAll(secret, "+/", "-_"), false},
+		{"24 bytes are enough", FormatSecret(make([]byte, 24)), true},
+		{"23 are too few", FormatSecret(make([]byte, 23)), false},
+		{"65 are too many", FormatSecret(make([]byte, 65)), false},
+	} {
+		_, err := parseSecret(tt.secret)
+		assert.Equal(t, tt.want, err == nil, tt.name)
+	}
+}
+
 func TestTypeIsKindAndAction(t *testing.T) {
 	for line, want := range map[string]string{
 		`{"kind":"application key","action":"create"}`:        "application_key.create",

@@ -1,0 +1,75 @@
+package policy
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/keyraft/keyraft/fsm/state"
+	"github.com/keyraft/keyraft/internal/subscription"
+)
+
+func TestWhoGetsATokenForAnAudience(t *testing.T) {
+	t.Parallel()
+	sandboxKey := key()
+	sandboxKey.Id = "sandbox"
+	requested := []*state.Subscription{{State: state.SubscriptionRequested}}
+	sandboxOnly := []*state.Subscription{{State: state.SubscriptionActive, SandboxOnly: true}}
+	blocked := []*state.Subscription{{State: state.SubscriptionBlocked}, {Api: "news", State: state.SubscriptionBlocked}}
+	notSubscribed := &APIRefusal{API: "orders", Verdict: subscription.NotSubscribed}
+	blockedAt := func(api string) error { return &APIRefusal{API: api, Verdict: subscription.IsBlocked} }
+	for _, tt := range []struct {
+		name           string
+		subscriptions  []*state.Subscription
+		client         *state.Client
+		root, audience string
+		want           error
+	}{
+		{"a subscriber does", active(), key(), "", audience, nil},
+		{"an application without a subscription does not", nil, key(), "", audience, notSubscribed},
+		{"another spelling of the audience makes no difference", nil, key(), "", "HTTPS://orders.example:443/", notSubscribed},
+		{"a request is not enough", requested, key(), "", audience, notSubscribed},
+		{"an approval does not replace the subscription", active(), approved(), "", audience, notSubscribed},
+		{"a subscription for the sandbox covers a sandbox key", sandboxOnly, sandboxKey, "", audience, nil},
+		{"it covers no production key", sandboxOnly, key(), "", audience, notSubscribed},
+		{"a blocked application does not", blocked, key(), "", audience, blockedAt("orders")},
+		{"an open API needs no subscription", nil, key(), "", openAudience, nil},
+		{"a block counts at an open API too", blocked, key(), "", openAudience, blockedAt("news")},
+		{"a sandbox key needs a sandbox", nil, sandboxKey, "", openAudience, &APIRefusal{API: "news", Verdict: subscription.NoSandbox}},
+		{"an exchanged token has the subscription of its first client", active(), approved(), "production", audience, nil},
+		{"it has that client's block too", blocked, approved(), "production", openAudience, blockedAt("news")},
+		{"any block counts for a token that names no client", blocked, approved(), subscription.ForeignRootClient(corpID, ""), openAudience,
+			blockedAt("news")},
+		{"a child agent stays within the resources of its parent", nil, asChild(approved()), "", openAudience, ErrExceedsGrant},
+		{"an audience without an API is left to other rules", blocked, asChild(key()), "", "https://other.example", nil},
+	} {
+		w := newWorld(t, tt.subscriptions...)
+		holder := ForClient(w.View, w.tenant, tt.client)
+		holder.RootClient = tt.root
+		_, err := holder.CheckAudience(tt.audience)
+		assert.Equal(t, tt.want, err, tt.name)
+	}
+}
+
+func TestWhichAudiencesADeveloperMayName(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	for _, tt := range []struct {
+		name     string
+		manager  uint64
+		audience string
+		want     bool
+	}{
+		{"an API offers its audience", 0, audience, true},
+		{"an administrator's API offers it at other servers too", corpID, openAudience, true},
+		{"a developer's API must be confirmed for another server", corpID, audience, false},
+		{"another spelling may be another API there", corpID, openAudience + "/", false},
+		{"nobody offers an audience without an API", 0, "https://other.example", false},
+	} {
+		holder := ForKey(w.View, w.tenant, Key{Application: w.shop, Owner: w.owner, Manager: tt.manager})
+		got, err := holder.IsAudienceOffered(tt.audience)
+		require.NoError(t, err, tt.name)
+		assert.Equal(t, tt.want, got, tt.name)
+	}
+}
