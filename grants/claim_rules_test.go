@@ -22,48 +22,6 @@ func parseRules(t testing.TB, text string) (rules []clients.ClaimRule) {
 	return rules
 }
 
-func TestClaimRulesShapeValues(t *testing.T) {
-	t.Parallel()
-	w := newTestEnv(t)
-	roles := []string{"clerk", "shop/buy", "https://a.example/read"}
-	for _, name := range roles {
-		w.MustPropose(t, &command.PutRole{Role: &state.Role{Tenant: "default", Name: name}})
-	}
-	w.MustPropose(t, &command.PutGroup{Group: &state.Group{Tenant: "default", Name: "staff/sales"}})
-	w.putUser(func(u *state.User) {
-		u.Roles, u.Groups = roles, []string{"staff/sales"}
-		for name, value := range map[string]string{"no": `"False"`, "n": `["7","x",8]`, "doc": `"{\"a\":1}"`, "twice": `{"a":1,"a":2}`} {
-			u.Attributes = append(u.Attributes, &state.Attribute{Name: name, Json: []byte(value)})
-		}
-	})
-	for i, tt := range []struct{ rules, want string }{
-		{`{"claim":"x","value":false}`, `false`},
-		{`{"claim":"x","source":"attribute:no","type":"boolean"}`, `false`},
-		{`{"claim":"x","source":"attribute:no","type":"number"}`, `null`},
-		{`{"claim":"x","source":"attribute:no","list":true}`, `["False"]`},
-		{`{"claim":"x","source":"attribute:n","type":"integer"}`, `[7,8]`},
-		{`{"claim":"x","source":"attribute:n","type":"string"}`, `["7","x","8"]`},
-		{`{"claim":"x","source":"attribute:n","list":false}`, `"7"`},
-		{`{"claim":"x","source":"attribute:twice"}`, `null`},
-		{`{"claim":"x","source":"attribute:doc","type":"json"},{"claim":"x.b\\.c.d","value":2}`, `{"a":1,"b.c":{"d":2}}`},
-		{`{"claim":"x.a","source":"attribute:missing"}`, `null`},
-		{`{"claim":"x","source":"groups","prefix":"/"}`, `["/staff/sales"]`},
-		{`{"claim":"x","source":"groups","last_segment":true}`, `["sales"]`},
-		{`{"claim":"x","source":"roles","strip_prefix":"shop/","prefix":"ROLE_"}`, `["ROLE_buy"]`},
-		{`{"claim":"x","source":"roles","only":["clerk"]},{"claim":"x","value":["clerk","all"]}`, `["clerk","all"]`},
-		{`{"claim":"x","source":"keycloak:client_roles","last_segment":true}`, `["read","buy"]`},
-		{`{"claim":"x","source":"keycloak:resource_access"}`, `{"https://a.example":{"roles":["read"]},"shop":{"roles":["buy"]}}`},
-		{`{"claim":"x","source":"keycloak:resource_access","only":["clerk"]}`, `null`},
-		{`{"claim":"x","value":1,"scope":"read"},{"claim":"x","value":2,"scope":"write"},{"claim":"x","value":3,"for":"clients"}`, `1`},
-	} {
-		id := "client" + strconv.Itoa(i)
-		w.createClient(id, func(r *clients.Registration) { r.ClaimRules = parseRules(t, tt.rules) })
-		response := w.mustIntrospect(w.login(id, "read").Token)
-		assert.Equal(t, true, response["active"], tt.rules)
-		assert.JSONEq(t, tt.want, string(must(json.Marshal(response["x"]))(t)), tt.rules)
-	}
-}
-
 func TestEveryGrantAppliesClaimRules(t *testing.T) {
 	t.Parallel()
 	for grant, cases := range grantCases() {

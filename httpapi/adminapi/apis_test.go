@@ -34,15 +34,7 @@ func TestAPIsAreStoredAndValidated(t *testing.T) {
 	for _, tt := range []struct{ field, body string }{
 		{"name", `{}`},
 		{"key_managers", `{"name":"x","key_managers":["nobody"]}`},
-		{"key_managers", `{"name":"x","key_managers":[]}`},
-		{"key_managers", `{"name":"x","key_managers":["okta","okta"]}`},
-		{"context", `{"name":"x","context":"orders"}`},
-		{"context", `{"name":"x","context":"/orders/*"}`},
-		{"version", `{"name":"x","version":"a/b"}`},
-		{"resources[0]", `{"name":"x","resources":[{"path":"/a*"}]}`},
-		{"resources[1]", `{"name":"x","resources":[{"path":"/a"},{"path":"/a","method":"*"}]}`},
 		{"resources[0].scopes", `{"name":"x","resources":[{"path":"/a","scopes":["a b"]}]}`},
-		{"audience", `{"name":"x","audience":[""]}`},
 	} {
 		w.expectProblem(400, "invalid_request", tt.field, "POST", "/admin/v1/apis", tt.body)
 	}

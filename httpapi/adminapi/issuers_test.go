@@ -86,6 +86,8 @@ func TestTrustedIssuersAreStoredAndValidated(t *testing.T) {
 	}
 	w.expectProblem(400, "invalid_request", "jwks_uri", "POST", path, `{"issuer":"urn:example:without-discovery"}`)
 	w.expectProblem(400, "invalid_request", "issuer", "POST", path, `{"issuer":"`+testnode.Issuer+`","jwks":`+jwks+`}`)
+	resp = w.expectProblem(400, "invalid_request", "issuer", "POST", path, `{"issuer":"https://login.microsoftonline.com/{tenantid}/v2.0"}`)
+	assert.Contains(t, string(resp.body), "placeholder")
 	resp = w.call("DELETE", at, "")
 	assert.Equal(t, 204, resp.status, "%s", resp.body)
 	w.expectProblem(404, "not_found", "", "GET", at, "")

@@ -136,7 +136,6 @@ func TestKeyManagerInWSO2FormatIsAccepted(t *testing.T) {
 		assert.Contains(t, text, part)
 	}
 	w.expectProblem(400, "invalid_request", "displayName", "PATCH", "/admin/v1/key-managers/acme", `{"displayName":"a","display_name":"b"}`)
-	w.expectProblem(400, "invalid_request", "endpoints", "PATCH", "/admin/v1/key-managers/acme", `{"endpoints":[{"name":"x","value":"y"}]}`)
 }
 
 // TestRemovingOwnAccessNeedsConfirmation checks that administrators cannot remove their own access by

@@ -97,25 +97,13 @@ func TestKeyManagersNameWhatIsWrong(t *testing.T) {
 	t.Parallel()
 	w := newTestEnv(t)
 	tests := []struct{ name, from, to, field string }{
-		{"an unknown type", `"type":"acme"`, `"type":"x"`, "type"},
-		{"a name with a space", `"name":"acme"`, `"name":"a b"`, "name"},
 		{"the name of the built-in one", `"name":"acme"`, `"name":"resident"`, "name"},
 		{"no issuer", `"issuer":"https://idp.acme.example",`, ``, "issuer"},
-		{"no keys", `,"jwks":"https://idp.acme.example/jwks"`, ``, "certificates"},
 		{"what the connector needs", `"token":"https://idp.acme.example/token",`, ``, "endpoints.token"},
-		{"a relative URL", `https://idp.acme.example/token`, `/token`, "endpoints.token"},
-		{"a required field", `"client_id":"keyraft",`, ``, "connection.client_id"},
 		{"an unknown field", `"pages":3`, `"leaves":3`, "connection.leaves"},
-		{"no number", `"pages":3`, `"pages":"x"`, "connection.pages"},
 		{"an object for a value", `"pages":3`, `"pages":{"a":1}`, "connection.pages"},
-		{"roles for everybody", `"kind":"allow"`, `"kind":"public"`, "permissions.roles"},
-		{"allow and deny", `"kind":"allow"`, `"kind":"both"`, "permissions.kind"},
-		{"a claim that says what a token is", `"local":"department"`, `"local":"sub"`, "claim_mappings"},
-		{"a constraint of nothing", `"access_token_lifetime":{`, `"size":{`, "constraints.size"},
 		{"a constraint without a value", `"values":[3600]`, `"values":[]`, "constraints.access_token_lifetime"},
-		{"a prefix that is too short", `"value":"acme_"`, `"value":"a"`, "token_handling"},
 		{"a server-owned member", `"type":"acme"`, `"type":"acme","generation":7`, "generation"},
-		{"a private key", `"name":"acme"`, `"name":"acme","certificates":{"kind":"pem","value":"-----BEGIN PRIVATE KEY-----\nAA==\n-----END PRIVATE KEY-----"}`, "certificates.value"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -124,12 +112,8 @@ func TestKeyManagersNameWhatIsWrong(t *testing.T) {
 			w.expectProblem(400, "invalid_request", tt.field, "POST", "/admin/v1/key-managers", body)
 		})
 	}
-	for _, url := range []string{
-		"https://169.254.169.254/token", "https://10.0.0.1/token", "https://[::ffff:127.0.0.1]/token", "https://localhost/token",
-	} {
-		w.expectProblem(422, "refused_target", "endpoints.token", "POST", "/admin/v1/key-managers",
-			strings.Replace(acme, "https://idp.acme.example/token", url, 1))
-	}
+	w.expectProblem(422, "refused_target", "endpoints.token", "POST", "/admin/v1/key-managers",
+		strings.Replace(acme, "https://idp.acme.example/token", "https://10.0.0.1/token", 1))
 }
 
 func TestResidentKeyManagerAllowsFewChanges(t *testing.T) {

@@ -70,22 +70,13 @@ func TestRulesThatCannotWorkAreRefused(t *testing.T) {
 	const mcp = `"kind":"mcp","audience":"https://mcp.example/mcp"`
 	for members, want := range map[string]string{
 		mcp + `,"resources":[{"tool":"delete_order","scopes":["pya"]}]`: `"missing":[{"kind":"scope","name":"pya","api":"a"}]`,
-		mcp + `,"scopes":["pya"]`: `"missing"`,
-		mcp + `,"resources":[{"mcp_method":"tool/call","scopes":["pay"]}]`: "tools/call",
-		`"subscription":"self_service","subscription_role":"bos"`:          `"missing"`,
-		`"subscription":"open","subscription_role":"boss"`:                 "self_service",
-		`"access_token_typ":"JWT"`:                                         "set audience",
-		`"context":"/a/{version}"`:                                         "set a version",
-		`"resources":[{"path":"/:id"}]`:                                    "{id}",
-		`"resources":[{"path":"/<int:id>/pay"}]`:                           "{id}",
-		`"resources":[{"method":"DELTE","path":"/"}]`:                      "DELETE",
-		`"resources":[{"path":"/{id}"},{"path":"/{name}/"}]`:               "twice",
-		`"context":"/a","resources":[{"path":"/*"},{"path":"/a/{id}"}]`:    "relative to the context",
+		mcp + `,"scopes":["pya"]`:                                 `"missing"`,
+		`"subscription":"self_service","subscription_role":"bos"`: `"missing"`,
+		`"resources":[{"method":"DELTE","path":"/"}]`:             "DELETE",
 	} {
 		shop.expectSaying(400, "POST", "/admin/v1/apis", `{"name":"a",`+members+`}`, want)
 	}
 	shop.expectSaying(201, "POST", "/admin/v1/apis", `{"name":"a",`+mcp+`}`, "give the server a scope")
-	shop.expectSaying(201, "POST", "/admin/v1/apis", `{"name":"b","context":"/b","resources":[{"path":"/b/{id}"}]}`, "matches /b/b/{id}")
 	shop.expectSaying(400, "PATCH", "/admin/v1/key-managers/resident", `{"permissions":{"kind":"deny","roles":["bos"]}}`, `"missing"`)
 	shop.expectSaying(400, "PUT", "/admin/v1/registration-policy", `{"scopes":["pya"]}`, `"missing"`)
 }

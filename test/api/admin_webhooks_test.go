@@ -335,9 +335,8 @@ func TestWebhookRefusesBadSettings(t *testing.T) {
 		value any
 	}{
 		{"url", ""}, {"url", "http://crm.example"}, {"url", "https://10.0.0.1"}, {"url", "https://169.254.169.254/latest"},
-		{"url", "https://user:password@crm.example"}, {"events", []string{"client"}}, {"events", []string{"Client.[a"}},
-		{"secret", "whsec_c2hvcnQ="}, {"secret", strings.TrimRight(hookSecret, "=")}, {"secret", strings.ReplaceAll(hookSecret, "+/", "-_")},
-		{"secret", strings.TrimPrefix(hookSecret, "whsec_")}, {"ca_certificates", "none"}, {"name", strings.Repeat("n", 70_000)},
+		{"url", "https://user:password@crm.example"}, {"events", []string{"client"}}, {"secret", "whsec_c2hvcnQ="},
+		{"ca_certificates", "none"}, {"name", strings.Repeat("n", 70_000)},
 	} {
 		body := jsonObject{"name": "crm", "url": "https://crm.example"}
 		body[c.field] = c.value

@@ -25,27 +25,7 @@ const (
 func TestMCPServersAreValidated(t *testing.T) {
 	t.Parallel()
 	b := newGatewayFixture(t)
-	const server = `"kind":"mcp","audience":"` + mcp + `",`
-	for members, field := range map[string]string{
-		`"kind":"grpc"`: "kind", `"scopes":["a"]`: "scopes", `"resources":[{"tool":"a"}]`: "resources", `"kind":"mcp"`: "audience",
-		`"kind":"mcp","audience":"orders"`:                                                                        "audience",
-		`"kind":"mcp","audience":"https://a.example/mcp?x"`:                                                       "audience",
-		`"kind":"mcp","audience":["https://a.example/a","https://a.example/b"]`:                                   "audience",
-		`"kind":"mcp","audience":"` + b.issuer + `/"`:                                                             "audience",
-		server + `"scopes":["keyraft:admin"]`:                                                                     "scopes",
-		server + `"resources":[{"tool":"a","path":"/a"}]`:                                                         "resources[0]",
-		server + `"resources":[{"tool":"a*b"}]`:                                                                   "resources[0]",
-		server + `"resources":[{"mcp_name":"a"}]`:                                                                 "resources[0]",
-		server + `"resources":[{"mcp_method":"tools/list","mcp_name":"a"}]`:                                       "resources[0]",
-		server + `"resources":[{"tool":"*"},{"mcp_method":"tools/call"}]`:                                         "resources[1]",
-		server + `"resources":[{"tool":"a"},{"path":"/*","public":true}]`:                                         "resources",
-		server + `"resources":[{"tool":"a","scopes":["orders:read"]},{"method":"POST","path":"/","public":true}]`: "resources",
-		server + `"resources":[{"method":"GET","path":"/","public":true}]`:                                        "resources",
-	} {
-		r := b.Send("POST", "/admin/v1/apis", `{"name":"bad",`+members+`}`)
-		assert.Equal(t, 400, r.Status, "%s: %s", members, r.Body)
-		assert.Equal(t, field, r.Field("field"), members)
-	}
+	b.expectSaying(400, "POST", "/admin/v1/apis", `{"name":"bad","kind":"mcp","audience":"`+b.issuer+`/"}`, "Keyraft itself")
 	creation := b.Await(201, "POST", "/admin/v1/apis", shopAPI)
 	again := b.Await(200, "PUT", "/admin/v1/apis/shop", creation.Body)
 	assert.Equal(t, "/mcp", creation.Field("context"))

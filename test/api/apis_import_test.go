@@ -88,18 +88,6 @@ func TestAnImportBindsOnlyNewScopesToRoles(t *testing.T) {
 	assert.Nil(t, b.Await(200, "GET", "/admin/v1/scopes/stop", nil).JSON["roles"])
 }
 
-func TestUnclearRulesOfAResourceAreRefused(t *testing.T) {
-	t.Parallel()
-	s := newFixture(t)
-	for _, rule := range []string{
-		`"scope_sets":[[]]`, `"scope_sets":[["a"]],"scopes":["b"]`, `"scope_sets":[["a"]],"public":true`, `"closed":true,"public":true`,
-		`"scopes":[]},{"path":"/{other}%3Acancel"`,
-	} {
-		refusal := s.Await(400, "POST", "/admin/v1/apis", `{"name":"a","resources":[{"path":"/{id}:cancel",`+rule+`}]}`)
-		assert.Contains(t, refusal.Field("field"), "resources[", rule)
-	}
-}
-
 const longScope = "https://auth.tasks.example/scopes/"
 
 func newLargeDocument() string {

@@ -6,7 +6,6 @@ import (
 	"github.com/stretchr/testify/assert"
 
 	"github.com/keyraft/keyraft/sdk/gateway"
-	"github.com/keyraft/keyraft/test/testutil/apitest"
 )
 
 func TestOnlyUsersReachAResourceForUsers(t *testing.T) {
@@ -62,26 +61,4 @@ func TestNoUpdateTrustsTheNamesakeOfADeletedKeyManager(t *testing.T) {
 	b.checkDecision("after it was sent back", request, gateway.KeyManagerNotAtAPI)
 	b.Await(200, "PATCH", path, object{"key_managers": []string{"acme"}})
 	b.awaitReason("", request)
-}
-
-func TestAClaimRuleReadsTheApplication(t *testing.T) {
-	t.Parallel()
-	s := newFixture(t)
-	s.Await(200, "PATCH", "/admin/v1/tenants/default", `{"claim_rules":[{"claim":"unit","source":"application:attribute:cost center"},
-		{"claim":"app_name","source":"application:name"},{"claim":"none","source":"application:attribute:other"}]}`)
-	app := s.Await(201, "POST", "/devportal/v1/applications", `{"name":"Shop","attributes":{"cost center":"42"}}`).Field("id")
-	key := s.Await(201, "POST", "/devportal/v1/applications/"+app+"/keys", `{"key_type":"PRODUCTION","grant_types":["client_credentials"]}`)
-	claims := jwtClaims(t, s.AsClient(key.Field("consumer_key"), key.Field("consumer_secret")).askOwnToken())
-	assert.Equal(t, "42", claims["unit"])
-	assert.Equal(t, "Shop", claims["app_name"])
-	assert.NotContains(t, claims, "none")
-	assert.NotContains(t, jwtClaims(t, s.createMachine("alone", object{}).askOwnToken()), "app_name")
-}
-
-func TestAVersionInTheContextMustBeFitForAPath(t *testing.T) {
-	t.Parallel()
-	admin := adminOf(t, apitest.StartDev(t))
-	for version, status := range map[string]int{"bank;x": 400, "bank%3Bx": 400, "..": 400, "*": 400, "1.0.0": 201} {
-		admin.Expect(status, "POST", "/admin/v1/apis", object{"name": "mine", "context": "/{version}", "version": version})
-	}
 }

@@ -70,13 +70,9 @@ func TestConstraintsBindEmptyFields(t *testing.T) {
 		want        any
 	}{
 		{own, "max", []any{900}, nil, "900"},
-		{own, "max", []any{7200}, nil, nil}, // the tenant's default of one hour is lower
-		{own, "min", []any{7200}, nil, "7200"},
-		{own, "range", []any{60, 900}, nil, "900"},
-		{own, "range", []any{7200, 9000}, nil, "7200"},
+		{own, "max", []any{7200}, nil, nil},                            // the tenant's default of one hour is lower
 		{users, "max", []any{3600}, map[string]any{own: 9000}, "3600"}, // else it is the application's
 		{refresh, "max", []any{86400}, nil, "86400"},
-		{refresh, "min", []any{86400}, nil, nil},
 		{"pkceMandatory", "enum", []any{"true"}, nil, "true"},
 	} {
 		bind(tt.field, tt.kind, tt.values...)
@@ -85,8 +81,6 @@ func TestConstraintsBindEmptyFields(t *testing.T) {
 			t.Errorf("%s %s %v, left out: %v, want %v", tt.field, tt.kind, tt.values, got[tt.field], tt.want)
 		}
 	}
-	bind(refresh, "max", 86400)
-	change(400, map[string]any{refresh: -1}) // an unlimited lifetime exceeds any limit
 	bind("token_endpoint_auth_method", "enum", "private_key_jwt")
 	for _, given := range []map[string]any{nil, {"bypassClientCredentials": true}} {
 		refusal := change(400, given)

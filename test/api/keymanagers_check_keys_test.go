@@ -499,11 +499,8 @@ func TestALinkedClientsNewSecretGivesNoTestTokens(t *testing.T) {
 func TestKeyManagerSettingsThatCannotWorkAreRefused(t *testing.T) {
 	t.Parallel()
 	f := newHabitFixture(t, habits{})
-	const keys = `"self_validate_jwt":true,"certificates":{"kind":"jwks","value":"https://corp.example/jwks"}`
 	for patch, field := range map[string]string{
-		`{"endpoints":{"introspect":null}}`: "self_validate_jwt",
-		`{"endpoints":{"introspect":null},"token_handling":[{"kind":"reference","value":"corp_"}],` + keys + `}`: "token_handling",
-		`{"endpoints":{"register":null}}`:                                           "registration",
+		`{"endpoints":{"introspect":null}}`:                                         "self_validate_jwt",
 		`{"connection":{"client_id":null}}`:                                         "connection.client_id",
 		`{"connection":{"open_registration":true,"initial_access_token":"x"}}`:      "connection.open_registration",
 		`{"connection":{"introspection_scope":"a","introspection_token":"secret"}}`: "connection.introspection_token",

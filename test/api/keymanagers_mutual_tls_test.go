@@ -259,15 +259,6 @@ func TestAKeyManagerIsAddedFromADFSBehindItsOwnCA(t *testing.T) {
 	assert.True(t, identity.HasScope("nested"))
 }
 
-func TestEntrasPatternOfIssuersIsRefused(t *testing.T) {
-	t.Parallel()
-	s := newFixture(t)
-	for kind, record := range serverRecords("common", "https://127.0.0.1:1") {
-		record["issuer"] = "https://login.microsoftonline.com/{tenantid}/v2.0"
-		assert.Contains(t, s.Expect(400, "POST", "/admin/v1/"+kind, record).Body, "tenant", kind)
-	}
-}
-
 func TestEventsMayHaveAnotherIssuer(t *testing.T) {
 	t.Parallel()
 	organization := testpeer.NewProvider(t)

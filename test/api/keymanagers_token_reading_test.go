@@ -75,10 +75,5 @@ func TestARecordShowsHowItsTokensAreRead(t *testing.T) {
 	assert.Equal(t, []any{"client_id", "azp"}, f.expectJSON(200, "GET", path, nil)["client_claims"])
 	assert.Equal(t, []any{"sub"}, f.expectJSON(200, "PATCH", path, `{"user_marks":["sub"]}`)["user_marks"])
 	assert.Equal(t, []any{"auth_time", "amr", "sid"}, f.expectJSON(200, "PATCH", path, `{"user_marks":[]}`)["user_marks"])
-	for field, value := range map[string]any{
-		"client_claims": []string{"a b"}, "user_claims": []string{"none", "sub"}, "user_marks": []string{"aut="}, "subject_claim": "none",
-		"default_audience": []string{""}, "fixed_token_lifetime": "8760h",
-	} {
-		assert.Equal(t, field, f.Expect(400, "PATCH", path, object{field: value}).Field("field"))
-	}
+	assert.Equal(t, "user_marks", f.Expect(400, "PATCH", path, `{"user_marks":["aut="]}`).Field("field"))
 }

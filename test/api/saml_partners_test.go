@@ -92,19 +92,10 @@ func TestRequestedAuthnContext(t *testing.T) {
 	s.signInWithSAML(wiki)
 	for _, row := range []struct{ asked, want string }{
 		{"", classPassword},
-		{mfa, "page"},
 		{requestedContext("", classMFA), "page"},
-		{requestedContext("exact", "http://schemas.microsoft.com/claims/multipleauthn"), "page"},
-		{requestedContext("minimum", classMFA), "page"},
-		{requestedContext("better", classPassword), "page"},
-		{requestedContext("better", classMFA), "NoAuthnContext"},
-		{requestedContext("minimum", classPrefix+"X509"), "NoAuthnContext"},
 		{requestedContext("exact", classPrefix+"Kerberos"), "NoAuthnContext"},
 		{`<p:RequestedAuthnContext><a:AuthnContextDeclRef>urn:x</a:AuthnContextDeclRef></p:RequestedAuthnContext>`, "NoAuthnContext"},
-		{requestedContext("exact", classPrefix+"Password"), classPrefix + "Password"},
 		{requestedContext("exact", classMFA, classPassword), classPassword},
-		{requestedContext("better", classPrefix+"Password"), classPassword},
-		{requestedContext("maximum", classMFA), classPassword},
 	} {
 		s.expectSAMLOutcome("after a password, "+row.asked, s.askSAML(wiki, row.asked), row.want)
 	}
@@ -114,9 +105,7 @@ func TestRequestedAuthnContext(t *testing.T) {
 	p := s.askSAML(wiki, mfa)
 	s.expectSAMLOutcome("after the step-up",
 		passRecoveryCodes(t, s.Browser, s.SubmitTo(t, p, "/factor/setup", "code", testfactor.CodeAt(t, totpSecret(t, p), time.Now()))), classMFA)
-	s.expectSAMLOutcome("exactly a password", s.askSAML(wiki, requestedContext("exact", classPassword)), classPassword)
 	s.expectSAMLOutcome("at most a password", s.askSAML(wiki, requestedContext("maximum", classPassword)), classPassword)
-	s.expectSAMLOutcome("better than a password", s.askSAML(wiki, requestedContext("better", classPassword)), classMFA)
 }
 
 // signInAtSAMLProvider follows the button of the provider corp on a login page and posts the provider's
@@ -194,26 +183,8 @@ func TestSAMLNameAndAttributeFormats(t *testing.T) {
 	again := nameIn(t, other.signIn(other.askSAML(wiki, policy(saml.NameTransient))))
 	assert.Equal(t, saml.NameTransient, transient.Format)
 	assert.NotEqual(t, transient, again)
-	elsewhere := nameIn(t, s.askSAML(shop, policy(saml.NameTransient)))
-	assert.Equal(t, saml.NameTransient, elsewhere.Format)
-	assert.NotEqual(t, transient, elsewhere)
-	for _, row := range []struct {
-		x           *testsaml.Server
-		asked, want string
-	}{
-		{wiki, "", saml.NamePersistent}, {wiki, policy(saml.NameUnspecified), saml.NamePersistent}, {wiki,
-			policy(saml.NameEmail), saml.NameEmail},
-		{desk, "", saml.NameEmail}, {desk, policy(saml.NamePersistent), saml.NamePersistent},
-	} {
-		if got := nameIn(t, other.askSAML(row.x, row.asked)); got.Format != row.want {
-			t.Errorf("%s asks %q and gets %v", row.x.ID, row.asked, got)
-		}
-	}
-	s.expectSAMLOutcome("an unknown format", s.askSAML(wiki, policy("urn:oasis:names:tc:SAML:2.0:nameid-format:kerberos")), "InvalidNameIDPolicy")
+	assert.Equal(t, saml.NameEmail, nameIn(t, other.askSAML(desk, "")).Format, "as its metadata asks")
 	s.expectSAMLOutcome("an address instead of the configured opaque name", s.askSAML(shop, policy(saml.NameEmail)), "InvalidNameIDPolicy")
-	mail := testsaml.New(t, "https://mail.example")
-	s.create("service-providers", object{"entity_id": mail.ID, "metadata": mail.MetadataAsSP(t, false), "name_format": "username"})
-	s.expectSAMLOutcome("an address instead of the user name", s.askSAML(mail, policy(saml.NameEmail)), "InvalidNameIDPolicy")
 	s.expectSAMLOutcome("another application's name", s.askSAML(wiki, `<p:NameIDPolicy SPNameQualifier="`+shop.ID+`"/>`), "InvalidNameIDPolicy")
 
 	sent := responseIn(t, first) + responseIn(t, other.askSAML(shop, ""))

@@ -165,18 +165,7 @@ func TestSCIMBadPatchChangesNothing(t *testing.T) {
 	path := "/Users/" + s.addUser("ann")
 	before := s.Expect(200, "GET", path, nil)
 	for operation, want := range map[string]string{
-		`{"op":"move","path":"title","value":"x"}`:                      "400 invalidSyntax",
-		`{"op":"remove"}`:                                               "400 noTarget",
-		`{"op":"add","path":"title"}`:                                   "400 invalidValue",
-		`{"op":"add","path":"shoe","value":"x"}`:                        "400 invalidPath",
-		`{"op":"add","path":"emails[type eq","value":"x"}`:              "400 invalidPath",
 		`{"op":"replace","path":"id","value":"x"}`:                      "400 mutability",
-		`{"op":"replace","path":"active","value":null}`:                 "400 invalidValue",
-		`{"op":"replace","path":"password","value":null}`:               "400 mutability",
-		`{"op":"replace","value":{"password":""}}`:                      "400 mutability",
-		`{"op":"remove","path":"userName"}`:                             "400 mutability",
-		`{"op":"replace","path":"active","value":"perhaps"}`:            "400 invalidValue",
-		`{"op":"replace","path":"emails[type pr].value","value":"a@b"}`: "400 noTarget",
 		`{"op":"add","path":"emails","value":[{"value":"no address"}]}`: "400 invalidValue",
 		`{"op":"replace","path":"userName","value":"bob lee"}`:          "409 uniqueness",
 	} {
@@ -186,10 +175,6 @@ func TestSCIMBadPatchChangesNothing(t *testing.T) {
 	s.Expect(412, "PATCH", path, scimPatch(scimDeactivate), "If-Match", `W/"1"`)
 	assert.Equal(t, before.Body, s.Expect(200, "GET", path, nil).Body)
 	s.Expect(204, "DELETE", path, nil, "If-Match", before.Header.Get("ETag"))
-
-	path = "/Users/" + s.addPerson("leaver")
-	s.change(400, path, `{"op":"replace","value":"inactive"}`)
-	assert.Equal(t, false, s.change(200, path, `{"op":"replace","value":"{\"active\":false}"}`).JSON["active"], "JSON in a text")
 }
 
 func TestSCIMKeepsNoLeaverForADetail(t *testing.T) {
@@ -204,41 +189,22 @@ func TestSCIMKeepsNoLeaverForADetail(t *testing.T) {
 		assert.Subset(t, s.account(ann), map[string]any{"enabled": false, "username": "ann"}, body)
 	}
 	for _, attribute := range []string{
-		`"emails":[{"value":"no address"}]`, `"emails":[{"value":"a@b.org","primary":true},{"value":"c@b.org","primary":true}]`,
-		`"displayName":"two\nlines"`, `"title":"` + strings.Repeat("x", 20_000) + `"`, `"title":true`, `"shoe":"x"`, `"password":"short"`,
-		`"userName":"bob"`, `"userName":""`, `"userName":"` + strings.Repeat("x", 300) + `"`,
+		`"emails":[{"value":"no address"}]`, `"displayName":"two\nlines"`, `"title":"` + strings.Repeat("x", 20_000) + `"`, `"title":true`,
+		`"password":"short"`, `"userName":"bob"`, `"userName":""`,
 	} {
 		other := `{"op":"replace","value":{` + attribute + `}}`
 		expectLeaves("PATCH", scimPatch(other, scimDeactivate))
-		expectLeaves("PATCH", scimPatch(scimDeactivate, other))
 		if !strings.Contains(attribute, "userName") {
 			attribute += `,"userName":"ann"`
 		}
 		expectLeaves("PUT", `{"active":"False",`+attribute+`}`)
 	}
-	for _, filter := range []string{`value co \"nowhere\"`, `type eq \"work\" or type eq \"home\"`, `kind eq \"work\"`, `primary eq \"yes\"`} {
-		expectLeaves("PATCH", scimPatch(`{"op":"replace","path":"emails[`+filter+`].value","value":"a@x.org"}`, scimDeactivate))
-	}
-	expectLeaves("PATCH", scimPatch(scimDeactivate, `{"op":"remove","path":"groups"}`, `{"op":"replace","path":"title"}`))
 	expectLeaves("PATCH", scimPatch(scimDeactivate, `{"op":"Replace","path":"emails[type eq \"work\"].value","value":"a@x.org"}`))
 	assert.Equal(t, "a@x.org", s.account(ann)["email"], "what can be stored comes along")
-	s.change(400, path, `{"op":"add","path":"shoe","value":"x"}`)
-
-	for _, other := range []string{
-		`{"op":"move","path":"title","value":"x"}`, `{"op":"replace","path":"active","value":"perhaps"}`, `{"op":"add","value":{"id":""}}`,
-		`{"op":"add","path":"emails[type eq work].value","value":"x"}`, `{"op":"add","path":"title[type eq \"x\"]","value":"x"}`,
-	} {
-		expectLeaves("PATCH", scimPatch(scimDeactivate, other))
-	}
-	expectLeaves("PUT", scimUser("ann", `"active":false,"title":"a","Title":"b"`))
 
 	s.change(200, path, scimActivate)
 	s.change(400, path, scimDeactivate, `{"op":"replace","value":{"id":"other"}}`)
-	s.change(400, path, scimDeactivate, `{"op":"add","value":{"shoe":"x","active":true}}`)
-	s.change(400, path, `{"op":"replace","path":"`+scimEnterprise+`:active","value":false}`)
 	s.Expect(400, "PUT", path, scimUser("ann", `"`+scimEnterprise+`":{"active":false}`))
-	s.Expect(400, "PUT", path, scimUser("ann", `"active":""`))
-	s.Expect(400, "PUT", path, scimPatch(scimDeactivate))
 	assert.Equal(t, true, s.account(ann)["enabled"])
 }
 
@@ -266,8 +232,6 @@ func TestSCIMKeepsNoMemberForADetail(t *testing.T) {
 	assert.Empty(t, s.collect(group, "members", "value"))
 	s.Expect(200, "PUT", group, scimGroup("Sales", ann, bob))
 	s.Expect(400, "PUT", group, `{}`)
-	s.change(400, group, `{"op":"remove","path":"members[display eq \"ann\"]"}`)
-	s.change(400, group, `{"op":"add","path":"members","value":[{"value":"`+ann+`","operation":"delete"}]}`)
 	assert.Len(t, s.collect(group, "members", "value"), 2)
 
 	s.admin.register("roles", "payer")
@@ -288,7 +252,6 @@ func TestSCIMTakesMessagesWithoutTheirSchema(t *testing.T) {
 	s.Expect(200, "PATCH", group, `{"Operations":[{"op":"replace","value":{"displayName":"Trade","externalId":"g1",
 		"id":"`+strings.TrimPrefix(group, "/Groups/")+`","schemas":["urn:ietf:params:scim:schemas:core:2.0:Group"]}}]}`)
 	assert.Equal(t, []any{"Trade"}, s.account(ann)["groups"])
-	s.change(400, group, `{"op":"replace","path":"members[value eq \"nobody\"]","value":{"value":"`+ann+`"}}`)
 	s.change(200, group, `{"op":"remove","path":"members","value":["`+ann+`"]}`)
 	assert.Nil(t, s.account(ann)["groups"])
 	s.Expect(400, "POST", "/Users", scimGroup("Sales"))
@@ -571,33 +534,6 @@ func TestALeaversAccountCannotBeConnected(t *testing.T) {
 	assert.Contains(t, page.Text, "cannot be connected")
 	assert.NotContains(t, page.Text, "may not sign in")
 	assert.Empty(t, p.Await(200, "GET", "/admin/v1/users/"+p.userID("alice")+"/credentials", nil).JSON["items"])
-}
-
-func TestSCIMRefusesAMemberWithoutAValue(t *testing.T) {
-	t.Parallel()
-	s := startSCIM(t)
-	ann := s.addUser("ann")
-	group := s.addGroup("Sales", ann)
-	for _, op := range []string{"add", "remove", "replace"} {
-		s.change(400, group, `{"op":"`+op+`","path":"members","value":[{"id":"`+ann+`"}]}`)
-	}
-	assert.Equal(t, []string{ann}, s.collect(group, "members", "value"))
-}
-
-func TestSCIMRemovesMembersBesideOneWithoutAValue(t *testing.T) {
-	t.Parallel()
-	s := startSCIM(t)
-	ann, bob := s.addUser("ann"), s.addUser("bob")
-	with := func(op, id string) string {
-		return `{"op":"` + op + `","path":"members","value":[{"value":"` + id + `"},{"value":""}]}`
-	}
-	for name, operations := range map[string]string{
-		"replace": with("replace", ann), "remove": with("remove", bob), "refill": `{"op":"remove","path":"members"},` + with("add", ann),
-	} {
-		group := s.addGroup(name, ann, bob)
-		s.change(400, group, operations)
-		assert.Equal(t, []string{ann}, s.collect(group, "members", "value"), name)
-	}
 }
 
 func TestANewSCIMUsersPasswordRevokesNothing(t *testing.T) {

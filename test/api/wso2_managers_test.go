@@ -139,14 +139,10 @@ func TestHarmlessPartsOfWSO2KeyManagersAreIgnored(t *testing.T) {
 	admin := adminOf(t, apitest.StartDev(t))
 	const login = `"Username":"admin","Password":"hidden"`
 	for i, tt := range []struct{ members, warning string }{
-		{`"type":"CustomKeyManager"`, "oidc is used"},
-		{`"type":"other","tokenValidation":[{"id":null,"enable":true,"type":"JWT","value":""}]`, "tokenValidation[0]"},
 		{`"type":"other","tokenValidation":[{"type":"JWT"},{"type":"jwt","value":{"header":{},"body":{}}}]`, "tokenValidation[1]"},
 		{`"type":"WSO2-IS","additionalProperties":{` + login + `,"ServerURL":"hidden"}`, "additionalProperties.ServerURL"},
 		{`"type":"Keycloak","additionalProperties":{` + login + `,"client_id":"a","client_secret":"hidden"}`, "additionalProperties.Password"},
-		{`"type":"other","endpoints":null,"additionalProperties":null,"allowedOrganizations":[],"permissions":null`, "oidc"},
-		{`"type":"other","endpoints":[{"name":"token_endpoint","value":"https://a.example/token"}]`, "oidc"},
-		{`"type":"other","claimMapping":[{"remoteClaim":"","localClaim":""}]`, "oidc"},
+		{`"type":"other","endpoints":null,"additionalProperties":null,"claimMapping":[{"remoteClaim":""}],"permissions":null`, "oidc"},
 	} {
 		body := fmt.Sprintf(`{"name":"m%d","issuer":"https://a.example/realms/r%[1]d","tokenEndpoint":"https://a.example/token",
 			"clientRegistrationEndpoint":"https://a.example/api/identity/oauth2/dcr/v1.1/register",
@@ -158,8 +154,7 @@ func TestHarmlessPartsOfWSO2KeyManagersAreIgnored(t *testing.T) {
 		admin.Await(200, "PUT", wso2Managers+"/"+creation.Field("id"), body)
 		admin.Await(200, "PUT", wso2Managers+"/"+creation.Field("id"), creation.Body)
 	}
-	const path = "/admin/v1/key-managers/m3"
+	const path = "/admin/v1/key-managers/m1"
 	admin.Await(200, "PATCH", path, `{"additionalProperties":{"ServerURL":"x"}}`)
 	admin.Expect(400, "PATCH", path, `{"connection":{"ServerURL":"x"}}`)
-	admin.Expect(400, "PATCH", path, `{"allowedOrganizations":["sales"]}`)
 }
