@@ -78,6 +78,18 @@ func TestTheLoopbackPortIsFree(t *testing.T) {
 	}
 }
 
+func TestATenantAllowsOnlySchemesOfApps(t *testing.T) {
+	t.Parallel()
+	assert.NoError(t, CheckRedirectSchemes([]string{"cursor", "vscode-insiders"}))
+	for name, scheme := range map[string]string{
+		"a browser runs it": "javascript", "a browser runs it in any case": "JavaScript", "a browser shows it": "data",
+		"it opens local files": "file", "the code would leave the device": "http", "it opens another address": "intent",
+		"it has the slashes of a URL": "cursor://", "it is a wildcard": "*", "it is empty": "",
+	} {
+		assert.ErrorContains(t, CheckRedirectSchemes([]string{"cursor", scheme}), "redirect_schemes: ", name)
+	}
+}
+
 // TestRedirectURIsAtRegistration checks which redirect URIs can be registered.
 func TestRedirectURIsAtRegistration(t *testing.T) {
 	t.Parallel()

@@ -217,3 +217,36 @@ func TestTokensAreReadAsTheRecordSays(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyAccessTokensPassAmongAServersJWTs(t *testing.T) {
+	t.Parallel()
+	const access, client = `"azp":"web","scp":["read"]`, `"azp":"shop"`
+	for _, tt := range []struct {
+		name, typ, claims string
+		isAccessToken     bool
+	}{
+		{"Keycloak's access token may have a nonce", "JWT", access + `,"typ":"Bearer","nonce":"n"`, true},
+		{"a scope does not outweigh the word ID", "JWT", access + `,"typ":"ID"`, false},
+		{"nor the word Refresh", "JWT", access + `,"typ":"Refresh"`, false},
+		{"nor the word Logout", "JWT", access + `,"typ":"Logout"`, false},
+		{"nor the header of a logout token", "logout+jwt", access, false},
+		{"nor the parameters of a request object", "JWT", access + `,"response_type":"code","client_id":"web"`, false},
+		{"the header may say that it is an access token", "at+jwt", access + `,"client_id":"web"`, true},
+		{"Keycloak's links in mails have tokens of their own", "JWT", client + `,"typ":"reset-credentials"`, false},
+		{"only an ID token has a hash", "JWT", `"at_hash":"x"`, false},
+		{"a nonce without a scope makes an ID token", "JWT", client + `,"nonce":"n"`, false},
+		{"so does Auth0's nickname", "JWT", `"nickname":"bob","sid":"s"`, false},
+		{"so does a profile without a client", "JWT", `"email":"a@b.c","name":"x"`, false},
+		{"so does a login that is addressed to its client", "JWT", client + `,"aud":"shop","auth_time":1,"sid":"s"`, false},
+		{"it may name that client in client_id", "JWT", `"aud":["x","c"],"client_id":"c","nonce":"n"`, false},
+		{"a user's token for somebody else needs no scope", "JWT", client + `,"aud":"account","auth_time":1`, true},
+		{"nor does a machine's token", "JWT", client + `,"gty":"client-credentials"`, true},
+	} {
+		_, err := habit{typ: tt.typ, jwt: `{"iss":"https://corp.example","sub":"bob","iat":900,"exp":1500,` + tt.claims + `}`}.read(t)
+		if tt.isAccessToken {
+			assert.NoError(t, err, tt.name)
+		} else if assert.Error(t, err, tt.name) {
+			assert.Equal(t, gateway.WrongType, gateway.ReasonOfCheck(err), tt.name)
+		}
+	}
+}

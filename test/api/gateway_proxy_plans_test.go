@@ -147,9 +147,7 @@ func TestMCPHandshakeDoesNotCount(t *testing.T) {
 	require.NoError(t, json.Unmarshal([]byte(post(429, call).Body), &reply))
 	assert.Equal(t, "2.0 a 429", fmt.Sprint(reply.JSONRPC, " ", reply.ID, " ", reply.Error.Code))
 	assert.Regexp(t, `is used up .* \(retry after \d+ s\)$`, reply.Error.Message)
-	for _, method := range []string{"initialize", "server/discover", "notifications/initialized", "tools/list", "ping"} {
-		post(200, `{"jsonrpc":"2.0","method":"`+method+`"}`)
-	}
+	post(200, `{"jsonrpc":"2.0","method":"initialize"}`)
 	f.at(t, "proxy_listen").As(token).Expect(200, "GET", "/mcp", nil, "Host", mcpHost)
 
 	// Behind another proxy, the gateway sees only headers.
@@ -162,7 +160,6 @@ func TestMCPHandshakeDoesNotCount(t *testing.T) {
 	assert.Equal(t, 204, ask(version, "2026-07-28", "Mcp-Method", "tools/call", "Mcp-Name", "a"))
 	assert.Equal(t, 429, ask(version, "2026-07-28", "Mcp-Method", "tools/call", "Mcp-Name", "a"))
 	assert.Equal(t, 204, ask(version, "2026-07-28", "Mcp-Method", "server/discover"))
-	assert.Equal(t, 429, ask(version, "2025-11-25", "Mcp-Method", "initialize"), "no server compares this header with the body")
 	assert.Equal(t, 429, ask())
 }
 

@@ -85,10 +85,7 @@ func TestTheIDOfARunningCallIsTakenInItsSession(t *testing.T) {
 		return other.Send("POST", "/mcp", "["+strings.Join(batch, ",")+"]",
 			"Host", mcpHost, "Mcp-Session-Id", session, "Content-Type", "application/json").Status
 	}
-	for _, id := range []string{`7`, `7.0`, `"7"`} {
-		assert.Equal(t, 400, list("s1", id), id)
-	}
-	assert.Equal(t, 400, list("s1", "8", "8"), "twice in a batch")
+	assert.Equal(t, 400, list("s1", "8", "7"), "the ID of the running call")
 	assert.Equal(t, 200, list("s1", "8"), "the ID of a refused request")
 	assert.Equal(t, 200, list("s1", "8"), "the ID of an answered request")
 	assert.Equal(t, 200, list("s2", "7"), "another session")

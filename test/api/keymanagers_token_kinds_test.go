@@ -23,31 +23,8 @@ func TestGatewayAcceptsOnlyAccessTokensOfAKeyManager(t *testing.T) {
 	b := newGatewayFixture(t)
 	acme := b.partners["acme"]
 	b.awaitReason("", gateway.Request{Token: acme.Token("k1", nil)})
-	for name, tt := range map[string]struct {
-		claims map[string]any
-		want   gateway.Reason
-	}{
-		"Keycloak access token":    {map[string]any{"claim typ": "Bearer", "azp": "web", "nonce": "n"}, ""},
-		"Keycloak ID token":        {map[string]any{"claim typ": "ID", "azp": "web"}, gateway.WrongType},
-		"Keycloak refresh token":   {map[string]any{"claim typ": "Refresh"}, gateway.WrongType},
-		"Keycloak logout token":    {map[string]any{"claim typ": "Logout"}, gateway.WrongType},
-		"ID token of a code":       {map[string]any{"scp": nil, "azp": nil, "at_hash": "x"}, gateway.WrongType},
-		"ID token with a nonce":    {map[string]any{"scp": nil, "nonce": "n"}, gateway.WrongType},
-		"ID token of Auth0":        {map[string]any{"scp": nil, "azp": nil, "nickname": "bob", "sid": "s"}, gateway.WrongType},
-		"ID token without a nonce": {map[string]any{"scp": nil, "aud": "shop", "auth_time": 1, "sid": "s"}, gateway.WrongType},
-		"ID token with client_id": {object{
-			"scp": nil, "azp": nil, "aud": []string{"x", "c"}, "client_id": "c", "nonce": "n",
-		}, gateway.WrongType},
-		"ID token with a profile":    {map[string]any{"scp": nil, "azp": nil, "email": "a@b.c", "name": "x"}, gateway.WrongType},
-		"Keycloak action token":      {map[string]any{"scp": nil, "claim typ": "reset-credentials"}, gateway.WrongType},
-		"user token without scope":   {map[string]any{"scp": nil, "aud": "account", "auth_time": 1}, ""},
-		"access token of a machine":  {map[string]any{"scp": nil, "gty": "client-credentials"}, ""},
-		"access token by its header": {map[string]any{"typ": "at+jwt", "client_id": "web"}, ""},
-		"logout token":               {map[string]any{"typ": "logout+jwt"}, gateway.WrongType},
-		"request object":             {map[string]any{"response_type": "code", "client_id": "web"}, gateway.WrongType},
-	} {
-		b.checkDecision(name, gateway.Request{Token: acme.Token("k1", tt.claims)}, tt.want)
-	}
+	b.checkDecision("an ID token", gateway.Request{Token: acme.Token("k1", object{"claim typ": "ID"})}, gateway.WrongType)
+	b.checkDecision("a logout token", gateway.Request{Token: acme.Token("k1", object{"typ": "logout+jwt"})}, gateway.WrongType)
 	b.patch("key-managers/acme", 200, `{"access_token_marks":["azpacr"]}`)
 	b.awaitReason("", gateway.Request{Token: acme.Token("k1", object{"scp": nil, "aud": "shop", "azpacr": "1"})})
 	b.checkDecision("without the record's mark", gateway.Request{Token: acme.Token("k1", nil)}, gateway.WrongType)
