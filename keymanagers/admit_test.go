@@ -88,6 +88,7 @@ func TestRecordsAreChecked(t *testing.T) {
 		b.PutKeyManager(nil, recordWith(t, `id:1 name:"acme" issuer:"https://acme.example" token_handling{kind:"reference" value:"acme_"}`))
 	})
 	const onlyKeys = `endpoints{jwks:"https://corp.example/jwks"}`
+	const entra = `issuer:"https://login.microsoftonline.com/{tenantid}/v2.0"`
 	const github = `issuer:"https://token.actions.githubusercontent.com"`
 	for _, tt := range []struct{ name, fields, want string }{
 		{"the record of this table is valid", ``, ""},
@@ -96,7 +97,7 @@ func TestRecordsAreChecked(t *testing.T) {
 		{"the name all stands for every key manager", `name:"all"`, "name"},
 
 		{"an issuer has no space", `issuer:"a b"`, "issuer"},
-		{"an issuer is not Entra's pattern", `issuer:"https://login.microsoftonline.com/{tenantid}/v2.0"`, "issuer"},
+		{"an issuer is not Entra's pattern", entra, "issuer"},
 		{"an issuer is listed once", `further_issuers:"https://corp.example"`, "further_issuers"},
 		{"an issuer is not our own", `issuer:"` + ownIssuer + `"`, "taken issuer"},
 		{"nor that of a tenant which may come", `issuer:"` + ownIssuer + `/t/new"`, "taken issuer"},
@@ -155,6 +156,7 @@ func TestRecordsAreChecked(t *testing.T) {
 	} {
 		assert.Equal(t, tt.want, refusedField(t, r.PrepareRecord(v, nil, recordWith(t, tt.fields))), tt.name)
 	}
+	assert.ErrorContains(t, r.PrepareRecord(v, nil, recordWith(t, entra)), "your tenant's ID")
 }
 
 func TestConstraintsBindADevelopersSettings(t *testing.T) {

@@ -39,6 +39,7 @@ func TestWhoGetsATokenForAnAudience(t *testing.T) {
 		{"a sandbox key needs a sandbox", nil, sandboxKey, "", openAudience, &APIRefusal{API: "news", Verdict: subscription.NoSandbox}},
 		{"an exchanged token has the subscription of its first client", active(), approved(), "production", audience, nil},
 		{"it has that client's block too", blocked, approved(), "production", openAudience, blockedAt("news")},
+		{"another first client lifts no block", blocked, key(), "lone", openAudience, blockedAt("news")},
 		{"any block counts for a token that names no client", blocked, approved(), subscription.ForeignRootClient(corpID, ""), openAudience,
 			blockedAt("news")},
 		{"a child agent stays within the resources of its parent", nil, asChild(approved()), "", openAudience, ErrExceedsGrant},

@@ -194,7 +194,8 @@ func TestNamesFromASourceStandForNoOtherRecord(t *testing.T) {
 	} {
 		token := newToken(t, v, tt.rules)
 		token.User = &state.User{
-			Tenant: tenantID, Id: "u3", Username: tt.username, Groups: []string{"auditor", "x/finance", "x/trade"}, Scim: &state.ScimUser{Source: "hr"},
+			Tenant: tenantID, Id: "u3", Username: tt.username, Groups: []string{"auditor", "x/finance", "x/trade"},
+			Scim: &state.ScimUser{Source: "hr"},
 		}
 		assert.JSONEq(t, tt.want, claimOf(t, token, "x"), tt.name)
 	}

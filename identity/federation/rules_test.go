@@ -27,6 +27,7 @@ func TestProviderSettingsAreChecked(t *testing.T) {
 	t.Parallel()
 	type provider = state.IdentityProvider
 	const own, document = "https://sts.example", "https://corp.example/metadata"
+	const entra = "https://login.microsoftonline.com/{tenantid}/v2.0"
 	broker := &Broker{cfg: Config{Outbound: outbound.New(outbound.Config{})}}
 	for _, tt := range []struct {
 		name   string
@@ -39,7 +40,7 @@ func TestProviderSettingsAreChecked(t *testing.T) {
 		{"a name is more than dots", &provider{Name: ".."}, "name"},
 		{"there are only two kinds", &provider{Kind: "ldap"}, "kind"},
 		{"the issuer is not our own", &provider{Issuer: own}, "issuer"},
-		{"the issuer is not Entra's pattern", &provider{Issuer: "https://login.microsoftonline.com/{tenantid}/v2.0"}, "issuer"},
+		{"the issuer is not Entra's pattern", &provider{Issuer: entra}, "issuer"},
 		{"the issuer is no private address", &provider{Issuer: "https://10.0.0.1"}, "issuer"},
 		{"the scope includes openid", &provider{ClientId: "us", Scope: "profile"}, "scope"},
 		{"only SAML has metadata", &provider{ClientId: "us", MetadataUri: document}, "metadata"},
@@ -57,6 +58,7 @@ func TestProviderSettingsAreChecked(t *testing.T) {
 		proto.Merge(p, tt.change)
 		assert.Equal(t, tt.want, refusedField(t, broker.CheckProvider(p, own)), tt.name)
 	}
+	assert.ErrorContains(t, broker.CheckProvider(&provider{Name: "corp", Kind: KindOIDC, Issuer: entra}, own), "your tenant's ID")
 }
 
 func TestSAMLApplicationSettingsAreChecked(t *testing.T) {
