@@ -7,8 +7,8 @@ export GOFLAGS
 export CGO_ENABLED = 0
 VERSION  ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
 LDFLAGS  := -s -w -X main.buildVersion=$(VERSION)
-# Tests start the program that "make build" has linked. go vet is part of "make lint".
-GOTEST   = KEYRAFT_BIN="$(CURDIR)/bin/keyraft" $(GO) test -vet=off
+# go vet is part of "make lint". If a target needs "build", its tests start that program. Otherwise a test that needs one builds it.
+GOTEST   = $(if $(filter build,$^),KEYRAFT_BIN="$(CURDIR)/bin/keyraft") $(GO) test -vet=off
 
 .DEFAULT_GOAL := help
 .PHONY: help build run cluster bench performance regions scale test cluster-test race fuzz lint loadtest integrations proxy-latency proxy-cost conformance portal proto admin-client clean
@@ -93,15 +93,18 @@ ifdef AREA
 AREA_TESTS := $(or $(shell tools/area.sh '$(AREA)'),$(error unknown AREA))
 endif
 
-test: PACKAGES = $(filter-out $(shell $(GO) list $(CLUSTER_PACKAGES)),$(shell $(GO) list ./...))
-test: build ## run the quick tests, which need only Go; PACKAGES=./fsm or AREA=saml chooses some, GOFLAGS=-count=1 ignores cached results
+# A run of chosen packages builds only what they need.
+BUILD_FOR_ALL := $(if $(PACKAGES),,build)
+
+test: PACKAGES ?= $(filter-out $(shell $(GO) list $(CLUSTER_PACKAGES)),$(shell $(GO) list ./...))
+test: $(BUILD_FOR_ALL) ## run the quick tests, which need only Go; PACKAGES=./fsm or AREA=saml chooses some, GOFLAGS=-count=1 ignores cached results
 	@$(GOTEST) -timeout 30m -parallel $(PARALLEL) $(if $(AREA),-run '$(AREA_TESTS)' ./test/api,$(PACKAGES))
 
 cluster-test: build ## run the tests of whole clusters, in one process and as real processes
 	$(GOTEST) -timeout 30m -parallel $(PARALLEL) -p 1 $(CLUSTER_PACKAGES)
 
-race: PACKAGES = ./...
-race: build ## run the tests with the race detector (needs a C compiler); PACKAGES=./fsm chooses some
+race: PACKAGES ?= ./...
+race: $(BUILD_FOR_ALL) ## run the tests with the race detector (needs a C compiler); PACKAGES=./fsm chooses some
 	CGO_ENABLED=1 $(GOTEST) -timeout 60m -race $(PACKAGES)
 
 # Seconds for each fuzz function.

@@ -45,7 +45,7 @@ func BenchmarkApplyIssueOpaque(b *testing.B) {
 
 // BenchmarkViewClient measures the hot-path lookup of one client among ten thousand.
 func BenchmarkViewClient(b *testing.B) {
-	n := newEmptyNode(b)
+	n := newDiskNode(b)
 	n.must(bootstrap())
 	for i := range 20 {
 		cmds := make([]command.Command, 500)

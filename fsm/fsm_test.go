@@ -164,7 +164,8 @@ func TestTheObserverSeesEachPositionInOrder(t *testing.T) {
 
 func TestOpenCleansUpAnInterruptedRestore(t *testing.T) {
 	t.Parallel()
-	n := newBootedNode(t)
+	n := newDiskNode(t)
+	n.must(bootstrap())
 	require.NoError(t, n.Close())
 	require.NoError(t, os.MkdirAll(filepath.Join(n.dir, storeName(2), "half"), 0o700))
 	require.NoError(t, n.open())

@@ -16,6 +16,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"go.uber.org/goleak"
@@ -90,7 +91,16 @@ func (n *testNode) open() error {
 	return err
 }
 
+// newEmptyNode returns a node whose store is in memory.
 func newEmptyNode(t testing.TB) *testNode {
+	t.Helper()
+	o := smallStoreOptions()
+	o.FS = vfs.NewMem()
+	return openNodeIn(t, t.TempDir(), o)
+}
+
+// newDiskNode returns an empty node for a test that looks at its files.
+func newDiskNode(t testing.TB) *testNode {
 	t.Helper()
 	return openNodeIn(t, t.TempDir(), smallStoreOptions())
 }

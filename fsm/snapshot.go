@@ -15,6 +15,9 @@ import (
 	"github.com/keyraft/keyraft/storage"
 )
 
+// snapshotBuffer is the size of the buffer for reading or writing a snapshot, in bytes.
+const snapshotBuffer = 256 << 10
+
 // The snapshot stream: a fixed header, every row of every table in key order,
 // a trailer with the count and a checksum over all that came before.
 //
@@ -165,7 +168,7 @@ func newChecksumWriter(w io.Writer) *checksumWriter {
 	if err != nil {
 		panic(err) // the key has 32 bytes
 	}
-	return &checksumWriter{w: bufio.NewWriterSize(w, 256<<10), sum: sum}
+	return &checksumWriter{w: bufio.NewWriterSize(w, snapshotBuffer), sum: sum}
 }
 
 func (s *checksumWriter) Write(p []byte) (int, error) {
@@ -201,7 +204,7 @@ func newReader(r io.Reader) (*reader, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &reader{r: bufio.NewReaderSize(r, 256<<10), sum: sum}
+	s := &reader{r: bufio.NewReaderSize(r, snapshotBuffer), sum: sum}
 	head, err := s.readBytes(nil, len(snapMagic)+4)
 	if err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package fsm
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/binary"
 	"errors"
@@ -10,7 +11,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -126,14 +126,6 @@ func fillTables(n *testNode) {
 	n.mustStartChild("planner", "helper")
 }
 
-// openMemoryNode returns a node with an in-memory store, for tests that restore many times.
-func openMemoryNode(t testing.TB) *testNode {
-	t.Helper()
-	o := smallStoreOptions()
-	o.FS = vfs.NewMem()
-	return openNodeIn(t, t.TempDir(), o)
-}
-
 // blockBoundaries returns the offsets between the blocks of a snapshot stream, and the tables it contains.
 func blockBoundaries(t *testing.T, stream []byte) (ends []int, seen map[byte]bool) {
 	t.Helper()
@@ -171,7 +163,7 @@ func TestEveryTableIsInTheSnapshot(t *testing.T) {
 // former state. Both nodes must then behave the same.
 func TestSnapshotRoundTrip(t *testing.T) {
 	t.Parallel()
-	a, b := newFilledNode(t), newEmptyNode(t)
+	a, b := newFilledNode(t), newDiskNode(t)
 	b.must(bootstrap())
 	b.must(&command.PutClient{Client: client("only here")})
 	b.must(&command.PutGateway{Gateway: &state.Gateway{Id: "g2", Credential: digest("g2")}})
@@ -215,17 +207,23 @@ func TestSnapshotRoundTrip(t *testing.T) {
 func TestDamagedSnapshotsChangeNothing(t *testing.T) {
 	t.Parallel()
 	stream := newFilledNode(t).snapshot()
+	buffer := bufio.NewReaderSize(nil, snapshotBuffer) // or each call would allocate one
+	inspect := func(stream []byte) error {
+		buffer.Reset(bytes.NewReader(stream))
+		_, _, err := InspectSnapshot(buffer)
+		return err
+	}
 	for i := range stream {
-		if _, _, err := InspectSnapshot(bytes.NewReader(stream[:i])); !errors.Is(err, ErrSnapshot) {
+		if err := inspect(stream[:i]); !errors.Is(err, ErrSnapshot) {
 			t.Fatalf("cut at %d of %d: %v", i, len(stream), err)
 		}
 		bad := bytes.Clone(stream)
 		bad[i] ^= 0x10
-		if _, _, err := InspectSnapshot(bytes.NewReader(bad)); !errors.Is(err, ErrSnapshot) {
+		if err := inspect(bad); !errors.Is(err, ErrSnapshot) {
 			t.Fatalf("flipped at %d of %d: %v", i, len(stream), err)
 		}
 	}
-	n := openMemoryNode(t)
+	n := newEmptyNode(t)
 	n.must(bootstrap())
 	view, dump := n.View(), n.dump()
 	refuse := func(what string, at int, bad []byte) {
@@ -277,7 +275,7 @@ func TestForgedSnapshotsAreRejected(t *testing.T) {
 	t.Parallel()
 	a := newFilledNode(t)
 	rows, good := a.rows(), headerOf(a.View())
-	n := openMemoryNode(t)
+	n := newEmptyNode(t)
 	n.must(bootstrap())
 	before := n.dump()
 	for name, change := range map[string]func(h *Header, rows [][2][]byte) [][2][]byte{
@@ -447,7 +445,7 @@ func TestFirstVersionOpens(t *testing.T) {
 // writeFirstVersion makes the files that TestFirstVersionOpens reads, once.
 func writeFirstVersion(t *testing.T, dir string) {
 	t.Helper()
-	n := newEmptyNode(t)
+	n := newDiskNode(t)
 	var log []byte
 	n.record = func(data []byte) {
 		log = binary.BigEndian.AppendUint32(log, uint32(len(data)))

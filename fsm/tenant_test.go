@@ -182,7 +182,7 @@ func TestNothingIsLeftOfATenant(t *testing.T) {
 		}
 		t.Run(g.name, func(t *testing.T) {
 			t.Parallel()
-			n := openMemoryNode(t)
+			n := newEmptyNode(t)
 			for _, name := range append(strings.Fields(g.after), g.name) {
 				n.applyOne(forTenantAcme(byName[name].make)) // one of them is a refusal
 			}
@@ -216,7 +216,7 @@ func TestNothingIsWrittenIntoADeletedTenant(t *testing.T) {
 			continue
 		}
 		for _, isErased := range []bool{false, true} {
-			n := openMemoryNode(t)
+			n := newEmptyNode(t)
 			n.must(bootstrap())
 			n.must(&command.PutTenant{Tenant: &state.Tenant{Id: "acme"}})
 			n.must(&command.DeleteTenant{Id: "acme"})

@@ -10,7 +10,6 @@ import (
 
 	"github.com/keyraft/keyraft/cluster"
 	"github.com/keyraft/keyraft/cluster/space"
-	"github.com/keyraft/keyraft/docs"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/grants"
 	"github.com/keyraft/keyraft/httpapi"
@@ -46,7 +45,7 @@ func (s *Server) buildHTTP() error {
 	finder := svc.newCallerFinder()
 	web, err := portal.New(portal.Deps{
 		View: svc.View, Pipeline: svc.Pipeline, Clients: svc.Clients, Keys: svc.SigningKeys, Sealer: svc.Sealer, Revoker: svc.Revoker,
-		Now: s.cfg.Now, Operator: finder.LookupAdminToken, Origins: s.nodeOrigins, Files: webportal.Files(), OpenAPI: docs.OpenAPI,
+		Now: s.cfg.Now, Operator: finder.LookupAdminToken, Origins: s.nodeOrigins, Files: webportal.Files(),
 		Propose: svc.Propose, SignedIn: svc.auditTokenSignIn, OffersSignUp: svc.Mail.OffersSignUp,
 	})
 	if err != nil {

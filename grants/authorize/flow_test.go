@@ -22,7 +22,6 @@ import (
 	"github.com/keyraft/keyraft/internal/oauth"
 	"github.com/keyraft/keyraft/test/testutil/testnode"
 	"github.com/keyraft/keyraft/test/testutil/testserver"
-	"github.com/keyraft/keyraft/tokens"
 )
 
 const (
@@ -51,9 +50,7 @@ func newTestEnv(t testing.TB) *testEnv {
 	w := &testEnv{Node: n, t: t}
 	w.svc = must(testserver.Assemble(n, testserver.Config{Now: n.Now, Fetch: w.fetch}))(t)
 	for _, alg := range []string{"ES256", "RS256"} {
-		row, err := tokens.NewSigningKey(n.Ring, "default", alg)
-		require.NoError(t, err)
-		n.MustPropose(t, &command.PutSigningKey{Key: row})
+		must(w.svc.SigningKeys.EnsureKey(t.Context(), "default", alg))(t)
 	}
 	for _, id := range []string{"spa", "other"} {
 		n.MustPropose(t, &command.PutClient{Client: &state.Client{

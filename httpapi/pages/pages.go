@@ -90,7 +90,7 @@ func Routes(d Deps) ([]httpapi.Route, error) {
 		d.Factors, d.Resets, d.Pending, d.Federation, d.Realms, d.Mail, d.LogoutTickets) {
 		return nil, errors.New("pages: every field of Deps is required")
 	}
-	render, err := newRenderer()
+	render, err := loadRenderer()
 	if err != nil {
 		return nil, err
 	}

@@ -13,6 +13,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/valyala/fasthttp"
 
@@ -94,6 +95,9 @@ type asset struct {
 	data []byte
 }
 
+// loadRenderer returns the renderer that the servers of a process share. It must not be changed.
+var loadRenderer = sync.OnceValues(newRenderer)
+
 func newRenderer() (*renderer, error) {
 	kinds := map[string]string{".css": "text/css; charset=utf-8", ".js": "text/javascript; charset=utf-8", ".svg": "image/svg+xml"}
 	catalogues, err := LoadCatalogues()
@@ -142,8 +146,12 @@ func AssetPath(file string) string {
 	return "/assets/" + hashedName(file, data)
 }
 
-// LoadCatalogues returns the texts of the pages in every language.
-func LoadCatalogues() (httpapi.Catalogues, error) {
+// LoadCatalogues returns the texts of the pages in every language. All callers share them, and must not change them.
+func LoadCatalogues() (httpapi.Catalogues, error) { return sharedCatalogues() }
+
+var sharedCatalogues = sync.OnceValues(parseCatalogues)
+
+func parseCatalogues() (httpapi.Catalogues, error) {
 	catalogues := httpapi.Catalogues{}
 	for _, lang := range i18n.Languages() {
 		data, err := files.ReadFile("catalogue/" + lang + ".json")

@@ -111,7 +111,7 @@ func hostileApprovalPage(hostile string) *approvalPage {
 
 func renderTestPage(t *testing.T, lang, name string, model any) (string, *fasthttp.RequestCtx) {
 	t.Helper()
-	r, err := newRenderer()
+	r, err := loadRenderer()
 	require.NoError(t, err)
 	n := testnode.New(t, testnode.Options{})
 	n.MustPropose(t, &command.PutTenant{
@@ -151,7 +151,7 @@ func TestPagesEscape(t *testing.T) {
 // missing.
 func TestCataloguesHoldExactlyTheUsedKeys(t *testing.T) {
 	t.Parallel()
-	r, err := newRenderer()
+	r, err := loadRenderer()
 	require.NoError(t, err)
 	var used []string
 	err = fs.WalkDir(files, "templates", func(at string, d fs.DirEntry, err error) error {
@@ -221,7 +221,7 @@ func TestOriginIsDerivedFromAURI(t *testing.T) {
 // refer only to existing assets.
 func TestAssetsExistAndHaveAMediaType(t *testing.T) {
 	t.Parallel()
-	r, err := newRenderer()
+	r, err := loadRenderer()
 	require.NoError(t, err)
 	kinds := map[string]string{
 		"style.css": "text/css; charset=utf-8", "submit.js": "text/javascript; charset=utf-8", "icon.svg": "image/svg+xml",

@@ -17,6 +17,7 @@ import (
 	"github.com/valyala/fasthttp"
 	"go.yaml.in/yaml/v4"
 
+	"github.com/keyraft/keyraft/docs"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/internal/oauth"
@@ -31,7 +32,7 @@ type files struct {
 // file is a static response that is built and compressed on first use.
 type file struct {
 	kind    string
-	build   func() ([]byte, error) // nil if data is already set
+	build   func() ([]byte, error)
 	once    sync.Once
 	data    []byte
 	gzipped []byte
@@ -40,10 +41,8 @@ type file struct {
 
 func (f *file) prepareOnce() error {
 	f.once.Do(func() {
-		if f.build != nil {
-			if f.data, f.err = f.build(); f.err != nil {
-				return
-			}
+		if f.data, f.err = f.build(); f.err != nil {
+			return
 		}
 		var out bytes.Buffer
 		w, _ := gzip.NewWriterLevel(&out, gzip.BestCompression) // cannot fail: the level is valid
@@ -98,15 +97,11 @@ func loadFiles(from fs.FS) (*files, error) {
 		return nil, err
 	}
 	for _, e := range entries {
-		data, err := fs.ReadFile(from, path.Join("assets", e.Name()))
-		if err != nil {
-			return nil, err
-		}
 		kind, ok := kinds[path.Ext(e.Name())]
 		if !ok {
 			return nil, fmt.Errorf("asset %s of the portal: no media type is known for it", e.Name())
 		}
-		out.assets[e.Name()] = &file{kind: kind, data: data}
+		out.assets[e.Name()] = &file{kind: kind, build: func() ([]byte, error) { return fs.ReadFile(from, path.Join("assets", e.Name())) }}
 	}
 	return out, nil
 }
@@ -122,12 +117,15 @@ func (p *Portal) handleAsset(c *fasthttp.RequestCtx, _ *state.View) error {
 
 // handleOpenAPI handles GET /openapi.json, the OpenAPI document for the API explorer and client generators.
 func (p *Portal) handleOpenAPI(c *fasthttp.RequestCtx, _ *state.View) error {
-	return p.api.serveFile(c, "public, max-age=300") // short, because it changes when the node is upgraded
+	return openAPI.serveFile(c, "public, max-age=300") // short, because it changes when the node is upgraded
 }
 
-func asJSON(text []byte) ([]byte, error) {
+// openAPI is the OpenAPI document as JSON. The servers of a process share it, because the conversion is slow.
+var openAPI = &file{kind: "application/json", build: convertOpenAPI}
+
+func convertOpenAPI() ([]byte, error) {
 	var doc map[string]any
-	if err := yaml.Unmarshal(text, &doc); err != nil {
+	if err := yaml.Unmarshal(docs.OpenAPI, &doc); err != nil {
 		return nil, fmt.Errorf("parse the OpenAPI document: %w", err)
 	}
 	return json.Marshal(doc)

@@ -49,29 +49,25 @@ type Deps struct {
 	Origins func(v *state.View) []string
 	// Files holds the built assets: index.html and the files that it references.
 	Files fs.FS
-	// OpenAPI is the OpenAPI specification of all routes, as YAML.
-	OpenAPI []byte
 }
 
 // Portal serves the web portal's files and session endpoints.
 type Portal struct {
 	Deps
 	files *files
-	api   *file // the OpenAPI document as JSON
 }
 
 // New validates d, loads the built assets and returns the Portal.
 func New(d Deps) (*Portal, error) {
 	if validation.AnyNil(d.View, d.Propose, d.Pipeline, d.Clients, d.Keys, d.Sealer, d.Revoker, d.Now, d.Operator, d.Origins, d.Files,
-		d.OpenAPI, d.OffersSignUp) {
+		d.OffersSignUp) {
 		return nil, errors.New("portal: every field of Deps is required")
 	}
 	files, err := loadFiles(d.Files)
 	if err != nil {
 		return nil, err
 	}
-	api := &file{kind: "application/json", build: func() ([]byte, error) { return asJSON(d.OpenAPI) }}
-	return &Portal{d, files, api}, nil
+	return &Portal{d, files}, nil
 }
 
 // Routes returns the portal's routes.

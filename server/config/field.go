@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 )
 
@@ -58,8 +59,11 @@ type schema struct {
 	sections map[string]string // help text by section key
 }
 
-func serverSchema() schema  { return newSchema(reflect.TypeFor[Config](), "KEYRAFT_") }
-func gatewaySchema() schema { return newSchema(reflect.TypeFor[Gateway](), "KEYRAFT_GATEWAY_") }
+// The callers share these schemas, and must not change them.
+var (
+	serverSchema  = sync.OnceValue(func() schema { return newSchema(reflect.TypeFor[Config](), "KEYRAFT_") })
+	gatewaySchema = sync.OnceValue(func() schema { return newSchema(reflect.TypeFor[Gateway](), "KEYRAFT_GATEWAY_") })
+)
 
 func newSchema(t reflect.Type, envPrefix string) schema {
 	s := schema{sections: map[string]string{}}

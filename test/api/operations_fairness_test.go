@@ -14,12 +14,14 @@ import (
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/server"
 	"github.com/keyraft/keyraft/test/testutil/apitest"
+	"github.com/keyraft/keyraft/test/testutil/testsuite"
 )
 
 // TestOthersDontWaitForAFlood checks that other clients get tokens while wrong passwords fill the
 // hashing queue. The test compares completion order, not durations: the tokens must arrive before the flood
 // ends. It uses real hashes, and runs alone, so that no other test delays the tokens.
 func TestOthersDontWaitForAFlood(t *testing.T) {
+	testsuite.Join(t, "timing")
 	node := apitest.StartWith(t, map[string]string{"dev": "true"}, func(c *server.Config) { c.PasswordCost = seal.PasswordCost{} })
 	s := &fixture{Client: *adminOf(t, node), node: node}
 	s.Await(200, "PATCH", "/admin/v1/tenants/default", `{"grant_types":["password","client_credentials","authorization_code"]}`)
@@ -53,13 +55,30 @@ func TestOthersDontWaitForAFlood(t *testing.T) {
 	all.Wait()
 }
 
+// costliestHash has the most rounds that an imported password hash may have.
+const costliestHash = "$pbkdf2-sha512$i=1500000$cTh2SjBzVHpLcDJnTjV5WHcxYUJjQT09$" +
+	"EsOuw7ramTBkvwsjHDaEi8q+mAusRJmj55eK0NiesYXOFVgu4/m7popL05lDm4vSxnwpcVHu+GVz8MJ8mA/fDA"
+
+func TestTheCostOfAnImportedHashIsBounded(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	s.create("users", map[string]any{"username": "dear", "password_hash": costliestHash})
+	for _, dearer := range []string{"i=1500001", "i=99999999999"} {
+		body := `{"username":"dearer","password_hash":"` + strings.Replace(costliestHash, "i=1500000", dearer, 1) + `"}`
+		status, text := statusAndBody(s.Send("POST", "/admin/v1/users", body))
+		assert.Equal(t, 400, status, "a hash of %s", dearer)
+		assert.Contains(t, text, "password_hash", "a hash of %s", dearer)
+		assert.Contains(t, text, "1500000", "a hash of %s", dearer)
+	}
+}
+
 // TestAFloodDelaysItsOwnTenant floods one tenant with guesses against the most expensive allowed hash. Logins at
 // another tenant must finish before the flood ends.
 func TestAFloodDelaysItsOwnTenant(t *testing.T) {
+	testsuite.Join(t, "timing")
 	t.Parallel()
 	s := newFixture(t)
 	s.createAcme()
-	const rounds = "i=1500000"
 	client := func(tenant, at string) string {
 		s.Await(200, "PATCH", "/admin/v1/tenants/"+tenant, `{"grant_types":["password"]}`)
 		client := s.Await(201, "POST", at+"/admin/v1/clients", `{"client_id":"legacy","grant_types":["password"],"scope":"read","skip_consent":true}`).JSON
@@ -70,15 +89,7 @@ func TestAFloodDelaysItsOwnTenant(t *testing.T) {
 	login := "grant_type=password&username=alice&password=" + url.QueryEscape(phrase)
 	s.As(other).Await(200, "POST", "/t/acme/oauth2/token", login) // its keys are there
 
-	hash := "$pbkdf2-sha512$" + rounds + "$cTh2SjBzVHpLcDJnTjV5WHcxYUJjQT09$EsOuw7ramTBkvwsjHDaEi8q+mAusRJmj55eK0NiesYXOFVgu4/m7popL05lDm4vSxnwpcVHu+GVz8MJ8mA/fDA"
-	s.create("users", map[string]any{"username": "dear", "password_hash": hash})
-	for _, dearer := range []string{"i=1500001", "i=99999999999"} {
-		body := `{"username":"dearer","password_hash":"` + strings.Replace(hash, rounds, dearer, 1) + `"}`
-		status, text := statusAndBody(s.Send("POST", "/admin/v1/users", body))
-		assert.Equal(t, 400, status, "a hash of %s", dearer)
-		assert.Contains(t, text, "password_hash", "a hash of %s", dearer)
-		assert.Contains(t, text, "1500000", "a hash of %s", dearer)
-	}
+	s.create("users", map[string]any{"username": "dear", "password_hash": costliestHash})
 
 	const flood = 8
 	var answered atomic.Int64

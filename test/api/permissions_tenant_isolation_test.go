@@ -247,7 +247,7 @@ func sameResponse(a, b Response, names ...string) bool {
 		}
 		return volatileValues.ReplaceAllString(s, "?")
 	}
-	return a.Status == b.Status && text(a.Body) == text(b.Body)
+	return a.Status == b.Status && (a.Body == b.Body || text(a.Body) == text(b.Body))
 }
 
 // TestSameResponseIgnoresOrderOfNames guards the comparison above, because its names come from a map.

@@ -22,3 +22,11 @@ func TestKeysDifferAndShareTheirPrimes(t *testing.T) {
 	assert.Len(t, moduli, keys)
 	assert.LessOrEqual(t, len(primes), keys+2, "%d", keys)
 }
+
+func TestKnownPrimesArePrime(t *testing.T) {
+	for bits, known := range knownPrimes {
+		for _, k := range known {
+			assert.True(t, expandPrime(k, bits).ProbablyPrime(0), "%d of %d bits", k, bits)
+		}
+	}
+}

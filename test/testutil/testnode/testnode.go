@@ -16,11 +16,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2/vfs"
+
 	"github.com/keyraft/keyraft/fsm"
 	"github.com/keyraft/keyraft/fsm/command"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/internal/crypto/seal"
 	"github.com/keyraft/keyraft/internal/net/member"
+	"github.com/keyraft/keyraft/storage"
 	"github.com/keyraft/keyraft/tenants/audit"
 	"github.com/keyraft/keyraft/tenants/authz"
 	"github.com/keyraft/keyraft/tokens"
@@ -61,8 +64,8 @@ type Node struct {
 	mu   sync.Mutex // serializes Apply
 }
 
-// New bootstraps a node in a temporary folder and closes it when the test ends. The test fails if the state
-// machine halts.
+// New bootstraps a node and closes it when the test ends. The test fails if the state machine halts. The store
+// is in memory, except in a benchmark.
 func New(t testing.TB, opts Options) *Node {
 	t.Helper()
 	ring, err := seal.NewKeyring(seal.GenerateKey())
@@ -71,8 +74,12 @@ func New(t testing.TB, opts Options) *Node {
 	}
 	n := &Node{Ring: ring, opts: opts}
 	n.Clock.Store(time.Date(2026, 11, 24, 12, 0, 0, 0, time.UTC).UnixMilli())
+	store := storage.Options{FS: vfs.NewMem()}
+	if _, isBenchmark := t.(*testing.B); isBenchmark {
+		store.FS = vfs.Default
+	}
 	n.FSM, err = fsm.Open(fsm.Config{
-		Dir: t.TempDir(), Logger: slog.New(slog.DiscardHandler), Observe: opts.Observe,
+		Dir: t.TempDir(), Storage: store, Logger: slog.New(slog.DiscardHandler), Observe: opts.Observe,
 		Halt: func(err error) { n.Halted.Store(true); t.Errorf("the state machine halted: %v", err) },
 	})
 	if err != nil {

@@ -92,11 +92,13 @@ func (f connectorField) isText() bool { return f.Kind != "flag" && f.Kind != "nu
 // connect reads the server's OpenAPI document. It describes the members that this very server accepts.
 func connect(ctx context.Context, call Caller) (*cluster, error) {
 	c := &cluster{call: call, applications: map[string]applicationList{}, admins: map[string]bool{}}
-	var doc struct{ Components struct{ Schemas schemas } }
-	if err := c.get(ctx, "/openapi.json", &doc); err != nil {
+	answer, err := call(ctx, Request{Method: http.MethodGet, Path: "/openapi.json"})
+	if err == nil {
+		c.schemas, err = parseSchemas(answer.Body)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("read the description of the API: %w", err)
 	}
-	c.schemas = doc.Components.Schemas
 	for _, k := range kinds {
 		if c.schemas[k.schema] == nil {
 			return nil, fmt.Errorf("the server's API does not describe the kind %s; use the program of the server's version", k.name)

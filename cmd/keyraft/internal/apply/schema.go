@@ -7,27 +7,29 @@ import (
 	"slices"
 	"strings"
 	"unicode/utf8"
+
+	jsonv2 "github.com/go-json-experiment/json"
 )
 
 // schema is the part of an OpenAPI 3.0 Schema Object that this package uses.
 type schema struct {
-	Ref         string `json:"$ref"`
-	Type        string
-	Format      string
-	Description string
-	Properties  map[string]*schema
-	Additional  additionalMembers `json:"additionalProperties"`
-	Required    []string
-	Items       *schema
-	OneOf       []*schema
-	AllOf       []*schema
-	Enum        []any
-	Minimum     *float64
-	Maximum     *float64
-	MaxLength   int
-	MaxItems    int
-	ReadOnly    bool
-	WriteOnly   bool
+	Ref         string             `json:"$ref"`
+	Type        string             `json:"type"`
+	Format      string             `json:"format"`
+	Description string             `json:"description"`
+	Properties  map[string]*schema `json:"properties"`
+	Additional  additionalMembers  `json:"additionalProperties"`
+	Required    []string           `json:"required"`
+	Items       *schema            `json:"items"`
+	OneOf       []*schema          `json:"oneOf"`
+	AllOf       []*schema          `json:"allOf"`
+	Enum        []any              `json:"enum"`
+	Minimum     *float64           `json:"minimum"`
+	Maximum     *float64           `json:"maximum"`
+	MaxLength   int                `json:"maxLength"`
+	MaxItems    int                `json:"maxItems"`
+	ReadOnly    bool               `json:"readOnly"`
+	WriteOnly   bool               `json:"writeOnly"`
 
 	storesText bool // the server stores a number or a boolean as a text
 }
@@ -40,7 +42,7 @@ func (a *additionalMembers) UnmarshalJSON(data []byte) error {
 	if data[0] != '{' {
 		return nil
 	}
-	return json.Unmarshal(data, &a.values)
+	return jsonv2.Unmarshal(data, &a.values)
 }
 
 func (s *schema) isReadOnly() bool {
@@ -58,6 +60,17 @@ func (s *schema) isDuration() bool {
 
 // schemas holds the named schemas of the server's OpenAPI document.
 type schemas map[string]*schema
+
+// parseSchemas reads the schemas of an OpenAPI document in JSON. encoding/json would take several times as long.
+func parseSchemas(document []byte) (schemas, error) {
+	var doc struct {
+		Components struct {
+			Schemas schemas `json:"schemas"`
+		} `json:"components"`
+	}
+	err := jsonv2.Unmarshal(document, &doc)
+	return doc.Components.Schemas, err
+}
 
 // resolve follows references. It returns an empty schema, which accepts everything, for nil.
 func (all schemas) resolve(s *schema) *schema {
