@@ -1,5 +1,0 @@
-//go:build race
-
-package oauthapi_test
-
-const raceEnabled = true
