@@ -121,7 +121,7 @@ func TestWhenAPutDeactivates(t *testing.T) {
 		body := decode(t, `{"userName":"ann",`+tt.members+`}`)
 		doc, err := Users.parseResource(body)
 		assert.ErrorIs(t, err, tt.refusal, tt.name)
-		assert.Equal(t, tt.want, Users.findEnding(body, doc) != nil, tt.name)
+		assert.Equal(t, tt.want, Users.findLossOfAccess(body, doc) != nil, tt.name)
 	}
 }
 
