@@ -425,3 +425,22 @@ func TestADevelopersAudienceDoesNotOutliveItsOpenAPI(t *testing.T) {
 		assert.Equal(t, isVisible, answer.JSON["active"], audience)
 	}
 }
+
+func TestARetiredVersionKeepsNoSubscriberOfTheNewOneFromItsAudience(t *testing.T) {
+	t.Parallel()
+	s := newFixture(t)
+	for _, name := range []string{"v1", "v2"} {
+		s.create("apis", object{"name": name, "audience": mcp})
+	}
+	moved, blocked, other := s.createMachine("moved", object{}), s.createMachine("blocked", object{}), s.createMachine("other", object{})
+	s.create("subscriptions", object{"api": "v2", "client_id": "moved"})
+	s.create("subscriptions", object{"api": "v2", "client_id": "blocked"})
+	s.create("subscriptions", object{"api": "v1", "client_id": "blocked", "state": "blocked"})
+	moved.expectAudience("invalid_target", "resource", mcp)
+
+	s.patch("apis/v1", 200, `{"enabled":false}`)
+	moved.expectAudience(mcp, "resource", mcp)
+	blocked.expectAudience("invalid_target", "resource", mcp)
+	s.patch("apis/v2", 200, `{"subscription":"open"}`)
+	other.expectAudience("invalid_target", "resource", mcp)
+}
