@@ -61,7 +61,8 @@ func formatDelivery(raw json.RawMessage) string {
 	var s struct {
 		Lag, Pending int64
 		More         bool   `json:"more_pending"`
-		FailingSince int64  `json:"failing_since"`
+		FailedAt     int64  `json:"failed_at"`
+		DeliveredAt  int64  `json:"delivered_at"`
 		LastError    string `json:"last_error"`
 	}
 	if json.Unmarshal(raw, &s) != nil || s.Pending == 0 && !s.More {
@@ -71,7 +72,7 @@ func formatDelivery(raw json.RawMessage) string {
 	if s.More {
 		text = "at least " + text
 	}
-	if s.FailingSince != 0 {
+	if s.LastError != "" && s.FailedAt >= s.DeliveredAt { // also if that failure has disabled the webhook
 		text += ": " + oneLine(s.LastError)
 	}
 	return text

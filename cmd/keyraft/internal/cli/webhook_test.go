@@ -4,9 +4,13 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+
+	"github.com/keyraft/keyraft/test/testutil/apitest"
+	"github.com/keyraft/keyraft/test/testutil/testwait"
 )
 
 func TestWebhookCommands(t *testing.T) {
@@ -28,4 +32,17 @@ func TestWebhookCommands(t *testing.T) {
 	e.line(0, "webhook rotate-secret crm --keep 0 --secret-file "+own).says("replaced the secret")
 	receiver.Close()
 	e.line(1, "webhook test crm").says("connection refused")
+}
+
+func TestWebhookListSaysWhyAWebhookWasDisabled(t *testing.T) {
+	t.Parallel()
+	o := apitest.StartDev(t).Admin(t)
+	receiver := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusGone) }))
+	defer receiver.Close()
+	o.Expect(201, "POST", "/admin/v1/webhooks", `{"name":"crm","events":["role.*"],"url":"`+receiver.URL+`"}`)
+	o.Expect(201, "POST", "/admin/v1/roles", `{"name":"clerk"}`)
+	testwait.Until(t, "the failure is stored", func() bool {
+		return strings.Contains(o.Send("GET", "/admin/v1/webhooks/crm", nil).Body, "last_error")
+	})
+	assert.Contains(t, cliCall{args: []string{"webhook", "list"}, env: o.Env()}.run(t).out, "answered 410")
 }
