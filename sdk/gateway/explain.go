@@ -161,7 +161,7 @@ func (g *Gateway) decideSafely(ctx context.Context, r *Request) (e *entry, refus
 	}
 	e, refusal = g.decideRequest(ctx, r)
 	if refusal != nil && refusal.Reason == NoToken && g.TokenSource(r.Tenant, r.API).Off {
-		refusal.Message = "this API accepts only API keys; send yours as its documentation says"
+		refusal.Message = "this resource is closed, or accepts only API keys; if you have one, send it as the API's documentation says"
 	}
 	return e, refusal
 }

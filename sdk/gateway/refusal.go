@@ -161,7 +161,7 @@ func newRefusal(reason Reason) *Refusal {
 	case UnknownResource:
 		r.Status = 403
 		r.Code = codeInvalidRequest
-		r.Message = "the API has no resource with this method and path; check both, and the version, in the catalogue"
+		r.Message = "the API has no resource with this method and path, or has closed it; check them and the version in the catalogue"
 	case BadMCPRequest:
 		r.Status = 403
 		r.Code = codeInvalidRequest
