@@ -20,7 +20,7 @@ type Preview struct {
 }
 
 // placeholderID replaces the client ID in a preview when the ID is yet to be generated.
-const placeholderID = "cAAAAAAAAAAAAAAAA"
+const placeholderID = "cAAAAAAAAAAAA"
 
 // PreviewRegistration reports all problems in reg without storing anything. old is the client to update, or
 // nil for a new client. imported is an optional client secret imported from another server.

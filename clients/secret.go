@@ -85,8 +85,9 @@ func (m generator) bytes(use string) [32]byte {
 }
 
 func (m generator) id() string {
+	// With a colon and a generated secret, it has 57 bytes. Beyond that, base64(1) breaks the line of a Basic header.
 	b := m.bytes("client id")
-	return "c" + base64.RawURLEncoding.EncodeToString(b[:12]) // always starts with a letter
+	return "c" + base64.RawURLEncoding.EncodeToString(b[:9]) // always starts with a letter
 }
 
 // newSecret returns a client secret and the hash record to store. It uses the imported secret in m if there

@@ -78,6 +78,7 @@ type endpoint struct {
 	query            []string // allowed query parameters
 	serve            func(r *request) error
 	formatError      func(error) error // optional
+	errNoToken       error             // optional: the answer to a request with a password, or with no credentials
 }
 
 // keyManagerTimeout limits requests that call a key manager. Unfinished work is reported as pending.
@@ -138,6 +139,9 @@ func (a *api) serve(e *endpoint, c *fasthttp.RequestCtx) error {
 	r := &request{RequestCtx: c, ctx: httpapi.Context(c)}
 	presented, err := access.PresentedToken(c)
 	if err != nil {
+		if scheme, _, _ := strings.Cut(string(c.Request.Header.Peek(fasthttp.HeaderAuthorization)), " "); scheme == "" || scheme == "Basic" {
+			return cmp.Or(e.errNoToken, err)
+		}
 		return err
 	}
 	if r.query, err = httpapi.ParseQuery(c); err != nil {

@@ -12,13 +12,20 @@ import (
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/httpapi/access"
 	"github.com/keyraft/keyraft/httpapi/wso2"
+	"github.com/keyraft/keyraft/internal/oauth"
 )
+
+// errWSO2NeedsToken is for scripts that rely on WSO2's Basic authentication, or on its anonymous catalogue.
+var errWSO2NeedsToken = oauth.InvalidToken.With("this API takes no password and no anonymous calls; " +
+	"get a token with the scope apim:subscribe from /oauth2/token, and send it as: Authorization: Bearer <token>").
+	WithChallenge(httpapi.BearerChallenge)
 
 // wso2Endpoints returns WSO2 API Manager's developer portal API, for tenants with wso2_compatibility.
 func (a *api) wso2Endpoints() []endpoint {
 	all := slices.Concat(a.wso2ApplicationEndpoints(), a.wso2CatalogueEndpoints())
 	for i, e := range all {
 		all[i].formatError, all[i].formerPaths = wso2.AddErrorFields, wso2.FormerPaths(e.path)
+		all[i].errNoToken = errWSO2NeedsToken
 		all[i].serve = func(r *request) error {
 			if !wso2.Enabled(r.view, r.developer.Tenant) {
 				return access.NotFound("the WSO2 API is disabled for this tenant; ask its administrator to enable wso2_compatibility, or use %s", Path)

@@ -304,6 +304,20 @@ func TestTheCDKConstructFindsItsApplicationAgain(t *testing.T) {
 	store.Expect(404, "GET", "/applications/"+id, nil)
 }
 
+func TestAScriptWithoutATokenIsToldHowToGetOne(t *testing.T) {
+	t.Parallel()
+	f := newScriptFixture(t)
+	for _, caller := range []*Client{f.AsClient("admin", phrase), f.As("")} {
+		assert.Contains(t, caller.Expect(401, "GET", "/api/am/devportal/v3/apis", nil).Body, "apim:subscribe from /oauth2/token")
+	}
+}
+
+func TestARegisteredClientsCredentialsFitOneLineOfBase64(t *testing.T) {
+	t.Parallel()
+	client := newScriptFixture(t).AsClient("admin", phrase).Expect(200, "POST", wso2Registration, `{"clientName":"a","grantType":"password"}`)
+	assert.LessOrEqual(t, len(client.Field("clientId")+":"+client.Field("clientSecret")), 57)
+}
+
 func TestAScriptsOwnTokenHasOnlyItsAdministratorsApplications(t *testing.T) {
 	t.Parallel()
 	f := newScriptFixture(t)
