@@ -256,6 +256,9 @@ func TestAPolicyOfWSO2ClosesWhatItCovers(t *testing.T) {
 		"  mediationPolicies: [{name: only_partners, type: IN}]":              "GET /menu: closed to all; POST /*: closed to all",
 		"  apiPolicies: {request: [policyName: addLogMessage], response: []}": open,
 
+		"  apiPolicies: {request: [{policyName: addHeader, parameters: {headerName: X-Source}}]}":    open,
+		"  apiPolicies: {request: [{policyName: addHeader, parameters: {headerName: X-User-Role}}]}": "GET /menu: closed to all; POST /*: closed to all",
+
 		"    - {verb: PUT, target: /a, operationPolicies: {request: [policyName: jwtClaimBasedAccessValidator]}}": open + "; PUT /a: closed to all",
 	} {
 		assert.Equal(t, want, mustConvert(t, project+policies).summarize(), policies)

@@ -16,6 +16,8 @@ var (
 	// descriptiveName matches what holds examples, documentation or the way to the backend. The names in there decide nothing.
 	descriptiveName = regexp.MustCompile(`(?i)example|sample|snippet|\bdocs?\b|documentation|readme|schema|definition|param|response|` +
 		`header|cors|webhook|integration|backend|upstream|endpoint`)
+	// trustedHeader matches the headers from which a backend may learn who calls.
+	trustedHeader = regexp.MustCompile(`(?i)user|tenant|group|client|consumer|caller|account|identity|key|token|secret|jwt|internal`)
 	// pluginList matches the extensions that hold APISIX's plugins by name.
 	pluginList = regexp.MustCompile(`^x-(apisix|adc)-plugins$`)
 	// notableName matches those that are worth a note, but keep nobody out.
@@ -39,8 +41,15 @@ func IsHarmlessKongPlugin(name string) bool { return slices.Contains(harmlessKon
 // IsHarmlessAPISIXPlugin is IsHarmlessKongPlugin for APISIX.
 func IsHarmlessAPISIXPlugin(name string) bool { return slices.Contains(harmlessAPISIXPlugins, name) }
 
+// AdviceOnCORS says what to do in place of another gateway's settings for CORS.
+const AdviceOnCORS = "let the backend, or a proxy in front of the gateway, answer preflights and add the CORS headers"
+
 // noteUnknown reports a member that is not converted.
 func noteUnknown(name string, member value) {
+	if strings.Contains(strings.ToLower(name), "cors") {
+		member.note(fmt.Sprintf("%.100s is not converted, so calls from web pages at other origins fail; %s", name, AdviceOnCORS))
+		return
+	}
 	member.note(fmt.Sprintf("%.100s is not converted; if it limits access, set that limit yourself", name))
 }
 
@@ -197,11 +206,19 @@ func convertKongScopes(list value) (r rule) {
 	return r
 }
 
-// convertPolicies returns what WSO2's policies for requests demand. They are code, so only those that write a log are known.
+// convertPolicies returns what WSO2's policies for requests demand. They are code, so only those that write a log or add a
+// header are known.
 func (c *converter) convertPolicies(at value) rule {
 	all := public
 	add := func(policy value, name string) {
-		if !slices.Contains([]string{"addLogMessage", "log_in_message", "debug_in_flow"}, name) {
+		header := policy.find("parameters", "headerName").prose(maxName)
+		mayGuard := header == "" || restrictingName.MatchString(header) || trustedHeader.MatchString(header) // a caller could now forge it
+		switch _, hasStandIn := c.standIns[name]; {
+		case slices.Contains([]string{"addLogMessage", "log_in_message", "debug_in_flow"}, name):
+		case name == "addHeader" && !mayGuard && !hasStandIn:
+			policy.note(fmt.Sprintf("the policy addHeader is left out, so callers decide what the backend gets in the header %.100q; "+
+				"if it needs that header, let a proxy set it", header))
+		default:
 			all = all.and(policy, c.closeUnlessChecked(name, policy))
 		}
 	}

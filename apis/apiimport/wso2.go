@@ -27,7 +27,7 @@ func (c *converter) convertProject(data value) {
 	c.readProjectSettings(data)
 	c.announce(data.get("name").text())
 	if protocols := data.get("transport").texts(); len(protocols) > 0 && !slices.Contains(protocols, "http") {
-		noteUnknown("transport", data.get("transport"))
+		data.get("transport").note("its transport was only HTTPS; let callers reach the gateway only over TLS")
 	}
 	for _, entry := range data.get("scopes").items() {
 		scope := entry.get("scope").required()

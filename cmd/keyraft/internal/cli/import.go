@@ -178,7 +178,7 @@ from the existing one or was refused.`,
 	}
 	flags.add(cmd)
 	cmd.Flags().StringVar(&options.Host, "host", "", "import only the routes that serve this host")
-	cmd.Flags().StringSliceVar(&options.IgnoredPlugins, "ignore-plugin", nil, "plugins that keep nobody out, so that their routes may open without them")
+	cmd.Flags().StringSliceVar(&options.IgnoredPlugins, "ignore-plugin", nil, "plugins that keep nobody out, so that their routes may open without them; known guards such as jwt are refused")
 	return cmd
 }
 

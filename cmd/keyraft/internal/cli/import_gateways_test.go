@@ -369,7 +369,7 @@ func TestAGatewaysImportTakesNothingOfAnothers(t *testing.T) {
 		{name: orders, url: 'http://billing.internal:8080', routes: [paths: [/billing]]},
 		{name: twin, url: 'http://site.internal:8080', routes: [paths: [/orders]]},
 		{name: stock, url: 'http://stock.internal:8080', routes: [paths: [/stock]]}`)))
-	expectGaps(t, report, map[string][]string{"orders": {"different backend"}, "twin": {"take requests"}, "shop": {"another gateway"}})
+	expectGaps(t, report, map[string][]string{"orders": {"differs in backend"}, "twin": {"take requests"}, "shop": {"another gateway"}})
 	report = s.migrate(1, "kong", s.write(kongFile(gatewayKeys["shop"], `{name: part, url: 'http://site.internal:8080', routes: [paths: [/orders/7]]}`)))
 	expectGaps(t, report, map[string][]string{"part": {"take requests"}})
 	s.expectDoors([]door{{"GET /orders/7", "shop", "orders /7"}, {"GET /billing/7", "", ""}, {"GET /stock/7", "", ""}},
@@ -417,10 +417,141 @@ consumers:` + consumer("office", "group: read") + consumer("sensor", both)
 	s.migrate(0, "kong", s.write(head+consumer("shop", both)+consumer("backoffice", both)+consumer("former", both)))
 	report := s.migrate(1, "kong", s.write(head+consumer("shop", "")+consumer("backoffice", "group: read")))
 	expectGaps(t, report, map[string][]string{
-		"kong": {"consumer former"}, "shop": {"still work"}, "orders/backoffice": {"different scopes"},
+		"kong": {"consumer former"}, "shop": {"still work"}, "orders/backoffice": {"scopes: [orders:post] here, none in the export"},
 	})
 	assert.NotContains(t, apitest.ToJSON(report), "consumer office")
 	assert.Equal(t, map[string]int{"exists": 2, "differs": 1}, report.Count["subscription"])
+}
+
+// followAdvice runs the commands of the report's gaps that mention what.
+func (s *site) followAdvice(report importReport, what string) {
+	s.t.Helper()
+	count := 0
+	for _, row := range report.Rows {
+		for _, gap := range row.Gaps {
+			if _, rest, hasCommand := strings.Cut(gap.Fix, "run 'keyraft "); hasCommand && strings.Contains(gap.What, what) {
+				command, _, _ := strings.Cut(rest, "'")
+				args := append(strings.Fields(command), "--yes")
+				if i := slices.Index(args, `""`); i >= 0 {
+					args[i] = ""
+				}
+				got := cliCall{args: args, env: s.admin.Env()}.run(s.t)
+				require.Zero(s.t, got.code, "%s: %s", command, got.err)
+				count++
+			}
+		}
+	}
+	require.NotZero(s.t, count, "no advice about %q", what)
+	s.awaitGateway()
+}
+
+// kongShop returns a file in which two groups read and write orders. consumers holds each one's name, key and groups.
+func kongShop(perMinute int, consumers ...string) string {
+	text := fmt.Sprintf(`
+_format_version: "3.0"
+plugins: [name: key-auth, {name: rate-limiting, config: {minute: %d}}]
+services:
+  - name: orders
+    url: http://orders.internal:8080
+    routes:
+      - {name: read, paths: [/orders], methods: [GET], plugins: [{name: acl, config: {allow: [read]}}]}
+      - {name: write, paths: [/orders], methods: [POST], plugins: [{name: acl, config: {allow: [write]}}]}
+consumers:`, perMinute)
+	for _, c := range consumers {
+		words := strings.Fields(c)
+		text += fmt.Sprintf("\n  - {username: %s, keyauth_credentials: [key: %s], acls: [group: %s]}",
+			words[0], gatewayKeys[words[1]], strings.Join(words[2:], ", group: "))
+	}
+	return text
+}
+
+func TestANewConsumerGetsInAtAnAPIThatDiffers(t *testing.T) {
+	t.Parallel()
+	s := startSite(t)
+	first := []string{"shop shop read write", "office office read"}
+	s.migrate(0, "kong", s.write(kongShop(60, first...)))
+	report := s.migrate(1, "kong", s.write(kongShop(120, append(first, "backoffice backoffice read write", "former former read")...)))
+	assert.Equal(t, map[string]int{"exists": 2, "created": 2}, report.Count["subscription"])
+	expectGaps(t, report, map[string][]string{
+		"orders": {"[60-per-minute] here, [120-per-minute] in the export", "keyraft api update"}, "orders/former": {"default limit"},
+	})
+	assert.NotContains(t, apitest.ToJSON(report), "--recreate")
+	s.expectDoors([]door{
+		{"GET /orders/7", "shop office backoffice former", "orders /7"}, {"POST /orders/7", "shop backoffice", "orders /7"},
+	}, gatewayKeys, s.inHeader("apikey"))
+}
+
+func TestAnAPIThatDiffersGivesANewConsumerNoMoreThanTheFile(t *testing.T) {
+	t.Parallel()
+	s := startSite(t)
+	s.migrate(0, "kong", s.write(kongShop(60, "shop shop read write"))) // so writing needs no scope
+	report := s.migrate(1, "kong", s.write(kongShop(60, "shop shop read write", "office office read", "former former read write")))
+	expectGaps(t, report, map[string][]string{"orders/office": {"would also allow it POST"}})
+	s.expectDoors([]door{{"POST /orders/7", "shop former", "orders /7"}}, gatewayKeys, s.inHeader("apikey"))
+}
+
+func TestTheReportsCommandsEndWhatConsumersHaveLost(t *testing.T) {
+	t.Parallel()
+	s := startSite(t)
+	s.migrate(0, "kong", s.write(kongShop(60,
+		"shop shop read write", "office office read", "backoffice backoffice read", "former former read")))
+	next := s.write(kongShop(60, "shop shop read", "office shop2 read", "backoffice backoffice none"))
+	report := s.migrate(1, "kong", next)
+	expectGaps(t, report, map[string][]string{"kong": {
+		"shop keeps POST at /orders/*", "office keeps the API key", "backoffice keeps its subscription to orders", "consumer former",
+	}})
+	s.followAdvice(report, "keeps")
+	assert.NotContains(t, apitest.ToJSON(s.migrate(1, "kong", next)), "keeps")
+	s.expectDoors([]door{{"GET /orders/7", "shop shop2", "orders /7"}, {"POST /orders/7", "", ""}}, gatewayKeys, s.inHeader("apikey"))
+}
+
+func TestASecondImportReportsARouteThatIsNoLongerPublic(t *testing.T) {
+	t.Parallel()
+	o := apitest.StartDev(t).Admin(t)
+	text := kongFile(gatewayKeys["shop"], `{name: orders, url: 'http://a.example', routes: [paths: [/orders]]}`)
+	runMigration(t, o, 0, "kong", writeTempCSV(t, strings.Replace(text, "name: key-auth", "", 1)))
+	expectGaps(t, runMigration(t, o, 1, "kong", writeTempCSV(t, text)), map[string][]string{"kong": {"orders keeps public resources"}})
+}
+
+func TestAPluginThatGuardsAccessCannotBeIgnored(t *testing.T) {
+	t.Parallel()
+	for product, plugins := range map[string]string{
+		"kong":   "jwt oauth2 openid-connect basic-auth hmac-auth ldap-auth-advanced mtls-auth ip-restriction key-auth acl request-termination",
+		"apisix": "jwt-auth jwe-decrypt forward-auth authz-keycloak wolf-rbac opa consumer-restriction uri-blocker",
+	} {
+		for plugin := range strings.FieldsSeq(plugins) {
+			got := cliCall{args: []string{"import", product, "any.yaml", "--ignore-plugin", "gzip," + plugin}}.run(t)
+			assert.Equal(t, 2, got.code, plugin)
+			assert.Contains(t, got.err, plugin+" guards access")
+		}
+	}
+}
+
+func TestTheReportSaysWhatAPluginThatIsLeftOutMeansForCallers(t *testing.T) {
+	t.Parallel()
+	o := apitest.StartDev(t).Admin(t)
+	for product, text := range map[string]string{
+		"kong": `{_format_version: '3.0', plugins: [name: cors, name: ours], services: [{url: 'http://a.example', routes: [
+			{name: open, paths: [/open]}, {name: keyed, paths: [/keyed], plugins: [name: key-auth]}]}],
+			consumers: [{username: shop, custom_id: crm-7, keyauth_credentials: [key: ` + gatewayKeys["shop"] + `]}]}`,
+		"apisix": `{global_rules: [plugins: {cors: {}, ours: {}}], upstreams: [{id: a, nodes: {'a.example': 1}}], routes: [
+			{name: open, uri: /open/*, upstream_id: a}, {name: keyed, uri: /keyed/*, upstream_id: a, plugins: {key-auth: {}}}],
+			consumers: [{username: shop, plugins: {key-auth: {key: ` + gatewayKeys["shop"] + `}}}]}`,
+	} {
+		report := runMigration(t, o, 0, product, writeTempCSV(t, text), "--ignore-plugin", "ours", "--dry-run")
+		expectGaps(t, report, map[string][]string{"open": {"is public without the plugin ours"}, product: {"other origins fail"}})
+		assert.NotContains(t, apitest.ToJSON(report), "keyed is public")
+		assert.Equal(t, product == "kong", strings.Contains(apitest.ToJSON(report), "custom_id"))
+	}
+}
+
+func TestTheRefusalAtAClosedRouteSaysThatItMayBeClosed(t *testing.T) {
+	t.Parallel()
+	s := startSite(t)
+	s.migrate(0, "kong", s.write(kongShop(60, "shop shop read")))
+	for _, caller := range []string{"shop", "nobody"} {
+		assert.Contains(t, s.inHeader("apikey")("POST", "/orders/7", gatewayKeys[caller]).Body, "closed", caller)
+	}
 }
 
 func TestRegisteringAGatewayInATenantPointsToTheRightFlag(t *testing.T) {

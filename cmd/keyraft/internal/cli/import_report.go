@@ -3,6 +3,7 @@ package cli
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
@@ -44,33 +45,40 @@ func printResults(out printer, report importer.Report, printRows func(printer, [
 	return nil
 }
 
-// printDetails prints the table of adjusted and refused rows, if there are any.
+// printDetails prints the table of adjusted and refused rows, if there are any. Each note has a line of its own.
 func printDetails(out printer, rows []*importer.Row) error {
 	if len(rows) == 0 {
 		return nil
 	}
 	var lines []json.RawMessage
 	for _, r := range rows {
+		notes, line := slices.Clone(r.Details), map[string]any{"kind": r.Kind, "name": r.Name, "result": describeResult(r)}
 		for _, gap := range r.Gaps {
-			r.Details = append(r.Details, gap.What+": "+gap.Fix)
+			notes = append(notes, strings.TrimSuffix(gap.What+": "+gap.Fix, ": "))
 		}
-		text, err := json.Marshal(r)
-		if err != nil {
-			return fmt.Errorf("encode the report: %w", err)
+		if r.Line > 0 {
+			line["line"] = r.Line
 		}
-		lines = append(lines, text)
+		for _, note := range notes {
+			line["details"] = note
+			text, err := json.Marshal(line)
+			if err != nil {
+				return fmt.Errorf("encode the report: %w", err)
+			}
+			lines = append(lines, text)
+		}
 	}
 	columns := []column{
-		{"LINE", "line", nil}, {"KIND", "kind", nil}, {"NAME", "name", nil}, {"RESULT", "result", nil},
-		{"DETAILS", "details", formatDetails},
+		{"LINE", "line", nil}, {"KIND", "kind", nil}, {"NAME", "name", nil}, {"RESULT", "result", nil}, {"DETAILS", "details", nil},
 	}
 	return out.printTable(lines, columns, "")
 }
 
-func formatDetails(value json.RawMessage) string {
-	var list []string
-	_ = json.Unmarshal(value, &list) // encoded by this program
-	return oneLine(strings.Join(list, "; "))
+func describeResult(r *importer.Row) string {
+	if r.Result == importer.ResultCreated && len(r.Gaps) > 0 {
+		return "in part"
+	}
+	return r.Result
 }
 
 // gapNames is the number of names in one line of the table of gaps.
@@ -86,10 +94,7 @@ func printGaps(out printer, rows []*importer.Row) error {
 	names := map[line][]string{}
 	for _, r := range rows {
 		for _, gap := range r.Gaps {
-			l := line{r.Kind, r.Result, gap}
-			if r.Result == importer.ResultCreated {
-				l.result = "in part"
-			}
+			l := line{r.Kind, describeResult(r), gap}
 			if names[l] == nil {
 				order = append(order, l)
 			}
@@ -100,7 +105,7 @@ func printGaps(out printer, rows []*importer.Row) error {
 	for _, l := range order {
 		nameList := strings.Join(names[l][:min(len(names[l]), gapNames)], ", ")
 		if more := len(names[l]) - gapNames; more > 0 {
-			nameList += fmt.Sprintf(" and %d more", more)
+			nameList += fmt.Sprintf(" and %d more (see --output json)", more)
 		}
 		item, err := json.Marshal(map[string]string{"kind": l.kind, "name": nameList, "result": l.result, "what": l.What, "fix": l.Fix})
 		if err != nil {

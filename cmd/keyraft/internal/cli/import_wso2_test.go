@@ -233,3 +233,56 @@ func TestAnOwnerWhoHasChangedSinceTheFirstImportKeepsHerApplications(t *testing.
 	}
 	expectFields(t, s.admin, "/devportal/v1/applications?search=Newer", `"owner_name":"bob"`)
 }
+
+func TestASecondImportFromWSO2SubscribesToAnAPIThatDiffers(t *testing.T) {
+	t.Parallel()
+	s := startSite(t)
+	args := s.writeWSO2Export()
+	s.migrate(0, args...)
+	folder := t.TempDir()
+	writeTestFile(t, filepath.Join(folder, "api.yaml"), fmt.Sprintf(wso2Project, "Orders", "2.0.0", "/orders", s.backends.Replace(`
+  endpointConfig: {endpoint_type: http, production_endpoints: {url: "http://billing.internal:8080"}}
+  operations: [{target: /*, verb: GET, authType: Any}, {target: /*, verb: PUT, authType: Any}]`)))
+	args[slices.Index(args, "--apis")+1] = folder
+	args[slices.Index(args, "--subscriptions")+1] = s.write("application_uuid,api_name,api_version,sub_status,tier_id\n" +
+		"u1,Orders,2.0.0,UNBLOCKED,Unlimited\n")
+	report := s.migrate(1, args...)
+	expectGaps(t, report, map[string][]string{"Orders:2.0.0": {"operation PUT /*: none here", "keyraft api import"}})
+	s.followAdvice(report, "keeps its subscription")
+	s.expectDoors([]door{{"GET /orders/2.0.0/order/7", "till", "billing /order/7"}}, s.requestWSO2Tokens(), s.withToken)
+}
+
+func TestWSO2sReportSaysHowScriptsAndDevelopersGetIn(t *testing.T) {
+	t.Parallel()
+	s := startSite(t)
+	s.admin.Expect(200, "PATCH", "/admin/v1/tenants/default", `{"wso2_compatibility":true}`)
+	args := []string{
+		"wso2", "--users", s.write(wso2Users + "bob," + wso2Digest + "," + wso2Salt + ",false,-1234,,,Internal/subscriber\n"),
+		"--clients", s.write(wso2Apps + "ID," + wso2Secret + ",rest_api_client,,password client_credentials,0,0,ACTIVE," + commonTimes + ",,\n"),
+	}
+	report := s.migrate(0, args...)
+	for _, what := range []string{"does not allow: password", "apim:subscribe", "cannot see their applications"} {
+		s.followAdvice(report, what)
+	}
+	script := s.admin.AsClient("ID", wso2Secret)
+	script.Expect(200, "POST", "/oauth2/token", "grant_type=client_credentials")
+	token := script.Expect(200, "POST", "/oauth2/token", "grant_type=password&username=bob&password=wso2carbon&scope=apim:subscribe")
+	s.admin.As("Bearer "+token.Field("access_token")).Expect(200, "GET", "/api/am/devportal/v3/applications", nil)
+	expectFields(t, s.admin, "scopes/keyraft:applications", `"Internal/subscriber"`, `"developer"`, `"admin"`)
+
+	again := s.migrate(1, args...) // the client has changed
+	assert.Equal(t, map[string]int{"exists": 1}, again.Count["user"])
+	assert.NotContains(t, apitest.ToJSON(again), "does not allow")
+	assert.NotContains(t, apitest.ToJSON(again), "cannot see")
+}
+
+func TestWSO2sReportHasALineForEachNote(t *testing.T) {
+	t.Parallel()
+	folder := t.TempDir()
+	writeTestFile(t, filepath.Join(folder, "api.yaml"), fmt.Sprintf(wso2Project, "Stock", "v1", "/stock", `
+  corsConfiguration: {corsConfigurationEnabled: true}
+  operations: [{target: /*, verb: PUT, operationPolicies: {request: [policyName: opaPolicy]}}]`))
+	got := cliCall{args: []string{"import", "wso2", "--apis", folder, "--dry-run"}, env: apitest.StartDev(t).Admin(t).Env()}.run(t)
+	assert.Regexp(t, `(?m)in part +corsConfiguration .* other origins fail: .* CORS headers$`, got.out)
+	assert.Regexp(t, `(?m)in part +opaPolicy .* 'keyraft api import FOLDER' with --scheme opaPolicy=SCOPE`, got.out)
+}

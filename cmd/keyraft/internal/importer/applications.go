@@ -104,33 +104,45 @@ func (m *Importer) NewSubscriptionRow(app *Row, api string, fields map[string]an
 	return r
 }
 
-// RefuseOtherApplication refuses the row of an application that exists with other API keys or subscriptions than these. It may stand for a
-// consumer of another gateway, and neither's keys may open the other's APIs.
-func (m *Importer) RefuseOtherApplication(ctx context.Context, r *Row, keys, apis []string) error {
-	app, err := r.find(ctx)
-	if app == nil || r.Result != "" {
-		return err
-	}
-	id, _ := app["id"].(string)
-	held, err := listAll[struct{ ID string }](ctx, m, applicationsPath+"/"+id+"/api-keys", nil)
-	if err != nil {
-		return err
-	}
-	subscribed, err := listAll[struct{ API string }](ctx, m, collectionOf(KindSubscription), url.Values{"application": {id}})
-	isOther := slices.ContainsFunc(subscribed, func(s struct{ API string }) bool { return !slices.Contains(apis, s.API) })
+// ListOtherAPIKeys returns the IDs of an application's API keys, apart from these keys.
+func (m *Importer) ListOtherAPIKeys(ctx context.Context, application string, keys []string) (ids []string, err error) {
+	held, err := listAll[struct{ ID string }](ctx, m, applicationsPath+"/"+application+"/api-keys", nil)
 	for _, k := range held {
-		isOther = isOther || !slices.ContainsFunc(keys, func(key string) bool { return m.idOfAPIKey(key) == k.ID })
+		if !slices.ContainsFunc(keys, func(key string) bool { return m.idOfAPIKey(key) == k.ID }) {
+			ids = append(ids, k.ID)
+		}
 	}
-	if isOther {
-		r.Refuse("it already exists with API keys or subscriptions that the file does not give it",
-			"they still work, so remove them and add what it lacks by hand; if it is another gateway's consumer, rename it in the file")
+	return ids, err
+}
+
+// Subscription holds the fields of a tenant's subscription that an import looks at.
+type Subscription struct {
+	API, Application, State string
+	Scopes                  []string
+}
+
+// ListSubscriptions returns the subscriptions of the application with this ID.
+func (m *Importer) ListSubscriptions(ctx context.Context, application string) ([]Subscription, error) {
+	return listAll[Subscription](ctx, m, collectionOf(KindSubscription), url.Values{"application": {application}})
+}
+
+// NoteKeptAccess reports what a caller may do here, although the export does not let it. server names the export, and command ends that
+// access.
+func (m *Importer) NoteKeptAccess(server, caller, access, command string) {
+	m.NoteServerGap(server, fmt.Sprintf("%.200s keeps %s, which the export does not give it", caller, access), "to end that, run '"+command+"'")
+}
+
+// NoteKeptSubscription calls NoteKeptAccess for a subscription, if that is active.
+func (m *Importer) NoteKeptSubscription(server, caller string, s Subscription) {
+	if s.State == "active" {
+		m.NoteKeptAccess(server, caller, "its subscription to "+s.API, "keyraft subscription delete "+s.API+" --application "+s.Application)
 	}
-	return err
 }
 
 // API holds the fields of a tenant's API that an import looks at.
 type API struct {
 	Name, Version, Context string
+	Backend                string
 	Plans                  []string
 	Sandbox                bool
 	Resources              []match.Resource
@@ -139,6 +151,19 @@ type API struct {
 // BasePath returns the context with its version, and without a slash at its end.
 func (a API) BasePath() string {
 	return strings.TrimSuffix(strings.ReplaceAll(a.Context, "{version}", a.Version), "/")
+}
+
+// RefuseWithoutAPI is RefuseWithout for a subscription. An API that differs will do if it has the export's base path and backend.
+// Otherwise it may be another service of the same name.
+func (r *Row) RefuseWithoutAPI(api *Row, here, inExport API) bool {
+	if api == nil || api.Result != ResultDiffers {
+		return r.RefuseWithout("API", api)
+	}
+	if here.BasePath() != inExport.BasePath() || here.Backend != inExport.Backend {
+		r.Refuse("its API has another context or backend here, and may be another service",
+			"if it is the same, set those with 'keyraft api update', and import again")
+	}
+	return r.Result == ""
 }
 
 // ListAPIs returns the tenant's APIs.
@@ -163,6 +188,7 @@ func (r *Row) RefuseTakeover(basePath string, existing []API, own []string) {
 // the conversion. It returns the name that the API has here.
 func (m *Importer) ImportDocument(ctx context.Context, r *Row, document string, check func(notes []string)) (name string, err error) {
 	r.path, r.Body, r.isNotUnique = "/admin/v1/api-imports", record{"document": document}, true
+	var changes []admin.APIChange
 	r.find = func(ctx context.Context) (record, error) {
 		answer, err := m.Send(ctx, admin.ImportAPI(admin.APIImport{Document: document, DryRun: new(true)}))
 		if err != nil {
@@ -176,7 +202,7 @@ func (m *Importer) ImportDocument(ctx context.Context, r *Row, document string, 
 		for _, note := range report.Notes {
 			notes = append(notes, note.Detail)
 		}
-		switch name = report.Name; report.Result {
+		switch name, changes = report.Name, report.Changes; report.Result {
 		case "created":
 			check(notes)
 			return nil, nil
@@ -185,7 +211,16 @@ func (m *Importer) ImportDocument(ctx context.Context, r *Row, document string, 
 		}
 		return record{}, nil
 	}
-	err = m.ImportRows(ctx, KindAPI, []*Row{r})
+	if err = m.ImportRows(ctx, KindAPI, []*Row{r}); r.Result == ResultDiffers {
+		const fix = "if the export is right, unzip the project and run 'keyraft api import FOLDER'"
+		r.Gaps = nil
+		for _, c := range changes {
+			r.NoteGap(describeValues(c.Kind+" "+c.Name, c.Before, c.After), fix)
+		}
+		if len(changes) == 0 {
+			r.NoteGap("it already exists, and differs from its project", fix)
+		}
+	}
 	return name, err
 }
 

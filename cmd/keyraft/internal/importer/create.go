@@ -77,6 +77,10 @@ func (m *Importer) mayRecreate(r *Row) bool {
 // adviseOnDeleted returns the advice for errDeleted.
 func (m *Importer) adviseOnDeleted(r *Row) string {
 	advice := "import with --recreate " + qualifyName(r.Kind, "NAME") + " to give it its access back"
+	if r.Kind == KindAPI {
+		return "take it out of the export, or get it back with its subscriptions by 'keyraft api undelete' and 'keyraft api enable'; " +
+			"--recreate api/NAME creates it without subscribers"
+	}
 	if len(m.kindsOfName[r.Name]) > 1 {
 		return "records of several kinds have this name, so " + advice
 	}

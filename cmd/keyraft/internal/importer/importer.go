@@ -26,6 +26,9 @@ import (
 // Workers is the number of rows sent concurrently, so that the cluster can batch the writes.
 const Workers = 64
 
+// SubscriberRole lets WSO2's users manage their own applications, as the scope keyraft:applications does here.
+const SubscriberRole = "Internal/subscriber"
+
 // Row is a record, such as a client or user, converted from another server's export, with the result of its import.
 type Row struct {
 	Line    int      `json:"line,omitempty"`
@@ -81,6 +84,7 @@ type Importer struct {
 	mu              sync.Mutex
 	count           map[string]map[string]int // by kind and result
 	rows            []*Row                    // rows with details to report
+	noted           map[Gap]bool              // about the whole export
 	knownRoles      sync.Map                  // names of the roles known to exist
 	privilegedRoles map[string]string         // role to the administrative scope that it grants; nil until loaded
 }
@@ -246,7 +250,7 @@ func (m *Importer) createRecord(ctx context.Context, r *Row) error {
 			if err != nil {
 				return err
 			}
-			if scope != "" {
+			if hadTheRight := role == SubscriberRole && scope == oauth.ScopeApplications; scope != "" && !hadTheRight {
 				r.NoteChange("the role %s was left out: here it gives the scope %s; assign it manually where intended", role, scope)
 				continue
 			}
@@ -316,7 +320,8 @@ func (m *Importer) AdminScopeOfRole(ctx context.Context, role string) (string, e
 		}
 		for _, scope := range found.Items {
 			for _, name := range scope.Roles {
-				if strings.HasPrefix(scope.Name, oauth.OwnScopes) {
+				hasWiderScope := scope.Name == oauth.ScopeApplications && m.privilegedRoles[name] != ""
+				if strings.HasPrefix(scope.Name, oauth.OwnScopes) && !hasWiderScope {
 					m.privilegedRoles[name] = scope.Name
 				}
 			}
@@ -352,15 +357,7 @@ func (m *Importer) compare(ctx context.Context, r *Row, conflict error) error {
 		r.MarkRefused("%v", conflict) // the conflict is not about the name
 		return nil
 	}
-	differs, err := r.listDifferences(existing)
-	if r.Result = ResultExists; len(differs) > 0 {
-		r.Result, r.Details = ResultDiffers, []string{describeDifferences(differs)}
-	}
-	return err
-}
-
-func describeDifferences(fields []string) string {
-	return "it already exists with a different " + strings.Join(fields, ", ") + " and was not changed"
+	return r.compareWith(existing)
 }
 
 // findRecord returns the existing record with the row's kind and name, or nil.
@@ -399,44 +396,4 @@ func (m *Importer) findRecord(ctx context.Context, r *Row) (map[string]any, erro
 		return nil, fmt.Errorf("decode the response for %s: %w", r.Name, err)
 	}
 	return existing, nil
-}
-
-// listDifferences returns the sorted names of the row's fields that differ in an existing record. It ignores
-// secrets, passwords and descriptions.
-func (r *Row) listDifferences(existing map[string]any) (differs []string, err error) {
-	wanted := map[string]any{}
-	text, err := json.Marshal(r.Body)
-	if err = errors.Join(err, json.Unmarshal(text, &wanted)); err != nil {
-		return nil, fmt.Errorf("encode %s: %w", r.Name, err)
-	}
-	if imported, ok := wanted["imported"].(map[string]any); ok && imported["id"] != nil {
-		wanted["id"] = imported["id"]
-		if wanted["password_hash"] != nil { // an interrupted import leaves a user without a password
-			wanted["has_password"] = true
-		}
-	}
-	for _, name := range []string{"owner", "api", "shared_by"} { // a record that somebody else controls is never the same
-		wanted[name] = cmp.Or(wanted[name], any(""))
-	}
-	unseen := []string{
-		"client_secret", "client_secret_sha256", "client_secret_hash", "password_hash", "must_change_password", "imported", "description",
-		"key_sha256",
-	}
-	for name, value := range wanted {
-		if !slices.Contains(unseen, name) && !SameValue(value, existing[name]) {
-			differs = append(differs, name)
-		}
-	}
-	slices.Sort(differs)
-	return differs, nil
-}
-
-// SameValue reports whether two JSON values are equal. A missing value equals an empty one.
-func SameValue(x, y any) bool {
-	a, _ := json.Marshal(x) // were decoded from JSON
-	b, _ := json.Marshal(y)
-	empty := func(text []byte) bool {
-		return slices.Contains([]string{"null", `""`, "[]", "{}", "false"}, string(text))
-	}
-	return string(a) == string(b) || empty(a) && empty(b)
 }

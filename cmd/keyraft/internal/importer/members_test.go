@@ -73,6 +73,6 @@ func TestANamesakeThatSomebodyElseControlsDiffers(t *testing.T) {
 	for _, member := range []string{"owner", "shared_by"} {
 		differs, err := row.listDifferences(map[string]any{"name": "refund", member: "somebody"})
 		require.NoError(t, err)
-		assert.Equal(t, []string{member}, differs)
+		assert.Equal(t, []difference{{member, "somebody", ""}}, differs)
 	}
 }

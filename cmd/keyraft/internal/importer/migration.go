@@ -93,19 +93,21 @@ const FixSource = "correct it in the export and import again, or create it by ha
 // Migration imports an export in JSON or YAML.
 type Migration struct {
 	*Importer
-	newSecrets bool         // a client whose secret cannot come along gets a new one
-	noted      map[Gap]bool // about the whole export
+	newSecrets bool // a client whose secret cannot come along gets a new one
 }
 
 // NewMigration returns a migration that takes over base. With newSecrets, it also imports the clients whose secret
 // cannot come along.
 func NewMigration(base *Importer, newSecrets bool) *Migration {
-	base.migration = &Migration{Importer: base, newSecrets: newSecrets, noted: map[Gap]bool{}}
+	base.migration = &Migration{Importer: base, newSecrets: newSecrets}
 	return base.migration
 }
 
 // NoteServerGap reports something about the whole export, once. name is the realm or the file.
-func (m *Migration) NoteServerGap(name, what, fix string) {
+func (m *Importer) NoteServerGap(name, what, fix string) {
+	if m.noted == nil {
+		m.noted = map[Gap]bool{}
+	}
 	if gap := newGap(what, fix); !m.noted[gap] {
 		m.noted[gap] = true
 		m.rows = append(m.rows, &Row{Kind: kindServer, Name: name, Gaps: []Gap{gap}})
@@ -113,7 +115,7 @@ func (m *Migration) NoteServerGap(name, what, fix string) {
 }
 
 // NoteServerGaps calls NoteServerGap for each gap.
-func (m *Migration) NoteServerGaps(name string, gaps []Gap) {
+func (m *Importer) NoteServerGaps(name string, gaps []Gap) {
 	for _, gap := range gaps {
 		m.NoteServerGap(name, gap.What, gap.Fix)
 	}
@@ -161,14 +163,8 @@ func (m *Importer) storeRow(ctx context.Context, r *Row) error {
 		r.Refuse(err.Error(), m.adviseOnDeleted(r))
 		return nil
 	case err == nil && r.Result == "" && existing != nil:
-		var differs []string
 		r.ID, _ = existing["id"].(string)
-		differs, err = r.listDifferences(existing)
-		if r.Result = ResultExists; len(differs) > 0 {
-			r.Result = ResultDiffers
-			fix := "change it here by hand, or delete it here and import with --recreate " + qualifyName(r.Kind, "NAME")
-			r.Gaps = []Gap{{describeDifferences(differs), fix}}
-		}
+		err = r.compareWith(existing)
 	}
 	if isRowError(err) {
 		r.Refuse(err.Error(), FixSource)

@@ -43,6 +43,7 @@ type plugin struct {
 	config  importer.Members
 	isOff   bool
 	problem string // why it is not understood, or ""
+	ignored string // its name, if the operator has it ignored
 
 	header, query string // key-auth
 	hasAnonymous  bool
@@ -63,9 +64,10 @@ func (f *file) readPlugins(m importer.Members, member string) plugins {
 		p := &plugin{config: f.Object(configs, name)}
 		meta := f.Object(p.config, "_meta")
 		switch p.isOff = f.Bool(meta, "disable", false); {
-		case f.Ignores(name):
 		case apiimport.IsHarmlessAPISIXPlugin(name):
 			f.NoteLeftOut(name)
+		case f.Ignores(name):
+			p.ignored, all[name] = name, p
 		default:
 			isKnown := f.readSettings(p, name)
 			p.problem = cmp.Or(routes.ListUnread(meta, name+"'s _meta", importer.Harmless{"error_response"}),
@@ -145,6 +147,9 @@ func (f *file) applyPlugins(r *routes.Route, own plugins, facts map[string]strin
 			if len(p.limits) > 0 {
 				r.NoteGap("a public resource has no limit", "limit its calls at a proxy or in the backend")
 			}
+			if p.ignored != "" {
+				r.NotePublicWithout(p.ignored)
+			}
 		}
 		return
 	}
@@ -168,7 +173,7 @@ func (f *file) applyPlugins(r *routes.Route, own plugins, facts map[string]strin
 
 // admit adds a consumer to the route's callers, unless one of the plugins keeps it out.
 func admit(r *routes.Route, c *consumer, running []*plugin, facts map[string]string) {
-	if c.plugins[proxyRewrite] != nil {
+	if own := c.plugins[proxyRewrite]; own != nil && own.ignored == "" {
 		c.NoteGap("it is not subscribed, because it has a proxy-rewrite of its own", routes.AdviseOnClosed)
 		return
 	}

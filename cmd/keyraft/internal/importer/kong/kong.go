@@ -143,6 +143,9 @@ func (f *file) readEntities(root importer.Members) {
 	for _, m := range f.Objects(root, "consumers") {
 		e := f.add(kindConsumer, m)
 		e.consumer = &routes.Consumer{Name: e.name}
+		if id := m.Text("custom_id"); id != "" && id != e.name {
+			e.consumer.NoteGap("its custom_id is left out, so backends get no X-Consumer-Custom-ID", "let them look it up by the application's ID")
+		}
 		f.Consumers = append(f.Consumers, e.consumer)
 	}
 }

@@ -31,6 +31,7 @@ type plugin struct {
 	name                            string
 	service, route, consumer, group *entity
 	problem                         string // why it is not understood, or ""
+	isIgnored                       bool
 
 	headers, queries []string // key-auth
 	allow, deny      []string // acl
@@ -66,7 +67,7 @@ func (f *file) readPlugins(root importer.Members) {
 // readPlugin adds a plugin. limitedTo has the entity in which it is nested, by its kind.
 func (f *file) readPlugin(m importer.Members, limitedTo map[string]*entity) {
 	name := m.Text("name")
-	if !f.Bool(m, "enabled", true) || f.Ignores(name) {
+	if !f.Bool(m, "enabled", true) {
 		return
 	}
 	if apiimport.IsHarmlessKongPlugin(name) {
@@ -76,10 +77,13 @@ func (f *file) readPlugin(m importer.Members, limitedTo map[string]*entity) {
 	find := func(kind string) *entity { return cmp.Or(f.find(kind, nameIn(m, kind)), limitedTo[kind]) }
 	p := &plugin{name: name, service: find(kindService), route: find(kindRoute), consumer: find(kindConsumer), group: find(kindGroup)}
 	config := f.Object(m, "config")
-	f.readSettings(p, config)
+	if p.isIgnored = f.Ignores(name); !p.isIgnored {
+		f.readSettings(p, config)
+	}
 	harmless, isKnown := harmlessSettings[name]
 	protocols := f.Texts(m, "protocols")
 	switch {
+	case p.isIgnored:
 	case !isKnown, name != rateLimiting && cmp.Or(p.consumer, p.group) != nil:
 		p.problem = fmt.Sprintf("the plugin %.100s is not converted", name)
 	case len(protocols) > 0 && !slices.Contains(protocols, "http") && !slices.Contains(protocols, "https"):
@@ -162,6 +166,11 @@ func (f *file) applyPlugins(r *routes.Route, e *entity) {
 		}
 		if common[rateLimiting] != nil {
 			r.NoteGap("a public resource has no limit", "limit its calls at a proxy or in the backend")
+		}
+		for _, name := range slices.Sorted(maps.Keys(common)) {
+			if common[name].isIgnored {
+				r.NotePublicWithout(name)
+			}
 		}
 		return
 	}

@@ -28,6 +28,9 @@ type Parser func([]byte, Options) (*Gateway, error)
 
 // ReadFile reads a gateway's file with parse. An error names the file and quotes no value, which may be a secret.
 func ReadFile(path string, parse Parser, options Options) (*Gateway, error) {
+	if err := options.check(); err != nil {
+		return nil, err
+	}
 	text, err := usage.ReadFile(path, maxFile)
 	if err != nil {
 		return nil, err

@@ -11,13 +11,30 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/keyraft/keyraft/apis/apiimport"
 	"github.com/keyraft/keyraft/cmd/keyraft/internal/importer"
+	"github.com/keyraft/keyraft/cmd/keyraft/internal/usage"
 )
 
 // Options holds what the operator knows and the file does not say.
 type Options struct {
 	Host           string   // only the routes that serve this host count; "": all
 	IgnoredPlugins []string // they have no say in who may call
+}
+
+// guardingPlugin matches the plugins that decide who may call, such as jwt, basic-auth or ip-restriction.
+var guardingPlugin = regexp.MustCompile(
+	`(?i)(^|[-_])(o?auth[z2]?|jw[te]|oidc|openid|saml|acl|opa|rbac|restriction|termination|blocker|bot|csrf)([-_]|$)`)
+
+// otherAuthentication is the manual's section on the routes that such plugins guard.
+const otherAuthentication = "docs/guides/migrate/from-kong.md#routes-with-other-authentication"
+
+func (o Options) check() error {
+	if i := slices.IndexFunc(o.IgnoredPlugins, guardingPlugin.MatchString); i >= 0 {
+		return usage.Errorf("--ignore-plugin: %.100s guards access, and without it its routes would admit those whom it keeps out; see %s",
+			o.IgnoredPlugins[i], otherAuthentication)
+	}
+	return nil
 }
 
 // Gateway is the converted file of another gateway.
@@ -46,6 +63,9 @@ func (g *Gateway) Ignores(plugin string) bool {
 // NoteLeftOut reports a plugin that keeps nobody out, and does not come along.
 func (g *Gateway) NoteLeftOut(plugin string) {
 	gap := importer.Gap{What: fmt.Sprintf("the plugin %.100s is left out", plugin), Fix: "if you need it, let a proxy or the backend do its work"}
+	if plugin == "cors" {
+		gap = importer.Gap{What: gap.What + ", so calls from web pages at other origins fail", Fix: apiimport.AdviceOnCORS}
+	}
 	if !slices.Contains(g.Gaps, gap) {
 		g.Gaps = append(g.Gaps, gap)
 	}
@@ -108,7 +128,12 @@ func (r *Route) NoteGap(what, fix string) {
 func (r *Route) Close(reason string) { r.Closed = cmp.Or(r.Closed, reason) }
 
 // AdviseOnClosed is the advice for what a plugin or a setting has closed.
-const AdviseOnClosed = "if a plugin keeps nobody out, import with --ignore-plugin NAME; otherwise change the file, or set this up by hand"
+const AdviseOnClosed = "if a plugin keeps nobody out, import with --ignore-plugin NAME; otherwise see " + otherAuthentication
+
+// NotePublicWithout reports that a route is public, and that a plugin of it is ignored.
+func (r *Route) NotePublicWithout(plugin string) {
+	r.NoteGap(fmt.Sprintf("the route %s is public without the plugin %.100s", r.Name, plugin), "make sure that the plugin has kept nobody out")
+}
 
 // NoteCountedBy reports a limit that is not counted for each consumer.
 func (r *Route) NoteCountedBy(what string) {
@@ -185,10 +210,13 @@ type api struct {
 	owner    *Route // the first that has this context
 	lead     *Route // whose backend it has
 	backend  string // path, without a slash at its end
+	address  string // of the backend, as in the API's record
 	keyed    *Route // the first that lets somebody in by a key
 	rules    []rule
 	hasPlans bool
 	limits   map[*Consumer][]importer.Window // has all who may call
+
+	counterpart *counterpart // nil if the tenant has no API of this name
 }
 
 // rule says who may make the requests with a method and a path.

@@ -18,8 +18,11 @@ func (g *Gateway) Migrate(ctx context.Context, m *importer.Migration) error {
 	apis := g.listAPIs()
 	m.NoteServerGaps(g.Product, g.Gaps)
 	m.NoteServerGap(g.Product, "backends get neither the API key nor headers such as X-Consumer-Username",
-		"let them read X-Keyraft-Subject; see docs/guides/apis/backend.md")
+		"let them read X-Keyraft-Application, which has the ID that 'keyraft application list' shows; see docs/guides/apis/backend.md")
 	if err := g.storeAPIs(ctx, m, apis); err != nil {
+		return err
+	}
+	if err := g.findCounterparts(ctx, m, apis); err != nil {
 		return err
 	}
 	apps, err := g.storeApplications(ctx, m, apis)
@@ -32,9 +35,13 @@ func (g *Gateway) Migrate(ctx context.Context, m *importer.Migration) error {
 	var subscriptions []*importer.Row
 	for _, a := range apis {
 		for _, c := range g.Consumers {
-			if _, mayCall := a.limits[c]; mayCall {
+			if a.admits(c) {
 				r := m.NewSubscriptionRow(apps[c], a.Name, a.describeSubscription(c))
-				r.RefuseWithout("API", a.Row)
+				if a.Result == importer.ResultDiffers && a.counterpart != nil {
+					a.fitSubscription(r, c)
+				} else {
+					r.RefuseWithout("API", a.Row)
+				}
 				subscriptions = append(subscriptions, r)
 			}
 		}
@@ -110,26 +117,34 @@ func (a *api) listScopes() (rows []*importer.Row) {
 	return rows
 }
 
+// listResources returns the API's resources. Those for the paths of narrower routes among all are closed.
+func (a *api) listResources(all []*Route) (resources []match.Resource) {
+	for _, r := range a.rules {
+		resources = append(resources, match.Resource{
+			Method: r.method, Path: r.path, Scopes: strings.Fields(r.scope), Public: r.isPublic, Closed: r.isClosed(),
+		})
+	}
+	for _, path := range a.listNarrower(all) {
+		resources = append(resources, match.Resource{Path: path, Closed: true})
+	}
+	return resources
+}
+
 // describe sets the fields of the API's record, apart from its plans.
 func (a *api) describe(all []*Route) {
 	var resources []map[string]any
-	for _, r := range a.rules {
-		resource := map[string]any{"path": r.path, "scopes": []string{}}
-		if r.method != "" {
-			resource["method"] = r.method
+	for _, r := range a.listResources(all) {
+		resource := map[string]any{"path": r.Path, "scopes": importer.SortedSet(r.Scopes)}
+		if r.Method != "" {
+			resource["method"] = r.Method
 		}
 		switch {
-		case r.isPublic:
+		case r.Public:
 			resource["public"] = true
-		case r.isClosed():
+		case r.Closed:
 			resource["closed"] = true
-		case r.scope != "":
-			resource["scopes"] = []string{r.scope}
 		}
 		resources = append(resources, resource)
-	}
-	for _, path := range a.listNarrower(all) {
-		resources = append(resources, map[string]any{"path": path, "scopes": []string{}, "closed": true})
 	}
 	// A request for the bare context goes where it went before, or else where the one with a final slash did.
 	path := a.backend + "/"
@@ -139,8 +154,9 @@ func (a *api) describe(all []*Route) {
 			path = cmp.Or(a.backend, "/")
 		}
 	}
+	a.address = a.lead.Origin + path
 	a.Body = map[string]any{
-		"name": a.Name, "context": cmp.Or(a.context, "/"), "backend": a.lead.Origin + path, "resources": resources, "subscription": "approval",
+		"name": a.Name, "context": cmp.Or(a.context, "/"), "backend": a.address, "resources": resources, "subscription": "approval",
 		"token_header": match.NoTokenHeader, "pass_token": true, // the source has left Authorization to the backend
 	}
 	headers, queries := listKeyPlaces(all) // clients send their key to public routes too, and no backend must get it
@@ -213,17 +229,21 @@ func (a *api) describeSubscription(c *Consumer) map[string]any {
 	if p, _ := importer.FitPlan(a.limits[c]); a.hasPlans {
 		fields["plan"] = p.Name()
 	}
+	// An empty list too, so that a later import sees the scopes that the consumer has lost.
+	if slices.ContainsFunc(a.rules, func(r rule) bool { return r.scope != "" }) {
+		fields["scopes"] = a.scopesOf(c)
+	}
+	return fields
+}
+
+func (a *api) scopesOf(c *Consumer) []string {
 	var scopes []string
 	for _, r := range a.rules {
 		if r.scope != "" && r.callers[c] {
 			scopes = append(scopes, r.scope)
 		}
 	}
-	// An empty list too, so that a later import sees the scopes that the consumer has lost.
-	if slices.ContainsFunc(a.rules, func(r rule) bool { return r.scope != "" }) {
-		fields["scopes"] = importer.SortedSet(scopes)
-	}
-	return fields
+	return importer.SortedSet(scopes)
 }
 
 func (g *Gateway) storeApplications(ctx context.Context, m *importer.Migration, apis []*api) (map[*Consumer]*importer.Row, error) {
@@ -234,24 +254,20 @@ func (g *Gateway) storeApplications(ctx context.Context, m *importer.Migration, 
 	apps, inFile := map[*Consumer]*importer.Row{}, map[string]bool{}
 	var rows []*importer.Row
 	for _, c := range g.Consumers {
-		var names []string
-		for _, a := range apis {
-			if _, mayCall := a.limits[c]; mayCall {
-				names = append(names, a.Name)
-			}
-		}
 		inFile[c.Name] = true
 		r := existing.NewRow(c.Name, g.Product+"/"+c.Name, map[string]any{"name": c.Name})
 		r.Gaps = c.Gaps
-		if err := m.RefuseOtherApplication(ctx, r, c.Keys, names); err != nil {
-			return nil, err
+		if id, _ := existing[g.Product+"/"+c.Name]["id"].(string); id != "" {
+			if err := g.reviewAccess(ctx, m, importedConsumer{c, r, id}, apis); err != nil {
+				return nil, err
+			}
 		}
 		apps[c], rows = r, append(rows, r)
 	}
 	for _, origin := range slices.Sorted(maps.Keys(existing)) {
 		if name, isOurs := strings.CutPrefix(origin, g.Product+"/"); isOurs && !inFile[name] {
 			m.NoteServerGap(g.Product, fmt.Sprintf("the consumer %.100s of an earlier import is not in this file, but keeps its access", name),
-				"if it has left, run 'keyraft application delete'")
+				fmt.Sprintf("if it has left, run 'keyraft application delete %s'", existing[origin]["id"]))
 		}
 	}
 	return apps, m.ImportRows(ctx, importer.KindApplication, rows)

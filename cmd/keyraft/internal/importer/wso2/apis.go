@@ -65,7 +65,7 @@ func convertTier(t *importer.Table) *importer.Row {
 type project struct {
 	*importer.Row
 	document string
-	inWSO2   importer.API // its name, version and context there
+	inWSO2   importer.API // its name, version, context and backend there
 	here     importer.API
 }
 
@@ -126,7 +126,7 @@ func readProjectFile(files fs.FS, name string) ([]byte, error) {
 func newProject(file, document string) *project {
 	p := &project{Row: &importer.Row{Name: file}, document: document}
 	_, err := apiimport.Convert(document, func(h apiimport.Heading) map[string]string {
-		p.inWSO2 = importer.API{Name: h.Name, Version: h.Settings["version"], Context: h.Settings["context"]}
+		p.inWSO2 = importer.API{Name: h.Name, Version: h.Settings["version"], Context: h.Settings["context"], Backend: h.Settings["backend"]}
 		p.Name = h.Name + ":" + p.inWSO2.Version
 		return nil
 	})
@@ -135,6 +135,12 @@ func newProject(file, document string) *project {
 	}
 	return p
 }
+
+// adviceForImport fits the advice in a document's notes to this command, which has no options for single APIs.
+var adviceForImport = strings.NewReplacer(
+	"use the option schemes ", "unzip the project and run 'keyraft api import FOLDER' with --scheme ",
+	"upstream_credential_file", "upstream_credential_file; see docs/guides/apis/reverse-proxy.md",
+)
 
 // importAPIs imports the projects one by one, because the name of a version depends on those before it.
 func importAPIs(ctx context.Context, m *importer.Importer, projects []*project) error {
@@ -152,7 +158,8 @@ func importAPIs(ctx context.Context, m *importer.Importer, projects []*project) 
 			p.RefuseTakeover(p.inWSO2.BasePath(), existing, own)
 			for _, note := range notes {
 				if note != apiimport.NoSubscribers {
-					p.NoteGap(note, "see docs/guides/apis/import.md")
+					what, fix, _ := strings.Cut(note, "; ")
+					p.NoteGap(what, adviceForImport.Replace(fix))
 				}
 			}
 		})

@@ -12,6 +12,7 @@ import (
 )
 
 const (
+	product    = "wso2"
 	sandbox    = "SANDBOX"
 	builtInKey = "Resident Key Manager"
 )
@@ -63,17 +64,22 @@ type migration struct {
 	// knownOwners holds the name at WSO2 and the ID here of each user who has one of her applications already. She is the same
 	// person, however her record has changed since.
 	knownOwners map[[2]string]bool
+
+	earlier        importer.Applications // those of earlier imports
+	grants         map[string]bool       // of the clients
+	hasScripts     bool                  // a client may be that of a script for the developer API
+	hasSubscribers bool                  // a user has importer.SubscriberRole
 }
 
 // Import imports the files. It reads the small ones before it stores anything, and returns only errors that stop the whole import.
 func (w *Converter) Import(ctx context.Context, run *importer.Importer, files Files) error {
 	m := &migration{Importer: run, Converter: w, files: files, byUUID: map[string]*application{}, clients: map[string]*importer.Row{}}
-	m.knownOwners = map[[2]string]bool{}
+	m.knownOwners, m.grants = map[[2]string]bool{}, map[string]bool{}
 	if err := m.read(); err != nil {
 		return err
 	}
 	steps := []func(context.Context) error{m.importUsers, m.importAPIs, m.importApplications, m.importClients, m.importKeys}
-	for _, step := range append(steps, m.importSubscriptions) {
+	for _, step := range append(steps, m.importSubscriptions, m.noteKeptAccess, m.noteGrants, m.notePortalAccess) {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -115,7 +121,12 @@ func (m *migration) importUsers(ctx context.Context) error {
 	if m.files.Users == "" {
 		return nil
 	}
-	err := m.ImportFile(ctx, m.files.Users, importer.KindUser, m.ReadUsers, HarmlessColumns())
+	err := m.ImportFile(ctx, m.files.Users, importer.KindUser, func(t *importer.Table, emit func(*importer.Row)) {
+		m.ReadUsers(t, func(r *importer.Row) {
+			m.hasSubscribers = m.hasSubscribers || slices.Contains(r.Roles, importer.SubscriberRole)
+			emit(r)
+		})
+	}, HarmlessColumns())
 	m.unfitUsers = map[string]bool{}
 	for _, r := range m.Report().Rows {
 		if r.Kind == importer.KindUser && !r.IsUsable() {
@@ -146,6 +157,7 @@ func (m *migration) importApplications(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	m.earlier = existing
 	for _, app := range m.applications {
 		if owner, _ := existing[app.origin()]["owner"].(string); owner != "" {
 			m.knownOwners[[2]string{m.ownerNameOf(app), owner}] = true
@@ -161,7 +173,7 @@ func (m *migration) importApplications(ctx context.Context) error {
 	return m.ImportRows(ctx, importer.KindApplication, rows)
 }
 
-func (app *application) origin() string { return "wso2/" + app.uuid }
+func (app *application) origin() string { return product + "/" + app.uuid }
 
 // ownerNameOf returns the owner's name here. WSO2 adds the tenant's domain to the names of its users, but not always in carbon.super.
 func (m *migration) ownerNameOf(app *application) string {
@@ -230,6 +242,9 @@ func (m *migration) importClients(ctx context.Context) error {
 			if holders[r.Name] != nil && m.clients[r.Name] == nil {
 				m.clients[r.Name] = r
 			}
+			if r.Result == "" {
+				m.rememberGrants(r, holders[r.Name] != nil || strings.HasSuffix(name, "_PRODUCTION"))
+			}
 			emit(r)
 		})
 	}, HarmlessColumns())
@@ -274,7 +289,7 @@ func (m *migration) importSubscriptions(ctx context.Context) error {
 		app := cmp.Or(m.byUUID[s.application], &application{row: &importer.Row{Name: s.application}})
 		p := cmp.Or(projects[s.api], &project{})
 		r := m.NewSubscriptionRow(app.row, cmp.Or(p.here.Name, s.api), map[string]any{})
-		if r.Line = s.line; r.RefuseWithout("API", p.Row) {
+		if r.Line = s.line; r.RefuseWithoutAPI(p.Row, p.here, p.inWSO2) {
 			m.convertSubscription(r, s, p.here, app.lacksOwner)
 		}
 		rows = append(rows, r)
