@@ -16,8 +16,11 @@ import (
 // A backend may repeat its key anywhere and in any encoding, most often in an error. So when the proxy has sent a key,
 // it passes on only the parts of the answer that are known to be safe, and the body of a success (ADR 38).
 
-// maxErrorBody is how many bytes of an error are read for its type.
+// maxErrorBody is how many bytes of an error are read for its type and its message.
 const maxErrorBody = 64 << 10
+
+// longWord is the length, in bytes, from which a word of a message could be a key or much of one.
+const longWord = 16
 
 // The forms of values that have no room for a key.
 var (
@@ -27,6 +30,9 @@ var (
 	requestIDForm = regexp.MustCompile(`^(req_[0-9A-Za-z]{1,32}|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})$`)
 	wordsForm     = regexp.MustCompile(`^([a-z]{1,16}(_[a-z]{1,16}){0,5}|[A-Z]{1,16}(_[A-Z]{1,16}){0,5})$`) // such as rate_limit_error
 	segmentForm   = regexp.MustCompile(`^([a-z_-]{0,16}\d{0,19}|v\d\d?[a-z]{1,5}\d?|[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12})$`)
+
+	// Up to twelve short words and numbers with punctuation between them, such as max_completion_tokens or gpt-4o-2024-08-06.
+	plainNameForm = regexp.MustCompile(`^\W*(([A-Z]?[a-z]{1,16}\d?|\d{1,8}[a-z]?)([\W_]+|$)){1,12}$`)
 
 	// The names of the headers by which clients pace themselves.
 	limitHeader = regexp.MustCompile(`^(Retry-After(-Ms)?|X-Should-Retry|Date|((X|Anthropic)-)?Rate-?[Ll]imit(-[A-Z][a-z]{1,11}){1,4})$`)
@@ -130,48 +136,63 @@ func skeleton(text string) string {
 	}, strings.ToLower(text))
 }
 
-// knownWordings are the parts of errors by which clients, such as LiteLLM, decide to try another model. Each is fixed, so it has no
-// room for a key.
-var knownWordings = []string{
-	// The prompt is too long.
-	"This model's maximum context length is", "exceeds the context window", "Input tokens exceed the configured limit", // OpenAI, vLLM
-	"string too long. Expected a string with maximum length",
-	"prompt is too long", "exceed context limit", // Anthropic
-	"exceeds the maximum number of tokens allowed",                                                                  // Gemini
-	"Input is too long",                                                                                             // Bedrock
-	"is longer than the model's context length", "Requested token count exceeds the model's maximum context length", // SGLang
-	"exceeds the available context size", // llama.cpp
-	// A filter has refused it.
-	"request was rejected as a result of our safety system", "content management policy", "content filtering policy",
-}
-
-// findKnownWording returns the first of knownWordings that an error's message has, or "".
-func findKnownWording(sent map[string]any) string {
-	message, _ := sent["message"].(string)
-	message = strings.ToLower(message)
-	for _, wording := range knownWordings {
-		if strings.Contains(message, strings.ToLower(wording)) {
-			return wording
+// findMessage returns the text for people in the JSON of an error, or "". It knows the forms of model APIs, JSON-RPC, FastAPI and RFC 9457.
+func findMessage(value any) string {
+	switch value := value.(type) {
+	case string:
+		return value
+	case []any:
+		if len(value) > 0 {
+			return findMessage(value[0])
+		}
+	case map[string]any:
+		for _, name := range [...]string{"message", "detail", "msg", "error"} {
+			if message := findMessage(value[name]); message != "" {
+				return message
+			}
 		}
 	}
 	return ""
 }
 
+// maskMessage returns a message without the words that could be the key, or "" if the key is still in it. A word's form decides, and not
+// its likeness to the key, so the rule holds for encoded keys and confirms no guess.
+func (f answerFilter) maskMessage(message string) string {
+	words := strings.Fields(message)
+	for i, word := range words {
+		if len(word) >= min(longWord, len(f.key)) && !plainNameForm.MatchString(word) {
+			words[i] = "[hidden]"
+		}
+	}
+	if message = strings.Join(words, " "); f.holdsKey(message) {
+		return ""
+	}
+	return message
+}
+
+// isOrdinaryError reports whether a status is that of an error which is not about the key. A 401 never gets here.
+func isOrdinaryError(status int) bool {
+	return status >= http.StatusBadRequest && status != http.StatusForbidden && status != http.StatusProxyAuthRequired
+}
+
 // describeError returns the body that replaces that of a redirect or an error. It has the form of the gateway's own
 // refusals, and keeps the members by which the clients of model APIs and JSON-RPC tell errors apart.
 func (f answerFilter) describeError(response *http.Response) []byte {
-	var sent struct {
-		JSONRPC string
-		Error   map[string]any
-	}
+	var sent any
 	_ = json.NewDecoder(io.LimitReader(response.Body, maxErrorBody)).Decode(&sent) // any other body has nothing to keep
-	message := fmt.Sprintf("the API's server answers %d %s; the gateway withholds its text", response.StatusCode, http.StatusText(response.StatusCode))
-	if wording := findKnownWording(sent.Error); wording != "" {
-		message += ", except for these words: " + wording
+	members, _ := sent.(map[string]any)
+	sentDetail, _ := members["error"].(map[string]any)
+	message := ""
+	if isOrdinaryError(response.StatusCode) {
+		message = f.maskMessage(findMessage(sent))
+	}
+	if message == "" {
+		message = fmt.Sprintf("the API's server answers %d %s; the gateway withholds its text",
+			response.StatusCode, http.StatusText(response.StatusCode))
 	}
 	detail := map[string]any{"message": message}
 	for _, name := range [...]string{"type", "code", "param", "status"} {
-		switch value := sent.Error[name].(type) {
+		switch value := sentDetail[name].(type) {
 		case string:
 			if wordsForm.MatchString(value) && !f.holdsKey(value) {
 				detail[name] = value
@@ -184,7 +205,7 @@ func (f answerFilter) describeError(response *http.Response) []byte {
 	}
 	detail["type"] = cmp.Or(detail["type"], any("api_error"))
 	document := map[string]any{"type": "error", "error": detail}
-	if sent.JSONRPC == "2.0" {
+	if members["jsonrpc"] == "2.0" {
 		document = map[string]any{"jsonrpc": "2.0", "id": nil, "error": detail}
 	}
 	body, _ := json.Marshal(document) // strings and small numbers always marshal

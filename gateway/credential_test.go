@@ -3,7 +3,9 @@ package gateway
 import (
 	"encoding/base64"
 	"encoding/hex"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"maps"
@@ -94,6 +96,11 @@ func TestNoEncodingCarriesTheCredentialInAnError(t *testing.T) {
 				_, plain := filterAnswer(t, key, status, nil, "")
 				assert.Equal(t, plain, text)
 			}
+			for _, status := range []int{http.StatusBadRequest, http.StatusInternalServerError} {
+				quoted, _ := json.Marshal("the key '" + echo + "' has no credit")
+				_, text := filterAnswer(t, key, status, nil, `{"error":{"message":`+string(quoted)+`}}`)
+				assert.Regexp(t, `"the key \[hidden] has no credit"|withholds its text`, text)
+			}
 		}
 	}
 }
@@ -104,6 +111,10 @@ func TestNoAnswerTellsWhetherAPartOfTheCredentialIsRight(t *testing.T) {
 		request := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://backend/", nil)
 		request.Header.Set("Origin", guess)
 		assert.True(t, newAnswerFilter(request, key).isSafeHeader("Access-Control-Allow-Origin", guess, true), guess)
+	}
+	for right, wrong := range map[string]string{key[:10]: "sk-9876543", key[:len(key)-1]: "sk-9876543210abcdefghi"} {
+		mask := newAnswerFilter(nil, key).maskMessage
+		assert.Equal(t, mask("no model "+wrong), strings.ReplaceAll(mask("no model "+right), right, wrong))
 	}
 }
 
@@ -118,18 +129,41 @@ func TestClientsOfModelsKeepWhatTheyNeedOfAnError(t *testing.T) {
 		"message":"the API's server answers 429 Too Many Requests; the gateway withholds its text"}}`, text)
 }
 
-// The words are those by which LiteLLM's exception_mapping_utils.py raises ContextWindowExceededError.
-func TestClientsOfModelsLearnThatAPromptIsTooLong(t *testing.T) {
-	for message, words := range map[string]string{
-		"This model's maximum context length is 8192 tokens. However, your messages resulted in 9000": "this model's maximum context length is",
-		"prompt is too long: 210000 tokens > 200000 maximum":                                          "prompt is too long",
-		"The input token count (1200000) exceeds the maximum number of tokens allowed (1048576).":     "exceeds the maximum number of tokens allowed",
+const providerKey = "sk-Zx9Qw7LmP4aTk2Vb8Hn3Rc6Yd1Fg5Js0"
+
+// Clients such as LiteLLM also read these words, to decide whether to try another model.
+func TestOrdinaryErrorsKeepTheirMessage(t *testing.T) {
+	for _, message := range []string{
+		"This model's maximum context length is 8192 tokens. However, your messages resulted in 9000",
+		"prompt is too long: 210000 tokens > 200000 maximum",
+		"The input token count (1200000) exceeds the maximum number of tokens allowed (1048576).",
+		"Unsupported parameter: 'max_tokens'. Use 'max_completion_tokens' instead.",
+		"The model `gpt-4o-mini-2024-07-18` does not exist; see https://platform.openai.com/docs/models.",
+		"messages.0.content.0.type: Field required",
 	} {
-		_, text := filterAnswer(t, "sk-hidden", 400, nil, `{"error":{"type":"invalid_request_error","message":"`+message+` sk-hidden"}}`)
-		assert.Contains(t, strings.ToLower(text), words)
-		assert.NotContains(t, text, "sk-hidden")
-		assert.NotContains(t, text, "000", "only fixed words pass")
+		for _, form := range []string{
+			`{"error":{"message":"%s"}}`, `{"error":"%s"}`, `{"message":"%s"}`, `{"detail":"%s"}`, `{"detail":[{"msg":"%s"}]}`,
+			`[{"error":{"message":"%s"}}]`,
+		} {
+			for _, status := range []int{400, 404, 413, 422, 429, 500} {
+				_, text := filterAnswer(t, providerKey, status, nil, fmt.Sprintf(form, message+" "+providerKey))
+				assert.JSONEq(t, `{"type":"error","error":{"type":"api_error","message":"`+message+` [hidden]"}}`, text)
+			}
+		}
 	}
+}
+
+func TestAMessageHidesACredentialThatIsCutOrSpreadOut(t *testing.T) {
+	mask := newAnswerFilter(nil, providerKey).maskMessage
+	assert.Equal(t, "key [hidden] is spent", mask("key "+providerKey[:20]+"... is spent"))
+	assert.Equal(t, "key [hidden] is spent", mask("key "+providerKey[15:]+" is spent"))
+	assert.Empty(t, mask(providerKey[:12]+"\n"+providerKey[12:24]+"\n"+providerKey[24:]))
+}
+
+func TestARefusalOfTheCredentialLosesItsMessage(t *testing.T) {
+	_, text := filterAnswer(t, providerKey, 403, nil, `{"error":{"code":"model_not_found","message":"sk-Zx9***5Js0 may not"}}`)
+	assert.JSONEq(t, `{"type":"error","error":{"type":"api_error","code":"model_not_found",
+		"message":"the API's server answers 403 Forbidden; the gateway withholds its text"}}`, text)
 }
 
 func TestASuccessKeepsItsBodyAndOnlyKnownHeaders(t *testing.T) {
