@@ -150,7 +150,8 @@ func (d *decision) applyPlan(api *state.API, s *state.Subscription) error {
 		return nil
 	}
 	if isNew := *d.Plan != "" && *d.Plan != s.GetPlan(); isNew && !slices.Contains(api.GetPlans(), *d.Plan) {
-		return invalidField("plan", "the API does not offer it; it offers %s", cmp.Or(strings.Join(api.GetPlans(), ", "), "no plans"))
+		return invalidField("plan", "the API does not offer it; first add it to the API's plans (it offers %s)",
+			cmp.Or(strings.Join(api.GetPlans(), ", "), "no plans"))
 	}
 	s.Plan = *d.Plan
 	return nil

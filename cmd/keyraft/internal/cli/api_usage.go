@@ -39,7 +39,7 @@ The API's developer sees all calls, and the sum for each subscriber. An applicat
 sees those of her subscription, with what is left of its quota and why its latest calls were refused.
 The table leaves out intervals without calls, while CSV has them all.`,
 		Example: "  keyraft usage orders\n  keyraft usage orders --application Shop --by day\n" +
-			"  keyraft usage orders --subscribers --by month --csv > subscribers.csv",
+			"  keyraft usage orders --application Shop --by month --csv > shop.csv",
 		RunE: dial.withAPI(func(cmd *cobra.Command, api *api, args []string) error {
 			if err := f.check(api.out); err != nil {
 				return err
@@ -55,7 +55,7 @@ The table leaves out intervals without calls, while CSV has them all.`,
 	cmd.Flags().StringVar(&f.by, "by", "hour", "length of an interval: hour (for 48 hours), day (for 90 days) or month (for 24 months)")
 	cmd.Flags().StringVar(&f.keyType, "type", "", "count only the calls of production or sandbox keys")
 	cmd.Flags().BoolVar(&f.isCSV, "csv", false, "print the intervals as CSV, or with --subscribers the subscribers")
-	cmd.Flags().BoolVar(&f.onlySubscribers, "subscribers", false, "print only the sum for each subscriber")
+	cmd.Flags().BoolVar(&f.onlySubscribers, "subscribers", false, "print only the sum of the last 48 hours for each subscriber")
 	addClientFlags(cmd)
 	return cmd
 }
@@ -72,6 +72,9 @@ func (f *usageFlags) check(out printer) error {
 		return usage.Errorf("give either --csv or --output json")
 	case f.namesSubscriber() && f.onlySubscribers:
 		return usage.Errorf("--subscribers lists them all; leave it out to see one")
+	case f.onlySubscribers && f.by != "hour":
+		return usage.Errorf("--subscribers would add up all %s; for a row per %s, name one subscriber: --application NAME --by %[2]s --csv",
+			usageSpans[f.by], f.by)
 	case f.namesSubscriber():
 		return f.who.check()
 	}

@@ -30,7 +30,7 @@ func TestThreeRolesUsePlans(t *testing.T) {
 	dev.line(0, "application create Shop")
 	dev.line(1, "usage orders").says("no subscription")
 	dev.line(0, "subscription request orders --application Shop")
-	ann.line(1, "subscription approve orders --application Shop --plan silver").says("it offers gold, free")
+	ann.line(1, "subscription approve orders --application Shop --plan silver").says("it offers gold, free", "add it to the API's plans")
 	assert.Equal(t, "gold", ann.object("subscription approve orders --application Shop --plan gold")["plan"])
 	dev.line(0, "subscription list").says("gold")
 	subscribed := dev.object("application get Shop")["id"].(string)
@@ -48,6 +48,8 @@ func TestThreeRolesUsePlans(t *testing.T) {
 	ann.line(0, "usage orders --subscribers").says("no calls")
 	dev.line(1, "usage orders --subscribers")
 	assert.Len(t, strings.Fields(ann.line(0, "usage orders --by month --csv").out), 1+24)
+	ann.line(2, "usage orders --subscribers --by month --csv").says("all 24 months", "--application NAME --by month --csv")
+	assert.Len(t, strings.Fields(ann.line(0, "usage orders --application Shop --by month --csv").out), 1+24)
 	ann.line(2, "usage orders --by week").says("hour, day or month")
 }
 
