@@ -64,6 +64,7 @@ func duplicateParamError(r *state.AuthorizationRequest, err error, names []strin
 // showNextStep shows the next page of an authorization flow, or responds to the client if the flow is
 // complete. errKey is the message key of the previous attempt's error, or "".
 func (x *pageRequest) showNextStep(r *state.AuthorizationRequest, login authorize.CurrentLogin, errKey string) error {
+	asked := r.GetScope() // Next narrows it
 	step, err := x.p.Engine.Next(x.view, r, login)
 	if err != nil {
 		return err
@@ -98,7 +99,7 @@ func (x *pageRequest) showNextStep(r *state.AuthorizationRequest, login authoriz
 	return x.renderPage(fasthttp.StatusOK, "consent", originOf(r.GetRedirectUri()), &consentPage{
 		Action: x.tenantPath(consentPath), Flow: flow, Client: clientName(client), Unapproved: !client.IsApproved(),
 		SelfRegistered: client.GetSelfRegistered(), Shared: client.GetSharedBy() != "", About: x.clientLinksOf(r),
-		User: login.User.GetUsername(), Scopes: x.describeRequestedScopes(r, login.User),
+		User: login.User.GetUsername(), Scopes: x.describeRequestedScopes(r, login.User), Lacking: x.describeLackingScopes(r, login.User, asked),
 		Claims: x.describeClaims(authorize.ConsentClaims(x.view, r, login.User)), Resources: r.GetResources(),
 		Details: formatDetails(r.GetDetails()), Where: describeDestination(r.GetRedirectUri()), Facts: x.clientFactsOf(r, login.User),
 	})

@@ -14,6 +14,7 @@ import (
 // advanceFlow continues after a successful login or consent form. It redirects to the client if the flow is
 // complete, and otherwise to the next page.
 func (x *pageRequest) advanceFlow(r *state.AuthorizationRequest, login authorize.CurrentLogin) error {
+	asked := r.GetScope()
 	step, err := x.p.Engine.Next(x.view, r, login)
 	if err != nil {
 		return err
@@ -22,6 +23,9 @@ func (x *pageRequest) advanceFlow(r *state.AuthorizationRequest, login authorize
 	isFormPost := r.GetPage() == "" && strings.HasPrefix(r.GetResponseMode(), "form_post")
 	if step == authorize.Done && x.enrolled == nil && !isFormPost {
 		return x.finishFlow(r, login)
+	}
+	if step == authorize.Consent {
+		r.Scope = asked // that page narrows it again, and tells the user what she lacks
 	}
 	if moved, err := x.redirectToNextStep(r); moved || err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"embed"
 	"encoding/hex"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"html/template"
 	"io/fs"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/valyala/fasthttp"
 
+	"github.com/keyraft/keyraft/fsm/policy"
 	"github.com/keyraft/keyraft/fsm/state"
 	"github.com/keyraft/keyraft/httpapi"
 	"github.com/keyraft/keyraft/identity/federation"
@@ -51,6 +53,7 @@ type (
 		Unapproved, SelfRegistered        bool // no administrator has approved the client
 		Shared                            bool // the client belongs to another tenant
 		Scopes                            []scope
+		Lacking                           []scope // requested, but left out because the user has no role for them
 		Claims                            []scope
 		Resources                         []string
 		Details                           []string // authorization_details as indented JSON
@@ -247,6 +250,16 @@ func (x *pageRequest) describeRequestedScopes(r *state.AuthorizationRequest, use
 		}
 	}
 	return scopes
+}
+
+// describeLackingScopes describes those of the asked scopes that r has lost because the user has no role for them.
+func (x *pageRequest) describeLackingScopes(r *state.AuthorizationRequest, user *state.User, asked string) []scope {
+	tenant, _ := x.view.Tenant(x.tenant)
+	holder, kept := policy.ForUser(x.view, tenant, x.view.ClientOf(r), user), strings.Fields(r.GetScope())
+	holder.Offer = strings.Fields(asked) // the client's right to them was checked before the login
+	return slices.DeleteFunc(x.describeScopes(asked), func(s scope) bool {
+		return slices.Contains(kept, s.Name) || !errors.Is(holder.CheckScope(s.Name), policy.ErrNeedsRole)
+	})
 }
 
 // describeClaims returns each claim name with its localized description, which is empty for non-standard

@@ -146,6 +146,15 @@ func TestMCPScopesOfSelfRegisteredClients(t *testing.T) {
 	client.Await(200, "POST", "/oauth2/device_authorization", newForm("scope", "orders:read", "resource", mcp))
 	client.Await(400, "POST", "/oauth2/device_authorization", newForm("scope", "orders:read"))
 
+	const lacking = `(?s)lacks a role for the following[^<]*<br><strong><bdi>staff</bdi></strong></p>`
+	_, consent := authorize(register(201, nil).Field("client_id"), "orders:read", mcp)
+	assert.NotContains(t, consent, "lacks a role")
+	_, consent = authorize(register(201, nil).Field("client_id"), "orders:read staff", mcp)
+	assert.Regexp(t, lacking, consent, "with a session")
+	b = s.newBrowser()
+	_, consent = authorize(register(201, nil).Field("client_id"), "orders:read staff", mcp)
+	assert.Regexp(t, lacking, consent, "after a login")
+
 	params, _ := authorize(id, "orders:read staff", mcp)
 	narrowed := client.Await(200, "POST", "/oauth2/token",
 		newForm("grant_type", "authorization_code", "code", params.Get("code"), "redirect_uri", callback, "code_verifier", verifier))
